@@ -22,6 +22,8 @@
 #include "node/node.h"
 #include "node/peers/plain_peers.h"
 #include "node/plugins.h"
+#include "node/start_wait.h"
+#include "os/notify.h"
 #include "tools/recover_alone.h"
 
 extern char **environ;
@@ -38,7 +40,7 @@ static int load(const struct cmdline *cmdline, struct conf **conf_out)
     return conf_failed(*conf_out) ? EXIT_CODE_CONFIG : EXIT_CODE_OK;
 }
 
-/* With the plugins that are named, their options, and the files.  All that is wrong is said at once. */
+/* With the plugins that are named, their options, and the files.  The caller reports the errors. */
 static int load_whole(const struct cmdline *cmdline, struct conf **conf_out)
 {
     struct access_hash hash;
@@ -53,7 +55,6 @@ static int load_whole(const struct cmdline *cmdline, struct conf **conf_out)
     jwt_file_check(*conf_out);
     if (code == EXIT_CODE_OK && cmdline->action == CMDLINE_CHECK_CONFIG)
         check_config_places(*conf_out); /* a start finds out by itself */
-    conf_report(*conf_out, stderr);
     if (status == DKV_EPERM)
         return EXIT_CODE_PERMISSION;
     return conf_failed(*conf_out) ? EXIT_CODE_CONFIG : EXIT_CODE_OK;
@@ -64,6 +65,7 @@ static int check_config(const struct cmdline *cmdline)
     struct conf *conf;
     int code = load_whole(cmdline, &conf);
 
+    conf_report(conf, stderr);
     if (code == EXIT_CODE_OK)
         puts("dkvd: the configuration is good");
     conf_free(&conf);
@@ -161,11 +163,25 @@ static struct conf *load_again(void *ctx)
 static int run(struct cmdline *cmdline)
 {
     struct node_source source = {.load = load_again, .ctx = cmdline};
+    struct start_wait wait = {0};
     struct conf *conf;
     int code = load_whole(cmdline, &conf);
 
+    while (start_must_wait(&wait, conf)) {
+        bool goes_on = start_wait_pause(&wait, conf);
+
+        conf_free(&conf);
+        if (!goes_on) {
+            notify_extend_end();
+            return EXIT_CODE_OK;
+        }
+        code = load_whole(cmdline, &conf);
+    }
+    start_wait_end();
+    conf_report(conf, stderr);
     if (code == EXIT_CODE_OK)
         code = node_run(conf, &source);
+    notify_extend_end();
     conf_free(&conf);
     return code;
 }

@@ -91,6 +91,8 @@ const struct conf_origin *conf_origin(const struct conf *conf, const char *key);
 /* False if an error was found in the value of this key. */
 bool conf_is_valid(const struct conf *conf, const char *key);
 
+enum { CONF_FOLDERS_MAX = 64 };
+
 /* An option with DKV_OPTION_FOLDER that the user has set. */
 struct conf_folder {
     const struct conf_section *section;
@@ -104,6 +106,13 @@ void conf_error(struct conf *conf, const struct conf_origin *origin, const char 
 /* Unless something is wrong with the same place already, of which this only follows. */
 void conf_error_once(struct conf *conf, const struct conf_origin *origin, const char *fmt, ...)
     DKV_PRINTF(3, 4);
+/* The same for a file that the configuration names.  Another program may still write it if the status
+ * is DKV_EUNAVAIL, or change its owner or mode if it is DKV_EPERM. */
+void conf_file_error(struct conf *conf, const struct conf_origin *origin, int status,
+                     const char *fmt, ...) DKV_PRINTF(4, 5);
+/* Whether all errors may pass without an edit; then `why` has the first.  Permissions count only for
+ * a node with data, because those of a new one have probably never been right. */
+bool conf_may_recover(const struct conf *conf, bool has_data, struct dkv_error *why);
 void conf_warning(struct conf *conf, const struct conf_origin *origin, const char *fmt, ...)
     DKV_PRINTF(3, 4);
 

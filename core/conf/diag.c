@@ -2,6 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/assert.h"
+#include "base/error.h"
 #include "base/mem.h"
 #include "base/redact.h"
 #include "conf/internal.h"
@@ -118,17 +120,52 @@ static bool is_same_place(const struct conf_origin *a, const struct conf_origin 
             (a->name != NULL && b->name != NULL && strcmp(a->name, b->name) == 0));
 }
 
+static bool has_error_at(const struct conf *conf, const struct conf_origin *origin)
+{
+    for (size_t i = 0; i < conf->messages_count; i++) {
+        if (!conf->messages[i].is_warning && is_same_place(&conf->messages[i].origin, origin))
+            return true;
+    }
+    return false;
+}
+
 void conf_error_once(struct conf *conf, const struct conf_origin *origin, const char *fmt, ...)
 {
     va_list ap;
 
-    for (size_t i = 0; i < conf->messages_count; i++) {
-        if (!conf->messages[i].is_warning && is_same_place(&conf->messages[i].origin, origin))
-            return;
-    }
+    if (has_error_at(conf, origin))
+        return;
     va_start(ap, fmt);
     conf__verror(conf, origin, false, fmt, ap);
     va_end(ap);
+}
+
+void conf_file_error(struct conf *conf, const struct conf_origin *origin, int status,
+                     const char *fmt, ...)
+{
+    va_list ap;
+
+    if (has_error_at(conf, origin))
+        return;
+    conf->unavailable_count += status == DKV_EUNAVAIL;
+    conf->denied_count += status == DKV_EPERM;
+    va_start(ap, fmt);
+    conf__verror(conf, origin, false, fmt, ap);
+    va_end(ap);
+}
+
+bool conf_may_recover(const struct conf *conf, bool has_data, struct dkv_error *why)
+{
+    size_t passing = conf->unavailable_count + (has_data ? conf->denied_count : 0), i = 0;
+
+    /* Any other error may follow from the settings that a file did not give. */
+    if (!conf->lacks_file && passing < conf->errors_count)
+        return false;
+    while (i + 1 < conf->messages_count && conf->messages[i].is_warning)
+        i++;
+    dkv_assert(i < conf->messages_count);
+    (void)dkv_error_set(why, DKV_EUNAVAIL, "%s", conf->messages[i].text);
+    return true;
 }
 
 void conf_warning(struct conf *conf, const struct conf_origin *origin, const char *fmt, ...)

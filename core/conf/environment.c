@@ -252,6 +252,7 @@ static void put_from_file(struct conf *conf, const struct conf_scope *scope, con
     struct dkv_slice content;
     char *text = conf__slurp(conf, conf__expand(conf, origin, path), origin, &len);
 
+    conf->lacks_file |= len == 0;
     if (text == NULL)
         return;
     content = typed_decode((struct dkv_slice){text, len}, &room);

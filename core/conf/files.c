@@ -88,6 +88,7 @@ static void read_one(struct conf *conf, const char *path, const struct conf_orig
     conf->files[conf->files_count++] = itself.name;
     text = conf__slurp(conf, path, origin, &len);
     conf->files_bytes += len;
+    conf->lacks_file |= conf->files_count > 1 && text == NULL;
     if (text != NULL)
         conf__parse(conf, &reading, text, len);
     mem_free_secret(text, len);

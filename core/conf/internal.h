@@ -41,7 +41,7 @@ struct conf {
     bool *invalid;             /* the same */
     struct conf_section **sections;
     size_t sections_count;
-    struct conf_folder folders[CONF_SECTIONS_MAX];
+    struct conf_folder folders[CONF_FOLDERS_MAX];
     size_t folders_count;
 
     struct conf_piece *memory; /* everything allocated by conf__alloc */
@@ -52,6 +52,8 @@ struct conf {
     const char *main_file; /* NULL if none was read */
     struct conf_message *messages;
     size_t messages_count, errors_count, warnings_count;
+    size_t unavailable_count, denied_count; /* of the errors, by conf_file_error */
+    bool lacks_file; /* An included file, or that of a variable, has given nothing. */
 
     const struct conf_input *input; /* during conf_load only */
     const char *plugin_dir;

@@ -217,7 +217,7 @@ static void fill_entry(struct filling *f, const struct dkv_option *option,
     if (wrong != NULL)
         fail(f, &item->origin, "%s: \"%s\" %s", option->name, shown_refused(option, item->text),
              wrong);
-    else if ((option->flags & DKV_OPTION_FOLDER) != 0 && f->conf->folders_count < CONF_SECTIONS_MAX)
+    else if ((option->flags & DKV_OPTION_FOLDER) != 0 && f->conf->folders_count < CONF_FOLDERS_MAX)
         f->conf->folders[f->conf->folders_count++] = (struct conf_folder){f->section, entry};
 }
 

@@ -63,7 +63,10 @@ static int tell_not_made(const char *path, int error, struct dkv_error *err)
 /* One that is there. */
 static int check_directory(const char *path, struct stat *st_out, struct dkv_error *err)
 {
-    if (stat(path, st_out) != 0 || !S_ISDIR(st_out->st_mode))
+    if (stat(path, st_out) != 0)
+        return dkv_error_set(err, status_from_errno(errno), "data directory %s: %s", path,
+                             strerror(errno));
+    if (!S_ISDIR(st_out->st_mode))
         return dkv_error_set(err, DKV_EINVAL, "data directory %s is not a directory", path);
     if (!ownership_allows(path, st_out, err))
         return DKV_EPERM;

@@ -2,6 +2,8 @@ libdkvcore_a_SOURCES += \
     core/node/daemon_env.c \
     core/node/daemon_env.h \
     core/node/node.c \
+    core/node/start_wait.c \
+    core/node/start_wait.h \
     core/node/node.h \
     core/node/node_access.c \
     core/node/token_sync.c \

@@ -44,27 +44,26 @@ static int fail(struct node *n, int status, struct dkv_error *err)
         ownership_explain(datadir_path(n->datadir), err);
     log_fatal("node", "node.start_failed", "the node cannot start", LOG_STR("err", err->text),
               LOG_END);
-    n->exit_code = exit_code_of(status);
+    /* A file or name that is missing now may be there at the next start. */
+    n->exit_code = exit_code_of(status == DKV_ENOENT ? DKV_EUNAVAIL : status);
     return status;
 }
 
 /* --- opening, in this order --- */
 
-static int open_log(struct node *n)
+int node__start_log(const struct settings *settings, struct dkv_error *err)
 {
-    const struct settings_log *s = &n->settings->log;
+    const struct settings_log *s = &settings->log;
     struct log_config config = {.level = s->level.others,
                                 .format = s->format,
-                                .node = n->settings->node.name,
-                                .path = s->file[0] == '\0' ? NULL : s->file,
+                                .node = settings->node.name,
+                                .path = s->file == NULL || s->file[0] == '\0' ? NULL : s->file,
                                 .ring_lines = LOG_LINES_MAX};
-    struct dkv_error err = {0};
-    int status = log_start(&config, &err);
+    int status = log_start(&config, err);
 
-    if (status != DKV_OK)
-        return fail(n, status, &err);
-    node__set_log_levels(&s->level);
-    return DKV_OK;
+    if (status == DKV_OK)
+        node__set_log_levels(&s->level);
+    return status;
 }
 
 /* Said before it is too late: the members of the first start stay. */
@@ -102,22 +101,6 @@ static void tell_unknown_peer(const struct node *n)
             "cluster.peers names a node that is no member of this node's cluster: it asks to join "
             "when it is started, but not if it has data of its own",
             LOG_STR("peer", peers->items[i].name), LOG_END);
-}
-
-/* Before the data directory is made: a volume may just not be mounted. */
-static int check_bootstrap(struct node *n, struct dkv_error *err)
-{
-    const struct settings *s = n->settings;
-    char name[DATADIR_NAME_MAX];
-
-    if (s->cluster.bootstrap || s->dev || s->peer.listen.host != NULL ||
-        datadir_find_name(s->node.data_dir, name, sizeof(name)))
-        return DKV_OK;
-    return dkv_error_set(err, DKV_EINVAL,
-                         "data directory %s has no data, cluster.bootstrap = no forbids founding a "
-                         "cluster, and no other node is configured: check node.data_dir, set "
-                         "cluster.join, or set cluster.bootstrap = yes",
-                         s->node.data_dir);
 }
 
 /* No cluster has admitted this node, and its configuration now lets it found one. */
@@ -173,8 +156,6 @@ static int open_data(struct node *n)
         return fail(n, DKV_EIO, &err);
     }
     status = identity_init(&n->identity, n->settings, random, &err);
-    if (status == DKV_OK)
-        status = check_bootstrap(n, &err);
     if (status != DKV_OK)
         return fail(n, status, &err);
     if (n->settings->dev)
@@ -309,18 +290,12 @@ static int stop_early(struct node *n, const struct dkv_error *err)
 static int open_all(struct node *n)
 {
     struct dkv_error err = {0};
-    int status = open_log(n);
+    int status = node__start_log(n->settings, &err);
 
-    if (status != DKV_OK)
-        return status;
-    status = n->life->plugins.http == NULL ? plugins_check(n->conf, &err) : DKV_OK;
-    if (status != DKV_OK)
-        return fail(n, status, &err);
     /* Before the data directory is made, which holds the members from then on; and two daemons of one
      * user would share a port that workers open with SO_REUSEPORT. */
-    status = addresses_probe(n->conf, &err);
-    if (status == DKV_ECANCELED)
-        return stop_early(n, &err);
+    if (status == DKV_OK)
+        status = addresses_probe(n->conf, &err);
     if (status != DKV_OK)
         return fail(n, status, &err);
     status = open_data(n);

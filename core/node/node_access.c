@@ -103,7 +103,7 @@ int node__open_access(struct node *n, struct dkv_error *err)
     has_first = first_token_read(n->conf, &hash);
     access_board_set_jwt_key(n->life->access, jwt_file_read(n->conf));
     if (conf_failed(n->conf))
-        return dkv_error_set(err, DKV_EINVAL,
+        return dkv_error_set(err, DKV_EUNAVAIL,
                              "a file of [access] cannot be read any more; see dkvd --check-config");
     access_board_set_mode(n->life->access, n->settings->access.mode == SETTINGS_ACCESS_TOKEN,
                           has_first ? &hash : NULL);

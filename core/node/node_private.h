@@ -142,6 +142,7 @@ struct node {
 };
 
 /* node.c */
+int node__start_log(const struct settings *settings, struct dkv_error *err);
 void node__configure_replica(struct node *n, struct replica_config *config_out);
 
 /* node_loop.c */

@@ -1,53 +1,20 @@
 #include "os/addresses.h"
 
 #include <netdb.h>
-#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/address.h"
 #include "base/error.h"
-#include "base/log.h"
-#include "os/notify.h"
-
-enum { WAIT_MS = 250, SAY_AGAIN = 60 * 1000 / WAIT_MS };
 
 /* --- before the start --- */
 
-/* False if the process is to end.  The loop that will take the signals does not run yet. */
-static bool wait_a_little(void)
-{
-    const struct timespec time = {.tv_nsec = WAIT_MS * 1000000L};
-    sigset_t stop, before;
-    int signal;
-
-    sigemptyset(&stop);
-    sigaddset(&stop, SIGTERM);
-    sigaddset(&stop, SIGINT);
-    (void)pthread_sigmask(SIG_BLOCK, &stop, &before);
-    signal = sigtimedwait(&stop, NULL, &time);
-    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
-    return signal < 0;
-}
-
-static int probe(const char *key, const char *text, struct dkv_error *err)
+static int probe(const char *text, struct dkv_error *err)
 {
     struct address_sockets sockets;
-    unsigned tries = 0;
-    int status;
+    int status = address_listen(text, false, &sockets, err);
 
-    while ((status = address_listen(text, false, &sockets, err)) == DKV_ENOENT) {
-        if (tries++ % SAY_AGAIN == 0) {
-            log_warn("node", "node.waiting",
-                     "the node starts when the name it is to listen on can be resolved",
-                     LOG_STR("key", key), LOG_STR("err", err->text), LOG_END);
-            notify_status("waits for %s: %s", key, err->text);
-        }
-        if (!wait_a_little())
-            return dkv_error_set(err, DKV_ECANCELED, "stopped while it waited for %s", text);
-    }
     if (status == DKV_OK)
         address_sockets_close(&sockets);
     return status;
@@ -59,15 +26,15 @@ int addresses_probe(const struct conf *conf, struct dkv_error *err)
     int status = DKV_OK;
 
     for (size_t i = 0; i < s->http.listen.count && status == DKV_OK; i++)
-        status = probe("http.listen", s->http.listen.items[i].text, err);
+        status = probe(s->http.listen.items[i].text, err);
     for (size_t i = 0; i < s->etcd.listen.count && status == DKV_OK; i++)
-        status = probe("etcd.listen", s->etcd.listen.items[i].text, err);
+        status = probe(s->etcd.listen.items[i].text, err);
     if (status == DKV_OK && s->metrics.listen.host != NULL)
-        status = probe("metrics.listen", s->metrics.listen.text, err);
+        status = probe(s->metrics.listen.text, err);
     if (status != DKV_OK || s->peer.listen.host == NULL)
         return status;
-    status = probe("peer.listen", s->peer.listen.text, err);
-    if (status == DKV_OK || status == DKV_ECANCELED)
+    status = probe(s->peer.listen.text, err);
+    if (status == DKV_OK)
         return status;
     return dkv_error_wrap(err, "%s",
                           conf_origin(conf, "peer.listen")->layer == CONF_DEFAULT ? "cluster.peers"

@@ -8,9 +8,8 @@
 #include "conf/conf.h"
 
 /* Main thread, before others serve anybody.  Listens once on each address of http.listen and
- * peer.listen, and stops again: an address in use is found out before anything is made on disk.  Waits
- * for a name that cannot be resolved yet, and says so in the log.  DKV_ECANCELED if SIGTERM or SIGINT
- * came meanwhile; other errors are those of address_listen. */
+ * peer.listen, and stops again: an address in use is found out before anything is made on disk.  It fails
+ * as address_listen does, with DKV_ENOENT for a name that cannot be resolved. */
 int addresses_probe(const struct conf *conf, struct dkv_error *err);
 
 /* status is DKV_ENOENT for a name that cannot be resolved now, DKV_EUNAVAIL for an address that the

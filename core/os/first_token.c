@@ -62,7 +62,7 @@ static int read_open(int fd, const char *path, struct access_hash *hash_out, str
         return dkv_error_set(err, DKV_EINVAL, "%s is no file", path);
     if ((st.st_mode & (S_IROTH | S_IWOTH)) != 0)
         return dkv_error_set(
-            err, DKV_EINVAL,
+            err, DKV_EPERM,
             "everybody on this machine may read or write %s; chmod 600 it (Kubernetes: "
             "defaultMode 0440 and fsGroup), and make a new token if somebody may have read it",
             path);
@@ -101,7 +101,9 @@ bool first_token_read(struct conf *conf, struct access_hash *hash_out)
         return false;
     if (read_file(path, hash_out, &err) == DKV_OK)
         return true;
-    conf_error(conf, conf_origin(conf, "access.token_file"), "access.token_file: %s", err.text);
+    conf_file_error(conf, conf_origin(conf, "access.token_file"),
+                    err.status == DKV_EPERM ? DKV_EPERM : DKV_EUNAVAIL, "access.token_file: %s",
+                    err.text);
     return false;
 }
 

@@ -29,8 +29,8 @@ struct jwt_key *jwt_file_read(struct conf *conf)
     struct dkv_error err = {0};
 
     if (path != NULL && path[0] != '\0' && read_key(path, &key, &err) != DKV_OK)
-        conf_error(conf, conf_origin(conf, "access.jwt_key_file"), "access.jwt_key_file: %s: %s",
-                   path, err.text);
+        conf_file_error(conf, conf_origin(conf, "access.jwt_key_file"), DKV_EUNAVAIL,
+                        "access.jwt_key_file: %s: %s", path, err.text);
     return key;
 }
 

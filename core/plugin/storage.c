@@ -132,10 +132,11 @@ static int check_options(struct conf *conf, const struct conf_origin *origin,
     status = s->plugin->storage.check(s->options, &said);
     if (status == DKV_OK)
         return DKV_OK;
-    (void)dkv_error_set(err, DKV_EINVAL, "%.*s", (int)sizeof(said.text) - 1,
+    (void)dkv_error_set(err, status == DKV_EUNAVAIL ? status : DKV_EINVAL, "%.*s",
+                        (int)sizeof(said.text) - 1,
                         said.text[0] != '\0' ? said.text : status_text(status));
-    conf_error_once(conf, origin, "storage \"%s\": %s", s->name, err->text);
-    return DKV_EINVAL;
+    conf_file_error(conf, origin, err->status, "storage \"%s\": %s", s->name, err->text);
+    return err->status;
 }
 
 /* origin: where the name stands. */

@@ -112,7 +112,7 @@ static const struct conf_origin *origin_of(const struct conf *conf, const char *
 
 /* What the plugin has found wrong with its files is an error of the configuration.  If its words begin with
  * "KEY = ", it is that of this line. */
-static void report(struct conf *conf, const char *name, const struct dkv_error *err)
+static void report(struct conf *conf, const char *name, int status, const struct dkv_error *err)
 {
     const struct conf_section *section = conf_section(conf, "transport", name);
     const struct conf_origin *origin = section == NULL ? origin_of(conf, name) : &section->origin;
@@ -122,8 +122,8 @@ static void report(struct conf *conf, const char *name, const struct dkv_error *
 
     snprintf(key, sizeof(key), "%.*s", end == NULL ? 0 : (int)(end - err->text), err->text);
     item = conf_section_get(section, key);
-    conf_error_once(conf, item != NULL ? &item->origin : origin, "transport \"%s\": %s", name,
-                    err->text);
+    conf_file_error(conf, item != NULL ? &item->origin : origin, status, "transport \"%s\": %s",
+                    name, err->text);
 }
 
 static int fill_options(struct conf *conf, const struct conf_section *section,
@@ -198,7 +198,7 @@ static int load_and_open(struct conf *conf, const char *name, bool is_check,
     if (status == DKV_OK) {
         status = open_instance(t, err);
         if (status != DKV_OK && is_check)
-            report(conf, name, err);
+            report(conf, name, status, err);
     }
     if (status != DKV_OK) {
         (void)dkv_error_wrap(err, "transport \"%s\"", name);
@@ -250,7 +250,7 @@ int transport_reload(struct transport *transport, struct conf *conf, struct dkv_
         status = transport->plugin->transport.reload(transport->instance, &args, err);
     if (status != DKV_OK) {
         if (options != NULL)
-            report(conf, transport->name, err);
+            report(conf, transport->name, status, err);
         free_options(descriptor->options, options);
         return dkv_error_wrap(err, "transport \"%s\"", transport->name);
     }

@@ -277,7 +277,8 @@ struct dkv_storage_ops {
      * then why_out, which the caller has zeroed, stays as it is.  The daemon asks about once a second,
      * says it in the log and in GET /readyz, and sends clients to other nodes.  With why_out->status
      * DKV_ELOST the store says that it has lost content: the daemon closes it and opens it again.
-     * With DKV_EINVAL (since 1.1) it says that the configuration must change: the node exits with 78. */
+     * With DKV_EINVAL (since 1.1) it says that the configuration must change: the node exits with 78.
+     * With DKV_EPERM it exits with 77, and a restart reads its credentials again. */
     void (*explain)(struct dkv_store *store, struct dkv_error *why_out);
     /* Optional; needed for DKV_CAP_SUMMARY.  Of the content at one moment, which is chosen as get()
      * does. */
@@ -290,7 +291,8 @@ struct dkv_storage_ops {
 
     /* Optional; since 1.1; any thread.  Validates the options for --check-config and before open(),
      * without side effects or network access.  An error names the option, never a secret value.  An
-     * older daemon does not call it, so open() must still refuse what it cannot use. */
+     * older daemon does not call it, so open() must still refuse what it cannot use.  With
+     * DKV_EUNAVAIL, for a file that is not complete yet, the start waits and asks again. */
     int (*check)(const void *options, struct dkv_error *err);
     /* Optional; since 1.1; any thread.  For --check-config and the start: the key_max and value_max
      * that a cluster may be configured for, with options that check() has accepted.  open() may declare

@@ -88,7 +88,8 @@ struct dkv_transport_ops {
     uint32_t reserved;
 
     /* Gives a transport, closed with close().  On failure fills err, leaves *transport_out alone and
-     * leaks nothing.  A section that is used by both listeners is opened once. */
+     * leaks nothing.  A section that is used by both listeners is opened once.  With DKV_EUNAVAIL, for
+     * a file that is not complete or valid yet, the start waits and tries again. */
     int (*open)(const struct dkv_transport_args *args, struct dkv_transport **transport_out,
                 struct dkv_error *err);
     /* Takes the transport.  All its bufferevents have been freed. */

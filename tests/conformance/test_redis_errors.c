@@ -52,7 +52,7 @@ static void expect_waiting(struct fixture *f, const char *words)
 /* The open store gives up, and so does the next start. */
 static void expect_misconfigured(struct fixture *f, int status, const char *words)
 {
-    assert_int_equal(status_after_grace(f, words), DKV_EINVAL);
+    assert_int_equal(status_after_grace(f, words), status);
     store_shut(f);
     expect_refusal(f, status, words);
 }

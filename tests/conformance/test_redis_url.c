@@ -82,8 +82,10 @@ static void mistakes_are_refused_without_the_secret(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct dkv_error err = {0};
+        int status = redis_check(&cases[i].options, &err);
 
-        if (redis_check(&cases[i].options, &err) != DKV_EINVAL ||
+        /* Only the content of a file may change without an edit. */
+        if (status != (strstr(err.text, "PEM") != NULL ? DKV_EUNAVAIL : DKV_EINVAL) ||
             strstr(err.text, cases[i].words) == NULL || strstr(err.text, "SECRET") != NULL)
             fail_msg("%s: %s", cases[i].options.server, err.text);
     }
@@ -132,10 +134,10 @@ static void tls_is_verified_both_ways(void **state)
     expect_refusal(f, DKV_EPERM, "\"tls_cert\"");
     f->options.tls_cert = client.cert;
     f->options.tls_key = server.key;
-    expect_refusal(f, DKV_EINVAL, "\"tls_key\"");
+    expect_refusal(f, DKV_EUNAVAIL, "\"tls_key\"");
     f->options.tls_key = client.key;
     f->options.tls_ca = NULL;
-    expect_refusal(f, DKV_EINVAL, "set \"tls_ca\"");
+    expect_refusal(f, DKV_EPERM, "set \"tls_ca\"");
     f->options.tls_ca = server.cert;
 
     store_open(f);

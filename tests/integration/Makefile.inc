@@ -14,6 +14,7 @@ dist_check_SCRIPTS += tests/integration/moves.sh tests/integration/dkvctl.sh tes
 dist_check_SCRIPTS += tests/integration/watch.sh tests/integration/recipes.sh
 dist_check_SCRIPTS += tests/integration/locks.py tests/integration/dkvctl_writes.py
 dist_check_SCRIPTS += tests/integration/dkvctl_scripts.py tests/integration/listings.py
+dist_check_SCRIPTS += tests/integration/late_start.py
 EXTRA_DIST += tests/integration/dkvctl.py
 dist_check_SCRIPTS += tests/integration/undo.py
 EXTRA_DIST += tests/integration/bundle_1.tar.xz

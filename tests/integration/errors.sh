@@ -187,8 +187,8 @@ else
     ok "one that another user wrote to # SKIP this user cannot be two users"
 fi
 chmod 700 "$work"
-check "one whose parent is missing: a restart does not help" start_fails 78 "create its parent first" \
-    "$DKVD" --config "$work/n1.conf" --set "node.data_dir=$work/no/such"
+check "one whose parent is missing, --check-config" start_fails 78 "create its parent first" \
+    "$DKVD" --check-config --config "$work/n1.conf" --set "node.data_dir=$work/no/such"
 
 if [ "$(stat -f -c %T /dev/shm 2>/dev/null)" = tmpfs ]; then
     shm=$(mktemp -d /dev/shm/dkv-test.XXXXXX)

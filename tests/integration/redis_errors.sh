@@ -49,7 +49,7 @@ redis_kill
 node_start 2
 check "n2 waits for a server that is away" wait_for 120 logged 2 storage.waiting
 redis_again --user dkv on '>another' '~dkv:*' +@all
-ends_with 1 78 "while running"
+ends_with 1 77 "while running"
 ends_with 2 77 "after waiting"
 node_start 1
 ends_with 1 77 "at the start"

@@ -210,15 +210,5 @@ rc=0
 wait "${pids[3]}" || rc=$?
 pids[3]=
 is "a new node with a mistyped address is refused, and does not join that cluster" 65 "$rc"
-
-note "nobody to join"
 stop_all
-empty 1
-rc=0
-timeout "$lib_patience" "$DKVD" --config /dev/null --set "node.data_dir=$work/n1" \
-    --set node.name=n1 --set "http.listen=${http[1]}" --set cluster.bootstrap=no \
-    >"$work/said" 2>&1 || rc=$?
-is "cluster.bootstrap = no refuses an empty directory" 78 "$rc"
-check "and names the setting" grep -q 'cluster.bootstrap = no forbids' "$work/said"
-check "and creates nothing" [ ! -e "$work/n1" ]
 finish

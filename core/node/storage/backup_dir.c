@@ -12,6 +12,7 @@
 #include "base/buf.h"
 #include "base/error.h"
 #include "base/mem.h"
+#include "datadir/mount.h"
 #include "replica/backup/folder.h"
 
 void backup_dir_init(struct backup_dir *dir, const struct settings *settings)
@@ -38,21 +39,12 @@ static const char *parent_of(const char *path, char scratch[PATH_MAX])
     return dirname(scratch);
 }
 
-static bool is_mount_point(const char *path)
-{
-    char scratch[PATH_MAX];
-    struct stat own, parent;
-
-    return stat(path, &own) == 0 && stat(parent_of(path, scratch), &parent) == 0 &&
-           own.st_dev != parent.st_dev;
-}
-
 int backup_dir_open(struct backup_dir *dir, struct fs **fs_out, uint64_t *id_out,
                     struct dkv_error *err)
 {
     char scratch[PATH_MAX];
     /* If it has vanished with its volume, a new one would hide that and fill the disk below. */
-    bool may_create = !dir->has_existed || is_mount_point(parent_of(dir->path, scratch));
+    bool may_create = !dir->has_existed || mount_is_at(parent_of(dir->path, scratch));
     struct stat facts;
 
     if ((may_create && mkdir(dir->path, 0700) != 0 && errno != EEXIST) ||

@@ -209,7 +209,7 @@ static void explain_fault(struct redis_store *store, const struct fault *fault,
     bool is_final = fault_is_permanent(fault) && store->misconfigured_ms != 0 &&
                     store_now_ms(store) >= store->misconfigured_ms + MISCONFIGURED_MS;
 
-    (void)redis_error(why_out, is_final ? DKV_EINVAL : DKV_EUNAVAIL,
+    (void)redis_error(why_out, is_final ? fault_status(fault) : DKV_EUNAVAIL,
                       "Redis at %.80s cannot be used: %s", store->endpoint.label, fault->text);
 }
 

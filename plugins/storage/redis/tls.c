@@ -29,11 +29,11 @@ static const char *take_reason(void)
 static struct fault use_certificate(const struct tls *tls, SSL *ssl)
 {
     if (tls->cert != NULL && SSL_use_certificate_chain_file(ssl, tls->cert) != 1)
-        return fault_make(FAULT_CONFIG, "\"tls_cert\" is no usable PEM certificate: %s",
+        return fault_make(FAULT_TRANSIENT, "\"tls_cert\" is no usable PEM certificate: %s",
                           take_reason());
     if (tls->key != NULL && (SSL_use_PrivateKey_file(ssl, tls->key, SSL_FILETYPE_PEM) != 1 ||
                              SSL_check_private_key(ssl) != 1))
-        return fault_make(FAULT_CONFIG,
+        return fault_make(FAULT_TRANSIENT,
                           "\"tls_key\" is not the unencrypted PEM key of \"tls_cert\": %s",
                           take_reason());
     return (struct fault){.kind = FAULT_NONE};
@@ -86,8 +86,8 @@ static int configure(struct tls *tls, const char *ca, struct dkv_error *err)
     ERR_clear_error();
     if ((ca == NULL ? SSL_CTX_set_default_verify_paths(context)
                     : SSL_CTX_load_verify_file(context, ca)) != 1)
-        return redis_error(err, DKV_EINVAL, "\"tls_ca\" is no usable PEM file of certificates: %s",
-                           take_reason());
+        return redis_error(err, DKV_EUNAVAIL,
+                           "\"tls_ca\" is no usable PEM file of certificates: %s", take_reason());
     SSL_free(new_connection(tls, &fault));
     return fault.kind == FAULT_NONE ? DKV_OK : fault_report(&fault, err);
 }
@@ -164,7 +164,7 @@ static struct fault classify(const SSL *ssl)
     if (verdict == X509_V_ERR_HOSTNAME_MISMATCH || verdict == X509_V_ERR_IP_ADDRESS_MISMATCH)
         return fault_make(FAULT_CONFIG, "TLS: its certificate is not for the host in \"server\"");
     if (verdict != X509_V_OK)
-        return fault_make(FAULT_CONFIG,
+        return fault_make(FAULT_ACCESS_DENIED,
                           "TLS: its certificate is not trusted (%s): set \"tls_ca\" to its CA",
                           X509_verify_cert_error_string(verdict));
     switch (code) {

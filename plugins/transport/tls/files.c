@@ -43,6 +43,12 @@ static int refuse(const struct file *file, const char *why, struct dkv_error *er
     return tls_fail(err, DKV_EINVAL, "%s = %s: %s", file->option, file->path, why);
 }
 
+/* Another program may not have written the file yet, or only a part of it. */
+static int lacks_content(const struct file *file, const char *why, struct dkv_error *err)
+{
+    return tls_fail(err, DKV_EUNAVAIL, "%s = %s: %s", file->option, file->path, why);
+}
+
 /* --- reading --- */
 
 static void close_file(struct file *file)
@@ -70,7 +76,7 @@ static int read_content(struct file *file, int fd, struct dkv_error *err)
         if (got == 0)
             break;
         if (got < 0 && errno != EINTR)
-            return refuse(file, strerror(errno), err);
+            return lacks_content(file, strerror(errno), err);
         file->len += got < 0 ? 0 : (size_t)got;
     }
     return DKV_OK;
@@ -93,7 +99,7 @@ static int open_file(struct file *file, struct dkv_error *err)
                         "folders",
                         file->option, file->path, strerror(EACCES));
     if (fd < 0)
-        return refuse(file, strerror(errno), err);
+        return lacks_content(file, strerror(errno), err);
     status = read_content(file, fd, err);
     (void)close(fd);
     if (status != DKV_OK)
@@ -204,7 +210,7 @@ static const char *describe_content(const struct file *file)
 
 static int refuse_without(const struct file *file, const char *what, struct dkv_error *err)
 {
-    return tls_fail(err, DKV_EINVAL, "%s = %s: no %s in it (%s)", file->option, file->path, what,
+    return tls_fail(err, DKV_EUNAVAIL, "%s = %s: no %s in it (%s)", file->option, file->path, what,
                     describe_content(file));
 }
 
@@ -256,7 +262,7 @@ static int read_objects(const char *option, const char *path, const struct kind 
     count = (is_pem(&file) ? decode_pem : decode_der)(&file, kind, to, &is_whole);
     if (!is_whole)
         status =
-            tls_fail(err, DKV_EINVAL, "%s = %s: a %s in it is damaged", option, path, kind->name);
+            tls_fail(err, DKV_EUNAVAIL, "%s = %s: a %s in it is damaged", option, path, kind->name);
     else if (count == 0)
         status = refuse_without(&file, kind->name, err);
     close_file(&file);
@@ -369,7 +375,7 @@ static int explain_key(const struct file *file, struct dkv_error *err)
         return refuse(file, "the key is in OpenSSH's format; PKCS#8, PKCS#1 or SEC1 is expected",
                       err);
     if (next_block(file, "PRIVATE KEY", &(struct block){0}))
-        return refuse(file, "no private key in it (its PEM block is damaged)", err);
+        return lacks_content(file, "no private key in it (its PEM block is damaged)", err);
     return refuse_without(file, "private key", err);
 }
 

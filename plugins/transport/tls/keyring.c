@@ -43,7 +43,7 @@ static bool has_list(X509_STORE *store)
 static int refuse_lists(const char *crl, const char *option, const char *path,
                         struct dkv_error *err)
 {
-    return tls_fail(err, DKV_EINVAL,
+    return tls_fail(err, DKV_EUNAVAIL,
                     "crl = %s: no revocation list of %s = %s in it; put the lists of all CAs into "
                     "one file",
                     crl, option, path == NULL ? "(not set)" : path);

@@ -58,7 +58,7 @@ int own_read(struct keyring *keyring, const struct tls_options *o, struct dkv_er
         return status;
     leaf = find_leaf(keyring->others, keyring->key);
     if (leaf < 0)
-        return tls_fail(err, DKV_EINVAL,
+        return tls_fail(err, DKV_EUNAVAIL,
                         "key = %s does not fit cert = %s; is one of them old, or another file?",
                         o->key, o->cert);
     keyring->own = sk_X509_delete(keyring->others, leaf);
@@ -158,6 +158,14 @@ bool own_lacks_intermediate(const struct keyring *keyring)
 
 /* --- the roles --- */
 
+/* The clock may not be set yet, or a renewal may have replaced only some of the files. */
+static int refuse_chain(const char *path, const struct identity *identity, struct dkv_error *err)
+{
+    return tls_fail(err,
+                    identity->chain_error == X509_V_ERR_INVALID_PURPOSE ? DKV_EINVAL : DKV_EUNAVAIL,
+                    "cert = %s: %s", path, identity->why);
+}
+
 /* Peers must accept it in both directions, and it must name this node. */
 static int check_for_peers(struct keyring *keyring, const char *path, struct dkv_error *err)
 {
@@ -174,7 +182,7 @@ static int check_for_peers(struct keyring *keyring, const char *path, struct dkv
     for (size_t i = 0; i < sizeof(purposes) / sizeof(purposes[0]); i++)
         if (!verify_chain(keyring->nodes, purposes[i], keyring->own, keyring->others,
                           &keyring->expires, &identity))
-            return tls_fail(err, DKV_EINVAL, "cert = %s: %s", path, identity.why);
+            return refuse_chain(path, &identity, err);
     if (!identity_of_node(keyring->own, keyring->cluster, keyring->node, &identity))
         return tls_fail(err, DKV_EINVAL, "cert = %s: %s", path, identity.why);
     keyring->is_signed_by_ca = true;
@@ -192,7 +200,7 @@ static int check_without_root(struct keyring *keyring, const char *path, struct 
         int64_t end = files_time(X509_get0_notAfter(certs[depth]));
 
         if (!verify_for_https(certs[depth], depth, &identity))
-            return tls_fail(err, DKV_EINVAL, "cert = %s: %s", path, identity.why);
+            return refuse_chain(path, &identity, err);
         keyring->expires = end < keyring->expires ? end : keyring->expires;
     }
     return DKV_OK;
@@ -213,10 +221,10 @@ static int check_for_clients(struct keyring *keyring, const struct tls_options *
     if (keyring->is_signed_by_ca || identity.chain_error == X509_V_ERR_UNABLE_TO_GET_CRL)
         return DKV_OK;
     if (identity.chain_error != X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY)
-        return tls_fail(err, DKV_EINVAL, "cert = %s: %s", o->cert, identity.why);
+        return refuse_chain(o->cert, &identity, err);
     /* Here `ca` can only be meant as the root of this certificate. */
     if (!signs_clients && stands_alone(keyring))
-        return tls_fail(err, DKV_EINVAL,
+        return tls_fail(err, DKV_EUNAVAIL,
                         "cert = %s: it is not signed by a CA in ca or in this file; append its "
                         "intermediate CA, or unset ca, which HTTPS alone does not need",
                         o->cert);

@@ -1,0 +1,106 @@
+#include "node/start_wait.h"
+
+#include <signal.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/error.h"
+#include "base/log.h"
+#include "datadir/mount.h"
+#include "node/node_private.h"
+#include "os/addresses.h"
+#include "os/notify.h"
+
+enum { NEW_CAUSE_US = 5 * 1000 * 1000, SAME_CAUSE_US = 60 * 1000 * 1000 };
+
+static bool awaits_mount(struct start_wait *wait, const struct conf *conf)
+{
+    const char *data_dir = conf_settings(conf)->node.data_dir;
+    const struct conf_folder *folder;
+
+    if (mount_is_awaited(data_dir, &wait->was_missing[0], &wait->cause))
+        return true;
+    for (size_t i = 0; (folder = conf_folder_at(conf, i)) != NULL; i++) {
+        const char *path = folder->entry->items[0].text;
+
+        /* The start creates the data directory, which may be the parent. */
+        if (!mount_contains(data_dir, path) &&
+            mount_is_awaited(path, &wait->was_missing[1 + i], &wait->cause))
+            return true;
+    }
+    return false;
+}
+
+bool start_must_wait(struct start_wait *wait, const struct conf *conf)
+{
+    const struct settings *s = conf_settings(conf);
+    bool has_dir = !s->dev && s->node.data_dir != NULL && s->node.data_dir[0] == '/';
+    char name[DATADIR_NAME_MAX];
+    bool has_data;
+
+    /* The data directory gives defaults, so errors in the configuration may follow from its absence. */
+    if (has_dir && awaits_mount(wait, conf))
+        return true;
+    has_data = has_dir && datadir_find_name(s->node.data_dir, name, sizeof(name));
+    if (conf_failed(conf))
+        return conf_may_recover(conf, has_data, &wait->cause);
+    if (has_dir && !has_data && !s->cluster.bootstrap && s->peer.listen.host == NULL) {
+        (void)dkv_error_set(&wait->cause, DKV_EUNAVAIL,
+                            "data directory %s has no data, and cluster.bootstrap = no forbids a "
+                            "new cluster: mount it, set cluster.join, or allow the bootstrap",
+                            s->node.data_dir);
+        return true;
+    }
+    return addresses_probe(conf, &wait->cause) == DKV_ENOENT;
+}
+
+static void log_cause(struct start_wait *wait, struct conf *conf)
+{
+    bool is_same = strcmp(wait->cause.text, wait->logged.text) == 0;
+    struct dkv_error ignored = {0};
+
+    if (wait->logged_us == 0)
+        conf_report(conf, stderr);
+    else if (clock_now_us() < wait->logged_us + (is_same ? SAME_CAUSE_US : NEW_CAUSE_US))
+        return;
+    wait->logged = wait->cause;
+    wait->logged_us = clock_now_us();
+    /* Without its file, the log goes to standard error. */
+    (void)node__start_log(conf_settings(conf), &ignored);
+    log_warn("node", "node.waiting", "the node cannot start yet, and tries again every second",
+             LOG_STR("err", wait->cause.text), LOG_END);
+    log_stop(1000);
+}
+
+/* Signals for a reload or a log rotation would end a process that has no handlers yet. */
+static sigset_t awaited_signals(void)
+{
+    sigset_t signals;
+
+    (void)sigemptyset(&signals);
+    (void)sigaddset(&signals, SIGTERM);
+    (void)sigaddset(&signals, SIGINT);
+    (void)sigaddset(&signals, SIGHUP);
+    (void)sigaddset(&signals, SIGUSR1);
+    return signals;
+}
+
+bool start_wait_pause(struct start_wait *wait, struct conf *conf)
+{
+    const sigset_t signals = awaited_signals();
+    int received;
+
+    (void)pthread_sigmask(SIG_BLOCK, &signals, NULL);
+    log_cause(wait, conf);
+    notify_extend_begin();
+    notify_status("waiting: %s", wait->cause.text);
+    received = sigtimedwait(&signals, NULL, &(struct timespec){.tv_sec = 1});
+    return received != SIGTERM && received != SIGINT;
+}
+
+void start_wait_end(void)
+{
+    const sigset_t signals = awaited_signals();
+
+    (void)pthread_sigmask(SIG_UNBLOCK, &signals, NULL);
+}
