@@ -1,9 +1,18 @@
 /* An add-on is a module that a replica can work without: backup, archive and history. It may call
- * the modules below it. They know no add-on, and reach them only through the hooks declared here. */
+ * the modules below it. They know no add-on, and reach them only through their tables. */
 #ifndef REPLICA_ADDON_H
 #define REPLICA_ADDON_H
 
 #include "replica/internal.h"
+
+enum addon_question {
+    ADDON_IS_FREEING_SPACE, /* Log or storage is full, and removing files may end that in a moment. */
+    ADDON_BLOCKS_WRITES,    /* A restore is under way, and a leader must propose no command. */
+    ADDON_AWAITS_CONTENT,   /* The cluster begins with a restore, and must not serve yet. */
+    ADDON_HOLDS_APPLIES,    /* No batch may be applied until it calls replica__retry_apply. */
+    ADDON_WAITS_FOR_VIEW,   /* A storage that has one view at a time has just refused it one. */
+    ADDON_QUESTIONS
+};
 
 /* Each add-on fills one constant table, and addons.c lists them. Only open, close and check are
  * required. All are called on the Raft thread. */
@@ -25,17 +34,15 @@ struct replica_addon {
     void (*on_frame)(struct replica *r, raft_id from, uint8_t type, const struct blob *payload);
     void (*on_message)(struct replica *r, const struct raft_message *message); /* before Raft */
 
-    /* These are described at their hooks. */
+    /* In both, r->state is the new state. */
     void (*batch_applied)(struct replica *r, const struct kv_batch *batch);
     void (*content_replaced)(struct replica *r);
+    /* Takes over the next entry to apply, which is a RESTORE, and reports it to Raft later. */
     void (*apply_restore)(struct replica *r, const struct raft_entry *entry);
     void (*view)(const struct replica *r, struct node_view *view);
+
+    bool (*answers[ADDON_QUESTIONS])(const struct replica *r);
     bool (*free_space)(struct replica *r);
-    bool (*is_freeing_space)(const struct replica *r);
-    bool (*blocks_writes)(const struct replica *r);
-    bool (*awaits_content)(const struct replica *r);
-    bool (*holds_applies)(const struct replica *r);
-    bool (*waits_for_view)(const struct replica *r);
     raft_index (*compaction_limit)(const struct replica *r);
 };
 
@@ -48,26 +55,10 @@ struct replica_addon {
         }                                                                                          \
     } while (0)
 
-/* hooks.c: events. In both of the first two, r->state is the new state. */
-void hooks__batch_applied(struct replica *r, const struct kv_batch *batch);
-void hooks__content_replaced(struct replica *r);
-/* An add-on takes over the next entry to apply, which is a RESTORE, and reports it to Raft later. */
-void hooks__apply_restore(struct replica *r, const struct raft_entry *entry);
-void hooks__view(const struct replica *r, struct node_view *view);
+/* Whether any add-on says yes. No answer is cached, because most can change within a turn. */
+bool hooks__ask(const struct replica *r, enum addon_question question);
 /* Has files removed, because something else lacks disk space. False: there are none. */
 bool hooks__free_space(struct replica *r);
-
-/* hooks.c: questions. No answer is cached, because most can change within a turn. */
-/* The log or the storage is full, and the removal of files may end that in a moment. */
-bool hooks__is_freeing_space(const struct replica *r);
-/* A restore is under way, and a leader must propose no command. */
-bool hooks__blocks_writes(const struct replica *r);
-/* The cluster begins with a restore, and must not serve yet. */
-bool hooks__awaits_content(const struct replica *r);
-/* No batch may be applied now. The add-on calls replica__retry_apply when that ends. */
-bool hooks__holds_applies(const struct replica *r);
-/* A storage that has only one view at a time has just refused one to an add-on. */
-bool hooks__waits_for_view(const struct replica *r);
 /* The last entry that a compaction may drop; UINT64_MAX: any. */
 raft_index hooks__compaction_limit(const struct replica *r);
 

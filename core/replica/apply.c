@@ -147,7 +147,7 @@ void apply__content_replaced(struct replica *r, const struct kv_state *state)
         r->storage_is_full = false;
     status__publish_header(r);
     lease__content_replaced(r);
-    hooks__content_replaced(r);
+    NOTIFY_ADDONS(r, content_replaced, r);
     if (r->state.is_v2)
         r->apply->look_us = 0;
 }
@@ -166,7 +166,7 @@ static void batch_applied(struct replica *r, struct apply_job *job)
     site_pass("apply.stored");
     lease__take_report(r, &job->deadlines);
     lease__batch_applied(r, &job->batch);
-    hooks__batch_applied(r, &job->batch);
+    NOTIFY_ADDONS(r, batch_applied, r, &job->batch);
     replica__answer_applied(r, &job->batch);
     site_pass("apply.answered");
     drop_entries(r);
@@ -232,7 +232,7 @@ void replica__apply(struct replica *r, raft_index first, raft_index last)
     while (first + count <= last && !replica__is_restore(raft_entry_at(r->raft, first + count)))
         count++;
     if (count == 0) {
-        hooks__apply_restore(r, raft_entry_at(r->raft, first));
+        NOTIFY_ADDONS(r, apply_restore, r, raft_entry_at(r->raft, first));
         return;
     }
     r->apply->is_part = first + count <= last;
@@ -255,7 +255,7 @@ void replica__apply(struct replica *r, raft_index first, raft_index last)
     site_pass("apply.committed");
     r->apply->is_applying = true;
     r->apply->applying_since_us = r->now_us;
-    if (hooks__holds_applies(r))
+    if (hooks__ask(r, ADDON_HOLDS_APPLIES))
         r->apply->retry_apply_us = r->now_us;
     else
         r->config.ops->apply(r->config.ctx, &r->apply->entries_job);
@@ -265,7 +265,7 @@ void replica__retry_apply(struct replica *r)
 {
     if (r->apply->retry_apply_us == 0 || r->apply->retry_apply_us > r->now_us || r->is_damaged)
         return;
-    if (hooks__holds_applies(r))
+    if (hooks__ask(r, ADDON_HOLDS_APPLIES))
         return;
     r->apply->retry_apply_us = 0;
     r->config.ops->apply(r->config.ctx, &r->apply->entries_job);

@@ -43,4 +43,14 @@ static inline void apply_job_take_deadlines(struct apply_job *job, struct kv_mac
         kv_machine_take_deadlines(machine, &job->deadlines);
 }
 
+/* On any thread.  Closes the view of an APPLY_PIN, if it is still open. */
+static inline void apply_job_close_view(struct apply_job *job)
+{
+    struct dkv_snapshot *view = job->view;
+
+    job->view = NULL;
+    if (view != NULL)
+        view->store->ops->snapshot_close(view);
+}
+
 #endif

@@ -1,4 +1,4 @@
-/* The services that every room needs. They call no room. */
+/* The services that every module needs. They call no module. */
 #include "replica/internal.h"
 
 #include <stdarg.h>
@@ -73,6 +73,25 @@ int replica__step(struct replica *r, struct raft_event *event)
     return status;
 }
 
+raft_index replica__propose_command(struct replica *r, struct blob *command)
+{
+    raft_index index = 0;
+    struct raft_event event = {.type = RAFT_PROPOSE};
+    struct raft_payload payload;
+
+    dkv_assert(r->role == RAFT_LEADER);
+    if (command == NULL)
+        return 0;
+    payload = (struct raft_payload){.data = command->bytes, .len = command->len, .owner = command};
+    event.propose.payloads = &payload;
+    event.propose.count = 1;
+    event.propose.first_out = &index;
+    if (replica__step(r, &event) != DKV_OK)
+        index = 0;
+    blob_unref(command);
+    return index;
+}
+
 struct replica_peer *replica__peer(struct replica *r, raft_id id)
 {
     for (size_t i = 0; i < r->peers_count; i++) {
@@ -107,4 +126,46 @@ bool replica_is_new(const struct replica *replica)
 
     raft_status(replica->raft, &status);
     return status.last == 0 && status.hard.cut_index == 0;
+}
+
+const char *replica__name_of(const struct replica *r, raft_id id)
+{
+    const struct replica_member *member = replica_member(r, id);
+
+    return member == NULL ? "" : member->name;
+}
+
+bool replica__can_reach(const struct replica *r, raft_id id)
+{
+    return id == r->config.self || r->config.ops->is_reachable(r->config.ctx, id);
+}
+
+const struct raft_peer_status *replica__progress(const struct raft_status *status, raft_id id)
+{
+    for (uint32_t i = 0; i < status->peers_count; i++) {
+        if (status->peers[i].id == id)
+            return &status->peers[i];
+    }
+    return NULL;
+}
+
+bool replica__is_in_contact(const struct replica *r, const struct raft_peer_status *progress)
+{
+    return replica__can_reach(r, progress->id) &&
+           r->now_us < progress->contact_us + 2 * r->config.election_us;
+}
+
+uint64_t replica__leader_contact_us(const struct replica *r)
+{
+    uint64_t heard_us = raft_leader_contact_us(r->raft);
+
+    return heard_us > r->led_until_us ? heard_us : r->led_until_us;
+}
+
+int replica__transfer_leadership(struct replica *r, const struct replica_peer *to)
+{
+    struct raft_event event = {.type = RAFT_TRANSFER};
+
+    event.transfer.target = to == NULL ? 0 : to->member.id;
+    return replica__step(r, &event);
 }

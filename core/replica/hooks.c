@@ -1,25 +1,5 @@
-/* The calls that the modules make to whichever add-ons the replica was opened with. */
+/* The questions that the modules ask of whichever add-ons the replica was opened with. */
 #include "replica/addon.h"
-
-void hooks__batch_applied(struct replica *r, const struct kv_batch *batch)
-{
-    NOTIFY_ADDONS(r, batch_applied, r, batch);
-}
-
-void hooks__content_replaced(struct replica *r)
-{
-    NOTIFY_ADDONS(r, content_replaced, r);
-}
-
-void hooks__apply_restore(struct replica *r, const struct raft_entry *entry)
-{
-    NOTIFY_ADDONS(r, apply_restore, r, entry);
-}
-
-void hooks__view(const struct replica *r, struct node_view *view)
-{
-    NOTIFY_ADDONS(r, view, r, view);
-}
 
 bool hooks__free_space(struct replica *r)
 {
@@ -30,46 +10,10 @@ bool hooks__free_space(struct replica *r)
     return false;
 }
 
-bool hooks__is_freeing_space(const struct replica *r)
+bool hooks__ask(const struct replica *r, enum addon_question question)
 {
     for (const struct replica_addon *const *at = r->addons; *at != NULL; at++) {
-        if ((*at)->is_freeing_space != NULL && (*at)->is_freeing_space(r))
-            return true;
-    }
-    return false;
-}
-
-bool hooks__blocks_writes(const struct replica *r)
-{
-    for (const struct replica_addon *const *at = r->addons; *at != NULL; at++) {
-        if ((*at)->blocks_writes != NULL && (*at)->blocks_writes(r))
-            return true;
-    }
-    return false;
-}
-
-bool hooks__awaits_content(const struct replica *r)
-{
-    for (const struct replica_addon *const *at = r->addons; *at != NULL; at++) {
-        if ((*at)->awaits_content != NULL && (*at)->awaits_content(r))
-            return true;
-    }
-    return false;
-}
-
-bool hooks__holds_applies(const struct replica *r)
-{
-    for (const struct replica_addon *const *at = r->addons; *at != NULL; at++) {
-        if ((*at)->holds_applies != NULL && (*at)->holds_applies(r))
-            return true;
-    }
-    return false;
-}
-
-bool hooks__waits_for_view(const struct replica *r)
-{
-    for (const struct replica_addon *const *at = r->addons; *at != NULL; at++) {
-        if ((*at)->waits_for_view != NULL && (*at)->waits_for_view(r))
+        if ((*at)->answers[question] != NULL && (*at)->answers[question](r))
             return true;
     }
     return false;

@@ -1,4 +1,4 @@
-/* Private to core/replica: what all its rooms share. A room is a folder that owns a part of the
+/* Private to core/replica: what all its modules share. A module is a folder that owns a part of the
  * state. Its state.h is private to it, and its api.h declares what the others may call. */
 #ifndef REPLICA_INTERNAL_H
 #define REPLICA_INTERNAL_H
@@ -44,7 +44,7 @@ struct replica_peer {
     raft_term wanted_term;
 };
 
-/* What several rooms read, and one opaque pointer for each room. State that only one room needs
+/* What several modules read, and one opaque pointer for each module. State that only one module needs
  * belongs in its state.h: tests/lint/check_replica.sh limits the number of fields here. */
 struct replica {
     struct replica_config config;
@@ -62,7 +62,7 @@ struct replica {
     struct replica_counters counters;
     uint64_t next_request_id; /* by which an answer of the leader finds a query or a change */
 
-    /* The start and the loop: start.c, replica.c and core.c. No room uses these. */
+    /* The start and the loop: start.c, replica.c and core.c. No module uses these. */
     bool begins_alone;         /* with this start: the others are lost for good */
     uint64_t held_until_us;    /* 0: it takes part in elections */
     uint64_t listens_until_us; /* replica_release ends the hold no earlier */
@@ -140,6 +140,19 @@ static inline struct decoder frame_decoder(const struct peer_frame *frame)
     return d;
 }
 
+static inline void *list_item(const struct list *head, struct list *link, size_t offset)
+{
+    return link == head ? NULL : (char *)link - offset;
+}
+
+/* Visits each `struct tag` in a list. The body may remove or free its item, but no other. */
+#define FOR_EACH(tag, item, head, member)                                                          \
+    for (struct tag *item = list_item(head, (head)->next, offsetof(struct tag, member)),           \
+                    *item##_next;                                                                  \
+         (item) != NULL &&                                                                         \
+         (item##_next = list_item(head, (item)->member.next, offsetof(struct tag, member)), true); \
+         (item) = item##_next)
+
 /* core.c */
 /* Runs `work` on the queue's thread. Before `done` follows on this one, job->is_busy is false again,
  * r->now_us is current, and a turn is due. `done` may be NULL. */
@@ -148,9 +161,21 @@ void replica__submit(struct replica *r, enum env_queue queue, struct replica_job
 void replica__fail(struct replica *r, int exit_code, const char *fmt, ...) DKV_PRINTF(3, 4);
 bool replica__send(struct replica *r, raft_id to, enum frame_type type, const struct buf *payload);
 uint64_t replica__now(struct replica *r);
-int replica__step(struct replica *r, struct raft_event *event);    /* fills in the time */
+int replica__step(struct replica *r, struct raft_event *event); /* fills in the time */
+/* Takes the command, which may be NULL.  Returns its index, or 0 if it was not proposed. */
+raft_index replica__propose_command(struct replica *r, struct blob *command);
 bool replica__is_alone(const struct replica_config *config);       /* nobody else has its data */
 struct replica_peer *replica__peer(struct replica *r, raft_id id); /* NULL if unknown */
+const char *replica__name_of(const struct replica *r, raft_id id); /* "" if unknown */
+bool replica__can_reach(const struct replica *r,
+                        raft_id id); /* It is connected, or is this node. */
+/* NULL for this node, and unless it leads. */
+const struct raft_peer_status *replica__progress(const struct raft_status *status, raft_id id);
+/* The follower is connected, and has answered lately. */
+bool replica__is_in_contact(const struct replica *r, const struct raft_peer_status *progress);
+/* When this node last heard a leader, or was one; 0: never. */
+uint64_t replica__leader_contact_us(const struct replica *r);
+int replica__transfer_leadership(struct replica *r, const struct replica_peer *to); /* NULL: any */
 
 /* The content is missing, corrupted or being replaced, so no decision may depend on r->state. */
 static inline bool replica__lacks_valid_state(const struct replica *r)

@@ -179,19 +179,11 @@ raft_index replica__first_fetched(const struct replica *r)
 {
     raft_index first = UINT64_MAX;
 
-    for (const struct list *at = r->log->fetches.next; at != &r->log->fetches; at = at->next) {
-        const struct fetch *f = container_of(at, struct fetch, link);
-
+    FOR_EACH (fetch, f, &r->log->fetches, link) {
         if (f->read.first < first)
             first = f->read.first;
     }
     return first;
-}
-
-void replica__reset_log(struct replica *r, raft_index index, raft_term term, const void *members,
-                        uint32_t members_len)
-{
-    wal_submit_reset(r->wal, index, term, members, members_len);
 }
 
 bool replica_quiesce(struct replica *replica)

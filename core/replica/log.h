@@ -9,8 +9,5 @@ void replica__close_log(struct replica *r);
 void replica__log(struct replica *r, const struct raft_output *out);
 void replica__fetch(struct replica *r, const struct raft_want_fetch *want);
 raft_index replica__first_fetched(const struct replica *r); /* UINT64_MAX: nothing is */
-/* The log begins anew after index; replica__log_was_reset follows when that is durable. */
-void replica__reset_log(struct replica *r, raft_index index, raft_term term, const void *members,
-                        uint32_t members_len);
 
 #endif

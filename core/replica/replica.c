@@ -54,9 +54,6 @@ static void send_messages(struct replica *r, const struct raft_output *out)
 
 static void log_role(struct replica *r, const struct raft_output *out)
 {
-    const struct replica_peer *leader = replica__peer(r, out->leader);
-    const char *name = leader == NULL ? "" : leader->member.name;
-
     if (out->role == RAFT_LEADER && r->role != RAFT_LEADER)
         log_info("raft", "raft.elected", "this node leads now", LOG_U64("term", out->term),
                  LOG_STR("why", raft_why_text(out->why)), LOG_END);
@@ -65,7 +62,7 @@ static void log_role(struct replica *r, const struct raft_output *out)
                  LOG_U64("term", out->term), LOG_STR("why", raft_why_text(out->why)), LOG_END);
     else if (out->leader != r->leader && out->leader != 0)
         log_info("raft", "raft.leader_found", "following a leader", LOG_U64("term", out->term),
-                 LOG_STR("leader", name), LOG_END);
+                 LOG_STR("leader", replica__name_of(r, out->leader)), LOG_END);
     else if (out->leader == 0 && r->leader != 0)
         log_warn("raft", "raft.leader_lost", "the leader is gone", LOG_U64("term", out->term),
                  LOG_STR("why", raft_why_text(out->why)), LOG_END);
@@ -277,7 +274,6 @@ uint64_t replica_deadline_us(const struct replica *replica)
 
 bool replica_resign(struct replica *replica)
 {
-    struct raft_event event = {.type = RAFT_TRANSFER};
     const struct replica_peer *heir;
 
     (void)replica__now(replica);
@@ -289,8 +285,7 @@ bool replica_resign(struct replica *replica)
             return true;
         replica->is_resigning = true;
         heir = replica__find_heir(replica, status__can_succeed_at_stop);
-        event.transfer.target = heir == NULL ? 0 : heir->member.id;
-        if (replica__step(replica, &event) != DKV_OK)
+        if (replica__transfer_leadership(replica, heir) != DKV_OK)
             return true; /* nobody to hand over to */
     }
     /* Peers that do not know of the next leader yet still send their writes here, and must hear

@@ -12,7 +12,8 @@ bool replica__is_full(const struct replica *r)
 
 bool replica__takes_values(const struct replica *r)
 {
-    return (!replica__is_full(r) && r->refuses_values == NULL) || hooks__is_freeing_space(r);
+    return (!replica__is_full(r) && r->refuses_values == NULL) ||
+           hooks__ask(r, ADDON_IS_FREEING_SPACE);
 }
 
 /* Only those that can be reached count. */
@@ -31,8 +32,7 @@ static struct voters count_voters(const struct replica *r, bool is_for_deletes)
 
         if (is_for_deletes)
             is_full = is_self ? wal_is_exhausted(r->wal) : peer->is_exhausted;
-        if (peer->member.is_learner ||
-            (!is_self && !r->config.ops->is_reachable(r->config.ctx, peer->member.id)))
+        if (peer->member.is_learner || !replica__can_reach(r, peer->member.id))
             continue;
         if (is_full)
             voters.full++;
@@ -93,8 +93,7 @@ bool replica__has_transfer_target(const struct replica *r)
         const struct replica_peer *peer = &r->peers[i];
 
         if (peer->member.id != r->config.self && !peer->member.is_learner &&
-            replica__can_store_and_apply(peer) &&
-            r->config.ops->is_reachable(r->config.ctx, peer->member.id))
+            replica__can_store_and_apply(peer) && replica__can_reach(r, peer->member.id))
             return true;
     }
     return false;

@@ -310,10 +310,10 @@ static void begin_log_after_storage(struct replica *r, const struct wal_recovery
     if (recovery->configs_count > 0) {
         const struct raft_entry *newest = &recovery->configs[recovery->configs_count - 1];
 
-        replica__reset_log(r, r->state.index, r->state.term, newest->data, newest->len);
+        wal_submit_reset(r->wal, r->state.index, r->state.term, newest->data, newest->len);
     } else {
-        replica__reset_log(r, r->state.index, r->state.term, recovery->base_data,
-                           recovery->base_data_len);
+        wal_submit_reset(r->wal, r->state.index, r->state.term, recovery->base_data,
+                         recovery->base_data_len);
     }
 }
 

@@ -15,7 +15,6 @@ static inline bool snapshot__is_cancelled(const atomic_bool *is_cancelled)
 enum {
     SNAPSHOT__HEADER_FIXED = 8 + 2 + 2 + 4 + 16 + 8 * 5 + 4 + 4,
     SNAPSHOT__CHUNK_HEADER = 16,
-    SNAPSHOT__RECORD_HEADER = 8,
     SNAPSHOT__END = 32,
     SNAPSHOT__CHUNK_TARGET = 256 << 10,
     SNAPSHOT__CHUNK_MAX = 32 << 20 /* one record of the largest value, with room */

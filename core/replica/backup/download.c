@@ -80,7 +80,7 @@ static void work(struct replica_job *job)
         d->status = kv_export_step(&d->source.export, d->source.pin.view,
                                    2 * (size_t)d->replica->config.chunk_bytes, &d->piece, &d->err);
     if (d->is_closing || d->status != DKV_PENDING)
-        source__close_view(&d->source);
+        apply_job_close_view(&d->source.pin);
 }
 
 static void hand_over(struct backup_download *d)

@@ -2,40 +2,15 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #include "base/assert.h"
 
 #define DIGITS "0123456789"
 
-enum { DAY_S = 24 * 60 * 60, TIME_TEXT = sizeof("20270131T235959Z"), REVISION_DIGITS_MAX = 19 };
+enum { TIME_TEXT = sizeof("20270131T235959Z"), REVISION_DIGITS_MAX = 19 };
 
-/* --- times in names; the C library's calendar is not available to pure code --- */
-
-static unsigned days_of_month(unsigned year, unsigned month)
-{
-    static const uint8_t days[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
-    bool is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-
-    dkv_assert(month >= 1 && month <= 12);
-    return days[month - 1] + (month == 2 && is_leap ? 1u : 0u);
-}
-
-static void next_month(unsigned *year, unsigned *month)
-{
-    *year += *month / 12;
-    *month = *month % 12 + 1;
-}
-
-static void format_time(uint64_t time_s, char *to, size_t size)
-{
-    unsigned year = 1970, month = 1, second = (unsigned)(time_s % DAY_S);
-    uint64_t day = time_s / DAY_S;
-
-    for (; day >= days_of_month(year, month); next_month(&year, &month))
-        day -= days_of_month(year, month);
-    (void)snprintf(to, size, "%04u%02u%02uT%02u%02u%02uZ", year, month, (unsigned)day + 1,
-                   second / 3600, second / 60 % 60, second % 60);
-}
+/* --- times in names --- */
 
 static uint64_t number_at(const char *text, size_t digits)
 {
@@ -48,13 +23,15 @@ static uint64_t number_at(const char *text, size_t digits)
 
 static uint64_t parse_time(const char *text)
 {
-    uint64_t months = number_at(text, 4) * 12 + number_at(text + 4, 2);
-    uint64_t day = number_at(text + 6, 2), days = day > 0 ? day - 1 : 0;
+    struct tm tm = {.tm_year = (int)number_at(text, 4) - 1900,
+                    .tm_mon = (int)number_at(text + 4, 2) - 1,
+                    .tm_mday = (int)number_at(text + 6, 2),
+                    .tm_hour = (int)number_at(text + 9, 2),
+                    .tm_min = (int)number_at(text + 11, 2),
+                    .tm_sec = (int)number_at(text + 13, 2)};
+    time_t time_s = timegm(&tm);
 
-    for (unsigned year = 1970, month = 1; year * 12 + month < months; next_month(&year, &month))
-        days += days_of_month(year, month);
-    return days * DAY_S + number_at(text + 9, 2) * 3600 + number_at(text + 11, 2) * 60 +
-           number_at(text + 13, 2);
+    return time_s > 0 ? (uint64_t)time_s : 0;
 }
 
 /* --- the backup directory --- */
@@ -71,9 +48,12 @@ void folder__set_prefix(struct backup_folder *folder, const char *cluster, const
 void folder__name(const struct backup_folder *folder, const struct kv_backup_info *info,
                   bool is_replaced_content, char name_out[BACKUP_NAME_MAX])
 {
-    char time[64];
+    time_t time_s = (time_t)info->time_s;
+    struct tm tm;
+    char time[64] = "";
 
-    format_time(info->time_s, time, sizeof(time));
+    if (gmtime_r(&time_s, &tm) != NULL)
+        (void)strftime(time, sizeof(time), "%Y%m%dT%H%M%SZ", &tm);
     (void)snprintf(name_out, BACKUP_NAME_MAX, "%s%.16s-%s-r%llu%s.backup", folder->prefix, time,
                    folder->owner, (unsigned long long)info->revision,
                    is_replaced_content ? ".replaced" : "");

@@ -1,4 +1,4 @@
-/* The names of the files of this room.
+/* The names of the files of this module.
  *
  *   backup.dir/CLUSTER-NODE-TIME-OWNER-rREVISION.backup           from the schedule
  *   backup.dir/CLUSTER-NODE-TIME-OWNER-rREVISION.replaced.backup  from before a restore; kept

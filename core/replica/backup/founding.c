@@ -118,8 +118,7 @@ static bool is_coordinator(const struct replica *r)
     for (size_t i = 0; i < r->peers_count; i++) {
         raft_id id = r->peers[i].member.id;
 
-        if (id < r->config.self && identity__has_backup(r, id) &&
-            r->config.ops->is_reachable(r->config.ctx, id))
+        if (id < r->config.self && identity__has_backup(r, id) && replica__can_reach(r, id))
             return false;
     }
     return identity__has_backup(r, r->config.self);

@@ -5,7 +5,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/assert.h"
 #include "base/blob.h"
@@ -269,12 +268,8 @@ static void start_loading(struct replica *r)
     struct backup_install *in = &r->backup->install;
 
     in->is_loading = true;
-    in->load = (struct apply_job){.kind = APPLY_RESTORE,
-                                  .done = on_loaded,
-                                  .owner = r,
-                                  .is_cancelled = snapshot__stop_flag(r)};
-    snapshot__path(in->load.path, &(struct snapshot_file){in->entry.index, in->entry.term});
-    r->config.ops->apply(r->config.ctx, &in->load);
+    snapshot__restore(r, &(struct snapshot_file){in->entry.index, in->entry.term}, &in->load,
+                      on_loaded);
 }
 
 /* --- the next step --- */

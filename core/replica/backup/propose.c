@@ -13,17 +13,21 @@
 #include "replica/members/api.h"
 #include "replica/space.h"
 
+bool propose__is_holder(const struct backup_order *order, raft_id id)
+{
+    for (uint32_t i = 0; i < order->holders_count; i++) {
+        if (order->holders[i] == id)
+            return true;
+    }
+    return false;
+}
+
 bool propose__has_majority(struct replica *r, const struct backup_order *order)
 {
     size_t count = 0;
 
-    for (size_t i = 0; i < r->peers_count; i++) {
-        bool holds = false;
-
-        for (uint32_t k = 0; k < order->holders_count; k++)
-            holds = holds || order->holders[k] == r->peers[i].member.id;
-        count += holds && !r->peers[i].member.is_learner;
-    }
+    for (size_t i = 0; i < r->peers_count; i++)
+        count += !r->peers[i].member.is_learner && propose__is_holder(order, r->peers[i].member.id);
     return 2 * count > r->voters_count;
 }
 
@@ -82,8 +86,7 @@ void propose__on_order(struct replica *r, raft_id from, const struct backup_orde
     frames__send_outcome(r, from, &(struct backup_outcome){.id = order->id, .status = DKV_PENDING});
 }
 
-/* Gives up, and returns true, if the entry must not be proposed. */
-static bool objects(struct replica *r)
+static void give_up_if_impossible(struct replica *r)
 {
     const struct backup_proposal *p = &r->backup->proposal;
     struct request tokens = {.tokens_revision = p->order.tokens_revision};
@@ -106,7 +109,6 @@ static bool objects(struct replica *r)
     else if (p->phase != PROPOSAL_SAVING && r->now_us > p->deadline_us)
         give_up(r, BACKUP_EREFUSED,
                 "the leader has not finished earlier writes or a change of members in time");
-    return p->phase == PROPOSAL_NONE;
 }
 
 bool propose__is_drained(const struct replica *r)
@@ -153,7 +155,7 @@ static struct blob *encode(struct replica *r)
         restore.tokens = (struct dkv_slice){tokens->data, tokens->len};
     if (!p->order.is_founding) {
         (void)snprintf(restore.node, sizeof(restore.node), "%s",
-                       backup__name_of(r, r->config.self));
+                       replica__name_of(r, r->config.self));
         saver__path(r, p->saver.name, restore.path);
     }
     return kv_restore_encode(&restore);
@@ -162,10 +164,7 @@ static struct blob *encode(struct replica *r)
 static void propose(struct replica *r)
 {
     struct backup_proposal *p = &r->backup->proposal;
-    struct raft_event event = {.type = RAFT_PROPOSE};
-    struct raft_payload payload;
     struct blob *command;
-    raft_term term = 0;
 
     if (!p->order.is_founding &&
         kv_state_mark(&r->state) != kv_state_mark(&p->saver.source.export.state)) {
@@ -178,17 +177,12 @@ static void propose(struct replica *r)
     /* The backup may hold what release 0.3 cannot read. */
     if (members__read_by_all(r) >= KV_COMMAND_VERSION_4)
         kv_command_require_version_4(command);
-    payload = (struct raft_payload){.data = command->bytes, .len = command->len, .owner = command};
-    event.propose.payloads = &payload;
-    event.propose.count = 1;
-    event.propose.first_out = &p->index;
-    event.propose.term_out = &term;
-    if (replica__step(r, &event) == DKV_OK) {
-        dkv_assert(term == p->order.term);
+    p->index = replica__propose_command(r, command);
+    if (p->index != 0) {
+        dkv_assert(raft_term_at(r->raft, p->index) == p->order.term);
         p->phase = PROPOSAL_MADE;
         p->made_id = p->order.id;
     }
-    blob_unref(command);
 }
 
 static void await_saver(struct replica *r)
@@ -211,7 +205,7 @@ static void await_saver(struct replica *r)
     }
     (void)snprintf(why, sizeof(why),
                    "the leader %.40s cannot save the present content in its backup.dir: %.190s",
-                   backup__name_of(r, r->config.self), p->saver.err.text);
+                   replica__name_of(r, r->config.self), p->saver.err.text);
     give_up(r, backup__client_status(status), why);
 }
 
@@ -230,7 +224,8 @@ void propose__turn(struct replica *r)
         give_up(r, BACKUP_EREFUSED, "the leader has changed; try again");
         return;
     }
-    if (objects(r) || p->phase == PROPOSAL_SAVING || !propose__is_drained(r))
+    give_up_if_impossible(r);
+    if (p->phase == PROPOSAL_NONE || p->phase == PROPOSAL_SAVING || !propose__is_drained(r))
         return;
     /* A cluster that is being founded has nothing to save. */
     if (p->phase == PROPOSAL_SAVED || p->order.is_founding) {

@@ -27,7 +27,7 @@ struct backup_folder saver__folder(struct replica *r)
         (void)snprintf(identity, sizeof(identity), "%012llx", (unsigned long long)c->incarnation);
     (void)snprintf(folder.owner, sizeof(folder.owner), "%.*s", BACKUP_OWNER_LEN, identity);
     folder__set_prefix(&folder, c->cluster_name == NULL ? "dkv" : c->cluster_name,
-                       backup__name_of(r, c->self));
+                       replica__name_of(r, c->self));
     return folder;
 }
 
@@ -151,13 +151,13 @@ static void work(struct replica_job *job)
 
     s->status = saver__open_folder(job->replica, &s->folder, &s->err);
     if (s->status != DKV_OK) {
-        source__close_view(&s->source);
+        apply_job_close_view(&s->source.pin);
         return;
     }
     (void)snprintf(temporary, sizeof(temporary), "%s/%s%s-%s.tmp", s->folder.dir, s->folder.prefix,
                    s->folder.owner, s->is_replaced_content ? "replaced" : "scheduled");
     s->status = write_file(s, temporary);
-    source__close_view(&s->source);
+    apply_job_close_view(&s->source.pin);
     /* This file may have taken the room that the restore has counted on. */
     if (s->status == DKV_OK && s->is_replaced_content)
         s->status = backup__check_room(job->replica, &s->incoming, 0, &s->err);
@@ -174,7 +174,7 @@ static void work_on_copy(struct replica_job *job)
 
     s->folder = (struct backup_folder){.fs = job->replica->env->fs, .dir = BACKUP_WORK_DIR};
     s->status = write_file(s, s->copy_path);
-    source__close_view(&s->source);
+    apply_job_close_view(&s->source.pin);
 }
 
 /* --- the raft thread --- */

@@ -25,7 +25,7 @@ static void describe(struct replica *r, struct kv_export *export, const struct k
     memcpy(info->cluster_id, r->config.cluster_id, sizeof(info->cluster_id));
     (void)snprintf(info->cluster, sizeof(info->cluster), "%s",
                    r->config.cluster_name == NULL ? "" : r->config.cluster_name);
-    (void)snprintf(info->node, sizeof(info->node), "%s", backup__name_of(r, r->config.self));
+    (void)snprintf(info->node, sizeof(info->node), "%s", replica__name_of(r, r->config.self));
     info->time_s = backup__time_s(r);
     info->revision = kv_state_revision(state);
     info->clock_ms = state->clock_ms;
@@ -69,13 +69,4 @@ int source__pin(struct replica *r, struct backup_source *source, struct dkv_erro
     source->pin = (struct apply_job){.kind = APPLY_PIN, .done = on_pinned, .owner = r};
     r->config.ops->apply(r->config.ctx, &source->pin);
     return DKV_PENDING;
-}
-
-void source__close_view(struct backup_source *source)
-{
-    struct dkv_snapshot *view = source->pin.view;
-
-    source->pin.view = NULL;
-    if (view != NULL)
-        view->store->ops->snapshot_close(view);
 }

@@ -11,7 +11,6 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "base/error.h"
 #include "base/file.h"
 
 /* --- the coordinator --- */
@@ -120,8 +119,7 @@ bool spread__is_over(struct replica *r)
         const struct backup_target *t = &c->targets[i];
 
         if (t->acked < c->info.bytes && t->refusal.status == DKV_OK &&
-            r->now_us < t->progress_us + SILENCE_US &&
-            r->config.ops->is_reachable(r->config.ctx, t->id))
+            r->now_us < t->progress_us + SILENCE_US && replica__can_reach(r, t->id))
             return false;
     }
     return true;

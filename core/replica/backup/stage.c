@@ -2,7 +2,6 @@
  * it is complete and synced. Every node does that by itself, with its own limits. */
 #include "replica/backup/state.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "base/assert.h"

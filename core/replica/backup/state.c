@@ -51,10 +51,10 @@ static void backup__leave_storage(struct replica *r)
     struct backup_state *b = r->backup;
 
     for (size_t i = 0; i < DOWNLOADS_MAX; i++)
-        source__close_view(&b->downloads[i].source);
-    source__close_view(&b->copier.source);
-    source__close_view(&b->schedule.saver.source);
-    source__close_view(&b->proposal.saver.source);
+        apply_job_close_view(&b->downloads[i].source.pin);
+    apply_job_close_view(&b->copier.source.pin);
+    apply_job_close_view(&b->schedule.saver.source.pin);
+    apply_job_close_view(&b->proposal.saver.source.pin);
 }
 
 static void backup__close(struct replica *r)
@@ -198,9 +198,9 @@ const struct replica_addon backup__addon = {
     .on_frame = backup__on_frame,
     .apply_restore = install__take,
     .view = backup__view,
-    .blocks_writes = backup__blocks_writes,
-    .awaits_content = backup__awaits_content,
-    .waits_for_view = backup__waits_for_view,
+    .answers[ADDON_BLOCKS_WRITES] = backup__blocks_writes,
+    .answers[ADDON_AWAITS_CONTENT] = backup__awaits_content,
+    .answers[ADDON_WAITS_FOR_VIEW] = backup__waits_for_view,
 };
 
 /* --- for the other files of this folder --- */
@@ -232,13 +232,6 @@ uint64_t backup__time_us(const struct replica *r)
 uint64_t backup__time_s(const struct replica *r)
 {
     return backup__time_us(r) / SECONDS(1);
-}
-
-const char *backup__name_of(struct replica *r, raft_id id)
-{
-    const struct replica_peer *peer = replica__peer(r, id);
-
-    return peer == NULL ? "" : peer->member.name;
 }
 
 uint64_t backup__new_id(struct replica *r)

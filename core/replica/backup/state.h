@@ -264,7 +264,6 @@ void backup__answer(struct request_backup *request, int status, const char *why)
 int backup__check_room(const struct replica *r, const struct kv_footprint *content,
                        uint64_t unwritten_bytes, struct dkv_error *err);
 uint64_t backup__time_s(const struct replica *r);
-const char *backup__name_of(struct replica *r, raft_id id);
 uint64_t backup__new_id(struct replica *r);
 /* The status that a client gets for one of a disk or a storage. */
 int backup__client_status(int status);
@@ -273,7 +272,6 @@ int backup__client_status(int status);
 void source__begin(struct replica *r, struct backup_source *source);
 /* Call it in each turn while it says DKV_PENDING. With DKV_OK, source->pin.view is open. */
 int source__pin(struct replica *r, struct backup_source *source, struct dkv_error *err);
-void source__close_view(struct backup_source *source);
 
 /* download.c */
 void download__ask(struct replica *r, struct request_backup *request);
@@ -339,6 +337,7 @@ void spread__on_ack(struct replica *r, raft_id from, const struct blob *payload)
 void spread__on_drop(struct replica *r, const struct blob *payload);
 
 /* propose.c */
+bool propose__is_holder(const struct backup_order *order, raft_id id);
 bool propose__has_majority(struct replica *r, const struct backup_order *order);
 /* DKV_OK if all members can read a RESTORE, and this cluster takes writes. */
 int propose__check_cluster(const struct replica *r);

@@ -104,7 +104,7 @@ static void end_at_member(struct replica *r, raft_id member, int status, const c
 {
     char why[BACKUP_WHY_MAX + MEMBER_NAME_MAX + 16];
 
-    (void)snprintf(why, sizeof(why), "node %s: %.299s", backup__name_of(r, member), cause);
+    (void)snprintf(why, sizeof(why), "node %s: %.299s", replica__name_of(r, member), cause);
     upload__end(r, status, why);
 }
 
@@ -156,15 +156,6 @@ static struct backup_order make_order(struct replica *r)
     return order;
 }
 
-static bool is_holder(const struct backup_order *order, raft_id id)
-{
-    for (uint32_t i = 0; i < order->holders_count; i++) {
-        if (order->holders[i] == id)
-            return true;
-    }
-    return false;
-}
-
 /* A member whose limits or disk are too small could not load a snapshot of the new content either. */
 static const struct backup_target *find_objection(const struct backup_coordinator *c,
                                                   bool is_any_enough)
@@ -199,11 +190,11 @@ static void order_when_spread(struct replica *r)
         return;
     }
     order = make_order(r);
-    is_enough = propose__has_majority(r, &order) && is_holder(&order, r->leader);
+    is_enough = propose__has_majority(r, &order) && propose__is_holder(&order, r->leader);
     objection = find_objection(c, is_founding(r) || (!is_enough && r->leader != 0));
     if (objection != NULL) {
         refuse_for(r, objection);
-    } else if (is_enough && !replica__lacks_valid_state(r) && !r->is_restoring) {
+    } else if (is_enough && !replica__lacks_valid_state(r)) {
         c->phase = RESTORE_ORDERED;
         c->leader = r->leader;
         c->term = r->term;
@@ -228,7 +219,7 @@ static void await_entry(struct replica *r)
     if (install__is_active(r))
         c->heard_us = r->now_us;
     /* A snapshot does not show which entries it stands for. */
-    if (replica__lacks_valid_state(r) || r->is_restoring) {
+    if (replica__lacks_valid_state(r)) {
         upload__end(r, DKV_EUNCERTAIN, "this node gets its content from the leader");
     } else if (r->state.term > c->term) {
         upload__end(r, BACKUP_EREFUSED, "the leader has changed; try again");

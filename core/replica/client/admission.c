@@ -34,10 +34,7 @@ static bool may_use_reserve(const struct request_write *write)
 
 static void refuse_for_space(struct replica *r, bool has_reserve)
 {
-    for (struct list *at = r->client->writes_new.next; at != &r->client->writes_new;) {
-        struct request_write *write = write_at(at);
-
-        at = at->next;
+    FOR_EACH (request_write, write, &r->client->writes_new, head.link) {
         if (!has_reserve || !may_use_reserve(write))
             replica__fail_write(r, write, DKV_ENOSPC);
     }
@@ -69,9 +66,8 @@ static bool lacks_log_space(const struct replica *r)
 {
     uint64_t claimed = 0;
 
-    for (struct list *at = r->client->writes_new.next; at != &r->client->writes_new;
-         at = at->next) {
-        if (!claim_log_space(r, write_at(at), &claimed))
+    FOR_EACH (request_write, write, &r->client->writes_new, head.link) {
+        if (!claim_log_space(r, write, &claimed))
             return true;
     }
     return false;
@@ -87,7 +83,8 @@ static bool waits_for_identity(const struct replica *r)
 bool client__holds_all_writes(const struct replica *r)
 {
     return replica__lacks_valid_state(r) || waits_for_identity(r) || replica_is_fenced(r) ||
-           hooks__blocks_writes(r) || hooks__awaits_content(r) || hooks__is_freeing_space(r);
+           hooks__ask(r, ADDON_BLOCKS_WRITES) || hooks__ask(r, ADDON_AWAITS_CONTENT) ||
+           hooks__ask(r, ADDON_IS_FREEING_SPACE);
 }
 
 enum { HELLOS_WAIT_US = 2 * 1000 * 1000 };
@@ -109,9 +106,8 @@ static bool waits_for_state(const struct replica *r)
     if (r->state.term == r->term && !waits_for_hellos(r))
         return false;
     readable = members__read_by_all(r);
-    for (struct list *at = r->client->writes_new.next; at != &r->client->writes_new;
-         at = at->next) {
-        unsigned version = version_of(write_at(at));
+    FOR_EACH (request_write, write, &r->client->writes_new, head.link) {
+        unsigned version = version_of(write);
 
         if (version > readable && version >= KV_COMMAND_VERSION_TXN &&
             version <= r->config.entry_version)
@@ -125,9 +121,8 @@ static bool waits_for_releases(const struct replica *r)
 {
     if (r->now_us >= r->leader_since_us + HELLOS_WAIT_US || members__knows_releases(r))
         return false;
-    for (struct list *at = r->client->writes_new.next; at != &r->client->writes_new;
-         at = at->next) {
-        if (wal_exceeds_segment(r->wal, write_at(at)->command->len))
+    FOR_EACH (request_write, write, &r->client->writes_new, head.link) {
+        if (wal_exceeds_segment(r->wal, write->command->len))
             return true;
     }
     return false;
@@ -212,11 +207,9 @@ static void admit_each(struct replica *r, bool *sets_deadlines)
     unsigned readable = members__read_by_all(r);
     uint64_t claimed_bytes = 0;
 
-    for (struct list *at = r->client->writes_new.next; at != &r->client->writes_new;) {
-        struct request_write *write = write_at(at);
+    FOR_EACH (request_write, write, &r->client->writes_new, head.link) {
         int status = DKV_OK;
 
-        at = at->next;
         if (readable >= KV_COMMAND_VERSION_4 && !r->state.needs_version_4)
             mark_if_large(r, write->command);
         if (needs_upgrade(r, write, readable))
@@ -233,7 +226,8 @@ static void admit_each(struct replica *r, bool *sets_deadlines)
 /* Until a new leader has applied its log, the founding restore may be in there. */
 static bool is_restoring(const struct replica *r)
 {
-    return hooks__blocks_writes(r) || (hooks__awaits_content(r) && r->state.term == r->term);
+    return hooks__ask(r, ADDON_BLOCKS_WRITES) ||
+           (hooks__ask(r, ADDON_AWAITS_CONTENT) && r->state.term == r->term);
 }
 
 bool client__admit_writes(struct replica *r, bool *sets_deadlines_out)
@@ -243,7 +237,7 @@ bool client__admit_writes(struct replica *r, bool *sets_deadlines_out)
     while (is_restoring(r) && !list_is_empty(&r->client->writes_new))
         replica__fail_write(r, write_at(r->client->writes_new.next), REQUEST_ERESTORING);
     replica__refuse_outdated(r);
-    if (hooks__is_freeing_space(r) || (lacks_log_space(r) && hooks__free_space(r)))
+    if (hooks__ask(r, ADDON_IS_FREEING_SPACE) || (lacks_log_space(r) && hooks__free_space(r)))
         return false;
     if (replica__lacks_space(r))
         refuse_for_space(r, has_reserve(r));

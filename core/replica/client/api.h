@@ -1,4 +1,4 @@
-/* The client room owns the writes and the read barriers that this node has accepted, until they are
+/* The client module owns the writes and the read barriers that this node has accepted, until they are
  * answered, and the revisions of the token table by which a leader refuses revoked tokens. */
 #ifndef REPLICA_CLIENT_API_H
 #define REPLICA_CLIENT_API_H

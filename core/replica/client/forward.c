@@ -189,12 +189,7 @@ static void relay(struct replica *r)
 /* A write has at most one hop: what a peer sent here and cannot be proposed here goes back. */
 static void return_remote(struct replica *r)
 {
-    struct list *at = r->client->writes_new.next;
-
-    while (at != &r->client->writes_new) {
-        struct request_write *write = container_of(at, struct request_write, head.link);
-
-        at = at->next;
+    FOR_EACH (request_write, write, &r->client->writes_new, head.link) {
         if (write->is_relayed)
             replica__fail_write(r, write, DKV_EUNAVAIL);
     }
@@ -284,8 +279,8 @@ bool client__awaits_results(const struct replica *r, raft_id peer)
 {
     const struct list *relayed = &r->client->writes_relayed;
 
-    for (const struct list *at = relayed->next; at != relayed; at = at->next) {
-        if (container_of(at, struct request_write, head.link)->relayed_to == peer)
+    FOR_EACH (request_write, write, relayed, head.link) {
+        if (write->relayed_to == peer)
             return true;
     }
     return false;
@@ -304,10 +299,7 @@ void replica__leader_changed(struct replica *r)
         leader->lacks_content = leader->has_damage = false; /* it says so if it does */
     r->client->refused_by = 0;
     r->client->reads_pause_us = 0;
-    for (struct list *at = r->client->writes_relayed.next; at != &r->client->writes_relayed;
-         at = at->next) {
-        struct request_write *write = container_of(at, struct request_write, head.link);
-
+    FOR_EACH (request_write, write, &r->client->writes_relayed, head.link) {
         if (write->relayed_to != r->leader && write->head.deadline_us > patience_us)
             write->head.deadline_us = patience_us;
     }
@@ -316,27 +308,8 @@ void replica__leader_changed(struct replica *r)
 /* What was on its way may have arrived and been done, or not. */
 void replica__relay_lost(struct replica *r, raft_id peer)
 {
-    struct list *at = r->client->writes_relayed.next;
-
-    while (at != &r->client->writes_relayed) {
-        struct request_write *write = container_of(at, struct request_write, head.link);
-
-        at = at->next;
+    FOR_EACH (request_write, write, &r->client->writes_relayed, head.link) {
         if (write->relayed_to == peer)
-            replica__fail_write(r, write, DKV_EUNCERTAIN);
-    }
-}
-
-/* Not in the order of their deadlines: see replica__leader_changed. */
-void replica__expire_forwarded(struct replica *r, uint64_t now_us)
-{
-    struct list *at = r->client->writes_relayed.next;
-
-    while (at != &r->client->writes_relayed) {
-        struct request_write *write = container_of(at, struct request_write, head.link);
-
-        at = at->next;
-        if (write->head.deadline_us <= now_us)
             replica__fail_write(r, write, DKV_EUNCERTAIN);
     }
 }

@@ -25,7 +25,7 @@ static bool is_fenced_off(const struct replica *r, const struct request_barrier 
 /* A follower may learn of a fence only from the entries that the barrier waits for. */
 static void pass(const struct replica *r, struct request_barrier *barrier)
 {
-    if (hooks__awaits_content(r)) {
+    if (hooks__ask(r, ADDON_AWAITS_CONTENT)) {
         complete(barrier, REQUEST_ERESTORING);
         return;
     }
@@ -36,12 +36,7 @@ static void pass(const struct replica *r, struct request_barrier *barrier)
 
 static void refuse_fenced(struct replica *r)
 {
-    struct list *at = r->client->barriers_new.next;
-
-    while (at != &r->client->barriers_new) {
-        struct request_barrier *barrier = container_of(at, struct request_barrier, head.link);
-
-        at = at->next;
+    FOR_EACH (request_barrier, barrier, &r->client->barriers_new, head.link) {
         if (is_fenced_off(r, barrier))
             complete(barrier, REQUEST_EFENCED);
     }
@@ -60,12 +55,7 @@ void replica__ask_barrier(struct replica *r, struct request_barrier *barrier)
 
 static void expire(struct list *barriers, uint64_t now_us, int status)
 {
-    struct list *at = barriers->next;
-
-    while (at != barriers) {
-        struct request_barrier *barrier = container_of(at, struct request_barrier, head.link);
-
-        at = at->next;
+    FOR_EACH (request_barrier, barrier, barriers, head.link) {
         if (barrier->head.deadline_us <= now_us)
             complete(barrier, status);
     }
@@ -99,9 +89,7 @@ void replica__ask_reads(struct replica *r)
 
 static struct read_batch *take_batch(struct replica *r, uint64_t id)
 {
-    for (struct list *at = r->client->batches.next; at != &r->client->batches; at = at->next) {
-        struct read_batch *batch = container_of(at, struct read_batch, link);
-
+    FOR_EACH (read_batch, batch, &r->client->batches, link) {
         if (batch->id == id) {
             list_remove(&batch->link);
             return batch;
@@ -173,14 +161,9 @@ void replica__release_barriers(struct replica *r)
 
 static void expire_all(struct replica *r, uint64_t now_us, int status)
 {
-    struct list *at = r->client->batches.next;
-
     expire(&r->client->barriers_new, now_us, status);
     expire(&r->client->barriers_waiting, now_us, status == DKV_EUNAVAIL ? DKV_EUNCERTAIN : status);
-    while (at != &r->client->batches) {
-        struct read_batch *batch = container_of(at, struct read_batch, link);
-
-        at = at->next;
+    FOR_EACH (read_batch, batch, &r->client->batches, link) {
         expire(&batch->barriers, now_us, status);
         if (list_is_empty(&batch->barriers)) {
             list_remove(&batch->link);

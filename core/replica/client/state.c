@@ -1,4 +1,4 @@
-/* The life cycle and the invariants of the client room. */
+/* The life cycle and the invariants of the client module. */
 #include "replica/client/state.h"
 
 #include <stdlib.h>

@@ -42,7 +42,6 @@ struct client_state {
     struct phases phases;          /* of this leader's entries */
     struct raft_payload *payloads; /* scratch of a turn's proposal */
     struct request_write **proposed;
-    size_t proposal_cap;
     struct empty_txn empty_txn;
 
     /* For the metrics. */
@@ -67,7 +66,7 @@ struct client_state {
 };
 
 /* admission.c */
-/* Refuses new writes, and gives renewals to the lease room.  True if the rest is to be proposed. */
+/* Refuses new writes, and gives renewals to the lease module.  True if the rest is to be proposed. */
 bool client__admit_writes(struct replica *r, bool *sets_deadlines_out);
 int client__hold_status(const struct replica *r); /* of a write that was held until its deadline */
 
@@ -81,7 +80,6 @@ void replica__fail_write(struct replica *r, struct request_write *write, int sta
 
 /* forward.c */
 void replica__forward(struct replica *r); /* to the leader, if there is one */
-void replica__expire_forwarded(struct replica *r, uint64_t now_us);
 
 /* revocation.c */
 bool replica__writes_wait_for_tokens(

@@ -99,9 +99,8 @@ bool replica_has_writes(const struct replica *replica)
 
 static void reserve_proposal(struct replica *r)
 {
-    if (r->client->proposal_cap > 0)
+    if (r->client->payloads != NULL)
         return;
-    r->client->proposal_cap = PROPOSAL_MAX;
     r->client->payloads = xreallocarray(NULL, PROPOSAL_MAX, sizeof(*r->client->payloads));
     r->client->proposed = xreallocarray(NULL, PROPOSAL_MAX, sizeof(*r->client->proposed));
 }
@@ -145,7 +144,14 @@ static void propose_as_leader(struct replica *r)
     r->needs_turn = r->needs_turn || !list_is_empty(&r->client->writes_new);
 }
 
-static void expire_list(struct replica *r, struct list *writes, uint64_t now_us, int status);
+/* http.request_timeout can become shorter while the node runs: a later write may have an earlier deadline. */
+static void expire_list(struct replica *r, struct list *writes, uint64_t now_us, int status)
+{
+    FOR_EACH (request_write, write, writes, head.link) {
+        if (write->head.deadline_us <= now_us)
+            replica__fail_write(r, write, status);
+    }
+}
 
 void replica__propose(struct replica *r)
 {
@@ -218,20 +224,6 @@ void replica__drop_pending(struct replica *r, raft_index from, raft_term term)
 
 /* --- ends --- */
 
-/* http.request_timeout can become shorter while the node runs: a later write may have an earlier deadline. */
-static void expire_list(struct replica *r, struct list *writes, uint64_t now_us, int status)
-{
-    struct list *at = writes->next;
-
-    while (at != writes) {
-        struct request_write *write = container_of(at, struct request_write, head.link);
-
-        at = at->next;
-        if (write->head.deadline_us <= now_us)
-            replica__fail_write(r, write, status);
-    }
-}
-
 static void expire_pending(struct replica *r, uint64_t now_us, int status)
 {
     bool is_reported = false;
@@ -254,7 +246,7 @@ void replica__expire_writes(struct replica *r)
 
     expire_list(r, &r->client->writes_new, r->now_us, status);
     lease__time_out_renewals(r, r->now_us, status);
-    replica__expire_forwarded(r, r->now_us);
+    expire_list(r, &r->client->writes_relayed, r->now_us, DKV_EUNCERTAIN);
     expire_pending(r, r->now_us, DKV_EUNCERTAIN);
 }
 
@@ -262,6 +254,6 @@ void replica__cancel_writes(struct replica *r)
 {
     expire_list(r, &r->client->writes_new, UINT64_MAX, DKV_ECANCELED);
     lease__time_out_renewals(r, UINT64_MAX, DKV_ECANCELED);
-    replica__expire_forwarded(r, UINT64_MAX);
+    expire_list(r, &r->client->writes_relayed, UINT64_MAX, DKV_EUNCERTAIN);
     expire_pending(r, UINT64_MAX, DKV_EUNCERTAIN);
 }

@@ -189,6 +189,6 @@ const struct replica_addon undo__addon = {
     .on_frame = on_frame,
     .on_message = undo__note_message,
     .free_space = undo__free_space,
-    .is_freeing_space = undo__is_freeing_space,
-    .holds_applies = undo__holds_applies,
+    .answers[ADDON_IS_FREEING_SPACE] = undo__is_freeing_space,
+    .answers[ADDON_HOLDS_APPLIES] = undo__holds_applies,
 };

@@ -5,7 +5,6 @@
 #include "replica/identity/state.h"
 
 #include "base/assert.h"
-#include "replica/members/api.h"
 
 void replica_claim(const struct replica *replica, struct cluster_claim *claim_out)
 {

@@ -183,7 +183,8 @@ static bool do_all_read_it(const struct replica *r, bool is_new_cluster)
 
         if (id == r->config.self || (is_new_cluster && peer->entry_version == 0))
             continue;
-        if (identity__claimant(r, id) == NULL || (!is_new_cluster && !replica__runs(r, peer)))
+        if (identity__claimant(r, id) == NULL ||
+            (!is_new_cluster && !replica__can_reach(r, peer->member.id)))
             return false;
     }
     return true;

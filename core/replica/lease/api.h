@@ -1,4 +1,4 @@
-/* The lease room owns the table of deadlines, which every node keeps, and what a leader does with
+/* The lease module owns the table of deadlines, which every node keeps, and what a leader does with
  * it: it moves the clock with TICK, answers renewals, and proposes EXPIRE for what is due. */
 #ifndef REPLICA_LEASE_API_H
 #define REPLICA_LEASE_API_H
@@ -30,7 +30,7 @@ bool lease__tick_before_writes(struct replica *r, bool sets_deadlines);
 uint64_t lease__clock_ms(const struct replica *r);
 
 /* renewals.c */
-/* The leader's room keeps the renewal until it answers it or hands it back to the client room. */
+/* The leader's module keeps the renewal until it answers it or hands it back to the client module. */
 void lease__renew(struct replica *r, struct request_renew *renewal);
 /* Fails the renewals whose deadline is not after now_us; `status` is for those without an entry. */
 void lease__time_out_renewals(struct replica *r, uint64_t now_us, int status);

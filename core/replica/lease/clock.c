@@ -57,7 +57,7 @@ bool lease__flush_clock(struct replica *r)
 
     if (elapsed_ms == 0)
         return true;
-    index = lease__propose(r, kv_tick_encode(elapsed_ms));
+    index = replica__propose_command(r, kv_tick_encode(elapsed_ms));
     if (index == 0)
         return false;
     if (!has_unapplied_tick(r)) {

@@ -20,7 +20,7 @@ static void propose_round(struct replica *r, const struct kv_timer *due, size_t 
 {
     for (size_t at = 0; at < count; at += KV_EXPIRE_MAX) {
         size_t part = count - at < KV_EXPIRE_MAX ? count - at : KV_EXPIRE_MAX;
-        raft_index index = lease__propose(r, kv_expire_encode(due + at, part));
+        raft_index index = replica__propose_command(r, kv_expire_encode(due + at, part));
 
         if (index == 0)
             return;

@@ -105,10 +105,7 @@ static void barrier_done(struct request *request)
     struct replica *r = round->replica;
     int status = request->status == DKV_EUNCERTAIN ? DKV_EUNAVAIL : request->status;
 
-    for (struct list *at = round->renewals.next; at != &round->renewals;) {
-        struct request_renew *renewal = renewal_at(at);
-
-        at = at->next;
+    FOR_EACH (request_renew, renewal, &round->renewals, write.head.link) {
         if (status != DKV_OK)
             client__answer_renewal(r, renewal, status, 0);
         else if (lease__is_current(r) && r->state.term == r->term &&
@@ -151,13 +148,10 @@ static void begin_entry_round(struct replica *r, struct list *renewals, size_t c
     if (!lease__flush_clock(r))
         return;
     members = xreallocarray(NULL, count, sizeof(*members));
-    for (struct list *at = renewals->next; at != renewals; at = at->next) {
-        const struct request_renew *renewal = renewal_at(at);
-
+    FOR_EACH (request_renew, renewal, renewals, write.head.link)
         members[i++] = (struct kv_renewal){renewal->lease, extra_ms(r, find_lease(r, renewal))};
-    }
     dkv_assert(i == count);
-    index = lease__propose(r, kv_renew_encode(members, count));
+    index = replica__propose_command(r, kv_renew_encode(members, count));
     free(members);
     if (index != 0)
         new_round(r, &r->lease->entry_rounds, renewals)->index = index;
@@ -195,24 +189,17 @@ void lease__hand_back_renewals(struct replica *r)
 {
     struct lease_state *s = r->lease;
 
-    for (struct list *at = s->entry_rounds.next; at != &s->entry_rounds;) {
-        struct renewal_round *round = round_at(at);
-
-        at = at->next;
+    FOR_EACH (renewal_round, round, &s->entry_rounds, link)
         end_round(r, round);
-    }
-    for (struct list *at = s->barrier_rounds.next; at != &s->barrier_rounds; at = at->next)
-        list_splice(&s->renewals, &round_at(at)->renewals);
+    FOR_EACH (renewal_round, round, &s->barrier_rounds, link)
+        list_splice(&s->renewals, &round->renewals);
     if (!list_is_empty(&s->renewals))
         client__retry_writes(r, &s->renewals);
 }
 
 static void time_out(struct replica *r, struct list *renewals, uint64_t now_us, int status)
 {
-    for (struct list *at = renewals->next; at != renewals;) {
-        struct request_renew *renewal = renewal_at(at);
-
-        at = at->next;
+    FOR_EACH (request_renew, renewal, renewals, write.head.link) {
         if (renewal->write.head.deadline_us <= now_us)
             client__answer_renewal(r, renewal, status, 0);
     }
@@ -223,8 +210,8 @@ void lease__time_out_renewals(struct replica *r, uint64_t now_us, int status)
     struct lease_state *s = r->lease;
 
     time_out(r, &s->renewals, now_us, status);
-    for (struct list *at = s->barrier_rounds.next; at != &s->barrier_rounds; at = at->next)
-        time_out(r, &round_at(at)->renewals, now_us, status);
-    for (struct list *at = s->entry_rounds.next; at != &s->entry_rounds; at = at->next)
-        time_out(r, &round_at(at)->renewals, now_us, DKV_EUNCERTAIN);
+    FOR_EACH (renewal_round, round, &s->barrier_rounds, link)
+        time_out(r, &round->renewals, now_us, status);
+    FOR_EACH (renewal_round, round, &s->entry_rounds, link)
+        time_out(r, &round->renewals, now_us, DKV_EUNCERTAIN);
 }

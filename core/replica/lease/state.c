@@ -1,4 +1,4 @@
-/* The life cycle, the turn and the invariants of the lease room. */
+/* The life cycle, the turn and the invariants of the lease module. */
 #include "replica/lease/state.h"
 
 #include <stdlib.h>
@@ -23,12 +23,8 @@ void lease__close(struct replica *r)
     struct lease_state *s = r->lease;
 
     dkv_assert(list_is_empty(&s->renewals) && list_is_empty(&s->barrier_rounds));
-    for (struct list *at = s->entry_rounds.next; at != &s->entry_rounds;) {
-        struct renewal_round *round = container_of(at, struct renewal_round, link);
-
-        at = at->next;
+    FOR_EACH (renewal_round, round, &s->entry_rounds, link)
         free(round);
-    }
     timers_clear(&s->timers);
     kv_deadlines_fini(&s->backlog);
     free(s);
@@ -62,25 +58,6 @@ bool lease__can_write(const struct replica *r)
 {
     return r->role == RAFT_LEADER && !client__holds_all_writes(r) && !r->storage_is_full &&
            !replica__lacks_reserve(r);
-}
-
-raft_index lease__propose(struct replica *r, struct blob *command)
-{
-    raft_index index = 0;
-    struct raft_event event = {.type = RAFT_PROPOSE};
-    struct raft_payload payload;
-
-    dkv_assert(r->role == RAFT_LEADER);
-    if (command == NULL)
-        return 0;
-    payload = (struct raft_payload){.data = command->bytes, .len = command->len, .owner = command};
-    event.propose.payloads = &payload;
-    event.propose.count = 1;
-    event.propose.first_out = &index;
-    if (replica__step(r, &event) != DKV_OK)
-        index = 0;
-    blob_unref(command);
-    return index;
 }
 
 void lease__begin_turn(struct replica *r)

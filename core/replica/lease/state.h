@@ -47,9 +47,6 @@ struct lease_state {
 /* state.c */
 /* Whether this node leads and could get a renewal applied. */
 bool lease__can_write(const struct replica *r);
-/* Takes the command, which may be NULL for lack of memory.  Returns its index, or 0 if it was not
- * appended. */
-raft_index lease__propose(struct replica *r, struct blob *command);
 
 /* deadlines.c */
 bool lease__is_current(const struct replica *r); /* the table shows r->state */

@@ -23,7 +23,7 @@ static void note(struct replica *r, raft_id member, raft_term term, raft_index i
 }
 
 /* Leadership may end before anybody asks. */
-void replica__note_acknowledged(struct replica *r)
+static void note_all(struct replica *r)
 {
     SCRATCH struct raft_status status;
 
@@ -66,7 +66,7 @@ static void tell(struct replica *r, raft_id member, bool tells_others)
 
 void replica__remember_lost_peer(struct replica *r, raft_id peer)
 {
-    replica__note_acknowledged(r);
+    note_all(r);
     tell(r, peer, r->role == RAFT_LEADER);
 }
 
@@ -77,7 +77,7 @@ void replica__remember_all(struct replica *r)
 
 void replica__remember_tick(struct replica *r)
 {
-    replica__note_acknowledged(r);
+    note_all(r);
     if (r->role != RAFT_LEADER || r->now_us < r->members->remember_us)
         return;
     r->members->remember_us = r->now_us + TELL_INTERVAL_US;

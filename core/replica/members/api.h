@@ -1,4 +1,4 @@
-/* The members room keeps r->peers equal to Raft's configuration. It owns the requests to change
+/* The members module keeps r->peers equal to Raft's configuration. It owns the requests to change
  * members, the nodes that ask to join or are vouched for, and the probe of a new address. */
 #ifndef REPLICA_MEMBERS_API_H
 #define REPLICA_MEMBERS_API_H
@@ -42,8 +42,6 @@ void replica__remember_tick(struct replica *r);
 void replica__on_acknowledged(struct replica *r, const struct peer_frame *frame);
 
 /* change.c */
-bool replica__runs(const struct replica *r,
-                   const struct replica_peer *peer); /* as far as is known here */
 /* The newest of that name; NULL if there is none. */
 const struct replica_peer *replica__named(const struct replica *r, const char *name);
 void members__note_failed_transfer(struct replica *r, uint32_t why); /* enum raft_why */

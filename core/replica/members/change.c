@@ -46,34 +46,6 @@ const struct replica_peer *replica__named(const struct replica *r, const char *n
 
 /* --- would a majority be left? --- */
 
-bool replica__runs(const struct replica *r, const struct replica_peer *peer)
-{
-    return peer->member.id == r->config.self ||
-           r->config.ops->is_reachable(r->config.ctx, peer->member.id);
-}
-
-static bool is_there(const struct replica *r, const struct raft_status *status, raft_id id)
-{
-    if (id == r->config.self)
-        return true;
-    for (uint32_t i = 0; i < status->peers_count; i++) {
-        if (status->peers[i].id == id)
-            return r->config.ops->is_reachable(r->config.ctx, id) &&
-                   r->now_us < status->peers[i].contact_us + 2 * r->config.election_us;
-    }
-    return false;
-}
-
-/* The leader itself has recovered before Raft takes a change from it. */
-static bool has_lost_votes(const struct raft_status *status, raft_id id)
-{
-    for (uint32_t i = 0; i < status->peers_count; i++) {
-        if (status->peers[i].id == id)
-            return status->peers[i].has_lost_votes;
-    }
-    return false;
-}
-
 static void add_name(char *names, size_t size, const char *name, const char *remark)
 {
     size_t used = strlen(names);
@@ -97,15 +69,17 @@ int replica__check_quorum(struct replica *r, const struct raft_change *changes, 
     raft_status(r->raft, &status);
     rc = raft_members_change(raft_members_at(r->raft, status.last), changes, count, next);
     for (uint32_t i = 0; i < next->count && rc == DKV_OK; i++) {
-        const struct replica_peer *peer = replica__peer(r, next->member[i].id);
-        const char *name = peer == NULL ? "" : peer->member.name;
+        raft_id id = next->member[i].id;
+        const struct raft_peer_status *progress = replica__progress(&status, id);
+        const char *name = replica__name_of(r, id);
 
         if ((next->member[i].flags & RAFT_MEMBER_VOTER) == 0)
             continue;
         voters++;
-        if (!is_there(r, &status, next->member[i].id))
+        /* The leader itself has recovered before Raft takes a change from it. */
+        if (id != r->config.self && (progress == NULL || !replica__is_in_contact(r, progress)))
             add_name(missing, sizeof(missing), name, "");
-        else if (has_lost_votes(&status, next->member[i].id))
+        else if (progress != NULL && progress->has_lost_votes)
             add_name(missing, sizeof(missing), name, " (it runs: wait until it has recovered)");
         else
             there++;
@@ -403,14 +377,12 @@ static const struct replica_peer *find_old(const struct replica *r, const char *
 
 static uint64_t last_contact_us(const struct replica *r, raft_id id)
 {
+    const struct raft_peer_status *progress;
     struct raft_status status;
 
     raft_status(r->raft, &status);
-    for (uint32_t i = 0; i < status.peers_count; i++) {
-        if (status.peers[i].id == id)
-            return status.peers[i].contact_us;
-    }
-    return r->now_us;
+    progress = replica__progress(&status, id);
+    return progress != NULL ? progress->contact_us : r->now_us;
 }
 
 /* The replacement may have lost its data before it caught up.  Then it is silent, and another node of its name
@@ -422,7 +394,7 @@ static int check_heir(struct replica *r, struct request_members *q, const struct
     uint64_t contact_us = last_contact_us(r, heir->member.id);
 
     if (joiner == NULL || joiner->member.id == heir->member.id || joiner->seen_us <= contact_us ||
-        replica__runs(r, heir))
+        replica__can_reach(r, heir->member.id))
         return DKV_OK;
     return joiner->seen_us < contact_us + HEIR_START_US ? DKV_PENDING : propose(r, q, &change, 1);
 }
@@ -444,7 +416,7 @@ static int replace(struct replica *r, struct request_members *q)
 
     if (old == NULL)
         return replace_nobody(r, q);
-    if (heir == old && replica__runs(r, old) && !q->is_forced)
+    if (heir == old && replica__can_reach(r, old->member.id) && !q->is_forced)
         return refuse(q, DKV_EINVAL, "node %s runs, with the data that it has as a member", q->old);
     if (heir == old) /* it comes back as what it was */
         q->stays_learner = old->member.stays_learner;
@@ -452,7 +424,7 @@ static int replace(struct replica *r, struct request_members *q)
         return let_in(r, q, old->member.id);
     if (heir->member.replaces == old->member.id)
         return check_heir(r, q, heir);
-    if (!heir->member.is_learner && replica__runs(r, old))
+    if (!heir->member.is_learner && replica__can_reach(r, old->member.id))
         return refuse(q, DKV_EINVAL,
                       "node %s votes already, and node %s runs: there would be one voter less; if "
                       "you want that, remove node %s",
@@ -476,7 +448,6 @@ void members__note_failed_transfer(struct replica *r, uint32_t why)
 static int lead(struct replica *r, struct request_members *q)
 {
     const struct replica_peer *peer = replica__named(r, q->name);
-    struct raft_event event = {.type = RAFT_TRANSFER};
     int status;
 
     if (q->name[0] != '\0' && peer == NULL)
@@ -491,11 +462,11 @@ static int lead(struct replica *r, struct request_members *q)
     if (peer != NULL && peer->member.is_learner)
         return refuse(q, DKV_EINVAL, "node %s cannot lead: it is a learner; promote it first",
                       q->name);
-    if (peer != NULL && !replica__runs(r, peer)) /* writes would wait for it in vain */
+    if (peer != NULL &&
+        !replica__can_reach(r, peer->member.id)) /* writes would wait for it in vain */
         return refuse(q, DKV_EINVAL, "node %s cannot lead: it cannot be reached", q->name);
     r->members->transfer_failed = 0;
-    event.transfer.target = peer == NULL ? 0 : peer->member.id;
-    status = replica__step(r, &event);
+    status = replica__transfer_leadership(r, peer);
     if (status == DKV_OK) {
         q->has_begun = true;
         q->transfer_term = q->step_term = r->term;

@@ -142,9 +142,7 @@ void replica__on_change_answer(struct replica *r, const struct peer_frame *frame
         r->frames_refused++;
         return;
     }
-    for (struct list *at = r->members->changes.next; at != &r->members->changes; at = at->next) {
-        struct request_members *q = container_of(at, struct request_members, head.link);
-
+    FOR_EACH (request_members, q, &r->members->changes, head.link) {
         if (q->ticket != ticket)
             continue;
         /* An earlier leader cannot say that it was not done, because a later one has it too. */
@@ -165,16 +163,10 @@ void replica__on_change_answer(struct replica *r, const struct peer_frame *frame
 /* Leadership went where it was to go. */
 static bool has_moved(const struct replica *r, const struct request_members *q)
 {
-    const struct replica_peer *leader = NULL;
-
     if (q->action != MEMBER_LEAD || r->leader == 0)
         return false;
-    for (size_t i = 0; i < r->peers_count; i++) {
-        if (r->peers[i].member.id == r->leader)
-            leader = &r->peers[i];
-    }
     if (q->name[0] != '\0')
-        return leader != NULL && strcmp(leader->member.name, q->name) == 0;
+        return strcmp(replica__name_of(r, r->leader), q->name) == 0;
     return q->has_begun && r->leader != (q->asked == 0 ? r->config.self : q->asked);
 }
 
@@ -235,14 +227,10 @@ static void forget_wait(struct request_members *q)
 
 void replica__answer_changes(struct replica *r)
 {
-    struct list *at = r->members->changes.next;
-
     replica__poll_probe(r);
-    while (at != &r->members->changes) {
-        struct request_members *q = container_of(at, struct request_members, head.link);
+    FOR_EACH (request_members, q, &r->members->changes, head.link) {
         int status = DKV_PENDING;
 
-        at = at->next;
         forget_wait(q);
         if (replica__named(r, q->action == MEMBER_REPLACE ? q->old : q->name) != NULL)
             q->was_member = true;
@@ -276,9 +264,7 @@ void replica__cancel_changes(struct replica *r)
 /* Who was asked to hand over to anybody is not asked again: it may have done so. */
 void replica__changes_lost(struct replica *r, raft_id peer)
 {
-    for (struct list *at = r->members->changes.next; at != &r->members->changes; at = at->next) {
-        struct request_members *q = container_of(at, struct request_members, head.link);
-
+    FOR_EACH (request_members, q, &r->members->changes, head.link) {
         if (q->asked == peer && (q->action != MEMBER_LEAD || q->name[0] != '\0'))
             q->asked = 0;
     }

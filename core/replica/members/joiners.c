@@ -24,7 +24,7 @@ static struct joiner *find(struct replica *r, raft_id id)
     return NULL;
 }
 
-bool replica__is_asking(const struct replica *r, const struct joiner *joiner)
+static bool is_asking(const struct replica *r, const struct joiner *joiner)
 {
     return r->now_us < joiner->seen_us + SILENT_US;
 }
@@ -34,7 +34,7 @@ const struct replica_member *members__next_joiner(const struct replica *r, size_
     while (*cursor < r->members->joiners.count) {
         const struct joiner *joiner = &r->members->joiners.at[(*cursor)++];
 
-        if (replica_member(r, joiner->member.id) == NULL && replica__is_asking(r, joiner))
+        if (replica_member(r, joiner->member.id) == NULL && is_asking(r, joiner))
             return &joiner->member;
     }
     return NULL;
@@ -48,7 +48,7 @@ const struct joiner *replica__joiner(const struct replica *r, const char *name)
     for (size_t i = 0; i < r->members->joiners.count; i++) {
         const struct joiner *joiner = &r->members->joiners.at[i];
 
-        if (strcmp(joiner->member.name, name) == 0 && replica__is_asking(r, joiner) &&
+        if (strcmp(joiner->member.name, name) == 0 && is_asking(r, joiner) &&
             (found == NULL || joiner->seen_us > found->seen_us))
             found = joiner;
     }
@@ -59,14 +59,14 @@ const struct joiner *replica__joiner(const struct replica *r, const char *name)
 static bool is_meant(const struct replica *r, const struct request_members *q,
                      const struct joiner *joiner)
 {
-    if (strcmp(joiner->member.name, q->name) != 0 || !replica__is_asking(r, joiner))
+    if (strcmp(joiner->member.name, q->name) != 0 || !is_asking(r, joiner))
         return false;
     if (q->peer[0] == '\0' || strcmp(joiner->member.address, q->peer) == 0)
         return true;
     for (const struct joiner *j = r->members->joiners.at;
          j < r->members->joiners.at + r->members->joiners.count; j++) {
         if (strcmp(j->member.name, q->name) == 0 && strcmp(j->member.address, q->peer) == 0 &&
-            replica__is_asking(r, j))
+            is_asking(r, j))
             return false;
     }
     return true;
@@ -141,7 +141,7 @@ static void let_in(struct replica *r, struct joiner *joiner)
     const struct replica_peer *peer = replica__named(r, joiner->member.name);
     struct request_members *q;
 
-    if (r->now_us < joiner->again_us || (peer != NULL && replica__runs(r, peer)))
+    if (r->now_us < joiner->again_us || (peer != NULL && replica__can_reach(r, peer->member.id)))
         return;
     joiner->again_us = r->now_us + r->config.limits.request_timeout_us;
     q = xcalloc(1, sizeof(*q));
@@ -169,7 +169,7 @@ static struct joiner *make_room(struct replica *r)
     if (r->members->joiners.count < JOINERS_MAX)
         return &r->members->joiners.at[r->members->joiners.count++];
     for (size_t i = 0; i < JOINERS_MAX; i++) {
-        if (!replica__is_asking(r, &r->members->joiners.at[i]))
+        if (!is_asking(r, &r->members->joiners.at[i]))
             return &r->members->joiners.at[i];
     }
     return NULL;

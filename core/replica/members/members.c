@@ -167,11 +167,8 @@ bool replica_was_removed(const struct replica *replica, raft_id id, raft_index m
 /* For longer than an election takes. */
 static bool misses_leader(const struct replica *r)
 {
-    uint64_t heard_us = raft_leader_contact_us(r->raft);
-
-    if (heard_us < r->led_until_us)
-        heard_us = r->led_until_us;
-    return r->role != RAFT_LEADER && r->now_us >= heard_us + 4 * r->config.election_us;
+    return r->role != RAFT_LEADER &&
+           r->now_us >= replica__leader_contact_us(r) + 4 * r->config.election_us;
 }
 
 /* Only the leader can tell this node of new members, and it may be one of them.  A node that hears its leader

@@ -13,8 +13,7 @@ static bool has_caught_up(struct replica *r, struct replica_peer *peer,
     bool is_in_time = r->now_us <= peer->round_us + r->config.election_us;
 
     if (progress->state != RAFT_PEER_REPLICATE || progress->is_recovering || peer->is_stuck ||
-        peer->is_full || peer->lacks_content ||
-        !r->config.ops->is_reachable(r->config.ctx, progress->id)) {
+        peer->is_full || peer->lacks_content || !replica__can_reach(r, progress->id)) {
         peer->round_index = 0;
         return false;
     }

@@ -1,4 +1,4 @@
-/* The life cycle and the invariants of the members room. */
+/* The life cycle and the invariants of the members module. */
 #include "replica/members/state.h"
 
 #include <stdlib.h>

@@ -68,9 +68,6 @@ void members__recall_hello(const struct replica *r, struct replica_peer *peer);
 /* versions.c */
 bool replica__all_know_changes(const struct replica *r); /* of members */
 
-/* acknowledged.c */
-void replica__note_acknowledged(struct replica *r);
-
 /* change.c */
 /* One step towards what was asked for.  DKV_PENDING: later again; else it has ended so, and why may be set. */
 int replica__change(struct replica *r, struct request_members *request);
@@ -90,7 +87,6 @@ void replica__poll_probe(struct replica *r); /* in each turn */
 
 /* joiners.c */
 const struct joiner *replica__joiner(const struct replica *r, const char *name); /* NULL: nobody */
-bool replica__is_asking(const struct replica *r, const struct joiner *joiner);
 /* Whom the request lets in.  Else DKV_PENDING or DKV_EINVAL, and the request says why. */
 int replica__choose_joiner(const struct replica *r, struct request_members *q,
                            const struct joiner **joiner_out);

@@ -59,7 +59,7 @@ static unsigned read_by(const struct replica *r, const struct replica_peer *peer
         peer->entry_version != 0 ? peer->entry_version : presumed_version(r, peer->member.id);
 
     /* Once a version is in use, a member that is down must not stop it. */
-    if (version < in_use && (peer->entry_version == 0 || !replica__runs(r, peer)))
+    if (version < in_use && (peer->entry_version == 0 || !replica__can_reach(r, peer->member.id)))
         return in_use;
     return version;
 }
@@ -91,7 +91,7 @@ bool members__knows_releases(const struct replica *r)
 {
     for (const struct replica_peer *peer = r->peers; peer < r->peers + r->peers_count; peer++) {
         if (peer->member.id != r->config.self && peer->report.version[0] == '\0' &&
-            replica__runs(r, peer))
+            replica__can_reach(r, peer->member.id))
             return false;
     }
     return true;
@@ -141,8 +141,6 @@ bool replica__knows_marks(const struct replica_peer *peer)
 
 bool replica__can_read(struct replica *r, const struct raft_message *m)
 {
-    const struct replica_peer *leader = replica__peer(r, m->from);
-
     if (m->type != RAFT_MSG_APPEND || m->term < r->term)
         return true;
     for (uint32_t i = 0; i < m->count; i++) {
@@ -159,8 +157,8 @@ bool replica__can_read(struct replica *r, const struct raft_message *m)
             r, EXIT_CODE_DATA,
             "node %s sends entry %llu, which this version of dkvd cannot read: install the "
             "version that node %s has, and start this node again; its data are whole",
-            leader == NULL ? "" : leader->member.name, (unsigned long long)m->entries[i].index,
-            leader == NULL ? "" : leader->member.name);
+            replica__name_of(r, m->from), (unsigned long long)m->entries[i].index,
+            replica__name_of(r, m->from));
         return false;
     }
     return true;

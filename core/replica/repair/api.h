@@ -1,4 +1,4 @@
-/* The repair room finds damage in the log and the storage, and content that differs from that of the
+/* The repair module finds damage in the log and the storage, and content that differs from that of the
  * majority. It owns the scrubs, the digest comparison, and the rebuilding of lost content. */
 #ifndef REPLICA_REPAIR_API_H
 #define REPLICA_REPAIR_API_H

@@ -85,39 +85,37 @@ void replica__begin_anew(struct replica *r)
 
 /* --- a snapshot on the own disk, which may have lain there for long --- */
 
-static void verify_work(struct replica_job *job)
+static void verify(struct replica_job *job)
 {
-    struct repair_state *s = container_of(job, struct repair_state, verify_job);
+    struct verification *v = container_of(job, struct verification, job);
+    const struct replica *r = job->replica;
 
-    s->verify_status = snapshot__verify(job->replica->env->fs, &s->verified,
-                                        snapshot__stop_flag(job->replica), &s->verify_err);
+    v->status = snapshot__verify(r->env->fs, &v->file, snapshot__stop_flag(r), &v->err);
+}
+
+void repair__verify_snapshot(struct replica *r, struct verification *v, replica_job_fn *done)
+{
+    v->file.index = snapshot__startable(r);
+    v->file.term = raft_term_at(r->raft, v->file.index);
+    replica__submit(r, ENV_QUEUE_SNAPSHOTS, &v->job, verify, done);
 }
 
 static void verify_done(struct replica_job *job)
 {
-    struct repair_state *s = container_of(job, struct repair_state, verify_job);
+    const struct verification *v = container_of(job, struct verification, job);
     struct replica *r = job->replica;
 
-    if (s->verify_status == DKV_ECANCELED || r->repair->begins_anew)
+    if (v->status == DKV_ECANCELED || r->repair->begins_anew)
         return;
-    if (s->verify_status == DKV_OK) {
+    if (v->status == DKV_OK) {
         /* Otherwise a newer one came, which is read too. */
-        if (snapshot__startable(r) == s->verified.index)
+        if (snapshot__startable(r) == v->file.index)
             replica__begin_anew(r);
         return;
     }
     log_error("snapshot", "snapshot.damaged", "a snapshot file is damaged and is not used",
-              LOG_STR("err", s->verify_err.text), LOG_END);
-    snapshot__distrust(r, &s->verified);
-}
-
-static void verify(struct replica *r)
-{
-    struct repair_state *s = r->repair;
-    raft_index startable = snapshot__startable(r);
-
-    s->verified = (struct snapshot_file){startable, raft_term_at(r->raft, startable)};
-    replica__submit(r, ENV_QUEUE_SNAPSHOTS, &s->verify_job, verify_work, verify_done);
+              LOG_STR("err", v->err.text), LOG_END);
+    snapshot__distrust(r, &v->file);
 }
 
 /* --- the next step --- */
@@ -133,7 +131,7 @@ void replica__replace_damaged(struct replica *r)
     struct repair_state *s = r->repair;
     struct raft_status status;
 
-    if (!r->is_damaged || r->repair->begins_anew || r->is_failed || s->verify_job.is_busy)
+    if (!r->is_damaged || r->repair->begins_anew || r->is_failed || s->verification.job.is_busy)
         return;
     raft_status(r->raft, &status);
     /* A file that is being restored belongs to that job, and is known to be startable already. */
@@ -144,7 +142,7 @@ void replica__replace_damaged(struct replica *r)
     if ((status.compacted == 0 || r->lacks_content) && !r->differs) {
         replica__begin_anew(r);
     } else if (snapshot__startable(r) >= status.compacted && !is_startable_suspect(r)) {
-        verify(r);
+        repair__verify_snapshot(r, &s->verification, verify_done);
     } else {
         keep_damaged(r);
         if (r->role != RAFT_LEADER && s->content.index == 0)

@@ -276,8 +276,7 @@ void replica__compare(struct replica *r)
 static bool is_witness(const struct replica *r, const struct replica_peer *peer)
 {
     return is_other_voter(r, peer) && peer->sender == NULL && !peer->lacks_content &&
-           replica__knows_marks(peer) &&
-           r->config.ops->is_reachable(r->config.ctx, peer->member.id);
+           replica__knows_marks(peer) && replica__can_reach(r, peer->member.id);
 }
 
 void replica__ask_witnesses(struct replica *r)

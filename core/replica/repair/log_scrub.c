@@ -13,10 +13,7 @@ struct scrub {
     raft_index next, last; /* entries that are still to be read; next 0: no pass is under way */
     bool is_reading;
     struct wal_read read;
-    struct replica_job job;
-    struct snapshot_file file;
-    struct dkv_error err;
-    int status;
+    struct verification verification;
 };
 
 static void on_read(struct wal_read *read)
@@ -30,35 +27,24 @@ static void on_read(struct wal_read *read)
     blob_unref(read->payload);
 }
 
-static void verify_work(struct replica_job *job)
-{
-    struct scrub *s = container_of(job, struct scrub, job);
-
-    s->status =
-        snapshot__verify(s->replica->env->fs, &s->file, snapshot__stop_flag(s->replica), &s->err);
-}
-
 static void verify_done(struct replica_job *job)
 {
-    struct scrub *s = container_of(job, struct scrub, job);
+    const struct verification *v = container_of(job, struct verification, job);
 
-    if ((s->status != DKV_ECORRUPT && s->status != DKV_EIO && s->status != DKV_ENOENT) ||
-        s->file.index != snapshot__startable(s->replica))
+    if ((v->status != DKV_ECORRUPT && v->status != DKV_EIO && v->status != DKV_ENOENT) ||
+        v->file.index != snapshot__startable(job->replica))
         return;
     log_error("snapshot", "snapshot.damaged", "a snapshot file is damaged; another one is made",
-              LOG_STR("err", s->err.text), LOG_END);
-    snapshot__distrust(s->replica, &s->file);
+              LOG_STR("err", v->err.text), LOG_END);
+    snapshot__distrust(job->replica, &v->file);
 }
 
 static void end_with_snapshot(struct replica *r, struct scrub *s)
 {
     s->next = 0;
     s->next_us = r->now_us + r->config.check_interval_us;
-    s->file.index = snapshot__startable(r);
-    s->file.term = raft_term_at(r->raft, s->file.index);
-    if (s->file.term == 0)
-        return;
-    replica__submit(r, ENV_QUEUE_SNAPSHOTS, &s->job, verify_work, verify_done);
+    if (raft_term_at(r->raft, snapshot__startable(r)) != 0)
+        repair__verify_snapshot(r, &s->verification, verify_done);
 }
 
 void replica__scrub(struct replica *r)
@@ -73,7 +59,7 @@ void replica__scrub(struct replica *r)
         s->replica = r;
         s->next_us = r->now_us + r->config.check_interval_us;
     }
-    if (s->is_reading || s->job.is_busy || r->now_us < s->next_us)
+    if (s->is_reading || s->verification.job.is_busy || r->now_us < s->next_us)
         return;
     raft_status(r->raft, &status);
     if (s->next == 0 || s->last > status.durable)

@@ -1,4 +1,4 @@
-/* What the repair room keeps in each struct replica_peer.
+/* What the repair module keeps in each struct replica_peer.
  *
  * A damaged entry is fetched from any node that has it (docs/decisions/0032-repair.md):
  *

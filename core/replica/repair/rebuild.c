@@ -30,7 +30,7 @@ void replica__lose_content(struct replica *r, raft_index storage_index, raft_ind
     apply__content_replaced(r, NULL);
 }
 
-bool replica__has_content(const struct replica_peer *peer)
+static bool has_content(const struct replica_peer *peer)
 {
     bool has_said = peer->has_space || peer->is_full;
 
@@ -45,7 +45,7 @@ void replica__rebuild_later(struct replica *r, const struct snapshot_file *file)
 
 static bool has_intact_content(const struct heir_candidate *c)
 {
-    return replica__has_content(c->peer) && status__can_take_over(c);
+    return has_content(c->peer) && status__can_take_over(c);
 }
 
 static bool has_damaged_content(const struct heir_candidate *c)
@@ -80,7 +80,6 @@ static void tell_that_nobody_has_it(struct replica *r)
  * damaged content too, if there is no other: a snapshot of it is checked before it is used. */
 static void give_way(struct replica *r)
 {
-    struct raft_event event = {.type = RAFT_TRANSFER};
     const struct replica_peer *to;
 
     replica__tell_followers(r); /* who finds damage must not count on this node */
@@ -96,8 +95,7 @@ static void give_way(struct replica *r)
     r->repair->give_way_us = r->now_us + GIVE_WAY_US;
     log_info("storage", "storage.gives_way", "a leader without content hands over",
              LOG_STR("to", to->member.name), LOG_END);
-    event.transfer.target = to->member.id;
-    (void)replica__step(r, &event);
+    (void)replica__transfer_leadership(r, to);
 }
 
 /* Again and again: a transfer that has begun may have ended with its leader, and a leader that sends one
@@ -195,12 +193,7 @@ static void restore(struct replica *r)
         return;
     snapshot__note_startable(r, s->content.index);
     s->is_rebuilding = true;
-    s->content_job = (struct apply_job){.kind = APPLY_RESTORE,
-                                        .done = restored,
-                                        .owner = r,
-                                        .is_cancelled = snapshot__stop_flag(r)};
-    snapshot__path(s->content_job.path, &s->content);
-    r->config.ops->apply(r->config.ctx, &s->content_job);
+    snapshot__restore(r, &s->content, &s->content_job, restored);
 }
 
 void replica__rebuild(struct replica *r)

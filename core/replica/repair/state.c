@@ -1,4 +1,4 @@
-/* The life cycle and the invariants of the repair room, and what other rooms ask of it. */
+/* The life cycle and the invariants of the repair module, and what other modules ask of it. */
 #include "replica/repair/state.h"
 
 #include <stdlib.h>
@@ -13,7 +13,7 @@ void repair__open(struct replica *r)
 
 void repair__close(struct replica *r)
 {
-    replica__check_fini(r);
+    free(r->repair->check);
     free(r->repair->scrub);
     free(r->repair->compare.marks);
     free(r->repair);

@@ -41,6 +41,14 @@ struct compare {
     bool is_undecided;    /* the poll before this one found no majority */
 };
 
+/* A job that reads the newest snapshot with which a start could begin. */
+struct verification {
+    struct replica_job job;
+    struct snapshot_file file;
+    int status;
+    struct dkv_error err;
+};
+
 struct repair_state {
     struct repair log;
     struct scrub *scrub;         /* of the log; NULL before the first */
@@ -65,10 +73,7 @@ struct repair_state {
     struct replica_job damage_job;
     uint64_t reported_damaged_us; /* that nobody could rebuild it; not again before */
     /* The file that would replace the content is read first. */
-    struct snapshot_file verified;
-    struct replica_job verify_job;
-    int verify_status;
-    struct dkv_error verify_err;
+    struct verification verification;
 
     /* Content that is not that of the others: digest_compare.c finds it, damage.c replaces it. */
     struct compare compare;
@@ -80,14 +85,13 @@ struct repair_state {
 
 /* storage_scrub.c */
 void replica__check_soon(struct replica *r); /* there is a reason to suspect damage */
-void replica__check_fini(struct replica *r);
 
 /* damage.c */
+void repair__verify_snapshot(struct replica *r, struct verification *v, replica_job_fn *done);
 void replica__content_differs(struct replica *r); /* from that of the majority */
 
 /* rebuild.c */
-void replica__ask_for_content(struct replica *r);           /* the leader, for a snapshot */
-bool replica__has_content(const struct replica_peer *peer); /* as it has said */
+void replica__ask_for_content(struct replica *r); /* the leader, for a snapshot */
 
 /* This node is the only member.  A joining node may know just one member too, but another. */
 bool replica__has_nobody_to_ask(const struct replica *r);

@@ -27,26 +27,10 @@ struct storage_check {
     struct storage_check_view reported;
 };
 
-static void close_view(struct storage_check *c)
-{
-    struct dkv_snapshot *view = c->pin.view;
-
-    c->pin.view = NULL;
-    if (view != NULL)
-        view->store->ops->snapshot_close(view);
-}
-
 void replica__check_leave(struct replica *r)
 {
     if (r->repair->check != NULL)
-        close_view(r->repair->check);
-}
-
-void replica__check_fini(struct replica *r)
-{
-    replica__check_leave(r);
-    free(r->repair->check);
-    r->repair->check = NULL;
+        apply_job_close_view(&r->repair->check->pin);
 }
 
 /* A view that became too old for the storage is no reason never to look at much content: the next try is
@@ -87,7 +71,7 @@ static void read_slice(struct replica_job *job)
 
     c->status = kv_check_step(&c->check, c->haste * c->replica->config.check_bytes, &c->err);
     if (c->status != DKV_PENDING)
-        close_view(c);
+        apply_job_close_view(&c->pin);
 }
 
 static void slice_done(struct replica_job *job)
@@ -100,7 +84,7 @@ static void slice_done(struct replica_job *job)
 
 static void let_go(struct replica_job *job)
 {
-    close_view(container_of(job, struct storage_check, job));
+    apply_job_close_view(&container_of(job, struct storage_check, job)->pin);
 }
 
 static void gone(struct replica_job *job)
@@ -129,7 +113,7 @@ static void pinned(struct apply_job *job)
 static bool may_check(const struct replica *r)
 {
     return r->state.index != 0 && !r->lacks_content && !r->is_restoring && !r->is_damaged &&
-           !hooks__waits_for_view(r);
+           !hooks__ask(r, ADDON_WAITS_FOR_VIEW);
 }
 
 void replica__check_storage(struct replica *r)

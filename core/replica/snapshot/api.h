@@ -1,4 +1,4 @@
-/* The snapshot room owns the snapshot files: it makes, sends, receives and installs them, and it
+/* The snapshot module owns the snapshot files: it makes, sends, receives and installs them, and it
  * decides how far the log is compacted. */
 #ifndef REPLICA_SNAPSHOT_API_H
 #define REPLICA_SNAPSHOT_API_H
@@ -16,6 +16,9 @@ const struct snapshot_file *snapshot__newest(const struct replica *r);
 void snapshot__start_with(struct replica *r, const struct snapshot_file *newest);
 /* The index of the newest file that a start could begin with, or 0. */
 raft_index snapshot__startable(const struct replica *r);
+/* Has the applier replace the storage's content by the file. A stop of the node cancels that. */
+void snapshot__restore(struct replica *r, const struct snapshot_file *file, struct apply_job *job,
+                       void (*done)(struct apply_job *job));
 void snapshot__want_file(struct replica *r);
 /* A file is needed, and the disk had no space for it. */
 bool snapshot__lacks_space(const struct replica *r);
@@ -31,7 +34,7 @@ void replica__snapshots_stop(struct replica *r); /* nobody waits for a file any 
 void replica__maybe_compact(struct replica *r);
 void replica__retry_restore(struct replica *r);
 void replica__install(struct replica *r, const struct raft_install *install);
-void replica__log_was_reset(struct replica *r);
+void replica__log_was_reset(struct replica *r); /* A reset of the log is durable. */
 void snapshot__note_startable(struct replica *r, raft_index index);
 /* It was found damaged or cannot be read: another is made. */
 void snapshot__distrust(struct replica *r, const struct snapshot_file *file);
@@ -42,7 +45,7 @@ void snapshot__abandon_file(struct replica *r);
 /* Fills in all that the header of a snapshot takes from the log and the configuration. */
 void snapshot__describe(const struct replica *r, raft_index index,
                         struct kv_snapshot_info *info_out);
-/* Another room has published a file of an entry that is durable in the log. */
+/* Another module has published a file of an entry that is durable in the log. */
 void snapshot__adopt(struct replica *r, const struct snapshot_file *file);
 
 /* send.c */

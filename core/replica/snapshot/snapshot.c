@@ -72,19 +72,10 @@ void replica__snapshots_stop(struct replica *r)
     atomic_store(&r->snapshots->is_stopping, true);
 }
 
-static void let_view_go(struct snapshots *s)
-{
-    struct dkv_snapshot *view = s->apply_job.view;
-
-    s->apply_job.view = NULL;
-    if (view != NULL)
-        view->store->ops->snapshot_close(view);
-}
-
 /* The view was pinned, but the node stops before it is written. */
 void snapshot__leave_storage(struct replica *r)
 {
-    let_view_go(r->snapshots);
+    apply_job_close_view(&r->snapshots->apply_job);
 }
 
 /* --- cutting the log --- */
@@ -263,7 +254,7 @@ static void save_work(struct replica_job *job)
     (void)fs->ops->remove(fs, SNAPSHOT_SAVE_TMP);
     s->status = kv_snapshot_save(fs, SNAPSHOT_SAVE_TMP, s->info, s->apply_job.view,
                                  &s->is_file_unwanted, &s->err);
-    let_view_go(s);
+    apply_job_close_view(&s->apply_job);
     if (s->status != DKV_OK) {
         (void)fs->ops->remove(fs, SNAPSHOT_SAVE_TMP);
         return;
@@ -325,7 +316,7 @@ static void pin_done(struct apply_job *job)
      * behind, and a start uses no file of an entry that the log does not have. */
     if (job->state.index < status.compacted || job->state.index > status.durable ||
         r->is_stopping || r->differs) {
-        let_view_go(s);
+        apply_job_close_view(&s->apply_job);
         s->making = MAKING_NOTHING;
         return;
     }
@@ -514,10 +505,7 @@ void replica__log_was_reset(struct replica *r)
         replica__begin_anew(r);
         return;
     }
-    s->restore_job = (struct apply_job){
-        .kind = APPLY_RESTORE, .done = restore_done, .owner = r, .is_cancelled = &s->is_stopping};
-    snapshot__path(s->restore_job.path, &file);
-    r->config.ops->apply(r->config.ctx, &s->restore_job);
+    snapshot__restore(r, &file, &s->restore_job, restore_done);
 }
 
 /* First the log, in one atomic step, then the storage: a crash in between leaves a log that begins
@@ -533,6 +521,6 @@ void replica__install(struct replica *r, const struct raft_install *install)
     snapshot__abandon_file(r);
     replica__abandon_retry(r); /* the snapshot has those entries, and Raft goes on behind it */
     s->install_members_len = encode_members(install->members, &s->install_members);
-    replica__reset_log(r, install->index, install->term, s->install_members,
-                       s->install_members_len);
+    wal_submit_reset(r->wal, install->index, install->term, s->install_members,
+                     s->install_members_len);
 }

@@ -1,4 +1,4 @@
-/* The life cycle and the invariants of the snapshot room, and what other rooms ask of it. */
+/* The life cycle and the invariants of the snapshot module, and what other modules ask of it. */
 #include "replica/snapshot/state.h"
 
 #include <stdlib.h>
@@ -62,6 +62,15 @@ void snapshot__describe(const struct replica *r, raft_index index,
     info_out->term = raft_term_at(r->raft, index);
     info_out->chunk_bytes = r->config.file_chunk_bytes;
     info_out->members_len = (uint32_t)raft_members_encode(members, info_out->members);
+}
+
+void snapshot__restore(struct replica *r, const struct snapshot_file *file, struct apply_job *job,
+                       void (*done)(struct apply_job *job))
+{
+    *job = (struct apply_job){
+        .kind = APPLY_RESTORE, .done = done, .owner = r, .is_cancelled = snapshot__stop_flag(r)};
+    snapshot__path(job->path, file);
+    r->config.ops->apply(r->config.ctx, job);
 }
 
 raft_index snapshot__startable(const struct replica *r)

@@ -1,4 +1,4 @@
-/* The status room says whether this node and its peers can do their work. It owns the queries for
+/* The status module says whether this node and its peers can do their work. It owns the queries for
  * the cluster view, the node info that was sent, and the leadership transfer of an unfit leader. */
 #ifndef REPLICA_STATUS_API_H
 #define REPLICA_STATUS_API_H

@@ -26,7 +26,7 @@ enum view_content replica__content(const struct replica *r)
 {
     if (r->lacks_content || r->is_damaged)
         return VIEW_CONTENT_LOST;
-    if (hooks__awaits_content(r))
+    if (hooks__ask(r, ADDON_AWAITS_CONTENT))
         return VIEW_CONTENT_BEHIND;
     return replica__is_behind_itself(r) || is_new_to_cluster(r) ? VIEW_CONTENT_BEHIND
                                                                 : VIEW_CONTENT_THERE;
@@ -39,7 +39,7 @@ enum view_health replica__health(const struct replica *r)
         return VIEW_HEALTH_STORAGE_AWAY;
     if (r->differs || repair__is_undecided(r))
         return VIEW_HEALTH_DIVERGED;
-    if (r->is_restoring || hooks__awaits_content(r))
+    if (r->is_restoring || hooks__ask(r, ADDON_AWAITS_CONTENT))
         return VIEW_HEALTH_RESTORING;
     if (r->is_damaged)
         return VIEW_HEALTH_DAMAGED;
@@ -111,16 +111,16 @@ static bool cannot_apply(const struct replica *r)
  * kept for elections. */
 static bool has_news(const struct replica *r)
 {
+    const struct relay_node_info *sent = &r->status->info_sent;
+
     if (r->status->info_sent_to != r->leader ||
-        r->status->info_sent_tokens != replica__tokens_revision_to_tell(r) ||
-        r->status->info_sent_space != replica__takes_values(r) ||
-        r->status->info_sent_reserve == wal_is_exhausted(r->wal) ||
-        r->status->info_sent_stuck != cannot_apply(r))
+        sent->tokens_revision != replica__tokens_revision_to_tell(r) ||
+        sent->has_space != replica__takes_values(r) ||
+        sent->has_reserve == wal_is_exhausted(r->wal) || sent->is_stuck != cannot_apply(r))
         return true;
-    if (r->status->info_sent_report.health != replica__health(r) ||
-        r->status->info_sent_report.access != access_mode(r))
+    if (sent->report.health != replica__health(r) || sent->report.access != access_mode(r))
         return true;
-    return r->status->info_sent_index != r->state.index &&
+    return sent->applied_index != r->state.index &&
            r->now_us >= r->status->info_sent_us + INFO_INTERVAL_US;
 }
 
@@ -148,7 +148,7 @@ static void tell_of_tokens(struct replica *r)
 
     for (struct replica_peer *peer = r->peers; peer < r->peers + r->peers_count; peer++) {
         if (peer->tokens_revision_sent == revision || peer->member.id == r->config.self ||
-            !r->config.ops->is_reachable(r->config.ctx, peer->member.id))
+            !replica__can_reach(r, peer->member.id))
             continue;
         (void)encode_info(r);
         if (replica__send(r, peer->member.id, FRAME_NODE_INFO, &r->frame))
@@ -167,12 +167,7 @@ void replica__send_info(struct replica *r)
     info = encode_info(r);
     if (replica__send(r, r->leader, FRAME_NODE_INFO, &r->frame)) {
         r->status->info_sent_us = r->now_us;
-        r->status->info_sent_index = info.applied_index;
-        r->status->info_sent_tokens = info.tokens_revision;
-        r->status->info_sent_space = info.has_space;
-        r->status->info_sent_reserve = info.has_reserve;
-        r->status->info_sent_stuck = info.is_stuck;
-        r->status->info_sent_report = info.report;
+        r->status->info_sent = info;
         r->status->info_sent_to = r->leader;
     }
 }

@@ -1,4 +1,4 @@
-/* The life cycle and the invariants of the status room. */
+/* The life cycle and the invariants of the status module. */
 #include "replica/status/state.h"
 
 #include <stdlib.h>

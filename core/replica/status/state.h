@@ -9,9 +9,8 @@ struct status_state {
 
     /* The node info that the leader got last. */
     raft_id info_sent_to; /* 0: it has to be sent again */
-    uint64_t info_sent_us, info_sent_index, info_sent_tokens;
-    struct member_report info_sent_report;
-    bool info_sent_space, info_sent_reserve, info_sent_stuck;
+    uint64_t info_sent_us;
+    struct relay_node_info info_sent;
 
     /* Leadership transfer. */
     uint64_t full_since_us;   /* this leader; 0: it is not */

@@ -2,7 +2,6 @@
 #include "replica/status/state.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "replica/client/api.h"
 #include "replica/snapshot/api.h"
@@ -10,17 +9,15 @@
 static void add_peer(const struct replica *r, const struct replica_peer *peer,
                      const struct raft_status *raft, struct peer_stats *to)
 {
+    const struct raft_peer_status *progress = replica__progress(raft, peer->member.id);
     uint64_t started_us;
 
     to->id = peer->member.id;
     (void)snprintf(to->name, sizeof(to->name), "%s", peer->member.name);
-    to->is_connected = r->config.ops->is_reachable(r->config.ctx, to->id);
-    for (uint32_t i = 0; i < raft->peers_count; i++) {
-        if (raft->peers[i].id != to->id)
-            continue;
-        to->has_lag = true;
-        to->lag = raft->commit > raft->peers[i].match ? raft->commit - raft->peers[i].match : 0;
-    }
+    to->is_connected = replica__can_reach(r, to->id);
+    to->has_lag = progress != NULL;
+    if (progress != NULL && raft->commit > progress->match)
+        to->lag = raft->commit - progress->match;
     if (snapshot__progress(peer, &to->snapshot_sent_bytes, &to->snapshot_bytes, &started_us))
         to->snapshot_us = r->now_us - started_us;
 }

@@ -57,11 +57,10 @@ const struct replica_peer *replica__find_heir(struct replica *r, heir_filter_fn 
 
 bool status__can_take_over(const struct heir_candidate *c)
 {
-    const struct replica_config *config = &c->replica->config;
     const struct raft_peer_status *p = c->progress;
 
-    return p->id != config->self && (p->flags & RAFT_MEMBER_LEARNER) == 0 &&
-           p->match >= c->compacted && config->ops->is_reachable(config->ctx, p->id);
+    return p->id != c->replica->config.self && (p->flags & RAFT_MEMBER_LEARNER) == 0 &&
+           p->match >= c->compacted && replica__can_reach(c->replica, p->id);
 }
 
 /* A voter that still restores a snapshot has the whole log, but cannot lead. It shows in that its
@@ -100,11 +99,8 @@ static bool can_make_a_snapshot(const struct heir_candidate *c)
 
 static void hand_over(struct replica *r, const struct replica_peer *to)
 {
-    struct raft_event event = {.type = RAFT_TRANSFER};
-
     r->status->hand_over_us = r->now_us + HAND_OVER_INTERVAL_US;
-    event.transfer.target = to->member.id;
-    (void)replica__step(r, &event);
+    (void)replica__transfer_leadership(r, to);
 }
 
 /* Whether the others can make one is known when they try. */

@@ -19,10 +19,8 @@ enum { ELECTIONS_LONG = 3 };
 
 static void copy_text(char *to, size_t size, const char *from)
 {
-    size_t len = strlen(from);
+    size_t len = strnlen(from, size - 1);
 
-    if (len >= size)
-        len = size - 1;
     memcpy(to, from, len);
     to[len] = '\0';
 }
@@ -30,10 +28,8 @@ static void copy_text(char *to, size_t size, const char *from)
 /* A removed node runs until its removal is committed, and leads until then if it did. */
 static const char *name_of(const struct replica *r, raft_id id)
 {
-    for (size_t i = 0; i < r->peers_count; i++) {
-        if (r->peers[i].member.id == id)
-            return r->peers[i].member.name;
-    }
+    if (replica_member(r, id) != NULL)
+        return replica__name_of(r, id);
     if (id == members__removed_leader(r)->id)
         return members__removed_leader(r)->name;
     for (size_t i = 0; i < r->config.members_count; i++) {
@@ -45,12 +41,10 @@ static const char *name_of(const struct replica *r, raft_id id)
 
 static uint64_t contact_age_us(const struct replica *r)
 {
-    uint64_t heard_us = raft_leader_contact_us(r->raft);
+    uint64_t heard_us = replica__leader_contact_us(r);
 
     if (r->role == RAFT_LEADER)
         return 0;
-    if (heard_us < r->led_until_us)
-        heard_us = r->led_until_us;
     return heard_us == 0 ? UINT64_MAX : r->now_us - heard_us;
 }
 
@@ -96,7 +90,7 @@ void replica_node_view(const struct replica *replica, struct node_view *view_out
     view_out->agreed_index = repair__agreed_index(r);
     view_out->contact_age_us = contact_age_us(r);
     replica__check_view(r, &view_out->check);
-    hooks__view(r, view_out);
+    NOTIFY_ADDONS(r, view, r, view_out);
     view_out->check.age_us = r->now_us - view_out->check.ended_us;
     view_out->content = replica__content(r);
     view_out->health = replica__health(r);
@@ -184,25 +178,20 @@ static void add_progress(const struct replica *r, struct cluster_view *view,
 {
     for (size_t i = 0; i < r->peers_count; i++) {
         struct member_view *m = &view->members[i];
+        const struct raft_peer_status *p = replica__progress(status, m->id);
 
-        if (r->peers[i].member.id == r->config.self) {
+        if (m->id == r->config.self) {
             m->match_index = status->durable;
             m->applied_index = r->state.index;
             m->is_reachable = true;
             m->is_recovering = r->is_recovering;
             m->has_lost_votes = r->has_lost_votes;
-        }
-        for (uint32_t n = 0; n < status->peers_count; n++) {
-            const struct raft_peer_status *p = &status->peers[n];
-
-            if (p->id != r->peers[i].member.id)
-                continue;
+        } else if (p != NULL) {
             m->match_index = p->match;
             m->is_sending_snapshot = p->state == RAFT_PEER_SNAPSHOT;
             m->is_recovering = p->is_recovering;
             m->has_lost_votes = p->has_lost_votes;
-            m->is_reachable = r->config.ops->is_reachable(r->config.ctx, p->id) &&
-                              r->now_us < p->contact_us + 2 * r->config.election_us;
+            m->is_reachable = replica__is_in_contact(r, p);
         }
         m->lag = status->commit > m->match_index ? status->commit - m->match_index : 0;
     }
@@ -353,12 +342,7 @@ void replica__ask_cluster(struct replica *r, struct request_cluster *query)
 
 void replica__answer_queries(struct replica *r)
 {
-    struct list *at = r->status->queries.next;
-
-    while (at != &r->status->queries) {
-        struct request_cluster *query = container_of(at, struct request_cluster, head.link);
-
-        at = at->next;
+    FOR_EACH (request_cluster, query, &r->status->queries, head.link) {
         if (r->role == RAFT_LEADER) {
             leader_view(r, &query->view);
             complete(query, DKV_OK);
@@ -372,8 +356,8 @@ void replica__answer_queries(struct replica *r)
 
 void status__repeat_queries(struct replica *r)
 {
-    for (struct list *at = r->status->queries.next; at != &r->status->queries; at = at->next)
-        container_of(at, struct request_cluster, head.link)->is_asked = false;
+    FOR_EACH (request_cluster, query, &r->status->queries, head.link)
+        query->is_asked = false;
 }
 
 void replica__cancel_queries(struct replica *r)
@@ -404,9 +388,7 @@ void replica__on_query_answer(struct replica *r, const struct peer_frame *frame)
     uint64_t ticket;
 
     ticket = decoder_u64(&d);
-    for (struct list *at = r->status->queries.next; at != &r->status->queries; at = at->next) {
-        struct request_cluster *query = container_of(at, struct request_cluster, head.link);
-
+    FOR_EACH (request_cluster, query, &r->status->queries, head.link) {
         if (query->ticket != ticket)
             continue;
         if (decode_view(r, &d, &query->view)) {
@@ -428,8 +410,7 @@ static uint32_t count_reachable(const struct replica *r)
     for (size_t i = 0; i < r->peers_count; i++) {
         raft_id id = r->peers[i].member.id;
 
-        count += !r->peers[i].member.is_learner &&
-                 (id == r->config.self || r->config.ops->is_reachable(r->config.ctx, id));
+        count += !r->peers[i].member.is_learner && replica__can_reach(r, id);
     }
     return count;
 }

@@ -382,7 +382,7 @@ static void test_the_storage_of_every_member_must_hold_the_backup(void **state)
 
         r->config.backup_host = (struct backup_host){.ctx = &status, .check_room = refuse_room};
         (void)snprintf(expected, sizeof(expected), "node %s: %d records, %zu bytes",
-                       backup__name_of(r, r->config.self), NEW_KEYS, file.len);
+                       replica__name_of(r, r->config.self), NEW_KEYS, file.len);
         assert_int_equal(restores_run(all, leader, &c, &file), status);
         assert_string_equal(c.request.why, expected);
         assert_nothing_changed(all);
