@@ -25,6 +25,10 @@ def grant(node):
     return node.ask_settled("POST", "/leases", {"ttl": "1h"}).json()["id"]
 
 
+def take(node, key, query):
+    return node.ask_settled("POST", f"/lock/{quote(key)}?{query}", "").json()["lease"]
+
+
 def await_waiters(node, name, count):
     return wait_for(lambda: [lock for lock in pages(node, "locks", "prefix=" + name)
                              if lock["waiter_count"] == count])[0]
@@ -54,14 +58,33 @@ def test_locks_of_both_apis_have_holders_and_waiters():
                "revision": answers[1].result().json()["fence"]})
 
 
+def test_other_keys_on_leases_are_no_locks():
+    with concurrent.futures.ThreadPoolExecutor(1) as pool, Cluster(1) as cluster:
+        node = cluster.leader()
+        lease = grant(node)
+        for number in range(100):
+            for _ in range(1 + number % 3):
+                node.put(f"{number}".ljust(1000, "."), "", "?ttl=1h" if number % 2 else "?lease=" + lease)
+        take(node, "on-lease", "lease=" + lease)
+        take(node, "with-ttl", "ttl=1h&ticket=0123456789abcdef")
+        node.put("changed", "new", "?lease=" + take(node, "changed", "ttl=1h"))
+        # Release 0.4 stores a lock in this way.
+        node.put("old", "", "?ttl=1h")
+        equal([lock["name"] for lock in node.ask("GET", "/locks?limit=3").json()["locks"]],
+              ["changed", "on-lease", "with-ttl"])
+        pool.submit(take, node, "old", "ttl=1h&wait=5m")
+        await_waiters(node, "old", 1)
+
+
 def test_pages_limits_and_rights_of_locks():
     with Cluster(1, "lmdb", tokens=True) as cluster:
         node = cluster.leader()
         lease, long = grant(node), "n" * 4096
         equal(node.ask("GET", "/leases/" + lease).json()["owner"], "root")
         node.put("plain", "")
-        for key in b"\xff", b"\xfe", long, "a/1", "a/0", f"a/0/{int(lease, 16):x}":
-            node.put(key, "", "?lease=" + lease)
+        for key in b"\xff", b"\xfe", long, "a/1", "a/0":
+            take(node, key, "lease=" + lease)
+        node.put(f"a/0/{int(lease, 16):x}", "", "?lease=" + lease)
         waiters = [f"a/0/w{number:03}" for number in range(105, 0, -1)]
         for key in waiters:
             node.put(key, "")

@@ -220,6 +220,6 @@ export function locks(signal) {
     ],
   });
   return { element: h('div', { class: 'stack' }, heading('Locks',
-    'Locks and elections of both APIs. A lock is a key on a lease, so keys with a TTL show too.'),
+    'Locks and elections of both APIs.'),
   list) };
 }

@@ -1,12 +1,16 @@
-/* One scan of the leases' attachments finds the names of a page, so keys without a lease cost
- * nothing.  Each lock is then read in turn. */
+/* A scan of the leases' attachments, and a read of each of their keys, find the names of a page.  So
+ * keys without a lease cost nothing.  Each lock is then read in turn. */
 #include "service/lock/lock_list.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "base/codec.h"
 #include "service/read/reads.h"
+
+enum { UNREAD_BYTES_MAX = 64 << 10, READS_PER_TURN = 32 };
+enum { MARKED_CHANGES = 2 };
 
 /* --- the names of the page --- */
 
@@ -66,15 +70,106 @@ static bool on_attachment(struct service_range *range, struct dkv_slice key,
 {
     struct service_lock_list *list = container_of(range, struct service_lock_list, range);
     struct kv_attachment attachment;
-    enum lock_kind kind;
 
     list->is_corrupt = kv_attachment_decode(key, record->value, &attachment) != DKV_OK;
-    if (list->is_corrupt)
+    if (list->is_corrupt || list->unread.len >= UNREAD_BYTES_MAX)
         return false;
-    kind = strip_lease(&attachment.key, attachment.lease) ? LOCK_KIND_ETCD : LOCK_KIND_DKV;
-    if (is_wanted(list, attachment.key))
-        add_name(list, attachment.key, kind);
+    if (strip_lease(&attachment.key, attachment.lease)) {
+        if (is_wanted(list, attachment.key))
+            add_name(list, attachment.key, LOCK_KIND_ETCD);
+    } else if (is_wanted(list, attachment.key)) {
+        buf_add_u32(&list->unread, (uint32_t)attachment.key.len);
+        buf_add(&list->unread, attachment.key.data, attachment.key.len);
+    }
     return true;
+}
+
+/* --- which keys on leases are locks --- */
+
+static void find_names(struct service_op *op, int status);
+static void read_next(struct service_op *op, int status);
+
+static void judge(struct service_op *op, int status, bool is_lock)
+{
+    struct service_lock_list *list = op->compound;
+
+    if (is_lock)
+        add_name(list, list->key, LOCK_KIND_DKV);
+    if (status != DKV_OK && status != DKV_ENOENT)
+        list->done(op, status);
+    else if (++list->reads % READS_PER_TURN == 0)
+        service_defer(op, find_names);
+    else
+        find_names(op, DKV_OK);
+}
+
+static void read_lease(struct service_op *op, uint64_t id, service_done_fn *done)
+{
+    struct service_lock_list *list = op->compound;
+
+    service_read_key(op, kv_lease_key(list->scan.gate_key, id), 0, done);
+}
+
+static void on_gate(struct service_op *op, int status)
+{
+    judge(op, status, status == DKV_OK);
+}
+
+/* Waiters also show a lock that release 0.4 has stored without the mark. */
+static void read_gate(struct service_op *op)
+{
+    struct service_lock_list *list = op->compound;
+
+    lock_name_init(&list->scan.name, list->key);
+    read_lease(op, list->scan.name.gate, on_gate);
+}
+
+/* A new value hides the mark.  A key with a TTL gets a new lease then, and a lock keeps its own. */
+static void on_lease_of_changed_key(struct service_op *op, int status)
+{
+    const struct service_lock_list *list = op->compound;
+
+    if (status == DKV_OK && op->record->create_revision != list->created)
+        read_gate(op);
+    else
+        judge(op, status, status == DKV_OK);
+}
+
+static void on_leased_key(struct service_op *op, int status)
+{
+    struct service_lock_list *list = op->compound;
+    const struct kv_record *record = op->record;
+
+    if (status != DKV_OK || record->lease == 0) {
+        judge(op, status, false);
+    } else if (record->changes == MARKED_CHANGES && record->revision == record->create_revision) {
+        judge(op, status, true);
+    } else if (record->changes > MARKED_CHANGES) {
+        list->created = record->create_revision;
+        read_lease(op, record->lease, on_lease_of_changed_key);
+    } else {
+        read_gate(op);
+    }
+}
+
+static void find_names(struct service_op *op, int status)
+{
+    struct service_lock_list *list = op->compound;
+
+    if (status != DKV_OK || list->is_corrupt ||
+        (list->unread_at == list->unread.len && !list->range.has_more)) {
+        read_next(op, status);
+    } else if (list->unread_at == list->unread.len) {
+        buf_reset(&list->unread);
+        list->unread_at = 0;
+        service_read_range(op, &list->range, find_names);
+    } else {
+        const uint8_t *at = list->unread.data + list->unread_at;
+
+        list->key = (struct dkv_slice){at + sizeof(uint32_t), get_u32(at)};
+        list->unread_at += sizeof(uint32_t) + list->key.len;
+        service_read_key(op, list->key, 0, on_leased_key);
+    }
 }
 
 /* --- the candidates of one lock --- */
@@ -155,8 +250,6 @@ static bool on_ticket(struct service_range *range, struct dkv_slice key,
 
 /* --- the steps --- */
 
-static void read_next(struct service_op *op, int status);
-
 static void on_lock_read(struct service_op *op, int status)
 {
     struct service_lock_list *list = op->compound;
@@ -228,7 +321,7 @@ static void on_readable(struct service_op *op, int status)
     struct service_lock_list *list = op->compound;
 
     if (status == DKV_OK)
-        service_read_range(op, &list->range, read_next);
+        service_read_range(op, &list->range, find_names);
     else
         list->done(op, status);
 }
@@ -253,6 +346,7 @@ void service_lock_list_fini(struct service_lock_list *list)
     clear_report(&list->report);
     buf_fini(&list->prefix);
     buf_fini(&list->after);
+    buf_fini(&list->unread);
     buf_fini(&list->candidate_prefix);
     service_range_fini(&list->range);
     service_range_fini(&list->scan.range);

@@ -1,7 +1,7 @@
 /* A page of the locks that are held, with their holders and waiters.
  *
- * Nothing marks a lock in the storage.  A key NAME/LEASE on that lease is a candidate for the lock
- * NAME of election.h, and any other key on a lease is a lock of lock.h.  The operation follows the
+ * A key NAME/LEASE on that lease is a candidate for the lock NAME of election.h.  Another key on a
+ * lease is a lock of lock.h if it has the mark of one, or waiters.  The operation follows the
  * contract of op.h.  The front end owns the struct, which starts zeroed, and calls
  * service_lock_list_fini in release(). */
 #ifndef SERVICE_LOCK_LOCK_LIST_H
@@ -47,6 +47,10 @@ struct service_lock_list {
         unsigned kinds; /* that are still to be read */
     } names[LOCK_LIST_MAX];
     size_t count, next;
+    struct buf unread; /* keys on leases, each after its u32 length */
+    size_t unread_at, reads;
+    struct dkv_slice key; /* in `unread` */
+    uint64_t created;     /* the revision of that key */
     struct lock_scan scan;
     struct service_range range;
     struct buf candidate_prefix;
