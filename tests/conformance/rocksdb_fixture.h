@@ -1,5 +1,5 @@
 /* The store of test_rocksdb.c, its faults, and calls to it. Only that file includes this one.
- * The program's pread() and write() take the place of the C library's, also for RocksDB. */
+ * The program's pread(), write() and fallocate() take the place of the C library's. */
 #ifndef CONFORMANCE_ROCKSDB_FIXTURE_H
 #define CONFORMANCE_ROCKSDB_FIXTURE_H
 
@@ -84,6 +84,12 @@ DKV_EXPORT ssize_t write(int fd, const void *buf, size_t n)
     return -1;
 }
 
+DKV_EXPORT int fallocate(int fd, int mode, off_t offset, off_t len)
+{
+    errno = write_error;
+    return errno != 0 ? -1 : (int)syscall(SYS_fallocate, fd, mode, offset, len);
+}
+
 static void host_log(void *ctx, int level, const char *format, ...)
 {
     (void)ctx;
@@ -146,7 +152,7 @@ static int set_up(void **state)
     (void)state;
     (void)snprintf(folder, sizeof(folder), "%s/dkv-rocksdb.XXXXXX", parent ? parent : "/var/tmp");
     options = (struct options){.path = mkdtemp(folder),
-                               .cache_size = 8 << 20,
+                               .cache_size = 64 << 20,
                                .write_buffer = 64 << 10,
                                .blob_min = 1024,
                                .flush_interval_ms = UINT64_MAX,
@@ -183,6 +189,7 @@ struct call {
         struct dkv_op op;
         struct dkv_get get;
         struct dkv_scan scan;
+        struct dkv_snapshot_read view;
         struct dkv_apply apply;
         struct dkv_index index;
     } as;
@@ -249,15 +256,18 @@ static uint64_t applied(void)
     return index.index;
 }
 
+static struct call *begin_batch(const struct dkv_mutation *mutations, size_t count)
+{
+    writing.as.apply = (struct dkv_apply){
+        .op.done = on_done, .index = applied() + 1, .mutations = mutations, .count = count};
+    writing.status = ops->apply(store, &writing.as.apply);
+    return &writing;
+}
+
 /* A length of 0 deletes the keys. */
 static struct call *begin_apply(unsigned first, size_t value_len)
 {
-    writing.as.apply = (struct dkv_apply){.op.done = on_done,
-                                          .index = applied() + 1,
-                                          .mutations = make_batch(first, value_len),
-                                          .count = BATCH_KEYS};
-    writing.status = ops->apply(store, &writing.as.apply);
-    return &writing;
+    return begin_batch(make_batch(first, value_len), BATCH_KEYS);
 }
 
 static void write_keys(unsigned count, size_t value_len)
@@ -283,18 +293,26 @@ static struct call *begin_get(unsigned number, uint64_t deadline_ms)
     return &reading;
 }
 
-static struct call *begin_scan(uint64_t limit)
+static struct call *begin_scan_expecting(unsigned first, uint64_t limit)
 {
     reading.as.scan =
         (struct dkv_scan){.read = {.op.done = on_done, .emit = on_record}, .limit = limit};
-    reading.next = 0;
+    reading.next = first;
     reading.status = ops->scan(reader, &reading.as.scan);
     return &reading;
 }
 
+static struct call *begin_scan(uint64_t limit)
+{
+    return begin_scan_expecting(0, limit);
+}
+
 static struct database *current(void)
 {
-    return store_of(store)->current;
+    struct database *database = store_acquire(store_of(store));
+
+    store_release(database);
+    return database;
 }
 
 static void restore_keys(unsigned count, size_t value_len)

@@ -74,7 +74,7 @@ static void a_scan_continues_wherever_the_cache_ends(void **state)
         assert_int_equal(await(begin_scan(limit)), DKV_OK);
         assert_int_equal(reading.next, limit);
     }
-    database_compact(current());
+    database_compact(current(), true);
     assert_int_equal(await(begin_scan(10)), DKV_OK);
     assert_int_equal(begin_scan(10)->status, DKV_OK);
     assert_int_equal(begin_get(0, 0)->status, DKV_OK);
@@ -175,7 +175,7 @@ static void one_long_compaction_does_not_slow_writes(void **state)
     flush_without_a_stall(8);
     WAIT_FOR(compactions_to_hang <= 0);
     flush_without_a_stall(24);
-    WAIT_FOR(database_level0_files(current()) < 20);
+    WAIT_FOR(database_level_files(current(), 0) < 20);
     WAIT_FOR(!is_write_deferred());
 }
 
@@ -202,15 +202,14 @@ static void fail_a_flush(int error)
     write_error = error;
     assert_int_equal(await(begin_sync()), DKV_ENOSPC);
     WAIT_FOR(ops->full(store) != NULL);
-    assert_int_equal(await(begin_apply(0, 0)), DKV_ENOSPC);
     assert_int_equal(await(begin_get(1, 0)), DKV_OK);
-    write_error = 0;
 }
 
 static void writes_resume_after_a_full_disk_and_sync_still_waits(void **state)
 {
     (void)state;
     fail_a_flush(ENOSPC);
+    write_error = 0;
     WAIT_FOR(ops->full(store) == NULL);
     write_keys(BATCH_KEYS, SMALL);
     flushes_hang = true;
@@ -236,12 +235,172 @@ static void it_asks_to_be_reopened_after_an_exceeded_quota(void **state)
 {
     (void)state;
     fail_a_flush(EDQUOT);
+    write_error = 0;
     WAIT_FOR(is_lost_a_second_later());
     assert_int_equal(await(begin_get(1, 0)), DKV_ELOST);
     reopen();
     assert_int_equal(applied(), 0);
     write_keys(BATCH_KEYS, SMALL);
     assert_int_equal(await(begin_sync()), DKV_OK);
+}
+
+static void expect_keys(unsigned first, unsigned end)
+{
+    assert_int_equal(await(begin_scan_expecting(first, 0)), DKV_OK);
+    assert_int_equal(reading.next, end);
+    assert_int_equal(await(begin_get(first - 1, 0)), DKV_ENOENT);
+    for (unsigned number = first; number < end; number += 37)
+        assert_int_equal(await(begin_get(number, 0)), DKV_OK);
+}
+
+/* Of 2,000 keys, it deletes the first half, overwrites some, and appends others. */
+static void change_keys_on_a_full_disk(void)
+{
+    write_keys(1000, 0);
+    assert_int_equal(await(begin_apply(1450, LARGE)), DKV_OK);
+    assert_int_equal(await(begin_apply(1950, SMALL)), DKV_OK);
+    expect_keys(1000, 2050);
+    assert_non_null(ops->full(store));
+    assert_int_equal(await(begin_sync()), DKV_ENOSPC);
+}
+
+static void a_full_disk_takes_writes_in_memory_and_flushes_them_later(void **state)
+{
+    struct dkv_snapshot *view;
+
+    (void)state;
+    restore_keys(2000, SMALL);
+    fail_a_flush(ENOSPC);
+    change_keys_on_a_full_disk();
+    assert_int_equal(ops->snapshot_open(store, &view), DKV_OK);
+    write_error = 0;
+    WAIT_FOR(ops->full(store) == NULL);
+    assert_int_equal(await(begin_apply(1000, 0)), DKV_OK);
+    reading.as.view = (struct dkv_snapshot_read){.read.emit = on_record, .bytes_max = SIZE_MAX};
+    reading.next = 1000;
+    assert_int_equal(ops->snapshot_read(view, &reading.as.view), DKV_OK);
+    assert_int_equal(reading.next, 2050);
+    ops->snapshot_close(view);
+    assert_int_equal(await(begin_sync()), DKV_OK);
+    reopen();
+    expect_keys(1100, 2050);
+}
+
+static bool has_space_a_second_later(void)
+{
+    clock_ms += 1000;
+    return ops->full(store) == NULL;
+}
+
+static void it_opens_on_a_full_disk_and_flushes_when_there_is_space(void **state)
+{
+    (void)state;
+    restore_keys(2000, SMALL);
+    write_error = ENOSPC;
+    for (unsigned start = 0; start < 2; start++) {
+        reopen();
+        assert_int_equal(await(begin_sync()), DKV_OK);
+        assert_int_equal(writing.as.index.index, 1);
+        expect_keys(0, 2000);
+        change_keys_on_a_full_disk();
+    }
+    write_error = 0;
+    WAIT_FOR(has_space_a_second_later());
+    expect_keys(1000, 2050);
+    WAIT_FOR(!current()->is_compaction_off);
+    reopen();
+    expect_keys(1000, 2050);
+}
+
+static void writes_in_memory_have_a_limit(void **state)
+{
+    unsigned first = 0;
+
+    (void)state;
+    options.cache_size = 32 << 20;
+    write_error = ENOSPC;
+    reopen();
+    for (; await(begin_apply(first, LARGE)) == DKV_OK; first += BATCH_KEYS)
+        assert_true((uint64_t)first * LARGE < options.cache_size / 2);
+    assert_int_equal(writing.status, DKV_ENOSPC);
+    expect_keys(0, first);
+}
+
+static bool shrinks_below(uint64_t bytes)
+{
+    clock_ms += 100;
+    return database_file_bytes(current()) < bytes;
+}
+
+static void an_idle_store_returns_the_space_of_deleted_keys(void **state)
+{
+    static const size_t lengths[] = {SMALL, LARGE};
+
+    (void)state;
+    options.write_buffer = 8 << 20;
+    for (unsigned round = 0; round < 4; round++) {
+        uint64_t before;
+
+        reopen();
+        restore_keys(1000, lengths[round % 2]);
+        before = database_file_bytes(current());
+        write_keys(600, 0);
+        if (round >= 2)
+            reopen();
+        WAIT_FOR(shrinks_below(before / 2));
+        expect_keys(600, 1000);
+    }
+}
+
+static void a_few_large_values_among_many_small_ones_are_found(void **state)
+{
+    (void)state;
+    options.write_buffer = 8 << 20;
+    reopen();
+    restore_keys(3000, SMALL);
+    for (size_t next_len = 0; next_len <= SMALL; next_len += SMALL) {
+        uint64_t before = database_file_bytes(current());
+
+        assert_int_equal(await(begin_apply(3000, LARGE)), DKV_OK);
+        database_compact(current(), true);
+        assert_int_equal(await(begin_apply(3000, next_len)), DKV_OK);
+        reopen();
+        WAIT_FOR(shrinks_below(before + BATCH_KEYS * LARGE / 4));
+    }
+}
+
+static void note_memory(void *total, const char *name, uint64_t value)
+{
+    if (strcmp(name, "memtable_bytes") == 0 || strcmp(name, "block_cache_bytes") == 0 ||
+        strcmp(name, "index_bytes") == 0)
+        *(uint64_t *)total += value;
+}
+
+static bool fits_into_cache_size(void)
+{
+    uint64_t total = 0;
+
+    ops->stats(store, note_memory, &total);
+    return total <= options.cache_size;
+}
+
+static void cache_size_bounds_the_indexes_of_long_keys(void **state)
+{
+    static char key[4096 + 1];
+
+    (void)state;
+    options.cache_size = 1 << 20;
+    options.write_buffer = 32 << 20;
+    reopen();
+    for (unsigned number = 0; number < 1000; number++) {
+        const struct dkv_mutation put = {.kind = DKV_PUT, .key = {key, sizeof(key) - 1}};
+
+        (void)snprintf(key, sizeof(key), "%04096u", number);
+        assert_int_equal(await(begin_batch(&put, 1)), DKV_OK);
+        assert_true(fits_into_cache_size());
+    }
+    reopen();
+    assert_true(fits_into_cache_size());
 }
 
 static void a_newer_format_is_refused(void **state)
@@ -389,7 +548,7 @@ static void no_flipped_bit_causes_a_wrong_answer(void **state)
     (void)state;
     restore_keys(BATCH_KEYS, LARGE);
     /* Afterwards RocksDB has no reason to replace a file. */
-    database_compact(current());
+    database_compact(current(), true);
     close_store();
     flip_through(".sst");
     flip_through(".blob");
@@ -412,6 +571,12 @@ int main(void)
         TEST(writes_slow_down_with_the_backlog_and_recover_with_it),
         TEST(writes_resume_after_a_full_disk_and_sync_still_waits),
         TEST(it_asks_to_be_reopened_after_an_exceeded_quota),
+        TEST(a_full_disk_takes_writes_in_memory_and_flushes_them_later),
+        TEST(it_opens_on_a_full_disk_and_flushes_when_there_is_space),
+        TEST(writes_in_memory_have_a_limit),
+        TEST(an_idle_store_returns_the_space_of_deleted_keys),
+        TEST(a_few_large_values_among_many_small_ones_are_found),
+        TEST(cache_size_bounds_the_indexes_of_long_keys),
         TEST(a_newer_format_is_refused),
         TEST(nothing_is_removed_from_a_directory_with_foreign_files),
         TEST(a_copy_with_a_close_number_is_neither_used_nor_removed),

@@ -9,6 +9,7 @@ import os
 import random
 import shutil
 import subprocess
+import threading
 
 from nodes import SRCDIR, WORK, Cluster, Tap, equal, tests_of, wait_for
 
@@ -223,6 +224,60 @@ def test_long_restart_on_a_disk_that_another_program_has_filled():
         os.remove(disk + "/filler")
         wait_for(lambda: try_write(node, [("new", b"")]) == 200, "a write")
         check(node, {"new": b""})
+
+
+@contextlib.contextmanager
+def kept_full(path):
+    def keep_filling():
+        with open(path + "/filler", "ab", 0) as file:
+            while not done.wait(0.001):
+                with contextlib.suppress(OSError):
+                    while True:
+                        file.write(bytes(4096))
+
+    done, filler = threading.Event(), threading.Thread(target=keep_filling)
+    fill_up(path)
+    filler.start()
+    try:
+        yield
+    finally:
+        done.set()
+        filler.join()
+        os.remove(path + "/filler")
+
+
+def test_long_reads_and_deletes_go_on_while_another_program_keeps_the_disk_full():
+    cluster = Cluster(1, "rocksdb")
+    node = cluster.nodes[0]
+    with small_disk(node.path, 200), cluster:
+        content = write(node, "small/", 500, 50) | write(node, "large/", 500, 10000)
+        with kept_full(node.path):
+            for stop in (node.kill, node.stop, node.kill):
+                wait_for(lambda: stat(node, "reserve_bytes") == 0, "a flush")
+                for key in rng.sample(sorted(content), 10):
+                    delete(node, key)
+                    del content[key]
+                check(node, content)
+                stop()
+                cluster.start()
+                check(node, content)
+        content["new"] = b"value"
+        wait_for(lambda: try_write(node, [("new", b"value")]) == 200, "a write")
+        node.stop()
+        cluster.start()
+        check(node, content)
+
+
+def test_long_an_idle_node_returns_the_space_of_expired_keys():
+    with Cluster(1, "rocksdb") as cluster:
+        node = cluster.nodes[0]
+        content = write(node, "kept/", 100, 50)
+        for i in range(30):
+            node.put(f"gone/{i}", rng.randbytes(200000), "?ttl=10s")
+        node.stop()
+        cluster.start()
+        wait_for(lambda: stat(node, "size_bytes") < 500000, "a compaction")
+        check(node, content)
 
 
 def test_long_damaged_files_are_set_aside_and_rebuilt():

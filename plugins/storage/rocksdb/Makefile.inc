@@ -8,7 +8,9 @@ plugins_storage_rocksdb_rocksdb_so_SOURCES = \
     plugins/storage/rocksdb/database.c plugins/storage/rocksdb/database.h \
     plugins/storage/rocksdb/folder.c plugins/storage/rocksdb/folder.h \
     plugins/storage/rocksdb/get.c plugins/storage/rocksdb/maintenance.c \
+    plugins/storage/rocksdb/overlay.c plugins/storage/rocksdb/overlay.h \
     plugins/storage/rocksdb/pool.c plugins/storage/rocksdb/pool.h \
+    plugins/storage/rocksdb/reclaim.c plugins/storage/rocksdb/reclaim.h \
     plugins/storage/rocksdb/reserve.c plugins/storage/rocksdb/reserve.h \
     plugins/storage/rocksdb/restore.c plugins/storage/rocksdb/rocksdb.c \
     plugins/storage/rocksdb/scan.c plugins/storage/rocksdb/snapshot.c \

@@ -3,6 +3,8 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "overlay.h"
+
 enum { SKIPS_IN_MEMORY_MAX = 256 };
 
 static bool is_before(struct dkv_slice a, struct dkv_slice b)
@@ -41,13 +43,37 @@ static void end_after_prefix(struct cursor *cursor, struct dkv_slice prefix)
                                    (struct dkv_slice){cursor->until, len});
 }
 
+static void release_snapshots(const struct cursor *cursor)
+{
+    rocksdb_release_snapshot(cursor->database->db, cursor->snapshot);
+    if (cursor->overlay != NULL) {
+        rocksdb_release_snapshot(cursor->overlay->db, cursor->overlay_snapshot);
+        store_release(cursor->overlay);
+    }
+}
+
+/* The database's snapshot comes first, so it has no write that the overlay's lacks. That holds
+ * only until the overlay is retired. */
+static void take_snapshots(struct cursor *cursor)
+{
+    for (;;) {
+        cursor->overlay = overlay_acquire(cursor->database);
+        cursor->snapshot = rocksdb_create_snapshot(cursor->database->db);
+        if (cursor->overlay == NULL)
+            return;
+        cursor->overlay_snapshot = rocksdb_create_snapshot(cursor->overlay->db);
+        if (cursor->overlay == atomic_load(&cursor->database->overlay))
+            return;
+        release_snapshots(cursor);
+    }
+}
+
 void cursor_open(struct cursor *cursor, struct store *store, struct dkv_slice prefix,
                  struct dkv_slice after)
 {
     cursor->database = store_acquire(store);
-    cursor->snapshot = rocksdb_create_snapshot(cursor->database->db);
+    take_snapshots(cursor);
     cursor->options = database_read_options(TIER_ALL);
-    rocksdb_readoptions_set_snapshot(cursor->options, cursor->snapshot);
     cursor->is_at_end = prefix.len > KEY_MAX;
     if (cursor->is_at_end)
         return;
@@ -64,7 +90,7 @@ void cursor_open(struct cursor *cursor, struct store *store, struct dkv_slice pr
 void cursor_close(struct cursor *cursor)
 {
     rocksdb_readoptions_destroy(cursor->options);
-    rocksdb_release_snapshot(cursor->database->db, cursor->snapshot);
+    release_snapshots(cursor);
     store_release(cursor->database);
 }
 
@@ -73,9 +99,44 @@ void cursor_spare_cache(struct cursor *cursor)
     rocksdb_readoptions_set_fill_cache(cursor->options, false);
 }
 
+/* The position of an iterator. */
+struct source {
+    rocksdb_iterator_t *iterator;
+    bool is_valid;
+    struct dkv_slice key;
+};
+
+static void look(struct source *source, char **error_out)
+{
+    source->is_valid = rocksdb_iter_valid(source->iterator);
+    if (source->is_valid)
+        source->key.data = rocksdb_iter_key(source->iterator, &source->key.len);
+    else
+        rocksdb_iter_get_error(source->iterator, error_out);
+}
+
+static void advance(struct source *source, char **error_out)
+{
+    rocksdb_iter_next(source->iterator);
+    look(source, error_out);
+}
+
+static struct source seek(const struct cursor *cursor, const struct database *database,
+                          const rocksdb_snapshot_t *snapshot, char **error_out)
+{
+    struct source source = {0};
+
+    rocksdb_readoptions_set_snapshot(cursor->options, snapshot);
+    source.iterator = rocksdb_create_iterator(database->db, cursor->options);
+    rocksdb_iter_seek(source.iterator, cursor->from, cursor->from_len);
+    look(&source, error_out);
+    return source;
+}
+
 int cursor_walk(struct cursor *cursor, enum tier tier, cursor_visit *visit, void *ctx)
 {
-    rocksdb_iterator_t *iterator;
+    struct source stored, newer = {0};
+    unsigned skips = 0;
     char *text = NULL;
     int status;
 
@@ -84,20 +145,30 @@ int cursor_walk(struct cursor *cursor, enum tier tier, cursor_visit *visit, void
     rocksdb_readoptions_set_read_tier(cursor->options, (int)tier);
     rocksdb_readoptions_set_max_skippable_internal_keys(
         cursor->options, tier == TIER_MEMORY ? SKIPS_IN_MEMORY_MAX : 0);
-    iterator = rocksdb_create_iterator(cursor->database->db, cursor->options);
-    rocksdb_iter_seek(iterator, cursor->from, cursor->from_len);
-    for (; rocksdb_iter_valid(iterator); rocksdb_iter_next(iterator)) {
-        struct dkv_slice key, value;
+    stored = seek(cursor, cursor->database, cursor->snapshot, &text);
+    if (cursor->overlay != NULL)
+        newer = seek(cursor, cursor->overlay, cursor->overlay_snapshot, &text);
+    while (text == NULL && (stored.is_valid || newer.is_valid)) {
+        bool is_newer = newer.is_valid && !(stored.is_valid && is_before(stored.key, newer.key));
+        struct source *next = is_newer ? &newer : &stored;
+        struct dkv_slice value;
 
-        key.data = rocksdb_iter_key(iterator, &key.len);
-        value.data = rocksdb_iter_value(iterator, &value.len);
-        move_after(cursor, key);
-        if (!visit(ctx, key, value))
+        value.data = rocksdb_iter_value(next->iterator, &value.len);
+        move_after(cursor, next->key);
+        if (!is_newer || overlay_decode(&value)) {
+            if (!visit(ctx, next->key, value))
+                break;
+        } else if (tier == TIER_MEMORY && ++skips == SKIPS_IN_MEMORY_MAX) {
             break;
+        }
+        if (is_newer && stored.is_valid && !is_before(newer.key, stored.key))
+            advance(&stored, &text);
+        advance(next, &text);
     }
-    rocksdb_iter_get_error(iterator, &text);
-    cursor->is_at_end = text == NULL && !rocksdb_iter_valid(iterator);
-    rocksdb_iter_destroy(iterator);
+    cursor->is_at_end = text == NULL && !stored.is_valid && !newer.is_valid;
+    rocksdb_iter_destroy(stored.iterator);
+    if (newer.iterator != NULL)
+        rocksdb_iter_destroy(newer.iterator);
     status = store_check(cursor->database->store, text);
     return status == DKV_PENDING ? DKV_OK : status;
 }

@@ -7,7 +7,8 @@
 
 struct cursor {
     struct database *database;
-    const rocksdb_snapshot_t *snapshot;
+    struct database *overlay; /* NULL: the database had none */
+    const rocksdb_snapshot_t *snapshot, *overlay_snapshot;
     rocksdb_readoptions_t *options;
     bool is_at_end;
     size_t from_len;

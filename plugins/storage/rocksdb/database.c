@@ -1,8 +1,10 @@
 #include "database.h"
 
 #include <endian.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include "status.h"
@@ -20,6 +22,10 @@ enum {
     /* Near the stop, the daemon's usual limit of 4 MiB for a batch takes a second. */
     DELAY_NS_PER_BYTE_MAX = 240,
     BLOOM_BITS = 10,
+    /* Both hold several keys of 4 KiB. With one key a block, an index is as large as its table. */
+    BLOCK_BYTES = 8 << 10,
+    INDEX_PARTITION_BYTES = 32 << 10,
+    INDEX_RESTART_INTERVAL = 8,
     /* A file with so many tombstones among consecutive entries is compacted at once. */
     TOMBSTONE_WINDOW = 8192,
     TOMBSTONE_TRIGGER = 4096,
@@ -40,11 +46,17 @@ static const char fixed_options[] =
     "max_background_flushes=1;max_background_compactions=2;"
     "allow_fallocate=false;max_manifest_file_size=16777216;"
     "max_file_opening_threads=1;table_cache_numshardbits=2;"
-    "allow_concurrent_memtable_write=false;max_write_buffer_number=3;"
+    "allow_concurrent_memtable_write=false;"
     "memtable_whole_key_filtering=true;memtable_prefix_bloom_size_ratio=0.02;"
     "level_compaction_dynamic_level_bytes=true;"
     "compaction_readahead_size=262144;blob_compaction_readahead_size=65536;"
     "enable_blob_files=true;blob_garbage_collection_force_threshold=0.5";
+
+/* An overlay has a limit of its own, and never flushes. */
+static const char overlay_options[] =
+    "create_if_missing=true;info_log_level=HEADER_LEVEL;avoid_flush_during_shutdown=true;"
+    "stats_dump_period_sec=0;stats_persist_period_sec=0;"
+    "write_buffer_size=4000000000;arena_block_size=65536";
 
 static uint64_t state_index(const char *state)
 {
@@ -79,8 +91,7 @@ static void before_flush(struct database *database, uint64_t index)
     reserve_update(&store->reserve, true);
     if (database->number == FOLDER_NEW || index <= atomic_load(&database->announced))
         return;
-    if (atomic_exchange(&database->deletes, 0) != 0)
-        atomic_store(&database->has_tombstones, true);
+    atomic_store(&database->deletes, 0);
     if (host->size > offsetof(struct dkv_host, before_commit) && host->before_commit != NULL)
         host->before_commit(host->ctx, index);
     atomic_store(&database->announced, index);
@@ -134,6 +145,15 @@ static void tune_tables(rocksdb_options_t *options, const struct store *store)
     rocksdb_block_based_options_set_block_cache(table, store->cache);
     rocksdb_block_based_options_set_filter_policy(
         table, rocksdb_filterpolicy_create_bloom_full(BLOOM_BITS));
+    rocksdb_block_based_options_set_block_size(table, BLOCK_BYTES);
+    /* Indexes and filters are in the cache, in partitions, and nothing is pinned there. */
+    rocksdb_block_based_options_set_cache_index_and_filter_blocks(table, true);
+    rocksdb_block_based_options_set_pin_top_level_index_and_filter(table, false);
+    rocksdb_block_based_options_set_index_type(
+        table, rocksdb_block_based_table_index_type_two_level_index_search);
+    rocksdb_block_based_options_set_partition_filters(table, true);
+    rocksdb_block_based_options_set_metadata_block_size(table, INDEX_PARTITION_BYTES);
+    rocksdb_block_based_options_set_index_block_restart_interval(table, INDEX_RESTART_INTERVAL);
     rocksdb_options_set_block_based_table_factory(options, table);
     rocksdb_block_based_options_destroy(table);
 }
@@ -150,9 +170,17 @@ static void tune(rocksdb_options_t *options, struct database *database)
     rocksdb_options_set_create_if_missing(options, is_new);
     rocksdb_options_set_error_if_exists(options, is_new);
     rocksdb_options_set_max_open_files(options, is_new ? RESTORE_OPEN_FILES : (int)own->open_files);
-    rocksdb_options_set_write_buffer_size(options, (size_t)own->write_buffer);
-    rocksdb_options_set_target_file_size_base(options, 2 * own->write_buffer);
-    rocksdb_options_set_max_bytes_for_level_base(options, BASE_LEVEL_BUFFERS * own->write_buffer);
+    rocksdb_options_set_write_buffer_size(options, (size_t)store->memtable_bytes);
+    /* During a restore, the old database keeps one memtable. */
+    rocksdb_options_set_max_write_buffer_number(options, is_new ? MEMTABLES - 1 : MEMTABLES);
+    rocksdb_options_set_disable_auto_compactions(options,
+                                                 atomic_load(&database->is_compaction_off));
+    rocksdb_options_set_num_levels(options, LEVELS);
+    /* The index of a table is in memory while the table is written. */
+    rocksdb_options_set_target_file_size_base(
+        options, MIN(2 * own->write_buffer, 8 * store->memtable_bytes));
+    rocksdb_options_set_max_bytes_for_level_base(options,
+                                                 BASE_LEVEL_BUFFERS * store->memtable_bytes);
     rocksdb_options_set_level0_file_num_compaction_trigger(options, LEVEL0_FILES);
     rocksdb_options_set_max_compaction_bytes(options, 16 * own->write_buffer);
     /* database_update_delay takes the place of RocksDB's slowdown. */
@@ -185,6 +213,22 @@ static int open_status(char *text, struct dkv_error *err)
     return DKV_EINVAL;
 }
 
+static int open_overlay(struct database *database, struct dkv_error *err)
+{
+    rocksdb_options_t *defaults = rocksdb_options_create(), *options = rocksdb_options_create();
+    char *text = NULL;
+
+    database->memory = rocksdb_create_mem_env();
+    rocksdb_get_options_from_string(defaults, overlay_options, options, &text);
+    if (text == NULL) {
+        rocksdb_options_set_env(options, database->memory);
+        database->db = rocksdb_open(options, "/overlay", &text);
+    }
+    rocksdb_options_destroy(options);
+    rocksdb_options_destroy(defaults);
+    return open_status(text, err);
+}
+
 static int open_files(struct database *database, struct dkv_error *err)
 {
     rocksdb_options_t *defaults = rocksdb_options_create(), *options = rocksdb_options_create();
@@ -194,11 +238,29 @@ static int open_files(struct database *database, struct dkv_error *err)
     rocksdb_get_options_from_string(defaults, fixed_options, options, &text);
     if (text == NULL) {
         tune(options, database);
-        database->db = rocksdb_open(options, path, &text);
+        database->db = database->is_read_only
+                           ? rocksdb_open_for_read_only(options, path, false, &text)
+                           : rocksdb_open(options, path, &text);
     }
     rocksdb_options_destroy(options);
     rocksdb_options_destroy(defaults);
     return open_status(text, err);
+}
+
+/* The probe comes first, because the head of the info log cannot be turned off. */
+static int open_on_disk(struct database *database, struct dkv_error *err)
+{
+    const struct folder *folder = &database->store->folder;
+    int status = reserve_probe(folder, OPENING_BYTES)
+                     ? open_files(database, err)
+                     : status_set(err, DKV_ENOSPC, "%s has no free space", folder->path);
+
+    if (status != DKV_ENOSPC || database->number == FOLDER_NEW ||
+        atomic_load(&database->is_compaction_off))
+        return status;
+    *err = (struct dkv_error){0};
+    database->is_read_only = true;
+    return open_files(database, err);
 }
 
 /* DKV_ENOENT: no file has the state record. */
@@ -243,8 +305,8 @@ static rocksdb_writeoptions_t *write_options(bool may_wait)
     return options;
 }
 
-int database_open(struct store *store, uint64_t number, struct database **database_out,
-                  struct dkv_error *err)
+static int open_database(struct store *store, uint64_t number, bool is_successor,
+                         struct database **database_out, struct dkv_error *err)
 {
     struct database *database = calloc(1, sizeof(*database));
     uint64_t index = 0;
@@ -254,12 +316,13 @@ int database_open(struct store *store, uint64_t number, struct database **databa
         return status_set(err, DKV_ENOMEM, "out of memory");
     database->store = store;
     database->number = number;
+    atomic_store(&database->is_compaction_off, is_successor);
     for (enum tier tier = TIER_ALL; tier < TIERS; tier++)
         database->read[tier] = database_read_options(tier);
     database->write_waiting = write_options(true);
     database->write_at_once = write_options(false);
-    status = open_files(database, err);
-    if (status == DKV_OK && number != FOLDER_NEW)
+    status = number == FOLDER_NONE ? open_overlay(database, err) : open_on_disk(database, err);
+    if (status == DKV_OK && number != FOLDER_NEW && number != FOLDER_NONE)
         status = read_durable_index(database, &index, err);
     if (status == DKV_ENOENT)
         status = status_set(err, DKV_ECORRUPT, "%s has no state record", store->folder.path);
@@ -269,20 +332,53 @@ int database_open(struct store *store, uint64_t number, struct database **databa
     }
     atomic_store(&database->applied, index);
     atomic_store(&database->announced, index);
-    atomic_store(&database->has_tombstones, true);
     *database_out = database;
     return DKV_OK;
 }
 
-void database_close(struct database *database)
+int database_open(struct store *store, uint64_t number, struct database **database_out,
+                  struct dkv_error *err)
+{
+    return open_database(store, number, false, database_out, err);
+}
+
+int database_open_successor(const struct database *read_only, struct database **database_out,
+                            struct dkv_error *err)
+{
+    return open_database(read_only->store, read_only->number, true, database_out, err);
+}
+
+/* The option takes effect even if RocksDB cannot record it in a file. */
+void database_enable_compaction(struct database *database)
+{
+    static const char *const names[] = {"disable_auto_compactions"}, *const values[] = {"false"};
+    char *text = NULL;
+
+    pthread_mutex_lock(&database->store->write_lock);
+    rocksdb_set_options(database->db, 1, names, values, &text);
+    pthread_mutex_unlock(&database->store->write_lock);
+    (void)store_check(database->store, text);
+    atomic_store(&database->is_compaction_off, false);
+}
+
+static void close_one(struct database *database)
 {
     if (database->db != NULL)
         rocksdb_close(database->db);
+    if (database->memory != NULL)
+        rocksdb_env_destroy(database->memory);
     for (enum tier tier = TIER_ALL; tier < TIERS; tier++)
         rocksdb_readoptions_destroy(database->read[tier]);
     rocksdb_writeoptions_destroy(database->write_waiting);
     rocksdb_writeoptions_destroy(database->write_at_once);
     free(database);
+}
+
+void database_close(struct database *database)
+{
+    if (atomic_load(&database->overlay) != NULL)
+        close_one(atomic_load(&database->overlay));
+    close_one(database);
 }
 
 uint64_t database_property(const struct database *database, const char *name)
@@ -324,6 +420,9 @@ int database_write(struct database *database, rocksdb_writebatch_t *batch, bool 
     char *text = NULL;
     int status;
 
+    if (database->is_read_only)
+        return status_set(err, DKV_ENOSPC, "%s is opened read-only until its disk has free space",
+                          database->store->folder.path);
     rocksdb_write(database->db, may_wait ? database->write_waiting : database->write_at_once, batch,
                   &text);
     status = status_take(text, err);
@@ -344,11 +443,14 @@ static int flush(struct database *database, bool waits, struct dkv_error *err)
     return status_take(text, err);
 }
 
-uint64_t database_level0_files(const struct database *database)
+uint64_t database_level_files(const struct database *database, unsigned level)
 {
-    char *text = rocksdb_property_value(database->db, "rocksdb.num-files-at-level0");
-    uint64_t files = text != NULL ? strtoull(text, NULL, 10) : 0;
+    char name[48], *text;
+    uint64_t files;
 
+    (void)snprintf(name, sizeof(name), "rocksdb.num-files-at-level%u", level);
+    text = rocksdb_property_value(database->db, name);
+    files = text != NULL ? strtoull(text, NULL, 10) : 0;
     rocksdb_free(text);
     return files;
 }
@@ -357,7 +459,7 @@ uint64_t database_level0_files(const struct database *database)
  * next one begins near that rate. One batch then takes so long that the storage counts as stuck. */
 void database_update_delay(struct database *database)
 {
-    uint64_t files = database_level0_files(database);
+    uint64_t files = database_level_files(database, 0);
     uint64_t excess = files > LEVEL0_SLOWDOWN ? files - LEVEL0_SLOWDOWN : 0;
 
     atomic_store(&database->delay_ns_per_byte,
@@ -366,16 +468,19 @@ void database_update_delay(struct database *database)
 
 bool database_is_backlogged(const struct database *database)
 {
-    return database_level0_files(database) >= LEVEL0_SLOWDOWN ||
+    return database_level_files(database, 0) >= LEVEL0_SLOWDOWN ||
            database_property(database, "rocksdb.actual-delayed-write-rate") != 0;
 }
 
-void database_compact(struct database *database)
+void database_compact(struct database *database, bool rewrites_last_level)
 {
-    enum { FORCE_OPTIMIZED = 3 }; /* of RocksDB's BottommostLevelCompaction */
+    enum { SKIP = 0, FORCE_OPTIMIZED = 3 }; /* of RocksDB's BottommostLevelCompaction */
     rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
 
-    rocksdb_compactoptions_set_bottommost_level_compaction(options, FORCE_OPTIMIZED);
+    rocksdb_compactoptions_set_bottommost_level_compaction(
+        options, rewrites_last_level ? FORCE_OPTIMIZED : SKIP);
+    /* Writes may return meanwhile, and need their own compactions. */
+    rocksdb_compactoptions_set_exclusive_manual_compaction(options, false);
     rocksdb_compact_range_opt(database->db, options, NULL, 0, NULL, 0);
     rocksdb_compactoptions_destroy(options);
 }
@@ -394,12 +499,15 @@ int database_sync(struct database *database, uint64_t *durable_out, struct dkv_e
     uint64_t wanted = atomic_load(&database->applied);
 
     for (;;) {
-        int status = flush(database, true, err);
+        bool has_overlay = atomic_load(&database->overlay) != NULL;
+        int status = database->is_read_only ? DKV_OK : flush(database, true, err);
 
         if (status == DKV_OK)
             status = read_durable_index(database, durable_out, err);
         if (status != DKV_ENOENT && (status != DKV_OK || *durable_out >= wanted))
             return status;
+        if (has_overlay)
+            return DKV_ENOSPC;
         if (atomic_load(&database->store->is_closing))
             return DKV_ECANCELED;
         (void)nanosleep(&(struct timespec){.tv_nsec = FLUSH_POLL_NS}, NULL);

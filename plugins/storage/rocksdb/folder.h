@@ -14,6 +14,7 @@
 #include "dkv/plugin.h"
 
 enum { FOLDER_NEW = 0 /* the number that stands for new/ */, FOLDER_PATH_MAX = PATH_MAX - 64 };
+#define FOLDER_NONE UINT64_MAX /* the number of a database in memory */
 
 struct folder {
     const char *path;

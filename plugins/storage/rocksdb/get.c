@@ -3,6 +3,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "overlay.h"
 #include "store.h"
 
 /* A miss repeats most of the lookup. So while two thirds of a reader's gets miss, those that follow a
@@ -17,9 +18,8 @@ struct get_job {
     char key[];
 };
 
-static int get_from_memory(struct store *store, struct dkv_get *get)
+static int get_from_memory(const struct database *database, struct dkv_get *get)
 {
-    struct database *database = store_acquire(store);
     char *text = NULL;
     rocksdb_pinnableslice_t *found = rocksdb_get_pinned(database->db, database->read[TIER_MEMORY],
                                                         get->key.data, get->key.len, &text);
@@ -38,7 +38,6 @@ static int get_from_memory(struct store *store, struct dkv_get *get)
         rocksdb_pinnableslice_destroy(found);
     }
     rocksdb_free(text);
-    store_release(database);
     return status;
 }
 
@@ -87,23 +86,36 @@ static int get_from_disk(struct reader *reader, struct dkv_get *get)
     return port_run(reader->port, &g->job);
 }
 
-int reader_get(struct dkv_reader *base, struct dkv_get *get)
+static int get_from_database(struct reader *reader, const struct database *database,
+                             struct dkv_get *get)
 {
-    struct reader *reader = (struct reader *)base;
-    struct store *store = store_of(base->store);
     int status;
 
-    if (atomic_load(&store->is_lost))
-        return DKV_ELOST;
-    if (get->key.len == 0 || get->key.len > KEY_MAX)
-        return DKV_ENOENT;
     if (reader->coldness >= COLD && port_has_staged(reader->port))
         return get_from_disk(reader, get);
-    status = get_from_memory(store, get);
+    status = get_from_memory(database, get);
     if (status != DKV_PENDING) {
         reader->coldness -= MIN(reader->coldness, (unsigned)HIT_WEIGHT);
         return status;
     }
     reader->coldness += reader->coldness < COLDNESS_MAX;
     return get_from_disk(reader, get);
+}
+
+int reader_get(struct dkv_reader *base, struct dkv_get *get)
+{
+    struct store *store = store_of(base->store);
+    struct database *database;
+    int status;
+
+    if (atomic_load(&store->is_lost))
+        return DKV_ELOST;
+    if (get->key.len == 0 || get->key.len > KEY_MAX)
+        return DKV_ENOENT;
+    database = store_acquire(store);
+    status = overlay_get(database, get);
+    if (status == DKV_PENDING)
+        status = get_from_database((struct reader *)base, database, get);
+    store_release(database);
+    return status;
 }

@@ -19,7 +19,7 @@ int reserve_open(struct reserve *reserve, const struct folder *folder, struct dk
 {
     struct statvfs disk;
 
-    reserve->fd = openat(folder->fd, "reserve", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    reserve->fd = openat(folder->fd, "reserve", O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     if (reserve->fd < 0)
         return status_of_errno("create a file in", folder->path, err);
     pthread_mutex_init(&reserve->lock, NULL);
@@ -98,7 +98,7 @@ bool reserve_probe(const struct folder *folder, uint64_t bytes)
     bool has_room;
 
     if (fd < 0)
-        return false;
+        return errno != ENOSPC && errno != EDQUOT;
     (void)unlinkat(folder->fd, "probe", 0);
     has_room = allocate(fd, bytes);
     (void)close(fd);

@@ -18,7 +18,7 @@ struct reserve {
     atomic_bool is_full;
 };
 
-/* Releases what an earlier run held, because opening a database writes files. */
+/* Keeps what an earlier run held. */
 int reserve_open(struct reserve *reserve, const struct folder *folder, struct dkv_error *err);
 void reserve_close(struct reserve *reserve);
 

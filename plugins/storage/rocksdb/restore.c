@@ -90,6 +90,7 @@ int restore_commit(struct dkv_restore *base, struct dkv_op *op)
     struct store *store = store_of(base->store);
     struct dkv_error err = {0};
     struct database *database;
+    uint64_t old_number = store->folder.newest;
     int status = publish(restore->database, restore->index, &err);
 
     (void)op;
@@ -99,7 +100,7 @@ int restore_commit(struct dkv_restore *base, struct dkv_op *op)
     if (status == DKV_OK) {
         store_replace(store, database);
         store_reap(store);
-    } else if (store->folder.newest != store->current->number) {
+    } else if (store->folder.newest != old_number) {
         /* The next start finds the new content, so the old one must not take more writes. */
         atomic_store(&store->is_lost, true);
     }

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "overlay.h"
 #include "status.h"
 #include "store.h"
 
@@ -10,6 +11,9 @@ enum {
     WRITE_BUFFER_MIN = 64 << 10,
     /* A compaction writes up to 16 buffers, and that has to fit into the headroom of reserve.c. */
     WRITE_BUFFERS_PER_DISK = 256,
+    /* A block stays in the cache only if it fits into a shard. */
+    CACHE_SHARD_BYTES_MIN = 8 << 20,
+    CACHE_SHARD_BITS_MAX = 6,
     GETS_PER_BATCH = 128,
     WRITE_THREADS = 2, /* for one apply() and one sync() */
     /* Compactions and scans keep files open that RocksDB has already evicted. */
@@ -41,6 +45,21 @@ static uint32_t descriptors(const void *values)
     return (uint32_t)options->open_files + RESTORE_OPEN_FILES + PINNED_FILES;
 }
 
+static rocksdb_cache_t *create_cache(uint64_t bytes)
+{
+    rocksdb_lru_cache_options_t *options = rocksdb_lru_cache_options_create();
+    rocksdb_cache_t *cache;
+    int bits = 0;
+
+    while (bits < CACHE_SHARD_BITS_MAX && bytes >> (bits + 1) >= CACHE_SHARD_BYTES_MIN)
+        bits++;
+    rocksdb_lru_cache_options_set_capacity(options, (size_t)bytes);
+    rocksdb_lru_cache_options_set_num_shard_bits(options, bits);
+    cache = rocksdb_cache_create_lru_opts(options);
+    rocksdb_lru_cache_options_destroy(options);
+    return cache;
+}
+
 static int open_content(struct store *store, bool is_anew, struct dkv_error *err)
 {
     int status = folder_open(&store->folder, err);
@@ -52,6 +71,9 @@ static int open_content(struct store *store, bool is_anew, struct dkv_error *err
         return status;
     buffer_max = MAX(store->reserve.disk_bytes / WRITE_BUFFERS_PER_DISK, WRITE_BUFFER_MIN);
     store->options.write_buffer = MIN(store->options.write_buffer, buffer_max);
+    buffer_max = MAX(store->options.cache_size / MEMTABLE_SHARE, WRITE_BUFFER_MIN);
+    store->memtable_bytes = MIN(store->options.write_buffer, buffer_max);
+    store_size_cache(store, 0);
     if (is_anew)
         status = folder_set_aside(&store->folder, err);
     if (status == DKV_OK && store->folder.newest == 0)
@@ -77,14 +99,19 @@ static int start_threads(struct store *store, struct event_base *home, struct dk
 
 /* The flush only shortens the next start, so it is not worth waiting for a compaction. Cancelling
  * wakes the threads that wait in RocksDB. */
-static void stop_database(struct database *database)
+static void stop_database(struct store *store)
 {
     struct dkv_error err = {0};
+    struct database *database;
     uint64_t durable;
 
-    if (!database_is_backlogged(database) && !atomic_load(&database->store->is_out_of_space))
+    if (store->maintenance == NULL)
+        return;
+    database = store_acquire(store);
+    if (!database_is_backlogged(database) && !atomic_load(&store->is_out_of_space))
         (void)database_sync(database, &durable, &err);
     rocksdb_cancel_all_background_work(database->db, false);
+    store_release(database);
 }
 
 /* It also takes a store that is only partly open. */
@@ -93,8 +120,7 @@ static void store_close(struct dkv_store *base)
     struct store *store = store_of(base);
 
     atomic_store(&store->is_closing, true);
-    if (store->current != NULL)
-        stop_database(store->current);
+    stop_database(store);
     port_close(store->home);
     maintenance_stop(store);
     pool_close(store->gets);
@@ -130,7 +156,7 @@ static int store_open(const struct dkv_store_args *args, struct dkv_store **stor
     store->options = *options;
     store->folder = (struct folder){.path = options->path, .host = args->host, .fd = -1};
     store->reserve.fd = -1;
-    store->cache = rocksdb_cache_create_lru((size_t)options->cache_size);
+    store->cache = create_cache(options->cache_size);
     pthread_mutex_init(&store->lock, NULL);
     pthread_mutex_init(&store->write_lock, NULL);
 
@@ -139,7 +165,7 @@ static int store_open(const struct dkv_store_args *args, struct dkv_store **stor
         status = start_threads(store, args->home, err);
     if (status != DKV_OK) {
         store_close(&store->base);
-        /* RocksDB cannot open without writing. The node stays a member until there is room. */
+        /* A new database needs space. The node stays a member until there is some. */
         err->status = status == DKV_ENOSPC ? DKV_EUNAVAIL : status;
         return err->status;
     }
@@ -193,7 +219,8 @@ static void store_stats(struct dkv_store *base,
     struct store *store = store_of(base);
     struct database *database = store_acquire(store);
     uint64_t files = database_file_bytes(database);
-    uint64_t memtables = database_property(database, "rocksdb.cur-size-all-mem-tables");
+    uint64_t memtables =
+        database_property(database, "rocksdb.cur-size-all-mem-tables") + overlay_bytes(database);
 
     each(ctx, "size_bytes", files + memtables);
     each(ctx, "file_bytes", files);
@@ -203,7 +230,7 @@ static void store_stats(struct dkv_store *base,
     each(ctx, "index_bytes", database_property(database, "rocksdb.estimate-table-readers-mem"));
     each(ctx, "pending_compaction_bytes",
          database_property(database, "rocksdb.estimate-pending-compaction-bytes"));
-    each(ctx, "level_zero_files", database_level0_files(database));
+    each(ctx, "level_zero_files", database_level_files(database, 0));
     each(ctx, "flushes", atomic_load(&store->counters.flushes));
     each(ctx, "deferred_writes", atomic_load(&store->counters.deferred_writes));
     each(ctx, "deferred_gets", atomic_load(&store->counters.deferred_gets));
@@ -225,10 +252,10 @@ static const struct dkv_option option_table[] = {
     {.name = "cache_size",
      .type = DKV_OPTION_SIZE,
      FIELD(cache_size),
-     .fallback = "128M",
+     .fallback = "256M",
      .min = 64 << 10,
      .max = PTRDIFF_MAX,
-     .help = "memory for blocks and values that were read from the files"},
+     .help = "memory in all: memtables, indexes, filters, and cached blocks and values"},
     {.name = "compression",
      .type = DKV_OPTION_CHOICE,
      FIELD(compression),
@@ -248,7 +275,7 @@ static const struct dkv_option option_table[] = {
      .fallback = "32M",
      .min = WRITE_BUFFER_MIN,
      .max = 1 << 30,
-     .help = "size of a memtable, of which there are up to three; at most 1/256 of the disk"},
+     .help = "size of a memtable; at most 1/8 of cache_size and 1/256 of the disk"},
     {.name = "flush_interval",
      .type = DKV_OPTION_DURATION,
      FIELD(flush_interval_ms),

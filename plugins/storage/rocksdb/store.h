@@ -11,6 +11,8 @@
 #include "pool.h"
 #include "reserve.h"
 
+enum { MEMTABLE_SHARE = 8 }; /* of cache_size */
+
 enum compression { COMPRESSION_LZ4, COMPRESSION_ZSTD, COMPRESSION_NONE };
 
 struct options {
@@ -26,12 +28,12 @@ struct store {
     struct folder folder;
     struct reserve reserve;
     rocksdb_cache_t *cache;
+    uint64_t memtable_bytes; /* of each one */
     struct pool *gets, *scans, *writes;
     struct port *home;
     struct maintenance *maintenance;
 
-    /* Guards the two pointers. Calls on the home thread read `current` without it, because they
-     * never overlap a restore. */
+    /* Guards the two pointers, and the end of an overlay. */
     pthread_mutex_t lock;
     struct database *current, *retired;
     /* Held for each write, and for whatever makes RocksDB's writers wait for the disk. */
@@ -39,7 +41,7 @@ struct store {
 
     atomic_bool is_out_of_space; /* RocksDB refuses writes for that reason. */
     atomic_bool is_lost;         /* Only opening the store again helps. */
-    atomic_bool is_closing;
+    atomic_bool is_reclaiming, is_closing;
 
     struct {
         _Atomic uint64_t flushes, deferred_writes, deferred_gets, deferred_scans;
@@ -62,8 +64,14 @@ struct database *store_acquire(struct store *store);
 void store_release(struct database *database);
 /* Takes the database, and retires the one before. */
 void store_replace(struct store *store, struct database *database);
+/* Replaces a read-only database by its successor. May block. */
+int store_open_for_writes(struct database *read_only, struct dkv_error *err);
+/* Takes the overlay from the database, and retires it. */
+void store_retire_overlay(struct database *database);
 /* Closes and removes retired databases that nobody uses. */
 void store_reap(struct store *store);
+/* Gives the cache what the memtables and an overlay leave of cache_size. */
+void store_size_cache(struct store *store, uint64_t overlay_bytes);
 /* Logs the error, if there is one, and returns the status. */
 int store_report(const struct store *store, int status, const struct dkv_error *err);
 /* status_take and store_report in one. */

@@ -5,6 +5,7 @@
 #include <sys/param.h>
 #include <time.h>
 
+#include "overlay.h"
 #include "store.h"
 
 enum {
@@ -15,9 +16,10 @@ enum {
 
 struct apply_job {
     struct job job;
-    struct database *database;
+    struct store *store;
     rocksdb_writebatch_t *batch;
     uint64_t index, deletes, delay_ns;
+    size_t bytes;
 };
 
 struct sync_job {
@@ -28,31 +30,44 @@ struct sync_job {
 
 static int write_batch(struct apply_job *a, bool may_wait)
 {
-    struct store *store = a->database->store;
+    struct store *store = a->store;
     struct dkv_error err = {0};
-    int status;
+    struct database *database;
+    int status = DKV_ENOSPC;
 
     if (may_wait)
         pthread_mutex_lock(&store->write_lock);
     else if (pthread_mutex_trylock(&store->write_lock) != 0)
         return DKV_PENDING;
-    status = database_write(a->database, a->batch, may_wait, &err);
-    pthread_mutex_unlock(&store->write_lock);
+    /* A successor takes over only under this lock, and a restore never overlaps a write. */
+    database = store->current;
+    if (atomic_load(&database->overlay) == NULL)
+        status = database_write(database, a->batch, may_wait, &err);
+    if (status == DKV_ENOSPC)
+        status = overlay_write(database, a->batch, may_wait, &err);
     if (status == DKV_OK) {
-        atomic_store(&a->database->applied, a->index);
-        atomic_fetch_add(&a->database->deletes, a->deletes);
+        atomic_store(&database->applied, a->index);
+        atomic_fetch_add(&database->deletes, a->deletes);
+        atomic_fetch_add(&database->written_bytes, a->bytes);
     }
+    pthread_mutex_unlock(&store->write_lock);
     /* The daemon repeats the batch ten times a second, so maintenance.c logs a full disk. */
     return status == DKV_ENOSPC ? status : store_report(store, status, &err);
 }
 
+static bool exceeds_memtable(const struct apply_job *a)
+{
+    return a->bytes > a->store->options.cache_size / MEMTABLE_SHARE;
+}
+
 static int write_in_call(struct apply_job *a, size_t mutations)
 {
-    size_t bytes;
+    struct database *database = store_acquire(a->store);
 
-    (void)rocksdb_writebatch_data(a->batch, &bytes);
-    a->delay_ns = bytes * atomic_load(&a->database->delay_ns_per_byte);
-    if (a->delay_ns != 0 || mutations > MUTATIONS_IN_CALL_MAX)
+    (void)rocksdb_writebatch_data(a->batch, &a->bytes);
+    a->delay_ns = a->bytes * atomic_load(&database->delay_ns_per_byte);
+    store_release(database);
+    if (a->delay_ns != 0 || mutations > MUTATIONS_IN_CALL_MAX || exceeds_memtable(a))
         return DKV_PENDING;
     return write_batch(a, false);
 }
@@ -64,6 +79,15 @@ static int apply_work(struct job *job)
 
     if (a->delay_ns != 0)
         (void)nanosleep(&delay, NULL);
+    /* A batch cannot be split, but memory need not hold three of this size. The write reports what
+     * made this flush fail. */
+    if (exceeds_memtable(a) && !atomic_load(&a->store->is_out_of_space)) {
+        struct database *database = store_acquire(a->store);
+        uint64_t durable;
+
+        (void)database_sync(database, &durable, &(struct dkv_error){0});
+        store_release(database);
+    }
     return write_batch(a, true);
 }
 
@@ -71,6 +95,15 @@ static void apply_release(struct job *job)
 {
     rocksdb_writebatch_destroy(((struct apply_job *)job)->batch);
     free(job);
+}
+
+static uint64_t applied_index(struct store *store)
+{
+    struct database *database = store_acquire(store);
+    uint64_t index = atomic_load(&database->applied);
+
+    store_release(database);
+    return index;
 }
 
 int store_apply(struct dkv_store *base, struct dkv_apply *apply)
@@ -82,13 +115,13 @@ int store_apply(struct dkv_store *base, struct dkv_apply *apply)
 
     if (atomic_load(&store->is_lost))
         return DKV_ELOST;
-    if (apply->index <= atomic_load(&store->current->applied))
+    if (apply->index <= applied_index(store))
         return DKV_OK;
     a = malloc(sizeof(*a));
     if (a == NULL)
         return DKV_ENOMEM;
     *a = (struct apply_job){.job = {.kind = &kind, .pool = store->writes, .op = &apply->op},
-                            .database = store->current,
+                            .store = store,
                             .batch = rocksdb_writebatch_create(),
                             .index = apply->index};
     for (size_t i = 0; i < apply->count; i++)
@@ -109,7 +142,7 @@ int store_applied(struct dkv_store *base, struct dkv_index *index)
 {
     struct store *store = store_of(base);
 
-    index->index = atomic_load(&store->current->applied);
+    index->index = applied_index(store);
     return atomic_load(&store->is_lost) ? DKV_ELOST : DKV_OK;
 }
 
