@@ -114,6 +114,7 @@ build_etcd37() (
         go build -mod=mod -buildvcs=false -o etcdutl go.etcd.io/etcd/etcdutl/v3 &&
         echo 'require go.etcd.io/etcd/etcdctl/v3 v3.7.5' >>go.mod &&
         go build -mod=mod -buildvcs=false -o etcdctl go.etcd.io/etcd/etcdctl/v3 &&
+        go build -mod=mod -buildvcs=false -o clientv3 "$srcdir/tests/etcd/programs/clientv3/main.go" &&
         go -C "$srcdir/tests/etcd/programs/coredns" build -buildvcs=false -o "$PWD/coredns" . &&
         go build -mod=mod -buildvcs=false -o etcd go.etcd.io/etcd/server/v3
 )

@@ -348,7 +348,7 @@ def cluster_rights(cluster):
     waiter, observer = Waiter(both, b"app/e"), start(both, "Observe", name=b"app/e")
     equal(observer.receive().kv.key, leader.key)
     dkvctl("token", "revoke", "--yes", "write-read-list")
-    equal((waiter.outcome().code, observer.receive().code), (16, 16))
+    equal((waiter.outcome().code, observer.receive().code), (16, 14))
     equal([get(node.etcd, path)[0] for path in ("/livez", "/metrics")], [200, 401])
 
 

@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "base/table.h"
 #include "kv/txn.h"
+#include "service/auth/rights.h"
 #include "service/barrier.h"
 #include "service/read/revisions.h"
 #include "service/watch/watch.h"
@@ -49,6 +50,7 @@ struct stream {
     uint64_t barrier_input;   /* A barrier has followed the requests in so many bytes of input. */
     uint64_t asked_input;     /* the same for the barrier that is under way */
     uint64_t notice_revision; /* of the newest progress notice */
+    bool was_admitted;        /* It began without authentication, or has had a watch. */
 
     struct events_batch batch;
     struct list in_awaiting; /* while progress requests or a batch wait */
@@ -369,6 +371,7 @@ static struct watch *add_watch(struct stream *s, const Pb__WatchCreate *request)
     list_push(&s->unchecked, &watch->in_stream);
     kv_table_add(&s->watches, hash_of(s, watch->id), &watch->link);
     atomic_fetch_add(&watch_count, 1);
+    s->was_admitted = true;
     return watch;
 }
 
@@ -461,17 +464,13 @@ static void on_barrier(struct service_op *op, int status)
     retry_request(op, status);
 }
 
-/* False: the request is tried again when the watch can start.  A barrier keeps earlier writes out of
- * a watch of the present, and serves all requests that have arrived by now. */
+/* False: the request is tried again when the watch can start. */
 static bool start_or_wait(struct stream *s, const Pb__WatchCreate *request, struct kv_range keys)
 {
     struct rpc *rpc = s->rpc;
 
-    if (!service_is_settled(rpc->op.service)) {
+    if (!service_is_settled(rpc->op.service) || rpc->input_taken > s->barrier_input) {
         service_await_settled(&rpc->op, on_settled);
-    } else if (rpc->input_taken > s->barrier_input) {
-        s->asked_input = rpc->input_received;
-        service_try_barrier(&rpc->op, on_barrier);
     } else if (request->watch_id == 0 && !skip_used_ids(s)) {
         retry_next_turn(rpc);
     } else {
@@ -491,7 +490,9 @@ static bool create(struct stream *s, Pb__WatchCreate *request)
 
     if (status == DKV_OK && atomic_load(&watch_count) >= rpc->server->limits.watches_max)
         status = ETCD_ETOO_MANY_WATCHES;
-    if (status == SERVICE_ETOKENS_BEHIND) {
+    /* A client sends new credentials only on a new stream. */
+    if (status == SERVICE_ETOKENS_BEHIND ||
+        (status == SERVICE_EUNAUTHENTICATED && s->was_admitted)) {
         end_stream(rpc, status);
     } else if (status != DKV_OK) {
         events_cancel_for(rpc, NO_WATCH_ID, status);
@@ -554,6 +555,7 @@ static struct stream *open_stream(struct rpc *rpc)
 
     dkv_assert(got == sizeof(hash_key));
     s->rpc = rpc;
+    s->was_admitted = !service_requires_tokens(rpc->op.service);
     kv_table_init(&s->watches, hash_key, id_of);
     list_init(&s->synced);
     list_init(&s->unchecked);
@@ -569,6 +571,14 @@ void etcd_watch(struct rpc *rpc)
 
     if (++rpc->server->watch_requests > TURN_REQUESTS) {
         retry_next_turn(rpc);
+        return;
+    }
+    /* A barrier keeps earlier writes out of a watch of the present, and brings the newest rights.
+     * It serves all requests that have arrived by now. */
+    if (request->kind_case == PB__WATCH_REQUEST__KIND_CREATE_REQUEST &&
+        rpc->input_taken > s->barrier_input && service_is_settled(rpc->op.service)) {
+        s->asked_input = rpc->input_received;
+        service_try_barrier(&rpc->op, on_barrier);
         return;
     }
     if (request->kind_case == PB__WATCH_REQUEST__KIND_CANCEL_REQUEST)

@@ -222,6 +222,13 @@ struct etcd_error rpc_error_of(const struct rpc *rpc, int status)
     return etcd_error_of(shown == CREDENTIALS_NONE ? ETCD_ENO_USER : status);
 }
 
+/* Whether it is a stream of watches or an Observe that has been admitted. */
+static bool is_watching(const struct rpc *rpc)
+{
+    return rpc->method->outlives_input ? rpc->state != NULL
+                                       : rpc->method->kind == RPC_SERVER_STREAM && rpc->is_parked;
+}
+
 void rpc_end(struct rpc *rpc, int status)
 {
     struct etcd_error error;
@@ -235,6 +242,9 @@ void rpc_end(struct rpc *rpc, int status)
         status = DKV_ECANCELED;
     etcd_log_limit(rpc->op.service, status);
     error = rpc_error_of(rpc, status);
+    /* Clients log in again and resume a watch after status 14, and give it up after any other. */
+    if (status == SERVICE_EUNAUTHENTICATED && is_watching(rpc))
+        error.code = GRPC_UNAVAILABLE;
     /* The statuses after which clients retry stay as they are. */
     if (rpc->method != NULL && rpc->method->is_recipe &&
         (error.code == GRPC_INVALID_ARGUMENT || error.code == GRPC_NOT_FOUND ||
@@ -247,7 +257,8 @@ bool rpc_goes_on(struct rpc *rpc, int status)
 {
     if (status == DKV_OK && !rpc->has_ended && rpc->transport != NULL)
         return true;
-    rpc_end(rpc, rpc->transport == NULL || rpc->has_ended ? SERVICE_EGONE : status);
+    if (!rpc_retry_with_tokens(rpc, status))
+        rpc_end(rpc, rpc->transport == NULL || rpc->has_ended ? SERVICE_EGONE : status);
     return false;
 }
 

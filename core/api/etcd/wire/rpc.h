@@ -190,8 +190,8 @@ bool rpc_goes_on(struct rpc *rpc, int status);
 /* After that, for a read that has its revision.  False: a snapshot or a restore has overtaken it, so
  * no watch could begin there.  Its state is then freed, and the handler gets the request again. */
 bool rpc_read_goes_on(struct rpc *rpc, uint64_t revision);
-/* For a handler that checks credentials itself.  True: the status says that the node may lack
- * tokens.  The state is then freed, and the handler gets the request again after a barrier. */
+/* rpc_goes_on calls this too.  True: a unary call had no effect, because its rights were checked with
+ * old tokens.  The state is then freed, and the handler gets the request again after a barrier. */
 bool rpc_retry_with_tokens(struct rpc *rpc, int status);
 /* The error that a status means for this call. */
 struct etcd_error rpc_error_of(const struct rpc *rpc, int status);

@@ -23,12 +23,13 @@ static bool may_omit_revision(const struct rpc_method *method)
            method->response != &pb__lease_response__descriptor;
 }
 
-/* etcd's clients do not repeat a write that a node refuses just after its start.  They do reopen
- * streams of watches and renewals, which another node then serves sooner. */
+/* etcd's clients do not repeat a write that is refused just after a start or `auth enable`.  They do
+ * reopen streams of watches and renewals, which another node then serves sooner. */
 static bool may_await_tokens(const struct rpc *rpc, int status)
 {
-    return status == SERVICE_ETOKENS_BEHIND && rpc->method->kind != RPC_BIDIRECTIONAL &&
-           rpc->server->draining_us == 0 && !service_op_is_overdue(&rpc->op);
+    return (status == SERVICE_ETOKENS_BEHIND || status == REQUEST_EOUTDATED) &&
+           rpc->method->kind != RPC_BIDIRECTIONAL && rpc->server->draining_us == 0 &&
+           !service_op_is_overdue(&rpc->op);
 }
 
 int rpc__admit(struct rpc *rpc)
@@ -109,9 +110,10 @@ void rpc__restart(struct rpc *rpc)
 
 bool rpc_retry_with_tokens(struct rpc *rpc, int status)
 {
-    dkv_assert(!rpc->op.is_write);
-    if (rpc->has_ended || !may_await_tokens(rpc, status))
+    if (rpc->has_ended || rpc->transport == NULL || !rpc->is_handled ||
+        rpc->method->kind != RPC_UNARY || !may_await_tokens(rpc, status))
         return false;
+    rpc->op.is_write = false;
     rpc->awaits_tokens = rpc->must_restart = true;
     rpc_schedule(rpc);
     return true;
