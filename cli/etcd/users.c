@@ -28,18 +28,41 @@ static int apply(struct reading *r, const struct access_edit *edit)
     return CTL_OK;
 }
 
-static int copy_permission(struct reading *r, const char *role, const json_t *json)
+static enum access_type type_of(const json_t *permission)
+{
+    if (field_is(permission, "permType", "WRITE"))
+        return ACCESS_TYPE_WRITE;
+    if (field_is(permission, "permType", "READWRITE"))
+        return ACCESS_TYPE_READWRITE;
+    return !field_exists(permission, "permType") || field_is(permission, "permType", "READ")
+               ? ACCESS_TYPE_READ
+               : ACCESS_TYPES;
+}
+
+/* etcd may hold a range several times in one role, and then gives the rights of all of them. */
+static enum access_type merged_type_of(const json_t *permissions, const json_t *permission)
+{
+    enum access_type type = type_of(permission);
+
+    for (size_t i = 0; i < json_array_size(permissions) && type != ACCESS_TYPES; i++) {
+        const json_t *other = json_array_get(permissions, i);
+
+        if (strcmp(field_text(other, "key"), field_text(permission, "key")) == 0 &&
+            strcmp(field_text(other, "range_end"), field_text(permission, "range_end")) == 0 &&
+            type_of(other) != type && type_of(other) != ACCESS_TYPES)
+            return ACCESS_TYPE_READWRITE;
+    }
+    return type;
+}
+
+static int copy_permission(struct reading *r, const char *role, const json_t *permissions,
+                           const json_t *json)
 {
     struct access_edit edit = {.kind = ACCESS_ROLE_GRANT, .role = role};
     struct buf key = {0}, end = {0};
     int exit = CTL_OK;
 
-    if (field_is(json, "permType", "WRITE"))
-        edit.permission.type = ACCESS_TYPE_WRITE;
-    else if (field_is(json, "permType", "READWRITE"))
-        edit.permission.type = ACCESS_TYPE_READWRITE;
-    else if (field_exists(json, "permType") && !field_is(json, "permType", "READ"))
-        edit.permission.type = ACCESS_TYPES;
+    edit.permission.type = merged_type_of(permissions, json);
     if (!gateway_get_bytes(json, "key", &key) || !gateway_get_bytes(json, "range_end", &end))
         exit = gateway_refuse_answer(r->gateway);
     edit.permission.key = slice_of_buf(&key);
@@ -62,7 +85,7 @@ static int copy_role(struct reading *r, const char *name)
     if (exit == CTL_OK)
         exit = apply(r, &(struct access_edit){.kind = ACCESS_ROLE_ADD, .role = name});
     for (size_t i = 0; i < json_array_size(permissions) && exit == CTL_OK; i++)
-        exit = copy_permission(r, name, json_array_get(permissions, i));
+        exit = copy_permission(r, name, permissions, json_array_get(permissions, i));
     return exit;
 }
 
@@ -114,10 +137,30 @@ static int copy_each(struct reading *r, const char *field,
     for (size_t i = 0; i < json_array_size(names) && exit == CTL_OK; i++) {
         const char *name = json_string_value(json_array_get(names, i));
 
-        exit = name != NULL ? copy(r, name) : gateway_refuse_answer(r->gateway);
+        if (name == NULL)
+            exit = gateway_refuse_answer(r->gateway);
+        else if (strlen(name) != json_string_length(json_array_get(names, i)))
+            exit = say_error(
+                CTL_LIMIT,
+                "the name of one of etcd's %s has a zero byte after \"%.60s\"; change it in etcd",
+                field, name);
+        else
+            exit = copy(r, name);
     }
     json_decref(names);
     return exit;
+}
+
+/* etcd 3.4 has no AuthStatus. */
+static int copy_revision(struct reading *r)
+{
+    int exit = gateway_try(r->gateway, "/v3/auth/status", json_object());
+    int64_t revision;
+
+    if (exit == CTL_OK && gateway_get_number(r->gateway->call.json, "authRevision", &revision) &&
+        revision > 0)
+        access_draft_set_revision(r->draft, revision);
+    return r->gateway->call.status == 404 ? CTL_OK : call_report(&r->gateway->call);
 }
 
 static int copy_all(struct reading *r)
@@ -136,7 +179,7 @@ static int copy_all(struct reading *r)
     exit = copy_each(r, "users", copy_user);
     if (exit == CTL_OK && r->login != NULL)
         exit = apply(r, &(struct access_edit){.kind = ACCESS_ENABLE});
-    return exit;
+    return exit == CTL_OK ? copy_revision(r) : exit;
 }
 
 int users_read_from_etcd(struct gateway *gateway, struct buf *document_out)

@@ -197,21 +197,50 @@ static json_t *base64_json(struct dkv_slice bytes)
     return json;
 }
 
+static json_t *permission_json(const struct access_permission *p)
+{
+    return json_pack("{s:s,s:o,s:o}", "type", access_type_text(p->type), "key", base64_json(p->key),
+                     "end", base64_json(p->end));
+}
+
+static bool has_same(const json_t *one, const json_t *other, const char *field)
+{
+    return json_equal(json_object_get(one, field), json_object_get(other, field));
+}
+
 static bool remove_permission(json_t *list, const struct access_permission *permission)
 {
-    json_t *key = base64_json(permission->key), *end = base64_json(permission->end);
+    json_t *range = permission_json(
+        &(struct access_permission){.key = permission->key, .end = permission->end});
     size_t count = json_array_size(list);
 
     for (size_t i = count; i-- > 0;) {
         const json_t *item = json_array_get(list, i);
 
-        if (json_equal(json_object_get(item, "key"), key) &&
-            json_equal(json_object_get(item, "end"), end))
+        if (has_same(item, range, "key") && has_same(item, range, "end"))
             json_array_remove(list, i);
     }
-    json_decref(key);
-    json_decref(end);
+    json_decref(range);
     return json_array_size(list) < count;
+}
+
+/* Takes `added`.  Unlike etcd it stores no exact duplicate, so that a script may repeat a grant. */
+static void add_permission(json_t *list, json_t *added)
+{
+    bool is_first = true;
+
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *item = json_array_get(list, i);
+
+        if (!has_same(item, added, "key"))
+            continue;
+        if (has_same(item, added, "end") && (is_first || has_same(item, added, "type"))) {
+            json_array_set_new(list, i, added);
+            return;
+        }
+        is_first = false;
+    }
+    json_array_append_new(list, added);
 }
 
 static int grant_permission(struct access_draft *d, const struct access_edit *edit)
@@ -223,9 +252,9 @@ static int grant_permission(struct access_draft *d, const struct access_edit *ed
         return ACCESS_ERANGE;
     if (list == NULL)
         return ACCESS_ENO_ROLE;
-    (void)remove_permission(list, p);
-    json_array_append_new(list, json_pack("{s:s,s:o,s:o}", "type", access_type_text(p->type), "key",
-                                          base64_json(p->key), "end", base64_json(p->end)));
+    if (!edit->replaces_only_first)
+        (void)remove_permission(list, p);
+    add_permission(list, permission_json(p));
     return changed(d);
 }
 
@@ -352,6 +381,13 @@ int access_draft_edit(struct access_draft *draft, const struct access_edit *edit
     if (edit->token == NULL)
         open_users(draft);
     return kinds[edit->kind].apply(draft, edit);
+}
+
+void access_draft_set_revision(struct access_draft *draft, int64_t revision)
+{
+    dkv_assert(revision > 0);
+    open_users(draft);
+    json_object_set_new(draft->auth, "changes", json_integer(revision - 1));
 }
 
 void access_draft_write(const struct access_draft *draft, struct buf *text_out)

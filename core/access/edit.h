@@ -31,8 +31,11 @@ struct access_edit {
     /* USER_ADD: etcd's no_password.  USER_PASSWORD: such a user stays so, as in etcd. */
     bool is_certificate_only;
     struct access_permission permission; /* ROLE_GRANT; ROLE_REVOKE ignores its type */
-    struct access_wish *wish;            /* TOKEN_PUT */
-    int64_t now_s; /* TOKEN_*: tokens that expired long before this are removed */
+    /* ROLE_GRANT: as in etcd, it replaces only the first permission with this key, and adds to any
+     * later one with the same range. */
+    bool replaces_only_first;
+    struct access_wish *wish; /* TOKEN_PUT */
+    int64_t now_s;            /* TOKEN_*: tokens that expired long before this are removed */
 };
 
 struct access_draft;
@@ -41,6 +44,8 @@ struct access_draft *access_draft_new(const struct access_table *table);
 void access_draft_free(struct access_draft **draft);
 /* DKV_OK, or one of the statuses ACCESS_E*, which leaves the draft as it was. */
 int access_draft_edit(struct access_draft *draft, const struct access_edit *edit);
+/* Continues at etcd's authRevision, so that the JWTs that were too old there stay invalid. */
+void access_draft_set_revision(struct access_draft *draft, int64_t revision);
 /* Appends the document, unless no edit has changed it. */
 void access_draft_write(const struct access_draft *draft, struct buf *text_out);
 

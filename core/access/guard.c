@@ -34,6 +34,9 @@ static const struct access_token first_token = {.name = "access.token_file",
                                                 .rules_count = ACCESS_ROOT_RULES,
                                                 .rights = ACCESS_ALL};
 
+static const struct access_user unknown_user = {
+    .name = "", .token = {.name = ACCESS_USER_PREFIX, .user = &unknown_user}};
+
 struct access_guard *access_guard_new(struct access_board *board, const uint64_t hash_key[2])
 {
     struct access_guard *guard = xcalloc(1, sizeof(*guard));
@@ -157,6 +160,13 @@ const struct access_token *access_guard_by_user(const struct access_guard *guard
         access_users_find(access_table_users(guard->state.table), name);
 
     return user != NULL && guard->state.is_whole ? &user->token : NULL;
+}
+
+const struct access_token *access_guard_unknown_user(const struct access_guard *guard)
+{
+    bool is_enabled = access_table_users(guard->state.table)->is_enabled;
+
+    return is_enabled && !guard->state.is_on && guard->state.is_whole ? &unknown_user.token : NULL;
 }
 
 /* The auth revision is one more than the number of changes. */

@@ -31,6 +31,8 @@ const struct access_token *access_guard_by_secret(struct access_guard *guard, st
 const struct access_token *access_guard_by_certificate(struct access_guard *guard, const char *name,
                                                        int64_t now_s);
 const struct access_token *access_guard_by_user(const struct access_guard *guard, const char *name);
+/* A user without a name or roles.  NULL unless `auth enable` alone has closed this node. */
+const struct access_token *access_guard_unknown_user(const struct access_guard *guard);
 /* Takes a secret or a JWT. */
 const struct access_token *access_guard_by_bearer(struct access_guard *guard, struct dkv_slice text,
                                                   int64_t now_s);

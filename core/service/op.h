@@ -36,6 +36,8 @@ struct service_credentials {
     struct dkv_slice secret; /* for TOKEN; empty for MALFORMED */
     const char *certificate; /* the verified name for CERTIFICATE; "" for NONE */
     const char *common_name; /* of that certificate; NULL if the transport does not say */
+    /* As in etcd, a certificate that names no user counts as a user without roles. */
+    bool is_always_user;
 };
 
 /* What the service asks a front end about a request.  It asks again each time, because the

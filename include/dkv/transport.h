@@ -38,7 +38,7 @@ struct dkv_peer {
                          names; "" if none */
     char detail[124]; /* for the log: protocol and cipher; without DKV_PEER_VERIFIED, why */
     /* Since ABI 1.2: the CN of a client's certificate, which names a user as in etcd.  If it is left
-     * empty, `name` does. */
+     * empty, `name` does.  Text that is not UTF-8 names no user. */
     char common_name[256];
 };
 

@@ -75,6 +75,8 @@ stage_etcd() {
 stage_etcd37() {
     ETCD=$work/etcd37/etcd SEEDS=$(seq 20) run_script etcd37 tests/etcd/differential.py
     REFERENCE=$work/etcd37/etcd run_script etcd37 tests/integration/etcd_services.py
+    REFERENCE=$work/etcd37/etcd run_script etcd37 tests/integration/identities.py
+    REFERENCE=$work/etcd37/etcd CLIENTV3=$work/etcd37/clientv3 run_script etcd37 tests/etcd/programs/clientv3.py
     ETCDCTL=$work/etcd37/etcdctl run_script etcd37 tests/etcd/programs/etcdctl37.py
     COREDNS=$work/etcd37/coredns run_script etcd37 tests/etcd/programs/coredns.py
     run_script etcd37 tests/etcd/programs/rabbitmq.py

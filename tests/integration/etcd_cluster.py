@@ -37,8 +37,8 @@ class EtcdCluster(Cluster):
 
 
 @contextlib.contextmanager
-def real_etcd(program):
-    """Yields the address of a new etcd of one member."""
+def real_etcd(program, *flags, tls_address=None):
+    """Yields the plain address of a new etcd of one member."""
     def serves():
         assert process.poll() is None, "etcd has exited"
         connection = http.client.HTTPConnection(address, timeout=PATIENCE_S)
@@ -49,7 +49,8 @@ def real_etcd(program):
     address, peer = f"127.0.0.1:{free_port()}", f"http://127.0.0.1:{free_port()}"
     command = [program, "--data-dir", tempfile.mkdtemp(dir=WORK), "--initial-cluster", "default=" + peer,
                "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-               "--listen-client-urls", "http://" + address, "--advertise-client-urls", "http://" + address]
+               "--listen-client-urls", "http://" + address + (f",https://{tls_address}" if tls_address else ""),
+               "--advertise-client-urls", "http://" + address, *flags]
     # The help of 3.4 leaves this flag out, but flags are parsed before the version is printed.
     if subprocess.run([program, "--unsafe-no-fsync", "--version"], capture_output=True).returncode == 0:
         command.append("--unsafe-no-fsync")

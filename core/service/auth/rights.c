@@ -48,6 +48,8 @@ static int64_t expiry_of_caller(const struct service_op *op)
 static void find_caller(struct service_op *op)
 {
     op->caller = find_caller_at(op, service__wall_s(op->service));
+    if (op->caller == NULL && op->front_end->credentials(op).is_always_user)
+        op->caller = access_guard_unknown_user(guard_of(op));
     op->caller_expires_s = op->caller == NULL ? 0 : expiry_of_caller(op);
     op->tokens_revision = access_guard_revision_of(guard_of(op), op->caller);
 }
@@ -144,8 +146,13 @@ static int refuse_right(struct service_op *op, enum service_denial_reason reason
 {
     char why[200];
 
-    snprintf(why, sizeof(why), "its token %s lacks the right %s", op->caller->name,
-             access_right_text(right));
+    if (op->caller == access_guard_unknown_user(guard_of(op)))
+        (void)snprintf(why, sizeof(why),
+                       "no token or user is for its certificate, which names %.100s",
+                       op->front_end->credentials(op).certificate);
+    else
+        (void)snprintf(why, sizeof(why), "its token %s lacks the right %s", op->caller->name,
+                       access_right_text(right));
     refusals_tell(REFUSED_RIGHT, op->front_end->peer(op), why);
     op->denial = (struct service_denial){reason, right, subject, op->caller->user != NULL};
     return SERVICE_EFORBIDDEN;

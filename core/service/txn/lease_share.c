@@ -30,10 +30,12 @@ bool lease_share_covers(struct service_op *op, struct dkv_slice owner)
 {
     const size_t prefix_len = strlen(ACCESS_USER_PREFIX);
 
-    if (!lease_share_applies(op) || kv_key_compare(owner, service_caller_name(op)) == 0)
+    /* All certificates that name no user have the bare prefix, so none of them owns its leases. */
+    if (!lease_share_applies(op) ||
+        (owner.len > prefix_len && kv_key_compare(owner, service_caller_name(op)) == 0))
         return false;
     return owner.len == 0 ||
-           (owner.len > prefix_len && memcmp(owner.data, ACCESS_USER_PREFIX, prefix_len) == 0);
+           (owner.len >= prefix_len && memcmp(owner.data, ACCESS_USER_PREFIX, prefix_len) == 0);
 }
 
 static uint64_t last_id(const struct lease_share *s)

@@ -7,6 +7,8 @@
 #include <strings.h>
 
 static const char scheme[] = "dkv://";
+/* It is not UTF-8.  With an empty common_name, a DNS name would stand for a user. */
+static const char no_user[] = "\xff";
 
 struct names {
     char cluster[IDENTITY_NAME_SIZE], kind[16], name[IDENTITY_NAME_SIZE]; /* of the dkv:// URI */
@@ -95,11 +97,34 @@ static void read_dns(struct names *names, const ASN1_STRING *value, const char *
         names->has_wanted = true;
 }
 
+/* As in etcd the last CN counts, in any encoding but UniversalString.  One with a NUL or of more than
+ * 255 bytes names nobody, because its beginning may be another name. */
+static void read_common_name(const X509_NAME *subject, char name_out[IDENTITY_NAME_SIZE])
+{
+    const unsigned long types = B_ASN1_UTF8STRING | B_ASN1_PRINTABLESTRING | B_ASN1_T61STRING |
+                                B_ASN1_BMPSTRING | B_ASN1_IA5STRING | B_ASN1_NUMERICSTRING;
+    const ASN1_STRING *value = NULL;
+    unsigned char *text = NULL;
+    int len;
+
+    for (int at = -1; (at = X509_NAME_get_index_by_NID(subject, NID_commonName, at)) >= 0;)
+        value = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at));
+    if (value == NULL || (ASN1_tag2bit(ASN1_STRING_type(value)) & types) == 0)
+        return;
+    len = ASN1_STRING_to_UTF8(&text, value);
+    /* Some issuers terminate a BMPString. */
+    if (len > 0 && ASN1_STRING_type(value) == V_ASN1_BMPSTRING && text[len - 1] == '\0')
+        len--;
+    if (len > 0 && len < IDENTITY_NAME_SIZE && memchr(text, '\0', (size_t)len) == NULL) {
+        memcpy(name_out, text, (size_t)len);
+        name_out[len] = '\0';
+    }
+    OPENSSL_free(text);
+}
+
 static void read_names(const X509 *cert, const char *wanted, struct names *names)
 {
     GENERAL_NAMES *list = X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL);
-    const X509_NAME *subject = X509_get_subject_name(cert);
-    int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
 
     *names = (struct names){.uris = 0};
     for (int i = 0; i < sk_GENERAL_NAME_num(list); i++) {
@@ -112,9 +137,7 @@ static void read_names(const X509 *cert, const char *wanted, struct names *names
             read_dns(names, one->d.dNSName, wanted);
     }
     GENERAL_NAMES_free(list);
-    if (at >= 0)
-        (void)copy_text(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)), names->common,
-                        sizeof(names->common));
+    read_common_name(X509_get_subject_name(cert), names->common);
 }
 
 static bool is_usable(const struct names *names, const char *cluster, struct identity *identity)
@@ -169,17 +192,20 @@ bool identity_of_node(const X509 *cert, const char *cluster, const char *wanted,
 bool identity_of_client(const X509 *cert, const char *cluster, struct identity *identity_out)
 {
     struct names names;
+    bool has_uri;
 
     *identity_out = (struct identity){.name = ""};
     read_names(cert, NULL, &names);
     if (!is_usable(&names, cluster, identity_out))
         return false;
+    has_uri = names.uris == 1 && strcmp(names.kind, "client") == 0;
     (void)snprintf(identity_out->name, sizeof(identity_out->name), "%s",
-                   names.uris == 1 && strcmp(names.kind, "client") == 0 ? names.name
-                   : names.first_dns[0] != '\0'                         ? names.first_dns
-                                                                        : names.common);
-    if (names.uris == 0)
-        (void)snprintf(identity_out->common_name, sizeof(identity_out->common_name), "%s",
-                       names.common);
+                   has_uri                      ? names.name
+                   : names.first_dns[0] != '\0' ? names.first_dns
+                                                : names.common);
+    (void)snprintf(identity_out->common_name, sizeof(identity_out->common_name), "%s",
+                   has_uri                   ? names.name
+                   : names.common[0] != '\0' ? names.common
+                                             : no_user);
     return true;
 }

@@ -15,7 +15,7 @@ enum { IDENTITY_NAME_SIZE = 256 };
 
 struct identity {
     char name[IDENTITY_NAME_SIZE];
-    char common_name[IDENTITY_NAME_SIZE]; /* of a client; a dkv:// URI overrides it */
+    char common_name[IDENTITY_NAME_SIZE]; /* a client's user: from its URI, or else its CN */
     char why[200];   /* what is wrong with the certificate, if the call has given false */
     int chain_error; /* X509_V_ERR_*, if it is the chain and not a name; else 0 */
 };

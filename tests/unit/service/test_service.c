@@ -112,7 +112,7 @@ static void publish_tokens(const char *rules)
             buf_addf(&document, "%02x", hash.bytes[i]);
         buf_add_text(&document, "\"},");
     }
-    buf_add_text(&document, "{\"name\":\"web\",\"created\":1,\"certificate\":\"web.example\","
+    buf_add_text(&document, "{\"name\":\"web\",\"created\":1,\"certificate\":\"web.test\","
                             "\"rules\":[\"allow read web/\"]}]}");
     if (access_table_new((struct dkv_slice){document.data, document.len}, ++world.tokens_revision,
                          &table, &err) != DKV_OK)
@@ -254,8 +254,8 @@ static int admit_with(struct service_credentials shown, enum needs needs)
 
 static int admit(const char *secret, enum needs needs)
 {
-    return admit_with((struct service_credentials){CREDENTIALS_TOKEN, text(secret), NULL, NULL},
-                      needs);
+    return admit_with(
+        (struct service_credentials){.kind = CREDENTIALS_TOKEN, .secret = text(secret)}, needs);
 }
 
 static void put(const char *key, const char *value)
@@ -299,7 +299,7 @@ static void assert_ended(int status, const char *seen)
 static void test_authentication(void **state)
 {
     const struct service_credentials none = {.certificate = ""};
-    struct service_credentials certificate = {CREDENTIALS_CERTIFICATE, {0}, "web.example", NULL};
+    struct service_credentials certificate = {CREDENTIALS_CERTIFICATE, .certificate = "web.test"};
 
     (void)state;
     assert_int_equal(admit(SECRET, NEEDS_TOKEN), DKV_OK);

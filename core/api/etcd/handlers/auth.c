@@ -180,7 +180,8 @@ void etcd_role_delete(struct rpc *rpc)
 void etcd_role_grant_permission(struct rpc *rpc)
 {
     const Pb__GrantPermissionRequest *request = rpc->request;
-    struct access_edit wanted = {.kind = ACCESS_ROLE_GRANT, .role = request->name};
+    struct access_edit wanted = {
+        .kind = ACCESS_ROLE_GRANT, .role = request->name, .replaces_only_first = true};
 
     if (request->perm == NULL) {
         rpc_end(rpc, ETCD_ENO_PERMISSION);

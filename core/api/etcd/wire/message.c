@@ -2,6 +2,7 @@
 
 #include <event2/buffer.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "api/etcd/errors.h"
 #include "base/assert.h"
@@ -152,6 +153,9 @@ static int check_shape(const ProtobufCMessageDescriptor *type, struct dkv_slice 
         if (++*fields > MESSAGE_FIELDS_MAX)
             return DKV_ETOOBIG;
         field = protobuf_c_message_descriptor_get_field(type, number);
+        /* protobuf-c would end the string there, and so turn one name into another. */
+        if (field != NULL && field->type == PROTOBUF_C_TYPE_STRING && memchr(at, 0, len) != NULL)
+            return ACCESS_ENAME;
         if (field != NULL && field->type == PROTOBUF_C_TYPE_MESSAGE)
             status = check_shape(field->descriptor, (struct dkv_slice){at, len}, depth + 1, fields);
         at += len;

@@ -37,7 +37,8 @@ void message_arena_reset(struct message_arena *arena, size_t request_len);
 /* Not zeroed.  NULL: the limit is reached. */
 void *message_arena_alloc(struct message_arena *arena, size_t count, size_t size);
 
-/* DKV_OK, DKV_ETOOBIG at the limit of the arena or of fields, SERVICE_ETOO_DEEP, or ETCD_EMALFORMED. */
+/* DKV_OK, DKV_ETOOBIG at the limit of the arena or of fields, SERVICE_ETOO_DEEP, ACCESS_ENAME for a
+ * string with a zero byte, or ETCD_EMALFORMED. */
 int message_unpack(struct message_arena *arena, const ProtobufCMessageDescriptor *type,
                    struct dkv_slice bytes, void **message_out);
 

@@ -8,22 +8,21 @@ struct service_credentials rpc__credentials(const struct service_op *op)
 {
     const struct rpc *rpc = container_of(op, const struct rpc, op);
     const struct rpc_transport *transport = rpc->transport;
-    const char *name = transport != NULL ? transport->identity(rpc) : "";
+    const char *name, *common_name;
 
     if (rpc->secret_kind != CREDENTIALS_NONE)
         return (struct service_credentials){
-            rpc->secret_kind,
-            {rpc->long_secret != NULL ? rpc->long_secret : rpc->secret, rpc->secret_len},
-            "",
-            NULL};
-    if (transport == NULL && rpc->certificate != NULL)
-        return (struct service_credentials){.kind = CREDENTIALS_CERTIFICATE,
-                                            .certificate = rpc->certificate,
-                                            .common_name = rpc->common_name};
-    return (struct service_credentials){
-        .kind = name[0] != '\0' ? CREDENTIALS_CERTIFICATE : CREDENTIALS_NONE,
-        .certificate = name,
-        .common_name = name[0] != '\0' ? transport->common_name(rpc) : NULL};
+            .kind = rpc->secret_kind,
+            .secret = {rpc->long_secret != NULL ? rpc->long_secret : rpc->secret, rpc->secret_len},
+            .certificate = ""};
+    name = transport != NULL ? transport->identity(rpc) : rpc->certificate;
+    common_name = transport != NULL ? transport->common_name(rpc) : rpc->common_name;
+    if (name == NULL || (name[0] == '\0' && common_name == NULL))
+        return (struct service_credentials){.kind = CREDENTIALS_NONE, .certificate = ""};
+    return (struct service_credentials){.kind = CREDENTIALS_CERTIFICATE,
+                                        .certificate = name,
+                                        .common_name = common_name,
+                                        .is_always_user = true};
 }
 
 void rpc_wipe_secret(struct rpc *rpc)
