@@ -7,7 +7,6 @@
 #include <openssl/sha.h>
 
 #include "base/assert.h"
-#include "base/redact.h"
 
 enum { RANDOM_BYTES = 32 };
 
@@ -53,11 +52,6 @@ bool access_secret_is(struct dkv_slice text)
             return false;
     }
     return true;
-}
-
-void access_secret_hide(char *text)
-{
-    redact_tokens(text);
 }
 
 void access_hash_of(struct dkv_slice text, struct access_hash *hash_out)

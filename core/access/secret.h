@@ -21,8 +21,6 @@ bool access_secret_make(char text_out[ACCESS_SECRET_LEN + 1]);
 void access_secret_encode(const struct access_hash *bits, char text_out[ACCESS_SECRET_LEN + 1]);
 /* Whether it looks like one that was made here. */
 bool access_secret_is(struct dkv_slice text);
-/* Leaves dkv_*** of each: what a client has put into a wrong place must not come back in a message. */
-void access_secret_hide(char *text);
 void access_hash_of(struct dkv_slice text, struct access_hash *hash_out);
 /* In a time that does not depend on where they differ. */
 bool access_hash_equal(const struct access_hash *a, const struct access_hash *b);

@@ -5,13 +5,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "access/secret.h"
 #include "api/rest/auth.h"
 #include "api/rest/conflict.h"
 #include "api/rest/params.h"
 #include "base/slice.h"
 #include "base/text.h"
 #include "base/assert.h"
+#include "base/redact.h"
 #include "service/read/revisions.h"
 #include "service/txn/txn.h"
 #include "service/watch/watch.h"
@@ -222,7 +222,7 @@ void reply_problem(struct call *call, const struct problem *problem, const char 
     va_start(ap, fmt);
     vsnprintf(detail + used, sizeof(detail) - (size_t)used, fmt, ap);
     va_end(ap);
-    access_secret_hide(detail);
+    redact_tokens(detail);
     text_make_utf8(detail); /* it may quote the client, and may have been cut */
     send_problem(call, problem, &fields, detail);
 }

@@ -5,6 +5,7 @@
 
 #include "access/users.h"
 #include "base/log.h"
+#include "base/redact.h"
 #include "base/refusals.h"
 #include "service/private.h"
 
@@ -413,8 +414,8 @@ void service_audit(const struct service_op *op, const char *action, const char *
 
     snprintf(shown, sizeof(shown), "%s", name);
     snprintf(by, sizeof(by), "%s", op->is_free ? "" : op->caller->name);
-    access_secret_hide(shown); /* somebody may have taken the secret for the name */
-    access_secret_hide(by);
+    redact_tokens(shown); /* somebody may have taken the secret for the name */
+    redact_tokens(by);
     log_info("access", "access.audit", "an admin asks for a change", LOG_STR("action", action),
              LOG_STR("name", shown), LOG_STR("by", op->is_free ? NULL : by),
              LOG_STR("from", op->front_end->peer(op)), LOG_END);

@@ -9,6 +9,7 @@
 
 #include "access/rule.h"
 #include "access/secret.h"
+#include "base/redact.h"
 
 static struct dkv_slice slice(const char *text)
 {
@@ -64,10 +65,10 @@ static void test_a_secret_in_a_message_is_hidden(void **state)
     (void)state;
     assert_true(access_secret_make(secret));
     (void)snprintf(text, sizeof(text), "\"%s\" and dkv_%s, %sx", secret, secret, secret);
-    access_secret_hide(text);
+    redact_tokens(text);
     assert_string_equal(text, "\"dkv_***\" and dkv_***, dkv_***");
     (void)snprintf(text, sizeof(text), "there is no token dkv_shop, dkv_");
-    access_secret_hide(text);
+    redact_tokens(text);
     assert_string_equal(text, "there is no token dkv_shop, dkv_");
 }
 
