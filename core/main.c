@@ -128,7 +128,7 @@ static int run_archive_tool(const struct cmdline *cmdline, struct conf *conf)
         return EXIT_CODE_CONFIG;
     }
     if (cmdline->action == CMDLINE_ARCHIVE_CHECK)
-        return archive_check_main(conf);
+        return archive_check_main(conf, cmdline->is_full);
     if (cmdline->action == CMDLINE_ARCHIVE_LIST)
         return archive_list_main(conf, cmdline->timeline);
     return archive_extract_main(conf, cmdline->argument, cmdline->revision, cmdline->time,

@@ -127,6 +127,7 @@ interface NodeStatus {
   archive: {
     revision: number | null, lag_ms: number, behind: boolean, error: string | null,
     backlog_bytes: number, base_time: string | null,
+    recoverable: boolean | null, next_step: string | null,
   } | null;
   backup: {
     interval_s: number, result: string, error: string | null, age_s: number | null,

@@ -361,8 +361,12 @@ const struct command commands[] = {
                 "revisions from falling.",
      .example = "dkvctl snapshot to-etcd dkv.backup http://127.0.0.1:2379"},
     {.name = "archive flush", .operands = "", .run = run_archive_flush,
-     .summary = "Wait until the archive has all acknowledged writes",
+     .summary = "Wait until a recovery would give all acknowledged writes",
      .details = "Raise --timeout if a large upload is under way."},
+    {.name = "archive takeover", .operands = "", .run = run_archive_takeover,
+     .summary = "Make this cluster the one that the archive recovers",
+     .details = "Any other cluster with the same archive.url stops archiving. Nothing is deleted. "
+                "It then waits as archive flush does."},
 
     {.group = "Access",
      .name = "token create", .operands = "NAME [RULE...]", .run = run_token_create,

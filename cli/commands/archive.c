@@ -1,4 +1,4 @@
-/* dkvctl archive flush. */
+/* dkvctl archive flush and takeover. */
 #include <inttypes.h>
 
 #include "cli/commands/commands.h"
@@ -17,15 +17,29 @@ static void print_flushed(const struct ctl *ctl, json_t *answer)
                field_u64(answer, "revision"));
 }
 
-int run_archive_flush(struct ctl *ctl)
+static int flush(struct ctl *ctl, const char *path)
 {
     struct call call = {.method = "POST", .repeat = REPEAT_ALWAYS, .wait_us = NODE_WAIT_US};
     int exit;
 
-    call_path(&call, "/archive/flush", slice_of_text(""));
+    call_path(&call, path, slice_of_text(""));
     exit = client_do(&ctl->client, &call);
     if (exit == CTL_OK)
         print_flushed(ctl, call.json);
     call_fini(&call);
     return exit;
+}
+
+int run_archive_flush(struct ctl *ctl)
+{
+    return flush(ctl, "/archive/flush");
+}
+
+int run_archive_takeover(struct ctl *ctl)
+{
+    int exit = confirm(ctl->args.has[FLAG_YES],
+                       "From now on a recovery gives this cluster. Any other cluster with the same "
+                       "archive.url stops archiving.");
+
+    return exit == CTL_OK ? flush(ctl, "/archive/takeover") : exit;
 }

@@ -224,6 +224,9 @@ static void warn_of_archive(struct advice *advice)
     else if (field_is_true(archive, "behind"))
         add(advice->warnings,
             "The archive is over a minute late, so the loss of all nodes would lose more writes.");
+    if (field_exists(archive, "next_step"))
+        add(advice->warnings, "A recovery from the archive would not give this cluster. %s",
+            field_text(archive, "next_step"));
 }
 
 static bool contains(const json_t *array, const json_t *element)

@@ -65,6 +65,9 @@ static void print_archive(const json_t *archive)
         printf("Archive at revision %" PRIu64, field_u64(archive, "revision"));
     else
         fputs("Archive without a known revision", stdout);
+    if (field_exists(archive, "recoverable"))
+        fputs(field_is_true(archive, "recoverable") ? "   recoverable" : "   NOT recoverable",
+              stdout);
     if (field_u64(archive, "lag_ms") == 0)
         puts("   no lag");
     else

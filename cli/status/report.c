@@ -167,22 +167,27 @@ static json_t *describe_members(const struct facts *facts)
 
 /* --- the cluster --- */
 
-/* Returns the node that writes the archive, or else the one that reports the longest lag. */
+/* Returns a node whose verdict is no, the writer first. Without one, it is the writer, or else the
+ * node that reports the longest lag. */
 static const json_t *find_archive_node(const json_t *nodes)
 {
-    const json_t *worst = NULL;
+    const json_t *worst = NULL, *writer = NULL, *doubter = NULL;
 
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
         const json_t *archive = json_object_get(node, "archive");
 
         if (field_is_true(archive, "writer"))
-            return node;
+            writer = node;
+        if (field_exists(archive, "next_step") && (doubter == NULL || writer == node))
+            doubter = node;
         if (json_is_object(archive) &&
             field_u64(archive, "lag_ms") >= field_u64(json_object_get(worst, "archive"), "lag_ms"))
             worst = node;
     }
-    return worst;
+    if (doubter != NULL)
+        return doubter;
+    return writer != NULL ? writer : worst;
 }
 
 static void add_totals(json_t *report, const struct facts *facts)

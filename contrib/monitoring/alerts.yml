@@ -131,6 +131,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The archive of a dkv cluster lacks writes that are minutes old.
+      - alert: DkvArchiveUnrecoverable
+        expr: dkv_archive_unrecoverable == 1
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: A recovery from the archive would not give this dkv cluster.
       - alert: DkvArchiveGap
         expr: increase(dkv_archive_gaps_total[1h]) > 0
         labels: {severity: warning}

@@ -263,6 +263,18 @@ tests:
               summary: The archive of a dkv cluster lacks writes that are minutes old.
   - interval: 1m
     input_series:
+      - series: 'dkv_archive_unrecoverable{job="dkv",instance="n1"}'
+        values: 0x10 1x200
+    alert_rule_test:
+      - {eval_time: 15m, alertname: DkvArchiveUnrecoverable}
+      - eval_time: 40m
+        alertname: DkvArchiveUnrecoverable
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n1, severity: critical}
+            exp_annotations:
+              summary: A recovery from the archive would not give this dkv cluster.
+  - interval: 1m
+    input_series:
       - series: 'dkv_archive_gaps_total{job="dkv",instance="n1"}'
         values: 0x10 1x200
     alert_rule_test:

@@ -7,6 +7,7 @@ libdkvcore_a_SOURCES += \
     core/archive/extract.h \
     core/archive/format.c \
     core/archive/format.h \
+    core/archive/latest.c \
     core/archive/plan.c \
     core/archive/plan.h \
     core/archive/store.h \
@@ -18,4 +19,6 @@ libdkvcore_a_SOURCES += \
     core/archive/store/io_thread.h \
     core/archive/store/key_file.c \
     core/archive/store/key_file.h \
+    core/archive/verdict.c \
+    core/archive/verdict.h \
     core/archive/view.h

@@ -10,6 +10,11 @@ bool archive_is_unusable(int status)
     return status == DKV_ENOENT || status == DKV_ECORRUPT || status == DKV_ENOTSUP;
 }
 
+bool archive_is_unreadable(int status)
+{
+    return archive_is_unusable(status) || status == DKV_EPERM || status == DKV_EIO;
+}
+
 int archive_blame(const struct archive_name *name, struct dkv_error *err)
 {
     char text[ARCHIVE_NAME_MAX];

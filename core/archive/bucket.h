@@ -20,6 +20,8 @@ struct archive_bucket {
 
 /* The bucket has answered, and the object is missing, damaged or too new. */
 bool archive_is_unusable(int status);
+/* The same, or this object may not be read, as in a cold storage class. Another one may do. */
+bool archive_is_unreadable(int status);
 /* Puts the name before the text of `err`, and returns its status. */
 int archive_blame(const struct archive_name *name, struct dkv_error *err);
 

@@ -4,16 +4,23 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/assert.h"
 #include "base/error.h"
 #include "base/mem.h"
 
 /* --archive-check leaves such an object in a bucket that refuses deletes. */
 #define PROBE_PREFIX "check/"
 
-enum { OBJECTS_MAX = 16 << 20, TIMELINES_SHOWN = 4 };
+enum { OBJECTS_MAX = 16 << 20 };
 
 /* --- listing --- */
+
+static void *reserve(void *array, size_t count, size_t *cap, size_t item_size)
+{
+    if (count < *cap)
+        return array;
+    *cap = *cap == 0 ? 64 : 2 * *cap;
+    return xreallocarray(array, *cap, item_size);
+}
 
 static void add_name(void *ctx, const char *text, uint64_t bytes)
 {
@@ -24,15 +31,26 @@ static void add_name(void *ctx, const char *text, uint64_t bytes)
         c->foreign_count += strncmp(text, PROBE_PREFIX, strlen(PROBE_PREFIX)) != 0;
         return;
     }
-    if (c->count == OBJECTS_MAX) {
+    if (c->count + c->claims_count == OBJECTS_MAX) {
         c->is_truncated = true;
         return;
     }
-    if (c->count == c->cap) {
-        c->cap = c->cap == 0 ? 64 : 2 * c->cap;
-        c->objects = xreallocarray(c->objects, c->cap, sizeof(*c->objects));
+    if (name.kind == ARCHIVE_CLAIM) {
+        c->claims = reserve(c->claims, c->claims_count, &c->claims_cap, sizeof(*c->claims));
+        c->claims[c->claims_count++] = name;
+        return;
     }
+    c->objects = reserve(c->objects, c->count, &c->cap, sizeof(*c->objects));
     c->objects[c->count++] = (struct archive_listed){name, bytes};
+}
+
+static int compare_claims(const void *left, const void *right)
+{
+    const struct archive_name *a = left, *b = right;
+
+    if (a->index != b->index)
+        return a->index < b->index ? -1 : 1;
+    return (a->nonce > b->nonce) - (a->nonce < b->nonce);
 }
 
 static int compare_objects(const void *left, const void *right)
@@ -80,13 +98,12 @@ int archive_catalogue_add(struct archive_catalogue *catalogue, struct archive_bu
                           const struct archive_id *timeline, const char *folder, raft_index from,
                           struct dkv_error *err)
 {
-    char id[ARCHIVE_ID_TEXT_SIZE], prefix[ARCHIVE_NAME_MAX / 2] = "", after[ARCHIVE_NAME_MAX] = "";
+    char id[ARCHIVE_ID_TEXT_SIZE] = "", prefix[ARCHIVE_NAME_MAX / 2], after[ARCHIVE_NAME_MAX] = "";
     int status;
 
-    if (timeline != NULL) {
+    if (timeline != NULL)
         archive_id_format(timeline, id);
-        (void)snprintf(prefix, sizeof(prefix), "%s/%s", id, folder);
-    }
+    (void)snprintf(prefix, sizeof(prefix), "%s%s%s", id, timeline != NULL ? "/" : "", folder);
     if (from != 0)
         (void)snprintf(after, sizeof(after), "%s%016" PRIx64, prefix, from);
     bucket->requests++;
@@ -101,6 +118,9 @@ int archive_catalogue_add(struct archive_catalogue *catalogue, struct archive_bu
     }
     if (catalogue->count > 0)
         qsort(catalogue->objects, catalogue->count, sizeof(*catalogue->objects), compare_objects);
+    if (catalogue->claims_count > 0)
+        qsort(catalogue->claims, catalogue->claims_count, sizeof(*catalogue->claims),
+              compare_claims);
     group_by_timeline(catalogue);
     return DKV_OK;
 }
@@ -109,6 +129,7 @@ void archive_catalogue_fini(struct archive_catalogue *catalogue)
 {
     free(catalogue->objects);
     free(catalogue->timelines);
+    free(catalogue->claims);
     *catalogue = (struct archive_catalogue){0};
 }
 
@@ -157,6 +178,23 @@ uint64_t archive_count_parts(const struct archive_timeline *timeline,
     return count;
 }
 
+int archive_check_parts(const struct archive_timeline *timeline, const struct archive_name *done,
+                        const struct archive_base *base, struct dkv_error *err)
+{
+    struct archive_name next = archive_part_name(done, 0);
+
+    for (size_t i = 0; i < timeline->parts_count; i++) {
+        const struct archive_name *part = &timeline->parts[i].name;
+
+        if (part->index == next.index && part->nonce == next.nonce && part->part == next.part)
+            next.part++;
+    }
+    if (next.part >= base->parts)
+        return DKV_OK;
+    (void)dkv_error_set(err, DKV_ENOENT, "it is missing");
+    return archive_blame(&next, err);
+}
+
 int archive_chain_time(struct archive_bucket *bucket, const struct archive_timeline *timeline,
                        const struct archive_base *base, uint64_t *time_us_out,
                        struct dkv_error *err)
@@ -180,94 +218,4 @@ int archive_chain_time(struct archive_bucket *bucket, const struct archive_timel
         }
     }
     return DKV_OK;
-}
-
-/* --- the latest timeline --- */
-
-/* All bases of a timeline name the same parent, so a damaged one is passed over. */
-static int get_newest_usable(struct archive_bucket *bucket, const struct archive_timeline *t,
-                             struct archive_base *base_out, struct dkv_error *err)
-{
-    size_t i = t->bases_count;
-    int status;
-
-    dkv_assert(i > 0);
-    do {
-        status = archive_get_base(bucket, &t->bases[--i].name, base_out, err);
-    } while (i > 0 && archive_is_unusable(status));
-    return status;
-}
-
-/* A parent that has gone on after its child began has writes that the child lacks. */
-static int mark_parent(struct archive_bucket *bucket, const struct archive_catalogue *c,
-                       const struct archive_timeline *child, bool *is_continued,
-                       struct dkv_error *err)
-{
-    const struct archive_timeline *parent;
-    struct archive_base base, parent_base;
-    uint64_t end_us;
-
-    if (get_newest_usable(bucket, child, &base, err) != DKV_OK)
-        return err->status;
-    parent = archive_find_timeline(c, &base.parent);
-    if (parent == NULL)
-        return DKV_OK;
-    if (base.parent_index != 0 || parent->bases_count == 0) {
-        is_continued[parent - c->timelines] |= base.parent_index >= archive_timeline_end(parent);
-        return DKV_OK;
-    }
-    if (get_newest_usable(bucket, parent, &parent_base, err) != DKV_OK ||
-        archive_chain_time(bucket, parent, &parent_base, &end_us, err) != DKV_OK)
-        return err->status;
-    is_continued[parent - c->timelines] |= end_us <= base.began_us;
-    return DKV_OK;
-}
-
-static int choose(const struct archive_catalogue *c, const bool *is_continued,
-                  const struct archive_timeline **timeline_out, struct dkv_error *err)
-{
-    char shown[TIMELINES_SHOWN * ARCHIVE_ID_TEXT_SIZE + 1] = "";
-    size_t count = 0;
-
-    for (size_t i = 0; i < c->timelines_count; i++) {
-        if (is_continued[i] || archive_timeline_end(&c->timelines[i]) == 0)
-            continue;
-        *timeline_out = &c->timelines[i];
-        if (count < TIMELINES_SHOWN) {
-            shown[count * ARCHIVE_ID_TEXT_SIZE] = ' ';
-            archive_id_format(&c->timelines[i].id, shown + count * ARCHIVE_ID_TEXT_SIZE + 1);
-        }
-        count++;
-    }
-    if (count > 1)
-        return dkv_error_set(err, DKV_EINVAL,
-                             "%zu timelines could be the latest; name one with --timeline or in "
-                             "archive.restore_from:%s%s",
-                             count, shown, count > TIMELINES_SHOWN ? " ..." : "");
-    if (count == 1)
-        return DKV_OK;
-    if (c->count + c->foreign_count == 0)
-        return dkv_error_set(err, DKV_ENOENT, "the archive is empty");
-    return dkv_error_set(
-        err, DKV_ENOENT, "the archive has %" PRIu64 " objects, but no base with its `done`; %s",
-        c->count + c->foreign_count,
-        c->foreign_count > 0 ? "check the prefix of the URL"
-                             : "remove them if a new cluster was lost during its first upload");
-}
-
-int archive_find_latest(struct archive_bucket *bucket, const struct archive_catalogue *catalogue,
-                        const struct archive_timeline **timeline_out, struct dkv_error *err)
-{
-    const struct archive_catalogue *c = catalogue;
-    bool *is_continued = xcalloc(c->timelines_count + 1, sizeof(*is_continued));
-    int status = DKV_OK;
-
-    for (size_t i = 0; status == DKV_OK && c->timelines_count > 1 && i < c->timelines_count; i++) {
-        if (c->timelines[i].bases_count > 0)
-            status = mark_parent(bucket, c, &c->timelines[i], is_continued, err);
-    }
-    if (status == DKV_OK)
-        status = choose(c, is_continued, timeline_out, err);
-    free(is_continued);
-    return status;
 }

@@ -20,16 +20,21 @@ struct archive_catalogue {
     size_t count, cap;
     struct archive_timeline *timelines;
     size_t timelines_count;
+    struct archive_name *claims; /* sorted by their sequence numbers; they are no `objects` */
+    size_t claims_count, claims_cap;
     uint64_t foreign_count; /* of the objects that dkv has not written */
     bool is_truncated;
 };
 
-/* Adds what the store lists, and invalidates earlier pointers into the catalogue. With a timeline,
- * only its `folder` is listed: "", "base/" or "log/", the last from the entry `from` on. */
+/* Adds what the store lists, and invalidates earlier pointers into the catalogue. The `folder` of a
+ * timeline is "", "base/" or "log/", and without one "" or ARCHIVE_CLAIMS. Segments and claims are
+ * listed from the index `from` on. */
 int archive_catalogue_add(struct archive_catalogue *catalogue, struct archive_bucket *bucket,
                           const struct archive_id *timeline, const char *folder, raft_index from,
                           struct dkv_error *err);
 void archive_catalogue_fini(struct archive_catalogue *catalogue);
+/* No cluster has ever served with this archive, as far as the listing shows. */
+bool archive_catalogue_is_empty(const struct archive_catalogue *catalogue);
 /* NULL if it has no object. */
 const struct archive_timeline *archive_find_timeline(const struct archive_catalogue *catalogue,
                                                      const struct archive_id *id);
@@ -40,13 +45,17 @@ raft_index archive_timeline_end(const struct archive_timeline *timeline);
 raft_index archive_chain_end(const struct archive_timeline *timeline, raft_index index);
 uint64_t archive_count_parts(const struct archive_timeline *timeline,
                              const struct archive_name *done);
+/* DKV_ENOENT, with its name, if the listing lacks a part of this base. */
+int archive_check_parts(const struct archive_timeline *timeline, const struct archive_name *done,
+                        const struct archive_base *base, struct dkv_error *err);
 /* The time of the last stamp in the chain of this base, or else that of the base. */
 int archive_chain_time(struct archive_bucket *bucket, const struct archive_timeline *timeline,
                        const struct archive_base *base, uint64_t *time_us_out,
                        struct dkv_error *err);
 
-/* Finds the one timeline whose end no other continues. DKV_ENOENT: there is none. DKV_EINVAL:
- * there are several, and `err` lists them. */
+/* Finds the timeline that a recovery takes: that of the newest claim or, in an archive of 0.4, the
+ * one whose end no other continues. DKV_ENOENT: there is none. DKV_EINVAL: there are several, which
+ * `err` lists, and `timeline_out` is one of them. After other errors it is NULL. */
 int archive_find_latest(struct archive_bucket *bucket, const struct archive_catalogue *catalogue,
                         const struct archive_timeline **timeline_out, struct dkv_error *err);
 

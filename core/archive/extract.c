@@ -114,8 +114,20 @@ static int load_base(struct replay *p, struct dkv_error *err)
     if (status == DKV_OK)
         return of_scratch(p->store->ops->restore_commit(p->restore, &(struct dkv_op){0}), err);
     p->store->ops->restore_abort(p->restore);
-    if (archive_is_unusable(status))
-        archive__suggest_older(&p->plan);
+    p->puts_count = 0;
+    return status;
+}
+
+static int load_readable_base(struct replay *p, struct dkv_error *err)
+{
+    int status;
+
+    while ((status = load_base(p, err)) != DKV_OK) {
+        err->status = status;
+        status = archive__pass_base(&p->plan, err);
+        if (status != DKV_OK)
+            break;
+    }
     return status;
 }
 
@@ -288,10 +300,10 @@ static int follow_plan(struct replay *p, struct fs_file *file, struct dkv_error 
 
     if (status != DKV_OK)
         return status;
+    status = load_readable_base(p, err);
     x->timeline = p->plan.timeline->id;
     x->state = p->plan.base.state;
     x->time_us = p->plan.base.time_us;
-    status = load_base(p, err);
     if (status == DKV_OK)
         status = of_backup(p, kv_machine_open(p->store, p->home, &config, &p->machine, err), err);
     if (status == DKV_OK)
@@ -347,6 +359,8 @@ int archive_extract(struct archive_extraction *x)
         status = make_file(p, &err);
     if (status != DKV_OK)
         explain(x, &err, is_planned);
+    else if (p->plan.passed.status != DKV_OK)
+        (void)snprintf(x->error, sizeof(x->error), "%s", p->plan.passed.text);
     archive_read_ahead(&p->plan.bucket, NULL, 0);
     archive_catalogue_fini(&p->plan.catalogue);
     buf_fini(&p->plan.bucket.object);

@@ -48,7 +48,7 @@ struct archive_extraction {
     bool is_empty;    /* with DKV_ENOENT: the listing has succeeded, and shown nothing */
     /* With an error: what can be extracted instead, as far as is known; 0: nothing. */
     uint64_t good_revision;
-    char error[ARCHIVE_ERROR_MAX];
+    char error[ARCHIVE_ERROR_MAX]; /* With DKV_OK: why a newer base was passed over, or "". */
 };
 
 /* DKV_ENOENT: the archive lacks the goal, or an object. DKV_ECORRUPT, DKV_ENOTSUP: an object is

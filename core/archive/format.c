@@ -13,6 +13,10 @@
 
 enum { MAGIC_BYTES = 8, HEAD_BYTES = 12, CHECKSUM_BYTES = 8, ID_DIGITS = 32 };
 
+static const char *const REASONS[] = {[ARCHIVE_ELECTION] = "election",
+                                      [ARCHIVE_BOOTSTRAP] = "bootstrap",
+                                      [ARCHIVE_TAKEOVER] = "takeover"};
+
 /* --- names --- */
 
 bool archive_id_equal(const struct archive_id *a, const struct archive_id *b)
@@ -42,18 +46,21 @@ bool archive_id_parse(const char *text, struct archive_id *id_out)
 
 void archive_name_format(const struct archive_name *name, char text_out[ARCHIVE_NAME_MAX])
 {
-    char *rest = text_out + ID_DIGITS;
-    size_t size = ARCHIVE_NAME_MAX - ID_DIGITS;
+    char id[ARCHIVE_ID_TEXT_SIZE];
 
-    archive_id_format(&name->timeline, text_out);
-    if (name->kind == ARCHIVE_SEGMENT)
-        (void)snprintf(rest, size, "/log/" HEX "-" HEX "-" HEX, name->index, name->first,
-                       name->nonce);
+    archive_id_format(&name->timeline, id);
+    if (name->kind == ARCHIVE_CLAIM)
+        (void)snprintf(text_out, ARCHIVE_NAME_MAX, ARCHIVE_CLAIMS HEX "-" HEX "-%s-%s", name->index,
+                       name->nonce, id, REASONS[name->reason]);
+    else if (name->kind == ARCHIVE_SEGMENT)
+        (void)snprintf(text_out, ARCHIVE_NAME_MAX, "%s/log/" HEX "-" HEX "-" HEX, id, name->index,
+                       name->first, name->nonce);
     else if (name->kind == ARCHIVE_PART)
-        (void)snprintf(rest, size, "/base/" HEX "-" HEX "/" HEX, name->index, name->nonce,
-                       name->part);
+        (void)snprintf(text_out, ARCHIVE_NAME_MAX, "%s/base/" HEX "-" HEX "/" HEX, id, name->index,
+                       name->nonce, name->part);
     else
-        (void)snprintf(rest, size, "/base/" HEX "-" HEX "/done", name->index, name->nonce);
+        (void)snprintf(text_out, ARCHIVE_NAME_MAX, "%s/base/" HEX "-" HEX "/done", id, name->index,
+                       name->nonce);
 }
 
 /* It also skips the separator after the number. */
@@ -66,26 +73,41 @@ static uint64_t take_number(const char **at)
     return number;
 }
 
+static bool take_prefix(const char **at, const char *prefix)
+{
+    if (strncmp(*at, prefix, strlen(prefix)) != 0)
+        return false;
+    *at += strlen(prefix);
+    return true;
+}
+
+static void take_claim(const char *at, struct archive_name *name)
+{
+    name->kind = ARCHIVE_CLAIM;
+    name->index = take_number(&at);
+    name->nonce = take_number(&at);
+    (void)take_id(at, &name->timeline);
+    while (name->reason < ARCHIVE_TAKEOVER && strstr(at, REASONS[name->reason]) == NULL)
+        name->reason++;
+}
+
 /* Parsing is lenient, because only a name that formats to the same text is accepted. */
 bool archive_name_parse(const char *text, struct archive_name *name_out)
 {
     struct archive_name name = {0};
+    const char *at = take_id(text, &name.timeline) ? text + ID_DIGITS : text;
     char canonical[ARCHIVE_NAME_MAX];
-    const char *at;
 
-    if (!take_id(text, &name.timeline))
-        return false;
-    at = text + ID_DIGITS;
-    if (strncmp(at, "/log/", strlen("/log/")) == 0) {
-        at += strlen("/log/");
+    if (take_prefix(&at, ARCHIVE_CLAIMS)) {
+        take_claim(at, &name);
+    } else if (take_prefix(&at, "/log/")) {
         name.kind = ARCHIVE_SEGMENT;
         name.index = take_number(&at);
         name.first = take_number(&at);
         name.nonce = take_number(&at);
         if (name.first == 0 || name.first > name.index)
             return false;
-    } else if (strncmp(at, "/base/", strlen("/base/")) == 0) {
-        at += strlen("/base/");
+    } else if (take_prefix(&at, "/base/")) {
         name.index = take_number(&at);
         name.nonce = take_number(&at);
         name.kind = strcmp(at, "done") == 0 ? ARCHIVE_DONE : ARCHIVE_PART;

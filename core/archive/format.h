@@ -10,7 +10,8 @@
 
 enum { ARCHIVE_VERSION = 1, ARCHIVE_ID_TEXT_SIZE = 33 };
 
-/* A timeline is named after the identity of its cluster. All zero: none. */
+/* A timeline is named after the identity of its cluster, at least in its first half. All zero:
+ * none. */
 struct archive_id {
     uint8_t bytes[16];
 };
@@ -20,15 +21,21 @@ void archive_id_format(const struct archive_id *id, char text_out[ARCHIVE_ID_TEX
 bool archive_id_parse(const char *text, struct archive_id *id_out);
 
 /* Catalogues sort, and retention deletes, in this order. */
-enum archive_kind { ARCHIVE_DONE, ARCHIVE_PART, ARCHIVE_SEGMENT };
+enum archive_kind { ARCHIVE_DONE, ARCHIVE_PART, ARCHIVE_SEGMENT, ARCHIVE_CLAIM };
+
+/* A leader puts a claim before it uploads. The name says all, so that no damage, lost key or cold
+ * storage class can hide who writes. */
+#define ARCHIVE_CLAIMS "writer/"
+enum archive_reason { ARCHIVE_ELECTION, ARCHIVE_BOOTSTRAP, ARCHIVE_TAKEOVER };
 
 struct archive_name {
     struct archive_id timeline;
     enum archive_kind kind;
-    raft_index index; /* of a base, or of a segment's last entry */
+    raft_index index; /* of a base, or of a segment's last entry; a claim's sequence number */
     union {
         raft_index first; /* of a segment */
         uint64_t part;    /* from 0 */
+        uint64_t reason;  /* of a claim: enum archive_reason */
     };
     uint64_t nonce;
 };

@@ -15,19 +15,6 @@ int archive__progress(struct archive_extraction *x, enum archive_phase phase, ui
     return DKV_OK;
 }
 
-void archive__suggest_older(struct archive_plan *plan)
-{
-    raft_index before = plan->done->name.index - 1, end;
-    struct archive_base older;
-    struct dkv_error ignored;
-
-    if (plan->done == plan->timeline->bases ||
-        archive_get_base(&plan->bucket, &plan->done[-1].name, &older, &ignored) != DKV_OK)
-        return;
-    end = archive_chain_end(plan->timeline, older.state.index);
-    plan->x->good_revision = older.state.base + (end < before ? end : before);
-}
-
 /* --- the timeline and the base --- */
 
 static int find_timeline(struct archive_plan *p, struct dkv_error *err)
@@ -39,7 +26,7 @@ static int find_timeline(struct archive_plan *p, struct dkv_error *err)
     if (status != DKV_OK)
         return status;
     if (wanted == NULL) {
-        p->x->is_empty = p->catalogue.count + p->catalogue.foreign_count == 0;
+        p->x->is_empty = archive_catalogue_is_empty(&p->catalogue);
         return archive_find_latest(&p->bucket, &p->catalogue, &p->timeline, err);
     }
     p->timeline = archive_find_timeline(&p->catalogue, wanted);
@@ -52,6 +39,8 @@ static int find_timeline(struct archive_plan *p, struct dkv_error *err)
 
 static bool is_base_after_goal(const struct archive_plan *p)
 {
+    if (p->limit != 0 && p->base.state.index > p->limit)
+        return true;
     if (p->x->goal == ARCHIVE_AT_REVISION)
         return kv_state_revision(&p->base.state) > p->x->at;
     return p->x->goal == ARCHIVE_AT_TIME && p->base.time_us > p->x->at;
@@ -66,46 +55,79 @@ static int report_missing_done(const struct archive_name *part, struct dkv_error
     return archive_blame(&done, err);
 }
 
-/* Takes the newest base that is not after the goal, or else the oldest. */
-static int find_base_in_timeline(struct archive_plan *p, struct dkv_error *err)
+static int report_no_base(const struct archive_timeline *t, struct dkv_error *err)
 {
-    const struct archive_timeline *t = p->timeline;
     char id[ARCHIVE_ID_TEXT_SIZE];
-    int status = DKV_OK;
 
-    archive_id_format(&t->id, id);
-    if (t->bases_count == 0 && t->parts_count > 0)
+    if (t->parts_count > 0)
         return report_missing_done(&t->parts[t->parts_count - 1].name, err);
-    if (t->bases_count == 0)
-        return dkv_error_set(err, DKV_ENOENT, "%s/base/: it is missing", id);
-    for (size_t i = t->bases_count; i > 0; i--) {
-        p->done = &t->bases[i - 1];
-        status = archive_get_base(&p->bucket, &p->done->name, &p->base, err);
-        if (status == DKV_OK && !is_base_after_goal(p))
-            break;
-        /* Damage must not hide the revisions before it. */
-        if (status != DKV_OK && (!archive_is_unusable(status) || p->x->goal == ARCHIVE_LATEST))
-            break;
-    }
-    if (archive_is_unusable(status))
-        archive__suggest_older(p);
-    return status;
+    archive_id_format(&t->id, id);
+    return dkv_error_set(err, DKV_ENOENT, "%s/base/: it is missing", id);
 }
 
-static int find_base(struct archive_plan *p, struct dkv_error *err)
+static void note_passed(struct archive_plan *p, const struct dkv_error *err)
+{
+    if (p->passed.status == DKV_OK)
+        p->passed = *err;
+}
+
+static int report_passed(const struct archive_plan *p, struct dkv_error *err)
+{
+    dkv_assert(p->passed.status != DKV_OK);
+    *err = p->passed;
+    return err->status;
+}
+
+/* Takes, of the first `count` bases, the newest readable one that is not after the goal.
+ * DKV_PENDING: the goal may be before this timeline, and p->base names the parent. */
+static int find_base_in_timeline(struct archive_plan *p, size_t count, struct dkv_error *err)
+{
+    bool is_goal_earlier = false;
+
+    if (p->timeline->bases_count == 0)
+        return report_no_base(p->timeline, err);
+    for (; count > 0; count--) {
+        struct archive_base base;
+        int status;
+
+        p->done = &p->timeline->bases[count - 1];
+        status = archive_get_base(&p->bucket, &p->done->name, &base, err);
+        if (status == DKV_OK) {
+            p->base = base;
+            is_goal_earlier = is_base_after_goal(p);
+            if (is_goal_earlier) {
+                p->passed.status = DKV_OK;
+                continue;
+            }
+            status = archive_check_parts(p->timeline, &p->done->name, &base, err);
+        }
+        if (!archive_is_unreadable(status))
+            return status;
+        note_passed(p, err);
+    }
+    return is_goal_earlier ? DKV_PENDING : report_passed(p, err);
+}
+
+static int find_base(struct archive_plan *p, size_t count, struct dkv_error *err)
 {
     const struct archive_extraction *x = p->x;
 
-    /* The count ends a circle of parents. */
-    for (size_t i = 0; i < p->catalogue.timelines_count && p->timeline != NULL; i++) {
-        int status = find_base_in_timeline(p, err);
+    /* The loop's count ends a circle of parents. */
+    for (size_t i = 0; i < p->catalogue.timelines_count; i++) {
+        const struct archive_timeline *parent;
+        int status = find_base_in_timeline(p, count, err);
 
-        if (status != DKV_OK || !is_base_after_goal(p))
+        if (status != DKV_PENDING)
             return status;
-        if (x->goal == ARCHIVE_AT_TIME && x->at >= p->base.began_us)
+        parent = archive_find_timeline(&p->catalogue, &p->base.parent);
+        if (parent == NULL || (x->goal == ARCHIVE_AT_TIME && x->at >= p->base.began_us))
             break;
-        p->timeline = archive_find_timeline(&p->catalogue, &p->base.parent);
+        p->timeline = parent;
+        p->limit = p->base.parent_index;
+        count = parent->bases_count;
     }
+    if (p->passed.status != DKV_OK)
+        return report_passed(p, err);
     (void)dkv_error_set(err, DKV_ENOENT,
                         "the archive does not reach back so far: it begins at revision %" PRIu64,
                         kv_state_revision(&p->base.state));
@@ -134,6 +156,10 @@ static int report_end(struct archive_plan *p, raft_index end, struct dkv_error *
     struct archive_base base;
 
     p->x->good_revision = p->base.state.base + end;
+    if (p->passed.status != DKV_OK)
+        return report_passed(p, err);
+    if (end == p->limit)
+        return dkv_error_set(err, DKV_ENOENT, "the archive has a gap between two timelines");
     for (size_t i = 0; i < t->segments_count; i++) {
         if (t->segments[i].name.index > end && t->segments[i].name.first <= hole_end)
             hole_end = t->segments[i].name.first - 1;
@@ -199,21 +225,42 @@ static int find_time(struct archive_plan *p, raft_index end, struct dkv_error *e
     return lasts_until_goal(p, end) ? DKV_OK : report_end(p, end, err);
 }
 
-int archive__make_plan(struct archive_plan *plan, struct dkv_error *err)
+static int plan_with_bases(struct archive_plan *p, size_t count, struct dkv_error *err)
 {
-    const struct archive_extraction *x = plan->x;
-    int status = find_timeline(plan, err);
+    const struct archive_extraction *x = p->x;
+    int status = find_base(p, count, err);
     raft_index end;
 
-    if (status == DKV_OK)
-        status = find_base(plan, err);
     if (status != DKV_OK)
         return status;
-    end = archive_chain_end(plan->timeline, plan->base.state.index);
+    end = archive_chain_end(p->timeline, p->base.state.index);
+    if (p->limit != 0 && end > p->limit)
+        end = p->limit;
     if (x->goal == ARCHIVE_AT_TIME)
-        return find_time(plan, end, err);
-    plan->last = x->goal == ARCHIVE_LATEST ? archive_timeline_end(plan->timeline)
-                                           : x->at - plan->base.state.base;
-    dkv_assert(plan->last >= plan->base.state.index);
-    return plan->last <= end ? DKV_OK : report_end(plan, end, err);
+        return find_time(p, end, err);
+    p->last =
+        x->goal == ARCHIVE_LATEST ? archive_timeline_end(p->timeline) : x->at - p->base.state.base;
+    dkv_assert(p->last >= p->base.state.index);
+    return p->last <= end ? DKV_OK : report_end(p, end, err);
+}
+
+int archive__plan_timeline(struct archive_plan *plan, struct dkv_error *err)
+{
+    plan->passed.status = DKV_OK;
+    return plan_with_bases(plan, plan->timeline->bases_count, err);
+}
+
+int archive__make_plan(struct archive_plan *plan, struct dkv_error *err)
+{
+    int status = find_timeline(plan, err);
+
+    return status == DKV_OK ? archive__plan_timeline(plan, err) : status;
+}
+
+int archive__pass_base(struct archive_plan *plan, struct dkv_error *err)
+{
+    if (!archive_is_unreadable(err->status))
+        return err->status;
+    note_passed(plan, err);
+    return plan_with_bases(plan, (size_t)(plan->done - plan->timeline->bases), err);
 }

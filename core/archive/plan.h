@@ -1,4 +1,5 @@
-/* Private to the extraction: which base it loads, and how far it replays. */
+/* The planner: which base a recovery loads, and how far it replays. The extraction follows its
+ * plan, and the verdict reads it. */
 #ifndef ARCHIVE_PLAN_H
 #define ARCHIVE_PLAN_H
 
@@ -12,12 +13,17 @@ struct archive_plan {
     const struct archive_listed *done; /* one of timeline->bases */
     struct archive_base base;
     raft_index last;
+    raft_index limit;        /* In an ancestor, the last entry that its child has; 0: any. */
+    struct dkv_error passed; /* why a newer base is not taken, if it has a status */
 };
 
-/* Fills in all after `bucket`. With DKV_OK, the listing has every entry up to `last`. */
+/* Lists the archive, and fills in all after `bucket`. With DKV_OK, the listing has every object
+ * that is needed up to `last`. */
 int archive__make_plan(struct archive_plan *plan, struct dkv_error *err);
-/* The plan's base is unusable: sets x->good_revision to what the base before it can give. */
-void archive__suggest_older(struct archive_plan *plan);
+/* The same for a catalogue and a timeline that the caller has filled in. */
+int archive__plan_timeline(struct archive_plan *plan, struct dkv_error *err);
+/* Reading the base has failed with `err`. Plans with an older base, if that can help. */
+int archive__pass_base(struct archive_plan *plan, struct dkv_error *err);
 /* Reports progress. DKV_ECANCELED: the extraction must end. */
 int archive__progress(struct archive_extraction *x, enum archive_phase phase, uint64_t done,
                       uint64_t total, struct dkv_error *err);

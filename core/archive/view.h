@@ -7,10 +7,27 @@
 
 enum { ARCHIVE_ERROR_MAX = 400 };
 
+/* Would a recovery work now, and give this cluster's newest uploaded write? It is on the wire. */
+enum archive_answer {
+    ARCHIVE_UNKNOWN,
+    ARCHIVE_RECOVERABLE,
+    /* All others mean no. */
+    ARCHIVE_UNAVAILABLE,  /* The bucket does not answer, or refuses. */
+    ARCHIVE_DAMAGED,      /* An object is lost or unreadable. */
+    ARCHIVE_CONTESTED,    /* A recovery may take another cluster. */
+    ARCHIVE_NOT_SHARED,   /* This follower does not find what the leader has uploaded. */
+    ARCHIVE_OTHER_SOURCE, /* A recovery would begin with archive.restore_from. */
+    ARCHIVE_ANSWERS
+};
+
+/* What an operator does next, as a sentence; NULL: nothing. */
+const char *archive_next_step(enum archive_answer answer);
+
 /* Followers have the revisions, the time and the error from the leader. */
 struct archive_view {
     bool is_on;
     bool is_writer;
+    enum archive_answer answer;
     uint64_t interval_us;                /* archive.interval */
     uint64_t revision;                   /* the newest that can be extracted; 0: none is known */
     uint64_t lag_us;                     /* the age of the oldest unarchived write; 0: none */

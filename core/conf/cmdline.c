@@ -30,6 +30,7 @@ enum {
     FLAG_PLUGIN_HELP,
     FLAG_HEALTH,
     FLAG_ARCHIVE_CHECK,
+    FLAG_FULL,
     FLAG_ARCHIVE_LIST,
     FLAG_ARCHIVE_EXTRACT,
     FLAG_REVISION,
@@ -75,7 +76,9 @@ static const struct flag FLAGS[] = {
     {"make-token", FLAG_MAKE_TOKEN, "[FILE]", required_argument,
      "make a token with all rights, in a new FILE for access.token_file; without FILE: print it"},
     {"archive-check", FLAG_ARCHIVE_CHECK, NULL, no_argument,
-     "try put, get, list and delete on the archive, and say what is wrong"},
+     "try each kind of request on the archive, and say whether a recovery would work"},
+    {"full", FLAG_FULL, NULL, no_argument,
+     "let --archive-check also extract, and compare the digest"},
     {"archive-list", FLAG_ARCHIVE_LIST, NULL, no_argument,
      "print the timelines of the archive, with their revisions, times and gaps"},
     {"archive-extract", FLAG_ARCHIVE_EXTRACT, "FILE", required_argument,
@@ -234,6 +237,9 @@ static int take_flag(struct cmdline *cmdline, int letter, const char *argument, 
     case FLAG_DEV:
         cmdline->dev = true;
         return EXIT_CODE_OK;
+    case FLAG_FULL:
+        cmdline->is_full = true;
+        return EXIT_CODE_OK;
     case FLAG_REVISION:
         cmdline->revision = argument;
         return EXIT_CODE_OK;
@@ -324,6 +330,8 @@ static int check_archive_flags(const struct cmdline *c, FILE *to)
         fputs("dkvd: give either --revision or --time\n", to);
     else if ((c->revision != NULL || c->time != NULL) && !extracts)
         fputs("dkvd: --revision and --time need --archive-extract\n", to);
+    else if (c->is_full && c->action != CMDLINE_ARCHIVE_CHECK)
+        fputs("dkvd: --full needs --archive-check\n", to);
     else if (c->timeline != NULL && !extracts && c->action != CMDLINE_ARCHIVE_LIST)
         fputs("dkvd: --timeline needs --archive-list or --archive-extract\n", to);
     else

@@ -33,6 +33,7 @@ struct cmdline {
     const char *revision, *time, *timeline; /* of the archive; NULL: not given */
     const char *root;                       /* of --setup; NULL: not given */
     bool any_host, keep_data;
+    bool is_full; /* of --archive-check */
     bool dev;
     enum conf_format dump_format;
     const char **sets; /* freed by cmdline_fini */

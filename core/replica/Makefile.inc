@@ -17,6 +17,7 @@ libdkvcore_a_SOURCES += \
     core/replica/archive/state.h \
     core/replica/archive/stop.h \
     core/replica/archive/survey.c \
+    core/replica/archive/verdict.c \
     core/replica/archive/writer.c \
     core/replica/backup/api.h \
     core/replica/backup/copy.c \

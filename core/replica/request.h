@@ -108,15 +108,17 @@ struct request_barrier {
     uint64_t clock_ms;    /* out: the lease clock then, with the time since its last TICK */
 };
 
-/* Completes when the archive has every write that was acknowledged before it. It fails as a barrier
- * does, and with DKV_EINVAL if this node has no archive. */
+/* Completes when a recovery would give every write that was acknowledged before it. It fails as a
+ * barrier does, and with DKV_EINVAL if this node has no archive. */
 struct request_flush {
     struct request head;
+    bool takes_over;             /* in: the cluster takes the archive from any other */
     uint64_t revision;           /* out: the archive reaches it */
     char why[ARCHIVE_ERROR_MAX]; /* out, with DKV_EUNAVAIL; "": there is no leader */
     /* The replica's own. */
     struct request_barrier barrier;
     struct replica *replica;
+    uint64_t round; /* of the last verdict before it */
 };
 
 enum view_role {

@@ -11,7 +11,7 @@ struct service_flush {
 };
 
 /* Ends as struct request_flush says.  The op was admitted with NEEDS_ADMIN_OF_ALL. */
-void service_flush_archive(struct service_op *op, struct service_flush *flush,
+void service_flush_archive(struct service_op *op, struct service_flush *flush, bool takes_over,
                            service_done_fn *done);
 
 #endif

@@ -8,25 +8,29 @@
 #include "base/error.h"
 #include "base/exit_codes.h"
 #include "archive/store/bucket.h"
+#include "archive/verdict.h"
 #include "conf/conf.h"
+#include "datadir/identity_file.h"
+#include "tools/archive_read.h"
 
 #define PROBE_PREFIX "check/"
+#define DAMAGE_ADVICE                                                                              \
+    "If the cluster runs, dkvctl archive flush has it repair the archive. If not, --archive-list " \
+    "shows what is left."
 
-enum { TIMELINE_DIGITS = 32, TIMELINES_MAX = 64 };
-
-/* In the order of names, a timeline begins with its oldest base and ends with its newest segment.
- * These two show whether a key was dropped too early, or added on other nodes only. */
-struct timeline {
-    char first[ARCHIVE_NAME_MAX], last[ARCHIVE_NAME_MAX];
-};
+enum { GET_RETRIES = 2 };
 
 struct check {
     struct archive_store *store;
     char probe[ARCHIVE_NAME_MAX]; /* the name of a test object, and its content */
     bool is_probe_listed;
-    struct timeline timelines[TIMELINES_MAX];
-    size_t timelines_count;
-    int status; /* of the first failure */
+    struct conf *conf;
+    const char *url;
+    bool is_source;                  /* Empty nodes with this configuration restore from it. */
+    const struct archive_id *wanted; /* by archive.restore_from, or NULL */
+    struct archive_verdict verdict;
+    char remark[2 * ARCHIVE_ERROR_MAX]; /* on the last step */
+    int status;                         /* of the first failure */
 };
 
 static int try_put(struct check *c, struct dkv_error *err)
@@ -77,45 +81,76 @@ static int try_delete(struct check *c, struct dkv_error *err)
     return status;
 }
 
-static void note_object(void *ctx, const char *name, uint64_t bytes)
+/* Without a data directory, any cluster counts as this one. */
+static bool is_of_this_cluster(struct check *c, const struct archive_id *timeline)
 {
-    struct check *c = ctx;
-    struct timeline *t = c->timelines, *end = t + c->timelines_count;
+    struct cluster_identity identity = {0};
+    struct dkv_error ignored;
+    struct fs *fs;
 
-    (void)bytes;
-    if (strspn(name, "0123456789abcdef") != TIMELINE_DIGITS || name[TIMELINE_DIGITS] != '/' ||
-        strlen(name) >= ARCHIVE_NAME_MAX)
-        return;
-    while (t < end && strncmp(t->first, name, TIMELINE_DIGITS) != 0)
-        t++;
-    if (t == c->timelines + TIMELINES_MAX)
-        return;
-    if (t == end || strcmp(name, t->first) < 0)
-        snprintf(t->first, sizeof(t->first), "%s", name);
-    if (t == end || strcmp(name, t->last) > 0)
-        snprintf(t->last, sizeof(t->last), "%s", name);
-    if (t == end)
-        c->timelines_count++;
+    if (fs_posix_open(conf_settings(c->conf)->node.data_dir, &fs, &ignored) != DKV_OK)
+        return true;
+    (void)identity_file_read(fs, &identity);
+    fs->ops->free(fs);
+    return !cluster_identity_is_set(&identity) ||
+           memcmp(identity.id, timeline->bytes, sizeof(identity.id) / 2) == 0;
 }
 
-/* Retention may have deleted the object since the listing. */
-static int read_sample(struct check *c, const char *name, struct dkv_error *err)
+/* A cluster that has yet to upload begins with such an archive. */
+static bool may_hold_nothing(const struct check *c)
 {
-    int status = read_object(c, name, err);
+    const struct archive_catalogue *listed = &c->verdict.plan.catalogue;
 
-    return status == DKV_OK || status == DKV_ENOENT ? DKV_OK : dkv_error_wrap(err, "%s", name);
+    if (c->is_source)
+        return c->verdict.goal.is_empty &&
+               conf_settings(c->conf)->archive.restore == SETTINGS_RESTORE_IF_PRESENT;
+    return listed->count + listed->claims_count == 0;
 }
 
-static int try_read(struct check *c, struct dkv_error *err)
+static int try_recovery(struct check *c, struct dkv_error *err)
 {
-    int status = c->store->ops->list(c->store, "", "", note_object, c, err);
+    struct archive_verdict *v = &c->verdict;
+    const struct archive_plan *plan = &v->plan;
+    int status = archive_verdict_plan_any(v, c->wanted, err);
+    char id[ARCHIVE_ID_TEXT_SIZE];
 
-    for (size_t i = 0; i < c->timelines_count && status == DKV_OK; i++) {
-        status = read_sample(c, c->timelines[i].first, err);
-        if (status == DKV_OK)
-            status = read_sample(c, c->timelines[i].last, err);
+    if (status == DKV_ENOENT && may_hold_nothing(c)) {
+        (void)snprintf(c->remark, sizeof(c->remark), "no cluster has archived anything here yet");
+        return DKV_OK;
     }
-    return status;
+    if (status == DKV_OK) {
+        while ((status = archive_verdict_read(v, err)) == DKV_PENDING)
+            continue;
+    }
+    if (status != DKV_OK) {
+        if (v->answer == ARCHIVE_CONTESTED)
+            (void)snprintf(c->remark, sizeof(c->remark), "%s", archive_next_step(v->answer));
+        else if (v->answer == ARCHIVE_DAMAGED)
+            (void)snprintf(c->remark, sizeof(c->remark), "%s", DAMAGE_ADVICE);
+        return status == DKV_ENOENT ? DKV_ECORRUPT : status;
+    }
+    archive_id_format(&plan->timeline->id, id);
+    if (!is_of_this_cluster(c, &plan->timeline->id)) {
+        bool is_own = c->wanted == NULL && strcmp(c->url, conf_settings(c->conf)->archive.url) == 0;
+
+        (void)snprintf(c->remark, sizeof(c->remark), "%s",
+                       archive_next_step(is_own ? ARCHIVE_CONTESTED : ARCHIVE_OTHER_SOURCE));
+        return dkv_error_set(err, STATUS_EFOREIGN,
+                             "a recovery takes the timeline %s, which is not that of the cluster "
+                             "in node.data_dir",
+                             id);
+    }
+    (void)snprintf(c->remark, sizeof(c->remark),
+                   "a recovery gives revision %" PRIu64 " of the timeline %s%s%s",
+                   plan->base.state.base + plan->last, id,
+                   plan->passed.status != DKV_OK ? ", from an older base: " : "",
+                   plan->passed.status != DKV_OK ? plan->passed.text : "");
+    return DKV_OK;
+}
+
+static int try_extraction(struct check *c, struct dkv_error *err)
+{
+    return archive_try_extraction(c->conf, c->url, &c->verdict.plan.timeline->id, err);
 }
 
 static void run_step(struct check *c, const char *name,
@@ -128,21 +163,24 @@ static void run_step(struct check *c, const char *name,
         printf("  %-7s ok\n", name);
     else
         printf("  %-7s FAILED: %s\n", name, err.text);
+    if (c->remark[0] != '\0')
+        printf("          %s\n", c->remark);
+    c->remark[0] = '\0';
     (void)fflush(stdout);
     if (c->status == DKV_OK)
         c->status = status;
 }
 
-static int check_url(struct conf *conf, const char *url, bool writes)
+static int check_url(struct check c, bool writes, bool is_full)
 {
     struct dkv_error err = {0};
-    struct check c = {0};
 
-    if (bucket_open(conf, url, &c.store, &err) != DKV_OK) {
+    if (bucket_open(c.conf, c.url, &c.store, &err) != DKV_OK) {
         fprintf(stderr, "dkvd: %s\n", err.text);
         return err.status;
     }
-    puts(url);
+    puts(c.url);
+    c.verdict.plan.bucket = (struct archive_bucket){.store = c.store, .retries = GET_RETRIES};
     snprintf(c.probe, sizeof(c.probe), PROBE_PREFIX "%" PRId64 "-%d", clock_wall_us(), getpid());
     if (writes)
         run_step(&c, "put", try_put);
@@ -153,18 +191,28 @@ static int check_url(struct conf *conf, const char *url, bool writes)
     }
     /* Credentials that may only read are enough for an extraction. */
     if (c.status == DKV_OK || c.status == DKV_EPERM)
-        run_step(&c, "read", try_read);
+        run_step(&c, "read", try_recovery);
+    if (is_full && c.verdict.answer == ARCHIVE_RECOVERABLE)
+        run_step(&c, "extract", try_extraction);
+    archive_verdict_fini(&c.verdict);
     bucket_close(&c.store);
     return c.status;
 }
 
-int archive_check_main(struct conf *conf)
+int archive_check_main(struct conf *conf, bool is_full)
 {
     const struct settings_archive *s = &conf_settings(conf)->archive;
-    int status = check_url(conf, s->url, true);
+    struct check own = {.conf = conf, .url = s->url}, source = {.conf = conf, .url = s->source_url};
+    struct archive_id timeline;
+    bool has_source;
+    int status;
 
-    if (status == DKV_OK && strcmp(s->source_url, s->url) != 0)
-        status = check_url(conf, s->source_url, false);
+    source.wanted = archive_id_parse(s->source_timeline, &timeline) ? &timeline : NULL;
+    has_source = source.wanted != NULL || strcmp(s->source_url, s->url) != 0;
+    (has_source ? &source : &own)->is_source = s->restore != SETTINGS_RESTORE_NO;
+    status = check_url(own, true, is_full);
+    if (status == DKV_OK && has_source)
+        status = check_url(source, false, is_full);
     if (status == DKV_OK)
         puts("dkvd: the archive works");
     else

@@ -113,7 +113,8 @@ static void report(struct archive_extraction *x, enum archive_phase phase, uint6
             units[phase]);
 }
 
-static int prepare(struct conf *conf, const char *dir, struct tool *t, struct dkv_error *err)
+static int prepare(struct conf *conf, const char *url, const char *dir, struct tool *t,
+                   struct dkv_error *err)
 {
     struct archive_extraction *x = &t->x;
     char scratch[TEMPORARY_MAX];
@@ -125,12 +126,41 @@ static int prepare(struct conf *conf, const char *dir, struct tool *t, struct dk
     memcpy(x->hash_key, random, sizeof(x->hash_key));
     (void)snprintf(t->temporary, TEMPORARY_MAX, "dkv-extract-%016" PRIx64 ".tmp", random[2]);
     (void)snprintf(scratch, TEMPORARY_MAX, "dkv-extract-%016" PRIx64 ".scratch", random[2]);
+    (void)log_set_level(NULL, LOG_WARN);
+    catch_signals();
+    x->is_cancelled = &is_interrupted;
     x->path = t->temporary;
     status = fs_posix_open(dir, &x->fs, err);
     if (status == DKV_OK)
         status = archive_scratch_new(conf, dir, scratch, &x->scratch, err);
     if (status == DKV_OK)
-        status = bucket_open(conf, conf_settings(conf)->archive.url, &x->store, err);
+        status = bucket_open(conf, url, &x->store, err);
+    return status;
+}
+
+static void release(struct tool *t)
+{
+    bucket_close(&t->x.store);
+    archive_scratch_free(&t->x.scratch);
+    if (t->x.fs != NULL)
+        t->x.fs->ops->free(t->x.fs);
+}
+
+int archive_try_extraction(struct conf *conf, const char *url, const struct archive_id *timeline,
+                           struct dkv_error *err)
+{
+    struct tool t = {.x = {.wanted_timeline = timeline}};
+    const char *dir = getenv("TMPDIR");
+    int status = prepare(conf, url, dir != NULL && dir[0] != '\0' ? dir : "/var/tmp", &t, err);
+
+    if (status == DKV_OK) {
+        status = archive_extract(&t.x);
+        if (status == DKV_OK)
+            (void)t.x.fs->ops->remove(t.x.fs, t.x.path);
+        else
+            (void)dkv_error_set(err, status, "%s", t.x.error);
+    }
+    release(&t);
     return status;
 }
 
@@ -144,6 +174,8 @@ static int extract(struct tool *t, const char *file, const char *name)
         fprintf(stderr, "dkvd: %s\n", x->error);
         return status == DKV_ENOENT ? EXIT_CODE_DATA : exit_code_of(status);
     }
+    if (x->error[0] != '\0')
+        fprintf(stderr, "dkvd: a base was passed over: %s\n", x->error);
     status = x->fs->ops->rename(x->fs, x->path, name);
     if (status == DKV_OK)
         status = x->fs->ops->sync_dir(x->fs, ".");
@@ -162,7 +194,7 @@ static int extract(struct tool *t, const char *file, const char *name)
 int archive_extract_main(struct conf *conf, const char *file, const char *revision,
                          const char *time, const char *timeline)
 {
-    struct tool t = {.x = {.is_cancelled = &is_interrupted, .progress = report}};
+    struct tool t = {.x = {.progress = report}};
     const char *slash = strrchr(file, '/'), *name = slash == NULL ? file : slash + 1;
     struct dkv_error err = {0};
     char *dir;
@@ -170,19 +202,15 @@ int archive_extract_main(struct conf *conf, const char *file, const char *revisi
 
     if (!parse_goal(revision, time, &t.x) || !parse_timeline(timeline, &t) || !check_file(file))
         return EXIT_CODE_USAGE;
-    (void)log_set_level(NULL, LOG_WARN);
-    catch_signals();
     dir = xstrdup(file);
     dir[name - file] = '\0';
-    code = exit_code_of(prepare(conf, slash == NULL ? "." : dir, &t, &err));
+    code = exit_code_of(
+        prepare(conf, conf_settings(conf)->archive.url, slash == NULL ? "." : dir, &t, &err));
     if (code == EXIT_CODE_OK)
         code = extract(&t, file, name);
     else
         fprintf(stderr, "dkvd: %s\n", err.text);
-    bucket_close(&t.x.store);
-    archive_scratch_free(&t.x.scratch);
-    if (t.x.fs != NULL)
-        t.x.fs->ops->free(t.x.fs);
+    release(&t);
     free(dir);
     return code;
 }

@@ -1,5 +1,5 @@
-/* Prints what each timeline can give. It reads each `done` and the end of each chain, so only an
- * extraction finds damage inside the other objects. */
+/* Prints what each timeline can give. It reads each `done` and the end of each chain, so only
+ * --archive-check finds damage inside the other objects. */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -27,20 +27,6 @@ static void print_error(struct listing *l, const struct dkv_error *err)
 {
     printf("  unreadable: %s\n", err->text);
     l->exit_code = err->status == DKV_ENOENT ? EXIT_CODE_DAMAGE : exit_code_of(err->status);
-}
-
-static int get_base(struct listing *l, const struct archive_timeline *t,
-                    const struct archive_name *done, struct archive_base *base_out,
-                    struct dkv_error *err)
-{
-    uint64_t parts = archive_count_parts(t, done);
-    int status = archive_get_base(&l->bucket, done, base_out, err);
-
-    if (status != DKV_OK || parts == base_out->parts)
-        return status;
-    (void)dkv_error_set(err, DKV_ENOENT, "the base has %" PRIu64 " of its %" PRIu64 " parts", parts,
-                        base_out->parts);
-    return archive_blame(done, err);
 }
 
 /* `end` is that of the chain before, or 0. Returns the end of this one. */
@@ -75,7 +61,8 @@ static void print_chains(struct listing *l, const struct archive_timeline *t)
         struct dkv_error err = {0};
         struct archive_base base;
 
-        if (get_base(l, t, &t->bases[i].name, &base, &err) != DKV_OK) {
+        if (archive_get_base(&l->bucket, &t->bases[i].name, &base, &err) != DKV_OK ||
+            archive_check_parts(t, &t->bases[i].name, &base, &err) != DKV_OK) {
             print_error(l, &err);
             continue;
         }

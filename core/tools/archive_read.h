@@ -3,10 +3,17 @@
 #ifndef TOOLS_ARCHIVE_READ_H
 #define TOOLS_ARCHIVE_READ_H
 
+struct archive_id;
 struct conf;
+struct dkv_error;
 
 int archive_list_main(struct conf *conf, const char *timeline);
 int archive_extract_main(struct conf *conf, const char *file, const char *revision,
                          const char *time, const char *timeline);
+
+/* Extracts the newest state in $TMPDIR or /var/tmp, which compares the digest, and discards it. It
+ * returns a status. */
+int archive_try_extraction(struct conf *conf, const char *url, const struct archive_id *timeline,
+                           struct dkv_error *err);
 
 #endif

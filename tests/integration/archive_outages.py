@@ -3,6 +3,7 @@
 import itertools
 import os
 import re
+import shutil
 import tarfile
 import threading
 import time
@@ -202,6 +203,36 @@ def test_a_hanging_disk_holds_no_stop(_):
         node.kill()
 
 
+def test_a_copy_archives_nothing_until_it_takes_over(_):
+    archive = Archive()
+    with one_node(archive) as cluster:
+        node = cluster.nodes[0]
+        node.put("kept", "1")
+        flush(node)
+        node.stop()
+        copy = shutil.copytree(node.path, node.path + ".copy")
+        cluster.start()
+        node.put("later", "1")
+        flush(node)
+        equal((status(node)["recoverable"], metric(node, "unrecoverable")), (True, 0))
+        node.stop()
+        shutil.rmtree(node.path)
+        os.rename(copy, node.path)
+        cluster.start()
+        wait_for(lambda: status(node)["recoverable"] is False, "the verdict")
+        expect(dkvctl(node, "status"), 0, "NOT recoverable", "run: dkvctl archive takeover")
+        equal(metric(node, "unrecoverable"), 1)
+        expect(archive.dkvd("--archive-extract", new_directory() / "backup"), 0, ", 2 keys")
+        expect(dkvctl(node, "archive", "takeover", "--yes"), 0)
+        expect(archive.dkvd("--archive-extract", new_directory() / "backup"), 0, ", 1 keys")
+        scratch, own = new_directory(), ("--set", f"node.data_dir={node.path}")
+        expect(archive.dkvd("--archive-check", "--full", *own, environment={"TMPDIR": str(scratch)}), 0, "extract ok")
+        equal(os.listdir(scratch), [])
+    with one_node(archive) as cluster:
+        expect(archive.dkvd("--archive-check", "--set", f"node.data_dir={cluster.nodes[0].path}"), DATA, "takeover")
+    expect(Archive().dkvd("--archive-check", restore="required"), DAMAGE, "the archive is empty")
+
+
 def founding_error(node):
     try:
         return node.ask("GET", "/node").json()["restore"]["error"] or ""
@@ -248,6 +279,7 @@ def test_damage_fails_an_extraction_with_name_and_last_good_revision(_):
     def fails(*texts, code=DAMAGE, **keys):
         expect(archive.dkvd("--archive-extract", output, **keys), code, *texts)
         equal(os.listdir(output.parent), [])
+        expect(archive.dkvd("--archive-check", **keys), DAMAGE, *texts[:2])
 
     fails("/base/", "key: no key", key_file=new_file(OTHER_KEY))
     for content, cause in ((whole[:-1], "truncated"), (last.read_bytes(), "swapped"),

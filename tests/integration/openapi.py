@@ -292,6 +292,7 @@ def test_status_and_static_files(api):
 
 def test_the_archive(api):
     wait_for(lambda: api.ask((200, 503), "POST", "/archive/flush").status == 200)
+    wait_for(lambda: api.ask((200, 503), "POST", "/archive/takeover").status == 200)
     wait_for(lambda: api.ask(200, "GET", "/node").json()["archive"]["revision"])
 
 

@@ -10,7 +10,7 @@ import sys
 import tarfile
 from pathlib import Path
 
-from buckets import Archive, expect, flush, new_directory, run
+from buckets import Archive, dkvctl, expect, flush, new_directory, run
 from nodes import SRCDIR, Cluster, Tap, equal, tests_of, wait_for
 
 ONCE = {"Idempotency-Key": "once"}
@@ -81,7 +81,9 @@ def test_clusters_continue_it_also_after_recover_alone(sample):
         cluster.nodes = [node]
         cluster.start()
         node.put("alone", "yes")
-        flush(node)
+        wait_for(lambda: "dkvctl archive takeover" in dkvctl(node, "status")[1], "the advice")
+        expect(archive.dkvd("--archive-extract", new_directory() / "backup"), 0, ", 2 keys")
+        expect(dkvctl(node, "archive", "takeover", "--yes"), 0)
     with found(archive, "required") as cluster:
         joiner = cluster.start_joining()
         equal(cluster.nodes[0].get("alone"), b"yes")

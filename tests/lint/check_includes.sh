@@ -49,7 +49,7 @@ core/node base/ archive/store/bucket.h admission/admission.h conf/ raft/ wal/ pl
 core/node/storage base/ datadir/mount.h conf/ kv/ plugin/ replica/apply_job.h node/storage/ dkv/ event2/ archive/extract.h archive/store/bucket.h history/disk/disk.h history/files.h node/node_private.h node/token_sync.h os/disk_space.h os/free_memory.h replica/backup/folder.h replica/request_backup.h
 core/node/serve base/ conf/ http/ api/ service/backend.h service/service.h node/serve/ dkv/ event2/ plugin/
 core/node/peers base/ node/ conf/conf.h datadir/datadir.h datadir/exposure.h datadir/identity_file.h dkv/transport.h replica/wire.h wal/release.h
-core/tools   base/ access/timestamp.h node/storage/archive_scratch.h archive/catalogue.h archive/store/bucket.h conf/ wal/ plugin/ datadir/ replica/snapshot/folder.h admission/identity.h os/addresses.h os/descriptors.h os/first_token.h node/plugins.h tools/ dkv/ event2/ jansson.h
+core/tools   base/ access/timestamp.h node/storage/archive_scratch.h archive/catalogue.h archive/verdict.h archive/store/bucket.h conf/ wal/ plugin/ datadir/ replica/snapshot/folder.h admission/identity.h os/addresses.h os/descriptors.h os/first_token.h node/plugins.h tools/ dkv/ event2/ jansson.h
 core/setup   archive/store/bucket.h base/ setup/ conf/ admission/identity.h datadir/ kv/command.h kv/txn.h os/first_token.h node/plugins.h wal/inspect.h openssl/sha.h
 core/main.c  os/notify.h setup/setup.h tools/ archive/store/bucket.h base/ conf/ datadir/ node/ dkv/ event2/ os/core_dumps.h os/first_token.h os/jwt_file.h
 include/dkv  dkv/ event2/

@@ -132,6 +132,8 @@ function warningsOf(node, rows) {
     node.archive && (node.archive.error ? `The archive is failing: ${node.archive.error}` :
       node.archive.behind &&
         'The archive is over a minute late, so the loss of all nodes would lose more writes.'),
+    node.archive && node.archive.next_step &&
+      `A recovery from the archive would not give this cluster. ${node.archive.next_step}`,
   ].flatMap(text => text ? [text] : []);
 }
 

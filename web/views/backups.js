@@ -161,13 +161,17 @@ const archiveState = ({ archive }) => [
     'uploads all writes to S3 or a directory, for point-in-time recovery.') :
     facts([
       ['State', archive.error ? badge('failing', 'bad') :
+        archive.recoverable === false ? badge('not recoverable', 'bad') :
         archive.behind ? badge('behind', 'warn') : badge('ok', 'good')],
       ['Revision', archive.revision === null ? 'unknown' : exact(archive.revision)],
       ['Lag', duration(archive.lag_ms / 1000)],
+      ['Recovery', archive.recoverable === null ? 'not checked yet' :
+        archive.recoverable ? badge('would work', 'good') : badge('would not work', 'bad')],
       ['Backlog', size(archive.backlog_bytes)],
       ['Newest base', archive.base_time && date(archive.base_time)],
     ]),
   archive && archive.error && notice('bad', archive.error),
+  archive && archive.next_step && h('p', {}, archive.next_step),
   archive && h('small', {}, h('code', {}, 'dkvd --archive-extract'),
     ' makes a backup of any archived time, which you can restore here.'),
 ];

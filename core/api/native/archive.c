@@ -1,4 +1,4 @@
-/* POST /archive/flush, and the archive's status. */
+/* POST /archive/flush and /archive/takeover, and the archive's status. */
 #include "api/native/archive.h"
 
 #include <stdlib.h>
@@ -21,17 +21,23 @@ static json_t *revision_or_null(uint64_t revision)
     return revision == 0 ? json_null() : json_integer((json_int_t)revision);
 }
 
+static json_t *describe_answer(enum archive_answer answer)
+{
+    return answer == ARCHIVE_UNKNOWN ? json_null() : json_boolean(answer == ARCHIVE_RECOVERABLE);
+}
+
 json_t *archive_describe(const struct archive_view *view)
 {
     if (!view->is_on)
         return json_null();
-    return json_pack("{sb so sI sb sI so so so}", "writer", view->is_writer, "revision",
+    return json_pack("{sb so sI sb sI so so so so ss?}", "writer", view->is_writer, "revision",
                      revision_or_null(view->revision), "lag_ms", (json_int_t)(view->lag_us / 1000),
                      "behind", view->lag_us > view->interval_us + UPLOAD_GRACE_US, "backlog_bytes",
                      (json_int_t)view->backlog_bytes, "base_revision",
                      revision_or_null(view->base_revision), "base_time",
                      view->base_time_s == 0 ? json_null() : snapshot_time(view->base_time_s),
-                     "error", snapshot_text(view->error));
+                     "error", snapshot_text(view->error), "recoverable",
+                     describe_answer(view->answer), "next_step", archive_next_step(view->answer));
 }
 
 void archive_add_metrics(struct exposition *to, const struct archive_view *view)
@@ -45,6 +51,9 @@ void archive_add_metrics(struct exposition *to, const struct archive_view *view)
     exposition_seconds(to, NULL, view->interval_us);
     exposition_gauge(to, "dkv_archive_failing", "Whether the archive reports an error.",
                      view->error[0] != '\0');
+    exposition_gauge(to, "dkv_archive_unrecoverable",
+                     "Whether a recovery would not give this cluster.",
+                     view->answer > ARCHIVE_RECOVERABLE);
     exposition_gauge(to, "dkv_archive_revision", "Newest revision in the archive.", view->revision);
     exposition_gauge(to, "dkv_archive_backlog_bytes", "Log that waits for its upload.",
                      view->backlog_bytes);
@@ -77,12 +86,23 @@ static void on_flushed(struct service_op *op, int status)
         reply_status(call, status);
 }
 
-void route_archive_flush(struct call *call, struct dkv_slice rest)
+static void begin_flush(struct call *call, bool takes_over)
 {
-    (void)rest;
     if (!call_check_method(call, "POST") || !call_check_query(call, call_no_parameters))
         return;
     (void)call_new_state(call, sizeof(struct service_flush), NULL);
     http_request_set_lengthy(call->request);
-    service_flush_archive(&call->op, call->state, on_flushed);
+    service_flush_archive(&call->op, call->state, takes_over, on_flushed);
+}
+
+void route_archive_flush(struct call *call, struct dkv_slice rest)
+{
+    (void)rest;
+    begin_flush(call, false);
+}
+
+void route_archive_takeover(struct call *call, struct dkv_slice rest)
+{
+    (void)rest;
+    begin_flush(call, true);
 }

@@ -111,6 +111,8 @@ static const struct route routes[] = {
     {"/backups", ROUTE_EXACT, route_backups, .reading = NEEDS_BACKUP},
     {"/archive/flush", ROUTE_EXACT, route_archive_flush, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL,
      .writes = UNSAFE_METHODS},
+    {"/archive/takeover", ROUTE_EXACT, route_archive_takeover, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL,
+     .writes = UNSAFE_METHODS},
     {"/livez", ROUTE_PARTS, route_livez, .reading = NEEDS_NOTHING},
     {"/readyz", ROUTE_PARTS, route_readyz, .reading = NEEDS_NOTHING},
     {"/health", ROUTE_EXACT, route_health, .reading = NEEDS_NOTHING},

@@ -62,6 +62,7 @@ void route_hraftd_status(struct call *call, struct dkv_slice rest);
 
 void route_backups(struct call *call, struct dkv_slice rest);
 void route_archive_flush(struct call *call, struct dkv_slice rest);
+void route_archive_takeover(struct call *call, struct dkv_slice rest);
 void route_users(struct call *call, struct dkv_slice rest); /* /access/users… */
 void route_roles(struct call *call, struct dkv_slice rest); /* /access/roles… */
 void route_auth(struct call *call, struct dkv_slice rest);  /* /access/auth */

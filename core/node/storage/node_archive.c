@@ -22,6 +22,7 @@ int node__open_archive(struct node *n, struct dkv_error *err)
                                        .retain_us = s->retain_us,
                                        .backlog_bytes_max = s->backlog_max,
                                        .restore = RESTORE_MODES[s->restore],
+                                       .is_source_elsewhere = strcmp(s->source_url, s->url) != 0,
                                        .source_timeline = s->source_timeline};
     status = bucket_open(n->conf, s->url, &n->archive.store, err);
     if (status == DKV_OK)

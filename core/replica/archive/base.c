@@ -1,5 +1,5 @@
 /* Makes a base. It is saved locally first, because a storage may give up a view that a slow bucket
- * keeps open. Then come its parts, its `done`, and a pass that reads all of it back. */
+ * keeps open. Then come its parts, its `done`, and a verdict that reads all of it back. */
 #include "replica/archive/state.h"
 
 #include <stdio.h>
@@ -23,8 +23,6 @@ void base__drop(struct replica *r)
         return;
     if (b->phase == BASE_SAVING || b->phase == BASE_UPLOADING)
         archive__remove_file(r, BASE_PATH);
-    if (b->reader != NULL)
-        kv_backup_reader_free(&b->reader);
     b->phase = BASE_NONE;
 }
 
@@ -96,6 +94,8 @@ static void begin_upload(struct replica *r, const struct backup_copy *copy)
                                       .began_us = identity->forked_us != 0 ? identity->forked_us
                                                                            : identity->founded_us,
                                       .parent_index = origin->parent_index};
+    if (origin->branch != 0)
+        b->record.began_us = SECONDS(origin->branch >> 32);
     memcpy(b->record.parent.bytes, origin->parent, sizeof(origin->parent));
 }
 
@@ -199,49 +199,22 @@ static void on_done_put(struct replica *r, int status)
     writer__reach(r, end);
     archive__remove_file(r, BASE_PATH);
     b->phase = BASE_VERIFYING;
-    b->part = 0;
-    b->reader = kv_backup_reader_new(NULL, NULL);
+    r->archive->inquiry.due_us = 0;
+    r->archive->inquiry.reread_us = 0;
     b->error[0] = '\0';
     log_info("snapshot", "archive.base", "the archive has a new base",
              LOG_U64("revision", kv_state_revision(&b->record.state)),
              LOG_U64("bytes", b->record.bytes), LOG_END);
 }
 
-/* --- reading back --- */
-
-static int verify(struct archive_writer *w)
+void base__note_verdict(struct replica *r, const char *why)
 {
-    struct archive_new_base *b = &w->base;
-    bool is_part = b->part < b->record.parts;
-    struct dkv_slice body = {0};
-    struct kv_backup_info info;
-    struct archive_base record;
-    int status = is_part ? archive_get_part(&w->bucket, &b->done, b->part, &body, &w->err)
-                         : archive_get_base(&w->bucket, &b->done, &record, &w->err);
+    struct archive_new_base *b = &r->archive->writer.base;
 
-    if (status != DKV_OK) {
-        b->is_bad = archive_is_unusable(status);
-        return status;
-    }
-    status = is_part ? kv_backup_read(b->reader, body.data, body.len, &w->err)
-                     : kv_backup_finish(b->reader, &info, &w->err);
-    b->is_bad = status != DKV_OK;
-    return status;
-}
-
-static void on_verified(struct replica *r, int status)
-{
-    struct archive_writer *w = &r->archive->writer;
-    struct archive_new_base *b = &w->base;
-
-    if (b->is_bad) {
-        writer__note_gap(r, "the newest base cannot be read back");
-        writer__reach(r, 0);
-    }
-    if (!note_outcome(r, status))
+    if (b->phase != BASE_VERIFYING)
         return;
-    if (b->part < b->record.parts) {
-        b->part++;
+    if (why != NULL) {
+        give_up(r, why);
         return;
     }
     b->failures = 0;
@@ -256,23 +229,20 @@ bool base__has_task(const struct replica *r)
     const struct archive_new_base *b = &w->base;
 
     if (b->phase != BASE_UPLOADING)
-        return b->phase == BASE_VERIFYING;
+        return false;
     return b->part < b->record.parts || r->archive->progress.index >= b->done.index ||
            (!w->is_chain_open && w->segment.phase == SEGMENT_NONE);
 }
 
 void base__run_task(struct replica *r)
 {
-    static const struct archive_task part_task = {put_part, on_part_put};
-    static const struct archive_task done_task = {put_done, on_done_put};
-    static const struct archive_task verify_task = {verify, on_verified};
+    static const struct archive_task part_task = {.work = put_part, .done = on_part_put};
+    static const struct archive_task done_task = {put_done, on_done_put, .needs_claim = true};
     struct archive_writer *w = &r->archive->writer;
     struct archive_new_base *b = &w->base;
 
     dkv_assert(base__has_task(r));
-    if (b->phase == BASE_VERIFYING) {
-        writer__run(r, &verify_task);
-    } else if (b->part < b->record.parts) {
+    if (b->part < b->record.parts) {
         writer__run(r, &part_task);
     } else {
         /* A repeated put must have the same content. */

@@ -1,5 +1,6 @@
 /* A flush takes a read barrier, which covers all acknowledged writes, and waits until the archive
- * reaches its index. A follower asks the leader to hurry, and so outlasts a change of leader. */
+ * reaches its index, and a new verdict of this node says so. A follower asks the leader to hurry,
+ * and so outlasts a change of leader. */
 #include "replica/archive/state.h"
 
 #include <stdio.h>
@@ -31,6 +32,7 @@ static void on_barrier(struct request *request)
     } else if (r->archive->flushes_count > FLUSHES_MAX) {
         answer(flush, DKV_ENOMEM);
     } else {
+        flush->round = r->archive->inquiry.round;
         list_push(&r->archive->flushes, &flush->head.link);
         archive__wake(r);
     }
@@ -61,9 +63,38 @@ raft_index flush__index(const struct replica *r)
     return index > a->progress.index ? index : 0;
 }
 
+static bool has_passed(const struct archive_inquiry *q, const struct request_flush *flush)
+{
+    return q->passed_round > flush->round && q->passed_index >= flush->barrier.index;
+}
+
+bool flush__awaits_verdict(const struct replica *r)
+{
+    const struct archive_state *a = r->archive;
+
+    for (struct list *at = a->flushes.next; at != &a->flushes; at = at->next) {
+        const struct request_flush *flush = container_of(at, struct request_flush, head.link);
+
+        if (a->progress.index >= flush->barrier.index && !has_passed(&a->inquiry, flush))
+            return true;
+    }
+    return false;
+}
+
+bool flush__takes_over(const struct replica *r)
+{
+    const struct archive_state *a = r->archive;
+
+    for (struct list *at = a->flushes.next; at != &a->flushes; at = at->next) {
+        if (container_of(at, struct request_flush, head.link)->takes_over)
+            return true;
+    }
+    return r->now_us < a->writer.claim.takeover_until_us;
+}
+
 static int outcome(const struct replica *r, const struct request_flush *flush)
 {
-    if (r->archive->progress.index >= flush->barrier.index)
+    if (has_passed(&r->archive->inquiry, flush))
         return DKV_OK;
     if (atomic_load(&r->archive->is_cancelled))
         return DKV_ECANCELED;

@@ -166,7 +166,9 @@ void archive__found(struct replica *r)
             f->phase = FOUNDING_NONE;
             archive__remove_file(r, FOUNDING_PATH);
         }
-        if (leads && origin.awaits_base && r->archive->progress.index != 0) {
+        /* A copy beside its original serves without a base, because it may write none. */
+        if (leads && origin.awaits_base &&
+            (r->archive->progress.index != 0 || r->archive->inquiry.answer == ARCHIVE_CONTESTED)) {
             origin.awaits_base = false;
             (void)identity__record_origin(r, &origin);
         }

@@ -1,11 +1,15 @@
 /* Both frames are sent on each change and repeated every second, so a lost one needs no care.
  *
  *   FRAME_ARCHIVED: u8 is_known | u64 index | u64 revision | u64 base revision | u64 base time
- *                   | u16 len | error
- *   FRAME_FLUSH:    u64 index | u64 index at which the sender was found diverged, or 0 */
+ *                   | u16 len | error | u8 verdict
+ *   FRAME_FLUSH:    u64 index | u64 index at which the sender was found diverged, or 0 | u8 flags
+ *
+ * Release 0.4 neither sends nor reads the last byte of either. */
 #include "replica/archive/state.h"
 
 #define REPEAT_US SECONDS(1)
+
+enum { WANTS_VERDICT = 1, WANTS_TAKEOVER = 2 };
 
 static void send_to(struct replica *r, const struct replica_peer *peer, enum frame_type type)
 {
@@ -24,6 +28,7 @@ static void send_progress(struct replica *r)
     buf_add_u64(&r->frame, a->progress.base_revision);
     buf_add_u64(&r->frame, a->progress.base_time_s);
     buf_add_string(&r->frame, archive__error(r));
+    buf_add_u8(&r->frame, (uint8_t)a->inquiry.answer);
     for (size_t i = 0; i < r->peers_count; i++)
         send_to(r, &r->peers[i], FRAME_ARCHIVED);
 }
@@ -31,10 +36,11 @@ static void send_progress(struct replica *r)
 void archive__send_frames(struct replica *r)
 {
     struct archive_state *a = r->archive;
+    bool doubts;
 
     if (r->now_us < a->send_us && a->sent_roles == r->roles)
         return;
-    if (r->role != RAFT_LEADER && flush__index(r) == 0 && !r->differs)
+    if (r->role != RAFT_LEADER && a->flushes_count == 0 && !r->differs)
         return;
     a->send_us = r->now_us + REPEAT_US;
     a->sent_roles = r->roles;
@@ -45,6 +51,10 @@ void archive__send_frames(struct replica *r)
     }
     buf_add_u64(&r->frame, flush__index(r));
     buf_add_u64(&r->frame, r->differs ? a->stamps.last : 0);
+    doubts =
+        a->inquiry.answer > ARCHIVE_RECOVERABLE || a->inquiry.leader_answer > ARCHIVE_RECOVERABLE;
+    buf_add_u8(&r->frame, (uint8_t)((doubts && a->flushes_count > 0 ? WANTS_VERDICT : 0) |
+                                    (flush__takes_over(r) ? WANTS_TAKEOVER : 0)));
     send_to(r, replica__peer(r, r->leader), FRAME_FLUSH);
 }
 
@@ -54,6 +64,7 @@ static void on_progress(struct replica *r, raft_id from, struct decoder *d)
     bool is_known = decoder_u8(d) != 0;
     struct archive_progress progress;
     char error[ARCHIVE_ERROR_MAX] = "";
+    uint8_t answer;
 
     progress.index = decoder_u64(d);
     progress.revision = decoder_u64(d);
@@ -64,6 +75,10 @@ static void on_progress(struct replica *r, raft_id from, struct decoder *d)
         return;
     a->writer.term = 0;
     a->heard_us = r->now_us;
+    answer = decoder_left(d) > 0 ? decoder_u8(d) : ARCHIVE_UNKNOWN;
+    if (answer != a->inquiry.leader_answer && a->inquiry.answer > ARCHIVE_RECOVERABLE)
+        a->inquiry.due_us = 0;
+    a->inquiry.leader_answer = answer < ARCHIVE_ANSWERS ? answer : ARCHIVE_UNAVAILABLE;
     memcpy(a->leader_error, error, sizeof(error));
     if (is_known)
         archive__set_progress(r, &progress);
@@ -75,12 +90,16 @@ static void on_flush(struct replica *r, struct decoder *d)
     struct archive_writer *w = &r->archive->writer;
     raft_index index = decoder_u64(d);
     raft_index diverged_index = decoder_u64(d);
+    uint8_t flags = decoder_left(d) > 0 ? decoder_u8(d) : 0;
 
     if (d->failed || r->role != RAFT_LEADER)
         return;
     if (index > w->flush_index && index <= r->commit_index)
         w->flush_index = index;
     w->flush_until_us = r->now_us + 2 * REPEAT_US;
+    r->archive->inquiry.is_wanted |= (flags & WANTS_VERDICT) != 0;
+    if ((flags & WANTS_TAKEOVER) != 0)
+        w->claim.takeover_until_us = w->flush_until_us;
     if (diverged_index > w->diverged_index) {
         w->diverged_index = diverged_index;
         w->wants_base = true;

@@ -20,6 +20,7 @@ struct archive_host {
     /* The rest is for the founding of a cluster. */
     enum archive_restore restore;
     struct archive_store *source;    /* It may be `store`. */
+    bool is_source_elsewhere;        /* It is another bucket or prefix than `store`. */
     const char *source_timeline;     /* 32 hexadecimal digits; NULL or "": the latest */
     struct archive_scratch *scratch; /* archive/extract.h */
 

@@ -107,7 +107,7 @@ static void on_pruned(struct replica *r, int status)
 
 void retention__run_task(struct replica *r)
 {
-    static const struct archive_task task = {prune, on_pruned};
+    static const struct archive_task task = {.work = prune, .done = on_pruned};
 
     dkv_assert(r->archive->writer.retention.is_due);
     writer__run(r, &task);

@@ -7,9 +7,8 @@
 #include "replica/apply.h"
 #include "replica/repair/api.h"
 
-/* Each segment costs a put and later a delete, so ticks and renewals cause 288 requests a day. */
-#define IDLE_US  SECONDS(600)
-#define CHECK_US SECONDS(3600)
+/* Each segment costs four requests in its life, so ticks and renewals wait. */
+#define IDLE_US SECONDS(600)
 
 enum { READ_BYTES = 512 << 10 };
 
@@ -162,14 +161,7 @@ void segment__drop(struct replica *r)
 
 static int upload(struct archive_writer *w)
 {
-    struct archive_upload *s = &w->segment;
-    struct archive_base base;
-    int status = archive_put(&w->bucket, &s->name, &s->object, &w->err);
-
-    if (status == DKV_OK && s->checks_base)
-        s->lacks_base =
-            archive_is_unusable(archive_get_base(&w->bucket, &w->chain.done, &base, &w->err));
-    return status;
+    return archive_put(&w->bucket, &w->segment.name, &w->segment.object, &w->err);
 }
 
 static void on_uploaded(struct replica *r, int status)
@@ -182,25 +174,16 @@ static void on_uploaded(struct replica *r, int status)
         return;
     }
     writer__succeed(r);
-    if (s->checks_base)
-        s->check_us = r->now_us + CHECK_US;
     w->chain.log_bytes += s->object.len;
-    if (s->lacks_base)
-        w->term = 0;
-    else if (s->name.first == r->archive->progress.index + 1)
+    if (s->name.first == r->archive->progress.index + 1)
         writer__reach(r, s->name.index);
     segment__drop(r);
 }
 
-/* A bucket that was emptied takes segments without complaint, so the base is checked at times. */
 void segment__upload(struct replica *r)
 {
-    static const struct archive_task task = {upload, on_uploaded};
-    struct archive_writer *w = &r->archive->writer;
-    struct archive_upload *s = &w->segment;
+    static const struct archive_task task = {upload, on_uploaded, .needs_claim = true};
 
-    dkv_assert(s->phase == SEGMENT_READY);
-    s->checks_base = w->failures > 0 || flush__index(r) != 0 || r->now_us >= s->check_us;
-    s->lacks_base = false;
+    dkv_assert(r->archive->writer.segment.phase == SEGMENT_READY);
     writer__run(r, &task);
 }

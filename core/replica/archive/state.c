@@ -24,7 +24,7 @@ static void archive__open(struct replica *r)
     r->archive = a;
     list_init(&a->flushes);
     a->writer.replica = a->founding.replica = r;
-    a->writer.bucket.store = r->config.archive.store;
+    a->writer.bucket.store = a->inquiry.verdict.plan.bucket.store = r->config.archive.store;
     if (r->config.archive.object_bytes == 0)
         r->config.archive.object_bytes = OBJECT_BYTES;
 }
@@ -61,8 +61,7 @@ static void archive__close(struct replica *r)
 
     dkv_assert(a->flushes_count == 0);
     retention__drop(r);
-    if (a->writer.base.reader != NULL)
-        kv_backup_reader_free(&a->writer.base.reader);
+    archive_verdict_fini(&a->inquiry.verdict);
     buf_fini(&a->writer.segment.object);
     free(a->stamps.periods);
     free(a);
@@ -117,6 +116,8 @@ void archive__set_progress(struct replica *r, const struct archive_progress *pro
 {
     raft_index before = r->archive->progress.index;
 
+    if (progress->base_revision != r->archive->progress.base_revision)
+        r->archive->inquiry.due_us = 0;
     r->archive->progress = *progress;
     stamps__follow_progress(r, before);
 }
@@ -181,7 +182,7 @@ static const char *follower_error(const struct replica *r)
     return a->leader_error;
 }
 
-const char *archive__error(const struct replica *r)
+static const char *upload_error(const struct replica *r)
 {
     const struct archive_state *a = r->archive;
 
@@ -196,6 +197,13 @@ const char *archive__error(const struct replica *r)
     return a->writer.error[0] != '\0' ? a->writer.error : a->writer.base.error;
 }
 
+const char *archive__error(const struct replica *r)
+{
+    const char *error = upload_error(r);
+
+    return error[0] != '\0' ? error : r->archive->inquiry.problem;
+}
+
 static void archive__view(const struct replica *r, struct node_view *view)
 {
     const struct archive_state *a = r->archive;
@@ -206,6 +214,7 @@ static void archive__view(const struct replica *r, struct node_view *view)
     view->archive =
         (struct archive_view){.is_on = true,
                               .is_writer = writer__is_active(r),
+                              .answer = verdict__answer(r),
                               .interval_us = r->config.archive.interval_us,
                               .revision = a->progress.revision,
                               .backlog_bytes = wal_bytes_after(r->wal, a->progress.index),

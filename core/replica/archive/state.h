@@ -1,10 +1,11 @@
 /* Private to this folder. Every node keeps stamps, and knows how far the archive reaches. The leader
  * is also the writer, which runs one task at a time on ENV_QUEUE_ARCHIVE:
  *
- *   survey.c     After an election it finds where the archive ends.
+ *   survey.c     After an election it claims the archive, and finds where that ends.
  *   segment.c    It uploads the log from there.
- *   base.c       It saves, uploads and reads back a base, between the segments.
- *   retention.c  After that it deletes what has expired.
+ *   base.c       It saves and uploads a base, between the segments.
+ *   verdict.c    It asks whether a recovery would work, which reads all back. Followers ask too.
+ *   retention.c  Once a base is read back, it deletes what has expired.
  *
  * All that is uploaded is committed, so a task that outlasts its leadership does no harm. While a
  * task runs, it owns the writer's `bucket` and `err`, and the struct of its file. */
@@ -12,8 +13,9 @@
 #define REPLICA_ARCHIVE_STATE_H
 
 #include "replica/archive/api.h"
-#include "archive/extract.h"
+#include "archive/verdict.h"
 #include "replica/backup/api.h"
+#include "replica/identity/origin.h"
 
 #define SECONDS(n)    ((uint64_t)(n)*1000 * 1000)
 #define BASE_PATH     BACKUP_WORK_DIR "/archive-base.tmp"
@@ -54,13 +56,33 @@ struct archive_chain {
     uint64_t log_bytes;
 };
 
-struct archive_survey {
-    struct archive_chain chain;
-    raft_index end;
-    raft_term end_term;
-    bool is_whole;
-    raft_term term;       /* in which it was begun */
-    raft_term ahead_term; /* in which the archive was ahead of the log */
+/* A leader logs its claim, and then puts it. */
+struct archive_claim {
+    struct archive_name name;
+    struct cluster_origin origin; /* that has it */
+    raft_term term;               /* in which it was made */
+    bool is_pending;
+    raft_term held_term;        /* In it, all verdicts have found that the archive is this one's. */
+    uint64_t takeover_until_us; /* So long an operator's command is in force. */
+};
+
+/* A round is one plan, and the tasks that read its objects. */
+struct archive_inquiry {
+    /* The task owns these. */
+    struct archive_verdict verdict;
+    struct archive_cluster cluster;
+    uint64_t reread_cost; /* A plan that costs no more is read whole. */
+    bool reads_new;       /* Of any other, the objects that were not read yet are. */
+    bool is_reading;      /* The next task goes on with the same plan. */
+
+    raft_term term; /* of the writer that began the round, or 0 */
+    uint64_t round, passed_round;
+    raft_index passed_index;
+    enum archive_answer answer, leader_answer;
+    char problem[ARCHIVE_ERROR_MAX];
+    bool is_wanted; /* by a follower's flush */
+    unsigned failures;
+    uint64_t asked_us, due_us, reread_us;
 };
 
 struct archive_upload {
@@ -68,8 +90,6 @@ struct archive_upload {
     struct archive_name name;
     struct buf object;
     struct wal_read read;
-    bool checks_base, lacks_base;
-    uint64_t check_us;
 };
 
 struct archive_new_base {
@@ -77,8 +97,7 @@ struct archive_new_base {
     struct archive_name done;
     struct archive_base record;
     uint64_t part; /* the next one */
-    struct kv_backup_reader *reader;
-    bool is_bad; /* Repeating the task cannot help. */
+    bool is_bad;   /* Repeating the task cannot help. */
     uint64_t retry_us;
     unsigned failures;
     char error[ARCHIVE_ERROR_MAX];
@@ -99,6 +118,7 @@ struct archive_writer;
 struct archive_task {
     int (*work)(struct archive_writer *w);
     void (*done)(struct replica *r, int status);
+    bool needs_claim; /* It changes what a recovery gives. */
 };
 
 struct archive_writer {
@@ -126,7 +146,8 @@ struct archive_writer {
     uint64_t failed_us;
     char error[ARCHIVE_ERROR_MAX];
 
-    struct archive_survey survey;
+    bool checks_claim; /* before the task */
+    struct archive_claim claim;
     struct archive_upload segment;
     struct archive_new_base base;
     struct archive_retention retention;
@@ -156,6 +177,7 @@ struct archive_state {
     char leader_error[ARCHIVE_ERROR_MAX];
     uint64_t requests, failures, uploaded_bytes, gaps;
     struct archive_writer writer;
+    struct archive_inquiry inquiry;
     struct archive_founding founding;
 };
 
@@ -190,6 +212,18 @@ struct archive_name writer__new_name(struct replica *r, enum archive_kind kind, 
 
 /* survey.c */
 void survey__begin(struct replica *r);
+/* The archive's last entry, as the last plan has found it, is not in this log. */
+bool survey__finds_other_history(const struct replica *r);
+
+/* verdict.c */
+/* Prepares inquiry.cluster for a new plan. */
+void verdict__describe_cluster(struct replica *r);
+int verdict__plan(struct archive_writer *w);
+void verdict__note(struct replica *r, enum archive_answer answer, const char *problem);
+bool verdict__is_due(const struct replica *r);
+void verdict__run_task(struct replica *r);
+/* What this node shows. */
+enum archive_answer verdict__answer(const struct replica *r);
 
 /* segment.c */
 /* Makes all that is applied due. */
@@ -204,6 +238,8 @@ bool base__has_task(const struct replica *r);
 void base__run_task(struct replica *r);
 void base__drop(struct replica *r);
 void base__note_outage(struct replica *r);
+/* A verdict has read all of its plan, or found damage: `why` then. It may concern a new base. */
+void base__note_verdict(struct replica *r, const char *why);
 
 /* retention.c */
 void retention__begin(struct replica *r);
@@ -214,6 +250,10 @@ void retention__drop(struct replica *r);
 void flush__turn(struct replica *r);
 /* The highest entry that a flush waits for, or 0. */
 raft_index flush__index(const struct replica *r);
+/* A flush of this node waits for nothing but a verdict. */
+bool flush__awaits_verdict(const struct replica *r);
+/* A flush of this node, or for the leader of any, asks for a takeover. */
+bool flush__takes_over(const struct replica *r);
 
 /* frames.c */
 void archive__send_frames(struct replica *r);

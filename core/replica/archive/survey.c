@@ -1,96 +1,157 @@
-/* A new writer finds where its timeline ends, and whether it can go on from there. */
+/* A new writer claims the archive, and finds where its timeline ends. It writes nothing to an archive
+ * that may be another cluster's. */
 #include "replica/archive/state.h"
 
-#include "base/error.h"
-#include "replica/identity/identity.h"
+#include "base/log.h"
+#include "replica/identity/api.h"
+#include "replica/space.h"
 
-static int inspect_chain(struct archive_writer *w, const struct archive_timeline *t)
+/* --- the claim --- */
+
+static bool can_claim(const struct replica *r)
 {
-    struct archive_survey *s = &w->survey;
-    struct archive_segment last;
-
-    if (t->bases_count == 0)
-        return dkv_error_set(&w->err, DKV_ENOENT, "the bucket has lost all bases");
-    if (archive_get_base(&w->bucket, &s->chain.done, &s->chain.base, &w->err) != DKV_OK)
-        return w->err.status;
-    if (archive_count_parts(t, &s->chain.done) != s->chain.base.parts ||
-        archive_chain_end(t, s->chain.done.index) != s->end)
-        return dkv_error_set(&w->err, DKV_ENOENT, "the bucket has lost an object");
-    s->end_term = s->chain.base.state.term;
-    if (t->segments_count == 0)
-        return DKV_OK;
-    if (archive_get_segment(&w->bucket, &t->segments[t->segments_count - 1].name, &last, &w->err) !=
-        DKV_OK)
-        return w->err.status;
-    s->end_term = last.last_term;
-    for (size_t i = 0; i < t->segments_count; i++)
-        s->chain.log_bytes += t->segments[i].bytes;
-    return DKV_OK;
+    return r->role == RAFT_LEADER && !replica__is_full(r);
 }
 
-static int survey(struct archive_writer *w)
+static void begin_claim(struct replica *r, enum archive_reason reason)
 {
-    struct archive_survey *s = &w->survey;
-    struct archive_catalogue catalogue = {0};
-    int status = archive_catalogue_add(&catalogue, &w->bucket, &w->timeline, "base/", 0, &w->err);
-    const struct archive_timeline *t = archive_find_timeline(&catalogue, &w->timeline);
+    struct archive_claim *c = &r->archive->writer.claim;
+    uint64_t last = r->archive->inquiry.verdict.standing.last_claim;
 
-    if (t != NULL && t->bases_count > 0)
-        s->chain.done = t->bases[t->bases_count - 1].name;
-    if (status == DKV_OK)
-        status = archive_catalogue_add(&catalogue, &w->bucket, &w->timeline, "log/",
-                                       s->chain.done.index + 1, &w->err);
-    t = archive_find_timeline(&catalogue, &w->timeline);
-    if (t != NULL && archive_timeline_end(t) != 0) {
-        s->end = archive_timeline_end(t);
-        status = inspect_chain(w, t);
-        s->is_whole = status == DKV_OK;
+    c->origin = *identity__origin(r);
+    c->name =
+        writer__new_name(r, ARCHIVE_CLAIM, (last > c->origin.claim ? last : c->origin.claim) + 1);
+    c->name.reason = reason;
+    c->origin.claim = c->name.index;
+    c->origin.nonce = c->name.nonce;
+    c->term = r->term;
+    c->is_pending = true;
+}
+
+/* The objects of two clusters cannot be told apart, so a timeline with a copy's is left behind. */
+static void take_over(struct replica *r, bool is_shared)
+{
+    struct archive_writer *w = &r->archive->writer;
+    struct cluster_origin *origin = &w->claim.origin;
+
+    begin_claim(r, ARCHIVE_TAKEOVER);
+    if (is_shared) {
+        origin->branch = origin->nonce;
+        memcpy(origin->parent, w->timeline.bytes, sizeof(origin->parent));
+        origin->parent_index = r->archive->progress.index;
     }
-    archive_catalogue_fini(&catalogue);
-    return archive_is_unusable(status) ? DKV_OK : status;
+    log_warn("snapshot", "archive.takeover", "this cluster takes the archive from another one",
+             LOG_STR("by", flush__takes_over(r) ? "command" : "precedence"), LOG_END);
 }
 
-static bool is_other_history(const struct replica *r)
+static int put_claim(struct archive_writer *w)
 {
-    const struct archive_survey *s = &r->archive->writer.survey;
-    raft_term own_term = raft_term_at(r->raft, s->end);
+    archive_object_begin(&w->bucket.object);
+    return archive_put(&w->bucket, &w->claim.name, &w->bucket.object, &w->err);
+}
 
-    return s->ahead_term == s->term || (own_term != 0 && own_term != s->end_term);
+/* Another survey follows, so of two clusters that claim at once, one at least sees the other. */
+static void on_claim_put(struct replica *r, int status)
+{
+    struct archive_writer *w = &r->archive->writer;
+
+    w->claim.is_pending = status != DKV_OK;
+    if (status != DKV_OK)
+        writer__fail(r, w->err.text);
+}
+
+/* --- the survey --- */
+
+bool survey__finds_other_history(const struct replica *r)
+{
+    const struct archive_standing *s = &r->archive->inquiry.verdict.standing;
+    raft_term own_term = s->end_term == 0 ? 0 : raft_term_at(r->raft, s->end);
+
+    return s->end > r->state.index || (own_term != 0 && own_term != s->end_term);
+}
+
+/* A leader that has held the archive all along is the original, and whoever came later a copy. */
+static void contest(struct replica *r, const char *why)
+{
+    const struct archive_standing *s = &r->archive->inquiry.verdict.standing;
+    struct archive_writer *w = &r->archive->writer;
+    bool precedes = s->was_first && w->claim.held_term == r->term;
+
+    if (can_claim(r) && (precedes || flush__takes_over(r))) {
+        take_over(r, s->is_shared || survey__finds_other_history(r));
+    } else if (can_claim(r) && s->may_succeed) {
+        begin_claim(r, ARCHIVE_BOOTSTRAP);
+    } else {
+        writer__reach(r, 0);
+        verdict__note(r, ARCHIVE_CONTESTED, why);
+        writer__fail(r, why);
+    }
+}
+
+static void begin_writing(struct replica *r)
+{
+    const struct archive_verdict *v = &r->archive->inquiry.verdict;
+    struct archive_writer *w = &r->archive->writer;
+
+    writer__succeed(r);
+    w->term = w->claim.held_term = r->archive->inquiry.term;
+    w->is_chain_open = v->answer == ARCHIVE_RECOVERABLE;
+    if (!w->is_chain_open || r->archive->inquiry.answer != ARCHIVE_RECOVERABLE)
+        verdict__note(r, ARCHIVE_UNKNOWN, "");
+    r->archive->inquiry.due_us = 0;
+    if (w->is_chain_open) {
+        w->chain = (struct archive_chain){v->plan.done->name, v->plan.base, v->standing.log_bytes};
+    } else if (v->standing.end != 0 || r->archive->progress.index != 0) {
+        verdict__note(r, ARCHIVE_DAMAGED, w->err.text);
+        writer__note_gap(r, w->err.text);
+    }
+    writer__reach(r, w->is_chain_open ? v->plan.last : 0);
 }
 
 static void on_surveyed(struct replica *r, int status)
 {
+    struct archive_inquiry *q = &r->archive->inquiry;
     struct archive_writer *w = &r->archive->writer;
-    struct archive_survey *s = &w->survey;
 
-    if (status != DKV_OK) {
+    (void)status;
+    if (!writer__is_active(r) || (q->term != r->term && r->role == RAFT_LEADER)) {
+        /* A later writer may have changed what it has found. */
+    } else if (q->verdict.answer == ARCHIVE_UNAVAILABLE) {
+        verdict__note(r, ARCHIVE_UNAVAILABLE, w->err.text);
         writer__fail(r, w->err.text);
-        return;
+    } else if (survey__finds_other_history(r)) {
+        contest(r, "the archive has entries that this cluster lacks, so its data directories are "
+                   "copies, or were rolled back");
+    } else if (q->verdict.answer == ARCHIVE_CONTESTED) {
+        contest(r, w->err.text);
+    } else if (can_claim(r) && w->claim.term != r->term) {
+        begin_claim(r, q->verdict.standing.end == 0 ? ARCHIVE_BOOTSTRAP : ARCHIVE_ELECTION);
+    } else if (can_claim(r) && !q->verdict.standing.has_claim) {
+        w->claim.is_pending = true;
+        writer__fail(r, "the archive has lost this cluster's claim");
+    } else {
+        begin_writing(r);
     }
-    if (s->end > r->state.index) {
-        if (r->state.term == s->term && r->role == RAFT_LEADER)
-            s->ahead_term = s->term;
-        writer__fail(r, "the archive is ahead of this leader's log; if the data directories were "
-                        "cloned or rolled back, give archive.url a new prefix");
-        return;
-    }
-    writer__succeed(r);
-    w->term = s->term;
-    w->chain = s->chain;
-    w->is_chain_open = s->is_whole;
-    if (s->end != 0 && !s->is_whole)
-        writer__note_gap(r, w->err.text);
-    else if (s->is_whole && is_other_history(r))
-        writer__note_gap(r, "the archive ends with entries of a cloned or rolled back cluster");
-    writer__reach(r, w->is_chain_open ? s->end : 0);
+    archive_verdict_end(&q->verdict);
 }
 
 void survey__begin(struct replica *r)
 {
-    static const struct archive_task task = {survey, on_surveyed};
+    static const struct archive_task survey_task = {.work = verdict__plan, .done = on_surveyed};
+    static const struct archive_task claim_task = {.work = put_claim, .done = on_claim_put};
     struct archive_writer *w = &r->archive->writer;
+    struct archive_claim *c = &w->claim;
 
-    memcpy(w->timeline.bytes, replica_identity(r)->id, sizeof(w->timeline.bytes));
-    w->survey = (struct archive_survey){.term = r->term, .ahead_term = w->survey.ahead_term};
-    writer__run(r, &task);
+    verdict__describe_cluster(r);
+    w->timeline = c->name.timeline = r->archive->inquiry.cluster.claim.timeline;
+    c->origin.awaits_base = identity__origin(r)->awaits_base;
+    if (!c->is_pending || c->term != r->term || !can_claim(r)) {
+        r->archive->inquiry.term = r->term;
+        r->archive->inquiry.cluster.uploaded = 0;
+        writer__run(r, &survey_task);
+    } else if (identity__record_origin(r, &c->origin)) {
+        writer__run(r, &claim_task);
+    } else {
+        r->archive->turn_us = 0;
+    }
 }

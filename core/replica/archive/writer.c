@@ -9,7 +9,7 @@
 #include "replica/identity/api.h"
 #include "replica/identity/identity.h"
 
-enum { FIRST_RETRY_US = 250 * 1000, RETRY_DOUBLINGS_MAX = 5 };
+enum { FIRST_RETRY_US = 250 * 1000, RETRY_DOUBLINGS_MAX = 5, OUTAGE_FAILURES = 3 };
 
 /* A leader that has lost its quorum may have no successor, so it uploads the rest of its log. */
 static bool has_duty(const struct replica *r)
@@ -49,7 +49,12 @@ static void work(struct replica_job *job)
     struct archive_writer *w = container_of(job, struct archive_writer, job);
 
     w->err = (struct dkv_error){0};
-    w->status = w->task->work(w);
+    w->status = DKV_OK;
+    if (w->checks_claim)
+        w->status =
+            archive_check_claim(&w->bucket, &w->replica->archive->inquiry.cluster.claim, &w->err);
+    if (w->status == DKV_OK)
+        w->status = w->task->work(w);
     buf_fini(&w->bucket.object);
 }
 
@@ -62,9 +67,12 @@ static void on_worked(struct replica_job *job)
     w->task = NULL;
     if (atomic_load(&r->archive->is_cancelled))
         return;
-    r->archive->requests = w->bucket.requests;
+    r->archive->requests = w->bucket.requests + r->archive->inquiry.verdict.plan.bucket.requests;
     r->archive->uploaded_bytes = w->bucket.uploaded_bytes;
-    task->done(r, w->status);
+    if (w->checks_claim && w->status == STATUS_EFOREIGN)
+        w->term = 0;
+    else
+        task->done(r, w->status);
     archive__wake(r);
 }
 
@@ -74,6 +82,8 @@ void writer__run(struct replica *r, const struct archive_task *task)
 
     dkv_assert(w->task == NULL);
     w->task = task;
+    /* A former leader may not know the claim of its successor. */
+    w->checks_claim = task->needs_claim && r->role == RAFT_LEADER;
     replica__submit(r, ENV_QUEUE_ARCHIVE, &w->job, work, on_worked);
 }
 
@@ -90,6 +100,8 @@ void writer__fail(struct replica *r, const char *why)
     if ((w->failures & (w->failures - 1)) == 0 || w->has_given_up)
         log_error("snapshot", "archive.failed", "the archive does not advance; it is tried again",
                   LOG_STR("err", why), LOG_U64("attempts", w->failures), LOG_END);
+    if (w->failures == OUTAGE_FAILURES)
+        r->archive->inquiry.due_us = 0;
     base__note_outage(r);
 }
 
@@ -97,8 +109,10 @@ void writer__succeed(struct replica *r)
 {
     struct archive_writer *w = &r->archive->writer;
 
-    if (w->failures > 0)
+    if (w->failures > 0) {
         log_info("snapshot", "archive.resumed", "the archive advances again", LOG_END);
+        r->archive->inquiry.due_us = 0;
+    }
     w->failures = 0;
     w->error[0] = '\0';
 }
@@ -148,7 +162,7 @@ static bool is_backing_off(const struct replica *r)
     if (w->failures == 0)
         return false;
     doublings = w->failures <= RETRY_DOUBLINGS_MAX ? w->failures - 1 : RETRY_DOUBLINGS_MAX;
-    if (r->is_stopping || flush__index(r) != 0)
+    if (r->is_stopping || flush__index(r) != 0 || flush__awaits_verdict(r))
         doublings = 0;
     return r->now_us < w->failed_us + ((uint64_t)FIRST_RETRY_US << doublings);
 }
@@ -173,12 +187,15 @@ static bool drop_work(struct replica *r)
 static void run_next_task(struct replica *r)
 {
     struct archive_writer *w = &r->archive->writer;
-    bool has_other = base__has_task(r) || w->retention.is_due;
-    bool yields = has_other && w->was_segment && w->failures == 0 && !r->is_stopping;
+    bool has_other = verdict__is_due(r) || base__has_task(r) || w->retention.is_due;
+    bool yields =
+        has_other && w->was_segment && !r->is_stopping && (w->failures == 0 || verdict__is_due(r));
 
     w->was_segment = w->segment.phase == SEGMENT_READY && !yields;
     if (w->was_segment)
         segment__upload(r);
+    else if (verdict__is_due(r))
+        verdict__run_task(r);
     else if (base__has_task(r))
         base__run_task(r);
     else if (w->retention.is_due)
@@ -192,7 +209,8 @@ void writer__turn(struct replica *r)
     if (r->is_stopping)
         archive__stop(r);
     if (!writer__is_active(r)) {
-        (void)drop_work(r);
+        if (drop_work(r) && verdict__is_due(r))
+            verdict__run_task(r);
         w->failures = 0;
         w->error[0] = w->base.error[0] = '\0';
         return;

@@ -33,6 +33,8 @@ bool identity__has_backup(const struct replica *r, raft_id member);
 bool identity__awaits_restore(const struct replica *r);
 /* By the newest configuration; borrowed until the next turn. */
 const struct cluster_origin *identity__origin(const struct replica *r);
+/* The cluster was founded from a backup or the archive, and not forked since. */
+bool identity__is_from_backup(const struct replica *r);
 /* The leader proposes this origin, unless the log has it.  True once it is applied. */
 bool identity__record_origin(struct replica *r, const struct cluster_origin *origin);
 /* Another cluster may still serve, and the next contact will tell.  Requests wait until then. */

@@ -241,6 +241,11 @@ const struct cluster_origin *identity__origin(const struct replica *r)
     return &r->identity->record.origin;
 }
 
+bool identity__is_from_backup(const struct replica *r)
+{
+    return r->identity->record.is_from_backup && r->identity->own.forked_us == 0;
+}
+
 bool identity__record_origin(struct replica *r, const struct cluster_origin *origin)
 {
     const struct cluster_origin *now = identity__origin(r);
@@ -249,7 +254,8 @@ bool identity__record_origin(struct replica *r, const struct cluster_origin *ori
     if (!r->identity->record.is_confirmed || r->state.index < r->members_index)
         return false;
     if (memcmp(now->parent, origin->parent, sizeof(now->parent)) == 0 &&
-        now->parent_index == origin->parent_index && now->awaits_base == origin->awaits_base)
+        now->parent_index == origin->parent_index && now->awaits_base == origin->awaits_base &&
+        now->claim == origin->claim && now->nonce == origin->nonce)
         return true;
     record = identity__copy_record(r);
     record->origin = *origin;
@@ -280,9 +286,10 @@ void identity__fork(struct replica *r, const struct raft_members *before,
         record->identity = r->identity->own;
     /* A cluster that has never served passes on its own parent. */
     if (!record->origin.awaits_base) {
-        memcpy(record->origin.parent, record->identity.id, sizeof(record->origin.parent));
+        cluster_origin_timeline(&record->origin, &record->identity, record->origin.parent);
         record->origin.parent_index = 0;
     }
+    record->origin.claim = record->origin.nonce = record->origin.branch = 0;
     draw_id(r, &record->identity);
     record->identity.forked_us = wall_clock_after(r, record->identity.forked_us);
     record->is_confirmed = true;

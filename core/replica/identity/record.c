@@ -6,7 +6,7 @@
 #include "base/assert.h"
 
 enum { FLAG_CONFIRMED = 1, FLAG_FENCED = 2, FLAG_FROM_BACKUP = 8, LENGTH_BYTES = 2 };
-enum { ORIGIN_BYTES = 25 };
+enum { ORIGIN_BYTES = 25, CLAIM_BYTES = 24 };
 
 static size_t former_bytes(const struct former_member *former)
 {
@@ -27,16 +27,21 @@ static void encode_former(struct buf *to, const struct cluster_record *record, s
     }
 }
 
-/* It comes last, where release 0.3 ignores it, and only if it is set. */
+/* It comes last, where release 0.3 ignores it, and only if it is set. Release 0.4 ignores the
+ * claim. */
 static void encode_origin(struct buf *to, const struct cluster_origin *origin)
 {
     static const uint8_t none[sizeof(origin->parent)];
 
-    if (!origin->awaits_base && memcmp(origin->parent, none, sizeof(none)) == 0)
+    if (!origin->awaits_base && origin->claim == 0 &&
+        memcmp(origin->parent, none, sizeof(none)) == 0)
         return;
     buf_add(to, origin->parent, sizeof(origin->parent));
     buf_add_u64(to, origin->parent_index);
     buf_add_u8(to, origin->awaits_base);
+    buf_add_u64(to, origin->claim);
+    buf_add_u64(to, origin->nonce);
+    buf_add_u64(to, origin->branch);
 }
 
 static void decode_origin(struct decoder *d, struct cluster_origin *origin)
@@ -47,6 +52,11 @@ static void decode_origin(struct decoder *d, struct cluster_origin *origin)
     put_u64(origin->parent + 8, decoder_u64(d));
     origin->parent_index = decoder_u64(d);
     origin->awaits_base = decoder_u8(d) != 0;
+    if (decoder_left(d) < CLAIM_BYTES)
+        return;
+    origin->claim = decoder_u64(d);
+    origin->nonce = decoder_u64(d);
+    origin->branch = decoder_u64(d);
 }
 
 void cluster_record_encode(struct buf *to, const struct cluster_record *record)
@@ -62,7 +72,8 @@ void cluster_record_encode(struct buf *to, const struct cluster_record *record)
         cluster_identity_encode(to, &record->fence.rival);
         buf_add_string(to, record->fence.node);
     }
-    encode_former(to, record, RAFT_CONTEXT_MAX - to->len - LENGTH_BYTES - ORIGIN_BYTES);
+    encode_former(to, record,
+                  RAFT_CONTEXT_MAX - to->len - LENGTH_BYTES - ORIGIN_BYTES - CLAIM_BYTES);
     encode_origin(to, &record->origin);
     dkv_assert(to->len <= RAFT_CONTEXT_MAX);
 }

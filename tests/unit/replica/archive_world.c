@@ -5,7 +5,11 @@
 struct replicas *all;
 struct bucket_mem bucket;
 struct archive_host settings;
+const char *key_prefix;
+int64_t clock_error_us;
+bool clock_may_jump;
 static uint64_t clusters, writes;
+static raft_term alone_term;
 
 /* Each cluster lives a day after the one before. */
 uint64_t wall_us(void)
@@ -13,10 +17,18 @@ uint64_t wall_us(void)
     return (1800000000 + clusters * 86400) * SECOND_US + all->now_us;
 }
 
+static uint64_t read_wall_clock(void *host)
+{
+    (void)host;
+    return wall_us() + (uint64_t)clock_error_us;
+}
+
 static void configure(struct replicas *replicas, uint32_t n, struct replica_config *config)
 {
     (void)replicas, (void)n;
-    config->wall_clock_us = wall_us();
+    config->wall_clock_us = read_wall_clock(NULL);
+    config->backup_host.wall_clock_us = clock_may_jump ? read_wall_clock : NULL;
+    config->alone_term = alone_term;
     config->archive = settings;
 }
 
@@ -24,6 +36,9 @@ int archive_setup(void **state)
 {
     (void)state;
     bucket_mem_init(&bucket);
+    key_prefix = "key";
+    clock_error_us = 0;
+    clock_may_jump = false;
     settings = (struct archive_host){.store = &bucket.store,
                                      .source = &bucket.store,
                                      .scratch = &bucket.scratch,
@@ -37,7 +52,8 @@ int archive_setup(void **state)
 int archive_teardown(void **state)
 {
     (void)state;
-    replicas_free(all);
+    if (all != NULL)
+        replicas_free(all);
     all = NULL;
     bucket_mem_clear(&bucket);
     return 0;
@@ -73,6 +89,28 @@ void new_nodes(void)
         cut_power(n);
 }
 
+struct replicas *copy_nodes(struct host_copy *copies, uint32_t count)
+{
+    struct replicas *original = all, *copy = replicas_new(NODES);
+
+    all = copy;
+    copy->adapt = configure;
+    replicas_skip_checks(copy, CHECK_DISKS | CHECK_CONTENT | CHECK_HISTORY);
+    replicas_set_clock(copy, original->now_us + ++clusters);
+    for (uint32_t n = 0; n < NODES; n++)
+        replicas_kill(copy, n);
+    alone_term = count == 1 ? replicas_view(original, 0).term + 1 : 0;
+    for (uint32_t n = 0; n < count; n++) {
+        replicas_put_back(copy, n, &copies[n]);
+        replicas_start(copy, n);
+    }
+    alone_term = 0;
+    if (count == NODES)
+        greet_all();
+    all = original;
+    return copy;
+}
+
 void new_cluster(void)
 {
     new_nodes();
@@ -80,6 +118,14 @@ void new_cluster(void)
     replicas_run(all, SECOND_US);
     assert_string_equal(leader_view().error, "");
     assert_true(leader_view().revision > 0);
+}
+
+void restart_all(void)
+{
+    for (uint32_t n = 0; n < NODES; n++)
+        cut_power(n);
+    (void)replicas_leader(all);
+    replicas_run(all, T_US);
 }
 
 void change_leader(void)
@@ -113,7 +159,7 @@ uint64_t write_keys(unsigned count)
     for (unsigned i = 0; i < count; i++) {
         char key[32], value[300];
 
-        (void)snprintf(key, sizeof(key), "key%llu", (unsigned long long)writes++);
+        (void)snprintf(key, sizeof(key), "%s%llu", key_prefix, (unsigned long long)writes++);
         (void)snprintf(value, sizeof(value), "%299s", key);
         replicas_write(all, leader, &w, key, value);
         replicas_run(all, T_US / 40);
@@ -127,13 +173,32 @@ void on_answered(struct request *request)
     request->done = NULL;
 }
 
-int flush(uint32_t node, struct request_flush *request)
+static int ask_flush(uint32_t node, bool takes_over, struct request_flush *request)
 {
-    *request = (struct request_flush){.head = {.kind = REQUEST_FLUSH, .done = on_answered}};
+    *request = (struct request_flush){.head = {.kind = REQUEST_FLUSH, .done = on_answered},
+                                      .takes_over = takes_over};
     replica_ask(all->nodes[node].replica, &request->head);
     while (request->head.done != NULL)
         replicas_run(all, T_US / 40);
     return request->head.status;
+}
+
+int flush(uint32_t node, struct request_flush *request)
+{
+    return ask_flush(node, false, request);
+}
+
+int take_over(uint32_t node)
+{
+    struct request_flush request;
+
+    return ask_flush(node, true, &request);
+}
+
+void first_timeline(char text_out[ARCHIVE_ID_TEXT_SIZE])
+{
+    (void)snprintf(text_out, ARCHIVE_ID_TEXT_SIZE, "%.32s",
+                   bucket_mem_find(&bucket, "/done", 0)->name);
 }
 
 uint64_t write_and_flush(unsigned count)

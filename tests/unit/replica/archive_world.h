@@ -21,6 +21,9 @@ enum { NODES = 3 };
 extern struct replicas *all;
 extern struct bucket_mem bucket;
 extern struct archive_host settings; /* of each later start */
+extern const char *key_prefix;       /* of later writes */
+extern int64_t clock_error_us;       /* of the nodes' wall clocks */
+extern bool clock_may_jump;          /* Nodes that start later read it each time. */
 
 int archive_setup(void **state);
 int archive_teardown(void **state);
@@ -29,7 +32,10 @@ int archive_teardown(void **state);
 void new_nodes(void);
 /* The same, and waits for the first base. */
 void new_cluster(void);
+/* Gives a second cluster, started on these copies, which it takes. One copy recovers alone. */
+struct replicas *copy_nodes(struct host_copy *copies, uint32_t count);
 void cut_power(uint32_t node);
+void restart_all(void);
 void change_leader(void);
 void set_bucket_status(int status);
 uint64_t wall_us(void);
@@ -40,6 +46,8 @@ uint64_t write_keys(unsigned count);
 /* Clears request->done. */
 void on_answered(struct request *request);
 int flush(uint32_t node, struct request_flush *request);
+int take_over(uint32_t node);
+void first_timeline(char text_out[ARCHIVE_ID_TEXT_SIZE]);
 uint64_t write_and_flush(unsigned count);
 void remove_object(const char *name);
 

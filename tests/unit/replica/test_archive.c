@@ -25,7 +25,8 @@ static void test_a_write_is_archived_after_the_interval(void **state)
     assert_int_equal(keys_at(ARCHIVE_LATEST, 0), 2);
     for (uint32_t n = 0; n < NODES; n++)
         assert_int_equal(replicas_view(all, n).archive.lag_us, 0);
-    assert_int_equal(bucket.calls[BUCKET_LIST], lists);
+    /* The upload has looked for newer claims. */
+    assert_int_equal(bucket.calls[BUCKET_LIST], lists + 1);
 }
 
 static void test_each_revision_and_time_can_be_extracted(void **state)
@@ -132,6 +133,8 @@ static void test_a_bad_object_is_named_with_the_last_good_revision(void **state)
         struct bucket_object *o = &bucket.objects[i],
                              *next = &bucket.objects[(i + 1) % bucket.count];
 
+        if (strstr(o->name, ARCHIVE_CLAIMS) != NULL)
+            continue;
         o->bytes.data[o->bytes.len / 2] ^= 1;
         (void)refused_at(ARCHIVE_LATEST, 0, o->name);
         o->bytes.data[o->bytes.len / 2] ^= 1;
@@ -220,7 +223,7 @@ static void test_retention_keeps_its_period_and_other_timelines(void **state)
     settings.base_interval_us = 2 * SECOND_US;
     settings.retain_us = 3 * SECOND_US;
     new_cluster();
-    (void)snprintf(other, sizeof(other), "%.32s", bucket.objects[0].name);
+    first_timeline(other);
     settings.restore = ARCHIVE_RESTORE_REQUIRED;
     new_cluster();
     bucket.status[BUCKET_REMOVE] = DKV_EPERM;
@@ -235,34 +238,12 @@ static void test_retention_keeps_its_period_and_other_timelines(void **state)
         assert_true(keys_at(ARCHIVE_AT_TIME, wall_us() - settings.retain_us) > 1);
     }
     (void)refused_at(ARCHIVE_AT_REVISION, first, "");
-    assert_int_equal(bucket_mem_count(&bucket, other), 2);
+    /* These are its two claims, and the part and the `done` of its base. */
+    assert_int_equal(bucket_mem_count(&bucket, other), 4);
     assert_in_range(bucket_mem_count(&bucket, "/done"), 3, 5);
 }
 
 #define YEAR_US (INT64_C(365) * 86400 * 1000000)
-
-static int64_t clock_error_us;
-static void (*usual_adapt)(struct replicas *replicas, uint32_t n, struct replica_config *config);
-
-static uint64_t wrong_wall_us(void *ctx)
-{
-    (void)ctx;
-    return wall_us() + (uint64_t)clock_error_us;
-}
-
-static void use_wrong_clock(struct replicas *replicas, uint32_t n, struct replica_config *config)
-{
-    usual_adapt(replicas, n, config);
-    config->backup_host.wall_clock_us = wrong_wall_us;
-}
-
-static void restart_all(void)
-{
-    for (uint32_t n = 0; n < NODES; n++)
-        cut_power(n);
-    (void)replicas_leader(all);
-    replicas_run(all, T_US);
-}
 
 static void test_retention_outlasts_a_wrong_clock(void **state)
 {
@@ -273,8 +254,7 @@ static void test_retention_outlasts_a_wrong_clock(void **state)
     settings.base_interval_us = 10 * SECOND_US;
     settings.retain_us = 60 * SECOND_US;
     new_cluster();
-    usual_adapt = all->adapt;
-    all->adapt = use_wrong_clock;
+    clock_may_jump = true;
     restart_all();
     first = write_and_flush(1);
     for (size_t i = 0; i < sizeof(years) / sizeof(years[0]); i++) {
@@ -307,9 +287,12 @@ static void test_nothing_is_deleted_before_a_base_was_read_back(void **state)
     bucket.status[BUCKET_GET] = DKV_EPERM;
     write_for(4);
     assert_int_equal(bucket.calls[BUCKET_REMOVE], 0);
-    (void)write_and_flush(1);
+    assert_int_equal(leader_view().answer, ARCHIVE_UNAVAILABLE);
+    assert_int_equal(leader_view().gaps, 0);
+    write_for(1);
+    assert_true(keys_at(ARCHIVE_LATEST, 0) >= 3);
     bucket.status[BUCKET_GET] = DKV_OK;
-    write_for(3);
+    write_for(10);
     assert_true(bucket.calls[BUCKET_REMOVE] > 0);
 }
 
@@ -364,13 +347,19 @@ static void test_the_backlog_does_not_fill_the_disk(void **state)
     assert_int_equal(keys_at(ARCHIVE_LATEST, 0), 701);
 }
 
+static void take_only_the_claim(struct bucket_mem *full, enum bucket_call call)
+{
+    (void)call;
+    full->status[BUCKET_PUT] = full->count > 0 ? DKV_ENOSPC : DKV_OK;
+}
+
 static void test_a_waiting_base_makes_room_for_a_full_storage(void **state)
 {
     uint32_t leader;
 
     (void)state;
     new_nodes();
-    bucket.status[BUCKET_PUT] = DKV_ENOSPC;
+    bucket.before_call = take_only_the_claim;
     leader = replicas_leader(all);
     replicas_run(all, SECOND_US);
     assert_int_equal(restores_count_files(all, leader, "restore", "archive"), 1);
@@ -383,6 +372,7 @@ static void test_a_waiting_base_makes_room_for_a_full_storage(void **state)
     }
 
     /* A storage at its own size limit still gets a base. */
+    bucket.before_call = NULL;
     bucket.status[BUCKET_PUT] = DKV_OK;
     replicas_run(all, 10 * SECOND_US);
     assert_int_equal(keys_at(ARCHIVE_LATEST, 0), 1);
@@ -407,7 +397,7 @@ static void test_ticks_are_uploaded_every_ten_minutes(void **state)
         replicas_set_clock(all, all->now_us + T_US / 2);
         replicas_settle(all);
     }
-    assert_int_equal(leader_view().requests, requests + 1);
+    assert_int_equal(leader_view().requests, requests + 2);
     assert_int_equal(leader_view().lag_us, 0);
 }
 

@@ -119,26 +119,35 @@ static void test_only_the_founding_waits_for_the_bucket(void **state)
     assert_true(run(10000, 3));
 }
 
+/* Its leader has lost the quorum, so it uploads the rest of its log without a claim. */
 static void test_a_parent_that_goes_on_must_be_chosen(void **state)
 {
     static char parent[ARCHIVE_ID_TEXT_SIZE];
     struct replicas *first;
+    uint32_t leader;
 
     (void)state;
     new_cluster();
-    (void)snprintf(parent, sizeof(parent), "%.32s", bucket.objects[0].name);
+    first_timeline(parent);
     first = all;
     all = NULL;
     settings.restore = ARCHIVE_RESTORE_IF_PRESENT;
     new_cluster();
     replicas_free(all);
     all = first;
-    (void)write_and_flush(2);
+    (void)write_keys(2);
+    leader = replicas_leader(all);
+    for (uint32_t i = 1; i < NODES; i++)
+        replicas_kill(all, (leader + i) % NODES);
+    replicas_run(all, INTERVAL_US + T_US);
     new_nodes();
     assert_waits(parent);
     settings.source_timeline = parent;
     new_nodes();
     assert_true(run(10000, 2));
+    (void)write_and_flush(1);
+    assert_int_equal(keys_at(ARCHIVE_LATEST, 0), 3);
+    assert_int_equal(leader_view().answer, ARCHIVE_OTHER_SOURCE);
 }
 
 int main(void)

@@ -1,0 +1,375 @@
+#include "archive/verdict.h"
+
+#include <inttypes.h>
+#include <xxhash.h>
+
+#include "base/assert.h"
+#include "base/error.h"
+#include "kv/files/backup_io.h"
+
+enum { COST_BYTES = 256 << 10 };
+
+const char *archive_next_step(enum archive_answer answer)
+{
+    static const char *const steps[ARCHIVE_ANSWERS] = {
+        [ARCHIVE_UNAVAILABLE] = "Remove the cause of the error; dkvd --archive-check tries each "
+                                "kind of request.",
+        [ARCHIVE_DAMAGED] = "The leader uploads a new base by itself. Find out what deletes or "
+                            "changes objects, such as a lifecycle rule.",
+        [ARCHIVE_CONTESTED] = "If this is the cluster that a recovery shall give, run: dkvctl "
+                              "archive takeover. If it is a copy, give it another archive.url.",
+        [ARCHIVE_NOT_SHARED] = "Give all nodes the same archive.url and archive.key_file. A "
+                               "directory must be one that all of them share.",
+        [ARCHIVE_OTHER_SOURCE] = "Remove archive.restore_from, or new nodes start from there "
+                                 "again, without the later writes."};
+
+    dkv_assert(answer < ARCHIVE_ANSWERS);
+    return steps[answer];
+}
+
+static int conclude(struct archive_verdict *v, enum archive_answer answer, int status)
+{
+    v->answer = answer;
+    return status;
+}
+
+/* For the outcome of planning or reading, but not of a listing. */
+static int conclude_from(struct archive_verdict *v, int status)
+{
+    if (status == DKV_OK || status == DKV_PENDING)
+        return conclude(v, ARCHIVE_RECOVERABLE, status);
+    return conclude(v, archive_is_unreadable(status) ? ARCHIVE_DAMAGED : ARCHIVE_UNAVAILABLE,
+                    status);
+}
+
+/* --- claims --- */
+
+/* A cluster logs each claim before it puts it, so a claim that its log lacks is another's. Returns
+ * the newest such claim that counts against `own`, or NULL. */
+static const struct archive_name *find_rival(const struct archive_catalogue *c,
+                                             const struct archive_name *own,
+                                             struct archive_standing *s)
+{
+    const struct archive_name *rival = NULL;
+
+    s->was_first = true;
+    for (size_t i = 0; i < c->claims_count; i++) {
+        const struct archive_name *claim = &c->claims[i];
+        bool is_own_timeline = archive_id_equal(&claim->timeline, &own->timeline);
+
+        s->last_claim = claim->index;
+        if (claim->index == own->index && claim->nonce == own->nonce) {
+            s->has_claim = true;
+        } else if (claim->index >= own->index) {
+            rival = claim;
+            s->is_shared |= is_own_timeline;
+            s->was_first &= claim->index > own->index && claim->reason != ARCHIVE_TAKEOVER;
+        } else if (i + 1 == c->claims_count && !is_own_timeline) {
+            rival = claim;
+        }
+    }
+    s->was_first &= rival != NULL;
+    return rival;
+}
+
+static int report_rival(const struct archive_id *timeline, const struct archive_name *own,
+                        struct dkv_error *err)
+{
+    char id[ARCHIVE_ID_TEXT_SIZE];
+
+    archive_id_format(timeline, id);
+    if (archive_id_equal(timeline, &own->timeline))
+        return dkv_error_set(err, STATUS_EFOREIGN,
+                             "another cluster with the same identity has claimed the archive, so "
+                             "one of the two is a copy");
+    return dkv_error_set(err, STATUS_EFOREIGN,
+                         "the archive belongs to another cluster, with the timeline %s", id);
+}
+
+int archive_check_claim(struct archive_bucket *bucket, const struct archive_name *claim,
+                        struct dkv_error *err)
+{
+    struct archive_catalogue c = {0};
+    int status = archive_catalogue_add(&c, bucket, NULL, ARCHIVE_CLAIMS, claim->index, err);
+    const struct archive_name *rival = find_rival(&c, claim, &(struct archive_standing){0});
+
+    if (rival != NULL)
+        status = report_rival(&rival->timeline, claim, err);
+    archive_catalogue_fini(&c);
+    return status;
+}
+
+/* --- planning --- */
+
+static void begin(struct archive_verdict *v)
+{
+    archive_verdict_end(v);
+    v->standing = (struct archive_standing){0};
+    v->goal = (struct archive_extraction){.goal = ARCHIVE_LATEST};
+    v->plan.x = &v->goal;
+}
+
+static void place_cursor(struct archive_verdict *v)
+{
+    const struct archive_name *done = &v->plan.done->name, *read = &v->cursor.done;
+    const struct archive_timeline *t = v->plan.timeline;
+
+    if (done->index != read->index || done->nonce != read->nonce) {
+        if (v->cursor.reader != NULL)
+            kv_backup_reader_free(&v->cursor.reader);
+        v->cursor = (struct archive_cursor){.done = *done, .index = done->index};
+    }
+    for (v->next = 0; v->next < t->segments_count; v->next++) {
+        if (t->segments[v->next].name.index > v->cursor.index)
+            break;
+    }
+}
+
+int archive_verdict_plan_any(struct archive_verdict *v, const struct archive_id *timeline,
+                             struct dkv_error *err)
+{
+    int status;
+
+    begin(v);
+    v->goal.wanted_timeline = timeline;
+    status = archive__make_plan(&v->plan, err);
+    if (status == DKV_OK)
+        place_cursor(v);
+    else if (status == DKV_EINVAL && v->plan.timeline != NULL && v->plan.done == NULL)
+        return conclude(v, ARCHIVE_CONTESTED, status);
+    else if (v->plan.catalogue.count == 0 && status != DKV_ENOENT)
+        return conclude(v, ARCHIVE_UNAVAILABLE, status);
+    return conclude_from(v, status);
+}
+
+/* The planner needs no more than this: a week of segments would take sixty requests to list. */
+static int list_chain(struct archive_plan *p, const struct archive_cluster *cluster,
+                      struct dkv_error *err)
+{
+    const struct archive_id *own = &cluster->claim.timeline;
+    int status = archive_catalogue_add(&p->catalogue, &p->bucket, own, "base/", 0, err);
+    const struct archive_timeline *t = archive_find_timeline(&p->catalogue, own);
+    raft_index base = t == NULL ? 0 : archive_timeline_end(t);
+
+    if (status == DKV_OK)
+        status = archive_catalogue_add(&p->catalogue, &p->bucket, own, "log/", base + 1, err);
+    if (status == DKV_OK && cluster->parent_index != 0)
+        status = archive_catalogue_add(&p->catalogue, &p->bucket, &cluster->parent, "log/",
+                                       cluster->parent_index + 1, err);
+    return status;
+}
+
+static int list(struct archive_verdict *v, const struct archive_cluster *cluster,
+                struct dkv_error *err)
+{
+    struct archive_plan *p = &v->plan;
+    int status = archive_catalogue_add(&p->catalogue, &p->bucket, NULL, ARCHIVE_CLAIMS, 0, err);
+    bool has_rival =
+        find_rival(&p->catalogue, &cluster->claim, &(struct archive_standing){0}) != NULL;
+
+    if (status != DKV_OK || (has_rival && cluster->succeeds == ARCHIVE_SUCCEEDS_NONE))
+        return status;
+    if (!has_rival && p->catalogue.claims_count > 0)
+        return list_chain(p, cluster, err);
+    archive_catalogue_fini(&p->catalogue);
+    return archive_catalogue_add(&p->catalogue, &p->bucket, NULL, "", 0, err);
+}
+
+/* `status` and the plan's timeline are those of archive_find_latest(). */
+static bool may_succeed(const struct archive_plan *p, const struct archive_cluster *cluster,
+                        int status)
+{
+    const struct archive_timeline *parent = archive_find_timeline(&p->catalogue, &cluster->parent);
+
+    if (cluster->succeeds == ARCHIVE_SUCCEEDS_NONE || cluster->succeeds == ARCHIVE_SUCCEEDS_ANY)
+        return cluster->succeeds == ARCHIVE_SUCCEEDS_ANY;
+    if (parent == NULL)
+        return status == DKV_ENOENT;
+    return archive_timeline_end(parent) <= cluster->parent_index &&
+           (cluster->succeeds == ARCHIVE_SUCCEEDS_NAMED ||
+            (status == DKV_OK && p->timeline == parent));
+}
+
+/* Succeeds if a recovery takes the cluster's timeline. */
+static int check_timeline(struct archive_verdict *v, const struct archive_cluster *cluster,
+                          struct dkv_error *err)
+{
+    struct archive_plan *p = &v->plan;
+    struct archive_standing *s = &v->standing;
+    const struct archive_name *rival = find_rival(&p->catalogue, &cluster->claim, s);
+    const struct archive_timeline *own =
+        archive_find_timeline(&p->catalogue, &cluster->claim.timeline);
+    int status = archive_find_latest(&p->bucket, &p->catalogue, &p->timeline, err);
+
+    if (p->timeline == NULL && status != DKV_ENOENT)
+        return conclude(v, ARCHIVE_UNAVAILABLE, status);
+    s->end = own == NULL ? 0 : archive_timeline_end(own);
+    s->may_succeed = s->end == 0 && may_succeed(p, cluster, status);
+    if (rival != NULL)
+        return conclude(v, ARCHIVE_CONTESTED, report_rival(&rival->timeline, &cluster->claim, err));
+    if (s->end == 0 && (p->timeline == NULL || p->catalogue.claims_count > 0))
+        return conclude(v, ARCHIVE_DAMAGED,
+                        dkv_error_set(err, DKV_ENOENT, "the archive has no base of this cluster"));
+    if (status == DKV_OK && p->timeline != own)
+        status = report_rival(&p->timeline->id, &cluster->claim, err);
+    return status == DKV_OK ? DKV_OK : conclude(v, ARCHIVE_CONTESTED, status);
+}
+
+/* The term of the last entry shows whether the timeline has the history of the cluster. */
+static int find_end_term(struct archive_verdict *v, struct dkv_error *err)
+{
+    const struct archive_timeline *t = v->plan.timeline;
+    size_t count = t->segments_count;
+    struct archive_segment segment;
+    struct archive_base base;
+    int status;
+
+    if (count > 0 && t->segments[count - 1].name.index == v->standing.end) {
+        status = archive_get_segment(&v->plan.bucket, &t->segments[count - 1].name, &segment, err);
+        v->standing.end_term = status == DKV_OK ? segment.last_term : 0;
+    } else {
+        status = archive_get_base(&v->plan.bucket, &t->bases[t->bases_count - 1].name, &base, err);
+        v->standing.end_term = status == DKV_OK ? base.state.term : 0;
+    }
+    return archive_is_unreadable(status) ? DKV_OK : status;
+}
+
+int archive_verdict_plan(struct archive_verdict *v, const struct archive_cluster *cluster,
+                         struct dkv_error *err)
+{
+    struct archive_plan *p = &v->plan;
+    int status;
+
+    begin(v);
+    status = list(v, cluster, err);
+    if (status != DKV_OK)
+        return conclude(v, ARCHIVE_UNAVAILABLE, status);
+    status = check_timeline(v, cluster, err);
+    if (status != DKV_OK)
+        return status;
+    status = find_end_term(v, err);
+    if (status == DKV_OK)
+        status = archive__plan_timeline(p, err);
+    if (status != DKV_OK)
+        return conclude_from(v, status);
+    if (p->last < cluster->uploaded)
+        status = dkv_error_set(err, DKV_ENOENT, "the archive has lost all after revision %" PRIu64,
+                               p->base.state.base + p->last);
+    for (size_t i = 0; i < p->timeline->segments_count; i++) {
+        if (p->timeline->segments[i].name.index > p->done->name.index)
+            v->standing.log_bytes += p->timeline->segments[i].bytes;
+    }
+    place_cursor(v);
+    return conclude_from(v, status);
+}
+
+/* --- reading --- */
+
+static int read_part(struct archive_verdict *v, struct dkv_error *err)
+{
+    struct archive_cursor *c = &v->cursor;
+    struct archive_plan *p = &v->plan;
+    struct kv_backup_info info;
+    struct dkv_slice body;
+    int status;
+
+    if (c->reader == NULL)
+        c->reader = kv_backup_reader_new(NULL, NULL);
+    if (c->part == p->base.parts) {
+        status = kv_backup_finish(c->reader, &info, err);
+    } else {
+        archive_read_parts_ahead(&p->bucket, &c->done, &p->base, c->part);
+        if (archive_get_part(&p->bucket, &c->done, c->part, &body, err) != DKV_OK)
+            return err->status;
+        status = kv_backup_read(c->reader, body.data, body.len, err);
+    }
+    if (status != DKV_OK || c->part == p->base.parts)
+        kv_backup_reader_free(&c->reader);
+    c->part = status == DKV_OK ? c->part + 1 : 0;
+    if (status == DKV_OK)
+        return DKV_OK;
+    err->status = status == KV_BACKUP_ENEWER ? DKV_ENOTSUP : DKV_ECORRUPT;
+    return archive_blame(&c->done, err);
+}
+
+/* Segments that overlap agree, and terms never fall, unless two clusters have written them. */
+static int read_segment(struct archive_verdict *v, struct dkv_error *err)
+{
+    const struct archive_timeline *t = v->plan.timeline;
+    const struct archive_name *name = &t->segments[v->next].name;
+    struct archive_cursor *c = &v->cursor;
+    struct archive_segment segment;
+    struct raft_entry entry = {0};
+
+    archive_read_ahead(&v->plan.bucket, &t->segments[v->next], t->segments_count - v->next);
+    if (archive_get_segment(&v->plan.bucket, name, &segment, err) != DKV_OK)
+        return err->status;
+    while (segment.next <= name->index && archive_next_entry(&segment, &entry)) {
+        if (entry.index < c->index || c->term == 0)
+            continue;
+        if (entry.index > c->index
+                ? entry.term < c->term
+                : entry.term != c->term || XXH3_64bits(entry.data, entry.len) != c->hash) {
+            (void)dkv_error_set(err, DKV_ECORRUPT,
+                                "it contradicts the segment before it, as with "
+                                "cloned data directories");
+            return archive_blame(name, err);
+        }
+    }
+    c->index = entry.index;
+    c->term = entry.term;
+    c->hash = XXH3_64bits(entry.data, entry.len);
+    v->next++;
+    return DKV_OK;
+}
+
+int archive_verdict_read(struct archive_verdict *v, struct dkv_error *err)
+{
+    int status;
+
+    dkv_assert(v->answer == ARCHIVE_RECOVERABLE && v->plan.done != NULL);
+    if (v->cursor.part <= v->plan.base.parts) {
+        status = read_part(v, err);
+        if (status != DKV_OK)
+            status = archive__pass_base(&v->plan, err);
+        if (status == DKV_OK)
+            place_cursor(v);
+    } else if (v->next < v->plan.timeline->segments_count) {
+        status = read_segment(v, err);
+    } else {
+        return DKV_OK;
+    }
+    return conclude_from(v, status == DKV_OK ? DKV_PENDING : status);
+}
+
+uint64_t archive_verdict_cost(const struct archive_verdict *v)
+{
+    const struct archive_plan *p = &v->plan;
+    uint64_t cost = p->base.parts + (p->base.bytes + v->standing.log_bytes) / COST_BYTES;
+
+    for (size_t i = 0; i < p->timeline->segments_count; i++)
+        cost += p->timeline->segments[i].name.index > p->done->name.index;
+    return cost;
+}
+
+void archive_verdict_rewind(struct archive_verdict *v)
+{
+    v->cursor.done.index = 0;
+    place_cursor(v);
+}
+
+void archive_verdict_end(struct archive_verdict *v)
+{
+    struct archive_plan *p = &v->plan;
+
+    archive_catalogue_fini(&p->catalogue);
+    buf_fini(&p->bucket.object);
+    *p = (struct archive_plan){.bucket = p->bucket};
+}
+
+void archive_verdict_fini(struct archive_verdict *v)
+{
+    archive_verdict_end(v);
+    if (v->cursor.reader != NULL)
+        kv_backup_reader_free(&v->cursor.reader);
+}
