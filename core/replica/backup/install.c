@@ -31,6 +31,7 @@ void install__take(struct replica *r, const struct raft_entry *entry)
     struct backup_install *in = &r->backup->install;
 
     dkv_assert(entry->index == r->state.index + 1 && entry->owner != NULL);
+    r->backup->has_met_restore = true;
     release(&in->next);
     in->next = *entry;
     (void)blob_ref(entry->owner);

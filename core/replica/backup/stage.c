@@ -247,6 +247,7 @@ int stage__begin(struct replica *r, uint64_t id, raft_id from, const char **why_
                                 "again in two minutes";
         return BACKUP_EREFUSED;
     }
+    r->backup->has_met_restore = true;
     s->id = id;
     s->from = from;
     s->active_us = r->now_us;

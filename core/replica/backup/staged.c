@@ -29,6 +29,7 @@ static int note_file(void *ctx, const char *name)
     char *suffix;
     uint64_t number = strtoull(name, &suffix, 16);
 
+    r->backup->has_met_restore = true;
     if (strcmp(suffix, ".staged") == 0 && slot != NULL)
         *slot = (struct backup_staged){.id = number, .used_us = r->now_us};
     else if (strcmp(suffix, ".applied") == 0 && number > r->backup->applied)

@@ -153,6 +153,8 @@ static void backup__turn(struct replica *r)
     schedule__turn(r);
     founding__turn(r);
     survivor__turn(r);
+    if (!r->backup->has_met_restore)
+        return;
     stage__turn(r);
     upload__turn(r);
     propose__turn(r);

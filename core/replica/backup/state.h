@@ -237,6 +237,8 @@ struct backup_state {
     struct list requests; /* that the next turn takes */
     uint64_t opened_us, view_wanted_until_us;
     bool is_cancelled;
+    bool has_met_restore; /* Until a file or an entry of one comes, its phases are not polled. */
+
     struct backup_download downloads[DOWNLOADS_MAX];
     struct backup_schedule schedule;
     struct backup_lister lister;

@@ -22,14 +22,17 @@ static bool is_new_to_cluster(const struct replica *r)
     return r->config.is_joining || (self != NULL && self->is_learner);
 }
 
+static bool is_behind(const struct replica *r)
+{
+    return replica__is_behind_itself(r) || is_new_to_cluster(r);
+}
+
 enum view_content replica__content(const struct replica *r)
 {
     if (r->lacks_content || r->is_damaged)
         return VIEW_CONTENT_LOST;
-    if (hooks__ask(r, ADDON_AWAITS_CONTENT))
-        return VIEW_CONTENT_BEHIND;
-    return replica__is_behind_itself(r) || is_new_to_cluster(r) ? VIEW_CONTENT_BEHIND
-                                                                : VIEW_CONTENT_THERE;
+    return hooks__ask(r, ADDON_AWAITS_CONTENT) || is_behind(r) ? VIEW_CONTENT_BEHIND
+                                                               : VIEW_CONTENT_THERE;
 }
 
 /* A cause comes before its effects: a node whose storage is away has no content either. */
@@ -53,7 +56,7 @@ enum view_health replica__health(const struct replica *r)
         return VIEW_HEALTH_RECOVERING;
     if (!replica__takes_values(r))
         return VIEW_HEALTH_FULL;
-    return replica__content(r) == VIEW_CONTENT_BEHIND ? VIEW_HEALTH_STARTING : VIEW_HEALTH_OK;
+    return is_behind(r) ? VIEW_HEALTH_STARTING : VIEW_HEALTH_OK;
 }
 
 static enum view_access access_mode(const struct replica *r)
