@@ -116,8 +116,8 @@ static void looked(struct apply_job *job)
     r->apply->is_looking = false;
     lease__take_report(r, &job->deadlines);
     if (job->err.status == DKV_EINVAL || job->err.status == DKV_EPERM) {
-        replica__fail(r, exit_code_of(job->err.status), "the storage is misconfigured: %s",
-                      job->err.text);
+        replica__fail(r, job->err.status == DKV_EPERM ? EXIT_CODE_PERMISSION : EXIT_CODE_CONFIG,
+                      "the storage is misconfigured: %s", job->err.text);
         return;
     }
     note_room(r, job);
