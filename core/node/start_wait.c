@@ -72,35 +72,34 @@ static void log_cause(struct start_wait *wait, struct conf *conf)
     log_stop(1000);
 }
 
-/* Signals for a reload or a log rotation would end a process that has no handlers yet. */
-static sigset_t awaited_signals(void)
+static sigset_t stop_signals(void)
 {
     sigset_t signals;
 
     (void)sigemptyset(&signals);
     (void)sigaddset(&signals, SIGTERM);
     (void)sigaddset(&signals, SIGINT);
-    (void)sigaddset(&signals, SIGHUP);
-    (void)sigaddset(&signals, SIGUSR1);
     return signals;
 }
 
 bool start_wait_pause(struct start_wait *wait, struct conf *conf)
 {
-    const sigset_t signals = awaited_signals();
-    int received;
+    const sigset_t signals = stop_signals();
 
+    /* A log rotation or a reload would end a process that has no handlers yet. */
+    (void)signal(SIGUSR1, SIG_IGN);
+    if (conf_has_file(conf))
+        (void)signal(SIGHUP, SIG_IGN);
     (void)pthread_sigmask(SIG_BLOCK, &signals, NULL);
     log_cause(wait, conf);
     notify_extend_begin();
     notify_status("waiting: %s", wait->cause.text);
-    received = sigtimedwait(&signals, NULL, &(struct timespec){.tv_sec = 1});
-    return received != SIGTERM && received != SIGINT;
+    return sigtimedwait(&signals, NULL, &(struct timespec){.tv_sec = 1}) < 0;
 }
 
 void start_wait_end(void)
 {
-    const sigset_t signals = awaited_signals();
+    const sigset_t signals = stop_signals();
 
     (void)pthread_sigmask(SIG_UNBLOCK, &signals, NULL);
 }

@@ -1,13 +1,15 @@
-"""A node waits for files and mounts, and goes on by itself."""
+"""A node waits for files, mounts and the clock, and goes on by itself."""
 # needs: plugin:lmdb plugin:tls openssl
 import contextlib
 import os
+import select
+import shutil
 import signal
 import socket
 import subprocess
 from pathlib import Path
 
-from nodes import PATIENCE_S, WORK, Cluster, Tap, equal, tests_of, wait_for
+from nodes import PATIENCE_S, SRCDIR, WORK, Cluster, Tap, equal, tests_of, wait_for
 
 
 def start(node, *arguments, prefix=(), **environment):
@@ -46,6 +48,27 @@ def stopped_node(*args, **kwargs):
         yield node
 
 
+@contextlib.contextmanager
+def service_manager():
+    """Yields its socket, and the value for NOTIFY_SOCKET."""
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind("")
+        systemd.settimeout(PATIENCE_S)
+        yield systemd, "@" + systemd.getsockname()[1:].decode()
+
+
+def await_attempts(systemd):
+    """Returns the messages, once a whole attempt has followed the call."""
+    heard = []
+    while select.select([systemd], [], [], 0)[0]:
+        heard.append(systemd.recv(1000))
+    known = len(heard)
+    while sum(text.startswith(b"STATUS=waiting: ") for text in heard[known:]) < 2:
+        heard.append(systemd.recv(1000))
+        assert heard[-1] != b"READY=1"
+    return heard
+
+
 def test_files_that_are_missing_empty_or_half_written():
     with stopped_node(tls=True, tokens=True) as node:
         certs = node.cluster.certs
@@ -81,30 +104,22 @@ def test_a_mistake_beside_a_late_file_ends_the_start():
 
 
 def test_the_file_of_a_variable_and_what_systemd_hears():
-    with stopped_node() as node, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
-        name = f"dkv-test-{os.getpid()}"
-        systemd.bind("\0" + name)
-        systemd.settimeout(PATIENCE_S)
-        start(node, DKV_NODE_NAME_FILE=node.path + ".name", NOTIFY_SOCKET="@" + name)
-        heard = []
-        while sum(text.startswith(b"STATUS=waiting: cannot open") for text in heard) < 2:
-            heard.append(systemd.recv(1000))
-        assert b"READY=1" not in heard and any(text.startswith(b"EXTEND_TIMEOUT") for text in heard), heard
+    with stopped_node() as node, service_manager() as (systemd, address):
+        start(node, DKV_NODE_NAME_FILE=node.path + ".name", NOTIFY_SOCKET=address)
+        heard = b"\n".join(await_attempts(systemd))
+        assert b"STATUS=waiting: cannot open" in heard and b"EXTEND_TIMEOUT" in heard, heard
         assert Path(node.path + ".log").read_text().count("node.waiting") == 1 or not os.environ.get("TEST_FULL")
         Path(node.path + ".name").write_text("n1\n")
         await_data(node)
 
 
 def test_a_mount_point_that_appears_is_not_taken_for_the_volume():
-    with stopped_node() as node:
+    with stopped_node() as node, service_manager() as (systemd, address):
         volume = Path(node.path + ".volume")
-        start(node, "--set", f"node.data_dir={volume}/data")
+        start(node, "--set", f"node.data_dir={volume}/data", NOTIFY_SOCKET=address)
         await_waiting(node, "may not be mounted")
         volume.mkdir()
-        # Each signal ends one pause, so the second is taken after a whole attempt.
-        for _ in range(2):
-            node.process.send_signal(signal.SIGUSR1)
-            wait_for(lambda: "ShdPnd:\t" + "0" * 16 in Path(f"/proc/{node.process.pid}/status").read_text())
+        await_attempts(systemd)
         equal(os.listdir(volume), [])
         os.rename(node.path, volume / "data")
         await_data(node)
@@ -132,6 +147,21 @@ def test_a_node_that_may_not_bootstrap_waits_for_its_data():
         node.stop()
 
 
+def with_wrong_dates():
+    with stopped_node(tls=True) as node:
+        certs = node.cluster.certs
+        os.rename(certs, certs + ".good")
+        for offset, cause in ("-20y", "expired"), ("+1y", "not valid before"):
+            subprocess.run(["faketime", "-f", offset, SRCDIR + "/scripts/make-certs", certs, "n1=127.0.0.1"],
+                           check=True, capture_output=True)
+            node.kill()
+            start(node)
+            await_waiting(node, cause)
+            shutil.rmtree(certs)
+        os.rename(certs + ".good", certs)
+        await_data(node)
+
+
 def with_fstab():
     with stopped_node() as node:
         volume, table = node.path + ".volume", Path(node.path + ".fstab")
@@ -150,6 +180,8 @@ if __name__ == "__main__":
     tap = Tap()
     for test in tests_of(dict(globals())):
         tap.run(test)
+    if shutil.which("faketime"):
+        tap.run(with_wrong_dates, name="a certificate that is not valid now")
     may_mount = subprocess.run(["unshare", "--mount", "true"], capture_output=True).returncode == 0
     if may_mount and os.path.exists("/etc/fstab"):
         tap.run(with_fstab, name="an empty mount point of /etc/fstab")
