@@ -109,7 +109,11 @@ def test_quick_files_of_format_1_are_read():
     cluster.configuration = lambda _: (f"[node]\nname = n1\ndata_dir = {node.path}\n[storage]\nplugin = rocksdb\n"
                                        f"[http]\nlisten = 127.0.0.1:{node.port}\n")
     subprocess.run(["tar", "-x", "--no-same-owner", "-f", SAMPLE, "-C", cluster.directory], check=True)
+    old_tables = glob.glob(node.path + "/store/rocksdb/db.1/*.sst")
+    assert old_tables
     with cluster:
+        check(node, {"small": b"value", "blob": b"b" * 5000})
+        wait_for(lambda: not any(map(os.path.exists, old_tables)), "tables with partitioned indexes")
         check(node, {"small": b"value", "blob": b"b" * 5000})
         equal(sorted(os.listdir(node.path + "/store/rocksdb")), ["db.1", "reserve"])
 
