@@ -131,6 +131,8 @@ static int run_archive_tool(const struct cmdline *cmdline, struct conf *conf)
         return archive_check_main(conf, cmdline->is_full);
     if (cmdline->action == CMDLINE_ARCHIVE_LIST)
         return archive_list_main(conf, cmdline->timeline);
+    if (cmdline->action == CMDLINE_ARCHIVE_PRUNE)
+        return archive_prune_main(conf, cmdline->timeline, cmdline->is_confirmed);
     return archive_extract_main(conf, cmdline->argument, cmdline->revision, cmdline->time,
                                 cmdline->timeline);
 }
@@ -216,6 +218,7 @@ static int act(struct cmdline *cmdline)
         return make_token(cmdline);
     case CMDLINE_ARCHIVE_CHECK:
     case CMDLINE_ARCHIVE_LIST:
+    case CMDLINE_ARCHIVE_PRUNE:
     case CMDLINE_ARCHIVE_EXTRACT:
         return archive_tool(cmdline);
     case CMDLINE_RUN:

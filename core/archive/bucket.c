@@ -3,7 +3,7 @@
 #include "base/assert.h"
 #include "base/error.h"
 
-enum { READ_AHEAD_BYTES = 32 << 20 };
+enum { READ_AHEAD_BYTES = 16 << 20 };
 
 bool archive_is_unusable(int status)
 {
@@ -117,7 +117,7 @@ void archive_read_ahead(struct archive_bucket *bucket, const struct archive_list
     struct archive_read_ahead window = {0};
     uint64_t left = READ_AHEAD_BYTES;
 
-    if (bucket->store->ops->read_ahead == NULL)
+    if (bucket->store == NULL || bucket->store->ops->read_ahead == NULL)
         return;
     for (size_t i = 0; i < count && i < ARCHIVE_READ_AHEAD_MAX && next[i].bytes <= left; i++) {
         left -= next[i].bytes;

@@ -36,7 +36,8 @@ int archive_get_segment(struct archive_bucket *bucket, const struct archive_name
                         struct archive_segment *segment_out, struct dkv_error *err);
 
 /* Lets the store fetch in parallel. A reader calls it before each get, with that object and those
- * that it wants next, and with a count of 0 at its end. It may skip some of them. */
+ * that it wants next, and may skip some. At its end it gives a count of 0, or a later get could see
+ * an object that is gone. */
 void archive_read_ahead(struct archive_bucket *bucket, const struct archive_listed *next,
                         size_t count);
 /* The same for the parts of a base, from `part` on. */

@@ -53,6 +53,12 @@ int archive_chain_time(struct archive_bucket *bucket, const struct archive_timel
                        const struct archive_base *base, uint64_t *time_us_out,
                        struct dkv_error *err);
 
+/* All bases of a timeline name the same parent, so an unreadable one is passed over. */
+int archive_get_any_base(struct archive_bucket *bucket, const struct archive_timeline *t,
+                         struct archive_base *base_out, struct dkv_error *err);
+/* The latest time in the names of its objects, in seconds since 1970. */
+uint64_t archive_last_upload_s(const struct archive_timeline *t);
+
 /* Finds the timeline that a recovery takes: that of the newest claim or, in an archive of 0.4, the
  * one whose end no other continues. DKV_ENOENT: there is none. DKV_EINVAL: there are several, which
  * `err` lists, and `timeline_out` is one of them. After other errors it is NULL. */

@@ -28,21 +28,20 @@ static void set_candidate(struct choice *c, const struct archive_timeline *t, bo
     c->is_candidate[t - c->catalogue->timelines] = is_candidate;
 }
 
-/* All bases of a timeline name the same parent, so an unreadable one is passed over. */
-static int get_any_base(struct choice *c, const struct archive_timeline *t,
-                        struct archive_base *base_out, struct dkv_error *err)
+int archive_get_any_base(struct archive_bucket *bucket, const struct archive_timeline *t,
+                         struct archive_base *base_out, struct dkv_error *err)
 {
     int status = DKV_ENOENT;
 
     for (size_t i = t->bases_count; i > 0 && archive_is_unreadable(status); i--)
-        status = archive_get_base(c->bucket, &t->bases[i - 1].name, base_out, err);
+        status = archive_get_base(bucket, &t->bases[i - 1].name, base_out, err);
     return status;
 }
 
 /* --- without claims --- */
 
 /* A nonce begins with the time, and `bases` points to a timeline's first object of any kind. */
-static uint64_t last_upload_s(const struct archive_timeline *t)
+uint64_t archive_last_upload_s(const struct archive_timeline *t)
 {
     uint64_t nonce = 0;
 
@@ -55,10 +54,11 @@ static uint64_t last_upload_s(const struct archive_timeline *t)
 static void drop_older(struct choice *c, const struct archive_timeline *child)
 {
     const struct archive_catalogue *all = c->catalogue;
-    uint64_t began_s = child->bases->name.nonce >> 32, ended_s = last_upload_s(child);
+    uint64_t began_s = child->bases->name.nonce >> 32, ended_s = archive_last_upload_s(child);
 
     for (size_t i = 0; i < all->timelines_count; i++) {
-        uint64_t other_s = c->is_candidate[i] ? last_upload_s(&all->timelines[i]) : UINT64_MAX;
+        uint64_t other_s =
+            c->is_candidate[i] ? archive_last_upload_s(&all->timelines[i]) : UINT64_MAX;
 
         if (other_s <= began_s && other_s < ended_s)
             c->is_candidate[i] = false;
@@ -71,7 +71,7 @@ static int drop_parent(struct choice *c, const struct archive_timeline *child,
 {
     const struct archive_timeline *parent;
     struct archive_base base, parent_base;
-    int status = get_any_base(c, child, &base, err);
+    int status = archive_get_any_base(c->bucket, child, &base, err);
     uint64_t end_us = 0;
 
     if (archive_is_unreadable(status) && child->bases_count > 0)
@@ -86,11 +86,11 @@ static int drop_parent(struct choice *c, const struct archive_timeline *child,
             set_candidate(c, parent, false);
         return DKV_OK;
     }
-    status = get_any_base(c, parent, &parent_base, err);
+    status = archive_get_any_base(c->bucket, parent, &parent_base, err);
     if (status == DKV_OK)
         status = archive_chain_time(c->bucket, parent, &parent_base, &end_us, err);
     if (archive_is_unreadable(status))
-        end_us = last_upload_s(parent) * 1000000;
+        end_us = archive_last_upload_s(parent) * 1000000;
     else if (status != DKV_OK)
         return status;
     if (end_us <= base.began_us)
@@ -154,7 +154,8 @@ static int follow_unclaimed(struct choice *c, const struct archive_timeline **ow
     for (size_t i = 0; i < all->timelines_count; i++) {
         const struct archive_timeline *t = &all->timelines[i];
         struct archive_base base;
-        int status = has_claim(all, t, false) ? DKV_ENOENT : get_any_base(c, t, &base, err);
+        int status =
+            has_claim(all, t, false) ? DKV_ENOENT : archive_get_any_base(c->bucket, t, &base, err);
 
         if (status != DKV_OK && !archive_is_unreadable(status))
             return status;
@@ -181,7 +182,7 @@ static int follow_claim(struct choice *c, const struct archive_name *claim, stru
     status = follow_unclaimed(c, &owner, err);
     if (status != DKV_OK || all->timelines_count == 1 || has_claim(all, owner, true))
         return status;
-    status = get_any_base(c, owner, &base, err);
+    status = archive_get_any_base(c->bucket, owner, &base, err);
     if (status != DKV_OK)
         return archive_is_unreadable(status) ? DKV_OK : status;
     /* The parent has uploaded beside its child, and no takeover has said which of them counts. */

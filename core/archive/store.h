@@ -40,7 +40,7 @@ struct archive_store_ops {
     /* A missing object is no error. */
     int (*remove)(struct archive_store *store, const char *name, struct dkv_error *err);
     /* Optional. Begins to fetch these objects for later gets, and does not block. It discards what
-     * was fetched for other names, and so does each put, list and remove. */
+     * was fetched for other names. */
     void (*read_ahead)(struct archive_store *store, const struct archive_read_ahead *next);
 };
 

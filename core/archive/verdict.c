@@ -362,6 +362,7 @@ void archive_verdict_end(struct archive_verdict *v)
 {
     struct archive_plan *p = &v->plan;
 
+    archive_read_ahead(&p->bucket, NULL, 0);
     archive_catalogue_fini(&p->catalogue);
     buf_fini(&p->bucket.object);
     *p = (struct archive_plan){.bucket = p->bucket};

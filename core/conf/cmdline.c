@@ -32,6 +32,8 @@ enum {
     FLAG_ARCHIVE_CHECK,
     FLAG_FULL,
     FLAG_ARCHIVE_LIST,
+    FLAG_ARCHIVE_PRUNE,
+    FLAG_YES,
     FLAG_ARCHIVE_EXTRACT,
     FLAG_REVISION,
     FLAG_TIME,
@@ -81,13 +83,16 @@ static const struct flag FLAGS[] = {
      "let --archive-check also extract, and compare the digest"},
     {"archive-list", FLAG_ARCHIVE_LIST, NULL, no_argument,
      "print the timelines of the archive, with their revisions, times and gaps"},
+    {"archive-prune", FLAG_ARCHIVE_PRUNE, NULL, no_argument,
+     "show the timelines of the archive that no recovery needs"},
+    {"yes", FLAG_YES, NULL, no_argument, "let --archive-prune remove them"},
     {"archive-extract", FLAG_ARCHIVE_EXTRACT, "FILE", required_argument,
      "write the newest state in the archive to the backup FILE"},
     {"revision", FLAG_REVISION, "N", required_argument, "extract the state at revision N"},
     {"time", FLAG_TIME, "TIME", required_argument,
      "extract the state at TIME, such as 2026-12-24T18:00:00Z"},
     {"timeline", FLAG_TIMELINE, "IDENTITY", required_argument,
-     "list or extract the timeline of this cluster identity"},
+     "list, prune or extract the timeline of this cluster identity"},
     {"help", 'h', NULL, no_argument, "print this text"},
     {"version", 'V', NULL, no_argument, "print the version"},
 };
@@ -165,8 +170,8 @@ static int set_action(struct cmdline *cmdline, enum cmdline_action action, const
     if (cmdline->action != CMDLINE_RUN && cmdline->action != action) {
         fputs("dkvd: only one of --check-config, --print-sample-config, --dump-config, "
               "--check-recovery, --recover-alone, --plugin-help, --health, --make-token, "
-              "--archive-check, --archive-list, --archive-extract, --setup, --help and "
-              "--version at a time\n",
+              "--archive-check, --archive-list, --archive-prune, --archive-extract, --setup, "
+              "--help and --version at a time\n",
               to);
         return EXIT_CODE_USAGE;
     }
@@ -216,6 +221,8 @@ static int take_action(struct cmdline *cmdline, int letter, const char *argument
         return set_action(cmdline, CMDLINE_ARCHIVE_CHECK, NULL, to);
     case FLAG_ARCHIVE_LIST:
         return set_action(cmdline, CMDLINE_ARCHIVE_LIST, NULL, to);
+    case FLAG_ARCHIVE_PRUNE:
+        return set_action(cmdline, CMDLINE_ARCHIVE_PRUNE, NULL, to);
     case FLAG_ARCHIVE_EXTRACT:
         return set_action(cmdline, CMDLINE_ARCHIVE_EXTRACT, argument, to);
     case 'h':
@@ -239,6 +246,9 @@ static int take_flag(struct cmdline *cmdline, int letter, const char *argument, 
         return EXIT_CODE_OK;
     case FLAG_FULL:
         cmdline->is_full = true;
+        return EXIT_CODE_OK;
+    case FLAG_YES:
+        cmdline->is_confirmed = true;
         return EXIT_CODE_OK;
     case FLAG_REVISION:
         cmdline->revision = argument;
@@ -324,7 +334,8 @@ static int parse_flags(int argc, char **argv, const struct option *options, stru
 
 static int check_archive_flags(const struct cmdline *c, FILE *to)
 {
-    bool extracts = c->action == CMDLINE_ARCHIVE_EXTRACT;
+    bool extracts = c->action == CMDLINE_ARCHIVE_EXTRACT,
+         prunes = c->action == CMDLINE_ARCHIVE_PRUNE;
 
     if (c->revision != NULL && c->time != NULL)
         fputs("dkvd: give either --revision or --time\n", to);
@@ -332,8 +343,10 @@ static int check_archive_flags(const struct cmdline *c, FILE *to)
         fputs("dkvd: --revision and --time need --archive-extract\n", to);
     else if (c->is_full && c->action != CMDLINE_ARCHIVE_CHECK)
         fputs("dkvd: --full needs --archive-check\n", to);
-    else if (c->timeline != NULL && !extracts && c->action != CMDLINE_ARCHIVE_LIST)
-        fputs("dkvd: --timeline needs --archive-list or --archive-extract\n", to);
+    else if (c->is_confirmed && !prunes)
+        fputs("dkvd: --yes needs --archive-prune\n", to);
+    else if (c->timeline != NULL && !extracts && !prunes && c->action != CMDLINE_ARCHIVE_LIST)
+        fputs("dkvd: --timeline needs --archive-list, --archive-prune or --archive-extract\n", to);
     else
         return EXIT_CODE_OK;
     return EXIT_CODE_USAGE;

@@ -21,6 +21,7 @@ enum cmdline_action {
     CMDLINE_HEALTH,
     CMDLINE_ARCHIVE_CHECK,
     CMDLINE_ARCHIVE_LIST,
+    CMDLINE_ARCHIVE_PRUNE,
     CMDLINE_ARCHIVE_EXTRACT, /* argument: the file */
     CMDLINE_SETUP,           /* argument: the bundle */
     CMDLINE_MAKE_TOKEN       /* argument: the file, or NULL */
@@ -32,6 +33,7 @@ struct cmdline {
     const char *config;                     /* NULL: not given */
     const char *revision, *time, *timeline; /* of the archive; NULL: not given */
     const char *root;                       /* of --setup; NULL: not given */
+    bool is_confirmed;                      /* of --archive-prune */
     bool any_host, keep_data;
     bool is_full; /* of --archive-check */
     bool dev;

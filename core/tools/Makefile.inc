@@ -3,6 +3,7 @@ libdkvcore_a_SOURCES += \
     core/tools/archive_check.h \
     core/tools/archive_extract.c \
     core/tools/archive_list.c \
+    core/tools/archive_prune.c \
     core/tools/archive_read.h \
     core/tools/check_config.c \
     core/tools/check_config.h \

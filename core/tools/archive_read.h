@@ -1,13 +1,18 @@
-/* dkvd --archive-list and --archive-extract. They read the bucket of archive.url, and need neither
- * a node nor its data. The texts are those of the command line, or NULL. Each returns an exit code. */
+/* dkvd --archive-list, --archive-prune and --archive-extract. They work on the bucket of
+ * archive.url, and need neither a node nor its data. The texts are those of the command line, or
+ * NULL. Each returns an exit code. */
 #ifndef TOOLS_ARCHIVE_READ_H
 #define TOOLS_ARCHIVE_READ_H
 
 struct archive_id;
+#include <stdbool.h>
+
 struct conf;
 struct dkv_error;
 
 int archive_list_main(struct conf *conf, const char *timeline);
+/* Without `is_confirmed` it only prints what it would remove. */
+int archive_prune_main(struct conf *conf, const char *timeline, bool is_confirmed);
 int archive_extract_main(struct conf *conf, const char *file, const char *revision,
                          const char *time, const char *timeline);
 

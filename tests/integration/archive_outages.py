@@ -13,7 +13,7 @@ from buckets import (KEY, OTHER_KEY, Archive, Proxy, Request, Server, assert_no_
                      flush, new_directory, new_file, refusal, replace_file, run)
 from nodes import Cluster, Tap, equal, tests_of, wait_for
 
-DATA, DAMAGE, CONFIG = 65, 70, 78
+DATA, DAMAGE, CONFIG, PERMISSION = 65, 70, 78, 77
 IS_FULL = bool(os.environ.get("TEST_FULL"))
 
 
@@ -231,6 +231,52 @@ def test_a_copy_archives_nothing_until_it_takes_over(_):
     with one_node(archive) as cluster:
         expect(archive.dkvd("--archive-check", "--set", f"node.data_dir={cluster.nodes[0].path}"), DATA, "takeover")
     expect(Archive().dkvd("--archive-check", restore="required"), DAMAGE, "the archive is empty")
+
+
+def test_pruning_keeps_what_a_recovery_needs_and_may_be_interrupted(server):
+    proxy, output, timelines = Proxy(server), new_directory() / "backup", []
+    archive = Archive(proxy)
+
+    def listed():
+        return set(re.findall(r"^timeline (\w+)", archive.dkvd("--archive-list")[1], re.M))
+
+    def prune(*flags, **keys):
+        return archive.dkvd("--archive-prune", *flags, **{"retain": "1s", **keys})
+
+    def found():
+        return one_node(archive, restore="if-present", interval="1h")
+
+    for key in "ab":
+        with found() as cluster:
+            cluster.nodes[0].put(key, "value")
+            flush(cluster.nodes[0])
+        timelines += listed() - set(timelines)
+    with found() as cluster:
+        node = cluster.nodes[0]
+        latest, = listed() - set(timelines)
+        wait_for(lambda: node.put("c", "value") or flush(node) and prune()[1].count("objects") == 2)
+        expect(prune(), 0, f"keep   {latest}", *(f"remove {timeline}" for timeline in timelines), "add --yes")
+        for retain in "7d", "0s":
+            expect(prune("--yes", retain=retain), 0, "nothing to remove")
+        expect(prune("--yes", restore="required", restore_from=f"{archive['url']}/{timelines[0]}"), 0,
+               "restore_from names it", "continues it", "nothing to remove")
+        expect(prune("--yes", "--timeline", latest), CONFIG, "a recovery takes it")
+        expect(prune("--yes", "--timeline", timelines[1]), CONFIG, "continues it")
+        expect(prune("--yes", "--timeline", "f" * 32), DATA, "no such timeline")
+    proxy.fault = lambda request: f"{latest}/log/" in request.path and (200, {}, b"damaged")
+    expect(prune("--yes"), DAMAGE, "nothing is removed")
+    equal(listed(), {latest, *timelines})
+
+    def allow_one_delete(request):
+        if request.command == "DELETE":
+            proxy.fault = lambda later: later.command == "DELETE" and refusal(403, "AccessDenied")
+
+    while listed() != {latest}:
+        assert timelines[1] in listed()
+        proxy.fault = allow_one_delete
+        assert prune("--yes")[0] in (0, PERMISSION)
+        assert proxy.fault is not allow_one_delete
+        expect(archive.dkvd("--archive-extract", output), 0, " 3 keys", latest)
 
 
 def founding_error(node):

@@ -47,6 +47,16 @@ def unpack(sample):
     return archive
 
 
+def test_a_parent_is_pruned_once_its_child_is_old_enough(sample):
+    archive = unpack(sample)
+    with found(archive, "required") as cluster:
+        node = cluster.nodes[0]
+        wait_for(lambda: node.put("plain", "newer") or flush(node) and
+                 archive.dkvd("--archive-prune", retain="1s")[1].count("objects") == 2)
+    expect(archive.dkvd("--archive-prune", "--yes", retain="1s"), 0, "removed 2 of 3")
+    expect(archive.dkvd("--archive-extract", new_directory() / "backup"), 0, " keys")
+
+
 def test_the_listed_revisions_and_times_are_extracted(sample):
     archive, file = unpack(sample), new_directory() / "backup"
     listing = expect(archive.dkvd("--archive-list"), 0, "(latest)")

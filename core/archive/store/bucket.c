@@ -131,13 +131,11 @@ static int get_object(struct archive_store *store, const char *name, struct buf 
     return status == DKV_OK ? finish_get(b, b->threads[MAIN], name, to, err) : status;
 }
 
-/* Takes call->object.  What was read ahead could be out of date afterwards. */
+/* Takes call->object. */
 static int run_call(struct bucket *b, struct io_call *call, struct dkv_error *err)
 {
-    int status;
+    int status = io_thread_begin(b->threads[MAIN], call, err);
 
-    read_ahead(&b->store, &(struct archive_read_ahead){0});
-    status = io_thread_begin(b->threads[MAIN], call, err);
     if (status == DKV_OK)
         status = io_thread_wait(b->threads[MAIN], &call->object, err);
     buf_fini(&call->object);

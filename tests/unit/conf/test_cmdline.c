@@ -131,8 +131,8 @@ static void test_two_commands_at_once_are_refused(void **state)
     expect_usage(*state, "--help", "--check-config",
                  "dkvd: only one of --check-config, --print-sample-config, --dump-config, "
                  "--check-recovery, --recover-alone, --plugin-help, --health, --make-token, "
-                 "--archive-check, --archive-list, --archive-extract, --setup, --help "
-                 "and --version at a time\n");
+                 "--archive-check, --archive-list, --archive-prune, --archive-extract, "
+                 "--setup, --help and --version at a time\n");
 }
 
 int main(void)
