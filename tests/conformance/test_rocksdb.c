@@ -389,7 +389,7 @@ static void cache_size_bounds_the_indexes_of_long_keys(void **state)
     static char key[4096 + 1];
 
     (void)state;
-    options.cache_size = 1 << 20;
+    options.cache_size = 2 << 20;
     options.write_buffer = 32 << 20;
     reopen();
     for (unsigned number = 0; number < 1000; number++) {

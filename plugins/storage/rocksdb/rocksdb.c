@@ -11,6 +11,8 @@ enum {
     WRITE_BUFFER_MIN = 64 << 10,
     /* A compaction writes up to 16 buffers, and that has to fit into the headroom of reserve.c. */
     WRITE_BUFFERS_PER_DISK = 256,
+    /* With less, nearly every batch would wait for a flush, and every get for an index. */
+    MEMORY_BYTES_MIN = 2 << 20,
     /* A block stays in the cache only if it fits into a shard. */
     CACHE_SHARD_BYTES_MIN = 8 << 20,
     CACHE_SHARD_BITS_MAX = 6,
@@ -71,8 +73,8 @@ static int open_content(struct store *store, bool is_anew, struct dkv_error *err
         return status;
     buffer_max = MAX(store->reserve.disk_bytes / WRITE_BUFFERS_PER_DISK, WRITE_BUFFER_MIN);
     store->options.write_buffer = MIN(store->options.write_buffer, buffer_max);
-    buffer_max = MAX(store->options.cache_size / MEMTABLE_SHARE, WRITE_BUFFER_MIN);
-    store->memtable_bytes = MIN(store->options.write_buffer, buffer_max);
+    store->memtable_bytes =
+        MIN(store->options.write_buffer, store->options.cache_size / MEMTABLE_SHARE);
     store_size_cache(store, 0);
     if (is_anew)
         status = folder_set_aside(&store->folder, err);
@@ -154,9 +156,10 @@ static int store_open(const struct dkv_store_args *args, struct dkv_store **stor
     limits(options, &store->base.key_max, &store->base.value_max);
     store->host = args->host;
     store->options = *options;
+    store->options.cache_size = MAX(options->cache_size, (uint64_t)MEMORY_BYTES_MIN);
     store->folder = (struct folder){.path = options->path, .host = args->host, .fd = -1};
     store->reserve.fd = -1;
-    store->cache = create_cache(options->cache_size);
+    store->cache = create_cache(store->options.cache_size);
     pthread_mutex_init(&store->lock, NULL);
     pthread_mutex_init(&store->write_lock, NULL);
 
