@@ -103,21 +103,27 @@ static void on_written(struct request *request)
     service__finish(container_of(request, struct service_op, write.head), request->status);
 }
 
-static void propose(struct service_op *op, const struct kv_command *command)
+void service__propose(struct service_op *op, struct blob *command)
 {
     struct service_backend *backend = op->service->backend;
 
-    op->write = (struct request_write){.head = {.kind = REQUEST_WRITE,
-                                                .tokens_revision = op->tokens_revision,
-                                                .done = on_written}};
-    op->write.command = kv_command_encode(command);
-    if (op->write.command != NULL && kv_key_is_own(command->key) &&
-        kv_tokens_need_version_4(command->value))
-        kv_command_require_version_4(op->write.command);
-    if (op->write.command == NULL)
+    dkv_assert(op->is_write);
+    op->write = (struct request_write){
+        .head = {.kind = REQUEST_WRITE, .tokens_revision = op->tokens_revision, .done = on_written},
+        .command = command};
+    if (command == NULL)
         service__finish(op, DKV_ENOMEM);
     else
         backend->ops->ask(backend, &op->write.head);
+}
+
+static void propose(struct service_op *op, const struct kv_command *command)
+{
+    struct blob *encoded = kv_command_encode(command);
+
+    if (encoded != NULL && kv_key_is_own(command->key) && kv_tokens_need_version_4(command->value))
+        kv_command_require_version_4(encoded);
+    service__propose(op, encoded);
 }
 
 void service_write(struct service_op *op, const struct kv_command *command, service_done_fn *done)

@@ -80,6 +80,11 @@ struct service_past {
     struct buf value; /* of the record */
 };
 
+/* The service's own, for service__loop. */
+struct service_loop {
+    bool is_running, is_due;
+};
+
 struct service_op {
     struct service *service;
     /* The front end sets this before the first operation if the request may change something. */

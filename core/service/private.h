@@ -90,6 +90,12 @@ static inline void service__note_shown(struct service_op *op, uint64_t revision)
 }
 
 void service__succeed(struct service_op *op);
+/* For a row of operations, which may end before their functions return and must not nest.  step()
+ * starts the next one, whose done() calls this again, or returns false if there is none.  True is
+ * returned once, to the call that has seen that. */
+bool service__loop(struct service_loop *loop, bool (*step)(struct service_loop *loop));
+/* Takes the command, which is NULL if memory was out, for an operation that has begun. */
+void service__propose(struct service_op *op, struct blob *command);
 /* Runs proceed() in a later turn, or fails the operation as service_defer says. */
 void service__defer(struct service_op *op, void (*proceed)(struct service_op *op));
 /* Runs proceed() when the local state is new enough, or fails the operation. */

@@ -79,6 +79,22 @@ void service__succeed(struct service_op *op)
     service__finish(op, DKV_OK);
 }
 
+bool service__loop(struct service_loop *loop, bool (*step)(struct service_loop *loop))
+{
+    bool goes_on = true;
+
+    loop->is_due = true;
+    if (loop->is_running)
+        return false;
+    loop->is_running = true;
+    while (goes_on && loop->is_due) {
+        loop->is_due = false;
+        goes_on = step(loop);
+    }
+    loop->is_running = false;
+    return !goes_on;
+}
+
 /* --- turns --- */
 
 void service__defer(struct service_op *op, void (*proceed)(struct service_op *op))

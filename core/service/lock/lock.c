@@ -211,32 +211,15 @@ static void on_key(struct service_op *op, int status)
     }
 }
 
-static int check_owner(const struct service_lock *lock)
-{
-    struct service_op *op = lock->watch.op;
-    struct dkv_slice key = {lock->lease_key, sizeof(lock->lease_key)};
-    struct kv_lease lease;
-    int status = service_refresh_caller(op);
-
-    if (status == DKV_OK)
-        status = kv_lease_decode(key, op->record->value, &lease);
-    if (status != DKV_OK)
-        return status;
-    /* The transaction has checked the keys of such a lease. */
-    if (lease_share_covers(op, lease.owner))
-        return DKV_OK;
-    return kv_lease_allows(lease.owner, service_caller_name(op), service_is_admin_of_all(op))
-               ? DKV_OK
-               : SERVICE_ENOT_OWNER;
-}
-
 static void on_lease(struct service_op *op, int status)
 {
     struct service_lock *lock = lock_of(op);
+    struct kv_lease lease;
 
     if (status == DKV_OK)
-        status = check_owner(lock);
-    if (status != DKV_OK)
+        status = lease_share_judge(op, op->key, op->record, &lease);
+    /* The transaction has checked the keys of a lease that users share. */
+    if (status != DKV_OK && status != DKV_PENDING)
         finish(lock, status == DKV_ENOENT ? SERVICE_ENO_LEASE : status);
     else if (kv_result_outcome(&lock->txn.result) == KV_OUTCOME_ELSE)
         service_read_key(op, lock->key, 0, on_key);

@@ -16,7 +16,8 @@ struct lease_share {
     struct buf ids; /* of uint64_t, sorted; the last is being checked */
     enum access_right right;
     int status;
-    bool has_barrier, is_looping, overrides_owner;
+    bool has_barrier, overrides_owner;
+    struct service_loop loop;
     struct service_range range;
     uint8_t own_key[KV_LEASE_KEY_BYTES];
 };
@@ -26,7 +27,7 @@ bool lease_share_applies(const struct service_op *op)
     return service_caller_user(op) != NULL && !service_is_admin_of_all(op);
 }
 
-bool lease_share_covers(struct service_op *op, struct dkv_slice owner)
+static bool depends_on_keys(struct service_op *op, struct dkv_slice owner)
 {
     const size_t prefix_len = strlen(ACCESS_USER_PREFIX);
 
@@ -36,6 +37,22 @@ bool lease_share_covers(struct service_op *op, struct dkv_slice owner)
         return false;
     return owner.len == 0 ||
            (owner.len >= prefix_len && memcmp(owner.data, ACCESS_USER_PREFIX, prefix_len) == 0);
+}
+
+int lease_share_judge(struct service_op *op, struct dkv_slice key, const struct kv_record *record,
+                      struct kv_lease *lease_out)
+{
+    int status = service_refresh_caller(op);
+
+    if (status != DKV_OK)
+        return status;
+    if (kv_lease_decode(key, record->value, lease_out) != DKV_OK)
+        return DKV_ECORRUPT;
+    if (depends_on_keys(op, lease_out->owner))
+        return DKV_PENDING;
+    return kv_lease_allows(lease_out->owner, service_caller_name(op), service_is_admin_of_all(op))
+               ? DKV_OK
+               : SERVICE_ENOT_OWNER;
 }
 
 static uint64_t last_id(const struct lease_share *s)
@@ -49,18 +66,20 @@ static uint64_t last_id(const struct lease_share *s)
 
 static void on_record(struct service_op *op, int status);
 
-/* A read may end before its function returns, and thousands of them must not nest. */
+static bool read_next(struct service_loop *loop)
+{
+    struct lease_share *s = container_of(loop, struct lease_share, loop);
+
+    if (s->status != DKV_OK || s->ids.len == 0)
+        return false;
+    service_read_key(s->op, kv_lease_key(s->own_key, last_id(s)), 0, on_record);
+    return true;
+}
+
 static void go_on(struct lease_share *s)
 {
-    if (s->is_looping)
+    if (!service__loop(&s->loop, read_next))
         return;
-    while (s->status == DKV_OK && s->ids.len > 0) {
-        s->is_looping = true;
-        service_read_key(s->op, kv_lease_key(s->own_key, last_id(s)), 0, on_record);
-        s->is_looping = false;
-        if (s->op->done != NULL)
-            return;
-    }
     s->op->compound = s->outer;
     s->done(s->op, s->status);
 }
@@ -116,31 +135,14 @@ static void on_barrier(struct service_op *op, int status)
     go_on(s);
 }
 
-/* DKV_PENDING: the keys decide. */
-static int judge_owner(struct lease_share *s)
-{
-    struct dkv_slice key = {s->own_key, sizeof(s->own_key)};
-    int status = service_refresh_caller(s->op);
-    struct kv_lease lease;
-
-    if (status != DKV_OK)
-        return status;
-    if (kv_lease_decode(key, s->op->record->value, &lease) != DKV_OK)
-        return DKV_ECORRUPT;
-    if (lease_share_covers(s->op, lease.owner))
-        return DKV_PENDING;
-    return kv_lease_allows(lease.owner, service_caller_name(s->op), service_is_admin_of_all(s->op))
-               ? DKV_OK
-               : SERVICE_ENOT_OWNER;
-}
-
 /* The caller's own lease needs no barrier, and the state machine reports a missing one. */
 static void on_record(struct service_op *op, int status)
 {
     struct lease_share *s = op->compound;
+    struct kv_lease lease;
 
     if (status == DKV_OK)
-        status = judge_owner(s);
+        status = lease_share_judge(op, op->key, op->record, &lease);
     if (!s->has_barrier &&
         (status == DKV_PENDING || status == DKV_ENOENT || status == SERVICE_ENOT_OWNER)) {
         service_barrier(op, on_barrier);

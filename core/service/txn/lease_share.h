@@ -13,8 +13,11 @@ struct lease_share;
 
 /* Whether the caller is such a user. */
 bool lease_share_applies(const struct service_op *op);
-/* Whether the caller's use of a lease with this owner depends on its keys. */
-bool lease_share_covers(struct service_op *op, struct dkv_slice owner);
+/* Whether the caller, of any kind, may use the lease with this record, by the newest tokens.
+ * DKV_OK, SERVICE_ENOT_OWNER, and DKV_PENDING if its keys decide; these three give the lease.
+ * Otherwise DKV_ECORRUPT, or a refusal of the caller. */
+int lease_share_judge(struct service_op *op, struct dkv_slice key, const struct kv_record *record,
+                      struct kv_lease *lease_out);
 
 /* After a barrier: checks the right on the keys of one lease, or with id 0 of all leases. */
 void lease_share_check_keys(struct service_op *op, struct lease_share **share, uint64_t id,

@@ -71,14 +71,12 @@ static int take_record(struct service_lease *lease, struct dkv_slice key,
 
     if (status != DKV_OK)
         return status;
-    if (kv_lease_decode(key, record->value, &stored) != DKV_OK)
-        return DKV_ECORRUPT;
-    if (lock_lease_is_internal(&stored))
-        return SERVICE_ENOT_OWNER;
-    lease->is_shared = lease_share_covers(op, stored.owner);
-    lease->is_foreign = lease->is_shared || !kv_lease_allows(stored.owner, service_caller_name(op),
-                                                             service_is_admin_of_all(op));
-    if (lease->is_foreign && !lease->is_public)
+    status = lease_share_judge(op, key, record, &stored);
+    lease->is_shared = status == DKV_PENDING;
+    lease->is_foreign = lease->is_shared || status == SERVICE_ENOT_OWNER;
+    if (status != DKV_OK && !lease->is_foreign)
+        return status;
+    if (lock_lease_is_internal(&stored) || (lease->is_foreign && !lease->is_public))
         return SERVICE_ENOT_OWNER;
     buf_reset(&lease->owner);
     buf_add(&lease->owner, stored.owner.data, stored.owner.len);
@@ -102,8 +100,7 @@ static int take_read(struct service_lease *lease, int status)
 {
     if (status != DKV_OK)
         return status == DKV_ENOENT ? SERVICE_ENO_LEASE : status;
-    return take_record(lease, (struct dkv_slice){lease->own_key, sizeof(lease->own_key)},
-                       lease->op->record);
+    return take_record(lease, lease->op->key, lease->op->record);
 }
 
 /* For the done() of a barrier.  False: the operation has failed. */
@@ -189,8 +186,7 @@ static void on_keys_checked(struct service_op *op, int status)
         lease->renewals[lease->checked++].status = status;
     else
         lease->status = status;
-    if (!lease->is_checking)
-        check_owners(lease);
+    check_owners(lease);
 }
 
 /* An owner never changes, so the local record may allow a renewal.  To refuse one takes a barrier,
@@ -211,25 +207,26 @@ static void on_owner_read(struct service_op *op, int status)
         lease->status = DKV_PENDING;
     else
         lease->renewals[lease->checked++].status = status;
-    if (!lease->is_checking)
-        check_owners(lease);
+    check_owners(lease);
 }
 
-/* A read may end before its function returns, and thousands of them must not nest. */
+static bool read_next_owner(struct service_loop *loop)
+{
+    struct service_lease *lease = container_of(loop, struct service_lease, loop);
+
+    while (lease->checked < lease->renewal_count && lease->renewals[lease->checked].id == 0)
+        lease->checked++;
+    if (lease->status != DKV_OK || lease->checked == lease->renewal_count)
+        return false;
+    lease->id = lease->renewals[lease->checked].id;
+    read_record(lease, on_owner_read);
+    return true;
+}
+
 static void check_owners(struct service_lease *lease)
 {
-    while (lease->status == DKV_OK && lease->checked < lease->renewal_count) {
-        lease->id = lease->renewals[lease->checked].id;
-        if (lease->id == 0) {
-            lease->checked++;
-            continue;
-        }
-        lease->is_checking = true;
-        read_record(lease, on_owner_read);
-        lease->is_checking = false;
-        if (lease->op->done != NULL)
-            return;
-    }
+    if (!service__loop(&lease->loop, read_next_owner))
+        return;
     if (lease->status == DKV_PENDING)
         service_await_readable(lease->op, SERVICE_LINEARIZABLE, on_owners_readable);
     else if (lease->status != DKV_OK)

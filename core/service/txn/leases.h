@@ -49,13 +49,13 @@ struct service_lease {
     struct service_renewal renewal; /* for service_lease_renew */
     struct service_renewal *renewals;
     size_t renewal_count, checked, unanswered;
-    bool has_barrier; /* since the renewals were asked for */
-    bool is_checking; /* A read of an owner has been started, and its function has not returned. */
+    bool has_barrier;         /* since the renewals were asked for */
+    struct service_loop loop; /* over their owners */
     struct service_range range;
     uint8_t own_key[KV_LEASE_KEY_BYTES];
     uint64_t clock_ms; /* of the barrier */
     uint64_t count;
-    bool is_shared;  /* See lease_share_covers. */
+    bool is_shared;  /* Its keys decide whether the caller may use it. */
     bool is_foreign; /* The caller neither owns the lease nor has admin on all keys. */
     int status;      /* that has ended the range, or the reads of owners */
 };

@@ -15,28 +15,10 @@ static void finish(struct service_txn *t, int status)
     done(t->op, status);
 }
 
-/* --- proposals --- */
-
-static void on_proposed(struct request *request)
-{
-    service__finish(container_of(request, struct service_op, write.head), request->status);
-}
-
-/* Takes the command, which is NULL if memory was out. */
 static void propose(struct service_op *op, struct blob *command, service_done_fn *done)
 {
-    struct service_backend *backend = op->service->backend;
-
-    dkv_assert(op->is_write);
     service__begin(op, done);
-    op->write = (struct request_write){.head = {.kind = REQUEST_WRITE,
-                                                .tokens_revision = op->tokens_revision,
-                                                .done = on_proposed},
-                                       .command = command};
-    if (command == NULL)
-        service__finish(op, DKV_ENOMEM);
-    else
-        backend->ops->ask(backend, &op->write.head);
+    service__propose(op, command);
 }
 
 static int status_of(const struct kv_result *result)

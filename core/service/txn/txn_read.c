@@ -29,9 +29,9 @@ struct txn_reader {
     struct kv_effects effects;
     struct budget budget;
     size_t page_bytes, shown_bytes;
-    size_t held_bytes;             /* its share of service.txn_reader_bytes */
-    int status;                    /* After an error the visitor hears no more. */
-    bool is_starting, has_fetched; /* A read may end before its function returns. */
+    size_t held_bytes; /* its share of service.txn_reader_bytes */
+    int status;        /* After an error the visitor hears no more. */
+    struct service_loop loop;
 };
 
 /* --- the visitor of the run --- */
@@ -139,9 +139,7 @@ static void on_fetched(struct service_op *op, int status)
     struct txn_reader *r = reader_of(op);
 
     r->status = txn_source_fetched(&r->source, status);
-    r->has_fetched = true;
-    if (!r->is_starting)
-        advance(r);
+    advance(r);
 }
 
 /* The step after the count meets an error again. */
@@ -153,17 +151,19 @@ static void on_count_progress(struct service_op *op)
 static void on_turn(struct service_op *op, int status)
 {
     reader_of(op)->status = status;
+    reader_of(op)->budget.spent = 0;
     advance(reader_of(op));
 }
 
-/* False: the read goes on, and calls advance() at its end. */
-static bool fetch(struct txn_reader *r)
+static bool step_and_fetch(struct service_loop *loop)
 {
-    r->is_starting = true;
-    r->has_fetched = false;
+    struct txn_reader *r = container_of(loop, struct txn_reader, loop);
+
+    r->status = step(r);
+    if (r->status != DKV_PENDING)
+        return false;
     txn_source_fetch(&r->source, on_fetched);
-    r->is_starting = false;
-    return r->has_fetched;
+    return true;
 }
 
 static void advance(struct txn_reader *r)
@@ -172,11 +172,9 @@ static void advance(struct txn_reader *r)
     service_done_fn *done = r->done;
     int status;
 
-    r->budget.spent = 0;
-    while ((status = step(r)) == DKV_PENDING) {
-        if (!fetch(r))
-            return;
-    }
+    if (!service__loop(&r->loop, step_and_fetch))
+        return;
+    status = r->status;
     if (status == KV_EYIELD) {
         service_fill_turn(r->service);
         service_defer(op, on_turn);
