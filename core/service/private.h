@@ -98,6 +98,8 @@ bool service__loop(struct service_loop *loop, bool (*step)(struct service_loop *
 void service__propose(struct service_op *op, struct blob *command);
 /* Runs proceed() in a later turn, or fails the operation as service_defer says. */
 void service__defer(struct service_op *op, void (*proceed)(struct service_op *op));
+/* As service_defer, but it asks for no turn before the next sweep. */
+void service__pause(struct service_op *op, service_done_fn *done);
 /* Runs proceed() when the local state is new enough, or fails the operation. */
 void service__when_readable(struct service_op *op, enum service_consistency consistency,
                             void (*proceed)(struct service_op *op));
@@ -108,7 +110,8 @@ void service__when_at(struct service_op *op, uint64_t revision,
 bool service__sweep_waits(struct service *service);
 void service__cancel_waits(struct service *service);
 /* Repeats the checks after a wait, if the tokens have changed.  That refuses a revoked token even
- * if this node had not heard of the revocation when the request came. */
+ * if this node had not heard of the revocation when the request came.  A read that shows more than
+ * the revision of its barrier calls it again, or it could show what was written after one. */
 int service__reauthorize(struct service_op *op);
 
 /* Replaces the table of tokens, on the condition that it still is the one of service_tokens.

@@ -113,6 +113,14 @@ void service_defer(struct service_op *op, service_done_fn *done)
     service__defer(op, service__succeed);
 }
 
+void service__pause(struct service_op *op, service_done_fn *done)
+{
+    service__begin(op, done);
+    op->proceed = service__succeed;
+    list_push(&op->service->deferred, &op->link);
+    op->service->backend->sweep_wanted(op->service->backend);
+}
+
 void service_fill_turn(struct service *service)
 {
     service->turn_bytes = SERVICE_TURN_BYTES_MAX;

@@ -12,7 +12,7 @@
 #include "service/auth/rights.h"
 
 /* A node that lacks a change for this long refuses tokens, and the leader refuses its writes. */
-enum { SPREAD_MAX_US = 500 * 1000 };
+enum { SPREAD_MAX_US = 500 * 1000, QUICK_QUESTIONS_MAX = 32 };
 
 /* --- reading --- */
 
@@ -58,7 +58,8 @@ static bool have_all_applied(const struct cluster_view *view, uint64_t index)
 
 static void on_applied(struct service_op *op, int status);
 
-/* The change is done, so from here on a failure only ends the wait.  Barriers pace the questions. */
+/* The change is done, so from here on a failure only ends the wait.  Barriers pace the questions,
+ * but take no time on a leader with lease reads, whose loop would spin. */
 static void on_described(struct service_op *op, int status)
 {
     struct service_edit *e = op->compound;
@@ -66,8 +67,10 @@ static void on_described(struct service_op *op, int status)
     if (status != DKV_OK || have_all_applied(&e->cluster.request.view, e->index) ||
         service__now_us(op->service) >= e->deadline_us || op->service->is_draining)
         e->done(op, DKV_OK);
-    else
+    else if (++e->questions < QUICK_QUESTIONS_MAX)
         service_barrier(op, on_applied);
+    else
+        service__pause(op, on_applied);
 }
 
 static void on_applied(struct service_op *op, int status)

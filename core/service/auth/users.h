@@ -38,12 +38,13 @@ struct service_edit {
     struct access_verifier verifier;
     struct service_cluster cluster;
     bool is_audited;
+    unsigned questions; /* about what the other nodes have applied */
     uint64_t index, deadline_us;
 };
 
 /* Needs admin on all keys, or for a token on those of its old and new rules.  Sets op->is_write and
  * edit.now_s.  With DKV_OK the change is in force on every node that follows the leader, and the
- * leader refuses the writes of the others. */
+ * leader refuses the writes of the others within a second. */
 void service_edit_users(struct service_op *op, struct service_edit *edit, service_done_fn *done);
 
 /* As of the last check or refresh on this thread, and valid until the next one. */

@@ -98,6 +98,8 @@ bool service_sweep(struct service *service)
     bool has_jobs = history_jobs_sweep(service);
 
     passwords__sweep(service);
+    if (!list_is_empty(&service->deferred))
+        service->backend->turn_wanted(service->backend);
     if (now_us > most_us) {
         refuse_older(&service->gets, now_us - most_us);
         refuse_older(&service->lists, now_us - most_us);
