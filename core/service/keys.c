@@ -22,11 +22,15 @@ static void on_found(struct kv_get *get, const struct kv_record *record)
     service__note_shown(op, record->revision);
     op->service->turn_bytes += record->value.len;
     op->record = record;
-    service__finish(op, DKV_OK);
+    service__finish(op, service__reauthorize(op));
 }
 
 static void end_without_record(struct service_op *op, int status)
 {
+    int refusal = status == DKV_OK || status == DKV_ENOENT ? service__reauthorize(op) : DKV_OK;
+
+    if (refusal != DKV_OK)
+        status = refusal;
     if (status == DKV_OK && op->past.is_ahead) {
         reads_get_visible(op);
         return;

@@ -115,13 +115,17 @@ static void count_again(struct service_campaign *c)
     service_defer(c->watch.op, verify);
 }
 
+/* A count has no watch, which would have noticed a revocation. */
 static void win(struct service_campaign *c)
 {
+    const struct kv_range keys = candidates(c);
+    int status = has_client(c) ? service_watch_authorize(&c->watch, &keys) : SERVICE_EGONE;
+
     service_watch_cancel(&c->watch);
-    if (has_client(c))
+    if (status == DKV_OK)
         finish(c, DKV_OK);
     else
-        fail(c, SERVICE_EGONE);
+        fail(c, status);
 }
 
 /* One transaction may delete a key and create it again. */

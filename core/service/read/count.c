@@ -15,6 +15,8 @@ static void on_done(struct service_op *op, int status)
     struct service_count *count = count_of(op);
 
     service_unpin(op);
+    if (status == DKV_OK && count->revision == 0)
+        status = service__reauthorize(op);
     if (status == DKV_OK) {
         service__note_shown(op, count->newest);
         if (count->revision == 0)

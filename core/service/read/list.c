@@ -111,6 +111,8 @@ static void on_range_done(struct service_op *op, int status)
         list->range.has_more = true;
         status = DKV_OK;
     }
+    if (status == DKV_OK && list->restarts > 0)
+        status = service__reauthorize(op);
     service_unpin(op);
     list->has_more = list->range.has_more;
     list->last = common_prefix_of(list, reads_slice(&list->range.after));
