@@ -12,6 +12,9 @@ libdkvtest_a_SOURCES = tests/lib/env_test.c tests/lib/env_test.h \
     tests/sim/model.c tests/sim/model.h tests/sim/model_check.c tests/sim/model_txn.c \
     tests/sim/archives.c tests/sim/archives.h tests/sim/bucket_mem.c tests/sim/bucket_mem.h \
     tests/sim/restore_clients.c tests/sim/txn_clients.c tests/sim/window.c \
+    tests/sim/judged.h tests/sim/service/actors.c tests/sim/service/actors.h \
+    tests/sim/service/admin.c tests/sim/service/changes.c tests/sim/service/changes.h \
+    tests/sim/service/holders.c tests/sim/service/readers.c tests/sim/service/watchers.c \
     tests/sim/undo_log.c tests/sim/undo_log.h \
     tests/sim/faults.c tests/sim/partitions.c tests/sim/losses.c tests/sim/members.c \
     tests/sim/endpoint.c tests/sim/endpoint.h \

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "history/reader.h"
 #include "raft/core.h"
 #include "replica/client/state.h"
 #include "wal/internal.h"
@@ -204,7 +205,7 @@ static void check_files(struct node *n)
 {
     unsigned open = fs_mem_open_files(n->host->fs);
 
-    if (open > 8 + core_of(n)->peers_count)
+    if (open > 8 + core_of(n)->peers_count + (n->host->has_service ? HISTORY_READER_FILES : 0))
         world_fail(n->world, n->number, "D3-20: %u files are open", open);
 }
 

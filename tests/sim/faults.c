@@ -193,6 +193,9 @@ void faults_heal(struct world *w)
         n->full_until_us = n->full_store_until_us = n->away_until_us = n->no_sync_until_us =
             w->now_us;
         greeting_heal(n);
+        /* The clients of the service need the upgrade. */
+        if (w->actors != NULL && node_is_up(n) && n->host->entry_version < KV_COMMAND_VERSION)
+            node_end(n, END_STOP, FS_MEM_KEEP_ALL, 0);
         if (!node_is_up(n))
             n->starts_us = w->now_us;
         for (int lane = 0; lane < LANES; lane++) {

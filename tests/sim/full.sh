@@ -45,6 +45,7 @@ run heavy 5 10
 run light 25 10
 run long 1780 60
 run history 10 2
+run service 10 3
 # shellcheck disable=SC2046
 set -- $(add_up all "$work"/*)
 row "$@"

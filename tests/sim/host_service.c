@@ -250,6 +250,8 @@ static void sweep(struct host_service *s)
 
 void host_service_turn(struct host_service *s)
 {
+    if (s->hooks.holds_turns)
+        return;
     release_requests(s);
     while (!s->hooks.holds_reads && host_service_complete_read(s))
         continue;
@@ -268,6 +270,8 @@ uint64_t host_service_deadline_us(const struct host_service *s)
 {
     const struct host_hooks *hooks = &s->hooks;
 
+    if (hooks->holds_turns)
+        return UINT64_MAX;
     if (s->wants_turn || (!hooks->holds_requests && !list_is_empty(&s->held)) ||
         (!hooks->holds_answers && !list_is_empty(&s->answers)) ||
         (!hooks->holds_reads && !list_is_empty(&s->reads)) ||
@@ -357,8 +361,8 @@ void host_service_close(struct host_service *s)
 {
     struct list *link;
 
-    service_drain(s->service);
     s->is_stopping = true;
+    service_drain(s->service);
     release_requests(s);
     replica_cancel(s->host->replica);
     s->hash = NULL;

@@ -34,6 +34,7 @@ struct host_hooks {
     bool holds_answers;    /* They are carried out, and wait in `answers`. */
     bool holds_reads;      /* The storage answers the service's gets and scans with DKV_PENDING. */
     bool holds_jobs;       /* Reads of the history's files and password hashes wait. */
+    bool holds_turns;      /* The service gets none, as on a worker that stalls. */
     int read_status;       /* Unless it is DKV_OK, the service's gets and scans fail with it. */
     int64_t wall_offset_s; /* The wall clock is the host's clock plus this. */
 };

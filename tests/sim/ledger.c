@@ -11,6 +11,7 @@
 #include "base/codec.h"
 #include "base/mem.h"
 #include "model.h"
+#include "service/changes.h"
 
 #define REFUSED UINT64_MAX
 
@@ -137,6 +138,8 @@ static void apply_restores(struct world *w, uint32_t node)
             change(&l->keys[key], l->applied, restored_has_key(content, key) ? content->put : 0,
                    content->key_revision);
         model_restore(w, content);
+        if (w->key_changes != NULL)
+            changes_restore(w, content);
         w->totals.restores++;
     }
 }
@@ -183,7 +186,7 @@ static const struct version *newest(const struct key *key)
     return key->count == 0 ? NULL : &key->versions[key->count - 1];
 }
 
-static void note_put(struct world *w, uint32_t node, uint64_t put, raft_index index)
+void ledger_note_put(struct world *w, uint32_t node, uint64_t put, raft_index index)
 {
     struct ledger *l = w->ledger;
 
@@ -212,11 +215,16 @@ static struct kv_result judge(struct world *w, uint32_t node, const struct raft_
     struct kv_command c;
     struct key *key;
     uint64_t own = ledger_revision_of(w, e->index), revision, put = 0;
+    struct kv_result recorded = {0};
 
+    if (w->key_changes != NULL)
+        recorded = changes_apply(w, node, e);
     if (e->type != RAFT_ENTRY_DATA)
         return (struct kv_result){KV_OUTCOME_NONE, 0};
     if (kv_command_decode(e->data, e->len, &c) != DKV_OK)
         world_fail(w, node, "I-3: entry %llu is no command", (unsigned long long)e->index);
+    if (w->key_changes != NULL && changes_is_from_service(&c))
+        return recorded;
     if (model_judges(&c))
         return model_apply(w, node, &c, own);
     key = find_key(w, c.key);
@@ -224,7 +232,7 @@ static struct kv_result judge(struct world *w, uint32_t node, const struct raft_
     revision = now == NULL ? 0 : now->revision;
     if (c.op == KV_OP_PUT) {
         put = get_u64(c.value.data);
-        note_put(w, node, put, e->index);
+        ledger_note_put(w, node, put, e->index);
     }
     if (!holds(&c, revision))
         return (struct kv_result){KV_OUTCOME_CONDITION, revision};

@@ -16,7 +16,7 @@ static const char usage[] =
     "Runs clusters of replicas in virtual time and checks what dkv promises after every event.\n"
     "\n"
     "  --profile NAME  what the plans of seeds are like: light, swarm, heavy, members, long,\n"
-    "                  archive, history, clusters [swarm]\n"
+    "                  archive, history, service, clusters [swarm]\n"
     "  --minutes N     simulated, before everything heals [10]\n"
     "  --jobs N        runs at a time [1]\n"
     "  --stop          begins no more runs when one has failed\n"
@@ -37,6 +37,8 @@ struct options {
 
 static struct {
     uint64_t runs, failed, events, writes, reads, elections, changes, faults, seconds;
+    uint64_t judged[JUDGED_COUNT];
+    bool has_service;
     double cpu_s;
 } totals;
 
@@ -73,6 +75,9 @@ static void report(struct run *run, struct plan *plan, const struct options *o)
         totals.faults += run->faults;
         totals.seconds += plan->settings.seconds;
         totals.cpu_s += run->cpu_s;
+        totals.has_service = totals.has_service || plan->settings.service_clients != 0;
+        for (int i = 0; i < JUDGED_COUNT; i++)
+            totals.judged[i] += run->judged[i];
     }
     (void)fflush(stdout);
     run_close(run);
@@ -205,6 +210,9 @@ int main(int argc, char **argv)
         return 64;
     if (totals.runs == 0)
         return 0;
+    for (int i = 0; i < JUDGED_COUNT && totals.has_service; i++)
+        printf("%s %s %" PRIu64 "%s", i == 0 ? "judged:" : ",", judged_name(i), totals.judged[i],
+               i == JUDGED_COUNT - 1 ? "\n" : "");
     printf("%" PRIu64 " runs, %" PRIu64 " failed: %" PRIu64 " simulated s in %.1f s of CPU",
            totals.runs, totals.failed, totals.seconds, totals.cpu_s);
     if (totals.cpu_s > 0)

@@ -76,6 +76,7 @@ static const struct profile profiles[] = {
     {"long", 0, 0, 0, 0, true, true, 120000, false},
     {"archive", 0, 0, 0, 0, true, false, 0, false},
     {"history", 0, 0, 0, 0, true, true, 0, false},
+    {"service", 0, 0, 0, 0, true, false, 0, false},
     {"clusters", 0, 0, 0, 0, true, false, 0, true},
 };
 
@@ -356,6 +357,21 @@ static void add_history(struct rng *rng, struct plan *plan)
     }
 }
 
+/* The other clients only make events for the watches, and press on the limits. */
+static void add_service(struct rng *rng, struct plan *plan)
+{
+    struct plan_settings *s = &plan->settings;
+
+    if (rng_below(rng, 2) == 0)
+        add_history(rng, plan);
+    s->txn_percent = 30;
+    s->clients = between(rng, 1, 3);
+    s->nodes = s->nodes > 5 ? 3 : s->nodes;
+    s->nodes_max = s->nodes + 2;
+    s->service_clients = 12;
+    s->service_delays = rng_below(rng, 3) != 0;
+}
+
 /* The first election, the proposal of the identity and its confirmation take milliseconds. */
 static void add_early_crashes(struct rng *rng, struct plan *plan, uint64_t at_us)
 {
@@ -468,6 +484,8 @@ bool plan_make(struct plan *plan_out, const char *name, uint64_t seed, uint64_t 
     }
     if (strcmp(name, "history") == 0)
         add_history(&rng, plan_out);
+    if (strcmp(name, "service") == 0)
+        add_service(&rng, plan_out);
     /* TICK and EXPIRE add entries, so clients ask less often and a run costs the same. */
     if (plan_out->settings.txn_percent != 0)
         plan_out->settings.think_us += plan_out->settings.think_us / 2;

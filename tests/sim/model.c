@@ -132,13 +132,21 @@ static void end_lease(struct step *s, uint64_t id)
     }
 }
 
+/* The leases and receipts of the service have ids far above the numbers of requests. */
+static bool is_known(const struct world *w, uint64_t number)
+{
+    dkv_assert(number < w->model->requests_count || w->key_changes != NULL);
+    return number < w->model->requests_count;
+}
+
 static void expire(struct step *s, const struct kv_timer *named)
 {
     struct model *m = s->world->model;
     uint64_t number = get_u64(named->id);
     struct model_timer *timer;
 
-    dkv_assert(number < m->requests_count);
+    if (!is_known(s->world, number))
+        return;
     timer =
         named->kind == KV_TIMER_LEASE ? &m->requests[number].lease : &m->requests[number].receipt;
     if (!timer->exists || timer->deadline_ms >= m->clock_ms)
@@ -278,8 +286,10 @@ static struct kv_result apply(struct step *s, const struct kv_command *command)
         m->clock_ms += kv_tick_elapsed_ms(command);
         m->ticked_us = s->world->now_us;
     }
-    for (size_t i = 0; command->op == KV_OP_RENEW && kv_renew_at(command, i, &renewal); i++)
-        renew(m, &renewal);
+    for (size_t i = 0; command->op == KV_OP_RENEW && kv_renew_at(command, i, &renewal); i++) {
+        if (is_known(s->world, renewal.lease))
+            renew(m, &renewal);
+    }
     for (size_t i = 0; command->op == KV_OP_EXPIRE && kv_expire_at(command, i, &timer); i++)
         expire(s, &timer);
     return (struct kv_result){KV_OUTCOME_SUCCEEDED, s->after.revision};

@@ -48,7 +48,8 @@ void model_check_node(struct node *n, const struct kv_state *state)
         model_check_key(n, "L-3: the storage differs", key, kv_state_revision(state),
                         model_read_stored(n, key, &record) ? &record : NULL);
     if (state->clock_ms != m->clock_ms || state->compacted != m->compacted ||
-        state->leases != m->leases || state->receipts != m->receipts)
+        (n->world->key_changes == NULL &&
+         (state->leases != m->leases || state->receipts != m->receipts)))
         world_fail(n->world, n->number,
                    "L-3: after entry %llu clock, compacted, leases and receipts are %llu, %llu, "
                    "%llu and %llu; the log says %llu, %llu, %llu and %llu",
@@ -65,6 +66,7 @@ void model_check_end(struct world *w)
     if (m->leases != 0 || m->receipts != 0)
         world_fail(w, 0, "L-2: %llu leases and %llu receipts never end", U(m->leases),
                    U(m->receipts));
-    if (m->ticked_us + IDLE_US > w->now_us)
+    /* The receipts of the service last longer. */
+    if (m->ticked_us + (w->key_changes == NULL ? IDLE_US : IDLE_US / 3) > w->now_us)
         world_fail(w, 0, "L-2: the clock ticks, and there is no deadline");
 }

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "clusters.h"
 #include "endpoint.h"
+#include "service/changes.h"
 #include "undo_log.h"
 
 enum {
@@ -141,8 +142,10 @@ void node_turn(struct node *n)
     if (has_stopped(n))
         return;
     check_turn(n);
-    if (n->host->serving.service != NULL)
-        host_service_turn(&n->host->serving);
+    if (n->host->serving.service == NULL)
+        return;
+    actors_delay(n);
+    host_service_turn(&n->host->serving);
 }
 
 static void turn(struct node *n)
@@ -171,6 +174,7 @@ static void work(struct host *h, struct apply_job *job)
     raft_index had = n->host->store->index;
 
     n->may_differ = n->may_differ || h->will_diverge;
+    changes_prepare(n);
     host_work(h, job);
     if (world_has_clusters(n->world) && job->kind == APPLY_ENTRIES && job->status == DKV_OK)
         histories_apply(n, &job->batch);
@@ -255,8 +259,10 @@ struct replica_config node_config(const struct node *n, uint64_t log_bytes)
     c.members_count = n->members_count > 0 ? n->members_count : s->nodes;
     c.lease_reads = (s->leases >> n->number & 1) != 0;
     c.check_interval_us = 1000 * s->check_ms;
-    if (s->txn_percent != 0 && s->seed % 8 == 2)
-        c.limits.deadlines_max = 6;
+    if (s->service_clients != 0 && s->seed % 2 == 0)
+        c.etcd_url = "http://127.0.0.1:2";
+    if (world_has_few_deadlines(w))
+        c.limits.deadlines_max = 6 + s->service_clients;
     if (s->txn_percent != 0 && s->seed % 2 == 1)
         c.first_segment_bytes = c.segment_bytes / 2;
     c.file_chunk_bytes = (uint32_t)s->file_chunk_bytes;
@@ -305,6 +311,7 @@ void node_start(struct node *n)
         return;
     }
     endpoint_open(n);
+    actors_configure(n);
     w->totals.starts++;
     undo_log_check_start(n);
     n->turn_us = w->now_us;
@@ -392,6 +399,7 @@ struct node *node_new(struct world *w, uint32_t number)
     n->host->owner = n;
     if (w->plan->settings.txn_percent != 0)
         n->host->window_bytes = (size_t)4096 << 2 * (number % 3);
+    n->host->has_service = n->host->asks_for_tokens = w->plan->settings.service_clients != 0;
     n->host->history_bytes = w->plan->settings.history_bytes;
     host_plant_bug(n->host, (enum host_sabotage)w->plan->settings.bug);
     return n;

@@ -122,6 +122,8 @@ static const struct setting settings[] = {
     SETTING(bug, 0),
     SETTING(tls, 0),
     SETTING(archive, 0),
+    SETTING(service_clients, 0),
+    SETTING(service_delays, 0),
 };
 enum { SETTINGS_COUNT = sizeof(settings) / sizeof(settings[0]) };
 

@@ -36,8 +36,10 @@ struct plan_settings {
     uint64_t archive;   /* the leader uploads to a bucket that has faults of its own */
     uint64_t bug;       /* enum host_sabotage, which must be found */
 
-    uint64_t history_bytes; /* of the history's files on each node; 0: it has none */
-    uint64_t whole_history; /* in the end each node must have all that is not compacted */
+    uint64_t history_bytes;   /* of the history's files on each node; 0: it has none */
+    uint64_t service_clients; /* besides their admin; they need txn_percent */
+    uint64_t service_delays;  /* its requests, answers, reads and jobs wait by chance */
+    uint64_t whole_history;   /* in the end each node must have all that is not compacted */
 };
 
 /* What can happen, in groups that faults.c tells apart by their first and last. */

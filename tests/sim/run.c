@@ -48,6 +48,8 @@ void run_here(const struct plan *plan, bool is_verbose)
            w->totals.refused, w->totals.starts, w->totals.snapshots, w->totals.renewals,
            w->totals.expired, w->totals.replays, w->totals.watched, w->totals.past_reads,
            w->totals.restores, w->totals.file_reads);
+    for (int i = 0; i < JUDGED_COUNT && w->actors != NULL; i++)
+        printf("judged: %s %" PRIu64 "\n", judged_name(i), w->judged[i]);
     world_close(w);
     log_capture(NULL, NULL);
 }
@@ -81,8 +83,20 @@ size_t run_wait(const struct run *runs, size_t count)
     return 0;
 }
 
+static void read_judged(struct run *run, const char *text)
+{
+    for (int i = 0; i < JUDGED_COUNT; i++) {
+        size_t len = strlen(judged_name(i));
+
+        if (strncmp(text, judged_name(i), len) == 0 && text[len] == ' ')
+            run->judged[i] = strtoull(text + len, NULL, 10);
+    }
+}
+
 static void read_line(struct run *run, const char *line)
 {
+    if (strncmp(line, "judged: ", 8) == 0)
+        read_judged(run, line + 8);
     if (strncmp(line, "violation: ", 11) == 0)
         (void)snprintf(run->what, sizeof(run->what), "%.*s", (int)strcspn(line + 11, "\n"),
                        line + 11);

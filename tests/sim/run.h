@@ -5,6 +5,7 @@
 
 #include <sys/types.h>
 
+#include "judged.h"
 #include "plan.h"
 
 struct run {
@@ -15,6 +16,7 @@ struct run {
     bool has_failed;
     char what[400]; /* the violation, or how the process ended */
     uint64_t trace, events, writes, reads, elections, changes, faults;
+    uint64_t judged[JUDGED_COUNT];
     double cpu_s;
 };
 

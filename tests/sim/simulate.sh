@@ -1,6 +1,6 @@
 #!/bin/sh
 # Whole clusters in virtual time: the plans of errors that were found, then plans out of seeds.  See
-# tests/sim/README.md.  DKV_SIM_RUNS=N: so many seeds.
+# tests/sim/README.md.  DKV_SIM_RUNS=N scales the numbers of seeds.
 #
 # order: first
 set -u
@@ -14,6 +14,7 @@ if grep -q '^#define DKV_SANITIZED' "${DKV_BUILDDIR:-.}/config.h"; then
     runs=${DKV_SIM_RUNS:-8}
     minutes=2
 fi
+swarms=$((runs - runs / 8))
 n=0
 
 # check NAME COMMAND...: the last line of its output, or many if it fails
@@ -38,7 +39,16 @@ fails() {
 
 # Every event, but not how long it took.
 trace() {
-    "$sim" --trace --minutes 1 --seed 7 | sed 's/ cpu .*//'
+    "$sim" --trace --profile service --minutes 1 --seed 7 | sed 's/ cpu .*//'
+}
+
+# A check that has judged nothing proves nothing.  A few seeds may miss the rare cases.
+judges_the_service() {
+    said=$("$sim" --jobs "$jobs" --profile service --minutes 1 --seeds "1..$(((runs + 3) / 4))") ||
+        { printf '%s\n' "$said" && return 1; }
+    counts=$(printf '%s\n' "$said" | grep '^judged: ')
+    echo "$counts"
+    [ "$runs" -lt 40 ] || ! printf '%s\n' "$counts" | grep -Eq ' 0(,|$)'
 }
 
 is_the_same_twice() {
@@ -48,7 +58,8 @@ is_the_same_twice() {
 for plan in "$srcdir"/tests/sim/regress/*.plan; do
     [ ! -f "$plan" ] || check "$(basename "$plan")" "$sim" --plan "$plan"
 done
-check "$runs seeds keep what is promised" "$sim" --jobs "$jobs" --minutes "$minutes" --seeds "1..$runs"
+check "$swarms seeds keep what is promised" "$sim" --jobs "$jobs" --minutes "$minutes" --seeds "1..$swarms"
+check "so does the service, for watches, locks, elections, transactions and rights" judges_the_service
 check "so do runs that are mostly calm" "$sim" --jobs "$jobs" --profile long --minutes "$minutes" --seeds 1..4
 check "after two clusters have met, at most one acknowledges" \
     "$sim" --jobs "$jobs" --profile clusters --minutes 2 --seeds "1..$(((runs + 1) / 2))"

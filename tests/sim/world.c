@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "clusters.h"
 #include "model.h"
+#include "service/changes.h"
 #include "undo_log.h"
 
 #define SETTLE_US ((uint64_t)30 * 1000 * 1000)
@@ -135,6 +136,9 @@ static void carry_out(struct world *w, struct event *event)
     case EVENT_MEMBERS:
         members_look(w);
         break;
+    case EVENT_ACTOR:
+        actors_act(w, event->from);
+        break;
     }
 }
 
@@ -182,7 +186,7 @@ static void run_until(struct world *w, uint64_t end_us, bool (*is_over)(struct w
 
 static bool is_settled(struct world *w)
 {
-    return clients_are_quiet(w) && members_are_calm(w) && check_is_settled(w);
+    return clients_are_quiet(w) && actors_are_done(w) && members_are_calm(w) && check_is_settled(w);
 }
 
 static void expect(struct world *w, bool is_so, const char *what)
@@ -204,9 +208,12 @@ static void settle(struct world *w)
     clients_burst(w, SETTLE_US / 2);
     run_until(w, healed_us + SETTLE_US / 2, NULL);
     clients_stop(w);
+    actors_stop(w);
     run_until(w, healed_us + SETTLE_US, is_settled);
     if (losses_need_operator(w))
         return;
+    if (check_is_settled(w))
+        actors_check_done(w);
     expect(w, is_settled(w), "the cluster has not settled in 30 seconds");
     expect(w, w->totals.writes + w->totals.reads > answers || w->plan->settings.clients == 0,
            "no client was served");
@@ -218,6 +225,7 @@ static void settle(struct world *w)
     run_until(w, w->now_us + 2 * SETTLE_US, NULL);
     expect(w, restore_clients_are_answered(w), "a restore has no answer");
     greeting_check_end(w);
+    actors_check_end(w);
     model_check_end(w);
     archives_check_end(w);
     undo_log_check_end(w);
@@ -244,6 +252,7 @@ void world_follow_plan(struct world *w)
     for (uint32_t i = 0; i < w->plan->settings.nodes; i++)
         node_start(w->nodes[i]);
     clients_new(w);
+    actors_new(w);
     push_item(w, 0);
     run_until(w, w->plan->settings.seconds * 1000000, NULL);
     if (world_has_clusters(w))
@@ -263,6 +272,8 @@ struct world *world_open(const struct plan *plan, bool is_verbose)
     w->now_us = 1000;
     rng_init(&w->rng, plan->settings.seed);
     ledger_new(w);
+    if (plan->settings.service_clients != 0)
+        changes_open(w);
     model_new(w);
     past_new(w);
     dkv_assert(plan->settings.nodes > 0 && plan->settings.nodes <= NODES_MAX);
@@ -288,6 +299,8 @@ void world_close(struct world *w)
     }
     if (w->clients != NULL)
         clients_free(w);
+    actors_free(w);
+    changes_close(w);
     archives_free(w);
     members_free(w);
     restore_clients_free(w);

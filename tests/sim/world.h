@@ -10,6 +10,7 @@
 
 #include "base/rng.h"
 #include "host.h"
+#include "judged.h"
 #include "plan.h"
 
 #define NEVER UINT64_MAX
@@ -113,7 +114,8 @@ enum event_kind {
     EVENT_FLAP,
     EVENT_ITEM,
     EVENT_NODE,
-    EVENT_MEMBERS
+    EVENT_MEMBERS,
+    EVENT_ACTOR
 };
 
 struct event {
@@ -171,6 +173,8 @@ struct world {
     struct model *model;
     struct past *past;
     struct clients *clients;
+    struct actors *actors;           /* NULL unless the plan has clients of the service */
+    struct changes *key_changes;     /* likewise */
     struct restore_client *restores; /* a list */
     struct change *changes[CHANGES_MAX];
     uint32_t changes_count;
@@ -179,6 +183,7 @@ struct world {
         uint64_t faults, changes, elections, starts, snapshots, writes, reads, unknown, refused;
         uint64_t renewals, expired, replays, watched, past_reads, file_reads, restores;
     } totals;
+    uint64_t judged[JUDGED_COUNT];
 };
 
 /* Borrows the plan.  No node runs yet. */
@@ -202,6 +207,12 @@ static inline bool world_checks(const struct world *w, enum check_group group)
 static inline uint64_t world_chance(struct world *w, uint64_t bound)
 {
     return bound == 0 ? 0 : rng_below(&w->rng, bound);
+}
+
+/* Its limit of leases and receipts is often reached. */
+static inline bool world_has_few_deadlines(const struct world *w)
+{
+    return w->plan->settings.txn_percent != 0 && w->plan->settings.seed % 8 == 2;
 }
 
 /* node.c */
@@ -270,6 +281,17 @@ void clients_check_content(struct node *n);    /* every key, against the history
 void clients_stop(struct world *w);            /* no new operations */
 bool clients_are_quiet(const struct world *w); /* and none is open */
 
+/* service/actors.c; these do nothing unless the plan has clients of the service */
+void actors_new(struct world *w);
+void actors_free(struct world *w);
+void actors_act(struct world *w, uint32_t number);
+void actors_configure(struct node *n); /* after its start */
+void actors_delay(struct node *n);     /* before each turn of its service */
+void actors_stop(struct world *w); /* each leaves when it has had its turn since the faults ended */
+bool actors_are_done(const struct world *w);
+void actors_check_done(struct world *w);
+void actors_check_end(struct world *w); /* long after that */
+
 /* restore_clients.c */
 /* What a restore leaves. The model's keys have the lowest byte of `put` as their value. */
 struct restored {
@@ -309,6 +331,8 @@ void ledger_apply(struct world *w, struct node *n, const struct kv_batch *batch)
 void ledger_state(struct world *w, struct node *n, const struct kv_state *state);
 /* Every put has a number of its own, which is in its value. */
 uint64_t ledger_new_put(struct world *w);
+/* The entry does it, which no other may. */
+void ledger_note_put(struct world *w, uint32_t node, uint64_t put, raft_index index);
 /* Its client got the answer that it was not done, and will not be. */
 void ledger_refuse(struct world *w, uint32_t node, uint64_t put);
 /* Its client got this revision as the answer.  No entry is the answer to two requests. */
