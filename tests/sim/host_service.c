@@ -76,8 +76,8 @@ static void node_view(struct service_backend *backend, struct node_view *view_ou
 
     replica_node_view(s->host->replica, view_out);
     replica_view_identity(s->host->replica, view_out);
-    if (s->hooks.node_view != NULL)
-        s->hooks.node_view(s->hooks.ctx, view_out);
+    if (s->hooks.view != NULL)
+        *view_out = *s->hooks.view;
 }
 
 static void members(struct service_backend *backend, struct cluster_view *view_out)
@@ -86,7 +86,7 @@ static void members(struct service_backend *backend, struct cluster_view *view_o
 
     replica_members(s->host->replica, view_out);
     if (s->hooks.members != NULL)
-        s->hooks.members(s->hooks.ctx, view_out);
+        *view_out = *s->hooks.members;
 }
 
 /* --- reads of the storage --- */
@@ -114,7 +114,7 @@ static int read_or_hold(struct dkv_reader *reader, struct dkv_read *read, bool i
     struct host_service *s = container_of(reader->store, struct host_service, store);
     struct held_read *held;
 
-    if (!s->hooks.holds_reads)
+    if (!s->hooks.holds_reads && !(is_scan && s->hooks.holds_scans))
         return read_now(s, read, is_scan);
     held = xmalloc(sizeof(*held));
     *held = (struct held_read){.read = read, .is_scan = is_scan};
@@ -122,18 +122,30 @@ static int read_or_hold(struct dkv_reader *reader, struct dkv_read *read, bool i
     return DKV_PENDING;
 }
 
-bool host_service_complete_read(struct host_service *s)
+bool host_service_complete_reads(struct host_service *s)
 {
-    struct list *link = list_pop(&s->reads);
-    struct held_read held;
+    bool had_any = !list_is_empty(&s->reads);
 
-    if (link == NULL)
-        return false;
-    held = *container_of(link, struct held_read, link);
-    free(container_of(link, struct held_read, link));
-    held.read->op.done(&held.read->op,
-                       s->is_stopping ? DKV_ECANCELED : read_now(s, held.read, held.is_scan));
-    return true;
+    while (!list_is_empty(&s->reads)) {
+        struct list due;
+
+        list_init(&due);
+        list_splice(&due, &s->reads);
+        for (struct list *at = due.next; at != &due;) {
+            struct held_read *held = container_of(at, struct held_read, link);
+            struct dkv_op *op = &held->read->op;
+
+            at = at->next;
+            op->done(op, s->is_stopping ? DKV_ECANCELED : read_now(s, held->read, held->is_scan));
+            free(held);
+        }
+    }
+    return had_any;
+}
+
+static bool has_due_reads(const struct host_service *s)
+{
+    return !s->hooks.holds_reads && !s->hooks.holds_scans && !list_is_empty(&s->reads);
 }
 
 static int store_get(struct dkv_reader *reader, struct dkv_get *get)
@@ -158,8 +170,7 @@ static int reader_open(struct dkv_store *store, struct event_base *base,
 
 static void reader_close(struct dkv_reader *reader)
 {
-    while (host_service_complete_read(container_of(reader->store, struct host_service, store)))
-        continue;
+    (void)host_service_complete_reads(container_of(reader->store, struct host_service, store));
     free(reader);
 }
 
@@ -197,6 +208,7 @@ static int offload(struct service_backend *backend, struct env_job *job)
     if (of_backend(backend)->is_stopping)
         return DKV_ECANCELED;
     list_push(&of_backend(backend)->jobs, &job->link);
+    of_backend(backend)->offloaded++;
     return DKV_OK;
 }
 
@@ -210,18 +222,28 @@ static bool take_hash(struct service_backend *backend, struct service_hash *hash
     return !s->is_stopping;
 }
 
+bool host_service_run_job(struct host_service *s)
+{
+    struct list *link = list_pop(&s->jobs);
+    struct env_job *job;
+
+    if (link == NULL)
+        return false;
+    job = container_of(link, struct env_job, link);
+    job->work(job);
+    job->done(job);
+    return true;
+}
+
+/* A job that another one starts waits for the next pass. */
 static void run_jobs(struct host_service *s)
 {
     struct service_hash *hash = s->hash;
-    struct list due, *link;
+    const struct list *last = s->jobs.prev;
 
-    list_init(&due);
-    list_splice(&due, &s->jobs);
-    while ((link = list_pop(&due)) != NULL) {
-        struct env_job *job = container_of(link, struct env_job, link);
-
-        job->work(job);
-        job->done(job);
+    for (bool is_done = list_is_empty(&s->jobs); !is_done;) {
+        is_done = s->jobs.next == last;
+        (void)host_service_run_job(s);
     }
     if (hash == NULL)
         return;
@@ -253,8 +275,8 @@ void host_service_turn(struct host_service *s)
     if (s->hooks.holds_turns)
         return;
     release_requests(s);
-    while (!s->hooks.holds_reads && host_service_complete_read(s))
-        continue;
+    if (has_due_reads(s))
+        (void)host_service_complete_reads(s);
     if (!s->hooks.holds_jobs)
         run_jobs(s);
     if (s->sweep_us != 0 && s->sweep_us <= now_us(&s->backend))
@@ -273,8 +295,7 @@ uint64_t host_service_deadline_us(const struct host_service *s)
     if (hooks->holds_turns)
         return UINT64_MAX;
     if (s->wants_turn || (!hooks->holds_requests && !list_is_empty(&s->held)) ||
-        (!hooks->holds_answers && !list_is_empty(&s->answers)) ||
-        (!hooks->holds_reads && !list_is_empty(&s->reads)) ||
+        (!hooks->holds_answers && !list_is_empty(&s->answers)) || has_due_reads(s) ||
         (!hooks->holds_jobs && (s->hash != NULL || !list_is_empty(&s->jobs))))
         return 0;
     return s->sweep_us != 0 ? s->sweep_us : UINT64_MAX;

@@ -25,14 +25,15 @@ struct host_hooks {
     bool (*ask)(void *ctx, struct request *request);
     /* The replica has answered, and the service has not heard it yet.  It may change the answer. */
     void (*answered)(void *ctx, struct request *request);
-    void (*node_view)(void *ctx, struct node_view *view);  /* may change what the service sees */
-    void (*members)(void *ctx, struct cluster_view *view); /* likewise */
+    const struct node_view *view;       /* The service sees it in place of the replica's. */
+    const struct cluster_view *members; /* likewise */
     /* The process ends, and all operations have ended.  Front ends close theirs now. */
     void (*closing)(void *ctx);
 
     bool holds_requests;   /* They wait in `held`. */
     bool holds_answers;    /* They are carried out, and wait in `answers`. */
     bool holds_reads;      /* The storage answers the service's gets and scans with DKV_PENDING. */
+    bool holds_scans;      /* The same for scans alone. */
     bool holds_jobs;       /* Reads of the history's files and password hashes wait. */
     bool holds_turns;      /* The service gets none, as on a worker that stalls. */
     int read_status;       /* Unless it is DKV_OK, the service's gets and scans fail with it. */
@@ -48,15 +49,17 @@ struct host_service {
     atomic_int verdict; /* of the storage, as in kv_reader_open */
     struct host_hooks hooks;
     struct list held, answers;         /* of struct request */
+    struct list reads;                 /* that are held */
     uint64_t asked[REQUEST_FLUSH + 1]; /* by the service, of each kind */
+    uint64_t offloaded;                /* jobs */
+    struct dkv_store store;            /* The service reads the host's storage through it. */
 
     /* The rest is private. */
     struct host *host;
     struct token_sync tokens;
     struct auth_mark mark;
     struct request_origin origin;
-    struct dkv_store store; /* the service's way to the host's storage */
-    struct list reads, jobs;
+    struct list jobs;
     struct service_hash *hash;
     struct rng rng;
     uint64_t sweep_us; /* 0: none is due */
@@ -72,8 +75,10 @@ uint64_t host_service_deadline_us(const struct host_service *s);
 void host_service_forward(struct host_service *s, struct request *request);
 /* The replica never sees it.  The service hears the answer before this returns. */
 void host_service_answer(struct request *request, int status);
-/* Completes the oldest read that is held.  False: there is none. */
-bool host_service_complete_read(struct host_service *s);
+/* Completes the reads that are held, and those that this starts.  False: there is none. */
+bool host_service_complete_reads(struct host_service *s);
+/* Runs the oldest job that is held.  False: there is none. */
+bool host_service_run_job(struct host_service *s);
 
 /* For host.c, in this order. */
 void host_service_prepare(struct host *h, uint64_t seed, struct kv_machine_config *machine,

@@ -1,9 +1,12 @@
 #include "solo.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/mem.h"
+#include "history/history.h"
 #include "kv/command.h"
 
 enum { START_US = 1000 * 1000, STEP_US = 50 * 1000, TURNS_MAX = 1000000 };
@@ -91,6 +94,12 @@ bool solo_turn_service(struct solo *solo)
     return host_service_deadline_us(&solo->host.serving) == 0;
 }
 
+void solo_settle_replica(struct solo *solo)
+{
+    for (int turns = 0; solo_turn_replica(solo); turns++)
+        dkv_assert(turns < TURNS_MAX);
+}
+
 void solo_settle(struct solo *solo)
 {
     bool is_busy = true;
@@ -126,6 +135,9 @@ void solo_init(struct solo *solo, uint64_t seed)
     solo->config.members_count = 1;
     /* No write may wait for time to pass. */
     solo->config.batch_delay_us = 0;
+    /* A fuzz target starts a node for each input, so little of the log is filled ahead. */
+    solo->config.first_segment_bytes = 16 << 10;
+    solo->config.spare_segments = 1;
     host_create(&solo->host, false);
     solo->host.has_service = true;
     solo->host.window_bytes = 16 << 20;
@@ -160,7 +172,49 @@ void solo_fini(struct solo *solo)
     host_fini(&solo->host);
 }
 
+struct node_view *solo_edit_view(struct solo *solo)
+{
+    struct host_service *s = &solo->host.serving;
+
+    if (s->hooks.view == NULL)
+        service_node_view(s->service, &solo->view);
+    s->hooks.view = &solo->view;
+    return &solo->view;
+}
+
 /* --- writes past the service --- */
+
+static void free_proposal(struct request *request)
+{
+    free(container_of(request, struct request_write, head));
+}
+
+void solo_propose(struct solo *solo, struct blob *command)
+{
+    struct request_write *write = xmalloc(sizeof(*write));
+
+    *write = (struct request_write){.head = {.kind = REQUEST_WRITE, .done = free_proposal},
+                                    .command = command};
+    list_init(&write->head.link);
+    replica_ask(solo->host.replica, &write->head);
+}
+
+void solo_fail_batch(struct solo *solo, int status)
+{
+    struct host *h = &solo->host;
+    struct apply_job *job;
+    int applied;
+
+    h->is_storage_slow = true;
+    solo_settle_replica(solo);
+    h->is_storage_slow = false;
+    dkv_assert(!list_is_empty(&h->applies));
+    job = container_of(h->applies.next, struct apply_job, link);
+    dkv_assert(job->kind == APPLY_ENTRIES);
+    h->store->fail_apply = status;
+    applied = kv_machine_apply(h->machine, &job->batch);
+    dkv_assert(applied == status);
+}
 
 static void on_applied(struct request *request)
 {
@@ -174,8 +228,7 @@ struct kv_result solo_apply(struct solo *solo, struct blob *command)
 
     list_init(&write.head.link);
     replica_ask(solo->host.replica, &write.head);
-    while (solo_turn_replica(solo))
-        continue;
+    solo_settle_replica(solo);
     dkv_assert(write.head.done == NULL && write.head.status == DKV_OK);
     return write.result;
 }
@@ -192,4 +245,15 @@ uint64_t solo_put(struct solo *solo, struct dkv_slice key, const char *value)
 uint64_t solo_put_tokens(struct solo *solo, const char *document)
 {
     return solo_put(solo, (struct dkv_slice){KV_KEY_TOKENS, sizeof(KV_KEY_TOKENS) - 1}, document);
+}
+
+void solo_skip_to_base(struct solo *solo)
+{
+    struct history *history = solo->host.history;
+
+    for (uint64_t at = history_visible(history); at < SOLO_BASE_REVISION; at++)
+        solo_propose(solo, kv_command_encode(
+                               &(struct kv_command){.op = KV_OP_DELETE, .key = {"absent", 6}}));
+    solo_settle_replica(solo);
+    dkv_assert(history_visible(history) == SOLO_BASE_REVISION);
 }
