@@ -175,6 +175,11 @@ void service_cancel(struct service *service)
 
 /* --- what the node knows at once --- */
 
+uint64_t service_now_us(const struct service *service)
+{
+    return service__now_us(service);
+}
+
 uint32_t service_key_max(const struct service *service)
 {
     return service->backend->key_max;

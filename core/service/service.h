@@ -44,6 +44,8 @@ uint32_t service_value_max(const struct service *service);
 uint32_t service_txn_list_max(const struct service *service);
 uint32_t service_txn_members_max(const struct service *service);
 
+uint64_t service_now_us(const struct service *service); /* the clock of a watch's deadline */
+
 /* It costs four loads, so that every answer can have it. */
 struct service_header {
     uint64_t cluster_id; /* the low half of the cluster's id */

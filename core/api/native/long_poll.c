@@ -8,7 +8,6 @@
 
 #include "api/rest/params.h"
 #include "api/rest/reply.h"
-#include "base/clock.h"
 #include "base/mem.h"
 #include "service/keys.h"
 #include "service/read/revisions.h"
@@ -128,7 +127,8 @@ static void on_read(struct service_op *op, int status)
 
     if (status != DKV_OK && status != DKV_ENOENT) {
         reply_status(call, status);
-    } else if (!is_no_news(call, record) || clock_now_us() >= poll->scope.deadline_us ||
+    } else if (!is_no_news(call, record) ||
+               service_now_us(op->service) >= poll->scope.deadline_us ||
                http_request_is_half_closed(call->request)) {
         answer(call, record);
     } else {
@@ -146,9 +146,9 @@ void route_long_poll(struct call *call, enum service_consistency consistency)
         return;
     poll = call_new_state(call, sizeof(*poll), NULL);
     poll->watch = (struct service_watch){.op = &call->op, .ops = &poll_ops};
-    poll->scope =
-        (struct service_watch_scope){.keys = {.kind = KV_RANGE_KEY, .key = call_key(call)},
-                                     .deadline_us = clock_now_us() + wait_ms * 1000};
+    poll->scope = (struct service_watch_scope){
+        .keys = {.kind = KV_RANGE_KEY, .key = call_key(call)},
+        .deadline_us = service_now_us(call->op.service) + wait_ms * 1000};
     poll->consistency = consistency;
     service_get(&call->op, call_key(call), consistency, on_read);
 }
