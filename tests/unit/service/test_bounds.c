@@ -1,5 +1,5 @@
 /* The bounds of reads: keys longer than the storage's, and the compacted revision. */
-#include "revisions_world.h"
+#include "reading.h"
 
 enum { STORED_KEY_MAX = 4 };
 
@@ -18,23 +18,19 @@ static int strict_get(struct dkv_reader *reader, struct dkv_get *get)
     return fake_ops->get(reader, get);
 }
 
-static struct dkv_slice text(const char *string)
-{
-    return (struct dkv_slice){string, strlen(string)};
-}
-
 static void fill_strict_store(void)
 {
+    struct dkv_store *store = &world.solo.host.store->base;
     static const char *const keys[] = {"a", "a\xff\xff", "b", "bbb", "c"};
 
-    fake_ops = world.store->base.ops;
+    fake_ops = store->ops;
     strict_ops = *fake_ops;
     strict_ops.scan = strict_scan;
     strict_ops.get = strict_get;
-    world.store->base.ops = &strict_ops;
-    world.store->base.key_max = STORED_KEY_MAX;
+    store->ops = &strict_ops;
+    store->key_max = world.serving->store.key_max = STORED_KEY_MAX;
     for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
-        add_write(KV_OP_PUT, text(keys[i]), text("v"));
+        add_write(KV_OP_PUT, slice_of(keys[i]), slice_of("v"));
     apply(DKV_OK);
 }
 
@@ -50,11 +46,11 @@ static bool count_item(struct service_range *range, struct dkv_slice key,
 static unsigned count_between(const char *first, const char *end)
 {
     begin();
-    client.range = (struct service_range){.keys = {KV_RANGE_BETWEEN, text(first), text(end)},
-                                          .item = count_item};
-    service_read_range(&client.op, &client.range, done);
+    client.range = (struct service_range){
+        .keys = {KV_RANGE_BETWEEN, slice_of(first), slice_of(end)}, .item = count_item};
+    service_read_range(&client.caller.op, &client.range, done);
     assert_int_equal(finish(NULL), DKV_OK);
-    service_op_close(&client.op);
+    service_op_close(&client.caller.op);
     return client.items;
 }
 
@@ -67,15 +63,15 @@ static void test_a_read_gives_the_storage_no_longer_key_than_it_holds(void **sta
     assert_int_equal(count_between("bbaz", "bbba"), 1);
     assert_int_equal(count_between("bbbba", "bbbbz"), 0);
     begin();
-    service_read_key(&client.op, text("bbbb"), 0, done);
+    service_read_key(&client.caller.op, slice_of("bbbb"), 0, done);
     assert_int_equal(finish(NULL), DKV_ENOENT);
-    service_op_close(&client.op);
+    service_op_close(&client.caller.op);
 }
 
 static void test_nor_does_a_transaction(void **state)
 {
     const struct kv_txn_op delete = {.kind = KV_TXN_DELETE,
-                                     .range = {KV_RANGE_BETWEEN, text("bbaz"), text("")}};
+                                     .range = {KV_RANGE_BETWEEN, slice_of("bbaz"), slice_of("")}};
     struct blob *command;
 
     (void)state;
@@ -90,26 +86,16 @@ static void test_nor_does_a_transaction(void **state)
 
 static void test_the_compacted_revision_outlives_a_restart(void **state)
 {
-    struct kv_machine_config config = {.hash_key = {1, 2}, .home = {.cluster_id = {3}}};
-    struct dkv_error err = {0};
-
     (void)state;
     write_numbered(KV_OP_PUT, 0, 3, 1);
-    add_entry(kv_command_encode_compact(2));
+    add_entry(kv_command_encode_compact(SOLO_BASE_REVISION + 2));
     apply(DKV_OK);
-    assert_int_equal(service_compacted_revision(world.service), 2);
-
-    kv_machine_close(&world.machine);
-    history_free(&world.backend.history);
-    world.backend.history = history_new(&(struct history_config){.max_bytes = LIMIT});
-    history_hooks(world.backend.history, &config.history);
-    assert_int_equal(service_compacted_revision(world.service), 0);
-    assert_int_equal(kv_machine_open(&world.store->base, NULL, &config, &world.machine, &err),
-                     DKV_OK);
-    assert_int_equal(service_compacted_revision(world.service), 2);
+    assert_int_equal(service_compacted_revision(world.service), SOLO_BASE_REVISION + 2);
+    solo_stop(&world.solo);
+    assert_int_equal(service_compacted_revision(solo_start(&world.solo)), SOLO_BASE_REVISION + 2);
 }
 
-#define WITH(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
+#define WITH(test) cmocka_unit_test_setup_teardown(test, setup_reading, teardown)
 
 int main(void)
 {

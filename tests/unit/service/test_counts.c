@@ -1,5 +1,5 @@
-/* Counts of ranges against a model, over the real machine, window and files; and what they cost. */
-#include "revisions_world.h"
+/* Counts of ranges against a model, from the window and from files, and what they cost. */
+#include "reading.h"
 
 #include "fs_mem.h"
 #include "history/counts/counts.h"
@@ -14,10 +14,12 @@ static struct fs *fs;
 static struct history_disk *disk;
 static const struct dkv_storage_ops *plain_ops;
 static unsigned scans;
+static struct rng rng;
+static int storage_status; /* with which the next batches end */
 
 static unsigned pick(uint64_t bound)
 {
-    return (unsigned)rng_below(&world.rng, bound);
+    return (unsigned)rng_below(&rng, bound);
 }
 
 static struct dkv_slice name_of(unsigned number)
@@ -27,7 +29,7 @@ static struct dkv_slice name_of(unsigned number)
 
 static uint64_t visible(void)
 {
-    return history_visible(world.backend.history);
+    return history_visible(world.backend->history);
 }
 
 /* --- writing --- */
@@ -35,11 +37,11 @@ static uint64_t visible(void)
 /* Applies the entry that was added last, and gives the model's state after it. */
 static uint16_t *commit(void)
 {
-    assert_true(world.revision < MODEL_REVISIONS);
-    apply(DKV_OK);
+    assert_true(last_revision < MODEL_REVISIONS);
+    apply(storage_status);
     while (disk != NULL && history_disk_is_due(disk))
         (void)history_disk_follow(disk, &(struct history_span){0});
-    return memcpy(model[world.revision], model[world.revision - 1], sizeof(model[0]));
+    return memcpy(model[last_revision], model[last_revision - 1], sizeof(model[0]));
 }
 
 static void write_run(enum kv_txn_op_kind kind, unsigned first, unsigned count, unsigned stride)
@@ -56,7 +58,7 @@ static void write_run(enum kv_txn_op_kind kind, unsigned first, unsigned count, 
     add_entry(command);
     state = commit();
     for (unsigned i = 0; i < count; i++)
-        state[(first + i * stride) % NAMES] = kind == KV_TXN_PUT ? (uint16_t)world.revision : 0;
+        state[(first + i * stride) % NAMES] = kind == KV_TXN_PUT ? (uint16_t)last_revision : 0;
 }
 
 static void write_by_chance(void)
@@ -64,7 +66,7 @@ static void write_by_chance(void)
     unsigned choice = pick(24);
 
     if (choice == 0) {
-        add_lease_op(KV_TXN_GRANT, world.revision);
+        add_lease_op(KV_TXN_GRANT, last_revision);
         (void)commit();
     } else if (choice < 6) {
         unsigned first = pick(NAMES), count = 1 + pick(choice % 2 == 0 ? RUN_MAX : 3);
@@ -76,7 +78,7 @@ static void write_by_chance(void)
 /* As after a snapshot: the history does not hear of these deletes. */
 static void replace_content(void)
 {
-    kv_machine_close_history(world.machine);
+    kv_machine_close_history(world.solo.host.machine);
     write_run(KV_TXN_DELETE, 0, RUN_MAX, 7);
 }
 
@@ -92,12 +94,13 @@ static int begin_test(void **state)
 {
     static struct dkv_storage_ops ops;
 
-    (void)setup(state);
-    plain_ops = world.store->base.ops;
+    (void)setup_reading(state);
+    rng_init(&rng, 1);
+    plain_ops = world.serving->store.ops;
     ops = *plain_ops;
     ops.scan_keys = counting_scan;
-    world.store->base.ops = &ops;
-    history_set_max_bytes(world.backend.history, 8 << 20);
+    world.serving->store.ops = &ops;
+    history_set_max_bytes(world.backend->history, 8 << 20);
     fs = fs_mem_new();
     for (unsigned i = 0; i <= NAMES; i++)
         (void)snprintf(names[i], sizeof(names[i]), "k%04u", i);
@@ -122,10 +125,10 @@ static int run_count(struct service_range_count *count, void (*between)(void))
 
     begin();
     scans = 0;
-    service_read_count(&client.op, count, done);
+    service_read_count(&client.caller.op, count, done);
     status = finish(between);
     service_range_count_fini(count);
-    service_op_close(&client.op);
+    service_op_close(&client.caller.op);
     return status;
 }
 
@@ -175,7 +178,7 @@ static void check_random_counts(unsigned rounds)
         count.keys.end = some_bound();
         if (pick(5) != 0)
             count.revision = pick(3) == 0 ? visible() : oldest + pick(visible() - oldest + 1);
-        world.store->late_scans = pick(2) == 0;
+        world.hooks->holds_scans = pick(2) == 0;
         check_count(count, count.revision != 0 ? write_by_chance : NULL);
     }
 }
@@ -197,12 +200,12 @@ static uint64_t free_bytes(void *ctx)
 
 static void test_counts_from_files_match_the_model(void **state)
 {
-    struct history *history = world.backend.history;
+    struct history *history = world.backend->history;
     struct history_reach reach;
 
     (void)state;
     history_set_max_bytes(history, 256 << 10);
-    kv_machine_close_history(world.machine);
+    kv_machine_close_history(world.solo.host.machine);
     disk = history_disk_open(&(struct history_disk_config){
         .history = history, .fs = fs, .owner = 1, .max_bytes = 64 << 20, .free_bytes = free_bytes});
     replace_content();
@@ -303,15 +306,13 @@ static void test_the_newest_key_before_the_first_count(void **state)
 
 static void test_a_scan_ahead_of_the_visible_revision(void **state)
 {
-    struct kv_history_hooks hooks;
-
     (void)state;
-    world.holds_publish = true;
+    storage_status = DKV_EUNCERTAIN;
     write_run(KV_TXN_DELETE, 0, RUN_MAX, 39);
     check_count(all_at(visible()), NULL);
-    history_hooks(world.backend.history, &hooks);
-    hooks.publish(hooks.ctx, world.revision);
-    check_count(all_at(world.revision), NULL);
+    storage_status = DKV_OK;
+    apply(DKV_OK);
+    check_count(all_at(last_revision), NULL);
 }
 
 static void test_damaged_or_replaced_content_is_not_counted(void **state)
@@ -320,10 +321,10 @@ static void test_damaged_or_replaced_content_is_not_counted(void **state)
 
     (void)state;
     check_count(count, NULL);
-    world.verdict = DKV_ECORRUPT;
+    world.serving->verdict = DKV_ECORRUPT;
     assert_int_equal(run_count(&count, NULL), DKV_ECORRUPT);
-    world.verdict = DKV_OK;
-    kv_machine_close_history(world.machine);
+    world.serving->verdict = DKV_OK;
+    kv_machine_close_history(world.solo.host.machine);
     assert_int_equal(run_count(&count, NULL), SERVICE_EREPLACED);
 }
 

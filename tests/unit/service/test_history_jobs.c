@@ -1,38 +1,21 @@
 /* Resumed watches and pages of changes, whose jobs run only when the test lets them. */
-#include "watch_world.h"
+#include "fixture.h"
 
-#include "base/env.h"
 #include "base/mem.h"
 #include "base/rng.h"
 #include "service/read/changelog.h"
+#include "service/watch/watch_private.h"
 
 enum { KEYS = 10, REVISIONS = 1500, WATCHES = 200, READERS = 4200 };
 
-static struct list jobs;
-static unsigned jobs_submitted;
 static struct rng rng;
 static uint16_t changed[REVISIONS + 1]; /* one bit for each key */
 static const char names[] = "k0k1k2k3k4k5k6k7k8k9";
 
-static int offload(struct service_backend *backend, struct env_job *job)
-{
-    (void)backend;
-    list_push(&jobs, &job->link);
-    jobs_submitted++;
-    return DKV_OK;
-}
-
 static bool run_job(void)
 {
-    struct env_job *job;
-
     settle();
-    if (list_is_empty(&jobs))
-        return false;
-    job = container_of(list_pop(&jobs), struct env_job, link);
-    job->work(job);
-    job->done(job);
-    return true;
+    return host_service_run_job(world.serving);
 }
 
 static void run_jobs(void)
@@ -57,12 +40,10 @@ static unsigned bit_of(const struct kv_change *change)
 static int begin_test(void **state)
 {
     (void)setup(state);
-    world.backend.offload = offload;
-    history_set_max_bytes(world.backend.history, 32 << 20);
-    list_init(&jobs);
-    jobs_submitted = 0;
+    world.hooks->holds_jobs = true;
+    history_set_max_bytes(world.backend->history, 32 << 20);
     rng_init(&rng, 1);
-    for (uint64_t revision = 2; revision <= REVISIONS; revision++) {
+    for (uint64_t revision = SOLO_BASE_REVISION + 1; revision <= REVISIONS; revision++) {
         struct kv_txn_op ops[KEYS];
         size_t count = 0;
 
@@ -70,7 +51,7 @@ static int begin_test(void **state)
         for (size_t key = 0; key < KEYS; key++) {
             if ((changed[revision] >> key & 1) != 0)
                 ops[count++] = (struct kv_txn_op){
-                    .kind = KV_TXN_PUT, .range = range_of(key), .value = text("v")};
+                    .kind = KV_TXN_PUT, .range = range_of(key), .value = slice_of("v")};
         }
         assert_int_equal(apply_ops(ops, count, "app"), revision);
     }
@@ -124,7 +105,7 @@ static void start(struct watcher *w, size_t key, uint64_t after)
     static struct caller app;
 
     if (service_watch_count(world.service) == 0)
-        caller_init(&app, "app");
+        caller_admit(&app, "app");
     *w = (struct watcher){{.op = &app.op, .ops = &ops}, key == KEYS ? ~0U : 1U << key, after};
     assert_int_equal(
         service_watch_start(&w->watch, &(struct service_watch_scope){.keys = range_of(key)}, after),
@@ -146,7 +127,7 @@ static void test_resumed_watches_share_one_pass(void **state)
     for (size_t i = 0; i < WATCHES; i++)
         start(&watchers[i], i % KEYS, 1000 + i);
     check_caught_up(WATCHES);
-    assert_int_equal(jobs_submitted, 2);
+    assert_int_equal(world.serving->offloaded, 2);
 }
 
 static void test_watches_pause_and_leave_during_passes(void **state)
@@ -199,7 +180,7 @@ static void read_page(struct reader *r, uint64_t limit)
     if (r->revision == 0) {
         r->log = (struct service_changelog){.keys = range_of(KEYS), .item = on_item};
         r->revision = REVISIONS + 1;
-        caller_init(&r->caller, "app");
+        caller_admit(&r->caller, "app");
     }
     r->log.limit = limit;
     r->status = DKV_PENDING;
@@ -216,7 +197,7 @@ static void test_pages_have_each_change_once_the_newest_first(void **state)
         run_jobs();
         assert_int_equal(r.status, DKV_OK);
     } while (r.log.has_more);
-    assert_true(r.revision == 2 && r.bits == 0);
+    assert_true(r.revision == SOLO_BASE_REVISION + 1 && r.bits == 0);
     service_changelog_fini(&r.log);
 }
 
@@ -227,16 +208,11 @@ static void test_the_queue_is_bounded_and_ends_with_the_node(void **state)
     (void)state;
     for (size_t i = 0; i < READERS; i++)
         read_page(&readers[i], 1);
-    assert_int_equal(jobs_submitted, 4);
+    assert_int_equal(world.serving->offloaded, 4);
     assert_int_equal(readers[READERS - 1].status, DKV_ENOMEM);
     while (readers[10].status == DKV_PENDING)
         assert_true(run_job());
-    while (!list_is_empty(&jobs)) {
-        struct env_job *job = container_of(list_pop(&jobs), struct env_job, link);
-
-        job->drop(job);
-    }
-    service_cancel(world.service);
+    solo_stop(&world.solo);
     for (size_t i = 0; i < READERS; i++) {
         assert_int_equal(readers[i].status, i <= 10    ? DKV_OK
                                             : i < 4100 ? DKV_ECANCELED

@@ -1,11 +1,11 @@
 /* Locks have one holder, hand over in order and with one attempt, and leave nothing behind. */
-#include "watch_world.h"
+#include "fixture.h"
 
-#include "kv/machine/machine.h"
+#include "base/blob.h"
 #include "service/lock/lock.h"
-#include "service/watch/watch_private.h"
+#include "service/lock/lock_lease.h"
 
-enum { CLIENTS = 12, LONG_MS = 600000, GATE = 1 };
+enum { CLIENTS = 12, LONG_MS = 600000, WAIT_MS = 1000, GATE = 1 };
 
 static struct client {
     struct caller caller;
@@ -31,8 +31,8 @@ static struct client *client_new(const char *token)
     struct client *c = &clients[client_count++];
 
     assert_true(client_count <= CLIENTS);
-    *c = (struct client){.lock = {.key = text("lock"), .park = park}, .status = DKV_PENDING};
-    caller_init(&c->caller, token);
+    *c = (struct client){.lock = {.key = slice_of("lock"), .park = park}, .status = DKV_PENDING};
+    caller_admit(&c->caller, token);
     return c;
 }
 
@@ -66,7 +66,7 @@ static void grant(uint64_t lease, const char *owner)
 
 static uint64_t lease_count(void)
 {
-    return kv_machine_state(world.machine)->leases;
+    return kv_machine_state(world.solo.host.machine)->leases;
 }
 
 /* Grants or revokes the gate (0) or a ticket, as another node would. */
@@ -77,7 +77,7 @@ static void change_queue(enum kv_txn_op_kind kind, uint64_t ticket)
     const struct kv_txn txn = {.caller = {name.owner, LOCK_OWNER_BYTES},
                                .block = {.then_ops = &op, .then_count = 1}};
 
-    lock_name_init(&name, text("lock"));
+    lock_name_init(&name, slice_of("lock"));
     op.lease = ticket != 0 ? lock_ticket_id(&name, ticket) : name.gate;
     (void)apply_txn(&txn);
 }
@@ -107,30 +107,29 @@ static void test_an_uncontended_lock_takes_one_entry(void **state)
 {
     (void)state;
     assert_int_equal(acquire("app", 0, LONG_MS)->status, DKV_OK);
-    assert_int_equal(world.proposals, 1);
+    assert_int_equal(world.serving->asked[REQUEST_WRITE], 1);
     assert_int_equal(lease_count(), 1);
 }
 
 static void test_a_handover_takes_one_attempt(void **state)
 {
     struct client *holder = acquire("app", 0, 0);
-    struct client *first = acquire("app", 0, LONG_MS), *second = acquire("app", 0, LONG_MS);
+    struct client *first = acquire("app", 0, LONG_MS), *second = acquire("app", 0, WAIT_MS);
 
     (void)state;
     assert_int_equal(holder->status, DKV_OK);
     assert_int_equal(acquire("app", 0, 0)->status, SERVICE_ELOCKED);
     assert_int_equal(lease_count(), 1 + GATE + 2);
-    world.proposals = 0;
+    world.serving->asked[REQUEST_WRITE] = 0;
     assert_int_equal(release(holder->lock.fence), DKV_OK);
     /* These are the release, the attempt and the revocation of its ticket. */
-    assert_int_equal(world.proposals, 3);
+    assert_int_equal(world.serving->asked[REQUEST_WRITE], 3);
     assert_int_equal(first->status, DKV_OK);
     assert_true(first->lock.fence > holder->lock.fence);
     assert_int_equal(release(holder->lock.fence), SERVICE_ELOCK_GONE);
     assert_int_equal(second->status, DKV_PENDING);
     assert_int_equal(lease_count(), 1 + GATE + 1);
-    second->lock.scope.deadline_us = second->lock.watch.timer->deadline_us = 1;
-    sweep_for_a_second();
+    run_ms(WAIT_MS + 500);
     assert_int_equal(second->status, SERVICE_ELOCKED);
     has_room = false;
     assert_int_equal(acquire("app", 0, LONG_MS)->status, SERVICE_ETOO_MANY_WAITING);
@@ -186,7 +185,7 @@ static void test_a_client_that_leaves_during_its_attempt_keeps_nothing(void **st
     gone = acquire("app", 0, LONG_MS);
     next = acquire("app", 0, LONG_MS);
     (void)put("lock", NULL);
-    while (list_is_empty(&world.asked))
+    while (!has_requests())
         turn();
     service_lock_abandon(&gone->lock);
     assert_int_equal(gone->status, DKV_PENDING);
@@ -198,17 +197,14 @@ static void test_a_client_that_leaves_during_its_attempt_keeps_nothing(void **st
 
 static void test_a_deletion_that_has_left_the_window_is_not_missed(void **state)
 {
-    static char large[400000];
     struct client *first, *second;
 
     (void)state;
-    memset(large, 'x', sizeof(large) - 1);
     (void)put("lock", "plain");
     first = acquire("app", 0, LONG_MS);
     second = acquire("app", 0, LONG_MS);
     (void)put("lock", NULL);
-    for (int i = 0; i < 4; i++)
-        (void)put("large", large);
+    overflow_window();
     settle();
     assert_int_equal(first->status, DKV_OK);
     assert_int_equal(second->status, DKV_PENDING);
@@ -225,11 +221,11 @@ static void test_a_repetition_gets_the_first_answer(void **state)
         struct client *c = client_new("app");
 
         c->lock.ttl_ms = LONG_MS;
-        c->lock.idempotency_key = text("once");
+        c->lock.idempotency_key = slice_of("once");
         service_lock(&c->caller.op, &c->lock, on_done);
         while (i == 0 && lease_count() == GATE) {
             turn();
-            c->caller.has_left = world.proposals == 1 && !list_is_empty(&world.asked);
+            c->caller.has_left = world.serving->asked[REQUEST_WRITE] == 2 && has_requests();
             answer_requests();
         }
         settle();
@@ -242,11 +238,37 @@ static void test_a_repetition_gets_the_first_answer(void **state)
     assert_int_equal(lease_count(), GATE);
 }
 
+static bool is_for_lock_queue(const struct blob *command)
+{
+    struct kv_command decoded;
+    struct kv_txn *txn;
+    bool is_internal;
+
+    assert_int_equal(kv_command_decode(command->bytes, command->len, &decoded), DKV_OK);
+    if (kv_txn_decode(decoded.payload, &txn) != DKV_OK)
+        return false;
+    is_internal = lock_lease_is_internal(&(struct kv_lease){.owner = txn->caller});
+    free(txn);
+    return is_internal;
+}
+
+/* The replica refuses a revoked token only if the write names the tokens that let it in. */
+static bool check_tokens_revision(void *ctx, struct request *request)
+{
+    (void)ctx;
+    if (request->kind == REQUEST_WRITE &&
+        !is_for_lock_queue(container_of(request, struct request_write, head)->command))
+        assert_int_equal(request->tokens_revision, world.tokens_revision);
+    return false;
+}
+
 static int begin_test(void **state)
 {
     client_count = 0;
     has_room = true;
-    return setup(state);
+    (void)setup(state);
+    world.hooks->ask = check_tokens_revision;
+    return 0;
 }
 
 static int end_test(void **state)

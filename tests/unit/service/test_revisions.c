@@ -1,5 +1,7 @@
-/* Reads at a revision, over the real machine and window, against a model of all revisions. */
-#include "revisions_world.h"
+/* Reads at a revision, against a model of all revisions. */
+#include "reading.h"
+
+enum { KEYS = 64, KEY_LEN_MAX = 4, REVISIONS_MAX = 8000, BASE = SOLO_BASE_REVISION };
 
 /* --- the model --- */
 
@@ -8,10 +10,11 @@ static struct key {
     size_t len;
 } keys[KEYS];                               /* in order */
 static uint16_t model[REVISIONS_MAX][KEYS]; /* the revision of each key's record; 0: absent */
+static struct rng rng;
 
 static uint64_t below(uint64_t bound)
 {
-    return rng_below(&world.rng, bound);
+    return rng_below(&rng, bound);
 }
 
 static struct dkv_slice key_at(uint64_t i)
@@ -43,7 +46,7 @@ static void make_keys(void)
 
 static void add_random_entry(void)
 {
-    uint16_t revision = (uint16_t)(world.revision + 1);
+    uint16_t revision = (uint16_t)(last_revision + 1);
     uint64_t key = below(KEYS), choice = below(10);
 
     assert_true(revision < REVISIONS_MAX);
@@ -127,7 +130,7 @@ static void check_range(uint64_t revision)
     do {
         client.items = 0;
         client.items_max = 1 + (unsigned)below(30);
-        service_read_range(&client.op, &client.range, done);
+        service_read_range(&client.caller.op, &client.range, done);
         assert_int_equal(finish(write_at_random), DKV_OK);
         assert_int_equal(client.range.has_more, find_next_key());
     } while (client.range.has_more);
@@ -135,31 +138,32 @@ static void check_range(uint64_t revision)
 
 static void check_key(uint64_t revision, uint64_t key)
 {
-    service_read_key(&client.op, key_at(key), revision, done);
+    service_read_key(&client.caller.op, key_at(key), revision, done);
     assert_int_equal(finish(write_at_random), model[revision][key] != 0 ? DKV_OK : DKV_ENOENT);
     if (model[revision][key] != 0)
-        assert_record(client.op.record, model[revision][key], true);
+        assert_record(client.caller.op.record, model[revision][key], true);
 }
 
 static void test_reads_show_the_model_whatever_the_storage_shows(void **state)
 {
     (void)state;
+    rng_init(&rng, 1);
     make_keys();
     add_random_entry();
     apply(DKV_OK);
-    while (world.revision < REVISIONS_MAX - 1000) {
+    while (last_revision < REVISIONS_MAX - 1000) {
         uint64_t newest = service_newest_revision(world.service);
         uint64_t oldest = service_oldest_revision(world.service) + 1;
         uint64_t revision = newest - below(below(2) == 0 ? 1 : newest - oldest + 1);
 
-        world.store->late = world.store->late_scans = below(2) == 0;
+        world.hooks->holds_reads = world.hooks->holds_scans = below(2) == 0;
         begin();
-        service_await_revision(&client.op, revision, SERVICE_STALE, done);
+        service_await_revision(&client.caller.op, revision, SERVICE_STALE, done);
         assert_int_equal(finish(NULL), DKV_OK);
         check_range(revision);
         for (int i = 0; i < 4; i++)
             check_key(revision, below(KEYS));
-        service_op_close(&client.op);
+        service_op_close(&client.caller.op);
     }
     assert_true(service_oldest_revision(world.service) > REVISIONS_MAX / 2);
 }
@@ -187,33 +191,34 @@ static void test_leases_have_a_past(void **state)
     add_lease_op(KV_TXN_REVOKE, 7);
     apply(DKV_OK);
     begin();
-    for (uint64_t revision = 0; revision <= 4; revision++) {
-        service_read_key(&client.op, key, revision, done);
-        assert_int_equal(finish(NULL), revision == 2 || revision == 3 ? DKV_OK : DKV_ENOENT);
+    for (uint64_t revision = 0; revision <= BASE + 4; revision++) {
+        service_read_key(&client.caller.op, key, revision, done);
+        assert_int_equal(finish(NULL),
+                         revision == BASE + 2 || revision == BASE + 3 ? DKV_OK : DKV_ENOENT);
     }
     client.range = (struct service_range){.keys = {.kind = KV_RANGE_PREFIX, .key = {key.data, 2}},
                                           .is_own = true,
-                                          .revision = 3,
+                                          .revision = BASE + 3,
                                           .item = count_item};
-    service_read_range(&client.op, &client.range, done);
+    service_read_range(&client.caller.op, &client.range, done);
     assert_int_equal(finish(NULL), DKV_OK);
     assert_int_equal(client.items, 2);
-    service_op_close(&client.op);
+    service_op_close(&client.caller.op);
 }
 
 static void test_many_keys_that_came_and_went(void **state)
 {
     (void)state;
-    history_set_max_bytes(world.backend.history, 8 << 20);
+    history_set_max_bytes(world.backend->history, 8 << 20);
     write_numbered(KV_OP_PUT, 0, 4500, 0);
     write_numbered(KV_OP_DELETE, 10, 4500, 0);
     write_numbered(KV_OP_PUT, 5000, 7500, 0);
     begin();
-    client.count.revision = 4500;
-    service_count(&client.op, &client.count, SERVICE_STALE, done);
+    client.count.revision = BASE + 4500;
+    service_count(&client.caller.op, &client.count, SERVICE_STALE, done);
     assert_int_equal(finish(NULL), DKV_OK);
-    assert_true(client.count.count == 4500 && client.count.newest == 4500);
-    service_op_close(&client.op);
+    assert_true(client.count.count == 4500 && client.count.newest == BASE + 4500);
+    service_op_close(&client.caller.op);
 }
 
 static int get_stale_at(uint64_t revision)
@@ -221,9 +226,10 @@ static int get_stale_at(uint64_t revision)
     int status;
 
     begin();
-    service_get_at(&client.op, (struct dkv_slice){"k00000", 6}, revision, SERVICE_STALE, done);
+    service_get_at(&client.caller.op, (struct dkv_slice){"k00000", 6}, revision, SERVICE_STALE,
+                   done);
     status = finish(NULL);
-    service_op_close(&client.op);
+    service_op_close(&client.caller.op);
     return status;
 }
 
@@ -232,14 +238,14 @@ static void test_a_get_shows_only_what_is_visible(void **state)
 {
     (void)state;
     write_numbered(KV_OP_PUT, 0, 1, 10);
-    world.holds_publish = true;
-    write_numbered(KV_OP_PUT, 0, 1, 20);
+    add_write(KV_OP_PUT, slice_of("k00000"), slice_of("short"));
+    apply(DKV_EUNCERTAIN);
     begin();
-    service_get(&client.op, (struct dkv_slice){"k00000", 6}, SERVICE_STALE, done);
+    service_get(&client.caller.op, (struct dkv_slice){"k00000", 6}, SERVICE_STALE, done);
     assert_int_equal(finish(NULL), DKV_OK);
-    assert_int_equal(client.op.stale_index, 1);
-    assert_int_equal(client.op.record->value.len, 10);
-    service_op_close(&client.op);
+    assert_int_equal(client.caller.op.stale_index, BASE + 1);
+    assert_int_equal(client.caller.op.record->value.len, 10);
+    service_op_close(&client.caller.op);
 }
 
 static void test_future_and_compacted_revisions(void **state)
@@ -253,8 +259,9 @@ static void test_future_and_compacted_revisions(void **state)
     assert_int_equal(get_stale_at(oldest - 1), SERVICE_ECOMPACTED);
     /* Another node has applied this entry already. */
     add_write(KV_OP_DELETE, (struct dkv_slice){"k00000", 6}, (struct dkv_slice){0});
-    assert_int_equal(get_stale_at(101), DKV_ENOENT);
-    assert_int_equal(get_stale_at(102), SERVICE_EFUTURE);
+    apply(DKV_EUNAVAIL);
+    assert_int_equal(get_stale_at(BASE + 101), DKV_ENOENT);
+    assert_int_equal(get_stale_at(BASE + 102), SERVICE_EFUTURE);
 }
 
 static void on_list_item(struct service_list *list, struct dkv_slice key,
@@ -272,13 +279,13 @@ static void overrun(void)
 
 static void overrun_once(void)
 {
-    if (world.revision == 40)
+    if (last_revision == BASE + 40)
         overrun();
 }
 
 static void replace_content(void)
 {
-    kv_machine_close_history(world.machine);
+    kv_machine_close_history(world.solo.host.machine);
 }
 
 static int list_beside(uint64_t revision, void (*between)(void))
@@ -287,9 +294,9 @@ static int list_beside(uint64_t revision, void (*between)(void))
 
     begin();
     client.list = (struct service_list){.revision = revision, .limit = 100, .item = on_list_item};
-    service_list(&client.op, &client.list, SERVICE_LINEARIZABLE, done);
+    service_list(&client.caller.op, &client.list, SERVICE_LINEARIZABLE, done);
     status = finish(between);
-    service_op_close(&client.op);
+    service_op_close(&client.caller.op);
     assert_int_equal(client.items, status == DKV_OK ? 40 : 0);
     return status;
 }
@@ -299,14 +306,14 @@ static void test_a_list_of_the_present_outlives_its_revision(void **state)
     (void)state;
     overrun();
     assert_int_equal(list_beside(0, overrun_once), DKV_OK);
-    assert_true(client.list.is_exact && client.list.revision == 80);
-    world.store->late_scans = true;
+    assert_true(client.list.is_exact && client.list.revision == BASE + 80);
+    world.hooks->holds_scans = true;
     assert_int_equal(list_beside(0, overrun), DKV_OK);
     assert_false(client.list.is_exact);
-    assert_int_equal(list_beside(world.revision, overrun), SERVICE_ECOMPACTED);
+    assert_int_equal(list_beside(last_revision, overrun), SERVICE_ECOMPACTED);
     assert_int_equal(list_beside(0, replace_content), DKV_OK);
     assert_false(client.list.is_exact);
-    assert_int_equal(list_beside(world.revision, NULL), SERVICE_EREPLACED);
+    assert_int_equal(list_beside(last_revision, NULL), SERVICE_EREPLACED);
 }
 
 static unsigned steps;
@@ -324,24 +331,24 @@ static void test_a_count_does_not_span_a_restore(void **state)
     write_numbered(KV_OP_PUT, 0, 4500, 0);
     begin();
     steps = 0;
-    service_count(&client.op, &client.count, SERVICE_STALE, done);
+    service_count(&client.caller.op, &client.count, SERVICE_STALE, done);
     assert_int_equal(finish(replace_content_later), SERVICE_EREPLACED);
-    service_op_close(&client.op);
+    service_op_close(&client.caller.op);
 }
 
 static void test_a_page_ends_where_a_restore_begins(void **state)
 {
     (void)state;
-    history_set_max_bytes(world.backend.history, 8 << 20);
+    history_set_max_bytes(world.backend->history, 8 << 20);
     write_numbered(KV_OP_PUT, 0, 4500, 0);
     begin();
     steps = 0;
     client.list = (struct service_list){.limit = 4500, .item = on_list_item};
-    service_list(&client.op, &client.list, SERVICE_STALE, done);
+    service_list(&client.caller.op, &client.list, SERVICE_STALE, done);
     assert_int_equal(finish(replace_content_later), DKV_OK);
     assert_true(client.list.has_more && client.list.is_exact);
     assert_in_range(client.items, 1, 4499);
-    service_op_close(&client.op);
+    service_op_close(&client.caller.op);
 }
 
 static void on_common_prefix(struct service_list *list, struct dkv_slice prefix)
@@ -363,7 +370,7 @@ static int list_folders(void (*between)(void))
     client.list = (struct service_list){
         .limit = 100, .item = on_list_item, .common_prefix = on_common_prefix};
     buf_add_text(&client.list.separator, "/");
-    service_list(&client.op, &client.list, SERVICE_STALE, done);
+    service_list(&client.caller.op, &client.list, SERVICE_STALE, done);
     return finish(between);
 }
 
@@ -372,51 +379,52 @@ static void test_a_common_prefix_costs_one_seek(void **state)
     char key[16];
 
     (void)state;
-    history_set_max_bytes(world.backend.history, 8 << 20);
+    history_set_max_bytes(world.backend->history, 8 << 20);
     for (unsigned i = 0; i < 7500; i++) {
         int len = snprintf(key, sizeof(key), "f%u/%04u", i / 2500, i);
 
         add_write(KV_OP_PUT, (struct dkv_slice){key, (size_t)len}, (struct dkv_slice){"", 0});
-        apply(DKV_OK);
+        if (i % 20 == 19)
+            apply(DKV_OK);
     }
     /* Each scan then takes two steps. */
-    world.store->late_scans = true;
+    world.hooks->holds_scans = true;
     assert_int_equal(list_folders(count_step), DKV_OK);
     assert_true(client.items == 3 && !client.list.has_more);
     assert_in_range(steps, 6, 10);
-    service_op_close(&client.op);
+    service_op_close(&client.caller.op);
 
     assert_int_equal(list_folders(replace_content_later), DKV_OK);
     assert_true(client.list.has_more && client.list.is_exact && client.list.last.len == 3);
     assert_in_range(client.items, 1, 2);
-    service_op_close(&client.op);
+    service_op_close(&client.caller.op);
 }
 
 static void test_waiting_for_a_revision(void **state)
 {
     (void)state;
     begin();
-    service_await_applied(&client.op, 2, done);
+    service_await_applied(&client.caller.op, BASE + 2, done);
     write_numbered(KV_OP_PUT, 0, 1, 0);
     service_follow_history(world.service);
-    assert_true(service_sweep(world.service) && atomic_load(&world.backend.follows_history));
+    assert_true(service_sweep(world.service) && atomic_load(&world.backend->follows_history));
     assert_int_equal(client.status, DKV_PENDING);
     write_numbered(KV_OP_PUT, 0, 1, 0);
     service_follow_history(world.service);
     assert_int_equal(finish(NULL), DKV_OK);
 
-    service_await_applied(&client.op, 3, done);
+    service_await_applied(&client.caller.op, BASE + 3, done);
     service_cancel(world.service);
     assert_int_equal(finish(NULL), DKV_EUNCERTAIN);
-    service_await_applied(&client.op, 3, done);
-    client.age_us = world.backend.request_timeout_us;
+    service_await_applied(&client.caller.op, BASE + 3, done);
+    client.caller.age_us = world.backend->request_timeout_us;
     assert_false(service_sweep(world.service));
     assert_int_equal(finish(NULL), DKV_EUNCERTAIN);
-    assert_false(atomic_load(&world.backend.follows_history));
-    service_op_close(&client.op);
+    assert_false(atomic_load(&world.backend->follows_history));
+    service_op_close(&client.caller.op);
 }
 
-#define WITH(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
+#define WITH(test) cmocka_unit_test_setup_teardown(test, setup_reading, teardown)
 
 int main(void)
 {

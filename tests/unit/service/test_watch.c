@@ -1,17 +1,18 @@
 /* Watches show each change once and in order, or say why they cannot. */
-#include "watch_world.h"
+#include "fixture.h"
 
-#include "base/clock.h"
 #include "base/mem.h"
+#include "service/watch/watch_private.h"
 
-enum { CROWD = 5000, SEEN_MAX = 2048 };
+/* Each test begins at revision 11. */
+enum { FIRST = SOLO_BASE_REVISION + 1, CROWD = 5000, SEEN_MAX = 2048 };
 
 struct watcher {
     struct service_watch watch;
     struct service_watch_scope scope;
     enum service_delivery answer;
     struct service_watch *cancels; /* in its callback */
-    char seen[SEEN_MAX];           /* "2:a=1,b 3:a=2 " */
+    char seen[SEEN_MAX];           /* "12:a=1,b 13:a=2 " */
     uint64_t progress;
     int status;
 };
@@ -83,7 +84,7 @@ static struct watcher *prepare(enum kv_range_kind kind, const char *key, const c
     struct watcher *w = &watchers[watcher_count++];
 
     w->watch = (struct service_watch){.op = &app.op, .ops = &ops};
-    w->scope = (struct service_watch_scope){.keys = {kind, text(key), text(end)}};
+    w->scope = (struct service_watch_scope){.keys = {kind, slice_of(key), slice_of(end)}};
     return w;
 }
 
@@ -95,47 +96,38 @@ static struct watcher *start(struct watcher *w, uint64_t after)
 
 static struct watcher *watch_prefix(const char *prefix)
 {
-    return start(prepare(KV_RANGE_PREFIX, prefix, ""), world.view.revision);
-}
-
-static void overflow_window(void)
-{
-    static char large[400000];
-
-    memset(large, 'x', sizeof(large) - 1);
-    for (int i = 0; i < 4; i++)
-        (void)put("large", large);
+    return start(prepare(KV_RANGE_PREFIX, prefix, ""), service_newest_revision(world.service));
 }
 
 static void test_each_range_gets_its_part_of_a_revision(void **state)
 {
     const struct kv_txn_op ops[] = {
         {KV_TXN_GRANT, .lease = 7, .ttl_ms = 1000},
-        {KV_TXN_PUT, .range = {.key = text("a")}, .value = text("1"), .lease = 7},
-        {KV_TXN_PUT, .range = {.key = text("ab")}, .value = text("2")},
-        {KV_TXN_PUT, .range = {.key = text("b")}, .value = text("3"), .lease = 7}};
-    struct watcher *key = start(prepare(KV_RANGE_KEY, "a", ""), 1);
-    struct watcher *range = start(prepare(KV_RANGE_BETWEEN, "aa", "c"), 1);
+        {KV_TXN_PUT, .range = {.key = slice_of("a")}, .value = slice_of("1"), .lease = 7},
+        {KV_TXN_PUT, .range = {.key = slice_of("ab")}, .value = slice_of("2")},
+        {KV_TXN_PUT, .range = {.key = slice_of("b")}, .value = slice_of("3"), .lease = 7}};
+    struct watcher *key = start(prepare(KV_RANGE_KEY, "a", ""), FIRST);
+    struct watcher *range = start(prepare(KV_RANGE_BETWEEN, "aa", "c"), FIRST);
     struct watcher *prefix = watch_prefix("a"), *all = watch_prefix(""),
                    *none = watch_prefix("abc");
-    struct watcher *future = start(prepare(KV_RANGE_PREFIX, "", ""), 2), *late;
+    struct watcher *future = start(prepare(KV_RANGE_PREFIX, "", ""), 12), *late;
 
     (void)state;
     (void)apply_ops(ops, 4, "app");
     (void)apply_ops(&(struct kv_txn_op){KV_TXN_REVOKE, .lease = 7}, 1, "app");
     settle();
-    late = start(prepare(KV_RANGE_PREFIX, "", ""), 1);
+    late = start(prepare(KV_RANGE_PREFIX, "", ""), FIRST);
     service_watch_cancel(&key->watch);
     (void)put("a", "4");
     settle();
-    assert_string_equal(key->seen, "2:a=1 3:a ");
-    assert_string_equal(range->seen, "2:ab=2,b=3 3:b ");
-    assert_string_equal(prefix->seen, "2:a=1,ab=2 3:a 4:a=4 ");
-    assert_string_equal(all->seen, "2:a=1,ab=2,b=3 3:a,b 4:a=4 ");
+    assert_string_equal(key->seen, "12:a=1 13:a ");
+    assert_string_equal(range->seen, "12:ab=2,b=3 13:b ");
+    assert_string_equal(prefix->seen, "12:a=1,ab=2 13:a 14:a=4 ");
+    assert_string_equal(all->seen, "12:a=1,ab=2,b=3 13:a,b 14:a=4 ");
     assert_string_equal(late->seen, all->seen);
-    assert_string_equal(future->seen, "3:a,b 4:a=4 ");
+    assert_string_equal(future->seen, "13:a,b 14:a=4 ");
     assert_string_equal(none->seen, "");
-    assert_int_equal(service_watch_position(&none->watch), 4);
+    assert_int_equal(service_watch_position(&none->watch), 14);
 }
 
 static void test_a_crowd_shares_one_encoding_over_several_turns(void **state)
@@ -150,16 +142,16 @@ static void test_a_crowd_shares_one_encoding_over_several_turns(void **state)
     settle();
     (void)put("k", "1");
     turn();
-    assert_string_equal(watchers[0].seen, "2:k=1 ");
+    assert_string_equal(watchers[0].seen, "12:k=1 ");
     assert_string_equal(last->seen, "");
-    assert_int_equal(service_watch_position(&last->watch), 1);
+    assert_int_equal(service_watch_position(&last->watch), FIRST);
     (void)put("k", "2");
     settle();
     assert_int_equal(encoded, 2);
     assert_string_equal(watchers[1].seen, "");
-    assert_string_equal(watchers[2].seen, "2:k=1 ");
+    assert_string_equal(watchers[2].seen, "12:k=1 ");
     for (int i = 3; i < CROWD; i++)
-        assert_string_equal(watchers[i].seen, "2:k=1 3:k=2 ");
+        assert_string_equal(watchers[i].seen, "12:k=1 13:k=2 ");
 }
 
 static uint32_t next_random(uint32_t *seed)
@@ -179,7 +171,7 @@ static void test_slow_watchers_see_what_a_fast_one_sees(void **state)
         struct watcher *w = &watchers[next_random(&seed) % watcher_count];
 
         if (step % 100 == 0)
-            (void)start(prepare(KV_RANGE_PREFIX, "k", ""), 1);
+            (void)start(prepare(KV_RANGE_PREFIX, "k", ""), FIRST);
         if (w != fast)
             w->answer = (enum service_delivery)(next_random(&seed) % 4);
         service_watch_resume(&w->watch);
@@ -195,7 +187,7 @@ static void test_slow_watchers_see_what_a_fast_one_sees(void **state)
         watchers[i].answer = SERVICE_TAKEN;
         service_watch_resume(&watchers[i].watch);
     }
-    sweep_for_a_second();
+    run_ms(1000);
     assert_true(strlen(fast->seen) > 500);
     for (size_t i = 0; i < watcher_count; i++)
         assert_string_equal(watchers[i].seen, fast->seen);
@@ -215,13 +207,13 @@ static void test_whoever_falls_out_of_the_window_is_told(void **state)
     overflow_window();
     settle();
     assert_int_equal(synced->status, SERVICE_ECOMPACTED);
-    assert_string_equal(synced->seen, "2:k=1 3:k=2 ");
+    assert_string_equal(synced->seen, "12:k=1 13:k=2 ");
     service_watch_resume(&slow->watch);
     settle();
     assert_int_equal(slow->status, SERVICE_ECOMPACTED);
-    assert_string_equal(slow->seen, "2:k=1 ");
+    assert_string_equal(slow->seen, "12:k=1 ");
     assert_int_equal(future->status, DKV_OK);
-    assert_int_equal(service_watch_start(&slow->watch, &slow->scope, 2), SERVICE_ECOMPACTED);
+    assert_int_equal(service_watch_start(&slow->watch, &slow->scope, 12), SERVICE_ECOMPACTED);
 }
 
 static void test_a_watch_needs_the_rights_of_its_read(void **state)
@@ -231,17 +223,17 @@ static void test_a_watch_needs_the_rights_of_its_read(void **state)
 
     (void)state;
     keys->watch.kind = SERVICE_WATCH_KEYS;
-    (void)start(keys, 1);
+    (void)start(keys, FIRST);
     publish_tokens("\"allow list k\",\"allow read k\",\"deny read k/secret\"");
     (void)put("k", "1");
     settle();
     assert_int_equal(values->status, SERVICE_EFORBIDDEN);
     assert_string_equal(values->seen, "");
-    assert_string_equal(keys->seen, "2:k=1 ");
+    assert_string_equal(keys->seen, "13:k=1 ");
     secret = prepare(KV_RANGE_KEY, "k/secret", "");
-    assert_int_equal(service_watch_start(&secret->watch, &secret->scope, 2), SERVICE_EFORBIDDEN);
+    assert_int_equal(service_watch_start(&secret->watch, &secret->scope, 13), SERVICE_EFORBIDDEN);
     publish_tokens(NULL);
-    sweep_for_a_second();
+    run_ms(1000);
     assert_int_equal(keys->status, SERVICE_EUNAUTHENTICATED);
 }
 
@@ -250,26 +242,29 @@ static void test_a_token_that_expires_or_becomes_needed_ends_a_watch(void **stat
     struct watcher *w = watch_prefix("k");
 
     (void)state;
-    /* The clock cannot be moved, so the date is. */
     assert_int_equal(w->watch.expires_s, UINT32_MAX);
-    ((struct access_token *)(uintptr_t)app.op.caller)->expires_s = w->watch.expires_s = 1;
+    world.hooks->wall_offset_s = INT64_C(99999999999);
     (void)put("k", "1");
     settle();
     assert_int_equal(w->status, SERVICE_EUNAUTHENTICATED);
-    access_board_set_mode(world.board, false, NULL);
+    access_board_set_mode(world.serving->board, false, NULL);
     w = watch_prefix("k");
-    access_board_set_mode(world.board, true, NULL);
+    access_board_set_mode(world.serving->board, true, NULL);
     (void)put("k", "2");
     settle();
     assert_int_equal(w->status, SERVICE_EUNAUTHENTICATED);
     assert_string_equal(w->seen, "");
 }
 
+static void lose_leader(void *ctx, struct request *probe)
+{
+    (void)ctx;
+    probe->status = DKV_EUNAVAIL;
+}
+
 static void probe_again(void)
 {
-    world.service->watchers->probed_us = 0;
-    sweep_for_a_second();
-    sweep_for_a_second();
+    run_ms(2000);
 }
 
 static void test_lasting_trouble_ends_watches(void **state)
@@ -277,17 +272,17 @@ static void test_lasting_trouble_ends_watches(void **state)
     struct watcher *w = watch_prefix("k");
 
     (void)state;
-    world.barrier_status = DKV_EUNAVAIL;
+    world.hooks->answered = lose_leader;
     probe_again();
     assert_int_equal(w->status, DKV_OK);
-    world.backend.request_timeout_us = 0;
+    world.backend->request_timeout_us = 0;
     probe_again();
     assert_int_equal(w->status, DKV_EUNAVAIL);
-    world.barrier_status = DKV_OK;
+    world.hooks->answered = NULL;
     w = watch_prefix("k");
     probe_again();
     assert_int_equal(w->status, DKV_OK);
-    world.view.storage_trouble[0] = '?';
+    solo_edit_view(&world.solo)->storage_trouble[0] = '?';
     probe_again();
     assert_int_equal(w->status, SERVICE_EAWAY);
 }
@@ -301,19 +296,14 @@ static void test_a_custom_progress_interval(void **state)
     custom_ops = *custom->watch.ops;
     custom_ops.has_custom_progress = true;
     custom->watch.ops = &custom_ops;
-    world.backend.progress_us = UINT64_C(600) * 1000 * 1000;
+    world.backend->progress_us = UINT64_C(600) * 1000 * 1000;
     (void)put("x", "1");
-    settle();
-    plain->watch.progress_ms -= 5000;
-    custom->watch.progress_ms -= 5000;
-    sweep_for_a_second();
-    assert_int_equal(plain->progress, 2);
+    run_ms(5500);
+    assert_int_equal(plain->progress, 12);
     assert_int_equal(custom->progress, 0);
-    custom->watch.progress_ms += 4800;
-    world.backend.progress_us = UINT64_C(200) * 1000;
-    assert_true(service_sweep_watches(world.service));
-    settle();
-    assert_int_equal(custom->progress, 2);
+    world.backend->progress_us = UINT64_C(200) * 1000;
+    run_ms(250);
+    assert_int_equal(custom->progress, 12);
 }
 
 static void test_progress_deadlines_and_a_stop(void **state)
@@ -321,21 +311,19 @@ static void test_progress_deadlines_and_a_stop(void **state)
     struct watcher *w = watch_prefix("k"), *timed = prepare(KV_RANGE_KEY, "k", "");
 
     (void)state;
-    timed->scope.deadline_us = clock_now_us();
-    (void)start(timed, 1);
+    timed->scope.deadline_us = world.solo.host.e.now_us;
+    (void)start(timed, FIRST);
     (void)put("x", "1");
-    settle();
-    w->watch.progress_ms -= 5000;
-    sweep_for_a_second();
-    assert_int_equal(w->progress, 2);
+    run_ms(5500);
+    assert_int_equal(w->progress, 12);
     assert_int_equal(timed->status, SERVICE_EWAIT_OVER);
     (void)put("k", "1");
     (void)put("x", "2");
     service_drain(world.service);
-    assert_string_equal(w->seen, "3:k=1 ");
-    assert_int_equal(w->progress, 4);
+    assert_string_equal(w->seen, "13:k=1 ");
+    assert_int_equal(w->progress, 14);
     assert_int_equal(w->status, DKV_ECANCELED);
-    assert_int_equal(service_watch_start(&w->watch, &w->scope, 4), DKV_ECANCELED);
+    assert_int_equal(service_watch_start(&w->watch, &w->scope, 14), DKV_ECANCELED);
     assert_int_equal(service_watch_count(world.service), 0);
 }
 
@@ -347,13 +335,12 @@ static void test_a_watch_may_outlive_the_leader_but_not_the_storage(void **state
 
     (void)state;
     w->watch.ops = &ops;
-    world.barrier_status = DKV_EUNAVAIL;
-    world.backend.request_timeout_us = 0;
+    world.hooks->answered = lose_leader;
+    world.backend->request_timeout_us = 0;
     probe_again();
     probe_again();
     assert_int_equal(w->status, DKV_OK);
-    world.view.content = VIEW_CONTENT_LOST;
-    world.service->watchers->intact_us = 0;
+    solo_edit_view(&world.solo)->content = VIEW_CONTENT_LOST;
     probe_again();
     assert_int_equal(w->status, DKV_EUNAVAIL);
 }
@@ -381,8 +368,8 @@ static void change_random_keys(uint32_t *seed)
                         "app");
         for (int i = 0; i < 3; i++) {
             const struct kv_txn_op op = {KV_TXN_PUT,
-                                         .range = {.key = text(random_key(seed, 1, key))},
-                                         .value = text("v"), .lease = lease};
+                                         .range = {.key = slice_of(random_key(seed, 1, key))},
+                                         .value = slice_of("v"), .lease = lease};
 
             (void)apply_ops(&op, 1, "app");
         }
@@ -402,7 +389,7 @@ static void test_the_index_finds_what_a_scan_finds(void **state)
         enum kv_range_kind kind = (enum kv_range_kind)(i % 3);
 
         (void)random_key(&seed, kind == KV_RANGE_KEY, keys[i][0]);
-        (void)start(prepare(kind, keys[i][0], random_key(&seed, 0, keys[i][1])), 1);
+        (void)start(prepare(kind, keys[i][0], random_key(&seed, 0, keys[i][1])), FIRST);
     }
     for (int round = 0; round < 12; round++) {
         change_random_keys(&seed);
@@ -411,7 +398,7 @@ static void test_the_index_finds_what_a_scan_finds(void **state)
             service_watch_cancel(&watchers[next_random(&seed) % (CROWD / 2)].watch);
     }
     for (size_t i = 0; i < CROWD / 2; i++)
-        (void)start(prepare(watchers[i].scope.keys.kind, keys[i][0], keys[i][1]), 1);
+        (void)start(prepare(watchers[i].scope.keys.kind, keys[i][0], keys[i][1]), FIRST);
     settle();
     for (size_t i = 0; i < CROWD / 2; i++) {
         if (service_watch_is_active(&watchers[i].watch))
@@ -445,7 +432,7 @@ static void test_a_crowd_is_drained_over_several_turns(void **state)
     assert_in_range(service_watch_count(world.service), 1, CROWD - 1);
     settle();
     for (int i = 0; i < CROWD; i++) {
-        assert_int_equal(watchers[i].progress, 1);
+        assert_int_equal(watchers[i].progress, FIRST);
         assert_int_equal(watchers[i].status, DKV_ECANCELED);
     }
 }
@@ -455,7 +442,8 @@ static int begin_test(void **state)
     watchers = xcalloc(CROWD, sizeof(*watchers));
     watcher_count = encoded = 0;
     (void)setup(state);
-    caller_init(&app, "app");
+    (void)put("first", "entry");
+    caller_admit(&app, "app");
     return 0;
 }
 
