@@ -27,6 +27,11 @@ tests_unit_service_test_lock_SOURCES = tests/unit/service/test_lock.c $(service_
 tests_unit_service_test_lock_CPPFLAGS = $(service_cppflags)
 tests_unit_service_test_lock_LDADD = $(UNIT_LIBS)
 
+check_PROGRAMS += tests/unit/service/test_election
+tests_unit_service_test_election_SOURCES = tests/unit/service/test_election.c $(service_fixture)
+tests_unit_service_test_election_CPPFLAGS = $(service_cppflags)
+tests_unit_service_test_election_LDADD = $(UNIT_LIBS)
+
 check_PROGRAMS += tests/unit/service/test_bounds
 tests_unit_service_test_bounds_SOURCES = tests/unit/service/test_bounds.c $(service_reading)
 tests_unit_service_test_bounds_CPPFLAGS = $(service_cppflags)
