@@ -10,141 +10,17 @@
 #include <event2/event.h>
 
 #include "base/assert.h"
-#include "base/blob.h"
 #include "base/mem.h"
-#include "http/http.h"
-#include "kv/lease.h"
-#include "kv/machine/machine.h"
-#include "kv/timer.h"
-#include "history/history.h"
-#include "replica/request_backup.h"
 #include "watch_log.h"
-
-enum { ROUNDS_MAX = 100000 };
-
-/* --- the node --- */
-
-static void on_members(struct service_backend *backend, struct cluster_view *view_out)
-{
-    (void)backend;
-    memset(view_out, 0, sizeof(*view_out));
-}
-
-/* What the API has written, the node can read. */
-static void take_tokens(void *ctx, uint64_t revision, struct dkv_slice value)
-{
-    struct api_world *w = ctx;
-    struct access_table *table;
-    struct dkv_error err = {0};
-
-    dkv_assert(access_table_new(value, revision, &table, &err) == DKV_OK);
-    access_board_put_table(w->ask.board, table);
-}
-
-struct kv_result api_world_apply(struct api_world *w, struct blob *command)
-{
-    struct fake_store *store = w->ask.store;
-    bool is_late = store->late, are_scans_late = store->late_scans;
-    struct kv_result result;
-    struct raft_entry entry = {.index = w->ask.store->index + 1,
-                               .term = 1,
-                               .type = RAFT_ENTRY_DATA,
-                               .data = command->bytes,
-                               .len = command->len,
-                               .owner = command};
-    struct kv_batch batch = {.entries = &entry, .count = 1, .results = &result};
-
-    store->late = store->late_scans = false;
-    dkv_assert(kv_machine_apply(w->machine, &batch) == DKV_OK);
-    store->late = is_late;
-    store->late_scans = are_scans_late;
-    blob_unref(command);
-    return result;
-}
-
-static void carry_out(struct api_world *w, struct request_write *write)
-{
-    w->tokens_revision = write->head.tokens_revision;
-    write->result = api_world_apply(w, write->command);
-}
-
-static int renew(struct api_world *w, struct request_renew *request)
-{
-    uint8_t stored_key[1 + KV_LEASE_KEY_BYTES] = {KV_SPACE_OWN};
-    struct dkv_slice key = kv_lease_key(stored_key + 1, request->lease);
-    const struct fake_pair *pair = fake_store_find(w->ask.store, stored_key, sizeof(stored_key));
-    struct kv_record record;
-    struct kv_lease lease;
-
-    if (pair == NULL)
-        return DKV_ENOENT;
-    dkv_assert(kv_record_decode((struct dkv_slice){pair->value, pair->value_len}, &record) ==
-               DKV_OK);
-    dkv_assert(kv_lease_decode(key, record.value, &lease) == DKV_OK);
-    request->ttl_ms = lease.ttl_ms;
-    (void)api_world_apply(w, kv_renew_encode(&(struct kv_renewal){lease.id, 0}, 1));
-    return DKV_OK;
-}
-
-static void answer_requests(struct api_world *w)
-{
-    struct list *node;
-
-    while ((node = list_pop(&w->ask.asked)) != NULL) {
-        struct request *request = container_of(node, struct request, link);
-        int status = DKV_OK;
-
-        if (request->kind == REQUEST_RENEW) {
-            status = renew(w, container_of(request, struct request_renew, write.head));
-        } else if (request->kind == REQUEST_WRITE) {
-            carry_out(w, container_of(request, struct request_write, head));
-        } else if (request->kind == REQUEST_BARRIER) {
-            struct request_barrier *barrier = container_of(request, struct request_barrier, head);
-
-            barrier->revision = w->ask.store->index;
-            barrier->clock_ms = kv_machine_state(w->machine)->clock_ms;
-            w->barriers++;
-        } else if (request->kind == REQUEST_MEMBERS) {
-            w->change = *container_of(request, struct request_members, head);
-            w->changes++;
-        } else if (request->kind == REQUEST_BACKUP) {
-            struct request_backup *backup = container_of(request, struct request_backup, head);
-
-            buf_reset(&backup->data);
-            backup->is_last = true;
-        }
-        if (w->after_request != NULL)
-            w->after_request(w, request);
-        request_answer(request, status);
-    }
-}
-
-void api_world_turn(struct api_world *w)
-{
-    event_base_loop(w->ask.base, EVLOOP_NONBLOCK);
-    service_turn(w->ask.service);
-    (void)fake_store_run(w->ask.store);
-    if (!w->holds_requests)
-        answer_requests(w);
-}
 
 struct api_world *api_world_new(bool only_tokens)
 {
     struct api_world *w = xcalloc(1, sizeof(*w));
-    struct kv_machine_config config = {
-        .hash_key = {1, 2}, .home = {.cluster_id = {3}}, .tokens = take_tokens, .tokens_ctx = w};
-    struct access_hash first;
-    struct dkv_error err = {0};
 
     watch_log();
     ask_init(&w->ask);
-    w->ask.ops.members = on_members;
-    snprintf(w->ask.view.leader, sizeof(w->ask.view.leader), "n1");
-    access_hash_of(slice_of(API_WORLD_TOKEN), &first);
-    access_board_set_mode(w->ask.board, only_tokens, &first);
-    access_board_set_whole(w->ask.board, true);
-    history_hooks(w->ask.backend.history, &config.history);
-    dkv_assert(kv_machine_open(&w->ask.store->base, NULL, &config, &w->machine, &err) == DKV_OK);
+    w->ask.backend->hash = NULL; /* One bcrypt takes as long as fifty inputs. */
+    ask_set_mode(&w->ask, only_tokens);
     return w;
 }
 
@@ -153,13 +29,10 @@ void api_world_free(struct api_world **world)
     struct api_world *w = *world;
 
     *world = NULL;
-    kv_machine_close(&w->machine);
     ask_fini(&w->ask);
     buf_fini(&w->answer);
     free(w);
 }
-
-/* --- its client --- */
 
 static void take_answer(struct api_world *w)
 {
@@ -191,9 +64,8 @@ int api_world_send(struct api_world *w, const struct buf *request)
                            ? 0
                            : send(fd, request->data + sent, request->len - sent, MSG_NOSIGNAL);
 
-        dkv_assert(rounds < ROUNDS_MAX); /* no request stays without an answer */
         sent += more > 0 ? (size_t)more : 0;
-        api_world_turn(w);
+        ask_wait(&w->ask, rounds);
         got = recv(fd, part, sizeof(part), 0);
         dkv_assert(got >= 0 || errno == EAGAIN);
         buf_add(&w->answer, part, got > 0 ? (size_t)got : 0);

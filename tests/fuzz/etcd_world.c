@@ -8,64 +8,22 @@
 
 #include <event2/event.h>
 
-#include "base/blob.h"
-#include "base/clock.h"
 #include "base/mem.h"
-#include "replica/request_backup.h"
 
-enum { TURNS_MAX = 100000, QUIET_TURNS = 2, BACKUP_PIECES = 3 };
+enum { TURNS_MAX = 100000, QUIET_TURNS = 2, TICK_US = 10 };
 
 /* These outlast any input, so that only etcd_world_pass_time ends them. */
-#define TIMEOUT_US (600 * UINT64_C(1000000))
+#define LONG_US (600 * UINT64_C(1000000))
 
-static uint64_t passed_us;
-static unsigned backup_pieces;
-static bool is_turn_wanted;
+static struct etcd_world *current;
+static uint64_t ticks;
 
 /* --- the node --- */
 
+/* The module bounds its work by the clock, so each look at it takes some time. */
 static uint64_t now_us(void)
 {
-    return clock_now_us() + passed_us;
-}
-
-static void on_turn_wanted(struct service_backend *backend)
-{
-    (void)backend;
-    is_turn_wanted = true;
-}
-
-/* The sweeps come with etcd_world_pass_time. */
-static void on_sweep_wanted(struct service_backend *backend)
-{
-    (void)backend;
-}
-
-static void on_members(struct service_backend *backend, struct cluster_view *view_out)
-{
-    (void)backend;
-    view_out->members_count = 2;
-    view_out->members[0] = (struct member_view){.id = 1,
-                                                .name = "n1",
-                                                .peer = "127.0.0.1:1",
-                                                .etcd = "http://127.0.0.1:2",
-                                                .is_voter = true};
-    view_out->members[1] = (struct member_view){.id = 2, .name = "n2"};
-}
-
-/* A backup has several pieces, so that a client can leave between them. */
-static void after_request(struct api_world *node, struct request *request)
-{
-    struct request_backup *backup;
-
-    (void)node;
-    if (request->kind != REQUEST_BACKUP)
-        return;
-    backup = container_of(request, struct request_backup, head);
-    if (backup->step != BACKUP_READ)
-        return;
-    buf_add_text(&backup->data, "piece");
-    backup->is_last = ++backup_pieces % BACKUP_PIECES == 0;
+    return current->node->ask.solo.host.e.now_us + ++ticks * TICK_US;
 }
 
 static struct etcd_limits limits_of(unsigned options)
@@ -77,10 +35,10 @@ static struct etcd_limits limits_of(unsigned options)
                                 .request_bytes_max = has_few_bytes ? 8 << 10 : 64 << 20,
                                 .response_bytes_max = are_low ? 64 << 10 : 64 << 20,
                                 .watches_max = are_low ? 3 : 1000,
-                                .header_timeout_us = TIMEOUT_US,
-                                .body_timeout_us = TIMEOUT_US,
-                                .idle_timeout_us = 4 * TIMEOUT_US,
-                                .write_timeout_us = 2 * TIMEOUT_US};
+                                .header_timeout_us = LONG_US,
+                                .body_timeout_us = LONG_US,
+                                .idle_timeout_us = 4 * LONG_US,
+                                .write_timeout_us = 2 * LONG_US};
 }
 
 static void open_module(struct etcd_world *w, unsigned options)
@@ -96,32 +54,10 @@ static void open_module(struct etcd_world *w, unsigned options)
 
     etcd_module_get()->init();
     w->server = etcd_module_get()->open(&config, &handler);
-    http_config_init(&http);
-    http.header_timeout_ms = http.body_timeout_ms = http.write_timeout_ms = TIMEOUT_US / 1000;
+    ask_http_config(ask, &http);
+    http.header_timeout_ms = http.body_timeout_ms = http.write_timeout_ms = LONG_US / 1000;
     http.body_rate_min = 0;
     w->http = http_server_new(&http, ask->base, &handler);
-}
-
-struct etcd_world *etcd_world_new(unsigned options)
-{
-    struct etcd_world *w = xcalloc(1, sizeof(*w));
-    struct ask *ask;
-
-    passed_us = backup_pieces = 0;
-    w->node = api_world_new((options & ETCD_WORLD_ONLY_TOKENS) != 0);
-    w->header.cluster_id = w->header.member_id = w->header.leader_id = w->header.term = 1;
-    w->node->after_request = after_request;
-    ask = &w->node->ask;
-    ask->ops.members = on_members;
-    ask->backend.header = &w->header;
-    ask->backend.turn_wanted = on_turn_wanted;
-    ask->backend.sweep_wanted = on_sweep_wanted;
-    ask->backend.value_max = ETCD_WORLD_VALUE_MAX;
-    ask->backend.request_timeout_us = TIMEOUT_US;
-    ask->backend.reads_max = 1024;
-    ask->store->late = ask->store->late_scans = (options & ETCD_WORLD_LATE_STORAGE) != 0;
-    open_module(w, options);
-    return w;
 }
 
 static void flush(struct etcd_world *w)
@@ -131,17 +67,51 @@ static void flush(struct etcd_world *w)
     http_server_flush(w->http);
 }
 
-void etcd_world_fail_requests(struct etcd_world *w, int status)
+static void close_module(struct ask *ask)
 {
-    struct list *node;
+    (void)ask;
+    flush(current);
+    http_server_free(&current->http);
+    etcd_module_get()->close(current->server);
+}
 
-    while ((node = list_pop(&w->node->ask.asked)) != NULL) {
-        struct request *request = container_of(node, struct request, link);
+struct etcd_world *etcd_world_new(unsigned options)
+{
+    static const struct cluster_view members = {.members_count = 2,
+                                                .members = {{.id = 1,
+                                                             .name = "n1",
+                                                             .peer = "127.0.0.1:1",
+                                                             .etcd = "http://127.0.0.1:2",
+                                                             .is_voter = true},
+                                                            {.id = 2, .name = "n2"}}};
+    struct etcd_world *w = xcalloc(1, sizeof(*w));
+    struct ask *ask;
 
-        if (request->kind == REQUEST_WRITE)
-            blob_unref(container_of(request, struct request_write, head)->command);
-        request_answer(request, status);
-    }
+    current = w;
+    ticks = 0;
+    w->node = api_world_new((options & ETCD_WORLD_ONLY_TOKENS) != 0);
+    ask = &w->node->ask;
+    ask->closing = close_module;
+    ask->serving->hooks.members = &members;
+    ask->backend->value_max = ETCD_WORLD_VALUE_MAX;
+    ask->backend->request_timeout_us = LONG_US;
+    ask->backend->reads_max = 1024;
+    ask->is_storage_late = (options & ETCD_WORLD_LATE_STORAGE) != 0;
+    open_module(w, options);
+    return w;
+}
+
+void etcd_world_lose_leader(struct etcd_world *w)
+{
+    struct host_service *s = w->node->ask.serving;
+    struct list *link;
+
+    w->header.cluster_id = s->header.cluster_id;
+    w->header.member_id = s->header.member_id;
+    w->header.term = s->header.term;
+    s->backend.header = &w->header;
+    while ((link = list_pop(&s->held)) != NULL)
+        host_service_answer(container_of(link, struct request, link), DKV_EUNAVAIL);
 }
 
 static void on_drained(void *world)
@@ -153,7 +123,7 @@ void etcd_world_drain(struct etcd_world *w)
 {
     if (w->is_draining)
         return;
-    w->is_draining = w->node->ask.view.is_stopping = true;
+    w->is_draining = solo_edit_view(&w->node->ask.solo)->is_stopping = true;
     http_server_drain(w->http, on_drained, w);
     service_drain(w->node->ask.service);
     etcd_module_get()->drain(w->server);
@@ -162,31 +132,23 @@ void etcd_world_drain(struct etcd_world *w)
 void etcd_world_free(struct etcd_world **world)
 {
     struct etcd_world *w = *world;
-    struct ask *ask = &w->node->ask;
+    struct api_world *node = w->node; /* The module reads its clock until it is closed. */
 
     *world = NULL;
-    ask->view.is_stopping = true;
-    do
-        etcd_world_fail_requests(w, DKV_ECANCELED);
-    while (fake_store_run(ask->store) > 0);
-    flush(w);
-    service_cancel(ask->service);
-    kv_reader_close(&ask->backend.reader);
-    http_server_free(&w->http);
-    etcd_module_get()->close(w->server);
-    dkv_assert(list_is_empty(&ask->asked));
+    solo_edit_view(&w->node->ask.solo)->is_stopping = true;
+    api_world_free(&node);
     for (size_t i = 0; i < w->socket_count; i++) {
         etcd_socket_close(&w->sockets[i]);
         buf_fini(&w->sockets[i].output);
         buf_fini(&w->sockets[i].input);
     }
-    api_world_free(&w->node);
+    current = NULL;
     free(w);
 }
 
 void etcd_world_pass_time(struct etcd_world *w, uint64_t us)
 {
-    passed_us += us;
+    w->node->ask.solo.host.e.now_us += us;
     if (evtimer_pending(w->server->sweep, NULL))
         event_active(w->server->sweep, EV_TIMEOUT, 0);
     (void)service_sweep(w->node->ask.service);
@@ -256,19 +218,16 @@ static bool has_unread_input(const struct etcd_world *w)
 
 bool etcd_world_turn(struct etcd_world *w)
 {
-    struct ask *ask = &w->node->ask;
     bool has_moved = false;
 
-    is_turn_wanted = false;
     for (size_t i = 0; i < w->socket_count; i++)
         has_moved |= send_some(&w->sockets[i]);
-    api_world_turn(w->node);
+    has_moved |= ask_turn(&w->node->ask);
     flush(w);
     for (size_t i = 0; i < w->socket_count; i++)
         has_moved |= receive_some(&w->sockets[i]);
-    return has_moved || is_turn_wanted || ask->store->waiting_count > 0 ||
-           evtimer_pending(w->server->turn, NULL) || has_unread_input(w) ||
-           (!w->node->holds_requests && !list_is_empty(&ask->asked));
+    return has_moved || ask_is_due(&w->node->ask) || evtimer_pending(w->server->turn, NULL) ||
+           has_unread_input(w);
 }
 
 void etcd_world_settle(struct etcd_world *w)

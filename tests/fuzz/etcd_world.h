@@ -26,7 +26,7 @@ struct etcd_socket {
 
 struct etcd_world {
     struct api_world *node;
-    struct node_header header;
+    struct node_header header; /* after the loss of the leader */
     struct etcd_server *server;
     struct http_server *http;
     struct etcd_socket sockets[ETCD_WORLD_SOCKETS_MAX];
@@ -46,10 +46,10 @@ void etcd_socket_close(struct etcd_socket *socket);
 bool etcd_world_turn(struct etcd_world *world);
 /* Turns until nothing happens, and asserts that this comes. */
 void etcd_world_settle(struct etcd_world *world);
-/* Moves the module's clock on, and makes the sweeps due. */
+/* Moves the clock on, and makes the sweeps due. */
 void etcd_world_pass_time(struct etcd_world *world, uint64_t us);
-/* The cluster fails the requests that it holds. */
-void etcd_world_fail_requests(struct etcd_world *world, int status);
+/* The requests that are held fail, and headers name no leader from now on. */
+void etcd_world_lose_leader(struct etcd_world *world);
 void etcd_world_drain(struct etcd_world *world);
 /* All clients leave.  Asserts that no call, connection or counted byte is left. */
 void etcd_world_check_idle(struct etcd_world *world);

@@ -220,7 +220,7 @@ static void compare_parsers(struct dkv_slice body)
 /* A repetition gets the same answer and changes nothing, and each operation has one result. */
 static void post_repeated(struct api_world *w, const char *target, struct dkv_slice body)
 {
-    struct kv_digest digest = kv_machine_state(w->machine)->digest;
+    struct kv_digest digest = kv_machine_state(w->ask.solo.host.machine)->digest;
     int status = post_once(w, target, body);
 
     compare_parsers(body);
@@ -233,7 +233,7 @@ static void post_repeated(struct api_world *w, const char *target, struct dkv_sl
 
         dkv_assert(json_array_size(json_object_get(first, "results")) ==
                    json_array_size(json_object_get(wish, branch)));
-        digest = kv_machine_state(w->machine)->digest;
+        digest = kv_machine_state(w->ask.solo.host.machine)->digest;
         dkv_assert(post_once(w, target, body) == status);
         again = api_world_json(w);
         dkv_assert(json_equal(first, again));
@@ -241,7 +241,8 @@ static void post_repeated(struct api_world *w, const char *target, struct dkv_sl
         json_decref(first);
         json_decref(again);
     }
-    dkv_assert(memcmp(&digest, &kv_machine_state(w->machine)->digest, sizeof(digest)) == 0);
+    dkv_assert(
+        memcmp(&digest, &kv_machine_state(w->ask.solo.host.machine)->digest, sizeof(digest)) == 0);
 }
 
 /* --- members --- */
@@ -283,7 +284,7 @@ static void post_members(struct api_world *w, const struct members_path *path,
     int status = ask(w, "POST", path->target, body);
     json_t *json;
 
-    dkv_assert(w->changes == (status == 200));
+    dkv_assert(w->ask.changes == (status == 200));
     if (status != 200) {
         if (path->first != 'j')
             (void)api_world_problem(w);
@@ -291,9 +292,9 @@ static void post_members(struct api_world *w, const struct members_path *path,
     }
     json = load(body);
     dkv_assert(json != NULL);
-    check_text(json, path->old, w->change.old, "");
-    check_text(json, path->name, w->change.name, w->change.old);
-    check_text(json, path->peer, w->change.peer, "");
+    check_text(json, path->old, w->ask.change.old, "");
+    check_text(json, path->name, w->ask.change.name, w->ask.change.old);
+    check_text(json, path->peer, w->ask.change.peer, "");
     json_decref(json);
 }
 

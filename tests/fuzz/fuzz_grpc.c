@@ -188,13 +188,12 @@ static void step_leave(struct run *r)
 
 static void step_hold(struct run *r)
 {
-    r->world->node->holds_requests = !r->world->node->holds_requests;
+    r->world->node->ask.holds_requests = !r->world->node->ask.holds_requests;
 }
 
 static void step_lose_leader(struct run *r)
 {
-    r->world->header.leader_id = 0;
-    etcd_world_fail_requests(r->world, DKV_EUNAVAIL);
+    etcd_world_lose_leader(r->world);
 }
 
 static void step_time(struct run *r)
@@ -239,7 +238,7 @@ static void check_calls_end(struct run *r)
 {
     struct grpc_client *client = &r->client;
 
-    client->socket->is_paused = r->world->node->holds_requests = false;
+    client->socket->is_paused = r->world->node->ask.holds_requests = false;
     grpc_client_set_window(client, GRPC_CLIENT_WINDOW_LARGE);
     etcd_world_settle(r->world);
     grpc_client_check(client);
@@ -285,7 +284,7 @@ static void check_stalled_client(struct run *r)
 {
     const struct etcd_server *server = r->world->server;
 
-    r->world->node->holds_requests = false;
+    r->world->node->ask.holds_requests = false;
     etcd_world_settle(r->world);
     etcd_world_pass_time(r->world, server->limits.write_timeout_us);
     etcd_world_settle(r->world);

@@ -98,7 +98,7 @@ static void check_without_right(struct api_world *w, struct dkv_slice input, con
     send_request(w, input, token);
     add_protected(&after, w->ask.store);
     dkv_assert(before.len == after.len && memcmp(before.data, after.data, after.len) == 0);
-    dkv_assert(w->changes == 0);
+    dkv_assert(w->ask.changes == 0);
     dkv_assert(memmem(w->answer.data, w->answer.len, secret, strlen(secret)) == NULL);
     buf_fini(&before);
     buf_fini(&after);

@@ -27,11 +27,8 @@ static const char tokens[] =
 static struct api_world *make_world(void)
 {
     struct api_world *w = api_world_new(true);
-    struct access_table *table;
-    struct dkv_error err = {0};
 
-    dkv_assert(access_table_new(slice_of(tokens), 1, &table, &err) == DKV_OK);
-    access_board_put_table(w->ask.board, table);
+    (void)solo_put_tokens(&w->ask.solo, tokens);
     return w;
 }
 

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-enum { FRAME_HEADER_BYTES = 9, FRAME_BYTES_MAX = 16 << 10, CODE_DIGITS_MAX = 2 };
+enum { HTTP2_HEADER_BYTES = 9, FRAME_BYTES_MAX = 16 << 10, CODE_DIGITS_MAX = 2 };
 
 static const char *const paths[CALL_METHODS] = {[CALL_RANGE] = "/etcdserverpb.KV/Range",
                                                 [CALL_PUT] = "/etcdserverpb.KV/Put",
@@ -244,10 +244,10 @@ static void check_frame(struct grpc_client *c, const uint8_t *frame, size_t len)
         return;
     dkv_assert(call->status == GRPC_NO_STATUS && !call->is_reset);
     if (type == NGHTTP2_HEADERS) {
-        check_headers(c, call, flags, frame + FRAME_HEADER_BYTES, len);
+        check_headers(c, call, flags, frame + HTTP2_HEADER_BYTES, len);
     } else {
         dkv_assert((flags & NGHTTP2_FLAG_END_STREAM) == 0);
-        check_data(call, frame + FRAME_HEADER_BYTES, len);
+        check_data(call, frame + HTTP2_HEADER_BYTES, len);
     }
 }
 
@@ -255,13 +255,13 @@ void grpc_client_check(struct grpc_client *c)
 {
     const struct buf *input = &c->socket->input;
 
-    while (input->len - c->checked >= FRAME_HEADER_BYTES) {
+    while (input->len - c->checked >= HTTP2_HEADER_BYTES) {
         const uint8_t *frame = input->data + c->checked;
         size_t len = get_big_endian(frame, 3);
 
-        if (input->len - c->checked - FRAME_HEADER_BYTES < len)
+        if (input->len - c->checked - HTTP2_HEADER_BYTES < len)
             return;
         check_frame(c, frame, len);
-        c->checked += FRAME_HEADER_BYTES + len;
+        c->checked += HTTP2_HEADER_BYTES + len;
     }
 }

@@ -4,6 +4,7 @@ tests_unit_api_test_access_LDADD = $(UNIT_LIBS)
 tests_unit_api_test_text_SOURCES = tests/unit/api/test_text.c
 tests_unit_api_test_text_LDADD = $(UNIT_LIBS)
 tests_unit_api_test_hraftd_SOURCES = tests/unit/api/test_hraftd.c
+tests_unit_api_test_hraftd_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
 tests_unit_api_test_hraftd_LDADD = $(UNIT_LIBS)
 api_ask = tests/unit/api/ask.h tests/lib/fake_store.h
 check_PROGRAMS += tests/unit/api/test_stale tests/unit/api/test_trouble tests/unit/api/test_turn

@@ -10,105 +10,79 @@
 #include <event2/event.h>
 
 #include "base/assert.h"
-#include "base/blob.h"
 #include "base/buf.h"
-#include "http/http.h"
-#include "kv/machine/machine.h"
-#include "history/history.h"
-#include "../../lib/system_backend.h"
+#include "base/clock.h"
+#include "base/slice.h"
+#include "kv/command.h"
 
-static struct ask *ask_of(struct service_backend *backend)
+enum { PATIENT_TURNS = 1000, TURNS_MAX = 100000, STEP_US = 50 * 1000 };
+
+/* --- the node --- */
+
+static uint64_t now_us(void *ask)
 {
-    return container_of(backend, struct ask, backend);
+    return ((struct ask *)ask)->solo.host.e.now_us;
 }
 
-static void on_view(struct service_backend *backend, struct node_view *view_out)
+void ask_http_config(struct ask *ask, struct http_config *config_out)
 {
-    *view_out = ask_of(backend)->view;
+    http_config_init(config_out);
+    config_out->now_us = now_us;
+    config_out->clock_ctx = ask;
 }
 
-static void on_members(struct service_backend *backend, struct cluster_view *view_out)
+static void close_front_end(void *ctx)
 {
-    (void)backend;
-    view_out->members_count = 0;
+    struct ask *ask = ctx;
+
+    if (ask->closing != NULL)
+        ask->closing(ask);
+    http_server_free(&ask->server);
+    api_free(&ask->api);
 }
 
-static void on_ask(struct service_backend *backend, struct request *request)
+static void start_node(struct ask *ask)
 {
-    list_init(&request->link);
-    list_push(&ask_of(backend)->asked, &request->link);
-}
+    struct solo *solo = &ask->solo;
 
-static void on_turn_wanted(struct service_backend *backend)
-{
-    (void)backend; /* the test gives it turns all the time */
-}
-
-/* Keys a and b, by entries 1 and 2. */
-static void fill(struct fake_store *store, struct history *history, struct dkv_slice value)
-{
-    struct kv_machine_config config = {.hash_key = {1, 2}, .home = {.cluster_id = {3}}};
-    struct kv_machine *machine;
-    struct raft_entry entries[2];
-    struct kv_result results[2];
-    struct kv_batch batch = {.entries = entries, .count = 2, .results = results};
-    struct dkv_error err = {0};
-
-    history_hooks(history, &config.history);
-    dkv_assert(kv_machine_open(&store->base, NULL, &config, &machine, &err) == DKV_OK);
-    for (unsigned i = 0; i < 2; i++) {
-        struct kv_command command = {
-            .op = KV_OP_PUT, .key = {i == 0 ? "a" : "b", 1}, .value = value};
-        struct blob *blob = kv_command_encode(&command);
-
-        entries[i] = (struct raft_entry){.index = i + 1,
-                                         .term = 1,
-                                         .type = RAFT_ENTRY_DATA,
-                                         .data = blob->bytes,
-                                         .len = blob->len,
-                                         .owner = blob};
-    }
-    dkv_assert(kv_machine_apply(machine, &batch) == DKV_OK);
-    for (unsigned i = 0; i < 2; i++)
-        blob_unref(entries[i].owner);
-    kv_machine_close(&machine);
-}
-
-static void serve(struct ask *ask)
-{
-    struct http_handler handler = {
-        .request = api_handle, .body_limit = api_body_limit, .error_body = api_error_body};
-    struct http_config config;
-    struct dkv_error err = {0};
-
-    (void)signal(SIGPIPE, SIG_IGN); /* as in the daemon */
-    ask->base = event_base_new();
-    dkv_assert(kv_reader_open(&ask->store->base, ask->base, &ask->verdict, &ask->backend.reader,
-                              &err) == DKV_OK);
-    ask->access = api_access_new();
-    ask->board = access_board_new();
-    ask->backend.guard = access_guard_new(ask->board, (uint64_t[]){1, 2});
-    ask->service = system_service_new(&ask->backend);
-    handler.ctx = ask->api = api_new(ask->service, ask->access);
-    http_config_init(&config);
-    ask->server = http_server_new(&config, ask->base, &handler);
+    solo_init(solo, 1);
+    solo->host.window_bytes = 1 << 20;
+    solo->config.limits.value_max = 1000;
+    solo->config.limits.request_timeout_us = UINT64_C(60) * 1000 * 1000;
+    solo->config.chunk_bytes = 16; /* A backup has several pieces. */
+    ask->serving = &solo->host.serving;
+    ask->backend = &ask->serving->backend;
+    /* Some routes read the system's wall clock. */
+    ask->serving->hooks = (struct host_hooks){.ctx = ask,
+                                              .closing = close_front_end,
+                                              .holds_requests = true,
+                                              .holds_answers = true,
+                                              .wall_offset_s = clock_wall_s()};
+    ask->service = solo_start(solo);
+    ask->board = ask->serving->board;
+    ask->store = solo->host.store;
+    solo_skip_to_base(solo);
 }
 
 void ask_init_with(struct ask *ask, struct dkv_slice value)
 {
-    *ask = (struct ask){.ops = {.node_view = on_view, .members = on_members, .ask = on_ask},
-                        .view = {.applied_index = 1, .revision = 1, .contact_age_us = UINT64_MAX},
-                        .store = fake_store_new(),
-                        .backend = {.turn_wanted = on_turn_wanted,
-                                    .key_max = 500,
-                                    .value_max = 1000,
-                                    .idempotency_ttl_ms = 300000,
-                                    .request_timeout_us = 60000000}};
-    list_init(&ask->asked);
-    ask->backend.ops = &ask->ops;
-    ask->backend.history = history_new(&(struct history_config){.max_bytes = 1 << 20});
-    fill(ask->store, ask->backend.history, value);
-    serve(ask);
+    struct http_handler handler = {
+        .request = api_handle, .body_limit = api_body_limit, .error_body = api_error_body};
+    struct http_config config;
+
+    (void)signal(SIGPIPE, SIG_IGN); /* as in the daemon */
+    memset(ask, 0, sizeof(*ask));
+    start_node(ask);
+    for (const char *key = "ab"; *key != '\0'; key++) {
+        const struct kv_command put = {.op = KV_OP_PUT, .key = {key, 1}, .value = value};
+
+        (void)solo_apply(&ask->solo, kv_command_encode(&put));
+    }
+    ask->base = event_base_new();
+    ask->access = api_access_new();
+    handler.ctx = ask->api = api_new(ask->service, ask->access);
+    ask_http_config(ask, &config);
+    ask->server = http_server_new(&config, ask->base, &handler);
 }
 
 void ask_init(struct ask *ask)
@@ -118,17 +92,79 @@ void ask_init(struct ask *ask)
 
 void ask_fini(struct ask *ask)
 {
-    kv_reader_close(&ask->backend.reader);
-    http_server_free(&ask->server);
-    api_free(&ask->api);
-    service_free(&ask->service);
+    solo_fini(&ask->solo);
     api_access_free(&ask->access);
-    access_guard_free(&ask->backend.guard);
-    access_board_free(&ask->board);
     event_base_free(ask->base);
-    history_free(&ask->backend.history);
-    fake_store_free(ask->store);
 }
+
+void ask_set_mode(struct ask *ask, bool only_tokens)
+{
+    struct access_hash first;
+
+    access_hash_of(slice_of(HOST_FIRST_TOKEN), &first);
+    access_board_set_mode(ask->board, only_tokens, &first);
+}
+
+/* --- its loop --- */
+
+static void pass_request(struct ask *ask, struct request *request)
+{
+    if (ask->before_request != NULL)
+        ask->before_request(ask, request);
+    if (ask->refusal != DKV_OK) {
+        host_service_answer(request, ask->refusal);
+    } else if (request->kind == REQUEST_MEMBERS && !ask->forwards_changes) {
+        ask->change = *container_of(request, struct request_members, head);
+        ask->changes++;
+        host_service_answer(request, ask->change_status);
+    } else {
+        host_service_forward(ask->serving, request);
+    }
+}
+
+bool ask_is_due(const struct ask *ask)
+{
+    const struct host_service *s = ask->serving;
+
+    return host_service_deadline_us(s) == 0 || (!ask->holds_requests && !list_is_empty(&s->held)) ||
+           (ask->is_storage_late && !list_is_empty(&s->reads));
+}
+
+bool ask_turn(struct ask *ask)
+{
+    struct host_service *s = ask->serving;
+    struct list *link;
+    bool has_moved;
+
+    s->hooks.holds_reads = ask->is_storage_late;
+    (void)event_base_loop(ask->base, EVLOOP_NONBLOCK);
+    (void)solo_turn_service(&ask->solo);
+    has_moved = ask->is_storage_late && host_service_complete_reads(s);
+    while (!ask->holds_requests && (link = list_pop(&s->held)) != NULL) {
+        pass_request(ask, container_of(link, struct request, link));
+        has_moved = true;
+    }
+    solo_settle_replica(&ask->solo);
+    while ((link = list_pop(&s->answers)) != NULL) {
+        struct request *request = container_of(link, struct request, link);
+
+        if (ask->after_request != NULL)
+            ask->after_request(ask, request);
+        request->done(request);
+        has_moved = true;
+    }
+    return has_moved || ask_is_due(ask);
+}
+
+/* The HTTP server takes a long body in many turns, and does not say that more is waiting. */
+void ask_wait(struct ask *ask, unsigned turns)
+{
+    dkv_assert(turns < TURNS_MAX);
+    if (!ask_turn(ask) && turns > PATIENT_TURNS)
+        ask->solo.host.e.now_us += STEP_US;
+}
+
+/* --- its clients --- */
 
 int ask_connect(struct ask *ask)
 {
@@ -153,12 +189,8 @@ void ask_send_all(struct ask *ask, const char *request, char *answer, size_t siz
 
     dkv_assert(send(fd, request, strlen(request), 0) == (ssize_t)strlen(request));
     memset(answer, 0, size);
-    while (recv(fd, answer, size - 1, 0) < 0) {
-        event_base_loop(ask->base, EVLOOP_NONBLOCK);
-        service_turn(ask->service);
-        if (ask->between != NULL)
-            ask->between(ask);
-    }
+    for (unsigned turns = 0; recv(fd, answer, size - 1, 0) < 0; turns++)
+        ask_wait(ask, turns);
     close(fd);
 }
 

@@ -1,10 +1,19 @@
 /* /leases, and keys with a lease or a TTL. */
 #include "txn_world.h"
 
-#include "kv/timer.h"
 #include "kv/txn.h"
 
 #define UNKNOWN "00000000000000aa"
+
+/* After a millisecond a grant comes with a TICK, from which the remaining time is counted. */
+static int setup(void **state)
+{
+    (void)client_setup(state);
+    solo_run(&((struct client *)*state)->world->ask.solo, 1000);
+    return 0;
+}
+
+#define WITH(test) cmocka_unit_test_setup_teardown(test, setup, client_teardown)
 
 static void grant(struct client *c, char id_out[LEASE_SIZE])
 {
@@ -35,7 +44,7 @@ static void a_lease_holds_its_keys_until_it_is_revoked(void **state)
     assert_has(c, "'results':[{}]");
     assert_value(c, "a", "x");
     assert_has(c, id);
-    (void)api_world_apply(c->world, kv_tick_encode(10000));
+    solo_run(&c->world->ask.solo, 10000000);
     assert_int_equal(send_id(c, "GET /leases/", id, ""), 200);
     assert_has(
         c, "'ttl_ms':30000,'remaining_ms':20000,'owner':'root','keys':['a',{'key_b64':'a/8='}]}");
@@ -122,7 +131,7 @@ static void bad_input_makes_no_entry(void **state)
         send_to(c, cases[i].what, cases[i].body);
         assert_problem(c, cases[i].status, cases[i].code, cases[i].detail);
     }
-    assert_int_equal(last_index(c), 2);
+    assert_int_equal(last_index(c), 12);
 }
 
 static void a_repetition_names_the_same_lease(void **state)
@@ -187,23 +196,21 @@ static void only_the_owner_and_admins_use_a_lease(void **state)
 static void a_lease_without_owner_is_for_every_writer(void **state)
 {
     struct client *c = *state;
-    struct access_hash first;
     static char token[TOKEN_SIZE];
     char id[LEASE_SIZE];
 
     make_token(c, "t", "'allow write a'", token);
-    access_hash_of(slice_of(API_WORLD_TOKEN), &first);
-    access_board_set_mode(c->world->ask.board, false, &first);
+    ask_set_mode(&c->world->ask, false);
     grant(c, id);
     send_id(c, "PUT /kv/b?lease=", id, "");
-    access_board_set_mode(c->world->ask.board, true, &first);
+    ask_set_mode(&c->world->ask, true);
     c->token = token;
     assert_int_equal(send_id(c, "PUT /kv/a?lease=", id, ""), 204);
     send_id(c, "GET /leases/", id, "");
     assert_has(c, "'keys':['a']}");
 }
 
-static void apply_grant(struct api_world *w, struct request *request)
+static void apply_grant(struct ask *ask, struct request *request)
 {
     const struct kv_txn_op op = {.kind = KV_TXN_GRANT, .lease = 0xaa, .ttl_ms = 5000};
     const struct kv_txn txn = {.caller = {"t", 1}, .block = {.then_ops = &op, .then_count = 1}};
@@ -211,24 +218,24 @@ static void apply_grant(struct api_world *w, struct request *request)
 
     assert_int_equal(request->kind, REQUEST_BARRIER);
     assert_int_equal(kv_txn_encode(&txn, &command), DKV_OK);
-    (void)api_world_apply(w, command);
-    w->after_request = NULL;
+    (void)solo_apply(&ask->solo, command);
+    ask->after_request = NULL;
 }
 
 static void a_renewal_waits_for_a_grant_that_this_node_lacks(void **state)
 {
     struct client *c = *state;
     static char token[TOKEN_SIZE];
-    unsigned barriers;
+    uint64_t barriers;
 
     make_token(c, "t", "'allow write a'", token);
     c->token = token;
-    c->world->after_request = apply_grant;
+    c->world->ask.after_request = apply_grant;
     assert_int_equal(send_to(c, "POST /leases/" UNKNOWN "/renew", NULL), 200);
-    barriers = c->world->barriers;
+    barriers = c->world->ask.serving->asked[REQUEST_BARRIER];
     assert_int_equal(send_to(c, "POST /leases/" UNKNOWN "/renew", "{}"), 200);
     assert_body(c, "{'id':'" UNKNOWN "','ttl_ms':5000}");
-    assert_int_equal(c->world->barriers, barriers);
+    assert_int_equal(c->world->ask.serving->asked[REQUEST_BARRIER], barriers);
 }
 
 static int compare_ids(const void *a, const void *b)
@@ -263,15 +270,15 @@ static void leases_are_listed_in_pages(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        WITH_CLIENT(a_lease_holds_its_keys_until_it_is_revoked),
-        WITH_CLIENT(a_ttl_makes_a_lease_that_ends_with_its_key),
-        WITH_CLIENT(a_lease_that_has_ended_changes_nothing),
-        WITH_CLIENT(bad_input_makes_no_entry),
-        WITH_CLIENT(a_repetition_names_the_same_lease),
-        WITH_CLIENT(only_the_owner_and_admins_use_a_lease),
-        WITH_CLIENT(a_lease_without_owner_is_for_every_writer),
-        WITH_CLIENT(a_renewal_waits_for_a_grant_that_this_node_lacks),
-        WITH_CLIENT(leases_are_listed_in_pages),
+        WITH(a_lease_holds_its_keys_until_it_is_revoked),
+        WITH(a_ttl_makes_a_lease_that_ends_with_its_key),
+        WITH(a_lease_that_has_ended_changes_nothing),
+        WITH(bad_input_makes_no_entry),
+        WITH(a_repetition_names_the_same_lease),
+        WITH(only_the_owner_and_admins_use_a_lease),
+        WITH(a_lease_without_owner_is_for_every_writer),
+        WITH(a_renewal_waits_for_a_grant_that_this_node_lacks),
+        WITH(leases_are_listed_in_pages),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

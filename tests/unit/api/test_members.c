@@ -17,11 +17,7 @@ struct world {
     struct ask ask;
     struct cluster_view view;
     int view_status;
-    /* How the change ends, and what it was. */
-    int status;
-    const char *why;
-    struct request_members last;
-    unsigned changes, views;
+    const char *why; /* of a change that fails */
     char answer[4096];
 };
 
@@ -30,37 +26,21 @@ static struct world *world_of(struct ask *ask)
     return container_of(ask, struct world, ask);
 }
 
-static void on_members(struct service_backend *backend, struct cluster_view *view_out)
+static void add_reason(struct ask *ask, struct request *request)
 {
-    *view_out = world_of(container_of(backend, struct ask, backend))->view;
+    struct request_members *change;
+
+    if (request->kind != REQUEST_MEMBERS || world_of(ask)->why == NULL)
+        return;
+    change = container_of(request, struct request_members, head);
+    snprintf(change->why, sizeof(change->why), "%s", world_of(ask)->why);
 }
 
-static void answer_change(struct world *w, struct request_members *request)
+static void show_members(struct ask *ask, struct request *request)
 {
-    w->last = *request;
-    w->changes++;
-    if (w->why != NULL)
-        snprintf(request->why, sizeof(request->why), "%s", w->why);
-    request_answer(&request->head, w->status);
-}
-
-static void between(struct ask *ask)
-{
-    struct world *w = world_of(ask);
-    struct list *node;
-
-    while ((node = list_pop(&w->ask.asked)) != NULL) {
-        struct request *request = container_of(node, struct request, link);
-
-        if (request->kind == REQUEST_MEMBERS) {
-            answer_change(w, container_of(request, struct request_members, head));
-            continue;
-        }
-        assert_int_equal(request->kind, REQUEST_CLUSTER);
-        w->views++;
-        container_of(request, struct request_cluster, head)->view = w->view;
-        request_answer(request, w->view_status);
-    }
+    assert_int_equal(request->kind, REQUEST_CLUSTER);
+    container_of(request, struct request_cluster, head)->view = world_of(ask)->view;
+    request->status = world_of(ask)->view_status;
 }
 
 static int setup(void **state)
@@ -68,9 +48,11 @@ static int setup(void **state)
     struct world *w = xcalloc(1, sizeof(*w));
 
     ask_init(&w->ask);
-    w->ask.ops.members = on_members;
-    w->ask.between = between;
-    snprintf(w->ask.view.name, sizeof(w->ask.view.name), "n2");
+    w->ask.serving->hooks.members = &w->view;
+    w->ask.before_request = add_reason;
+    w->ask.after_request = show_members;
+    solo_edit_view(&w->ask.solo)->leader[0] = '\0';
+    strcpy(solo_edit_view(&w->ask.solo)->name, "n2");
     snprintf(w->view.leader, sizeof(w->view.leader), "n1");
     w->view.members_count = 4;
     for (uint32_t i = 0; i < 4; i++) {
@@ -202,13 +184,13 @@ static void test_each_path_asks_for_its_change(void **state)
 
         if (ask(w, cases[i].what, cases[i].body) != 200)
             fail_msg("%s: %s", cases[i].what, w->answer);
-        assert_int_equal(w->changes, i + 1);
-        assert_int_equal(w->last.action, wish->action);
-        assert_string_equal(w->last.name, wish->name);
-        assert_string_equal(w->last.peer, wish->peer);
-        assert_string_equal(w->last.old, wish->old);
-        assert_int_equal(w->last.stays_learner, wish->stays_learner);
-        assert_int_equal(w->last.is_forced, wish->is_forced);
+        assert_int_equal(w->ask.changes, i + 1);
+        assert_int_equal(w->ask.change.action, wish->action);
+        assert_string_equal(w->ask.change.name, wish->name);
+        assert_string_equal(w->ask.change.peer, wish->peer);
+        assert_string_equal(w->ask.change.old, wish->old);
+        assert_int_equal(w->ask.change.stays_learner, wish->stays_learner);
+        assert_int_equal(w->ask.change.is_forced, wish->is_forced);
         if (strncmp(cases[i].what, "POST /join", 10) != 0)
             assert_says(w, "{\"outcome\":\"done\",\"leader\":\"n1\",\"members\":[{\"name\":\"n1\"");
     }
@@ -283,17 +265,17 @@ static void test_what_makes_no_sense_is_refused_before_anybody_is_asked(void **s
                  "DELETE /cluster/members/n3 HTTP/1.1\r\nHost: localhost\r\nIf-Match: *\r\n\r\n",
                  w->answer, sizeof(w->answer));
     assert_says(w, "members have no ETag");
-    assert_int_equal(w->changes, 0);
+    assert_int_equal(w->ask.changes, 0);
     snprintf(what, sizeof(what), "DELETE /cluster/members/%063d", 1);
     assert_int_equal(ask(w, what, NULL), 200);
-    assert_int_equal(w->changes, 1);
+    assert_int_equal(w->ask.changes, 1);
 }
 
 static void test_a_member_can_be_sent_back_as_it_was_shown(void **state)
 {
     struct world *w = *state;
 
-    snprintf(w->ask.view.leader, sizeof(w->ask.view.leader), "n1");
+    strcpy(solo_edit_view(&w->ask.solo)->leader, "n1");
     snprintf(w->view.members[1].http, sizeof(w->view.members[1].http), "h:8500");
     for (int stays = 0; stays < 2; stays++) {
         json_t *shown;
@@ -305,10 +287,10 @@ static void test_a_member_can_be_sent_back_as_it_was_shown(void **state)
             char *body = json_dumps(json_array_get(json_object_get(shown, "members"), i), 0);
 
             assert_int_equal(ask(w, "POST /cluster/members", body), 200);
-            assert_string_equal(w->last.name, w->view.members[i].name);
-            assert_string_equal(w->last.peer, w->view.members[i].peer);
-            assert_int_equal(w->last.stays_learner, w->view.members[i].stays_learner);
-            assert_int_equal(w->last.is_to_vote, !w->last.stays_learner);
+            assert_string_equal(w->ask.change.name, w->view.members[i].name);
+            assert_string_equal(w->ask.change.peer, w->view.members[i].peer);
+            assert_int_equal(w->ask.change.stays_learner, w->view.members[i].stays_learner);
+            assert_int_equal(w->ask.change.is_to_vote, !w->ask.change.stays_learner);
             free(body);
         }
         json_decref(shown);
@@ -329,7 +311,7 @@ static void test_a_body_that_is_too_long_is_refused(void **state)
     body[4096] = ' ';
     body[4097] = '\0';
     assert_int_equal(ask(w, "POST /cluster/members", body), 413);
-    assert_int_equal(w->changes, 1);
+    assert_int_equal(w->ask.changes, 1);
 }
 
 static const char add[] = "POST /cluster/members", n5[] = "{\"name\":\"n5\"}";
@@ -382,17 +364,17 @@ static void test_what_cannot_be_done_is_told_with_the_next_step(void **state)
     struct world *w = *state;
 
     for (size_t i = 0; i < sizeof(refusals) / sizeof(refusals[0]); i++) {
-        w->status = refusals[i].status;
+        w->ask.change_status = refusals[i].status;
         w->why = refusals[i].why;
         if (ask(w, refusals[i].what, refusals[i].body) != refusals[i].code)
             fail_msg("%zu: %s", i, w->answer);
         for (size_t k = 0; k < 3 && refusals[i].says[k] != NULL; k++)
             assert_says(w, refusals[i].says[k]);
     }
-    assert_int_equal(w->views, 0);
+    assert_int_equal(w->ask.serving->asked[REQUEST_CLUSTER], 0);
     /* There is a leader, so it is something else that did not end. */
-    snprintf(w->ask.view.leader, sizeof(w->ask.view.leader), "n1");
-    w->status = DKV_EUNAVAIL;
+    strcpy(solo_edit_view(&w->ask.solo)->leader, "n1");
+    w->ask.change_status = DKV_EUNAVAIL;
     w->why = NULL;
     assert_int_equal(ask(w, add, n5), 503);
     assert_says(w, "another change of the members has not ended in time; try again");
@@ -406,7 +388,7 @@ static void test_the_longest_reason_leaves_room_for_the_next_step(void **state)
     memset(why, 'x', sizeof(why) - 1);
     why[sizeof(why) - 1] = '\0';
     w->why = why;
-    w->status = DKV_ENOENT;
+    w->ask.change_status = DKV_ENOENT;
     assert_int_equal(ask(w, "POST /cluster/members", "{\"name\":\"n5\"}"), 404);
     assert_says(w, "its log says whom it reaches\"");
 }
@@ -419,12 +401,12 @@ static void test_done_is_done_also_if_nobody_knows_the_members_then(void **state
     w->view_status = DKV_EUNAVAIL;
     assert_int_equal(ask(w, "DELETE /cluster/members/n3", NULL), 200);
     assert_says(w, alone);
-    assert_int_equal(w->views, 1);
+    assert_int_equal(w->ask.serving->asked[REQUEST_CLUSTER], 1);
     /* This node has left: it would wait for a leader in vain. */
     w->view_status = DKV_OK;
     assert_int_equal(ask(w, "DELETE /cluster/members/n2", NULL), 200);
     assert_says(w, alone);
-    assert_int_equal(w->views, 1);
+    assert_int_equal(w->ask.serving->asked[REQUEST_CLUSTER], 1);
 }
 
 /* --- hraftd's --- */
@@ -456,13 +438,13 @@ static void test_join_answers_as_hraftd_does(void **state)
     assert_joins(w, "POST /join", "{\"addr\":\"a\",\"id\":\"n4\"}", 500);
     assert_joins(w, "POST /join", "{\"addr\":\"a:1\\u0000\",\"id\":\"n4\"}", 500);
     assert_joins(w, "POST /join", "{\"addr\":\"a:1\",\"id\":\"n 4\"}", 500);
-    assert_int_equal(w->changes, 0);
+    assert_int_equal(w->ask.changes, 0);
     assert_joins(w, "POST /join", good, 200);
     assert_joins(w, "PUT /join", good, 200);
-    w->status = DKV_ENOENT;
+    w->ask.change_status = DKV_ENOENT;
     assert_joins(w, "POST /join", good, 500);
-    assert_int_equal(w->changes, 3);
-    assert_int_equal(w->views, 0);
+    assert_int_equal(w->ask.changes, 3);
+    assert_int_equal(w->ask.serving->asked[REQUEST_CLUSTER], 0);
 }
 
 #define WITH(test) cmocka_unit_test_setup_teardown(test, setup, teardown)

@@ -91,10 +91,10 @@ static void test_nothing_is_asked_while_access_is_off(void **state)
 {
     struct world *w = *state;
 
-    set_mode(w, false);
+    ask_set_mode(&w->ask, false);
     assert_int_equal(ask(w, "GET /kv/a", NULL, NULL), 200);
     assert_int_equal(ask(w, "GET /kv/a", "wrong", NULL), 200);
-    assert_int_equal(ask(w, "PUT /kv/a", NULL, "v"), 201);
+    assert_int_equal(ask(w, "PUT /kv/a", NULL, "v"), 204);
     assert_int_equal(ask(w, "GET /kv/", NULL, NULL), 200);
     assert_int_equal(ask(w, "GET /node", NULL, NULL), 200);
     assert_int_equal(ask(w, "DELETE /cluster/members/n3", NULL, NULL), 200);
@@ -152,11 +152,7 @@ static void test_a_node_that_may_lack_tokens_does_not_say_that_one_is_wrong(void
 {
     struct world *w = *state;
 
-    access_guard_free(&w->ask.backend.guard);
-    access_board_free(&w->ask.board);
-    w->ask.board = access_board_new();
-    w->ask.backend.guard = access_guard_new(w->ask.board, (uint64_t[]){1, 2});
-    set_mode(w, true);
+    access_board_set_whole(w->ask.board, false);
     assert_int_equal(ask(w, "GET /kv/a", "dkv_x", NULL), 503);
     assert_says(w, "\"no_tokens\"");
     assert_int_equal(ask(w, "GET /kv/a", NULL, NULL), 401);
@@ -177,7 +173,7 @@ static void test_rules_are_about_the_bytes_that_are_stored(void **state)
     assert_says(w, "lacks the right read on b; it needs a rule such as \\\"allow read b\\\"");
     assert_int_equal(ask(w, "GET /kv/%62", token, NULL), 403);
     assert_int_equal(ask(w, "PUT /kv/a%2fb", token, "v"), 201);
-    assert_int_equal(ask(w, "PUT /kv/a/b", token, "v"), 201);
+    assert_int_equal(ask(w, "PUT /kv/a/b", token, "v"), 204);
     assert_int_equal(ask(w, "PUT /kv/a/%6Eo", token, "v"), 403);
     assert_int_equal(ask(w, "DELETE /kv/a/no/x", token, NULL), 403);
     assert_int_equal(ask(w, "PUT /kv/a", token, "v"), 403);
@@ -229,7 +225,7 @@ static void test_nobody_reaches_the_tokens_as_a_key(void **state)
                                         "DELETE /key/%00access"};
 
     free(make(w, "a", ""));
-    set_mode(w, false);
+    ask_set_mode(&w->ask, false);
     buf_reset(&w->others);
     for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++)
         assert_int_equal(ask(w, paths[i], FIRST, strncmp(paths[i], "PUT", 3) == 0 ? "x" : NULL),
@@ -238,47 +234,17 @@ static void test_nobody_reaches_the_tokens_as_a_key(void **state)
     assert_int_equal(w->others.len, 0);
 }
 
-/* The tokens change while the read waits for the cluster: "allow read b" becomes a rule about c. */
-static void between_narrows(struct ask *ask)
-{
-    struct world *w = world_of(ask);
-    char *rule = memmem(w->table.data, w->table.len, "read b", 6);
+static char *next_table;
 
-    if (list_is_empty(&w->ask.asked))
+static void change_tokens(struct ask *ask, struct request *request)
+{
+    (void)request;
+    if (next_table == NULL)
         return;
-    if (rule != NULL)
-        rule[5] = 'c';
-    w->revision++;
-    publish(w);
-    between(ask);
-}
-
-static void between_revokes(struct ask *ask)
-{
-    struct world *w = world_of(ask);
-
-    if (list_is_empty(&w->ask.asked))
-        return;
-    buf_reset(&w->table);
-    buf_add_text(&w->table, "{\"version\":1,\"tokens\":[]}");
-    between_narrows(ask);
-}
-
-static void test_a_read_that_waited_is_judged_by_the_new_rules(void **state)
-{
-    static const char *const reads[] = {"GET /kv/b", "GET /key/b", "GET /kv/?prefix=b"};
-    struct world *w = *state;
-
-    for (size_t i = 0; i < sizeof(reads) / sizeof(reads[0]); i++) {
-        char *token = make(w, "a", "\"allow read a\",\"allow read b\",\"allow list *\"");
-
-        w->ask.between = between_narrows;
-        assert_int_equal(ask(w, reads[i], token, NULL), 403);
-        assert_int_equal(ask(w, "GET /kv/a", token, NULL), 200);
-        assert_int_equal(ask(w, "GET /kv/?prefix=a", token, NULL), 200);
-        w->ask.between = between;
-        free(token);
-    }
+    (void)solo_put_tokens(&ask->solo, next_table);
+    ask->solo.host.e.now_us += 1000000; /* The replica takes the old tokens for less than that. */
+    free(next_table);
+    next_table = NULL;
 }
 
 static void test_a_read_that_waited_is_refused_if_the_token_is_gone(void **state)
@@ -287,41 +253,25 @@ static void test_a_read_that_waited_is_refused_if_the_token_is_gone(void **state
     char *token = make(w, "a", "\"allow read *\",\"allow list *\"");
 
     assert_int_equal(ask(w, "GET /kv/a", token, NULL), 200);
-    w->ask.between = between_revokes;
+    next_table = xstrdup("{\"version\":1,\"tokens\":[]}");
+    w->ask.after_request = change_tokens;
     assert_int_equal(ask(w, "GET /kv/a", token, NULL), 401);
     free(token);
-}
-
-static struct buf next_table;
-
-static void between_changes(struct ask *ask)
-{
-    struct world *w = world_of(ask);
-
-    if (list_is_empty(&ask->asked))
-        return;
-    buf_reset(&w->table);
-    buf_add(&w->table, next_table.data, next_table.len);
-    buf_fini(&next_table);
-    w->revision++;
-    publish(w);
-    ask->between = between;
-    between(ask);
 }
 
 /* The token has the rules `before` when it asks, and `after` when the cluster has answered. */
 static int send_across_a_change(struct world *w, const char *what, const char *content,
                                 const char *before, const char *after)
 {
-    char *token = make(w, "a", after), body[300];
+    char *token = make(w, "a", after), *table = stored_tokens(w), body[300];
     int status;
 
-    buf_add(&next_table, w->table.data, w->table.len);
     snprintf(body, sizeof(body), "{\"rules\":[%s],\"keep_secret\":true}", before);
     assert_int_equal(ask(w, "PUT /access/tokens/a", FIRST, body), 200);
-    w->ask.between = between_changes;
+    next_table = table;
+    w->ask.after_request = change_tokens;
     status = ask(w, what, token, content);
-    assert_int_equal(next_table.len, 0); /* it has waited */
+    assert_null(next_table); /* it has waited */
     free(token);
     return status;
 }
@@ -330,6 +280,19 @@ static int ask_across_a_change(struct world *w, const char *what, const char *be
                                const char *after)
 {
     return send_across_a_change(w, what, NULL, before, after);
+}
+
+static void test_a_read_that_waited_is_judged_by_the_new_rules(void **state)
+{
+    static const char after[] = "\"allow read a\",\"allow read c\",\"allow list *\"";
+    static const char before[] = "\"allow read a\",\"allow read b\",\"allow list *\"";
+    struct world *w = *state;
+
+    assert_int_equal(ask_across_a_change(w, "GET /kv/b", before, after), 403);
+    assert_int_equal(ask_across_a_change(w, "GET /key/b", before, after), 403);
+    assert_int_equal(ask_across_a_change(w, "GET /kv/?prefix=b", before, after), 403);
+    assert_int_equal(ask_across_a_change(w, "GET /kv/a", before, after), 200);
+    assert_int_equal(ask_across_a_change(w, "GET /kv/?prefix=a", before, after), 200);
 }
 
 #define LIST_ALL "\"allow list *\",\"allow read *\""
@@ -359,14 +322,16 @@ static void test_an_admin_that_waited_must_still_be_one(void **state)
 
 static void test_a_change_of_members_goes_on_under_new_tokens_that_allow_it(void **state)
 {
-    static const char admin[] = "\"allow admin *\"", what[] = "DELETE /cluster/members/n3";
+    static const char admin[] = "\"allow admin *\"", what[] = "POST /cluster/members/n1/promote";
     struct world *w = *state;
     char *token;
 
+    w->ask.forwards_changes = true;
+    w->ask.before_request = change_tokens;
     assert_int_equal(ask_across_a_change(w, what, admin, admin), 200);
     assert_int_equal(ask_across_a_change(w, what, admin, "\"allow admin a\""), 403);
     token = make(w, "b", admin);
-    w->revision++; /* and this node does not get that table */
+    w->ask.refusal = REQUEST_EOUTDATED; /* and this node does not get the newer table */
     assert_int_equal(ask(w, what, token, NULL), 503);
     free(token);
 }
@@ -381,7 +346,7 @@ static void test_each_pair_of_a_post_is_judged_by_the_newest_tokens(void **state
     assert_int_equal(send_across_a_change(w, "POST /key", pairs, all, ""), 500);
     assert_null(memmem(w->others.data, w->others.len, "second", 6));
     assert_int_equal(send_across_a_change(w, "POST /key", pairs, all, all), 200);
-    assert_int_equal(w->let_in_by, w->revision);
+    assert_int_equal(w->let_in_by, access_board_revision(w->ask.board));
 }
 
 int main(void)

@@ -22,6 +22,7 @@ static void expect_answers(const struct exchange *cases, size_t count)
         struct ask ask;
 
         ask_init(&ask);
+        solo_edit_view(&ask.solo)->applied_index = solo_edit_view(&ask.solo)->revision = 11;
         ask_send(&ask, cases[i].path, answer, sizeof(answer));
         ask_fini(&ask);
         if (strstr(answer, cases[i].text) == NULL)
@@ -32,13 +33,13 @@ static void expect_answers(const struct exchange *cases, size_t count)
 static void test_the_state_is_never_behind_what_is_shown(void **state)
 {
     static const struct exchange cases[] = {
-        {"GET /kv/a?consistency=stale", "Dkv-Applied-Index: 2\r\n"},
-        {"GET /kv/b?consistency=stale", "Dkv-Applied-Index: 2\r\n"},
-        {"GET /kv/none?consistency=stale", "Dkv-Applied-Index: 2\r\n"},
-        {"GET /key/b?consistency=stale", "Dkv-Applied-Index: 2\r\n"},
-        {"GET /kv/?consistency=stale", "Dkv-Applied-Index: 2\r\n"},
-        {"GET /kv/?consistency=stale&keys=1", "Dkv-Applied-Index: 2\r\n"},
-        {"GET /kv/?consistency=stale&limit=1", "Dkv-Applied-Index: 2\r\n"},
+        {"GET /kv/a?consistency=stale", "Dkv-Applied-Index: 12\r\n"},
+        {"GET /kv/b?consistency=stale", "Dkv-Applied-Index: 12\r\n"},
+        {"GET /kv/none?consistency=stale", "Dkv-Applied-Index: 12\r\n"},
+        {"GET /key/b?consistency=stale", "Dkv-Applied-Index: 12\r\n"},
+        {"GET /kv/?consistency=stale", "Dkv-Applied-Index: 12\r\n"},
+        {"GET /kv/?consistency=stale&keys=1", "Dkv-Applied-Index: 12\r\n"},
+        {"GET /kv/?consistency=stale&limit=1", "Dkv-Applied-Index: 12\r\n"},
     };
 
     (void)state;
@@ -59,7 +60,7 @@ static void test_what_a_node_may_have_forgotten_is_not_missing(void **state)
         struct ask ask;
 
         ask_init(&ask);
-        ask.view.content = contents[i / 3];
+        solo_edit_view(&ask.solo)->content = contents[i / 3];
         ask_send(&ask, reads[i % 3], answer, sizeof(answer));
         ask_fini(&ask);
         if (strstr(answer, " 503 ") == NULL || strstr(answer, "no_content") == NULL)
@@ -70,7 +71,7 @@ static void test_what_a_node_may_have_forgotten_is_not_missing(void **state)
 static void test_values_of_a_query_mean_the_same_encoded(void **state)
 {
     static const struct exchange cases[] = {
-        {"GET /kv/a?consistency=%73tale", "Dkv-Applied-Index: 2\r\n"},
+        {"GET /kv/a?consistency=%73tale", "Dkv-Applied-Index: 12\r\n"},
         {"GET /kv/?consistency=stale&limit=%31", "\"next\":\"a\""},
         {"GET /kv/?consistency=stale&keys=%31", "\"keys\":[\"a\",\"b\"]"},
         {"GET /kv/?consistency=stale&count=%31", "\"count\":2"},

@@ -59,7 +59,7 @@ static void test_two_admins_at_once_both_get_their_token(void **state)
     assert_int_equal(ask(w, "GET /access/tokens/a", FIRST, NULL), 200);
     assert_int_equal(ask(w, "GET /access/tokens/b", FIRST, NULL), 200);
     w->conflicts = 1000000;
-    w->ask.backend.request_timeout_us = 1000;
+    w->ask.backend->request_timeout_us = 1000;
     assert_int_equal(ask(w, "DELETE /access/tokens/b", FIRST, NULL), 429);
 }
 
@@ -68,12 +68,15 @@ static void test_a_token_leaves_the_version_and_the_users_alone(void **state)
 {
     static const char start[] = "{\"version\":1,";
     struct world *w = *state;
+    char *table;
 
     free(make(w, "a", "\"allow read a\""));
     free(make(w, "b", ""));
     assert_int_equal(ask(w, "DELETE /access/tokens/b", FIRST, NULL), 204);
-    assert_memory_equal(w->table.data, start, strlen(start));
-    assert_null(memmem(w->table.data, w->table.len, "auth", 4));
+    table = stored_tokens(w);
+    assert_memory_equal(table, start, strlen(start));
+    assert_null(strstr(table, "auth"));
+    free(table);
 }
 
 static void test_an_admin_of_a_part_stays_in_it(void **state)
@@ -167,7 +170,7 @@ static void test_what_makes_no_sense_is_refused_with_the_reason(void **state)
                  "Authorization: Bearer " FIRST "\r\n\r\n",
                  w->answer, sizeof(w->answer));
     assert_says(w, "tokens have no ETag");
-    w->ask.backend.value_max = 100;
+    w->ask.backend->value_max = 100;
     assert_int_equal(ask(w, "PUT /access/tokens/a", FIRST, "{\"rules\":[\"allow read a\"]}"), 413);
     assert_says(w, "revoke some that nobody uses");
 }

@@ -13,7 +13,6 @@
 #include <event2/event.h>
 
 #include "ask.h"
-#include "base/blob.h"
 #include "base/clock.h"
 #include "http/http.h"
 
@@ -59,28 +58,15 @@ static void test_nothing_is_read_once_damage_is_known(void **state)
     assert_answer(ask, "GET /key/none?consistency=stale", " 500 ", "");
 }
 
-static void refuse(struct service_backend *backend, struct request *request)
-{
-    struct request_write *write = container_of(request, struct request_write, head);
-
-    (void)backend;
-    blob_unref(write->command);
-    request_answer(request, DKV_ENOSPC);
-}
-
-static void find_no_leader(struct service_backend *backend, struct request *request)
-{
-    (void)backend;
-    request_answer(request, DKV_EUNAVAIL);
-}
-
 static void test_a_full_disk_is_why_there_is_no_leader(void **state)
 {
     struct ask *ask = *state;
+    struct node_view *view = solo_edit_view(&ask->solo);
 
-    ask->ops.ask = find_no_leader;
+    view->leader[0] = '\0';
+    ask->refusal = DKV_EUNAVAIL;
     assert_answer(ask, "GET /kv/a", " 503 ", "see GET /node on each node");
-    ask->view.is_disk_full = true;
+    view->is_disk_full = true;
     assert_answer(ask, "GET /kv/a", "no_leader",
                   "this node's disk is full: free space in node.data_dir");
 }
@@ -89,9 +75,11 @@ static void test_a_full_disk_is_why_there_is_no_leader(void **state)
 static void test_a_node_that_is_not_let_in_says_so_to_probes(void **state)
 {
     struct ask *ask = *state;
+    struct node_view *view = solo_edit_view(&ask->solo);
 
+    view->leader[0] = '\0';
     assert_answer(ask, "GET /readyz", " 503 ", "must run and reach each other\n");
-    snprintf(ask->view.lost_peers, sizeof(ask->view.lost_peers), "n2: its reason; n3: another");
+    snprintf(view->lost_peers, sizeof(view->lost_peers), "n2: its reason; n3: another");
     assert_answer(ask, "GET /readyz", " 503 ",
                   "; no connection to n2: its reason; n3: another (net.note in the log)\n");
 }
@@ -99,29 +87,25 @@ static void test_a_node_that_is_not_let_in_says_so_to_probes(void **state)
 static void test_a_full_disk_is_named(void **state)
 {
     struct ask *ask = *state;
+    struct node_view *view = solo_edit_view(&ask->solo);
 
-    ask->ops.ask = refuse;
+    ask->refusal = DKV_ENOSPC;
     assert_answer(ask, "DELETE /kv/a", " 507 ", "\"code\":\"disk_full\"");
     assert_answer(ask, "DELETE /kv/a", "Retry-After: 1\r\n",
                   "is full on the leader or on most nodes, see /readyz of each");
-    snprintf(ask->view.full_members, sizeof(ask->view.full_members), "n2, n3");
+    snprintf(view->full_members, sizeof(view->full_members), "n2, n3");
     assert_answer(ask, "DELETE /kv/a", " 507 ", "is full on n2, n3:");
     assert_answer(ask, "DELETE /kv/a", " 507 ", "map_size");
-    ask->view.is_disk_full = true;
-    snprintf(ask->view.name, sizeof(ask->view.name), "n1");
+    view->is_disk_full = true;
     assert_answer(ask, "DELETE /kv/a", " 507 ", "is full on n1:");
-    snprintf(ask->view.full, sizeof(ask->view.full), "map_size is used up");
+    snprintf(view->full, sizeof(view->full), "map_size is used up");
     assert_answer(ask, "DELETE /kv/a", " 507 ", "map_size is used up");
 }
 
-static void do_what_nobody_knows(struct service_backend *backend, struct request *request)
+static void do_what_nobody_knows(struct ask *ask, struct request *request)
 {
-    struct request_write *write = container_of(request, struct request_write, head);
-
-    (void)backend;
-    blob_unref(write->command);
-    write->result.outcome = 77;
-    request_answer(request, DKV_OK);
+    (void)ask;
+    container_of(request, struct request_write, head)->result.outcome = 77;
 }
 
 /* A leader of a later version may say so. */
@@ -129,13 +113,8 @@ static void test_an_outcome_that_is_not_known_is_an_answer_too(void **state)
 {
     struct ask *ask = *state;
 
-    ask->ops.ask = do_what_nobody_knows;
+    ask->after_request = do_what_nobody_knows;
     assert_answer(ask, "DELETE /kv/a", " 504 ", "\"outcome\":\"unknown\"");
-}
-
-static void on_sweep_wanted(struct service_backend *backend)
-{
-    (void)backend;
 }
 
 /* A storage that puts its keys in order for the first list gives single keys meanwhile. */
@@ -146,28 +125,25 @@ static void test_lists_that_wait_hold_up_no_other_reads(void **state)
     struct ask *ask = *state;
     char answer[2048];
     int clients[LISTS];
-    uint64_t since;
 
-    ask->backend.sweep_wanted = on_sweep_wanted;
-    ask->store->late_scans = true;
+    ask->backend->reads_max = LISTS;
+    ask->serving->hooks.holds_scans = true;
     for (size_t i = 0; i < LISTS; i++) {
         clients[i] = ask_connect(ask);
         assert_int_equal(send(clients[i], list, strlen(list), 0), strlen(list));
     }
-    while (ask->store->waiting_count < LISTS) {
-        (void)event_base_loop(ask->base, EVLOOP_NONBLOCK);
-        service_turn(ask->service);
-    }
-    for (since = clock_now_us(); clock_now_us() - since <= SLOW_US;)
+    while (ask_turn(ask))
         continue;
+    assert_int_equal(http_server_stats(ask->server)->in_flight, LISTS);
+    ask->solo.host.e.now_us += SLOW_US + 1;
     assert_answer(ask, "GET /kv/?consistency=stale", " 503 ", "");
     assert_answer(ask, "GET /kv/a?consistency=stale", " 200 ", "");
-    assert_int_equal(fake_store_run(ask->store), LISTS);
+    assert_true(host_service_complete_reads(ask->serving));
     for (size_t i = 0; i < LISTS; i++) {
         ssize_t got;
 
         while ((got = recv(clients[i], answer, sizeof(answer) - 1, 0)) < 0 && errno == EAGAIN)
-            (void)event_base_loop(ask->base, EVLOOP_NONBLOCK);
+            (void)ask_turn(ask);
         assert_true(got > 0);
         answer[got] = '\0';
         assert_non_null(strstr(answer, " 200 "));
@@ -177,12 +153,12 @@ static void test_lists_that_wait_hold_up_no_other_reads(void **state)
 
 static size_t answer_all(struct ask *ask)
 {
-    struct list *node;
-    size_t count = 0;
+    size_t before = http_server_stats(ask->server)->in_flight;
 
-    for (; (node = list_pop(&ask->asked)) != NULL; count++)
-        request_answer(container_of(node, struct request, link), DKV_OK);
-    return count;
+    ask->holds_requests = false;
+    (void)ask_turn(ask);
+    ask->holds_requests = true;
+    return before - http_server_stats(ask->server)->in_flight;
 }
 
 /* Probes need no token, so they must not take the room that clients with a token need. */
@@ -193,7 +169,7 @@ static void test_only_some_probes_wait_for_the_cluster(void **state)
     struct ask *ask = *state;
     int clients[2][PROBES];
 
-    snprintf(ask->view.leader, sizeof(ask->view.leader), "n1");
+    ask->holds_requests = true;
     for (int round = 0; round < 2; round++) {
         for (size_t i = 0; i < PROBES; i++) {
             clients[round][i] = ask_connect(ask);
@@ -223,7 +199,7 @@ static void test_a_certificate_that_expires_soon_is_shown(void **state)
     struct ask *ask = *state;
 
     assert_answer(ask, "GET /node", " 200 ", "\"certificate_expires_soon\":false");
-    ask->backend.certificate_expires = on_expires;
+    ask->backend->certificate_expires = on_expires;
     expires_s = clock_wall_s() + 15 * DAY_S;
     assert_answer(ask, "GET /node", " 200 ", "\"certificate_expires_soon\":false");
     expires_s = clock_wall_s() + 13 * DAY_S;

@@ -13,26 +13,8 @@
 
 #include "ask.h"
 #include "base/mem.h"
-#include "replica/request.h"
 
 enum { CLIENTS = 16, VALUE = 1 << 20, TURN_MAX = 5 /* of these values */ };
-
-static struct list barriers;
-
-static void on_ask(struct service_backend *backend, struct request *request)
-{
-    (void)backend;
-    list_push(&barriers, &request->link);
-}
-
-/* One round of Raft confirms all reads that wait. */
-static void answer_barriers(void)
-{
-    struct list *node;
-
-    while ((node = list_pop(&barriers)) != NULL)
-        request_answer(container_of(node, struct request, link), DKV_OK);
-}
 
 /* The second of two requests waits for Raft.  The answer to the first one is there, and stays unread: who
  * closes a socket then is gone, while one without unread bytes could still be waiting for its answer. */
@@ -43,10 +25,8 @@ static void setup(struct ask *ask, int fds[CLIENTS])
         "GET /kv/a HTTP/1.1\r\nHost: localhost\r\n\r\n";
     char *value = xcalloc(1, VALUE);
 
-    list_init(&barriers);
     ask_init_with(ask, (struct dkv_slice){value, VALUE});
     free(value);
-    ask->ops.ask = on_ask;
     for (int i = 0; i < CLIENTS; i++) {
         fds[i] = ask_connect(ask);
         assert_int_equal(send(fds[i], request, strlen(request), 0), strlen(request));
@@ -63,7 +43,7 @@ static void test_long_values_are_read_in_several_turns(void **state)
 
     (void)state;
     setup(&ask, fds);
-    answer_barriers();
+    (void)ask_turn(&ask); /* One round of Raft confirms all reads that wait. */
     while (had < CLIENTS) {
         assert_in_range(ask.store->gets - had, 1, TURN_MAX);
         had = ask.store->gets;
@@ -84,7 +64,7 @@ static void test_nothing_is_read_for_clients_that_have_left(void **state)
     for (int i = 1; i < CLIENTS; i++)
         assert_int_equal(close(fds[i]), 0);
     event_base_loop(ask.base, EVLOOP_NONBLOCK);
-    answer_barriers();
+    (void)ask_turn(&ask);
     for (int turn = 0; turn < CLIENTS; turn++)
         service_turn(ask.service);
     assert_int_equal(ask.store->gets, 1);

@@ -12,16 +12,16 @@
 
 static void a_branch_runs_by_the_conditions(void **state)
 {
-    static const char body[] = "{'if':[{'key':'a','revision':1}],"
+    static const char body[] = "{'if':[{'key':'a','revision':11}],"
                                "'then':[{'put':{'key':'a','value':'x'}},{'delete':{'prefix':'b'}}],"
                                "'else':[{'get':{'key':'a'}},{'get':{'key':'b'}}]}";
     struct client *c = *state;
 
     assert_int_equal(send_to(c, TXN, body), 200);
-    assert_body(c, "{'revision':3,'succeeded':true,'results':[{},{'deleted':1}]}");
+    assert_body(c, "{'revision':13,'succeeded':true,'results':[{},{'deleted':1}]}");
     assert_int_equal(send_to(c, TXN, body), 200);
-    assert_body(c, "{'revision':4,'succeeded':false,'results':"
-                   "[{'items':[{'key':'a','value':'x','revision':3}]},{'items':[]}]}");
+    assert_body(c, "{'revision':14,'succeeded':false,'results':"
+                   "[{'items':[{'key':'a','value':'x','revision':13}]},{'items':[]}]}");
 }
 
 static void each_condition_is_judged(void **state)
@@ -33,10 +33,10 @@ static void each_condition_is_judged(void **state)
         {"'key':'a','exists':true", true},
         {"'key':'a','exists':false", false},
         {"'key':'z','exists':true,'is':'!='", true},
-        {"'key':'a','revision':3", true},
-        {"'key':'a','revision':3,'is':'<'", false},
-        {"'key':'a','revision':2,'is':'>'", true},
-        {"'key':'a','created':1", true},
+        {"'key':'a','revision':13", true},
+        {"'key':'a','revision':13,'is':'<'", false},
+        {"'key':'a','revision':12,'is':'>'", true},
+        {"'key':'a','created':11", true},
         {"'key':'z','created':0", true},
         {"'key':'a','value':'w'", true},
         {"'key_b64':'YQ==','value_b64':'dw=='", true},
@@ -50,10 +50,10 @@ static void each_condition_is_judged(void **state)
     assert_int_equal(send_to(c, "PUT /kv/a", "w"), 204);
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         assert_int_equal(sendf(c, TXN, "{'if':[{%s}]}", cases[i].condition), 200);
-        assert_body(c, cases[i].holds ? "{'revision':3,'succeeded':true,'results':[]}"
-                                      : "{'revision':3,'succeeded':false,'results':[]}");
+        assert_body(c, cases[i].holds ? "{'revision':13,'succeeded':true,'results':[]}"
+                                      : "{'revision':13,'succeeded':false,'results':[]}");
     }
-    assert_int_equal(last_index(c), 3);
+    assert_int_equal(last_index(c), 13);
 }
 
 static void check_results_in_order(struct client *c)
@@ -61,12 +61,12 @@ static void check_results_in_order(struct client *c)
     send_to(c, TXN,
             "{'then':[{'get':{'key':'a'}},{'put':{'key':'a','value':'1'}},{'delete':{'key':'b'}},"
             "{'put':{'key':'c','value':''}},{'get':{'prefix':''}},{'delete':{'key':'z'}}]}");
-    assert_body(c, "{'revision':3,'succeeded':true,'results':["
-                   "{'items':[{'key':'a','value':'v','revision':1}]},{},{'deleted':1},{},"
-                   "{'items':[{'key':'a','value':'1','revision':3},"
-                   "{'key':'c','value':'','revision':3}]},{'deleted':0}]}");
+    assert_body(c, "{'revision':13,'succeeded':true,'results':["
+                   "{'items':[{'key':'a','value':'v','revision':11}]},{},{'deleted':1},{},"
+                   "{'items':[{'key':'a','value':'1','revision':13},"
+                   "{'key':'c','value':'','revision':13}]},{'deleted':0}]}");
     send_to(c, TXN, "{'then':[{'delete':{'key':'a'}},{'put':{'key':'a','value':'2'}}]}");
-    assert_body(c, "{'revision':4,'succeeded':true,'results':[{'deleted':1},{}]}");
+    assert_body(c, "{'revision':14,'succeeded':true,'results':[{'deleted':1},{}]}");
 }
 
 static void operations_see_the_earlier_ones(void **state)
@@ -78,7 +78,7 @@ static void a_storage_may_answer_later(void **state)
 {
     struct client *c = *state;
 
-    c->world->ask.store->late = c->world->ask.store->late_scans = true;
+    c->world->ask.is_storage_late = true;
     check_results_in_order(c);
 }
 
@@ -89,8 +89,8 @@ static void any_bytes_come_back(void **state)
     send_to(c, TXN,
             "{'then':[{'put':{'key_b64':'/w==','value_b64':'//4='}},{'get':{'prefix_b64':'/w'}},"
             "{'put':{'key':'ä','value':'\\u0000\\n\\\\\\'\\u001f'}},{'get':{'key':'ä'}}]}");
-    assert_has(c, "{'items':[{'key_b64':'/w==','value_b64':'//4=','revision':3}]}");
-    assert_has(c, "{'key':'ä','value':'\\u0000\\n\\\\\\'\\u001F','revision':3}");
+    assert_has(c, "{'items':[{'key_b64':'/w==','value_b64':'//4=','revision':13}]}");
+    assert_has(c, "{'key':'ä','value':'\\u0000\\n\\\\\\'\\u001F','revision':13}");
 }
 
 static void a_get_is_a_page(void **state)
@@ -123,7 +123,7 @@ static void an_answer_has_a_limit(void **state)
     sendf(c, TXN, "{'then':[{'get':{'key':'a'}}%.*s]}", (int)gets.len, (char *)gets.data);
     assert_problem(c, 413, "answer_too_large", "16 MiB");
     sendf(c, TXN, "{'then':[{'delete':{'key':'a'}}%.*s]}", (int)gets.len, (char *)gets.data);
-    assert_body(c, "{'revision':4,'succeeded':true,'results':null}");
+    assert_body(c, "{'revision':14,'succeeded':true,'results':null}");
     assert_value(c, "a", NULL);
     buf_fini(&gets);
 }
@@ -137,54 +137,51 @@ static void long_results_are_shed_while_answers_are_unread(void **state)
     struct http_config config;
     int fd = ask_connect(&c->world->ask);
 
-    http_config_init(&config);
+    ask_http_config(&c->world->ask, &config);
     config.in_flight_bytes_max = 2 << 20;
     http_server_set_limits(c->world->ask.server, &config);
     fill(c, "m", 2, 900000);
     assert_int_equal(send(fd, unread, strlen(unread), 0), strlen(unread));
     for (unsigned turns = 0; recv(fd, (char[1]){0}, 1, 0) != 1; turns++) {
         assert_true(turns < 1000);
-        api_world_turn(c->world);
+        (void)ask_turn(&c->world->ask);
     }
     send_to(c, TXN, "{'then':[{'get':{'key':'m00000'}}]}");
     assert_problem(c, 429, "overloaded", "answers");
     send_to(c, TXN, "{'then':[{'delete':{'key':'b'}},{'get':{'prefix':'m','limit':1}}]}");
-    assert_body(c, "{'revision':4,'succeeded':true,'results':null}");
+    assert_body(c, "{'revision':14,'succeeded':true,'results':null}");
     send_to(c, TXN, "{'then':[{'get':{'key':'a'}}]}");
     assert_has(c, "'value':'v'");
     close(fd);
 }
 
-static void overwrite_a(struct api_world *w, struct request *request)
+static void overwrite_a(struct ask *ask, struct request *request)
 {
-    const struct kv_command put = {.op = KV_OP_PUT, .key = {"a", 1}, .value = {"later", 5}};
-
     (void)request;
-    (void)api_world_apply(w, kv_command_encode(&put));
+    (void)solo_put(&ask->solo, slice_of("a"), "later");
 }
 
 static void results_are_those_of_the_entry(void **state)
 {
     struct client *c = *state;
 
-    c->world->after_request = overwrite_a;
+    c->world->ask.after_request = overwrite_a;
     send_to(c, TXN, "{'then':[{'get':{'key':'a'}},{'put':{'key':'a','value':'x'}}]}");
-    assert_has(c, "'results':[{'items':[{'key':'a','value':'v','revision':1}]},{}]");
+    assert_has(c, "'results':[{'items':[{'key':'a','value':'v','revision':11}]},{}]");
 }
 
 static void only_results_with_records_need_the_storage(void **state)
 {
     struct client *c = *state;
 
-    snprintf(c->world->ask.view.storage_trouble, sizeof(c->world->ask.view.storage_trouble),
-             "away");
+    strcpy(solo_edit_view(&c->world->ask.solo)->storage_trouble, "away");
     send_to(c, TXN, "{'then':[{'put':{'key':'a','value':'x'}}],'else':[{'get':{'key':'a'}}]}");
     assert_problem(c, 503, "storage_away", "ask another node");
-    assert_int_equal(last_index(c), 2);
+    assert_int_equal(last_index(c), 12);
     send_to(c, TXN, "{'then':[{'put':{'key':'a','value':'x','ttl':'1s'}},{'delete':{'key':'b'}}]}");
     assert_has(c, "'results':[{'lease':'");
     assert_has(c, "'},{'deleted':1}]");
-    assert_int_equal(c->world->barriers, 0);
+    assert_int_equal(c->world->ask.serving->asked[REQUEST_BARRIER], 0);
 }
 
 static void a_full_list_may_have_a_ttl_on_each_put(void **state)
@@ -277,7 +274,7 @@ static void a_bad_body_names_its_place_and_makes_no_entry(void **state)
     assert_problem(c, 413, "value_too_long", "then[2].put.value: ");
     sendf(c, TXN, "{'then':[{'get':{'prefix':'%04097d'}}]}", 0);
     assert_problem(c, 400, "bad_key", "then[0].get.prefix: ");
-    assert_int_equal(last_index(c), 2);
+    assert_int_equal(last_index(c), 12);
 }
 
 static void send_repeated(struct client *c, const char *member, unsigned count)
@@ -304,7 +301,7 @@ static void a_body_has_limits(void **state)
                             "Authorization: Bearer " API_WORLD_TOKEN "\r\n\r\n");
     (void)api_world_send(c->world, &head);
     assert_problem(c, 413, "body_too_large", "split");
-    assert_int_equal(last_index(c), 2);
+    assert_int_equal(last_index(c), 12);
     buf_fini(&head);
 }
 
@@ -343,7 +340,7 @@ static void a_bad_request_line_or_header_makes_no_entry(void **state)
                 cases[i].what[0] == 'P' ? "{'then':[{'delete':{'key':'a'}}]}" : NULL);
         assert_problem(c, cases[i].status, cases[i].code, "");
     }
-    assert_int_equal(last_index(c), 2);
+    assert_int_equal(last_index(c), 12);
 }
 
 /* --- a prefix --- */
@@ -353,10 +350,10 @@ static void a_prefix_is_deleted(void **state)
     struct client *c = *state;
 
     send_to(c, "DELETE /kv/?prefix=a", NULL);
-    assert_body(c, "{'revision':3,'deleted':1}");
+    assert_body(c, "{'revision':13,'deleted':1}");
     assert_value(c, "b", "v");
     send_to(c, "DELETE /kv/?prefix=&all=yes", NULL);
-    assert_body(c, "{'revision':4,'deleted':1}");
+    assert_body(c, "{'revision':14,'deleted':1}");
     send_to(c, TXN, "{'then':[{'delete':{'prefix':'','all':true}}]}");
     assert_has(c, "[{'deleted':0}]");
 }
@@ -375,7 +372,7 @@ static void a_large_prefix_goes_in_steps(void **state)
     assert_problem(c, 413, "too_many_changes", "without Idempotency-Key");
     make_token(c, "t", "'allow write k','allow list k'", token);
     *c = (struct client){c->world, token, NULL};
-    c->world->after_request = revoke_once;
+    c->world->ask.after_request = revoke_once;
     assert_int_equal(send_to(c, "DELETE /kv/?prefix=k", NULL), 503);
     assert_has(c, "'code':'partly_deleted','detail':'10000 keys");
     assert_has(c, "'outcome':'unknown'");
@@ -394,13 +391,13 @@ static void a_repetition_gets_the_first_answer(void **state)
         const char *what, *body, *shown;
         int status;
     } writes[] = {
-        {"PUT /kv/new", "1", "ETag: '3'", 201},
-        {"DELETE /kv/new", NULL, "ETag: '6'", 204},
+        {"PUT /kv/new", "1", "ETag: '13'", 201},
+        {"DELETE /kv/new", NULL, "ETag: '16'", 204},
         {"DELETE /kv/absent", NULL, "not_found", 404},
-        {"DELETE /kv/?prefix=b", NULL, "{'revision':12,'deleted':1}", 200},
+        {"DELETE /kv/?prefix=b", NULL, "{'revision':22,'deleted':1}", 200},
         {"DELETE /key/new", NULL, "", 200},
         {TXN, "{'then':[{'get':{'key':'a'}},{'delete':{'key':'new'}}]}",
-         "{'revision':18,'succeeded':true,'results':[{'items':[{'key':'a',", 200},
+         "{'revision':28,'succeeded':true,'results':[{'items':[{'key':'a',", 200},
     };
     struct client *c = *state;
     static char header[32];
@@ -464,7 +461,7 @@ static void a_replay_from_before_the_window_has_no_results(void **state)
     fill(c, "m", 8, 400000);
     fill(c, "n", 1, 1);
     send_to(c, TXN, body);
-    assert_body(c, "{'revision':3,'succeeded':true,'results':null}");
+    assert_body(c, "{'revision':13,'succeeded':true,'results':null}");
     assert_has(c, "Dkv-Replayed: true");
 }
 

@@ -70,6 +70,15 @@ static void both_branches_need_their_rights(void **state)
     assert_int_equal(send_to(c, TXN, "{}"), 401);
 }
 
+static uint64_t tokens_revision; /* that the last write has named */
+
+static void note_tokens_revision(struct ask *ask, struct request *request)
+{
+    (void)ask;
+    if (request->kind == REQUEST_WRITE)
+        tokens_revision = request->tokens_revision;
+}
+
 static void a_replay_follows_the_present_rules(void **state)
 {
     struct client *c = *state;
@@ -77,8 +86,9 @@ static void a_replay_follows_the_present_rules(void **state)
 
     make_token(c, "t", R "," W, token);
     *c = (struct client){c->world, token, "Idempotency-Key: 1"};
+    c->world->ask.before_request = note_tokens_revision;
     assert_int_equal(send_to(c, TXN, "{'then':[" GET_A "," PUT_A "]}"), 200);
-    assert_int_equal(c->world->tokens_revision, 3);
+    assert_int_equal(tokens_revision, 13);
     make_token(c, "t", W, token);
     send_to(c, TXN, "{'then':[" GET_A "," PUT_A "]}");
     assert_problem(c, 403, "right_missing", "then[0].get.key: ");
@@ -91,11 +101,11 @@ static void a_token_that_is_revoked_meanwhile_sees_nothing(void **state)
 
     c->token = token;
     make_token(c, "t", R "," W, token);
-    c->world->after_request = revoke_once;
+    c->world->ask.after_request = revoke_once;
     send_to(c, TXN, "{'then':[" GET_A "," PUT_A "]}");
-    assert_body(c, "{'revision':4,'succeeded':true,'results':null}");
+    assert_body(c, "{'revision':14,'succeeded':true,'results':null}");
     make_token(c, "t", R, token);
-    c->world->after_request = revoke_once;
+    c->world->ask.after_request = revoke_once;
     assert_int_equal(send_to(c, TXN, "{'then':[" GET_A "]}"), 401);
 }
 

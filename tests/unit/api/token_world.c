@@ -1,84 +1,45 @@
 #include "token_world.h"
 
 #include "base/blob.h"
-#include "replica/request_backup.h"
+#include "kv/command.h"
 
 struct world *world_of(struct ask *ask)
 {
     return container_of(ask, struct world, ask);
 }
 
-void publish(struct world *w)
+char *stored_tokens(const struct world *w)
 {
-    struct access_table *table;
-    struct dkv_error err = {0};
+    uint8_t key[sizeof(KV_KEY_TOKENS)] = {KV_SPACE_OWN};
+    const struct fake_pair *pair;
+    struct kv_record record;
 
-    if (access_table_new((struct dkv_slice){w->table.data, w->table.len}, w->revision, &table,
-                         &err) != DKV_OK)
-        fail_msg("%s", err.text);
-    access_board_put_table(w->ask.board, table);
-}
-
-/* As the state machine would. */
-static void carry_out(struct world *w, struct request_write *write)
-{
-    struct kv_command command;
-
-    assert_int_equal(kv_command_decode(write->command->bytes, write->command->len, &command),
+    memcpy(key + 1, KV_KEY_TOKENS, sizeof(key) - 1);
+    pair = fake_store_find(w->ask.store, key, sizeof(key));
+    assert_non_null(pair);
+    assert_int_equal(kv_record_decode((struct dkv_slice){pair->value, pair->value_len}, &record),
                      DKV_OK);
-    w->let_in_by = write->head.tokens_revision;
-    buf_add(&w->others, write->command->bytes, write->command->len);
-    if (!kv_key_is_own(command.key)) {
-        write->result = (struct kv_result){KV_OUTCOME_CREATED, 99};
-    } else if (w->conflicts > 0) {
-        w->conflicts--;
-        w->revision++;
-        publish(w);
-        write->result = (struct kv_result){KV_OUTCOME_CONDITION, w->revision};
-    } else {
-        assert_int_equal(command.flags, w->revision == 0 ? KV_IF_ABSENT : KV_IF_REVISION);
-        assert_true(command.match == w->revision);
-        buf_reset(&w->table);
-        buf_add(&w->table, command.value.data, command.value.len);
-        write->result = (struct kv_result){KV_OUTCOME_REPLACED, ++w->revision};
-        publish(w);
-    }
-    blob_unref(write->command);
+    return xstrndup(record.value.data, record.value.len);
 }
 
-void between(struct ask *ask)
+static void note_write(struct ask *ask, struct request *request)
 {
-    struct list *node;
+    struct world *w = world_of(ask);
+    const struct blob *command;
+    char *tokens;
 
-    while ((node = list_pop(&ask->asked)) != NULL) {
-        struct request *request = container_of(node, struct request, link);
-
-        if (request->kind == REQUEST_WRITE)
-            carry_out(world_of(ask), container_of(request, struct request_write, head));
-        if (request->kind == REQUEST_BARRIER)
-            container_of(request, struct request_barrier, head)->revision = world_of(ask)->revision;
-        if (request->kind == REQUEST_BACKUP)
-            container_of(request, struct request_backup, head)->is_last = true;
-        request->status = DKV_OK;
-        if (request->kind == REQUEST_MEMBERS && request->tokens_revision != 0 &&
-            request->tokens_revision < world_of(ask)->revision)
-            request->status = REQUEST_EOUTDATED;
-        request->done(request);
-    }
-}
-
-static void on_members(struct service_backend *backend, struct cluster_view *view_out)
-{
-    (void)backend;
-    memset(view_out, 0, sizeof(*view_out));
-}
-
-void set_mode(struct world *w, bool is_on)
-{
-    struct access_hash first;
-
-    access_hash_of((struct dkv_slice){FIRST, strlen(FIRST)}, &first);
-    access_board_set_mode(w->ask.board, is_on, &first);
+    if (request->kind != REQUEST_WRITE)
+        return;
+    command = container_of(request, struct request_write, head)->command;
+    w->let_in_by = request->tokens_revision;
+    buf_add(&w->others, command->bytes, command->len);
+    if (w->conflicts == 0)
+        return;
+    w->conflicts--;
+    tokens = stored_tokens(w);
+    (void)solo_put_tokens(&ask->solo, tokens);
+    free(tokens);
+    ask->solo.host.e.now_us += 100;
 }
 
 int setup(void **state)
@@ -86,10 +47,8 @@ int setup(void **state)
     struct world *w = xcalloc(1, sizeof(*w));
 
     ask_init(&w->ask);
-    w->ask.ops.members = on_members;
-    w->ask.between = between;
-    set_mode(w, true);
-    access_board_set_whole(w->ask.board, true);
+    w->ask.before_request = note_write;
+    ask_set_mode(&w->ask, true);
     *state = w;
     return 0;
 }
@@ -99,7 +58,6 @@ int teardown(void **state)
     struct world *w = *state;
 
     ask_fini(&w->ask);
-    buf_fini(&w->table);
     buf_fini(&w->others);
     free(w);
     return 0;

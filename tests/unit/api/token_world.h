@@ -1,4 +1,4 @@
-/* The API with access.mode = token, and a cluster that carries out at once what it is asked. */
+/* The API with access.mode = token. */
 #ifndef TESTS_API_TOKEN_WORLD_H
 #define TESTS_API_TOKEN_WORLD_H
 
@@ -17,21 +17,18 @@
 #include "base/buf.h"
 #include "base/mem.h"
 
-#define FIRST "dkv_first-token-of-the-node-0123456789abcdefghijk"
+#define FIRST HOST_FIRST_TOKEN
 
 struct world {
     struct ask ask;
-    uint64_t revision;        /* of the last write */
-    uint64_t let_in_by;       /* the revision of the tokens that the last write has named */
-    unsigned conflicts;       /* so many more writes meet one of somebody else */
-    struct buf table, others; /* all that was written to the log, for the canary */
+    uint64_t let_in_by; /* the revision of the tokens that the last write has named */
+    unsigned conflicts; /* so many more writes of the tokens meet one of somebody else */
+    struct buf others;  /* all that was written to the log, for the canary */
     char answer[8192];
 };
 
 struct world *world_of(struct ask *ask);
-void publish(struct world *w);
-void between(struct ask *ask);
-void set_mode(struct world *w, bool is_on);
+char *stored_tokens(const struct world *w); /* their document; freed by the caller */
 int setup(void **state);
 int teardown(void **state);
 /* The status of the answer, which is left in w->answer; token may be NULL. */

@@ -3,17 +3,11 @@
 #include "base/mem.h"
 #include "kv/txn.h"
 
-static void on_sweep_wanted(struct service_backend *backend)
-{
-    (void)backend;
-}
-
 int client_setup(void **state)
 {
     struct client *c = xcalloc(1, sizeof(*c));
 
     c->world = api_world_new(true);
-    c->world->ask.backend.sweep_wanted = on_sweep_wanted;
     c->token = API_WORLD_TOKEN;
     *state = c;
     return 0;
@@ -151,18 +145,9 @@ void fill(struct client *c, const char *prefix, unsigned count, size_t value_len
                 .kind = KV_TXN_PUT, .range.key = slice_of(keys[i]), .value = {value, value_len}};
         }
         assert_int_equal(kv_txn_encode(&txn, &command), DKV_OK);
-        (void)api_world_apply(c->world, command);
+        (void)solo_apply(&c->world->ask.solo, command);
     }
     free(value);
-}
-
-void revoke_all_tokens(struct api_world *w)
-{
-    const struct kv_command put = {.op = KV_OP_PUT,
-                                   .key = {KV_KEY_TOKENS, sizeof(KV_KEY_TOKENS) - 1},
-                                   .value = slice_of("{\"version\":1,\"tokens\":[]}")};
-
-    (void)api_world_apply(w, kv_command_encode(&put));
 }
 
 uint64_t last_index(const struct client *c)
@@ -170,9 +155,9 @@ uint64_t last_index(const struct client *c)
     return c->world->ask.store->index;
 }
 
-void revoke_once(struct api_world *w, struct request *request)
+void revoke_once(struct ask *ask, struct request *request)
 {
     (void)request;
-    w->after_request = NULL;
-    revoke_all_tokens(w);
+    ask->after_request = NULL;
+    (void)solo_put_tokens(&ask->solo, "{\"version\":1,\"tokens\":[]}");
 }

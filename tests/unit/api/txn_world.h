@@ -1,4 +1,4 @@
-/* Requests for the tests of transactions and leases, to the API over the real state machine.
+/* Requests for the tests of transactions and leases, to the API of ask.h.
  * In the texts here a single quote stands for a double one. */
 #ifndef TESTS_API_TXN_WORLD_H
 #define TESTS_API_TXN_WORLD_H
@@ -18,7 +18,7 @@
 enum { TOKEN_SIZE = 64, LEASE_SIZE = 17 };
 
 struct client {
-    struct api_world *world; /* it has the keys a and b, with the value v, at revisions 1 and 2 */
+    struct api_world *world; /* it has the keys a and b, with the value v, at revisions 11 and 12 */
     const char *token;       /* at first that of an admin; NULL: none */
     const char *header;      /* a line for each request; or NULL */
 };
@@ -44,10 +44,8 @@ void assert_value(struct client *c, const char *key, const char *value);
 void make_token(struct client *c, const char *name, const char *rules, char token_out[TOKEN_SIZE]);
 /* Writes the keys PREFIX00000 and so on, with values of this size. */
 void fill(struct client *c, const char *prefix, unsigned count, size_t value_len);
-/* Replaces all tokens by none, as if another node had done so. */
-void revoke_all_tokens(struct api_world *w);
 /* As after_request, it revokes all tokens after the next request to the replica. */
-void revoke_once(struct api_world *w, struct request *request);
+void revoke_once(struct ask *ask, struct request *request);
 
 uint64_t last_index(const struct client *c);
 

@@ -1,4 +1,4 @@
-/* What the service's transactions offer beyond the native API, over the real state machine. */
+/* What the service's transactions offer beyond the native API. */
 #include "txn_world.h"
 
 #include "service/txn/leases.h"
@@ -62,7 +62,7 @@ static int end(struct caller *caller)
 {
     for (unsigned turns = 0; caller->status == DKV_PENDING; turns++) {
         assert_true(turns < 1000);
-        api_world_turn(caller->client->world);
+        (void)ask_turn(&caller->client->world->ask);
     }
     service_op_close(&caller->op);
     return caller->status;
@@ -263,7 +263,7 @@ static size_t get_in_turns(struct client *c, struct kv_range range)
     while (caller.status == DKV_PENDING) {
         size_t before = work;
 
-        api_world_turn(c->world);
+        (void)ask_turn(&c->world->ask);
         assert_in_range(work - before, 0, 2 * BUDGET_STEP);
     }
     assert_int_equal(end(&caller), DKV_OK);
