@@ -165,19 +165,6 @@ raft_index archive_chain_end(const struct archive_timeline *timeline, raft_index
     return index;
 }
 
-uint64_t archive_count_parts(const struct archive_timeline *timeline,
-                             const struct archive_name *done)
-{
-    uint64_t count = 0;
-
-    for (size_t i = 0; i < timeline->parts_count; i++) {
-        const struct archive_name *part = &timeline->parts[i].name;
-
-        count += part->index == done->index && part->nonce == done->nonce;
-    }
-    return count;
-}
-
 int archive_check_parts(const struct archive_timeline *timeline, const struct archive_name *done,
                         const struct archive_base *base, struct dkv_error *err)
 {

@@ -43,8 +43,6 @@ const struct archive_timeline *archive_find_timeline(const struct archive_catalo
 raft_index archive_timeline_end(const struct archive_timeline *timeline);
 /* The last index of the chain that has `index`. */
 raft_index archive_chain_end(const struct archive_timeline *timeline, raft_index index);
-uint64_t archive_count_parts(const struct archive_timeline *timeline,
-                             const struct archive_name *done);
 /* DKV_ENOENT, with its name, if the listing lacks a part of this base. */
 int archive_check_parts(const struct archive_timeline *timeline, const struct archive_name *done,
                         const struct archive_base *base, struct dkv_error *err);

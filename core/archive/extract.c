@@ -189,7 +189,7 @@ static int replay_segment(struct replay *p, const struct archive_name *name, str
     if (name->index == x->state.index)
         x->good_revision--;
     if (archive_get_segment(&p->plan.bucket, name, &segment, err) != DKV_OK)
-        return err->status;
+        return archive__pass_segment(&p->plan, name, x->state.index, err);
     while (archive_next_stamp(&segment, &stamp) && stamp.index <= last) {
         if (stamp.index < x->state.index)
             continue;

@@ -198,7 +198,7 @@ static bool lasts_until_goal(struct archive_plan *p, raft_index end)
 /* The clocks of leaders differ, so stamps are not sorted by time, and the first later one counts. */
 static int find_time(struct archive_plan *p, raft_index end, struct dkv_error *err)
 {
-    raft_index from = p->base.state.index;
+    raft_index from = p->base.state.index, reached = from;
 
     p->last = from;
     for (size_t i = 0; i < p->timeline->segments_count; i++) {
@@ -211,9 +211,12 @@ static int find_time(struct archive_plan *p, raft_index end, struct dkv_error *e
         archive_read_ahead(&p->bucket, &p->timeline->segments[i], p->timeline->segments_count - i);
         if (archive__progress(p->x, ARCHIVE_SEARCHING, p->last - from, end - from, err) != DKV_OK ||
             archive_get_segment(&p->bucket, name, &segment, err) != DKV_OK) {
+            if (archive__pass_segment(p, name, reached, err) == DKV_OK)
+                continue;
             p->x->good_revision = p->base.state.base + p->last;
             return err->status;
         }
+        reached = name->index;
         while (archive_next_stamp(&segment, &stamp)) {
             if (stamp.index <= p->last)
                 continue;
@@ -263,4 +266,15 @@ int archive__pass_base(struct archive_plan *plan, struct dkv_error *err)
         return err->status;
     note_passed(plan, err);
     return plan_with_bases(plan, (size_t)(plan->done - plan->timeline->bases), err);
+}
+
+int archive__pass_segment(const struct archive_plan *plan, const struct archive_name *name,
+                          raft_index reached, const struct dkv_error *err)
+{
+    const struct archive_timeline *t = plan->timeline;
+    bool is_spare = name->index <= reached;
+
+    for (size_t i = t->segments_count; i > 0 && &t->segments[i - 1].name != name; i--)
+        is_spare |= t->segments[i - 1].name.first <= reached + 1;
+    return is_spare && archive_is_unreadable(err->status) ? DKV_OK : err->status;
 }

@@ -24,6 +24,10 @@ int archive__make_plan(struct archive_plan *plan, struct dkv_error *err);
 int archive__plan_timeline(struct archive_plan *plan, struct dkv_error *err);
 /* Reading the base has failed with `err`. Plans with an older base, if that can help. */
 int archive__pass_base(struct archive_plan *plan, struct dkv_error *err);
+/* Getting this segment has failed with `err`, and all up to the entry `reached` is there. Returns
+ * DKV_OK if it adds nothing, or a later one has the same entries, as two leaders may upload them. */
+int archive__pass_segment(const struct archive_plan *plan, const struct archive_name *name,
+                          raft_index reached, const struct dkv_error *err);
 /* Reports progress. DKV_ECANCELED: the extraction must end. */
 int archive__progress(struct archive_extraction *x, enum archive_phase phase, uint64_t done,
                       uint64_t total, struct dkv_error *err);

@@ -302,8 +302,9 @@ static int read_segment(struct archive_verdict *v, struct dkv_error *err)
     struct raft_entry entry = {0};
 
     archive_read_ahead(&v->plan.bucket, &t->segments[v->next], t->segments_count - v->next);
+    v->next++;
     if (archive_get_segment(&v->plan.bucket, name, &segment, err) != DKV_OK)
-        return err->status;
+        return archive__pass_segment(&v->plan, name, c->index, err);
     while (segment.next <= name->index && archive_next_entry(&segment, &entry)) {
         if (entry.index < c->index || c->term == 0)
             continue;
@@ -319,7 +320,6 @@ static int read_segment(struct archive_verdict *v, struct dkv_error *err)
     c->index = entry.index;
     c->term = entry.term;
     c->hash = XXH3_64bits(entry.data, entry.len);
-    v->next++;
     return DKV_OK;
 }
 

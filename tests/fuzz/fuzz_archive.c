@@ -13,8 +13,8 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* The body of a fourth kind is tried as a name, and as an object. */
-enum { AS_TEXT = ARCHIVE_SEGMENT + 1, KINDS, GOALS = ARCHIVE_AT_TIME + 1 };
+/* The body of a fourth kind is tried as a name, and as an object. The highest kinds are claims. */
+enum { AS_TEXT = ARCHIVE_SEGMENT + 1, KINDS, GOALS = ARCHIVE_AT_TIME + 1, FIRST_CLAIM = 224 };
 
 static void put(struct bucket_mem *bucket, const struct archive_name *name, const void *body,
                 size_t len)
@@ -78,7 +78,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
         if (head == NULL || body == NULL)
             break;
-        if (head[0] % KINDS == AS_TEXT)
+        if (head[0] >= FIRST_CLAIM)
+            put(&bucket,
+                &(struct archive_name){.kind = ARCHIVE_CLAIM,
+                                       .timeline = {{head[1] % 8}},
+                                       .index = head[2],
+                                       .reason = head[3] % (ARCHIVE_TAKEOVER + 1U)},
+                body, len);
+        else if (head[0] % KINDS == AS_TEXT)
             try_text(body, len);
         else
             put(&bucket,

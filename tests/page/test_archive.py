@@ -64,6 +64,7 @@ def test_backup_files_and_an_upload_to_the_archive(browser, _):
         revision = node.ask("GET", "/kv/key").headers["ETag"].strip('"')
         browser.expect("#toast", f"has revision {revision}")
         browser.expect("#archive", f"StateokRevision{revision}")
+        browser.expect("#archive", "Recoverywould work")
         check_layout(browser, "backup-files")
 
         directory.rename(directory.with_suffix(".gone"))

@@ -54,7 +54,7 @@ static int choose_kept(struct archive_writer *w)
             break;
         }
         if (base.time_us + host->retain_us <= p->now_us &&
-            archive_count_parts(t, done) == base.parts)
+            archive_check_parts(t, done, &base, &(struct dkv_error){0}) == DKV_OK)
             p->kept = done->index;
     }
     return status;

@@ -119,6 +119,9 @@ static void on_surveyed(struct replica *r, int status)
     } else if (q->verdict.answer == ARCHIVE_UNAVAILABLE) {
         verdict__note(r, ARCHIVE_UNAVAILABLE, w->err.text);
         writer__fail(r, w->err.text);
+    } else if (can_claim(r) && w->claim.term == r->term && !q->verdict.standing.has_claim) {
+        w->claim.is_pending = true;
+        writer__fail(r, "the archive has lost this cluster's claim");
     } else if (survey__finds_other_history(r)) {
         contest(r, "the archive has entries that this cluster lacks, so its data directories are "
                    "copies, or were rolled back");
@@ -126,9 +129,6 @@ static void on_surveyed(struct replica *r, int status)
         contest(r, w->err.text);
     } else if (can_claim(r) && w->claim.term != r->term) {
         begin_claim(r, q->verdict.standing.end == 0 ? ARCHIVE_BOOTSTRAP : ARCHIVE_ELECTION);
-    } else if (can_claim(r) && !q->verdict.standing.has_claim) {
-        w->claim.is_pending = true;
-        writer__fail(r, "the archive has lost this cluster's claim");
     } else {
         begin_writing(r);
     }

@@ -171,6 +171,14 @@ static void test_an_overlap_is_skipped_and_a_clone_is_exposed(void **state)
     name.nonce++;
     assert_int_equal(archive_put(&access, &name, &copy, &err), DKV_OK);
     assert_int_equal(keys_at(ARCHIVE_LATEST, 0), 3);
+    for (size_t i = 0; i < 2; i++) {
+        struct buf *damaged = &bucket_mem_find(&bucket, "/log/", i)->bytes;
+
+        damaged->len--;
+        assert_int_equal(keys_at(ARCHIVE_LATEST, 0), 3);
+        assert_int_equal(keys_at(ARCHIVE_AT_TIME, wall_us()), 3);
+        damaged->len++;
+    }
     name.nonce++;
     copy.data[copy.len - 1] ^= 1;
     assert_int_equal(archive_put(&access, &name, &copy, &err), DKV_OK);

@@ -415,7 +415,7 @@ static void test_an_empty_cluster_does_not_replace_what_the_archive_has(void **s
 
 /* --- all at once --- */
 
-enum { SEEDS = 12, SEEDS_FULL = 200, STEPS = 20 };
+enum { SEEDS = 64, SEEDS_FULL = 500, STEPS = 20 };
 
 static struct {
     struct rng rng;
