@@ -162,7 +162,7 @@ const archiveState = ({ archive }) => [
     facts([
       ['State', archive.error ? badge('failing', 'bad') :
         archive.recoverable === false ? badge('not recoverable', 'bad') :
-        archive.behind ? badge('behind', 'warn') : badge('ok', 'good')],
+          archive.behind ? badge('behind', 'warn') : badge('ok', 'good')],
       ['Revision', archive.revision === null ? 'unknown' : exact(archive.revision)],
       ['Lag', duration(archive.lag_ms / 1000)],
       ['Recovery', archive.recoverable === null ? 'not checked yet' :
