@@ -12,6 +12,7 @@
 #define HEX   "%016" PRIx64
 
 enum { MAGIC_BYTES = 8, HEAD_BYTES = 12, CHECKSUM_BYTES = 8, ID_DIGITS = 32 };
+enum { CLAIM_RANGE = 1 << 20, RANDOM_RANGE = 1 << 12, NEXT_CLAIMS = 16 };
 
 static const char *const REASONS[] = {[ARCHIVE_ELECTION] = "election",
                                       [ARCHIVE_BOOTSTRAP] = "bootstrap",
@@ -42,6 +43,16 @@ static bool take_id(const char *text, struct archive_id *id_out)
 bool archive_id_parse(const char *text, struct archive_id *id_out)
 {
     return take_id(text, id_out) && text[ID_DIGITS] == '\0';
+}
+
+uint64_t archive_nonce_make(uint64_t time_s, uint64_t claim, uint64_t random)
+{
+    return time_s << 32 | (claim % CLAIM_RANGE * RANDOM_RANGE + random % RANDOM_RANGE);
+}
+
+bool archive_nonce_follows(uint64_t nonce, uint64_t claim)
+{
+    return claim != 0 && (nonce / RANDOM_RANGE - claim - 1) % CLAIM_RANGE < NEXT_CLAIMS;
 }
 
 void archive_name_format(const struct archive_name *name, char text_out[ARCHIVE_NAME_MAX])

@@ -40,6 +40,12 @@ struct archive_name {
     uint64_t nonce;
 };
 
+/* The nonce of a base or segment has the number of its writer's claim, so that a copy's objects are
+ * known even if its claim is lost. It begins with the time, so that later ones sort last. */
+uint64_t archive_nonce_make(uint64_t time_s, uint64_t claim, uint64_t random);
+/* It has one of the next few numbers after `claim`. Release 0.4 has put random bits there. */
+bool archive_nonce_follows(uint64_t nonce, uint64_t claim);
+
 void archive_name_format(const struct archive_name *name, char text_out[ARCHIVE_NAME_MAX]);
 bool archive_name_parse(const char *text, struct archive_name *name_out);
 

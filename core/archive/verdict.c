@@ -215,22 +215,22 @@ static int check_timeline(struct archive_verdict *v, const struct archive_cluste
     return status == DKV_OK ? DKV_OK : conclude(v, ARCHIVE_CONTESTED, status);
 }
 
-/* The term of the last entry shows whether the timeline has the history of the cluster. */
-static int find_end_term(struct archive_verdict *v, struct dkv_error *err)
+/* The last object shows whether the timeline has the history of the cluster. */
+static int inspect_end(struct archive_verdict *v, uint64_t claim, struct dkv_error *err)
 {
     const struct archive_timeline *t = v->plan.timeline;
     size_t count = t->segments_count;
+    bool is_segment = count > 0 && t->segments[count - 1].name.index == v->standing.end;
+    const struct archive_name *last =
+        is_segment ? &t->segments[count - 1].name : &t->bases[t->bases_count - 1].name;
     struct archive_segment segment;
     struct archive_base base;
-    int status;
+    int status = is_segment ? archive_get_segment(&v->plan.bucket, last, &segment, err)
+                            : archive_get_base(&v->plan.bucket, last, &base, err);
 
-    if (count > 0 && t->segments[count - 1].name.index == v->standing.end) {
-        status = archive_get_segment(&v->plan.bucket, &t->segments[count - 1].name, &segment, err);
-        v->standing.end_term = status == DKV_OK ? segment.last_term : 0;
-    } else {
-        status = archive_get_base(&v->plan.bucket, &t->bases[t->bases_count - 1].name, &base, err);
-        v->standing.end_term = status == DKV_OK ? base.state.term : 0;
-    }
+    if (status == DKV_OK)
+        v->standing.end_term = is_segment ? segment.last_term : base.state.term;
+    v->standing.ends_with_copy = archive_nonce_follows(last->nonce, claim);
     return archive_is_unreadable(status) ? DKV_OK : status;
 }
 
@@ -247,7 +247,7 @@ int archive_verdict_plan(struct archive_verdict *v, const struct archive_cluster
     status = check_timeline(v, cluster, err);
     if (status != DKV_OK)
         return status;
-    status = find_end_term(v, err);
+    status = inspect_end(v, cluster->claim.index, err);
     if (status == DKV_OK)
         status = archive__plan_timeline(p, err);
     if (status != DKV_OK)

@@ -31,9 +31,10 @@ struct archive_standing {
     bool is_shared;      /* A copy has claimed its timeline. */
     bool was_first;      /* Others have claimed after it, and none by a takeover. */
     bool may_succeed;
-    raft_index end;     /* of its timeline; 0: that is empty */
-    raft_term end_term; /* 0: unknown */
-    uint64_t log_bytes; /* after the plan's base */
+    bool ends_with_copy; /* The last object of its timeline was written under a later claim. */
+    raft_index end;      /* of its timeline; 0: that is empty */
+    raft_term end_term;  /* 0: unknown */
+    uint64_t log_bytes;  /* after the plan's base */
 };
 
 /* How far the objects were read. That outlasts a plan, so that each object is read once. */

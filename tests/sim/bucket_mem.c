@@ -51,11 +51,12 @@ static int put(struct archive_store *store, const char *name, struct dkv_slice d
     struct bucket_object *o = b == NULL ? NULL : bucket_mem_find(b, name, 0);
 
     if (o != NULL) {
-        dkv_assert(o->bytes.len == data.len && memcmp(o->bytes.data, data.data, data.len) == 0);
+        dkv_assert(o->is_damaged ||
+                   (o->bytes.len == data.len && memcmp(o->bytes.data, data.data, data.len) == 0));
     } else if (b != NULL) {
         b->objects = xreallocarray(b->objects, b->count + 1, sizeof(*b->objects));
         o = &b->objects[b->count++];
-        o->bytes = (struct buf){0};
+        *o = (struct bucket_object){0};
         (void)snprintf(o->name, sizeof(o->name), "%s", name);
         buf_add(&o->bytes, data.data, data.len);
     }

@@ -10,6 +10,7 @@ enum bucket_call { BUCKET_PUT, BUCKET_GET, BUCKET_LIST, BUCKET_REMOVE, BUCKET_CA
 struct bucket_object {
     char name[ARCHIVE_NAME_MAX];
     struct buf bytes;
+    bool is_damaged; /* by a test, so a repeated put differs from it */
 };
 
 struct bucket_mem {

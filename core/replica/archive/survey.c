@@ -67,7 +67,8 @@ bool survey__finds_other_history(const struct replica *r)
     const struct archive_standing *s = &r->archive->inquiry.verdict.standing;
     raft_term own_term = s->end_term == 0 ? 0 : raft_term_at(r->raft, s->end);
 
-    return s->end > r->state.index || (own_term != 0 && own_term != s->end_term);
+    return s->ends_with_copy || s->end > r->state.index ||
+           (own_term != 0 && own_term != s->end_term);
 }
 
 /* A leader that has held the archive all along is the original, and whoever came later a copy. */

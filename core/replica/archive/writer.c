@@ -141,15 +141,16 @@ void writer__note_gap(struct replica *r, const char *why)
               LOG_STR("why", why), LOG_U64("revision", r->archive->progress.revision), LOG_END);
 }
 
-/* The nonce begins with the time, so that of two bases of one entry the later sorts last. */
 struct archive_name writer__new_name(struct replica *r, enum archive_kind kind, raft_index index)
 {
-    uint64_t time_s = backup__time_us(r) / SECONDS(1);
+    uint64_t time_s = backup__time_us(r) / SECONDS(1), random = r->env->ops->random(r->env);
+    /* Claims of one number differ only in their nonces, so all those bits are random. */
+    uint64_t claim = kind == ARCHIVE_CLAIM ? random >> 32 : r->archive->inquiry.cluster.claim.index;
 
     return (struct archive_name){.timeline = r->archive->writer.timeline,
                                  .kind = kind,
                                  .index = index,
-                                 .nonce = time_s << 32 | (uint32_t)r->env->ops->random(r->env)};
+                                 .nonce = archive_nonce_make(time_s, claim, random)};
 }
 
 /* --- the turn --- */

@@ -39,6 +39,7 @@ int archive_setup(void **state)
     key_prefix = "key";
     clock_error_us = 0;
     clock_may_jump = false;
+    clusters = writes = 0;
     settings = (struct archive_host){.store = &bucket.store,
                                      .source = &bucket.store,
                                      .scratch = &bucket.scratch,

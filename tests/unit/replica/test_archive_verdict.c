@@ -317,6 +317,26 @@ static void test_a_moved_cluster_goes_on_and_its_old_place_stops(void **state)
     assert_true(recovers(6));
 }
 
+static void test_a_copy_is_known_by_its_objects_if_its_claim_is_lost(void **state)
+{
+    struct request_flush request;
+
+    (void)state;
+    new_cluster();
+    (void)write_and_flush(2);
+    assert_true(start_copy(CLONE, NULL));
+    assert_int_equal(write_in_copy(2), DKV_OK);
+    bucket.status[BUCKET_LIST] = DKV_EUNAVAIL;
+    restart_all();
+    (void)write_keys(9);
+    remove_object(bucket_mem_find(&bucket, ARCHIVE_CLAIMS, 2)->name);
+    bucket.status[BUCKET_LIST] = DKV_OK;
+    assert_int_equal(flush(0, &request), DKV_EUNAVAIL);
+    assert_answers(ARCHIVE_CONTESTED);
+    assert_int_equal(take_over(0), DKV_OK);
+    assert_true(recovers(11));
+}
+
 static void write_one(void)
 {
     (void)write_and_flush(1);
@@ -478,9 +498,10 @@ static void harm_object(void)
         return;
     object = &bucket.objects[bucket.count - 1 - below(1 + below(bucket.count))];
     mix.loses_answers = false;
+    object->is_damaged = true;
     if (below(2) == 0)
         remove_object(object->name);
-    else if (strstr(object->name, ARCHIVE_CLAIMS) == NULL)
+    else
         object->bytes.data[below(object->bytes.len)] ^= (uint8_t)(1 << below(8));
     mix.loses_answers = loses_answers;
 }
@@ -562,6 +583,7 @@ int main(int argc, char **argv)
         VERDICT_TEST(test_the_loss_of_a_whole_timeline_does_not_bring_back_its_parent),
         VERDICT_TEST(test_restarts_and_failovers_need_no_hand_and_no_base),
         VERDICT_TEST(test_a_moved_cluster_goes_on_and_its_old_place_stops),
+        VERDICT_TEST(test_a_copy_is_known_by_its_objects_if_its_claim_is_lost),
         VERDICT_TEST(test_a_copy_that_is_known_for_one_writes_nothing),
         VERDICT_TEST(test_the_living_original_takes_the_archive_back),
         VERDICT_TEST(test_a_cluster_that_was_cut_off_leaves_the_archive_to_its_successor),
