@@ -195,17 +195,11 @@ void log_line_begin(struct log_line *line, const struct log_head *head)
 /* A hash under a key of this process tells lines about one key apart without telling the key. */
 static void put_key(struct log_line *line, struct dkv_slice key, const uint64_t hash_key[2])
 {
-    char shown[KEY_SHOWN];
-    size_t len = key.len < KEY_SHOWN ? key.len : KEY_SHOWN;
-
-    if (line->level != LOG_DEBUG) {
+    if (line->level == LOG_DEBUG)
+        put_quoted(line, key.data, key.len < KEY_SHOWN ? key.len : KEY_SHOWN);
+    else
         putf(line, line->is_json ? "\"#%016" PRIx64 "\"" : "#%016" PRIx64,
              siphash13(key.data, key.len, hash_key));
-        return;
-    }
-    if (len > 0)
-        memcpy(shown, key.data, len);
-    put_quoted(line, shown, len);
 }
 
 void log_line_add(struct log_line *line, const struct log_field *field, const uint64_t hash_key[2])

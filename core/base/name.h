@@ -20,4 +20,14 @@ static inline bool name_is_valid(struct dkv_slice text, size_t most)
     return text.len > 0 && text.len <= most;
 }
 
+/* The position of the text in a list that ends with NULL, or -1. */
+static inline int name_find(const char *const *names, const char *text)
+{
+    for (int i = 0; names[i] != NULL; i++) {
+        if (strcmp(names[i], text) == 0)
+            return i;
+    }
+    return -1;
+}
+
 #endif

@@ -1,20 +1,12 @@
 #include "base/thread.h"
 
+#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/error.h"
-
-static void tell_begun(struct thread *t, int status)
-{
-    pthread_mutex_lock(&t->lock);
-    t->begin_status = status;
-    t->is_begun = true;
-    pthread_cond_signal(&t->begun);
-    pthread_mutex_unlock(&t->lock);
-}
 
 static void *thread_main(void *arg)
 {
@@ -25,7 +17,8 @@ static void *thread_main(void *arg)
     (void)pthread_setname_np(t->id, t->name);
     if (t->begin != NULL)
         status = t->begin(t->ctx, t->begin_err);
-    tell_begun(t, status);
+    t->begin_status = status;
+    (void)sem_post(&t->begun);
     if (status == DKV_OK)
         t->run(t->ctx);
     return NULL;
@@ -70,12 +63,6 @@ void thread_raise_default_stack(void)
     (void)pthread_attr_destroy(&attr);
 }
 
-static void release(struct thread *t)
-{
-    pthread_mutex_destroy(&t->lock);
-    pthread_cond_destroy(&t->begun);
-}
-
 int thread_start(struct thread *t, const char *name, int (*begin)(void *ctx, struct dkv_error *err),
                  void (*run)(void *ctx), void *ctx, struct dkv_error *err)
 {
@@ -84,18 +71,15 @@ int thread_start(struct thread *t, const char *name, int (*begin)(void *ctx, str
     *t = (struct thread){.begin = begin, .run = run, .ctx = ctx, .begin_err = err};
     snprintf(t->name, sizeof(t->name), "%s", name);
     atomic_init(&t->stop_requested, false);
-    pthread_mutex_init(&t->lock, NULL);
-    pthread_cond_init(&t->begun, NULL);
+    (void)sem_init(&t->begun, 0, 0);
     error = create_blocked(t);
     if (error != 0) {
-        release(t);
+        (void)sem_destroy(&t->begun);
         return dkv_error_set(err, status_from_errno(error), "start thread %s: %s", name,
                              strerror(error));
     }
-    pthread_mutex_lock(&t->lock);
-    while (!t->is_begun)
-        pthread_cond_wait(&t->begun, &t->lock);
-    pthread_mutex_unlock(&t->lock);
+    while (sem_wait(&t->begun) != 0)
+        dkv_assert(errno == EINTR);
     if (t->begin_status != DKV_OK)
         thread_join(t);
     return t->begin_status;
@@ -118,7 +102,7 @@ void thread_join(struct thread *t)
     dkv_assert(!thread_is_current(t));
     error = pthread_join(t->id, NULL);
     dkv_assert(error == 0);
-    release(t);
+    (void)sem_destroy(&t->begun);
 }
 
 bool thread_is_current(const struct thread *t)

@@ -7,6 +7,7 @@
 #define BASE_THREAD_H
 
 #include <pthread.h>
+#include <semaphore.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 
@@ -20,9 +21,7 @@ struct thread {
     void *ctx;
     struct dkv_error *begin_err;
     int begin_status;
-    pthread_mutex_t lock; /* guards is_begun */
-    pthread_cond_t begun;
-    bool is_begun;
+    sem_t begun; /* posted when begin_status is set */
     atomic_bool stop_requested;
 };
 

@@ -332,13 +332,18 @@ static void check_path(struct conf *conf, const char *what, const struct conf_it
                    what, conf__shown(conf, item->text));
 }
 
+static bool has_text(const struct conf *conf, const char *section, const char *name)
+{
+    return is_good(conf, section, name) && item_of(conf, section, name)->text[0] != '\0';
+}
+
 static void check_backup(struct conf *conf)
 {
     const struct settings_backup *backup = &conf->settings.backup;
 
-    if (is_good(conf, "backup", "dir") && backup->dir[0] != '\0')
+    if (has_text(conf, "backup", "dir"))
         check_path(conf, "backup.dir", item_of(conf, "backup", "dir"));
-    if (is_good(conf, "backup", "restore_from") && backup->restore_from[0] != '\0')
+    if (has_text(conf, "backup", "restore_from"))
         check_path(conf, "backup.restore_from", item_of(conf, "backup", "restore_from"));
     if (is_good(conf, "backup", "interval") && backup->interval_us % 1000000 != 0)
         conf_error(conf, &item_of(conf, "backup", "interval")->origin,
@@ -347,11 +352,9 @@ static void check_backup(struct conf *conf)
 
 static void check_data_dir(struct conf *conf)
 {
-    if (!is_good(conf, "node", "data_dir"))
-        return;
-    if (conf->settings.node.data_dir[0] != '\0')
+    if (has_text(conf, "node", "data_dir"))
         check_path(conf, "node.data_dir", item_of(conf, "node", "data_dir"));
-    else if (!conf->settings.dev)
+    else if (is_good(conf, "node", "data_dir") && !conf->settings.dev)
         conf_error(conf, &item_of(conf, "node", "data_dir")->origin,
                    "node.data_dir is empty; only --dev keeps no data");
 }
@@ -387,13 +390,6 @@ static const char **names_in_use(struct conf *conf, const struct conf_section *s
     return names;
 }
 
-static bool is_one_of(const char *name, const char *const *names)
-{
-    while (*names != NULL && strcmp(*names, name) != 0)
-        names++;
-    return *names != NULL;
-}
-
 /* Not an error: a file may keep the options of the plugin it was tried with yesterday. */
 void conf__check_sections(struct conf *conf)
 {
@@ -407,7 +403,7 @@ void conf__check_sections(struct conf *conf)
             continue;
         }
         plugin = item_of(conf, section->kind, "plugin");
-        if (section->origin.layer != CONF_DEFAULT && !is_one_of(section->name, names))
+        if (section->origin.layer != CONF_DEFAULT && name_find(names, section->name) < 0)
             conf_warning(conf, &section->origin, "[%s \"%s\"] is not used: %s.plugin = %s%s",
                          section->kind, section->name, section->kind,
                          plugin == NULL ? "" : plugin->text,
@@ -417,11 +413,10 @@ void conf__check_sections(struct conf *conf)
 
 static void check_token_file(struct conf *conf)
 {
-    const struct conf_item *item;
+    const struct conf_item *item = item_of(conf, "access", "token_file");
 
-    if (!is_good(conf, "access", "token_file") || conf->settings.access.token_file[0] == '\0')
+    if (!has_text(conf, "access", "token_file"))
         return;
-    item = item_of(conf, "access", "token_file");
     if (strncmp(item->text, "dkv_", 4) != 0)
         check_path(conf, "access.token_file", item);
     else /* which is in a log soon, and must not be repeated there */

@@ -92,9 +92,10 @@ void conf_free(struct conf **conf_pointer)
     *conf_pointer = NULL;
     if (conf == NULL)
         return;
-    for (size_t i = 0; i < conf->memory_count; i++)
-        mem_free_secret(conf->memory[i].data, conf->memory[i].size);
-    free(conf->memory);
+    for (struct conf_piece *piece = conf->memory, *older; piece != NULL; piece = older) {
+        older = piece->older;
+        mem_free_secret(piece, piece->size);
+    }
     free(conf->sections);
     free(conf);
 }
@@ -123,13 +124,9 @@ const struct conf_section *conf_section(struct conf *conf, const char *kind, con
 
 const struct conf_item *conf_section_get(const struct conf_section *section, const char *key)
 {
-    for (size_t i = 0; i < section->count; i++) {
-        const struct conf_entry *entry = &section->entries[i];
+    const struct conf_entry *entry = conf__section_entry(section, key);
 
-        if (strcmp(entry->key, key) == 0)
-            return &entry->items[entry->count - 1];
-    }
-    return NULL;
+    return entry == NULL ? NULL : &entry->items[entry->count - 1];
 }
 
 /* The position of "section.name" in the schema; conf_schema_count if it has none. */

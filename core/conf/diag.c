@@ -10,14 +10,12 @@
 
 void *conf__alloc(struct conf *conf, size_t size)
 {
-    void *p = xcalloc(1, size);
+    struct conf_piece *piece = xcalloc(1, sizeof(*piece) + size);
 
-    if (conf->memory_count == conf->memory_cap) {
-        conf->memory_cap = conf->memory_cap == 0 ? 64 : conf->memory_cap * 2;
-        conf->memory = xreallocarray(conf->memory, conf->memory_cap, sizeof(*conf->memory));
-    }
-    conf->memory[conf->memory_count++] = (struct conf_piece){p, size};
-    return p;
+    piece->older = conf->memory;
+    piece->size = sizeof(*piece) + size;
+    conf->memory = piece;
+    return piece->bytes;
 }
 
 const char *conf__strndup(struct conf *conf, const char *text, size_t len)

@@ -29,36 +29,12 @@ static bool same_value(const struct conf *now, const struct conf *then, size_t i
 {
     const struct conf_key *key = &conf_schema[i];
 
-    switch (key->type) {
-    case CONF_TYPE_BOOL:
+    if (key->type == CONF_TYPE_BOOL)
         return *(const bool *)field(now, key) == *(const bool *)field(then, key);
-    case CONF_TYPE_INT:
-    case CONF_TYPE_SIZE:
-    case CONF_TYPE_DURATION:
+    if (key->type == CONF_TYPE_INT || key->type == CONF_TYPE_SIZE ||
+        key->type == CONF_TYPE_DURATION)
         return *(const uint64_t *)field(now, key) == *(const uint64_t *)field(then, key);
-    case CONF_TYPE_CHOICE:
-    case CONF_TYPE_TEXT:
-    case CONF_TYPE_NAME:
-    case CONF_TYPE_ADDRESS:
-    case CONF_TYPE_ADDRESS_LIST:
-    case CONF_TYPE_PEER_LIST:
-    case CONF_TYPE_TEXT_LIST:
-    case CONF_TYPE_LOG_LEVELS:
-        break;
-    }
     return same_items(&now->values[i], &then->values[i]);
-}
-
-static const struct conf_entry *find(const struct conf *conf, const struct conf_section *section,
-                                     const char *key)
-{
-    const struct conf_section *other = conf__section_find(conf, section->kind, section->name);
-
-    for (size_t i = 0; other != NULL && i < other->count; i++) {
-        if (strcmp(other->entries[i].key, key) == 0)
-            return &other->entries[i];
-    }
-    return NULL;
 }
 
 /* Options of plugins that `other` has otherwise, or, if it may not have them, does not have. */
@@ -67,10 +43,12 @@ static void compare_sections(const struct diff *d, const struct conf *conf,
 {
     for (size_t i = 0; i < conf->sections_count; i++) {
         const struct conf_section *section = conf->sections[i];
+        const struct conf_section *counterpart =
+            conf__section_find(other, section->kind, section->name);
 
         for (size_t j = 0; j < section->count; j++) {
             const struct conf_entry *entry = &section->entries[j];
-            const struct conf_entry *match = find(other, section, entry->key);
+            const struct conf_entry *match = conf__section_entry(counterpart, entry->key);
             char key[256];
 
             if (match != NULL && (only_missing || same_items(entry, match)))

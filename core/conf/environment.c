@@ -1,8 +1,10 @@
 /* The layers above the files: DKV_SECTION_KEY, DKV_SECTION_KEY_FILE and --set. */
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/name.h"
 #include "base/typed.h"
 #include "conf/internal.h"
 #include "conf/suggest.h"
@@ -29,11 +31,8 @@ static bool is_kubernetes(const char *variable)
 
 static bool is_setting(const char *variable)
 {
-    for (size_t i = 0; OTHER_VARIABLES[i] != NULL; i++) {
-        if (strcmp(variable, OTHER_VARIABLES[i]) == 0)
-            return false;
-    }
-    return strncmp(variable, PREFIX, sizeof(PREFIX) - 1) == 0;
+    return name_find(OTHER_VARIABLES, variable) < 0 &&
+           strncmp(variable, PREFIX, sizeof(PREFIX) - 1) == 0;
 }
 
 const char *conf__getenv(const struct conf *conf, const char *name)
@@ -112,11 +111,6 @@ void conf__put_text(struct conf *conf, const struct conf_scope *scope, const cha
     put_item(conf, scope, key, &(struct conf_item){.text = text, .origin = *origin});
 }
 
-static char capital(char c)
-{
-    return c >= 'a' && c <= 'z' ? (char)(c - 'a' + 'A') : c == '-' || c == '.' ? '_' : c;
-}
-
 /* DKV_RAFT_HEARTBEAT_INTERVAL out of raft and heartbeat_interval. */
 static const char *variable_name(struct conf *conf, const char *section, const char *key)
 {
@@ -125,7 +119,7 @@ static const char *variable_name(struct conf *conf, const char *section, const c
 
     snprintf(name, size, "%s%s_%s", PREFIX, section, key);
     for (char *p = name; *p != '\0'; p++)
-        *p = capital(*p);
+        *p = *p == '-' || *p == '.' ? '_' : (char)toupper((unsigned char)*p);
     return name;
 }
 
@@ -140,11 +134,8 @@ static bool is_option_of(struct conf *conf, const char *variable, const char *ki
     if (strncmp(variable, prefix, len) != 0 || variable[len] == '\0')
         return false;
     key = conf__alloc(conf, strlen(variable + len) + 1);
-    for (size_t i = 0; variable[len + i] != '\0'; i++) {
-        char c = variable[len + i];
-
-        key[i] = c >= 'A' && c <= 'Z' ? (char)(c - 'A' + 'a') : c;
-    }
+    for (size_t i = 0; variable[len + i] != '\0'; i++)
+        key[i] = (char)tolower((unsigned char)variable[len + i]);
     *key_out = key;
     return true;
 }

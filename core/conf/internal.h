@@ -31,8 +31,9 @@ struct conf_message {
 };
 
 struct conf_piece {
-    void *data;
-    size_t size;
+    struct conf_piece *older;
+    size_t size; /* with this head */
+    max_align_t bytes[];
 };
 
 struct conf {
@@ -45,7 +46,6 @@ struct conf {
     size_t folders_count;
 
     struct conf_piece *memory; /* everything allocated by conf__alloc */
-    size_t memory_count, memory_cap;
 
     const char *files[CONF_FILES_MAX]; /* paths in the order of reading */
     size_t files_count, files_bytes;
@@ -108,6 +108,8 @@ void conf__put(struct conf *conf, const struct conf_scope *scope, const struct c
 struct conf_entry *conf__value(const struct conf *conf, const char *section, const char *name);
 struct conf_section *conf__section_find(const struct conf *conf, const char *kind,
                                         const char *name);
+/* NULL if the section lacks the key, or is NULL itself. */
+struct conf_entry *conf__section_entry(const struct conf_section *section, const char *key);
 /* The section, made if it is not there. */
 struct conf_section *conf__section(struct conf *conf, const char *kind, const char *name,
                                    const struct conf_origin *origin);

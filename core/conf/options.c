@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/name.h"
 #include "conf/internal.h"
 #include "conf/suggest.h"
 #include "conf/units.h"
@@ -25,15 +26,13 @@ static void fail(struct filling *f, const struct conf_origin *origin, const char
 /* storage "lmdb": ... */
 static void fail(struct filling *f, const struct conf_origin *origin, const char *fmt, ...)
 {
-    const struct conf_section *section = f->section;
-    const char *format = conf__printf(f->conf, "%s \"%s\"", section->kind, section->name);
     char text[sizeof(f->err->text)];
     va_list ap;
 
     va_start(ap, fmt);
     vsnprintf(text, sizeof(text), fmt, ap);
     va_end(ap);
-    conf_error(f->conf, origin, "%s: %s", format, text);
+    conf_error(f->conf, origin, "%s \"%s\": %s", f->section->kind, f->section->name, text);
     if (f->status == DKV_OK)
         f->status = dkv_error_set(f->err, DKV_EINVAL, "%s", text);
 }
@@ -45,14 +44,9 @@ static bool is_known_type(uint32_t type)
 
 static size_t size_of(uint32_t type)
 {
-    switch (type) {
-    case DKV_OPTION_STRING:
+    if (type == DKV_OPTION_STRING)
         return sizeof(const char *);
-    case DKV_OPTION_BOOL:
-        return sizeof(bool);
-    default:
-        return sizeof(uint64_t);
-    }
+    return type == DKV_OPTION_BOOL ? sizeof(bool) : sizeof(uint64_t);
 }
 
 /* What the user wrote, or three stars for a secret. */
@@ -103,12 +97,9 @@ static const char *parse_choice(struct conf *conf, const struct dkv_option *opti
 {
     if (option->choices == NULL)
         return "has no choices in the plugin's table";
-    for (int64_t i = 0; option->choices[i] != NULL; i++) {
-        if (strcmp(option->choices[i], text) == 0) {
-            *value_out = i;
-            return NULL;
-        }
-    }
+    *value_out = name_find(option->choices, text);
+    if (*value_out >= 0)
+        return NULL;
     return conf__printf(conf, "is none of %s%s", conf__join(conf, option->choices),
                         conf__near(conf, text, option->choices));
 }
@@ -186,15 +177,6 @@ static const char *wrong_folder(const struct dkv_option *option, const char *tex
                : NULL;
 }
 
-static const struct conf_entry *find_entry(const struct conf_section *section, const char *key)
-{
-    for (size_t i = 0; i < section->count; i++) {
-        if (strcmp(section->entries[i].key, key) == 0)
-            return &section->entries[i];
-    }
-    return NULL;
-}
-
 static void fill_entry(struct filling *f, const struct dkv_option *option,
                        const struct conf_entry *entry)
 {
@@ -234,7 +216,7 @@ static bool store_folder(struct filling *f, const struct dkv_option *option)
 
 static void fill_option(struct filling *f, const struct dkv_option *option)
 {
-    const struct conf_entry *entry = find_entry(f->section, option->name);
+    const struct conf_entry *entry = conf__section_entry(f->section, option->name);
     const char *wrong;
 
     if (!is_known_type(option->type)) {
@@ -373,16 +355,11 @@ static void print_option(const struct dkv_plugin *plugin, const struct dkv_optio
 
 const char *options_kind_name(uint32_t kind)
 {
-    switch (kind) {
-    case DKV_PLUGIN_STORAGE:
-        return "storage";
-    case DKV_PLUGIN_TRANSPORT:
-        return "transport";
-    case DKV_PLUGIN_ARCHIVE:
-        return "archive";
-    default:
-        return "unknown";
-    }
+    static const char *const NAMES[] = {
+        "unknown", [DKV_PLUGIN_STORAGE] = "storage", [DKV_PLUGIN_TRANSPORT] = "transport",
+        [DKV_PLUGIN_ARCHIVE] = "archive"};
+
+    return NAMES[kind <= DKV_PLUGIN_ARCHIVE ? kind : 0];
 }
 
 void options_print_help(const struct dkv_plugin *plugin, FILE *to)

@@ -44,6 +44,15 @@ static void skip_blanks(struct line *line)
         line->p++;
 }
 
+static const char *take_name(struct line *line)
+{
+    const char *start = line->p;
+
+    while (line->p < line->end && is_key_char(*line->p))
+        line->p++;
+    return conf__strndup(line->conf, start, (size_t)(line->p - start));
+}
+
 static bool is_comment_char(const struct line *line, const char *p)
 {
     return line->has_comments && (*p == '#' || *p == ';') && (p == line->start || is_blank(p[-1]));
@@ -58,17 +67,9 @@ static bool at_end(struct line *line)
 /* What stands for backslash and c; 0 if nothing does. */
 static char unescape(char c)
 {
-    switch (c) {
-    case '"':
-    case '\\':
+    if (c == '"' || c == '\\')
         return c;
-    case 'n':
-        return '\n';
-    case 't':
-        return '\t';
-    default:
-        return 0;
-    }
+    return c == 'n' ? '\n' : c == 't' ? '\t' : 0;
 }
 
 /* Bytes up to the closing quote, escapes as they are written. */
@@ -250,10 +251,7 @@ static void parse_section(struct line *line, struct conf_scope *scope_out)
     scope_out->is_unknown = true;
     line->p++;
     skip_blanks(line);
-    kind = line->p;
-    while (line->p < line->end && is_key_char(*line->p))
-        line->p++;
-    kind = conf__strndup(line->conf, kind, (size_t)(line->p - kind));
+    kind = take_name(line);
     skip_blanks(line);
     if (line->p < line->end && *line->p == '"' && !parse_quoted(line, &name))
         return;
@@ -271,11 +269,8 @@ static void parse_section(struct line *line, struct conf_scope *scope_out)
 static void parse_entry(struct line *line, const struct conf_reading *reading)
 {
     struct conf_entry entry = {.origin = *at(line, line->p)};
-    const char *key = line->p;
 
-    while (line->p < line->end && is_key_char(*line->p))
-        line->p++;
-    entry.key = conf__strndup(line->conf, key, (size_t)(line->p - key));
+    entry.key = take_name(line);
     skip_blanks(line);
     if (*entry.key == '\0' || line->p == line->end || *line->p != '=') {
         complain_about_syntax(line, "expected 'key = value' or '[section]'");

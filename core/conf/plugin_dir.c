@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/name.h"
 #include "conf/internal.h"
 
 static int is_plugin_file(const struct dirent *entry)
@@ -71,11 +72,9 @@ static const char **names_of_kind(const struct checking *c, const char *kind)
 static void check_plugin(struct checking *c, const char *what, const char *kind,
                          const struct conf_item *item)
 {
-    const char **names = c->names;
+    const char **names;
 
-    while (*names != NULL && strcmp(*names, item->text) != 0)
-        names++;
-    if (*names != NULL && is_of_kind(c, item->text, kind))
+    if (name_find(c->names, item->text) >= 0 && is_of_kind(c, item->text, kind))
         return;
     c->has_failed = true;
     names = names_of_kind(c, kind);
@@ -89,7 +88,7 @@ static void check_instance(struct checking *c, const char *what, const char *kin
                            const struct conf_item *item)
 {
     const struct conf_section *instance = conf__section_find(c->conf, kind, item->text);
-    const struct conf_item *file = instance == NULL ? NULL : conf_section_get(instance, "plugin");
+    const struct conf_item *file = conf_section_get(instance, "plugin");
 
     check_plugin(c, what, kind, file != NULL ? file : item);
 }

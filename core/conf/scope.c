@@ -22,6 +22,15 @@ struct conf_section *conf__section_find(const struct conf *conf, const char *kin
     return NULL;
 }
 
+struct conf_entry *conf__section_entry(const struct conf_section *section, const char *key)
+{
+    for (size_t i = 0; section != NULL && i < section->count; i++) {
+        if (strcmp(section->entries[i].key, key) == 0)
+            return &section->entries[i];
+    }
+    return NULL;
+}
+
 struct conf_section *conf__section(struct conf *conf, const char *kind, const char *name,
                                    const struct conf_origin *origin)
 {
@@ -43,14 +52,10 @@ struct conf_section *conf__section(struct conf *conf, const char *kind, const ch
 static bool complain_about_dot(struct conf *conf, const struct conf_origin *origin,
                                const char *kind)
 {
-    char before[16];
     size_t len = strcspn(kind, ".");
+    const char *before = conf__strndup(conf, kind, len);
 
-    if (kind[len] == '\0' || len >= sizeof(before))
-        return false;
-    memcpy(before, kind, len);
-    before[len] = '\0';
-    if (!conf__is_plugin_kind(before) || !conf__is_name(kind + len + 1))
+    if (kind[len] == '\0' || !conf__is_plugin_kind(before) || !conf__is_name(kind + len + 1))
         return false;
     conf_error(conf, origin, "unknown section [%s]; write [%s \"%s\"]", kind, before,
                kind + len + 1);
@@ -79,28 +84,25 @@ static void complain_about_section(struct conf *conf, const struct conf_origin *
 void conf__enter(struct conf *conf, const struct conf_origin *origin, const char *kind,
                  const char *name, struct conf_scope *scope_out)
 {
-    struct conf_scope scope = {.kind = kind, .name = name};
+    *scope_out = (struct conf_scope){.kind = kind, .name = name, .is_unknown = true};
 
     if (!conf_schema_has_section(kind)) {
         complain_about_section(conf, origin, kind);
-        scope.is_unknown = true;
     } else if (name != NULL && !conf__is_plugin_kind(kind)) {
         conf_error(conf, origin,
                    "[%s] takes no name; only [storage \"...\"], [transport \"...\"] and "
                    "[archive \"...\"] do",
                    kind);
-        scope.is_unknown = true;
     } else if (name != NULL && !conf__is_name(name)) {
         conf_error(conf, origin, "\"%s\" is not a name: letters, digits, . _ - only", name);
-        scope.is_unknown = true;
     } else if (name != NULL && conf->sections_count >= CONF_SECTIONS_MAX &&
                conf__section_find(conf, kind, name) == NULL) {
         conf_error(conf, origin, "more than %u sections of plugins", CONF_SECTIONS_MAX);
-        scope.is_unknown = true;
-    } else if (name != NULL) {
-        conf__section(conf, kind, name, origin);
+    } else {
+        scope_out->is_unknown = false;
+        if (name != NULL)
+            conf__section(conf, kind, name, origin);
     }
-    *scope_out = scope;
 }
 
 struct conf_entry *conf__value(const struct conf *conf, const char *section, const char *name)
@@ -143,21 +145,16 @@ static void put_option(struct conf *conf, const struct conf_scope *scope,
                        const struct conf_entry *entry)
 {
     struct conf_section *section = conf__section(conf, scope->kind, scope->name, &entry->origin);
-    struct conf_entry *entries;
+    struct conf_entry *old = conf__section_entry(section, entry->key);
 
-    for (size_t i = 0; i < section->count; i++) {
-        if (strcmp(section->entries[i].key, entry->key) == 0) {
-            merge(conf, &section->entries[i], entry);
-            return;
-        }
-    }
-    if (section->count == CONF_ITEMS_MAX) {
-        conf_error(conf, &entry->origin, "more than %u options in one section", CONF_ITEMS_MAX);
-        return;
-    }
     if (section->entries == NULL)
-        section->entries = conf__alloc(conf, CONF_ITEMS_MAX * sizeof(*entries));
-    section->entries[section->count++] = *entry;
+        section->entries = conf__alloc(conf, CONF_ITEMS_MAX * sizeof(*entry));
+    if (old != NULL)
+        merge(conf, old, entry);
+    else if (section->count == CONF_ITEMS_MAX)
+        conf_error(conf, &entry->origin, "more than %u options in one section", CONF_ITEMS_MAX);
+    else
+        section->entries[section->count++] = *entry;
 }
 
 /* In [storage] or [transport]: the section of the plugin, as far as it has been named yet. */

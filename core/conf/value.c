@@ -35,12 +35,14 @@ const char *conf__join(struct conf *conf, const char *const *words)
     return text;
 }
 
-static void complain(struct conf *conf, const struct conf_key *key, const struct conf_item *item,
-                     const char *wrong)
+/* `wrong` is NULL, or says what is wrong with the item. */
+static bool accept_item(struct conf *conf, const struct conf_key *key, const struct conf_item *item,
+                        const char *wrong)
 {
-    if (!item->is_refused)
+    if (wrong != NULL && !item->is_refused)
         conf_error(conf, &item->origin, "%s.%s: \"%s\" %s", key->section, key->name,
                    conf__shown(conf, item->text), wrong);
+    return wrong == NULL;
 }
 
 const char *conf__format_number(enum conf_type type, uint64_t value, char text[UNITS_TEXT_SIZE])
@@ -77,12 +79,9 @@ static bool convert_number(struct conf *conf, const struct conf_key *key,
 {
     char least[UNITS_TEXT_SIZE], most[UNITS_TEXT_SIZE];
     uint64_t value = 0;
-    const char *wrong = parse_number(key, item->text, &value);
 
-    if (wrong != NULL) {
-        complain(conf, key, item, wrong);
+    if (!accept_item(conf, key, item, parse_number(key, item->text, &value)))
         return false;
-    }
     if (key->max != 0 && (value < key->min || value > key->max)) {
         conf_error(conf, &item->origin, "%s.%s = %s must be between %s and %s", key->section,
                    key->name, item->text, conf__format_number(key->type, key->min, least),
@@ -98,16 +97,14 @@ static bool convert_word(struct conf *conf, const struct conf_key *key,
                          const struct conf_item *item, const char *word, const char *const *words,
                          unsigned *field)
 {
-    for (unsigned i = 0; words[i] != NULL; i++) {
-        if (strcmp(words[i], word) == 0) {
-            *field = i;
-            return true;
-        }
-    }
-    if (!item->is_refused)
+    int position = name_find(words, word);
+
+    if (position >= 0)
+        *field = (unsigned)position;
+    else if (!item->is_refused)
         conf_error(conf, &item->origin, "%s.%s: \"%s\" is none of %s%s", key->section, key->name,
                    conf__shown(conf, word), conf__join(conf, words), conf__near(conf, word, words));
-    return false;
+    return position >= 0;
 }
 
 /* LEVEL or COMPONENT=LEVEL */
@@ -143,10 +140,9 @@ static bool convert_log_levels(struct conf *conf, const struct conf_key *key,
             continue;
         }
         for (size_t k = 0; k < field->count; k++) {
-            if (items[k].component != level->component)
-                continue;
-            complain(conf, key, &entry->items[i], "is a second level for the same lines");
-            is_good = false;
+            if (items[k].component == level->component)
+                is_good = accept_item(conf, key, &entry->items[i],
+                                      "is a second level for the same lines");
         }
         if (level->component == NULL)
             field->others = level->level;
@@ -168,16 +164,6 @@ static const char *parse_address(struct conf *conf, const char *text, struct con
     return NULL;
 }
 
-static bool convert_address(struct conf *conf, const struct conf_key *key,
-                            const struct conf_item *item, struct conf_address *field)
-{
-    const char *wrong = parse_address(conf, item->text, field);
-
-    if (wrong != NULL)
-        complain(conf, key, item, wrong);
-    return wrong == NULL;
-}
-
 static bool convert_addresses(struct conf *conf, const struct conf_key *key,
                               const struct conf_entry *entry, struct conf_address_list *field)
 {
@@ -185,17 +171,13 @@ static bool convert_addresses(struct conf *conf, const struct conf_key *key,
     bool is_good = true;
 
     for (size_t i = 0; i < entry->count; i++) {
-        if (!convert_address(conf, key, &entry->items[i], &items[i])) {
-            is_good = false;
-            continue;
-        }
-        for (size_t j = 0; j < i; j++) {
-            /* Port 0 is a new port each time. */
-            if (items[j].host == NULL || items[j].port != items[i].port || items[i].port == 0 ||
-                strcmp(items[j].host, items[i].host) != 0)
-                continue;
-            complain(conf, key, &entry->items[i], "stands here twice");
-            is_good = false;
+        const struct conf_item *item = &entry->items[i];
+
+        is_good &= accept_item(conf, key, item, parse_address(conf, item->text, &items[i]));
+        /* Port 0 is a new port each time, and a wrong address has no port. */
+        for (size_t j = 0; j < i && items[i].port != 0; j++) {
+            if (items[j].port == items[i].port && strcmp(items[j].host, items[i].host) == 0)
+                is_good = accept_item(conf, key, item, "stands here twice");
         }
     }
     field->items = items;
@@ -203,31 +185,24 @@ static bool convert_addresses(struct conf *conf, const struct conf_key *key,
     return is_good;
 }
 
-static bool convert_peer(struct conf *conf, const struct conf_key *key,
-                         const struct conf_item *item, struct conf_peer *peer)
+static const char *parse_peer(struct conf *conf, const char *text, struct conf_peer *peer)
 {
-    const char *equals = strchr(item->text, '=');
+    const char *equals = strchr(text, '=');
     const char *wrong;
 
-    if (equals == NULL) {
-        complain(conf, key, item,
-                 strstr(item->text, "://") != NULL ? "is a URL, not a node; write NAME=HOST:PORT"
-                                                   : "is not a node; write NAME=HOST:PORT");
-        return false;
-    }
-    peer->name = conf__strndup(conf, item->text, (size_t)(equals - item->text));
-    if (!conf__is_name(peer->name)) {
-        complain(conf, key, item, "has a bad name: 1 to 63 letters, digits, . _ - only");
-        return false;
-    }
+    if (equals == NULL)
+        return strstr(text, "://") != NULL ? "is a URL, not a node; write NAME=HOST:PORT"
+                                           : "is not a node; write NAME=HOST:PORT";
+    peer->name = conf__strndup(conf, text, (size_t)(equals - text));
+    if (!conf__is_name(peer->name))
+        return "has a bad name: 1 to 63 letters, digits, . _ - only";
     wrong = parse_address(conf, equals + 1, &peer->address);
-    if (wrong == NULL && peer->address.port == 0)
-        wrong = "has port 0, where nobody can be reached";
-    if (wrong == NULL && address_is_any(peer->address.host))
-        wrong = "has an address that other nodes cannot connect to";
     if (wrong != NULL)
-        complain(conf, key, item, wrong);
-    return wrong == NULL;
+        return wrong;
+    if (peer->address.port == 0)
+        return "has port 0, where nobody can be reached";
+    return address_is_any(peer->address.host) ? "has an address that other nodes cannot connect to"
+                                              : NULL;
 }
 
 /* Both of a pair that clashes are named: either may be the wrong one. */
@@ -237,18 +212,13 @@ static bool is_peer_new(struct conf *conf, const struct conf_entry *entry,
     bool is_new = true;
 
     for (size_t j = 0; j < i; j++) {
-        if (peers[j].address.host == NULL)
-            continue;
-        if (strcmp(peers[j].name, peers[i].name) == 0) {
-            conf_error(conf, &entry->items[i].origin,
-                       "cluster.%s: '%s' and '%s' have the same name", entry->key,
-                       entry->items[j].text, entry->items[i].text);
-            is_new = false;
-        } else if (strcasecmp(peers[j].address.host, peers[i].address.host) == 0 &&
-                   peers[j].address.port == peers[i].address.port) {
-            conf_error(conf, &entry->items[i].origin,
-                       "cluster.%s: '%s' and '%s' have the same address", entry->key,
-                       entry->items[j].text, entry->items[i].text);
+        const struct conf_address *a = &peers[j].address, *b = &peers[i].address;
+        bool is_same_name = a->host != NULL && strcmp(peers[j].name, peers[i].name) == 0;
+
+        if (is_same_name || (a->port == b->port && strcasecmp(a->host, b->host) == 0)) {
+            conf_error(conf, &entry->items[i].origin, "cluster.%s: '%s' and '%s' have the same %s",
+                       entry->key, entry->items[j].text, entry->items[i].text,
+                       is_same_name ? "name" : "address");
             is_new = false;
         }
     }
@@ -266,8 +236,9 @@ static bool convert_peers(struct conf *conf, const struct conf_key *key,
                    "cluster.%s has %zu nodes; a cluster has at most %d", entry->key, entry->count,
                    MEMBERS_MAX);
     for (size_t i = 0; i < entry->count; i++) {
-        if (!convert_peer(conf, key, &entry->items[i], &items[i]) ||
-            !is_peer_new(conf, entry, items, i))
+        const char *wrong = parse_peer(conf, entry->items[i].text, &items[i]);
+
+        if (!accept_item(conf, key, &entry->items[i], wrong) || !is_peer_new(conf, entry, items, i))
             is_good = false;
     }
     field->items = items;
@@ -293,47 +264,31 @@ static bool convert_texts(struct conf *conf, const struct conf_entry *entry,
     return true;
 }
 
-static bool convert_name(struct conf *conf, const struct conf_key *key,
-                         const struct conf_item *item, const char **field)
-{
-    if (!conf__is_name(item->text)) {
-        complain(conf, key, item, "is not a name: 1 to 63 letters, digits, . _ - only");
-        return false;
-    }
-    *field = item->text;
-    return true;
-}
-
-static bool convert_bool(struct conf *conf, const struct conf_key *key,
-                         const struct conf_item *item, bool *field)
-{
-    const char *wrong = units_parse_bool(item->text, field);
-
-    if (wrong != NULL)
-        complain(conf, key, item, wrong);
-    return wrong == NULL;
-}
-
 static bool convert(struct conf *conf, const struct conf_key *key, const struct conf_entry *entry)
 {
     void *field = (char *)&conf->settings + key->offset;
+    const struct conf_item *item = &entry->items[0];
 
     switch (key->type) {
-    case CONF_TYPE_TEXT:
-        *(const char **)field = entry->items[0].text;
-        return true;
     case CONF_TYPE_NAME:
-        return convert_name(conf, key, entry->items, field);
+        if (!conf__is_name(item->text))
+            return accept_item(conf, key, item,
+                               "is not a name: 1 to 63 letters, digits, . _ - only");
+        *(const char **)field = item->text;
+        return true;
+    case CONF_TYPE_TEXT:
+        *(const char **)field = item->text;
+        return true;
     case CONF_TYPE_BOOL:
-        return convert_bool(conf, key, entry->items, field);
+        return accept_item(conf, key, item, units_parse_bool(item->text, field));
     case CONF_TYPE_INT:
     case CONF_TYPE_SIZE:
     case CONF_TYPE_DURATION:
-        return convert_number(conf, key, entry->items, field);
+        return convert_number(conf, key, item, field);
     case CONF_TYPE_CHOICE:
-        return convert_word(conf, key, entry->items, entry->items[0].text, key->choices, field);
+        return convert_word(conf, key, item, item->text, key->choices, field);
     case CONF_TYPE_ADDRESS:
-        return convert_address(conf, key, entry->items, field);
+        return accept_item(conf, key, item, parse_address(conf, item->text, field));
     case CONF_TYPE_ADDRESS_LIST:
         return convert_addresses(conf, key, entry, field);
     case CONF_TYPE_PEER_LIST:

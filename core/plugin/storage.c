@@ -43,8 +43,7 @@ void storage_close(struct storage **storage)
     close_stores(s);
     for (; s != NULL; s = inner) {
         inner = s->inner;
-        if (s->plugin != NULL)
-            plugin_free(&s->plugin);
+        plugin_free(&s->plugin);
         free(s->options);
         free(s->name);
         free(s);
@@ -70,24 +69,15 @@ static int check_limits(const struct storage_config *config, const struct dkv_st
 /* The daemon calls what a store claims to have without looking at the table again. */
 static int check_caps(const struct dkv_storage_ops *ops, uint32_t caps, struct dkv_error *err)
 {
-    const char *cap = NULL, *slot = NULL;
-
-    if ((caps & DKV_CAP_SCAN) != 0 && ops->scan == NULL) {
-        cap = "DKV_CAP_SCAN";
-        slot = "scan";
-    } else if ((caps & DKV_CAP_SNAPSHOT) != 0 && ops->snapshot_open == NULL) {
-        cap = "DKV_CAP_SNAPSHOT";
-        slot = "snapshot_open";
-    } else if ((caps & DKV_CAP_DURABLE) != 0 && ops->sync == NULL) {
-        cap = "DKV_CAP_DURABLE";
-        slot = "sync";
-    } else if ((caps & DKV_CAP_SUMMARY) != 0 && ops->summary == NULL) {
-        cap = "DKV_CAP_SUMMARY";
-        slot = "summary";
-    }
-    if (cap == NULL)
-        return DKV_OK;
-    return dkv_error_set(err, DKV_EINVAL, "claims %s, but lacks %s()", cap, slot);
+    if ((caps & DKV_CAP_SCAN) != 0 && ops->scan == NULL)
+        return dkv_error_set(err, DKV_EINVAL, "claims DKV_CAP_SCAN, but lacks scan()");
+    if ((caps & DKV_CAP_SNAPSHOT) != 0 && ops->snapshot_open == NULL)
+        return dkv_error_set(err, DKV_EINVAL, "claims DKV_CAP_SNAPSHOT, but lacks snapshot_open()");
+    if ((caps & DKV_CAP_DURABLE) != 0 && ops->sync == NULL)
+        return dkv_error_set(err, DKV_EINVAL, "claims DKV_CAP_DURABLE, but lacks sync()");
+    if ((caps & DKV_CAP_SUMMARY) != 0 && ops->summary == NULL)
+        return dkv_error_set(err, DKV_EINVAL, "claims DKV_CAP_SUMMARY, but lacks summary()");
+    return DKV_OK;
 }
 
 static int load_link(struct conf *conf, const char *name, const struct conf_origin *origin,

@@ -56,8 +56,7 @@ void transport_close(struct transport **transport)
         t->plugin->transport.close(t->instance);
     if (t->options != NULL)
         free_options(t->plugin->descriptor->options, t->options);
-    if (t->plugin != NULL)
-        plugin_free(&t->plugin);
+    plugin_free(&t->plugin);
     free(t->cluster);
     free(t->node);
     free(t->name);
@@ -115,15 +114,14 @@ static const struct conf_origin *origin_of(const struct conf *conf, const char *
 static void report(struct conf *conf, const char *name, int status, const struct dkv_error *err)
 {
     const struct conf_section *section = conf_section(conf, "transport", name);
-    const struct conf_origin *origin = section == NULL ? origin_of(conf, name) : &section->origin;
     const char *end = strstr(err->text, " = ");
     const struct conf_item *item;
     char key[64];
 
     snprintf(key, sizeof(key), "%.*s", end == NULL ? 0 : (int)(end - err->text), err->text);
     item = conf_section_get(section, key);
-    conf_file_error(conf, item != NULL ? &item->origin : origin, status, "transport \"%s\": %s",
-                    name, err->text);
+    conf_file_error(conf, item != NULL ? &item->origin : &section->origin, status,
+                    "transport \"%s\": %s", name, err->text);
 }
 
 static int fill_options(struct conf *conf, const struct conf_section *section,
@@ -147,7 +145,6 @@ static int load(struct conf *conf, struct transport *t, struct dkv_error *err)
 {
     const struct conf_section *section = conf_section(conf, "transport", t->name);
     const struct conf_item *file = conf_section_get(section, "plugin");
-    const struct dkv_plugin *descriptor;
     int status;
 
     host_init(&t->host, t->name);
@@ -158,8 +155,7 @@ static int load(struct conf *conf, struct transport *t, struct dkv_error *err)
                         "transport \"%s\": %s", t->name, err->text);
         return status;
     }
-    descriptor = t->plugin->descriptor;
-    return fill_options(conf, section, descriptor, &t->options, err);
+    return fill_options(conf, section, t->plugin->descriptor, &t->options, err);
 }
 
 static void say_nothing(void *ctx, int level, const char *fmt, ...) DKV_PRINTF(3, 4);

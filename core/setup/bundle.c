@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/hex.h"
 #include "base/mem.h"
 #include "base/typed.h"
 
@@ -57,12 +58,9 @@ char *bundle_normalize(struct dkv_slice bytes)
 static void add_trailer(struct buf *to, const void *body, size_t len)
 {
     uint8_t digest[SHA256_DIGEST_LENGTH];
+    char hex[2 * sizeof(digest) + 1];
 
-    SHA256(body, len, digest);
-    buf_add_text(to, "sha256 ");
-    for (size_t i = 0; i < sizeof(digest); i++)
-        buf_addf(to, "%02x", digest[i]);
-    buf_add_u8(to, '\n');
+    buf_addf(to, "sha256 %s\n", hex_format(SHA256(body, len, digest), sizeof(digest), hex));
 }
 
 char *bundle_encode(const struct bundle *bundle)
