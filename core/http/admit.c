@@ -77,12 +77,6 @@ void http__source_leave(struct http_server *server, struct http_source *source)
     free(source);
 }
 
-void http__server_conn_gone(struct http_server *server, struct http_conn *conn)
-{
-    server->stats.connections--;
-    http__source_leave(server, conn->source);
-}
-
 /* ---- Idle connections ---- */
 
 void http__conn_idles(struct http_conn *conn)
@@ -176,40 +170,29 @@ static bool make_room(struct http_server *server, struct http_source *source, co
     return true;
 }
 
-/* Fills conn in, if the transport takes the socket. */
-static int wrap(struct http_server *server, const struct http_transport *transport,
-                evutil_socket_t fd, struct http_conn **conn_out, struct dkv_error *err)
-{
-    struct bufferevent *bev;
-    int status = transport->wrap(transport->ctx, server->base, fd, &bev, err);
-
-    if (status != DKV_OK && status != DKV_PENDING)
-        return status;
-    *conn_out = http__conn_new(server, transport, bev);
-    (*conn_out)->is_greeting = status == DKV_PENDING;
-    return DKV_OK;
-}
-
 struct http_conn *http__server_take(struct http_server *server,
                                     const struct http_transport *transport, evutil_socket_t fd,
                                     const struct sockaddr *from, struct http_source *source,
                                     uint64_t since_us)
 {
-    struct sockaddr_storage room;
     struct dkv_error err = {0};
+    struct bufferevent *bev;
     struct http_conn *conn;
-    int on = 1;
+    int on = 1, status;
 
     /* Answers are written whole; the kernel has nothing to wait for. */
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-    if (wrap(server, transport, fd, &conn, &err) != DKV_OK) {
+    status = transport->wrap(transport->ctx, server->base, fd, &bev, &err);
+    if (status != DKV_OK && status != DKV_PENDING) {
         http__source_leave(server, source);
         http__server_turn_away(server, fd, err.text);
         return NULL;
     }
+    conn = http__conn_new(server, transport, bev);
+    conn->is_greeting = status == DKV_PENDING;
     conn->since_us = since_us;
     conn->source = source;
-    address_format_host(address_plain(from, &room), conn->peer);
+    address_format_host(from, conn->peer);
     server->stats.accepted++;
     server->stats.connections++;
     list_push(&server->open, &conn->link);

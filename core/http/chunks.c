@@ -48,36 +48,26 @@ static int take_size_byte(struct http_chunks *chunks, uint8_t c)
 /* One byte of what stands around the data. */
 static int take_frame_byte(struct http_chunks *chunks, uint8_t c)
 {
-    switch (chunks->state) {
-    case CHUNK_SIZE:
+    static const struct {
+        uint8_t byte, next;
+        const char *fault;
+    } wanted[] = {
+        [CHUNK_SIZE_LF] = {'\n', CHUNK_DATA, "a chunk's size is not followed by CRLF"},
+        [CHUNK_DATA_CR] = {'\r', CHUNK_DATA_LF, "a chunk's data is not followed by CRLF"},
+        [CHUNK_DATA_LF] = {'\n', CHUNK_SIZE, "a chunk's data is not followed by CRLF"},
+        [CHUNK_END_CR] = {'\r', CHUNK_END_LF, "trailers are not taken"},
+        [CHUNK_END_LF] = {'\n', CHUNK_DONE, "the last chunk is not followed by CRLF"},
+    };
+
+    if (chunks->state == CHUNK_SIZE)
         return take_size_byte(chunks, c);
-    case CHUNK_SIZE_LF:
-        if (c != '\n')
-            return refuse_chunk(chunks, "a chunk's size is not followed by CRLF");
-        chunks->state = chunks->left == 0 ? CHUNK_END_CR : CHUNK_DATA;
-        return DKV_OK;
-    case CHUNK_DATA_CR:
-        if (c != '\r')
-            return refuse_chunk(chunks, "a chunk's data is not followed by CRLF");
-        chunks->state = CHUNK_DATA_LF;
-        return DKV_OK;
-    case CHUNK_DATA_LF:
-        if (c != '\n')
-            return refuse_chunk(chunks, "a chunk's data is not followed by CRLF");
-        chunks->state = CHUNK_SIZE;
-        return DKV_OK;
-    case CHUNK_END_CR:
-        if (c != '\r')
-            return refuse_chunk(chunks, "trailers are not taken");
-        chunks->state = CHUNK_END_LF;
-        return DKV_OK;
-    default:
-        dkv_assert(chunks->state == CHUNK_END_LF);
-        if (c != '\n')
-            return refuse_chunk(chunks, "the last chunk is not followed by CRLF");
-        chunks->state = CHUNK_DONE;
-        return DKV_OK;
-    }
+    dkv_assert(chunks->state != CHUNK_DATA && chunks->state != CHUNK_DONE);
+    if (c != wanted[chunks->state].byte)
+        return refuse_chunk(chunks, wanted[chunks->state].fault);
+    chunks->state = wanted[chunks->state].next;
+    if (chunks->state == CHUNK_DATA && chunks->left == 0)
+        chunks->state = CHUNK_END_CR;
+    return DKV_OK;
 }
 
 int http_chunks_parse(struct http_chunks *chunks, const void *bytes, size_t len, size_t *used_out,

@@ -205,7 +205,6 @@ static void begin_body(struct http_conn *conn, struct exchange *ex, bool more_is
 static void take_head(struct http_conn *conn, const uint8_t *data, size_t len, bool more_is_here)
 {
     struct exchange *ex = conn->reading;
-    uint32_t max = conn->server->config.requests_per_connection_max;
     int status = http__exchange_keep_head(ex, data, len);
 
     if (status != DKV_OK) {
@@ -215,10 +214,9 @@ static void take_head(struct http_conn *conn, const uint8_t *data, size_t len, b
     http__exchange_publish(ex);
     enqueue(conn, ex);
     conn->head_since_us = 0;
-    conn->requests++;
     conn->has_parked = false;
     conn->is_old = ex->head.minor == 0;
-    ex->is_last = ex->head.close || (max > 0 && conn->requests >= max);
+    ex->is_last = ex->head.close;
     if (ex->head.chunked || ex->head.content_length > 0)
         begin_body(conn, ex, more_is_here);
     else
@@ -272,38 +270,31 @@ static size_t take_chunks(struct http_conn *conn, const uint8_t *data, size_t le
 static size_t take(struct http_conn *conn, const uint8_t *data, size_t len)
 {
     size_t at = 0, used;
-    struct http_head *head;
 
     while (at < len && conn->state != CONN_WHOLE && http__conn_may_take(conn)) {
-        if (conn->state != CONN_HEAD && !http__queue_acquire_body(conn, len - at))
-            break;
-        switch (conn->state) {
-        case CONN_BODY:
-            used = take_body(conn, data + at, len - at);
-            conn->body_got += used;
-            at += used;
-            break;
-        case CONN_CHUNKS:
-            used = take_chunks(conn, data + at, len - at);
-            conn->body_got += used;
-            at += used;
-            break;
-        default:
-            if (conn->reading == NULL)
-                conn->reading = http__exchange_new(conn);
-            head = &conn->reading->head;
-            switch (http_head_parse(head, data + at, len - at, &used)) {
-            case DKV_OK:
-                at += used;
-                take_head(conn, data + at - used, used, at < len);
+        struct http_head *head;
+        int status;
+
+        if (conn->state != CONN_HEAD) {
+            if (!http__queue_acquire_body(conn, len - at))
                 break;
-            case DKV_PENDING:
-                return at;
-            default:
-                http__conn_refuse(conn, head->fault.status, head->fault.code, head->fault.detail);
-                return len;
-            }
+            used = (conn->state == CONN_BODY ? take_body : take_chunks)(conn, data + at, len - at);
+            conn->body_got += used;
+            at += used;
+            continue;
         }
+        if (conn->reading == NULL)
+            conn->reading = http__exchange_new(conn);
+        head = &conn->reading->head;
+        status = http_head_parse(head, data + at, len - at, &used);
+        if (status == DKV_PENDING)
+            break;
+        if (status != DKV_OK) {
+            http__conn_refuse(conn, head->fault.status, head->fault.code, head->fault.detail);
+            return len;
+        }
+        at += used;
+        take_head(conn, data + at - used, used, at < len);
     }
     return at;
 }
@@ -538,7 +529,8 @@ void http__conn_free(struct http_conn *conn)
 {
     struct evbuffer *out = bufferevent_get_output(conn->bev);
 
-    http__server_conn_gone(conn->server, conn);
+    conn->server->stats.connections--;
+    http__source_leave(conn->server, conn->source);
     http__conn_set_buffered(conn, 0, 0);
     list_remove(&conn->link);
     /* libevent frees a bufferevent in a later turn, and the server may be gone by then. */

@@ -52,7 +52,6 @@ struct exchange {
     int out_status;                   /* 0: no answer yet */
     uint64_t handed_us;               /* when the handler got it */
     uint64_t arrived_us;              /* when its head was complete */
-    uint64_t out_left;                /* of an answer of known length */
     uint8_t *head_bytes, *body_bytes; /* in room or on the heap */
     size_t body_cap, held;            /* of the heap, and counted by the server */
     size_t reserved;                  /* for its body, by queue.c */
@@ -81,7 +80,7 @@ struct http_upload {
 };
 
 struct http_tunnel {
-    const struct http_tunnel_ops *ops; /* NULL unless the handler has the connection */
+    void (*lost)(void *ctx); /* NULL unless the handler has the connection */
     void *ctx;
 };
 
@@ -98,7 +97,6 @@ struct http_conn {
     struct list pipeline;       /* exchanges, oldest first */
     struct exchange *reading;   /* in the pipeline once its head is complete */
     uint32_t outstanding;
-    uint32_t requests;
     uint8_t state; /* enum conn_reading */
     bool is_dead, is_eof, is_lingering, is_writing, is_looking;
     bool is_greeting;   /* the handshake of the transport is under way */
@@ -122,6 +120,11 @@ struct http_conn {
     char *identity; /* whom the client's certificate names; NULL: nobody */
     char *common_name;
 };
+
+static inline struct exchange *exchange_of(const struct http_request *req)
+{
+    return container_of(req, struct exchange, request);
+}
 
 /* connection.c */
 struct http_conn *http__conn_new(struct http_server *server, const struct http_transport *transport,
@@ -178,6 +181,7 @@ void http__conn_part(struct http_conn *conn);
 /* identity.c */
 /* Asks the transport who the client is.  One whose certificate is not good any more is gone then. */
 void http__conn_identify(struct http_conn *conn);
+struct http_client http__conn_client(const struct http_conn *conn);
 void http__conn_tell_failed(struct http_conn *conn); /* the handshake */
 
 /* sweep.c */

@@ -145,7 +145,6 @@ void http__exchange_publish(struct exchange *ex)
     const struct http_head *head = &ex->head;
 
     req->method = (enum http_method)head->method;
-    req->target = slice_of(ex, head->target);
     req->path = head->path.len > 0 ? slice_of(ex, head->path) : (struct dkv_slice){"/", 1};
     if (head->has_query)
         req->query = slice_of(ex, head->query);
@@ -177,7 +176,7 @@ void http__exchange_leave_handler(struct exchange *ex)
 
 bool http_request_park(struct http_request *req)
 {
-    struct exchange *ex = container_of(req, struct exchange, request);
+    struct exchange *ex = exchange_of(req);
     struct http_server *server = ex->server;
 
     dkv_assert(ex->in_handler && !ex->is_streamed);
@@ -202,12 +201,7 @@ bool http_request_park(struct http_request *req)
 
 void http_request_set_lengthy(struct http_request *req)
 {
-    container_of(req, struct exchange, request)->is_lengthy = true;
-}
-
-static const struct exchange *exchange_of(const struct http_request *req)
-{
-    return (const struct exchange *)(const void *)req;
+    exchange_of(req)->is_lengthy = true;
 }
 
 struct dkv_slice http_request_field(const struct http_request *req, enum http_field field)
@@ -222,44 +216,23 @@ struct dkv_slice http_request_field(const struct http_request *req, enum http_fi
 
 struct dkv_slice http_request_header(const struct http_request *req, const char *name)
 {
-    struct dkv_slice found, value;
+    const struct exchange *ex = exchange_of(req);
     size_t len = strlen(name);
 
-    for (size_t i = 0; http_request_header_at(req, i, &found, &value); i++)
+    for (size_t i = 0; i < ex->head.count; i++) {
+        struct dkv_slice found = slice_of(ex, ex->head.fields[i].name);
+
         if (found.len == len && evutil_ascii_strncasecmp(found.data, name, len) == 0)
-            return value;
+            return slice_of(ex, ex->head.fields[i].value);
+    }
     return (struct dkv_slice){0};
 }
 
-bool http_request_header_at(const struct http_request *req, size_t position,
-                            struct dkv_slice *name_out, struct dkv_slice *value_out)
+struct http_client http_request_client(const struct http_request *req)
 {
-    const struct exchange *ex = exchange_of(req);
+    const struct http_conn *conn = exchange_of(req)->conn;
 
-    if (position >= ex->head.count)
-        return false;
-    *name_out = slice_of(ex, ex->head.fields[position].name);
-    *value_out = slice_of(ex, ex->head.fields[position].value);
-    return true;
-}
-
-const char *http_request_peer(const struct http_request *req)
-{
-    const struct exchange *ex = exchange_of(req);
-
-    return ex->conn == NULL ? "" : ex->conn->peer;
-}
-
-const char *http_request_common_name(const struct http_request *req)
-{
-    return exchange_of(req)->conn == NULL ? NULL : exchange_of(req)->conn->common_name;
-}
-
-const char *http_request_identity(const struct http_request *req)
-{
-    const struct exchange *ex = exchange_of(req);
-
-    return ex->conn == NULL || ex->conn->identity == NULL ? "" : ex->conn->identity;
+    return conn != NULL ? http__conn_client(conn) : (struct http_client){"", "", NULL};
 }
 
 bool http_request_has_client(const struct http_request *req)

@@ -63,8 +63,7 @@ enum http_abort {
 
 struct http_request {
     enum http_method method;
-    struct dkv_slice target; /* as sent: path and query, not decoded */
-    struct dkv_slice path;
+    struct dkv_slice path;  /* not decoded */
     struct dkv_slice query; /* without '?'; data is NULL when there is no '?' */
     struct dkv_slice body;
     uint64_t id; /* unique in this process */
@@ -98,9 +97,6 @@ struct http_error {
 struct dkv_slice http_request_field(const struct http_request *req, enum http_field field);
 /* Any field by its name, whatever the case; the first if there are several. */
 struct dkv_slice http_request_header(const struct http_request *req, const char *name);
-/* The position counts from 0; false after the last. */
-bool http_request_header_at(const struct http_request *req, size_t position,
-                            struct dkv_slice *name_out, struct dkv_slice *value_out);
 uint64_t http_request_age_us(const struct http_request *req); /* since it was handed over */
 /* From the end of its head until it was handed over. */
 uint64_t http_request_delay_us(const struct http_request *req);
@@ -108,12 +104,15 @@ uint64_t http_request_delay_us(const struct http_request *req);
 bool http_request_has_client(const struct http_request *req);
 /* The client sends no more, or is gone: on_abort has been called, or would have been. */
 bool http_request_is_half_closed(const struct http_request *req);
-/* The client's address as text, without the port; "" when it is gone. */
-const char *http_request_peer(const struct http_request *req);
-/* The name in the client's certificate, which the client has proved; "" without one. */
-const char *http_request_identity(const struct http_request *req);
-/* The CN of that certificate; NULL if the transport has given none. */
-const char *http_request_common_name(const struct http_request *req);
+/* Who is at the other end of a connection. */
+struct http_client {
+    const char *address;     /* as text, without the port */
+    const char *identity;    /* the name in its certificate, which it has proved; "" without one */
+    const char *common_name; /* the CN of that certificate; NULL if the transport has given none */
+};
+
+/* A client that is gone has the address "", and no certificate. */
+struct http_client http_request_client(const struct http_request *req);
 const char *http_method_text(enum http_method method);
 
 /* Percent-decodes a part of a path once, bytes as they come.  out has room for part.len bytes and
@@ -173,18 +172,14 @@ struct http_reply_fields {
     struct buf *body_owner;
 };
 
-#define HTTP_LENGTH_CHUNKED UINT64_MAX
-
 /* The whole answer at once.  fields may be NULL; body is borrowed for the call. */
 void http_reply(struct http_request *req, int status, const struct http_reply_fields *fields,
                 const void *body, size_t len);
 /* An error in the style of the server's error body (below). */
 void http_reply_error(struct http_request *req, int status, const char *code, const char *detail);
 
-/* In parts: start, then the body, then end.  With a length known, exactly that many bytes are given
- * to http_reply_chunk; with HTTP_LENGTH_CHUNKED any number. */
-void http_reply_start(struct http_request *req, int status, const struct http_reply_fields *fields,
-                      uint64_t length);
+/* In parts: start, then any number of chunks, then end. */
+void http_reply_start(struct http_request *req, int status, const struct http_reply_fields *fields);
 /* DKV_OK; DKV_PENDING when taken, but the client is slow: go on after on_drain; DKV_ECANCELED when
  * nobody wants the body: go to http_reply_end. */
 int http_reply_chunk(struct http_request *req, const void *data, size_t len);
@@ -194,8 +189,7 @@ int http_reply_chunk_after(struct http_request *req, struct evbuffer *first, con
 /* For streams that can wait, and of which there may be thousands.  False while unread answers fill
  * half of in_flight_bytes_max, unless the chunk is short and this client keeps up.  No on_drain follows. */
 bool http_reply_has_room(const struct http_request *req, size_t len);
-/* The request is gone after this.  An answer of known length that fell short closes the
- * connection, so that the client notices. */
+/* The request is gone after this. */
 void http_reply_end(struct http_request *req);
 /* Gives up an answer that has started: the connection is closed, because there is no other way
  * to tell the client that the rest will not come. */
@@ -208,18 +202,11 @@ void http_reply_abort(struct http_request *req);
  * A drain waits until the handler closes it. */
 struct http_tunnel;
 
-struct http_tunnel_ops {
-    /* The server ends the connection: the client's certificate is no longer valid, or the server
-     * is freed.  The tunnel and its bufferevent are gone after this call. */
-    void (*lost)(void *ctx);
-};
-
-/* From take_over, unless that closes the tunnel.  ops is borrowed. */
-void http_tunnel_bind(struct http_tunnel *tunnel, const struct http_tunnel_ops *ops, void *ctx);
-/* As http_request_peer and http_request_identity. */
-const char *http_tunnel_peer(const struct http_tunnel *tunnel);
-const char *http_tunnel_identity(const struct http_tunnel *tunnel);
-const char *http_tunnel_common_name(const struct http_tunnel *tunnel);
+/* From take_over, unless that closes the tunnel.  lost() is called if the server ends the
+ * connection: the client's certificate is no longer valid, or the server is freed.  The tunnel and
+ * its bufferevent are gone after that call. */
+void http_tunnel_bind(struct http_tunnel *tunnel, void (*lost)(void *ctx), void *ctx);
+struct http_client http_tunnel_client(const struct http_tunnel *tunnel);
 /* From the read callback: ends the turn of the loop after it, if turn_max_us has passed. */
 void http_tunnel_pace(struct http_tunnel *tunnel);
 /* Writes the output as far as the socket takes it, and never calls back.  If some is left, the loop
@@ -269,8 +256,7 @@ struct http_handler {
     bool (*is_urgent)(void *ctx, const struct http_request *req);
     /* Requests beyond in_flight_max or in_flight_bytes_max wait, in place of getting 429. */
     bool queues;
-    /* Appends the body of an error to body and returns its content type.  NULL: RFC 9457
-     * problem+json with code and outcome "none". */
+    /* Appends the body of an error to body and returns its content type.  NULL: it has none. */
     const char *(*error_body)(void *ctx, const struct http_error *error, struct buf *body);
     /* The status to send in place of error->status, which error_body still sees.  NULL: that one. */
     int (*error_status)(void *ctx, const struct http_error *error);
@@ -291,23 +277,21 @@ struct http_handler {
 /* Defaults are those of http_config_init; a size, count or time of 0 means "no limit" only where
  * said so. */
 struct http_config {
-    uint64_t body_max;                    /* 8 MiB: whatever body_limit says */
-    uint32_t connections_max;             /* 4096 */
-    uint32_t connections_per_ip_max;      /* 128; 0 no limit; loopback is exempt */
-    uint32_t pipeline_max;                /* 16 requests outstanding on a connection */
-    uint32_t requests_per_connection_max; /* 0: no limit */
-    uint32_t in_flight_max;               /* 1024 requests in the handler's hands */
-    uint32_t waiting_max;                 /* 3072 parked requests */
-    uint64_t in_flight_bytes_max;         /* 64 MiB of bodies and large heads, as much of answers */
-    uint64_t output_max;                  /* 1 MiB unread by a client: take nothing more from it */
-    uint32_t header_timeout_ms;           /* 5 s from the first byte to the end of the head */
-    uint32_t body_timeout_ms;             /* 10 s without a byte of the body */
-    uint32_t body_rate_min;               /* 1024 bytes a second, in each 5 s; 0 no limit */
-    uint32_t idle_timeout_ms;             /* 620 s */
-    uint32_t write_timeout_ms;            /* 10 s below body_rate_min of the answer */
-    uint64_t slow_us;                     /* 0: no request is slow */
+    uint64_t body_max;               /* 8 MiB: whatever body_limit says */
+    uint32_t connections_max;        /* 4096 */
+    uint32_t connections_per_ip_max; /* 128; 0 no limit; loopback is exempt */
+    uint32_t pipeline_max;           /* 16 requests outstanding on a connection */
+    uint32_t in_flight_max;          /* 1024 requests in the handler's hands */
+    uint32_t waiting_max;            /* 3072 parked requests */
+    uint64_t in_flight_bytes_max;    /* 64 MiB of bodies and large heads, as much of answers */
+    uint64_t output_max;             /* 1 MiB unread by a client: take nothing more from it */
+    uint32_t header_timeout_ms;      /* 5 s from the first byte to the end of the head */
+    uint32_t body_timeout_ms;        /* 10 s without a byte of the body */
+    uint32_t body_rate_min;          /* 1024 bytes a second, in each 5 s; 0 no limit */
+    uint32_t idle_timeout_ms;        /* 620 s */
+    uint32_t write_timeout_ms;       /* 10 s below body_rate_min of the answer */
+    uint64_t slow_us;                /* 0: no request is slow */
     uint64_t turn_max_us;   /* then the loop breaks, for others on its thread; 0: it never does */
-    int backlog;            /* 511 */
     bool reuse_port;        /* several servers on one address */
     bool get_may_have_body; /* false: such a request is malformed */
 

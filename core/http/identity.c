@@ -28,6 +28,12 @@ void http__conn_identify(struct http_conn *conn)
     }
 }
 
+struct http_client http__conn_client(const struct http_conn *conn)
+{
+    return (struct http_client){conn->peer, conn->identity != NULL ? conn->identity : "",
+                                conn->common_name};
+}
+
 void http__conn_tell_failed(struct http_conn *conn)
 {
     const struct http_transport *transport = conn->transport;

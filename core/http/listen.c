@@ -20,6 +20,7 @@ struct listener {
     struct evconnlistener *events;
 };
 
+#define BACKLOG      511
 #define ACCEPTED_MAX 32 /* in one turn of the loop */
 
 /* ---- Accepting ---- */
@@ -121,9 +122,9 @@ static int listen_on(struct http_server *server, evutil_socket_t fd)
 {
     struct listener *listener = xcalloc(1, sizeof(*listener));
 
-    listener->events = evconnlistener_new(server->base, on_accept, server,
-                                          LEV_OPT_CLOSE_ON_FREE | LEV_OPT_CLOSE_ON_EXEC,
-                                          server->config.backlog, fd);
+    listener->events =
+        evconnlistener_new(server->base, on_accept, server,
+                           LEV_OPT_CLOSE_ON_FREE | LEV_OPT_CLOSE_ON_EXEC, BACKLOG, fd);
     if (listener->events == NULL) {
         free(listener);
         return DKV_ENOMEM;

@@ -1,8 +1,10 @@
 #include "http/parser.h"
 
 #include <string.h>
+#include <strings.h>
 
 #include "base/assert.h"
+#include "base/codec.h"
 
 /* Bytes of RFC 9110 tokens: header names and methods. */
 static const uint8_t token_bytes[256] = {
@@ -49,32 +51,22 @@ bool http_text_is(const void *text, size_t len, const char *lower)
     return lower[len] == '\0';
 }
 
-/* Eight bytes at a time; a word with a suspect is looked at byte by byte, because a tab is fine. */
+/* Eight bytes at a time; a word with a suspect is looked at byte by byte, because a tab is fine.
+ * So is an incomplete word at the end. */
 bool http_text_is_clean(const void *text, size_t len)
 {
     const uint64_t ones = UINT64_C(0x0101010101010101), highs = UINT64_C(0x8080808080808080);
     const uint8_t *p = text;
-    size_t i = 0;
 
-    while (i < len) {
-        size_t end = i + 8 <= len ? i + 8 : len;
+    for (size_t i = 0; i < len; i += 8) {
+        uint64_t word = i + 8 <= len ? get_u64(p + i) : 0, del = word ^ (ones * 0x7f);
 
-        if (end == i + 8) {
-            uint64_t word, del;
-
-            memcpy(&word, p + i, 8);
-            del = word ^ (ones * 0x7f);
-            if ((((word - ones * 0x20) & ~word) | ((del - ones) & ~del)) & highs) {
-                for (size_t k = i; k < end; k++)
-                    if ((p[k] < 0x20 && p[k] != '\t') || p[k] == 0x7f)
-                        return false;
-            }
-        } else {
-            for (size_t k = i; k < end; k++)
-                if ((p[k] < 0x20 && p[k] != '\t') || p[k] == 0x7f)
-                    return false;
+        if (((((word - ones * 0x20) & ~word) | ((del - ones) & ~del)) & highs) == 0)
+            continue;
+        for (size_t k = i; k < i + 8 && k < len; k++) {
+            if ((p[k] < 0x20 && p[k] != '\t') || p[k] == 0x7f)
+                return false;
         }
-        i = end;
     }
     return true;
 }
@@ -145,12 +137,9 @@ static int split_target(struct http_head *head, const uint8_t *data, size_t at, 
     }
     question = at < end ? memchr(data + at, '?', end - at) : NULL;
     head->has_query = question != NULL;
-    if (question != NULL) {
-        head->path = span(at, (size_t)(question - data));
+    head->path = span(at, head->has_query ? (size_t)(question - data) : end);
+    if (head->has_query)
         head->query = span((size_t)(question - data) + 1, end);
-    } else {
-        head->path = span(at, end);
-    }
     return DKV_OK;
 }
 
@@ -206,46 +195,29 @@ static int parse_request_line(struct http_head *head, const uint8_t *data, size_
 
 /* ---- Header fields ---- */
 
-static enum http_field field_if(const uint8_t *p, size_t len, const char *lower,
-                                enum http_field field)
-{
-    return http_text_is(p, len, lower) ? field : HTTP_FIELD_OTHER;
-}
-
 static enum http_field field_of(const uint8_t *p, size_t len)
 {
-    switch (len) {
-    case 4:
-        return field_if(p, len, "host", HTTP_HOST);
-    case 6:
-        return (p[0] | 0x20) == 'e' ? field_if(p, len, "expect", HTTP_EXPECT)
-                                    : field_if(p, len, "origin", HTTP_ORIGIN);
-    case 7:
-        return field_if(p, len, "trailer", HTTP_TRAILER);
-    case 8:
-        return field_if(p, len, "if-match", HTTP_IF_MATCH);
-    case 10:
-        return field_if(p, len, "connection", HTTP_CONNECTION);
-    case 13:
-        switch (p[0] | 0x20) {
-        case 'a':
-            return field_if(p, len, "authorization", HTTP_AUTHORIZATION);
-        case 'c':
-            return field_if(p, len, "content-range", HTTP_CONTENT_RANGE);
-        default:
-            return field_if(p, len, "if-none-match", HTTP_IF_NONE_MATCH);
-        }
-    case 14:
-        return field_if(p, len, "content-length", HTTP_CONTENT_LENGTH);
-    case 15:
-        return field_if(p, len, "idempotency-key", HTTP_IDEMPOTENCY_KEY);
-    case 16:
-        return field_if(p, len, "content-encoding", HTTP_CONTENT_ENCODING);
-    case 17:
-        return field_if(p, len, "transfer-encoding", HTTP_TRANSFER_ENCODING);
-    default:
-        return HTTP_FIELD_OTHER;
+    static const char *const names[HTTP_FIELD_COUNT] = {
+        [HTTP_HOST] = "host",
+        [HTTP_CONTENT_LENGTH] = "content-length",
+        [HTTP_TRANSFER_ENCODING] = "transfer-encoding",
+        [HTTP_CONNECTION] = "connection",
+        [HTTP_EXPECT] = "expect",
+        [HTTP_TRAILER] = "trailer",
+        [HTTP_CONTENT_ENCODING] = "content-encoding",
+        [HTTP_CONTENT_RANGE] = "content-range",
+        [HTTP_AUTHORIZATION] = "authorization",
+        [HTTP_ORIGIN] = "origin",
+        [HTTP_IF_MATCH] = "if-match",
+        [HTTP_IF_NONE_MATCH] = "if-none-match",
+        [HTTP_IDEMPOTENCY_KEY] = "idempotency-key",
+    };
+
+    for (enum http_field field = HTTP_HOST; field < HTTP_FIELD_COUNT; field++) {
+        if (http_text_is(p, len, names[field]))
+            return field;
     }
+    return HTTP_FIELD_OTHER;
 }
 
 static int parse_content_length(struct http_head *head, const uint8_t *p, size_t len)
@@ -391,15 +363,9 @@ static bool is_host_same(const struct http_head *head, const uint8_t *data)
 {
     struct http_span host = head->fields[head->known[HTTP_HOST] - 1].value;
 
-    if (host.len != head->authority.len)
-        return false;
-    for (size_t i = 0; i < host.len; i++) {
-        uint8_t a = data[host.at + i], b = data[head->authority.at + i];
-
-        if (a != b && ((a ^ b) != 0x20 || (a | 0x20) < 'a' || (a | 0x20) > 'z'))
-            return false;
-    }
-    return true;
+    return host.len == head->authority.len &&
+           strncasecmp((const char *)data + host.at, (const char *)data + head->authority.at,
+                       host.len) == 0;
 }
 
 /* Health checks, nginx as a proxy and old tools speak HTTP/1.0, in which a connection stays open only

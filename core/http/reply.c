@@ -10,8 +10,9 @@
 #include "http/connection.h"
 #include "http/server.h"
 
-#define HEAD_ROOM  512  /* what every answer says, with room to spare; extra is added apart */
-#define REPLY_ROOM 2048 /* head and body up to here are put together before they are queued */
+#define HEAD_ROOM      512 /* what every answer says, with room to spare; extra is added apart */
+#define LENGTH_UNKNOWN UINT64_MAX
+#define REPLY_ROOM     2048 /* head and body up to here are put together before they are queued */
 
 struct status_line {
     int status;
@@ -26,18 +27,13 @@ static const struct status_line status_lines[] = {
     LINE(200, "OK"),
     LINE(204, "No Content"),
     LINE(201, "Created"),
-    LINE(202, "Accepted"),
-    LINE(206, "Partial Content"),
-    LINE(301, "Moved Permanently"),
     LINE(304, "Not Modified"),
     LINE(307, "Temporary Redirect"),
-    LINE(308, "Permanent Redirect"),
     LINE(400, "Bad Request"),
     LINE(401, "Unauthorized"),
     LINE(403, "Forbidden"),
     LINE(404, "Not Found"),
     LINE(405, "Method Not Allowed"),
-    LINE(406, "Not Acceptable"),
     LINE(408, "Request Timeout"),
     LINE(409, "Conflict"),
     LINE(410, "Gone"),
@@ -46,20 +42,15 @@ static const struct status_line status_lines[] = {
     LINE(413, "Content Too Large"),
     LINE(414, "URI Too Long"),
     LINE(415, "Unsupported Media Type"),
-    LINE(416, "Range Not Satisfiable"),
-    LINE(421, "Misdirected Request"),
     LINE(422, "Unprocessable Content"),
-    LINE(428, "Precondition Required"),
     LINE(429, "Too Many Requests"),
     LINE(431, "Request Header Fields Too Large"),
     LINE(500, "Internal Server Error"),
     LINE(501, "Not Implemented"),
-    LINE(502, "Bad Gateway"),
     LINE(503, "Service Unavailable"),
     LINE(504, "Gateway Timeout"),
     LINE(505, "HTTP Version Not Supported"),
     LINE(507, "Insufficient Storage"),
-    LINE(508, "Loop Detected"),
 };
 
 static const char *status_line(int status)
@@ -71,11 +62,6 @@ static const char *status_line(int status)
             line = status_lines[i].text;
     dkv_assert(line != NULL);
     return line;
-}
-
-static struct exchange *exchange_of(struct http_request *req)
-{
-    return (struct exchange *)(void *)req;
 }
 
 static bool is_turn(const struct exchange *ex)
@@ -144,7 +130,7 @@ static size_t write_head(struct exchange *ex, char *room, int status,
         put_literal(&w, "Cache-Control: no-cache\r\nX-Content-Type-Options: nosniff\r\n");
     else
         put_literal(&w, "Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n");
-    if (length == HTTP_LENGTH_CHUNKED) {
+    if (length == LENGTH_UNKNOWN) {
         if (ex->out_chunked)
             put_literal(&w, "Transfer-Encoding: chunked\r\n");
     } else if (status != 204 && status != 304) {
@@ -184,10 +170,9 @@ static size_t begin(struct exchange *ex, char *room, int status,
     ex->out_bodiless = ex->request.method == HTTP_HEAD || status == 204 || status == 304;
     ex->is_last = closes_after(ex, fields);
     /* HTTP/1.0 knows no chunks: the end of the connection ends the body. */
-    ex->out_chunked = length == HTTP_LENGTH_CHUNKED && ex->head.minor > 0;
-    if (length == HTTP_LENGTH_CHUNKED && !ex->out_chunked)
+    ex->out_chunked = length == LENGTH_UNKNOWN && ex->head.minor > 0;
+    if (length == LENGTH_UNKNOWN && !ex->out_chunked)
         ex->is_last = true;
-    ex->out_left = length;
     ex->out_status = status;
     ex->state = EXCHANGE_ANSWERING;
     if (ex->is_last)
@@ -280,7 +265,6 @@ void http_reply(struct http_request *req, int status, const struct http_reply_fi
     }
     start_len = fields->body_start == NULL ? 0 : evbuffer_get_length(fields->body_start);
     head_len = begin(ex, room, status, fields, start_len + len);
-    ex->out_left = 0;
     extra_len = fields->extra == NULL ? 0 : strlen(fields->extra);
     if (ex->out_bodiless)
         start_len = len = 0;
@@ -309,19 +293,6 @@ void http_reply(struct http_request *req, int status, const struct http_reply_fi
     http__exchange_finish(ex);
 }
 
-static const char *problem_body(const struct http_error *error, struct buf *body)
-{
-    const char *title = status_line(error->status) + sizeof("HTTP/1.1 xxx ") - 1;
-
-    /* code and detail are our own constants: nothing of the request is echoed. */
-    buf_addf(body,
-             "{\"type\":\"about:blank\",\"title\":\"%.*s\",\"status\":%d,\"code\":\"%s\","
-             "\"detail\":\"%s\",\"outcome\":\"none\",\"request_id\":\"%016llx\"}\n",
-             (int)strcspn(title, "\r"), title, error->status, error->code, error->detail,
-             (unsigned long long)error->request_id);
-    return "application/problem+json";
-}
-
 void http_reply_error(struct http_request *req, int status, const char *code, const char *detail)
 {
     struct exchange *ex = exchange_of(req);
@@ -334,17 +305,15 @@ void http_reply_error(struct http_request *req, int status, const char *code, co
     if (handler->error_status != NULL)
         status = handler->error_status(handler->ctx, &error);
     fields.retry_after_s = status == 429 || status == 503 ? 1 : 0;
-    fields.content_type = handler->error_body != NULL
-                              ? handler->error_body(handler->ctx, &error, &body)
-                              : problem_body(&error, &body);
+    if (handler->error_body != NULL)
+        fields.content_type = handler->error_body(handler->ctx, &error, &body);
     http_reply(req, status, &fields, body.data, body.len);
     buf_fini(&body);
 }
 
 /* ---- Answers in parts ---- */
 
-void http_reply_start(struct http_request *req, int status, const struct http_reply_fields *fields,
-                      uint64_t length)
+void http_reply_start(struct http_request *req, int status, const struct http_reply_fields *fields)
 {
     struct exchange *ex = exchange_of(req);
     char room[HEAD_ROOM + HTTP_DATE_MAX];
@@ -358,7 +327,7 @@ void http_reply_start(struct http_request *req, int status, const struct http_re
     }
     if (fields == NULL)
         fields = &no_fields;
-    len = begin(ex, room, status, fields, length);
+    len = begin(ex, room, status, fields, LENGTH_UNKNOWN);
     out = target_of(ex);
     evbuffer_add(out, room, len);
     if (fields->extra != NULL)
@@ -392,12 +361,8 @@ int http_reply_chunk_after(struct http_request *req, struct evbuffer *first, con
     if (total == 0)
         return DKV_OK; /* a chunk without data would be the last */
     out = target_of(ex);
-    if (ex->out_chunked) {
+    if (ex->out_chunked)
         add_chunk_size(out, total);
-    } else if (ex->out_left != HTTP_LENGTH_CHUNKED) {
-        dkv_assert(total <= ex->out_left);
-        ex->out_left -= total;
-    }
     if (first != NULL)
         evbuffer_add_buffer(out, first);
     evbuffer_add(out, data, len);
@@ -415,7 +380,7 @@ int http_reply_chunk(struct http_request *req, const void *data, size_t len)
 
 bool http_reply_has_room(const struct http_request *req, size_t len)
 {
-    const struct exchange *ex = container_of(req, const struct exchange, request);
+    const struct exchange *ex = exchange_of(req);
 
     return ex->server->buffered_bytes < ex->server->config.in_flight_bytes_max / 2 ||
            ex->conn == NULL || (len <= REPLY_ROOM && !ex->conn->is_writing);
@@ -429,8 +394,6 @@ void http_reply_end(struct http_request *req)
     if (ex->conn != NULL && !ex->out_bodiless) {
         if (ex->out_chunked)
             evbuffer_add(target_of(ex), "0\r\n\r\n", 5);
-        else if (ex->out_left != HTTP_LENGTH_CHUNKED && ex->out_left > 0)
-            ex->is_last = true;
         http__server_mark(ex->server, ex->conn);
     }
     http__exchange_finish(ex);
@@ -444,7 +407,7 @@ void http_reply_abort(struct http_request *req)
     dkv_assert(ex->state == EXCHANGE_ANSWERING);
     ex->state = EXCHANGE_DONE;
     if (conn != NULL) {
-        /* An answer in chunks without its last one, or one that is too short, is recognised. */
+        /* An answer in chunks without its last one is recognised. */
         ex->request.on_abort = NULL;
         http__exchange_leave_handler(ex);
         http__conn_kill(conn);

@@ -24,7 +24,6 @@ void http_config_init(struct http_config *config)
         .connections_max = 4096,
         .connections_per_ip_max = 128,
         .pipeline_max = 16,
-        .requests_per_connection_max = 0,
         .in_flight_max = 1024,
         .waiting_max = 3072,
         .in_flight_bytes_max = 64u << 20,
@@ -34,7 +33,6 @@ void http_config_init(struct http_config *config)
         .body_rate_min = 1024,
         .idle_timeout_ms = 620000,
         .write_timeout_ms = 10000,
-        .backlog = 511,
         .transport = http_transport_plain,
     };
 }

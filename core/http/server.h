@@ -91,7 +91,6 @@ struct http_conn *http__server_take(struct http_server *server,
                                     const struct sockaddr *from, struct http_source *source,
                                     uint64_t since_us);
 void http__server_turn_away(struct http_server *server, evutil_socket_t fd, const char *why);
-void http__server_conn_gone(struct http_server *server, struct http_conn *conn);
 /* Gives a place back.  source is NULL where the connections of an address are not counted. */
 void http__source_leave(struct http_server *server, struct http_source *source);
 /* False if bytes have come that are about to be read. */

@@ -27,7 +27,7 @@ static void hand_over(struct http_conn *conn)
     http__conn_set_buffered(conn, 0, 0);
     bufferevent_setcb(conn->bev, NULL, NULL, NULL, NULL);
     server->handler.take_over(server->handler.ctx, &conn->tunnel, conn->bev);
-    dkv_assert(conn->state != CONN_TUNNEL || conn->tunnel.ops != NULL);
+    dkv_assert(conn->state != CONN_TUNNEL || conn->tunnel.lost != NULL);
 }
 
 bool http__tunnel_detect(struct http_conn *conn)
@@ -55,35 +55,22 @@ bool http__tunnel_detect(struct http_conn *conn)
 
 void http__tunnel_lose(struct http_conn *conn)
 {
-    const struct http_tunnel_ops *ops = conn->tunnel.ops;
+    void (*lost)(void *ctx) = conn->tunnel.lost;
 
-    conn->tunnel.ops = NULL;
-    if (ops != NULL)
-        ops->lost(conn->tunnel.ctx);
+    conn->tunnel.lost = NULL;
+    if (lost != NULL)
+        lost(conn->tunnel.ctx);
 }
 
-void http_tunnel_bind(struct http_tunnel *tunnel, const struct http_tunnel_ops *ops, void *ctx)
+void http_tunnel_bind(struct http_tunnel *tunnel, void (*lost)(void *ctx), void *ctx)
 {
-    dkv_assert(conn_of(tunnel)->state == CONN_TUNNEL && ops->lost != NULL);
-    tunnel->ops = ops;
-    tunnel->ctx = ctx;
+    dkv_assert(conn_of(tunnel)->state == CONN_TUNNEL && lost != NULL);
+    *tunnel = (struct http_tunnel){lost, ctx};
 }
 
-const char *http_tunnel_peer(const struct http_tunnel *tunnel)
+struct http_client http_tunnel_client(const struct http_tunnel *tunnel)
 {
-    return conn_of(tunnel)->peer;
-}
-
-const char *http_tunnel_common_name(const struct http_tunnel *tunnel)
-{
-    return conn_of(tunnel)->common_name;
-}
-
-const char *http_tunnel_identity(const struct http_tunnel *tunnel)
-{
-    const char *identity = conn_of(tunnel)->identity;
-
-    return identity != NULL ? identity : "";
+    return http__conn_client(conn_of(tunnel));
 }
 
 void http_tunnel_pace(struct http_tunnel *tunnel)
@@ -124,7 +111,7 @@ void http_tunnel_close(struct http_tunnel *tunnel)
     if (conn->is_dead)
         return;
     dkv_assert(conn->state == CONN_TUNNEL);
-    tunnel->ops = NULL;
+    tunnel->lost = NULL;
     conn->state = CONN_NOTHING;
     conn->was_tunnel = true;
     conn->linger_since_us = http__now(conn->server);

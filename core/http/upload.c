@@ -15,11 +15,6 @@ static const struct http_fault truncated = {400, "malformed_request",
 static const struct http_fault too_slow = {408, "request_timeout",
                                            "the body took too long to arrive"};
 
-static struct exchange *exchange_of(struct http_request *req)
-{
-    return container_of(req, struct exchange, request);
-}
-
 void http_request_stream_body(struct http_request *req)
 {
     struct exchange *ex = exchange_of(req);
@@ -114,6 +109,13 @@ static void end_upload(struct http_conn *conn)
     http__server_mark(conn->server, conn);
 }
 
+static enum http_body fail(const struct http_request *req, const struct http_fault *fault,
+                           struct http_error *error_out)
+{
+    *error_out = (struct http_error){fault->status, fault->code, fault->detail, req->id, req->path};
+    return HTTP_BODY_FAILED;
+}
+
 enum http_body http_request_read_body(struct http_request *req, struct buf *to, size_t fill_to,
                                       struct http_error *error_out)
 {
@@ -125,11 +127,8 @@ enum http_body http_request_read_body(struct http_request *req, struct buf *to, 
     dkv_assert(ex->state == EXCHANGE_WAITING && req->on_body != NULL && req->body.len == 0);
     if (!ex->is_streamed)
         return HTTP_BODY_END;
-    if (conn == NULL) {
-        *error_out = (struct http_error){truncated.status, truncated.code, truncated.detail,
-                                         req->id, req->path};
-        return HTTP_BODY_FAILED;
-    }
+    if (conn == NULL)
+        return fail(req, &truncated, error_out);
     if (conn->upload.owes_continue)
         http__reply_continue(ex);
     conn->upload.owes_continue = false;
@@ -143,8 +142,5 @@ enum http_body http_request_read_body(struct http_request *req, struct buf *to, 
         return HTTP_BODY_FULL;
     fault = conn->upload.fault == NULL && conn->is_eof ? &truncated : conn->upload.fault;
     conn->upload.is_awaited = fault == NULL;
-    if (fault == NULL)
-        return HTTP_BODY_WAIT;
-    *error_out = (struct http_error){fault->status, fault->code, fault->detail, req->id, req->path};
-    return HTTP_BODY_FAILED;
+    return fault == NULL ? HTTP_BODY_WAIT : fail(req, fault, error_out);
 }

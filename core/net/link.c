@@ -29,6 +29,9 @@ enum {
     ANSWER_BYTES_MAX = 16 << 10
 };
 
+/* No node has this id, so none lets such a call in. */
+#define NOBODY UINT64_MAX
+
 enum link_state {
     LINK_WAITING,
     LINK_RESOLVING,
@@ -51,6 +54,8 @@ struct link {
     const struct addrinfo *first, *at; /* where it began, and where it is */
     struct sockaddr_storage last_good; /* the peer was last met here; ss_family 0: never */
     char tried[300];                   /* what came of the addresses so far */
+    bool is_answered;
+    uint32_t verdict;
     uint32_t retry_ms;
     uint64_t time_left_us; /* of the attempt at this address, once the timer has expired */
     struct recent noted;   /* why it was lost or did not come about; empty once it is ready */
@@ -75,8 +80,8 @@ static void note(struct link *link, const char *text)
 {
     uint64_t now_us = link->config.env->ops->now_us(link->config.env);
 
-    if (recent_is_news(&link->noted, text, now_us))
-        link->config.note(link->config.ctx, link->config.peer_id, text);
+    if (link->config.note != NULL && recent_is_news(&link->noted, text, now_us))
+        link->config.note(link->config.ctx, text);
 }
 
 /* With the address, if it is not what is configured. */
@@ -148,16 +153,17 @@ static void drop(struct link *link, const char *why)
         note(link, text);
     change_address(link);
     retry_later(link);
-    if (was_ready)
+    if (was_ready && link->config.lost != NULL)
         link->config.lost(link->config.ctx, link->config.peer_id);
 }
 
 static void say_hello(struct link *link)
 {
     struct net_hello hello = *link->config.hello;
+    uint64_t peer_id = link->config.peer_id;
     struct buf payload = {0};
 
-    hello.to = link->config.is_joining ? 0 : link->config.peer_id;
+    hello.to = link->config.is_joining ? 0 : peer_id != 0 ? peer_id : NOBODY;
     snprintf(hello.to_name, sizeof(hello.to_name), "%s", link->peer_name);
     snprintf(hello.to_address, sizeof(hello.to_address), "%s", link->address);
     if (link->config.complete != NULL)
@@ -183,9 +189,12 @@ static void on_answer(struct link *link, struct net_hello_answer *answer)
 {
     if (answer->verdict == NET_WELCOME && link->config.check_welcome != NULL)
         link->config.check_welcome(link->config.ctx, link->config.peer_id, answer);
+    link->is_answered = true;
+    link->verdict = answer->verdict;
     if (answer->verdict != NET_WELCOME) {
         link->retry_ms = link->config.is_joining ? RETRY_JOIN_MS : RETRY_REFUSED_MS;
-        link->config.refused(link->config.ctx, link->config.peer_id, answer);
+        if (link->config.refused != NULL)
+            link->config.refused(link->config.ctx, link->config.peer_id, answer);
         drop(link, answer->why);
         return;
     }
@@ -197,7 +206,8 @@ static void on_answer(struct link *link, struct net_hello_answer *answer)
     link->tried[0] = '\0';
     memcpy(&link->last_good, link->at->ai_addr, link->at->ai_addrlen);
     limit_unsent(link);
-    link->config.ready(link->config.ctx, link->config.peer_id);
+    if (link->config.ready != NULL)
+        link->config.ready(link->config.ctx, link->config.peer_id);
 }
 
 /* The peer sends nothing on this connection but the answer to our hello. */
@@ -285,7 +295,7 @@ static void wait_for_peer(struct link *link)
                                                    .tv_usec = (suseconds_t)(us % 1000000)});
 }
 
-static void dial(struct link *link, const struct addrinfo *address)
+static void dial(struct link *link)
 {
     struct dkv_error err = {0};
     int status;
@@ -302,15 +312,15 @@ static void dial(struct link *link, const struct addrinfo *address)
     bufferevent_setcb(link->bev, on_read, NULL, on_event, link);
     (void)bufferevent_enable(link->bev, EV_READ);
     wait_for_peer(link);
-    if (bufferevent_socket_connect(link->bev, address->ai_addr, (int)address->ai_addrlen) != 0 &&
+    if (bufferevent_socket_connect(link->bev, link->at->ai_addr, (int)link->at->ai_addrlen) != 0 &&
         link->bev != NULL)
         drop(link, strerror(errno));
 }
 
-static void connect_to(struct link *link, const struct addrinfo *address)
+static void connect_to(struct link *link)
 {
     link->time_left_us = link->config.connect_timeout_us;
-    dial(link, address);
+    dial(link);
 }
 
 static bool is_unanswered(const struct link *link)
@@ -336,7 +346,7 @@ static void on_silence(struct link *link)
     } else if (redials) {
         bufferevent_free(link->bev);
         link->bev = NULL;
-        dial(link, link->at);
+        dial(link);
     } else {
         wait_for_peer(link);
     }
@@ -363,13 +373,7 @@ static void on_resolved(void *ctx, struct addrinfo *addresses, const char *why)
     }
     link->addresses = addresses;
     link->first = link->at = choose_first(link);
-    connect_to(link, link->at);
-}
-
-static void begin(struct link *link)
-{
-    link->state = LINK_RESOLVING;
-    link->resolve = resolve_start(link->config.env, link->address, on_resolved, link);
+    connect_to(link);
 }
 
 static void on_timer(evutil_socket_t fd, short what, void *arg)
@@ -378,12 +382,14 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 
     (void)fd;
     (void)what;
-    if (link->state == LINK_WAITING)
-        begin(link);
-    else if (link->state == LINK_NEXT)
-        connect_to(link, link->at);
-    else
+    if (link->state == LINK_WAITING) {
+        link->state = LINK_RESOLVING;
+        link->resolve = resolve_start(link->config.env, link->address, on_resolved, link);
+    } else if (link->state == LINK_NEXT) {
+        connect_to(link);
+    } else {
         on_silence(link);
+    }
 }
 
 struct link *link_new(const struct link_config *config)
@@ -435,6 +441,12 @@ void link_move(struct link *link, const char *address)
 bool link_is_ready(const struct link *link)
 {
     return link->state == LINK_READY;
+}
+
+bool link_verdict(const struct link *link, uint32_t *verdict_out)
+{
+    *verdict_out = link->verdict;
+    return link->is_answered;
 }
 
 uint64_t link_rtt_us(const struct link *link)

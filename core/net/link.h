@@ -24,18 +24,18 @@ struct link_config {
     struct event_base *base;
     struct dkv_transport *transport;
     const struct net_hello *hello; /* borrowed; `to` is filled in by the link */
-    uint64_t peer_id;
-    const char *peer_name;     /* copied */
-    const char *address;       /* host:port, copied */
+    uint64_t peer_id;              /* 0: no member; its hello is for an id that no node has */
+    const char *peer_name;         /* copied */
+    const char *address;           /* host:port, copied */
     const char *other_address; /* copied; tried in turn with the first; NULL or "": there is none */
     bool is_joining;           /* calls whoever is there, to become a member */
     size_t queue_bytes_max;
     uint64_t connect_timeout_us; /* for each address, until the peer has answered our hello */
     uint64_t redial_us; /* an address that has not answered at all is dialed again then; 0: never */
-    void *ctx;
-    /* Adds to a hello what holds only at this moment, or for this peer.  Optional. */
+    void *ctx;          /* for the callbacks, each of which may be NULL */
+                        /* Adds to a hello what holds only at this moment, or for this peer.  */
     void (*complete)(void *ctx, struct net_hello *hello);
-    /* May turn a welcome into a refusal, before anything is sent to the peer.  Optional. */
+    /* May turn a welcome into a refusal, before anything is sent to the peer.  */
     void (*check_welcome)(void *ctx, uint64_t peer_id, struct net_hello_answer *answer);
     void (*ready)(void *ctx, uint64_t peer_id);
     void (*lost)(void *ctx, uint64_t peer_id);
@@ -43,7 +43,7 @@ struct link_config {
     void (*refused)(void *ctx, uint64_t peer_id, const struct net_hello_answer *answer);
     /* Something about the link worth a line in the log: each reason why it does not come about
      * is logged once, and then once a minute. */
-    void (*note)(void *ctx, uint64_t peer_id, const char *text);
+    void (*note)(void *ctx, const char *text);
 };
 
 struct link *link_new(const struct link_config *config);
@@ -51,6 +51,8 @@ void link_free(struct link **link); /* waits for nothing; a name look-up under w
 /* From now on this address is tried too, in turn with the present one.  A connection that is open stays. */
 void link_move(struct link *link, const char *address);
 bool link_is_ready(const struct link *link);
+/* The newest answer to a hello.  False: none has come yet. */
+bool link_verdict(const struct link *link, uint32_t *verdict_out);
 uint64_t link_rtt_us(const struct link *link); /* as TCP estimates it; 0: unknown */
 /* "NAME: why", if the last attempt has failed or the connection was lost; "" if it is ready. */
 const char *link_lost(const struct link *link);

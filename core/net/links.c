@@ -17,7 +17,7 @@ enum { CHECK_NAMES_S = 20 };
 struct peer {
     uint64_t id;
     struct link *link;
-    uint64_t dropped, sent_bytes;
+    uint64_t sent_bytes;
 };
 
 struct links {
@@ -26,23 +26,10 @@ struct links {
     struct event *check_names;
     struct peer peers[LINKS_MAX];
     uint32_t count;
-    struct link *probe; /* NULL: none runs */
-    bool probe_is_answered;
-    uint32_t probe_verdict;
+    struct link *probe;              /* NULL: none runs */
     struct link *calls[MEMBERS_MAX]; /* of links_call */
     uint32_t calls_count;
 };
-
-/* No node has this id, so none lets such a call in. */
-#define NOBODY UINT64_MAX
-
-static void on_link_note(void *ctx, uint64_t peer_id, const char *text)
-{
-    struct links *links = ctx;
-
-    (void)peer_id;
-    links->config.note(links->config.ctx, text);
-}
 
 static struct peer *find(const struct links *links, uint64_t peer_id)
 {
@@ -51,43 +38,6 @@ static struct peer *find(const struct links *links, uint64_t peer_id)
             return (struct peer *)(uintptr_t)&links->peers[i];
     }
     return NULL;
-}
-
-static void on_complete(void *ctx, struct net_hello *hello)
-{
-    struct links *links = ctx;
-
-    if (links->config.complete != NULL)
-        links->config.complete(links->config.ctx, hello);
-}
-
-static void on_welcome(void *ctx, uint64_t peer_id, struct net_hello_answer *answer)
-{
-    struct links *links = ctx;
-
-    if (links->config.check_welcome != NULL)
-        links->config.check_welcome(links->config.ctx, peer_id, answer);
-}
-
-static void on_ready(void *ctx, uint64_t peer_id)
-{
-    struct links *links = ctx;
-
-    links->config.ready(links->config.ctx, peer_id);
-}
-
-static void on_lost(void *ctx, uint64_t peer_id)
-{
-    struct links *links = ctx;
-
-    links->config.lost(links->config.ctx, peer_id);
-}
-
-static void on_refused(void *ctx, uint64_t peer_id, const struct net_hello_answer *answer)
-{
-    struct links *links = ctx;
-
-    links->config.refused(links->config.ctx, peer_id, answer);
 }
 
 static void on_check_names(evutil_socket_t fd, short what, void *arg)
@@ -163,13 +113,13 @@ static struct link_config configure_link(struct links *links, uint64_t peer_id, 
                                 .queue_bytes_max = links->config.queue_bytes_max,
                                 .connect_timeout_us = links->config.connect_timeout_us,
                                 .redial_us = links->config.redial_us,
-                                .ctx = links,
-                                .complete = on_complete,
-                                .check_welcome = on_welcome,
-                                .ready = on_ready,
-                                .lost = on_lost,
-                                .refused = on_refused,
-                                .note = on_link_note};
+                                .ctx = links->config.ctx,
+                                .complete = links->config.complete,
+                                .check_welcome = links->config.check_welcome,
+                                .ready = links->config.ready,
+                                .lost = links->config.lost,
+                                .refused = links->config.refused,
+                                .note = links->config.note};
 }
 
 void links_add(struct links *links, uint64_t peer_id, const char *name, const char *address,
@@ -190,30 +140,14 @@ static void decline_welcome(void *ctx, uint64_t peer_id, struct net_hello_answer
     answer->verdict = NET_LATER;
 }
 
-static void on_call_answered(void *ctx, uint64_t peer_id, const struct net_hello_answer *answer)
-{
-    struct links *links = ctx;
-
-    (void)peer_id;
-    links->config.refused(links->config.ctx, 0, answer);
-}
-
-static void ignore_note(void *ctx, uint64_t peer_id, const char *text)
-{
-    (void)ctx;
-    (void)peer_id;
-    (void)text;
-}
-
 void links_call(struct links *links, const char *name, const char *address)
 {
-    struct link_config link = configure_link(links, NOBODY, name, address);
+    struct link_config link = configure_link(links, 0, name, address);
 
     if (links->calls_count == MEMBERS_MAX)
         return;
     link.check_welcome = decline_welcome;
-    link.refused = on_call_answered;
-    link.note = ignore_note;
+    link.note = NULL;
     links->calls[links->calls_count++] = link_new(&link);
 }
 
@@ -277,11 +211,8 @@ bool links_send(struct links *links, uint64_t peer_id, enum frame_type type,
     struct evbuffer *output =
         peer == NULL ? NULL : link_output(peer->link, payload->len, is_urgent);
 
-    if (output == NULL) {
-        if (peer != NULL)
-            peer->dropped++;
+    if (output == NULL)
         return false;
-    }
     frame_add(output, type, payload);
     peer->sent_bytes += FRAME_HEADER_BYTES + payload->len;
     return true;
@@ -302,46 +233,18 @@ void links_flush(struct links *links)
         link_flush(links->peers[i].link);
 }
 
-/* --- the probe --- */
-
-static void on_probe_ready(void *ctx, uint64_t peer_id)
-{
-    struct links *links = ctx;
-
-    (void)peer_id;
-    links->probe_is_answered = true;
-    links->probe_verdict = NET_WELCOME;
-}
-
-static void on_probe_refused(void *ctx, uint64_t peer_id, const struct net_hello_answer *answer)
-{
-    struct links *links = ctx;
-
-    on_probe_ready(ctx, peer_id);
-    links->probe_verdict = answer->verdict;
-}
-
-static void on_probe_lost(void *ctx, uint64_t peer_id)
-{
-    (void)ctx;
-    (void)peer_id;
-}
-
 bool links_probe(struct links *links, uint64_t peer_id, const char *name, const char *address,
                  uint32_t *verdict_out, const char **why_out)
 {
     if (links->probe == NULL) {
         struct link_config link = configure_link(links, peer_id, name, address);
 
-        link.ready = on_probe_ready;
-        link.refused = on_probe_refused;
-        link.lost = on_probe_lost;
+        link.ready = link.lost = NULL;
+        link.refused = NULL;
         links->probe = link_new(&link);
-        links->probe_is_answered = false;
     }
-    *verdict_out = links->probe_verdict;
     *why_out = link_lost(links->probe);
-    return links->probe_is_answered;
+    return link_verdict(links->probe, verdict_out);
 }
 
 void links_end_probe(struct links *links)

@@ -1,7 +1,7 @@
 /* All of a node's connections to its peers, by node id.
  *
  * Raft thread.  Nothing here queues without a limit: frames for a peer that is away or slow are
- * dropped and counted, for Raft repeats what matters. */
+ * dropped, for Raft repeats what matters. */
 #ifndef NET_LINKS_H
 #define NET_LINKS_H
 

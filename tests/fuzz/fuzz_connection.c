@@ -139,7 +139,7 @@ static void answer(struct world *w, uint8_t how, uint8_t which)
         http_reply(req, 200, &fields, block, (how & 4) != 0 ? sizeof(block) : 3);
     } else if (!w->started[i]) {
         w->started[i] = true;
-        http_reply_start(req, 200, &fields, how & 4 ? HTTP_LENGTH_CHUNKED : UINT64_C(1) << 30);
+        http_reply_start(req, 200, &fields);
     } else if ((how & 3) == 1) {
         forget(w, i);
         http_reply_end(req);

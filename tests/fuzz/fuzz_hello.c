@@ -91,12 +91,6 @@ static void on_note(void *ctx, const char *text)
     world.notes++;
 }
 
-static void on_link_note(void *ctx, uint64_t peer_id, const char *text)
-{
-    (void)peer_id;
-    on_note(ctx, text);
-}
-
 static void on_ready(void *ctx, uint64_t peer_id)
 {
     (void)ctx;
@@ -303,7 +297,7 @@ static void answer_call(const uint8_t *data, size_t size)
                                  .ready = on_ready,
                                  .lost = on_lost,
                                  .refused = on_refused,
-                                 .note = on_link_note};
+                                 .note = on_note};
     struct link *link;
     int fd;
 

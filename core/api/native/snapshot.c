@@ -178,7 +178,7 @@ static void start(struct call *call)
     call->request->user = call;
     call->request->on_drain = on_drain;
     call->request->on_abort = on_abort;
-    http_reply_start(call->request, 200, &fields, HTTP_LENGTH_CHUNKED);
+    http_reply_start(call->request, 200, &fields);
 }
 
 static void on_piece(struct service_op *op, int status)

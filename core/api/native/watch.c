@@ -155,7 +155,7 @@ static void open_stream(struct call *call, uint64_t after)
                                                                  : "application/x-ndjson",
                                              .extra = "X-Accel-Buffering: no\r\n"};
 
-    http_reply_start(call->request, 200, &fields, HTTP_LENGTH_CHUNKED);
+    http_reply_start(call->request, 200, &fields);
     call->end_stream = send_last_line;
     call->request->user = &stream->watch;
     call->request->on_drain = on_drain;

@@ -29,8 +29,10 @@ struct service_credentials auth_credentials(const struct http_request *request)
         shown.secret = secret_of(field);
         shown.kind = shown.secret.len > 0 ? CREDENTIALS_TOKEN : CREDENTIALS_MALFORMED;
     } else {
-        shown.certificate = http_request_identity(request);
-        shown.common_name = http_request_common_name(request);
+        struct http_client client = http_request_client(request);
+
+        shown.certificate = client.identity;
+        shown.common_name = client.common_name;
         shown.kind = shown.certificate[0] != '\0' ? CREDENTIALS_CERTIFICATE : CREDENTIALS_NONE;
     }
     return shown;

@@ -25,7 +25,7 @@ static struct service_credentials credentials(const struct service_op *op)
 
 static const char *peer(const struct service_op *op)
 {
-    return http_request_peer(request_of(op));
+    return http_request_client(request_of(op)).address;
 }
 
 static bool is_connected(const struct service_op *op)

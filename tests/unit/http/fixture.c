@@ -1,5 +1,7 @@
 #include "fixture.h"
 
+#include "base/buf.h"
+
 struct fixture *the;
 
 static uint64_t fixture_now(void *ctx)
@@ -85,11 +87,19 @@ static void on_slow(void *ctx, const struct http_request *req, int status, uint6
     f->slow_us = elapsed_us;
 }
 
+static const char *error_body(void *ctx, const struct http_error *error, struct buf *body)
+{
+    (void)ctx;
+    buf_addf(body, "{\"code\":\"%s\",\"detail\":\"%s\"}\n", error->code, error->detail);
+    return "application/problem+json";
+}
+
 void restart(void)
 {
     struct http_handler handler = {.ctx = the,
                                    .request = on_request,
                                    .body_limit = on_body_limit,
+                                   .error_body = error_body,
                                    .slow = on_slow,
                                    .is_urgent = is_urgent};
 

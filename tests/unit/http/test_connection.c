@@ -243,7 +243,7 @@ static void test_a_malformed_request_is_answered_in_turn_and_ends_the_connection
     expect(fd, "first");
     expect(fd, "HTTP/1.1 400 Bad Request\r\n");
     expect(fd, "Content-Type: application/problem+json\r\n");
-    expect(fd, "\"outcome\":\"none\"");
+    expect(fd, "\"code\":\"malformed_request\"");
     expect_end(fd);
     assert_int_equal(the->handled, 1);
     close(fd);
@@ -396,7 +396,7 @@ static void test_a_stream_goes_out_in_chunks_with_back_pressure(void **state)
     memset(block, 'b', sizeof(block));
     client_send(fd, GET("/later"));
     await(the->kept_count == 1);
-    http_reply_start(the->kept[0], 200, NULL, HTTP_LENGTH_CHUNKED);
+    http_reply_start(the->kept[0], 200, NULL);
     assert_int_equal(http_reply_chunk(the->kept[0], "start", 5), DKV_OK);
     expect(fd, "Transfer-Encoding: chunked\r\n");
     expect(fd, "\r\n\r\n5\r\nstart\r\n");
@@ -430,7 +430,7 @@ static void test_an_aborted_stream_ends_without_its_last_chunk(void **state)
     (void)state;
     client_send(fd, GET("/later"));
     await(the->kept_count == 1);
-    http_reply_start(the->kept[0], 200, NULL, HTTP_LENGTH_CHUNKED);
+    http_reply_start(the->kept[0], 200, NULL);
     http_reply_chunk(the->kept[0], "abc", 3);
     expect(fd, "3\r\nabc\r\n");
     http_reply_abort(the->kept[0]);
@@ -448,14 +448,14 @@ static void test_a_body_is_added_straight_to_the_output(void **state)
     client_send(fd, GET("/later") GET("/later") "HEAD /later HTTP/1.1\r\nHost: a\r\n\r\n");
     await(the->kept_count == 3);
     for (int i = 2; i >= 0; i--) {
-        http_reply_start(the->kept[i], 200, NULL, 4);
+        http_reply_start(the->kept[i], 200, NULL);
         assert_int_equal(
             http_reply_chunk(the->kept[i], i == 0 ? "zero" : "one!", 4) == DKV_ECANCELED, i == 2);
         http_reply_end(the->kept[i]);
     }
-    expect(fd, "one!HTTP/1.1 200 OK\r\n");
-    expect(fd, "\r\n\r\nzeroHTTP/1.1");
-    assert_int_equal(count_received("Content-Length: 4"), 3);
+    expect(fd, "one!\r\n0\r\n\r\nHTTP/1.1 200 OK\r\n");
+    expect(fd, "\r\n\r\n4\r\nzero\r\n0\r\n\r\nHTTP/1.1");
+    assert_int_equal(count_received("HTTP/1.1 200 OK"), 3);
     close(fd);
 }
 

@@ -109,7 +109,7 @@ static void test_a_handshake_begins_with_the_first_bytes(void **state)
     turn();
     assert_int_equal(tls.wrapped, 0);
     fd = client_with_request();
-    assert_string_equal(http_request_identity(the->kept[0]), "");
+    assert_string_equal(http_request_client(the->kept[0]).identity, "");
     http_reply(the->kept[0], 200, NULL, "x", 1);
     expect(fd, "HTTP/1.1 200 OK");
     close(fd);
@@ -466,7 +466,7 @@ static void expect_end_with_certificate(const char *name, const char *later, boo
     tls.status = DKV_EPERM;
     tls.name = name;
     fd = client_with_request();
-    assert_string_equal(http_request_identity(the->kept[0]), name);
+    assert_string_equal(http_request_client(the->kept[0]).identity, name);
     http_reply(the->kept[0], 200, NULL, "x", 1);
     expect(fd, "HTTP/1.1 200 OK");
     pass_time(30 * SECOND);

@@ -87,7 +87,7 @@ static void test_streams_that_nobody_reads_have_a_common_limit(void **state)
     two = client_new();
     stuck = kept_after(one, GET("/later"));
     healthy = kept_after(two, GET("/later"));
-    http_reply_start(stuck, 200, NULL, HTTP_LENGTH_CHUNKED);
+    http_reply_start(stuck, 200, NULL);
     for (int i = 0; i < 1000 && http_reply_has_room(stuck, 1); i++) {
         (void)http_reply_chunk(stuck, block, sizeof(block));
         turn();
@@ -132,7 +132,7 @@ static void test_a_stop_does_not_wait_for_a_stream_that_nobody_reads(void **stat
 
     (void)state;
     assert_true(http_request_park(request));
-    http_reply_start(request, 200, NULL, HTTP_LENGTH_CHUNKED);
+    http_reply_start(request, 200, NULL);
     for (int i = 0; i < 32; i++)
         (void)http_reply_chunk(request, block, sizeof(block));
     http_reply_end(request);

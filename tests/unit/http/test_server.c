@@ -323,21 +323,6 @@ static void test_the_oldest_idle_connection_gives_way(void **state)
     close(late);
 }
 
-static void test_a_connection_ends_after_its_last_request(void **state)
-{
-    int fd;
-
-    (void)state;
-    the->config.requests_per_connection_max = 2;
-    restart();
-    fd = client_new();
-    client_send(fd, GET("/") GET("/") GET("/"));
-    expect_end(fd);
-    assert_int_equal(the->handled, 2);
-    assert_int_equal(count_received("Connection: close\r\n"), 1);
-    close(fd);
-}
-
 static uint32_t most_open;
 
 static int wrap_and_count(void *ctx, struct event_base *base, evutil_socket_t fd,
@@ -527,7 +512,6 @@ int main(void)
         RUN(test_too_many_connections_are_refused),
         RUN(test_the_oldest_idle_connection_gives_way),
         RUN(test_a_crowd_of_idle_connections_keeps_nobody_out),
-        RUN(test_a_connection_ends_after_its_last_request),
         RUN(test_it_listens_on_ipv4_and_ipv6),
         RUN(test_an_address_in_use_is_told_with_its_owner),
         RUN(test_nonsense_is_no_address),

@@ -45,8 +45,6 @@ static void on_lost(void *ctx)
 
 static void take_over(void *ctx, struct http_tunnel *tunnel, struct bufferevent *bev)
 {
-    static const struct http_tunnel_ops ops = {.lost = on_lost};
-
     (void)ctx;
     seen.taken++;
     seen.tunnel = tunnel;
@@ -56,7 +54,7 @@ static void take_over(void *ctx, struct http_tunnel *tunnel, struct bufferevent 
         return;
     }
     bufferevent_setcb(bev, on_read, on_write, NULL, NULL);
-    http_tunnel_bind(tunnel, &ops, &seen);
+    http_tunnel_bind(tunnel, on_lost, &seen);
 }
 
 static void restart_with_tunnels(void)
@@ -173,8 +171,8 @@ static void test_it_has_no_time_out_and_keeps_its_place(void **state)
     the->config.connections_per_ip_max = 1;
     restart_with_tunnels();
     fd = open_tunnel();
-    assert_string_equal(http_tunnel_peer(seen.tunnel), "192.0.2.1");
-    assert_string_equal(http_tunnel_identity(seen.tunnel), "");
+    assert_string_equal(http_tunnel_client(seen.tunnel).address, "192.0.2.1");
+    assert_string_equal(http_tunnel_client(seen.tunnel).identity, "");
     pass_time(1000 * SECOND);
     other = client_from("192.0.2.1:81");
     expect(other, "HTTP/1.1 503 ");
@@ -301,7 +299,7 @@ static void test_it_is_lost_when_its_certificate_is_revoked(void **state)
     restart_with_tunnels();
     fd = open_tunnel();
     pass_time(30 * SECOND);
-    assert_string_equal(http_tunnel_identity(seen.tunnel), "kube");
+    assert_string_equal(http_tunnel_client(seen.tunnel).identity, "kube");
     assert_int_equal(seen.lost, 0);
     seen.is_revoked = true;
     pass_time(30 * SECOND);

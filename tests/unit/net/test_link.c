@@ -61,10 +61,9 @@ static void on_ready(void *ctx, uint64_t peer_id)
     (void)peer_id;
 }
 
-static void on_note(void *ctx, uint64_t peer_id, const char *text)
+static void on_note(void *ctx, const char *text)
 {
     (void)ctx;
-    (void)peer_id;
     snprintf(noted, sizeof(noted), "%s", text);
     lost++;
 }

@@ -16,7 +16,8 @@ enum { CALLERS_MAX = 256 };
 struct link {
     struct list in_net;
     struct link_config config;
-    bool is_ready;
+    bool is_ready, is_answered;
+    uint32_t verdict;
 };
 
 /* There is one node, so this is all of its network. */
@@ -136,6 +137,12 @@ bool link_is_ready(const struct link *link)
     return link->is_ready;
 }
 
+bool link_verdict(const struct link *link, uint32_t *verdict_out)
+{
+    *verdict_out = link->verdict;
+    return link->is_answered;
+}
+
 uint64_t link_rtt_us(const struct link *link)
 {
     (void)link;
@@ -179,13 +186,15 @@ void fake_net_answer(uint64_t peer_id, const struct net_hello_answer *answer)
 {
     struct link *link = find_link(peer_id);
 
-    if (link->is_ready) {
+    if (link->is_ready && link->config.lost != NULL) {
         link->is_ready = false;
         link->config.lost(link->config.ctx, peer_id);
     }
     link->is_ready = answer->verdict == NET_WELCOME;
-    if (link->is_ready)
+    link->is_answered = true;
+    link->verdict = answer->verdict;
+    if (link->is_ready && link->config.ready != NULL)
         link->config.ready(link->config.ctx, peer_id);
-    else
+    else if (!link->is_ready && link->config.refused != NULL)
         link->config.refused(link->config.ctx, peer_id, answer);
 }

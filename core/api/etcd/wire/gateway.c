@@ -145,7 +145,7 @@ static void send_chunk(struct rpc *rpc, const struct buf *chunk)
 
     x->is_replying = true;
     if (!rpc->has_begun_response)
-        http_reply_start(x->request, 200, &fields, HTTP_LENGTH_CHUNKED);
+        http_reply_start(x->request, 200, &fields);
     rpc->has_begun_response = true;
     status = http_reply_chunk_after(x->request, x->partial, chunk->data, chunk->len);
     free_partial(x);
@@ -259,40 +259,20 @@ static void on_abort(struct http_request *request, enum http_abort why)
         reset(rpc);
 }
 
-static const struct http_request *request_of(const struct rpc *rpc)
-{
-    return ((const struct exchange *)rpc->channel)->request;
-}
-
 static bool park(struct rpc *rpc)
 {
     return http_request_park(((struct exchange *)rpc->channel)->request);
 }
 
-static const char *peer(const struct rpc *rpc)
+static struct http_client client(const struct rpc *rpc)
 {
-    return http_request_peer(request_of(rpc));
-}
-
-static const char *common_name(const struct rpc *rpc)
-{
-    return http_request_common_name(request_of(rpc));
-}
-
-static const char *identity(const struct rpc *rpc)
-{
-    return http_request_identity(request_of(rpc));
+    return http_request_client(((const struct exchange *)rpc->channel)->request);
 }
 
 /* An answer can hand over the connection's next request, which must not begin inside the service's
  * callback.  So the output is written in a turn of its own. */
-static const struct rpc_transport transport = {.wake = rpc_schedule,
-                                               .turn = write_output,
-                                               .park = park,
-                                               .reset = reset,
-                                               .peer = peer,
-                                               .identity = identity,
-                                               .common_name = common_name};
+static const struct rpc_transport transport = {
+    .wake = rpc_schedule, .turn = write_output, .park = park, .reset = reset, .client = client};
 
 /* --- requests --- */
 

@@ -271,7 +271,6 @@ static void say_goaway(struct grpc_connection *c)
 
 void grpc_take_over(void *server, struct http_tunnel *tunnel, struct bufferevent *bev)
 {
-    static const struct http_tunnel_ops ops = {.lost = on_lost};
     static const nghttp2_settings_entry settings[] = {
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, STREAMS_MAX},
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, GRPC_METADATA_MAX},
@@ -299,7 +298,7 @@ void grpc_take_over(void *server, struct http_tunnel *tunnel, struct bufferevent
     dkv_assert(!failed); /* These fail only when memory is out. */
     if (c->server->draining_us != 0)
         say_goaway(c);
-    http_tunnel_bind(tunnel, &ops, c);
+    http_tunnel_bind(tunnel, on_lost, c);
     /* The input waits for no answer, so it may be read in larger pieces than that of HTTP/1.1. */
     (void)bufferevent_set_max_single_read(bev, READ_BYTES_MAX);
     bufferevent_setcb(bev, on_read, on_write, on_event, c);

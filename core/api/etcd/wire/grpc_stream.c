@@ -169,27 +169,13 @@ static void reset(struct rpc *rpc)
     rpc_detach(rpc);
 }
 
-static const char *peer(const struct rpc *rpc)
+static struct http_client client(const struct rpc *rpc)
 {
-    return http_tunnel_peer(connection_of(rpc)->tunnel);
+    return http_tunnel_client(connection_of(rpc)->tunnel);
 }
 
-static const char *common_name(const struct rpc *rpc)
-{
-    return http_tunnel_common_name(connection_of(rpc)->tunnel);
-}
-
-static const char *identity(const struct rpc *rpc)
-{
-    return http_tunnel_identity(connection_of(rpc)->tunnel);
-}
-
-static const struct rpc_transport transport = {.wake = wake,
-                                               .open_window = open_window,
-                                               .reset = reset,
-                                               .peer = peer,
-                                               .identity = identity,
-                                               .common_name = common_name};
+static const struct rpc_transport transport = {
+    .wake = wake, .open_window = open_window, .reset = reset, .client = client};
 
 /* The stream would stay open until the client has ended its side. */
 static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, void *connection)

@@ -13,6 +13,7 @@
 #include "api/meter.h"
 #include "api/rest/api.h"
 #include "base/slowlog.h"
+#include "http/http.h"
 #include "service/op.h"
 #include "service/read/revisions.h"
 #include "service/auth/rights.h"
@@ -32,7 +33,7 @@ static const char *peer(const struct service_op *op)
 {
     const struct rpc *rpc = owner_of(op);
 
-    return rpc->transport != NULL ? rpc->transport->peer(rpc) : "";
+    return rpc->transport != NULL ? rpc->transport->client(rpc).address : "";
 }
 
 static bool is_connected(const struct service_op *op)

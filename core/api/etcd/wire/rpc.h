@@ -25,6 +25,7 @@ enum {
     RPC_TEXT_MAX = 256
 };
 
+struct http_client;
 struct rpc;
 
 /* What the calls of one connection share. */
@@ -67,9 +68,7 @@ struct rpc_transport {
     bool (*park)(struct rpc *rpc);
     /* Drops the output, tells the client that it is incomplete, and detaches. */
     void (*reset)(struct rpc *rpc);
-    const char *(*peer)(const struct rpc *rpc);
-    const char *(*identity)(const struct rpc *rpc);
-    const char *(*common_name)(const struct rpc *rpc);
+    struct http_client (*client)(const struct rpc *rpc);
 };
 
 /* What a handler that has state does on events.  Each may be NULL. */

@@ -3,25 +3,25 @@
 
 #include "api/etcd/wire/rpc.h"
 #include "base/mem.h"
+#include "http/http.h"
 
 struct service_credentials rpc__credentials(const struct service_op *op)
 {
     const struct rpc *rpc = container_of(op, const struct rpc, op);
-    const struct rpc_transport *transport = rpc->transport;
-    const char *name, *common_name;
+    struct http_client client = {"", rpc->certificate, rpc->common_name};
 
     if (rpc->secret_kind != CREDENTIALS_NONE)
         return (struct service_credentials){
             .kind = rpc->secret_kind,
             .secret = {rpc->long_secret != NULL ? rpc->long_secret : rpc->secret, rpc->secret_len},
             .certificate = ""};
-    name = transport != NULL ? transport->identity(rpc) : rpc->certificate;
-    common_name = transport != NULL ? transport->common_name(rpc) : rpc->common_name;
-    if (name == NULL || (name[0] == '\0' && common_name == NULL))
+    if (rpc->transport != NULL)
+        client = rpc->transport->client(rpc);
+    if (client.identity == NULL || (client.identity[0] == '\0' && client.common_name == NULL))
         return (struct service_credentials){.kind = CREDENTIALS_NONE, .certificate = ""};
     return (struct service_credentials){.kind = CREDENTIALS_CERTIFICATE,
-                                        .certificate = name,
-                                        .common_name = common_name,
+                                        .certificate = client.identity,
+                                        .common_name = client.common_name,
                                         .is_always_user = true};
 }
 
