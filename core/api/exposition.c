@@ -16,22 +16,17 @@ void exposition_family(struct exposition *to, const char *name, const char *type
     buf_addf(&to->text, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
 }
 
-static void add_text(struct buf *to, const char *text)
-{
-    buf_add(to, text, strlen(text));
-}
-
 static void add_label(struct buf *to, bool is_first, const char *name, const char *value)
 {
-    add_text(to, is_first ? "{" : ",");
-    add_text(to, name);
-    add_text(to, "=\"");
+    buf_add_text(to, is_first ? "{" : ",");
+    buf_add_text(to, name);
+    buf_add_text(to, "=\"");
     for (; *value != '\0'; value++) {
         if (strchr("\\\"\n", *value) != NULL)
-            add_text(to, "\\");
+            buf_add_text(to, "\\");
         buf_add(to, *value == '\n' ? "n" : value, 1);
     }
-    add_text(to, "\"");
+    buf_add_text(to, "\"");
 }
 
 static void begin_sample(struct exposition *to, const char *suffix, const struct label *labels,
@@ -40,13 +35,13 @@ static void begin_sample(struct exposition *to, const char *suffix, const struct
     size_t count = 0;
 
     dkv_assert(to->family != NULL);
-    add_text(&to->text, to->family);
-    add_text(&to->text, suffix);
+    buf_add_text(&to->text, to->family);
+    buf_add_text(&to->text, suffix);
     for (; labels != NULL && labels[count].name != NULL; count++)
         add_label(&to->text, count == 0, labels[count].name, labels[count].value);
     if (bound != NULL)
         add_label(&to->text, count++ == 0, "le", bound);
-    add_text(&to->text, count > 0 ? "} " : " ");
+    buf_add_text(&to->text, count > 0 ? "} " : " ");
 }
 
 static const char *seconds(char to[SECONDS_SIZE], uint64_t us)

@@ -8,25 +8,18 @@
 
 enum { METERS_MAX = 72, CODES_PER_CLASS = 32, CACHE_LINE = 64 };
 
-struct durations {
+/* A series is a route, or behind those a method of etcd's API. */
+enum { SERIES = METER_ROUTES + METER_ETCD_METHODS };
+
+struct counters {
     _Atomic uint64_t buckets[HISTOGRAM_BUCKETS], sum_us;
-};
-
-struct route_counters {
-    _Atomic uint64_t requests[METER_METHODS][METER_CODES];
-    struct durations durations;
-};
-
-struct etcd_counters {
-    _Atomic uint64_t calls[METER_GRPC_CODES];
-    struct durations durations;
+    _Atomic uint64_t counts[]; /* the rows of meter_route.requests, or meter_etcd_method.calls */
 };
 
 struct meter {
     _Alignas(CACHE_LINE) atomic_bool is_taken;
     _Atomic uint64_t reads, writes, connections, watchers;
-    struct route_counters *_Atomic routes[METER_ROUTES]; /* allocated by the first request */
-    struct etcd_counters *_Atomic etcd; /* one for each method; allocated by the first call */
+    struct counters *_Atomic series[SERIES]; /* each is allocated by its first request */
 };
 
 static struct meter meters[METERS_MAX];
@@ -43,19 +36,46 @@ static void add(_Atomic uint64_t *counter, uint64_t n)
     atomic_store_explicit(counter, load(counter) + n, memory_order_relaxed);
 }
 
-static void add_duration(struct durations *durations, uint64_t elapsed_us)
+static size_t counts_of(unsigned series)
 {
-    if (elapsed_us == UINT64_MAX)
-        return;
-    add(&durations->buckets[histogram_bucket(elapsed_us)], 1);
-    add(&durations->sum_us, elapsed_us);
+    return series < METER_ROUTES ? METER_METHODS * METER_CODES : METER_GRPC_CODES;
 }
 
-static void merge_durations(struct histogram *sum, const struct durations *durations)
+static void count_one(struct meter *meter, unsigned series, size_t at, uint64_t elapsed_us)
 {
-    for (size_t i = 0; i < HISTOGRAM_BUCKETS; i++)
-        sum->buckets[i] += load(&durations->buckets[i]);
-    sum->sum_us += load(&durations->sum_us);
+    struct counters *counters = atomic_load_explicit(&meter->series[series], memory_order_relaxed);
+
+    if (counters == NULL) {
+        counters = xcalloc(1, sizeof(*counters) + counts_of(series) * sizeof(counters->counts[0]));
+        atomic_store(&meter->series[series], counters);
+    }
+    add(&counters->counts[at], 1);
+    if (elapsed_us == UINT64_MAX)
+        return;
+    add(&counters->buckets[histogram_bucket(elapsed_us)], 1);
+    add(&counters->sum_us, elapsed_us);
+}
+
+/* False if no meter has counted the series. */
+static bool sum_series(unsigned series, void *counts_out, struct histogram *duration_out)
+{
+    uint64_t *counts = memset(counts_out, 0, counts_of(series) * sizeof(*counts));
+    bool is_used = false;
+
+    *duration_out = (struct histogram){0};
+    for (size_t i = 0; i < METERS_MAX; i++) {
+        const struct counters *counters = atomic_load(&meters[i].series[series]);
+
+        if (counters == NULL)
+            continue;
+        is_used = true;
+        for (size_t k = 0; k < counts_of(series); k++)
+            counts[k] += load(&counters->counts[k]);
+        for (size_t k = 0; k < HISTOGRAM_BUCKETS; k++)
+            duration_out->buckets[k] += load(&counters->buckets[k]);
+        duration_out->sum_us += load(&counters->sum_us);
+    }
+    return is_used;
 }
 
 struct meter *meter_acquire(void)
@@ -96,16 +116,8 @@ int meter_status(unsigned code)
 void meter_count(struct meter *meter, unsigned route, unsigned method, int status,
                  uint64_t elapsed_us)
 {
-    struct route_counters *counters;
-
     dkv_assert(route < METER_ROUTES && method < METER_METHODS);
-    counters = atomic_load_explicit(&meter->routes[route], memory_order_relaxed);
-    if (counters == NULL) {
-        counters = xcalloc(1, sizeof(*counters));
-        atomic_store(&meter->routes[route], counters);
-    }
-    add(&counters->requests[method][code_of(status)], 1);
-    add_duration(&counters->durations, elapsed_us);
+    count_one(meter, route, method * METER_CODES + code_of(status), elapsed_us);
 }
 
 void meter_count_data_request(struct meter *meter, bool is_write)
@@ -119,31 +131,10 @@ void meter_set_gauges(struct meter *meter, uint64_t connections, uint64_t watche
     atomic_store_explicit(&meter->connections, connections, memory_order_relaxed);
 }
 
-static void merge(struct meter_route *sum, const struct route_counters *counters)
-{
-    for (size_t method = 0; method < METER_METHODS; method++) {
-        for (size_t code = 0; code < METER_CODES; code++)
-            sum->requests[method][code] += load(&counters->requests[method][code]);
-    }
-    merge_durations(&sum->duration, &counters->durations);
-}
-
 bool meter_sum_route(unsigned route, struct meter_route *sum_out)
 {
-    bool is_used = false;
-
     dkv_assert(route < METER_ROUTES);
-    for (size_t i = 0; i < METERS_MAX; i++) {
-        const struct route_counters *counters = atomic_load(&meters[i].routes[route]);
-
-        if (counters == NULL)
-            continue;
-        if (!is_used)
-            memset(sum_out, 0, sizeof(*sum_out));
-        is_used = true;
-        merge(sum_out, counters);
-    }
-    return is_used;
+    return sum_series(route, sum_out->requests, &sum_out->duration);
 }
 
 void meter_name_etcd_methods(const char *const *names, unsigned count)
@@ -156,40 +147,18 @@ void meter_name_etcd_methods(const char *const *names, unsigned count)
 void meter_count_etcd_call(struct meter *meter, unsigned method, unsigned grpc_status, bool is_data,
                            bool is_write, uint64_t elapsed_us)
 {
-    struct etcd_counters *counters = atomic_load_explicit(&meter->etcd, memory_order_relaxed);
-
     dkv_assert(method < etcd_method_count && grpc_status < METER_GRPC_CODES);
-    if (counters == NULL) {
-        counters = xcalloc(METER_ETCD_METHODS, sizeof(*counters));
-        atomic_store(&meter->etcd, counters);
-    }
-    add(&counters[method].calls[grpc_status], 1);
-    add_duration(&counters[method].durations, elapsed_us);
+    count_one(meter, METER_ROUTES + method, grpc_status, elapsed_us);
     if (is_data)
         meter_count_data_request(meter, is_write);
 }
 
 const char *meter_sum_etcd_method(unsigned method, struct meter_etcd_method *sum_out)
 {
-    uint64_t all = 0;
-
-    if (method >= etcd_method_count)
-        return NULL;
-    memset(sum_out, 0, sizeof(*sum_out));
-    for (size_t i = 0; i < METERS_MAX; i++) {
-        const struct etcd_counters *counters = atomic_load(&meters[i].etcd);
-
-        if (counters == NULL)
-            continue;
-        for (size_t code = 0; code < METER_GRPC_CODES; code++) {
-            uint64_t calls = load(&counters[method].calls[code]);
-
-            sum_out->calls[code] += calls;
-            all += calls;
-        }
-        merge_durations(&sum_out->duration, &counters[method].durations);
-    }
-    return all > 0 ? etcd_method_names[method] : NULL;
+    dkv_assert(method < METER_ETCD_METHODS);
+    return sum_series(METER_ROUTES + method, sum_out->calls, &sum_out->duration)
+               ? etcd_method_names[method]
+               : NULL;
 }
 
 struct meter_totals meter_sum_totals(void)

@@ -19,13 +19,10 @@ struct api_access {
 
 static void add(struct names *names, const char *name)
 {
-    size_t size;
-
     if (name == NULL)
         return;
-    size = strlen(name) + 1;
     names->items = xreallocarray(names->items, names->count + 1, sizeof(names->items[0]));
-    names->items[names->count++] = memcpy(xmalloc(size), name, size);
+    names->items[names->count++] = xstrdup(name);
 }
 
 static void free_names(struct names *names)

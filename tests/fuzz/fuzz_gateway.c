@@ -61,7 +61,7 @@ static void check_object(const void *text, size_t len, long status)
         enum grpc_code code = check_error(json_is_object(error) ? error : json);
 
         /* A stream has sent its status before, and the HTTP server has some of its own. */
-        dkv_assert(status == etcd_code_http_status(code) ||
+        dkv_assert(status == etcd_codes[code].http_status ||
                    (status == 200 ? json_is_object(error) : status > 400 && status < 500));
     } else {
         dkv_assert(status == 200 || json_object_get(json, "health") != NULL);

@@ -154,11 +154,7 @@ struct etcd_error etcd_error_of(int status)
     return error != NULL ? *error : unexpected;
 }
 
-static const struct {
-    const char *name;
-    int http_status;
-    const char *http_reason;
-} codes[] = {
+const struct etcd_code etcd_codes[] = {
     [GRPC_OK] = {"OK", 200, "OK"},
     [GRPC_CANCELED] = {"Canceled", 499, "Client Closed Request"},
     [GRPC_UNKNOWN] = {"Unknown", 500, "Internal Server Error"},
@@ -174,18 +170,3 @@ static const struct {
     [GRPC_UNAVAILABLE] = {"Unavailable", 503, "Service Unavailable"},
     [GRPC_UNAUTHENTICATED] = {"Unauthenticated", 401, "Unauthorized"},
 };
-
-const char *etcd_code_name(enum grpc_code code)
-{
-    return codes[code].name;
-}
-
-int etcd_code_http_status(enum grpc_code code)
-{
-    return codes[code].http_status;
-}
-
-const char *etcd_code_http_reason(enum grpc_code code)
-{
-    return codes[code].http_reason;
-}

@@ -32,9 +32,11 @@ struct etcd_error {
 struct etcd_error etcd_error_of(int status);
 /* Whether the table has a row for it. */
 bool etcd_knows_status(int status);
-/* The name that Go gives the code, and the HTTP status of the gateway. */
-const char *etcd_code_name(enum grpc_code code);
-int etcd_code_http_status(enum grpc_code code);
-const char *etcd_code_http_reason(enum grpc_code code);
+/* By enum grpc_code: the name that Go gives the code, and the HTTP status of the gateway. */
+extern const struct etcd_code {
+    const char *name;
+    int http_status;
+    const char *http_reason;
+} etcd_codes[];
 
 #endif

@@ -35,7 +35,7 @@ static void on_sweep(evutil_socket_t fd, short what, void *arg)
     rpc_sweep(server);
     grpc_sweep(server);
     if (!list_is_empty(&server->rpcs) || !list_is_empty(&server->connections))
-        etcd_server_arm_sweep(server);
+        etcd_server_want_sweep(server);
 }
 
 static struct etcd_server *open_server(const struct etcd_config *config,

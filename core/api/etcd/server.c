@@ -16,18 +16,11 @@ void etcd_server_want_turn(struct etcd_server *server)
         (void)evtimer_add(server->turn, &at_once);
 }
 
-void etcd_server_arm_sweep(struct etcd_server *server)
-{
-    const struct timeval pause = {0, SWEEP_US};
-
-    (void)evtimer_add(server->sweep, &pause);
-}
-
 void etcd_server_want_sweep(struct etcd_server *server)
 {
     server->now_us = server->clock_us();
     if (!evtimer_pending(server->sweep, NULL))
-        etcd_server_arm_sweep(server);
+        (void)evtimer_add(server->sweep, &(struct timeval){0, SWEEP_US});
 }
 
 bool etcd_server_is_leaderless(const struct etcd_server *server)

@@ -71,8 +71,6 @@ struct etcd_server {
 void etcd_server_want_turn(struct etcd_server *server);
 /* Keeps the sweeps going until there are no connections and no calls. */
 void etcd_server_want_sweep(struct etcd_server *server);
-/* For the end of a sweep that is not the last. */
-void etcd_server_arm_sweep(struct etcd_server *server);
 /* Whether calls with the metadata `hasleader` have waited long enough. */
 bool etcd_server_is_leaderless(const struct etcd_server *server);
 

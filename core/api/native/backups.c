@@ -55,19 +55,18 @@ static bool take_page(struct call *call, struct backup_page *page)
 {
     struct buf after = {0};
     uint64_t limit;
-    bool is_bad = false;
+    bool is_good;
 
     if (!params_take_limit(call, BACKUP_LIST_MAX, &limit))
         return false;
     page->limit = (size_t)limit;
-    (void)call_query_decoded(call, "after", &after, &is_bad);
-    is_bad |= after.len >= sizeof(page->after);
-    if (is_bad)
+    is_good = call_query_decode(call, "after", sizeof(page->after) - 1, &after);
+    if (!is_good)
         reply_problem(call, &problem_bad_query, "after takes next of the previous page");
     else if (after.len > 0)
         memcpy(page->after, after.data, after.len);
     buf_fini(&after);
-    return !is_bad;
+    return is_good;
 }
 
 void route_backups(struct call *call, struct dkv_slice rest)

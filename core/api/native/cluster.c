@@ -90,11 +90,7 @@ static json_t *number(uint64_t n)
 
 static json_t *digest(const struct kv_digest *d)
 {
-    char text[33];
-
-    snprintf(text, sizeof(text), "%016llx%016llx", (unsigned long long)d->high,
-             (unsigned long long)d->low);
-    return json_string(text);
+    return json_sprintf("%016llx%016llx", (unsigned long long)d->high, (unsigned long long)d->low);
 }
 
 static json_t *storage_check(const struct storage_check_view *check)
@@ -255,11 +251,6 @@ json_t *cluster_members(const struct cluster_view *view, bool with_joining)
     return members;
 }
 
-json_t *cluster_leader(const struct cluster_view *view)
-{
-    return cluster_name_or_null(view->leader);
-}
-
 struct asking {
     struct service_cluster query;
     cluster_done_fn *done;
@@ -286,15 +277,13 @@ static void show_cluster(struct call *call, int status, const struct cluster_vie
     struct node_view node;
     json_t *body;
 
-    if (status != DKV_OK) {
-        reply_status(call, status);
+    if (!call_succeeded(call, status))
         return;
-    }
     body = json_object();
     json_object_set_new(body, "cluster_id", hex(view->cluster_id, sizeof(view->cluster_id)));
     service_node_view(call->op.service, &node);
     conflict_add_fields(body, &node);
-    json_object_set_new(body, "leader", cluster_leader(view));
+    json_object_set_new(body, "leader", cluster_name_or_null(view->leader));
     json_object_set_new(body, "term", number(view->term));
     json_object_set_new(body, "commit_index", number(view->commit_index));
     json_object_set_new(body, "members", cluster_members(view, false));

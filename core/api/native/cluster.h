@@ -12,6 +12,5 @@ typedef void cluster_done_fn(struct call *call, int status, const struct cluster
 void cluster_ask(struct call *call, cluster_done_fn *done);
 
 json_t *cluster_members(const struct cluster_view *view, bool with_joining);
-json_t *cluster_leader(const struct cluster_view *view); /* null if there is none */
 
 #endif

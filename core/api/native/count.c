@@ -16,15 +16,10 @@ static void count_done(struct service_op *op, int status)
 {
     struct call *call = call_of(op);
     const struct service_count *s = call->state;
-    json_t *body;
 
-    if (!call_succeeded(call, status))
-        return;
-    body = json_object();
-    json_object_set_new(body, "revision", json_integer((json_int_t)s->revision));
-    json_object_set_new(body, "count", json_integer((json_int_t)s->count));
-    json_object_set_new(body, "newest", json_integer((json_int_t)s->newest));
-    reply_json(call, body);
+    if (call_succeeded(call, status))
+        reply_json(call, json_pack("{sI sI sI}", "revision", (json_int_t)s->revision, "count",
+                                   (json_int_t)s->count, "newest", (json_int_t)s->newest));
 }
 
 static void count_keys(struct call *call)
@@ -42,7 +37,6 @@ void route_count(struct call *call)
     struct dkv_slice count = call_query(call, "count");
     struct service_count *s;
     struct dkv_slice prefix;
-    bool is_bad = false;
 
     if (!call_check_query(call, parameters))
         return;
@@ -51,8 +45,7 @@ void route_count(struct call *call)
         return;
     }
     s = call_new_state(call, sizeof(*s), state_fini);
-    (void)call_query_decoded(call, "prefix", &s->prefix, &is_bad);
-    if (is_bad || s->prefix.len > KV_KEY_BYTES_MAX) {
+    if (!call_query_decode(call, "prefix", KV_KEY_BYTES_MAX, &s->prefix)) {
         reply_problem(call, &problem_bad_query, "prefix takes a percent-encoded key");
         return;
     }

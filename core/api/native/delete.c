@@ -43,12 +43,11 @@ static void delete_done(struct service_op *op, int status)
 static bool take_prefix(struct call *call, struct buf *prefix)
 {
     struct dkv_slice all = call_query(call, "all");
-    bool is_bad = false, is_there = call_query_decoded(call, "prefix", prefix, &is_bad);
 
-    if (!is_there)
+    if (call_query(call, "prefix").data == NULL)
         reply_problem(call, &problem_bad_key,
                       "the key is empty; write /kv/KEY, or /kv/?prefix=PREFIX for several keys");
-    else if (is_bad || prefix->len > KV_KEY_BYTES_MAX)
+    else if (!call_query_decode(call, "prefix", KV_KEY_BYTES_MAX, prefix))
         reply_problem(call, &problem_bad_query, "prefix takes a percent-encoded key");
     else if (all.data != NULL && (prefix->len > 0 || !http_query_is(all, "yes")))
         reply_problem(call, &problem_bad_query,

@@ -128,11 +128,9 @@ static bool take_keys_of_path(struct call *call, struct dkv_slice rest, struct h
 /* Unlike a path, the query can name every key. */
 static bool take_keys_of_query(struct call *call, struct history_state *s)
 {
-    bool is_key = call_query(call, "key").data != NULL, is_bad = false;
-
-    (void)call_query_decoded(call, is_key ? "key" : "prefix", &s->key, &is_bad);
-    if (is_key == (call_query(call, "prefix").data != NULL) || is_bad ||
-        s->key.len > KV_KEY_BYTES_MAX) {
+    bool is_key = call_query(call, "key").data != NULL;
+    if (is_key == (call_query(call, "prefix").data != NULL) ||
+        !call_query_decode(call, is_key ? "key" : "prefix", KV_KEY_BYTES_MAX, &s->key)) {
         reply_problem(call, &problem_bad_query,
                       "write /history/KEY, or give either key or prefix, percent-encoded");
         return false;

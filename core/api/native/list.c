@@ -102,11 +102,10 @@ static void list_done(struct service_op *op, int status)
 static bool take_separator(struct call *call, struct list_state *s)
 {
     struct buf *separator = &s->page.separator;
-    bool is_bad = false;
 
-    if (!call_query_decoded(call, "separator", separator, &is_bad))
+    if (call_query(call, "separator").data == NULL)
         return true;
-    if (is_bad || separator->len == 0 || separator->len > KV_KEY_BYTES_MAX) {
+    if (!call_query_decode(call, "separator", KV_KEY_BYTES_MAX, separator) || separator->len == 0) {
         reply_problem(call, &problem_bad_query,
                       "separator takes 1 to %d percent-encoded bytes, such as /", KV_KEY_BYTES_MAX);
         return false;

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/native/stats.h"
 #include "api/rest/body.h"
 #include "api/native/cluster.h"
 #include "api/rest/reply.h"
@@ -30,16 +31,9 @@ void members_ask(struct call *call, const struct request_members *wish, service_
 
 static void show_members(struct call *call, int status, const struct cluster_view *view)
 {
-    json_t *body;
-
-    if (status != DKV_OK) {
-        reply_status(call, status);
-        return;
-    }
-    body = json_object();
-    json_object_set_new(body, "leader", cluster_leader(view));
-    json_object_set_new(body, "members", cluster_members(view, true));
-    reply_json(call, body);
+    if (call_succeeded(call, status))
+        reply_json(call, json_pack("{so so}", "leader", cluster_name_or_null(view->leader),
+                                   "members", cluster_members(view, true)));
 }
 
 /* It is done, also if nobody can tell in time how things are now. */
@@ -49,7 +43,8 @@ static void show_done(struct call *call, int status, const struct cluster_view *
     bool is_known = status == DKV_OK;
 
     json_object_set_new(body, "outcome", json_string("done"));
-    json_object_set_new(body, "leader", is_known ? cluster_leader(view) : json_null());
+    json_object_set_new(body, "leader",
+                        is_known ? cluster_name_or_null(view->leader) : json_null());
     json_object_set_new(body, "members", is_known ? cluster_members(view, true) : json_null());
     reply_json(call, body);
 }
@@ -377,7 +372,7 @@ enum { STEPS = sizeof(steps) / sizeof(steps[0]) };
 static const struct step *find_step(struct dkv_slice path)
 {
     for (size_t i = 0; i < STEPS; i++) {
-        if (path.len == strlen(steps[i].path) && memcmp(path.data, steps[i].path, path.len) == 0)
+        if (slice_is(path, steps[i].path))
             return &steps[i];
     }
     return NULL;

@@ -1,10 +1,11 @@
 /* /access/tokens and /access/self: an admin creates, changes, reads and revokes tokens. */
+#include "api/native/snapshot.h"
+#include "api/native/stats.h"
 #include "api/rest/routes.h"
 
 #include <string.h>
 
 #include "access/guard.h"
-#include "access/timestamp.h"
 #include "api/rest/body.h"
 #include "api/rest/reply.h"
 #include "base/clock.h"
@@ -34,14 +35,6 @@ static json_t *rule_text(const struct access_rule *rule)
     return json;
 }
 
-static json_t *time_text(int64_t time_s)
-{
-    char text[ACCESS_TIME_SIZE];
-
-    access_time_format(time_s, text);
-    return json_string(text);
-}
-
 static void add_warnings(json_t *object, const struct access_token *token)
 {
     json_t *warnings = json_array();
@@ -69,9 +62,10 @@ static json_t *token_json(const struct access_token *token)
     }
     json_object_set_new(object, "name", json_string(token->name));
     json_object_set_new(object, "rules", rules);
-    json_object_set_new(object, "created", time_text(token->created_s));
+    json_object_set_new(object, "created", snapshot_time((uint64_t)token->created_s));
     json_object_set_new(object, "expires",
-                        token->expires_s == 0 ? json_null() : time_text(token->expires_s));
+                        token->expires_s == 0 ? json_null()
+                                              : snapshot_time((uint64_t)token->expires_s));
     if (token->certificate != NULL)
         json_object_set_new(object, "certificate", json_string(token->certificate));
     add_warnings(object, token);
@@ -122,7 +116,8 @@ static json_t *self_json(const struct service_op *op)
         json_array_append_new(rules, rule_text(&caller->rules[i]));
     self = json_pack("{s:s,s:s,s:o,s:o}", "access", "token", "name", access_guard_name_of(caller),
                      "rules", rules, "expires",
-                     op->caller_expires_s == 0 ? json_null() : time_text(op->caller_expires_s));
+                     op->caller_expires_s == 0 ? json_null()
+                                               : snapshot_time((uint64_t)op->caller_expires_s));
     if (caller->user != NULL)
         add_roles(self, caller->user);
     return self;
@@ -280,11 +275,7 @@ void route_tokens(struct call *call, struct dkv_slice rest)
 
 void route_self(struct call *call, struct dkv_slice rest)
 {
-    static const char *const parameters[] = {NULL};
-
     (void)rest;
-    if (call->request->method != HTTP_GET && call->request->method != HTTP_HEAD)
-        reply_method_not_allowed(call, "GET, HEAD");
-    else if (call_check_query(call, parameters))
+    if (cluster_is_plain_read(call))
         reply_json(call, self_json(&call->op));
 }

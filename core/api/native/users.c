@@ -7,6 +7,7 @@
 #include "api/rest/json_bytes.h"
 #include "api/rest/routes.h"
 #include "base/mem.h"
+#include "base/slice.h"
 #include "service/auth/users.h"
 
 enum { PARTS_MAX = 3, BODY_VALUES_MAX = 32 };
@@ -64,7 +65,7 @@ static void refuse_path(struct call *call)
 
 static struct asked *begin(struct call *call, struct dkv_slice rest)
 {
-    static const char *const of_read[] = {"consistency", NULL}, *const of_write[] = {NULL};
+    static const char *const of_read[] = {"consistency", NULL};
     struct asked *a = call_new_state(call, sizeof(*a), state_fini);
 
     a->body.call = call;
@@ -73,17 +74,9 @@ static struct asked *begin(struct call *call, struct dkv_slice rest)
     else if (call_has_condition(call))
         reply_problem(call, &problem_bad_header,
                       "users and roles have no ETag; If-Match and If-None-Match are for /kv/KEY");
-    else if (call_check_query(call, is_read(call) ? of_read : of_write))
+    else if (call_check_query(call, is_read(call) ? of_read : call_no_parameters))
         return a;
     return NULL;
-}
-
-static bool is_method(struct call *call, enum http_method method, const char *allowed)
-{
-    if (call->request->method == method)
-        return true;
-    reply_method_not_allowed(call, allowed);
-    return false;
 }
 
 static bool load_body(struct asked *a, const char *const *names, const char *example)
@@ -120,19 +113,14 @@ static bool take_new_password(struct asked *a)
 
 /* --- showing --- */
 
-static void add_text(struct buf *to, const char *text)
-{
-    json_bytes_add_key(to, (struct dkv_slice){text, strlen(text)});
-}
-
 static void add_user(struct buf *to, const struct access_user *user)
 {
     buf_add_text(to, "{\"name\":");
-    add_text(to, user->name);
+    json_bytes_add_key(to, slice_of(user->name));
     buf_addf(to, ",\"has_password\":%s,\"roles\":[", user->salt != NULL ? "true" : "false");
     for (size_t i = 0; i < user->roles_count; i++) {
         json_bytes_separate(to);
-        add_text(to, user->roles[i]->name);
+        json_bytes_add_key(to, slice_of(user->roles[i]->name));
     }
     buf_add_text(to, "]}");
 }
@@ -157,7 +145,7 @@ static void add_permission(struct buf *to, const struct access_permission *permi
 static void add_role(struct buf *to, const struct access_role *role)
 {
     buf_add_text(to, "{\"name\":");
-    add_text(to, role->name);
+    json_bytes_add_key(to, slice_of(role->name));
     buf_add_text(to, ",\"permissions\":[");
     for (size_t i = 0; i < role->permissions_count; i++) {
         json_bytes_separate(to);
@@ -265,7 +253,7 @@ static void post_user(struct call *call, struct asked *a)
 {
     static const char *const names[] = {"name", "password", NULL};
 
-    if (!is_method(call, HTTP_POST, "GET, HEAD, POST") ||
+    if (!call_check_method(call, "GET, HEAD, POST") ||
         !load_body(a, names, "{\"name\":\"app\",\"password\":\"PASSWORD\"}") ||
         !take_text(a, "name", &a->change.edit.user))
         return;
@@ -277,7 +265,7 @@ static void put_password(struct call *call, struct asked *a)
 {
     static const char *const names[] = {"password", NULL};
 
-    if (is_method(call, HTTP_PUT, "PUT") && load_body(a, names, "{\"password\":\"PASSWORD\"}") &&
+    if (call_check_method(call, "PUT") && load_body(a, names, "{\"password\":\"PASSWORD\"}") &&
         take_new_password(a))
         edit(a, ACCESS_USER_PASSWORD);
 }
@@ -287,7 +275,7 @@ static void change_roles(struct call *call, struct asked *a)
     a->change.edit.role = a->parts[2];
     if (call->request->method == HTTP_PUT)
         edit(a, ACCESS_USER_GRANT);
-    else if (is_method(call, HTTP_DELETE, "PUT, DELETE"))
+    else if (call_check_method(call, "PUT, DELETE"))
         edit(a, ACCESS_USER_REVOKE);
 }
 
@@ -308,7 +296,7 @@ void route_users(struct call *call, struct dkv_slice rest)
         change_roles(call, a);
     else if (a->count > 1)
         refuse_path(call);
-    else if (is_method(call, HTTP_DELETE, "GET, HEAD, DELETE"))
+    else if (call_check_method(call, "GET, HEAD, DELETE"))
         edit(a, ACCESS_USER_DELETE);
 }
 
@@ -316,8 +304,8 @@ static void post_role(struct call *call, struct asked *a)
 {
     static const char *const names[] = {"name", NULL};
 
-    if (is_method(call, HTTP_POST, "GET, HEAD, POST") &&
-        load_body(a, names, "{\"name\":\"app\"}") && take_text(a, "name", &a->change.edit.role))
+    if (call_check_method(call, "GET, HEAD, POST") && load_body(a, names, "{\"name\":\"app\"}") &&
+        take_text(a, "name", &a->change.edit.role))
         edit(a, ACCESS_ROLE_ADD);
 }
 
@@ -344,7 +332,7 @@ static void post_permission(struct call *call, struct asked *a, enum access_edit
                                         "range_end_b64", "prefix", "prefix_b64", NULL};
     struct access_permission *permission = &a->change.edit.permission;
 
-    if (!is_method(call, HTTP_POST, "POST") ||
+    if (!call_check_method(call, "POST") ||
         !load_body(a, names, "{\"type\":\"read\",\"prefix\":\"app/\"}") ||
         !take_keys(a, permission))
         return;
@@ -372,7 +360,7 @@ void route_roles(struct call *call, struct dkv_slice rest)
         post_permission(call, a, ACCESS_ROLE_REVOKE);
     else if (a->count > 1)
         refuse_path(call);
-    else if (is_method(call, HTTP_DELETE, "GET, HEAD, DELETE"))
+    else if (call_check_method(call, "GET, HEAD, DELETE"))
         edit(a, ACCESS_ROLE_DELETE);
 }
 
@@ -381,7 +369,7 @@ static void put_auth(struct call *call, struct asked *a)
     static const char *const names[] = {"enabled", NULL};
     const json_t *enabled;
 
-    if (!is_method(call, HTTP_PUT, "GET, HEAD, PUT") || !load_body(a, names, "{\"enabled\":true}"))
+    if (!call_check_method(call, "GET, HEAD, PUT") || !load_body(a, names, "{\"enabled\":true}"))
         return;
     enabled = body_get(a->body.object, "enabled");
     if (json_is_boolean(enabled))
@@ -416,7 +404,7 @@ void route_login(struct call *call, struct dkv_slice rest)
     static const char *const names[] = {"name", "password", NULL};
     struct asked *a = begin(call, rest);
 
-    if (a != NULL && is_method(call, HTTP_POST, "POST") &&
+    if (a != NULL && call_check_method(call, "POST") &&
         load_body(a, names, "{\"name\":\"app\",\"password\":\"PASSWORD\"}") &&
         take_text(a, "name", &a->login.user) && take_text(a, "password", &a->login.password))
         service_login(&call->op, &a->login, on_logged_in);

@@ -187,11 +187,10 @@ static void on_revision(struct service_op *op, int status)
 static bool take_keys(struct call *call, struct kv_range *keys_out)
 {
     struct buf text = {0};
-    bool is_bad = false;
-    bool has_key = call_query_decoded(call, "key", &text, &is_bad);
-    bool has_prefix = call_query_decoded(call, "prefix", &text, &is_bad);
+    bool has_key = call_query(call, "key").data != NULL;
+    bool has_prefix = call_query(call, "prefix").data != NULL;
+    bool is_bad = !call_query_decode(call, has_key ? "key" : "prefix", KV_KEY_BYTES_MAX, &text);
 
-    is_bad = is_bad || text.len > KV_KEY_BYTES_MAX;
     call_set_key(call, (struct dkv_slice){text.data, is_bad ? 0 : text.len});
     buf_fini(&text);
     *keys_out = (struct kv_range){has_key ? KV_RANGE_KEY : KV_RANGE_PREFIX, .key = call_key(call)};

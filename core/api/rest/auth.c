@@ -39,7 +39,7 @@ struct service_credentials auth_credentials(const struct http_request *request)
 }
 
 /* The answer depends only on what the client sent, so it reveals nothing about the tokens. */
-void auth_reply_unauthenticated(struct call *call)
+static void reply_unauthenticated(struct call *call)
 {
     static const char *const details[] = {
         [CREDENTIALS_NONE] = "send the header Authorization: Bearer TOKEN; docs/security.md says "
@@ -89,7 +89,7 @@ static void refuse_keys(struct call *call, const char *which)
                   right, which, len, text, right, len, text);
 }
 
-void auth_reply_forbidden(struct call *call)
+static void reply_forbidden(struct call *call)
 {
     const struct service_denial *denial = &call->op.denial;
 
@@ -134,12 +134,9 @@ static void reply_tokens_too_large(struct call *call)
         service_tokens_max(call->op.service));
 }
 
-static const struct refusal {
-    int status;
-    const struct problem *problem;
-    const char *detail;
-    void (*reply)(struct call *call);
-} refusals[] = {
+const struct reply_row auth_rows[] = {
+    {SERVICE_EUNAUTHENTICATED, .reply = reply_unauthenticated},
+    {SERVICE_EFORBIDDEN, .reply = reply_forbidden},
     {ACCESS_EUSER_EMPTY, &problem_bad_body, .detail = "the user's name is empty"},
     {ACCESS_EROLE_EMPTY, &problem_bad_body, .detail = "the role's name is empty"},
     {ACCESS_ENAME, &problem_bad_body, .detail = "a name has at most 250 bytes of UTF-8"},
@@ -169,29 +166,5 @@ static const struct refusal {
      .detail = "too many requests wait for a password check; try again"},
     {SERVICE_ENO_BCRYPT, &problem_not_supported, .detail = "this node's libcrypt has no bcrypt"},
     {SERVICE_ETOKENS_TOO_LARGE, .reply = reply_tokens_too_large},
+    {.status = DKV_OK},
 };
-
-static const struct refusal *find_refusal(int status)
-{
-    for (size_t i = 0; i < sizeof(refusals) / sizeof(refusals[0]); i++) {
-        if (refusals[i].status == status)
-            return &refusals[i];
-    }
-    return NULL;
-}
-
-bool auth_knows_status(int status)
-{
-    return find_refusal(status) != NULL;
-}
-
-void auth_reply_status(struct call *call, int status)
-{
-    const struct refusal *refusal = find_refusal(status);
-
-    dkv_assert(refusal != NULL);
-    if (refusal->reply != NULL)
-        refusal->reply(call);
-    else
-        reply_problem(call, refusal->problem, "%s", refusal->detail);
-}

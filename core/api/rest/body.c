@@ -5,31 +5,19 @@
 #include <string.h>
 
 #include "api/json_large.h"
+#include "api/rest/call.h"
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/name.h"
 #include "base/typed.h"
-
-static bool is_among(const char *name, const char *const *names)
-{
-    while (names != NULL && *names != NULL && strcmp(*names, name) != 0)
-        names++;
-    return names != NULL && *names != NULL;
-}
 
 static int refuse_member(const char *name, const char *const *names, struct dkv_error *err)
 {
-    char known[160] = "none";
-    size_t used = 0;
+    char known[CALL_NAMES_SIZE] = "none";
 
-    for (size_t i = 0; names[i] != NULL; i++)
-        used += (size_t)snprintf(known + used, sizeof(known) - used, "%s%s",
-                                 i == 0                 ? ""
-                                 : names[i + 1] == NULL ? " and "
-                                                        : ", ",
-                                 names[i]);
-    dkv_assert(used < sizeof(known));
     return dkv_error_set(err, DKV_EINVAL, "\"%.60s\" is not known here; there %s %s", name,
-                         names[0] != NULL && names[1] != NULL ? "are" : "is", known);
+                         names[0] != NULL && names[1] != NULL ? "are" : "is",
+                         call_join_names(names, " and ", known));
 }
 
 static int check(json_t *json, const char *const *names, const char *const *shown,
@@ -42,7 +30,7 @@ static int check(json_t *json, const char *const *names, const char *const *show
         return dkv_error_set(err, DKV_EINVAL, "the body is no JSON object; write {\"NAME\": …}");
     json_object_foreach(json, name, value)
     {
-        if (!is_among(name, names) && !is_among(name, shown))
+        if (name_find(names, name) < 0 && (shown == NULL || name_find(shown, name) < 0))
             return refuse_member(name, names, err);
     }
     return DKV_OK;
@@ -262,20 +250,11 @@ json_t *body_read_strings(struct dkv_slice body, size_t most)
     struct dkv_slice text = typed_decode(body, &room);
     json_t *json =
         may_be_strings(text, most) ? json_loadb(text.data, text.len, JSON_ALLOW_NUL, NULL) : NULL;
-    const char *name;
-    json_t *value;
 
     buf_fini(&room);
-    if (!json_is_object(json)) {
-        json_decref(json);
-        return NULL;
-    }
-    json_object_foreach(json, name, value)
-    {
-        if (!json_is_string(value)) {
-            json_decref(json);
-            return NULL;
-        }
-    }
-    return json;
+    /* may_be_strings lets no array, number or inner object pass. */
+    if (json_is_object(json))
+        return json;
+    json_decref(json);
+    return NULL;
 }

@@ -198,18 +198,28 @@ bool call_check_no_condition(struct call *call, const char *detail)
 
 const char *const call_no_parameters[] = {NULL};
 
+const char *call_join_names(const char *const *names, const char *last, char text[CALL_NAMES_SIZE])
+{
+    size_t used = 0;
+
+    for (size_t i = 0; names[i] != NULL; i++) {
+        const char *between = names[i + 1] != NULL ? ", " : last;
+
+        used += (size_t)snprintf(text + used, CALL_NAMES_SIZE - used, "%s%s", i > 0 ? between : "",
+                                 names[i]);
+        dkv_assert(used < CALL_NAMES_SIZE);
+    }
+    return text;
+}
+
 static void refuse_parameter(struct call *call, struct dkv_slice name, const char *const *names)
 {
     int len = name.len > 64 ? 64 : (int)name.len;
-    char known[160] = "no parameter";
-    size_t used = 0;
+    char known[CALL_NAMES_SIZE] = "no parameter";
 
-    for (size_t i = 0; names[i] != NULL; i++)
-        used += (size_t)snprintf(known + used, sizeof(known) - used, "%s%s", i > 0 ? ", " : "",
-                                 names[i]);
-    dkv_assert(used < sizeof(known));
     reply_problem(call, &problem_bad_query, "\"%.*s\" is not known here; %s on this path takes %s",
-                  len, (const char *)name.data, http_method_text(call->request->method), known);
+                  len, (const char *)name.data, http_method_text(call->request->method),
+                  call_join_names(names, ", ", known));
 }
 
 bool call_check_query(struct call *call, const char *const *names)
@@ -245,18 +255,15 @@ struct dkv_slice call_query(const struct call *call, const char *name)
     return value;
 }
 
-bool call_query_decoded(const struct call *call, const char *name, struct buf *to, bool *is_bad_out)
+bool call_query_decode(const struct call *call, const char *name, size_t len_max, struct buf *to)
 {
     struct dkv_slice value = call_query(call, name);
     size_t len = 0;
 
-    if (value.data == NULL)
+    if (value.data != NULL && http_query_decode(value, buf_reserve(to, value.len), &len) != DKV_OK)
         return false;
-    if (http_query_decode(value, buf_reserve(to, value.len), &len) != DKV_OK)
-        *is_bad_out = true;
-    else
-        to->len += len;
-    return true;
+    to->len += len;
+    return to->len <= len_max;
 }
 
 const char *call_stale_lines(struct call *call)
@@ -276,10 +283,7 @@ const char *call_stale_lines(struct call *call)
 
 bool call_take_consistency(struct call *call, enum service_consistency *consistency_out)
 {
-    struct dkv_slice value = {NULL, 0};
-
-    if (call->request->query.len > 0)
-        value = call_query(call, "consistency");
+    struct dkv_slice value = call_query(call, "consistency");
     *consistency_out = SERVICE_LINEARIZABLE;
     if (value.data == NULL || http_query_is(value, "linearizable"))
         return true;

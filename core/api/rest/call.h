@@ -78,8 +78,12 @@ extern const char *const call_no_parameters[];
 
 /* Value of a query parameter, undecoded; data NULL if absent. */
 struct dkv_slice call_query(const struct call *call, const char *name);
-/* The same, decoded once into `to`; false (and *is_bad_out) if it does not decode or fit. */
-bool call_query_decoded(const struct call *call, const char *name, struct buf *to,
-                        bool *is_bad_out);
+/* Appends it decoded, if it is there.  False: it does not decode, or `to` gets more than len_max bytes. */
+bool call_query_decode(const struct call *call, const char *name, size_t len_max, struct buf *to);
+
+enum { CALL_NAMES_SIZE = 160 };
+
+/* "a, b and c" for a refusal, with `last` before the last name.  Returns `text`. */
+const char *call_join_names(const char *const *names, const char *last, char text[CALL_NAMES_SIZE]);
 
 #endif

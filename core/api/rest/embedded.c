@@ -75,9 +75,9 @@ void embedded_reply(struct call *call, const struct embedded_file *file)
                                        .has_etag = true,
                                        .is_cacheable = true};
 
-    if (call->request->method != HTTP_GET && call->request->method != HTTP_HEAD) {
-        reply_method_not_allowed(call, "GET, HEAD");
-    } else if (route_key_is_unmodified(call, fields.etag)) {
+    if (!call_check_method(call, "GET, HEAD"))
+        return;
+    if (route_key_is_unmodified(call, fields.etag)) {
         reply_with(call, 304, &fields, NULL, 0);
     } else {
         fields.content_type = content_type(file->name);

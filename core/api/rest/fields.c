@@ -6,6 +6,7 @@
 
 #include "api/rest/body.h"
 #include "api/rest/params.h"
+#include "base/name.h"
 #include "base/text.h"
 #include "base/assert.h"
 
@@ -67,34 +68,21 @@ bool fields_refuse_type(const struct fields *fields, const char *name, const cha
                          types[json_typeof(value)], wanted);
 }
 
-static bool refuse_name(const struct fields *fields, const char *name, const char *const *names)
-{
-    char known[160];
-    size_t used = 0;
-
-    for (size_t i = 0; names[i] != NULL; i++) {
-        used += (size_t)snprintf(known + used, sizeof(known) - used, "%s%s", i > 0 ? ", " : "",
-                                 names[i]);
-        dkv_assert(used < sizeof(known));
-    }
-    return fields_refuse(fields, name, &problem_unknown_field,
-                         "there is no such field; known here: %s", known);
-}
-
 bool fields_check(const struct fields *fields, const char *const *names)
 {
+    char known[CALL_NAMES_SIZE];
+
     dkv_assert(names[0] != NULL);
     if (!json_is_object(fields->object))
         return fields_refuse_type(fields, NULL, "an object, {…}");
     for (void *at = json_object_iter(fields->object); at != NULL;
          at = json_object_iter_next(fields->object, at)) {
         const char *name = json_object_iter_key(at);
-        size_t i = 0;
 
-        while (names[i] != NULL && strcmp(names[i], name) != 0)
-            i++;
-        if (names[i] == NULL)
-            return refuse_name(fields, name, names);
+        if (name_find(names, name) < 0)
+            return fields_refuse(fields, name, &problem_unknown_field,
+                                 "there is no such field; known here: %s",
+                                 call_join_names(names, ", ", known));
     }
     return true;
 }

@@ -147,14 +147,15 @@ bool params_take_lease(struct call *call, uint64_t *lease_out, uint64_t *ttl_ms_
 bool params_decode_base64(const struct call *call, const char *name, struct buf *to)
 {
     struct buf text = {0};
-    bool is_bad = false, is_good = call_query_decoded(call, name, &text, &is_bad);
+    bool is_good =
+        call_query(call, name).data != NULL && call_query_decode(call, name, SIZE_MAX, &text);
 
     /* Base64 has no spaces: where one was read, the client had left the '+' as it was. */
     for (size_t i = 0; i < text.len; i++) {
         if (text.data[i] == ' ')
             text.data[i] = '+';
     }
-    is_good = is_good && !is_bad && text_decode_base64(to, (const char *)text.data, text.len);
+    is_good = is_good && text_decode_base64(to, (const char *)text.data, text.len);
     buf_fini(&text);
     return is_good;
 }
@@ -189,21 +190,13 @@ bool params_take_limit(struct call *call, uint64_t max, uint64_t *limit_out)
     return false;
 }
 
-static bool decode_key(const struct call *call, const char *name, struct buf *to)
-{
-    bool is_bad = false;
-
-    (void)call_query_decoded(call, name, to, &is_bad);
-    return !is_bad;
-}
-
 bool params_take_bounds(struct call *call, struct buf *prefix_out, struct buf *after_out)
 {
     bool is_good = call_query(call, "after_b64").data != NULL
                        ? params_decode_base64(call, "after_b64", after_out)
-                       : decode_key(call, "after", after_out);
+                       : call_query_decode(call, "after", KV_KEY_BYTES_MAX, after_out);
 
-    if (is_good && decode_key(call, "prefix", prefix_out) && prefix_out->len <= KV_KEY_BYTES_MAX &&
+    if (is_good && call_query_decode(call, "prefix", KV_KEY_BYTES_MAX, prefix_out) &&
         after_out->len <= KV_KEY_BYTES_MAX)
         return true;
     reply_problem(call, &problem_bad_query,

@@ -146,19 +146,10 @@ void reply_with(struct call *call, unsigned status, struct http_reply_fields *fi
 static json_t *problem_json(unsigned status, const char *code, const char *title,
                             const char *detail, enum reply_outcome outcome, uint64_t request_id)
 {
-    json_t *body = json_object();
-    char id[17];
-
-    json_object_set_new(body, "type", json_string("about:blank"));
-    json_object_set_new(body, "title", json_string(title));
-    json_object_set_new(body, "status", json_integer(status));
-    json_object_set_new(body, "code", json_string(code));
-    json_object_set_new(body, "detail", json_string(detail));
-    json_object_set_new(body, "outcome",
-                        json_string(outcome == OUTCOME_UNKNOWN ? "unknown" : "none"));
-    snprintf(id, sizeof(id), "%016llx", (unsigned long long)request_id);
-    json_object_set_new(body, "request_id", json_string(id));
-    return body;
+    return json_pack("{ss ss si ss so* ss so}", "type", "about:blank", "title", title, "status",
+                     (int)status, "code", code, "detail", json_string(detail), "outcome",
+                     outcome == OUTCOME_UNKNOWN ? "unknown" : "none", "request_id",
+                     json_sprintf("%016llx", (unsigned long long)request_id));
 }
 
 static int add_text(const char *text, size_t len, void *to)
@@ -279,7 +270,7 @@ static void reply_away(struct call *call)
                   view.storage_trouble[0] == '\0' ? "" : ": ", view.storage_trouble);
 }
 
-static void reply_no_content(struct call *call, const char *why)
+static void reply_unless_away(struct call *call, const struct problem *problem, const char *why)
 {
     struct node_view view;
 
@@ -287,31 +278,27 @@ static void reply_no_content(struct call *call, const char *why)
     if (view.storage_trouble[0] != '\0')
         reply_away(call);
     else
-        reply_problem(call, &problem_no_content, "%s", why);
+        reply_problem(call, problem, "%s", why);
 }
 
 static void reply_rebuilding(struct call *call)
 {
-    reply_no_content(call, "this node's storage was damaged or lost, and its content is fetched "
-                           "from another node; ask another one until then");
+    reply_unless_away(call, &problem_no_content,
+                      "this node's storage was damaged or lost, and its content is fetched "
+                      "from another node; ask another one until then");
 }
 
 static void reply_starting(struct call *call)
 {
-    reply_no_content(call, "this node was started, and does not know yet how much of its log is "
-                           "valid: a majority of the nodes must run and reach each other, and a "
-                           "new node must have joined them");
+    reply_unless_away(call, &problem_no_content,
+                      "this node was started, and does not know yet how much of its log is "
+                      "valid: a majority of the nodes must run and reach each other, and a "
+                      "new node must have joined them");
 }
 
 static void reply_behind(struct call *call)
 {
-    struct node_view view;
-
-    service_node_view(call->op.service, &view);
-    if (view.storage_trouble[0] != '\0')
-        reply_away(call);
-    else
-        reply_problem(call, &problem_behind,
+    reply_unless_away(call, &problem_behind,
                       "the storage of this node did not get as far as the cluster in time; ask "
                       "another node, and see the log of this one");
 }
@@ -387,18 +374,7 @@ static void reply_value_too_long(struct call *call)
                   service_value_max(call->op.service));
 }
 
-/* The first row that fits counts.  It has a problem with a fixed text, has a function, or blames
- * the storage. */
-static const struct answer {
-    int status;
-    const struct problem *problem;
-    const char *detail;
-    void (*reply)(struct call *call);
-    bool is_for_writes;
-    bool is_storage_failure;
-} answers[] = {
-    {SERVICE_EUNAUTHENTICATED, .reply = auth_reply_unauthenticated},
-    {SERVICE_EFORBIDDEN, .reply = auth_reply_forbidden},
+static const struct reply_row rows[] = {
     {SERVICE_ETOKENS_BEHIND, &problem_no_tokens,
      .detail = "this node has just started or is behind, and does not know all tokens; try again, "
                "or ask another node"},
@@ -478,42 +454,43 @@ static const struct answer {
     {REQUEST_EDEADLINES, &problem_deadlines,
      .detail =
          "the cluster has cluster.max_deadlines leases and receipts; wait until some have ended"},
-    {DKV_EIO, .is_storage_failure = true},
-    {RAFT_EFATAL, .is_storage_failure = true},
-    {DKV_ENOENT, .is_storage_failure = true},
-    {DKV_EINVAL, .is_storage_failure = true},
-    {DKV_EPERM, .is_storage_failure = true},
-    {DKV_ETOOBIG, .is_storage_failure = true},
+    {.status = DKV_EIO},
+    {.status = RAFT_EFATAL},
+    {.status = DKV_ENOENT},
+    {.status = DKV_EINVAL},
+    {.status = DKV_EPERM},
+    {.status = DKV_ETOOBIG},
+    {.status = DKV_OK},
 };
 
-static const struct answer *find_answer(int status, bool is_write)
+static const struct reply_row *find_row(const struct reply_row *row, int status, bool is_write)
 {
-    for (size_t i = 0; i < sizeof(answers) / sizeof(answers[0]); i++) {
-        if (answers[i].status == status && (is_write || !answers[i].is_for_writes))
-            return &answers[i];
+    for (; row->status != DKV_OK; row++) {
+        if (row->status == status && (is_write || !row->is_for_writes))
+            return row;
     }
     return NULL;
 }
 
 bool reply_knows_status(int status)
 {
-    return find_answer(status, false) != NULL || auth_knows_status(status);
+    return find_row(rows, status, false) != NULL || find_row(auth_rows, status, false) != NULL;
 }
 
 void reply_status(struct call *call, int status)
 {
     bool is_write = call->op.is_write;
-    const struct answer *answer = find_answer(status, is_write);
+    const struct reply_row *row = find_row(rows, status, is_write);
 
-    if (auth_knows_status(status))
-        auth_reply_status(call, status);
-    else if (answer == NULL || answer->is_storage_failure)
+    if (row == NULL)
+        row = find_row(auth_rows, status, is_write);
+    if (row != NULL && row->reply != NULL)
+        row->reply(call);
+    else if (row != NULL && row->problem != NULL)
+        reply_problem(call, row->problem, "%s", row->detail);
+    else
         reply_problem(call, is_write ? &problem_storage_write : &problem_storage,
                       "status %d; see the node's log", status);
-    else if (answer->reply != NULL)
-        answer->reply(call);
-    else
-        reply_problem(call, answer->problem, "%s", answer->detail);
 }
 
 void reply_empty(struct call *call, unsigned status, uint64_t revision)

@@ -27,6 +27,16 @@ extern const struct problem problem_unknown_field, problem_wrong_type, problem_b
     problem_bad_lease, problem_too_many_ops, problem_too_deep, problem_too_large,
     problem_future_revision, problem_no_lease, problem_locked, problem_partly_deleted;
 
+/* How a status is answered: by a problem with a fixed text, by a function, or else as a failure of
+ * the storage.  A table of these ends with DKV_OK, and the first row that fits counts. */
+struct reply_row {
+    int status;
+    const struct problem *problem;
+    const char *detail;
+    void (*reply)(struct call *call);
+    bool is_for_writes;
+};
+
 /* application/problem+json; detail says what, why and what to do. */
 void reply_problem(struct call *call, const struct problem *problem, const char *fmt, ...)
     DKV_PRINTF(3, 4);

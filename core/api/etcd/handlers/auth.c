@@ -14,7 +14,6 @@ static void on_logged_in(struct service_op *op, int status)
     struct rpc *rpc = rpc_of(op);
     Pb__AuthenticateRequest *request = rpc->request;
     struct service_password *login = rpc->state;
-    Pb__Header header;
 
     if (rpc_retry_with_tokens(rpc, status))
         return;
@@ -22,9 +21,8 @@ static void on_logged_in(struct service_op *op, int status)
     if (rpc_goes_on(rpc, status)) {
         if (rpc->share != NULL)
             rpc->share->is_authenticated = true;
-        response.header = rpc_header(rpc, 0, &header);
         response.token = login->secret;
-        rpc_send(rpc, &response, NULL);
+        rpc_respond(rpc, 0, &response, NULL);
     }
     explicit_bzero(login->secret, sizeof(login->secret));
 }
@@ -52,13 +50,11 @@ void etcd_authenticate(struct rpc *rpc)
 void etcd_auth_status(struct rpc *rpc)
 {
     Pb__AuthStatusResponse response = PB__AUTH_STATUS_RESPONSE__INIT;
-    Pb__Header header;
 
     service_refresh_tokens(rpc->op.service);
-    response.header = rpc_header(rpc, 0, &header);
     response.enabled = service_requires_tokens(rpc->op.service);
     response.authrevision = 1 + service_users(rpc->op.service)->changes;
-    rpc_send(rpc, &response, NULL);
+    rpc_respond(rpc, 0, &response, NULL);
 }
 
 /* --- changes --- */
@@ -286,14 +282,12 @@ static void on_readable(struct service_op *op, int status)
     struct rpc *rpc = rpc_of(op);
     const struct listing *listing = rpc->state;
     struct evbuffer *items;
-    Pb__Header header;
 
     if (!rpc_goes_on(rpc, status))
         return;
     items = message_buffer_new();
-    response.header = rpc_header(rpc, 0, &header);
     if (rpc_goes_on(rpc, rpc_may_hold(rpc, 0) ? listing->list(rpc, items) : DKV_ENOMEM))
-        rpc_send(rpc, &response, items);
+        rpc_respond(rpc, 0, &response, items);
     evbuffer_free(items);
 }
 

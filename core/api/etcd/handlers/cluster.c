@@ -36,7 +36,6 @@ static void list_members(struct service_op *op, int status)
     Pb__MemberListResponse response = PB__MEMBER_LIST_RESPONSE__INIT;
     struct evbuffer *members;
     struct cluster_view view;
-    Pb__Header header;
 
     if (!rpc_goes_on(rpc_of(op), status))
         return;
@@ -46,8 +45,7 @@ static void list_members(struct service_op *op, int status)
         if (!view.members[i].is_joining)
             add_member(members, &view.members[i]);
     }
-    response.header = rpc_header(rpc_of(op), 0, &header);
-    rpc_send(rpc_of(op), &response, members);
+    rpc_respond(rpc_of(op), 0, &response, members);
     evbuffer_free(members);
 }
 
@@ -73,12 +71,10 @@ void etcd_status(struct rpc *rpc)
     Pb__StatusResponse response = PB__STATUS_RESPONSE__INIT;
     struct service_header known;
     struct node_view view;
-    Pb__Header header;
     char alarm[64], *errors[2];
 
     service_header(rpc->op.service, &known);
     service_node_view(rpc->op.service, &view);
-    response.header = rpc_header(rpc, 0, &header);
     response.version = response.storageversion = message_borrow(ETCD_VERSION);
     response.dbsize = response.dbsizeinuse = (int64_t)service_storage_size(rpc->op.service);
     response.dbsizequota = (int64_t)service_storage_quota(rpc->op.service);
@@ -94,7 +90,7 @@ void etcd_status(struct rpc *rpc)
         errors[response.n_errors++] = message_borrow(etcd_error_of(DKV_EUNAVAIL).text);
     if (is_full(&view))
         errors[response.n_errors++] = alarm;
-    rpc_send(rpc, &response, NULL);
+    rpc_respond(rpc, 0, &response, NULL);
 }
 
 static void add_alarm(struct evbuffer *to, const Pb__AlarmRequest *request, uint64_t member_id)
@@ -120,23 +116,23 @@ static void list_alarms(struct service_op *op, int status)
     struct rpc *rpc = rpc_of(op);
     const struct service_cluster *cluster = rpc->state;
     struct evbuffer *alarms;
+    struct service_header known;
     struct node_view view;
-    Pb__Header header;
 
     if (!rpc_goes_on(rpc, status == DKV_EUNAVAIL ? DKV_OK : status))
         return;
     alarms = message_buffer_new();
-    response.header = rpc_header(rpc, 0, &header);
+    service_header(op->service, &known);
     service_node_view(op->service, &view);
     if (is_full(&view))
-        add_alarm(alarms, rpc->request, header.member_id);
+        add_alarm(alarms, rpc->request, known.member_id);
     for (uint32_t i = 0; status == DKV_OK && i < cluster->request.view.members_count; i++) {
         const struct member_view *member = &cluster->request.view.members[i];
 
-        if (member->id != header.member_id && member->report.health == VIEW_HEALTH_FULL)
+        if (member->id != known.member_id && member->report.health == VIEW_HEALTH_FULL)
             add_alarm(alarms, rpc->request, member->id);
     }
-    rpc_send(rpc, &response, alarms);
+    rpc_respond(rpc, 0, &response, alarms);
     evbuffer_free(alarms);
 }
 

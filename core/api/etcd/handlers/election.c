@@ -65,13 +65,11 @@ static void on_locked(struct service_op *op, int status)
     Pb__LockResponse response = PB__LOCK_RESPONSE__INIT;
     struct rpc *rpc = rpc_of(op);
     const struct candidate *candidate = rpc->state;
-    Pb__Header header;
 
     if (!rpc_goes_on(rpc, status))
         return;
-    response.header = rpc_header(rpc, candidate->campaign.revision, &header);
     response.key = message_bytes(candidate->campaign.key);
-    rpc_send(rpc, &response, NULL);
+    rpc_respond(rpc, candidate->campaign.revision, &response, NULL);
 }
 
 void etcd_lock(struct rpc *rpc)
@@ -90,7 +88,6 @@ static void on_elected(struct service_op *op, int status)
     struct rpc *rpc = rpc_of(op);
     const Pb__CampaignRequest *request = rpc->request;
     const struct candidate *candidate = rpc->state;
-    Pb__Header header;
 
     if (!rpc_goes_on(rpc, status == SERVICE_ECANDIDATE_GONE ? ETCD_ENOT_ELECTED : status))
         return;
@@ -98,9 +95,8 @@ static void on_elected(struct service_op *op, int status)
     leader.key = message_bytes(candidate->campaign.key);
     leader.rev = (int64_t)candidate->campaign.create_revision;
     leader.lease = (int64_t)candidate->campaign.lease;
-    response.header = rpc_header(rpc, candidate->campaign.revision, &header);
     response.leader = &leader;
-    rpc_send(rpc, &response, NULL);
+    rpc_respond(rpc, candidate->campaign.revision, &response, NULL);
 }
 
 void etcd_campaign(struct rpc *rpc)
@@ -227,12 +223,10 @@ static void send_leader(struct rpc *rpc, const struct service_observer *observer
 {
     Pb__LeaderResponse response = PB__LEADER_RESPONSE__INIT;
     const struct dkv_slice key = {observer->key.data, observer->key.len};
-    Pb__Header header;
     Pb__KeyValue kv;
 
-    response.header = rpc_header(rpc, observer->revision, &header);
     response.kv = etcd_key_value(key, rpc->op.record, &kv);
-    rpc_send(rpc, &response, NULL);
+    rpc_respond(rpc, observer->revision, &response, NULL);
 }
 
 static void on_observed(struct service_op *op, int status)

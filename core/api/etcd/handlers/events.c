@@ -153,10 +153,7 @@ static uint64_t first_possible_revision(const struct service *service)
 
 void events_send_canceled(struct rpc *rpc, int64_t id, bool is_compacted, const char *reason)
 {
-    Pb__Header header;
     Pb__WatchResponse response = PB__WATCH_RESPONSE__INIT;
-
-    response.header = rpc_header(rpc, 0, &header);
     response.watch_id = id;
     response.created = id == NO_WATCH_ID;
     response.canceled = true;
@@ -164,7 +161,7 @@ void events_send_canceled(struct rpc *rpc, int64_t id, bool is_compacted, const 
         response.compact_revision = (int64_t)first_possible_revision(rpc->op.service);
     if (reason != NULL)
         response.cancel_reason = message_borrow(reason);
-    rpc_send(rpc, &response, NULL);
+    rpc_respond(rpc, 0, &response, NULL);
 }
 
 /* clientv3 compares the reason with the text of Go's error. */
@@ -174,6 +171,6 @@ void events_cancel_for(struct rpc *rpc, int64_t id, int status)
     char reason[RPC_TEXT_MAX];
 
     (void)snprintf(reason, sizeof(reason), "rpc error: code = %s desc = %s",
-                   etcd_code_name(error.code), error.text);
+                   etcd_codes[error.code].name, error.text);
     events_send_canceled(rpc, id, false, reason);
 }

@@ -39,17 +39,15 @@ static void on_hashed(struct service_op *op, int status)
     uint64_t compacted = service_compacted_revision(op->service);
     struct rpc *rpc = rpc_of(op);
     const struct hash *hash = rpc->state;
-    Pb__Header header;
 
     if (!rpc_goes_on(rpc, status))
         return;
-    response.header = rpc_header(rpc, op->revision, &header);
     response.hash = (uint32_t)hash->sum;
     if (rpc->method->handle == etcd_hash_kv) {
         response.compact_revision = compacted > 0 ? (int64_t)compacted : -1;
         response.hash_revision = (int64_t)hash->range.revision;
     }
-    rpc_send(rpc, &response, NULL);
+    rpc_respond(rpc, op->revision, &response, NULL);
 }
 
 static void on_readable(struct service_op *op, int status)

@@ -36,16 +36,6 @@ static struct lease *begin(struct rpc *rpc, int64_t id)
     return lease;
 }
 
-static Pb__LeaseResponse response_for(const struct rpc *rpc, uint64_t revision, Pb__Header *header)
-{
-    const struct lease *lease = rpc->state;
-    Pb__LeaseResponse response = PB__LEASE_RESPONSE__INIT;
-
-    response.header = rpc_header(rpc, revision, header);
-    response.id = (int64_t)lease->base.id;
-    return response;
-}
-
 /* The native API grants less than a second too, and to clients 0 means that the lease has ended. */
 static int64_t seconds_of(uint64_t ttl_ms)
 {
@@ -69,14 +59,13 @@ static void on_granted(struct service_op *op, int status)
 {
     struct rpc *rpc = rpc_of(op);
     const struct lease *lease = rpc->state;
-    Pb__LeaseResponse response;
-    Pb__Header header;
+    Pb__LeaseResponse response = PB__LEASE_RESPONSE__INIT;
 
     if (!rpc_goes_on(rpc, status))
         return;
-    response = response_for(rpc, lease->base.txn.result.revision, &header);
+    response.id = (int64_t)lease->base.id;
     response.ttl = seconds_of(lease->base.ttl_ms);
-    rpc_send(rpc, &response, NULL);
+    rpc_respond(rpc, lease->base.txn.result.revision, &response, NULL);
 }
 
 void etcd_lease_grant(struct rpc *rpc)
@@ -146,9 +135,10 @@ static bool must_repeat(const struct rpc *rpc)
 
 static void send_renewals(struct rpc *rpc, const struct service_renewal *renewals, size_t count)
 {
+    Pb__LeaseResponse response = PB__LEASE_RESPONSE__INIT;
     Pb__Header header;
-    Pb__LeaseResponse response = response_for(rpc, 0, &header);
 
+    response.header = rpc_header(rpc, 0, &header);
     for (size_t i = 0; i < count; i++) {
         int status = renewals[i].status;
 
@@ -214,18 +204,17 @@ static void on_read(struct service_op *op, int status)
 {
     struct rpc *rpc = rpc_of(op);
     const struct lease *lease = rpc->state;
-    Pb__LeaseResponse response;
-    Pb__Header header;
+    Pb__LeaseResponse response = PB__LEASE_RESPONSE__INIT;
 
     if (lease->lacks_memory)
         status = DKV_ENOMEM;
     if (!rpc_goes_on(rpc, status == SERVICE_ENO_LEASE ? DKV_OK : status) ||
         !rpc_read_goes_on(rpc, service_newest_revision(op->service)))
         return;
-    response = response_for(rpc, 0, &header);
+    response.id = (int64_t)lease->base.id;
     response.ttl = status == DKV_OK ? (int64_t)(lease->base.remaining_ms / MS_PER_S) : -1;
     response.grantedttl = status == DKV_OK ? seconds_of(lease->base.ttl_ms) : 0;
-    rpc_send(rpc, &response, lease->items);
+    rpc_respond(rpc, 0, &response, lease->items);
 }
 
 void etcd_lease_time_to_live(struct rpc *rpc)

@@ -82,20 +82,15 @@ static void on_listed(struct service_op *op, int status)
     Pb__LeasesResponse response = PB__LEASES_RESPONSE__INIT;
     struct rpc *rpc = rpc_of(op);
     struct listing *listing = rpc->state;
-    Pb__Header header;
 
     if (!rpc_goes_on(rpc, listing->lacks_memory ? DKV_ENOMEM : status) ||
         !rpc_read_goes_on(rpc, service_newest_revision(op->service)))
         return;
     pack_some(listing);
-    if (listing->heap.len > 0) {
-        rpc_note_progress(rpc);
-        service_fill_turn(op->service);
-        service_defer(op, on_listed);
-        return;
-    }
-    response.header = rpc_header(rpc, 0, &header);
-    rpc_send(rpc, &response, listing->packed);
+    if (listing->heap.len > 0)
+        rpc_yield(rpc, on_listed);
+    else
+        rpc_respond(rpc, 0, &response, listing->packed);
 }
 
 static void fini(struct rpc *rpc)

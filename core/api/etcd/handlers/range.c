@@ -49,13 +49,10 @@ static void on_selected(struct service_op *op, int status)
 
     if (!read_goes_on(read, status))
         return;
-    if (!selection_pack(&read->selection, &(struct budget){0})) {
-        rpc_note_progress(read->rpc);
-        service_fill_turn(op->service);
-        service_defer(op, on_selected);
-    } else if (read_goes_on(read, authorize(read))) {
+    if (!selection_pack(&read->selection, &(struct budget){0}))
+        rpc_yield(read->rpc, on_selected);
+    else if (read_goes_on(read, authorize(read)))
         read->done(read);
-    }
 }
 
 /* --- counting --- */
@@ -285,7 +282,6 @@ static void on_got(struct service_op *op, int status)
     struct rpc *rpc = rpc_of(op);
     const Pb__RangeRequest *request = rpc->request;
     Pb__KeyValue kv, *one = &kv;
-    Pb__Header header;
 
     if (status == DKV_OK && !rpc_may_hold(rpc, op->record->value.len))
         status = DKV_ENOMEM;
@@ -298,12 +294,11 @@ static void on_got(struct service_op *op, int status)
     if (!may_read_at(rpc, op->revision))
         return;
     (void)etcd_key_value(message_slice(request->key), op->record, &kv);
-    response.header = rpc_header(
-        rpc, op->record->revision > op->revision ? op->record->revision : op->revision, &header);
     response.n_kvs = 1;
     response.kvs = &one;
     response.count = 1;
-    rpc_send(rpc, &response, NULL);
+    rpc_respond(rpc, op->record->revision > op->revision ? op->record->revision : op->revision,
+                &response, NULL);
 }
 
 static bool is_plain_get(const struct rpc *rpc, const Pb__RangeRequest *request)

@@ -248,9 +248,7 @@ static void complete_steps(struct rpc *rpc)
             return;
         }
         if (step->range != NULL && !pack_range(step, &budget)) {
-            rpc_note_progress(rpc);
-            service_fill_turn(rpc->op.service);
-            service_defer(&rpc->op, on_turn);
+            rpc_yield(rpc, on_turn);
             return;
         }
     }

@@ -71,16 +71,6 @@ static struct stream *stream_of(const struct watch *watch)
     return rpc_of(watch->base.op)->state;
 }
 
-static Pb__WatchResponse response_for(const struct rpc *rpc, int64_t id, uint64_t revision,
-                                      Pb__Header *header)
-{
-    Pb__WatchResponse response = PB__WATCH_RESPONSE__INIT;
-
-    response.header = rpc_header(rpc, revision, header);
-    response.watch_id = id;
-    return response;
-}
-
 /* --- the table --- */
 
 static struct dkv_slice id_of(const struct kv_table_link *link)
@@ -153,12 +143,12 @@ static bool has_reached(const struct watch *watch, uint64_t least, uint64_t newe
 
 static void send_notice(struct stream *s, int64_t id, uint64_t revision)
 {
-    Pb__Header header;
-    Pb__WatchResponse notice = response_for(s->rpc, id, revision, &header);
+    Pb__WatchResponse notice = PB__WATCH_RESPONSE__INIT;
 
+    notice.watch_id = id;
     events_batch_send(s->rpc, &s->batch);
     s->notice_revision = revision;
-    rpc_send(s->rpc, &notice, NULL);
+    rpc_respond(s->rpc, revision, &notice, NULL);
 }
 
 static void tell_progress(struct watch *watch)
@@ -385,9 +375,9 @@ static void start(struct stream *s, const Pb__WatchCreate *request, struct kv_ra
         after + 1 < service_compacted_revision(service)
             ? SERVICE_ECOMPACTED
             : service_watch_start(&watch->base, &(struct service_watch_scope){.keys = keys}, after);
-    Pb__Header header;
-    Pb__WatchResponse response = response_for(s->rpc, watch->id, newest, &header);
+    Pb__WatchResponse response = PB__WATCH_RESPONSE__INIT;
 
+    response.watch_id = watch->id;
     if (status != DKV_OK)
         remove_watch(s, watch);
     /* The node stops, and the stream ends with the last of its other watches. */
@@ -398,7 +388,7 @@ static void start(struct stream *s, const Pb__WatchCreate *request, struct kv_ra
         return;
     }
     response.created = true;
-    rpc_send(s->rpc, &response, NULL);
+    rpc_respond(s->rpc, newest, &response, NULL);
     if (status == SERVICE_ECOMPACTED)
         events_send_canceled(s->rpc, response.watch_id, true, NULL);
 }
@@ -442,13 +432,6 @@ static void retry_request(struct service_op *op, int status)
         end_stream(rpc, status);
 }
 
-static void retry_next_turn(struct rpc *rpc)
-{
-    rpc_note_progress(rpc);
-    service_fill_turn(rpc->op.service);
-    service_defer(&rpc->op, retry_request);
-}
-
 /* A watch waits for a leader as long as it takes.  The sweep ends a stream that requires one. */
 static void on_settled(struct service_op *op, int status)
 {
@@ -472,7 +455,7 @@ static bool start_or_wait(struct stream *s, const Pb__WatchCreate *request, stru
     if (!service_is_settled(rpc->op.service) || rpc->input_taken > s->barrier_input) {
         service_await_settled(&rpc->op, on_settled);
     } else if (request->watch_id == 0 && !skip_used_ids(s)) {
-        retry_next_turn(rpc);
+        rpc_yield(rpc, retry_request);
     } else {
         start(s, request, keys);
         return true;
@@ -570,7 +553,7 @@ void etcd_watch(struct rpc *rpc)
     struct stream *s = rpc->state != NULL ? rpc->state : open_stream(rpc);
 
     if (++rpc->server->watch_requests > TURN_REQUESTS) {
-        retry_next_turn(rpc);
+        rpc_yield(rpc, retry_request);
         return;
     }
     /* A barrier keeps earlier writes out of a watch of the present, and brings the newest rights.

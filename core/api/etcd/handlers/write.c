@@ -136,14 +136,12 @@ static void on_put(struct service_op *op, int status)
     struct rpc *rpc = rpc_of(op);
     const struct write *write = rpc->state;
     const struct service_txn *txn = &write->request.step;
-    Pb__Header header;
 
     if (status == DKV_OK && write->previous != NULL && !txn->has_results)
         status = etcd_results_error(txn->results_error);
     if (!rpc_goes_on(rpc, etcd_check_applied(op, txn->result.revision, status)))
         return;
-    response.header = rpc_header(rpc, txn->result.revision, &header);
-    rpc_send(rpc, &response, write->previous);
+    rpc_respond(rpc, txn->result.revision, &response, write->previous);
 }
 
 void etcd_put(struct rpc *rpc)
@@ -170,7 +168,6 @@ static void on_deleted(struct service_op *op, int status)
     Pb__DeleteResponse response = PB__DELETE_RESPONSE__INIT;
     struct rpc *rpc = rpc_of(op);
     const struct write *write = rpc->state;
-    Pb__Header header;
 
     /* Any other error would say that no key was deleted. */
     if (status != DKV_OK && write->request.deleted > 0)
@@ -179,9 +176,8 @@ static void on_deleted(struct service_op *op, int status)
         status = etcd_results_error(write->request.step.results_error);
     if (!rpc_goes_on(rpc, etcd_check_applied(op, write->request.revision, status)))
         return;
-    response.header = rpc_header(rpc, write->request.revision, &header);
     response.deleted = (int64_t)write->request.deleted;
-    rpc_send(rpc, &response, write->previous);
+    rpc_respond(rpc, write->request.revision, &response, write->previous);
 }
 
 void etcd_delete_range(struct rpc *rpc)

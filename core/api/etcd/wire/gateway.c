@@ -38,7 +38,7 @@ static void add_error(struct buf *to, enum grpc_code code, const char *text, boo
     buf_add_text(to, "{\"error\":");
     if (is_stream)
         buf_addf(to, "{\"grpc_code\":%d,\"http_code\":%d,\"http_status\":\"%s\"", code,
-                 etcd_code_http_status(code), etcd_code_http_reason(code));
+                 etcd_codes[code].http_status, etcd_codes[code].http_reason);
     else
         text_add_go_string(to, text, strlen(text));
     buf_addf(to, ",\"code\":%d,\"message\":", code);
@@ -54,8 +54,8 @@ static void refuse(struct http_request *request, int http_status, struct etcd_er
     struct buf body = {0};
 
     add_error(&body, error.code, error.text, false);
-    http_reply(request, http_status != 0 ? http_status : etcd_code_http_status(error.code), &fields,
-               body.data, body.len);
+    http_reply(request, http_status != 0 ? http_status : etcd_codes[error.code].http_status,
+               &fields, body.data, body.len);
     buf_fini(&body);
 }
 
@@ -132,7 +132,7 @@ static void reply_whole(struct rpc *rpc, const struct buf *body)
     bool is_text = rpc->method->is_text && rpc->code == GRPC_OK;
     const struct http_reply_fields fields = {.content_type = is_text ? "text/plain; charset=utf-8"
                                                                      : content_type};
-    int status = rpc->http_status != 0 ? rpc->http_status : etcd_code_http_status(rpc->code);
+    int status = rpc->http_status != 0 ? rpc->http_status : etcd_codes[rpc->code].http_status;
 
     http_reply(detach(rpc), status, &fields, body->data, body->len);
 }

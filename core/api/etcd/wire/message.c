@@ -97,7 +97,7 @@ static void keep(void *arena, void *memory)
     (void)memory;
 }
 
-static bool take_varint(const uint8_t **at, const uint8_t *end, uint64_t *value_out)
+bool message_take_varint(const uint8_t **at, const uint8_t *end, uint64_t *value_out)
 {
     *value_out = 0;
     for (unsigned i = 0; i < VARINT_BYTES_MAX && *at < end; i++) {
@@ -116,13 +116,13 @@ static bool take_field_head(const uint8_t **at, const uint8_t *end, unsigned *nu
 {
     uint64_t tag, ignored;
 
-    if (!take_varint(at, end, &tag) || tag > UINT32_MAX)
+    if (!message_take_varint(at, end, &tag) || tag > UINT32_MAX)
         return false;
     *number_out = (unsigned)(tag >> WIRE_TYPE_BITS);
     switch (tag % (1 << WIRE_TYPE_BITS)) {
     case WIRE_VARINT:
         *len_out = 0;
-        return take_varint(at, end, &ignored);
+        return message_take_varint(at, end, &ignored);
     case WIRE_FIXED64:
         *len_out = sizeof(uint64_t);
         return true;
@@ -130,7 +130,7 @@ static bool take_field_head(const uint8_t **at, const uint8_t *end, unsigned *nu
         *len_out = sizeof(uint32_t);
         return true;
     case WIRE_BYTES:
-        return take_varint(at, end, len_out);
+        return message_take_varint(at, end, len_out);
     default:
         return false;
     }
@@ -243,18 +243,6 @@ size_t message_put_varint(uint8_t to[VARINT_BYTES_MAX], uint64_t value)
         to[len++] = (uint8_t)(value | 0x80);
     to[len] = (uint8_t)value;
     return len + 1;
-}
-
-size_t message_get_varint(const uint8_t *from, uint64_t *value_out)
-{
-    size_t len = 0;
-
-    *value_out = 0;
-    do {
-        dkv_assert(len < VARINT_BYTES_MAX);
-        *value_out |= (uint64_t)(from[len] & 0x7f) << (7 * len);
-    } while (from[len++] >= 0x80);
-    return len;
 }
 
 static size_t put_field_head(uint8_t to[2 * VARINT_BYTES_MAX], unsigned number, size_t len)

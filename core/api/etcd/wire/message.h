@@ -50,9 +50,10 @@ void message_add_to_buf(struct buf *to, const void *message);
 void message_begin_field(struct evbuffer *to, unsigned number, size_t len);
 size_t message_field_size(unsigned number, size_t len);
 
-/* Both return the number of bytes.  The reader is only for what the module has packed. */
+/* Returns the number of bytes. */
 size_t message_put_varint(uint8_t to[VARINT_BYTES_MAX], uint64_t value);
-size_t message_get_varint(const uint8_t *from, uint64_t *value_out);
+/* Moves *at behind it.  False: it is too long, or incomplete. */
+bool message_take_varint(const uint8_t **at, const uint8_t *end, uint64_t *value_out);
 
 /* These two end the process when memory is out, as xmalloc does. */
 struct evbuffer *message_buffer_new(void);

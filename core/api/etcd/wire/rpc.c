@@ -151,7 +151,7 @@ static void keep_if_slow(const struct rpc *rpc, uint64_t elapsed_us)
         .duration_us = elapsed_us,
         .bytes = rpc->input_received,
         .request = {.method = "POST",
-                    .status = rpc->code == GRPC_CANCELED ? 0 : etcd_code_http_status(rpc->code)}};
+                    .status = rpc->code == GRPC_CANCELED ? 0 : etcd_codes[rpc->code].http_status}};
     slowlog_set_path(&entry.request, (const uint8_t *)path, strlen(path));
     slowlog_add(&entry);
 }
@@ -347,13 +347,20 @@ void rpc_send_with_bytes(struct rpc *rpc, const void *message, struct dkv_slice 
     end_message(rpc);
 }
 
+void rpc_respond(struct rpc *rpc, uint64_t revision, void *message, struct evbuffer *fields)
+{
+    const ProtobufCFieldDescriptor *first = ((ProtobufCMessage *)message)->descriptor->fields;
+    Pb__Header header, **place = (Pb__Header **)(void *)((char *)message + first->offset);
+
+    dkv_assert(first->descriptor == &pb__header__descriptor);
+    *place = rpc_header(rpc, revision, &header);
+    rpc_send(rpc, message, fields);
+    *place = NULL;
+}
+
 void rpc_send_header(struct rpc *rpc, uint64_t revision)
 {
-    Pb__HeaderResponse response = PB__HEADER_RESPONSE__INIT;
-    Pb__Header header;
-
-    response.header = rpc_header(rpc, revision, &header);
-    rpc_send(rpc, &response, NULL);
+    rpc_respond(rpc, revision, &(Pb__HeaderResponse)PB__HEADER_RESPONSE__INIT, NULL);
 }
 
 /* --- waiting --- */
@@ -400,6 +407,13 @@ void rpc_output_taken(struct rpc *rpc)
 void rpc_note_progress(struct rpc *rpc)
 {
     rpc->since_us = rpc->server->clock_us();
+}
+
+void rpc_yield(struct rpc *rpc, service_done_fn *then)
+{
+    rpc_note_progress(rpc);
+    service_fill_turn(rpc->op.service);
+    service_defer(&rpc->op, then);
 }
 
 static void run(struct rpc *rpc)

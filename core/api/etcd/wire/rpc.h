@@ -204,6 +204,8 @@ Pb__Header *rpc_header(const struct rpc *rpc, uint64_t revision, Pb__Header *hea
  * That ends a unary call. */
 void rpc_send(struct rpc *rpc, const void *message, struct evbuffer *fields);
 void rpc_send_with_bytes(struct rpc *rpc, const void *message, struct dkv_slice fields);
+/* The same for a struct whose first field is the header, which rpc_header fills in. */
+void rpc_respond(struct rpc *rpc, uint64_t revision, void *message, struct evbuffer *fields);
 void rpc_send_header(struct rpc *rpc, uint64_t revision);
 
 /* Whether the call may hold so many more bytes (etcd.max_response_bytes). */
@@ -219,6 +221,8 @@ void rpc_await_room(struct rpc *rpc);
 bool rpc_park(struct rpc *rpc);
 /* A long read moves on, so its time-out starts again. */
 void rpc_note_progress(struct rpc *rpc);
+/* The same, and it goes on in the next turn. */
+void rpc_yield(struct rpc *rpc, service_done_fn *then);
 /* The handler of a bidirectional stream is ready for the next request. */
 void rpc_next(struct rpc *rpc);
 /* Before that: ends rpc->request, and sets it to the next one.  False: none has arrived. */
