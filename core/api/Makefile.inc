@@ -11,7 +11,6 @@ libdkvcore_a_SOURCES += \
 libdkvcore_a_SOURCES += \
     core/api/native/cluster.h core/api/native/cluster.c \
     core/api/native/archive.h core/api/native/archive.c \
-    core/api/native/config.c \
     core/api/native/count.c \
     core/api/native/delete.c \
     core/api/native/health.c \

@@ -146,16 +146,6 @@ static void dump_json_keys(struct conf *conf, FILE *to)
     }
 }
 
-/* Somebody wrote an option of it; offered ones are for the plugin to take or leave. */
-static bool is_written(const struct conf_section *section)
-{
-    for (size_t i = 0; i < section->count; i++) {
-        if (section->entries[i].origin.layer != CONF_DEFAULT)
-            return true;
-    }
-    return false;
-}
-
 void conf_dump(struct conf *conf, enum conf_format format,
                bool (*is_secret)(void *ctx, const struct conf_section *section, const char *key),
                void *ctx, FILE *to)
@@ -171,7 +161,7 @@ void conf_dump(struct conf *conf, enum conf_format format,
     for (size_t i = 0; i < conf->sections_count; i++) {
         const struct conf_section *section = conf->sections[i];
 
-        if (format == CONF_INI && is_written(section))
+        if (format == CONF_INI && section->count > 0)
             fprintf(to, "\n[%s \"%s\"]\n", section->kind, section->name);
         for (size_t j = 0; j < section->count; j++) {
             const struct conf_entry *entry = &section->entries[j];
@@ -179,8 +169,6 @@ void conf_dump(struct conf *conf, enum conf_format format,
             bool is_hidden =
                 is_secret == NULL || entry->count > 1 || is_secret(ctx, section, entry->key);
 
-            if (entry->origin.layer == CONF_DEFAULT)
-                continue;
             if (format == CONF_INI)
                 print_ini_entry(conf, entry, is_hidden, to);
             else

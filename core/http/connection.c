@@ -500,7 +500,6 @@ void http__conn_drop_pipeline(struct http_conn *conn, enum http_abort why)
         }
         ex->conn = NULL;
         list_push(&server->orphans, &ex->link);
-        server->stats.aborted++;
         if (ex->request.on_abort != NULL)
             ex->request.on_abort(&ex->request, why);
     }

@@ -310,7 +310,6 @@ struct http_stats {
     uint64_t malformed;         /* answered with 400, 414, 431, 413 or 501 by the server */
     uint64_t shed;              /* answered with 429 or 503 by the server */
     uint64_t timeouts;
-    uint64_t aborted; /* clients that left before their answer */
     uint32_t connections, in_flight, waiting;
 };
 

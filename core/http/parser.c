@@ -195,29 +195,46 @@ static int parse_request_line(struct http_head *head, const uint8_t *data, size_
 
 /* ---- Header fields ---- */
 
+static enum http_field field_if(const uint8_t *p, size_t len, const char *lower,
+                                enum http_field field)
+{
+    return http_text_is(p, len, lower) ? field : HTTP_FIELD_OTHER;
+}
+
 static enum http_field field_of(const uint8_t *p, size_t len)
 {
-    static const char *const names[HTTP_FIELD_COUNT] = {
-        [HTTP_HOST] = "host",
-        [HTTP_CONTENT_LENGTH] = "content-length",
-        [HTTP_TRANSFER_ENCODING] = "transfer-encoding",
-        [HTTP_CONNECTION] = "connection",
-        [HTTP_EXPECT] = "expect",
-        [HTTP_TRAILER] = "trailer",
-        [HTTP_CONTENT_ENCODING] = "content-encoding",
-        [HTTP_CONTENT_RANGE] = "content-range",
-        [HTTP_AUTHORIZATION] = "authorization",
-        [HTTP_ORIGIN] = "origin",
-        [HTTP_IF_MATCH] = "if-match",
-        [HTTP_IF_NONE_MATCH] = "if-none-match",
-        [HTTP_IDEMPOTENCY_KEY] = "idempotency-key",
-    };
-
-    for (enum http_field field = HTTP_HOST; field < HTTP_FIELD_COUNT; field++) {
-        if (http_text_is(p, len, names[field]))
-            return field;
+    switch (len) {
+    case 4:
+        return field_if(p, len, "host", HTTP_HOST);
+    case 6:
+        return (p[0] | 0x20) == 'e' ? field_if(p, len, "expect", HTTP_EXPECT)
+                                    : field_if(p, len, "origin", HTTP_ORIGIN);
+    case 7:
+        return field_if(p, len, "trailer", HTTP_TRAILER);
+    case 8:
+        return field_if(p, len, "if-match", HTTP_IF_MATCH);
+    case 10:
+        return field_if(p, len, "connection", HTTP_CONNECTION);
+    case 13:
+        switch (p[0] | 0x20) {
+        case 'a':
+            return field_if(p, len, "authorization", HTTP_AUTHORIZATION);
+        case 'c':
+            return field_if(p, len, "content-range", HTTP_CONTENT_RANGE);
+        default:
+            return field_if(p, len, "if-none-match", HTTP_IF_NONE_MATCH);
+        }
+    case 14:
+        return field_if(p, len, "content-length", HTTP_CONTENT_LENGTH);
+    case 15:
+        return field_if(p, len, "idempotency-key", HTTP_IDEMPOTENCY_KEY);
+    case 16:
+        return field_if(p, len, "content-encoding", HTTP_CONTENT_ENCODING);
+    case 17:
+        return field_if(p, len, "transfer-encoding", HTTP_TRANSFER_ENCODING);
+    default:
+        return HTTP_FIELD_OTHER;
     }
-    return HTTP_FIELD_OTHER;
 }
 
 static int parse_content_length(struct http_head *head, const uint8_t *p, size_t len)

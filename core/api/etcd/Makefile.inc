@@ -32,13 +32,11 @@ libdkvetcd_a_SOURCES += \
     core/api/etcd/wire/gateway.h core/api/etcd/wire/gateway.c \
     core/api/etcd/wire/grpc.h core/api/etcd/wire/grpc.c \
     core/api/etcd/wire/grpc_stream.c \
-    core/api/etcd/wire/gzip.h core/api/etcd/wire/gzip.c \
     core/api/etcd/wire/json.h \
     core/api/etcd/wire/json_number.c \
     core/api/etcd/wire/json_read.c \
     core/api/etcd/wire/json_write.c \
     core/api/etcd/wire/message.h core/api/etcd/wire/message.c \
-    core/api/etcd/wire/page.h core/api/etcd/wire/page.c \
     core/api/etcd/wire/routes.h core/api/etcd/wire/routes.c \
     core/api/etcd/wire/rpc.h core/api/etcd/wire/rpc.c \
     core/api/etcd/wire/rpc_credentials.c \

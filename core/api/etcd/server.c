@@ -18,9 +18,11 @@ void etcd_server_want_turn(struct etcd_server *server)
 
 void etcd_server_want_sweep(struct etcd_server *server)
 {
+    const struct timeval pause = {0, SWEEP_US};
+
     server->now_us = server->clock_us();
     if (!evtimer_pending(server->sweep, NULL))
-        (void)evtimer_add(server->sweep, &(struct timeval){0, SWEEP_US});
+        (void)evtimer_add(server->sweep, &pause);
 }
 
 bool etcd_server_is_leaderless(const struct etcd_server *server)

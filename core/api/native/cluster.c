@@ -83,11 +83,6 @@ json_t *cluster_name_or_null(const char *name)
     return name[0] == '\0' ? json_null() : json_string(name);
 }
 
-static json_t *number(uint64_t n)
-{
-    return json_integer((json_int_t)n);
-}
-
 static json_t *digest(const struct kv_digest *d)
 {
     return json_sprintf("%016llx%016llx", (unsigned long long)d->high, (unsigned long long)d->low);
@@ -100,15 +95,15 @@ static json_t *storage_check(const struct storage_check_view *check)
     json_object_set_new(object, "result", json_string(check_names[check->result]));
     if (check->result != VIEW_CHECK_OK && check->result != VIEW_CHECK_FAILED)
         return object;
-    json_object_set_new(object, "index", number(check->index));
-    json_object_set_new(object, "duration_ms", number(check->duration_us / 1000));
-    json_object_set_new(object, "age_s", number(check->age_us / 1000000));
+    json_object_set_new(object, "index", json_u64(check->index));
+    json_object_set_new(object, "duration_ms", json_u64(check->duration_us / 1000));
+    json_object_set_new(object, "age_s", json_u64(check->age_us / 1000000));
     return object;
 }
 
 static void add_stat(void *ctx, const char *name, uint64_t value)
 {
-    json_object_set_new(ctx, name, number(value));
+    json_object_set_new(ctx, name, json_u64(value));
 }
 
 static json_t *storage_stats(const struct service *service)
@@ -124,19 +119,13 @@ static json_t *refused(void)
     json_t *object = json_object();
 
     for (int i = 0; i < REFUSALS; i++)
-        json_object_set_new(object, refusal_names[i], number(refusals_sum((enum refusal)i)));
+        json_object_set_new(object, refusal_names[i], json_u64(refusals_sum((enum refusal)i)));
     return object;
 }
 
 json_t *cluster_time_or_null(time_t at)
 {
-    char text[40];
-    struct tm parts;
-
-    if (at == 0 || gmtime_r(&at, &parts) == NULL ||
-        strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &parts) == 0)
-        return json_null();
-    return json_string(text);
+    return at == 0 ? json_null() : snapshot_time((uint64_t)at);
 }
 
 static void add_certificate(json_t *body, const struct service *service)
@@ -163,18 +152,18 @@ void route_node(struct call *call, struct dkv_slice rest)
     json_object_set_new(body, "cluster_id", hex(view.cluster_id, sizeof(view.cluster_id)));
     conflict_add_fields(body, &view);
     json_object_set_new(body, "role", json_string(role_names[view.role]));
-    json_object_set_new(body, "term", number(view.term));
+    json_object_set_new(body, "term", json_u64(view.term));
     json_object_set_new(body, "leader", cluster_name_or_null(view.leader));
-    json_object_set_new(body, "commit_index", number(view.commit_index));
-    json_object_set_new(body, "applied_index", number(view.applied_index));
-    json_object_set_new(body, "revision", number(view.revision));
-    json_object_set_new(body, "snapshot_index", number(view.snapshot_index));
-    json_object_set_new(body, "keys", number(view.keys));
+    json_object_set_new(body, "commit_index", json_u64(view.commit_index));
+    json_object_set_new(body, "applied_index", json_u64(view.applied_index));
+    json_object_set_new(body, "revision", json_u64(view.revision));
+    json_object_set_new(body, "snapshot_index", json_u64(view.snapshot_index));
+    json_object_set_new(body, "keys", json_u64(view.keys));
     json_object_set_new(body, "storage", json_string(view.storage));
     json_object_set_new(body, "version", json_string(PACKAGE_VERSION));
     json_object_set_new(body, "digest", digest(&view.digest));
     json_object_set_new(body, "digest_check", json_string(digest_names[view.digest_check]));
-    json_object_set_new(body, "agreed_index", number(view.agreed_index));
+    json_object_set_new(body, "agreed_index", json_u64(view.agreed_index));
     json_object_set_new(body, "content", json_string(content_names[view.content]));
     json_object_set_new(body, "state", json_string(health_names[view.health]));
     json_object_set_new(body, "recovering", json_boolean(view.is_recovering));
@@ -231,9 +220,9 @@ static json_t *member(const struct member_view *m)
         json_object_set_new(object, "becomes_voter", json_boolean(!m->stays_learner));
     json_object_set_new(object, "state", json_string(member_state(m)));
     json_object_set_new(object, "only_learns", json_boolean(!m->is_voter || m->has_lost_votes));
-    json_object_set_new(object, "match_index", number(m->match_index));
-    json_object_set_new(object, "applied_index", number(m->applied_index));
-    json_object_set_new(object, "lag", number(m->lag));
+    json_object_set_new(object, "match_index", json_u64(m->match_index));
+    json_object_set_new(object, "applied_index", json_u64(m->applied_index));
+    json_object_set_new(object, "lag", json_u64(m->lag));
     json_object_set_new(object, "storage", cluster_name_or_null(m->storage));
     json_object_set_new(object, "version", cluster_name_or_null(m->report.version));
     json_object_set_new(object, "access", cluster_name_or_null(access_names[m->report.access]));
@@ -284,8 +273,8 @@ static void show_cluster(struct call *call, int status, const struct cluster_vie
     service_node_view(call->op.service, &node);
     conflict_add_fields(body, &node);
     json_object_set_new(body, "leader", cluster_name_or_null(view->leader));
-    json_object_set_new(body, "term", number(view->term));
-    json_object_set_new(body, "commit_index", number(view->commit_index));
+    json_object_set_new(body, "term", json_u64(view->term));
+    json_object_set_new(body, "commit_index", json_u64(view->commit_index));
     json_object_set_new(body, "members", cluster_members(view, false));
     reply_json(call, body);
 }

@@ -1,6 +1,7 @@
 /* GET /history/{key} and GET /history/?key=&prefix=: a page of changes, the newest first.
  *
  * The cursor is the base64 of a revision and of the last key that was shown of it. */
+#include "api/rest/auth.h"
 #include "api/rest/routes.h"
 
 #include <inttypes.h>
@@ -160,16 +161,11 @@ static bool take_cursor(struct call *call, struct service_changelog *log)
 }
 
 /* The past needs the rights of a get or a list of the present. */
-static int authorize(struct service_op *op, const struct service_changelog *log)
+static bool may_show(struct call *call, const struct service_changelog *log)
 {
-    int status;
-
     if (log->keys.kind == KV_RANGE_KEY)
-        return service_authorize(op, ACCESS_READ, log->keys.key);
-    status = service_authorize_prefix(op, ACCESS_LIST, log->keys.key);
-    if (status != DKV_OK || log->keys_only)
-        return status;
-    return service_authorize_prefix(op, ACCESS_READ, log->keys.key);
+        return call_succeeded(call, service_authorize(&call->op, ACCESS_READ, log->keys.key));
+    return auth_may_list(call, log->keys.key, log->keys_only);
 }
 
 #define PAGE_PARAMETERS                                                                            \
@@ -195,6 +191,6 @@ void route_history(struct call *call, struct dkv_slice rest)
         params_take_switch(call, "deleted", &s->log.deletes_only) &&
         params_take_number(call, "since", &s->log.since, &has_since) &&
         params_take_limit(call, PAGE_CHANGES, &s->log.limit) && take_cursor(call, &s->log) &&
-        call_succeeded(call, authorize(&call->op, &s->log)))
+        may_show(call, &s->log))
         moment_take(call, read_page);
 }

@@ -3,6 +3,7 @@
  * A page ends after `limit` items or about a mebibyte of values, whichever comes first, and then
  * says where the next one begins.  Keys and values that are not UTF-8 come as key_b64 and
  * value_b64, and the cursor as next_b64, which goes back as after_b64. */
+#include "api/rest/auth.h"
 #include "api/rest/routes.h"
 
 #include <inttypes.h>
@@ -142,16 +143,6 @@ static bool may_list(struct call *call)
     return false;
 }
 
-static bool may_show(struct call *call, const struct list_state *s)
-{
-    struct dkv_slice prefix = {s->page.prefix.data, s->page.prefix.len};
-    int status = service_authorize_prefix(&call->op, ACCESS_LIST, prefix);
-
-    if (status == DKV_OK && !s->page.keys_only)
-        status = service_authorize_prefix(&call->op, ACCESS_READ, prefix);
-    return call_succeeded(call, status);
-}
-
 static void read_page(struct call *call)
 {
     struct list_state *s = call->state;
@@ -181,6 +172,8 @@ void route_list(struct call *call, struct dkv_slice rest)
     if (params_take_switch(call, "keys", &s->page.keys_only) &&
         params_take_bounds(call, &s->page.prefix, &s->page.after) &&
         params_take_limit(call, PAGE_ITEMS, &s->page.limit) && take_separator(call, s) &&
-        take_leases(call, s) && may_show(call, s))
+        take_leases(call, s) &&
+        auth_may_list(call, (struct dkv_slice){s->page.prefix.data, s->page.prefix.len},
+                      s->page.keys_only))
         moment_take(call, read_page);
 }

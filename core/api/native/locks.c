@@ -1,4 +1,5 @@
 /* GET /locks: a page of the locks that are held, with their holders and waiters. */
+#include "api/rest/auth.h"
 #include "api/rest/routes.h"
 
 #include <inttypes.h>
@@ -76,14 +77,6 @@ static void on_listed(struct service_op *op, int status)
     reply_text(call, 200, "application/json", s->answer.data, s->answer.len);
 }
 
-static bool may_show(struct call *call, const struct service_lock_list *list)
-{
-    struct dkv_slice prefix = {list->prefix.data, list->prefix.len};
-
-    return call_succeeded(call, service_authorize_prefix(&call->op, ACCESS_LIST, prefix)) &&
-           call_succeeded(call, service_authorize_prefix(&call->op, ACCESS_READ, prefix));
-}
-
 void route_locks(struct call *call, struct dkv_slice rest)
 {
     static const char *const parameters[] = {"prefix", "after", "after_b64", "limit", NULL};
@@ -96,6 +89,7 @@ void route_locks(struct call *call, struct dkv_slice rest)
         call_check_no_condition(call, "a list has no ETag, and takes no condition") &&
         call_check_query(call, parameters) &&
         params_take_bounds(call, &s->list.prefix, &s->list.after) &&
-        params_take_limit(call, LOCK_LIST_MAX, &s->list.limit) && may_show(call, &s->list))
+        params_take_limit(call, LOCK_LIST_MAX, &s->list.limit) &&
+        auth_may_list(call, (struct dkv_slice){s->list.prefix.data, s->list.prefix.len}, false))
         service_lock_list(&call->op, &s->list, on_listed);
 }

@@ -1,4 +1,4 @@
-/* Measurements as JSON: those in GET /node, and GET /slowlog. */
+/* The measurements in GET /node, and GET /slowlog and /config. */
 #include "api/native/stats.h"
 
 #include <stdlib.h>
@@ -8,6 +8,7 @@
 #include "api/rest/routes.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/shown_conf.h"
 #include "base/slowlog.h"
 #include "replica/stats.h"
 
@@ -29,14 +30,9 @@ struct storage_size stats_storage_size(const struct service *service)
     return size;
 }
 
-static json_t *number(uint64_t n)
-{
-    return json_integer((json_int_t)n);
-}
-
 static json_t *number_or_null(uint64_t n)
 {
-    return n == 0 ? json_null() : number(n);
+    return n == 0 ? json_null() : json_u64(n);
 }
 
 static json_t *milliseconds(uint64_t us)
@@ -48,16 +44,17 @@ static json_t *disk(const struct system_stats *system)
 {
     if (system->disk_bytes == 0)
         return json_null();
-    return json_pack("{so so}", "size_bytes", number(system->disk_bytes), "available_bytes",
-                     number(system->disk_available_bytes));
+    return json_pack("{so so}", "size_bytes", json_u64(system->disk_bytes), "available_bytes",
+                     json_u64(system->disk_available_bytes));
 }
 
 static json_t *transfer(const struct peer_stats *peer)
 {
     if (peer->snapshot_bytes == 0)
         return json_null();
-    return json_pack("{so so so}", "sent_bytes", number(peer->snapshot_sent_bytes), "total_bytes",
-                     number(peer->snapshot_bytes), "elapsed_ms", number(peer->snapshot_us / 1000));
+    return json_pack("{so so so}", "sent_bytes", json_u64(peer->snapshot_sent_bytes), "total_bytes",
+                     json_u64(peer->snapshot_bytes), "elapsed_ms",
+                     json_u64(peer->snapshot_us / 1000));
 }
 
 static json_t *peers(const struct replica_stats *stats)
@@ -91,11 +88,11 @@ static json_t *history(const struct service *service)
 
     history_get_reach(service_history(service), &reach);
     age_ms = now_ms > reach.oldest_ms ? now_ms - reach.oldest_ms : 0;
-    return json_pack("{so so so sb so so}", "oldest_revision", number(reach.oldest), "oldest_time",
-                     moment_json(reach.oldest_ms), "age_s",
-                     reach.oldest_ms == 0 ? json_null() : number(age_ms / 1000), "fetching",
-                     reach.floor < reach.oldest, "disk_bytes", number(reach.disk_bytes),
-                     "disk_limit_bytes", number(reach.disk_bytes_max));
+    return json_pack("{so so so sb so so}", "oldest_revision", json_u64(reach.oldest),
+                     "oldest_time", moment_json(reach.oldest_ms), "age_s",
+                     reach.oldest_ms == 0 ? json_null() : json_u64(age_ms / 1000), "fetching",
+                     reach.floor < reach.oldest, "disk_bytes", json_u64(reach.disk_bytes),
+                     "disk_limit_bytes", json_u64(reach.disk_bytes_max));
 }
 
 void stats_add_to_node(json_t *body, const struct service *service, const struct node_view *view)
@@ -105,10 +102,10 @@ void stats_add_to_node(json_t *body, const struct service *service, const struct
 
     service_node_stats(service, &stats);
     json_object_set_new(body, "cluster_name", json_string(stats.cluster_name));
-    json_object_set_new(body, "uptime_s", number(stats.uptime_s));
+    json_object_set_new(body, "uptime_s", json_u64(stats.uptime_s));
     json_object_set_new(body, "leader_for_s",
                         view->leader[0] == '\0' ? json_null()
-                                                : number(stats.replica.leader_for_us / 1000000));
+                                                : json_u64(stats.replica.leader_for_us / 1000000));
     json_object_set_new(body, "disk", disk(&stats.system));
     json_object_set_new(body, "storage_bytes", number_or_null(size.bytes));
     json_object_set_new(body, "storage_limit_bytes", number_or_null(size.limit_bytes));
@@ -129,8 +126,8 @@ static json_t *slow_request(const struct slow_request *request)
 
 static json_t *slow_write(const struct slow_write *write)
 {
-    return json_pack("{ss so ss s{so so so so} so}", "kind", "write", "index", number(write->index),
-                     "waited_for", write->waited_for, "phases", "queue_ms",
+    return json_pack("{ss so ss s{so so so so} so}", "kind", "write", "index",
+                     json_u64(write->index), "waited_for", write->waited_for, "phases", "queue_ms",
                      milliseconds(write->queue_us), "disk_ms", milliseconds(write->disk_us),
                      "peers_ms", milliseconds(write->peers_us), "storage_ms",
                      milliseconds(write->storage_us), "slowest_peer",
@@ -144,9 +141,9 @@ static json_t *slow_entries(void)
     json_t *list = json_array();
 
     for (const struct slow_entry *e = entries; e < entries + count; e++) {
-        json_t *object = json_pack("{so so so so}", "id", number(e->id), "time",
+        json_t *object = json_pack("{so so so so}", "id", json_u64(e->id), "time",
                                    cluster_time_or_null((time_t)e->time_s), "duration_ms",
-                                   milliseconds(e->duration_us), "bytes", number(e->bytes));
+                                   milliseconds(e->duration_us), "bytes", json_u64(e->bytes));
 
         json_object_update_new(object, e->kind == SLOW_REQUEST ? slow_request(&e->request)
                                                                : slow_write(&e->write));
@@ -166,4 +163,16 @@ void route_slowlog(struct call *call, struct dkv_slice rest)
     service_node_stats(call->op.service, &stats);
     reply_json(call, json_pack("{so so}", "threshold_ms", milliseconds(stats.slow_request_us),
                                "entries", slow_entries()));
+}
+
+void route_config(struct call *call, struct dkv_slice rest)
+{
+    struct buf text = {0};
+
+    (void)rest;
+    if (!cluster_is_plain_read(call))
+        return;
+    shown_conf_read(&text);
+    reply_text(call, 200, "text/plain; charset=utf-8", text.data, text.len);
+    buf_fini(&text);
 }

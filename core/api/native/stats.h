@@ -24,4 +24,9 @@ bool cluster_is_plain_read(struct call *call); /* GET or HEAD without a query; e
 json_t *cluster_name_or_null(const char *name);
 json_t *cluster_time_or_null(time_t at);
 
+static inline json_t *json_u64(uint64_t n)
+{
+    return json_integer((json_int_t)n);
+}
+
 #endif

@@ -174,7 +174,7 @@ static void reply_stored(struct call *call, const struct change *c)
 
     if (c->wish.has_new_secret)
         json_object_set_new(body, "token", json_string(c->secret));
-    (c->wish.is_new || c->wish.has_new_secret ? reply_created : reply_json)(call, body);
+    reply_json_with(call, c->wish.is_new || c->wish.has_new_secret ? 201 : 200, body);
 }
 
 static void on_edited(struct service_op *op, int status)

@@ -4,6 +4,7 @@
 
 #include "api/rest/reply.h"
 #include "base/assert.h"
+#include "service/auth/rights.h"
 #include "service/keys.h"
 
 /* Returns what follows "Bearer", which is empty if the header has another form. */
@@ -36,6 +37,13 @@ struct service_credentials auth_credentials(const struct http_request *request)
         shown.kind = shown.certificate[0] != '\0' ? CREDENTIALS_CERTIFICATE : CREDENTIALS_NONE;
     }
     return shown;
+}
+
+bool auth_may_list(struct call *call, struct dkv_slice prefix, bool keys_only)
+{
+    return call_succeeded(call, service_authorize_prefix(&call->op, ACCESS_LIST, prefix)) &&
+           (keys_only ||
+            call_succeeded(call, service_authorize_prefix(&call->op, ACCESS_READ, prefix)));
 }
 
 /* The answer depends only on what the client sent, so it reveals nothing about the tokens. */

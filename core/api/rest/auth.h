@@ -8,6 +8,9 @@
 /* Borrows from the request.  An Authorization header takes precedence over a certificate. */
 struct service_credentials auth_credentials(const struct http_request *request);
 
+/* Whether the caller may list these keys, and see their values unless `keys_only`.  Else it answers. */
+bool auth_may_list(struct call *call, struct dkv_slice prefix, bool keys_only);
+
 /* The statuses of credentials, rights and logins, and of changes of tokens, users and roles. */
 extern const struct reply_row auth_rows[];
 

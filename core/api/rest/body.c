@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "api/json_large.h"
-#include "api/rest/call.h"
+#include "api/rest/reply.h"
 #include "base/assert.h"
 #include "base/error.h"
 #include "base/name.h"
@@ -133,8 +133,8 @@ json_t *body_read_shown(struct dkv_slice body, const char *const *names, const c
 enum { DEPTH_MAX = 16, SHOWN_NAME_MAX = 60 };
 
 /* The error names the field of the outermost object in which a limit is passed. */
-static bool is_within_limits(struct dkv_slice text, size_t values_max, enum body_fault *fault_out,
-                             struct dkv_error *err)
+static bool is_within_limits(struct dkv_slice text, size_t values_max,
+                             const struct problem **problem_out, struct dkv_error *err)
 {
     const uint8_t *bytes = text.data;
     struct dkv_slice name = {"the body", strlen("the body")};
@@ -156,7 +156,7 @@ static bool is_within_limits(struct dkv_slice text, size_t values_max, enum body
     }
     if (depth <= DEPTH_MAX && values <= values_max)
         return true;
-    *fault_out = depth > DEPTH_MAX ? BODY_TOO_DEEP : BODY_TOO_MANY;
+    *problem_out = depth > DEPTH_MAX ? &problem_too_deep : &problem_too_many_ops;
     dkv_error_set(err, DKV_EINVAL, "%.*s: %s", (int)name.len, (const char *)name.data,
                   depth > DEPTH_MAX
                       ? "it is nested too deeply; a value that is JSON goes into a string"
@@ -164,8 +164,8 @@ static bool is_within_limits(struct dkv_slice text, size_t values_max, enum body
     return false;
 }
 
-static json_t *load_object(struct dkv_slice text, const char *example, enum body_fault *fault_out,
-                           struct dkv_error *err)
+static json_t *load_object(struct dkv_slice text, const char *example,
+                           const struct problem **problem_out, struct dkv_error *err)
 {
     json_error_t where;
     json_t *json = NULL;
@@ -183,7 +183,7 @@ static json_t *load_object(struct dkv_slice text, const char *example, enum body
     } else if (status == DKV_EINVAL) {
         refuse_syntax(text, &where, err);
     } else {
-        *fault_out = status == DKV_ENOMEM ? BODY_NO_MEMORY : BODY_TOO_LARGE;
+        *problem_out = status == DKV_ENOMEM ? &problem_overload : &problem_too_large;
         dkv_error_set(err, status, "%s",
                       status == DKV_ENOMEM
                           ? "there is no memory for the body now; try again, or split the request"
@@ -194,15 +194,15 @@ static json_t *load_object(struct dkv_slice text, const char *example, enum body
 }
 
 json_t *body_read_limited(struct dkv_slice body, size_t values_max, const char *example,
-                          enum body_fault *fault_out, struct dkv_error *err)
+                          const struct problem **problem_out, struct dkv_error *err)
 {
     struct buf room = {0};
     struct dkv_slice text = typed_decode(body, &room);
     json_t *json;
 
-    *fault_out = BODY_MALFORMED;
-    json = is_within_limits(text, values_max, fault_out, err)
-               ? load_object(text, example, fault_out, err)
+    *problem_out = &problem_bad_body;
+    json = is_within_limits(text, values_max, problem_out, err)
+               ? load_object(text, example, problem_out, err)
                : NULL;
     buf_fini(&room);
     return json;
@@ -250,11 +250,20 @@ json_t *body_read_strings(struct dkv_slice body, size_t most)
     struct dkv_slice text = typed_decode(body, &room);
     json_t *json =
         may_be_strings(text, most) ? json_loadb(text.data, text.len, JSON_ALLOW_NUL, NULL) : NULL;
+    const char *name;
+    json_t *value;
 
     buf_fini(&room);
-    /* may_be_strings lets no array, number or inner object pass. */
-    if (json_is_object(json))
-        return json;
-    json_decref(json);
-    return NULL;
+    if (!json_is_object(json)) {
+        json_decref(json);
+        return NULL;
+    }
+    json_object_foreach(json, name, value)
+    {
+        if (!json_is_string(value)) {
+            json_decref(json);
+            return NULL;
+        }
+    }
+    return json;
 }

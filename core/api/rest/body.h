@@ -12,13 +12,13 @@
 json_t *body_read_shown(struct dkv_slice body, const char *const *names, const char *const *shown,
                         struct dkv_error *err);
 
-enum body_fault { BODY_MALFORMED, BODY_TOO_DEEP, BODY_TOO_MANY, BODY_TOO_LARGE, BODY_NO_MEMORY };
+struct problem;
 
 /* One object with any names, whose strings may have zero bytes.  A body that is nested deeply or has
  * more values than `values_max` is refused before it costs time and memory.  Errors may quote
  * the example of a valid body. */
 json_t *body_read_limited(struct dkv_slice body, size_t values_max, const char *example,
-                          enum body_fault *fault_out, struct dkv_error *err);
+                          const struct problem **problem_out, struct dkv_error *err);
 
 /* NULL for a field that is absent or null. */
 static inline const json_t *body_get(const json_t *object, const char *name)

@@ -12,17 +12,12 @@
 
 json_t *fields_load(struct call *call, size_t values_max, const char *example)
 {
-    static const struct problem *const problems[] = {[BODY_MALFORMED] = &problem_bad_body,
-                                                     [BODY_TOO_DEEP] = &problem_too_deep,
-                                                     [BODY_TOO_MANY] = &problem_too_many_ops,
-                                                     [BODY_TOO_LARGE] = &problem_too_large,
-                                                     [BODY_NO_MEMORY] = &problem_overload};
-    enum body_fault fault = BODY_MALFORMED;
+    const struct problem *problem;
     struct dkv_error err;
-    json_t *json = body_read_limited(call->request->body, values_max, example, &fault, &err);
+    json_t *json = body_read_limited(call->request->body, values_max, example, &problem, &err);
 
     if (json == NULL)
-        reply_problem(call, problems[fault], "%s", err.text);
+        reply_problem(call, problem, "%s", err.text);
     return json;
 }
 

@@ -112,12 +112,6 @@ enum { RETRY_AFTER_S = 1 };
 
 static const char problem_type[] = "application/problem+json";
 
-static void finish(struct call *call)
-{
-    call->request = NULL;
-    call_free(call);
-}
-
 void reply_with(struct call *call, unsigned status, struct http_reply_fields *fields,
                 const void *body, size_t len)
 {
@@ -140,7 +134,8 @@ void reply_with(struct call *call, unsigned status, struct http_reply_fields *fi
     else
         http_reply(call->request, (int)status, fields, body, len);
     fields->extra = NULL;
-    finish(call);
+    call->request = NULL;
+    call_free(call);
 }
 
 static json_t *problem_json(unsigned status, const char *code, const char *title,
@@ -516,7 +511,7 @@ void reply_text(struct call *call, unsigned status, const char *content_type, co
     reply_with(call, status, &fields, text, len);
 }
 
-static void reply_json_with(struct call *call, unsigned status, json_t *json)
+void reply_json_with(struct call *call, unsigned status, json_t *json)
 {
     struct buf text = {0};
 
@@ -528,11 +523,6 @@ static void reply_json_with(struct call *call, unsigned status, json_t *json)
 void reply_json(struct call *call, json_t *json)
 {
     reply_json_with(call, 200, json);
-}
-
-void reply_created(struct call *call, json_t *json)
-{
-    reply_json_with(call, 201, json);
 }
 
 const char *api_error_body(void *ctx, const struct http_error *error, struct buf *body)

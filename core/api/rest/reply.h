@@ -66,6 +66,6 @@ void reply_value(struct call *call, uint64_t revision, struct dkv_slice value);
 void reply_text(struct call *call, unsigned status, const char *content_type, const void *text,
                 size_t len);
 void reply_json(struct call *call, json_t *json); /* takes the reference */
-void reply_created(struct call *call, json_t *json);
+void reply_json_with(struct call *call, unsigned status, json_t *json);
 
 #endif

@@ -341,7 +341,6 @@ static void test_a_half_closed_client_may_turn_out_to_be_gone(void **state)
     http_reply(the->kept[0], 200, NULL, "x", 1);
     await(the->aborts == 3);
     assert_int_equal(the->abort_why, HTTP_ABORT_GONE);
-    assert_int_equal(http_server_stats(the->server)->aborted, 1);
     http_reply(the->kept[1], 200, NULL, "x", 1);
 }
 

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "api/etcd/wire/json.h"
-#include "api/etcd/wire/page.h"
 #include "api/etcd/wire/routes.h"
 #include "api/etcd/limit_log.h"
 #include "base/mem.h"
@@ -286,6 +285,19 @@ static void serve_metrics(const struct etcd_server *server, struct http_request 
         api_handle_metrics(server->api, request);
 }
 
+/* The part of the path that names a probe or /version; empty if it is no such page. */
+static struct dkv_slice page_url(struct dkv_slice path)
+{
+    if (slice_begins_with(path, "/livez/"))
+        path.len = strlen("/livez");
+    else if (slice_begins_with(path, "/readyz/"))
+        path.len = strlen("/readyz");
+    else if (!slice_is(path, "/livez") && !slice_is(path, "/readyz") &&
+             !slice_is(path, "/health") && !slice_is(path, "/version"))
+        path.len = 0;
+    return path;
+}
+
 static bool is_page(struct dkv_slice path)
 {
     return page_url(path).len > 0;
@@ -430,6 +442,34 @@ static int read_body(const struct rpc *rpc, struct dkv_slice body, struct buf *t
     }
 }
 
+/* A page takes a query in place of JSON, and ignores unknown parameters. */
+static void read_query(struct dkv_slice path, struct dkv_slice query, struct buf *to)
+{
+    enum { EXCLUDED_MAX = 16 };
+    Pb__PageRequest request = PB__PAGE_REQUEST__INIT;
+    ProtobufCBinaryData excluded[EXCLUDED_MAX];
+    size_t check_at = page_url(path).len + 1;
+    uint8_t prefix[RPC_PREFIX_BYTES];
+    struct dkv_slice name, value;
+
+    if (path.len > check_at)
+        request.check = message_bytes(
+            (struct dkv_slice){(const char *)path.data + check_at, path.len - check_at});
+    request.exclude = excluded;
+    while (http_query_next(&query, &name, &value)) {
+        if (http_query_is(name, "verbose"))
+            request.verbose = true;
+        else if (http_query_is(name, "serializable"))
+            request.serializable = http_query_is(value, "true");
+        else if (http_query_is(name, "exclude") && value.len > 0 &&
+                 request.n_exclude < EXCLUDED_MAX)
+            excluded[request.n_exclude++] = message_bytes(value);
+    }
+    rpc_put_prefix(prefix, protobuf_c_message_get_packed_size(&request.base));
+    buf_add(to, prefix, sizeof(prefix));
+    message_add_to_buf(to, &request);
+}
+
 static int take_timeout(struct rpc *rpc, const struct http_request *request, char *why)
 {
     struct dkv_slice timeout = http_request_header(request, "Grpc-Timeout");
@@ -453,7 +493,7 @@ void gateway_request(void *server, struct http_request *request)
         return;
     status = take_timeout(rpc, request, why);
     if (is_page(request->path))
-        page_read_request(request->path, request->query, &messages);
+        read_query(request->path, request->query, &messages);
     else if (status == DKV_OK)
         status = read_body(rpc, request->body, &messages, why);
     if (status == DKV_OK && rpc->method->outlives_input && !http_request_park(request))

@@ -1,8 +1,9 @@
 /* From the bytes of a call to the requests that its handler gets, one at a time. */
+#define ZLIB_CONST
 #include <event2/buffer.h>
 #include <string.h>
+#include <zlib.h>
 
-#include "api/etcd/wire/gzip.h"
 #include "api/etcd/wire/rpc.h"
 #include "service/auth/rights.h"
 
@@ -58,6 +59,31 @@ static size_t request_max(const struct rpc *rpc)
 static bool must_yield(const struct rpc *rpc)
 {
     return rpc->encoding == RPC_GZIP && budget_is_spent(&rpc->server->inflated);
+}
+
+/* DKV_ETOOBIG as soon as `to` has more than len_max bytes. */
+static int gzip_inflate(struct dkv_slice compressed, size_t len_max, struct buf *to)
+{
+    enum { GZIP_WINDOW_BITS = 16 + MAX_WBITS, STEP_BYTES = 32 << 10 };
+    z_stream stream = {.next_in = compressed.data, .avail_in = (uInt)compressed.len};
+    int result = inflateInit2(&stream, GZIP_WINDOW_BITS);
+
+    dkv_assert(to->len == 0 && stream.avail_in == compressed.len);
+    while (result == Z_OK && to->len <= len_max) {
+        stream.next_out = buf_reserve(to, STEP_BYTES);
+        stream.avail_out = STEP_BYTES;
+        result = inflate(&stream, Z_NO_FLUSH);
+        to->len += STEP_BYTES - stream.avail_out;
+        /* gzip allows several members in a row. */
+        if (result == Z_STREAM_END && stream.avail_in > 0)
+            result = inflateReset(&stream);
+    }
+    (void)inflateEnd(&stream);
+    if (to->len > len_max)
+        return DKV_ETOOBIG;
+    if (result == Z_MEM_ERROR)
+        return DKV_ENOMEM;
+    return result == Z_STREAM_END ? DKV_OK : ETCD_EBAD_GZIP;
 }
 
 static int unpack_plain(struct rpc *rpc, struct dkv_slice message)
