@@ -16,22 +16,16 @@ libdkvcore_a_SOURCES += \
     core/node/node_private.h \
     core/node/node_reload.c \
     core/node/node_serve.c \
-    core/node/node_urls.c \
     core/node/peers/node_cluster.c \
     core/node/peers/node_peers.c \
-    core/node/peers/node_probe.c \
     core/node/peers/plain_peers.c \
     core/node/peers/plain_peers.h \
     core/node/plugins.c \
     core/node/plugins.h \
-    core/node/serve/etcd_listener.c \
-    core/node/serve/etcd_listener.h \
     core/node/serve/offload.c \
     core/node/serve/offload.h \
     core/node/serve/rest.c \
     core/node/serve/rest.h \
-    core/node/serve/status_board.c \
-    core/node/serve/status_board.h \
     core/node/serve/worker.c \
     core/node/serve/worker.h \
     core/node/size_limits.c \
@@ -42,8 +36,6 @@ libdkvcore_a_SOURCES += \
     core/node/storage/applier.h \
     core/node/storage/archive_scratch.c \
     core/node/storage/archive_scratch.h \
-    core/node/storage/backup_dir.c \
-    core/node/storage/backup_dir.h \
     core/node/storage/cold_reads.c \
     core/node/storage/cold_reads.h \
     core/node/storage/node_archive.c \

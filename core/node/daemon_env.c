@@ -29,6 +29,11 @@ static const char *const queue_names[ENV_QUEUE_COUNT] = {
     [ENV_QUEUE_ARCHIVE] = "dkv-archive",
 };
 
+static struct daemon_env *daemon_of(struct env *env)
+{
+    return container_of(env, struct daemon_env, base);
+}
+
 static uint64_t now_us(struct env *env)
 {
     (void)env;
@@ -37,12 +42,12 @@ static uint64_t now_us(struct env *env)
 
 static uint64_t next_random(struct env *env)
 {
-    return rng_next(&container_of(env, struct daemon_env, base)->rng);
+    return rng_next(&daemon_of(env)->rng);
 }
 
 static void submit(struct env *env, enum env_queue queue, struct env_job *job)
 {
-    job_thread_submit(&container_of(env, struct daemon_env, base)->queues[queue], job);
+    job_thread_submit(&daemon_of(env)->queues[queue], job);
 }
 
 static void fail_stop(struct env *env, int exit_code, const char *why)
@@ -57,7 +62,7 @@ static void fail_stop(struct env *env, int exit_code, const char *why)
 static const struct env_ops daemon_ops = {
     .now_us = now_us, .random = next_random, .submit = submit, .fail_stop = fail_stop};
 
-int daemon_env_open(struct fs *fs, struct daemon_env **env_out, struct dkv_error *err)
+int daemon_env_open(struct fs *fs, struct env **env_out, struct dkv_error *err)
 {
     struct daemon_env *env = xcalloc(1, sizeof(*env));
     uint64_t seed;
@@ -77,7 +82,7 @@ int daemon_env_open(struct fs *fs, struct daemon_env **env_out, struct dkv_error
         if (status != DKV_OK)
             goto fail_queues;
     }
-    *env_out = env;
+    *env_out = &env->base;
     return DKV_OK;
 
 fail_queues:
@@ -89,12 +94,13 @@ fail_env:
     return status;
 }
 
-void daemon_env_close(struct daemon_env **env)
+void daemon_env_close(struct env **env)
 {
-    struct daemon_env *e = *env;
+    struct daemon_env *e;
 
-    if (e == NULL)
+    if (*env == NULL)
         return;
+    e = daemon_of(*env);
     *env = NULL;
     for (int i = 0; i < ENV_QUEUE_COUNT; i++)
         job_thread_stop(&e->queues[i]);
@@ -103,17 +109,7 @@ void daemon_env_close(struct daemon_env **env)
     free(e);
 }
 
-struct env *daemon_env_base(struct daemon_env *env)
+struct mailbox *daemon_env_mailbox(struct env *env)
 {
-    return &env->base;
-}
-
-struct mailbox *daemon_env_mailbox(struct daemon_env *env)
-{
-    return &env->finished;
-}
-
-bool daemon_env_turn(struct daemon_env *env)
-{
-    return job_thread_complete(&env->finished);
+    return &daemon_of(env)->finished;
 }

@@ -144,34 +144,29 @@ static int adopt_members(struct node *n, const struct datadir_identity *configur
     return node__read_cluster_identity(n, err);
 }
 
-static int open_data(struct node *n)
+static int open_data(struct node *n, struct dkv_error *err)
 {
-    struct dkv_error err = {0};
     struct datadir_identity configured;
     uint64_t random;
     int status;
 
-    if (getrandom(&random, sizeof(random), 0) != (ssize_t)sizeof(random)) {
-        (void)dkv_error_set(&err, DKV_EIO, "the system gives no random numbers");
-        return fail(n, DKV_EIO, &err);
-    }
-    status = identity_init(&n->identity, n->settings, random, &err);
-    if (status != DKV_OK)
-        return fail(n, status, &err);
-    if (n->settings->dev)
-        return DKV_OK;
+    if (getrandom(&random, sizeof(random), 0) != (ssize_t)sizeof(random))
+        return dkv_error_set(err, DKV_EIO, "the system gives no random numbers");
+    status = identity_init(&n->identity, n->settings, random, err);
+    if (status != DKV_OK || n->settings->dev)
+        return status;
     configured = n->identity.dir;
+    n->backup_dir = node__backup_dir(n->settings);
     status = datadir_open(n->settings->node.data_dir, n->settings->node.allow_any_filesystem,
-                          &n->identity.dir, &n->datadir, &err);
+                          &n->identity.dir, &n->datadir, err);
     if (status == DKV_OK)
-        status = adopt_members(n, &configured, &err);
-    if (status == DKV_OK) {
-        status = datadir_fs(n->datadir)->ops->mkdir(datadir_fs(n->datadir), "store");
-        if (status != DKV_OK)
-            (void)dkv_error_set(&err, status, "create the folder store: %s", status_text(status));
-    }
-    backup_dir_init(&n->backup_dir, n->settings);
-    return status == DKV_OK ? DKV_OK : fail(n, status, &err);
+        status = adopt_members(n, &configured, err);
+    if (status != DKV_OK)
+        return status;
+    status = datadir_fs(n->datadir)->ops->mkdir(datadir_fs(n->datadir), "store");
+    if (status != DKV_OK)
+        return dkv_error_set(err, status, "create the folder store: %s", status_text(status));
+    return DKV_OK;
 }
 
 /* It counts only while the log is empty. */
@@ -184,25 +179,12 @@ static uint64_t hold_us(const struct node *n)
     return admission_hold_us(&n->identity, s->cluster.bootstrap || s->dev);
 }
 
-static void configure_sizes(const struct node *n, struct replica_config *c)
-{
-    const struct size_limits limits = node__size_limits(n);
-
-    c->entry_version = limits.entry_version;
-    c->message_bytes_max = limits.message_bytes;
-    c->segment_bytes = limits.segment_bytes;
-    c->first_segment_bytes = limits.first_segment_bytes;
-    c->limits.key_max = limits.key_max;
-    c->limits.value_max = limits.value_max;
-    c->base_key_max = limits.key_max;
-    c->base_value_max = limits.value_max;
-}
-
 void node__configure_replica(struct node *n, struct replica_config *c)
 {
     const struct settings *s = n->settings;
+    const struct size_limits sizes = node__size_limits(n);
 
-    *c = (struct replica_config){.env = daemon_env_base(n->env),
+    *c = (struct replica_config){.env = n->env,
                                  .ops = &node__replica_ops,
                                  .ctx = n,
                                  .self = n->identity.self,
@@ -231,6 +213,12 @@ void node__configure_replica(struct node *n, struct replica_config *c)
                                  .has_log = n->identity.dir.has_log,
                                  .state = n->state,
                                  .limits = node__replica_limits(n),
+                                 .base_key_max = sizes.key_max,
+                                 .base_value_max = sizes.value_max,
+                                 .entry_version = sizes.entry_version,
+                                 .message_bytes_max = sizes.message_bytes,
+                                 .segment_bytes = sizes.segment_bytes,
+                                 .first_segment_bytes = sizes.first_segment_bytes,
                                  .heartbeat_us = s->raft.heartbeat_interval_us,
                                  .election_us = s->raft.election_timeout_us,
                                  .disk_stall_us = s->raft.disk_stall_timeout_us,
@@ -244,11 +232,12 @@ void node__configure_replica(struct node *n, struct replica_config *c)
                                  .spare_segments = SPARE_SEGMENTS,
                                  .cluster_name = s->cluster.name,
                                  .backup_host = node__backup_host(n),
-                                 .backup_dir = n->backup_dir.path,
+                                 .backup_dir = n->backup_dir,
                                  .chunk_bytes = (uint32_t)s->snapshot.chunk_size,
                                  .check_interval_us = STORAGE_CHECK_US,
                                  .check_bytes = STORAGE_CHECK_BYTES};
-    configure_sizes(n, c);
+    c->limits.key_max = sizes.key_max;
+    c->limits.value_max = sizes.value_max;
     memcpy(c->cluster_id, n->identity.dir.cluster_id, sizeof(c->cluster_id));
 }
 
@@ -296,12 +285,10 @@ static int open_all(struct node *n)
      * user would share a port that workers open with SO_REUSEPORT. */
     if (status == DKV_OK)
         status = addresses_probe(n->conf, &err);
-    if (status != DKV_OK)
-        return fail(n, status, &err);
-    status = open_data(n);
-    if (status != DKV_OK)
-        return status;
-    status = daemon_env_open(n->datadir == NULL ? NULL : datadir_fs(n->datadir), &n->env, &err);
+    if (status == DKV_OK)
+        status = open_data(n, &err);
+    if (status == DKV_OK)
+        status = daemon_env_open(n->datadir == NULL ? NULL : datadir_fs(n->datadir), &n->env, &err);
     if (status != DKV_OK)
         return fail(n, status, &err);
     notify_status("opening the storage");
@@ -359,7 +346,7 @@ static void close_all(struct node *n)
     atomic_store(&n->addresses_are_left, true);
     node__cancel_archive(n);
     daemon_env_close(&n->env);
-    node__close_monitor(n);
+    free(n->monitor);
     client_urls_close(&n->urls);
     node__close_storage(n);
     node__close_history(n);
@@ -374,11 +361,12 @@ static void close_all(struct node *n)
         event_base_free(n->life->storage_base);
         n->life->storage_base = NULL;
     }
-    node__close_access(n);
-    node__close_reload(n);
-    backup_dir_fini(&n->backup_dir);
+    if (n->reload.job.is_busy)
+        n->life->wants_reload = true;
+    conf_free(&n->reload.conf);
+    free(n->backup_dir);
     datadir_close(&n->datadir);
-    status_board_fini(&n->board);
+    pthread_mutex_destroy(&n->published.lock);
     if (n->stop == NODE_STOPPED && n->exit_code == EXIT_CODE_OK && !n->life->begins_again)
         log_info("node", "node.stopped", "stopped", LOG_END);
     log_stop(1000);
@@ -393,16 +381,9 @@ static void say_address(void *ctx, int status, const char *text)
                  LOG_STR("err", text), LOG_END);
 }
 
-static void look_at_addresses(struct env_job *job)
+static void look_at_addresses(struct node *n)
 {
-    struct node *n = container_of(job, struct node, addresses_job);
-
     addresses_check(n->settings, say_address, NULL, &n->addresses_are_left);
-}
-
-static void addresses_done(struct env_job *job)
-{
-    (void)job;
 }
 
 static int live(struct conf *conf, struct life *life)
@@ -415,8 +396,7 @@ static int live(struct conf *conf, struct life *life)
     life->begins_again = false;
     n->settings = conf_settings(conf);
     n->begun_us = clock_now_us();
-    status_board_init(&n->board);
-    node__open_reload(n);
+    pthread_mutex_init(&n->published.lock, NULL);
     if (open_all(n) == DKV_OK) {
         struct fs_kind kind = {.name = "none"};
 
@@ -430,9 +410,7 @@ static int live(struct conf *conf, struct life *life)
                  LOG_U64("applied_index", n->state.index), LOG_U64("keys", n->state.keys), LOG_END);
         notify_extend_end();
         notify_ready();
-        n->addresses_job = (struct env_job){.work = look_at_addresses, .done = addresses_done};
-        daemon_env_base(n->env)->ops->submit(daemon_env_base(n->env), ENV_QUEUE_NAMES,
-                                             &n->addresses_job);
+        node__submit(n, ENV_QUEUE_NAMES, &n->addresses_job, look_at_addresses, NULL);
         if (life->wants_reload)
             node__reload(n);
         node__run_loop(n);
@@ -452,8 +430,11 @@ static int live(struct conf *conf, struct life *life)
 
 int node_run(struct conf *conf, const struct node_source *source)
 {
-    struct life life = {
-        .source = source, .access = access_board_new(), .is_first = true, .begins_again = true};
+    struct life life = {.source = source,
+                        .conf = conf,
+                        .access = access_board_new(),
+                        .is_first = true,
+                        .begins_again = true};
     int exit_code = EXIT_CODE_OK;
 
     /* Between a start, or one life and the next, and the loop that reads the file again nobody listens, and the
@@ -467,7 +448,8 @@ int node_run(struct conf *conf, const struct node_source *source)
     while (life.begins_again)
         exit_code = live(conf, &life);
     plugins_close(&life.plugins);
-    conf_free(&life.latest);
+    if (life.conf != conf)
+        conf_free(&life.conf);
     access_board_free(&life.access);
     notify_extend_end();
     return exit_code;

@@ -1,37 +1,22 @@
 /* Who may use this node: the mode and the first token from the configuration, the others from the storage. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "access/table.h"
 #include "base/address.h"
 #include "base/error.h"
 #include "base/log.h"
-#include "base/mem.h"
-#include "datadir/auth_mark.h"
 #include "os/first_token.h"
 #include "os/jwt_file.h"
 #include "node/node_private.h"
-#include "node/token_sync.h"
-
-struct node_access {
-    struct token_sync tokens;
-    bool was_whole;
-    struct auth_mark mark;
-};
-
-static struct conf *conf_in_force(const struct node *n)
-{
-    return n->life->latest != NULL ? n->life->latest : n->conf;
-}
 
 static bool asks_for_tokens(const struct node *n)
 {
-    return conf_settings(conf_in_force(n))->access.mode == SETTINGS_ACCESS_TOKEN;
+    return conf_settings(n->life->conf)->access.mode == SETTINGS_ACCESS_TOKEN;
 }
 
 static bool asks_for_certificates(const struct node *n, const char *transport)
 {
-    const struct conf_section *section = conf_section(conf_in_force(n), "transport", transport);
+    const struct conf_section *section = conf_section(n->life->conf, "transport", transport);
     const struct conf_item *item = conf_section_get(section, "client_certs");
 
     return item != NULL && strcmp(item->text, "required") == 0;
@@ -45,7 +30,7 @@ static const char *find_open(const struct node *n, const struct conf_address_lis
 
     while (i < listen->count && address_is_local_text(listen->items[i].host))
         i++;
-    if (i == listen->count || asks_for_tokens(n) || n->access->mark.is_set ||
+    if (i == listen->count || asks_for_tokens(n) || n->auth_mark.is_set ||
         asks_for_certificates(n, transport))
         return NULL;
     return listen->items[i].text;
@@ -72,8 +57,8 @@ static void tell_open(const struct node *n)
 /* Only a node that is as far as the cluster knows that there are no tokens. */
 static void tell_closed(const struct node *n)
 {
-    if (asks_for_tokens(n) && conf_settings(conf_in_force(n))->access.token_file[0] == '\0' &&
-        n->access->tokens.is_whole && access_board_revision(n->life->access) == 0)
+    if (asks_for_tokens(n) && conf_settings(n->life->conf)->access.token_file[0] == '\0' &&
+        n->tokens.is_whole && access_board_revision(n->life->access) == 0)
         log_warn("access", "access.no_first_token",
                  "this node refuses all clients, because there is no token yet and it has no "
                  "access.token_file; dkvd --make-token FILE makes the first token",
@@ -92,13 +77,11 @@ int node__open_access(struct node *n, struct dkv_error *err)
     struct access_hash hash;
     bool has_first;
 
-    n->access = xcalloc(1, sizeof(*n->access));
-    n->access->tokens = (struct token_sync){
-        .env = daemon_env_base(n->env), .replica = n->replica, .board = n->life->access};
-    auth_mark_read(&n->access->mark, n->datadir == NULL ? NULL : datadir_fs(n->datadir));
+    n->tokens = (struct token_sync){.env = n->env, .replica = n->replica, .board = n->life->access};
+    auth_mark_read(&n->auth_mark, n->datadir == NULL ? NULL : datadir_fs(n->datadir));
     if (!n->life->is_first)
         return DKV_OK;
-    if (n->access->mark.is_set)
+    if (n->auth_mark.is_set)
         access_board_presume_enabled(n->life->access);
     has_first = first_token_read(n->conf, &hash);
     access_board_set_jwt_key(n->life->access, jwt_file_read(n->conf));
@@ -111,21 +94,12 @@ int node__open_access(struct node *n, struct dkv_error *err)
     return DKV_OK;
 }
 
-void node__close_access(struct node *n)
-{
-    free(n->access);
-    n->access = NULL;
-}
-
 void node__watch_access(struct node *n)
 {
-    struct node_access *access = n->access;
-
-    token_sync_turn(&access->tokens, n->stop != NODE_RUNNING);
-    if (access->tokens.is_whole && !access->was_whole)
+    token_sync_turn(&n->tokens, n->stop != NODE_RUNNING);
+    if (n->tokens.is_whole && !n->had_whole_tokens)
         tell_closed(n);
-    access->was_whole = access->tokens.is_whole;
-    if (access->tokens.is_whole)
-        auth_mark_store(&access->mark, daemon_env_base(n->env),
-                        access_board_is_enabled(n->life->access));
+    n->had_whole_tokens = n->tokens.is_whole;
+    if (n->tokens.is_whole)
+        auth_mark_store(&n->auth_mark, n->env, access_board_is_enabled(n->life->access));
 }

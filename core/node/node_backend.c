@@ -70,21 +70,33 @@ static void worker_ask(struct service_backend *backend, struct request *request)
 
 static void worker_node_view(struct service_backend *backend, struct node_view *view_out)
 {
-    struct node *n = rest_ctx(backend);
+    struct node_published *p = &((struct node *)rest_ctx(backend))->published;
+    uint64_t now_us = clock_now_us();
 
-    status_board_get(&n->board, clock_now_us(), view_out);
+    pthread_mutex_lock(&p->lock);
+    *view_out = p->view;
+    view_out->turn_age_us = now_us > p->turned_us ? now_us - p->turned_us : 0;
+    pthread_mutex_unlock(&p->lock);
+    if (view_out->role != VIEW_ROLE_LEADER && view_out->contact_age_us != UINT64_MAX)
+        view_out->contact_age_us += view_out->turn_age_us;
 }
 
 static void worker_members(struct service_backend *backend, struct cluster_view *view_out)
 {
-    struct node *n = rest_ctx(backend);
+    struct node_published *p = &((struct node *)rest_ctx(backend))->published;
 
-    status_board_get_members(&n->board, view_out);
+    pthread_mutex_lock(&p->lock);
+    *view_out = p->members;
+    pthread_mutex_unlock(&p->lock);
 }
 
 static void worker_stats(struct service_backend *backend, struct node_stats *stats_out)
 {
-    node__stats(rest_ctx(backend), stats_out);
+    struct node_published *p = &((struct node *)rest_ctx(backend))->published;
+
+    pthread_mutex_lock(&p->lock);
+    *stats_out = p->stats;
+    pthread_mutex_unlock(&p->lock);
 }
 
 const struct service_backend_ops node__worker_ops = {.ask = worker_ask,
@@ -123,16 +135,33 @@ void node__tell_role(struct node *n)
 
 void node__publish(struct node *n)
 {
+    struct node_published *p = &n->published;
+    struct cluster_view members;
     struct node_view view;
+    bool has_members;
+    uint64_t now_us;
 
     if (n->workers_count == 0)
         return;
     view_node(n, &view);
-    status_board_put(&n->board, &view, clock_now_us());
-    if (replica_members_changed(n->replica)) {
-        struct cluster_view members;
-
+    has_members = replica_members_changed(n->replica);
+    if (has_members)
         replica_members(n->replica, &members);
-        status_board_put_members(&n->board, &members);
-    }
+    now_us = clock_now_us();
+    pthread_mutex_lock(&p->lock);
+    p->view = view;
+    p->turned_us = now_us;
+    if (has_members)
+        p->members = members;
+    pthread_mutex_unlock(&p->lock);
+}
+
+void node__publish_stats(struct node *n)
+{
+    struct node_stats stats;
+
+    node__measure(n, &stats);
+    pthread_mutex_lock(&n->published.lock);
+    n->published.stats = stats;
+    pthread_mutex_unlock(&n->published.lock);
 }

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/assert.h"
 #include "base/log.h"
 #include "base/refusals.h"
 #include "node/node_private.h"
@@ -48,28 +47,19 @@ void node__read_keys(struct node *n, struct conf *conf)
     }
 }
 
-static void look(struct env_job *job)
+static void look(struct node *n)
 {
-    node__read_keys(container_of(job, struct node, keys.job), NULL);
-}
-
-static void looked(struct env_job *job)
-{
-    container_of(job, struct node, keys.job)->keys.is_busy = false;
+    node__read_keys(n, NULL);
 }
 
 static void on_time(evutil_socket_t fd, short what, void *arg)
 {
     struct node *n = arg;
-    struct env *env = daemon_env_base(n->env);
 
     (void)fd;
     (void)what;
-    if (n->keys.is_busy || n->stop != NODE_RUNNING)
-        return;
-    n->keys.is_busy = true;
-    n->keys.job = (struct env_job){.work = look, .done = looked};
-    env->ops->submit(env, ENV_QUEUE_NAMES, &n->keys.job);
+    if (!n->keys_job.is_busy && n->stop == NODE_RUNNING)
+        node__submit(n, ENV_QUEUE_NAMES, &n->keys_job, look, NULL);
 }
 
 void node__watch_keys(struct node *n)
@@ -77,9 +67,8 @@ void node__watch_keys(struct node *n)
     if (!transport_reloads(n->life->plugins.http) && !transport_reloads(n->life->plugins.peer) &&
         !transport_reloads(n->life->plugins.etcd))
         return;
-    n->keys.timer = event_new(n->base, -1, EV_PERSIST, on_time, n);
-    dkv_assert(n->keys.timer != NULL);
-    (void)event_add(n->keys.timer, &(struct timeval){.tv_sec = LOOK_EVERY_S});
+    (void)event_add(node__new_event(n, -1, EV_PERSIST, on_time),
+                    &(struct timeval){.tv_sec = LOOK_EVERY_S});
     if (!n->life->is_first) /* each life may be shorter than that time */
         on_time(-1, EV_TIMEOUT, n);
 }

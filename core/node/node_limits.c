@@ -8,14 +8,23 @@
 #include "os/disk_space.h"
 #include "node/node_private.h"
 
-static const struct settings *latest_settings(const struct node *n)
+static struct etcd_limits etcd_limits_of(const struct node *n, const struct settings *s)
 {
-    return n->life->latest == NULL ? n->settings : conf_settings(n->life->latest);
+    return (struct etcd_limits){.calls_max = s->http.max_requests_in_flight,
+                                .request_bytes_max = s->http.max_bytes_in_flight,
+                                .response_bytes_max = s->etcd.max_response_bytes,
+                                .watches_max = s->etcd.max_watches,
+                                .header_timeout_us = s->http.header_timeout_us,
+                                .body_timeout_us = s->http.body_timeout_us,
+                                .idle_timeout_us = s->http.idle_timeout_us,
+                                .write_timeout_us = s->http.write_timeout_us,
+                                .slow_request_us = s->log.slow_request_us,
+                                .leaderless_max_us = 3 * n->settings->raft.election_timeout_us};
 }
 
 struct rest_limits node__rest_limits(const struct node *n)
 {
-    const struct settings *settings = latest_settings(n);
+    const struct settings *settings = conf_settings(n->life->conf);
     const struct settings_http *s = &settings->http;
 
     return (struct rest_limits){.header_timeout_us = s->header_timeout_us,
@@ -27,10 +36,8 @@ struct rest_limits node__rest_limits(const struct node *n)
                                 .requests_in_flight_max = s->max_requests_in_flight,
                                 .bytes_in_flight_max = s->max_bytes_in_flight,
                                 .pipelined_max = s->max_pipelined,
-                                .etcd_watches_max = settings->etcd.max_watches,
-                                .etcd_response_bytes_max = settings->etcd.max_response_bytes,
+                                .etcd = etcd_limits_of(n, settings),
                                 .etcd_progress_us = settings->etcd.progress_interval_us,
-                                .election_timeout_us = n->settings->raft.election_timeout_us,
                                 .txn_ops_max = (uint32_t)settings->cluster.max_txn_ops,
                                 .key_max = n->key_max,
                                 .value_max = n->value_max};
@@ -38,7 +45,7 @@ struct rest_limits node__rest_limits(const struct node *n)
 
 struct replica_limits node__replica_limits(const struct node *n)
 {
-    const struct settings *s = latest_settings(n);
+    const struct settings *s = conf_settings(n->life->conf);
 
     return (struct replica_limits){.auto_join = s->cluster.auto_join,
                                    .asks_for_tokens = s->access.mode == SETTINGS_ACCESS_TOKEN,
@@ -61,7 +68,7 @@ void node__adopt_limits(struct node *n)
     const struct replica_limits replica = node__replica_limits(n);
 
     replica_set_limits(n->replica, &replica);
-    node__limit_history(n, &latest_settings(n)->history);
+    node__limit_history(n, &conf_settings(n->life->conf)->history);
     if (n->rest != NULL)
         rest_set_limits(n->rest, &rest);
     for (size_t i = 0; i < n->workers_count; i++)

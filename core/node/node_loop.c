@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/exit_codes.h"
+#include "base/job_thread.h"
 #include "base/log.h"
 #include "os/notify.h"
 #include "node/node_private.h"
@@ -22,19 +23,12 @@ enum {
 
 /* --- stopping --- */
 
-static void on_rest_drained(void *ctx)
-{
-    struct node *n = ctx;
-
-    n->rest_is_drained = true;
-}
-
 static void drain(struct node *n)
 {
     n->stop = NODE_DRAINING;
     n->stop_deadline_us = clock_now_us() + DRAIN_US;
     if (n->rest != NULL)
-        rest_drain(n->rest, on_rest_drained, n);
+        rest_drain(n->rest);
     for (size_t i = 0; i < n->workers_count; i++)
         worker_drain(n->workers[i]);
 }
@@ -46,7 +40,7 @@ static bool is_drained(const struct node *n)
             return false;
     }
     /* Peers that relayed a write here while this node led wait for its answer. */
-    return (n->rest == NULL || n->rest_is_drained) && !replica_has_writes(n->replica) &&
+    return (n->rest == NULL || rest_is_drained(n->rest)) && !replica_has_writes(n->replica) &&
            !replica_is_flushing(n->replica);
 }
 
@@ -161,6 +155,36 @@ static bool wants_hangup(const struct node *n)
            old.sa_handler != SIG_IGN;
 }
 
+/* --- jobs --- */
+
+static void run_job(struct env_job *base)
+{
+    struct node_job *job = container_of(base, struct node_job, base);
+
+    job->work(job->node);
+}
+
+static void end_job(struct env_job *base)
+{
+    struct node_job *job = container_of(base, struct node_job, base);
+
+    job->is_busy = false;
+    if (job->done != NULL)
+        job->done(job->node);
+}
+
+void node__submit(struct node *n, enum env_queue queue, struct node_job *job,
+                  void (*work)(struct node *n), void (*done)(struct node *n))
+{
+    dkv_assert(!job->is_busy);
+    *job = (struct node_job){.base = {.work = run_job, .done = end_job},
+                             .node = n,
+                             .work = work,
+                             .done = done,
+                             .is_busy = true};
+    n->env->ops->submit(n->env, queue, &job->base);
+}
+
 /* --- the loop --- */
 
 static void on_wake(evutil_socket_t fd, short what, void *arg)
@@ -170,18 +194,9 @@ static void on_wake(evutil_socket_t fd, short what, void *arg)
     (void)arg; /* the loop looks at everything after every pass */
 }
 
-static struct event *watch(struct node *n, int fd)
-{
-    struct event *event = event_new(n->base, fd, EV_READ | EV_PERSIST, on_wake, n);
-
-    dkv_assert(event != NULL);
-    (void)event_add(event, NULL);
-    return event;
-}
-
 static bool take_mail(struct node *n)
 {
-    bool any = daemon_env_turn(n->env);
+    bool any = job_thread_complete(daemon_env_mailbox(n->env));
 
     any = applier_turn(n->applier) || any;
     return (n->workers_count > 0 && node__take_requests(n)) || any;
@@ -300,32 +315,39 @@ struct event_base *node__new_base(void)
     return base;
 }
 
+struct event *node__new_event(struct node *n, int fd, short what, event_callback_fn callback)
+{
+    struct event *event = event_new(n->base, fd, what, callback, n);
+
+    dkv_assert(event != NULL && n->events_count < NODE_EVENTS_MAX);
+    n->events[n->events_count++] = event;
+    return event;
+}
+
+static void watch(struct node *n, int fd, short what, event_callback_fn callback)
+{
+    (void)event_add(node__new_event(n, fd, (short)(what | EV_PERSIST), callback), NULL);
+}
+
 void node__open_loop(struct node *n)
 {
-    static const int stop_signals[] = {SIGTERM, SIGINT};
-
-    n->timer = evtimer_new(n->base, on_wake, n);
-    dkv_assert(n->timer != NULL);
-    for (int i = 0; i < 2; i++)
-        n->signals[i] = evsignal_new(n->base, stop_signals[i], on_stop_signal, n);
-    n->signals[2] = evsignal_new(n->base, SIGUSR1, on_reopen_signal, n);
+    n->timer = node__new_event(n, -1, 0, on_wake);
+    watch(n, SIGTERM, EV_SIGNAL, on_stop_signal);
+    watch(n, SIGINT, EV_SIGNAL, on_stop_signal);
+    watch(n, SIGUSR1, EV_SIGNAL, on_reopen_signal);
     if (wants_hangup(n))
-        n->signals[3] = evsignal_new(n->base, SIGHUP, on_hangup_signal, n);
-    for (int i = 0; i < NODE_SIGNALS; i++) {
-        if (n->signals[i] != NULL)
-            (void)event_add(n->signals[i], NULL);
-    }
+        watch(n, SIGHUP, EV_SIGNAL, on_hangup_signal);
     signal(SIGPIPE, SIG_IGN);
     mask_signals(SIG_UNBLOCK);
 }
 
 void node__watch_mail(struct node *n)
 {
-    n->mail_events[0] = watch(n, mailbox_fd(daemon_env_mailbox(n->env)));
-    n->mail_events[1] = watch(n, mailbox_fd(applier_mailbox(n->applier)));
-    n->mail_events[2] = watch(n, mailbox_fd(&n->from_workers));
+    watch(n, mailbox_fd(daemon_env_mailbox(n->env)), EV_READ, on_wake);
+    watch(n, mailbox_fd(applier_mailbox(n->applier)), EV_READ, on_wake);
+    watch(n, mailbox_fd(&n->from_workers), EV_READ, on_wake);
     if (n->is_storage_away)
-        n->opener_event = watch(n, opener_fd(n->life->opener));
+        watch(n, opener_fd(n->life->opener), EV_READ, on_wake);
 }
 
 void node__close_loop(struct node *n)
@@ -337,20 +359,8 @@ void node__close_loop(struct node *n)
     /* The end of its event lets SIGHUP be ignored again, and that drops one that waits. */
     if (conf_has_file(n->conf) && sigpending(&pending) == 0 && sigismember(&pending, SIGHUP))
         n->life->wants_reload = true;
-    for (size_t i = 0; i < sizeof(n->mail_events) / sizeof(n->mail_events[0]); i++) {
-        if (n->mail_events[i] != NULL)
-            event_free(n->mail_events[i]);
-    }
-    for (size_t i = 0; i < NODE_SIGNALS; i++) {
-        if (n->signals[i] != NULL)
-            event_free(n->signals[i]);
-    }
-    if (n->opener_event != NULL)
-        event_free(n->opener_event);
-    if (n->keys.timer != NULL)
-        event_free(n->keys.timer);
-    if (n->timer != NULL)
-        event_free(n->timer);
+    while (n->events_count > 0)
+        event_free(n->events[--n->events_count]);
     if (n->base != NULL && n->base != n->life->storage_base)
         event_base_free(n->base);
 }

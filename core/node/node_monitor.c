@@ -1,6 +1,5 @@
 /* What the node measures beside its work, and what it tells the service manager. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "api/meter.h"
@@ -25,13 +24,9 @@ struct node_monitor {
     char status[256]; /* as the service manager has it */
 
     struct system_stats system;
-    struct env_job job;
-    bool is_busy;
+    struct node_job job;
     const char *data_dir;
     struct system_stats fresh; /* the job's */
-
-    pthread_mutex_t lock;
-    struct node_stats published; /* for the workers */
 };
 
 /* These outlast a restart within the process. Only the Raft thread uses them. */
@@ -74,25 +69,6 @@ void node__measure(const struct node *n, struct node_stats *stats_out)
     }
 }
 
-static void publish(struct node *n)
-{
-    struct node_stats stats;
-
-    node__measure(n, &stats);
-    pthread_mutex_lock(&n->monitor->lock);
-    n->monitor->published = stats;
-    pthread_mutex_unlock(&n->monitor->lock);
-}
-
-void node__stats(struct node *n, struct node_stats *stats_out)
-{
-    struct node_monitor *m = n->monitor;
-
-    pthread_mutex_lock(&m->lock);
-    *stats_out = m->published;
-    pthread_mutex_unlock(&m->lock);
-}
-
 static const char *activity(const struct node_view *view)
 {
     if (view->is_restoring)
@@ -124,35 +100,26 @@ void node__report_status(struct node *n)
     notify_status("%s", status);
 }
 
-static void read_system(struct env_job *job)
+static void read_system(struct node *n)
 {
-    struct node_monitor *m = container_of(job, struct node_monitor, job);
-
-    system_stats_read(m->data_dir, &m->fresh);
+    system_stats_read(n->monitor->data_dir, &n->monitor->fresh);
 }
 
-static void take_system(struct env_job *job)
+static void take_system(struct node *n)
 {
-    struct node_monitor *m = container_of(job, struct node_monitor, job);
-
-    m->system = m->fresh;
-    m->is_busy = false;
+    n->monitor->system = n->monitor->fresh;
 }
 
 static void sample(struct node *n, uint64_t now_us)
 {
     struct node_monitor *m = n->monitor;
-    struct env *env = daemon_env_base(n->env);
 
     m->sample_us = now_us + SAMPLE_US;
     m->rates[m->rates_count++ % RATE_SAMPLES] = (struct rate_sample){now_us, meter_sum_totals()};
     notify_watchdog();
     node__report_status(n);
-    if (m->is_busy)
-        return;
-    m->is_busy = true;
-    m->job = (struct env_job){.work = read_system, .done = take_system};
-    env->ops->submit(env, ENV_QUEUE_BACKGROUND, &m->job);
+    if (!m->job.is_busy)
+        node__submit(n, ENV_QUEUE_BACKGROUND, &m->job, read_system, take_system);
 }
 
 void node__monitor(struct node *n)
@@ -166,7 +133,7 @@ void node__monitor(struct node *n)
     if (now_us >= m->sample_us)
         sample(n, now_us);
     if (n->workers_count > 0)
-        publish(n);
+        node__publish_stats(n);
 }
 
 void node__open_monitor(struct node *n)
@@ -180,16 +147,6 @@ void node__open_monitor(struct node *n)
     storage_repairs += n->life->is_anew;
     m->data_dir = n->datadir == NULL ? NULL : datadir_path(n->datadir);
     system_stats_read(m->data_dir, &m->system);
-    pthread_mutex_init(&m->lock, NULL);
     n->monitor = m;
-    publish(n);
-}
-
-void node__close_monitor(struct node *n)
-{
-    if (n->monitor == NULL)
-        return;
-    pthread_mutex_destroy(&n->monitor->lock);
-    free(n->monitor);
-    n->monitor = NULL;
+    node__publish_stats(n);
 }

@@ -4,6 +4,7 @@
 #define NODE_NODE_PRIVATE_H
 
 #include <event2/event.h>
+#include <pthread.h>
 #include <stdatomic.h>
 
 #include "admission/admission.h"
@@ -11,8 +12,9 @@
 #include "net/links.h"
 #include "node/size_limits.h"
 #include "node/storage/applier.h"
-#include "node/storage/backup_dir.h"
 #include "node/daemon_env.h"
+#include "node/token_sync.h"
+#include "datadir/auth_mark.h"
 #include "datadir/client_urls.h"
 #include "datadir/datadir.h"
 #include "node/node.h"
@@ -20,13 +22,13 @@
 #include "node/plugins.h"
 #include "replica/identity/identity.h"
 #include "replica/replica.h"
+#include "replica/stats.h"
 #include "node/serve/rest.h"
-#include "node/serve/status_board.h"
 #include "node/serve/worker.h"
 
 enum { NODE_MORE_MEMBERS = 8 /* that may join in one life, with descriptors for all */ };
 enum { NODE_TRANSPORTS = 3 /* of http, peer and etcd */ };
-enum { NODE_WORKERS_MAX = 64, NODE_SIGNALS = 4 /* TERM, INT, USR1, HUP */ };
+enum { NODE_WORKERS_MAX = 64, NODE_EVENTS_MAX = 10 };
 
 enum node_stop {
     NODE_RUNNING,
@@ -36,11 +38,20 @@ enum node_stop {
     NODE_STOPPED
 };
 
+struct node;
+
+/* Work beside the loop, for node__submit. */
+struct node_job {
+    struct env_job base;
+    struct node *node;
+    void (*work)(struct node *n), (*done)(struct node *n);
+    bool is_busy;
+};
+
 /* Of node_cluster.c. */
 struct node_cluster {
     struct cluster_identity stored, writing; /* in the file IDENTITY; on its way there */
-    struct env_job job;
-    bool is_busy;
+    struct node_job job;
     int status;
     uint64_t write_again_us;
 };
@@ -54,7 +65,7 @@ struct node_keys_trouble {
  * was corrupted, has lost data or has opened late. Each such life has a new struct node. */
 struct life {
     const struct node_source *source;
-    struct conf *latest; /* of the last reload; NULL: there was none */
+    struct conf *conf; /* in force: that of the start, or its own from the last reload */
     struct access_board *access;
     struct plugins plugins; /* the transports, with their reloaded options and files */
     struct node_keys_trouble keys_trouble[NODE_TRANSPORTS];
@@ -79,14 +90,16 @@ struct node {
     char cluster_text[33]; /* its id, for plugins */
 
     struct datadir *datadir; /* NULL with --dev */
-    struct backup_dir backup_dir;
+    char *backup_dir;
+    bool had_backup_dir;
     struct archive_host archive;
     /* The storage, or what stands in for it until the opener has it. */
     struct dkv_store *store;
     bool is_storage_away, is_storage_stuck; /* stuck: its plugin does not even return from open() */
-    struct daemon_env *env;
+    struct env *env;
     struct event_base *base; /* storage_base, if the storage lives on this thread */
-    struct event *timer, *mail_events[3], *opener_event, *signals[NODE_SIGNALS];
+    struct event *events[NODE_EVENTS_MAX], *timer; /* The timer is one of them. */
+    size_t events_count;
     struct history *history;
     struct history_disk *history_disk; /* NULL without a data directory or a cluster */
     pthread_mutex_t history_lock, history_disk_lock;
@@ -97,9 +110,18 @@ struct node {
     struct links *links;         /* NULL: this node is alone */
     struct mailbox from_workers; /* of struct request */
     bool has_from_workers;
-    struct status_board board;
+    /* For the workers, which may not ask the replica. */
+    struct node_published {
+        pthread_mutex_t lock; /* guards the rest; held for a copy only */
+        struct node_view view;
+        uint64_t turned_us;
+        struct cluster_view members;
+        struct node_stats stats;
+    } published;
     struct node_header header; /* the replica writes it, and any thread reads it */
-    struct node_access *access;
+    struct token_sync tokens;
+    bool had_whole_tokens; /* in the last turn */
+    struct auth_mark auth_mark;
     struct rest *rest; /* threads.workers = 0 */
     struct worker *workers[NODE_WORKERS_MAX];
     size_t workers_count;
@@ -116,28 +138,25 @@ struct node {
     char role_text[192]; /* for the service manager and for a failed assertion */
 
     /* A look at the addresses of the configuration, beside the loop. */
-    struct env_job addresses_job;
+    struct node_job addresses_job;
     atomic_bool addresses_are_left; /* the node closes */
 
-    struct node_reload *reload;
+    struct node_reload {
+        struct node_job job; /* It owns the rest while it is busy. */
+        struct conf *conf;
+        struct access_hash first; /* of access.token_file */
+        bool has_first;
+    } reload;
+    struct node_job keys_job; /* of the transports; see node_certificates.c */
 
-    /* Of the transports; see node_certificates.c. */
-    struct node_keys {
-        struct env_job job;
-        struct event *timer;
-        bool is_busy;
-    } keys;
-
-    atomic_int verdict;          /* as kv_reader_open's; on any thread */
-    struct env_job identity_job; /* writes what has changed in identity.dir */
-    bool identity_is_busy;
-    bool begins_anew; /* is_anew of the next life */
-    bool is_gone;     /* was_gone of the next life */
+    atomic_int verdict;           /* as kv_reader_open's; on any thread */
+    struct node_job identity_job; /* writes what has changed in identity.dir */
+    bool begins_anew;             /* is_anew of the next life */
+    bool is_gone;                 /* was_gone of the next life */
     uint64_t begun_us;
 
     enum node_stop stop;
     uint64_t stop_deadline_us;
-    bool rest_is_drained;
     int exit_code;
 };
 
@@ -149,6 +168,11 @@ void node__configure_replica(struct node *n, struct replica_config *config_out);
 struct event_base *node__new_base(void); /* for one thread; cannot fail */
 void node__open_loop(struct node *n);
 void node__close_loop(struct node *n);
+/* The event is not added yet, gets the node as its argument, and is freed with the loop. */
+struct event *node__new_event(struct node *n, int fd, short what, event_callback_fn callback);
+/* The job is busy until just before done(), which may be NULL. */
+void node__submit(struct node *n, enum env_queue queue, struct node_job *job,
+                  void (*work)(struct node *n), void (*done)(struct node *n));
 void node__watch_mail(struct node *n);
 void node__run_loop(struct node *n);
 /* The last that came in this life; later ones wait for the next. */
@@ -162,10 +186,6 @@ void node__begin_again(struct node *n); /* it has lost something, or is there at
 int node__open_plugins(struct node *n, struct dkv_error *err);
 int node__open_rest(struct node *n, struct dkv_error *err);
 void node__close_rest(struct node *n);
-
-/* node_urls.c */
-void node__open_urls(struct node *n);  /* before the first hello */
-void node__store_urls(struct node *n); /* each turn of the loop */
 
 /* node_limits.c */
 struct rest_limits node__rest_limits(const struct node *n);
@@ -194,6 +214,7 @@ void node__cancel_archive(
 void node__close_archive(struct node *n); /* after the replica */
 
 /* node_backup.c */
+char *node__backup_dir(const struct settings *settings); /* Gives the path. */
 struct backup_host node__backup_host(struct node *n);
 int node__restore(void *ctx, const char *path, struct kv_state *state_out, struct dkv_error *err);
 void node__close_storage(struct node *n);
@@ -206,13 +227,10 @@ void node__wake_followers(struct node *n); /* each turn of the loop */
 
 /* node_access.c */
 int node__open_access(struct node *n, struct dkv_error *err);
-void node__close_access(struct node *n);      /* after the replica */
 void node__tell_access(const struct node *n); /* warns if everybody, or nobody, gets in */
 void node__watch_access(struct node *n);      /* before each turn of the replica */
 
 /* node_reload.c */
-void node__open_reload(struct node *n);
-void node__close_reload(struct node *n);      /* after the env */
 void node__reload(struct node *n);            /* answers in the log, later */
 void node__show_conf(struct conf *conf);      /* at GET /config */
 void node__apply_latest_conf(struct node *n); /* what an earlier life has reloaded */
@@ -229,19 +247,15 @@ int node__open_peers(struct node *n, struct dkv_error *err);
 void node__follow_members(struct node *n); /* connects to who came, forgets who went */
 
 /* node_monitor.c */
-void node__open_monitor(struct node *n);
-void node__close_monitor(struct node *n); /* after the workers and the env */
+void node__open_monitor(struct node *n);  /* free() closes it, after the workers and the env */
 void node__monitor(struct node *n);       /* each turn of the loop */
 void node__report_status(struct node *n); /* to the service manager, if it has changed */
 void node__measure(const struct node *n, struct node_stats *stats_out);
-void node__stats(struct node *n, struct node_stats *stats_out); /* any thread: as last published */
-
-/* node_probe.c */
-int node__probe(void *ctx, const struct replica_member *member, char *why, size_t size);
-void node__end_probe(void *ctx);
 
 /* node_cluster.c */
 int node__read_cluster_identity(struct node *n, struct dkv_error *err); /* at the start */
+void node__open_urls(struct node *n);                                   /* before the first hello */
+void node__store_urls(struct node *n);                                  /* each turn of the loop */
 void node__store_cluster(struct node *n);                               /* each turn of the loop */
 /* Writes what a NET_JOINED answer says, and blocks for that. */
 int node__store_joined_cluster(struct node *n, const struct net_hello_answer *answer);
@@ -252,5 +266,6 @@ extern const struct service_backend_ops node__local_ops; /* for REST on the raft
 extern const struct service_backend_ops node__worker_ops;
 bool node__take_requests(struct node *n); /* from the workers */
 void node__publish(struct node *n);
+void node__publish_stats(struct node *n);
 
 #endif

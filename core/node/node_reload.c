@@ -5,7 +5,6 @@
 
 #include "base/assert.h"
 #include "base/log.h"
-#include "base/mem.h"
 #include "os/notify.h"
 #include "base/shown_conf.h"
 #include "base/refusals.h"
@@ -15,17 +14,6 @@
 #include "plugin/transport.h"
 
 enum { ERRORS_SHOWN_MAX = 8, NAMES_MAX = 400 };
-
-struct node_reload {
-    struct node *node;
-    struct env_job job;
-    bool is_busy;
-
-    /* The job owns these while is_busy. */
-    struct conf *conf;
-    struct access_hash first; /* of access.token_file */
-    bool has_first;
-};
 
 /* --- what is wrong with it --- */
 
@@ -139,55 +127,52 @@ void node__show_conf(struct conf *conf)
 /* What needs a restart is logged at each reload until the node restarts. */
 static void adopt(struct node *n, struct conf *conf)
 {
-    struct conf *old = n->life->latest, *before = old != NULL ? old : n->conf;
+    struct conf *old = n->life->conf;
     struct names applied = {.node = n, .wants_reloadable = true}, waiting = {.node = n};
 
-    conf_diff(before, conf, add_name, &applied);
+    conf_diff(old, conf, add_name, &applied);
     conf_diff(n->conf, conf, add_name, &waiting);
-    n->life->latest = conf;
+    n->life->conf = conf;
     node__show_conf(conf);
     node__adopt_limits(n);
     core_dumps_allow(conf_settings(conf)->node.core_dumps);
     (void)log_set_level("conf", LOG_INFO); /* who asked gets an answer */
     tell_changes(&applied, &waiting);
     node__set_log_levels(&conf_settings(conf)->log.level);
-    conf_free(&old);
+    if (old != n->conf)
+        conf_free(&old);
 }
 
 void node__apply_latest_conf(struct node *n)
 {
-    if (n->life->latest == NULL)
+    if (n->life->conf == n->conf)
         return;
     node__adopt_limits(n);
-    node__set_log_levels(&conf_settings(n->life->latest)->log.level);
+    node__set_log_levels(&conf_settings(n->life->conf)->log.level);
 }
 
 /* --- reading it: a disk that hangs must not stop the loop --- */
 
-static void reload_work(struct env_job *job)
+static void reload_work(struct node *n)
 {
-    struct node *n = container_of(job, struct node_reload, job)->node;
-
-    n->reload->conf = n->life->source->load(n->life->source->ctx);
-    n->reload->has_first = first_token_read(n->reload->conf, &n->reload->first);
-    if (!conf_failed(n->reload->conf)) /* all of it is taken over, or nothing */
-        node__read_keys(n, n->reload->conf);
+    n->reload.conf = n->life->source->load(n->life->source->ctx);
+    n->reload.has_first = first_token_read(n->reload.conf, &n->reload.first);
+    if (!conf_failed(n->reload.conf)) /* all of it is taken over, or nothing */
+        node__read_keys(n, n->reload.conf);
 }
 
-static void reload_done(struct env_job *job)
+static void reload_done(struct node *n)
 {
-    struct node *n = container_of(job, struct node_reload, job)->node;
-    struct conf *conf = n->reload->conf;
+    struct conf *conf = n->reload.conf;
 
-    n->reload->conf = NULL;
-    n->reload->is_busy = false;
+    n->reload.conf = NULL;
     if (conf_failed(conf)) {
         tell_errors(conf);
         conf_free(&conf);
     } else {
         access_board_set_mode(n->life->access,
                               conf_settings(conf)->access.mode == SETTINGS_ACCESS_TOKEN,
-                              n->reload->has_first ? &n->reload->first : NULL);
+                              n->reload.has_first ? &n->reload.first : NULL);
         adopt(n, conf);
         node__tell_access(n);
     }
@@ -199,28 +184,9 @@ static void reload_done(struct env_job *job)
 
 void node__reload(struct node *n)
 {
-    struct env *env = daemon_env_base(n->env);
-
-    n->life->wants_reload = n->reload->is_busy || n->stop != NODE_RUNNING;
+    n->life->wants_reload = n->reload.job.is_busy || n->stop != NODE_RUNNING;
     if (n->life->wants_reload)
         return; /* after this one, or in the next life */
-    n->reload->is_busy = true;
-    n->reload->job = (struct env_job){.work = reload_work, .done = reload_done};
     notify_reloading();
-    env->ops->submit(env, ENV_QUEUE_NAMES, &n->reload->job);
-}
-
-void node__open_reload(struct node *n)
-{
-    n->reload = xcalloc(1, sizeof(*n->reload));
-    n->reload->node = n;
-}
-
-void node__close_reload(struct node *n)
-{
-    if (n->reload->is_busy)
-        n->life->wants_reload = true;
-    conf_free(&n->reload->conf);
-    free(n->reload);
-    n->reload = NULL;
+    node__submit(n, ENV_QUEUE_NAMES, &n->reload.job, reload_work, reload_done);
 }

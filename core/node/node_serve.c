@@ -2,7 +2,6 @@
 #include <stdio.h>
 
 #include "node/node_private.h"
-#include "api/etcd/module.h"
 
 static void set_etcd_url(struct node *n)
 {

@@ -165,10 +165,8 @@ int plugins_open(struct conf *conf, struct plugins *plugins_out, struct dkv_erro
 void plugins_close(struct plugins *plugins)
 {
     transport_close(&plugins->etcd);
-    if (plugins->peer != NULL)
-        transport_close(&plugins->peer);
-    if (plugins->http != NULL)
-        transport_close(&plugins->http);
+    transport_close(&plugins->peer);
+    transport_close(&plugins->http);
     *plugins = (struct plugins){0};
 }
 

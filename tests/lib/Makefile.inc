@@ -29,4 +29,4 @@ endif
 # Not in the library, because other tests need the real core/net.
 node_fixture = tests/unit/node/node_fixture.c tests/unit/node/node_fixture.h \
     tests/unit/node/fake_net.c tests/unit/node/fake_net.h
-node_fixture_ldflags = $(AM_LDFLAGS) -Wl,--wrap=daemon_env_base,--wrap=datadir_fs,--wrap=datadir_path
+node_fixture_ldflags = $(AM_LDFLAGS) -Wl,--wrap=datadir_fs,--wrap=datadir_path

@@ -6,7 +6,6 @@
 #include "base/log.h"
 #include "base/slowlog.h"
 #include "node/node_private.h"
-#include "node/token_sync.h"
 #include "replica/wire.h"
 
 _Static_assert((int)ADMISSION_PEERS_MAX <= (int)LINKS_MAX, "each peer needs a link");
@@ -28,6 +27,47 @@ static bool is_reachable(void *ctx, raft_id peer)
     struct node *n = ctx;
 
     return n->links != NULL && links_is_ready(n->links, peer);
+}
+
+/* Whether a member answers at an address. */
+static int probe(void *ctx, const struct replica_member *member, char *why, size_t size)
+{
+    struct node *n = ctx;
+    const char *lost;
+    uint32_t verdict;
+    bool is_answered;
+
+    if (n->links == NULL) {
+        snprintf(why, size, "this node has no peer.listen");
+        return DKV_EINVAL;
+    }
+    is_answered = links_probe(n->links, member->id, member->name, member->address, &verdict, &lost);
+    if (lost[0] != '\0')
+        snprintf(why, size, "%s", lost);
+    if (!is_answered)
+        return DKV_PENDING;
+    switch (verdict) {
+    case NET_WELCOME:
+    /* It is the right node, but it was away when the caller joined, or is the caller itself. */
+    case NET_UNKNOWN_NODE:
+        return DKV_OK;
+    case NET_LATER:
+        snprintf(why, size, "a node that is still joining listens there");
+        return DKV_PENDING;
+    case NET_WRONG_NODE:
+        snprintf(why, size, "another node listens there");
+        return DKV_EINVAL;
+    default:
+        return DKV_EINVAL;
+    }
+}
+
+static void end_probe(void *ctx)
+{
+    struct node *n = ctx;
+
+    if (n->links != NULL)
+        links_end_probe(n->links);
 }
 
 static void post_apply(void *ctx, struct apply_job *job)
@@ -69,8 +109,8 @@ static bool recall_version(void *ctx, raft_id member, unsigned *version_out)
 
 const struct replica_ops node__replica_ops = {.send = send_frame,
                                               .is_reachable = is_reachable,
-                                              .probe = node__probe,
-                                              .end_probe = node__end_probe,
+                                              .probe = probe,
+                                              .end_probe = end_probe,
                                               .apply = post_apply,
                                               .remember = remember,
                                               .recall_version = recall_version,
@@ -248,7 +288,7 @@ static uint64_t redial_us(const struct settings *s)
 static int open_links(struct node *n, struct dkv_error *err)
 {
     const struct settings *s = n->settings;
-    struct links_config config = {.env = daemon_env_base(n->env),
+    struct links_config config = {.env = n->env,
                                   .base = n->base,
                                   .transport = n->life->plugins.peer_transport,
                                   .listen_address = s->peer.listen.text,
@@ -281,7 +321,7 @@ int node__open_peers(struct node *n, struct dkv_error *err)
     const struct settings *s = n->settings;
     const struct size_limits limits = node__size_limits(n);
     const struct admission_config config = {
-        .env = daemon_env_base(n->env),
+        .env = n->env,
         .replica = n->replica,
         .identity = &n->identity,
         .cluster = &s->cluster,

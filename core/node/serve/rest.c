@@ -15,7 +15,6 @@
 #include "base/mem.h"
 #include "base/slowlog.h"
 #include "http/http.h"
-#include "node/serve/etcd_listener.h"
 #include "node/serve/offload.h"
 
 struct rest {
@@ -26,13 +25,13 @@ struct rest {
     struct api_access *access;
     struct http_server *server;
     struct http_server *metrics_server; /* NULL: there is none on this thread */
-    struct etcd_listener etcd;
-    struct offload *hasher; /* NULL until the first password */
+    struct http_server *etcd_server;    /* NULL without etcd.listen */
+    struct etcd_server *etcd;           /* its handler */
+    struct offload *hasher;             /* NULL until the first password */
     struct env_job hash_job;
     struct service_hash *hash; /* NULL unless that job runs */
     unsigned servers_draining;
-    void (*drained)(void *ctx);
-    void *drained_ctx;
+    atomic_bool is_drained;
     struct offload *offload; /* NULL until it is needed */
     bool is_closing;
     struct event *turn, *sweep;
@@ -284,6 +283,16 @@ static void limit(struct http_config *http, const struct rest_limits *limits)
     http->slow_us = limits->slow_request_us;
 }
 
+static void limit_service(struct service_backend *backend, const struct rest_limits *limits)
+{
+    backend->key_max = limits->key_max;
+    backend->value_max = limits->value_max;
+    backend->txn_ops_max = limits->txn_ops_max;
+    backend->request_timeout_us = limits->request_timeout_us;
+    backend->progress_us = limits->etcd_progress_us;
+    backend->reads_max = limits->requests_in_flight_max / 2;
+}
+
 static void configure(const struct rest_config *config, struct dkv_transport *transport,
                       struct http_config *http)
 {
@@ -360,16 +369,22 @@ static struct api_access *make_access(const struct settings *s)
 static void open_etcd(struct rest *rest)
 {
     const struct rest_config *config = &rest->config;
+    const struct etcd_config etcd = {.base = config->base,
+                                     .service = rest->service,
+                                     .api = rest->api,
+                                     .clock_us = clock_now_us,
+                                     .limits = config->limits.etcd};
     struct http_handler handler = {0};
     struct http_config http;
 
-    etcd_listener_open(&rest->etcd, config, rest->service, rest->api, &handler);
+    rest->etcd = config->etcd_module->open(&etcd, &handler);
+    dkv_assert(rest->etcd != NULL);
     configure(config, config->etcd_transport, &http);
     /* Patroni sends "{}" with GET /version. */
     http.get_may_have_body = true;
     if ((config->etcd_transport->caps & DKV_CAP_GRPC) != 0)
         http.transport.wrap = wrap_grpc;
-    rest->etcd.http = http_server_new(&http, config->base, &handler);
+    rest->etcd_server = http_server_new(&http, config->base, &handler);
 }
 
 int rest_open(const struct rest_config *config, struct rest **rest_out, struct dkv_error *err)
@@ -397,14 +412,9 @@ int rest_open(const struct rest_config *config, struct rest **rest_out, struct d
                                           .sweep_wanted = sweep_wanted,
                                           .hash = hash_password,
                                           .certificate_expires = certificate_expires,
-                                          .key_max = config->limits.key_max,
-                                          .value_max = config->limits.value_max,
-                                          .txn_ops_max = config->limits.txn_ops_max,
-                                          .request_timeout_us = config->limits.request_timeout_us,
-                                          .progress_us = config->limits.etcd_progress_us,
                                           .idempotency_ttl_ms =
-                                              config->settings->cluster.idempotency_ttl_us / 1000,
-                                          .reads_max = config->limits.requests_in_flight_max / 2};
+                                              config->settings->cluster.idempotency_ttl_us / 1000};
+    limit_service(&r->backend, &config->limits);
     status = kv_reader_open(config->store, config->base, config->storage_verdict,
                             &r->backend.reader, err);
     if (status != DKV_OK) {
@@ -435,16 +445,11 @@ void rest_set_limits(struct rest *rest, const struct rest_limits *limits)
     http_config_init(&http);
     limit(&http, limits);
     http_server_set_limits(rest->server, &http);
-    if (rest->etcd.http != NULL) {
-        http_server_set_limits(rest->etcd.http, &http);
-        etcd_listener_set_limits(&rest->etcd, limits);
+    if (rest->etcd_server != NULL) {
+        http_server_set_limits(rest->etcd_server, &http);
+        rest->config.etcd_module->set_limits(rest->etcd, &limits->etcd);
     }
-    rest->backend.key_max = limits->key_max;
-    rest->backend.value_max = limits->value_max;
-    rest->backend.txn_ops_max = limits->txn_ops_max;
-    rest->backend.request_timeout_us = limits->request_timeout_us;
-    rest->backend.progress_us = limits->etcd_progress_us;
-    rest->backend.reads_max = limits->requests_in_flight_max / 2;
+    limit_service(&rest->backend, limits);
 }
 
 /* Anybody may connect here, so it has little to spend. */
@@ -486,8 +491,8 @@ int rest_listen(struct rest *rest, struct dkv_error *err)
     const struct settings *settings = rest->config.settings;
     int status = listen_on(rest->server, &settings->http.listen, err);
 
-    if (status == DKV_OK && rest->etcd.http != NULL)
-        status = listen_on(rest->etcd.http, &settings->etcd.listen, err);
+    if (status == DKV_OK && rest->etcd_server != NULL)
+        status = listen_on(rest->etcd_server, &settings->etcd.listen, err);
     return status == DKV_OK ? listen_for_metrics(rest, err) : status;
 }
 
@@ -496,13 +501,22 @@ bool rest_follows_history(const struct rest *rest)
     return atomic_load(&rest->backend.follows_history);
 }
 
+/* Returns the number of open connections. */
+static uint32_t flush_etcd(struct rest *rest)
+{
+    if (rest->etcd_server == NULL)
+        return 0;
+    rest->config.etcd_module->flush(rest->etcd);
+    http_server_flush(rest->etcd_server);
+    return http_server_stats(rest->etcd_server)->connections;
+}
+
 void rest_flush(struct rest *rest)
 {
-    uint64_t connections = 0;
+    uint64_t connections;
 
     service_follow_history(rest->service);
-    if (rest->etcd.http != NULL)
-        connections = etcd_listener_flush(&rest->etcd);
+    connections = flush_etcd(rest);
     http_server_flush(rest->server);
     if (rest->metrics_server != NULL)
         http_server_flush(rest->metrics_server);
@@ -514,22 +528,25 @@ static void on_server_drained(void *ctx)
     struct rest *rest = ctx;
 
     if (--rest->servers_draining == 0)
-        rest->drained(rest->drained_ctx);
+        atomic_store(&rest->is_drained, true);
 }
 
-void rest_drain(struct rest *rest, void (*done)(void *ctx), void *ctx)
+void rest_drain(struct rest *rest)
 {
-    bool has_etcd = rest->etcd.http != NULL;
+    bool has_etcd = rest->etcd_server != NULL;
 
-    rest->drained = done;
-    rest->drained_ctx = ctx;
     rest->servers_draining = has_etcd ? 2 : 1;
     http_server_drain(rest->server, on_server_drained, rest);
     if (has_etcd)
-        http_server_drain(rest->etcd.http, on_server_drained, rest);
+        http_server_drain(rest->etcd_server, on_server_drained, rest);
     service_drain(rest->service);
     if (has_etcd)
-        etcd_listener_drain(&rest->etcd);
+        rest->config.etcd_module->drain(rest->etcd);
+}
+
+bool rest_is_drained(const struct rest *rest)
+{
+    return atomic_load(&rest->is_drained);
 }
 
 void rest_close(struct rest **rest)
@@ -540,8 +557,7 @@ void rest_close(struct rest **rest)
         return;
     *rest = NULL;
     /* The answers to what the replica has cancelled still leave. */
-    if (r->etcd.http != NULL)
-        (void)etcd_listener_flush(&r->etcd);
+    (void)flush_etcd(r);
     r->backend.hash = NULL;
     offload_close(&r->hasher);
     r->is_closing = true;
@@ -549,8 +565,10 @@ void rest_close(struct rest **rest)
     service_cancel(r->service);
     /* What the storage has under way ends here, and is answered. */
     kv_reader_close(&r->backend.reader);
-    if (r->etcd.http != NULL)
-        etcd_listener_close(&r->etcd);
+    if (r->etcd_server != NULL) {
+        http_server_free(&r->etcd_server);
+        r->config.etcd_module->close(r->etcd);
+    }
     event_free(r->turn);
     event_free(r->sweep);
     http_server_free(&r->server);

@@ -3,12 +3,11 @@
 #ifndef NODE_SERVE_REST_H
 #define NODE_SERVE_REST_H
 
+#include "api/etcd/module.h"
 #include "conf/settings.h"
 #include "dkv/transport.h"
 #include "service/backend.h"
 
-struct etcd_module;
-struct event_base;
 struct rest;
 
 /* What can change while it runs. */
@@ -16,7 +15,8 @@ struct rest_limits {
     uint64_t header_timeout_us, body_timeout_us, idle_timeout_us, write_timeout_us;
     uint64_t request_timeout_us, slow_request_us;
     uint64_t requests_in_flight_max, bytes_in_flight_max, pipelined_max;
-    uint64_t etcd_watches_max, etcd_response_bytes_max, etcd_progress_us, election_timeout_us;
+    struct etcd_limits etcd;
+    uint64_t etcd_progress_us;
     uint32_t key_max, value_max, txn_ops_max;
 };
 
@@ -48,8 +48,9 @@ void rest_set_limits(struct rest *rest, const struct rest_limits *limits);
 void rest_flush(struct rest *rest); /* at the end of the loop's turn */
 /* Any thread: whether the loop must run when the history window moves. */
 bool rest_follows_history(const struct rest *rest);
-/* Stops accepting; done is called when everything under way is answered. */
-void rest_drain(struct rest *rest, void (*done)(void *ctx), void *ctx);
+/* Stops accepting.  Any thread may then ask whether everything under way is answered. */
+void rest_drain(struct rest *rest);
+bool rest_is_drained(const struct rest *rest);
 void rest_close(struct rest **rest); /* nothing may be pending in the backend */
 void *rest_ctx(struct service_backend *backend);
 struct request_origin *rest_origin(struct service_backend *backend);

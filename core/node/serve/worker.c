@@ -15,8 +15,7 @@ struct worker {
     struct request_origin origin; /* of the requests that its clients make */
     struct rest_config config;
     struct thread thread;
-    struct mailbox mail; /* requests that the raft thread gives back, and its orders */
-    atomic_bool is_drained;
+    struct mailbox mail;         /* requests that the raft thread gives back, and its orders */
     struct request history_mail; /* only wakes the loop */
     atomic_bool has_history_mail;
     sem_t halted, may_end;
@@ -76,6 +75,13 @@ static void on_mail(evutil_socket_t fd, short what, void *arg)
     (void)arg; /* the loop looks at the mailbox after every pass */
 }
 
+static void end(struct worker *w)
+{
+    rest_close(&w->rest);
+    event_free(w->mail_event);
+    event_base_free(w->base);
+}
+
 static int begin(void *ctx, struct dkv_error *err)
 {
     struct worker *w = ctx;
@@ -94,24 +100,8 @@ static int begin(void *ctx, struct dkv_error *err)
     status = rest_open(&w->config, &w->rest, err);
     if (status == DKV_OK)
         status = rest_listen(w->rest, err);
-    return status;
-}
-
-static void end(struct worker *w)
-{
-    rest_close(&w->rest);
-    if (w->mail_event != NULL)
-        event_free(w->mail_event);
-    if (w->base != NULL)
-        event_base_free(w->base);
-}
-
-static int begin_or_end(void *ctx, struct dkv_error *err)
-{
-    int status = begin(ctx, err);
-
     if (status != DKV_OK)
-        end(ctx);
+        end(w);
     return status;
 }
 
@@ -167,7 +157,7 @@ int worker_open(const struct rest_config *config, int number, struct worker **wo
     (void)sem_init(&w->halted, 0, 0);
     (void)sem_init(&w->may_end, 0, 0);
     snprintf(name, sizeof(name), "dkv-worker-%d", number % 1000);
-    status = thread_start(&w->thread, name, begin_or_end, run, w, err);
+    status = thread_start(&w->thread, name, begin, run, w, err);
     if (status != DKV_OK) {
         free_worker(w);
         return status;
@@ -202,18 +192,11 @@ void worker_history_moved(struct worker *worker)
     mailbox_post(&worker->mail, &worker->history_mail.link);
 }
 
-static void on_drained(void *ctx)
-{
-    struct worker *w = ctx;
-
-    atomic_store(&w->is_drained, true);
-}
-
 static void begin_to_drain(struct request *request)
 {
     struct order *order = container_of(request, struct order, head);
 
-    rest_drain(order->worker->rest, on_drained, order->worker);
+    rest_drain(order->worker->rest);
     free(order);
 }
 
@@ -224,7 +207,7 @@ void worker_drain(struct worker *worker)
 
 bool worker_is_drained(const struct worker *worker)
 {
-    return atomic_load(&worker->is_drained);
+    return rest_is_drained(worker->rest);
 }
 
 /* The order only wakes the loop, which looks whether it has to stop after each pass. */

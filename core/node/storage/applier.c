@@ -11,16 +11,11 @@
 #include "base/thread.h"
 
 struct applier {
-    struct dkv_store *store;
-    struct env *env;
-    atomic_int *verdict;
-    struct kv_machine_config machine_config;
+    struct applier_config config;
     struct kv_machine *machine;
     struct mailbox finished; /* the raft thread reads */
 
     /* Home thread. */
-    struct event_base *base;
-    bool is_folded; /* home is the raft thread */
     struct thread thread;
     struct mailbox inbox;
     struct list stop_mail; /* only wakes the thread, which looks at the flag before the mail */
@@ -42,17 +37,18 @@ static void run_jobs(struct applier *a);
 static void hand_back(struct applier *a, struct apply_job *job, int status)
 {
     if (status == DKV_ELOST) {
-        atomic_store(a->verdict, status);
+        atomic_store(a->config.verdict, status);
         status = DKV_EUNAVAIL;
     }
     job->status = status;
     apply_job_take_deadlines(job, a->machine);
     job->state = *kv_machine_state(a->machine);
-    job->full = a->store->ops->full == NULL ? NULL : a->store->ops->full(a->store);
-    if (a->store->ops->explain != NULL && job->err.text[0] == '\0')
-        a->store->ops->explain(a->store, &job->err);
+    job->full =
+        a->config.store->ops->full == NULL ? NULL : a->config.store->ops->full(a->config.store);
+    if (a->config.store->ops->explain != NULL && job->err.text[0] == '\0')
+        a->config.store->ops->explain(a->config.store, &job->err);
     if (job->err.status == DKV_ELOST)
-        atomic_store(a->verdict, DKV_ELOST);
+        atomic_store(a->config.verdict, DKV_ELOST);
     mailbox_post(&a->finished, &job->link);
 }
 
@@ -93,8 +89,8 @@ static void run_sync(struct applier *a, struct apply_job *job)
 
     a->sync = job;
     job->index = (struct dkv_index){.op = {.done = sync_done}};
-    if (a->store->ops->sync != NULL)
-        status = a->store->ops->sync(a->store, &job->index);
+    if (a->config.store->ops->sync != NULL)
+        status = a->config.store->ops->sync(a->config.store, &job->index);
     if (status == DKV_PENDING)
         return;
     a->sync = NULL;
@@ -106,15 +102,15 @@ static int run_pin(struct applier *a, struct apply_job *job)
 {
     int status;
 
-    if (!(a->store->caps & DKV_CAP_SNAPSHOT))
+    if (!(a->config.store->caps & DKV_CAP_SNAPSHOT))
         return dkv_error_set(&job->err, DKV_ENOTSUP, "this storage plugin cannot make snapshots");
-    status = a->store->ops->snapshot_open(a->store, &job->view);
+    status = a->config.store->ops->snapshot_open(a->config.store, &job->view);
     if (status != DKV_OK)
         return dkv_error_set(&job->err, status, "pin a view: %s", status_text(status));
     if (job->view->index == kv_machine_state(a->machine)->index)
         return DKV_OK;
     /* A batch took effect, and the storage could not say so: its results are not known yet. */
-    a->store->ops->snapshot_close(job->view);
+    a->config.store->ops->snapshot_close(job->view);
     job->view = NULL;
     return dkv_error_set(&job->err, DKV_EUNAVAIL,
                          "the storage has not confirmed yet what was applied last");
@@ -122,8 +118,8 @@ static int run_pin(struct applier *a, struct apply_job *job)
 
 static int restore_now(struct applier *a, struct apply_job *job)
 {
-    return kv_snapshot_restore(a->env->fs, job->path, a->store, a->machine_config.home.directory,
-                               job->is_cancelled, &job->err);
+    return kv_snapshot_restore(a->config.env->fs, job->path, a->config.store,
+                               a->config.machine.home.directory, job->is_cancelled, &job->err);
 }
 
 static void restore_work(struct env_job *env_job)
@@ -171,9 +167,9 @@ static int run_restore(struct applier *a, struct apply_job *job)
     int status;
 
     kv_machine_close_history(a->machine);
-    if (a->is_folded && !a->is_starting) {
+    if (a->config.is_folded && !a->is_starting) {
         a->restore_job = (struct env_job){.work = restore_work, .done = restore_done};
-        a->env->ops->submit(a->env, ENV_QUEUE_SNAPSHOTS, &a->restore_job);
+        a->config.env->ops->submit(a->config.env, ENV_QUEUE_SNAPSHOTS, &a->restore_job);
         return DKV_PENDING;
     }
     status = restore_now(a, job);
@@ -254,7 +250,7 @@ static void wait_at_home(void *ctx)
 {
     struct applier *a = ctx;
 
-    (void)event_base_loop(a->base, EVLOOP_ONCE);
+    (void)event_base_loop(a->config.home, EVLOOP_ONCE);
 }
 
 static int begin_home(void *ctx, struct dkv_error *err)
@@ -262,10 +258,11 @@ static int begin_home(void *ctx, struct dkv_error *err)
     struct applier *a = ctx;
     int status;
 
-    a->inbox_event = event_new(a->base, mailbox_fd(&a->inbox), EV_READ | EV_PERSIST, on_inbox, a);
+    a->inbox_event =
+        event_new(a->config.home, mailbox_fd(&a->inbox), EV_READ | EV_PERSIST, on_inbox, a);
     dkv_assert(a->inbox_event != NULL);
     (void)event_add(a->inbox_event, NULL);
-    status = kv_machine_open(a->store, a->base, &a->machine_config, &a->machine, err);
+    status = kv_machine_open(a->config.store, a->config.home, &a->config.machine, &a->machine, err);
     if (status != DKV_OK)
         event_free(a->inbox_event);
     return status;
@@ -283,7 +280,7 @@ static void run_home(void *ctx)
             break;
         run_jobs(a);
         can_block = mailbox_sleep(&a->inbox);
-        (void)event_base_loop(a->base, EVLOOP_ONCE | (can_block ? 0 : EVLOOP_NONBLOCK));
+        (void)event_base_loop(a->config.home, EVLOOP_ONCE | (can_block ? 0 : EVLOOP_NONBLOCK));
     }
     seal(a);
     event_free(a->inbox_event);
@@ -312,14 +309,14 @@ static int start_home(struct applier *a, struct dkv_error *err)
 {
     int status;
 
-    if (!a->is_folded)
+    if (!a->config.is_folded)
         return thread_start(&a->thread, "dkv-apply", begin_home, run_home, a, err);
-    a->machine_config.yield = resume_later;
-    a->machine_config.yield_ctx = a;
-    status = kv_machine_open(a->store, a->base, &a->machine_config, &a->machine, err);
+    a->config.machine.yield = resume_later;
+    a->config.machine.yield_ctx = a;
+    status = kv_machine_open(a->config.store, a->config.home, &a->config.machine, &a->machine, err);
     if (status != DKV_OK)
         return status;
-    a->resume_event = evtimer_new(a->base, on_resume, a);
+    a->resume_event = evtimer_new(a->config.home, on_resume, a);
     dkv_assert(a->resume_event != NULL);
     return DKV_OK;
 }
@@ -330,14 +327,9 @@ int applier_open(const struct applier_config *config, struct applier **applier_o
     struct applier *a = xcalloc(1, sizeof(*a));
     int status;
 
-    a->store = config->store;
-    a->env = config->env;
-    a->verdict = config->verdict;
-    a->base = config->home;
-    a->is_folded = config->is_folded;
-    a->machine_config = config->machine;
-    a->machine_config.wait = wait_at_home;
-    a->machine_config.wait_ctx = a;
+    a->config = *config;
+    a->config.machine.wait = wait_at_home;
+    a->config.machine.wait_ctx = a;
     list_init(&a->jobs);
     status = mailbox_open(&a->finished, err);
     if (status != DKV_OK)
@@ -363,7 +355,7 @@ fail_self:
 
 void applier_stop(struct applier *a)
 {
-    if (a->is_folded) {
+    if (a->config.is_folded) {
         seal(a);
         return;
     }
@@ -390,7 +382,7 @@ void applier_close(struct applier **applier)
 void applier_post(struct applier *applier, struct apply_job *job)
 {
     list_init(&job->link);
-    if (applier->is_folded)
+    if (applier->config.is_folded)
         list_push(&applier->jobs, &job->link);
     else
         mailbox_post(&applier->inbox, &job->link);
@@ -401,7 +393,7 @@ bool applier_turn(struct applier *applier)
     struct list finished;
     struct list *node;
 
-    if (applier->is_folded)
+    if (applier->config.is_folded)
         run_jobs(applier);
     list_init(&finished);
     if (!mailbox_drain(&applier->finished, &finished))
@@ -432,7 +424,8 @@ void applier_run(struct applier *applier, struct apply_job *job)
     applier->is_starting = true;
     applier_post(applier, job);
     while (!applier_turn(applier)) {
-        if (applier->is_folded) { /* an answer of the storage comes through this thread's loop */
+        if (applier->config
+                .is_folded) { /* an answer of the storage comes through this thread's loop */
             wait_at_home(applier);
             continue;
         }

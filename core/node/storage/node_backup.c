@@ -1,6 +1,8 @@
-/* The daemon's side of replica/backup/host.h. It uses only what stays fixed while the node runs. */
+/* The daemon's side of replica/backup/host.h. It uses only what stays fixed while the node runs, and
+ * had_backup_dir. */
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
@@ -9,10 +11,13 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/mem.h"
+#include "datadir/mount.h"
 #include "node/node_private.h"
 #include "node/storage/restore_room.h"
 #include "history/files.h"
 #include "os/disk_space.h"
+#include "replica/backup/folder.h"
 
 enum { MIB = 1 << 20, LOG_RESERVE_BYTES = 256 * MIB, RESERVE_SHARE = 4 };
 
@@ -22,11 +27,43 @@ static uint64_t wall_clock_us(void *ctx)
     return (uint64_t)clock_wall_us();
 }
 
+char *node__backup_dir(const struct settings *settings)
+{
+    struct buf path = {0};
+
+    if (settings->backup.dir[0] != '\0')
+        return xstrdup(settings->backup.dir);
+    buf_addf(&path, "%s/" BACKUP_DEFAULT_DIR, settings->node.data_dir);
+    buf_add_u8(&path, 0);
+    return (char *)path.data;
+}
+
+static bool is_below_mount(const char *path)
+{
+    char copy[PATH_MAX];
+
+    (void)snprintf(copy, sizeof(copy), "%s", path);
+    return mount_is_at(dirname(copy));
+}
+
+/* It is opened by its path for each use, because a volume may be mounted there, or unmounted, at any
+ * time.  One thread at a time calls this, and it never creates a parent. */
 static int open_dir(void *ctx, struct fs **fs_out, uint64_t *id_out, struct dkv_error *err)
 {
     struct node *n = ctx;
+    const char *path = n->backup_dir;
+    /* If it has vanished with its volume, a new one would hide that and fill the disk below. */
+    bool may_create = !n->had_backup_dir || is_below_mount(path);
+    struct stat facts;
 
-    return backup_dir_open(&n->backup_dir, fs_out, id_out, err);
+    if ((may_create && mkdir(path, 0700) != 0 && errno != EEXIST) ||
+        access(path, W_OK | X_OK) != 0 || stat(path, &facts) != 0)
+        return dkv_error_set(err, DKV_EIO,
+                             "backup.dir %s: %s; mount or create it, and let dkvd write to it",
+                             path, strerror(errno));
+    n->had_backup_dir = true;
+    *id_out = (uint64_t)facts.st_dev << 32 ^ (uint64_t)facts.st_ino;
+    return fs_posix_open(path, fs_out, err);
 }
 
 /* The folder that the storage's options name, behind any decorator. */
@@ -91,7 +128,7 @@ static int check_growth(void *ctx, enum backup_place place, uint64_t bytes, uint
                         struct dkv_error *err)
 {
     const struct node *n = ctx;
-    const char *dir = place == BACKUP_IN_DATA_DIR ? n->settings->node.data_dir : n->backup_dir.path;
+    const char *dir = place == BACKUP_IN_DATA_DIR ? n->settings->node.data_dir : n->backup_dir;
     struct disk_space disk;
     uint64_t reserve;
 

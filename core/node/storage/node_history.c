@@ -57,8 +57,7 @@ static void open_files(struct node *n, const struct settings_history *limits)
 
 void node__open_history(struct node *n, struct kv_history_hooks *hooks_out)
 {
-    const struct settings *s =
-        n->life->latest != NULL ? conf_settings(n->life->latest) : n->settings;
+    const struct settings *s = conf_settings(n->life->conf);
     const struct history_config config = {.max_bytes = s->history.max_size,
                                           .lock = lock,
                                           .unlock = unlock,

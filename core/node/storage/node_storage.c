@@ -6,12 +6,12 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/exit_codes.h"
+#include "base/hex.h"
 #include "base/log.h"
 #include "kv/command.h"
 #include "node/storage/absent_store.h"
 #include "node/storage/cold_reads.h"
 #include "node/node_private.h"
-#include "node/token_sync.h"
 
 /* A storage that takes longer to open is waited for while the node takes part in the cluster. */
 enum { OPEN_WAIT_US = 2 * 1000 * 1000 };
@@ -27,8 +27,8 @@ static int open_opener(struct node *n, struct dkv_error *err)
                                    .is_patient = !n->life->is_first,
                                    .begins_late = n->life->was_gone};
 
-    for (size_t i = 0; i < sizeof(n->identity.dir.cluster_id); i++)
-        (void)snprintf(n->cluster_text + 2 * i, 3, "%02x", n->identity.dir.cluster_id[i]);
+    (void)hex_format(n->identity.dir.cluster_id, sizeof(n->identity.dir.cluster_id),
+                     n->cluster_text);
     n->life->storage_base = node__new_base();
     config.storage =
         (struct storage_config){.home = n->life->storage_base,
@@ -100,17 +100,16 @@ bool node__storage_is_gone(struct node *n, int status, const struct dkv_error *e
 
 int node__open_storage(struct node *n, struct dkv_error *err)
 {
-    struct env *env = daemon_env_base(n->env);
     bool is_folded = n->base == n->life->storage_base || n->is_storage_away;
     struct applier_config config = {.store = n->store,
-                                    .env = env,
+                                    .env = n->env,
                                     .verdict = &n->verdict,
                                     .is_folded = is_folded,
                                     .home = is_folded ? n->base : n->life->storage_base};
     int status;
 
     for (int i = 0; i < 2; i++)
-        config.machine.hash_key[i] = env->ops->random(env);
+        config.machine.hash_key[i] = n->env->ops->random(n->env);
     memcpy(config.machine.home.cluster_id, n->identity.dir.cluster_id,
            sizeof(config.machine.home.cluster_id));
     config.machine.home.directory = n->identity.dir.incarnation;

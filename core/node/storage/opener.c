@@ -18,14 +18,13 @@
 #include "base/thread.h"
 #include "plugin/host.h"
 
-enum { RETRY_MS = 1000, TELL_US = 60 * 1000 * 1000, CLOSE_MS = 3000 };
+enum { RETRY_S = 1, TELL_US = 60 * 1000 * 1000, CLOSE_S = 3 };
 /* A server that has just come back may get its users and settings a moment later. */
 enum { MISCONFIGURED_US = 15 * 1000 * 1000 };
 
 struct opener {
-    char *name;
+    struct opener_config config; /* Its `storage` is the thread's while that runs. */
     struct storage *storage;
-    struct storage_config config; /* the thread's while that runs */
     struct thread thread;
     bool is_joined;
     int fd;
@@ -36,8 +35,32 @@ struct opener {
     pthread_cond_t changed;
     struct dkv_error err; /* of the last attempt */
     int status;           /* DKV_PENDING while it is tried */
-    bool is_patient, begins_late, is_stopping, is_over;
+    bool is_patient, is_stopping, is_over;
 };
+
+static void raise_flag(struct opener *o, bool *flag)
+{
+    pthread_mutex_lock(&o->lock);
+    *flag = true;
+    pthread_cond_broadcast(&o->changed);
+    pthread_mutex_unlock(&o->lock);
+}
+
+/* False: the time has passed first. */
+static bool await_flag(struct opener *o, const bool *flag, int seconds)
+{
+    struct timespec until;
+    bool is_raised;
+
+    (void)clock_gettime(CLOCK_MONOTONIC, &until);
+    until.tv_sec += seconds;
+    pthread_mutex_lock(&o->lock);
+    while (!*flag && pthread_cond_timedwait(&o->changed, &o->lock, &until) == 0)
+        ;
+    is_raised = *flag;
+    pthread_mutex_unlock(&o->lock);
+    return is_raised;
+}
 
 /* --- its thread --- */
 
@@ -51,7 +74,7 @@ static void tell(struct opener *o, const struct dkv_error *err)
     log_warn("storage", "storage.waiting",
              "the storage cannot be opened yet; it is tried again, and the node takes part in the "
              "cluster without it",
-             LOG_STR("storage", o->name), LOG_STR("err", err->text), LOG_END);
+             LOG_STR("storage", o->config.name), LOG_STR("err", err->text), LOG_END);
 }
 
 static bool stays_misconfigured(struct opener *o, int status)
@@ -84,32 +107,16 @@ static bool note(struct opener *o, int status, const struct dkv_error *err)
 /* One that is damaged is set aside, once. */
 static int try_once(struct opener *o, struct dkv_error *err)
 {
-    int status = storage_open(o->storage, &o->config, err);
+    int status = storage_open(o->storage, &o->config.storage, err);
 
-    if (status != DKV_ECORRUPT || o->config.is_anew)
+    if (status != DKV_ECORRUPT || o->config.storage.is_anew)
         return status;
     log_error("storage", "storage.damaged",
               "the storage is damaged; it is set aside, and the content is rebuilt",
               LOG_STR("err", err->text), LOG_END);
-    o->config.is_anew = true;
+    o->config.storage.is_anew = true;
     *err = (struct dkv_error){0};
-    return storage_open(o->storage, &o->config, err);
-}
-
-/* False: the opener is closed. */
-static bool pause_a_while(struct opener *o)
-{
-    struct timespec until;
-    bool goes_on;
-
-    (void)clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_sec += RETRY_MS / 1000;
-    pthread_mutex_lock(&o->lock);
-    while (!o->is_stopping && pthread_cond_timedwait(&o->changed, &o->lock, &until) == 0)
-        ;
-    goes_on = !o->is_stopping;
-    pthread_mutex_unlock(&o->lock);
-    return goes_on;
+    return storage_open(o->storage, &o->config.storage, err);
 }
 
 static void run(void *ctx)
@@ -117,18 +124,15 @@ static void run(void *ctx)
     struct opener *o = ctx;
     struct dkv_error err = {0};
 
-    if (o->begins_late)
-        (void)pause_a_while(o);
+    if (o->config.begins_late)
+        (void)await_flag(o, &o->is_stopping, RETRY_S);
     while (note(o, try_once(o, &err), &err)) {
         tell(o, &err);
-        if (!pause_a_while(o))
+        if (await_flag(o, &o->is_stopping, RETRY_S))
             break;
         err = (struct dkv_error){0};
     }
-    pthread_mutex_lock(&o->lock);
-    o->is_over = true;
-    pthread_cond_broadcast(&o->changed);
-    pthread_mutex_unlock(&o->lock);
+    raise_flag(o, &o->is_over);
 }
 
 /* --- for the main thread --- */
@@ -140,7 +144,6 @@ static void release(struct opener *o)
     (void)close(o->fd);
     pthread_mutex_destroy(&o->lock);
     pthread_cond_destroy(&o->changed);
-    free(o->name);
     free(o);
 }
 
@@ -151,10 +154,8 @@ int opener_open(const struct opener_config *config, struct opener **opener_out,
     pthread_condattr_t monotonic;
     int status;
 
-    o->name = xstrdup(config->name);
-    o->config = config->storage;
+    o->config = *config;
     o->is_patient = config->is_patient;
-    o->begins_late = config->begins_late;
     o->status = DKV_PENDING;
     o->fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     dkv_assert(o->fd >= 0); /* descriptors were reserved */
@@ -245,25 +246,7 @@ struct dkv_store *opener_store(const struct opener *opener)
 
 bool opener_began_anew(const struct opener *opener)
 {
-    return opener->config.is_anew;
-}
-
-/* The plugin looks at host->is_stopping, or has time-outs of its own. */
-static bool wait_for_its_end(struct opener *o)
-{
-    struct timespec until;
-    bool is_over;
-
-    (void)clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_sec += CLOSE_MS / 1000;
-    pthread_mutex_lock(&o->lock);
-    o->is_stopping = true;
-    pthread_cond_broadcast(&o->changed);
-    while (!o->is_over && pthread_cond_timedwait(&o->changed, &o->lock, &until) == 0)
-        ;
-    is_over = o->is_over;
-    pthread_mutex_unlock(&o->lock);
-    return is_over;
+    return opener->config.storage.is_anew;
 }
 
 bool opener_close(struct opener **opener)
@@ -273,7 +256,9 @@ bool opener_close(struct opener **opener)
     if (o == NULL)
         return true;
     *opener = NULL;
-    if (!wait_for_its_end(o))
+    /* The plugin looks at host->is_stopping, or has time-outs of its own. */
+    raise_flag(o, &o->is_stopping);
+    if (!await_flag(o, &o->is_over, CLOSE_S))
         return false;
     join(o);
     release(o);

@@ -11,7 +11,7 @@ struct opener;
 
 struct opener_config {
     struct conf *conf; /* outlives the opener */
-    const char *name;  /* of the instance */
+    const char *name;  /* of the instance; likewise */
     struct storage_config storage;
     /* The node has run with this storage before: it can come back, and the node takes part in the
      * cluster meanwhile.  Only an error of the configuration is final, once it has lasted. */

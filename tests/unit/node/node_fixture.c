@@ -14,15 +14,9 @@
 
 enum { INCARNATION = 5, TURNS_MAX = 1000 };
 
-/* The fixture stands for the threads of the daemon and for its directory. */
-struct env *__wrap_daemon_env_base(struct daemon_env *env);
+/* The fixture stands for the daemon's directory. */
 struct fs *__wrap_datadir_fs(struct datadir *dir);
 const char *__wrap_datadir_path(const struct datadir *dir);
-
-struct env *__wrap_daemon_env_base(struct daemon_env *env)
-{
-    return &((struct node_fixture *)env)->e.env;
-}
 
 struct fs *__wrap_datadir_fs(struct datadir *dir)
 {
@@ -118,9 +112,9 @@ static int start(struct node_fixture *f, struct dkv_error *err)
     f->e.now_us = now_us;
     f->life = (struct life){0};
     n->life = &f->life;
-    n->conf = conf_of(f);
+    n->conf = f->life.conf = conf_of(f);
     n->settings = conf_settings(n->conf);
-    n->env = (struct daemon_env *)f;
+    n->env = &f->e.env;
     n->datadir = (struct datadir *)f;
     n->life->plugins.peer_transport = &f->transport;
     n->base = node__new_base();

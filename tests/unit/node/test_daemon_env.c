@@ -5,6 +5,7 @@
 
 #include <cmocka.h>
 
+#include "base/job_thread.h"
 #include "node/daemon_env.h"
 
 struct counted {
@@ -27,20 +28,18 @@ static void test_each_job_is_done_or_dropped_once(void **state)
 {
     enum { JOBS = 2000 };
     static struct counted jobs[JOBS];
-    struct daemon_env *daemon;
     struct dkv_error err;
     struct env *env;
 
     (void)state;
-    assert_int_equal(daemon_env_open(NULL, &daemon, &err), DKV_OK);
-    env = daemon_env_base(daemon);
+    assert_int_equal(daemon_env_open(NULL, &env, &err), DKV_OK);
     for (int i = 0; i < JOBS; i++) {
         jobs[i].job = (struct env_job){.work = work, .done = end, .drop = end};
         env->ops->submit(env, (enum env_queue)(i % ENV_QUEUE_COUNT), &jobs[i].job);
         if (i == JOBS / 2)
-            (void)daemon_env_turn(daemon);
+            (void)job_thread_complete(daemon_env_mailbox(env));
     }
-    daemon_env_close(&daemon);
+    daemon_env_close(&env);
     for (int i = 0; i < JOBS; i++)
         assert_int_equal(jobs[i].ends, 1);
 }
