@@ -11,20 +11,17 @@
 #include "conf/cmdline.h"
 #include "datadir/datadir.h"
 #include "setup/setup.h"
-#include "tools/archive_check.h"
 #include "tools/archive_read.h"
-#include "tools/check_config.h"
 #include "tools/check_recovery.h"
 #include "os/core_dumps.h"
 #include "os/first_token.h"
 #include "os/jwt_file.h"
-#include "tools/health_probe.h"
+#include "tools/commands.h"
 #include "node/node.h"
 #include "node/peers/plain_peers.h"
 #include "node/plugins.h"
 #include "node/start_wait.h"
 #include "os/notify.h"
-#include "tools/recover_alone.h"
 
 extern char **environ;
 

@@ -1,4 +1,4 @@
-#include "tools/archive_check.h"
+#include "tools/commands.h"
 
 #include <inttypes.h>
 #include <string.h>

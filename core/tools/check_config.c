@@ -1,4 +1,4 @@
-#include "tools/check_config.h"
+#include "tools/commands.h"
 
 #include <errno.h>
 #include <libgen.h>

@@ -119,36 +119,29 @@ static int check_files(struct fs *fs, const char *data_dir, const struct datadir
     return code;
 }
 
-static int check_node(struct fs *fs, const char *data_dir, const struct datadir_identity *found,
-                      FILE *to)
-{
-    struct buf report = {0};
-    int code = check_files(fs, data_dir, found, &report);
-
-    fprintf(to,
-            "node        %s of cluster %s\n"
-            "looked at   the vote file, the log and the snapshots; not the storage\n",
-            found->node_name, found->cluster_name);
-    fwrite(report.data, 1, report.len, to);
-    buf_fini(&report);
-    return code;
-}
-
 int check_recovery(const char *data_dir, FILE *to)
 {
-    struct datadir_identity *found = &(struct datadir_identity){.incarnation = 0};
+    struct datadir_identity dir = {.incarnation = 0};
     struct dkv_error err = {0};
-    struct fs *fs;
+    struct buf report = {0};
+    struct fs *fs = NULL;
     int code, status = fs_posix_open(data_dir, &fs, &err);
 
-    if (status != DKV_OK) {
+    if (status == DKV_OK)
+        status = datadir_inspect(data_dir, fs, &dir, &err);
+    if (status == DKV_OK) {
+        code = check_files(fs, data_dir, &dir, &report);
+        fprintf(to,
+                "node        %s of cluster %s\n"
+                "looked at   the vote file, the log and the snapshots; not the storage\n",
+                dir.node_name, dir.cluster_name);
+        fwrite(report.data, 1, report.len, to);
+    } else {
+        code = exit_code_of(status);
         fprintf(to, "%s\nverdict     a start would fail\n", err.text);
-        return exit_code_of(status);
     }
-    status = datadir_inspect(data_dir, fs, found, &err);
-    if (status != DKV_OK)
-        fprintf(to, "%s\nverdict     a start would fail\n", err.text);
-    code = status == DKV_OK ? check_node(fs, data_dir, found, to) : exit_code_of(status);
-    fs->ops->free(fs);
+    buf_fini(&report);
+    if (fs != NULL)
+        fs->ops->free(fs);
     return code;
 }

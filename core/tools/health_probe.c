@@ -1,4 +1,4 @@
-#include "tools/health_probe.h"
+#include "tools/commands.h"
 
 #include <errno.h>
 #include <netdb.h>

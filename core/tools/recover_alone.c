@@ -1,4 +1,4 @@
-#include "tools/recover_alone.h"
+#include "tools/commands.h"
 
 #include <stdlib.h>
 #include <string.h>
