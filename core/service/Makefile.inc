@@ -1,6 +1,4 @@
 libdkvcore_a_SOURCES += \
-    core/service/archive.c \
-    core/service/archive.h \
     core/service/auth/login.c \
     core/service/auth/passwords.c \
     core/service/auth/passwords.h \

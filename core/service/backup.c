@@ -24,7 +24,6 @@ static bool is_stopping(const struct service *service)
 
 static void ask(struct service_op *op, struct service_backup *backup, enum backup_step step)
 {
-    struct service_backend *backend = op->service->backend;
     enum needs needs =
         step == BACKUP_READ || step == BACKUP_LIST ? NEEDS_BACKUP : NEEDS_ADMIN_OF_ALL;
     int status = step == BACKUP_ABORT ? DKV_OK : service_admit(op, needs);
@@ -45,7 +44,7 @@ static void ask(struct service_op *op, struct service_backup *backup, enum backu
     backup->request.step = step;
     backup->request.head = (struct request){
         .kind = REQUEST_BACKUP, .tokens_revision = op->tokens_revision, .done = on_answered};
-    backend->ops->ask(backend, &backup->request.head);
+    service__ask(op->service, &backup->request.head);
 }
 
 static void read_first(struct service_op *op)
@@ -92,4 +91,24 @@ void service_backup_abort(struct service_op *op, struct service_backup *backup,
     dkv_assert(backup->is_open);
     service__begin(op, done);
     ask(op, backup, BACKUP_ABORT);
+}
+
+/* --- the archive --- */
+
+static void on_flushed(struct request *request)
+{
+    service__finish(container_of(request, struct service_flush, request.head)->op, request->status);
+}
+
+void service_flush_archive(struct service_op *op, struct service_flush *flush, bool takes_over,
+                           service_done_fn *done)
+{
+    dkv_assert(op->is_free || (op->rights & ACCESS_ADMIN) != 0);
+    service__begin(op, done);
+    if (takes_over)
+        service_audit(op, "archive.takeover", "");
+    flush->op = op;
+    flush->request.takes_over = takes_over;
+    flush->request.head = (struct request){.kind = REQUEST_FLUSH, .done = on_flushed};
+    service__ask(op->service, &flush->request.head);
 }

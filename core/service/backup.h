@@ -37,4 +37,16 @@ void service_restore_write(struct service_op *op, struct service_backup *backup,
 void service_backup_abort(struct service_op *op, struct service_backup *backup,
                           service_done_fn *done);
 
+/* --- waiting for the archive --- */
+
+/* The front end owns it, zeroes it, and may free it in done(). */
+struct service_flush {
+    struct request_flush request;
+    struct service_op *op;
+};
+
+/* Ends as struct request_flush says.  The op was admitted with NEEDS_ADMIN_OF_ALL. */
+void service_flush_archive(struct service_op *op, struct service_flush *flush, bool takes_over,
+                           service_done_fn *done);
+
 #endif

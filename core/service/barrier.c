@@ -20,12 +20,10 @@ static struct service_op *op_of(struct request *request)
 static void ask_barrier(struct service_op *op, void (*done)(struct request *request),
                         uint64_t wait_max_us)
 {
-    struct service_backend *backend = op->service->backend;
-
     op->barrier.head = (struct request){.kind = REQUEST_BARRIER, .done = done};
     op->barrier.wait_max_us = wait_max_us;
     op->barrier.ignores_fence = false;
-    backend->ops->ask(backend, &op->barrier.head);
+    service__ask(op->service, &op->barrier.head);
 }
 
 /* --- reads --- */

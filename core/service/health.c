@@ -87,31 +87,25 @@ void service_health_ready(const struct service *service, struct service_health *
     check_readiness(health_out, &view);
 }
 
-static const char *why_no_read(const struct service *service, int status)
+static const char *why_no_read(const struct node_view *view, int status)
 {
-    struct node_view view;
-
-    service_node_view(service, &view);
     if (status == REQUEST_EFENCED)
         return "the cluster is fenced, because an older one has its name: see GET /cluster";
     /* Without content nobody was asked; with DKV_EUNCERTAIN a leader has answered. */
-    return view.content == VIEW_CONTENT_LOST || status == DKV_EUNCERTAIN ||
+    return view->content == VIEW_CONTENT_LOST || status == DKV_EUNCERTAIN ||
                    status == REQUEST_ERESTORING
                ? "waits for the storage of this node"
                : "no leader with a majority answered in time";
 }
 
 /* This node may be the one that the others do not let in. */
-static const char *why_alone(const struct service *service, struct service_health *h)
+static const char *why_alone(const struct node_view *view, struct service_health *h)
 {
-    struct node_view view;
-
-    service_node_view(service, &view);
     (void)snprintf(h->alone, sizeof(h->alone),
                    "this node knows of no leader; a majority of the nodes must run and reach each "
                    "other%s%s%s",
-                   view.lost_peers[0] == '\0' ? "" : "; no connection to ", view.lost_peers,
-                   view.lost_peers[0] == '\0' ? "" : " (net.note in the log)");
+                   view->lost_peers[0] == '\0' ? "" : "; no connection to ", view->lost_peers,
+                   view->lost_peers[0] == '\0' ? "" : " (net.note in the log)");
     return h->alone;
 }
 
@@ -119,10 +113,12 @@ void service_health_add_probe(const struct service *service, struct service_heal
                               int status)
 {
     const char *why = NULL;
+    struct node_view view;
 
-    if (status != DKV_OK)
-        why = status == SERVICE_ELEADERLESS ? why_alone(service, health)
-                                            : why_no_read(service, status);
+    if (status != DKV_OK) {
+        service_node_view(service, &view);
+        why = status == SERVICE_ELEADERLESS ? why_alone(&view, health) : why_no_read(&view, status);
+    }
     add_check(health, "linearizable_read", status == DKV_OK, why);
 }
 

@@ -109,8 +109,6 @@ static void on_written(struct request *request)
 
 void service__propose(struct service_op *op, struct blob *command)
 {
-    struct service_backend *backend = op->service->backend;
-
     dkv_assert(op->is_write);
     op->write = (struct request_write){
         .head = {.kind = REQUEST_WRITE, .tokens_revision = op->tokens_revision, .done = on_written},
@@ -118,7 +116,7 @@ void service__propose(struct service_op *op, struct blob *command)
     if (command == NULL)
         service__finish(op, DKV_ENOMEM);
     else
-        backend->ops->ask(backend, &op->write.head);
+        service__ask(op->service, &op->write.head);
 }
 
 static void propose(struct service_op *op, const struct kv_command *command)

@@ -10,7 +10,6 @@
 static void on_changed(struct request *request)
 {
     struct service_op *op = container_of(request, struct service_change, request.head)->op;
-    struct service_backend *backend = op->service->backend;
     int status;
 
     if (request->status != REQUEST_EOUTDATED) {
@@ -21,7 +20,7 @@ static void on_changed(struct request *request)
     status = service_admit(op, NEEDS_ADMIN_OF_ALL);
     if (status == DKV_OK && op->tokens_revision > request->tokens_revision) {
         request->tokens_revision = op->tokens_revision;
-        backend->ops->ask(backend, request);
+        service__ask(op->service, request);
         return;
     }
     service__finish(op, status == DKV_OK ? REQUEST_EOUTDATED : status);
@@ -37,7 +36,6 @@ void service_change_members(struct service_op *op, struct service_change *change
                                           [MEMBER_REPLACE] = "member.replace",
                                           [MEMBER_LEAD] = "member.lead",
                                           [MEMBER_LIFT_FENCE] = "cluster.lift_fence"};
-    struct service_backend *backend = op->service->backend;
     struct request_members *request = &change->request;
 
     dkv_assert(op->is_write);
@@ -50,7 +48,7 @@ void service_change_members(struct service_op *op, struct service_change *change
     change->op = op;
     request->head = (struct request){
         .kind = REQUEST_MEMBERS, .tokens_revision = op->tokens_revision, .done = on_changed};
-    backend->ops->ask(backend, &request->head);
+    service__ask(op->service, &request->head);
 }
 
 static void on_described(struct request *request)
@@ -62,12 +60,10 @@ static void on_described(struct request *request)
 void service_describe_cluster(struct service_op *op, struct service_cluster *cluster,
                               service_done_fn *done)
 {
-    struct service_backend *backend = op->service->backend;
-
     service__begin(op, done);
     cluster->op = op;
     cluster->request.head = (struct request){.kind = REQUEST_CLUSTER, .done = on_described};
-    backend->ops->ask(backend, &cluster->request.head);
+    service__ask(op->service, &cluster->request.head);
 }
 
 bool service_set_member_name(char to[MEMBER_NAME_MAX], struct dkv_slice name)

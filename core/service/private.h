@@ -65,6 +65,11 @@ static inline void service__random(const struct service *service, void *bytes_ou
     service->backend->random(service->backend, bytes_out, len);
 }
 
+static inline void service__ask(const struct service *service, struct request *request)
+{
+    service->backend->ops->ask(service->backend, request);
+}
+
 static inline void service__begin(struct service_op *op, service_done_fn *done)
 {
     dkv_assert(done != NULL);
@@ -72,14 +77,20 @@ static inline void service__begin(struct service_op *op, service_done_fn *done)
     op->done = done;
 }
 
+/* Clears *slot first, so that done() may begin the next operation with the same struct. */
+static inline void service__call_done(service_done_fn **slot, struct service_op *op, int status)
+{
+    service_done_fn *done = *slot;
+
+    dkv_assert(done != NULL);
+    *slot = NULL;
+    done(op, status);
+}
+
 /* The op may be gone when this returns, unless the storage holds it. */
 static inline void service__finish(struct service_op *op, int status)
 {
-    service_done_fn *done = op->done;
-
-    dkv_assert(done != NULL);
-    op->done = NULL;
-    done(op, status);
+    service__call_done(&op->done, op, status);
 }
 
 /* The storage may be ahead of what was known of it when the read began. */

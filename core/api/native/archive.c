@@ -7,7 +7,7 @@
 #include "api/native/snapshot.h"
 #include "api/rest/routes.h"
 #include "base/mem.h"
-#include "service/archive.h"
+#include "service/backup.h"
 
 /* An upload may take so long after its interval before the archive counts as behind. */
 enum { UPLOAD_GRACE_US = 60 * 1000 * 1000 };

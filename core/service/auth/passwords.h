@@ -12,8 +12,8 @@ void passwords__derive(struct service_op *op, struct service_password *job, serv
 void passwords__record(struct service *service, const struct service_password *job, bool is_right);
 /* Sends the delayed refusals, and ends a pause. */
 void passwords__sweep(struct service *service);
-/* The backend must not complete its hash any more. */
 void passwords__make_salt(const struct service *service, char salt_out[ACCESS_SALT_LEN + 1]);
+/* The backend must not complete its hash any more. */
 void passwords__cancel(struct service *service);
 void passwords__free(struct service *service);
 

@@ -246,35 +246,30 @@ int service_refresh_caller(struct service_op *op)
     return op->caller != NULL ? DKV_OK : refuse_caller(op);
 }
 
-static int grant(struct service_op *op, enum access_right right, struct dkv_slice keys)
+static int authorize(struct service_op *op, enum access_right right, const struct kv_range *keys)
 {
+    if (op->is_free)
+        return DKV_OK;
+    if (!has_caller(op))
+        return refuse_caller(op);
+    if (!allows(op->caller, right, keys))
+        return refuse_right(op, keys->kind == KV_RANGE_KEY ? DENIED_KEY : DENIED_PREFIX, right,
+                            keys->key);
     op->rights |= right;
     if (right == ACCESS_READ || right == ACCESS_LIST)
-        op->seen_keys = keys;
+        op->seen_keys = keys->key;
     return DKV_OK;
 }
 
 int service_authorize(struct service_op *op, enum access_right right, struct dkv_slice key)
 {
-    if (op->is_free)
-        return DKV_OK;
-    if (!has_caller(op))
-        return refuse_caller(op);
-    if (!allows(op->caller, right, &(struct kv_range){.kind = KV_RANGE_KEY, .key = key}))
-        return refuse_right(op, DENIED_KEY, right, key);
-    return grant(op, right, key);
+    return authorize(op, right, &(struct kv_range){.kind = KV_RANGE_KEY, .key = key});
 }
 
 int service_authorize_prefix(struct service_op *op, enum access_right right,
                              struct dkv_slice prefix)
 {
-    if (op->is_free)
-        return DKV_OK;
-    if (!has_caller(op))
-        return refuse_caller(op);
-    if (!allows(op->caller, right, &(struct kv_range){.kind = KV_RANGE_PREFIX, .key = prefix}))
-        return refuse_right(op, DENIED_PREFIX, right, prefix);
-    return grant(op, right, prefix);
+    return authorize(op, right, &(struct kv_range){.kind = KV_RANGE_PREFIX, .key = prefix});
 }
 
 int service__reauthorize(struct service_op *op)

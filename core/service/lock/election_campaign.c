@@ -34,11 +34,8 @@ static bool lacks_leader(int status)
 
 static void finish(struct service_campaign *c, int status)
 {
-    service_done_fn *done = c->done;
-
-    dkv_assert(done != NULL && !service_watch_is_active(&c->watch));
-    c->done = NULL;
-    done(c->watch.op, status);
+    dkv_assert(!service_watch_is_active(&c->watch));
+    service__call_done(&c->done, c->watch.op, status);
 }
 
 /* --- leaving the queue --- */

@@ -18,13 +18,9 @@ static int authorize(struct service_observer *o)
 
 static void finish(struct service_observer *o, int status)
 {
-    service_done_fn *done = o->done;
-
-    dkv_assert(done != NULL);
-    o->done = NULL;
     service_watch_cancel(&o->watch);
     service_unpin(o->watch.op);
-    done(o->watch.op, status);
+    service__call_done(&o->done, o->watch.op, status);
 }
 
 static void on_readable(struct service_op *op, int status);

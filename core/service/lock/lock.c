@@ -87,13 +87,9 @@ static bool will_ask_again(const struct service_lock *lock, int status)
 
 static void finish(struct service_lock *lock, int status)
 {
-    service_done_fn *done = lock->done;
-
-    dkv_assert(done != NULL);
-    lock->done = NULL;
     service_watch_cancel(&lock->watch);
     lock_queue_leave(&lock->waiter, will_ask_again(lock, status));
-    done(lock->watch.op, status);
+    service__call_done(&lock->done, lock->watch.op, status);
 }
 
 /* --- waiting --- */

@@ -23,11 +23,6 @@ static struct changelog_state *state_of(const struct service_op *op)
     return container_of(op->compound, struct changelog_state, read);
 }
 
-static void finish_job(struct history_job *job, int status)
-{
-    service__finish(job->op, status);
-}
-
 /* --- times --- */
 
 static int find_stamp_at(struct history_job *job)
@@ -44,7 +39,7 @@ void service_stamp_at(struct service_op *op, uint64_t time_ms, struct history_st
     op->is_list = false;
     job = history_job_new(op, stamp_out);
     job->time_ms = time_ms;
-    history_job_submit(job, find_stamp_at, finish_job);
+    history_job_submit(job, find_stamp_at, history_job_finish);
 }
 
 static int find_stamps(struct history_job *job)

@@ -172,6 +172,11 @@ void history_job_submit(struct history_job *job, history_work_fn *work, history_
     end_job(job, status);
 }
 
+void history_job_finish(struct history_job *job, int status)
+{
+    service__finish(job->op, status);
+}
+
 /* --- reads at a revision --- */
 
 static int run_undo(struct history_job *job)

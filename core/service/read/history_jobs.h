@@ -37,6 +37,7 @@ bool history_jobs_admit(struct service_op *op, void (*retry)(struct service_op *
 /* Gives a job, which history_job_submit takes. */
 struct history_job *history_job_new(struct service_op *op, void *ctx);
 void history_job_submit(struct history_job *job, history_work_fn *work, history_done_fn *done);
+history_done_fn history_job_finish; /* It ends the operation. */
 /* Fills job->undo for the revision and the epoch of the op's read.  It copies the keys. */
 void history_jobs_undo(struct service_op *op, const struct history_keys *keys, size_t limit,
                        enum history_detail detail, history_done_fn *done);

@@ -23,11 +23,6 @@ struct batch {
     struct batch_get gets[];
 };
 
-static void finish_job(struct history_job *job, int status)
-{
-    service__finish(job->op, status);
-}
-
 static int complete(struct history_job *job)
 {
     return history_pass_complete(job->history, job->reader, job->ctx);
@@ -148,7 +143,7 @@ static void ask_storage(struct service_op *op)
             return;
     }
     op->is_list = true;
-    history_job_submit(history_job_new(op, &read->pass), complete, finish_job);
+    history_job_submit(history_job_new(op, &read->pass), complete, history_job_finish);
 }
 
 static void on_collected(struct service_op *op, int status)
@@ -175,7 +170,7 @@ static void begin(struct service_op *op)
     struct changes_read *read = op->compound;
 
     if (reads_have_client(op) && history_jobs_admit(op, begin))
-        history_job_submit(history_job_new(op, &read->pass), collect, finish_job);
+        history_job_submit(history_job_new(op, &read->pass), collect, history_job_finish);
 }
 
 void service__read_changes(struct service_op *op, struct changes_read *read, service_done_fn *done)

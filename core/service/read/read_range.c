@@ -22,12 +22,6 @@ enum {
     SLOW_SCAN_US = 500
 };
 
-/* In range_state.piece, followed by the bytes of key and value. */
-struct piece_item {
-    struct dkv_slice key;
-    struct kv_record record;
-};
-
 struct range_state {
     struct service_op *op;
     struct service_range *range;
@@ -97,28 +91,41 @@ static void set_bounds(struct range_state *s)
         pad_key(&s->last, range);
 }
 
-/* --- merging a piece with the history --- */
+/* --- pieces --- */
 
-/* False at the end of the piece. */
-static bool read_item(const struct range_state *s, size_t *offset, struct piece_item *item_out)
+void reads_piece_add(struct buf *piece, struct dkv_slice key, const struct kv_record *record)
 {
-    if (*offset == s->piece.len)
+    const struct piece_item item = {key, *record};
+    size_t len = sizeof(item) + key.len + record->value.len;
+    uint8_t *to = buf_reserve(piece, len);
+
+    memcpy(to, &item, sizeof(item));
+    memcpy(to + sizeof(item), key.data, key.len);
+    memcpy(to + sizeof(item) + key.len, record->value.data, record->value.len);
+    piece->len += len;
+}
+
+bool reads_piece_next(const struct buf *piece, size_t *offset, struct piece_item *item_out)
+{
+    if (*offset == piece->len)
         return false;
-    memcpy(item_out, s->piece.data + *offset, sizeof(*item_out));
+    memcpy(item_out, piece->data + *offset, sizeof(*item_out));
     *offset += sizeof(*item_out);
-    item_out->key.data = s->piece.data + *offset;
+    item_out->key.data = piece->data + *offset;
     *offset += item_out->key.len;
-    item_out->record.value.data = s->piece.data + *offset;
+    item_out->record.value.data = piece->data + *offset;
     *offset += item_out->record.value.len;
-    dkv_assert(*offset <= s->piece.len);
+    dkv_assert(*offset <= piece->len);
     return true;
 }
+
+/* --- merging a piece with the history --- */
 
 static struct dkv_slice last_key_of_piece(const struct range_state *s)
 {
     size_t offset = s->last_item;
     struct piece_item item;
-    bool is_there = read_item(s, &offset, &item);
+    bool is_there = reads_piece_next(&s->piece, &offset, &item);
 
     dkv_assert(is_there);
     return item.key;
@@ -192,7 +199,7 @@ static bool merge(struct range_state *s, struct later_changes later)
     struct kv_change change;
     size_t offset = 0, work = 0;
     size_t work_max = BUDGET_STEP + (later.past != NULL ? history_past_work(later.past) : 0);
-    bool has_item = read_item(s, &offset, &item);
+    bool has_item = reads_piece_next(&s->piece, &offset, &item);
     bool has_change = next_change(&later, &change);
 
     while (has_item || has_change) {
@@ -208,7 +215,7 @@ static bool merge(struct range_state *s, struct later_changes later)
             return true;
         }
         if (order <= 0)
-            has_item = read_item(s, &offset, &item);
+            has_item = reads_piece_next(&s->piece, &offset, &item);
         if (order >= 0)
             has_change = next_change(&later, &change);
     }
@@ -287,26 +294,21 @@ static void end_piece(struct range_state *s, int status)
 static int on_item(struct kv_list *scan, struct dkv_slice key, const struct kv_record *record)
 {
     struct range_state *s = container_of(scan, struct range_state, scan);
-    struct piece_item item = {key, *record};
-    uint8_t *to;
+    struct kv_record kept = *record;
 
     /* The sweep may have failed the read already. */
     if (s->op->done == NULL || kv_key_compare(key, reads_slice(&s->last)) > 0)
         return 1;
     if (s->range->keys_only)
-        item.record.value.len = 0;
+        kept.value.len = 0;
     s->last_item = s->piece.len;
-    to = buf_reserve(&s->piece, sizeof(item) + key.len + item.record.value.len);
-    memcpy(to, &item, sizeof(item));
-    memcpy(to + sizeof(item), key.data, key.len);
-    memcpy(to + sizeof(item) + key.len, record->value.data, item.record.value.len);
-    s->piece.len += sizeof(item) + key.len + item.record.value.len;
+    reads_piece_add(&s->piece, key, &kept);
     /* One key beyond the bytes of a page shows that there is another page. */
     s->is_cut = ++s->piece_count == s->piece_limit || s->piece_bytes >= PIECE_BYTES ||
                 s->stored_bytes >= PIECE_STORED_BYTES;
     s->stored_bytes += record->value.len;
     /* A storage that answers later fetches the values even if they are not wanted. */
-    s->piece_bytes += key.len + (s->op->is_held ? record->value.len : item.record.value.len);
+    s->piece_bytes += key.len + (s->op->is_held ? record->value.len : kept.value.len);
     return s->is_cut;
 }
 
@@ -370,12 +372,6 @@ static void begin_range(struct service_op *op, struct service_range *range)
     reads_begin_past(op, range->revision);
 }
 
-void reads_range(struct service_op *op, struct service_range *range)
-{
-    begin_range(op, range);
-    service__defer(op, scan_piece);
-}
-
 void reads_range_now(struct service_op *op, struct service_range *range)
 {
     begin_range(op, range);
@@ -385,7 +381,8 @@ void reads_range_now(struct service_op *op, struct service_range *range)
 void service_read_range(struct service_op *op, struct service_range *range, service_done_fn *done)
 {
     service__begin(op, done);
-    reads_range(op, range);
+    begin_range(op, range);
+    service__defer(op, scan_piece);
 }
 
 void service_range_fini(struct service_range *range)

@@ -36,9 +36,17 @@ int reads_check_past(const struct service_op *op, uint64_t *epoch_out, bool *is_
 /* Before each call of the storage by such a read.  False: the operation has failed, or retry() runs
  * in a later turn. */
 bool reads_prepare_past(struct service_op *op, void (*retry)(struct service_op *op));
-/* service_read_range within an operation that has begun. */
-void reads_range(struct service_op *op, struct service_range *range);
-/* The same for an operation that has its turn. */
+/* A piece is a row of these, each followed by the bytes of its key and value. */
+struct piece_item {
+    struct dkv_slice key;
+    struct kv_record record;
+};
+
+void reads_piece_add(struct buf *piece, struct dkv_slice key, const struct kv_record *record);
+/* The item borrows from the piece.  False at its end. */
+bool reads_piece_next(const struct buf *piece, size_t *offset, struct piece_item *item_out);
+
+/* service_read_range within an operation that has begun and has its turn. */
 void reads_range_now(struct service_op *op, struct service_range *range);
 
 /* Ends a list or a count with the storage's status. */

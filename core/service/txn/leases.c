@@ -31,11 +31,7 @@ void service_lease_revoke(struct service_op *op, struct service_lease *lease, se
 
 static void finish(struct service_lease *lease, int status)
 {
-    service_done_fn *done = lease->done;
-
-    dkv_assert(done != NULL);
-    lease->done = NULL;
-    done(lease->op, status);
+    service__call_done(&lease->done, lease->op, status);
 }
 
 static int authorize(struct service_op *op, const struct service_lease *lease)
@@ -146,7 +142,6 @@ static void on_renewed(struct request *request)
 static void ask_renewals(struct service_lease *lease)
 {
     struct service_op *op = lease->op;
-    struct service_backend *backend = op->service->backend;
     const struct request head = {
         .kind = REQUEST_RENEW, .tokens_revision = op->tokens_revision, .done = on_renewed};
 
@@ -162,7 +157,7 @@ static void ask_renewals(struct service_lease *lease)
         renewal->lease = lease;
         renewal->request = (struct request_renew){.write.head = head, .lease = renewal->id};
         lease->unanswered++;
-        backend->ops->ask(backend, &renewal->request.write.head);
+        service__ask(op->service, &renewal->request.write.head);
     }
     count_answer(lease);
 }

@@ -7,12 +7,8 @@
 
 static void finish(struct service_txn *t, int status)
 {
-    service_done_fn *done = t->done;
-
-    dkv_assert(done != NULL);
     service_unpin(t->op);
-    t->done = NULL;
-    done(t->op, status);
+    service__call_done(&t->done, t->op, status);
 }
 
 static void propose(struct service_op *op, struct blob *command, service_done_fn *done)

@@ -1,16 +1,8 @@
 #include "service/txn/txn_source.h"
 
-#include <string.h>
-
-#include "base/assert.h"
+#include "service/read/reads.h"
 
 enum { PIECE_ITEMS = 1000, PIECE_BYTES = 1 << 20 };
-
-/* In the piece, followed by the bytes of key and value. */
-struct item {
-    size_t key_len;
-    struct kv_record record;
-};
 
 static struct txn_source *source_of(struct kv_source *base)
 {
@@ -61,18 +53,13 @@ static int next(struct kv_source *base, const struct kv_source_read *read,
                 struct dkv_slice *key_out, struct kv_record *record_out)
 {
     struct txn_source *s = source_of(base);
-    const uint8_t *key;
-    struct item item;
+    struct piece_item item;
 
-    if (s->offset == s->piece.len)
+    if (!reads_piece_next(&s->piece, &s->offset, &item))
         return s->has_more ? miss(s, read) : DKV_ENOENT;
     dkv_assert(!read->needs_values || !s->range.keys_only);
-    memcpy(&item, s->piece.data + s->offset, sizeof(item));
-    key = s->piece.data + s->offset + sizeof(item);
-    s->offset += sizeof(item) + item.key_len + item.record.value.len;
-    *key_out = (struct dkv_slice){key, item.key_len};
+    *key_out = item.key;
     *record_out = item.record;
-    record_out->value.data = key + item.key_len;
     if (read->op != NULL && read->op->kind == KV_TXN_DELETE)
         *key_out = kv_arena_copy(&s->kept, *key_out);
     return DKV_OK;
@@ -97,13 +84,10 @@ static bool on_item(struct service_range *range, struct dkv_slice key,
                     const struct kv_record *record)
 {
     struct txn_source *s = container_of(range, struct txn_source, range);
-    const struct item item = {key.len, *record};
 
     if (++s->count == range->expected || s->piece.len >= PIECE_BYTES)
         return false;
-    buf_add(&s->piece, &item, sizeof(item));
-    buf_add(&s->piece, key.data, key.len);
-    buf_add(&s->piece, record->value.data, record->value.len);
+    reads_piece_add(&s->piece, key, record);
     return true;
 }
 

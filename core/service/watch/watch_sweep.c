@@ -48,14 +48,12 @@ static void on_probed(struct request *request)
 
 static void probe(struct watchers *w, uint64_t now_us)
 {
-    struct service_backend *backend = w->service->backend;
-
     if (w->is_probing || now_us - w->probed_us < PROBE_US)
         return;
     w->is_probing = true;
     w->probed_us = now_us;
     w->probe = (struct request_barrier){.head = {.kind = REQUEST_BARRIER, .done = on_probed}};
-    backend->ops->ask(backend, &w->probe.head);
+    service__ask(w->service, &w->probe.head);
 }
 
 /* --- visits --- */
