@@ -8,22 +8,22 @@
 
 #include "access/guard.h"
 #include "access/password.h"
+#include "base/env.h"
 #include "kv/reader.h"
 #include "replica/request.h"
 
-struct env_job;
 struct node_stats;
 struct history;
 struct service_backend;
 
-/* One call of access_password_derive. */
+/* One call of access_password_derive, which is the work of its job. */
 struct service_hash {
+    struct env_job job;
     struct {
         char password[ACCESS_PASSWORD_MAX + 1], salt[ACCESS_SALT_LEN + 1];
     } input;
     bool is_derived;
     char secret[ACCESS_SECRET_LEN + 1];
-    void (*done)(struct service_hash *hash);
 };
 
 struct service_backend_ops {
@@ -32,7 +32,7 @@ struct service_backend_ops {
     void (*node_view)(struct service_backend *backend, struct node_view *view_out);
     /* The members this node knows, itself among them; no indexes. */
     void (*members)(struct service_backend *backend, struct cluster_view *view_out);
-    /* At once; on a worker they may be a few tenths of a second old.  Optional. */
+    /* At once; on a worker they may be a few tenths of a second old. */
     void (*stats)(struct service_backend *backend, struct node_stats *stats_out);
 };
 
@@ -46,9 +46,9 @@ struct service_backend {
     struct kv_reader *reader; /* of this thread */
     struct history *history;
     /* Runs the job's work() on one other thread, and then done() or drop() on this one.  After an
-     * error nothing runs.  If this is NULL, the service does such work itself. */
+     * error nothing runs. */
     int (*offload)(struct service_backend *backend, struct env_job *job);
-    const struct node_header *header; /* may be NULL */
+    const struct node_header *header;
     /* Set by the service, and read by any thread: when the history window moves, this thread's loop
      * must run and call service_follow_history. */
     atomic_bool follows_history;
@@ -58,12 +58,12 @@ struct service_backend {
     void (*sweep_wanted)(struct service_backend *backend);
     /* When the certificate that clients see expires, in seconds since 1970; 0: there is none. */
     int64_t (*certificate_expires)(struct service_backend *backend);
-    /* Runs it on another thread, one at a time.  False: there is no such thread.  May be NULL. */
+    /* Runs its job on another thread, one at a time.  False: there is no such thread.  May be NULL. */
     bool (*hash)(struct service_backend *backend, struct service_hash *hash);
     struct access_guard *guard; /* of this thread */
     uint32_t key_max;           /* bytes; the cluster's limits */
     uint32_t value_max;
-    uint32_t txn_ops_max;        /* in one list; 0: KV_TXN_LIST_MAX */
+    uint32_t txn_ops_max;        /* in one list */
     uint64_t request_timeout_us; /* of a request that is made of several writes, and of reads */
     uint64_t progress_us;        /* between the notices of watches with has_custom_progress */
     uint64_t idempotency_ttl_ms;

@@ -194,9 +194,6 @@ void service_header(const struct service *service, struct service_header *header
 {
     const struct node_header *header = service->backend->header;
 
-    *header_out = (struct service_header){0};
-    if (header == NULL)
-        return;
     header_out->cluster_id = header->cluster_id;
     header_out->member_id = header->member_id;
     header_out->leader_id = header->leader_id;
@@ -211,10 +208,7 @@ void service_node_view(const struct service *service, struct node_view *view_out
 
 void service_node_stats(const struct service *service, struct node_stats *stats_out)
 {
-    if (service->backend->ops->stats == NULL)
-        *stats_out = (struct node_stats){0};
-    else
-        service->backend->ops->stats(service->backend, stats_out);
+    service->backend->ops->stats(service->backend, stats_out);
 }
 
 void service_known_members(const struct service *service, struct cluster_view *view_out)
@@ -224,9 +218,7 @@ void service_known_members(const struct service *service, struct cluster_view *v
 
 int64_t service_certificate_expires(const struct service *service)
 {
-    struct service_backend *backend = service->backend;
-
-    return backend->certificate_expires == NULL ? 0 : backend->certificate_expires(backend);
+    return service->backend->certificate_expires(service->backend);
 }
 
 void service_storage_stats(const struct service *service,

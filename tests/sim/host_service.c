@@ -7,7 +7,9 @@
 #include "base/blob.h"
 #include "base/mem.h"
 #include "host.h"
+#include "kv/txn.h"
 #include "replica/identity/identity.h"
+#include "replica/stats.h"
 
 enum { SWEEP_US = 250 * 1000, READS_MAX = 512, IDEMPOTENCY_TTL_MS = 300 * 1000 };
 
@@ -212,6 +214,18 @@ static int offload(struct service_backend *backend, struct env_job *job)
     return DKV_OK;
 }
 
+static void no_stats(struct service_backend *backend, struct node_stats *stats_out)
+{
+    (void)backend;
+    *stats_out = (struct node_stats){0};
+}
+
+static int64_t no_certificate(struct service_backend *backend)
+{
+    (void)backend;
+    return 0;
+}
+
 static bool take_hash(struct service_backend *backend, struct service_hash *hash)
 {
     struct host_service *s = of_backend(backend);
@@ -248,8 +262,8 @@ static void run_jobs(struct host_service *s)
     if (hash == NULL)
         return;
     s->hash = NULL;
-    hash->is_derived = access_password_derive(hash->input.password, hash->input.salt, hash->secret);
-    hash->done(hash);
+    hash->job.work(&hash->job);
+    hash->job.done(&hash->job);
 }
 
 /* --- the loop --- */
@@ -343,7 +357,7 @@ void host_service_prepare(struct host *h, uint64_t seed, struct kv_machine_confi
 void host_service_open(struct host_service *s, const struct replica_config *config)
 {
     static const struct service_backend_ops ops = {
-        .ask = ask, .node_view = node_view, .members = members};
+        .ask = ask, .node_view = node_view, .members = members, .stats = no_stats};
     static const struct dkv_storage_ops store_ops = {.size = sizeof(struct dkv_storage_ops),
                                                      .reader_open = reader_open,
                                                      .reader_close = reader_close,
@@ -366,6 +380,9 @@ void host_service_open(struct host_service *s, const struct replica_config *conf
                                           .turn_wanted = turn_wanted,
                                           .sweep_wanted = sweep_wanted,
                                           .hash = take_hash,
+                                          .certificate_expires = no_certificate,
+                                          .txn_ops_max = KV_TXN_LIST_MAX,
+                                          .progress_us = UINT64_C(5) * 1000 * 1000,
                                           .guard = access_guard_new(s->board, hash_key),
                                           .key_max = config->limits.key_max,
                                           .value_max = config->limits.value_max,

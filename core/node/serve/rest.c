@@ -28,8 +28,6 @@ struct rest {
     struct http_server *etcd_server;    /* NULL without etcd.listen */
     struct etcd_server *etcd;           /* its handler */
     struct offload *hasher;             /* NULL until the first password */
-    struct env_job hash_job;
-    struct service_hash *hash; /* NULL unless that job runs */
     unsigned servers_draining;
     atomic_bool is_drained;
     struct offload *offload; /* NULL until it is needed */
@@ -128,33 +126,12 @@ static void fill_random(struct service_backend *backend, void *bytes_out, size_t
     dkv_assert(got == (ssize_t)len);
 }
 
-static void derive_hash(struct env_job *job)
-{
-    struct service_hash *hash = container_of(job, struct rest, hash_job)->hash;
-
-    hash->is_derived = access_password_derive(hash->input.password, hash->input.salt, hash->secret);
-}
-
-static void on_hashed(struct env_job *job)
-{
-    struct rest *rest = container_of(job, struct rest, hash_job);
-    struct service_hash *hash = rest->hash;
-
-    rest->hash = NULL;
-    hash->done(hash);
-}
-
 /* bcrypt has a thread of its own, so that logins and reads of the history do not delay each other. */
 static bool hash_password(struct service_backend *backend, struct service_hash *hash)
 {
     struct rest *rest = container_of(backend, struct rest, backend);
 
-    dkv_assert(rest->hash == NULL);
-    rest->hash = hash;
-    rest->hash_job = (struct env_job){.work = derive_hash, .done = on_hashed};
-    if (!offload_submit(&rest->hasher, rest->config.base, "dkv-passwords", &rest->hash_job))
-        rest->hash = NULL;
-    return rest->hash != NULL;
+    return offload_submit(&rest->hasher, rest->config.base, "dkv-passwords", &hash->job);
 }
 
 static int offload(struct service_backend *backend, struct env_job *job)

@@ -165,7 +165,14 @@ static void drop_unwanted(struct passwords *p)
     }
 }
 
-static void on_hashed(struct service_hash *hash);
+static void derive(struct env_job *job)
+{
+    struct service_hash *hash = container_of(job, struct service_hash, job);
+
+    hash->is_derived = access_password_derive(hash->input.password, hash->input.salt, hash->secret);
+}
+
+static void on_hashed(struct env_job *job);
 
 /* DKV_PENDING: the backend has the job. */
 static int start(struct passwords *p, struct service_password *job)
@@ -173,7 +180,7 @@ static int start(struct passwords *p, struct service_password *job)
     struct service_backend *backend = p->service->backend;
     const struct cached_secret *slot;
 
-    p->hash = (struct service_hash){.done = on_hashed};
+    p->hash = (struct service_hash){.job = {.work = derive, .done = on_hashed}};
     memcpy(p->hash.input.password, job->password, strnlen(job->password, ACCESS_PASSWORD_MAX));
     memcpy(p->hash.input.salt, job->salt, sizeof(job->salt));
     siphash13_wide(&p->hash.input, sizeof(p->hash.input), p->key, job->tag);
@@ -210,12 +217,12 @@ static void run_next(struct passwords *p)
     }
 }
 
-static void on_hashed(struct service_hash *hash)
+static void on_hashed(struct env_job *job)
 {
-    struct passwords *p = container_of(hash, struct passwords, hash);
+    struct passwords *p = container_of(job, struct passwords, hash.job);
 
-    memcpy(p->running->secret, hash->secret, sizeof(hash->secret));
-    finish_running(p, hash->is_derived ? DKV_OK : SERVICE_ENO_BCRYPT);
+    memcpy(p->running->secret, p->hash.secret, sizeof(p->hash.secret));
+    finish_running(p, p->hash.is_derived ? DKV_OK : SERVICE_ENO_BCRYPT);
     drop_unwanted(p);
     run_next(p);
 }

@@ -159,11 +159,6 @@ void history_job_submit(struct history_job *job, history_work_fn *work, history_
     jobs->running.count++;
     jobs->weight += job->weight;
     atomic_fetch_add(&jobs->unfinished, 1);
-    if (backend->offload == NULL) {
-        on_work(&job->base);
-        on_done(&job->base);
-        return;
-    }
     backend->sweep_wanted(backend);
     status = backend->offload(backend, &job->base);
     if (status == DKV_OK)

@@ -36,8 +36,6 @@ bool service_may_show(const struct service *service, uint64_t revision)
 {
     const struct node_header *header = service->backend->header;
 
-    if (header == NULL)
-        return true;
     if (header->is_behind)
         return false;
     return !header->leaves_floor || revision > history_reset_floor(service_history(service)) ||

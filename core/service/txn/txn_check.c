@@ -7,10 +7,8 @@
 
 uint32_t service_txn_list_max(const struct service *service)
 {
-    uint32_t configured = service->backend->txn_ops_max;
-
-    dkv_assert(configured <= KV_TXN_V4_LIST_MAX);
-    return configured != 0 ? configured : KV_TXN_LIST_MAX;
+    dkv_assert(service->backend->txn_ops_max <= KV_TXN_V4_LIST_MAX);
+    return service->backend->txn_ops_max;
 }
 
 uint32_t service_txn_members_max(const struct service *service)

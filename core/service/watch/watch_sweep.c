@@ -60,9 +60,7 @@ static void probe(struct watchers *w, uint64_t now_us)
 
 static int32_t custom_progress_ms(const struct watchers *w)
 {
-    uint64_t us = w->service->backend->progress_us;
-
-    return us == 0 ? PROGRESS_MS : (int32_t)(us / 1000);
+    return (int32_t)(w->service->backend->progress_us / 1000);
 }
 
 /* A round visits every watch.  It takes a second, or less for few watches or frequent notices. */

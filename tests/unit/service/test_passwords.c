@@ -66,7 +66,7 @@ static unsigned hash_all(void)
 
         flood.hash = NULL;
         hash->is_derived = true;
-        hash->done(hash);
+        hash->job.done(&hash->job);
     }
     return flood.hashed;
 }
