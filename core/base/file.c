@@ -13,8 +13,29 @@ int file_size(struct fs *fs, const char *path, uint64_t *size_out)
     if (status != DKV_OK)
         return status;
     status = fs->ops->size(file, size_out);
-    (void)fs->ops->close(file);
+    file_close(file);
     return status;
+}
+
+void file_close(struct fs_file *file)
+{
+    if (file != NULL)
+        (void)file->fs->ops->close(file);
+}
+
+int file_finish(struct fs_file *file, int status)
+{
+    int closed = file->fs->ops->close(file);
+
+    return status == DKV_OK ? closed : status;
+}
+
+int file_read_exactly(struct fs_file *file, void *to, size_t len, uint64_t offset)
+{
+    size_t got = 0;
+    int status = file->fs->ops->read(file, to, len, offset, &got);
+
+    return status == DKV_OK && got != len ? DKV_ECORRUPT : status;
 }
 
 int file_read(struct fs_file *file, uint64_t offset, size_t len, struct buf *to)
@@ -35,7 +56,7 @@ int file_read_path(struct fs *fs, const char *path, uint64_t offset, size_t len,
 
     if (status == DKV_OK) {
         status = file_read(file, offset, len, to);
-        (void)fs->ops->close(file);
+        file_close(file);
     }
     return status == DKV_OK ? DKV_OK
                             : dkv_error_set(err, status, "read %s: %s", path, status_text(status));

@@ -1,4 +1,4 @@
-/* Reads and writes large files in chunks, on any struct fs. All calls block (base/fs.h). */
+/* Reads, writes and closes files, on any struct fs. All calls block (base/fs.h). */
 #ifndef BASE_FILE_H
 #define BASE_FILE_H
 
@@ -7,6 +7,13 @@
 
 int file_size(struct fs *fs, const char *path, uint64_t *size_out);
 
+/* Ignores errors, so it is for a file that was only read, or is given up. NULL is fine. */
+void file_close(struct fs_file *file);
+/* Closes a file that was written. Returns `status`, or if that is DKV_OK the result of the close. */
+int file_finish(struct fs_file *file, int status);
+
+/* DKV_ECORRUPT: the file ends before. */
+int file_read_exactly(struct fs_file *file, void *to, size_t len, uint64_t offset);
 /* Both append `len` bytes to `to`, or fewer at the end of the file. */
 int file_read(struct fs_file *file, uint64_t offset, size_t len, struct buf *to);
 int file_read_path(struct fs *fs, const char *path, uint64_t offset, size_t len, struct buf *to,

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/buf.h"
 #include "base/error.h"
+#include "base/file.h"
 #include "base/hex.h"
 #include "base/mem.h"
 #include "base/site.h"
@@ -21,7 +22,7 @@ int datadir__read_text(struct fs *fs, const char *name, char *to, size_t size)
     if (status != DKV_OK)
         return status;
     status = fs->ops->read(file, to, size - 1, 0, &len);
-    (void)fs->ops->close(file);
+    file_close(file);
     to[len] = '\0';
     if (status == DKV_OK && len == size - 1)
         return DKV_ETOOBIG;
@@ -32,9 +33,8 @@ int datadir__read_text(struct fs *fs, const char *name, char *to, size_t size)
 int datadir__write_text(struct fs *fs, const char *name, const char *text)
 {
     char temporary[64];
-    struct iovec iov = {.iov_base = (void *)(uintptr_t)text, .iov_len = strlen(text)};
     struct fs_file *file;
-    int status, closed;
+    int status;
 
     snprintf(temporary, sizeof(temporary), "%s.tmp", name);
     status = fs->ops->remove(fs, temporary);
@@ -43,13 +43,11 @@ int datadir__write_text(struct fs *fs, const char *name, const char *text)
     status = fs->ops->open(fs, temporary, FS_WRITE | FS_CREATE, &file);
     if (status != DKV_OK)
         return status;
-    status = fs->ops->write(file, &iov, 1, 0);
+    status = file_write(file, text, strlen(text), 0);
     site_pass("identity.written");
     if (status == DKV_OK)
         status = fs->ops->sync(file);
-    closed = fs->ops->close(file);
-    if (status == DKV_OK)
-        status = closed;
+    status = file_finish(file, status);
     if (status == DKV_OK)
         status = fs->ops->rename(fs, temporary, name);
     site_pass("identity.renamed");

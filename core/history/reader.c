@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/file.h"
 #include "base/mem.h"
 #include "kv/txn.h"
 #include "history/disk/format.h"
@@ -70,8 +71,7 @@ static void close_file(struct history_reader *r, struct open_file *open)
     if (open->file == NULL)
         return;
     atomic_fetch_sub(&r->history->open_files, 1);
-    if (open->handle != NULL)
-        (void)open->handle->fs->ops->close(open->handle);
+    file_close(open->handle);
     history__file_unref(open->file);
     *open = (struct open_file){0};
 }

@@ -12,7 +12,6 @@ libdkvcore_a_SOURCES += \
     core/wal/read.c \
     core/wal/recover.c \
     core/wal/recycle.c \
-    core/wal/release.h core/wal/release.c \
     core/wal/renew.c \
     core/wal/scan.h core/wal/scan.c \
     core/wal/spare.c \

@@ -11,6 +11,7 @@
 
 #include "base/codec.h"
 #include "base/error.h"
+#include "base/file.h"
 #include "base/mem.h"
 #include "base/site.h"
 #include "wal/internal.h"
@@ -75,11 +76,10 @@ static int read_copies(struct fs_file *file, const struct wal_identity *identity
 
     for (uint64_t number = 0; number < BASE_COPIES; number++) {
         struct wal__base copy = {0};
-        size_t len = 0;
-        int status = file->fs->ops->read(file, bytes, sizeof(bytes), number * sizeof(bytes), &len);
+        int status = file_read_exactly(file, bytes, sizeof(bytes), number * sizeof(bytes));
 
         if (status == DKV_OK)
-            status = len == sizeof(bytes) ? decode(bytes, number, identity, &copy) : DKV_ECORRUPT;
+            status = decode(bytes, number, identity, &copy);
         if (status == DKV_ENOTSUP || status == STATUS_EFOREIGN) {
             free(base_out->data);
             return status;
@@ -109,7 +109,7 @@ int wal__base_read(struct fs *fs, const struct wal_identity *identity, struct wa
     *base_out = (struct wal__base){0};
     if (status == DKV_OK) {
         status = read_copies(file, identity, base_out);
-        (void)fs->ops->close(file);
+        file_close(file);
     }
     return status == DKV_OK ? DKV_OK : explain(status, err);
 }
@@ -130,7 +130,7 @@ static int write_copy(struct fs_file *file, const struct wal_identity *identity,
         memcpy(at + BASE_FIXED, base->data, base->data_len);
     put_u64(at + BASE_FIXED + base->data_len,
             XXH3_64bits_withSeed(at, BASE_FIXED + base->data_len, number));
-    status = wal__write(file, at, sizeof(at), number * sizeof(at));
+    status = file_write(file, at, sizeof(at), number * sizeof(at));
     site_pass("compact.copy_written");
     return status == DKV_OK ? file->fs->ops->sync(file) : status;
 }
@@ -139,14 +139,13 @@ static int write_copies(struct fs *fs, const char *path, unsigned flags,
                         const struct wal_identity *identity, const struct wal__base *base)
 {
     struct fs_file *file;
-    int closed, status = fs->ops->open(fs, path, FS_WRITE | flags, &file);
+    int status = fs->ops->open(fs, path, FS_WRITE | flags, &file);
 
     if (status != DKV_OK)
         return status;
     for (uint64_t i = 1; i <= BASE_COPIES && status == DKV_OK; i++)
         status = write_copy(file, identity, base, (base->newest + i) % BASE_COPIES);
-    closed = fs->ops->close(file);
-    return status == DKV_OK ? closed : status;
+    return file_finish(file, status);
 }
 
 int wal__base_write(struct fs *fs, const struct wal_identity *identity,

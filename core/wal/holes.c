@@ -8,6 +8,7 @@
 
 #include "base/blob.h"
 #include "base/error.h"
+#include "base/file.h"
 #include "base/site.h"
 #include "wal/internal.h"
 
@@ -106,7 +107,6 @@ static uint64_t salt_of(const struct wal *w)
 static int read_file(struct fs_file *file, struct blob **bytes_out)
 {
     uint64_t size = 0;
-    size_t got = 0;
     int status = file->fs->ops->size(file, &size);
 
     if (status != DKV_OK)
@@ -116,8 +116,7 @@ static int read_file(struct fs_file *file, struct blob **bytes_out)
     *bytes_out = blob_try((uint32_t)size);
     if (*bytes_out == NULL)
         return DKV_ENOMEM;
-    status = file->fs->ops->read(file, (*bytes_out)->bytes, (size_t)size, 0, &got);
-    return status == DKV_OK && got != size ? DKV_ECORRUPT : status;
+    return file_read_exactly(file, (*bytes_out)->bytes, (size_t)size, 0);
 }
 
 static int decode(const struct wal *w, const struct wal__hole *hole, struct blob *bytes,
@@ -153,7 +152,7 @@ int wal__read_filling(const struct wal *w, const struct wal__hole *hole,
     if (status != DKV_OK)
         return status;
     status = read_file(file, &bytes);
-    (void)fs->ops->close(file);
+    file_close(file);
     if (status == DKV_OK)
         status = decode(w, hole, bytes, entry_out);
     blob_unref(bytes);
@@ -179,10 +178,10 @@ static int write_record(struct fs_file *file, const struct raft_entry *e, uint64
     int status;
 
     wal__record_encode(header, &r, salt, 0);
-    status = wal__write(file, header, sizeof(header), 0);
+    status = file_write(file, header, sizeof(header), 0);
     site_pass("repair.header_written");
     if (status == DKV_OK)
-        status = wal__write(file, e->data, e->len, sizeof(header));
+        status = file_write(file, e->data, e->len, sizeof(header));
     site_pass("repair.entry_written");
     return status == DKV_OK ? file->fs->ops->sync(file) : status;
 }
@@ -193,18 +192,16 @@ static void fill_work(struct env_job *job)
     struct fs *fs = f->wal->config.env->fs;
     char path[WAL__PATH_MAX];
     struct fs_file *file;
-    int closed;
 
     path_of(path, f->entry.index, f->entry.term);
     (void)fs->ops->remove(fs, path); /* an earlier copy, which is not complete or is damaged too */
     f->status = fs->ops->open(fs, path, FS_WRITE | FS_CREATE, &file);
     if (f->status != DKV_OK)
         return;
-    f->status = write_record(file, &f->entry, salt_of(f->wal));
-    closed = fs->ops->close(file);
+    f->status = file_finish(file, write_record(file, &f->entry, salt_of(f->wal)));
     site_pass("repair.entry_synced");
     if (f->status == DKV_OK)
-        f->status = closed == DKV_OK ? fs->ops->sync_dir(fs, WAL__DIR) : closed;
+        f->status = fs->ops->sync_dir(fs, WAL__DIR);
 }
 
 static void free_filling(struct wal *w)

@@ -176,7 +176,6 @@ void wal__segment_add(struct wal__segment *s, raft_index index, uint64_t offset)
 void wal__segment_cut(struct wal__segment *s, raft_index from);
 struct wal__super wal__new_super(const struct wal *w, uint64_t seq, raft_index first_index,
                                  uint64_t bytes);
-int wal__write(struct fs_file *file, const void *data, size_t len, uint64_t offset);
 
 /* growth.c */
 bool wal__is_valid_size(const struct wal *w, uint64_t bytes);

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/file.h"
 #include "base/site.h"
 #include "wal/internal.h"
 
@@ -52,7 +53,7 @@ static int open_segment(struct wal__job *job)
     job->super.vote_gen = job->wal->vote.gen;
     wal__super_encode(block, &job->super);
     for (int copy = 0; copy < 2 && status == DKV_OK; copy++)
-        status = wal__write(job->file, block, sizeof(block), (uint64_t)copy * WAL__BLOCK);
+        status = file_write(job->file, block, sizeof(block), (uint64_t)copy * WAL__BLOCK);
     site_pass("segment.header_written");
     return status;
 }
@@ -124,16 +125,16 @@ static int write_records(struct wal__job *job)
 static int end_segment(struct wal__job *job)
 {
     struct fs_file *file = job->closes;
-    int status = DKV_OK, closed;
+    int status;
 
     if (file == NULL)
         return DKV_OK;
     job->closes = NULL;
     site_pass("segment.full");
     status = file->fs->ops->sync(file);
-    closed = file->fs->ops->close(file);
+    status = file_finish(file, status);
     site_pass("segment.closed");
-    return status == DKV_OK ? closed : status;
+    return status;
 }
 
 static int write_base(struct wal__job *job)

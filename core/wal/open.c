@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/file.h"
 #include "base/mem.h"
 #include "base/site.h"
 #include "wal/internal.h"
@@ -27,13 +28,9 @@ static int repair_copies(struct wal *w, const struct wal_recovery *recovery)
 static int sync_file(struct fs *fs, const char *path)
 {
     struct fs_file *file;
-    int closed, status = fs->ops->open(fs, path, FS_READ | FS_WRITE, &file);
+    int status = fs->ops->open(fs, path, FS_READ | FS_WRITE, &file);
 
-    if (status != DKV_OK)
-        return status;
-    status = fs->ops->sync(file);
-    closed = fs->ops->close(file);
-    return status == DKV_OK ? closed : status;
+    return status == DKV_OK ? file_finish(file, fs->ops->sync(file)) : status;
 }
 
 /* What a killed process did last may be in the page cache only, names too: before anybody relies on
@@ -213,8 +210,7 @@ void wal_close(struct wal **wal)
     wal__free_compaction(w);
     wal__free_holes(w);
     wal__close_spares(w);
-    if (w->current != NULL)
-        (void)w->current->fs->ops->close(w->current);
+    file_close(w->current);
     wal__vote_close(&w->vote);
     for (uint32_t i = 0; i < w->segments_count; i++)
         free(w->segments[i].offsets);

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/blob.h"
+#include "base/file.h"
 #include "base/mem.h"
 #include "wal/internal.h"
 #include "wal/view.h"
@@ -74,7 +75,7 @@ static int load(struct wal_read *read, struct plan *plan)
     struct fs *fs = read->wal->config.env->fs;
     char path[WAL__PATH_MAX];
     struct fs_file *file;
-    size_t got = 0, len = (size_t)(plan->end - plan->begin);
+    size_t len = (size_t)(plan->end - plan->begin);
     int status;
 
     wal__segment_path(path, &plan->super);
@@ -85,15 +86,14 @@ static int load(struct wal_read *read, struct plan *plan)
     read->payload = blob_try((uint32_t)len);
     status = read->payload == NULL
                  ? DKV_ENOMEM
-                 : fs->ops->read(file, read->payload->bytes, len, plan->begin, &got);
+                 : file_read_exactly(file, read->payload->bytes, len, plan->begin);
     /* A start accepts the entry if only its header, or a mark behind it, cannot be read. */
     if (status == DKV_EIO && plan->count == 1) {
         plan->is_unreadable = !wal__read_blocks(file, read->payload->bytes, plan->begin, plan->end);
         status = DKV_OK;
-        got = len;
     }
-    (void)fs->ops->close(file);
-    return status == DKV_OK && got < len ? DKV_ECORRUPT : status;
+    file_close(file);
+    return status;
 }
 
 /* The other place where the header stands: a start accepts an entry that has only one good one. */
@@ -117,7 +117,7 @@ static bool find_copy(struct wal_read *read, const struct plan *plan, uint64_t o
                     (uint64_t)record_out->data_offset * 8 == offset;
         at += sizeof(block);
     }
-    (void)fs->ops->close(file);
+    file_close(file);
     return found;
 }
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/file.h"
 #include "base/mem.h"
 #include "wal/scan.h"
 
@@ -298,7 +299,7 @@ int wal__is_new(struct fs *fs, bool *is_new_out)
     *is_new_out = names.count == 0;
     free(names.items);
     if (status == DKV_OK && fs->ops->open(fs, WAL__BASE_PATH, FS_READ, &base) == DKV_OK) {
-        (void)fs->ops->close(base);
+        file_close(base);
         *is_new_out = false;
     }
     return status;

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/file.h"
 #include "base/mem.h"
 #include "base/site.h"
 #include "wal/internal.h"
@@ -34,12 +35,9 @@ static void making_path(char to[WAL__PATH_MAX], uint64_t id)
 static int read_super(struct fs_file *file, struct wal__super *super_out)
 {
     uint8_t blocks[2 * WAL__BLOCK];
-    size_t got = 0;
-    int status = file->fs->ops->read(file, blocks, sizeof(blocks), 0, &got);
+    int status = file_read_exactly(file, blocks, sizeof(blocks), 0);
 
-    if (status != DKV_OK)
-        return status;
-    return got == sizeof(blocks) ? wal__super_choose(blocks, super_out) : DKV_ECORRUPT;
+    return status == DKV_OK ? wal__super_choose(blocks, super_out) : status;
 }
 
 static int reopen(struct fs *fs, struct wal__spare *spare)
@@ -80,7 +78,7 @@ static int create(struct fs *fs, struct wal__spare *spare)
         return status;
     status = fs->ops->allocate(spare->file, spare->bytes);
     if (status != DKV_OK) {
-        (void)fs->ops->close(spare->file);
+        file_close(spare->file);
         (void)fs->ops->remove(fs, path);
         spare->file = NULL;
     }
@@ -161,8 +159,7 @@ static void discard(struct fs *fs, struct wal__spare *spare)
 {
     char path[WAL__PATH_MAX];
 
-    if (spare->file != NULL)
-        (void)fs->ops->close(spare->file);
+    file_close(spare->file);
     making_path(path, spare->id);
     (void)fs->ops->remove(fs, path);
     wal__recycled_path(path, spare->id);
@@ -309,7 +306,7 @@ static bool is_unused(struct wal *w, const char *path, uint64_t size)
     uint8_t *bytes;
     struct fs_file *file;
     uint64_t reach = reach_of_spare(w, size), at = 0;
-    size_t got = 0, want;
+    size_t want;
     bool is_blank = true;
 
     /* Past the page cache, as it was written. */
@@ -317,12 +314,11 @@ static bool is_unused(struct wal *w, const char *path, uint64_t size)
         return false;
     bytes = xmalloc(size < PART_BYTES ? (size_t)size : PART_BYTES);
     while (is_blank && (want = next_part(size, wal__slots_end(size, reach), reach, &at)) > 0) {
-        is_blank = fs->ops->read(file, bytes, want, at, &got) == DKV_OK && got == want &&
-                   wal__is_blank(bytes, got);
+        is_blank = file_read_exactly(file, bytes, want, at) == DKV_OK && wal__is_blank(bytes, want);
         at += want;
     }
     free(bytes);
-    (void)fs->ops->close(file);
+    file_close(file);
     return is_blank;
 }
 
@@ -341,7 +337,7 @@ static void note_recycled(struct wal *w, uint64_t id)
         return;
     if (fs->ops->size(file, &size) != DKV_OK || read_super(file, &super) != DKV_OK)
         size = 0;
-    (void)fs->ops->close(file);
+    file_close(file);
     for (uint32_t i = 0; i < w->segments_count; i++) {
         if (w->segments[i].super.salt == super.salt)
             return;
@@ -372,7 +368,7 @@ static int note_spare(void *ctx, const char *name)
         return 0;
     if (fs->ops->size(spare->file, &spare->bytes) != DKV_OK ||
         !wal__is_valid_size(w, spare->bytes) || !is_unused(w, path, spare->bytes)) {
-        (void)fs->ops->close(spare->file);
+        file_close(spare->file);
         return 0;
     }
     spare->id = id;
@@ -450,7 +446,6 @@ int wal__first_spare(struct wal *w)
 void wal__close_spares(struct wal *w)
 {
     for (uint32_t i = 0; i < w->ready_count; i++)
-        (void)w->ready[i].file->fs->ops->close(w->ready[i].file);
-    if (w->making.file != NULL)
-        (void)w->making.file->fs->ops->close(w->making.file);
+        file_close(w->ready[i].file);
+    file_close(w->making.file);
 }

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "base/fs.h"
+#include "base/file.h"
 #include "base/mem.h"
 
 enum { STEP_MIN = 16 * WAL__BLOCK, STEP_MAX = 256 * WAL__BLOCK };
@@ -15,9 +15,9 @@ bool wal__read_blocks(struct fs_file *file, uint8_t *bytes, uint64_t from, uint6
 
     for (uint64_t at = from; at < to; at = wal__pad_block(at + 1)) {
         uint64_t end = wal__pad_block(at + 1);
-        size_t want = (size_t)((end < to ? end : to) - at), got = 0;
+        size_t want = (size_t)((end < to ? end : to) - at);
 
-        if (file->fs->ops->read(file, bytes + (at - from), want, at, &got) == DKV_OK && got == want)
+        if (file_read_exactly(file, bytes + (at - from), want, at) == DKV_OK)
             continue;
         memset(bytes + (at - from), 0xa5, want);
         is_whole = false;
@@ -27,11 +27,7 @@ bool wal__read_blocks(struct fs_file *file, uint8_t *bytes, uint64_t from, uint6
 
 static void read_part(struct wal__view *v, uint64_t from, uint64_t to)
 {
-    size_t got = 0;
-
-    if (v->file->fs->ops->read(v->file, v->bytes + from, (size_t)(to - from), from, &got) !=
-            DKV_OK ||
-        got != to - from)
+    if (file_read_exactly(v->file, v->bytes + from, (size_t)(to - from), from) != DKV_OK)
         v->is_unreadable |= !wal__read_blocks(v->file, v->bytes + from, from, to);
 }
 
@@ -88,8 +84,7 @@ int wal__view_open(struct fs *fs, const char *path, struct wal__view *view_out)
 
 void wal__view_close(struct wal__view *view)
 {
-    if (view->file != NULL)
-        (void)view->file->fs->ops->close(view->file);
+    file_close(view->file);
     free(view->bytes);
     *view = (struct wal__view){.file = NULL};
 }

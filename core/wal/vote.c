@@ -5,8 +5,10 @@
 
 #include "base/codec.h"
 #include "base/error.h"
+#include "base/file.h"
 #include "base/site.h"
 #include "wal/format.h"
+#include "wal/inspect.h"
 
 #define VOTE_TMP WAL__VOTE_PATH ".tmp"
 static const char vote_magic[8] = "DKVVOTE\n";
@@ -89,9 +91,8 @@ static int decode(const uint8_t *block, int number, struct copy *copy_out)
 
 static int write_copy(struct wal__vote *vote, const uint8_t *block, int number)
 {
-    struct iovec iov = {.iov_base = (void *)(uintptr_t)block, .iov_len = WAL__BLOCK};
     const struct fs_ops *ops = vote->file->fs->ops;
-    int status = ops->write(vote->file, &iov, 1, (uint64_t)number * WAL__BLOCK);
+    int status = file_write(vote->file, block, WAL__BLOCK, (uint64_t)number * WAL__BLOCK);
 
     site_pass("vote.copy_written");
     return status == DKV_OK ? ops->sync(vote->file) : status;
@@ -143,17 +144,15 @@ static int choose(struct wal__vote *vote, const struct wal_identity *identity,
                   struct dkv_error *err)
 {
     uint8_t block[WAL__BLOCK];
-    const struct fs_ops *ops = vote->file->fs->ops;
     bool found = false;
 
     for (int number = 0; number < COPIES; number++) {
         struct copy copy;
-        size_t len = 0;
         int status =
-            ops->read(vote->file, block, sizeof(block), (uint64_t)number * WAL__BLOCK, &len);
+            file_read_exactly(vote->file, block, sizeof(block), (uint64_t)number * WAL__BLOCK);
 
         if (status == DKV_OK)
-            status = len == sizeof(block) ? decode(block, number, &copy) : DKV_ECORRUPT;
+            status = decode(block, number, &copy);
         if (status == DKV_ENOTSUP)
             return dkv_error_set(err, STATUS_EFOREIGN,
                                  WAL__VOTE_PATH ": written by a newer dkvd; use that one");
@@ -203,7 +202,27 @@ int wal__vote_open(struct fs *fs, const struct wal_identity *identity, bool may_
 
 void wal__vote_close(struct wal__vote *vote)
 {
-    if (vote->file != NULL)
-        (void)vote->file->fs->ops->close(vote->file);
+    file_close(vote->file);
     vote->file = NULL;
+}
+
+/* Later releases write the number of the newest segment and its checksum at every start. */
+static bool is_copy_of_0_1(struct fs_file *file, uint64_t offset)
+{
+    uint8_t head[136];
+
+    return file_read_exactly(file, head, sizeof(head), offset) == DKV_OK &&
+           memcmp(head, vote_magic, 8) == 0 && wal__is_blank(head + 120, 16);
+}
+
+bool wal_was_last_opened_by_0_1(struct fs *fs)
+{
+    struct fs_file *file;
+    bool is_old;
+
+    if (fs->ops->open(fs, WAL__VOTE_PATH, FS_READ, &file) != DKV_OK)
+        return false;
+    is_old = is_copy_of_0_1(file, 0) && is_copy_of_0_1(file, WAL__BLOCK);
+    file_close(file);
+    return is_old;
 }

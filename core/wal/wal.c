@@ -8,6 +8,7 @@
 #include "base/codec.h"
 #include "base/error.h"
 #include "base/exit_codes.h"
+#include "base/file.h"
 #include "base/mem.h"
 #include "wal/internal.h"
 
@@ -17,13 +18,6 @@ void wal__segment_path(char to[WAL__PATH_MAX], const struct wal__super *super)
 {
     snprintf(to, WAL__PATH_MAX, WAL__DIR "/%016llx-%016llx.seg", (unsigned long long)super->seq,
              (unsigned long long)super->first_index);
-}
-
-int wal__write(struct fs_file *file, const void *data, size_t len, uint64_t offset)
-{
-    struct iovec iov = {.iov_base = (void *)(uintptr_t)data, .iov_len = len};
-
-    return len == 0 ? DKV_OK : file->fs->ops->write(file, &iov, 1, offset);
 }
 
 void wal__fail(struct wal *w, const char *what, int status)
@@ -129,8 +123,7 @@ struct wal__job *wal__new_job(struct wal *w)
 
 void wal__free_job(struct wal__job *job)
 {
-    if (job->closes != NULL)
-        (void)job->closes->fs->ops->close(job->closes);
+    file_close(job->closes);
     free(job->records);
     buf_fini(&job->data);
     buf_fini(&job->slots);

@@ -48,7 +48,7 @@ core/os base/ os/ access/jwt.h access/secret.h conf/conf.h dkv/types.h replica/s
 core/node base/ archive/store/bucket.h admission/admission.h conf/ raft/ wal/ plugin/ kv/ replica/ datadir/ net/ api/ access/ node/ dkv/ event2/ history/history.h os/addresses.h os/core_dumps.h os/descriptors.h os/disk_space.h os/first_token.h os/jwt_file.h os/notify.h os/system_stats.h
 core/node/storage base/ datadir/mount.h conf/ kv/ plugin/ replica/apply_job.h node/storage/ dkv/ event2/ archive/extract.h archive/store/bucket.h history/disk/disk.h history/files.h node/node_private.h os/disk_space.h os/free_memory.h replica/backup/folder.h replica/request_backup.h
 core/node/serve base/ conf/ http/ api/ service/backend.h service/service.h node/serve/ dkv/ event2/ plugin/
-core/node/peers base/ node/ conf/conf.h datadir/datadir.h datadir/exposure.h datadir/identity_file.h dkv/transport.h replica/wire.h wal/release.h
+core/node/peers base/ node/ conf/conf.h datadir/datadir.h datadir/exposure.h datadir/identity_file.h dkv/transport.h replica/wire.h wal/inspect.h
 core/tools   base/ access/timestamp.h node/storage/archive_scratch.h archive/catalogue.h archive/verdict.h archive/store/bucket.h conf/ wal/ plugin/ datadir/ replica/snapshot/folder.h admission/identity.h os/addresses.h os/descriptors.h os/first_token.h node/plugins.h tools/ dkv/ event2/ jansson.h
 core/setup   archive/store/bucket.h base/ setup/ conf/ admission/identity.h datadir/ kv/command.h kv/txn.h os/first_token.h node/plugins.h wal/inspect.h openssl/sha.h
 core/main.c  os/notify.h setup/setup.h tools/ archive/store/bucket.h base/ conf/ datadir/ node/ dkv/ event2/ os/core_dumps.h os/first_token.h os/jwt_file.h

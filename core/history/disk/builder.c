@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/file.h"
 #include "base/mem.h"
 #include "kv/txn.h"
 
@@ -30,7 +31,7 @@ static void write_out(struct history_builder *b, size_t len)
     if (len == 0)
         return;
     if (b->status == DKV_OK)
-        b->status = b->fs->ops->write(b->file, &(struct iovec){b->out.data, len}, 1, b->written);
+        b->status = file_write(b->file, b->out.data, len, b->written);
     b->written += len;
     b->out.len -= len;
     memmove(b->out.data, b->out.data + len, b->out.len);
@@ -101,8 +102,7 @@ void history_builder_free(struct history_builder **builder)
     if (b == NULL)
         return;
     *builder = NULL;
-    if (b->file != NULL)
-        (void)b->fs->ops->close(b->file);
+    file_close(b->file);
     buf_fini(&b->out);
     buf_fini(&b->stamps);
     history_index_fini(&b->index);

@@ -3,6 +3,7 @@
 #include "history/disk/builder.h"
 
 #include "base/assert.h"
+#include "base/file.h"
 
 struct source {
     struct fs_file *file;
@@ -31,8 +32,7 @@ static int open_source(struct source *s, struct fs *fs, const char *path)
 
 static void close_source(struct source *s)
 {
-    if (s->file != NULL)
-        (void)s->file->fs->ops->close(s->file);
+    file_close(s->file);
     buf_fini(&s->buffer.bytes);
 }
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/file.h"
 #include "base/mem.h"
 #include "base/xxh3.h"
 #include "kv/txn.h"
@@ -36,7 +37,7 @@ void history_block_finish(uint8_t *block, size_t len, enum history_block_type ty
 static int fill(struct history_buffer *buffer, struct fs_file *file, uint64_t offset, size_t len,
                 uint64_t limit)
 {
-    size_t wanted = len > buffer->read_ahead ? len : buffer->read_ahead, got = 0;
+    size_t wanted = len > buffer->read_ahead ? len : buffer->read_ahead;
     int status;
 
     if (offset > limit || len > limit - offset)
@@ -46,12 +47,9 @@ static int fill(struct history_buffer *buffer, struct fs_file *file, uint64_t of
     if (wanted > limit - offset)
         wanted = limit - offset;
     buf_reset(&buffer->bytes);
-    status = file->fs->ops->read(file, buf_reserve(&buffer->bytes, wanted), wanted, offset, &got);
-    if (status != DKV_OK)
-        return status;
     buffer->offset = offset;
-    buffer->bytes.len = got;
-    return got >= len ? DKV_OK : DKV_ECORRUPT;
+    status = file_read(file, offset, wanted, &buffer->bytes);
+    return status == DKV_OK && buffer->bytes.len < len ? DKV_ECORRUPT : status;
 }
 
 int history_block_read(struct history_buffer *buffer, struct fs_file *file, uint64_t offset,
@@ -180,7 +178,7 @@ int history_file_load(struct fs *fs, const char *path, uint64_t owner,
     file = xcalloc(1, sizeof(*file));
     atomic_init(&file->refs, 1);
     status = read_ends(handle, owner, file);
-    (void)fs->ops->close(handle);
+    file_close(handle);
     if (status == DKV_OK)
         *file_out = file;
     else

@@ -2,6 +2,7 @@
  * different revisions, and the receiver copies out the part that it lacks. */
 #include "history/disk/private.h"
 
+#include "base/file.h"
 #include "base/log.h"
 
 /* What is still in the window or in the open file is no gap, so that is written first. */
@@ -96,7 +97,6 @@ static int read_chunk(struct fs *fs, const struct history_file *file, size_t max
                       struct history_chunk *chunk)
 {
     char path[HISTORY_PATH_MAX];
-    struct fs_file *handle;
     size_t len;
     int status;
 
@@ -106,13 +106,10 @@ static int read_chunk(struct fs *fs, const struct history_file *file, size_t max
         return DKV_EUNAVAIL;
     len = history__min(max, chunk->total - chunk->offset);
     history_path(path, file->after, file->through);
-    status = fs->ops->open(fs, path, FS_READ | FS_BULK, &handle);
-    if (status != DKV_OK)
-        return status == DKV_EUNAVAIL ? status : DKV_ENOENT;
     buf_reset(&chunk->bytes);
-    status = fs->ops->read(handle, buf_reserve(&chunk->bytes, len), len, chunk->offset,
-                           &chunk->bytes.len);
-    (void)fs->ops->close(handle);
+    status = file_read_path(fs, path, chunk->offset, len, &chunk->bytes, NULL);
+    if (status == DKV_EUNAVAIL)
+        return status;
     return status == DKV_OK && chunk->bytes.len == len ? DKV_OK : DKV_ENOENT;
 }
 
@@ -145,9 +142,8 @@ static int store_chunk(struct fs *fs, const struct history_chunk *chunk)
     status = fs->ops->open(fs, HISTORY_RECEIVED, flags, &handle);
     if (status != DKV_OK)
         return status;
-    status = fs->ops->write(handle, &(struct iovec){chunk->bytes.data, chunk->bytes.len}, 1,
-                            chunk->offset);
-    (void)fs->ops->close(handle);
+    status = file_write(handle, chunk->bytes.data, chunk->bytes.len, chunk->offset);
+    file_close(handle);
     return status;
 }
 

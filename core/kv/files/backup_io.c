@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/file.h"
 #include "base/list.h"
 #include "base/mem.h"
 #include "kv/command.h"
@@ -115,7 +116,7 @@ int kv_backup_read_file(struct fs *fs, const char *path, kv_backup_record_fn *ea
     if (status == DKV_OK)
         status = kv_backup_finish(reader, info_out, err);
     kv_backup_reader_free(&reader);
-    (void)fs->ops->close(file);
+    file_close(file);
     if (status != DKV_OK)
         (void)dkv_error_wrap(err, "%s", path);
     return status;

@@ -7,7 +7,7 @@
 #include "base/log.h"
 #include "datadir/exposure.h"
 #include "dkv/transport.h"
-#include "wal/release.h"
+#include "wal/inspect.h"
 
 /* --- earlier starts --- */
 
