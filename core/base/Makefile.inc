@@ -1,6 +1,6 @@
 libdkvcore_a_SOURCES += \
     core/base/address.h core/base/address.c core/base/address_parse.c \
-    core/base/assert.h core/base/panic.c \
+    core/base/array.h core/base/assert.h core/base/panic.c \
     core/base/blob.h \
     core/base/budget.h core/base/small_buf.h core/base/buf.h core/base/buf.c core/base/buf_text.h \
     core/base/clock.h core/base/clock.c \

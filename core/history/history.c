@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/blob.h"
 #include "base/mem.h"
@@ -202,10 +203,7 @@ static struct segment *segment_with_room(struct history *h, size_t cost)
 
     if (newest != NULL && newest->count < newest->capacity && newest->bytes + cost <= bytes)
         return newest;
-    if (h->count == h->capacity) {
-        h->capacity = h->capacity == 0 ? 8 : 2 * h->capacity;
-        h->segments = xreallocarray(h->segments, h->capacity, sizeof(struct segment *));
-    }
+    h->segments = array_reserve(h->segments, h->count, &h->capacity, sizeof(struct segment *));
     newest = segment_new(cost >= bytes ? 1 : (uint32_t)(bytes / BYTES_PER_BLOB));
     h->segments[h->count++] = newest;
     h->bytes += newest->bytes;
@@ -289,7 +287,7 @@ static void on_reset(void *ctx, uint64_t floor, uint64_t visible)
     h->floor = h->sealed = h->complete = floor;
     h->base = h->next_base;
     h->unwanted = history__max(h->unwanted, h->base);
-    buf_reset(&h->stamps);
+    h->stamps.count = 0;
     h->stamps_first = 0;
     h->since = floor;
     h->since_ms = h->quiet_ms = history__now_ms(h);
@@ -364,7 +362,7 @@ void history_free(struct history **history)
     for (size_t i = 0; i < h->files_count; i++)
         history__file_unref(h->files[i]);
     free(h->files);
-    buf_fini(&h->stamps);
+    free(h->stamps.at);
     blocks_fini(&h->blocks);
     free(h);
 }

@@ -1,5 +1,6 @@
 /* The changes of ranges of keys, found through the indexes, one span after the other. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/assert.h"
 #include "base/blob.h"
@@ -13,7 +14,7 @@ enum {
     STEP_WORK = 16 * BUDGET_STEP
 };
 
-struct event {
+struct history_event {
     struct kv_change change;
     bool lacks_new;
 };
@@ -30,19 +31,9 @@ struct match {
 struct selection {
     const struct history_pass *pass;
     size_t limit;
-    struct buf matches;
+    ARRAY(struct match) matches;
     uint64_t order_max; /* UINT64_MAX until matches were dropped */
 };
-
-static struct event *events_of(const struct history_pass_range *range)
-{
-    return (struct event *)(void *)range->events.data;
-}
-
-static size_t event_count(const struct history_pass_range *range)
-{
-    return range->events.len / sizeof(struct event);
-}
 
 static struct kv_record copy_record(struct history_pass *pass, struct kv_record record)
 {
@@ -57,23 +48,23 @@ static bool may_end_before(const struct history_pass *pass, const struct history
                            size_t count, uint64_t revision)
 {
     return count > 0 &&
-           (pass->is_backward || events_of(range)[count - 1].change.revision != revision);
+           (pass->is_backward || range->events.at[count - 1].change.revision != revision);
 }
 
 static void keep_first_events(const struct history_pass *pass, struct history_pass_range *range,
                               size_t count)
 {
-    dkv_assert(count <= event_count(range) && event_count(range) > 0);
+    dkv_assert(count <= range->events.count && range->events.count > 0);
     if (count == 0) {
         dkv_assert(!pass->is_backward);
-        range->after = events_of(range)[0].change.revision - 1;
+        range->after = range->events.at[0].change.revision - 1;
     } else if (pass->is_backward) {
-        range->until = events_of(range)[count - 1].change.revision;
-        range->after_key = events_of(range)[count - 1].change.key;
+        range->until = range->events.at[count - 1].change.revision;
+        range->after_key = range->events.at[count - 1].change.key;
     } else {
-        range->after = events_of(range)[count - 1].change.revision;
+        range->after = range->events.at[count - 1].change.revision;
     }
-    range->events.len = count * sizeof(struct event);
+    range->events.count = (uint32_t)count;
     range->is_full = true;
     range->is_done = false;
 }
@@ -88,16 +79,11 @@ static int by_order(const void *left, const void *right)
     return (a->order[i] > b->order[i]) - (a->order[i] < b->order[i]);
 }
 
-static size_t match_count(const struct selection *s)
-{
-    return s->matches.len / sizeof(struct match);
-}
-
 /* Sorts the matches, and drops the revisions after the one that reaches the limit. */
 static void narrow(struct selection *s)
 {
-    struct match *matches = (void *)s->matches.data;
-    size_t count = match_count(s), kept = s->limit;
+    struct match *matches = s->matches.at;
+    size_t count = s->matches.count, kept = s->limit;
 
     if (count > 1)
         qsort(matches, count, sizeof(*matches), by_order);
@@ -105,7 +91,7 @@ static void narrow(struct selection *s)
         kept++;
     if (kept >= count)
         return;
-    s->matches.len = kept * sizeof(*matches);
+    s->matches.count = (uint32_t)kept;
     s->order_max = matches[kept - 1].order[0];
 }
 
@@ -153,10 +139,10 @@ static void select_matches(struct selection *s, struct span *span,
         match.has_next =
             has_entry && kv_key_compare(entry->key, (struct dkv_slice){key.data, key.len}) == 0;
         match.next_place = entry->place;
-        buf_add(&s->matches, &match, sizeof(match));
-        if (match_count(s) == narrow_at) {
+        ARRAY_PUSH(&s->matches, match);
+        if (s->matches.count == narrow_at) {
             narrow(s);
-            narrow_at = 2 * match_count(s);
+            narrow_at = 2 * (size_t)s->matches.count;
         }
     }
     narrow(s);
@@ -178,7 +164,7 @@ static bool add_event(struct collector *c, struct span *span, struct history_pas
     struct history_pass *pass = c->pass;
     size_t before = pass->arena.bytes;
     struct kv_change next;
-    struct event event;
+    struct history_event event;
 
     if (!span_read(span, match->place, &event.change))
         return false;
@@ -192,7 +178,7 @@ static bool add_event(struct collector *c, struct span *span, struct history_pas
         event.lacks_new = next.old_record.revision != match->revision;
     }
     event.change.new_record = copy_record(pass, event.change.new_record);
-    buf_add(&range->events, &event, sizeof(event));
+    ARRAY_PUSH(&range->events, event);
     c->bytes += sizeof(event) + pass->arena.bytes - before;
     return true;
 }
@@ -206,11 +192,11 @@ static bool is_spent(const struct collector *c)
 static bool add_events(struct collector *c, struct span *span, struct history_pass_range *range,
                        const struct selection *s)
 {
-    const struct match *matches = (const void *)s->matches.data;
+    const struct match *matches = s->matches.at;
 
-    for (size_t i = 0; i < match_count(s); i++) {
+    for (size_t i = 0; i < s->matches.count; i++) {
         if ((i >= s->limit || c->bytes >= STEP_BYTES) &&
-            may_end_before(c->pass, range, event_count(range), matches[i].revision))
+            may_end_before(c->pass, range, range->events.count, matches[i].revision))
             return false;
         if (!add_event(c, span, range, &matches[i]))
             return false;
@@ -221,19 +207,19 @@ static bool add_events(struct collector *c, struct span *span, struct history_pa
 static void collect_range(struct collector *c, struct span *span, struct history_pass_range *range)
 {
     struct selection s = {
-        .pass = c->pass, .limit = range->limit - event_count(range), .order_max = UINT64_MAX};
+        .pass = c->pass, .limit = range->limit - range->events.count, .order_max = UINT64_MAX};
     bool has_all;
 
-    dkv_assert(event_count(range) < range->limit);
+    dkv_assert(range->events.count < range->limit);
     select_matches(&s, span, range);
     has_all = add_events(c, span, range, &s);
-    buf_fini(&s.matches);
+    free(s.matches.at);
     c->has_moved = true;
     if (c->timeline.status != DKV_OK)
         return;
-    range->is_full = event_count(range) >= range->limit;
+    range->is_full = range->events.count >= range->limit;
     if (!has_all) {
-        keep_first_events(c->pass, range, event_count(range));
+        keep_first_events(c->pass, range, range->events.count);
     } else if (c->pass->is_backward) {
         range->until = span->after > range->after ? span->after : range->after;
         range->after_key.len = 0;
@@ -292,13 +278,13 @@ int history_pass_collect(struct history *history, struct history_reader *reader,
 
 /* Gives the next event without its new record, or NULL.  The sizes of those records were unknown,
  * so the results are shortened here once the step is spent. */
-static struct event *next_incomplete(struct history_pass *pass, bool is_step_spent)
+static struct history_event *next_incomplete(struct history_pass *pass, bool is_step_spent)
 {
     for (; pass->range_at < pass->count; pass->range_at++, pass->event_at = 0) {
         struct history_pass_range *range = &pass->ranges[pass->range_at];
 
-        for (; pass->event_at < event_count(range); pass->event_at++) {
-            struct event *event = &events_of(range)[pass->event_at];
+        for (; pass->event_at < range->events.count; pass->event_at++) {
+            struct history_event *event = &range->events.at[pass->event_at];
 
             if (is_step_spent && (pass->event_at == 0 || may_end_before(pass, range, pass->event_at,
                                                                         event->change.revision)))
@@ -312,7 +298,7 @@ static struct event *next_incomplete(struct history_pass *pass, bool is_step_spe
 
 bool history_pass_wants(struct history_pass *pass, struct dkv_slice *key_out)
 {
-    const struct event *event = next_incomplete(pass, pass->supplied_bytes >= STEP_BYTES);
+    const struct history_event *event = next_incomplete(pass, pass->supplied_bytes >= STEP_BYTES);
 
     if (event != NULL)
         *key_out = event->change.key;
@@ -330,9 +316,9 @@ size_t history_pass_peek(struct history_pass *pass, struct dkv_slice *keys_out, 
          r++, i = 0) {
         const struct history_pass_range *range = &pass->ranges[r];
 
-        for (; i < event_count(range) && count < max; i++) {
-            if (events_of(range)[i].lacks_new)
-                keys_out[count++] = events_of(range)[i].change.key;
+        for (; i < range->events.count && count < max; i++) {
+            if (range->events.at[i].lacks_new)
+                keys_out[count++] = range->events.at[i].change.key;
         }
     }
     return count;
@@ -340,7 +326,7 @@ size_t history_pass_peek(struct history_pass *pass, struct dkv_slice *keys_out, 
 
 void history_pass_supply(struct history_pass *pass, const struct kv_record *record)
 {
-    struct event *event = &events_of(&pass->ranges[pass->range_at])[pass->event_at++];
+    struct history_event *event = &pass->ranges[pass->range_at].events.at[pass->event_at++];
 
     dkv_assert(event->lacks_new);
     if (record == NULL || record->revision != event->change.revision)
@@ -355,9 +341,9 @@ static bool encode(struct history_pass_range *range)
     struct kv_changes_encoder encoder;
     struct buf changes = {0};
 
-    for (size_t i = 0; i < event_count(range); i++)
-        buf_add(&changes, &events_of(range)[i].change, sizeof(struct kv_change));
-    if (kv_changes_begin(&encoder, (const void *)changes.data, event_count(range))) {
+    for (size_t i = 0; i < range->events.count; i++)
+        buf_add(&changes, &range->events.at[i].change, sizeof(struct kv_change));
+    if (kv_changes_begin(&encoder, (const void *)changes.data, range->events.count)) {
         while (!kv_changes_encode(&encoder, (const void *)changes.data, &(struct budget){0}))
             continue;
         range->changes = encoder.blob;
@@ -371,9 +357,9 @@ static uint64_t oldest_event(const struct history_pass *pass)
     uint64_t oldest = UINT64_MAX;
 
     for (const struct history_pass_range *r = pass->ranges; r < pass->ranges + pass->count; r++) {
-        for (size_t i = 0; i < event_count(r); i++) {
-            if (events_of(r)[i].change.revision < oldest)
-                oldest = events_of(r)[i].change.revision;
+        for (size_t i = 0; i < r->events.count; i++) {
+            if (r->events.at[i].change.revision < oldest)
+                oldest = r->events.at[i].change.revision;
         }
     }
     return oldest;
@@ -384,7 +370,7 @@ int history_pass_complete(struct history *history, struct history_reader *reader
                           struct history_pass *pass)
 {
     uint64_t oldest = oldest_event(pass);
-    const struct event *event;
+    const struct history_event *event;
     struct timeline t;
     int status;
 
@@ -405,7 +391,7 @@ int history_pass_complete(struct history *history, struct history_reader *reader
     }
     status = timeline_close(&t);
     for (size_t i = 0; i < pass->count && status == DKV_OK; i++) {
-        if (event_count(&pass->ranges[i]) > 0 && !encode(&pass->ranges[i]))
+        if (pass->ranges[i].events.count > 0 && !encode(&pass->ranges[i]))
             status = DKV_ENOMEM;
     }
     return status;
@@ -415,7 +401,8 @@ void history_pass_fini(struct history_pass *pass)
 {
     for (size_t i = 0; i < pass->count; i++) {
         blob_unref(pass->ranges[i].changes);
-        buf_fini(&pass->ranges[i].events);
+        free(pass->ranges[i].events.at);
+        memset(&pass->ranges[i].events, 0, sizeof(pass->ranges[i].events));
     }
     kv_arena_fini(&pass->arena);
     *pass = (struct history_pass){0};

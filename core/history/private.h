@@ -2,7 +2,7 @@
 #ifndef HISTORY_PRIVATE_H
 #define HISTORY_PRIVATE_H
 
-#include "base/buf.h"
+#include "base/array.h"
 #include "history/counts/blocks.h"
 #include "history/files.h"
 
@@ -23,7 +23,8 @@ struct history {
     uint64_t floor, epoch;
     bool is_open;
     struct segment **segments; /* the oldest first; none is empty */
-    size_t count, capacity;
+    size_t count;
+    uint32_t capacity;
     size_t bytes;
     uint64_t changes;
     struct blocks blocks; /* at `visible` */
@@ -43,11 +44,11 @@ struct history {
     bool fills_gaps;
     uint64_t disk_bytes, disk_bytes_max, fetched_bytes, damaged_files;
 
-    struct buf stamps;            /* of the window's changes */
-    size_t stamps_first;          /* Those before it have left the window. */
-    uint64_t quiet_ms;            /* Nothing has changed since. */
-    uint64_t since, since_ms;     /* This revision had been reached by that time. */
-    struct history_stamp expired; /* the last one that the writer found too old in a file */
+    ARRAY(struct history_stamp) stamps; /* of the window's changes */
+    size_t stamps_first;                /* Those before it have left the window. */
+    uint64_t quiet_ms;                  /* Nothing has changed since. */
+    uint64_t since, since_ms;           /* This revision had been reached by that time. */
+    struct history_stamp expired;       /* the last one that the writer found too old in a file */
 };
 
 static inline uint64_t history__min(uint64_t a, uint64_t b)

@@ -6,6 +6,7 @@
 #ifndef HISTORY_QUERY_H
 #define HISTORY_QUERY_H
 
+#include "base/array.h"
 #include "base/buf.h"
 #include "kv/machine/arena.h"
 #include "kv/txn.h"
@@ -50,7 +51,7 @@ struct history_pass_range {
     bool is_done;         /* Forward, `after` is then at most the visible revision. */
 
     /* The pass's own. */
-    struct buf events;
+    ARRAY(struct history_event) events;
     bool is_full;
 };
 

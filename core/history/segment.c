@@ -2,9 +2,9 @@
 
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/blob.h"
-#include "base/buf.h"
 #include "base/mem.h"
 #include "kv/txn.h"
 
@@ -119,43 +119,32 @@ static bool is_among(const struct history_keys *keys, struct dkv_slice key)
            (kv_key_compare(key, keys->first) >= 0 && kv_key_compare(key, keys->last) <= 0);
 }
 
-static void collect(const struct segment_view *view, uint64_t revision,
-                    const struct history_keys *keys, struct buf *items)
+struct segment_index *segment_build_index(const struct segment_view *view, uint64_t revision,
+                                          const struct history_keys *keys)
 {
+    ARRAY(struct sort_item) items = {0};
+    struct segment_index *index;
+
     for (uint32_t i = segment_find(view->segment, view->count, revision); i < view->count; i++) {
         struct kv_change change;
 
         for (size_t offset = 0, next = 0; kv_changes_next(view->segment->blobs[i], &next, &change);
              offset = next) {
             int32_t growth = kv_key_is_own(change.key) ? 0 : change.has_new - change.has_old;
-            struct sort_item item = {change.key, {i, (uint32_t)offset, growth}};
 
             if (change.revision > revision && is_among(keys, change.key))
-                buf_add(items, &item, sizeof(item));
+                ARRAY_PUSH(&items, (struct sort_item){change.key, {i, (uint32_t)offset, growth}});
         }
     }
-}
-
-struct segment_index *segment_build_index(const struct segment_view *view, uint64_t revision,
-                                          const struct history_keys *keys)
-{
-    struct buf bytes = {0};
-    struct segment_index *index;
-    struct sort_item *items;
-    size_t count;
-
-    collect(view, revision, keys, &bytes);
-    items = (void *)bytes.data;
-    count = bytes.len / sizeof(*items);
-    if (count > 1)
-        qsort(items, count, sizeof(*items), by_key_then_age);
-    index = xmalloc(sizeof(*index) + count * sizeof(index->places[0]));
-    index->count = count;
-    for (size_t i = 0; i < count; i++)
-        index->places[i] = items[i].place;
-    for (size_t i = 1; i < count; i++)
+    if (items.count > 1)
+        qsort(items.at, items.count, sizeof(*items.at), by_key_then_age);
+    index = xmalloc(sizeof(*index) + items.count * sizeof(index->places[0]));
+    index->count = items.count;
+    for (size_t i = 0; i < items.count; i++)
+        index->places[i] = items.at[i].place;
+    for (size_t i = 1; i < items.count; i++)
         index->places[i].growth += index->places[i - 1].growth;
-    buf_fini(&bytes);
+    free(items.at);
     return index;
 }
 

@@ -4,16 +4,6 @@
 
 #include <string.h>
 
-static struct history_stamp *stamps_of(const struct history *h)
-{
-    return (void *)h->stamps.data;
-}
-
-static size_t count_of(const struct history *h)
-{
-    return h->stamps.len / sizeof(struct history_stamp);
-}
-
 uint64_t history__now_ms(const struct history *h)
 {
     return h->config.wall_ms == NULL ? 0 : h->config.wall_ms(h->config.ctx);
@@ -40,24 +30,24 @@ void history__stamp(struct history *h, const struct blob *changes)
     stamp.from_ms = stamp.until_ms = h->quiet_ms = history__max(now_ms, h->quiet_ms);
     if (now_ms > atomic_load(&h->late_ms))
         stamp.from_ms = history__min(atomic_load(&h->current_ms), now_ms);
-    last = count_of(h) > h->stamps_first ? &stamps_of(h)[count_of(h) - 1] : NULL;
+    last = h->stamps.count > h->stamps_first ? &h->stamps.at[h->stamps.count - 1] : NULL;
     if (last != NULL && stamp.from_ms >= last->from_ms &&
         (stamp.from_ms == last->from_ms || stamp.until_ms <= last->from_ms + HISTORY_STAMP_MS)) {
         last->through = stamp.through;
         last->until_ms = stamp.until_ms;
         return;
     }
-    buf_add(&h->stamps, &stamp, sizeof(stamp));
+    ARRAY_PUSH(&h->stamps, stamp);
 }
 
 static size_t search(const struct history *h, uint64_t revision, uint64_t time_ms)
 {
-    size_t low = h->stamps_first, high = count_of(h);
+    size_t low = h->stamps_first, high = h->stamps.count;
 
     while (low < high) {
         size_t middle = low + (high - low) / 2;
 
-        if (stamps_of(h)[middle].through > revision && stamps_of(h)[middle].until_ms > time_ms)
+        if (h->stamps.at[middle].through > revision && h->stamps.at[middle].until_ms > time_ms)
             high = middle;
         else
             low = middle + 1;
@@ -68,10 +58,10 @@ static size_t search(const struct history *h, uint64_t revision, uint64_t time_m
 void history__trim_stamps(struct history *h)
 {
     h->stamps_first = search(h, h->floor, 0);
-    if (h->stamps_first <= count_of(h) / 2)
+    if (h->stamps_first <= h->stamps.count / 2)
         return;
-    h->stamps.len -= h->stamps_first * sizeof(struct history_stamp);
-    memmove(h->stamps.data, stamps_of(h) + h->stamps_first, h->stamps.len);
+    h->stamps.count -= (uint32_t)h->stamps_first;
+    memmove(h->stamps.at, h->stamps.at + h->stamps_first, h->stamps.count * sizeof(*h->stamps.at));
     h->stamps_first = 0;
 }
 
@@ -80,7 +70,7 @@ const struct history_stamp *history__next_stamp(const struct history *h, uint64_
 {
     size_t i = search(h, revision, time_ms);
 
-    return i < count_of(h) ? &stamps_of(h)[i] : NULL;
+    return i < h->stamps.count ? &h->stamps.at[i] : NULL;
 }
 
 /* A file knows better than the window, which stamps a change again when the log is replayed. */
@@ -111,14 +101,14 @@ uint64_t history__reached_ms(const struct history *h, uint64_t revision)
     if (file != NULL && file->through == revision)
         return file->until_ms;
     if (next > h->stamps_first)
-        return stamps_of(h)[next - 1].until_ms;
+        return h->stamps.at[next - 1].until_ms;
     return h->since == h->floor ? h->since_ms : 0;
 }
 
 uint64_t history__revision_before(const struct history *h, uint64_t time_ms)
 {
     size_t young = search(h, 0, time_ms);
-    uint64_t revision = young > h->stamps_first ? stamps_of(h)[young - 1].through : 0;
+    uint64_t revision = young > h->stamps_first ? h->stamps.at[young - 1].through : 0;
 
     if (h->expired.until_ms <= time_ms)
         revision = history__max(revision, h->expired.through);

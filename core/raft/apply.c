@@ -31,13 +31,13 @@ static void ask_for_entries(struct raft *r, raft_index first, raft_index limit)
     if (r->apply_fetch_first != 0 || r->now_us < r->apply_retry_us)
         return;
     r->apply_fetch_first = first;
-    RAFT_PUSH(&r->want_fetch,
-              ((struct raft_want_fetch){
-                  .peer = r->config.self,
-                  .first = first,
-                  .last = limit < r->tail.ring_first ? limit : r->tail.ring_first - 1,
-                  .bytes_max = r->config.apply_bytes_max,
-              }));
+    ARRAY_PUSH(&r->want_fetch,
+               (struct raft_want_fetch){
+                   .peer = r->config.self,
+                   .first = first,
+                   .last = limit < r->tail.ring_first ? limit : r->tail.ring_first - 1,
+                   .bytes_max = r->config.apply_bytes_max,
+               });
 }
 
 static bool may_be_applied(const struct raft *r, const struct raft_entry *e)

@@ -3,6 +3,7 @@
 #ifndef RAFT_CORE_H
 #define RAFT_CORE_H
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/rng.h"
 #include "dkv/types.h"
@@ -12,19 +13,6 @@
 #include "raft/tail.h"
 
 #define RAFT_NEVER UINT64_MAX
-
-/* A growing array of one poll's results, kept for reuse. */
-#define RAFT_LIST(type)                                                                            \
-    struct {                                                                                       \
-        type *at;                                                                                  \
-        uint32_t count, max;                                                                       \
-    }
-#define RAFT_PUSH(list, value)                                                                     \
-    do {                                                                                           \
-        raft__list_reserve((void **)&(list)->at, &(list)->max, (list)->count,                      \
-                           sizeof(*(list)->at));                                                   \
-        (list)->at[(list)->count++] = (value);                                                     \
-    } while (0)
 
 /* Entries read back from the log for somebody. */
 struct raft_stash {
@@ -185,7 +173,7 @@ struct raft {
     raft_term handed_over_term; /* the last one in which this node has sent TIMEOUT_NOW */
 
     /* reads of a follower */
-    RAFT_LIST(struct raft_remote_read) remote_reads;
+    ARRAY(struct raft_remote_read) remote_reads;
     uint64_t remote_base, remote_seq, remote_retry_us;
     bool remote_due;
 
@@ -197,19 +185,18 @@ struct raft {
 
     /* results since the last poll, valid until the next step */
     bool polled;
-    RAFT_LIST(struct raft_message) messages;
-    RAFT_LIST(struct raft_read_ok) reads_ok;
-    RAFT_LIST(struct raft_read_failed) reads_failed;
-    RAFT_LIST(struct raft_dropped) dropped;
-    RAFT_LIST(struct raft_want_fetch) want_fetch;
-    RAFT_LIST(raft_id) want_snapshot;
-    RAFT_LIST(raft_id) snapshot_abort;
-    RAFT_LIST(struct raft_stash) retired; /* freed with the next step */
+    ARRAY(struct raft_message) messages;
+    ARRAY(struct raft_read_ok) reads_ok;
+    ARRAY(struct raft_read_failed) reads_failed;
+    ARRAY(struct raft_dropped) dropped;
+    ARRAY(struct raft_want_fetch) want_fetch;
+    ARRAY(raft_id) want_snapshot;
+    ARRAY(raft_id) snapshot_abort;
+    ARRAY(struct raft_stash) retired; /* freed with the next step */
 };
 
 /* step.c, poll.c */
 void raft__wake_at(struct raft *r, uint64_t at_us);
-void raft__list_reserve(void **at, uint32_t *max, uint32_t count, size_t size);
 void raft__send(struct raft *r, struct raft_message m); /* fills in from, and term if it is 0 */
 void raft__check_invariants(const struct raft *r);
 void raft__drop_results(struct raft *r);                      /* of the last poll */

@@ -42,7 +42,7 @@ static void stop_leading(struct raft *r, uint32_t why)
         raft__transfer_abort(r, why);
     for (uint32_t i = 0; i < r->peers_count; i++) {
         if (r->peers[i].state == RAFT_PEER_SNAPSHOT && r->peers[i].snapshot_asked)
-            RAFT_PUSH(&r->snapshot_abort, r->peers[i].id);
+            ARRAY_PUSH(&r->snapshot_abort, r->peers[i].id);
         raft__peer_reset(r, &r->peers[i]);
     }
     r->uncommitted_bytes = 0;

@@ -42,7 +42,7 @@ static void meet(struct raft *r, struct raft_peer *p)
 static void part(struct raft *r, struct raft_peer *p)
 {
     if (r->role == RAFT_LEADER && p->state == RAFT_PEER_SNAPSHOT && p->snapshot_asked)
-        RAFT_PUSH(&r->snapshot_abort, p->id);
+        ARRAY_PUSH(&r->snapshot_abort, p->id);
     raft__peer_fini(p);
 }
 
@@ -92,10 +92,7 @@ static void push(struct raft *r, raft_index index, const struct raft_members *m)
     struct raft_members *copy = xmalloc(sizeof(*copy));
 
     *copy = *m;
-    if (r->confs_count == r->confs_max) {
-        r->confs_max = r->confs_max == 0 ? 4 : r->confs_max * 2;
-        r->confs = xreallocarray(r->confs, r->confs_max, sizeof(*r->confs));
-    }
+    r->confs = array_reserve(r->confs, r->confs_count, &r->confs_max, sizeof(*r->confs));
     r->confs[r->confs_count++] = (struct raft_conf){index, copy};
 }
 

@@ -36,7 +36,7 @@ void raft__drop_range(struct raft *r, raft_index first, raft_index last, uint32_
         raft_term term = raft__tail_term(&r->tail, first);
         raft_index end = raft__tail_find(&r->tail, last, term);
 
-        RAFT_PUSH(&r->dropped, ((struct raft_dropped){first, end, term, why}));
+        ARRAY_PUSH(&r->dropped, (struct raft_dropped){first, end, term, why});
         first = end + 1;
     }
 }

@@ -31,7 +31,7 @@ static void pop_read(struct raft *r)
 static void fail_read(struct raft *r, const struct raft_read *read, uint32_t why)
 {
     if (read->peer == 0)
-        RAFT_PUSH(&r->reads_failed, ((struct raft_read_failed){read->context, why}));
+        ARRAY_PUSH(&r->reads_failed, (struct raft_read_failed){read->context, why});
     else
         raft__send(r, (struct raft_message){.type = RAFT_MSG_READ_REPLY,
                                             .flags = RAFT_REJECT,
@@ -67,14 +67,14 @@ int raft__read(struct raft *r, uint64_t context)
         return DKV_OK;
     }
     if (r->leader == 0) {
-        RAFT_PUSH(&r->reads_failed, ((struct raft_read_failed){context, RAFT_WHY_NO_LEADER}));
+        ARRAY_PUSH(&r->reads_failed, (struct raft_read_failed){context, RAFT_WHY_NO_LEADER});
         return DKV_OK;
     }
     if (r->remote_reads.count == r->config.reads_max) {
-        RAFT_PUSH(&r->reads_failed, ((struct raft_read_failed){context, RAFT_WHY_LIMIT}));
+        ARRAY_PUSH(&r->reads_failed, (struct raft_read_failed){context, RAFT_WHY_LIMIT});
         return DKV_OK;
     }
-    RAFT_PUSH(&r->remote_reads, ((struct raft_remote_read){context, 0}));
+    ARRAY_PUSH(&r->remote_reads, (struct raft_remote_read){context, 0});
     r->remote_due = true;
     return DKV_OK;
 }
@@ -113,7 +113,7 @@ static void serve_first(struct raft *r, raft_index index)
     const struct raft_read *read = read_at(r, 0);
 
     if (read->peer == 0)
-        RAFT_PUSH(&r->reads_ok, ((struct raft_read_ok){read->context, index}));
+        ARRAY_PUSH(&r->reads_ok, (struct raft_read_ok){read->context, index});
     else
         raft__send(r, (struct raft_message){.type = RAFT_MSG_READ_REPLY,
                                             .to = read->peer,
@@ -249,10 +249,10 @@ void raft__on_read_reply(struct raft *r, const struct raft_message *m)
         if (read->seq == 0 || read->seq > m->seq)
             break;
         if ((m->flags & RAFT_REJECT) != 0)
-            RAFT_PUSH(&r->reads_failed,
-                      ((struct raft_read_failed){read->context, RAFT_WHY_REFUSED}));
+            ARRAY_PUSH(&r->reads_failed,
+                       (struct raft_read_failed){read->context, RAFT_WHY_REFUSED});
         else
-            RAFT_PUSH(&r->reads_ok, ((struct raft_read_ok){read->context, m->index}));
+            ARRAY_PUSH(&r->reads_ok, (struct raft_read_ok){read->context, m->index});
     }
     r->remote_reads.count -= done;
     for (uint32_t i = 0; i < r->remote_reads.count && done > 0; i++)
@@ -270,8 +270,7 @@ void raft__reads_fail(struct raft *r, uint32_t why)
 void raft__reads_fail_remote(struct raft *r, uint32_t why)
 {
     for (uint32_t i = 0; i < r->remote_reads.count; i++)
-        RAFT_PUSH(&r->reads_failed,
-                  ((struct raft_read_failed){r->remote_reads.at[i].context, why}));
+        ARRAY_PUSH(&r->reads_failed, (struct raft_read_failed){r->remote_reads.at[i].context, why});
     r->remote_reads.count = 0;
     r->remote_due = false;
 }

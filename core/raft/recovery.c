@@ -144,7 +144,7 @@ void raft__recovery_ends_leading(struct raft *r)
 static void begin(struct raft *r, struct raft_peer *p, uint64_t number)
 {
     if (p->state == RAFT_PEER_SNAPSHOT && p->snapshot_asked)
-        RAFT_PUSH(&r->snapshot_abort, p->id);
+        ARRAY_PUSH(&r->snapshot_abort, p->id);
     raft__peer_reset(r, p);
     raft__append_own(r, RAFT_ENTRY_NOOP, NULL);
     p->recovery = number;

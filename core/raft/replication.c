@@ -108,7 +108,7 @@ void raft__on_append_reply(struct raft *r, const struct raft_message *m)
     case RAFT_PEER_SNAPSHOT:
         if (p->match >= r->tail.base) { /* it can go on from the log after all */
             if (p->snapshot_asked)
-                RAFT_PUSH(&r->snapshot_abort, p->id);
+                ARRAY_PUSH(&r->snapshot_abort, p->id);
             raft__peer_replicate(p);
         }
         break;
@@ -250,7 +250,7 @@ static void send_fetched(struct raft *r, struct raft_peer *p)
 
     send_append(r, p, count, s.entries);
     p->fetched = (struct raft_stash){0};
-    RAFT_PUSH(&r->retired, s); /* its entries are referred to until the next step */
+    ARRAY_PUSH(&r->retired, s); /* its entries are referred to until the next step */
     if (p->state == RAFT_PEER_PROBE) {
         p->probe_sent = true;
         return;
@@ -264,12 +264,12 @@ static void send_fetched(struct raft *r, struct raft_peer *p)
 static void ask_for_entries(struct raft *r, struct raft_peer *p)
 {
     p->fetch_first = p->next;
-    RAFT_PUSH(&r->want_fetch, ((struct raft_want_fetch){
-                                  .peer = p->id,
-                                  .first = p->next,
-                                  .last = r->tail.ring_first - 1,
-                                  .bytes_max = r->config.msg_bytes_max,
-                              }));
+    ARRAY_PUSH(&r->want_fetch, (struct raft_want_fetch){
+                                   .peer = p->id,
+                                   .first = p->next,
+                                   .last = r->tail.ring_first - 1,
+                                   .bytes_max = r->config.msg_bytes_max,
+                               });
 }
 
 /* Sends one APPEND if the peer may have one; false when it may not, or has everything. */
@@ -338,7 +338,7 @@ static void ask_for_snapshot(struct raft *r, struct raft_peer *p)
         p->contact_us + r->config.election_timeout_us <= r->now_us)
         return;
     p->snapshot_asked = true;
-    RAFT_PUSH(&r->want_snapshot, p->id);
+    ARRAY_PUSH(&r->want_snapshot, p->id);
 }
 
 void raft__leader_send(struct raft *r)

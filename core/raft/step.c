@@ -7,14 +7,6 @@
 #include "base/mem.h"
 #include "raft/core.h"
 
-void raft__list_reserve(void **at, uint32_t *max, uint32_t count, size_t size)
-{
-    if (count < *max)
-        return;
-    *max = *max == 0 ? 16 : *max * 2;
-    *at = xreallocarray(*at, *max, size);
-}
-
 void raft__stash_free(struct raft_stash *s)
 {
     for (uint32_t i = 0; i < s->count; i++)
@@ -40,7 +32,7 @@ void raft__send(struct raft *r, struct raft_message m)
     m.from = r->config.self;
     if (m.term == 0)
         m.term = r->hard.term;
-    RAFT_PUSH(&r->messages, m);
+    ARRAY_PUSH(&r->messages, m);
 }
 
 static uint64_t or_default(uint64_t value, uint64_t standard)

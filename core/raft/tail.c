@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/blob.h"
 #include "base/mem.h"
@@ -44,10 +45,7 @@ static void push_run(struct raft_tail *t, raft_index first, raft_term term)
 {
     if (t->runs_count > 0 && t->runs[t->runs_count - 1].term == term)
         return;
-    if (t->runs_count == t->runs_max) {
-        t->runs_max = t->runs_max == 0 ? 16 : t->runs_max * 2;
-        t->runs = xreallocarray(t->runs, t->runs_max, sizeof(*t->runs));
-    }
+    t->runs = array_reserve(t->runs, t->runs_count, &t->runs_max, sizeof(*t->runs));
     t->runs[t->runs_count++] = (struct raft_run){first, term};
 }
 

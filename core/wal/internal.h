@@ -2,6 +2,7 @@
 #ifndef WAL_INTERNAL_H
 #define WAL_INTERNAL_H
 
+#include "base/array.h"
 #include "base/buf.h"
 #include "base/list.h"
 #include "wal/format.h"
@@ -246,13 +247,9 @@ void wal__remove_remains(struct fs *fs, raft_index index, bool with_cut_files);
  * nothing. */
 int wal__recover(struct wal *w, bool may_write, struct wal_recovery *recovery_out,
                  struct dkv_error *err);
-struct wal__names { /* of segments */
-    struct {
-        uint64_t seq, first_index;
-    } * items; /* by seq; the caller frees them */
-    size_t count, cap;
-};
-int wal__list_segments(struct fs *fs, uint64_t first_seq, struct wal__names *names_out);
+/* Only seq and first_index are set, and they are sorted by seq.  The caller frees `at`. */
+typedef ARRAY(struct wal__super) wal__names;
+int wal__list_segments(struct fs *fs, uint64_t first_seq, wal__names *names_out);
 int wal__is_new(struct fs *fs, bool *is_new_out); /* no segment and no base */
 
 /* compact.c */

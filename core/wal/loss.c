@@ -19,24 +19,22 @@ void wal__note_loss(struct raft_hard_state *hard, raft_term term, raft_index ind
 /* The newest first, so that a crash leaves no gap. */
 static int set_aside(struct fs *fs, uint64_t first_seq)
 {
-    struct wal__names names;
+    wal__names names;
     int status = wal__list_segments(fs, first_seq, &names);
 
     site_pass("loss.noted");
     for (size_t i = names.count; i > 0 && status == DKV_OK; i--) {
-        struct wal__super super = {.seq = names.items[i - 1].seq,
-                                   .first_index = names.items[i - 1].first_index};
         char from[WAL__PATH_MAX], to[WAL__PATH_MAX];
 
-        wal__segment_path(from, &super);
-        wal__segment_path(to, &super);
+        wal__segment_path(from, &names.at[i - 1]);
+        wal__segment_path(to, &names.at[i - 1]);
         memcpy(strrchr(to, '.'), ".cut", sizeof(".cut"));
         status = fs->ops->rename(fs, from, to);
         site_pass("loss.segment_set_aside");
         if (status == DKV_OK)
             status = fs->ops->sync_dir(fs, WAL__DIR);
     }
-    free(names.items);
+    free(names.at);
     return status;
 }
 

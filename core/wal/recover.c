@@ -8,32 +8,26 @@
 
 #include "base/error.h"
 #include "base/file.h"
-#include "base/mem.h"
 #include "wal/scan.h"
 
 static int note_name(void *ctx, const char *name)
 {
-    struct wal__names *names = ctx;
+    wal__names *names = ctx;
     unsigned long long seq, first;
     char tail[8];
 
     if (strlen(name) != 37 || sscanf(name, "%16llx-%16llx.%4s", &seq, &first, tail) != 3 ||
         strcmp(tail, "seg") != 0)
         return 0;
-    if (names->count == names->cap) {
-        names->cap = names->cap == 0 ? 16 : names->cap * 2;
-        names->items = xreallocarray(names->items, names->cap, sizeof(names->items[0]));
-    }
-    names->items[names->count].seq = seq;
-    names->items[names->count++].first_index = first;
+    ARRAY_PUSH(names, (struct wal__super){.seq = seq, .first_index = first});
     return 0;
 }
 
 static int by_seq(const void *a, const void *b)
 {
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+    const struct wal__super *x = a, *y = b;
 
-    return x < y ? -1 : x > y;
+    return x->seq < y->seq ? -1 : x->seq > y->seq;
 }
 
 static int read_super(struct scan *s, uint64_t seq, struct wal__super *super_out,
@@ -63,12 +57,10 @@ static int read_super(struct scan *s, uint64_t seq, struct wal__super *super_out
     return DKV_OK;
 }
 
-static int scan_segment(struct scan *s, const struct wal__names *names, size_t i,
-                        struct dkv_error *err)
+static int scan_segment(struct scan *s, const wal__names *names, size_t i, struct dkv_error *err)
 {
     bool is_last = i + 1 == names->count;
-    struct wal__super super = {.seq = names->items[i].seq,
-                               .first_index = names->items[i].first_index};
+    struct wal__super super = names->at[i];
     int status;
 
     wal__segment_path(s->path, &super);
@@ -76,13 +68,13 @@ static int scan_segment(struct scan *s, const struct wal__names *names, size_t i
     if (status != DKV_OK)
         return dkv_error_set(err, status, "%s: %s", s->path, status_text(status));
     status = read_super(s, super.seq, &super, err);
-    if (status == DKV_OK && i > 0 && super.seq != names->items[i - 1].seq + 1)
+    if (status == DKV_OK && i > 0 && super.seq != names->at[i - 1].seq + 1)
         status =
             wal__scan_fault(s, s->out->last_index + 1, "the segment before this one is missing");
     if (status == DKV_OK) {
         wal__scan_begin(s, &super);
-        status = wal__scan_records(s, is_last,
-                                   is_last ? UINT64_MAX : names->items[i + 1].first_index - 1);
+        status =
+            wal__scan_records(s, is_last, is_last ? UINT64_MAX : names->at[i + 1].first_index - 1);
     }
     if (super.vote_gen > s->vote_gen)
         s->vote_gen = super.vote_gen;
@@ -93,12 +85,12 @@ static int scan_segment(struct scan *s, const struct wal__names *names, size_t i
 /* --- damage --- */
 
 /* Where the vote file is lost too, it shows only if no segment is left. */
-static bool lacks_newest(const struct scan *s, const struct wal__names *names)
+static bool lacks_newest(const struct scan *s, const wal__names *names)
 {
     uint64_t seq = s->w->vote.newest_seq;
 
     if (names->count > 0)
-        return seq > names->items[names->count - 1].seq;
+        return seq > names->at[names->count - 1].seq;
     return s->out->has_lost_vote || (seq != 0 && seq >= s->w->base_first_seq);
 }
 
@@ -128,13 +120,12 @@ struct survey {
     raft_term last_term;
 };
 
-static struct survey survey(struct scan *s, const struct wal__names *names, size_t first)
+static struct survey survey(struct scan *s, const wal__names *names, size_t first)
 {
     struct survey all = {.mark = s->mark};
 
     for (size_t i = first; i < names->count; i++) {
-        struct wal__super super = {.seq = names->items[i].seq,
-                                   .first_index = names->items[i].first_index};
+        struct wal__super super = names->at[i];
         struct beyond one = {.is_there = false};
 
         wal__segment_path(s->path, &super);
@@ -185,7 +176,7 @@ static void end_early(struct scan *s, const struct survey *all)
         free(w->segments[--w->segments_count].offsets);
 }
 
-static int judge_damage(struct scan *s, const struct wal__names *names, size_t first,
+static int judge_damage(struct scan *s, const wal__names *names, size_t first,
                         struct dkv_error *err)
 {
     struct survey all;
@@ -272,19 +263,19 @@ static void note_torn_end(struct wal *w, const struct wal_recovery *found)
 
 /* --- all of it --- */
 
-int wal__list_segments(struct fs *fs, uint64_t first_seq, struct wal__names *names_out)
+int wal__list_segments(struct fs *fs, uint64_t first_seq, wal__names *names_out)
 {
-    size_t kept = 0;
+    uint32_t kept = 0;
     int status;
 
-    *names_out = (struct wal__names){0};
+    *names_out = (wal__names){0};
     status = fs->ops->list(fs, WAL__DIR, note_name, names_out);
     if (status != DKV_OK || names_out->count == 0)
         return status;
-    qsort(names_out->items, names_out->count, sizeof(names_out->items[0]), by_seq);
+    qsort(names_out->at, names_out->count, sizeof(names_out->at[0]), by_seq);
     for (size_t i = 0; i < names_out->count; i++) {
-        if (names_out->items[i].seq >= first_seq)
-            names_out->items[kept++] = names_out->items[i];
+        if (names_out->at[i].seq >= first_seq)
+            names_out->at[kept++] = names_out->at[i];
     }
     names_out->count = kept;
     return DKV_OK;
@@ -292,12 +283,12 @@ int wal__list_segments(struct fs *fs, uint64_t first_seq, struct wal__names *nam
 
 int wal__is_new(struct fs *fs, bool *is_new_out)
 {
-    struct wal__names names;
+    wal__names names;
     struct fs_file *base;
     int status = wal__list_segments(fs, 0, &names);
 
     *is_new_out = names.count == 0;
-    free(names.items);
+    free(names.at);
     if (status == DKV_OK && fs->ops->open(fs, WAL__BASE_PATH, FS_READ, &base) == DKV_OK) {
         file_close(base);
         *is_new_out = false;
@@ -325,7 +316,7 @@ static int read_base(struct scan *s, struct dkv_error *err)
 
 static int read_segments(struct scan *s, struct dkv_error *err)
 {
-    struct wal__names names;
+    wal__names names;
     size_t i = 0;
     int status = wal__list_segments(s->w->config.env->fs, s->w->base_first_seq, &names);
 
@@ -343,7 +334,7 @@ static int read_segments(struct scan *s, struct dkv_error *err)
         status = wal__scan_fault(s, s->out->last_index + 1, "the log ends before what was durable");
     if (status == DKV_ECORRUPT && s->fault != NULL)
         status = judge_damage(s, &names, i > 0 ? i - 1 : 0, err);
-    free(names.items);
+    free(names.at);
     return status;
 }
 

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/blob.h"
 #include "base/error.h"
 #include "base/mem.h"
@@ -144,10 +145,7 @@ static void note_run(struct scan *s, raft_index index, raft_term term)
 
     if (out->runs_count > 0 && out->runs[out->runs_count - 1].term == term)
         return;
-    if (out->runs_count == s->runs_cap) {
-        s->runs_cap = s->runs_cap == 0 ? 16 : s->runs_cap * 2;
-        out->runs = xreallocarray(out->runs, s->runs_cap, sizeof(out->runs[0]));
-    }
+    out->runs = array_reserve(out->runs, out->runs_count, &s->runs_cap, sizeof(out->runs[0]));
     out->runs[out->runs_count++] = (struct raft_run){index, term};
 }
 
@@ -157,10 +155,8 @@ static void note_config(struct scan *s, const struct wal__record *r, const void 
     void *payload = xmalloc(r->data_len);
 
     memcpy(payload, data, r->data_len);
-    if (out->configs_count == s->configs_cap) {
-        s->configs_cap = s->configs_cap == 0 ? 8 : s->configs_cap * 2;
-        out->configs = xreallocarray(out->configs, s->configs_cap, sizeof(out->configs[0]));
-    }
+    out->configs =
+        array_reserve(out->configs, out->configs_count, &s->configs_cap, sizeof(out->configs[0]));
     out->configs[out->configs_count++] = (struct raft_entry){
         .index = r->index, .term = r->term, .type = r->type, .len = r->data_len, .data = payload};
 }

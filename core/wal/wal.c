@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/error.h"
@@ -44,10 +45,8 @@ struct wal__segment *wal__last_segment(struct wal *w)
 
 struct wal__segment *wal__add_segment(struct wal *w, const struct wal__super *super)
 {
-    if (w->segments_count == w->segments_cap) {
-        w->segments_cap = w->segments_cap == 0 ? 16 : w->segments_cap * 2;
-        w->segments = xreallocarray(w->segments, w->segments_cap, sizeof(w->segments[0]));
-    }
+    w->segments =
+        array_reserve(w->segments, w->segments_count, &w->segments_cap, sizeof(w->segments[0]));
     w->segments[w->segments_count] =
         (struct wal__segment){.super = *super, .data_end = wal__data_offset(super->file_bytes)};
     return &w->segments[w->segments_count++];
@@ -58,10 +57,7 @@ void wal__segment_add(struct wal__segment *s, raft_index index, uint64_t offset)
     if (s->first == 0)
         s->first = index;
     dkv_assert(index == s->first + s->count);
-    if (s->count == s->offsets_cap) {
-        s->offsets_cap = s->offsets_cap == 0 ? 256 : s->offsets_cap * 2;
-        s->offsets = xreallocarray(s->offsets, s->offsets_cap, sizeof(s->offsets[0]));
-    }
+    s->offsets = array_reserve(s->offsets, s->count, &s->offsets_cap, sizeof(s->offsets[0]));
     s->offsets[s->count++] = (uint32_t)(offset / 8);
 }
 
@@ -190,19 +186,11 @@ bool wal__has_room(const struct wal *w, const struct wal__job *job, uint32_t len
            s->slots_used < wal__slots(s->super.file_bytes);
 }
 
-static struct wal__record *add_record(struct wal__job *job)
-{
-    if (job->records_count == job->records_cap) {
-        job->records_cap = job->records_cap == 0 ? 64 : job->records_cap * 2;
-        job->records = xreallocarray(job->records, job->records_cap, sizeof(job->records[0]));
-    }
-    return &job->records[job->records_count++];
-}
-
 void wal__gather(struct wal *w, struct wal__job *job, uint8_t type, const struct raft_entry *entry)
 {
     struct wal__segment *s = wal__last_segment(w);
     uint64_t padded = wal__pad8(entry->len);
+    struct wal__record *record;
     uint8_t *to;
 
     if (job->records_count == 0) {
@@ -210,7 +198,10 @@ void wal__gather(struct wal *w, struct wal__job *job, uint8_t type, const struct
         job->data_offset = s->data_end;
         job->slot = s->slots_used;
     }
-    *add_record(job) =
+    job->records =
+        array_reserve(job->records, job->records_count, &job->records_cap, sizeof(*record));
+    record = &job->records[job->records_count++];
+    *record =
         (struct wal__record){.type = type,
                              .data_len = entry->len,
                              .index = entry->index,
@@ -218,8 +209,7 @@ void wal__gather(struct wal *w, struct wal__job *job, uint8_t type, const struct
                              .data_offset = (uint32_t)(s->data_end / 8),
                              .data_sum = wal__payload_sum(entry->data, entry->len, entry->index,
                                                           entry->term, s->super.salt)};
-    w->chain = wal__chain(w->chain, &job->records[job->records_count - 1]);
-    job->records[job->records_count - 1].chain = w->chain;
+    record->chain = w->chain = wal__chain(w->chain, record);
     to = buf_reserve(&job->data, WAL__RECORD_HEADER + padded);
     if (entry->len > 0)
         memcpy(to + WAL__RECORD_HEADER, entry->data, entry->len);

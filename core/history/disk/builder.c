@@ -104,7 +104,7 @@ void history_builder_free(struct history_builder **builder)
     *builder = NULL;
     file_close(b->file);
     buf_fini(&b->out);
-    buf_fini(&b->stamps);
+    free(b->stamps.at);
     history_index_fini(&b->index);
     history_table_encoder_fini(&b->landmarks);
     free(b);
@@ -151,20 +151,10 @@ void history_builder_add(struct history_builder *b, const struct kv_change *chan
         end_block(b, HISTORY_CHANGES);
 }
 
-static struct history_stamp *stamps_of(const struct history_builder *b)
-{
-    return (void *)b->stamps.data;
-}
-
-size_t history_builder_stamps(const struct history_builder *b)
-{
-    return b->stamps.len / sizeof(struct history_stamp);
-}
-
 static void add_stamp(struct history_builder *b, struct history_stamp stamp, uint64_t through)
 {
-    size_t count = history_builder_stamps(b);
-    struct history_stamp *last = count == 0 ? NULL : &stamps_of(b)[count - 1];
+    size_t count = b->stamps.count;
+    struct history_stamp *last = count == 0 ? NULL : &b->stamps.at[count - 1];
     uint64_t after = last == NULL ? b->head.after : last->through;
 
     if (stamp.after < after)
@@ -181,7 +171,7 @@ static void add_stamp(struct history_builder *b, struct history_stamp stamp, uin
         last->until_ms = stamp.until_ms;
         return;
     }
-    buf_add(&b->stamps, &stamp, sizeof(stamp));
+    ARRAY_PUSH(&b->stamps, stamp);
 }
 
 /* A file may begin with an empty stamp, which says since when the state before it was current.
@@ -190,21 +180,21 @@ void history_builder_stamp(struct history_builder *b, struct history_stamp stamp
 {
     uint64_t after = b->head.after;
 
-    if (history_builder_stamps(b) == 1 && b->stamps_marked == 0 && stamps_of(b)->through == after &&
-        (stamp.after < after || history_stamp_begin_ms(&stamp) < stamps_of(b)->until_ms))
-        buf_reset(&b->stamps);
+    if (b->stamps.count == 1 && b->stamps_marked == 0 && b->stamps.at->through == after &&
+        (stamp.after < after || history_stamp_begin_ms(&stamp) < b->stamps.at->until_ms))
+        b->stamps.count = 0;
     if (stamp.through > after) {
         add_stamp(b, stamp, through);
-    } else if (history_builder_stamps(b) == 0 && stamp.until_ms != 0) {
-        stamp = (struct history_stamp){after, after, stamp.until_ms, stamp.until_ms};
-        buf_add(&b->stamps, &stamp, sizeof(stamp));
+    } else if (b->stamps.count == 0 && stamp.until_ms != 0) {
+        ARRAY_PUSH(&b->stamps,
+                   (struct history_stamp){after, after, stamp.until_ms, stamp.until_ms});
     }
 }
 
 static void encode_stamps(const struct history_builder *b, size_t first, struct buf *to)
 {
-    for (size_t i = first; i < history_builder_stamps(b); i++)
-        history_stamp_encode(to, &stamps_of(b)[i]);
+    for (size_t i = first; i < b->stamps.count; i++)
+        history_stamp_encode(to, &b->stamps.at[i]);
 }
 
 static void write_mark(struct history_builder *b)
@@ -218,7 +208,7 @@ static void write_mark(struct history_builder *b)
     encode_stamps(b, b->stamps_marked, &b->out);
     end_block(b, HISTORY_MARK);
     b->marked = b->through;
-    b->stamps_marked = history_builder_stamps(b);
+    b->stamps_marked = b->stamps.count;
 }
 
 int history_builder_sync(struct history_builder *b)
@@ -285,15 +275,15 @@ static void write_tail(struct history_builder *b, struct history_file *file)
 static struct history_file *describe(const struct history_builder *b)
 {
     struct history_file *file = xcalloc(1, sizeof(*file));
-    size_t stamps = history_builder_stamps(b);
+    size_t stamps = b->stamps.count;
 
     atomic_init(&file->refs, 1);
     file->base = b->head.base;
     file->after = b->head.after;
     file->through = b->through;
     file->changes = b->index.count;
-    file->from_ms = stamps == 0 ? 0 : history_stamp_begin_ms(stamps_of(b));
-    file->until_ms = stamps == 0 ? 0 : stamps_of(b)[stamps - 1].until_ms;
+    file->from_ms = stamps == 0 ? 0 : history_stamp_begin_ms(b->stamps.at);
+    file->until_ms = stamps == 0 ? 0 : b->stamps.at[stamps - 1].until_ms;
     return file;
 }
 

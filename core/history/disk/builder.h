@@ -4,6 +4,7 @@
 #ifndef HISTORY_DISK_BUILDER_H
 #define HISTORY_DISK_BUILDER_H
 
+#include "base/array.h"
 #include "history/disk/index.h"
 
 struct history_builder {
@@ -11,6 +12,7 @@ struct history_builder {
     struct history_head head;
     uint64_t through; /* The caller raises it once it has added all changes up to there. */
     uint64_t written; /* bytes */
+    ARRAY(struct history_stamp) stamps;
 
     /* The rest is private. */
     struct fs *fs;
@@ -22,7 +24,6 @@ struct history_builder {
     uint64_t last_revision, marked, synced_bytes, landmark_offset;
     struct history_index index;
     struct history_table_encoder landmarks;
-    struct buf stamps;
     size_t stamps_marked;
 };
 
@@ -38,7 +39,6 @@ void history_builder_discard(struct history_builder **builder);
 void history_builder_add(struct history_builder *b, const struct kv_change *change);
 /* Adds the part of a stamp that lies above the stamps so far, and at or below `through`. */
 void history_builder_stamp(struct history_builder *b, struct history_stamp stamp, uint64_t through);
-size_t history_builder_stamps(const struct history_builder *b);
 
 /* Makes all up to `through` durable. */
 int history_builder_sync(struct history_builder *b);

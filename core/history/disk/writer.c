@@ -14,7 +14,7 @@ struct step {
     struct history_span span;
     uint64_t epoch;
     struct history_run run;
-    struct buf stamps;
+    ARRAY(struct history_stamp) stamps;
     bool continues;
     bool meets_file; /* The changes after the span are in a sealed file. */
 };
@@ -68,10 +68,10 @@ static void plan_step(const struct history_disk *d, struct step *step)
         const struct history_stamp before = {.through = after,
                                              .until_ms = history__reached_ms(h, after)};
 
-        buf_add(&step->stamps, &before, sizeof(before));
+        ARRAY_PUSH(&step->stamps, before);
     }
     while (after < step->span.through && (stamp = history__next_stamp(h, after, 0)) != NULL) {
-        buf_add(&step->stamps, stamp, sizeof(*stamp));
+        ARRAY_PUSH(&step->stamps, *stamp);
         after = stamp->through;
     }
     history__unlock(h);
@@ -80,7 +80,7 @@ static void plan_step(const struct history_disk *d, struct step *step)
 static bool is_open_full(const struct history_disk *d)
 {
     return history__max(d->open_cost, d->open->written) >= d->config.history->file_bytes ||
-           history_builder_stamps(d->open) >= FILE_STAMPS_MAX;
+           d->open->stamps.count >= FILE_STAMPS_MAX;
 }
 
 /* Returns the revision up to which it came before the file was full. */
@@ -106,7 +106,6 @@ static uint64_t add_changes(struct history_disk *d, const struct step *step)
 static void take_step(struct history_disk *d, const struct step *step)
 {
     const struct history_head head = {d->config.owner, step->span.base, step->span.after};
-    const struct history_stamp *stamps = (const void *)step->stamps.data;
 
     if (d->open == NULL) {
         d->open = history_builder_new(d->config.fs, HISTORY_OPEN, FS_DIRECT, &head);
@@ -114,8 +113,8 @@ static void take_step(struct history_disk *d, const struct step *step)
         d->open_cost = 0;
     }
     d->open->through = add_changes(d, step);
-    for (size_t i = 0; i < step->stamps.len / sizeof(*stamps); i++)
-        history_builder_stamp(d->open, stamps[i], d->open->through);
+    for (size_t i = 0; i < step->stamps.count; i++)
+        history_builder_stamp(d->open, step->stamps.at[i], d->open->through);
     if (d->open->status != DKV_OK)
         disk__fail(d, d->open->status);
     else if (step->meets_file || is_open_full(d))
@@ -144,7 +143,7 @@ void disk__follow(struct history_disk *d)
         else
             is_done = true;
         history_run_release(&step.run);
-        buf_fini(&step.stamps);
+        free(step.stamps.at);
     }
     if (history_awaits_files(h))
         disk__seal(d);

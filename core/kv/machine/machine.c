@@ -93,9 +93,9 @@ void kv_machine_close(struct kv_machine **machine)
     kv_deadlines_fini(&m->deadlines);
     kv_deadlines_fini(&m->next_deadlines);
     kv_effects_fini(&m->effects);
-    buf_fini(&m->part.mutations);
-    buf_fini(&m->part.changes);
-    buf_fini(&m->emptied);
+    free(m->part.mutations.at);
+    free(m->part.changes.at);
+    free(m->emptied.at);
     buf_fini(&m->scratch);
     free(m);
 }
@@ -151,8 +151,8 @@ void machine__reset_history(struct kv_machine *m)
 
 static int append_changes(struct kv_machine *m)
 {
-    const struct kv_change *changes = (const void *)m->part.changes.data;
-    size_t count = m->part.changes.len / sizeof(*changes);
+    const struct kv_change *changes = m->part.changes.at;
+    size_t count = m->part.changes.count;
     struct kv_changes_encoder *encoder = &m->part.encoder;
 
     if (!feeds_history(m) || count == 0)
@@ -180,8 +180,8 @@ static void clear_result(const struct kv_batch *batch, size_t i)
 static void begin_part(struct kv_machine *m)
 {
     overlay_reset(&m->overlay);
-    buf_reset(&m->part.mutations);
-    buf_reset(&m->part.changes);
+    m->part.mutations.count = 0;
+    m->part.changes.count = 0;
     m->part = (struct machine_part){
         .first = m->cursor, .mutations = m->part.mutations, .changes = m->part.changes};
 }
@@ -254,10 +254,9 @@ static int seal_part(struct kv_machine *m)
     kv_state_encode(state, &m->next_state, &m->config.home);
     machine__mutate(m, kv_state_revision(&m->next_state), kv_state_key(),
                     &(struct dkv_slice){state, state_len});
-    m->part.apply =
-        (struct dkv_apply){.index = m->next_state.index,
-                           .mutations = (const void *)m->part.mutations.data,
-                           .count = m->part.mutations.len / sizeof(struct dkv_mutation)};
+    m->part.apply = (struct dkv_apply){.index = m->next_state.index,
+                                       .mutations = m->part.mutations.at,
+                                       .count = m->part.mutations.count};
     m->part.is_sealed = true;
     return DKV_OK;
 }

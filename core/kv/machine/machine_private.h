@@ -27,7 +27,6 @@ enum {
     MACHINE__OVERLAY_BYTES = 2 * KV_CHANGE_BYTES_MAX
 };
 
-/* Each buf here is an array of the type that its comment names. */
 struct machine_part {
     size_t first;     /* its first entry in the batch */
     size_t ahead;     /* the keys of the entries before this one have been asked for */
@@ -36,8 +35,8 @@ struct machine_part {
     bool is_complete; /* it takes no more entries */
     bool is_sealed;   /* `apply` is ready, also after an error */
     const struct overlay_item *tokens; /* if it has changed them */
-    struct buf mutations;              /* struct dkv_mutation */
-    struct buf changes;                /* struct kv_change */
+    ARRAY(struct dkv_mutation) mutations;
+    ARRAY(struct kv_change) changes;
     struct kv_changes_encoder encoder;
     struct dkv_apply apply;
 };
@@ -112,8 +111,8 @@ struct kv_machine {
     struct machine_ending ending;
     bool timer_ends[KV_EXPIRE_MAX];
     struct machine_scan *scan;
-    struct buf emptied; /* uint64_t: leases that may have to end because a key has left them */
-    struct buf scratch; /* for one function at a time */
+    ARRAY(uint64_t) emptied; /* leases that may have to end because a key has left them */
+    struct buf scratch;      /* for one function at a time */
 
     size_t reads_pending, reads_max;
     size_t round_spent; /* the budget when the round of reads began */

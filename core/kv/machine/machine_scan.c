@@ -26,7 +26,7 @@ struct known_range {
     struct dkv_slice last; /* of the piece; empty before the first */
     bool is_whole;
     size_t piece_keys;
-    struct buf items; /* struct overlay_item *, in order; all exist */
+    ARRAY(struct overlay_item *) items; /* in order; all exist */
     size_t next;
 };
 
@@ -42,13 +42,13 @@ struct machine_scan {
     bool is_delete;
 
     struct dkv_scan scan;
-    struct buf piece; /* struct overlay_item *, in order */
+    ARRAY(struct overlay_item *) piece; /* in order */
     size_t piece_bytes;
     bool is_cut; /* The range may have keys after the piece. */
     bool is_damaged;
 
-    struct found *found;
-    size_t found_count, found_cap, found_bytes;
+    ARRAY(struct found) found;
+    size_t found_bytes;
     struct dkv_slice cut_at;
 };
 
@@ -63,13 +63,13 @@ static bool is_beyond(const struct machine_scan *s, size_t pieces)
 {
     size_t keys = pieces * s->known.piece_keys;
 
-    return s->found_count > 1 &&
-           (s->found_count > keys || s->found_bytes > keys * PIECE_BYTES_PER_KEY);
+    return s->found.count > 1 &&
+           (s->found.count > keys || s->found_bytes > keys * PIECE_BYTES_PER_KEY);
 }
 
 static void drop_last(struct machine_scan *s)
 {
-    const struct found *last = &s->found[--s->found_count];
+    const struct found *last = &s->found.at[--s->found.count];
 
     s->found_bytes -= last->key.len + last->stored.len;
     free(last->memory);
@@ -78,12 +78,12 @@ static void drop_last(struct machine_scan *s)
 /* Keeps the least keys that fit into a piece. */
 static void sort_and_cut(struct machine_scan *s)
 {
-    if (s->found_count > 1)
-        qsort(s->found, s->found_count, sizeof(*s->found), compare_found);
+    if (s->found.count > 1)
+        qsort(s->found.at, s->found.count, sizeof(*s->found.at), compare_found);
     while (is_beyond(s, 1)) {
         drop_last(s);
         s->is_cut = true;
-        s->cut_at = s->found[s->found_count - 1].key;
+        s->cut_at = s->found.at[s->found.count - 1].key;
     }
 }
 
@@ -91,15 +91,11 @@ static void keep(struct machine_scan *s, struct dkv_slice key, struct dkv_slice 
 {
     uint8_t *memory = xmalloc(stored.len + key.len);
 
-    if (s->found_count == s->found_cap) {
-        s->found_cap = s->found_cap == 0 ? 16 : 2 * s->found_cap;
-        s->found = xreallocarray(s->found, s->found_cap, sizeof(*s->found));
-    }
     if (stored.len > 0)
         memcpy(memory, stored.data, stored.len);
     memcpy(memory + stored.len, key.data, key.len);
-    s->found[s->found_count++] =
-        (struct found){{memory + stored.len, key.len}, {memory, stored.len}, memory};
+    ARRAY_PUSH(&s->found,
+               (struct found){{memory + stored.len, key.len}, {memory, stored.len}, memory});
     s->found_bytes += key.len + stored.len;
     if (is_beyond(s, 2))
         sort_and_cut(s);
@@ -119,7 +115,7 @@ static void add_to_piece(struct machine_scan *s, struct dkv_slice key, struct dk
                               : overlay_fill(overlay, item, stored);
     if (status != DKV_OK)
         s->is_damaged = true;
-    overlay_items_add(&s->piece, item);
+    ARRAY_PUSH(&s->piece, item);
     s->piece_bytes += key.len + stored.len;
 }
 
@@ -141,7 +137,7 @@ static int scan_emit(struct dkv_read *read, struct dkv_slice key, struct dkv_sli
         return 0;
     }
     add_to_piece(s, key, stored);
-    s->is_cut = overlay_items_count(&s->piece) == s->known.piece_keys ||
+    s->is_cut = s->piece.count == s->known.piece_keys ||
                 s->piece_bytes >= s->known.piece_keys * PIECE_BYTES_PER_KEY;
     return s->is_cut;
 }
@@ -155,19 +151,19 @@ static int compare_items(const void *a, const void *b)
 /* Adds the keys that the storage lacks: after known->last, up to `last` or the end of the range. */
 static void add_created(struct kv_machine *m, struct known_range *known, struct dkv_slice last)
 {
-    size_t count = overlay_items_count(&m->overlay.created), len_before = known->items.len;
+    size_t count = m->overlay.created.count, count_before = known->items.count;
 
     budget_spend(&m->budget, count * BUDGET_VISIT);
     for (size_t i = 0; i < count; i++) {
-        struct overlay_item *item = overlay_items_at(&m->overlay.created, i);
+        struct overlay_item *item = m->overlay.created.at[i];
 
         if (item->exists && kv_range_contains(known->range, item->key) &&
             kv_key_compare(item->key, known->last) > 0 &&
             (known->is_whole || kv_key_compare(item->key, last) <= 0))
-            overlay_items_add(&known->items, item);
+            ARRAY_PUSH(&known->items, item);
     }
-    if (known->items.len > len_before)
-        qsort(known->items.data, overlay_items_count(&known->items), sizeof(void *), compare_items);
+    if (known->items.count > count_before)
+        qsort(known->items.at, known->items.count, sizeof(void *), compare_items);
 }
 
 static int take_piece(struct machine_scan *s)
@@ -177,17 +173,17 @@ static int take_piece(struct machine_scan *s)
     struct dkv_slice last = known->last;
 
     sort_and_cut(s);
-    for (size_t i = 0; i < s->found_count; i++)
-        add_to_piece(s, s->found[i].key, s->found[i].stored);
+    for (size_t i = 0; i < s->found.count; i++)
+        add_to_piece(s, s->found.at[i].key, s->found.at[i].stored);
     if (s->is_damaged)
         return DKV_ECORRUPT;
-    buf_reset(&known->items);
-    for (size_t i = 0; i < overlay_items_count(&s->piece); i++) {
-        struct overlay_item *item = overlay_items_at(&s->piece, i);
+    known->items.count = 0;
+    for (size_t i = 0; i < s->piece.count; i++) {
+        struct overlay_item *item = s->piece.at[i];
 
         item->state = OVERLAY_KNOWN;
         if (item->exists)
-            overlay_items_add(&known->items, item);
+            ARRAY_PUSH(&known->items, item);
         last = item->key;
     }
     known->is_whole = !s->is_cut;
@@ -205,9 +201,9 @@ static int end_piece(struct machine_scan *s, int status)
     budget_spend(&s->machine->budget, SCAN_WORK);
     if (status == DKV_OK)
         status = take_piece(s);
-    while (s->found_count > 0)
+    while (s->found.count > 0)
         drop_last(s);
-    buf_reset(&s->piece);
+    s->piece.count = 0;
     s->piece_bytes = 0;
     s->is_cut = s->machine->is_scanning = false;
     /* A plugin's error must not pass for the end of the range. */
@@ -246,11 +242,10 @@ static int start_scan(struct machine_scan *s, struct dkv_slice after)
 /* The deletes to come are expected behind the changes of the part and the writes of the entry. */
 static void open_draft(struct kv_machine *m)
 {
-    const struct kv_change *changes = (const void *)m->part.changes.data;
     size_t bytes = 0;
 
-    for (size_t i = 0; i < m->part.changes.len / sizeof(*changes); i++)
-        bytes += kv_draft_change_bytes(&changes[i]);
+    for (size_t i = 0; i < m->part.changes.count; i++)
+        bytes += kv_draft_change_bytes(&m->part.changes.at[i]);
     for (size_t i = 0; i < m->effects.write_count; i++) {
         const struct kv_write *write = &m->effects.writes[i];
 
@@ -287,7 +282,7 @@ static int read_piece(struct machine_scan *s)
         if (status != DKV_OK)
             return status;
         if (item != NULL && item->existed)
-            overlay_items_add(&s->piece, item);
+            ARRAY_PUSH(&s->piece, item);
     }
     status = start_scan(s, after);
     if (status != DKV_PENDING)
@@ -322,7 +317,7 @@ void machine__forget_gap(struct kv_machine *m)
 void machine__note_created(struct kv_machine *m, struct overlay_item *item)
 {
     if (!item->existed && !item->changed)
-        overlay_items_add(&m->overlay.created, item);
+        ARRAY_PUSH(&m->overlay.created, item);
     if (is_in_gap(&m->gap, item->key))
         machine__forget_gap(m);
 }
@@ -350,13 +345,13 @@ int machine__next(struct kv_source *source, const struct kv_source_read *read,
 
     dkv_assert(known->range == read->range);
     s->is_delete = read->op != NULL && read->op->kind == KV_TXN_DELETE;
-    while (known->next == overlay_items_count(&known->items)) {
+    while (known->next == known->items.count) {
         int status = known->is_whole ? DKV_ENOENT : read_piece(s);
 
         if (status != DKV_OK)
             return status;
     }
-    item = overlay_items_at(&known->items, known->next++);
+    item = known->items.at[known->next++];
     *key_out = item->key;
     *record_out = item->record;
     return DKV_OK;
@@ -368,10 +363,10 @@ void machine__scan_free(struct kv_machine *m)
 
     if (s == NULL)
         return;
-    dkv_assert(s->found_count == 0);
-    buf_fini(&s->known.items);
-    buf_fini(&s->piece);
-    free(s->found);
+    dkv_assert(s->found.count == 0);
+    free(s->known.items.at);
+    free(s->piece.at);
+    free(s->found.at);
     free(s);
     m->scan = NULL;
 }

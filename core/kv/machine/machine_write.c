@@ -35,29 +35,24 @@ void machine__mutate(struct kv_machine *m, uint64_t revision, struct dkv_slice s
         .value = value != NULL ? *value : (struct dkv_slice){NULL, 0},
     };
 
-    buf_add(&m->part.mutations, &mutation, sizeof(mutation));
+    ARRAY_PUSH(&m->part.mutations, mutation);
 }
 
 /* The key and the values must be in the overlay. */
 static void add_change(struct kv_machine *m, struct dkv_slice key, const struct kv_record *before,
                        const struct kv_record *after)
 {
-    struct kv_change *change;
-
     if (m->next_state.is_v2)
         m->next_state.changed = m->revision;
-    if (m->config.history.append == NULL)
-        return;
-    change = (void *)buf_reserve(&m->part.changes, sizeof(*change));
-    m->part.changes.len += sizeof(*change);
-    change->revision = m->revision;
-    change->key = key;
-    change->has_old = before != NULL;
-    change->has_new = after != NULL;
-    if (before != NULL)
-        change->old_record = *before;
-    if (after != NULL)
-        change->new_record = *after;
+    if (m->config.history.append != NULL)
+        ARRAY_PUSH(
+            &m->part.changes,
+            (struct kv_change){.revision = m->revision,
+                               .key = key,
+                               .has_old = before != NULL,
+                               .has_new = after != NULL,
+                               .old_record = before != NULL ? *before : (struct kv_record){0},
+                               .new_record = after != NULL ? *after : (struct kv_record){0}});
 }
 
 static void count_write(struct kv_machine *m, struct dkv_slice key)
@@ -130,7 +125,7 @@ static void detach(struct kv_machine *m, struct kv_lease_member *member)
 
     dkv_assert(m->next_state.attachments > 0);
     if (lease->ends_when_empty)
-        buf_add_u64(&m->emptied, lease->id);
+        ARRAY_PUSH(&m->emptied, lease->id);
     delete_unread(m, kv_attachment_key(name, lease->id, kv_lease_member_key(member)),
                   member->digest);
     kv_lease_table_detach(&m->leases, member);
@@ -258,14 +253,13 @@ int machine__end_lease(struct kv_machine *m, struct kv_lease_entry *entry)
 
 void machine__end_emptied_leases(struct kv_machine *m)
 {
-    for (size_t at = 0; at < m->emptied.len; at += sizeof(uint64_t)) {
-        struct kv_lease_entry *entry =
-            kv_lease_table_find(&m->leases, get_u64(m->emptied.data + at));
+    for (size_t i = 0; i < m->emptied.count; i++) {
+        struct kv_lease_entry *entry = kv_lease_table_find(&m->leases, m->emptied.at[i]);
 
         if (entry != NULL && entry->key_count == 0)
             (void)machine__end_lease(m, entry);
     }
-    buf_reset(&m->emptied);
+    m->emptied.count = 0;
 }
 
 /* --- keys and receipts, which are in the overlay --- */

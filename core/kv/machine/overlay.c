@@ -1,5 +1,6 @@
 #include "kv/machine/overlay.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -19,7 +20,7 @@ void overlay_init(struct overlay *o, const uint64_t hash_key[2])
 void overlay_fini(struct overlay *o)
 {
     kv_table_fini(&o->table);
-    buf_fini(&o->created);
+    free(o->created.at);
     kv_arena_fini(&o->arena);
     kv_draft_close(&o->draft);
     *o = (struct overlay){0};
@@ -28,7 +29,7 @@ void overlay_fini(struct overlay *o)
 void overlay_reset(struct overlay *o)
 {
     kv_table_clear(&o->table, NULL);
-    buf_reset(&o->created);
+    o->created.count = 0;
     kv_arena_reset(&o->arena);
     kv_draft_close(&o->draft);
     o->first = o->last = NULL;

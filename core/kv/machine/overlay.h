@@ -5,7 +5,7 @@
 
 #include <stdbool.h>
 
-#include "base/buf.h"
+#include "base/array.h"
 #include "base/list.h"
 #include "dkv/storage.h"
 #include "kv/changes_draft.h"
@@ -33,7 +33,7 @@ struct overlay_item {
 struct overlay {
     struct kv_table table;
     struct overlay_item *first, *last;
-    struct buf created;    /* the items of users' keys that were written, and are not stored */
+    ARRAY(struct overlay_item *) created; /* users' keys that were written, and are not stored */
     struct kv_arena arena; /* has the items, and all else that lives as long as they do */
     struct kv_draft draft; /* has the records of a large delete, until the part is sealed */
 };
@@ -53,24 +53,6 @@ int overlay_fill_deleted(struct overlay *o, struct overlay_item *item, struct dk
 static inline size_t overlay_bytes(const struct overlay *o)
 {
     return o->arena.bytes + o->draft.len;
-}
-
-/* A buf as an array of items. */
-static inline void overlay_items_add(struct buf *items, struct overlay_item *item)
-{
-    buf_add(items, (const void *)&item, sizeof(void *));
-}
-
-static inline size_t overlay_items_count(const struct buf *items)
-{
-    return items->len / sizeof(void *);
-}
-
-static inline struct overlay_item *overlay_items_at(const struct buf *items, size_t i)
-{
-    const void *array = items->data;
-
-    return ((struct overlay_item *const *)array)[i];
 }
 
 #endif
