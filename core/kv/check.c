@@ -6,17 +6,13 @@
 static int add_record(struct dkv_read *read, struct dkv_slice key, struct dkv_slice value)
 {
     struct kv_check *check = container_of(read, struct kv_check, read.read);
-    const uint8_t *name = key.data;
     struct kv_record record;
 
-    if (key.len == 0 || !kv_space_is_replicated(name[0]))
+    if (key.len == 0 || !kv_space_is_replicated(*(const uint8_t *)key.data))
         return 0;
     check->status = kv_record_decode(value, &record);
-    if (check->status == DKV_OK && name[0] == KV_SPACE_OWN)
-        check->status =
-            kv_state_count(&check->counts, (struct dkv_slice){name + 1, key.len - 1}, value);
-    check->keys += name[0] == KV_SPACE_USER;
-    kv_digest_add(&check->digest, kv_digest_of((struct dkv_slice){name + 1, key.len - 1}, value));
+    if (check->status == DKV_OK)
+        check->status = kv_state_add(&check->sum, key, value);
     return check->status != DKV_OK;
 }
 
@@ -31,17 +27,17 @@ static int compare(const struct kv_check *check, struct dkv_error *err)
 {
     const struct kv_state *expected = &check->expected;
 
-    if (check->keys != expected->keys)
-        return dkv_error_set(err, DKV_ECORRUPT,
-                             "the storage has %llu keys, and should have %llu at index %llu",
-                             (unsigned long long)check->keys, (unsigned long long)expected->keys,
-                             (unsigned long long)expected->index);
-    if (check->digest.low != expected->digest.low || check->digest.high != expected->digest.high)
+    if (check->sum.keys != expected->keys)
+        return dkv_error_set(
+            err, DKV_ECORRUPT, "the storage has %llu keys, and should have %llu at index %llu",
+            (unsigned long long)check->sum.keys, (unsigned long long)expected->keys,
+            (unsigned long long)expected->index);
+    if (!kv_digest_equal(check->sum.digest, expected->digest))
         return dkv_error_set(err, DKV_ECORRUPT,
                              "a key or a value is not what was written: the digest of index %llu "
                              "does not fit",
                              (unsigned long long)expected->index);
-    if (!kv_state_has_counts(expected, &check->counts))
+    if (!kv_state_has_counts(expected, &check->sum))
         return dkv_error_set(err, DKV_ECORRUPT,
                              "the storage does not have the leases and receipts of index %llu",
                              (unsigned long long)expected->index);

@@ -11,9 +11,7 @@
 struct kv_check {
     struct dkv_snapshot *view; /* borrowed */
     struct kv_state expected;  /* of the view */
-    struct kv_digest digest;
-    uint64_t keys;
-    struct kv_state counts; /* of own records */
+    struct kv_state sum;       /* of the records so far */
     struct dkv_snapshot_read read;
     int status;
 };

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/blob.h"
 #include "base/codec.h"
+#include "base/slice.h"
 #include "kv/timer.h"
 #include "kv/txn.h"
 
@@ -78,9 +79,7 @@ void kv_command_require_version_4(struct blob *command)
 /* core/access writes the version first, and without spaces. */
 bool kv_tokens_need_version_4(struct dkv_slice document)
 {
-    static const char start[] = "{\"version\":2,";
-
-    return document.len >= strlen(start) && memcmp(document.data, start, strlen(start)) == 0;
+    return slice_begins_with(document, "{\"version\":2,");
 }
 
 unsigned kv_command_version(const void *data, size_t len)

@@ -18,6 +18,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <string.h>
 
 #include "dkv/types.h"
 
@@ -68,6 +69,11 @@ struct kv_command {
 static inline bool kv_key_is_own(struct dkv_slice key)
 {
     return key.len > 0 && *(const uint8_t *)key.data == 0;
+}
+
+static inline bool kv_key_is_tokens(struct dkv_slice key)
+{
+    return key.len == sizeof(KV_KEY_TOKENS) - 1 && memcmp(key.data, KV_KEY_TOKENS, key.len) == 0;
 }
 
 /* The second byte of an own key tells its kind. */

@@ -70,4 +70,9 @@ struct kv_digest kv_digest_of(struct dkv_slice user_key, struct dkv_slice stored
 void kv_digest_add(struct kv_digest *sum, struct kv_digest part);
 void kv_digest_subtract(struct kv_digest *sum, struct kv_digest part);
 
+static inline bool kv_digest_equal(struct kv_digest a, struct kv_digest b)
+{
+    return a.low == b.low && a.high == b.high;
+}
+
 #endif

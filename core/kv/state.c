@@ -90,7 +90,7 @@ int kv_state_decode(struct dkv_slice value, const struct kv_home *home, struct k
     return is_elsewhere(at, home) ? KV_EELSEWHERE : DKV_OK;
 }
 
-int kv_state_count(struct kv_state *counts, struct dkv_slice own_key, struct dkv_slice stored)
+static int count_own(struct kv_state *counts, struct dkv_slice own_key, struct dkv_slice stored)
 {
     struct kv_record record;
     struct kv_lease lease;
@@ -113,6 +113,18 @@ int kv_state_count(struct kv_state *counts, struct dkv_slice own_key, struct dkv
         return kv_receipt_decode(own_key, record.value, &receipt);
     }
     return DKV_OK;
+}
+
+int kv_state_add(struct kv_state *sum, struct dkv_slice stored_key, struct dkv_slice stored)
+{
+    const uint8_t *space = stored_key.data;
+    struct dkv_slice key = {space + 1, stored_key.len - 1};
+
+    if (!kv_space_is_replicated(*space))
+        return DKV_OK;
+    kv_digest_add(&sum->digest, kv_digest_of(key, stored));
+    sum->keys += *space == KV_SPACE_USER;
+    return *space == KV_SPACE_OWN ? count_own(sum, key, stored) : DKV_OK;
 }
 
 bool kv_state_has_counts(const struct kv_state *state, const struct kv_state *counts)

@@ -97,9 +97,9 @@ int kv_state_decode(struct dkv_slice value, const struct kv_home *home, struct k
 /* Makes a state that another node has encoded, in its snapshot, that of this directory. */
 void kv_state_move(uint8_t *bytes, uint64_t directory);
 
-/* Adds a stored record to counts->leases, attachments or receipts, if it is one of these.  The key
- * is without its name-space byte.  DKV_ECORRUPT: it is one, and is malformed. */
-int kv_state_count(struct kv_state *counts, struct dkv_slice own_key, struct dkv_slice stored);
+/* Adds a stored record to the digest and the numbers of keys, leases, attachments and receipts.  The
+ * key has its name-space byte.  DKV_ECORRUPT: it is one of the last three, and is malformed. */
+int kv_state_add(struct kv_state *sum, struct dkv_slice stored_key, struct dkv_slice stored);
 bool kv_state_has_counts(const struct kv_state *state, const struct kv_state *counts);
 
 #endif

@@ -1,7 +1,6 @@
 #include "kv/files/backup_io.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/assert.h"
 #include "base/error.h"
@@ -16,8 +15,8 @@ bool kv_backup_is_tokens_key(struct dkv_slice key)
 {
     const uint8_t *space = key.data;
 
-    return key.len == sizeof(KV_KEY_TOKENS) && *space == KV_SPACE_OWN &&
-           memcmp(space + 1, KV_KEY_TOKENS, key.len - 1) == 0;
+    return key.len > 0 && *space == KV_SPACE_OWN &&
+           kv_key_is_tokens((struct dkv_slice){space + 1, key.len - 1});
 }
 
 static int add_record(struct dkv_read *read, struct dkv_slice key, struct dkv_slice stored)
@@ -41,8 +40,7 @@ static int add_record(struct dkv_read *read, struct dkv_slice key, struct dkv_sl
 
 static bool is_whole(const struct kv_export *e)
 {
-    return e->writer.keys == e->state.keys && e->digest.low == e->state.digest.low &&
-           e->digest.high == e->state.digest.high;
+    return e->writer.keys == e->state.keys && kv_digest_equal(e->digest, e->state.digest);
 }
 
 int kv_export_step(struct kv_export *export, struct dkv_snapshot *view, size_t bytes,

@@ -8,6 +8,7 @@
 #include "base/codec.h"
 #include "base/error.h"
 #include "base/mem.h"
+#include "base/slice.h"
 #include "kv/files/backup_format.h"
 #include "kv/lease.h"
 #include "kv/receipt.h"
@@ -57,26 +58,22 @@ static void expect(struct kv_backup_reader *r, enum part part, size_t len)
 
 /* --- the magic --- */
 
-static bool begins_with(const struct buf *bytes, const char *text)
-{
-    return bytes->len >= strlen(text) && memcmp(bytes->data, text, strlen(text)) == 0;
-}
-
-static int foreign(const struct buf *bytes, struct dkv_error *err)
+static int foreign(const struct buf *start, struct dkv_error *err)
 {
     /* The header of page 0 of a bbolt file, which is a meta page. */
     static const uint8_t bbolt_head[16] = {[8] = 4};
+    const struct dkv_slice bytes = {start->data, start->len};
     const char *hint = "";
 
-    if (begins_with(bytes, "DKVSNAP\n"))
+    if (slice_begins_with(bytes, "DKVSNAP\n"))
         hint = ", but a snapshot from a node's data directory";
-    else if (begins_with(bytes, "\x1f\x8b") || begins_with(bytes, "\x28\xb5\x2f\xfd") ||
-             begins_with(bytes, "\3757zXZ"))
+    else if (slice_begins_with(bytes, "\x1f\x8b") || slice_begins_with(bytes, "\x28\xb5\x2f\xfd") ||
+             slice_begins_with(bytes, "\3757zXZ"))
         hint = ", but a compressed file; unpack it first";
-    else if (bytes->len >= sizeof(bbolt_head) &&
-             memcmp(bytes->data, bbolt_head, sizeof(bbolt_head)) == 0)
+    else if (bytes.len >= sizeof(bbolt_head) &&
+             memcmp(bytes.data, bbolt_head, sizeof(bbolt_head)) == 0)
         hint = "; it looks like a snapshot of etcd, which docs/etcd.md says how to migrate";
-    else if (begins_with(bytes, "{") || begins_with(bytes, "["))
+    else if (slice_begins_with(bytes, "{") || slice_begins_with(bytes, "["))
         hint = "; it looks like JSON, such as an export or an error message";
     return dkv_error_set(err, KV_BACKUP_EFOREIGN, "the file is not a dkv backup%s", hint);
 }
@@ -162,7 +159,7 @@ static bool take_own_record(struct kv_backup_reader *r, struct dkv_slice key,
     struct kv_receipt receipt;
     struct kv_lease lease;
 
-    if (key.len == sizeof(KV_KEY_TOKENS) - 1 && memcmp(key.data, KV_KEY_TOKENS, key.len) == 0) {
+    if (kv_key_is_tokens(key)) {
         bool is_first = !r->info.has_tokens;
 
         r->info.has_tokens = true;

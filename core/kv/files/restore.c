@@ -233,22 +233,17 @@ struct conversion {
     struct kv_state state;
 };
 
-static int put(struct conversion *c, struct dkv_slice stored_key, struct dkv_slice stored)
+static int put(struct conversion *c, struct dkv_slice key, struct dkv_slice stored)
 {
-    const uint8_t *space = stored_key.data;
-    struct dkv_slice key = {space + 1, stored_key.len - 1};
     struct kv_record record;
-    int status;
 
     if (c->writer != NULL) {
-        status = snapshot__add(c->writer, stored_key, stored);
-        return status == DKV_OK ? snapshot__sync_if_much(c->writer) : status;
+        snapshot__add(c->writer, key, stored);
+        return snapshot__sync_if_much(c->writer);
     }
-    kv_digest_add(&c->state.digest, kv_digest_of(key, stored));
-    c->state.keys += *space == KV_SPACE_USER;
-    if (*space == KV_SPACE_USER && kv_record_decode(stored, &record) == DKV_OK)
-        c->state.large |= kv_large_bits(key.len, record.value.len);
-    return *space == KV_SPACE_OWN ? kv_state_count(&c->state, key, stored) : DKV_OK;
+    if (*(const uint8_t *)key.data == KV_SPACE_USER && kv_record_decode(stored, &record) == DKV_OK)
+        c->state.large |= kv_large_bits(key.len - 1, record.value.len);
+    return kv_state_add(&c->state, key, stored);
 }
 
 /* Nodes ignore a table of tokens that is older than theirs, so this one gets the new revision. */
@@ -311,8 +306,8 @@ static int fill(void *ctx, struct snapshot__writer *writer)
         return status;
     memcpy(home.cluster_id, c->info->cluster_id, sizeof(home.cluster_id));
     kv_state_encode(state, &c->state, &home);
-    return snapshot__add(writer, kv_state_key(),
-                         (struct dkv_slice){state, kv_state_size(&c->state)});
+    snapshot__add(writer, kv_state_key(), (struct dkv_slice){state, kv_state_size(&c->state)});
+    return snapshot__sync_if_much(writer);
 }
 
 int kv_restore_make_snapshot(struct fs *fs, const char *from, const char *to,

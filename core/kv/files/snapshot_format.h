@@ -28,8 +28,9 @@ struct snapshot__writer;
 typedef int snapshot__fill_fn(void *ctx, struct snapshot__writer *writer);
 int snapshot__write(struct fs *fs, const char *path, const struct kv_snapshot_info *info,
                     snapshot__fill_fn *fill, void *ctx, struct dkv_error *err);
-int snapshot__add(struct snapshot__writer *s, struct dkv_slice key, struct dkv_slice value);
-/* For fill() to call between chunks, when it holds nothing that others wait for. */
+void snapshot__add(struct snapshot__writer *s, struct dkv_slice key, struct dkv_slice value);
+/* For fill() to call between chunks, when it holds nothing that others wait for.  It returns the
+ * writer's first error, after which nothing was written. */
 int snapshot__sync_if_much(struct snapshot__writer *s);
 
 #endif

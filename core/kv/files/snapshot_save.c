@@ -1,7 +1,5 @@
 #include <xxhash.h>
 
-#include <string.h>
-
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/error.h"
@@ -9,23 +7,24 @@
 #include "base/list.h"
 #include "base/site.h"
 #include "kv/files/snapshot_format.h"
+#include "kv/state.h"
 
 struct snapshot__writer {
     struct fs_file *file;
+    int status;                  /* the first error */
     uint64_t offset, paced_size; /* now, and at the last snapshot__sync_if_much */
     struct buf chunk;            /* chunk header and payload */
-    uint64_t chunks, records, keys;
-    struct kv_digest digest;
+    uint64_t chunks, records;
+    struct kv_state sum;
     XXH3_state_t *sums;
     size_t chunk_bytes;
 };
 
-static int write_all(struct snapshot__writer *s, const void *data, size_t len)
+static void write_all(struct snapshot__writer *s, const void *data, size_t len)
 {
-    int status = file_write(s->file, data, len, s->offset);
-
+    if (s->status == DKV_OK)
+        s->status = file_write(s->file, data, len, s->offset);
     s->offset += len;
-    return status;
 }
 
 static void begin_chunk(struct snapshot__writer *s)
@@ -35,47 +34,39 @@ static void begin_chunk(struct snapshot__writer *s)
     s->chunk.len = SNAPSHOT__CHUNK_HEADER;
 }
 
-static int end_chunk(struct snapshot__writer *s)
+static void end_chunk(struct snapshot__writer *s)
 {
     size_t len = s->chunk.len - SNAPSHOT__CHUNK_HEADER;
     uint64_t sum;
 
     if (len == 0)
-        return DKV_OK;
+        return;
     sum = XXH3_64bits_withSeed(s->chunk.data + SNAPSHOT__CHUNK_HEADER, len, s->chunks);
     put_u32(s->chunk.data, SNAPSHOT__CHUNK_MAGIC);
     put_u32(s->chunk.data + 4, (uint32_t)len);
     put_u64(s->chunk.data + 8, sum);
     (void)XXH3_64bits_update(s->sums, s->chunk.data + 8, 8);
     s->chunks++;
-    return write_all(s, s->chunk.data, s->chunk.len);
+    write_all(s, s->chunk.data, s->chunk.len);
+    begin_chunk(s);
 }
 
-int snapshot__add(struct snapshot__writer *s, struct dkv_slice key, struct dkv_slice value)
+void snapshot__add(struct snapshot__writer *s, struct dkv_slice key, struct dkv_slice value)
 {
-    const uint8_t *name = key.data;
-    int status;
-
-    if (kv_space_is_replicated(name[0]))
-        kv_digest_add(&s->digest, kv_digest_of((struct dkv_slice){name + 1, key.len - 1}, value));
-    s->keys += name[0] == KV_SPACE_USER;
+    (void)kv_state_add(&s->sum, key, value); /* A malformed record is found by each reader. */
     buf_add_u16(&s->chunk, (uint16_t)key.len);
     buf_add_u16(&s->chunk, 0);
     buf_add_u32(&s->chunk, (uint32_t)value.len);
     buf_add(&s->chunk, key.data, key.len);
     buf_add(&s->chunk, value.data, value.len);
     s->records++;
-    if (s->chunk.len < s->chunk_bytes)
-        return DKV_OK;
-    status = end_chunk(s);
-    begin_chunk(s);
-    return status;
+    if (s->chunk.len >= s->chunk_bytes)
+        end_chunk(s);
 }
 
-static int save_header(struct snapshot__writer *s, const struct kv_snapshot_info *info)
+static void save_header(struct snapshot__writer *s, const struct kv_snapshot_info *info)
 {
     struct buf h = {0};
-    int status;
 
     buf_add(&h, SNAPSHOT__MAGIC, 8);
     buf_add_u16(&h, KV_SNAPSHOT_MAJOR);
@@ -92,9 +83,8 @@ static int save_header(struct snapshot__writer *s, const struct kv_snapshot_info
     dkv_assert(h.len == SNAPSHOT__HEADER_FIXED);
     buf_add(&h, info->members, info->members_len);
     buf_add_u64(&h, XXH3_64bits(h.data, h.len));
-    status = write_all(s, h.data, h.len);
+    write_all(s, h.data, h.len);
     buf_fini(&h);
-    return status;
 }
 
 int snapshot__sync_if_much(struct snapshot__writer *s)
@@ -102,10 +92,10 @@ int snapshot__sync_if_much(struct snapshot__writer *s)
     uint64_t old_size = s->paced_size;
 
     s->paced_size = s->offset;
-    return file_sync_paced(s->file, old_size, s->offset);
+    return s->status == DKV_OK ? file_sync_paced(s->file, old_size, s->offset) : s->status;
 }
 
-static int save_end(struct snapshot__writer *s)
+static void save_end(struct snapshot__writer *s)
 {
     uint8_t end[SNAPSHOT__END];
 
@@ -114,7 +104,7 @@ static int save_end(struct snapshot__writer *s)
     put_u64(end + 8, s->chunks);
     put_u64(end + 16, s->records);
     put_u64(end + 24, XXH3_64bits_digest(s->sums));
-    return write_all(s, end, sizeof(end));
+    write_all(s, end, sizeof(end));
 }
 
 int snapshot__write(struct fs *fs, const char *path, const struct kv_snapshot_info *info,
@@ -122,7 +112,7 @@ int snapshot__write(struct fs *fs, const char *path, const struct kv_snapshot_in
 {
     struct snapshot__writer s = {.chunk_bytes = info->chunk_bytes != 0 ? info->chunk_bytes
                                                                        : SNAPSHOT__CHUNK_TARGET};
-    int status, closed;
+    int status;
 
     dkv_assert(info->members_len <= KV_SNAPSHOT_MEMBERS_MAX);
     status = fs->ops->open(fs, path, FS_WRITE | FS_CREATE | FS_BULK, &s.file);
@@ -132,23 +122,17 @@ int snapshot__write(struct fs *fs, const char *path, const struct kv_snapshot_in
     dkv_assert(s.sums != NULL);
     (void)XXH3_64bits_reset(s.sums);
     begin_chunk(&s);
-    status = save_header(&s, info);
+    save_header(&s, info);
     site_pass("snapshot.header_written");
-    if (status == DKV_OK)
-        status = fill(ctx, &s);
-    if (status == DKV_OK)
-        status = end_chunk(&s);
-    if (status == DKV_OK && (s.keys != info->keys || s.digest.low != info->digest.low ||
-                             s.digest.high != info->digest.high))
-        status = DKV_ECORRUPT; /* nobody could use it */
-    if (status == DKV_OK)
-        status = save_end(&s);
+    if (s.status == DKV_OK)
+        s.status = fill(ctx, &s);
+    end_chunk(&s);
+    if (s.status == DKV_OK &&
+        (s.sum.keys != info->keys || !kv_digest_equal(s.sum.digest, info->digest)))
+        s.status = DKV_ECORRUPT; /* nobody could use it */
+    save_end(&s);
     site_pass("snapshot.written");
-    if (status == DKV_OK)
-        status = fs->ops->sync(s.file);
-    closed = fs->ops->close(s.file);
-    if (status == DKV_OK)
-        status = closed;
+    status = file_finish(s.file, s.status == DKV_OK ? fs->ops->sync(s.file) : s.status);
     (void)XXH3_freeState(s.sums);
     buf_fini(&s.chunk);
     if (status != DKV_OK)
@@ -163,15 +147,14 @@ struct view_reader {
     struct dkv_snapshot *view;
     const atomic_bool *is_cancelled;
     struct snapshot__writer *writer;
-    int status;
 };
 
 static int add_record(struct dkv_read *read, struct dkv_slice key, struct dkv_slice value)
 {
     struct view_reader *v = container_of(read, struct view_reader, read.read);
 
-    v->status = snapshot__add(v->writer, key, value);
-    return v->status != DKV_OK;
+    snapshot__add(v->writer, key, value);
+    return v->writer->status != DKV_OK;
 }
 
 static int add_view(void *ctx, struct snapshot__writer *writer)
@@ -185,7 +168,7 @@ static int add_view(void *ctx, struct snapshot__writer *writer)
     do {
         status = v->view->store->ops->snapshot_read(v->view, &v->read);
         if (status == DKV_OK)
-            status = v->status;
+            status = writer->status;
         /* Stores that answer later need an event loop on this thread; they have none yet. */
         if (status == DKV_PENDING)
             status = DKV_ENOTSUP;

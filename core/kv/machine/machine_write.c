@@ -264,11 +264,6 @@ void machine__end_emptied_leases(struct kv_machine *m)
 
 /* --- keys and receipts, which are in the overlay --- */
 
-static bool is_tokens(struct dkv_slice key)
-{
-    return key.len == sizeof(KV_KEY_TOKENS) - 1 && memcmp(key.data, KV_KEY_TOKENS, key.len) == 0;
-}
-
 void machine__write(struct kv_machine *m, struct overlay_item *item, const struct kv_record *record)
 {
     struct kv_state *state = &m->next_state;
@@ -298,7 +293,7 @@ void machine__write(struct kv_machine *m, struct overlay_item *item, const struc
     count_write(m, item->key);
     if (!is_own)
         add_change(m, item->key, existed ? &old : NULL, item->exists ? &item->record : NULL);
-    else if (is_tokens(item->key))
+    else if (kv_key_is_tokens(item->key))
         m->part.tokens = item;
 }
 
