@@ -12,12 +12,15 @@
 
 #define HISTORY_DIR "history" /* in the data directory */
 
+enum { HISTORY_PATH_MAX = 64 };
+
 struct history_file {
     uint64_t after, through;
     uint64_t changes, bytes;
     uint64_t from_ms, until_ms; /* Its changes were made between these times. */
 
     /* The rest is private to the files' reader and writer. */
+    char path[HISTORY_PATH_MAX];
     uint64_t base; /* of struct kv_state; a restore raises it */
     uint64_t index_offset, stamps_offset, directory_offset;
     _Atomic uint32_t refs;

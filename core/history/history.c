@@ -167,12 +167,8 @@ void history_set_max_bytes(struct history *history, size_t max_bytes)
 
 void history_pin(struct history *history, struct history_pin *pin, uint64_t revision)
 {
-    uint64_t visible;
-
     history__lock(history);
-    visible = history_visible(history);
-    pin->revision = revision < visible ? revision : visible;
-    list_init(&pin->link);
+    pin->revision = history__min(revision, history_visible(history));
     list_push(&history->pins, &pin->link);
     history__unlock(history);
 }
@@ -191,9 +187,7 @@ static size_t segment_bytes(const struct history *h)
 {
     size_t bytes = h->config.max_bytes / SEGMENTS_WANTED;
 
-    if (bytes < SEGMENT_BYTES_MIN)
-        return SEGMENT_BYTES_MIN;
-    return bytes < SEGMENT_BYTES_MAX ? bytes : SEGMENT_BYTES_MAX;
+    return history__min(history__max(bytes, SEGMENT_BYTES_MIN), SEGMENT_BYTES_MAX);
 }
 
 static struct segment *segment_with_room(struct history *h, size_t cost)

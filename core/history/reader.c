@@ -131,15 +131,13 @@ static int open_file(struct history_reader *r, struct history_file *file,
                      struct fs_file **handle_out)
 {
     struct open_file *open = choose_slot(r, file);
-    char path[HISTORY_PATH_MAX];
     int status = DKV_OK;
 
     if (open->file != file) {
         close_file(r, open);
         atomic_fetch_add(&r->history->open_files, 1);
         open->file = history__file_ref(file);
-        history_path(path, file->after, file->through);
-        status = r->fs->ops->open(r->fs, path, FS_READ, &open->handle);
+        status = r->fs->ops->open(r->fs, file->path, FS_READ, &open->handle);
         /* A copy from a peer may have taken the name of a removed file. */
         if (atomic_load(&file->is_removed))
             status = DKV_ENOENT;

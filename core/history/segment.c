@@ -82,15 +82,6 @@ uint32_t segment_find(const struct segment *segment, uint32_t count, uint64_t re
     return low;
 }
 
-void segment_change_at(const struct segment *segment, struct segment_place place,
-                       struct kv_change *change_out)
-{
-    size_t offset = place.offset;
-    bool is_there = kv_changes_next(segment->blobs[place.blob], &offset, change_out);
-
-    dkv_assert(is_there);
-}
-
 /* --- indexes --- */
 
 struct sort_item {

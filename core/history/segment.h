@@ -52,8 +52,6 @@ const struct segment_index *segment_shared_index(struct segment *segment);
 /* Gives an index of the changes after a revision, for these keys only, or for all with NULL. */
 struct segment_index *segment_build_index(const struct segment_view *view, uint64_t revision,
                                           const struct history_keys *keys);
-void segment_change_at(const struct segment *segment, struct segment_place place,
-                       struct kv_change *change_out);
 
 /* From history.c: gives views of the segments that have changes after the revision, the oldest
  * first, and fails as history_past_open does.  The caller releases them, and frees the array. */

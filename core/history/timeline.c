@@ -149,10 +149,11 @@ bool span_read(struct span *span, uint64_t place, struct kv_change *change_out)
     int status;
 
     if (span->file == NULL) {
-        segment_change_at(
-            span->view.segment,
-            (struct segment_place){.blob = (uint32_t)(place >> 32), .offset = (uint32_t)place},
-            change_out);
+        size_t offset = (uint32_t)place;
+        bool is_there =
+            kv_changes_next(span->view.segment->blobs[place >> 32], &offset, change_out);
+
+        dkv_assert(is_there);
         return true;
     }
     status = history_reader_change(t->reader, span->file, place, change_out);
@@ -242,8 +243,7 @@ int timeline_close(struct timeline *t)
     for (size_t i = 0; i < t->count; i++) {
         struct span *span = &t->spans[i];
 
-        if (span->cursor != NULL)
-            history_cursor_free(&span->cursor);
+        history_cursor_free(&span->cursor);
         if (span->file == NULL)
             segment_unref(span->view.segment);
         free(span->own_index);

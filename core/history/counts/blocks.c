@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "history/private.h"
 #include "kv/txn.h"
 
 enum { UNMERGED_MIN = 256 };
@@ -20,16 +21,11 @@ struct block {
     struct key_count count;
 };
 
-static uint64_t max_of(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 static void add_count(struct key_count *sum, const struct key_count *count)
 {
     sum->keys += count->keys;
-    sum->newest = max_of(sum->newest, count->newest);
-    sum->since = max_of(sum->since, count->since);
+    sum->newest = history__max(sum->newest, count->newest);
+    sum->since = history__max(sum->since, count->since);
 }
 
 /* --- the array --- */

@@ -289,19 +289,18 @@ static struct history_file *describe(const struct history_builder *b)
 
 static int publish(struct history_builder *b, struct history_file *file)
 {
-    char path[HISTORY_PATH_MAX];
     int status;
 
     dkv_assert(file->through > file->after);
     write_tail(b, file);
     sync_file(b);
-    history_path(path, file->after, file->through);
-    status = b->status == DKV_OK ? b->fs->ops->rename(b->fs, b->path, path) : b->status;
+    history_path(file->path, file->after, file->through);
+    status = b->status == DKV_OK ? b->fs->ops->rename(b->fs, b->path, file->path) : b->status;
     if (status != DKV_OK)
         return status;
     status = b->fs->ops->sync_dir(b->fs, HISTORY_DIR);
     if (status != DKV_OK)
-        (void)b->fs->ops->remove(b->fs, path);
+        (void)b->fs->ops->remove(b->fs, file->path);
     return status;
 }
 

@@ -1,7 +1,6 @@
 /* The folder of the history, and the array of its sealed files. */
 #include "history/disk/private.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/assert.h"
@@ -11,15 +10,6 @@
 
 /* A start joins the open file to a predecessor this small, or each restart would add a file. */
 enum { SMALL_FILE_BYTES = 256 << 10, SMALL_FILES_PER_LIMIT = 64 };
-
-static void delete_file(struct history_disk *d, struct history_file *file)
-{
-    char path[HISTORY_PATH_MAX];
-
-    atomic_store(&file->is_removed, true);
-    history_path(path, file->after, file->through);
-    (void)d->config.fs->ops->remove(d->config.fs, path);
-}
 
 /* Replaces the files from `first` up to `end` by one or none, so that readers see no gap. */
 static void splice(struct history_disk *d, size_t first, size_t end, struct history_file *file)
@@ -42,11 +32,10 @@ static void splice(struct history_disk *d, size_t first, size_t end, struct hist
     history__files_changed(h);
     history__unlock(h);
     for (size_t i = first; i < end; i++) {
+        atomic_store(&old[i]->is_removed, true);
         /* A file with the same revisions has taken over the name. */
-        if (file != NULL && file->after == old[i]->after && file->through == old[i]->through)
-            atomic_store(&old[i]->is_removed, true);
-        else
-            delete_file(d, old[i]);
+        if (file == NULL || strcmp(file->path, old[i]->path) != 0)
+            (void)d->config.fs->ops->remove(d->config.fs, old[i]->path);
         d->files_bytes -= old[i]->bytes;
         history__file_unref(old[i]);
     }
@@ -135,13 +124,10 @@ static void load_file(struct history_disk *d, const char *path)
 {
     const struct history_file *newest = newest_file(d);
     struct history_file *file = NULL;
-    char own_path[HISTORY_PATH_MAX];
     int status = history_file_load(d->config.fs, path, d->config.owner, &file);
 
-    if (status == DKV_OK) {
-        history_path(own_path, file->after, file->through);
-        status = strcmp(path, own_path) == 0 ? DKV_OK : DKV_ECORRUPT;
-    }
+    if (status == DKV_OK && strcmp(path, file->path) != 0)
+        status = DKV_ECORRUPT;
     if (status == DKV_OK && (newest == NULL || file->through > newest->through)) {
         disk__add(d, file);
         return;
@@ -155,7 +141,6 @@ static void load_file(struct history_disk *d, const char *path)
 static bool join_open_file(struct history_disk *d, const struct history_span *open)
 {
     const struct history_file *newest = newest_file(d);
-    char path[HISTORY_PATH_MAX];
     struct history_builder *b;
 
     if (newest == NULL || newest->through != open->after ||
@@ -163,8 +148,7 @@ static bool join_open_file(struct history_disk *d, const struct history_span *op
         return false;
     b = history_builder_new(d->config.fs, HISTORY_COPY, 0,
                             &(struct history_head){d->config.owner, open->base, newest->after});
-    history_path(path, newest->after, newest->through);
-    history_builder_copy(b, path, newest->through);
+    history_builder_copy(b, newest->path, newest->through);
     history_builder_copy(b, HISTORY_OPEN, open->through);
     return seal_and_add(d, b) == DKV_OK;
 }
@@ -236,10 +220,8 @@ void history_disk_truncate(struct history_disk *disk, uint64_t index)
     dkv_assert(disk->open == NULL);
     while ((file = newest_file(disk)) != NULL && file->through - file->base > index) {
         const struct history_span kept = {file->base, file->after, file->base + index};
-        char path[HISTORY_PATH_MAX];
 
-        history_path(path, file->after, file->through);
-        if (kept.through <= kept.after || disk__add_copy(disk, path, &kept) != DKV_OK)
+        if (kept.through <= kept.after || disk__add_copy(disk, file->path, &kept) != DKV_OK)
             disk__remove(disk, h->files_count - 1);
         (void)disk->config.fs->ops->sync_dir(disk->config.fs, HISTORY_DIR);
     }

@@ -134,6 +134,7 @@ static int decode_foot(struct history_block *block, struct history_file *file)
     file->index_offset = decoder_u64(d);
     file->stamps_offset = decoder_u64(d);
     file->directory_offset = decoder_u64(d);
+    history_path(file->path, file->after, file->through);
     if (block->type != HISTORY_FOOT || d->failed || file->through <= file->after ||
         file->index_offset > file->stamps_offset || file->stamps_offset > file->directory_offset ||
         file->directory_offset > file->bytes)

@@ -17,7 +17,6 @@
 #define HISTORY_RECEIVED HISTORY_DIR "/received.tmp"
 
 enum {
-    HISTORY_PATH_MAX = 64,
     HISTORY_BLOCK_HEADER = 16,
     HISTORY_BLOCK_BYTES = 4096, /* A block ends with the change or the row that reaches this. */
     HISTORY_SCAN_BYTES = 128 << 10,

@@ -96,7 +96,6 @@ static int find_file(struct history_disk *d, const struct history_span *gap,
 static int read_chunk(struct fs *fs, const struct history_file *file, size_t max,
                       struct history_chunk *chunk)
 {
-    char path[HISTORY_PATH_MAX];
     size_t len;
     int status;
 
@@ -105,9 +104,8 @@ static int read_chunk(struct fs *fs, const struct history_file *file, size_t max
     if (chunk->offset >= chunk->total)
         return DKV_EUNAVAIL;
     len = history__min(max, chunk->total - chunk->offset);
-    history_path(path, file->after, file->through);
     buf_reset(&chunk->bytes);
-    status = file_read_path(fs, path, chunk->offset, len, &chunk->bytes, NULL);
+    status = file_read_path(fs, file->path, chunk->offset, len, &chunk->bytes, NULL);
     if (status == DKV_EUNAVAIL)
         return status;
     return status == DKV_OK && chunk->bytes.len == len ? DKV_OK : DKV_ENOENT;

@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/mem.h"
 
@@ -114,37 +115,30 @@ static void sort_run(struct history_index *index, struct run run, struct item *s
         memcpy(items, from, run.count * sizeof(*items));
 }
 
-static void push_ties(const struct history_index *index, struct run run, struct buf *stack)
-{
-    const struct item *items = items_of(index);
-    size_t end = run.first + run.count, next;
-
-    for (size_t i = run.first; i < end; i = next) {
-        next = i + 1;
-        while (next < end && items[next].digit == items[i].digit)
-            next++;
-        if (next - i > 1 && (items[i].digit & 0xff) == KEY_GOES_ON)
-            buf_add(stack, &(struct run){i, next - i, run.depth + DIGIT_BYTES}, sizeof(run));
-    }
-}
-
 void history_index_sort(struct history_index *index)
 {
-    struct run run = {.count = index->count};
-    struct buf stack = {0};
+    const struct item *items = items_of(index);
+    ARRAY(struct run) stack = {0};
     struct item *spare;
 
     if (index->count < 2)
         return;
     spare = xmalloc(index->items.len);
-    buf_add(&stack, &run, sizeof(run));
-    while (stack.len > 0) {
-        stack.len -= sizeof(run);
-        memcpy(&run, stack.data + stack.len, sizeof(run));
+    ARRAY_PUSH(&stack, (struct run){.count = index->count});
+    while (stack.count > 0) {
+        struct run run = stack.at[--stack.count];
+        size_t end = run.first + run.count, next;
+
         sort_run(index, run, spare);
-        push_ties(index, run, &stack);
+        for (size_t i = run.first; i < end; i = next) {
+            next = i + 1;
+            while (next < end && items[next].digit == items[i].digit)
+                next++;
+            if (next - i > 1 && (items[i].digit & 0xff) == KEY_GOES_ON)
+                ARRAY_PUSH(&stack, (struct run){i, next - i, run.depth + DIGIT_BYTES});
+        }
     }
-    buf_fini(&stack);
+    free(stack.at);
     free(spare);
 }
 

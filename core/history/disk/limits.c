@@ -121,12 +121,10 @@ void disk__drop_damaged(struct history_disk *d)
 
     for (size_t i = h->files_count; i > 0; i--) {
         const struct history_file *file = h->files[i - 1];
-        char path[HISTORY_PATH_MAX];
 
         if (!atomic_load(&file->is_damaged))
             continue;
-        history_path(path, file->after, file->through);
-        disk__report_damage(d, path, DKV_ECORRUPT);
+        disk__report_damage(d, file->path, DKV_ECORRUPT);
         disk__remove(d, i - 1);
     }
 }
@@ -150,13 +148,11 @@ static void purge_compacted(struct history_disk *d)
     const struct history *h = d->config.history;
     uint64_t last = history__last_compacted(h);
     struct history_file *file = h->files_count == 0 ? NULL : h->files[0];
-    char path[HISTORY_PATH_MAX];
     int status;
 
     if (file == NULL || file->after >= last || file->through <= last)
         return;
-    history_path(path, file->after, file->through);
-    status = disk__add_copy(d, path, &(struct history_span){file->base, last, file->through});
+    status = disk__add_copy(d, file->path, &(struct history_span){file->base, last, file->through});
     if (status == DKV_ECORRUPT || status == DKV_ENOENT || status == DKV_EIO)
         atomic_store(&file->is_damaged, true);
 }
