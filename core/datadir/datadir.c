@@ -3,15 +3,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/statfs.h>
 #include <unistd.h>
 
-#include "base/assert.h"
-#include "base/buf.h"
 #include "base/error.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -22,12 +20,6 @@
 /* A new directory has format 1, and gets format 2 when the cluster identity is stored in it. */
 #define FORMAT_TEXT   "dkv data 1\n"
 #define FORMATS_KNOWN "\"dkv data 1\" and \"dkv data 2\""
-#ifndef CIFS_SUPER_MAGIC
-#define CIFS_SUPER_MAGIC 0xff534d42
-#endif
-#ifndef FUSE_SUPER_MAGIC
-#define FUSE_SUPER_MAGIC 0x65735546
-#endif
 
 struct datadir {
     char *path;
@@ -162,22 +154,26 @@ int datadir_check(const char *path, bool allow_any_fs, struct dkv_error *err)
     return status;
 }
 
+/* Returns as open(2) does. */
+static int open_in(const char *directory, const char *name, int flags)
+{
+    char path[PATH_MAX + 8];
+
+    snprintf(path, sizeof(path), "%s/%s", directory, name);
+    return open(path, flags | O_CLOEXEC, 0600);
+}
+
 static int lock_directory(struct datadir *dir, struct dkv_error *err)
 {
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
-    char *path = NULL;
 
-    if (asprintf(&path, "%s/LOCK", dir->path) < 0)
-        abort();
-    dir->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-    free(path);
+    dir->lock_fd = open_in(dir->path, "LOCK", O_RDWR | O_CREAT | O_NOFOLLOW);
     if (dir->lock_fd < 0)
         return dkv_error_set(err, status_from_errno(errno), "data directory %s: open LOCK: %s",
                              dir->path, strerror(errno));
     /* A lock of the open file, not of the process: it cannot be lost by closing another fd. */
     if (fcntl(dir->lock_fd, F_OFD_SETLK, &lock) == 0)
         return DKV_OK;
-    close(dir->lock_fd);
     return dkv_error_set(err, DKV_EUNAVAIL,
                          "data directory %s is used by another dkvd; stop it, or give this node a "
                          "node.data_dir of its own",
@@ -233,15 +229,12 @@ static int check_identity(struct fs *fs, const char *path, struct datadir_identi
  * the directory with it. */
 static int sync_parent_of_new(const struct datadir *dir)
 {
-    char *parent = NULL, format[64];
+    char format[64];
     int fd, status;
 
     if (datadir__read_text(dir->fs, "FORMAT", format, sizeof(format)) != DKV_ENOENT)
         return DKV_OK;
-    if (asprintf(&parent, "%s/..", dir->path) < 0)
-        abort();
-    fd = open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    free(parent);
+    fd = open_in(dir->path, "..", O_RDONLY | O_DIRECTORY);
     if (fd < 0)
         return errno == EACCES ? DKV_OK : status_from_errno(errno);
     /* The parent of a mounted volume may be a read-only image, which has nothing to sync. */
@@ -290,15 +283,9 @@ int datadir_identify(struct fs *fs, const char *path, struct datadir_identity *i
 static bool is_locked(const char *path)
 {
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
-    char *name = NULL;
-    bool is_taken;
-    int fd;
+    int fd = open_in(path, "LOCK", O_RDONLY | O_NOFOLLOW);
+    bool is_taken = fd >= 0 && fcntl(fd, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
 
-    if (asprintf(&name, "%s/LOCK", path) < 0)
-        abort();
-    fd = open(name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-    free(name);
-    is_taken = fd >= 0 && fcntl(fd, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
     if (fd >= 0)
         close(fd);
     return is_taken;
@@ -327,6 +314,21 @@ int datadir_inspect(const char *path, struct fs *fs, struct datadir_identity *id
     return unreadable(path, format[0] == '\0' ? "FORMAT" : "NODE", status, err);
 }
 
+static int open_files(struct datadir *dir, struct datadir_identity *identity, struct dkv_error *err)
+{
+    int status = lock_directory(dir, err);
+
+    if (status == DKV_OK)
+        status = fs_posix_open(dir->path, &dir->fs, err);
+    if (status != DKV_OK)
+        return status;
+    status = sync_parent_of_new(dir);
+    if (status != DKV_OK)
+        return dkv_error_set(err, status, "data directory %s: sync its parent: %s", dir->path,
+                             status_text(status));
+    return datadir_identify(dir->fs, dir->path, identity, err);
+}
+
 int datadir_open(const char *path, bool allow_any_fs, struct datadir_identity *identity,
                  struct datadir **dir_out, struct dkv_error *err)
 {
@@ -343,32 +345,14 @@ int datadir_open(const char *path, bool allow_any_fs, struct datadir_identity *i
         return status;
     dir = xcalloc(1, sizeof(*dir));
     dir->path = xstrdup(path);
-    status = lock_directory(dir, err);
-    if (status != DKV_OK)
-        goto fail_path;
-    status = fs_posix_open(path, &dir->fs, err);
-    if (status != DKV_OK)
-        goto fail_lock;
-    status = sync_parent_of_new(dir);
-    if (status != DKV_OK)
-        (void)dkv_error_set(err, status, "data directory %s: sync its parent: %s", path,
-                            status_text(status));
-    else
-        status = datadir_identify(dir->fs, path, identity, err);
-    if (status != DKV_OK)
-        goto fail_fs;
+    status = open_files(dir, identity, err);
+    if (status != DKV_OK) {
+        datadir_close(&dir);
+        ownership_explain(path, err);
+        return status;
+    }
     *dir_out = dir;
     return DKV_OK;
-
-fail_fs:
-    dir->fs->ops->free(dir->fs);
-fail_lock:
-    close(dir->lock_fd);
-fail_path:
-    ownership_explain(path, err);
-    free(dir->path);
-    free(dir);
-    return status;
 }
 
 void datadir_close(struct datadir **dir)
@@ -378,8 +362,10 @@ void datadir_close(struct datadir **dir)
     if (d == NULL)
         return;
     *dir = NULL;
-    d->fs->ops->free(d->fs);
-    close(d->lock_fd);
+    if (d->fs != NULL)
+        d->fs->ops->free(d->fs);
+    if (d->lock_fd >= 0)
+        close(d->lock_fd);
     free(d->path);
     free(d);
 }

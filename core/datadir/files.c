@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/buf.h"
+#include "base/buf_text.h"
 #include "base/error.h"
 #include "base/file.h"
 #include "base/hex.h"
@@ -82,8 +82,7 @@ int datadir_write_identity(struct fs *fs, const struct datadir_identity *identit
     /* What joins has no data that is worth anything, so this has to be said, and by the last line. */
     if (identity->is_joining)
         buf_addf(&text, "joining = yes\n");
-    buf_add_u8(&text, 0);
-    status = datadir__write_text(fs, "NODE", (const char *)text.data);
+    status = datadir__write_text(fs, "NODE", buf_to_text(&text));
     buf_fini(&text);
     return status;
 }
@@ -206,8 +205,7 @@ int datadir_write_peers(struct fs *fs, const struct datadir_peer *peers, uint32_
                  peers[i].key_max, peers[i].value_max, (unsigned long long)peers[i].acked_term,
                  (unsigned long long)peers[i].acked_log_term,
                  (unsigned long long)peers[i].acked_index, peers[i].entry_version);
-    buf_add_u8(&text, 0);
-    status = datadir__write_text(fs, "PEERS", (const char *)text.data);
+    status = datadir__write_text(fs, "PEERS", buf_to_text(&text));
     buf_fini(&text);
     return status;
 }

@@ -6,6 +6,9 @@
 #include <sys/sysmacros.h>
 #include <sys/vfs.h>
 
+#ifndef CIFS_SUPER_MAGIC
+#define CIFS_SUPER_MAGIC 0xff534d42
+#endif
 #ifndef XFS_SUPER_MAGIC
 #define XFS_SUPER_MAGIC 0x58465342
 #endif

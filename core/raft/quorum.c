@@ -2,15 +2,6 @@
 
 #include "base/scratch.h"
 
-static uint32_t bits(uint64_t mask)
-{
-    uint32_t count = 0;
-
-    for (; mask != 0; mask &= mask - 1)
-        count++;
-    return count;
-}
-
 /* Insertion sort over at most 64 values, every time: incremental schemes have been wrong before. */
 static uint64_t majority_value(uint64_t mask, const uint64_t *value)
 {
@@ -32,11 +23,11 @@ static uint64_t majority_value(uint64_t mask, const uint64_t *value)
 
 static enum raft_vote_result majority_vote(uint64_t mask, uint64_t granted, uint64_t refused)
 {
-    uint32_t needed = bits(mask) / 2 + 1;
+    int needed = __builtin_popcountll(mask) / 2 + 1;
 
-    if (mask == 0 || bits(mask & granted) >= needed)
+    if (mask == 0 || __builtin_popcountll(mask & granted) >= needed)
         return RAFT_VOTE_WON;
-    if (bits(mask & ~refused) < needed)
+    if (__builtin_popcountll(mask & ~refused) < needed)
         return RAFT_VOTE_LOST;
     return RAFT_VOTE_PENDING;
 }

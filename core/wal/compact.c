@@ -35,7 +35,7 @@ static void recycle_segments(struct fs *fs, struct compaction *c)
         if (c->kept[i].id == 0)
             continue;
         wal__segment_path(from, &c->gone[i]);
-        wal__recycled_path(to, c->kept[i].id);
+        wal__spare_path(to, c->kept[i].id, "old");
         if (fs->ops->rename(fs, from, to) == DKV_OK)
             site_pass("compact.segment_recycled");
         else

@@ -198,7 +198,6 @@ void wal__mark(struct wal *w);
 int wal__read_now(struct wal *w, struct wal_read *read); /* blocking; done() is not called */
 
 /* recycle.c */
-void wal__recycled_path(char to[WAL__PATH_MAX], uint64_t id);
 uint64_t wal__pool_bytes(const struct wal__pool *pool);
 bool wal__pool_has_room(const struct wal *w, const struct wal__pool *pool, uint64_t bytes);
 void wal__pool_add(struct wal__pool *pool, struct wal__recycled file);
@@ -212,7 +211,8 @@ int wal__renew_last(struct wal *w);
 /* spare.c */
 void wal__make_spares(struct wal *w);
 bool wal__take_spare(struct wal *w, uint64_t bytes, struct wal__spare *spare_out);
-void wal__spare_path(char to[WAL__PATH_MAX], uint64_t id);
+/* The ending is "old" for a recycled file, "making" while it is filled, and "spare" when it is ready. */
+void wal__spare_path(char to[WAL__PATH_MAX], uint64_t id, const char *ending);
 int wal__find_spares(struct wal *w);
 /* Blocking, at the start: makes one if none is ready. */
 int wal__first_spare(struct wal *w);

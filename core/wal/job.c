@@ -75,7 +75,7 @@ static int name_segment(struct wal__job *job)
     char from[WAL__PATH_MAX], to[WAL__PATH_MAX];
     int status;
 
-    wal__spare_path(from, job->spare_id);
+    wal__spare_path(from, job->spare_id, "spare");
     wal__segment_path(to, &job->super);
     site_pass("segment.written");
     status = fs->ops->rename(fs, from, to);

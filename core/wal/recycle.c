@@ -2,15 +2,9 @@
  * log that is compacted regularly neither asks the file system for space nor fills it with zeros.
  *
  * This is only their list, which the Raft thread owns. It touches no file, so nothing here fails. */
-#include <stdio.h>
 
 #include "base/assert.h"
 #include "wal/internal.h"
-
-void wal__recycled_path(char to[WAL__PATH_MAX], uint64_t id)
-{
-    (void)snprintf(to, WAL__PATH_MAX, WAL__DIR "/%016llx.old", (unsigned long long)id);
-}
 
 uint64_t wal__pool_bytes(const struct wal__pool *pool)
 {

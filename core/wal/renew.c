@@ -50,7 +50,7 @@ static struct wal__recycled keep_file(struct wal *w, const struct wal__super *ol
     if (w->recycled.count > 0 || !wal__is_valid_size(w, old->file_bytes))
         return kept;
     wal__segment_path(from, old);
-    wal__recycled_path(to, w->next_spare_id);
+    wal__spare_path(to, w->next_spare_id, "old");
     if (fs->ops->link(fs, from, to) == DKV_OK)
         kept.id = w->next_spare_id++;
     return kept;

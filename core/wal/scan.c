@@ -211,21 +211,19 @@ static bool lacks_a_mark(const struct scan *s, const struct beyond *b, raft_inde
     return s->batch_left == 0 && b->batch_seq == s->batch_seq + 2 && b->mark < next;
 }
 
-static void note_torn(struct scan *s, raft_index index, raft_term term)
+static void note_torn(struct scan *s, raft_index index)
 {
-    if (index <= s->out->torn_index)
-        return;
-    s->out->torn_index = index;
-    s->out->torn_term = term;
+    if (index > s->out->torn_index)
+        s->out->torn_index = index;
 }
 
 /* Every header says how many records its batch has, and they are consecutive entries. */
 static void cut_off(struct scan *s, const struct beyond *b, raft_index next)
 {
     s->out->tail_unknown = true;
-    note_torn(s, b->index, b->term);
+    note_torn(s, b->index);
     if (s->batch_left > 0)
-        note_torn(s, next - 1 + s->batch_left, wal_recovery_term(s->out, s->out->last_index));
+        note_torn(s, next - 1 + s->batch_left);
 }
 
 /* A change of members is synced before it is applied, so its batch was not torn.  If it were cut off
@@ -318,7 +316,7 @@ static int torn_record(struct scan *s, const struct wal__record *r)
     s->batch_seq = r->batch_seq;
     s->batch_left = (uint16_t)(r->batch_count - r->batch_pos);
     if (r->type < WAL__RECORD_MARK)
-        note_torn(s, r->index + s->batch_left - 1, r->term);
+        note_torn(s, r->index + s->batch_left - 1);
     return end_of_segment(s, true);
 }
 

@@ -22,14 +22,9 @@ enum { PART_BYTES = 1 << 20, STEP_PARTS = 4, RETRY_US = 1000 * 1000 };
 /* From this size on, the metadata that a batch syncs in unwritten space costs less than its zeros. */
 enum { LARGE_BATCH_BYTES = 16 << 10 };
 
-void wal__spare_path(char to[WAL__PATH_MAX], uint64_t id)
+void wal__spare_path(char to[WAL__PATH_MAX], uint64_t id, const char *ending)
 {
-    snprintf(to, WAL__PATH_MAX, WAL__DIR "/%016llx.spare", (unsigned long long)id);
-}
-
-static void making_path(char to[WAL__PATH_MAX], uint64_t id)
-{
-    snprintf(to, WAL__PATH_MAX, WAL__DIR "/%016llx.making", (unsigned long long)id);
+    snprintf(to, WAL__PATH_MAX, WAL__DIR "/%016llx.%s", (unsigned long long)id, ending);
 }
 
 static int read_super(struct fs_file *file, struct wal__super *super_out)
@@ -47,8 +42,8 @@ static int reopen(struct fs *fs, struct wal__spare *spare)
     uint64_t reach;
     int status;
 
-    wal__recycled_path(from, spare->id);
-    making_path(to, spare->id);
+    wal__spare_path(from, spare->id, "old");
+    wal__spare_path(to, spare->id, "making");
     status = fs->ops->rename(fs, from, to);
     site_pass("spare.reused");
     if (status == DKV_OK)
@@ -69,10 +64,10 @@ static int create(struct fs *fs, struct wal__spare *spare)
     int status;
 
     if (spare->replaces_old) {
-        wal__recycled_path(path, spare->id);
+        wal__spare_path(path, spare->id, "old");
         (void)fs->ops->remove(fs, path);
     }
-    making_path(path, spare->id);
+    wal__spare_path(path, spare->id, "making");
     status = fs->ops->open(fs, path, FS_READ | FS_WRITE | FS_CREATE, &spare->file);
     if (status != DKV_OK)
         return status;
@@ -90,8 +85,8 @@ static int finish(struct fs *fs, struct wal__spare *spare)
     char from[WAL__PATH_MAX], to[WAL__PATH_MAX];
     int status = fs->ops->sync(spare->file);
 
-    making_path(from, spare->id);
-    wal__spare_path(to, spare->id);
+    wal__spare_path(from, spare->id, "making");
+    wal__spare_path(to, spare->id, "spare");
     site_pass("spare.synced");
     return status == DKV_OK ? fs->ops->rename(fs, from, to) : status;
 }
@@ -160,9 +155,9 @@ static void discard(struct fs *fs, struct wal__spare *spare)
     char path[WAL__PATH_MAX];
 
     file_close(spare->file);
-    making_path(path, spare->id);
+    wal__spare_path(path, spare->id, "making");
     (void)fs->ops->remove(fs, path);
-    wal__recycled_path(path, spare->id);
+    wal__spare_path(path, spare->id, "old");
     if (spare->is_recycled)
         (void)fs->ops->remove(fs, path); /* which of the two names it has depends on what failed */
     *spare = (struct wal__spare){0};     /* the next try may have an old segment to use */
@@ -332,7 +327,7 @@ static void note_recycled(struct wal *w, uint64_t id)
     struct fs_file *file;
     uint64_t size = 0;
 
-    wal__recycled_path(path, id);
+    wal__spare_path(path, id, "old");
     if (fs->ops->open(fs, path, FS_READ, &file) != DKV_OK)
         return;
     if (fs->ops->size(file, &size) != DKV_OK || read_super(file, &super) != DKV_OK)
@@ -362,7 +357,7 @@ static int note_spare(void *ctx, const char *name)
         note_recycled(w, id);
     if (strcmp(tail, "spare") != 0 || w->ready_count == w->config.spare_segments)
         return 0;
-    wal__spare_path(path, id);
+    wal__spare_path(path, id, "spare");
     spare = &w->ready[w->ready_count];
     if (fs->ops->open(fs, path, FS_READ | FS_WRITE, &spare->file) != DKV_OK)
         return 0;

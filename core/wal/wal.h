@@ -72,10 +72,8 @@ struct wal_recovery {
      * that was acknowledged and has rotted (docs/decisions/0009-torn-end.md).  The next start does
      * not know of it if anything was written to the log in between. */
     bool tail_unknown;
-    /* The last entry that what was cut off is known to have had, and its term: 0 if no header can be
-     * read there.  The term may be too low if the batch had entries of several. */
+    /* The last entry that what was cut off is known to have had; 0 if no header can be read there. */
     raft_index torn_index;
-    raft_term torn_term;
 
     /* Damage that other nodes can repair.  `hard` says what the last two mean for this node's vote. */
     uint32_t holes_count; /* entries whose payload is missing: wal_hole_from */

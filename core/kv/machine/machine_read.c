@@ -17,7 +17,7 @@ static int fetch_emit(struct dkv_read *read, struct dkv_slice key, struct dkv_sl
     if (!item->is_awaited && overlay_bytes(&m->overlay) > MACHINE__OVERLAY_BYTES)
         item->is_dropped = m->has_dropped = true;
     else
-        item->fetch_status = overlay_fill(&m->overlay, item, value);
+        item->fetch_status = overlay_fill(&m->overlay, item, value, false);
     return 0;
 }
 

@@ -108,12 +108,8 @@ static void add_to_piece(struct machine_scan *s, struct dkv_slice key, struct dk
 {
     struct overlay *overlay = &s->machine->overlay;
     struct overlay_item *item = overlay_touch(overlay, key);
-    int status = DKV_OK;
 
-    if (item->state != OVERLAY_KNOWN)
-        status = s->is_delete ? overlay_fill_deleted(overlay, item, stored)
-                              : overlay_fill(overlay, item, stored);
-    if (status != DKV_OK)
+    if (item->state != OVERLAY_KNOWN && overlay_fill(overlay, item, stored, s->is_delete) != DKV_OK)
         s->is_damaged = true;
     ARRAY_PUSH(&s->piece, item);
     s->piece_bytes += key.len + stored.len;

@@ -62,25 +62,16 @@ struct overlay_item *overlay_touch(struct overlay *o, struct dkv_slice key)
     return item;
 }
 
-static int fill(struct overlay_item *item, struct dkv_slice copy)
+int overlay_fill(struct overlay *o, struct overlay_item *item, struct dkv_slice stored,
+                 bool is_deleted_next)
 {
     int status;
 
     dkv_assert(item->state != OVERLAY_KNOWN);
-    item->stored = copy;
-    status = kv_record_decode(item->stored, &item->record);
+    if (!is_deleted_next || !kv_draft_add(&o->draft, item->key, &stored))
+        stored = kv_arena_copy(&o->arena, stored);
+    item->stored = stored;
+    status = kv_record_decode(stored, &item->record);
     item->exists = item->existed = status == DKV_OK;
     return status;
-}
-
-int overlay_fill(struct overlay *o, struct overlay_item *item, struct dkv_slice stored)
-{
-    return fill(item, kv_arena_copy(&o->arena, stored));
-}
-
-int overlay_fill_deleted(struct overlay *o, struct overlay_item *item, struct dkv_slice stored)
-{
-    if (!kv_draft_add(&o->draft, item->key, &stored))
-        return overlay_fill(o, item, stored);
-    return fill(item, stored);
 }

@@ -45,10 +45,10 @@ void overlay_reset(struct overlay *o);
 struct overlay_item *overlay_touch(struct overlay *o, struct dkv_slice key);
 /* The key with its name-space byte, in the arena. */
 struct dkv_slice overlay_stored_key(struct overlay *o, struct dkv_slice key);
-/* Copies what the storage has for the item.  DKV_ECORRUPT if that is no record. */
-int overlay_fill(struct overlay *o, struct overlay_item *item, struct dkv_slice stored);
-/* The same for the key that is deleted next: its record goes into the draft, if that is open. */
-int overlay_fill_deleted(struct overlay *o, struct overlay_item *item, struct dkv_slice stored);
+/* Copies what the storage has for the item: into the draft, if that is open and the key is deleted
+ * next.  DKV_ECORRUPT if that is no record. */
+int overlay_fill(struct overlay *o, struct overlay_item *item, struct dkv_slice stored,
+                 bool is_deleted_next);
 
 static inline size_t overlay_bytes(const struct overlay *o)
 {

@@ -157,7 +157,6 @@ static void test_a_cut_end_says_which_entries_it_had(void **state)
     assert_true(f->found.tail_unknown);
     assert_int_equal(f->found.last_index, 3);
     assert_int_equal(f->found.torn_index, 8);
-    assert_int_equal(f->found.torn_term, 2);
 }
 
 static void test_a_cut_end_without_a_header_names_no_entry(void **state)
