@@ -9,7 +9,6 @@
 #include "base/buf.h"
 #include "base/codec.h"
 #include "base/error.h"
-#include "base/mem.h"
 #include "base/name.h"
 
 raft_id identity_node_id(const char *name)
@@ -206,17 +205,13 @@ static bool parse_members(const char *text, struct replica_member kept_out[MEMBE
 
 bool identity_is_among(const struct identity *identity, const char *members)
 {
-    struct replica_member *all = xcalloc(MEMBERS_MAX, sizeof(*all));
+    struct replica_member all[MEMBERS_MAX];
     const struct replica_member *self = NULL;
     size_t count;
-    bool is_good;
 
     if (parse_members(members, all, &count) && strchr(members, '\n') == NULL)
         self = find_name(all, count, identity->dir.node_name);
-    is_good = self != NULL && self->id == identity->self && count > 1;
-
-    free(all);
-    return is_good;
+    return self != NULL && self->id == identity->self && count > 1;
 }
 
 /* The replica of a node that joins knows nobody.  Raft needs a voter all the same: it is one that nobody can be. */
@@ -233,7 +228,7 @@ static void wait_for_cluster(struct identity *identity)
 
 int identity_adopt_members(struct identity *identity, const char *path, struct dkv_error *err)
 {
-    struct replica_member *kept;
+    struct replica_member kept[MEMBERS_MAX];
     const struct replica_member *self;
     size_t count;
 
@@ -241,13 +236,10 @@ int identity_adopt_members(struct identity *identity, const char *path, struct d
         wait_for_cluster(identity);
         return DKV_OK;
     }
-    kept = xcalloc(MEMBERS_MAX, sizeof(*kept));
     if (!parse_members(identity->dir.members, kept, &count) ||
-        (self = find_name(kept, count, identity->dir.node_name)) == NULL) {
-        free(kept);
+        (self = find_name(kept, count, identity->dir.node_name)) == NULL)
         return dkv_error_set(err, DKV_ECORRUPT,
                              "data directory %s: the members in file NODE make no sense", path);
-    }
     identity->self = self->id;
     for (size_t i = 0; i < identity->members_count; i++) {
         const struct replica_member *now = &identity->members[i];
@@ -261,6 +253,5 @@ int identity_adopt_members(struct identity *identity, const char *path, struct d
         kept[i].is_learner = kept[i].id == identity->self && identity->dir.joined_index != 0;
     memcpy(identity->members, kept, count * sizeof(*kept));
     identity->members_count = count;
-    free(kept);
     return DKV_OK;
 }

@@ -1,11 +1,9 @@
 /* Answers a node that asks to join. Each check returns false after it has set the verdict. */
 #include "admission/private.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/mem.h"
 
 static bool check_joiner(const struct admission *a, const struct net_hello *hello,
                          struct net_hello_answer *answer)
@@ -80,18 +78,15 @@ static void forward_to_leader(struct admission *a, const struct net_hello *hello
 static int write_members(const struct admission *a, const struct net_hello *hello,
                          char text_out[NET_MEMBERS_MAX])
 {
-    struct replica_member *members = xcalloc(MEMBERS_MAX, sizeof(*members));
+    struct replica_member members[MEMBERS_MAX];
     const struct replica_member *member;
     size_t count = 0;
-    int status;
 
     for (size_t i = 0; (member = replica_member_at(a->replica, i)) != NULL; i++) {
         if (member->id == hello->from || strcmp(member->name, hello->name) != 0)
             members[count++] = *member;
     }
-    status = identity_write_members(text_out, members, count);
-    free(members);
-    return status;
+    return identity_write_members(text_out, members, count);
 }
 
 void admission__judge_join_request(struct admission *a, const struct net_hello *hello,

@@ -10,7 +10,6 @@
 #include "base/error.h"
 #include "base/file.h"
 #include "base/hex.h"
-#include "base/mem.h"
 #include "base/site.h"
 
 int datadir__read_text(struct fs *fs, const char *name, char *to, size_t size)
@@ -135,10 +134,9 @@ static bool take_line(const char *line, struct datadir_identity *identity)
 
 int datadir_read_identity(struct fs *fs, struct datadir_identity *identity_out)
 {
-    size_t size = DATADIR_MEMBERS_TEXT_MAX + 1024;
-    char *text = xmalloc(size), *at = text;
+    char text[DATADIR_MEMBERS_TEXT_MAX + 1024], *at = text;
     struct datadir_identity identity = {0};
-    int status = datadir__read_text(fs, "NODE", text, size);
+    int status = datadir__read_text(fs, "NODE", text, sizeof(text));
 
     while (status == DKV_OK && at != NULL) {
         char *line = strsep(&at, "\n");
@@ -146,7 +144,6 @@ int datadir_read_identity(struct fs *fs, struct datadir_identity *identity_out)
         if (!take_line(line, &identity))
             status = DKV_ECORRUPT;
     }
-    free(text);
     if (status == DKV_OK && (identity.node_name[0] == '\0' || identity.incarnation == 0 ||
                              (identity.members[0] == '\0') != identity.is_joining))
         status = DKV_ECORRUPT;
