@@ -1,6 +1,6 @@
-"""A cluster of release 0.3.0 upgrades node by node, and each version leads the other on the way.
+"""A cluster of an earlier release upgrades node by node, and each version leads the other on the way.
 
-The first argument is the prefix where 0.3.0 is installed. If it is not there, it is built from git's history.
+The arguments are 0.3.0 or 0.4.0, and the prefix where it is installed. If it is not there, it is built from git.
 The clients of tests/blackbox run transactions, contend for a lock and watch on all nodes meanwhile.
 """
 import itertools
@@ -10,10 +10,12 @@ import re
 import subprocess
 import sys
 
+import buckets
 from mixed_cluster import MixedCluster, log_of
 from nodes import PATIENCE_S, SRCDIR, WORK, Cluster, Tap, equal, note, wait_for
 
-RELEASE = os.path.realpath(sys.argv.pop(1)) if sys.argv[1:] else sys.exit("usage: rolling_upgrade.py PREFIX")
+VERSION = sys.argv.pop(1) if sys.argv[2:] else sys.exit("usage: rolling_upgrade.py VERSION PREFIX")
+RELEASE = os.path.realpath(sys.argv.pop(1))
 STORAGES = {"n1": "lmdb", "n2": "memory", "n3": "trie"}
 serial = itertools.count()
 
@@ -98,11 +100,11 @@ def digests(cluster):
 
 
 def upgrade(cluster, node):
-    old_version = node.ask("GET", "/node").json()["version"]
+    assert node.process.args[0].startswith(RELEASE)
     node.put("brief", b"x", "?ttl=1s")
     node.stop()
     cluster.start()
-    assert node.ask("GET", "/node").json()["version"] != old_version
+    assert not node.process.args[0].startswith(RELEASE)
     wait_for(lambda: node.get("brief") is None, "the expiry of a key")
 
 
@@ -171,26 +173,41 @@ def the_new_sizes_wait_for_the_last_upgrade():
         cluster.await_agreement()
 
 
+def a_recovery_has_every_flushed_write(cluster, archive):
+    key, path = f"flushed{next(serial)}", buckets.new_directory() / "backup"
+    leader = cluster.leader()
+    leader.put(key, b"x")
+    revision = int(leader.ask_settled("GET", "/kv/" + key).headers["ETag"].strip('"'))
+    buckets.flush(leader)
+    output = buckets.expect(archive.dkvd("--archive-extract", path), 0)
+    assert int(re.findall(r"revision (\d+), \d+ keys", output)[-1]) >= revision, output
+
+
 def install_release():
-    built = subprocess.run([SRCDIR + "/tests/integration/build_release.sh", "0.3.0", RELEASE], text=True,
+    built = subprocess.run([SRCDIR + "/tests/integration/build_release.sh", VERSION, RELEASE], text=True,
                            stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     if built.returncode == 77:
-        print("1..0 # SKIP git's history lacks release 0.3.0")
+        print(f"1..0 # SKIP git's history lacks release {VERSION}")
         sys.exit()
-    assert built.returncode == 0, "release 0.3.0 cannot be built:\n" + built.stdout[-2000:]
+    assert built.returncode == 0, f"release {VERSION} cannot be built:\n" + built.stdout[-2000:]
 
 
 def main():
     install_release()
     tap, sessions = Tap(), []
-    tap.run(an_entry_that_exceeds_a_segment_waits_for_the_last_upgrade)
-    tap.run(the_new_sizes_wait_for_the_last_upgrade)
-    with OldCluster(3, conf="[cluster]\nidempotency_ttl = 1h") as cluster, Load(cluster) as load:
+    archive = buckets.Archive() if VERSION != "0.3.0" else None
+    if VERSION == "0.3.0":
+        tap.run(an_entry_that_exceeds_a_segment_waits_for_the_last_upgrade)
+        tap.run(the_new_sizes_wait_for_the_last_upgrade)
+    conf = "[cluster]\nidempotency_ttl = 1h\n" + (archive.conf() if archive else "")
+    with OldCluster(3, conf=conf) as cluster, Load(cluster) as load:
         last = cluster.nodes[-1]
         for node in cluster.nodes:
             tap.run(serve_under, last, cluster, load, sessions, name=f"an old leader serves before {node.name} stops")
             tap.run(upgrade, cluster, node, name=f"{node.name} is upgraded, and a TTL from before runs out")
             tap.run(serve_under, node, cluster, load, sessions, name=f"{node.name} serves as the leader")
+            if archive:
+                tap.run(a_recovery_has_every_flushed_write, cluster, archive, name=f"{node.name} continues the archive")
         tap.run(load.check, name="transactions, watches and locks agree with one log")
         # A restart would hide a difference, because the new version then applies the log again.
         tap.run(all_nodes_have_the_same_content, cluster)
