@@ -67,11 +67,13 @@ def test_other_keys_on_leases_are_no_locks():
                 node.put(f"{number}".ljust(1000, "."), "", "?ttl=1h" if number % 2 else "?lease=" + lease)
         take(node, "on-lease", "lease=" + lease)
         take(node, "with-ttl", "ttl=1h&ticket=0123456789abcdef")
-        node.put("changed", "new", "?lease=" + take(node, "changed", "ttl=1h"))
+        node.put("rewritten", "", "?ttl=1h")
+        for _ in range(3):
+            node.put("rewritten", "", "?lease=" + node.ask_settled("GET", "/kv/rewritten").headers["Dkv-Lease"])
         # Release 0.4 stores a lock in this way.
         node.put("old", "", "?ttl=1h")
         equal([lock["name"] for lock in node.ask("GET", "/locks?limit=3").json()["locks"]],
-              ["changed", "on-lease", "with-ttl"])
+              ["on-lease", "with-ttl"])
         pool.submit(take, node, "old", "ttl=1h&wait=5m")
         await_waiters(node, "old", 1)
 

@@ -103,38 +103,12 @@ static void judge(struct service_op *op, int status, bool is_lock)
         find_names(op, DKV_OK);
 }
 
-static void read_lease(struct service_op *op, uint64_t id, service_done_fn *done)
-{
-    struct service_lock_list *list = op->compound;
-
-    service_read_key(op, kv_lease_key(list->scan.gate_key, id), 0, done);
-}
-
 static void on_gate(struct service_op *op, int status)
 {
     judge(op, status, status == DKV_OK);
 }
 
-/* Waiters also show a lock that release 0.4 has stored without the mark. */
-static void read_gate(struct service_op *op)
-{
-    struct service_lock_list *list = op->compound;
-
-    lock_name_init(&list->scan.name, list->key);
-    read_lease(op, list->scan.name.gate, on_gate);
-}
-
-/* A new value hides the mark.  A key with a TTL gets a new lease then, and a lock keeps its own. */
-static void on_lease_of_changed_key(struct service_op *op, int status)
-{
-    const struct service_lock_list *list = op->compound;
-
-    if (status == DKV_OK && op->record->create_revision != list->created)
-        read_gate(op);
-    else
-        judge(op, status, status == DKV_OK);
-}
-
+/* Waiters also show a lock without the mark: one of release 0.4, or one with a new value. */
 static void on_leased_key(struct service_op *op, int status)
 {
     struct service_lock_list *list = op->compound;
@@ -144,11 +118,9 @@ static void on_leased_key(struct service_op *op, int status)
         judge(op, status, false);
     } else if (record->changes == MARKED_CHANGES && record->revision == record->create_revision) {
         judge(op, status, true);
-    } else if (record->changes > MARKED_CHANGES) {
-        list->created = record->create_revision;
-        read_lease(op, record->lease, on_lease_of_changed_key);
     } else {
-        read_gate(op);
+        lock_name_init(&list->scan.name, list->key);
+        service_read_key(op, kv_lease_key(list->scan.gate_key, list->scan.name.gate), 0, on_gate);
     }
 }
 

@@ -50,7 +50,6 @@ struct service_lock_list {
     struct buf unread; /* keys on leases, each after its u32 length */
     size_t unread_at, reads;
     struct dkv_slice key; /* in `unread` */
-    uint64_t created;     /* the revision of that key */
     struct lock_scan scan;
     struct service_range range;
     struct buf candidate_prefix;
