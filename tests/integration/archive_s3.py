@@ -72,6 +72,13 @@ def test_refusals_of_aws_are_named_and_not_repeated(server):
     equal(elsewhere.requests, [])
 
 
+def test_an_unknown_refusal_is_one_of_permission_only_for_a_put(server):
+    for status in 400, 405, 409, 412:
+        proxy = Proxy(server, lambda _: refusal(status, "Unheard"))
+        expect(Archive(proxy).dkvd("--archive-list"), IO, f"HTTP {status} Unheard")
+        expect(check(proxy), PERMISSION, "put     FAILED")
+
+
 def test_slow_down_and_lost_answers_are_retried(server):
     faults = [lambda _: refusal(503, "SlowDown"), lambda request: request.forward() and request.drop()]
     expect(check(Proxy(server, lambda request: faults and faults.pop()(request))), 0)

@@ -26,7 +26,6 @@ struct cause {
 #define FULL    "bucket: it is full, or over its quota"
 #define BUSY    "server: it asks for fewer requests"
 #define LOCKED  "bucket: it refuses to replace or delete the object"
-#define REFUSED "server: it refuses the request"
 
 /* The first match counts. */
 static const struct cause CAUSES[] = {
@@ -58,8 +57,8 @@ static const struct cause CAUSES[] = {
     {NULL, 407, DKV_EPERM, false, "proxy: it demands a user and password, or refuses them"},
     {NULL, 408, DKV_EUNAVAIL, true,
      "server: it, or a proxy, has timed out waiting for the request"},
-    {NULL, 409, DKV_EPERM, false, LOCKED},
-    {NULL, 412, DKV_EPERM, false, LOCKED},
+    {NULL, 409, DKV_EIO, false, LOCKED},
+    {NULL, 412, DKV_EIO, false, LOCKED},
     {NULL, 413, DKV_EIO, false, "server: it, or a proxy, must accept bodies of 16 MiB"},
     {NULL, 429, DKV_EUNAVAIL, true, BUSY},
     {NULL, 500, DKV_EUNAVAIL, true, "server: it has failed"},
@@ -68,9 +67,7 @@ static const struct cause CAUSES[] = {
     {NULL, 504, DKV_EUNAVAIL, true, "server: a proxy got no answer from it"},
     {NULL, 507, DKV_ENOSPC, false, FULL},
     {"", 0, DKV_EINVAL, false, "address: the answer is not S3's; check archive.endpoint"},
-    {NULL, 400, DKV_EPERM, false, REFUSED},
-    {NULL, 405, DKV_EPERM, false, REFUSED},
-    {NULL, 0, DKV_EIO, false, REFUSED},
+    {NULL, 0, DKV_EIO, false, "server: it refuses the request"},
 };
 
 static const struct cause *find_cause(const char *code, long http_status)
@@ -133,6 +130,15 @@ int diagnose_add_request_id(const struct http_response *response, struct dkv_err
     return err->status;
 }
 
+/* Servers differ in how they refuse an overwrite. After DKV_EPERM the daemon compares the content. */
+static int status_of(const struct cause *cause, const struct http_response *r)
+{
+    bool may_be_overwrite =
+        r->is_put && (r->status == 400 || r->status == 405 || r->status == 409 || r->status == 412);
+
+    return may_be_overwrite && cause->status == DKV_EIO ? DKV_EPERM : cause->status;
+}
+
 static int diagnose_refusal(const struct http_response *r, const struct location *l,
                             bool *is_transient_out, struct dkv_error *err)
 {
@@ -154,7 +160,7 @@ static int diagnose_refusal(const struct http_response *r, const struct location
                              labs(skew_s), skew_s > 0 ? "ahead of" : "behind", answer);
     cause = find_cause(e.code, r->status);
     *is_transient_out = cause->is_transient;
-    return archive_error(err, cause->status, "%s (%s)", explain(cause, &e, r), answer);
+    return archive_error(err, status_of(cause, r), "%s (%s)", explain(cause, &e, r), answer);
 }
 
 static int diagnose_transfer(const struct http_response *r, const struct location *l,
