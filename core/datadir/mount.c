@@ -22,7 +22,7 @@ bool mount_is_at(const char *path)
     return stat(path, &own) == 0 && stat(above, &parent) == 0 && own.st_dev != parent.st_dev;
 }
 
-static bool has_files(const char *path)
+bool mount_has_files(const char *path)
 {
     DIR *dir = opendir(path);
     unsigned count = 0;
@@ -90,8 +90,6 @@ bool mount_is_awaited(const char *path, bool *was_missing, struct dkv_error *why
     const char *parent;
     struct stat link;
 
-    if (has_files(path))
-        return false;
     (void)snprintf(copy, sizeof(copy), "%s", path);
     parent = dirname(copy);
     if (awaits_fstab(path, parent, why))

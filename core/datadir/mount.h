@@ -6,9 +6,10 @@
 
 #include "dkv/types.h"
 
-/* True, with the reason in `why`, if files that are made at this path may end up under a mount
- * point.  It changes nothing on disk.  *was_missing starts false, and is kept between the calls. */
+/* For a directory without data.  True, with the reason in `why`, if files that are made there may end
+ * up under a mount point.  *was_missing starts false, and is kept between the calls. */
 bool mount_is_awaited(const char *path, bool *was_missing, struct dkv_error *why);
+bool mount_has_files(const char *path);
 /* Whether the path is on another file system than its parent. */
 bool mount_is_at(const char *path);
 /* Whether the path is `dir` or below it, by their texts.  False for "/", which is always mounted. */

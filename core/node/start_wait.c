@@ -13,18 +13,19 @@
 
 enum { NEW_CAUSE_US = 5 * 1000 * 1000, SAME_CAUSE_US = 60 * 1000 * 1000 };
 
-static bool awaits_mount(struct start_wait *wait, const struct conf *conf)
+static bool awaits_mount(struct start_wait *wait, const struct conf *conf, bool has_data)
 {
     const char *data_dir = conf_settings(conf)->node.data_dir;
     const struct conf_folder *folder;
 
-    if (mount_is_awaited(data_dir, &wait->was_missing[0], &wait->cause))
+    /* Other files do not count, because a mount point may hold a marker. */
+    if (!has_data && mount_is_awaited(data_dir, &wait->was_missing[0], &wait->cause))
         return true;
     for (size_t i = 0; (folder = conf_folder_at(conf, i)) != NULL; i++) {
         const char *path = folder->entry->items[0].text;
 
         /* The start creates the data directory, which may be the parent. */
-        if (!mount_contains(data_dir, path) &&
+        if (!mount_contains(data_dir, path) && !mount_has_files(path) &&
             mount_is_awaited(path, &wait->was_missing[1 + i], &wait->cause))
             return true;
     }
@@ -36,12 +37,11 @@ bool start_must_wait(struct start_wait *wait, const struct conf *conf)
     const struct settings *s = conf_settings(conf);
     bool has_dir = !s->dev && s->node.data_dir != NULL && s->node.data_dir[0] == '/';
     char name[DATADIR_NAME_MAX];
-    bool has_data;
+    bool has_data = has_dir && datadir_find_name(s->node.data_dir, name, sizeof(name));
 
     /* The data directory gives defaults, so errors in the configuration may follow from its absence. */
-    if (has_dir && awaits_mount(wait, conf))
+    if (has_dir && awaits_mount(wait, conf, has_data))
         return true;
-    has_data = has_dir && datadir_find_name(s->node.data_dir, name, sizeof(name));
     if (conf_failed(conf))
         return conf_may_recover(conf, has_data, &wait->cause);
     if (has_dir && !has_data && !s->cluster.bootstrap && s->peer.listen.host == NULL) {

@@ -1,5 +1,6 @@
 """A node waits for files, mounts and the clock, and goes on by itself."""
 # needs: plugin:lmdb plugin:tls openssl
+# uses: faketime
 import contextlib
 import os
 import select
@@ -166,11 +167,12 @@ def with_fstab():
     with stopped_node() as node:
         volume, table = node.path + ".volume", Path(node.path + ".fstab")
         os.mkdir(volume)
+        Path(volume, "NOT_MOUNTED").touch()
         table.write_text(f"/dev/root / ext4 defaults 0 1\n{node.path} {volume}/ none bind,nofail 0 0\n")
         start(node, "--set", "node.data_dir=" + volume,
               prefix=["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/fstab && exec "$@"', table])
         await_waiting(node, "of /etc/fstab is not mounted")
-        equal(os.listdir(volume), [])
+        equal(os.listdir(volume), ["NOT_MOUNTED"])
         subprocess.run(["nsenter", "--mount", f"--target={node.process.pid}", "mount", "--bind", node.path, volume],
                        check=True)
         await_data(node)
@@ -184,5 +186,5 @@ if __name__ == "__main__":
         tap.run(with_wrong_dates, name="a certificate that is not valid now")
     may_mount = subprocess.run(["unshare", "--mount", "true"], capture_output=True).returncode == 0
     if may_mount and os.path.exists("/etc/fstab"):
-        tap.run(with_fstab, name="an empty mount point of /etc/fstab")
+        tap.run(with_fstab, name="a mount point of /etc/fstab")
     tap.finish()
