@@ -142,6 +142,7 @@ void http_request_set_lengthy(struct http_request *req);
 /* Only from body_limit, whose result is then ignored.  The request is handed over without its body,
  * which may have any length.  An answer before the end of the body closes the connection. */
 void http_request_stream_body(struct http_request *req);
+bool http_request_is_streamed(struct http_request *req); /* until the end of the body is read */
 
 enum http_body {
     HTTP_BODY_FULL,  /* The buffer is filled.  The client waits until the next call. */

@@ -23,6 +23,11 @@ void http_request_stream_body(struct http_request *req)
     ex->is_streamed = true;
 }
 
+bool http_request_is_streamed(struct http_request *req)
+{
+    return exchange_of(req)->is_streamed;
+}
+
 void http__upload_begin(struct http_conn *conn, struct exchange *ex)
 {
     dkv_assert(ex->is_streamed && conn->upload.exchange == NULL);

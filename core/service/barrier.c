@@ -151,3 +151,11 @@ void service_probe(struct service_op *op, service_done_fn *done)
         service__finish(op, SERVICE_EPROBES);
     }
 }
+
+void service_catch_up(struct service_op *op, service_done_fn *done)
+{
+    if (op->service->probes_waiting < PROBES_WAITING_MAX)
+        service_probe(op, done);
+    else
+        done(op, SERVICE_EPROBES);
+}

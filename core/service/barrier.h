@@ -28,5 +28,7 @@ void service_try_barrier(struct service_op *op, service_done_fn *done);
  * once with SERVICE_ELEADERLESS if no leader is known.  When many probes wait, a further one gets
  * the newest result, or SERVICE_EPROBES if that is too old. */
 void service_probe(struct service_op *op, service_done_fn *done);
+/* The same for a caller whose token this node does not know, but never with an earlier result. */
+void service_catch_up(struct service_op *op, service_done_fn *done);
 
 #endif

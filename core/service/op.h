@@ -89,6 +89,8 @@ struct service_op {
     struct service *service;
     /* The front end sets this before the first operation if the request may change something. */
     bool is_write;
+    /* While it sets this, service_admit gives DKV_PENDING for credentials that may be too new. */
+    bool may_catch_up;
 
     /* Results; each operation says which it sets. */
     struct service_denial denial;

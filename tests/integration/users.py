@@ -4,6 +4,7 @@ If ETCD names an etcd 3.7, random calls must also get the same answers from both
 """
 # needs: openssl
 import concurrent.futures
+import http.client
 import json
 import os
 import random
@@ -149,6 +150,34 @@ def test_concurrent_changes_of_tokens_succeed_and_hold_on_all_nodes():
             if time.monotonic() - began < 0.5:
                 equal(follower.ask_settled("GET", "/node", token=token).status, wanted)
             resume.join()
+
+
+def test_a_node_that_has_stalled_calls_no_new_token_invalid():
+    with UsersCluster(3, conf=PATIENT + "[threads]\nworkers = 1\n", tokens=True) as cluster:
+        leader, follower = cluster.leader(), cluster.follower()
+        requests = {"GET /node": None, "PUT /kv/key": "value", "DELETE /kv/key": None}
+        connections = [http.client.HTTPConnection("127.0.0.1", follower.port) for _ in requests]
+        for connection in connections:
+            connection.request("GET", "/livez")
+            connection.getresponse().read()
+        follower.pause()
+        token = leader.ask_settled("PUT", "/access/tokens/new", {"rules": ["allow write *"]}).json()["token"]
+        for connection, (request, body) in zip(connections, requests.items()):
+            connection.request(*request.split(), body, {"Authorization": "Bearer " + token})
+        follower.resume()
+        for connection in connections:
+            assert connection.getresponse().status not in (401, 403)
+        assert leader.get("key") in (None, b"value")
+        equal(follower.ask_settled("PUT", "/kv/key", "value", token=token + "x").status, 401)
+
+        # Without the others it cannot know whether a token is new.
+        for node in cluster.nodes:
+            if node is not follower:
+                node.kill()
+        for request, body in requests.items():
+            equal(follower.ask(*request.split(), body, token=token + "x").json()["code"], "no_tokens")
+        equal(follower.ask("GET", "/node", token=token).status, 200)
+        equal(follower.ask("GET", "/node", token=None).status, 401)
 
 
 def test_dkvctl_manages_users_and_recovers_a_lost_root_password():

@@ -139,16 +139,47 @@ static bool is_for_all(const struct route *route)
     return route != NULL && route->reading == NEEDS_NOTHING;
 }
 
-/* If the caller may not use the route, it answers. */
-static bool admit(struct call *call, const struct route *route)
+static int admit(struct call *call, const struct route *route, bool may_catch_up)
 {
     struct service_op *op = &call->op;
+    int status;
 
     op->is_write = (route->writes >> call->request->method & 1) != 0;
     call->request->label = (uint8_t)(route - routes + 1);
     if (route->takes_anonymous && auth_credentials(call->request).kind == CREDENTIALS_NONE)
-        return call_succeeded(call, service_admit(op, NEEDS_NOTHING));
-    return call_succeeded(call, service_admit(op, op->is_write ? route->writing : route->reading));
+        return service_admit(op, NEEDS_NOTHING);
+    op->may_catch_up = may_catch_up;
+    status = service_admit(op, op->is_write ? route->writing : route->reading);
+    op->may_catch_up = false;
+    return status;
+}
+
+static void on_caught_up(struct service_op *op, int status);
+
+/* A token that this node does not know may be new, so only a barrier proves it invalid. */
+static void dispatch(struct call *call, const struct route *route, bool may_catch_up)
+{
+    struct dkv_slice path = call->request->path;
+    size_t len = strlen(route->path);
+    int status = admit(call, route, may_catch_up);
+
+    /* The body was left unread when the token was still unknown. */
+    if (status == DKV_OK && !route->streams_put && http_request_is_streamed(call->request))
+        status = SERVICE_ETOKENS_BEHIND;
+    if (status == DKV_PENDING)
+        service_catch_up(&call->op, on_caught_up);
+    else if (call_succeeded(call, status))
+        route->handle(call, (struct dkv_slice){(const char *)path.data + len, path.len - len});
+}
+
+static void on_caught_up(struct service_op *op, int status)
+{
+    struct call *call = call_of(op);
+
+    if (status == DKV_OK && http_request_has_client(call->request))
+        dispatch(call, &routes[call->request->label - 1], false);
+    else
+        (void)call_succeeded(call, SERVICE_ETOKENS_BEHIND);
 }
 
 static bool matches(const struct route *route, struct dkv_slice path)
@@ -251,11 +282,10 @@ static bool wants_idempotency(const struct http_request *request)
            http_request_field(request, HTTP_IDEMPOTENCY_KEY).data != NULL;
 }
 
-void api_handle(void *ctx, struct http_request *request)
+static void handle(struct api *api, struct http_request *request, bool may_catch_up)
 {
-    struct call *call = call_new(ctx, request);
+    struct call *call = call_new(api, request);
     const struct route *route = find_route(request->path);
-    size_t len;
 
     if (!api_allows_request(call->api, request) && !is_for_all(route)) {
         refuse_caller(call);
@@ -272,11 +302,12 @@ void api_handle(void *ctx, struct http_request *request)
             "keys under /kv/, for /txn, /leases and /lock/");
         return;
     }
-    if (!admit(call, route))
-        return;
-    len = strlen(route->path);
-    route->handle(
-        call, (struct dkv_slice){(const char *)request->path.data + len, request->path.len - len});
+    dispatch(call, route, may_catch_up);
+}
+
+void api_handle(void *ctx, struct http_request *request)
+{
+    handle(ctx, request, true);
 }
 
 void api_handle_metrics(void *ctx, struct http_request *request)
@@ -334,6 +365,7 @@ uint64_t api_body_limit(void *ctx, struct http_request *request)
     const struct route *route = api_allows_request(api, request) ? find_route(request->path) : NULL;
     uint64_t room = route == NULL ? 0 : room_for_body(api, route);
     struct call *call;
+    int status;
 
     if (route != NULL && route->streams_put && request->method == HTTP_PUT) {
         http_request_stream_body(request);
@@ -344,11 +376,14 @@ uint64_t api_body_limit(void *ctx, struct http_request *request)
         room = service_value_max(api->service);
     if (room == 0) {
         /* The path, the caller or the method is wrong, which is answered at once. */
-        api_handle(ctx, request);
+        handle(api, request, false);
         return 0;
     }
     call = call_new(api, request);
-    if (!admit(call, route))
+    status = admit(call, route, true);
+    if (status == DKV_PENDING)
+        http_request_stream_body(request); /* It waits for the barrier without its body. */
+    else if (!call_succeeded(call, status))
         return 0; /* it is answered: who may not write sends no value for nothing */
     call_free(call);
     return room;

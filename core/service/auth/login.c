@@ -3,6 +3,7 @@
 
 #include "base/refusals.h"
 #include "service/auth/passwords.h"
+#include "service/barrier.h"
 #include "service/private.h"
 #include "service/auth/rights.h"
 
@@ -93,17 +94,25 @@ static int prepare(struct service_op *op, struct service_password *login)
     return DKV_PENDING;
 }
 
-void service_login(struct service_op *op, struct service_password *login, service_done_fn *done)
+static void on_barrier(struct service_op *op, int status)
 {
-    int status;
+    struct service_password *login = op->compound;
 
-    dkv_assert(login->user != NULL && login->password != NULL);
-    op->compound = login;
-    login->done = done;
     service_refresh_tokens(op->service);
-    status = prepare(op, login);
+    if (status != DKV_ECANCELED)
+        status = prepare(op, login);
     if (status == DKV_PENDING)
         passwords__derive(op, login, on_derived);
     else
-        done(op, status);
+        login->done(op, status);
+}
+
+/* Another node may just have ended the client's watches for `auth enable` or a new password.  With
+ * the answer of a node that lags, the client would lose them for good. */
+void service_login(struct service_op *op, struct service_password *login, service_done_fn *done)
+{
+    dkv_assert(login->user != NULL && login->password != NULL);
+    op->compound = login;
+    login->done = done;
+    service_try_barrier(op, on_barrier);
 }

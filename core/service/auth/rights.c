@@ -137,6 +137,9 @@ static int refuse_caller(const struct service_op *op)
     /* It may also have missed `auth disable`. */
     if (access_guard_may_lack(guard_of(op)) && is_closed_by_table(guard_of(op)))
         return SERVICE_ETOKENS_BEHIND;
+    if (op->may_catch_up &&
+        (shown.kind == CREDENTIALS_TOKEN || shown.kind == CREDENTIALS_CERTIFICATE))
+        return DKV_PENDING;
     tell_unknown(op, &shown);
     return SERVICE_EUNAUTHENTICATED;
 }

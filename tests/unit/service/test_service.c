@@ -348,6 +348,7 @@ static int authenticate(const char *name, const char *password)
     assert_int_equal(admit_with((struct service_credentials){.certificate = ""}, NEEDS_NOTHING),
                      DKV_OK);
     service_login(&client.caller.op, &login, done);
+    settle();
     return client.status;
 }
 

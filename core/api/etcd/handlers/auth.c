@@ -27,24 +27,15 @@ static void on_logged_in(struct service_op *op, int status)
     explicit_bzero(login->secret, sizeof(login->secret));
 }
 
-static void log_in(struct service_op *op, int status)
+void etcd_authenticate(struct rpc *rpc)
 {
-    struct rpc *rpc = rpc_of(op);
     const Pb__AuthenticateRequest *request = rpc->request;
     struct service_password *login = rpc_add_state(rpc, sizeof(*login), NULL);
 
     login->user = request->name;
     login->password = request->password;
     login->may_linger = rpc->share != NULL;
-    if (rpc_goes_on(rpc, status == DKV_ECANCELED ? status : DKV_OK))
-        service_login(op, login, on_logged_in);
-}
-
-/* Another node may just have ended the client's watches for `auth enable` or a new password.  With
- * the answer of a node that lags, the client would lose them for good. */
-void etcd_authenticate(struct rpc *rpc)
-{
-    service_try_barrier(&rpc->op, log_in);
+    service_login(&rpc->op, login, on_logged_in);
 }
 
 void etcd_auth_status(struct rpc *rpc)
