@@ -11,7 +11,7 @@ package_of() {
     cc | gcc | make | nm | pkg-config | readelf) ;;
     curl | jq | openssl | python3 | redis-cli | redis-server | xz) ;;
     # The stage builds these, or the machine must bring them.
-    coredns | docker | docker-compose | etcdutl) ;;
+    clientv3 | coredns | docker | docker-compose | etcdutl) ;;
     # These are often installed without a package.
     ab) packages_of ab=apache2-utils ;;
     go | gofmt) packages_of "$1=golang-go" ;;
@@ -82,7 +82,7 @@ demands() {
             n = split(text, words, " ")
             for (i = 1; i <= n; i++) {
                 gsub(/"/, "", words[i])
-                sub(/^[A-Z]+=/, "", words[i])
+                sub(/^[A-Z0-9]+=/, "", words[i])
                 if (words[i] ~ /^[$]ETCD[A-Z]*$/)
                     print tolower(substr(words[i], 2))
                 else if (words[i] !~ /[$]/)
