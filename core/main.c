@@ -7,6 +7,7 @@
 #include "base/exit_codes.h"
 #include "base/mem.h"
 #include "base/thread.h"
+#include "archive/format.h"
 #include "archive/store/bucket.h"
 #include "conf/cmdline.h"
 #include "datadir/datadir.h"
@@ -120,18 +121,24 @@ static int make_token(const struct cmdline *cmdline)
 
 static int run_archive_tool(const struct cmdline *cmdline, struct conf *conf)
 {
+    struct archive_id id, *timeline = cmdline->timeline != NULL ? &id : NULL;
+
     if (!conf_settings(conf)->archive.is_on) {
         fputs("dkvd: archive.url is not set\n", stderr);
         return EXIT_CODE_CONFIG;
     }
+    if (timeline != NULL && !archive_id_parse(cmdline->timeline, timeline)) {
+        fputs("dkvd: --timeline takes 32 hexadecimal digits\n", stderr);
+        return EXIT_CODE_USAGE;
+    }
     if (cmdline->action == CMDLINE_ARCHIVE_CHECK)
         return archive_check_main(conf, cmdline->is_full);
     if (cmdline->action == CMDLINE_ARCHIVE_LIST)
-        return archive_list_main(conf, cmdline->timeline);
+        return archive_list_main(conf, timeline);
     if (cmdline->action == CMDLINE_ARCHIVE_PRUNE)
-        return archive_prune_main(conf, cmdline->timeline, cmdline->is_confirmed);
+        return archive_prune_main(conf, timeline, cmdline->is_confirmed);
     return archive_extract_main(conf, cmdline->argument, cmdline->revision, cmdline->time,
-                                cmdline->timeline);
+                                timeline);
 }
 
 /* The tools also run where the node's certificates and data are gone, so only the archive is checked. */

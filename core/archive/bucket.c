@@ -126,19 +126,6 @@ void archive_read_ahead(struct archive_bucket *bucket, const struct archive_list
     bucket->store->ops->read_ahead(bucket->store, &window);
 }
 
-void archive_read_parts_ahead(struct archive_bucket *bucket, const struct archive_name *done,
-                              const struct archive_base *base, uint64_t part)
-{
-    struct archive_listed next[ARCHIVE_READ_AHEAD_MAX];
-    size_t count = 0;
-
-    dkv_assert(part < base->parts);
-    for (; count < ARCHIVE_READ_AHEAD_MAX && part < base->parts; part++)
-        next[count++] =
-            (struct archive_listed){archive_part_name(done, part), base->bytes / base->parts};
-    archive_read_ahead(bucket, next, count);
-}
-
 struct archive_name archive_part_name(const struct archive_name *done, uint64_t part)
 {
     struct archive_name name = *done;
@@ -149,10 +136,18 @@ struct archive_name archive_part_name(const struct archive_name *done, uint64_t 
     return name;
 }
 
-int archive_get_part(struct archive_bucket *bucket, const struct archive_name *done, uint64_t part,
-                     struct dkv_slice *body_out, struct dkv_error *err)
+int archive_get_part(struct archive_bucket *bucket, const struct archive_name *done,
+                     const struct archive_base *base, uint64_t part, struct dkv_slice *body_out,
+                     struct dkv_error *err)
 {
-    struct archive_name name = archive_part_name(done, part);
+    struct archive_listed next[ARCHIVE_READ_AHEAD_MAX];
+    size_t count = 0;
 
-    return get(bucket, &name, body_out, err);
+    dkv_assert(part < base->parts);
+    do {
+        next[count++] =
+            (struct archive_listed){archive_part_name(done, part), base->bytes / base->parts};
+    } while (count < ARCHIVE_READ_AHEAD_MAX && ++part < base->parts);
+    archive_read_ahead(bucket, next, count);
+    return get(bucket, &next[0].name, body_out, err);
 }

@@ -40,12 +40,11 @@ int archive_get_segment(struct archive_bucket *bucket, const struct archive_name
  * an object that is gone. */
 void archive_read_ahead(struct archive_bucket *bucket, const struct archive_listed *next,
                         size_t count);
-/* The same for the parts of a base, from `part` on. */
-void archive_read_parts_ahead(struct archive_bucket *bucket, const struct archive_name *done,
-                              const struct archive_base *base, uint64_t part);
 
 struct archive_name archive_part_name(const struct archive_name *done, uint64_t part);
-int archive_get_part(struct archive_bucket *bucket, const struct archive_name *done, uint64_t part,
-                     struct dkv_slice *body_out, struct dkv_error *err);
+/* It reads the later parts ahead. */
+int archive_get_part(struct archive_bucket *bucket, const struct archive_name *done,
+                     const struct archive_base *base, uint64_t part, struct dkv_slice *body_out,
+                     struct dkv_error *err);
 
 #endif

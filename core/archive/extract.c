@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/file.h"
 #include "base/list.h"
 #include "base/mem.h"
 #include "kv/files/backup_io.h"
@@ -13,7 +14,7 @@
 #include "kv/machine/machine.h"
 #include "archive/plan.h"
 
-enum { BATCH_MAX = 1024, PIECE_BYTES = 1 << 20, SYNC_PIECES = 16, GET_RETRIES = 2 };
+enum { BATCH_MAX = 1024, PIECE_BYTES = 1 << 20, GET_RETRIES = 2 };
 
 struct replay {
     struct archive_extraction *x;
@@ -68,14 +69,6 @@ static int add_record(void *ctx, struct dkv_slice key, struct dkv_slice stored,
     return p->puts_count == BATCH_MAX ? write_puts(p, err) : DKV_OK;
 }
 
-static int of_backup(struct replay *p, int status, struct dkv_error *err)
-{
-    if (status == DKV_OK || status == DKV_EIO || status == DKV_ENOSPC)
-        return status;
-    err->status = status == KV_BACKUP_ENEWER ? DKV_ENOTSUP : DKV_ECORRUPT;
-    return archive_blame(&p->plan.done->name, err);
-}
-
 static int read_parts(struct replay *p, struct kv_backup_reader *reader, struct dkv_error *err)
 {
     struct archive_plan *plan = &p->plan;
@@ -84,16 +77,17 @@ static int read_parts(struct replay *p, struct kv_backup_reader *reader, struct 
     for (uint64_t part = 0; part < plan->base.parts; part++) {
         struct dkv_slice body;
 
-        archive_read_parts_ahead(&plan->bucket, &plan->done->name, &plan->base, part);
-        if (archive_get_part(&plan->bucket, &plan->done->name, part, &body, err) != DKV_OK)
+        if (archive_get_part(&plan->bucket, &plan->done->name, &plan->base, part, &body, err) !=
+            DKV_OK)
             return err->status;
         bytes += body.len;
-        if (of_backup(p, kv_backup_read(reader, body.data, body.len, err), err) != DKV_OK ||
+        if (archive__of_base(plan, kv_backup_read(reader, body.data, body.len, err), err) !=
+                DKV_OK ||
             write_puts(p, err) != DKV_OK ||
             archive__progress(p->x, ARCHIVE_LOADING, bytes, plan->base.bytes, err) != DKV_OK)
             return err->status;
     }
-    return of_backup(p, kv_backup_finish(reader, &p->info, err), err);
+    return archive__of_base(plan, kv_backup_finish(reader, &p->info, err), err);
 }
 
 static int load_base(struct replay *p, struct dkv_error *err)
@@ -248,21 +242,16 @@ static int of_file(const struct replay *p, int status, struct dkv_error *err)
 static int write_pieces(struct replay *p, struct kv_export *export, struct dkv_snapshot *view,
                         struct fs_file *file, struct dkv_error *err)
 {
-    const struct fs_ops *ops = file->fs->ops;
     int status = DKV_OK, step = DKV_PENDING;
     struct buf piece = {0};
 
-    for (uint64_t n = 1, offset = 0; status == DKV_OK && step == DKV_PENDING; n++) {
+    for (uint64_t offset = 0; status == DKV_OK && step == DKV_PENDING; offset += piece.len) {
         buf_reset(&piece);
         step = kv_export_step(export, view, PIECE_BYTES, &piece, err);
         if (step != DKV_OK && step != DKV_PENDING)
             break;
-        status = ops->write(file, &(struct iovec){piece.data, piece.len}, 1, offset);
-        offset += piece.len;
-        /* One sync of a large file would hold up a log on the same disk. */
-        if (status == DKV_OK && (step == DKV_OK || n % SYNC_PIECES == 0))
-            status = ops->sync(file);
-        status = of_file(p, status, err);
+        status =
+            of_file(p, file_write_paced(file, piece.data, piece.len, offset, step == DKV_OK), err);
         if (status == DKV_OK)
             status = archive__progress(p->x, ARCHIVE_WRITING, export->writer.keys,
                                        export->state.keys, err);
@@ -305,7 +294,8 @@ static int follow_plan(struct replay *p, struct fs_file *file, struct dkv_error 
     x->state = p->plan.base.state;
     x->time_us = p->plan.base.time_us;
     if (status == DKV_OK)
-        status = of_backup(p, kv_machine_open(p->store, p->home, &config, &p->machine, err), err);
+        status = archive__of_base(
+            &p->plan, kv_machine_open(p->store, p->home, &config, &p->machine, err), err);
     if (status == DKV_OK)
         status = replay_log(p, err);
     if (status == DKV_OK)

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "kv/files/backup_io.h"
 
 int archive__progress(struct archive_extraction *x, enum archive_phase phase, uint64_t done,
                       uint64_t total, struct dkv_error *err)
@@ -258,6 +259,14 @@ int archive__make_plan(struct archive_plan *plan, struct dkv_error *err)
     int status = find_timeline(plan, err);
 
     return status == DKV_OK ? archive__plan_timeline(plan, err) : status;
+}
+
+int archive__of_base(const struct archive_plan *plan, int status, struct dkv_error *err)
+{
+    if (status == DKV_OK || status == DKV_EIO || status == DKV_ENOSPC)
+        return status;
+    err->status = status == KV_BACKUP_ENEWER ? DKV_ENOTSUP : DKV_ECORRUPT;
+    return archive_blame(&plan->done->name, err);
 }
 
 int archive__pass_base(struct archive_plan *plan, struct dkv_error *err)

@@ -22,6 +22,8 @@ struct archive_plan {
 int archive__make_plan(struct archive_plan *plan, struct dkv_error *err);
 /* The same for a catalogue and a timeline that the caller has filled in. */
 int archive__plan_timeline(struct archive_plan *plan, struct dkv_error *err);
+/* Turns the status of decoding the base into its error, unless the local disk is at fault. */
+int archive__of_base(const struct archive_plan *plan, int status, struct dkv_error *err);
 /* Reading the base has failed with `err`. Plans with an older base, if that can help. */
 int archive__pass_base(struct archive_plan *plan, struct dkv_error *err);
 /* Getting this segment has failed with `err`, and all up to the entry `reached` is there. Returns

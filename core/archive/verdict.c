@@ -256,9 +256,12 @@ int archive_verdict_plan(struct archive_verdict *v, const struct archive_cluster
         status = dkv_error_set(err, DKV_ENOENT, "the archive has lost all after revision %" PRIu64,
                                p->base.state.base + p->last);
     for (size_t i = 0; i < p->timeline->segments_count; i++) {
-        if (p->timeline->segments[i].name.index > p->done->name.index)
+        if (p->timeline->segments[i].name.index > p->done->name.index) {
             v->standing.log_bytes += p->timeline->segments[i].bytes;
+            v->standing.cost++;
+        }
     }
+    v->standing.cost += p->base.parts + (p->base.bytes + v->standing.log_bytes) / COST_BYTES;
     place_cursor(v);
     return conclude_from(v, status);
 }
@@ -278,18 +281,14 @@ static int read_part(struct archive_verdict *v, struct dkv_error *err)
     if (c->part == p->base.parts) {
         status = kv_backup_finish(c->reader, &info, err);
     } else {
-        archive_read_parts_ahead(&p->bucket, &c->done, &p->base, c->part);
-        if (archive_get_part(&p->bucket, &c->done, c->part, &body, err) != DKV_OK)
+        if (archive_get_part(&p->bucket, &c->done, &p->base, c->part, &body, err) != DKV_OK)
             return err->status;
         status = kv_backup_read(c->reader, body.data, body.len, err);
     }
     if (status != DKV_OK || c->part == p->base.parts)
         kv_backup_reader_free(&c->reader);
     c->part = status == DKV_OK ? c->part + 1 : 0;
-    if (status == DKV_OK)
-        return DKV_OK;
-    err->status = status == KV_BACKUP_ENEWER ? DKV_ENOTSUP : DKV_ECORRUPT;
-    return archive_blame(&c->done, err);
+    return archive__of_base(p, status, err);
 }
 
 /* Segments that overlap agree, and terms never fall, unless two clusters have written them. */
@@ -340,16 +339,6 @@ int archive_verdict_read(struct archive_verdict *v, struct dkv_error *err)
         return DKV_OK;
     }
     return conclude_from(v, status == DKV_OK ? DKV_PENDING : status);
-}
-
-uint64_t archive_verdict_cost(const struct archive_verdict *v)
-{
-    const struct archive_plan *p = &v->plan;
-    uint64_t cost = p->base.parts + (p->base.bytes + v->standing.log_bytes) / COST_BYTES;
-
-    for (size_t i = 0; i < p->timeline->segments_count; i++)
-        cost += p->timeline->segments[i].name.index > p->done->name.index;
-    return cost;
 }
 
 void archive_verdict_rewind(struct archive_verdict *v)

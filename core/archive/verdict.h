@@ -35,6 +35,7 @@ struct archive_standing {
     raft_index end;      /* of its timeline; 0: that is empty */
     raft_term end_term;  /* 0: unknown */
     uint64_t log_bytes;  /* after the plan's base */
+    uint64_t cost;       /* of reading the plan: one for each object, and one for each 256 KiB */
 };
 
 /* How far the objects were read. That outlasts a plan, so that each object is read once. */
@@ -68,8 +69,6 @@ int archive_verdict_plan(struct archive_verdict *v, const struct archive_cluster
 /* Reads the next object of the plan that was not read before. DKV_PENDING: there may be more. */
 int archive_verdict_read(struct archive_verdict *v, struct dkv_error *err);
 
-/* What reading the whole plan costs: one for each object, and one for each 256 KiB. */
-uint64_t archive_verdict_cost(const struct archive_verdict *v);
 /* All objects count as unread again. */
 void archive_verdict_rewind(struct archive_verdict *v);
 /* Frees the plan, and keeps the cursor. */

@@ -22,7 +22,6 @@ enum { REPORT_US = 2 * 1000 * 1000, TEMPORARY_MAX = 64 };
 
 struct tool {
     struct archive_extraction x;
-    struct archive_id timeline;
     char temporary[TEMPORARY_MAX];
     uint64_t reported_us;
 };
@@ -57,15 +56,6 @@ static bool parse_goal(const char *revision, const char *time, struct archive_ex
         x->at = time_ms < 0 ? 0 : (uint64_t)time_ms * 1000;
     }
     return true;
-}
-
-static bool parse_timeline(const char *timeline, struct tool *t)
-{
-    if (timeline == NULL)
-        return true;
-    t->x.wanted_timeline = &t->timeline;
-    return archive_id_parse(timeline, &t->timeline) ||
-           refuse("--timeline", "expected 32 hexadecimal digits");
 }
 
 /* A rename would replace a device or a link, instead of writing to it. */
@@ -192,15 +182,15 @@ static int extract(struct tool *t, const char *file, const char *name)
 }
 
 int archive_extract_main(struct conf *conf, const char *file, const char *revision,
-                         const char *time, const char *timeline)
+                         const char *time, const struct archive_id *timeline)
 {
-    struct tool t = {.x = {.progress = report}};
+    struct tool t = {.x = {.wanted_timeline = timeline, .progress = report}};
     const char *slash = strrchr(file, '/'), *name = slash == NULL ? file : slash + 1;
     struct dkv_error err = {0};
     char *dir;
     int code;
 
-    if (!parse_goal(revision, time, &t.x) || !parse_timeline(timeline, &t) || !check_file(file))
+    if (!parse_goal(revision, time, &t.x) || !check_file(file))
         return EXIT_CODE_USAGE;
     dir = xstrdup(file);
     dir[name - file] = '\0';

@@ -127,20 +127,14 @@ static int print_all(struct listing *l, const struct archive_id *wanted, struct 
     return DKV_OK;
 }
 
-int archive_list_main(struct conf *conf, const char *timeline)
+int archive_list_main(struct conf *conf, const struct archive_id *timeline)
 {
     struct listing l = {.exit_code = EXIT_CODE_OK};
     struct dkv_error err = {0};
-    struct archive_id wanted;
-    int status;
+    int status = bucket_open(conf, conf_settings(conf)->archive.url, &l.bucket.store, &err);
 
-    if (timeline != NULL && !archive_id_parse(timeline, &wanted)) {
-        fputs("dkvd: --timeline takes 32 hexadecimal digits\n", stderr);
-        return EXIT_CODE_USAGE;
-    }
-    status = bucket_open(conf, conf_settings(conf)->archive.url, &l.bucket.store, &err);
     if (status == DKV_OK)
-        status = print_all(&l, timeline != NULL ? &wanted : NULL, &err);
+        status = print_all(&l, timeline, &err);
     if (status != DKV_OK)
         fprintf(stderr, "dkvd: %s\n", err.text);
     archive_catalogue_fini(&l.catalogue);

@@ -193,20 +193,13 @@ static int prune(struct pruning *p, bool is_confirmed, struct dkv_error *err)
     return status;
 }
 
-int archive_prune_main(struct conf *conf, const char *timeline, bool is_confirmed)
+int archive_prune_main(struct conf *conf, const struct archive_id *timeline, bool is_confirmed)
 {
-    struct pruning p = {.settings = &conf_settings(conf)->archive};
+    struct pruning p = {.settings = &conf_settings(conf)->archive, .wanted = timeline};
     struct dkv_error err = {0};
-    struct archive_id wanted;
-    int status;
+    int status = bucket_open(conf, p.settings->url, &p.verdict.plan.bucket.store, &err);
 
-    if (timeline != NULL && !archive_id_parse(timeline, &wanted)) {
-        fputs("dkvd: --timeline takes 32 hexadecimal digits\n", stderr);
-        return EXIT_CODE_USAGE;
-    }
-    p.wanted = timeline == NULL ? NULL : &wanted;
     p.catalogue = &p.verdict.plan.catalogue;
-    status = bucket_open(conf, p.settings->url, &p.verdict.plan.bucket.store, &err);
     if (status == DKV_OK)
         status = prune(&p, is_confirmed, &err);
     if (status != DKV_OK)

@@ -16,7 +16,7 @@ void archive__content_replaced(struct replica *r);
 void archive__stop(struct replica *r);
 
 /* flush.c */
-void archive__ask_flush(struct replica *r, struct request_flush *flush);
+void archive__ask_flush(struct replica *r, struct request *request);
 
 /* frames.c */
 void archive__on_frame(struct replica *r, raft_id from, uint8_t type, const struct blob *payload);

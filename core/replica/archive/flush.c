@@ -38,8 +38,10 @@ static void on_barrier(struct request *request)
     }
 }
 
-void archive__ask_flush(struct replica *r, struct request_flush *flush)
+void archive__ask_flush(struct replica *r, struct request *request)
 {
+    struct request_flush *flush = container_of(request, struct request_flush, head);
+
     r->archive->flushes_count++;
     flush->replica = r;
     flush->why[0] = '\0';

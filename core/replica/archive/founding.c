@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "replica/identity/api.h"
 #include "replica/identity/identity.h"
@@ -46,7 +47,7 @@ static int write_empty_backup(struct archive_extraction *x)
 
         kv_backup_begin(&writer, &(struct kv_backup_info){0}, &bytes);
         kv_backup_end(&writer, &bytes);
-        status = fs->ops->write(file, &(struct iovec){bytes.data, bytes.len}, 1, 0);
+        status = file_write(file, bytes.data, bytes.len, 0);
         closed = fs->ops->close(file);
         status = status != DKV_OK ? status : closed;
     }
@@ -120,14 +121,12 @@ static void begin_extraction(struct replica *r)
 {
     const struct archive_host *host = &r->config.archive;
     struct archive_founding *f = &r->archive->founding;
-    bool names_timeline = host->source_timeline != NULL && host->source_timeline[0] != '\0';
+    bool names_timeline =
+        host->source_timeline != NULL && archive_id_parse(host->source_timeline, &f->timeline);
 
     dkv_assert(host->source != NULL && host->scratch != NULL);
+    dkv_assert(names_timeline || host->source_timeline == NULL || host->source_timeline[0] == '\0');
     f->began_us = f->reported_us = r->now_us;
-    if (names_timeline && !archive_id_parse(host->source_timeline, &f->timeline)) {
-        fail(f, "archive.restore_from does not end in the identity of a timeline");
-        return;
-    }
     f->phase = FOUNDING_EXTRACTING;
     f->extraction =
         (struct archive_extraction){.store = host->source,

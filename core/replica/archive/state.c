@@ -231,11 +231,6 @@ static void archive__view(const struct replica *r, struct node_view *view)
         (void)snprintf(view->restore.error, sizeof(view->restore.error), "%s", archive__error(r));
 }
 
-static void ask(struct replica *r, struct request *request)
-{
-    archive__ask_flush(r, container_of(request, struct request_flush, head));
-}
-
 const struct replica_addon archive__addon = {
     .open = archive__open,
     .recover = archive__recover,
@@ -245,7 +240,7 @@ const struct replica_addon archive__addon = {
     .check = archive__check,
     .end_turn = archive__turn,
     .request_kind = REQUEST_FLUSH,
-    .ask = ask,
+    .ask = archive__ask_flush,
     .first_frame = FRAME_ARCHIVED,
     .last_frame = FRAME_FLUSH,
     .on_frame = archive__on_frame,

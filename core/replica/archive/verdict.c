@@ -60,7 +60,7 @@ static int ask(struct archive_writer *w)
         status = verdict__plan(w);
         if (status != DKV_OK)
             return status;
-        if (archive_verdict_cost(&q->verdict) <= q->reread_cost)
+        if (q->verdict.standing.cost <= q->reread_cost)
             archive_verdict_rewind(&q->verdict);
         else if (!q->reads_new)
             return DKV_OK;
