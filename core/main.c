@@ -7,7 +7,6 @@
 #include "base/exit_codes.h"
 #include "base/mem.h"
 #include "base/thread.h"
-#include "archive/format.h"
 #include "archive/store/bucket.h"
 #include "conf/cmdline.h"
 #include "datadir/datadir.h"

@@ -15,8 +15,8 @@
 
 #define PROBE_PREFIX "check/"
 #define DAMAGE_ADVICE                                                                              \
-    "If the cluster runs, dkvctl archive flush has it repair the archive. If not, --archive-list " \
-    "shows what is left."
+    "If the cluster runs, restart its leader: the next one reads all objects, and repairs the "    \
+    "archive. If not, --archive-list shows what is left."
 
 enum { GET_RETRIES = 2 };
 

@@ -6,7 +6,8 @@
 
 #include <stdbool.h>
 
-struct archive_id;
+#include "archive/catalogue.h"
+
 struct conf;
 struct dkv_error;
 

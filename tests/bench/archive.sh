@@ -18,7 +18,7 @@ Prints a Markdown table. The nodes use lmdb, and the archive has its defaults, w
   --seconds S    of each measurement of writes and memory (20); uploads come every 10 s
   --mb N         megabytes of data, in random values of 1 kB (1000)
   --entries N    log entries after the base (1000000)
-  --idle S       seconds that the idle cluster is watched (1210); it uploads every 600 s
+  --idle S       seconds that the idle cluster is watched (3700); it uploads every 3600 s
   --strict       a missed target is a failure; otherwise only what could not be measured is
   --json FILE    gets the value of each round
 
@@ -32,7 +32,7 @@ It needs a build (make check TESTS=).
 TEXT
 }
 
-only=writes,extract,memory,idle rounds=3 seconds=20 mb=1000 entries=1000000 idle=1210 strict='' json=''
+only=writes,extract,memory,idle rounds=3 seconds=20 mb=1000 entries=1000000 idle=3700 strict='' json=''
 take_options 'only= rounds= seconds= mb= entries= idle= strict json=' "$@"
 check_options count mb entries idle
 
@@ -185,10 +185,10 @@ figure_idle() {
     if ((count == 0)); then
         trouble "idle requests, because --idle ended before an upload"
     else
-        record 'requests of an idle cluster with a lease, a day' dkv $((count * 2 * 86400 / idle + 24)) 'dkv <= 399'
+        record 'requests of an idle cluster with a lease, a day' dkv $((count * 86400 / idle + 24)) 'dkv <= 399'
     fi
-    footnote "The requests of a day are extrapolated from $idle s, without a base, and doubled for the deletes of retention."
-    footnote "The 24 hourly checks of the base are added."
+    footnote "The requests of a day are extrapolated from $idle s, without a base."
+    footnote "The 24 deletes of retention are added."
     cluster_remove
 }
 

@@ -8,7 +8,7 @@
 #include "replica/repair/api.h"
 
 /* Each segment costs four requests in its life, so ticks and renewals wait. */
-#define IDLE_US SECONDS(600)
+#define IDLE_US SECONDS(3600)
 
 enum { READ_BYTES = 512 << 10 };
 

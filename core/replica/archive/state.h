@@ -141,6 +141,7 @@ struct archive_writer {
     struct archive_bucket bucket;
     int status;
     struct dkv_error err;
+    uint64_t began_us; /* of the last task */
     bool was_segment;  /* the last task */
     unsigned failures; /* in a row */
     uint64_t failed_us;

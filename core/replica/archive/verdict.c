@@ -15,7 +15,7 @@
 /* A task reads for so long, and then lets uploads and flushes go on. */
 #define READ_US SECONDS(1)
 
-enum { FLUSH_RETRY_US = 250 * 1000, RETRY_DOUBLINGS_MAX = 6, FLUSH_COST = 64, HOURLY_COST = 16 };
+enum { FLUSH_RETRY_US = 250 * 1000, RETRY_DOUBLINGS_MAX = 6, FLUSH_COST = 64, HOURLY_COST = 6 };
 
 static bool names_source_timeline(const struct archive_host *host)
 {

@@ -9,6 +9,9 @@
 #include "replica/identity/api.h"
 #include "replica/identity/identity.h"
 
+/* A copy has the archive until the original notices, so an idle leader lists the claims too. */
+#define CLAIMS_US SECONDS(15 * 60)
+
 enum { FIRST_RETRY_US = 250 * 1000, RETRY_DOUBLINGS_MAX = 5, OUTAGE_FAILURES = 3 };
 
 /* A leader that has lost its quorum may have no successor, so it uploads the rest of its log. */
@@ -44,15 +47,17 @@ bool replica_is_flushing(const struct replica *replica)
 
 /* --- for the tasks --- */
 
+static int check_claim(struct archive_writer *w)
+{
+    return archive_check_claim(&w->bucket, &w->replica->archive->inquiry.cluster.claim, &w->err);
+}
+
 static void work(struct replica_job *job)
 {
     struct archive_writer *w = container_of(job, struct archive_writer, job);
 
     w->err = (struct dkv_error){0};
-    w->status = DKV_OK;
-    if (w->checks_claim)
-        w->status =
-            archive_check_claim(&w->bucket, &w->replica->archive->inquiry.cluster.claim, &w->err);
+    w->status = w->checks_claim ? check_claim(w) : DKV_OK;
     if (w->status == DKV_OK)
         w->status = w->task->work(w);
     buf_fini(&w->bucket.object);
@@ -82,6 +87,7 @@ void writer__run(struct replica *r, const struct archive_task *task)
 
     dkv_assert(w->task == NULL);
     w->task = task;
+    w->began_us = r->now_us;
     /* A former leader may not know the claim of its successor. */
     w->checks_claim = task->needs_claim && r->role == RAFT_LEADER;
     replica__submit(r, ENV_QUEUE_ARCHIVE, &w->job, work, on_worked);
@@ -184,9 +190,16 @@ static bool drop_work(struct replica *r)
     return w->base.phase == BASE_NONE;
 }
 
+static void on_claim_checked(struct replica *r, int status)
+{
+    if (status != DKV_OK)
+        r->archive->inquiry.due_us = 0;
+}
+
 /* Segments and the other tasks take turns, so that neither starves. */
 static void run_next_task(struct replica *r)
 {
+    static const struct archive_task idle_task = {.work = check_claim, .done = on_claim_checked};
     struct archive_writer *w = &r->archive->writer;
     bool has_other = verdict__is_due(r) || base__has_task(r) || w->retention.is_due;
     bool yields =
@@ -201,6 +214,8 @@ static void run_next_task(struct replica *r)
         base__run_task(r);
     else if (w->retention.is_due)
         retention__run_task(r);
+    else if (r->now_us >= w->began_us + CLAIMS_US)
+        writer__run(r, &idle_task);
 }
 
 void writer__turn(struct replica *r)
@@ -212,6 +227,7 @@ void writer__turn(struct replica *r)
     if (!writer__is_active(r)) {
         if (drop_work(r) && verdict__is_due(r))
             verdict__run_task(r);
+        r->archive->inquiry.reread_us = 0;
         w->failures = 0;
         w->error[0] = w->base.error[0] = '\0';
         return;

@@ -141,6 +141,11 @@ void change_leader(void)
     replicas_run(all, T_US);
 }
 
+void flip_bit(struct bucket_object *object)
+{
+    object->bytes.data[object->bytes.len / 2] ^= 1;
+}
+
 void set_bucket_status(int status)
 {
     for (int call = 0; call < BUCKET_CALLS; call++)

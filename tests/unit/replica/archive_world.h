@@ -50,6 +50,7 @@ int take_over(uint32_t node);
 void first_timeline(char text_out[ARCHIVE_ID_TEXT_SIZE]);
 uint64_t write_and_flush(unsigned count);
 void remove_object(const char *name);
+void flip_bit(struct bucket_object *object);
 
 /* The extraction must succeed. */
 uint64_t keys_at(enum archive_goal goal, uint64_t at);

@@ -1,4 +1,6 @@
 /* The archive's writer, and extractions of what it has written. */
+#include <stdlib.h>
+
 #include "archive_world.h"
 #include "kv/txn.h"
 #include "replica/archive/stop.h"
@@ -386,11 +388,67 @@ static void test_a_waiting_base_makes_room_for_a_full_storage(void **state)
     assert_int_equal(keys_at(ARCHIVE_LATEST, 0), 1);
 }
 
-static void test_ticks_are_uploaded_every_ten_minutes(void **state)
+static void test_the_planner_passes_a_base_that_is_damaged(void **state)
 {
-    struct kv_txn_op grant = {.kind = KV_TXN_GRANT, .lease = 1, .ttl_ms = 3600000};
+    size_t bases;
+    uint64_t last;
+
+    (void)state;
+    settings.base_interval_us = 2 * SECOND_US;
+    new_cluster();
+    (void)write_and_flush(20);
+    replicas_run(all, 3 * SECOND_US);
+    last = write_and_flush(1);
+    bases = bucket_mem_count(&bucket, "/base/");
+    assert_true(bases > 3);
+    /* The first two objects are the oldest base. */
+    for (size_t i = bases; i > 2; i--) {
+        struct bucket_object *object = bucket_mem_find(&bucket, "/base/", i - 1);
+
+        flip_bit(object);
+        assert_int_equal(keys_at(ARCHIVE_LATEST, 0), 21);
+        assert_int_equal(keys_at(ARCHIVE_AT_REVISION, last), 21);
+        assert_int_equal(keys_at(ARCHIVE_AT_TIME, wall_us()), 21);
+        flip_bit(object);
+        if (strstr(object->name, "/done") == NULL)
+            remove_object(object->name);
+        assert_int_equal(keys_at(ARCHIVE_LATEST, 0), 21);
+    }
+}
+
+/* No node restarts, so each remembers what it has read. */
+static void depose_leader(void)
+{
+    uint32_t old = replicas_leader(all);
+
+    replicas_cut(all, old, true);
+    replicas_run(all, 5 * T_US);
+    replicas_cut(all, old, false);
+    replicas_run(all, 2 * SECOND_US);
+}
+
+static void test_each_new_leader_reads_all_of_a_long_chain(void **state)
+{
+    (void)state;
+    settings.object_bytes = 0;
+    new_cluster();
+    for (unsigned i = 0; i < 20; i++)
+        (void)write_and_flush(1);
+    for (unsigned i = 0; i < 2 * NODES; i++)
+        depose_leader();
+    flip_bit(bucket_mem_find(&bucket, "/log/", 5));
+    depose_leader();
+    assert_int_equal(keys_at(ARCHIVE_LATEST, 0), 20);
+}
+
+/* The rest of the 400 is for the daily base, and for the verdicts of the followers. */
+static void test_an_idle_cluster_with_a_lease_makes_under_400_requests_a_day(void **state)
+{
+    struct kv_txn_op grant = {.kind = KV_TXN_GRANT, .lease = 1, .ttl_ms = 100000000};
     struct request_write write = {.head = {.kind = REQUEST_WRITE, .done = on_answered}};
-    uint64_t requests;
+    struct request_flush request;
+    uint64_t requests, hours = getenv("TEST_FULL") != NULL ? 23 : 2;
+    size_t segments;
 
     (void)state;
     settings.object_bytes = 0;
@@ -399,13 +457,23 @@ static void test_ticks_are_uploaded_every_ten_minutes(void **state)
                                    &write.command),
                      DKV_OK);
     replica_ask(all->nodes[replicas_leader(all)].replica, &write.head);
-    (void)write_and_flush(1);
+    /* A shorter chain is read again each hour, but only for the first hours after a base. */
+    for (unsigned i = 0; i < 8; i++)
+        (void)write_and_flush(1);
+    /* The leader reads those writes back now. */
+    assert_int_equal(flush(replicas_leader(all), &request), DKV_OK);
     requests = leader_view().requests;
-    for (uint64_t end_us = all->now_us + 610 * SECOND_US; all->now_us < end_us;) {
+    segments = bucket_mem_count(&bucket, "/log/");
+    for (uint64_t end_us = all->now_us + hours * 3670 * SECOND_US; all->now_us < end_us;) {
         replicas_set_clock(all, all->now_us + T_US / 2);
         replicas_settle(all);
     }
-    assert_int_equal(leader_view().requests, requests + 2);
+    segments = bucket_mem_count(&bucket, "/log/") - segments;
+    /* Each segment is deleted in the end. */
+    requests = (leader_view().requests - requests + segments) * 24 / hours;
+    print_message("%u requests a day\n", (unsigned)requests);
+    assert_in_range(requests, 1, 340);
+    assert_int_equal(segments, hours);
     assert_int_equal(leader_view().lag_us, 0);
 }
 
@@ -428,7 +496,9 @@ int main(void)
         TEST(test_a_leader_without_a_quorum_uploads_the_rest),
         TEST(test_the_backlog_does_not_fill_the_disk),
         TEST(test_a_waiting_base_makes_room_for_a_full_storage),
-        TEST(test_ticks_are_uploaded_every_ten_minutes),
+        TEST(test_the_planner_passes_a_base_that_is_damaged),
+        TEST(test_each_new_leader_reads_all_of_a_long_chain),
+        TEST(test_an_idle_cluster_with_a_lease_makes_under_400_requests_a_day),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -117,11 +117,6 @@ static int teardown(void **state)
 
 /* --- lost and damaged objects --- */
 
-static void flip_bit(struct bucket_object *object)
-{
-    object->bytes.data[object->bytes.len / 2] ^= 1;
-}
-
 static void test_a_flush_repairs_the_loss_or_damage_of_any_object(void **state)
 {
     struct request_flush request;
@@ -155,7 +150,8 @@ static void test_an_idle_leader_asks_once_an_hour(void **state)
     flip_bit(bucket_mem_find(&bucket, "/log/", 0));
     bucket.status[BUCKET_PUT] = DKV_EPERM;
     let_pass(HOUR_US - 10 * SECOND_US);
-    assert_int_equal(leader_view().requests, requests);
+    /* It has only listed the claims. */
+    assert_int_equal(leader_view().requests, requests + 3);
     let_pass(10 * SECOND_US);
     assert_answers(ARCHIVE_DAMAGED);
     bucket.status[BUCKET_PUT] = DKV_OK;
@@ -201,34 +197,6 @@ static void test_a_follower_with_another_bucket_says_so(void **state)
     assert_int_equal(flush(follower, &request), DKV_EUNAVAIL);
     assert_int_equal(leader_view().gaps + local.count, 0);
     replicas_kill(all, follower);
-}
-
-static void test_the_planner_passes_a_base_that_is_damaged(void **state)
-{
-    size_t bases;
-    uint64_t last;
-
-    (void)state;
-    settings.base_interval_us = 2 * SECOND_US;
-    new_cluster();
-    (void)write_and_flush(20);
-    replicas_run(all, 3 * SECOND_US);
-    last = write_and_flush(1);
-    bases = bucket_mem_count(&bucket, "/base/");
-    assert_true(bases > 3);
-    /* The first two objects are the oldest base. */
-    for (size_t i = bases; i > 2; i--) {
-        struct bucket_object *object = bucket_mem_find(&bucket, "/base/", i - 1);
-
-        flip_bit(object);
-        assert_int_equal(keys_at(ARCHIVE_LATEST, 0), 21);
-        assert_int_equal(keys_at(ARCHIVE_AT_REVISION, last), 21);
-        assert_int_equal(keys_at(ARCHIVE_AT_TIME, wall_us()), 21);
-        flip_bit(object);
-        if (strstr(object->name, "/done") == NULL)
-            remove_object(object->name);
-        assert_int_equal(keys_at(ARCHIVE_LATEST, 0), 21);
-    }
 }
 
 static void remove_claims(void)
@@ -399,6 +367,21 @@ static void test_the_living_original_takes_the_archive_back(void **state)
     change_leader();
     (void)write_and_flush(1);
     assert_copy_is_stopped();
+}
+
+static void test_an_idle_original_takes_the_archive_back_within_15_minutes(void **state)
+{
+    static const enum copy_kind kinds[] = {CLONE, BOOTSTRAPPED};
+
+    (void)state;
+    new_cluster();
+    (void)write_and_flush(1);
+    for (size_t i = 0; i < 2; i++) {
+        assert_true(start_copy(kinds[i], NULL));
+        assert_int_equal(write_in_copy(9), DKV_OK);
+        let_pass(HOUR_US / 4 + 10 * SECOND_US);
+        assert_true(recovers(1));
+    }
 }
 
 static void test_a_cluster_that_was_cut_off_leaves_the_archive_to_its_successor(void **state)
@@ -578,7 +561,6 @@ int main(int argc, char **argv)
         VERDICT_TEST(test_an_idle_leader_asks_once_an_hour),
         VERDICT_TEST(test_a_flush_reads_only_what_is_new_of_a_long_chain),
         VERDICT_TEST(test_a_follower_with_another_bucket_says_so),
-        VERDICT_TEST(test_the_planner_passes_a_base_that_is_damaged),
         VERDICT_TEST(test_old_timelines_need_not_be_readable),
         VERDICT_TEST(test_the_loss_of_a_whole_timeline_does_not_bring_back_its_parent),
         VERDICT_TEST(test_restarts_and_failovers_need_no_hand_and_no_base),
@@ -586,6 +568,7 @@ int main(int argc, char **argv)
         VERDICT_TEST(test_a_copy_is_known_by_its_objects_if_its_claim_is_lost),
         VERDICT_TEST(test_a_copy_that_is_known_for_one_writes_nothing),
         VERDICT_TEST(test_the_living_original_takes_the_archive_back),
+        VERDICT_TEST(test_an_idle_original_takes_the_archive_back_within_15_minutes),
         VERDICT_TEST(test_a_cluster_that_was_cut_off_leaves_the_archive_to_its_successor),
         VERDICT_TEST(test_an_empty_cluster_does_not_replace_what_the_archive_has),
         VERDICT_TEST(test_a_recovery_is_right_or_the_verdict_has_said_no),
