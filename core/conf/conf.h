@@ -103,15 +103,12 @@ const struct conf_folder *conf_folder_at(const struct conf *conf, size_t i);
 
 void conf_error(struct conf *conf, const struct conf_origin *origin, const char *fmt, ...)
     DKV_PRINTF(3, 4);
-/* Unless something is wrong with the same place already, of which this only follows. */
-void conf_error_once(struct conf *conf, const struct conf_origin *origin, const char *fmt, ...)
-    DKV_PRINTF(3, 4);
-/* The same for a file that the configuration names.  Another program may still write it if the status
- * is DKV_EUNAVAIL, or change its owner or mode if it is DKV_EPERM. */
+/* Unless the same place has an error already.  Another program may still write the file if the status
+ * is DKV_EUNAVAIL, change its owner or mode if DKV_EPERM, or install a plugin if DKV_ENOENT. */
 void conf_file_error(struct conf *conf, const struct conf_origin *origin, int status,
                      const char *fmt, ...) DKV_PRINTF(4, 5);
-/* Whether all errors may pass without an edit; then `why` has the first.  Permissions count only for
- * a node with data, because those of a new one have probably never been right. */
+/* Whether all errors may pass without an edit; then `why` has the first.  Permissions and plugins
+ * count only for a node with data, because those of a new one have probably never been right. */
 bool conf_may_recover(const struct conf *conf, bool has_data, struct dkv_error *why);
 void conf_warning(struct conf *conf, const struct conf_origin *origin, const char *fmt, ...)
     DKV_PRINTF(3, 4);

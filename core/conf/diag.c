@@ -127,17 +127,6 @@ static bool has_error_at(const struct conf *conf, const struct conf_origin *orig
     return false;
 }
 
-void conf_error_once(struct conf *conf, const struct conf_origin *origin, const char *fmt, ...)
-{
-    va_list ap;
-
-    if (has_error_at(conf, origin))
-        return;
-    va_start(ap, fmt);
-    conf__verror(conf, origin, false, fmt, ap);
-    va_end(ap);
-}
-
 void conf_file_error(struct conf *conf, const struct conf_origin *origin, int status,
                      const char *fmt, ...)
 {
@@ -146,7 +135,7 @@ void conf_file_error(struct conf *conf, const struct conf_origin *origin, int st
     if (has_error_at(conf, origin))
         return;
     conf->unavailable_count += status == DKV_EUNAVAIL;
-    conf->denied_count += status == DKV_EPERM;
+    conf->denied_count += status == DKV_EPERM || status == DKV_ENOENT;
     va_start(ap, fmt);
     conf__verror(conf, origin, false, fmt, ap);
     va_end(ap);

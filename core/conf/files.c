@@ -4,6 +4,7 @@
 #include <glob.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/mem.h"
@@ -60,6 +61,16 @@ char *conf__slurp(struct conf *conf, const char *path, const struct conf_origin 
     return text;
 }
 
+/* Only its age tells a file that is being written from one that lacks its last newline for good. */
+static bool may_be_unfinished(const char *path, const char *text, size_t len)
+{
+    enum { WRITING_MAX_S = 10 };
+    struct stat st;
+
+    return (len == 0 || text[len - 1] != '\n') && stat(path, &st) == 0 && S_ISREG(st.st_mode) &&
+           st.st_mtime > time(NULL) - WRITING_MAX_S;
+}
+
 /* The origin of complaints about the file as a whole is the line that includes it, or itself. */
 static void read_one(struct conf *conf, const char *path, const struct conf_origin *includer,
                      const struct conf_scope *scope, const struct conf_reading *parent)
@@ -88,7 +99,7 @@ static void read_one(struct conf *conf, const char *path, const struct conf_orig
     conf->files[conf->files_count++] = itself.name;
     text = conf__slurp(conf, path, origin, &len);
     conf->files_bytes += len;
-    conf->lacks_file |= conf->files_count > 1 && text == NULL;
+    conf->lacks_file |= text == NULL || may_be_unfinished(path, text, len);
     if (text != NULL)
         conf__parse(conf, &reading, text, len);
     mem_free_secret(text, len);

@@ -3,6 +3,7 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <link.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -88,6 +89,15 @@ static int not_found(const char *folder, const char *name, struct dkv_error *err
                          names.text);
 }
 
+/* The section headers end a library.  With a shorter file, dlopen may die of SIGBUS. */
+static bool is_incomplete(int fd, uint64_t size)
+{
+    ElfW(Ehdr) elf = {.e_ident = ELFMAG};
+
+    return pread(fd, &elf, sizeof(elf), 0) >= 0 && memcmp(elf.e_ident, ELFMAG, SELFMAG) == 0 &&
+           (size < sizeof(elf) || size < elf.e_shoff + (uint64_t)elf.e_shnum * elf.e_shentsize);
+}
+
 /* Gives a descriptor of the checked file. */
 static int open_checked(const char *folder, const char *file, const char *path, int *fd_out,
                         struct dkv_error *err)
@@ -112,6 +122,8 @@ static int open_checked(const char *folder, const char *file, const char *path, 
         status = dkv_error_set(err, DKV_EPERM, "%s: not a regular file", path);
     if (status == DKV_OK)
         status = check_owner(path, &st, err);
+    if (status == DKV_OK && is_incomplete(fd, (uint64_t)st.st_size))
+        status = dkv_error_set(err, DKV_EUNAVAIL, "%s: the file is incomplete", path);
     if (status != DKV_OK) {
         close(fd);
         return status;
@@ -285,6 +297,12 @@ static int load_checked(const char *folder, const char *file, const char *path, 
 
     if (status != DKV_OK)
         return status;
+    /* A start that waits loads its plugins every second, and must not run out of descriptors. */
+    *handle_out = dlopen(path, RTLD_NOW | RTLD_NOLOAD);
+    if (*handle_out != NULL) {
+        close(fd);
+        return DKV_OK;
+    }
     /* dlopen remembers a library by the name it was opened with: a descriptor that was used again
      * would give the plugin that was loaded before.  So it stays open, as the library does. */
     *handle_out = load(fd, path);

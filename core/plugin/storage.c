@@ -154,8 +154,8 @@ static int load_link(struct conf *conf, const char *name, const struct conf_orig
             filled = check_options(conf, &section->origin, s, err);
         status = filled == DKV_OK ? status : filled;
     } else {
-        conf_error_once(conf, file == NULL ? origin : &file->origin, "storage \"%s\": %s", name,
-                        err->text);
+        conf_file_error(conf, file == NULL ? origin : &file->origin, status, "storage \"%s\": %s",
+                        name, err->text);
     }
     if (status != DKV_OK) {
         (void)dkv_error_wrap(err, "storage \"%s\"", name);

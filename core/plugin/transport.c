@@ -151,7 +151,7 @@ static int load(struct conf *conf, struct transport *t, struct dkv_error *err)
     status = plugin_load(conf_plugin_dir(conf), file == NULL ? t->name : file->text,
                          DKV_PLUGIN_TRANSPORT, &t->plugin, err);
     if (status != DKV_OK) {
-        conf_error_once(conf, file == NULL ? origin_of(conf, t->name) : &file->origin,
+        conf_file_error(conf, file == NULL ? origin_of(conf, t->name) : &file->origin, status,
                         "transport \"%s\": %s", t->name, err->text);
         return status;
     }

@@ -118,8 +118,9 @@ static void check_folders(struct conf *conf)
 
         if (error == 0 || (error == ENOENT && has_parent_at_start(conf_settings(conf), item->text)))
             continue;
-        conf_error_once(conf, &item->origin, "%s \"%s\": %s: %s: %s%s", folder->section->kind,
-                        folder->section->name, folder->entry->key, item->text, strerror(error),
+        conf_file_error(conf, &item->origin, DKV_EINVAL, "%s \"%s\": %s: %s: %s%s",
+                        folder->section->kind, folder->section->name, folder->entry->key,
+                        item->text, strerror(error),
                         error == ENOENT ? "; create its parent first" : "");
     }
 }

@@ -8,6 +8,7 @@ import shutil
 import signal
 import socket
 import subprocess
+import time
 from pathlib import Path
 
 from nodes import PATIENCE_S, SRCDIR, WORK, Cluster, Tap, equal, tests_of, wait_for
@@ -16,8 +17,10 @@ from nodes import PATIENCE_S, SRCDIR, WORK, Cluster, Tap, equal, tests_of, wait_
 def start(node, *arguments, prefix=(), **environment):
     """Unlike Node.start, this creates no data directory."""
     Path(node.path + ".conf").write_text(node.cluster.configuration(node))
+    if "--config" not in arguments:
+        arguments = "--config", node.path + ".conf", *arguments
     with open(node.path + ".log", "w") as log:
-        node.process = subprocess.Popen([*prefix, os.environ["TEST_DKVD"], "--config", node.path + ".conf", *arguments],
+        node.process = subprocess.Popen([*prefix, os.environ["TEST_DKVD"], *arguments],
                                         env=os.environ | environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
 
@@ -92,6 +95,66 @@ def test_files_that_are_missing_empty_or_half_written():
         node.process.send_signal(signal.SIGHUP)
         node.process.send_signal(signal.SIGUSR1)
         files[1].chmod(0o600)
+        await_data(node)
+
+
+def test_plugins_that_are_missing_or_half_written():
+    folder, archive = Path(WORK, "plugins"), Path(WORK, "archive")
+    archive.mkdir()
+    with stopped_node(conf=f"[archive]\nurl = file://{archive}\nencrypt = no") as node, service_manager() as (systemd, address):
+        start(node, "--check-config", DKV_PLUGIN_PATH=str(folder))
+        equal(node.process.wait(PATIENCE_S), 78)
+        start(node, DKV_PLUGIN_PATH=str(folder))
+        await_waiting(node, "cannot read the plugin folder")
+        node.stop()
+        shutil.copytree(os.environ["DKV_PLUGIN_PATH"], folder)
+        for name in "trie", "tcp", "file":
+            path = folder / f"{name}.so"
+            whole = path.read_bytes()
+            for size in None, 0, 30, 5000:
+                path.unlink(missing_ok=True)
+                if size is not None:
+                    path.touch(0o644)
+                    path.write_bytes(whole[:size])
+                start(node, DKV_PLUGIN_PATH=str(folder))
+                await_waiting(node, name if size is None else f"{name}.so: the file is incomplete")
+                node.stop()
+            path.write_bytes(b"This is no library.\n")
+            start(node, DKV_PLUGIN_PATH=str(folder))
+            equal(node.process.wait(PATIENCE_S), 78)
+            path.write_bytes(whole)
+        path.rename(folder / "new")
+        start(node, DKV_PLUGIN_PATH=str(folder), NOTIFY_SOCKET=address)
+        await_attempts(systemd)
+        await_attempts(systemd)
+        # A descriptor for each attempt would end a long wait.
+        held = [os.path.realpath(link) for link in Path(f"/proc/{node.process.pid}/fd").iterdir()]
+        assert held.count(os.path.realpath(folder / "trie.so")) <= 1, held
+        (folder / "new").rename(path)
+        await_data(node)
+
+
+def test_a_configuration_that_is_missing_or_half_written():
+    with stopped_node() as node:
+        path, whole = Path(node.path + ".late"), node.cluster.configuration(node)
+        node.cluster.configuration = lambda _: f"include = {path}\n"
+        for arguments in ("--config", path), ():
+            for text in None, whole[:whole.index("data_dir") + 4]:
+                path.unlink(missing_ok=True)
+                if text is not None:
+                    path.write_text(text)
+                    # However slow the machine is, the file is still new at the start.
+                    os.utime(path, (time.time() + PATIENCE_S,) * 2)
+                equal(exit_code(node, *arguments, "--check-config"), 78)
+                start(node, *arguments)
+                await_waiting(node, "")
+                node.stop()
+            os.utime(path, (0, 0))
+            equal(exit_code(node, *arguments), 78)
+        path.unlink()
+        start(node, "--config", path)
+        await_waiting(node, "cannot open")
+        path.write_text(whole)
         await_data(node)
 
 

@@ -244,7 +244,7 @@ void bucket_close(struct archive_store **store)
 static int report(struct conf *conf, const char *key, bool may_wait, const struct dkv_error *err)
 {
     if (!may_wait) {
-        conf_error_once(conf, conf_origin(conf, key), "%s: %s", key, err->text);
+        conf_file_error(conf, conf_origin(conf, key), err->status, "%s: %s", key, err->text);
         return err->status;
     }
     conf_warning(conf, conf_origin(conf, key), "%s: %s; the archive waits for it", key, err->text);

@@ -98,7 +98,7 @@ int plain_peers_check(struct conf *conf, uint32_t caps, struct dkv_error *err)
     (void)dkv_error_set(err, DKV_EINVAL,
                         "over %s anybody who reaches %s could speak as a node and change all data",
                         s->peer.transport, open);
-    conf_error_once(conf, origin,
+    conf_file_error(conf, origin, DKV_EINVAL,
                     "%s: take peer.transport = tls (docs/security.md) or, if only the nodes can "
                     "reach it, write peer.insecure = yes%s",
                     err->text,
