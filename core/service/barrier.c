@@ -112,6 +112,7 @@ void service_try_barrier(struct service_op *op, service_done_fn *done)
     struct service_header header;
 
     service__begin(op, done);
+    op->is_stale = false;
     service_header(op->service, &header);
     if (header.leader_id == 0)
         service__finish(op, begin_stale_read(op));
@@ -152,10 +153,35 @@ void service_probe(struct service_op *op, service_done_fn *done)
     }
 }
 
-void service_catch_up(struct service_op *op, service_done_fn *done)
+/* --- refusals --- */
+
+bool service_doubts_refusal(const struct service_op *op, int status)
 {
+    enum service_credentials_kind shown;
+
+    if ((status != SERVICE_EUNAUTHENTICATED && status != SERVICE_EFORBIDDEN) || !op->may_catch_up ||
+        op->is_free || op->tokens_changed || op->done != NULL || op->is_held)
+        return false;
+    shown = op->front_end->credentials(op).kind;
+    return shown == CREDENTIALS_TOKEN || shown == CREDENTIALS_CERTIFICATE;
+}
+
+static void on_caught_up(struct service_op *op, int status)
+{
+    if (status != DKV_OK)
+        status = SERVICE_ETOKENS_BEHIND;
+    else if (access_guard_refresh(op->service->backend->guard) == op->caller_version)
+        status = op->refusal;
+    op->confirmed(op, status);
+}
+
+void service_confirm_refusal(struct service_op *op, int status, service_done_fn *done)
+{
+    op->may_catch_up = false;
+    op->refusal = status;
+    op->confirmed = done;
     if (op->service->probes_waiting < PROBES_WAITING_MAX)
-        service_probe(op, done);
+        service_probe(op, on_caught_up);
     else
-        done(op, SERVICE_EPROBES);
+        done(op, SERVICE_ETOKENS_BEHIND);
 }

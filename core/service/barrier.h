@@ -28,7 +28,11 @@ void service_try_barrier(struct service_op *op, service_done_fn *done);
  * once with SERVICE_ELEADERLESS if no leader is known.  When many probes wait, a further one gets
  * the newest result, or SERVICE_EPROBES if that is too old. */
 void service_probe(struct service_op *op, service_done_fn *done);
-/* The same for a caller whose token this node does not know, but never with an earlier result. */
-void service_catch_up(struct service_op *op, service_done_fn *done);
+
+/* Whether a check may have refused the caller only because this node lacks a new token or right. */
+bool service_doubts_refusal(const struct service_op *op, int status);
+/* Such a refusal stands only if a barrier leaves the tokens as they were.  DKV_OK: they have changed,
+ * so check again.  SERVICE_ETOKENS_BEHIND: no barrier came, or too many probes wait. */
+void service_confirm_refusal(struct service_op *op, int status, service_done_fn *done);
 
 #endif

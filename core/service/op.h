@@ -63,8 +63,9 @@ enum service_denial_reason {
 struct service_denial {
     enum service_denial_reason reason;
     enum access_right right;
-    struct dkv_slice subject; /* borrowed from the arguments of the check */
+    struct dkv_slice subject; /* its beginning, in `bytes` */
     bool is_for_user;
+    char bytes[100];
 };
 
 /* The service's own, for the operations of revisions.h. */
@@ -89,7 +90,7 @@ struct service_op {
     struct service *service;
     /* The front end sets this before the first operation if the request may change something. */
     bool is_write;
-    /* While it sets this, service_admit gives DKV_PENDING for credentials that may be too new. */
+    /* It clears this if a refusal cannot wait for service_confirm_refusal. */
     bool may_catch_up;
 
     /* Results; each operation says which it sets. */
@@ -121,6 +122,8 @@ struct service_op {
     uint64_t tokens_revision;   /* of the table in which the caller was found; 0: in none */
     unsigned rights;            /* those that were checked */
     struct dkv_slice seen_keys; /* the key or prefix for which read or list was checked */
+    int refusal;                /* that is being confirmed */
+    service_done_fn *confirmed;
 
     struct request_write write;
     struct request_barrier barrier;

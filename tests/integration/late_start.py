@@ -101,7 +101,8 @@ def test_files_that_are_missing_empty_or_half_written():
 def test_plugins_that_are_missing_or_half_written():
     folder, archive = Path(WORK, "plugins"), Path(WORK, "archive")
     archive.mkdir()
-    with stopped_node(conf=f"[archive]\nurl = file://{archive}\nencrypt = no") as node, service_manager() as (systemd, address):
+    conf = f"[archive]\nurl = file://{archive}\nencrypt = no"
+    with stopped_node(conf=conf) as node, service_manager() as (systemd, address):
         start(node, "--check-config", DKV_PLUGIN_PATH=str(folder))
         equal(node.process.wait(PATIENCE_S), 78)
         start(node, DKV_PLUGIN_PATH=str(folder))

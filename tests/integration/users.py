@@ -15,7 +15,7 @@ import threading
 import time
 
 from nodes import SRCDIR, WORK, Tap, equal, free_port, tests_of, wait_for
-from users_lib import HASHED, UNAVAILABLE, Gateway, UsersCluster
+from users_lib import HASHED, UNAVAILABLE, Gateway, UsersCluster, to_json
 
 DENIED, ANONYMOUS, BAD_TOKEN = (7, "permission denied"), (3, "user name is empty"), (16, "invalid auth token")
 BAD_LOGIN, INVALID = (3, "authentication failed, invalid user ID or password"), (3, "invalid auth management")
@@ -178,6 +178,62 @@ def test_a_node_that_has_stalled_calls_no_new_token_invalid():
             equal(follower.ask(*request.split(), body, token=token + "x").json()["code"], "no_tokens")
         equal(follower.ask("GET", "/node", token=token).status, 200)
         equal(follower.ask("GET", "/node", token=None).status, 401)
+
+
+def test_a_node_that_has_stalled_refuses_no_new_login_or_right():
+    def on_stalled_follower(change):
+        """change() gives the token, with which all requests must then be allowed."""
+        ports = [follower.etcd_port if "/v3/" in request else follower.port for request in requests]
+        connections = [http.client.HTTPConnection("127.0.0.1", port) for port in ports]
+        for connection in connections:
+            connection.request("GET", "/livez")
+            connection.getresponse().read()
+        follower.pause()
+        token = change()
+        for connection, (request, body) in zip(connections, requests.items()):
+            connection.request(*request.split(), body, {"Authorization": "Bearer " + token})
+        follower.resume()
+        statuses = {request: connection.getresponse().status for connection, request in zip(connections, requests)}
+        assert set(statuses.values()) <= {200, 201, 204, 404, 503, 504}, statuses
+
+    def grant(key):
+        root.must("auth/role/grant", name="u", perm=dict(permType="READWRITE", key=key))
+        return user.token
+
+    def put_token(*rules):
+        answer = leader.ask_settled("PUT", "/access/tokens/t", {"rules": rules}, token=root.token).json()
+        return answer.get("token", token)
+
+    with UsersCluster(3, conf=PATIENT + "[threads]\nworkers = 1\n") as cluster:
+        leader, follower, token = cluster.leader(), cluster.follower(), None
+        root = Gateway(leader.etcd_port).enable()
+        requests = {"POST /v3/kv/put": to_json(dict(key=b"k")), "POST /v3/kv/range": to_json(dict(key=b"k")),
+                    "POST /v3/kv/txn": to_json(dict(success=[dict(request_put=dict(key=b"k"))])),
+                    "GET /kv/k": None, "PUT /kv/k": "value",
+                    "POST /txn": json.dumps({"then": [{"put": {"key": "k", "value": ""}}]})}
+        root.add_user("u", ("READWRITE", b"other"))
+        user = root.login("u")
+        lagging = Gateway(follower.etcd_port, user.token)
+        equal(lagging.call("kv/put", key=b"k"), DENIED)
+        equal(follower.ask_settled("GET", "/kv/k", token=user.token).status, 403)
+        on_stalled_follower(lambda: grant(b"k"))
+        on_stalled_follower(lambda: root.add_user("v", ("READWRITE", b"k")) or root.login("v").token)
+        token = put_token("allow read other")
+        equal(follower.ask_settled("PUT", "/kv/k", "value", token=token).status, 403)
+        on_stalled_follower(lambda: put_token("allow read *", "allow write *"))
+        stranger = Gateway(follower.etcd_port, token + "x")
+        for size in 1, 100_000:
+            equal(stranger.call("kv/put", key=b"k", value=b"v" * size), BAD_TOKEN)
+
+        # Without the others it cannot know whether a token or a right is new.
+        for node in cluster.nodes:
+            if node is not follower:
+                node.kill()
+        for client in stranger, lagging:
+            equal(client.once("kv/range", key=b"x", serializable=True)[0], UNAVAILABLE)
+            equal(client.once("watch", create_request=dict(key=b"x"))[0], UNAVAILABLE)
+        equal(follower.ask("GET", "/kv/x?consistency=stale", token=user.token).json()["code"], "no_tokens")
+        lagging.must("kv/range", key=b"k", serializable=True)
 
 
 def test_dkvctl_manages_users_and_recovers_a_lost_root_password():

@@ -29,6 +29,7 @@ struct txn_state {
     bool is_shed;        /* The results are long, and there is no room for them. */
     struct buf last_key; /* that a get has shown */
     uint64_t granted;    /* the lease of the put with a ttl that follows; else 0 */
+    char place[FIELDS_PLACE_SIZE];
 };
 
 static void state_fini(void *state)
@@ -126,13 +127,12 @@ static void txn_done(struct service_op *op, int status)
 {
     struct call *call = call_of(op);
     struct txn_state *s = call->state;
-    char place[FIELDS_PLACE_SIZE];
     bool has_results = s->txn.has_results && !s->is_shed;
     struct http_reply_fields fields = {.content_type = "application/json",
                                        .body_start = has_results ? s->spilled : NULL};
 
     if (status != DKV_OK) {
-        call->place = txn_body_place(&s->body, &s->txn, status, place);
+        call->place = txn_body_place(&s->body, &s->txn, status, s->place);
         reply_status(call, status);
         return;
     }

@@ -71,7 +71,7 @@ static void reply_login_failed(struct call *call)
 static void refuse_user(struct call *call)
 {
     const struct service_denial *denial = &call->op.denial;
-    size_t len = denial->subject.len < 100 ? denial->subject.len : 100;
+    size_t len = denial->subject.len;
 
     if (denial->right == ACCESS_ADMIN)
         reply_problem(call, &problem_right, "this user lacks the role root");
@@ -89,7 +89,7 @@ static void refuse_keys(struct call *call, const char *which)
     const char *right = access_right_text(call->op.denial.right);
     struct dkv_slice keys = call->op.denial.subject;
     const char *text = keys.len == 0 ? "*" : keys.data;
-    int len = keys.len == 0 ? 1 : (int)(keys.len < 100 ? keys.len : 100);
+    int len = keys.len == 0 ? 1 : (int)keys.len;
 
     reply_problem(call, &problem_right,
                   "this token lacks the right %s on %s%.*s; it needs a rule such as \"allow %s "

@@ -472,6 +472,11 @@ bool reply_knows_status(int status)
     return find_row(rows, status, false) != NULL || find_row(auth_rows, status, false) != NULL;
 }
 
+void reply_confirmed(struct service_op *op, int status)
+{
+    reply_status(call_of(op), status == DKV_OK ? SERVICE_ETOKENS_BEHIND : status);
+}
+
 void reply_status(struct call *call, int status)
 {
     bool is_write = call->op.is_write;
@@ -479,7 +484,10 @@ void reply_status(struct call *call, int status)
 
     if (row == NULL)
         row = find_row(auth_rows, status, is_write);
-    if (row != NULL && row->reply != NULL)
+    if (call->request->on_abort == NULL && call->end_stream == NULL &&
+        service_doubts_refusal(&call->op, status))
+        service_confirm_refusal(&call->op, status, reply_confirmed);
+    else if (row != NULL && row->reply != NULL)
         row->reply(call);
     else if (row != NULL && row->problem != NULL)
         reply_problem(call, row->problem, "%s", row->detail);

@@ -47,6 +47,7 @@ void reply_unauthorized(struct call *call, const char *detail);
 void reply_method_not_allowed(struct call *call, const char *allow);
 /* The problem that stands for a failed check or operation of the service. */
 void reply_status(struct call *call, int status);
+void reply_confirmed(struct service_op *op, int status); /* after service_confirm_refusal */
 /* Whether the table has a row for it that fits both reads and writes. */
 bool reply_knows_status(int status);
 

@@ -139,35 +139,30 @@ static bool is_for_all(const struct route *route)
     return route != NULL && route->reading == NEEDS_NOTHING;
 }
 
-static int admit(struct call *call, const struct route *route, bool may_catch_up)
+static int admit(struct call *call, const struct route *route)
 {
     struct service_op *op = &call->op;
-    int status;
 
     op->is_write = (route->writes >> call->request->method & 1) != 0;
     call->request->label = (uint8_t)(route - routes + 1);
     if (route->takes_anonymous && auth_credentials(call->request).kind == CREDENTIALS_NONE)
         return service_admit(op, NEEDS_NOTHING);
-    op->may_catch_up = may_catch_up;
-    status = service_admit(op, op->is_write ? route->writing : route->reading);
-    op->may_catch_up = false;
-    return status;
+    return service_admit(op, op->is_write ? route->writing : route->reading);
 }
 
 static void on_caught_up(struct service_op *op, int status);
 
-/* A token that this node does not know may be new, so only a barrier proves it invalid. */
-static void dispatch(struct call *call, const struct route *route, bool may_catch_up)
+static void dispatch(struct call *call, const struct route *route)
 {
     struct dkv_slice path = call->request->path;
     size_t len = strlen(route->path);
-    int status = admit(call, route, may_catch_up);
+    int status = admit(call, route);
 
-    /* The body was left unread when the token was still unknown. */
+    /* The body was left unread when the caller was still refused. */
     if (status == DKV_OK && !route->streams_put && http_request_is_streamed(call->request))
         status = SERVICE_ETOKENS_BEHIND;
-    if (status == DKV_PENDING)
-        service_catch_up(&call->op, on_caught_up);
+    if (service_doubts_refusal(&call->op, status))
+        service_confirm_refusal(&call->op, status, on_caught_up);
     else if (call_succeeded(call, status))
         route->handle(call, (struct dkv_slice){(const char *)path.data + len, path.len - len});
 }
@@ -177,9 +172,9 @@ static void on_caught_up(struct service_op *op, int status)
     struct call *call = call_of(op);
 
     if (status == DKV_OK && http_request_has_client(call->request))
-        dispatch(call, &routes[call->request->label - 1], false);
+        dispatch(call, &routes[call->request->label - 1]);
     else
-        (void)call_succeeded(call, SERVICE_ETOKENS_BEHIND);
+        reply_confirmed(op, status);
 }
 
 static bool matches(const struct route *route, struct dkv_slice path)
@@ -302,7 +297,8 @@ static void handle(struct api *api, struct http_request *request, bool may_catch
             "keys under /kv/, for /txn, /leases and /lock/");
         return;
     }
-    dispatch(call, route, may_catch_up);
+    call->op.may_catch_up = may_catch_up;
+    dispatch(call, route);
 }
 
 void api_handle(void *ctx, struct http_request *request)
@@ -380,8 +376,8 @@ uint64_t api_body_limit(void *ctx, struct http_request *request)
         return 0;
     }
     call = call_new(api, request);
-    status = admit(call, route, true);
-    if (status == DKV_PENDING)
+    status = admit(call, route);
+    if (service_doubts_refusal(&call->op, status))
         http_request_stream_body(request); /* It waits for the barrier without its body. */
     else if (!call_succeeded(call, status))
         return 0; /* it is answered: who may not write sends no value for nothing */

@@ -137,9 +137,6 @@ static int refuse_caller(const struct service_op *op)
     /* It may also have missed `auth disable`. */
     if (access_guard_may_lack(guard_of(op)) && is_closed_by_table(guard_of(op)))
         return SERVICE_ETOKENS_BEHIND;
-    if (op->may_catch_up &&
-        (shown.kind == CREDENTIALS_TOKEN || shown.kind == CREDENTIALS_CERTIFICATE))
-        return DKV_PENDING;
     tell_unknown(op, &shown);
     return SERVICE_EUNAUTHENTICATED;
 }
@@ -148,6 +145,7 @@ static int refuse_caller(const struct service_op *op)
 static int refuse_right(struct service_op *op, enum service_denial_reason reason,
                         enum access_right right, struct dkv_slice subject)
 {
+    size_t len = subject.len < sizeof(op->denial.bytes) ? subject.len : sizeof(op->denial.bytes);
     char why[200];
 
     if (op->caller == access_guard_unknown_user(guard_of(op)))
@@ -158,7 +156,10 @@ static int refuse_right(struct service_op *op, enum service_denial_reason reason
         (void)snprintf(why, sizeof(why), "its token %s lacks the right %s", op->caller->name,
                        access_right_text(right));
     refusals_tell(REFUSED_RIGHT, op->front_end->peer(op), why);
-    op->denial = (struct service_denial){reason, right, subject, op->caller->user != NULL};
+    op->denial = (struct service_denial){
+        reason, right, {op->denial.bytes, len}, op->caller->user != NULL, ""};
+    if (len > 0)
+        memcpy(op->denial.bytes, subject.data, len);
     return SERVICE_EFORBIDDEN;
 }
 

@@ -473,6 +473,8 @@ static bool create(struct stream *s, Pb__WatchCreate *request)
 
     if (status == DKV_OK && atomic_load(&watch_count) >= rpc->server->limits.watches_max)
         status = ETCD_ETOO_MANY_WATCHES;
+    if (rpc->op.is_stale && service_doubts_refusal(&rpc->op, status))
+        status = SERVICE_ETOKENS_BEHIND;
     /* A client sends new credentials only on a new stream. */
     if (status == SERVICE_ETOKENS_BEHIND ||
         (status == SERVICE_EUNAUTHENTICATED && s->was_admitted)) {

@@ -186,7 +186,8 @@ static void write_end(struct rpc *rpc, struct buf *scratch)
 {
     buf_reset(scratch);
     if (rpc->code != GRPC_OK)
-        add_error(scratch, rpc->code, rpc->text, is_stream(rpc) && rpc->input_received > 0);
+        add_error(scratch, rpc->code, rpc->text,
+                  is_stream(rpc) && rpc->input_received > 0 && !rpc->is_doubted);
     if (!rpc->has_begun_response) {
         reply_whole(rpc, scratch);
         return;
@@ -392,6 +393,7 @@ static struct rpc *begin_call(struct etcd_server *server, struct http_request *r
     request->user = rpc;
     request->on_abort = on_abort;
     request->on_drain = on_drain;
+    rpc->lacks_body = http_request_is_streamed(request);
     take_metadata(rpc, request);
     if (rpc_begin(rpc, method))
         return rpc;
@@ -399,9 +401,11 @@ static struct rpc *begin_call(struct etcd_server *server, struct http_request *r
     return NULL;
 }
 
-/* The caller is admitted before its body is read, so that one without rights takes no memory. */
+/* The caller is admitted before a long body is read, so that one without rights takes no memory. */
 uint64_t gateway_body_limit(void *server, struct http_request *request)
 {
+    enum { DOUBTED_LENGTH_DIGITS_MAX = 4 };
+    size_t digits = http_request_field(request, HTTP_CONTENT_LENGTH).len;
     struct rpc *rpc = begin_call(server, request);
     uint64_t limit = RPC_SMALL_REQUEST_MAX;
 
@@ -409,6 +413,8 @@ uint64_t gateway_body_limit(void *server, struct http_request *request)
         return 0;
     if (rpc->method->has_values)
         limit = TXN_BODY_ROOM + 2 * (uint64_t)service_value_max(rpc->op.service);
+    if (rpc->is_doubted && (digits == 0 || digits > DOUBTED_LENGTH_DIGITS_MAX))
+        http_request_stream_body(request);
     /* Without a method the call is not counted. */
     rpc->method = NULL;
     (void)detach(rpc);

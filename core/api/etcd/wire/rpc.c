@@ -125,7 +125,8 @@ bool rpc_begin(struct rpc *rpc, const struct rpc_method *method)
     /* A stream of watches needs no token to begin, but a valid one vouches for the connection. */
     if (rpc->share != NULL && !rpc->share->is_authenticated && method->outlives_input)
         rpc->share->is_authenticated = service_admit(&rpc->op, NEEDS_TOKEN) == DKV_OK;
-    return rpc_goes_on(rpc, rpc__admit(rpc));
+    (void)rpc_goes_on(rpc, rpc__admit(rpc));
+    return !rpc->has_ended;
 }
 
 void *rpc_add_state(struct rpc *rpc, size_t size, const struct rpc_hooks *hooks)

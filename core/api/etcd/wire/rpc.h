@@ -113,6 +113,8 @@ struct rpc {
     bool must_restart;
     bool is_parked;     /* It is never in flight again. */
     bool awaits_tokens; /* It is not admitted yet: see rpc__admit. */
+    bool is_doubted;    /* Its input waits until the refusal of its caller is confirmed. */
+    bool lacks_body;    /* The gateway has left it unread for that. */
     bool is_handled;    /* The handler has got the request, which may have had an effect. */
     enum service_credentials_kind secret_kind;
     size_t secret_len;
@@ -190,7 +192,7 @@ bool rpc_goes_on(struct rpc *rpc, int status);
  * no watch could begin there.  Its state is then freed, and the handler gets the request again. */
 bool rpc_read_goes_on(struct rpc *rpc, uint64_t revision);
 /* rpc_goes_on calls this too.  True: a unary call had no effect, because its rights were checked with
- * old tokens.  The state is then freed, and the handler gets the request again after a barrier. */
+ * old tokens, or any call is refused by tokens that may be old.  It ends or restarts after a barrier. */
 bool rpc_retry_with_tokens(struct rpc *rpc, int status);
 /* The error that a status means for this call. */
 struct etcd_error rpc_error_of(const struct rpc *rpc, int status);

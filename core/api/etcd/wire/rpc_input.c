@@ -46,8 +46,8 @@ static bool has_room_for_response(const struct rpc *rpc)
 
 static bool may_take(const struct rpc *rpc)
 {
-    return !rpc->has_ended && !rpc->is_busy && rpc->lane == NULL && rpc->transport != NULL &&
-           has_room_for_response(rpc);
+    return !rpc->has_ended && !rpc->is_busy && !rpc->is_doubted && rpc->lane == NULL &&
+           rpc->transport != NULL && has_room_for_response(rpc);
 }
 
 static size_t request_max(const struct rpc *rpc)
@@ -250,7 +250,7 @@ void rpc_receive(struct rpc *rpc, const uint8_t *data, size_t len)
     rpc->input_us = rpc->server->now_us;
     rpc->input_received += len;
     /* Most requests come in one piece, and need no copy. */
-    if (rpc->input.len == 0 && !is_stream(rpc) && !must_yield(rpc) &&
+    if (rpc->input.len == 0 && !is_stream(rpc) && !rpc->is_doubted && !must_yield(rpc) &&
         find_message(rpc, (struct dkv_slice){data, len}, &message) == DKV_OK &&
         rpc__acquire_slot(rpc)) {
         if (rpc_goes_on(rpc, unpack(rpc, message)))

@@ -39,7 +39,22 @@ int rpc__admit(struct rpc *rpc)
     if (status == DKV_OK && rpc->share != NULL && rpc->method->needs != NEEDS_NOTHING)
         rpc->share->is_authenticated = true;
     rpc->awaits_tokens = may_await_tokens(rpc, status);
+    if (status == DKV_OK && rpc->lacks_body)
+        return SERVICE_ETOKENS_BEHIND;
     return rpc->awaits_tokens ? DKV_OK : status;
+}
+
+static void on_confirmed(struct service_op *op, int status)
+{
+    struct rpc *rpc = rpc_of(op);
+
+    if (status != DKV_OK && rpc->transport != NULL) {
+        rpc_end(rpc, status);
+    } else if (rpc_goes_on(rpc, DKV_OK) &&
+               rpc_goes_on(rpc, rpc->is_handled ? SERVICE_ETOKENS_BEHIND : rpc__admit(rpc))) {
+        rpc->is_doubted = false;
+        rpc_schedule(rpc);
+    }
 }
 
 static void handle(struct rpc *rpc)
@@ -110,8 +125,16 @@ void rpc__restart(struct rpc *rpc)
 
 bool rpc_retry_with_tokens(struct rpc *rpc, int status)
 {
-    if (rpc->has_ended || rpc->transport == NULL || !rpc->is_handled ||
-        rpc->method->kind != RPC_UNARY || !may_await_tokens(rpc, status))
+    bool may_restart = rpc->is_handled && rpc->method != NULL && rpc->method->kind == RPC_UNARY;
+
+    if (rpc->has_ended || rpc->transport == NULL)
+        return false;
+    if ((may_restart || rpc->input_received == 0) && service_doubts_refusal(&rpc->op, status)) {
+        rpc->is_doubted = true;
+        service_confirm_refusal(&rpc->op, status, on_confirmed);
+        return true;
+    }
+    if (!may_restart || !may_await_tokens(rpc, status))
         return false;
     rpc->op.is_write = false;
     rpc->awaits_tokens = rpc->must_restart = true;
