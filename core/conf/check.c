@@ -7,7 +7,6 @@
 #include "base/name.h"
 #include "base/typed.h"
 #include "conf/internal.h"
-#include "conf/suggest.h"
 
 static const struct conf_item *item_of(const struct conf *conf, const char *section,
                                        const char *name)

@@ -14,7 +14,6 @@
 
 #include "base/address.h"
 #include "base/assert.h"
-#include "base/error.h"
 #include "base/mem.h"
 #include "base/refusals.h"
 #include "http/connection.h"

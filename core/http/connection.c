@@ -9,7 +9,6 @@
 #include <event2/bufferevent.h>
 #include <event2/event.h>
 
-#include "base/assert.h"
 #include "base/mem.h"
 #include "base/refusals.h"
 #include "http/server.h"

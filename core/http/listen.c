@@ -10,7 +10,6 @@
 #include <event2/listener.h>
 
 #include "base/address.h"
-#include "base/assert.h"
 #include "base/error.h"
 #include "base/mem.h"
 #include "http/server.h"

@@ -3,7 +3,6 @@
 #include <string.h>
 #include <strings.h>
 
-#include "base/assert.h"
 #include "base/codec.h"
 
 /* Bytes of RFC 9110 tokens: header names and methods. */

@@ -10,7 +10,6 @@
 
 #include "base/assert.h"
 #include "base/clock.h"
-#include "base/error.h"
 #include "base/mem.h"
 #include "http/connection.h"
 

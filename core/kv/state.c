@@ -4,7 +4,6 @@
 
 #include "base/assert.h"
 #include "base/codec.h"
-#include "base/error.h"
 #include "kv/lease.h"
 #include "kv/receipt.h"
 

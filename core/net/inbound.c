@@ -13,7 +13,6 @@
 
 #include "base/address.h"
 #include "base/assert.h"
-#include "base/error.h"
 #include "base/list.h"
 #include "base/mem.h"
 #include "base/refusals.h"

@@ -1,7 +1,6 @@
 /* Who may use this node: the mode and the first token from the configuration, the others from the storage. */
 #include <string.h>
 
-#include "access/table.h"
 #include "base/address.h"
 #include "base/error.h"
 #include "base/log.h"

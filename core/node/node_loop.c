@@ -5,7 +5,6 @@
 
 #include "base/assert.h"
 #include "base/clock.h"
-#include "base/error.h"
 #include "base/exit_codes.h"
 #include "base/job_thread.h"
 #include "base/log.h"

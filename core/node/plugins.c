@@ -7,7 +7,6 @@
 #include "base/mem.h"
 #include "archive/store/bucket.h"
 #include "conf/options.h"
-#include "kv/command.h"
 #include "node/size_limits.h"
 #include "node/peers/plain_peers.h"
 #include "api/etcd/module.h"

@@ -1,6 +1,5 @@
 #include "node/token_sync.h"
 
-#include "base/error.h"
 #include "base/log.h"
 
 /* One line for the whole table, because every change of a token leads here. */

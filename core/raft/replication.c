@@ -2,8 +2,6 @@
  * rule, and what each peer is sent at the end of a loop turn. */
 #include "raft/core.h"
 
-#include "base/blob.h"
-
 void raft__append_own(struct raft *r, uint32_t type, const struct raft_payload *p)
 {
     struct raft_entry e = {.index = r->tail.last + 1, .term = r->hard.term, .type = type};

@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "base/address.h"
-#include "base/error.h"
 #include "base/mem.h"
 #include "datadir/datadir.h"
 #include "os/addresses.h"

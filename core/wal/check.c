@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/blob.h"
-#include "base/error.h"
 #include "base/mem.h"
 #include "wal/inspect.h"
 #include "wal/internal.h"

@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "base/assert.h"
 #include "base/codec.h"
 #include "base/xxh3.h"
 

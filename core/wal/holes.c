@@ -7,7 +7,6 @@
 #include <stdlib.h>
 
 #include "base/blob.h"
-#include "base/error.h"
 #include "base/file.h"
 #include "base/site.h"
 #include "wal/internal.h"

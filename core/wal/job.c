@@ -1,7 +1,6 @@
 /* What a job of the log writes, and in which order.  Log queue, or with no job under way. */
 #include <string.h>
 
-#include "base/error.h"
 #include "base/file.h"
 #include "base/site.h"
 #include "wal/internal.h"

@@ -13,7 +13,6 @@
 
 #include "base/array.h"
 #include "base/blob.h"
-#include "base/error.h"
 #include "base/mem.h"
 
 #define UNREADABLE "the disk cannot read all of this file (I/O error)"

@@ -6,7 +6,6 @@
 #include "api/exposition.h"
 #include "api/native/snapshot.h"
 #include "api/rest/routes.h"
-#include "base/mem.h"
 #include "service/backup.h"
 
 /* An upload may take so long after its interval before the archive counts as behind. */

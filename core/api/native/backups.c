@@ -7,7 +7,6 @@
 #include "access/timestamp.h"
 #include "api/native/snapshot.h"
 #include "api/rest/params.h"
-#include "base/mem.h"
 
 static void state_fini(void *state)
 {

@@ -12,8 +12,6 @@
 #include "api/rest/reply.h"
 #include "api/rest/routes.h"
 #include "base/hex.h"
-#include "base/list.h"
-#include "base/mem.h"
 #include "base/clock.h"
 #include "base/refusals.h"
 #include "service/members.h"

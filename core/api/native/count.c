@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "api/rest/reply.h"
-#include "base/mem.h"
 #include "service/keys.h"
 
 static void state_fini(void *state)

@@ -6,7 +6,6 @@
 
 #include "api/rest/params.h"
 #include "api/rest/reply.h"
-#include "base/mem.h"
 #include "service/txn/txn.h"
 
 struct delete_state {

@@ -6,7 +6,6 @@
 
 #include "api/native/stats.h"
 #include "api/rest/reply.h"
-#include "base/mem.h"
 #include "base/slice.h"
 #include "service/health.h"
 

@@ -12,7 +12,6 @@
 #include "api/rest/params.h"
 #include "api/rest/reply.h"
 #include "base/codec.h"
-#include "base/mem.h"
 #include "base/text.h"
 #include "service/keys.h"
 

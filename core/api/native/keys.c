@@ -4,8 +4,6 @@
 #include <string.h>
 #include <strings.h>
 
-#include "base/assert.h"
-#include "base/blob.h"
 #include "api/rest/params.h"
 #include "api/rest/reply.h"
 #include "api/rest/write.h"

@@ -9,7 +9,6 @@
 #include "api/rest/fields.h"
 #include "api/rest/json_bytes.h"
 #include "api/rest/params.h"
-#include "base/mem.h"
 #include "base/slice.h"
 #include "service/txn/leases.h"
 #include "service/auth/users.h"

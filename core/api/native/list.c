@@ -14,7 +14,6 @@
 #include "api/rest/json_bytes.h"
 #include "api/rest/params.h"
 #include "api/rest/reply.h"
-#include "base/mem.h"
 #include "service/keys.h"
 
 enum { PAGE_ITEMS = 1000, PAGE_JSON_BYTES = 2 << 20 };

@@ -8,7 +8,6 @@
 
 #include "api/rest/params.h"
 #include "api/rest/reply.h"
-#include "base/mem.h"
 #include "service/lock/lock.h"
 
 /* Two clients with one ticket would share the lock, so it must be long enough to be unique. */

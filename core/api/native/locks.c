@@ -8,7 +8,6 @@
 #include "api/rest/json_bytes.h"
 #include "api/rest/params.h"
 #include "api/rest/reply.h"
-#include "base/mem.h"
 #include "service/lock/lock_list.h"
 
 enum { PAGE_JSON_BYTES = 1 << 20 };

@@ -8,7 +8,6 @@
 
 #include "api/rest/params.h"
 #include "api/rest/reply.h"
-#include "base/mem.h"
 #include "service/keys.h"
 #include "service/read/revisions.h"
 #include "service/watch/watch.h"

@@ -4,8 +4,6 @@
 
 #include <stdlib.h>
 
-#include "base/mem.h"
-
 enum { PIECE_BYTES = 1 << 20, PIECE_US = 10 * 1000 * 1000 };
 
 struct upload {

@@ -7,7 +7,6 @@
 #include "access/timestamp.h"
 #include "api/rest/routes.h"
 #include "base/text.h"
-#include "base/mem.h"
 
 static const struct {
     int status;

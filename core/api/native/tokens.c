@@ -9,7 +9,6 @@
 #include "api/rest/body.h"
 #include "api/rest/reply.h"
 #include "base/clock.h"
-#include "base/mem.h"
 #include "base/name.h"
 #include "service/auth/users.h"
 

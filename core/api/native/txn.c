@@ -9,7 +9,6 @@
 #include "api/rest/json_bytes.h"
 #include "api/native/txn_body.h"
 #include "api/rest/params.h"
-#include "base/mem.h"
 
 enum {
     PAGE_BYTES = 1 << 20,

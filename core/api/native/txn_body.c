@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "api/rest/body.h"
-#include "base/assert.h"
 #include "base/mem.h"
 #include "base/slice.h"
 

@@ -11,7 +11,6 @@
 #include "api/rest/params.h"
 #include "api/rest/reply.h"
 #include "api/watch_encoder.h"
-#include "base/mem.h"
 #include "service/read/revisions.h"
 #include "service/watch/watch.h"
 

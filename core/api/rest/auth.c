@@ -3,7 +3,6 @@
 #include <strings.h>
 
 #include "api/rest/reply.h"
-#include "base/assert.h"
 #include "service/auth/rights.h"
 #include "service/keys.h"
 

@@ -6,7 +6,6 @@
 
 #include "api/json_large.h"
 #include "api/rest/reply.h"
-#include "base/assert.h"
 #include "base/error.h"
 #include "base/name.h"
 #include "base/typed.h"

@@ -14,8 +14,6 @@
 #include "base/redact.h"
 #include "service/read/revisions.h"
 #include "service/txn/txn.h"
-#include "service/watch/watch.h"
-#include "service/keys.h"
 
 const struct problem problem_bad_key = {400, "bad_key", "The key is not acceptable", OUTCOME_NONE};
 const struct problem problem_bad_query = {400, "bad_query", "A query parameter is not acceptable",

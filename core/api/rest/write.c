@@ -4,7 +4,6 @@
 
 #include "api/rest/params.h"
 #include "base/assert.h"
-#include "base/mem.h"
 #include "service/keys.h"
 #include "service/txn/txn.h"
 

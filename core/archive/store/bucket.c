@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "base/error.h"
 #include "base/list.h"
 #include "base/mem.h"
 #include "archive/store/io_thread.h"

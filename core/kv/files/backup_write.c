@@ -1,7 +1,6 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/codec.h"
 #include "kv/files/backup_format.h"
 
 static void end_block(struct kv_backup_writer *writer, uint32_t type, struct buf *out)

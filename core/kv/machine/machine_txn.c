@@ -2,7 +2,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
 #include "kv/machine/machine_private.h"
 
 /* A smaller delete does not displace the gap of a larger one. */

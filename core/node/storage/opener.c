@@ -16,7 +16,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/thread.h"
-#include "plugin/host.h"
 
 enum { RETRY_S = 1, TELL_US = 60 * 1000 * 1000, CLOSE_S = 3 };
 /* A server that has just come back may get its users and settings a moment later. */
