@@ -1,6 +1,7 @@
 #include "conf/cmdline.h"
 
 #include <getopt.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,92 +12,96 @@
 
 #define DEFAULT_CONFIG DKV_SYSCONF_DIR "/dkv.conf"
 
+#define FIELD(name) offsetof(struct cmdline, name)
+
+/* A flag either chooses the action, or sets a field: to its argument, or without one to true. */
 struct flag {
     const char *name;
-    int letter; /* or a number above the letters */
-    const char *argument;
-    int argument_kind;
+    const char *argument; /* NULL: none; in brackets: it may be missing at the end of the line */
     const char *help;
-};
-
-enum {
-    FLAG_CHECK_CONFIG = 256,
-    FLAG_PRINT_SAMPLE,
-    FLAG_DUMP,
-    FLAG_SET,
-    FLAG_DEV,
-    FLAG_CHECK_RECOVERY,
-    FLAG_RECOVER_ALONE,
-    FLAG_PLUGIN_HELP,
-    FLAG_HEALTH,
-    FLAG_ARCHIVE_CHECK,
-    FLAG_FULL,
-    FLAG_ARCHIVE_LIST,
-    FLAG_ARCHIVE_PRUNE,
-    FLAG_YES,
-    FLAG_ARCHIVE_EXTRACT,
-    FLAG_REVISION,
-    FLAG_TIME,
-    FLAG_TIMELINE,
-    FLAG_SETUP,
-    FLAG_ROOT,
-    FLAG_ANY_HOST,
-    FLAG_KEEP_DATA,
-    FLAG_MAKE_TOKEN
+    size_t field;
+    enum cmdline_action action;
+    char letter;
 };
 
 static const struct flag FLAGS[] = {
-    {"config", 'c', "FILE", required_argument,
-     "read FILE and conf.d/*.conf beside it (default: " DEFAULT_CONFIG ")"},
-    {"set", FLAG_SET, "SECTION.KEY=VALUE", required_argument,
-     "overrule files and environment; may be repeated"},
-    {"dev", FLAG_DEV, NULL, no_argument,
-     "one node on the loopback interface that keeps everything in memory; needs no file"},
-    {"setup", FLAG_SETUP, "BUNDLE", required_argument,
-     "install a bundle of \"dkvctl init\", and start the service; - is standard input"},
-    {"root", FLAG_ROOT, "DIR", required_argument,
-     "with --setup: keep all files below DIR, and start nothing; needs no privileges"},
-    {"any-host", FLAG_ANY_HOST, NULL, no_argument,
-     "with --setup: accept a bundle whose host is no address of this machine, as behind NAT"},
-    {"keep-data", FLAG_KEEP_DATA, NULL, no_argument,
-     "with --setup: the data directory is this node's, although no bundle is installed"},
-    {"check-config", FLAG_CHECK_CONFIG, NULL, no_argument,
-     "say everything that is wrong with the configuration and exit; touches no data"},
-    {"print-sample-config", FLAG_PRINT_SAMPLE, NULL, no_argument,
-     "print a file with all keys, their defaults and what they do"},
-    {"dump-config", FLAG_DUMP, "ini|json", optional_argument,
-     "print the values in force and where each comes from"},
-    {"check-recovery", FLAG_CHECK_RECOVERY, "DIR", required_argument,
-     "say how a start with data directory DIR would end, without changing anything"},
-    {"recover-alone", FLAG_RECOVER_ALONE, "DIR", required_argument,
+    {"config", "FILE", "read FILE and conf.d/*.conf beside it (default: " DEFAULT_CONFIG ")",
+     .field = FIELD(config), .letter = 'c'},
+    {"set", "SECTION.KEY=VALUE", "overrule files and environment; may be repeated",
+     .field = FIELD(sets)},
+    {"dev", NULL,
+     "one node on the loopback interface that keeps everything in memory; needs no file",
+     .field = FIELD(dev)},
+    {"setup", "BUNDLE",
+     "install a bundle of \"dkvctl init\", and start the service; - is standard input",
+     .action = CMDLINE_SETUP},
+    {"root", "DIR",
+     "with --setup: keep all files below DIR, and start nothing; needs no privileges",
+     .field = FIELD(root)},
+    {"any-host", NULL,
+     "with --setup: accept a bundle whose host is no address of this machine, as behind NAT",
+     .field = FIELD(any_host)},
+    {"keep-data", NULL,
+     "with --setup: the data directory is this node's, although no bundle is installed",
+     .field = FIELD(keep_data)},
+    {"check-config", NULL,
+     "say everything that is wrong with the configuration and exit; touches no data",
+     .action = CMDLINE_CHECK_CONFIG},
+    {"print-sample-config", NULL, "print a file with all keys, their defaults and what they do",
+     .action = CMDLINE_PRINT_SAMPLE},
+    {"dump-config", "ini|json", "print the values in force and where each comes from",
+     .action = CMDLINE_DUMP_CONFIG},
+    {"check-recovery", "DIR",
+     "say how a start with data directory DIR would end, without changing anything",
+     .action = CMDLINE_CHECK_RECOVERY},
+    {"recover-alone", "DIR",
      "when a majority is lost for good: let the node with data directory DIR go on alone, after a "
-     "question"},
-    {"plugin-help", FLAG_PLUGIN_HELP, "[NAME]", required_argument,
-     "print the options of plugin NAME; without NAME: which plugins there are"},
-    {"health", FLAG_HEALTH, NULL, no_argument,
-     "ask the dkvd that runs with this configuration whether it is ready; 0 if it is"},
-    {"make-token", FLAG_MAKE_TOKEN, "[FILE]", required_argument,
-     "make a token with all rights, in a new FILE for access.token_file; without FILE: print it"},
-    {"archive-check", FLAG_ARCHIVE_CHECK, NULL, no_argument,
-     "try each kind of request on the archive, and say whether a recovery would work"},
-    {"full", FLAG_FULL, NULL, no_argument,
-     "let --archive-check also extract, and compare the digest"},
-    {"archive-list", FLAG_ARCHIVE_LIST, NULL, no_argument,
-     "print the timelines of the archive, with their revisions, times and gaps"},
-    {"archive-prune", FLAG_ARCHIVE_PRUNE, NULL, no_argument,
-     "show the timelines of the archive that no recovery needs"},
-    {"yes", FLAG_YES, NULL, no_argument, "let --archive-prune remove them"},
-    {"archive-extract", FLAG_ARCHIVE_EXTRACT, "FILE", required_argument,
-     "write the newest state in the archive to the backup FILE"},
-    {"revision", FLAG_REVISION, "N", required_argument, "extract the state at revision N"},
-    {"time", FLAG_TIME, "TIME", required_argument,
-     "extract the state at TIME, such as 2026-12-24T18:00:00Z"},
-    {"timeline", FLAG_TIMELINE, "IDENTITY", required_argument,
-     "list, prune or extract the timeline of this cluster identity"},
-    {"help", 'h', NULL, no_argument, "print this text"},
-    {"version", 'V', NULL, no_argument, "print the version"},
+     "question",
+     .action = CMDLINE_RECOVER_ALONE},
+    {"plugin-help", "[NAME]",
+     "print the options of plugin NAME; without NAME: which plugins there are",
+     .action = CMDLINE_PLUGIN_HELP},
+    {"health", NULL,
+     "ask the dkvd that runs with this configuration whether it is ready; 0 if it is",
+     .action = CMDLINE_HEALTH},
+    {"make-token", "[FILE]",
+     "make a token with all rights, in a new FILE for access.token_file; without FILE: print it",
+     .action = CMDLINE_MAKE_TOKEN},
+    {"archive-check", NULL,
+     "try each kind of request on the archive, and say whether a recovery would work",
+     .action = CMDLINE_ARCHIVE_CHECK},
+    {"full", NULL, "let --archive-check also extract, and compare the digest",
+     .field = FIELD(is_full)},
+    {"archive-list", NULL,
+     "print the timelines of the archive, with their revisions, times and gaps",
+     .action = CMDLINE_ARCHIVE_LIST},
+    {"archive-prune", NULL, "show the timelines of the archive that no recovery needs",
+     .action = CMDLINE_ARCHIVE_PRUNE},
+    {"yes", NULL, "let --archive-prune remove them", .field = FIELD(is_confirmed)},
+    {"archive-extract", "FILE", "write the newest state in the archive to the backup FILE",
+     .action = CMDLINE_ARCHIVE_EXTRACT},
+    {"revision", "N", "extract the state at revision N", .field = FIELD(revision)},
+    {"time", "TIME", "extract the state at TIME, such as 2026-12-24T18:00:00Z",
+     .field = FIELD(time)},
+    {"timeline", "IDENTITY", "list, prune or extract the timeline of this cluster identity",
+     .field = FIELD(timeline)},
+    {"help", NULL, "print this text", .action = CMDLINE_HELP, .letter = 'h'},
+    {"version", NULL, "print the version", .action = CMDLINE_VERSION, .letter = 'V'},
 };
 #define FLAGS_COUNT (sizeof(FLAGS) / sizeof(FLAGS[0]))
+
+/* What getopt_long returns for the flag. */
+static int code_of(const struct flag *flag)
+{
+    return flag->letter != '\0' ? flag->letter : UCHAR_MAX + 1 + (int)(flag - FLAGS);
+}
+
+static int argument_kind(const struct flag *flag)
+{
+    if (flag->argument == NULL)
+        return no_argument;
+    return flag->action == CMDLINE_DUMP_CONFIG ? optional_argument : required_argument;
+}
 
 void cmdline_print_help(FILE *to)
 {
@@ -106,9 +111,9 @@ void cmdline_print_help(FILE *to)
         to);
     for (size_t i = 0; i < FLAGS_COUNT; i++) {
         const struct flag *flag = &FLAGS[i];
-        bool is_letter = flag->letter < FLAG_CHECK_CONFIG;
-        const char *equals = flag->argument_kind == optional_argument ? "[=" : " ";
-        const char *close = flag->argument_kind == optional_argument ? "]" : "";
+        bool is_letter = flag->letter != '\0';
+        const char *equals = argument_kind(flag) == optional_argument ? "[=" : " ";
+        const char *close = argument_kind(flag) == optional_argument ? "]" : "";
 
         fprintf(to, "  %c%c%s--%s", is_letter ? '-' : ' ', is_letter ? flag->letter : ' ',
                 is_letter ? ", " : "  ", flag->name);
@@ -154,10 +159,10 @@ static int complain_about_flag(const char *word, FILE *to)
     return EXIT_CODE_USAGE;
 }
 
-static const struct flag *flag_of(int letter)
+static const struct flag *flag_of(int code)
 {
     for (size_t i = 0; i < FLAGS_COUNT; i++) {
-        if (FLAGS[i].letter == letter)
+        if (code_of(&FLAGS[i]) == code)
             return &FLAGS[i];
     }
     return NULL;
@@ -196,81 +201,22 @@ static void add_set(struct cmdline *cmdline, const char *set)
     cmdline->sets[cmdline->sets_count++] = set;
 }
 
-static int take_action(struct cmdline *cmdline, int letter, const char *argument, FILE *to)
+static int take_flag(struct cmdline *cmdline, const struct flag *flag, const char *argument,
+                     FILE *to)
 {
-    switch (letter) {
-    case FLAG_SETUP:
-        return set_action(cmdline, CMDLINE_SETUP, argument, to);
-    case FLAG_DUMP:
-        return set_dump(cmdline, argument, to);
-    case FLAG_CHECK_CONFIG:
-        return set_action(cmdline, CMDLINE_CHECK_CONFIG, NULL, to);
-    case FLAG_PRINT_SAMPLE:
-        return set_action(cmdline, CMDLINE_PRINT_SAMPLE, NULL, to);
-    case FLAG_CHECK_RECOVERY:
-        return set_action(cmdline, CMDLINE_CHECK_RECOVERY, argument, to);
-    case FLAG_RECOVER_ALONE:
-        return set_action(cmdline, CMDLINE_RECOVER_ALONE, argument, to);
-    case FLAG_PLUGIN_HELP:
-        return set_action(cmdline, CMDLINE_PLUGIN_HELP, argument, to);
-    case FLAG_HEALTH:
-        return set_action(cmdline, CMDLINE_HEALTH, NULL, to);
-    case FLAG_MAKE_TOKEN:
-        return set_action(cmdline, CMDLINE_MAKE_TOKEN, argument, to);
-    case FLAG_ARCHIVE_CHECK:
-        return set_action(cmdline, CMDLINE_ARCHIVE_CHECK, NULL, to);
-    case FLAG_ARCHIVE_LIST:
-        return set_action(cmdline, CMDLINE_ARCHIVE_LIST, NULL, to);
-    case FLAG_ARCHIVE_PRUNE:
-        return set_action(cmdline, CMDLINE_ARCHIVE_PRUNE, NULL, to);
-    case FLAG_ARCHIVE_EXTRACT:
-        return set_action(cmdline, CMDLINE_ARCHIVE_EXTRACT, argument, to);
-    case 'h':
-        return set_action(cmdline, CMDLINE_HELP, NULL, to);
-    default:
-        return set_action(cmdline, CMDLINE_VERSION, NULL, to);
-    }
-}
+    void *field = (char *)cmdline + flag->field;
 
-static int take_flag(struct cmdline *cmdline, int letter, const char *argument, FILE *to)
-{
-    switch (letter) {
-    case 'c':
-        cmdline->config = argument;
-        return EXIT_CODE_OK;
-    case FLAG_SET:
+    if (flag->action == CMDLINE_DUMP_CONFIG)
+        return set_dump(cmdline, argument, to);
+    if (flag->action != CMDLINE_RUN)
+        return set_action(cmdline, flag->action, flag->argument != NULL ? argument : NULL, to);
+    if (flag->field == FIELD(sets))
         add_set(cmdline, argument);
-        return EXIT_CODE_OK;
-    case FLAG_DEV:
-        cmdline->dev = true;
-        return EXIT_CODE_OK;
-    case FLAG_FULL:
-        cmdline->is_full = true;
-        return EXIT_CODE_OK;
-    case FLAG_YES:
-        cmdline->is_confirmed = true;
-        return EXIT_CODE_OK;
-    case FLAG_REVISION:
-        cmdline->revision = argument;
-        return EXIT_CODE_OK;
-    case FLAG_TIME:
-        cmdline->time = argument;
-        return EXIT_CODE_OK;
-    case FLAG_TIMELINE:
-        cmdline->timeline = argument;
-        return EXIT_CODE_OK;
-    case FLAG_ROOT:
-        cmdline->root = argument;
-        return EXIT_CODE_OK;
-    case FLAG_ANY_HOST:
-        cmdline->any_host = true;
-        return EXIT_CODE_OK;
-    case FLAG_KEEP_DATA:
-        cmdline->keep_data = true;
-        return EXIT_CODE_OK;
-    default:
-        return take_action(cmdline, letter, argument, to);
-    }
+    else if (flag->argument != NULL)
+        *(const char **)field = argument;
+    else
+        *(bool *)field = true;
+    return EXIT_CODE_OK;
 }
 
 /* `word` is the argument that getopt_long was looking at. */
@@ -318,12 +264,12 @@ static int parse_flags(int argc, char **argv, const struct option *options, stru
 
         if (found == -1)
             break;
-        if (found == ':' && (optopt == FLAG_PLUGIN_HELP || optopt == FLAG_MAKE_TOKEN))
-            status = take_flag(cmdline, optopt, NULL, to);
+        if (found == ':' && flag_of(optopt)->argument[0] == '[')
+            status = take_flag(cmdline, flag_of(optopt), NULL, to);
         else if (found == '?' || found == ':')
             status = complain(found, argv[word], to);
         else
-            status = take_flag(cmdline, found, optarg, to);
+            status = take_flag(cmdline, flag_of(found), optarg, to);
     }
     if (status == EXIT_CODE_OK && optind < argc) {
         complain_about_word(cmdline, argv[optind], to);
@@ -374,7 +320,8 @@ int cmdline_parse(int argc, char **argv, struct cmdline *cmdline_out, FILE *to)
     int status;
 
     for (size_t i = 0; i < FLAGS_COUNT; i++)
-        options[i] = (struct option){FLAGS[i].name, FLAGS[i].argument_kind, NULL, FLAGS[i].letter};
+        options[i] =
+            (struct option){FLAGS[i].name, argument_kind(&FLAGS[i]), NULL, code_of(&FLAGS[i])};
     status = parse_flags(argc, argv, options, &cmdline, to);
     if (status == EXIT_CODE_OK)
         status = check_archive_flags(&cmdline, to);
