@@ -44,7 +44,7 @@ struct env_ops {
     uint64_t (*random)(struct env *env); /* unpredictable in the daemon, seeded in tests */
     void (*submit)(struct env *env, enum env_queue queue, struct env_job *job);
     /* The node cannot go on: says why once, stops answering, ends the process with the code
-     * (reliability rule C5: never retry).  Returns only in tests.  Any thread. */
+     * and never retries.  Returns only in tests.  Any thread. */
     void (*fail_stop)(struct env *env, int exit_code, const char *why);
 };
 

@@ -5,8 +5,8 @@
  * never on the raft loop.  Paths are relative to the root, without "..".
  *
  * All return DKV_OK or a negative status; EINTR and short transfers are handled inside.  After a
- * failed write or sync the file must not be used again: Linux reports a lost page once
- * (reliability rule C5), so the caller stops the process and never retries. */
+ * failed write or sync the file must not be used again: Linux reports a lost page once,
+ * so the caller stops the process and never retries. */
 #ifndef BASE_FS_H
 #define BASE_FS_H
 

@@ -2,7 +2,7 @@
  *
  * A receipt (HEARTBEAT_REPLY) leaves at once and says only "you were heard"; it serves reads and
  * check-quorum.  An APPEND_REPLY promises, so it is computed from what is durable, at the end of
- * the loop turn: one for all appends that one sync covered (D5). */
+ * the loop turn: one for all appends that one sync covered. */
 #include "raft/core.h"
 
 /* A peer's entries are input: everything is checked before anything is changed. */

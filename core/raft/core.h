@@ -63,7 +63,7 @@ struct raft_conf {
 
 struct raft_ticket {
     uint64_t number;
-    raft_index claim; /* the log is durable up to here with it; lowered by truncation (D6) */
+    raft_index claim; /* the log is durable up to here with it; lowered by truncation */
     struct raft_hard_state hard;
     uint64_t issued_us;
 };
@@ -116,7 +116,6 @@ struct raft {
     raft_id vote_reply_to; /* granted, not yet durable */
     uint32_t vote_reply_flags;
     uint64_t vote_reply_seq;
-    uint64_t elections_started;
 
     /* log */
     struct raft_tail tail;

@@ -193,7 +193,6 @@ static void campaign_for_real(struct raft *r)
     r->role = RAFT_CANDIDATE;
     r->granted = r->refused = r->partial = r->were_cut = 0;
     r->vote_requested = false;
-    r->elections_started++;
     timer_candidate(r);
     raft__election_persisted(r);
 }
@@ -358,7 +357,7 @@ static bool protects_leader(const struct raft *r, const struct raft_message *m)
     return raft__has_promised(r) || (m->term > r->hard.term && has_live_leader(r));
 }
 
-/* Judged by term and log alone, never by our own view of who is a member (D15): the candidate may
+/* Judged by term and log alone, never by our own view of who is a member: the candidate may
  * know a newer configuration. */
 void raft__on_vote(struct raft *r, const struct raft_message *m)
 {

@@ -1,5 +1,5 @@
 /* Which configuration is in force.  It takes effect when its entry is appended, and truncation
- * takes it back (D9), so the history from the compaction point on is kept. */
+ * takes it back, so the history from the compaction point on is kept. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,4 +1,4 @@
-/* Tickets: what has been handed to the log and how far it is durable (D4-D6).
+/* Tickets: what has been handed to the log and how far it is durable.
  *
  * A ticket's claim is the log's end at that time.  Truncation lowers the claims of all pending
  * tickets, so that the late arrival of a replaced entry on disk says nothing about its successor. */

@@ -198,8 +198,6 @@ void raft_status(const struct raft *r, struct raft_status *status_out)
     s->transfer_target = r->transfer_target;
     s->ring_bytes = r->tail.ring_bytes;
     s->uncommitted_bytes = r->uncommitted_bytes;
-    s->leader_contact_us = r->leader_contact_us;
-    s->elections_started = r->elections_started;
     if (r->role == RAFT_LEADER)
         status_of_peers(r, s);
 }

@@ -225,7 +225,6 @@ enum raft_why {
     RAFT_WHY_CONFLICT, /* the leader's log contradicts what is committed here */
 };
 const char *raft_why_text(uint32_t why);
-const char *raft_role_text(uint32_t role);
 
 struct raft_read_ok {
     uint64_t context;
@@ -351,8 +350,6 @@ struct raft_status {
     bool waits_for_upgrade;  /* it recovers, and its leader is of version 0.1, which cannot help */
     raft_id transfer_target; /* 0 = none */
     uint64_t ring_bytes, uncommitted_bytes;
-    uint64_t leader_contact_us;                 /* follower: when the leader was last heard */
-    uint64_t elections_started;                 /* since RAFT_START */
     uint32_t peers_count;                       /* leader: all members but itself; else 0 */
     struct raft_peer_status peers[MEMBERS_MAX]; /* the last field; only so many are filled in */
 };

@@ -30,19 +30,3 @@ const char *raft_why_text(uint32_t why)
         return "unknown";
     return texts[why];
 }
-
-const char *raft_role_text(uint32_t role)
-{
-    switch (role) {
-    case RAFT_FOLLOWER:
-        return "follower";
-    case RAFT_PRECANDIDATE:
-        return "pre-candidate";
-    case RAFT_CANDIDATE:
-        return "candidate";
-    case RAFT_LEADER:
-        return "leader";
-    default:
-        return "unknown";
-    }
-}

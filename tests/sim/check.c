@@ -548,8 +548,8 @@ void check_tell(struct world *w)
         if (node_is_up(n)) {
             const struct raft *r = core_of(n);
 
-            printf(", %s in term %llu, log %llu to %llu, durable %llu, applied %llu, members",
-                   raft_role_text(r->role), U(r->hard.term), U(r->tail.base), U(r->tail.last),
+            printf(", role %u in term %llu, log %llu to %llu, durable %llu, applied %llu, members",
+                   (unsigned)r->role, U(r->hard.term), U(r->tail.base), U(r->tail.last),
                    U(r->durable), U(n->host->store->index));
             for (uint32_t k = 0; k < raft__members(r)->count; k++)
                 printf(" n%llu%s", U(raft__members(r)->member[k].id),

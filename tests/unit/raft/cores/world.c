@@ -236,8 +236,8 @@ void world__poll(struct world *w, uint32_t n)
     persist(w, n, &out);
     check__output(w, n, &out);
     if (w->verbose && out.role_changed)
-        printf("%10" PRIu64 " n%u %s term %" PRIu64 " leader %" PRIu64 ": %s\n", w->now_us, n + 1,
-               raft_role_text(out.role), out.term, out.leader, raft_why_text(out.why));
+        printf("%10" PRIu64 " n%u role %u term %" PRIu64 " leader %" PRIu64 ": %s\n", w->now_us,
+               n + 1, (unsigned)out.role, out.term, out.leader, raft_why_text(out.why));
     world__send_packets(w, n, &out);
     world__send_snapshots(w, n, &out);
     open_apply(w, n, &out);
