@@ -11,7 +11,7 @@ enum {
     OWN = 64,        /* log, storage, snapshots, event loops, listeners, standard streams */
     PER_MEMBER = 12, /* connections each way, old ones that are about to close, transfers */
     PER_WORKER = 10, /* its loop, its mailboxes, its listeners, two of its transport */
-    PER_READER = 19, /* the history's files and three mailboxes, for each serving thread */
+    PER_READER = 21, /* the history's files and five mailboxes, for each serving thread */
     READ_POOL = 17,  /* four loops with a storage reader each, and the state machine's mailbox */
     CLIENTS_MIN = 16,
     TABLE_PLACES_MAX = 1 << 17 /* at the start; that is a megabyte of the kernel */
