@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/mem.h"
 #include "base/name.h"
 #include "conf/internal.h"
 #include "conf/suggest.h"
@@ -305,6 +306,14 @@ int options_fill(struct conf *conf, const struct conf_section *section,
         fill_option(&f, option);
     check_unknown(&f, table);
     return f.status;
+}
+
+int options_new(struct conf *conf, const struct conf_section *section,
+                const struct dkv_plugin *descriptor, void **options_out, struct dkv_error *err)
+{
+    *options_out = xcalloc(1, descriptor->options_size + 1);
+    return options_fill(conf, section, descriptor->options, *options_out, descriptor->options_size,
+                        err);
 }
 
 static const char *type_text(uint32_t type)

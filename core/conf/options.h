@@ -20,6 +20,9 @@
 int options_fill(struct conf *conf, const struct conf_section *section,
                  const struct dkv_option *table, void *into, size_t into_size,
                  struct dkv_error *err);
+/* The same with a new struct, which the caller frees also after an error. */
+int options_new(struct conf *conf, const struct conf_section *section,
+                const struct dkv_plugin *descriptor, void **options_out, struct dkv_error *err);
 
 /* Whether the text is a value of the option's type, within its range. */
 bool options_parses(struct conf *conf, const struct dkv_option *option, const char *text);

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "base/mem.h"
 #include "archive/store/bucket.h"
 #include "conf/options.h"
 #include "node/size_limits.h"
@@ -110,14 +109,11 @@ int plugins_check(struct conf *conf, struct dkv_error *err)
 const char *plugins_kind(const struct conf *conf, const char *name)
 {
     struct dkv_error err = {0};
-    struct plugin *plugin;
-    const char *kind;
+    struct plugin plugin;
 
     if (plugin_load(conf_plugin_dir(conf), name, 0, &plugin, &err) != DKV_OK)
         return NULL;
-    kind = options_kind_name(plugin->descriptor->kind);
-    plugin_free(&plugin);
-    return kind;
+    return options_kind_name(plugin.descriptor->kind);
 }
 
 static int open_etcd(struct conf *conf, struct plugins *p, struct dkv_error *err)
@@ -172,11 +168,9 @@ void plugins_close(struct plugins *plugins)
 static bool accepts_options(struct conf *conf, const struct conf_section *section,
                             const struct plugin *plugin)
 {
-    const struct dkv_plugin *descriptor = plugin->descriptor;
-    void *options = xcalloc(1, descriptor->options_size + 1);
     struct dkv_error err = {0};
-    int status =
-        options_fill(conf, section, descriptor->options, options, descriptor->options_size, &err);
+    void *options;
+    int status = options_new(conf, section, plugin->descriptor, &options, &err);
 
     if (status == DKV_OK && plugin->storage.check != NULL)
         status = plugin->storage.check(options, &err);
@@ -201,7 +195,7 @@ bool plugins_is_secret(void *ctx, const struct conf_section *section, const char
     struct conf *conf = ctx;
     const struct conf_item *file = conf_section_get(section, "plugin");
     const struct dkv_option *option;
-    struct plugin *plugin;
+    struct plugin plugin;
     bool is_secret = true;
 
     if (strcmp(key, "plugin") == 0 || strcmp(key, "wraps") == 0)
@@ -209,38 +203,35 @@ bool plugins_is_secret(void *ctx, const struct conf_section *section, const char
     if (plugin_load(conf_plugin_dir(conf), file == NULL ? section->name : file->text, 0, &plugin,
                     NULL) != DKV_OK)
         return true;
-    for (option = plugin->descriptor->options; option != NULL && option->name != NULL; option++) {
+    for (option = plugin.descriptor->options; option != NULL && option->name != NULL; option++) {
         if (strcmp(option->name, key) == 0)
-            is_secret = !may_be_shown(conf, section, plugin, option);
+            is_secret = !may_be_shown(conf, section, &plugin, option);
     }
-    plugin_free(&plugin);
     return is_secret;
 }
 
 int plugins_print_help(const char *name, FILE *to, struct dkv_error *err)
 {
-    struct plugin *plugin;
+    struct plugin plugin;
     int status = plugin_load(plugin_folder(), name, 0, &plugin, err);
 
     if (status != DKV_OK)
         return status;
-    options_print_help(plugin->descriptor, to);
-    plugin_free(&plugin);
+    options_print_help(plugin.descriptor, to);
     return DKV_OK;
 }
 
 static void print_summary(void *to, const char *name)
 {
     struct dkv_error err = {0};
-    struct plugin *plugin;
+    struct plugin plugin;
 
     if (plugin_load(plugin_folder(), name, 0, &plugin, &err) != DKV_OK) {
         fprintf(to, "%s: %s\n", name, err.text);
         return;
     }
-    fprintf(to, "%s: %s plugin, %s\n", name, options_kind_name(plugin->descriptor->kind),
-            plugin->descriptor->summary != NULL ? plugin->descriptor->summary : "");
-    plugin_free(&plugin);
+    fprintf(to, "%s: %s plugin, %s\n", name, options_kind_name(plugin.descriptor->kind),
+            plugin.descriptor->summary != NULL ? plugin.descriptor->summary : "");
 }
 
 int plugins_print_list(FILE *to, struct dkv_error *err)

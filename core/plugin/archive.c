@@ -6,7 +6,6 @@
 #include "base/assert.h"
 #include "base/error.h"
 #include "base/list.h"
-#include "base/mem.h"
 #include "conf/options.h"
 #include "plugin/host.h"
 #include "plugin/loader.h"
@@ -23,7 +22,7 @@ int archive_plugin_load(struct conf *conf, const char *url, struct archive_plugi
     const struct settings_archive *s = &conf_settings(conf)->archive;
     const char *scheme_end = strstr(url, "://");
     struct archive_plugin *p = plugin_out;
-    struct plugin *library;
+    struct plugin library;
     int status;
 
     dkv_assert(scheme_end != NULL);
@@ -34,8 +33,9 @@ int archive_plugin_load(struct conf *conf, const char *url, struct archive_plugi
     status = plugin_load(conf_plugin_dir(conf), p->name, DKV_PLUGIN_ARCHIVE, &library, err);
     if (status != DKV_OK)
         return status;
-    p->ops = library->archive;
-    p->options = xcalloc(1, library->descriptor->options_size + 1);
+    p->ops = library.archive;
+    status = options_new(conf, conf_section(conf, "archive", p->name), library.descriptor,
+                         &p->options, err);
     p->args = (struct dkv_archive_args){.size = sizeof(p->args),
                                         .host = &p->host,
                                         .options = p->options,
@@ -44,10 +44,6 @@ int archive_plugin_load(struct conf *conf, const char *url, struct archive_plugi
                                         .region = s->region,
                                         .ca_file = s->ca_file,
                                         .credentials_file = s->credentials_file};
-    status =
-        options_fill(conf, conf_section(conf, "archive", p->name), library->descriptor->options,
-                     p->options, library->descriptor->options_size, err);
-    plugin_free(&library);
     return status;
 }
 

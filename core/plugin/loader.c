@@ -14,7 +14,6 @@
 #include <unistd.h>
 
 #include "base/error.h"
-#include "base/mem.h"
 #include "conf/conf.h"
 #include "conf/options.h"
 
@@ -312,10 +311,10 @@ static int load_checked(const char *folder, const char *file, const char *path, 
     return dkv_error_set(err, DKV_EINVAL, "%s: %s", path, without_path(dlerror()));
 }
 
-int plugin_load(const char *folder, const char *name, uint32_t kind, struct plugin **plugin_out,
+int plugin_load(const char *folder, const char *name, uint32_t kind, struct plugin *plugin_out,
                 struct dkv_error *err)
 {
-    struct plugin *plugin;
+    struct plugin plugin = {0};
     char file[NAME_MAX_BYTES + 4], path[4096];
     void *handle = NULL;
     int status;
@@ -332,25 +331,16 @@ int plugin_load(const char *folder, const char *name, uint32_t kind, struct plug
         return not_found(folder, name, err);
     if (status != DKV_OK)
         return status;
-    plugin = xcalloc(1, sizeof(*plugin));
-    plugin->descriptor = dlsym(handle, "dkv_plugin");
-    if (plugin->descriptor == NULL)
+    plugin.descriptor = dlsym(handle, "dkv_plugin");
+    if (plugin.descriptor == NULL)
         status = dkv_error_set(err, DKV_EINVAL, "%s: not a dkv plugin: no symbol dkv_plugin", path);
     if (status == DKV_OK)
-        status = check_fits(path, name, kind, plugin->descriptor, err);
+        status = check_fits(path, name, kind, plugin.descriptor, err);
     if (status == DKV_OK)
-        status = check_table_size(path, plugin->descriptor, err);
+        status = check_table_size(path, plugin.descriptor, err);
     if (status == DKV_OK)
-        status = check_slots(path, plugin, err);
-    if (status != DKV_OK)
-        plugin_free(&plugin);
-    else
+        status = check_slots(path, &plugin, err);
+    if (status == DKV_OK)
         *plugin_out = plugin;
     return status;
-}
-
-void plugin_free(struct plugin **plugin)
-{
-    free(*plugin);
-    *plugin = NULL;
 }

@@ -22,12 +22,11 @@ struct plugin {
     struct dkv_archive_ops archive;
 };
 
-/* kind is a dkv_plugin_kind, or 0 for any.  Gives a plugin, freed with plugin_free.  DKV_ENOENT:
+/* kind is a dkv_plugin_kind, or 0 for any.  The plugin needs no release.  DKV_ENOENT:
  * no such file; DKV_EUNAVAIL: it is incomplete; DKV_EPERM: not to be trusted; DKV_EINVAL: the name
  * or the plugin is wrong. */
-int plugin_load(const char *folder, const char *name, uint32_t kind, struct plugin **plugin_out,
+int plugin_load(const char *folder, const char *name, uint32_t kind, struct plugin *plugin_out,
                 struct dkv_error *err);
-void plugin_free(struct plugin **plugin);
 
 /* Names of what may be plugins in the folder, in alphabetical order; nothing is loaded.
  * DKV_ENOENT: the folder cannot be read. */

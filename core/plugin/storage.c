@@ -14,7 +14,7 @@
 /* One link of the chain; inner is NULL for the store that keeps the data. */
 struct storage {
     struct storage *inner;
-    struct plugin *plugin;
+    struct plugin plugin;
     struct dkv_store *store; /* NULL: not open, or it belongs to the decorator around it */
     struct dkv_host host;
     void *options;
@@ -30,7 +30,7 @@ static void close_stores(struct storage *s)
 {
     for (; s != NULL; s = s->inner) {
         if (s->store != NULL)
-            s->plugin->storage.close(s->store);
+            s->plugin.storage.close(s->store);
         s->store = NULL;
     }
 }
@@ -43,7 +43,6 @@ void storage_close(struct storage **storage)
     close_stores(s);
     for (; s != NULL; s = inner) {
         inner = s->inner;
-        plugin_free(&s->plugin);
         free(s->options);
         free(s->name);
         free(s);
@@ -94,7 +93,7 @@ static int load_inner(struct conf *conf, const struct conf_section *section, uns
                       struct storage *s, struct dkv_error *err)
 {
     const struct conf_item *wraps = conf_section_get(section, "wraps");
-    bool is_decorator = (s->plugin->descriptor->flags & DKV_PLUGIN_WRAPS) != 0;
+    bool is_decorator = (s->plugin.descriptor->flags & DKV_PLUGIN_WRAPS) != 0;
 
     if (is_decorator && wraps == NULL)
         return misplaced(conf, &section->origin, s,
@@ -117,9 +116,9 @@ static int check_options(struct conf *conf, const struct conf_origin *origin,
     struct dkv_error said = {0};
     int status;
 
-    if (s->plugin->storage.check == NULL)
+    if (s->plugin.storage.check == NULL)
         return DKV_OK;
-    status = s->plugin->storage.check(s->options, &said);
+    status = s->plugin.storage.check(s->options, &said);
     if (status == DKV_OK)
         return DKV_OK;
     (void)dkv_error_set(err, status == DKV_EUNAVAIL ? status : DKV_EINVAL, "%.*s",
@@ -136,7 +135,6 @@ static int load_link(struct conf *conf, const char *name, const struct conf_orig
     const struct conf_section *section = conf_section(conf, "storage", name);
     const struct conf_item *file = conf_section_get(section, "plugin");
     struct storage *s = xcalloc(1, sizeof(*s));
-    const struct dkv_plugin *descriptor;
     int status, filled;
 
     s->name = xstrdup(name);
@@ -144,12 +142,9 @@ static int load_link(struct conf *conf, const char *name, const struct conf_orig
     status = plugin_load(conf_plugin_dir(conf), file == NULL ? name : file->text,
                          DKV_PLUGIN_STORAGE, &s->plugin, err);
     if (status == DKV_OK) {
-        descriptor = s->plugin->descriptor;
-        s->options = xcalloc(1, descriptor->options_size + 1);
         status = load_inner(conf, section, depth, s, err);
         /* Whatever came of that: all mistakes are reported at once. */
-        filled = options_fill(conf, section, descriptor->options, s->options,
-                              descriptor->options_size, err);
+        filled = options_new(conf, section, s->plugin.descriptor, &s->options, err);
         if (filled == DKV_OK)
             filled = check_options(conf, &section->origin, s, err);
         status = filled == DKV_OK ? status : filled;
@@ -177,7 +172,7 @@ static int open_store(const struct storage_config *config, struct storage *s, st
                                   .cluster = config->cluster,
                                   .node = config->node};
     struct dkv_store *store = NULL;
-    int status = s->plugin->storage.open(&args, &store, err);
+    int status = s->plugin.storage.open(&args, &store, err);
 
     if (status != DKV_OK)
         return err != NULL && err->text[0] != '\0'
@@ -187,7 +182,7 @@ static int open_store(const struct storage_config *config, struct storage *s, st
         return dkv_error_set(err, DKV_EINVAL, "open() succeeded but gave no store");
     if (s->inner != NULL)
         s->inner->store = NULL;
-    store->ops = &s->plugin->storage;
+    store->ops = &s->plugin.storage;
     store->host = &s->host;
     s->store = store;
     status = check_caps(store->ops, store->caps, err);
@@ -219,9 +214,9 @@ int storage_check_limits(const struct storage *storage, const struct storage_con
     for (const struct storage *s = storage; s != NULL; s = s->inner) {
         struct dkv_store declared = {0};
 
-        if (s->plugin->storage.limits == NULL)
+        if (s->plugin.storage.limits == NULL)
             continue;
-        s->plugin->storage.limits(s->options, &declared.key_max, &declared.value_max);
+        s->plugin.storage.limits(s->options, &declared.key_max, &declared.value_max);
         if (check_limits(config, &declared, err) != DKV_OK)
             return dkv_error_wrap(err, "storage \"%s\"", s->name);
     }
@@ -233,8 +228,8 @@ uint64_t storage_descriptors(const struct storage *storage)
     uint64_t count = 0;
 
     for (const struct storage *s = storage; s != NULL; s = s->inner) {
-        if (s->plugin->storage.descriptors != NULL)
-            count += s->plugin->storage.descriptors(s->options);
+        if (s->plugin.storage.descriptors != NULL)
+            count += s->plugin.storage.descriptors(s->options);
     }
     return count;
 }

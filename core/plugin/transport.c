@@ -11,7 +11,7 @@
 #include "plugin/loader.h"
 
 struct transport {
-    struct plugin *plugin;
+    struct plugin plugin;
     struct dkv_transport *instance;
     struct dkv_host host;
     void *options;
@@ -53,10 +53,9 @@ void transport_close(struct transport **transport)
     if (t == NULL)
         return;
     if (t->instance != NULL)
-        t->plugin->transport.close(t->instance);
+        t->plugin.transport.close(t->instance);
     if (t->options != NULL)
-        free_options(t->plugin->descriptor->options, t->options);
-    plugin_free(&t->plugin);
+        free_options(t->plugin.descriptor->options, t->options);
     free(t->cluster);
     free(t->node);
     free(t->name);
@@ -77,7 +76,7 @@ static int open_instance(struct transport *t, struct dkv_error *err)
 {
     struct dkv_transport_args args = args_of(t, t->options);
     struct dkv_transport *instance = NULL;
-    int status = t->plugin->transport.open(&args, &instance, err);
+    int status = t->plugin.transport.open(&args, &instance, err);
 
     if (status != DKV_OK)
         return err != NULL && err->text[0] != '\0'
@@ -85,7 +84,7 @@ static int open_instance(struct transport *t, struct dkv_error *err)
                    : dkv_error_set(err, status, "open: %s", status_text(status));
     if (instance == NULL)
         return dkv_error_set(err, DKV_EINVAL, "open() succeeded but gave no transport");
-    instance->ops = &t->plugin->transport;
+    instance->ops = &t->plugin.transport;
     instance->host = &t->host;
     t->instance = instance;
     return DKV_OK;
@@ -128,9 +127,8 @@ static int fill_options(struct conf *conf, const struct conf_section *section,
                         const struct dkv_plugin *descriptor, void **options_out,
                         struct dkv_error *err)
 {
-    void *options = xcalloc(1, descriptor->options_size + 1);
-    int status =
-        options_fill(conf, section, descriptor->options, options, descriptor->options_size, err);
+    void *options;
+    int status = options_new(conf, section, descriptor, &options, err);
 
     if (status != DKV_OK) {
         free(options);
@@ -155,7 +153,7 @@ static int load(struct conf *conf, struct transport *t, struct dkv_error *err)
                         "transport \"%s\": %s", t->name, err->text);
         return status;
     }
-    return fill_options(conf, section, t->plugin->descriptor, &t->options, err);
+    return fill_options(conf, section, t->plugin.descriptor, &t->options, err);
 }
 
 static void say_nothing(void *ctx, int level, const char *fmt, ...) DKV_PRINTF(3, 4);
@@ -225,12 +223,12 @@ int transport_open(struct conf *conf, const char *name, struct transport **trans
 
 bool transport_reloads(const struct transport *transport)
 {
-    return transport != NULL && transport->plugin->transport.reload != NULL;
+    return transport != NULL && transport->plugin.transport.reload != NULL;
 }
 
 int transport_reload(struct transport *transport, struct conf *conf, struct dkv_error *err)
 {
-    const struct dkv_plugin *descriptor = transport->plugin->descriptor;
+    const struct dkv_plugin *descriptor = transport->plugin.descriptor;
     struct dkv_transport_args args = args_of(transport, transport->options);
     void *options = NULL;
     int status = DKV_OK;
@@ -243,7 +241,7 @@ int transport_reload(struct transport *transport, struct conf *conf, struct dkv_
         args.options = options;
     }
     if (status == DKV_OK)
-        status = transport->plugin->transport.reload(transport->instance, &args, err);
+        status = transport->plugin.transport.reload(transport->instance, &args, err);
     if (status != DKV_OK) {
         if (options != NULL)
             report(conf, transport->name, status, err);

@@ -20,7 +20,7 @@
 struct scratch {
     struct archive_scratch base;
     char dir[PATH_MAX];
-    struct plugin *plugin;
+    struct plugin plugin;
     struct conf *conf; /* It owns the texts of the options. */
     void *options;
     struct dkv_host host;
@@ -50,7 +50,7 @@ static void scratch_close(struct archive_scratch *base)
     struct scratch *s = container_of(base, struct scratch, base);
 
     if (s->store != NULL)
-        s->plugin->storage.close(s->store);
+        s->plugin.storage.close(s->store);
     event_base_free(s->home);
     s->store = NULL;
     s->home = NULL;
@@ -71,12 +71,12 @@ static int scratch_open(struct archive_scratch *base, struct dkv_store **store_o
     args.home = s->home = event_base_new();
     if (s->home == NULL)
         return dkv_error_set(err, DKV_ENOMEM, "the scratch storage gets no event loop");
-    if (s->plugin->storage.open(&args, &s->store, err) != DKV_OK) {
+    if (s->plugin.storage.open(&args, &s->store, err) != DKV_OK) {
         scratch_close(base);
         err->status = DKV_EIO;
         return dkv_error_wrap(err, "the scratch storage");
     }
-    s->store->ops = &s->plugin->storage;
+    s->store->ops = &s->plugin.storage;
     s->store->host = &s->host;
     *store_out = s->store;
     *home_out = s->home;
@@ -102,7 +102,6 @@ static int load_plugin(const struct conf *conf, struct scratch *s, struct dkv_er
                                    .count = sizeof(entries) / sizeof(entries[0])};
     const char *folder = conf_plugin_dir(conf);
     int status = plugin_load(folder, section.name, DKV_PLUGIN_STORAGE, &s->plugin, err);
-    const struct dkv_plugin *descriptor;
 
     if (status == DKV_ENOENT) {
         section = (struct conf_section){.kind = "storage", .name = "memory"};
@@ -110,11 +109,8 @@ static int load_plugin(const struct conf *conf, struct scratch *s, struct dkv_er
     }
     if (status != DKV_OK)
         return status;
-    descriptor = s->plugin->descriptor;
     s->conf = conf_load(&(struct conf_input){.dev = true});
-    s->options = xcalloc(1, descriptor->options_size + 1);
-    return options_fill(s->conf, &section, descriptor->options, s->options,
-                        descriptor->options_size, err);
+    return options_new(s->conf, &section, s->plugin.descriptor, &s->options, err);
 }
 
 int archive_scratch_new(const struct conf *conf, const char *parent, const char *name,
@@ -152,8 +148,6 @@ void archive_scratch_free(struct archive_scratch **scratch)
     s = container_of(*scratch, struct scratch, base);
     *scratch = NULL;
     dkv_assert(s->home == NULL);
-    if (s->plugin != NULL)
-        plugin_free(&s->plugin);
     conf_free(&s->conf);
     free(s->options);
     free(s);

@@ -78,15 +78,14 @@ static uint32_t load_chain(void)
 
     names[strcspn(names, ")")] = '\0';
     while ((name = strsep(&rest, "(")) != NULL) {
-        struct plugin *plugin = NULL;
+        struct plugin plugin = {0};
         struct dkv_error err = {0};
         int status = plugin_load(plugin_folder(), name, 0, &plugin, &err);
 
         if (name == names && status == DKV_OK)
-            kind = plugin->descriptor->kind;
+            kind = plugin.descriptor->kind;
         else if (name == names)
             fprintf(stderr, "%s\n", err.text);
-        plugin_free(&plugin);
     }
     free(names);
     return kind;

@@ -259,9 +259,9 @@ static void expect_refused(const char *key, const char *value, const char *text)
     conf_free(&conf);
 }
 
-static struct plugin *load_again(void)
+static struct plugin load_again(void)
 {
-    struct plugin *plugin = NULL;
+    struct plugin plugin = {0};
     struct dkv_error err = {0};
 
     if (plugin_load(plugin_folder(), suite.spec, DKV_PLUGIN_TRANSPORT, &plugin, &err) != DKV_OK)
@@ -276,21 +276,18 @@ static void an_unknown_option_is_refused(void)
 
 static void an_option_of_the_wrong_kind_is_refused(void)
 {
-    struct plugin *plugin = load_again();
-    const struct dkv_option *option = plugin->descriptor->options;
+    const struct dkv_option *option = load_again().descriptor->options;
 
     for (; option != NULL && option->name != NULL; option++) {
         if (option->type != DKV_OPTION_STRING)
             expect_refused(option->name, "apples", "apples");
         CHECK(option->help != NULL);
     }
-    plugin_free(&plugin);
 }
 
 static void an_option_out_of_bounds_is_refused(void)
 {
-    struct plugin *plugin = load_again();
-    const struct dkv_option *option = plugin->descriptor->options;
+    const struct dkv_option *option = load_again().descriptor->options;
     char value[64];
 
     for (; option != NULL && option->name != NULL; option++) {
@@ -309,7 +306,6 @@ static void an_option_out_of_bounds_is_refused(void)
         (void)snprintf(value, sizeof(value), "%lld%s", (long long)option->min - 1, unit);
         expect_refused(option->name, value, "must be between");
     }
-    plugin_free(&plugin);
 }
 
 const struct suite_case transport_trouble_cases[] = {

@@ -33,7 +33,7 @@ struct view {
 };
 
 struct fixture {
-    struct plugin *plugin;
+    struct plugin plugin;
     struct dkv_store *store;
     struct event_base *base;
     struct dkv_reader *reader;
@@ -107,8 +107,8 @@ static int open_plugin(void **state, const char *name)
     make_keys(f);
     if (plugin_load(plugin_folder(), name, DKV_PLUGIN_STORAGE, &f->plugin, &err) != DKV_OK)
         fail_msg("%s", err.text);
-    assert_int_equal(f->plugin->storage.open(&args, &f->store, &err), DKV_OK);
-    f->store->ops = &f->plugin->storage;
+    assert_int_equal(f->plugin.storage.open(&args, &f->store, &err), DKV_OK);
+    f->store->ops = &f->plugin.storage;
     f->base = event_base_new();
     assert_int_equal(f->store->ops->reader_open(f->store, f->base, &f->reader, &err), DKV_OK);
     *state = f;
@@ -135,7 +135,6 @@ static int teardown(void **state)
     }
     f->store->ops->reader_close(f->reader);
     f->store->ops->close(f->store);
-    plugin_free(&f->plugin);
     event_base_free(f->base);
     free(f);
     return 0;

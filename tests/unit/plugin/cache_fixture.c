@@ -18,7 +18,7 @@ static uint64_t now_ms(void *ctx)
 
 static void set_option(struct cache *c, const char *name, uint64_t value)
 {
-    const struct dkv_option *option = c->plugin->descriptor->options;
+    const struct dkv_option *option = c->plugin.descriptor->options;
 
     while (strcmp(option->name, name) != 0)
         option++;
@@ -33,15 +33,15 @@ void cache_open(struct cache *c, const struct cache_setup *setup)
     *c = (struct cache){.host = {.size = sizeof(c->host), .ctx = c, .now_ms = now_ms}};
     if (plugin_load(plugin_folder(), "cache", DKV_PLUGIN_STORAGE, &c->plugin, &err) != DKV_OK)
         fail_msg("%s", err.text);
-    c->options = xcalloc(1, c->plugin->descriptor->options_size);
+    c->options = xcalloc(1, c->plugin.descriptor->options_size);
     set_option(c, "size", setup->size);
     set_option(c, "expire_after_write", setup->expire_after_write_ms);
     set_option(c, "expire_after_access", setup->expire_after_access_ms);
     c->inner = held_store_new(&c->is_inner_closed);
     args.options = c->options;
     args.inner = &c->inner->wrap.base;
-    assert_int_equal(c->plugin->storage.open(&args, &c->store, &err), DKV_OK);
-    c->store->ops = &c->plugin->storage;
+    assert_int_equal(c->plugin.storage.open(&args, &c->store, &err), DKV_OK);
+    c->store->ops = &c->plugin.storage;
     c->store->host = &c->host;
     assert_int_equal(c->store->ops->reader_open(c->store, NULL, &c->reader, &err), DKV_OK);
 }
@@ -52,7 +52,6 @@ void cache_close(struct cache *c)
         c->store->ops->reader_close(c->reader);
     c->store->ops->close(c->store);
     assert_true(c->is_inner_closed);
-    plugin_free(&c->plugin);
     free(c->options);
 }
 

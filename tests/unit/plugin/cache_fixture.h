@@ -10,7 +10,7 @@ struct cache_setup {
 };
 
 struct cache {
-    struct plugin *plugin;
+    struct plugin plugin;
     struct dkv_host host;
     struct held_store *inner;
     struct dkv_store *store;

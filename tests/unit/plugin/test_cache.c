@@ -362,7 +362,7 @@ static void test_a_size_beyond_the_memory_of_the_machine_is_refused(void **state
     *(uint64_t *)c.options = 1ull << 40; /* size is the first */
     args.host = &c.host;
     args.options = c.options;
-    assert_int_equal(c.plugin->storage.open(&args, &store, &err), DKV_EINVAL);
+    assert_int_equal(c.plugin.storage.open(&args, &store, &err), DKV_EINVAL);
     assert_null(store);
     assert_non_null(strstr(err.text, "size is 1048576M, but this machine has "));
     cache_close(&c);

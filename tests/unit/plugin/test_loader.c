@@ -16,11 +16,11 @@
 static void refused(const char *folder, const char *name, uint32_t kind, int status,
                     const char *text)
 {
-    struct plugin *plugin = NULL;
+    struct plugin plugin = {0};
     struct dkv_error err = {0};
 
     assert_int_equal(plugin_load(folder, name, kind, &plugin, &err), status);
-    assert_null(plugin);
+    assert_null(plugin.descriptor);
     if (strstr(err.text, text) == NULL)
         fail_msg("\"%s\" does not say \"%s\"", err.text, text);
 }
@@ -43,16 +43,14 @@ static void an_absent_plugin_is_answered_with_those_that_are_there(void **state)
 
 static void one_plugin_after_another_gives_each_its_own(void **state)
 {
-    struct plugin *memory, *tcp;
+    struct plugin memory, tcp;
     struct dkv_error err = {0};
 
     (void)state;
     assert_int_equal(plugin_load(plugin_folder(), "memory", 0, &memory, &err), DKV_OK);
     assert_int_equal(plugin_load(plugin_folder(), "tcp", 0, &tcp, &err), DKV_OK);
-    assert_string_equal(memory->descriptor->name, "memory");
-    assert_string_equal(tcp->descriptor->name, "tcp");
-    plugin_free(&memory);
-    plugin_free(&tcp);
+    assert_string_equal(memory.descriptor->name, "memory");
+    assert_string_equal(tcp.descriptor->name, "tcp");
 }
 
 static void a_plugin_of_the_wrong_kind_is_refused(void **state)
@@ -106,7 +104,7 @@ static void copy_plugin(const char *folder, const char *name, const char *as, ch
 static void a_folder_or_file_that_others_may_write_is_refused(void **state)
 {
     char folder[] = "/tmp/dkv-loader-XXXXXX", path[4096], other[4096];
-    struct plugin *plugin;
+    struct plugin plugin;
     struct dkv_error err = {0};
 
     (void)state;
@@ -116,7 +114,6 @@ static void a_folder_or_file_that_others_may_write_is_refused(void **state)
     assert_int_equal(chmod(path, 0644), 0);
     assert_int_equal(chmod(other, 0644), 0);
     assert_int_equal(plugin_load(folder, "memory", 0, &plugin, &err), DKV_OK);
-    plugin_free(&plugin);
     refused(folder, "other", 0, DKV_EINVAL,
             "plugin is named \"memory\", but the section asks for \"other\"");
     assert_int_equal(chmod(path, 0664), 0);

@@ -22,7 +22,7 @@ struct model {
 };
 
 struct fixture {
-    struct plugin *plugin;
+    struct plugin plugin;
     struct dkv_store *store;
     struct event_base *base;
     struct dkv_reader *reader;
@@ -49,8 +49,8 @@ static int setup(void **state)
     rng_init(&f->rng, 7);
     if (plugin_load(plugin_folder(), "memory", DKV_PLUGIN_STORAGE, &f->plugin, &err) != DKV_OK)
         fail_msg("%s", err.text);
-    assert_int_equal(f->plugin->storage.open(&args, &f->store, &err), DKV_OK);
-    f->store->ops = &f->plugin->storage;
+    assert_int_equal(f->plugin.storage.open(&args, &f->store, &err), DKV_OK);
+    f->store->ops = &f->plugin.storage;
     f->base = event_base_new();
     assert_int_equal(f->store->ops->reader_open(f->store, f->base, &f->reader, &err), DKV_OK);
     *state = f;
@@ -63,7 +63,6 @@ static int teardown(void **state)
 
     f->store->ops->reader_close(f->reader);
     f->store->ops->close(f->store);
-    plugin_free(&f->plugin);
     event_base_free(f->base);
     free(f->model);
     free(f);
