@@ -44,6 +44,12 @@ void buf_add(struct buf *b, const void *data, size_t len)
     b->len += len;
 }
 
+void buf_set(struct buf *b, struct dkv_slice bytes)
+{
+    buf_reset(b);
+    buf_add(b, bytes.data, bytes.len);
+}
+
 void buf_add_text(struct buf *b, const char *text)
 {
     buf_add(b, text, strlen(text));

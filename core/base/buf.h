@@ -18,6 +18,7 @@ void buf_reset(struct buf *b); /* keeps the memory */
  * append. */
 uint8_t *buf_reserve(struct buf *b, size_t len);
 void buf_add(struct buf *b, const void *data, size_t len);
+void buf_set(struct buf *b, struct dkv_slice bytes); /* replaces the content */
 void buf_add_text(struct buf *b, const char *text);
 void buf_addf(struct buf *b, const char *fmt, ...) DKV_PRINTF(2, 3);
 void buf_add_u8(struct buf *b, uint8_t v);

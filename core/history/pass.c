@@ -133,8 +133,7 @@ static void select_matches(struct selection *s, struct span *span,
             has_entry = span_next(span);
             continue;
         }
-        buf_reset(&key);
-        buf_add(&key, entry->key.data, entry->key.len);
+        buf_set(&key, entry->key);
         has_entry = span_next(span);
         match.has_next =
             has_entry && kv_key_compare(entry->key, (struct dkv_slice){key.data, key.len}) == 0;

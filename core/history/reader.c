@@ -290,8 +290,7 @@ int history_cursor_seek(struct history_cursor *cursor, struct dkv_slice key, uin
                  : history_table_search(&directory->pages, key, after);
     if (number != cursor->page_number || cursor->page.count == 0) {
         /* The key may lie in the page that is about to be replaced. */
-        buf_reset(&cursor->key);
-        buf_add(&cursor->key, key.data, key.len);
+        buf_set(&cursor->key, key);
         key.data = cursor->key.data;
         status = load_page(cursor, number);
         if (status != DKV_OK)

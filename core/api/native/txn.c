@@ -97,8 +97,7 @@ static bool add_item(void *ctx, const struct kv_txn_op *op, struct dkv_slice key
         buf_addf(&s->answer, ",\"lease\":\"%s\"", params_format_lease(record->lease, id));
     }
     buf_addf(&s->answer, ",\"revision\":%" PRIu64 "}", record->revision);
-    buf_reset(&s->last_key);
-    buf_add(&s->last_key, key.data, key.len);
+    buf_set(&s->last_key, key);
     return true;
 }
 

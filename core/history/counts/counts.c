@@ -10,12 +10,6 @@ enum {
     FOLLOWED_CHANGES_MAX = 16384
 };
 
-static void set_end(struct history_part *part, struct dkv_slice end)
-{
-    buf_reset(&part->end);
-    buf_add(&part->end, end.data, end.len);
-}
-
 int history_part_find(struct history *history, uint64_t epoch, const struct blocks_query *query,
                       struct history_part *part)
 {
@@ -27,7 +21,7 @@ int history_part_find(struct history *history, uint64_t epoch, const struct bloc
         return HISTORY_EREPLACED;
     }
     found = blocks_first_part(&history->blocks, query);
-    set_end(part, found.end);
+    buf_set(&part->end, found.end);
     part->revision = history__min(history_visible(history), query->revision_max);
     part->block_keys = blocks_target_keys(&history->blocks);
     history__unlock(history);
@@ -66,7 +60,7 @@ bool history_part_add(struct history_part *part, struct dkv_slice previous, stru
 {
     dkv_assert(!part->is_counted);
     if (part->count.keys == PART_BLOCKS * part->block_keys) {
-        set_end(part, separator_of(previous, key));
+        buf_set(&part->end, separator_of(previous, key));
         return false;
     }
     if (part->block->keys == part->block_keys)

@@ -223,12 +223,6 @@ static bool emit(struct proxy *p, struct dkv_slice key, struct dkv_slice value)
     return p->caller->emit(p->caller, key, value) == 0 && keys_left(p) > 0;
 }
 
-static void continue_after(struct proxy *p, struct dkv_slice key)
-{
-    buf_reset(&p->after);
-    buf_add(&p->after, key.data, key.len);
-}
-
 static struct dkv_slice take_slice(const struct buf *from, size_t *offset)
 {
     const uint8_t *at = from->data + *offset;
@@ -249,7 +243,7 @@ static bool emit_piece(struct proxy *p)
             return false;
     }
     if (p->has_more)
-        continue_after(p, key);
+        buf_set(&p->after, key);
     return p->has_more;
 }
 
@@ -337,7 +331,7 @@ static int emit_direct(struct dkv_read *read, struct dkv_slice key, struct dkv_s
     p->check_us = clock_now_us() + DIRECT_SCAN_US;
     p->has_more = wait_meter_has_waited(&p->reader->meter);
     if (p->has_more)
-        continue_after(p, key);
+        buf_set(&p->after, key);
     return p->has_more;
 }
 

@@ -218,8 +218,7 @@ static void receive(struct replica *r, raft_id from, uint64_t id, uint64_t size,
         acknowledge(r, from, id, s->written, DKV_OK, "");
         return;
     }
-    buf_reset(&s->piece);
-    buf_add(&s->piece, bytes.data, bytes.len);
+    buf_set(&s->piece, bytes);
     stage__store(r, offset + bytes.len == size);
 }
 

@@ -76,8 +76,7 @@ static void measure(struct backup_stage *s, struct dkv_slice key, struct dkv_sli
 
     if (common > 0 && memcmp(key.data, s->last_key.data, common) < 0)
         s->footprint.is_unordered = true;
-    buf_reset(&s->last_key);
-    buf_add(&s->last_key, key.data, key.len);
+    buf_set(&s->last_key, key);
     kv_footprint_add(&s->footprint, key.len, stored.len);
 }
 
@@ -174,8 +173,7 @@ static void discard(struct replica_job *job)
     struct backup_stage *s = container_of(job, struct backup_stage, job);
     struct fs *fs = s->job.replica->env->fs;
 
-    if (s->file != NULL)
-        (void)fs->ops->close(s->file);
+    file_close(s->file);
     s->file = NULL;
     (void)fs->ops->remove(fs, STAGE_TMP);
 }
@@ -195,8 +193,7 @@ void stage__close(struct replica *r)
 {
     struct backup_stage *s = &r->backup->stage;
 
-    if (s->file != NULL)
-        (void)s->file->fs->ops->close(s->file);
+    file_close(s->file);
     kv_backup_reader_free(&s->reader);
     kv_restore_check_fini(&s->check);
     buf_fini(&s->last_key);

@@ -17,6 +17,7 @@
 #include <stdlib.h>
 
 #include "base/exit_codes.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "kv/files/snapshot.h"
@@ -158,7 +159,7 @@ static bool has_note(struct fs *fs, const char *path)
 
     if (fs->ops->open(fs, path, FS_READ, &file) != DKV_OK)
         return false;
-    (void)fs->ops->close(file);
+    file_close(file);
     return true;
 }
 
@@ -168,7 +169,7 @@ static void write_note(struct fs *fs, const char *path)
 
     if (fs->ops->open(fs, path, FS_WRITE | FS_CREATE, &file) != DKV_OK)
         return; /* it is there, or the disk is full: then the next start finds the damage again */
-    (void)fs->ops->close(file);
+    file_close(file);
     (void)fs->ops->sync_dir(fs, SNAPSHOT_DIR);
 }
 

@@ -46,8 +46,7 @@ static void discard(struct snapshot_receiver *in)
 {
     struct fs *fs = in->job.replica->env->fs;
 
-    if (in->file != NULL)
-        (void)fs->ops->close(in->file);
+    file_close(in->file);
     in->file = NULL;
     (void)fs->ops->remove(fs, SNAPSHOT_RECV_TMP);
 }
@@ -75,7 +74,7 @@ static int finish_file(struct snapshot_receiver *in)
     struct fs *fs = in->job.replica->env->fs;
     int status = fs->ops->sync(in->file);
 
-    (void)fs->ops->close(in->file);
+    file_close(in->file);
     in->file = NULL;
     if (status != DKV_OK)
         return dkv_error_set(&in->err, status, "sync: %s", status_text(status));
@@ -295,6 +294,5 @@ void snapshot__receiver_fini(struct replica *r)
     drop_chunks(in);
     if (in->chunk != NULL)
         chunk_free(in->chunk);
-    if (in->file != NULL)
-        (void)in->file->fs->ops->close(in->file);
+    file_close(in->file);
 }

@@ -28,8 +28,7 @@ static void sender_free(struct snapshot_sender *s)
 
     if (peer != NULL && peer->sender == s)
         peer->sender = NULL;
-    if (s->file != NULL)
-        (void)s->file->fs->ops->close(s->file);
+    file_close(s->file);
     buf_fini(&s->chunk);
     free(s);
 }

@@ -126,8 +126,7 @@ static bool keep_oldest(struct service_range *range, struct dkv_slice key,
 
     if (o->create_revision == 0 || record->create_revision < o->create_revision) {
         o->create_revision = record->create_revision;
-        buf_reset(&o->key);
-        buf_add(&o->key, key.data, key.len);
+        buf_set(&o->key, key);
     }
     return true;
 }

@@ -265,8 +265,7 @@ static void read_keys(struct service_op *op, struct service_lock_list *list)
     next->kinds &= ~(unsigned)report->kind;
     list->range.keys = (struct kv_range){.kind = KV_RANGE_KEY, .key = report->name};
     if (report->kind == LOCK_KIND_ETCD) {
-        buf_reset(prefix);
-        buf_add(prefix, report->name.data, report->name.len);
+        buf_set(prefix, report->name);
         buf_add_u8(prefix, '/');
         list->range.keys = (struct kv_range){.kind = KV_RANGE_PREFIX, .key = reads_slice(prefix)};
     }

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/codec.h"
+#include "base/array.h"
 #include "base/mem.h"
 #include "base/table.h"
 #include "kv/changes.h"
@@ -26,8 +26,8 @@ struct lock_queue {
         waiters; /* of this thread; without any, the queue only awaits the end of its scan */
     struct lock_lease *gate;
     enum queue_state state;
-    struct buf tickets; /* struct ticket, by revision */
-    struct buf removed; /* the revisions of the tickets that have ended during the scan */
+    ARRAY(struct ticket) tickets; /* by revision */
+    ARRAY(uint64_t) removed;      /* the revisions of the tickets that have ended during the scan */
     struct service_op op;
     struct lock_scan scan;
 };
@@ -43,18 +43,11 @@ struct lock_queues {
 
 /* --- the tickets of a queue --- */
 
-static struct ticket *tickets_of(const struct lock_queue *queue, size_t *count_out)
-{
-    *count_out = queue->tickets.len / sizeof(struct ticket);
-    return (void *)queue->tickets.data;
-}
-
 /* Gives the index at which the ticket is, or belongs. */
 static bool find_ticket(const struct lock_queue *queue, uint64_t revision, size_t *index_out)
 {
-    size_t count;
-    const struct ticket *tickets = tickets_of(queue, &count);
-    size_t low = 0, high = count;
+    const struct ticket *tickets = queue->tickets.at;
+    size_t low = 0, high = queue->tickets.count;
 
     while (low < high) {
         size_t middle = low + (high - low) / 2;
@@ -65,46 +58,45 @@ static bool find_ticket(const struct lock_queue *queue, uint64_t revision, size_
             high = middle;
     }
     *index_out = low;
-    return low < count && tickets[low].revision == revision;
+    return low < queue->tickets.count && tickets[low].revision == revision;
 }
 
 /* This and the next return the ticket's index. */
 static size_t add_ticket(struct lock_queue *queue, struct ticket ticket)
 {
-    struct ticket *tickets;
-    size_t index, count;
+    size_t index;
 
     if (find_ticket(queue, ticket.revision, &index))
         return index;
-    buf_add(&queue->tickets, &ticket, sizeof(ticket));
-    tickets = tickets_of(queue, &count);
-    memmove(&tickets[index + 1], &tickets[index], (count - 1 - index) * sizeof(ticket));
-    tickets[index] = ticket;
+    ARRAY_PUSH(&queue->tickets, ticket);
+    memmove(&queue->tickets.at[index + 1], &queue->tickets.at[index],
+            (queue->tickets.count - 1 - index) * sizeof(ticket));
+    queue->tickets.at[index] = ticket;
     return index;
 }
 
 static size_t remove_ticket(struct lock_queue *queue, uint64_t revision)
 {
-    size_t index, count;
-    struct ticket *tickets = tickets_of(queue, &count);
+    struct ticket *tickets = queue->tickets.at;
+    size_t index;
 
     if (!find_ticket(queue, revision, &index))
         return index;
-    memmove(&tickets[index], &tickets[index + 1], (count - 1 - index) * sizeof(*tickets));
-    queue->tickets.len -= sizeof(*tickets);
+    queue->tickets.count--;
+    memmove(&tickets[index], &tickets[index + 1],
+            (queue->tickets.count - index) * sizeof(*tickets));
     return index;
 }
 
 bool lock_queue_is_first(const struct lock_waiter *waiter)
 {
     const struct lock_queue *queue = waiter->queue;
-    size_t count;
-    const struct ticket *tickets = tickets_of(queue, &count);
+    const struct ticket *tickets = queue->tickets.at;
 
     if (queue->state != QUEUE_CURRENT)
         return false;
     /* A waiter for whose ticket there is no room comes after all that have one. */
-    if (count == 0)
+    if (queue->tickets.count == 0)
         return queue->waiters.next == &waiter->link && lock_lease_is_refused(waiter->lease);
     return tickets[0].id == waiter->ticket && tickets[0].revision <= queue->queues->position;
 }
@@ -176,9 +168,9 @@ static void on_loaded(struct service_op *op, int status)
         service_op_close(op);
         return;
     }
-    for (size_t at = 0; at < queue->removed.len; at += sizeof(uint64_t))
-        (void)remove_ticket(queue, get_u64(queue->removed.data + at));
-    buf_reset(&queue->removed);
+    for (size_t i = 0; i < queue->removed.count; i++)
+        (void)remove_ticket(queue, queue->removed.at[i]);
+    queue->removed.count = 0;
     queue->state =
         status == DKV_OK && queue->state == QUEUE_LOADING ? QUEUE_CURRENT : QUEUE_UNKNOWN;
     wake_first(queue);
@@ -191,7 +183,7 @@ static void load(struct lock_queue *queue)
     if (queue->op.done != NULL || queue->op.is_held)
         return;
     queue->state = QUEUE_LOADING;
-    buf_reset(&queue->tickets);
+    queue->tickets.count = 0;
     lock_scan_start(&queue->op, &queue->scan, on_loaded);
 }
 
@@ -220,7 +212,7 @@ static void follow_change(struct lock_queues *queues, const struct kv_change *ch
     if (queue == NULL || !lock_has_ticket(&queue->scan.name, &lease))
         return;
     if (!change->has_new && queue->state == QUEUE_LOADING)
-        buf_add_u64(&queue->removed, record->create_revision);
+        ARRAY_PUSH(&queue->removed, record->create_revision);
     index = change->has_new ? add_ticket(queue, (struct ticket){record->create_revision, lease.id})
                             : remove_ticket(queue, record->create_revision);
     if (index == 0)
@@ -295,8 +287,8 @@ static void queue_free(struct service_op *op)
     struct lock_queue *queue = container_of(op, struct lock_queue, op);
 
     service_range_fini(&queue->scan.range);
-    buf_fini(&queue->tickets);
-    buf_fini(&queue->removed);
+    free(queue->tickets.at);
+    free(queue->removed.at);
     free(queue);
 }
 

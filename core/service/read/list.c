@@ -29,8 +29,7 @@ static void seek_past(struct service_list *list, struct dkv_slice prefix)
     size_t padding = KV_KEY_BYTES_MAX - prefix.len;
 
     dkv_assert(prefix.len <= KV_KEY_BYTES_MAX);
-    buf_reset(after);
-    buf_add(after, prefix.data, prefix.len);
+    buf_set(after, prefix);
     memset(buf_reserve(after, padding), 0xff, padding);
     after->len += padding;
 }

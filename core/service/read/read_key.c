@@ -8,8 +8,7 @@ static void keep(struct service_op *op, const struct kv_record *record)
 {
     struct service_past *past = &op->past;
 
-    buf_reset(&past->value);
-    buf_add(&past->value, record->value.data, record->value.len);
+    buf_set(&past->value, record->value);
     past->record = *record;
     past->record.value =
         record->value.len > 0 ? reads_slice(&past->value) : (struct dkv_slice){"", 0};

@@ -42,12 +42,6 @@ struct range_state {
 
 /* --- bounds --- */
 
-static void set_key(struct buf *to, struct dkv_slice key)
-{
-    buf_reset(to);
-    buf_add(to, key.data, key.len);
-}
-
 /* Makes it the greatest key that begins with it. */
 static void pad_key(struct buf *key, const struct service_range *range)
 {
@@ -62,7 +56,7 @@ static void pad_key(struct buf *key, const struct service_range *range)
 static void set_predecessor(struct buf *to, struct dkv_slice key, const struct service_range *range)
 {
     dkv_assert(key.len > 0);
-    set_key(to, key);
+    buf_set(to, key);
     if (to->data[to->len - 1] == 0) {
         to->len--;
         return;
@@ -78,7 +72,7 @@ static void set_bounds(struct range_state *s)
 
     buf_reset(&s->position);
     if (kv_key_compare(reads_slice(&range->after), keys->key) >= 0)
-        set_key(&s->position, reads_slice(&range->after));
+        buf_set(&s->position, reads_slice(&range->after));
     else if (keys->key.len > kv_range_prefix(keys).len)
         set_predecessor(&s->position, keys->key, range);
 
@@ -86,7 +80,7 @@ static void set_bounds(struct range_state *s)
         set_predecessor(&s->last, keys->end, range);
         return;
     }
-    set_key(&s->last, kv_range_prefix(keys));
+    buf_set(&s->last, kv_range_prefix(keys));
     if (keys->kind != KV_RANGE_KEY)
         pad_key(&s->last, range);
 }
@@ -152,7 +146,7 @@ static bool offer(struct service_range *range, struct dkv_slice key, struct kv_r
         record.value.len = 0;
     range->has_more = !range->item(range, key, &record);
     if (!range->has_more)
-        set_key(&range->after, key);
+        buf_set(&range->after, key);
     return !range->has_more;
 }
 
@@ -211,7 +205,7 @@ static bool merge(struct range_state *s, struct later_changes later)
         if (order >= 0)
             work += BUDGET_KEY + (s->range->keys_only ? 0 : change.old_record.value.len);
         if (order >= 0 && ends_piece(&later, work, work_max)) {
-            set_key(&s->position, change.key);
+            buf_set(&s->position, change.key);
             return true;
         }
         if (order <= 0)
@@ -220,7 +214,7 @@ static bool merge(struct range_state *s, struct later_changes later)
             has_change = next_change(&later, &change);
     }
     if (s->is_cut)
-        set_key(&s->position, last_key_of_piece(s));
+        buf_set(&s->position, last_key_of_piece(s));
     return s->is_cut;
 }
 

@@ -4,16 +4,20 @@
 #include <string.h>
 
 #include "access/users.h"
+#include "base/array.h"
 #include "base/mem.h"
+#include "base/slice.h"
 #include "kv/lease.h"
 #include "service/private.h"
 #include "service/auth/rights.h"
+
+typedef ARRAY(uint64_t) lease_ids;
 
 struct lease_share {
     struct service_op *op;
     void *outer; /* op->compound */
     service_done_fn *done;
-    struct buf ids; /* of uint64_t, sorted; the last is being checked */
+    lease_ids ids; /* sorted; the last is being checked */
     enum access_right right;
     int status;
     bool has_barrier, overrides_owner;
@@ -29,14 +33,11 @@ bool lease_share_applies(const struct service_op *op)
 
 static bool depends_on_keys(struct service_op *op, struct dkv_slice owner)
 {
-    const size_t prefix_len = strlen(ACCESS_USER_PREFIX);
-
     /* All certificates that name no user have the bare prefix, so none of them owns its leases. */
-    if (!lease_share_applies(op) ||
-        (owner.len > prefix_len && kv_key_compare(owner, service_caller_name(op)) == 0))
+    if (!lease_share_applies(op) || (owner.len > strlen(ACCESS_USER_PREFIX) &&
+                                     kv_key_compare(owner, service_caller_name(op)) == 0))
         return false;
-    return owner.len == 0 ||
-           (owner.len >= prefix_len && memcmp(owner.data, ACCESS_USER_PREFIX, prefix_len) == 0);
+    return owner.len == 0 || slice_begins_with(owner, ACCESS_USER_PREFIX);
 }
 
 int lease_share_judge(struct service_op *op, struct dkv_slice key, const struct kv_record *record,
@@ -57,11 +58,8 @@ int lease_share_judge(struct service_op *op, struct dkv_slice key, const struct 
 
 static uint64_t last_id(const struct lease_share *s)
 {
-    uint64_t id;
-
-    dkv_assert(s->ids.len >= sizeof(id));
-    memcpy(&id, s->ids.data + s->ids.len - sizeof(id), sizeof(id));
-    return id;
+    dkv_assert(s->ids.count > 0);
+    return s->ids.at[s->ids.count - 1];
 }
 
 static void on_record(struct service_op *op, int status);
@@ -70,7 +68,7 @@ static bool read_next(struct service_loop *loop)
 {
     struct lease_share *s = container_of(loop, struct lease_share, loop);
 
-    if (s->status != DKV_OK || s->ids.len == 0)
+    if (s->status != DKV_OK || s->ids.count == 0)
         return false;
     service_read_key(s->op, kv_lease_key(s->own_key, last_id(s)), 0, on_record);
     return true;
@@ -91,8 +89,8 @@ static void on_lease_checked(struct service_op *op, int status)
 
     if (status != DKV_OK)
         s->status = status;
-    while (s->ids.len > 0 && last_id(s) == id)
-        s->ids.len -= sizeof(id);
+    while (s->ids.count > 0 && last_id(s) == id)
+        s->ids.count--;
     go_on(s);
 }
 
@@ -169,14 +167,14 @@ void lease_share_check_keys(struct service_op *op, struct lease_share **share, u
 {
     lease_share_free(share);
     *share = begin(op, right, done);
-    buf_add(&(*share)->ids, &id, sizeof(id));
+    ARRAY_PUSH(&(*share)->ids, id);
     read_attachments(*share);
 }
 
 static int collect(void *ids, const struct kv_txn_op *op)
 {
     if ((op->kind == KV_TXN_PUT || op->kind == KV_TXN_REVOKE) && op->lease != 0)
-        buf_add(ids, &op->lease, sizeof(op->lease));
+        ARRAY_PUSH((lease_ids *)ids, op->lease);
     return 0;
 }
 
@@ -188,15 +186,15 @@ static int compare_ids(const void *a, const void *b)
 void lease_share_check_txn(struct service_op *op, struct lease_share **share,
                            const struct kv_txn *txn, service_done_fn *done)
 {
-    struct buf ids = {0};
+    lease_ids ids = {0};
 
     lease_share_free(share);
     (void)kv_txn_walk(txn, &(struct kv_txn_walker){.op = collect, .ctx = &ids});
-    if (ids.len == 0) {
+    if (ids.count == 0) {
         done(op, DKV_OK);
         return;
     }
-    qsort(ids.data, ids.len / sizeof(uint64_t), sizeof(uint64_t), compare_ids);
+    qsort(ids.at, ids.count, sizeof(uint64_t), compare_ids);
     *share = begin(op, ACCESS_WRITE, done);
     (*share)->ids = ids;
     go_on(*share);
@@ -211,7 +209,7 @@ void lease_share_free(struct lease_share **share)
 {
     if (*share == NULL)
         return;
-    buf_fini(&(*share)->ids);
+    free((*share)->ids.at);
     service_range_fini(&(*share)->range);
     free(*share);
     *share = NULL;

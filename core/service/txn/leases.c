@@ -74,8 +74,7 @@ static int take_record(struct service_lease *lease, struct dkv_slice key,
         return status;
     if (lock_lease_is_internal(&stored) || (lease->is_foreign && !lease->is_public))
         return SERVICE_ENOT_OWNER;
-    buf_reset(&lease->owner);
-    buf_add(&lease->owner, stored.owner.data, stored.owner.len);
+    buf_set(&lease->owner, stored.owner);
     lease->id = stored.id;
     lease->ttl_ms = stored.ttl_ms;
     lease->remaining_ms =
