@@ -32,7 +32,7 @@ static void add_count(struct key_count *sum, const struct key_count *count)
 
 size_t blocks_len(const struct blocks *blocks)
 {
-    return blocks->array.len / sizeof(struct block);
+    return blocks->array.count;
 }
 
 uint64_t blocks_target_keys(const struct blocks *blocks)
@@ -40,17 +40,12 @@ uint64_t blocks_target_keys(const struct blocks *blocks)
     return (uint64_t)BLOCK_KEYS_MIN << blocks->doublings;
 }
 
-static struct block *block_at(const struct blocks *blocks, size_t i)
-{
-    return (struct block *)(void *)blocks->array.data + i;
-}
-
 /* Where a block begins; after the last one there is no bound. */
 static struct dkv_slice bound_at(const struct blocks *blocks, size_t i)
 {
     if (i == blocks_len(blocks))
         return (struct dkv_slice){"", 0};
-    return (struct dkv_slice){block_at(blocks, i)->first, block_at(blocks, i)->first_len};
+    return (struct dkv_slice){blocks->array.at[i].first, blocks->array.at[i].first_len};
 }
 
 /* How many blocks begin at the key or before it.  The last of them has the key. */
@@ -81,10 +76,9 @@ static struct block *insert_at(struct blocks *blocks, size_t i, struct dkv_slice
 {
     struct block *block;
 
-    (void)buf_reserve(&blocks->array, sizeof(*block));
-    block = block_at(blocks, i);
-    memmove(block + 1, block, (blocks_len(blocks) - i) * sizeof(*block));
-    blocks->array.len += sizeof(*block);
+    ARRAY_PUSH(&blocks->array, (struct block){0});
+    block = &blocks->array.at[i];
+    memmove(block + 1, block, (blocks_len(blocks) - 1 - i) * sizeof(*block));
     *block = (struct block){.first = xmalloc(first.len + 1), .first_len = (uint32_t)first.len};
     if (first.len > 0)
         memcpy(block->first, first.data, first.len);
@@ -95,8 +89,8 @@ static struct block *insert_at(struct blocks *blocks, size_t i, struct dkv_slice
 void blocks_fini(struct blocks *blocks)
 {
     for (size_t i = 0; i < blocks_len(blocks); i++)
-        free(block_at(blocks, i)->first);
-    buf_fini(&blocks->array);
+        free(blocks->array.at[i].first);
+    free(blocks->array.at);
     *blocks = (struct blocks){0};
 }
 
@@ -139,7 +133,7 @@ void blocks_apply(struct blocks *blocks, const struct blob *changes, uint64_t af
         if (!has_rank(blocks, change.key, rank))
             rank = rank_of(blocks, change.key);
         if (rank > 0)
-            apply_change(block_at(blocks, rank - 1), &change);
+            apply_change(&blocks->array.at[rank - 1], &change);
     }
 }
 
@@ -161,11 +155,11 @@ static bool is_usable(const struct block *block, const struct blocks_query *quer
 static struct blocks_part part_to_scan(const struct blocks *blocks,
                                        const struct blocks_query *query, size_t i)
 {
-    const struct block *block = block_at(blocks, i);
+    const struct block *block = &blocks->array.at[i];
     struct blocks_part part = {.count.keys = block->is_counted ? block->count.keys : UINT64_MAX};
     size_t next = i + 1;
 
-    while (next < blocks_len(blocks) && is_too_new(block_at(blocks, next), query))
+    while (next < blocks_len(blocks) && is_too_new(&blocks->array.at[next], query))
         next++;
     if (next > i + 1)
         part.count.keys = UINT64_MAX;
@@ -187,8 +181,8 @@ struct blocks_part blocks_first_part(const struct blocks *blocks, const struct b
     if (kv_key_compare(bound_at(blocks, first), keys->first) != 0)
         return part_to_scan(blocks, query, first);
     end = keys->end.len == 0 ? blocks_len(blocks) : rank_of(blocks, keys->end) - 1;
-    for (next = first; next < end && is_usable(block_at(blocks, next), query); next++)
-        add_count(&sum, &block_at(blocks, next)->count);
+    for (next = first; next < end && is_usable(&blocks->array.at[next], query); next++)
+        add_count(&sum, &blocks->array.at[next].count);
     if (next == first)
         return part_to_scan(blocks, query, first);
     return (struct blocks_part){.end = bound_at(blocks, next), .is_counted = true, .count = sum};
@@ -199,7 +193,7 @@ struct blocks_part blocks_first_part(const struct blocks *blocks, const struct b
 /* Whether block i should become a part of the one before it. */
 static bool is_needless(const struct blocks *blocks, const struct block *before, size_t i)
 {
-    const struct block *block = block_at(blocks, i);
+    const struct block *block = &blocks->array.at[i];
     bool is_next_counted = i + 1 < blocks_len(blocks) && block[1].is_counted;
     uint64_t target = blocks_target_keys(blocks);
 
@@ -213,10 +207,10 @@ static void merge_neighbours(struct blocks *blocks)
     size_t kept = 1;
 
     for (size_t i = 1; i < blocks_len(blocks); i++) {
-        struct block *before = block_at(blocks, kept - 1), *block = block_at(blocks, i);
+        struct block *before = &blocks->array.at[kept - 1], *block = &blocks->array.at[i];
 
         if (!is_needless(blocks, before, i)) {
-            *block_at(blocks, kept++) = *block;
+            blocks->array.at[kept++] = *block;
             continue;
         }
         if (block->count.newest > before->count.newest)
@@ -225,7 +219,7 @@ static void merge_neighbours(struct blocks *blocks)
         blocks->key_bytes -= block->first_len;
         free(block->first);
     }
-    blocks->array.len = kept * sizeof(struct block);
+    blocks->array.count = (uint32_t)kept;
 }
 
 /* Each merge leaves room for a good number of insertions, which share its cost. */
@@ -292,15 +286,15 @@ static void split(struct blocks *blocks, size_t i, const struct blocks *scanned,
     struct block rest = {0};
 
     for (size_t j = 0; j < len; j++)
-        add_count(&sum, &block_at(scanned, j)->count);
+        add_count(&sum, &scanned->array.at[j].count);
     /* Of two remainders only the sum is known, and a few keys are not worth losing that. */
     if (!has_left || !has_right)
-        rest = remainder_of(*block_at(blocks, i), &sum);
-    else if (block_at(blocks, i)->is_counted && sum.keys < blocks_target_keys(blocks))
+        rest = remainder_of(blocks->array.at[i], &sum);
+    else if (blocks->array.at[i].is_counted && sum.keys < blocks_target_keys(blocks))
         return;
-    copy_count(block_at(blocks, i), has_left ? &rest : block_at(scanned, 0));
+    copy_count(&blocks->array.at[i], has_left ? &rest : &scanned->array.at[0]);
     for (size_t j = has_left ? 0 : 1; j < len; j++)
-        copy_count(insert_at(blocks, ++i, bound_at(scanned, j)), block_at(scanned, j));
+        copy_count(insert_at(blocks, ++i, bound_at(scanned, j)), &scanned->array.at[j]);
     if (has_right)
         copy_count(insert_at(blocks, i + 1, bound_at(scanned, len)), &rest);
 }
@@ -309,7 +303,7 @@ void blocks_insert(struct blocks *blocks, const struct blocks *scanned)
 {
     size_t len = 0, rank;
 
-    while (len < blocks_len(scanned) && block_at(scanned, len)->is_counted)
+    while (len < blocks_len(scanned) && scanned->array.at[len].is_counted)
         len++;
     if (blocks_len(blocks) == 0)
         (void)insert_at(blocks, 0, (struct dkv_slice){"", 0});

@@ -5,7 +5,7 @@
 #ifndef HISTORY_COUNTS_BLOCKS_H
 #define HISTORY_COUNTS_BLOCKS_H
 
-#include "base/buf.h"
+#include "base/array.h"
 #include "kv/changes.h"
 
 enum { BLOCK_KEYS_MIN = 250, BLOCKS_MAX = 16384, BLOCKS_KEY_BYTES_MAX = 1 << 20 };
@@ -25,7 +25,7 @@ struct key_count {
 
 /* Zero-initialised, it has no counts. */
 struct blocks {
-    struct buf array;
+    ARRAY(struct block) array;
     /* Of the blocks' first keys. */
     size_t key_bytes;
     /* The last merge left so many blocks, and had to double their length so often. */

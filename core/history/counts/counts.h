@@ -5,6 +5,7 @@
 #ifndef HISTORY_COUNTS_COUNTS_H
 #define HISTORY_COUNTS_COUNTS_H
 
+#include "base/buf.h"
 #include "history/counts/blocks.h"
 #include "history/reader.h"
 

@@ -107,16 +107,6 @@ static bool comes_after(const struct selection *s, const struct candidate *a,
     return (order > 0) != (s->request->sort_order == PB__SORT_ORDER__DESCEND);
 }
 
-static struct candidate **heap_of(const struct selection *s)
-{
-    return (struct candidate **)(void *)s->heap.data;
-}
-
-static size_t heap_len(const struct selection *s)
-{
-    return s->heap.len / sizeof(void *);
-}
-
 static size_t size_of(const struct candidate *candidate)
 {
     return sizeof(*candidate) + candidate->key.len + candidate->record.value.len;
@@ -159,15 +149,14 @@ static void push(struct selection *s, const struct candidate *given)
 {
     struct candidate *copy = allocate(s, given), **heap;
     uint8_t *bytes = (uint8_t *)(copy + 1);
-    size_t at = heap_len(s);
+    size_t at = s->heap.count;
 
     copy->key.data = memcpy(bytes, given->key.data, given->key.len);
     copy->record.value.data = bytes + given->key.len;
     if (given->record.value.len > 0)
         memcpy(bytes + given->key.len, given->record.value.data, given->record.value.len);
-    (void)buf_reserve(&s->heap, sizeof(void *));
-    s->heap.len += sizeof(void *);
-    for (heap = heap_of(s); at > 0 && comes_after(s, copy, heap[(at - 1) / 2]); at = (at - 1) / 2)
+    ARRAY_PUSH(&s->heap, copy);
+    for (heap = s->heap.at; at > 0 && comes_after(s, copy, heap[(at - 1) / 2]); at = (at - 1) / 2)
         heap[at] = heap[(at - 1) / 2];
     heap[at] = copy;
 }
@@ -175,8 +164,8 @@ static void push(struct selection *s, const struct candidate *given)
 /* Gives the top. */
 static struct candidate *pop(struct selection *s)
 {
-    struct candidate **heap = heap_of(s), *top = heap[0];
-    size_t len = heap_len(s) - 1, at = 0;
+    struct candidate **heap = s->heap.at, *top = heap[0];
+    size_t len = s->heap.count - 1, at = 0;
 
     for (size_t child = 1; child < len; at = child, child = 2 * at + 1) {
         child += child + 1 < len && comes_after(s, heap[child + 1], heap[child]);
@@ -185,7 +174,7 @@ static struct candidate *pop(struct selection *s)
         heap[at] = heap[child];
     }
     heap[at] = heap[len];
-    s->heap.len -= sizeof(void *);
+    s->heap.count--;
     return top;
 }
 
@@ -250,7 +239,7 @@ void selection_fini(struct selection *selection)
         next = at->next;
         free(container_of(at, struct chunk, link));
     }
-    buf_fini(&selection->heap);
+    free((void *)selection->heap.at);
     evbuffer_free(selection->kvs);
     *selection = (struct selection){0};
 }
@@ -266,7 +255,7 @@ static bool select_record(struct selection *s, const struct candidate *candidate
             pack(s, candidate, s->kvs);
         return !is_full;
     }
-    if (is_full && comes_after(s, candidate, heap_of(s)[0]))
+    if (is_full && comes_after(s, candidate, s->heap.at[0]))
         return true;
     if (is_full)
         release(s, pop(s));
@@ -291,14 +280,15 @@ bool selection_offer(struct selection *selection, struct dkv_slice key,
 
 size_t selection_bytes(const struct selection *selection)
 {
-    return evbuffer_get_length(selection->kvs) + selection->heap.cap + selection->heap_bytes;
+    return evbuffer_get_length(selection->kvs) + selection->heap.cap * sizeof(void *) +
+           selection->heap_bytes;
 }
 
 /* The heap gives the last record first, so each batch goes before the earlier ones. */
 bool selection_pack(struct selection *selection, struct budget *budget)
 {
-    size_t len = heap_len(selection), count = 0;
-    struct candidate **heap = heap_of(selection);
+    size_t len = selection->heap.count, count = 0;
+    struct candidate **heap = selection->heap.at;
     struct evbuffer *batch;
     int failed;
 
@@ -326,7 +316,7 @@ void selection_finish(struct selection *selection, Pb__Header *header, uint64_t 
 {
     Pb__RangeResponse head = PB__RANGE_RESPONSE__INIT, tail = PB__RANGE_RESPONSE__INIT;
 
-    dkv_assert(heap_len(selection) == 0);
+    dkv_assert(selection->heap.count == 0);
     head.header = header;
     tail.more = selection->has_more;
     tail.count = (int64_t)count;

@@ -6,6 +6,7 @@
 #define API_ETCD_HANDLERS_SELECTION_H
 
 #include "api/etcd/handlers/keys.h"
+#include "base/array.h"
 #include "base/budget.h"
 #include "base/list.h"
 
@@ -15,8 +16,8 @@ struct selection {
     uint64_t taken;       /* records, also those that a filter or the limit has dropped */
     uint64_t selected;
     bool has_more;
-    struct buf heap;    /* of pointers, with the last record of the answer on top */
-    struct list chunks; /* that hold its records, so the struct must not move */
+    ARRAY(struct candidate *) heap; /* with the last record of the answer on top */
+    struct list chunks;             /* that hold its records, so the struct must not move */
     size_t heap_bytes;
 };
 

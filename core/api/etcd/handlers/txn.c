@@ -9,6 +9,7 @@
 #include "service/op.h"
 #include "service/service.h"
 #include "service/txn/txn.h"
+#include "base/array.h"
 #include "base/mem.h"
 
 enum { RESPONSES_FIELD = 3 }; /* of TxnResponse */
@@ -24,10 +25,10 @@ struct txn {
     struct service_txn request;
     struct kv_txn_visitor visitor;
     struct plan plan;
-    struct buf ran;   /* pointers to the steps that have a response, in their order */
-    size_t completed; /* of `ran` */
-    size_t bytes;     /* of the responses */
-    int past_error;   /* of the first range whose revision is out of reach */
+    ARRAY(struct plan_step *) ran; /* the steps that have a response, in their order */
+    size_t completed;              /* of `ran` */
+    size_t bytes;                  /* of the responses */
+    int past_error;                /* of the first range whose revision is out of reach */
 
     /* The visitor's place. */
     const struct plan_branch *branches[KV_TXN_DEPTH_MAX];
@@ -35,16 +36,6 @@ struct txn {
     const struct plan_step *step; /* that has begun, and is not in `bytes` yet */
     bool has_changed;             /* an earlier step has written a key */
 };
-
-static struct plan_step *ran_step(const struct txn *t, size_t i)
-{
-    return ((struct plan_step **)(void *)t->ran.data)[i];
-}
-
-static size_t ran_count(const struct txn *t)
-{
-    return t->ran.len / sizeof(void *);
-}
 
 static bool has_succeeded(const struct txn *t)
 {
@@ -106,7 +97,7 @@ static void begin_step(void *ctx, const struct kv_txn_op *op, bool succeeded)
     t->step = step;
     step->follows_change = t->has_changed;
     step->response = message_buffer_new();
-    buf_add(&t->ran, (const void *)&step, sizeof(void *));
+    ARRAY_PUSH(&t->ran, step);
     if (op->kind == KV_TXN_INNER) {
         dkv_assert(t->depth < KV_TXN_DEPTH_MAX);
         step->succeeded = succeeded;
@@ -223,7 +214,7 @@ static void on_turn(struct service_op *op, int status)
 static void on_past(struct range_read *read)
 {
     struct txn *t = read->rpc->state;
-    const struct plan_step *step = ran_step(t, t->completed++);
+    const struct plan_step *step = t->ran.at[t->completed++];
     struct evbuffer *response = step->response;
     Pb__Header header;
 
@@ -238,8 +229,8 @@ static void complete_steps(struct rpc *rpc)
     struct txn *t = rpc->state;
     struct budget budget = {0};
 
-    for (; t->completed < ran_count(t); t->completed++) {
-        struct plan_step *step = ran_step(t, t->completed);
+    for (; t->completed < t->ran.count; t->completed++) {
+        struct plan_step *step = t->ran.at[t->completed];
 
         if (step->is_past) {
             service_spend(rpc->op.service, budget.spent);
@@ -278,11 +269,11 @@ static void fini(struct rpc *rpc)
 {
     struct txn *t = rpc->state;
 
-    for (size_t i = 0; i < ran_count(t); i++) {
-        evbuffer_free(ran_step(t, i)->response);
-        free_range(ran_step(t, i));
+    for (size_t i = 0; i < t->ran.count; i++) {
+        evbuffer_free(t->ran.at[i]->response);
+        free_range(t->ran.at[i]);
     }
-    buf_fini(&t->ran);
+    free((void *)t->ran.at);
     range_read_fini(&t->past);
     service_txn_fini(&t->request);
 }
