@@ -215,7 +215,7 @@ bool archive_segment_decode(struct dkv_slice body, const struct archive_name *na
     struct raft_entry entry;
 
     dkv_assert(name->kind == ARCHIVE_SEGMENT);
-    decoder_init(&walk.entries, body.data, body.len);
+    walk.entries = decoder_of(body.data, body.len);
     *segment_out = walk;
     while (walk.next <= name->index) {
         if (!archive_next_entry(&walk, &entry) || entry.type < RAFT_ENTRY_DATA ||
@@ -258,7 +258,7 @@ int archive_base_decode(struct dkv_slice body, const struct archive_name *name,
     int status;
 
     dkv_assert(name->kind == ARCHIVE_DONE);
-    decoder_init(&d, body.data, body.len);
+    d = decoder_of(body.data, body.len);
     *base_out = (struct archive_base){.state.index = name->index};
     base_out->time_us = decoder_u64(&d);
     base_out->parts = decoder_u64(&d);

@@ -53,11 +53,11 @@ struct decoder {
 };
 
 /* data may be NULL when len is 0. */
-static inline void decoder_init(struct decoder *d, const void *data, size_t len)
+static inline struct decoder decoder_of(const void *data, size_t len)
 {
-    d->at = len == 0 ? (const uint8_t *)"" : data;
-    d->end = d->at + len;
-    d->failed = false;
+    const uint8_t *at = len == 0 ? (const uint8_t *)"" : data;
+
+    return (struct decoder){.at = at, .end = at + len};
 }
 
 static inline size_t decoder_left(const struct decoder *d)

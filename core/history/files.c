@@ -158,9 +158,12 @@ void history__get_reach(const struct history *h, struct history_reach *reach_out
                                .damaged_files = h->damaged_files};
 }
 
-void history_get_reach(struct history *history, struct history_reach *reach_out)
+struct history_reach history_get_reach(struct history *history)
 {
+    struct history_reach reach;
+
     history__lock(history);
-    history__get_reach(history, reach_out);
+    history__get_reach(history, &reach);
     history__unlock(history);
+    return reach;
 }

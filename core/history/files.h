@@ -55,7 +55,7 @@ struct history_reach {
     uint64_t fetched_bytes, damaged_files; /* since the start */
 };
 
-void history_get_reach(struct history *history, struct history_reach *reach_out);
+struct history_reach history_get_reach(struct history *history);
 
 /* The changes in (after, through] were made between two times, in milliseconds since 1970.  These
  * are at most HISTORY_STAMP_MS apart, unless the node applied the changes late, as it caught up.

@@ -393,17 +393,20 @@ uint64_t history_reset_floor(const struct history *history)
     return atomic_load(&history->reset_floor);
 }
 
-void history_get_status(struct history *history, struct history_status *status_out)
+struct history_status history_get_status(struct history *history)
 {
+    struct history_status status;
+
     history__lock(history);
-    *status_out = (struct history_status){.floor = history->floor,
-                                          .visible = history_visible(history),
-                                          .epoch = history->epoch,
-                                          .is_open = history->is_open,
-                                          .bytes = history->bytes,
-                                          .max_bytes = history->config.max_bytes,
-                                          .changes = history->changes};
+    status = (struct history_status){.floor = history->floor,
+                                     .visible = history_visible(history),
+                                     .epoch = history->epoch,
+                                     .is_open = history->is_open,
+                                     .bytes = history->bytes,
+                                     .max_bytes = history->config.max_bytes,
+                                     .changes = history->changes};
     history__unlock(history);
+    return status;
 }
 
 void history__fill_run(const struct history *h, uint64_t after, uint64_t until,

@@ -51,7 +51,7 @@ struct history_status {
     uint64_t changes;
 };
 
-void history_get_status(struct history *history, struct history_status *status_out);
+struct history_status history_get_status(struct history *history);
 /* These take no lock.  The version rises when `visible` moves, and with the epoch. */
 uint64_t history_visible(const struct history *history);
 uint64_t history_version(const struct history *history);

@@ -257,7 +257,7 @@ int history_pass_collect(struct history *history, struct history_reader *reader,
     bool has_seen_all;
 
     dkv_assert(pass->count == 1 || (pass->count > 1 && !pass->is_backward));
-    history_get_status(history, &window);
+    window = history_get_status(history);
     pass->epoch = window.epoch;
     for (struct history_pass_range *r = pass->ranges; r < pass->ranges + pass->count; r++) {
         after = r->after < after ? r->after : after;

@@ -195,7 +195,7 @@ static const struct history_directory *directory_of(struct history_reader *r,
 
         loaded = xmalloc(sizeof(*loaded) + len);
         memcpy(loaded->bytes, block.payload.at, len);
-        decoder_init(&block.payload, loaded->bytes, len);
+        block.payload = decoder_of(loaded->bytes, len);
         if (block.type != HISTORY_DIRECTORY ||
             history_table_decode(block.payload, &loaded->pages) != DKV_OK)
             (void)fail(file, DKV_ECORRUPT);

@@ -102,11 +102,10 @@ static bool is_machines_key(struct dkv_slice key)
 
 static int decode_plain(const void *data, size_t len, struct kv_command *command_out)
 {
-    struct decoder d;
     struct kv_command c = {0};
     uint8_t version, op;
+    struct decoder d = decoder_of(data, len);
 
-    decoder_init(&d, data, len);
     version = decoder_u8(&d);
     op = decoder_u8(&d);
     c.flags = decoder_u16(&d);

@@ -52,7 +52,7 @@ int kv_lease_decode(struct dkv_slice key, struct dkv_slice value, struct kv_leas
         return DKV_ENOENT;
     if (key.len != KV_LEASE_KEY_BYTES)
         return DKV_ECORRUPT;
-    decoder_init(&d, value.data, value.len);
+    d = decoder_of(value.data, value.len);
     lease_out->id = id_of(key);
     lease_out->ttl_ms = decoder_u64(&d);
     lease_out->deadline_ms = decoder_u64(&d);

@@ -56,9 +56,9 @@ static bool is_elsewhere(const uint8_t *at, const struct kv_home *home)
 /* The decoder gives zeros beyond the end of a state of version 1. */
 static void decode_v2(struct dkv_slice value, struct kv_state *state_out)
 {
-    struct decoder d;
+    struct decoder d =
+        decoder_of((const uint8_t *)value.data + KV_STATE_BYTES, value.len - KV_STATE_BYTES);
 
-    decoder_init(&d, (const uint8_t *)value.data + KV_STATE_BYTES, value.len - KV_STATE_BYTES);
     state_out->is_v2 = value.len > KV_STATE_BYTES;
     state_out->base = decoder_u64(&d);
     state_out->clock_ms = decoder_u64(&d);

@@ -400,7 +400,7 @@ static bool read_block(struct parser *p, unsigned depth, struct kv_txn_block *bl
 
 static bool read_txn(struct parser *p, struct dkv_slice payload, struct kv_txn *txn)
 {
-    decoder_init(&p->d, payload.data, payload.len);
+    p->d = decoder_of(payload.data, payload.len);
     *txn = (struct kv_txn){.flags = decoder_u8(&p->d)};
     txn->caller = read_slice(&p->d, decoder_u8(&p->d));
     if (txn->flags & KV_TXN_RECEIPT) {

@@ -56,11 +56,10 @@ static void decode_sizes(struct decoder *d, struct net_hello *hello)
 /* Bytes after the known fields are a later version's and are ignored. */
 int net_hello_decode(const uint8_t *data, size_t len, struct net_hello *hello_out)
 {
-    struct decoder d;
     struct net_hello h;
     const uint8_t *id;
+    struct decoder d = decoder_of(data, len);
 
-    decoder_init(&d, data, len);
     memset(&h, 0, sizeof(h));
     h.features = decoder_u32(&d);
     id = decoder_bytes(&d, sizeof(h.cluster_id));
@@ -134,9 +133,8 @@ static void decode_joined(struct decoder *d, struct net_hello_answer *answer_out
 
 int net_hello_answer_decode(const uint8_t *data, size_t len, struct net_hello_answer *answer_out)
 {
-    struct decoder d;
+    struct decoder d = decoder_of(data, len);
 
-    decoder_init(&d, data, len);
     answer_out->verdict = decoder_u32(&d);
     (void)decoder_string(&d, answer_out->why, sizeof(answer_out->why));
     answer_out->has_cluster = decoder_left(&d) > 0 && decoder_u8(&d) != 0;

@@ -49,9 +49,8 @@ static void add_rates(const struct node_monitor *m, struct node_stats *stats)
 void node__measure(const struct node *n, struct node_stats *stats_out)
 {
     struct replica_stats *replica = &stats_out->replica;
-    struct history_status history;
+    struct history_status history = history_get_status(n->history);
 
-    history_get_status(n->history, &history);
     *stats_out = (struct node_stats){.system = n->monitor->system,
                                      .start_time_s = start_time_s,
                                      .uptime_s = (clock_now_us() - started_us) / 1000000,

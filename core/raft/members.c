@@ -284,7 +284,7 @@ int raft_members_decode(const void *data, size_t len, struct raft_members *membe
     uint8_t version;
 
     memset(&m, 0, sizeof(m));
-    decoder_init(&d, data, len);
+    d = decoder_of(data, len);
     version = decoder_u8(&d);
     (void)decoder_u8(&d);
     m.count = decoder_u16(&d);

@@ -134,9 +134,8 @@ struct peer_frame {
 
 static inline struct decoder frame_decoder(const struct peer_frame *frame)
 {
-    struct decoder d;
+    struct decoder d = decoder_of(frame->payload->bytes, frame->payload->len);
 
-    decoder_init(&d, frame->payload->bytes, frame->payload->len);
     return d;
 }
 

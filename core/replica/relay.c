@@ -100,10 +100,9 @@ void relay_node_info_encode(struct buf *to, const struct relay_node_info *info)
 
 int relay_node_info_decode(const uint8_t *data, size_t len, struct relay_node_info *info_out)
 {
-    struct decoder d;
     uint32_t flags;
+    struct decoder d = decoder_of(data, len);
 
-    decoder_init(&d, data, len);
     info_out->applied_index = decoder_u64(&d);
     (void)decoder_string(&d, info_out->http, sizeof(info_out->http));
     (void)decoder_string(&d, info_out->storage, sizeof(info_out->storage));
@@ -132,9 +131,8 @@ static void encode_head(struct buf *to, uint64_t first, uint64_t second, uint64_
 static struct decoder decode_head(const uint8_t *data, size_t len, uint64_t *first_out,
                                   uint64_t *second_out, uint64_t *third_out)
 {
-    struct decoder d;
+    struct decoder d = decoder_of(data, len);
 
-    decoder_init(&d, data, len);
     *first_out = decoder_u64(&d);
     *second_out = decoder_u64(&d);
     *third_out = decoder_u64(&d);

@@ -170,9 +170,8 @@ int wire_decode(struct blob *payload, raft_id from, raft_id to, struct wire_entr
                 struct raft_message *message_out)
 {
     struct raft_message m = {.from = from, .to = to};
-    struct decoder d;
+    struct decoder d = decoder_of(payload->bytes, payload->len);
 
-    decoder_init(&d, payload->bytes, payload->len);
     m.type = decoder_u8(&d);
     m.flags = decoder_u8(&d);
     m.term = decoder_u64(&d);

@@ -113,7 +113,7 @@ void service_try_barrier(struct service_op *op, service_done_fn *done)
 
     service__begin(op, done);
     op->is_stale = false;
-    service_header(op->service, &header);
+    header = service_header(op->service);
     if (header.leader_id == 0)
         service__finish(op, begin_stale_read(op));
     else

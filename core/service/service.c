@@ -191,15 +191,15 @@ uint32_t service_value_max(const struct service *service)
     return service->backend->value_max;
 }
 
-void service_header(const struct service *service, struct service_header *header_out)
+struct service_header service_header(const struct service *service)
 {
     const struct node_header *header = service->backend->header;
 
-    header_out->cluster_id = header->cluster_id;
-    header_out->member_id = header->member_id;
-    header_out->leader_id = header->leader_id;
-    header_out->leader_lost_us = header->leader_lost_us;
-    header_out->term = header->term;
+    return (struct service_header){.cluster_id = header->cluster_id,
+                                   .member_id = header->member_id,
+                                   .leader_id = header->leader_id,
+                                   .leader_lost_us = header->leader_lost_us,
+                                   .term = header->term};
 }
 
 void service_node_view(const struct service *service, struct node_view *view_out)

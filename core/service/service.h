@@ -54,7 +54,7 @@ struct service_header {
     uint64_t leader_lost_us; /* 0 if there has been none */
     uint64_t term; /* Raft's, plus what restores have added to the revision, so it never falls */
 };
-void service_header(const struct service *service, struct service_header *header_out);
+struct service_header service_header(const struct service *service);
 
 void service_node_view(const struct service *service, struct node_view *view_out);
 void service_node_stats(const struct service *service, struct node_stats *stats_out);

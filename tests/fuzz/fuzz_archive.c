@@ -64,9 +64,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct archive_extraction x = {0};
     struct bucket_mem bucket;
-    struct decoder d;
+    struct decoder d = decoder_of(data, size);
 
-    decoder_init(&d, data, size);
     x.goal = (enum archive_goal)(decoder_u8(&d) % GOALS);
     x.at = decoder_u8(&d);
     bucket_mem_init(&bucket);

@@ -28,9 +28,8 @@ static void add_block(struct buf *file, uint32_t type, struct dkv_slice payload,
 
 static void count_records(struct dkv_slice chunk, struct kv_backup_writer *writer)
 {
-    struct decoder d;
+    struct decoder d = decoder_of(chunk.data, chunk.len);
 
-    decoder_init(&d, chunk.data, chunk.len);
     while (decoder_left(&d) > 0 && !d.failed) {
         size_t key_len = decoder_u16(&d), value_len = decoder_u32(&d);
         const uint8_t *key = decoder_bytes(&d, key_len + value_len);

@@ -398,7 +398,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     uint8_t first;
 
     memset(&world, 0, sizeof(world));
-    decoder_init(&world.input, data, size);
+    world.input = decoder_of(data, size);
     first = take_byte();
     world.f.kind = first / 4u % NODE_KINDS;
     world.f.proves_names = (first & 1) != 0;

@@ -80,14 +80,13 @@ static void read_answer(const uint8_t *data, size_t size)
 
 static void read_writes(const uint8_t *data, size_t size)
 {
-    struct decoder d;
     struct relay_write write;
     struct relay_result result;
+    struct decoder d = decoder_of(data, size);
 
-    decoder_init(&d, data, size);
     while (relay_write_next(&d, &write))
         dkv_assert(write.command >= data && write.command + write.command_len <= data + size);
-    decoder_init(&d, data, size);
+    d = decoder_of(data, size);
     while (relay_result_next(&d, &result))
         continue;
 }

@@ -31,9 +31,8 @@ static uint32_t number_of(struct dkv_slice key)
 /* Only damage that the request itself has found excuses a refusal within the reach. */
 static void check_refusal(struct node *n, uint64_t revision, int status)
 {
-    struct history_reach reach;
+    struct history_reach reach = history_get_reach(n->host->history);
 
-    history_get_reach(n->host->history, &reach);
     if (fs_mem_is_off(n->host->fs) || (status == HISTORY_ECOMPACTED && revision < reach.floor) ||
         (status == HISTORY_EFETCHING && revision >= reach.floor && revision < reach.oldest))
         return;
@@ -147,7 +146,7 @@ void undo_log_check(struct node *n)
 
     if (n->undo_log == NULL || !history->is_open)
         return;
-    history_get_reach(history, &reach);
+    reach = history_get_reach(history);
     if (reach.floor == reach.oldest && rng_below(&n->undo_log->rng, 32) != 0)
         return;
     revision = choose_revision(n, &reach);
@@ -197,7 +196,7 @@ void undo_log_check_start(struct node *n)
         u = n->undo_log = xcalloc(1, sizeof(*u));
         rng_init(&u->rng, n->world->plan->settings.seed + n->number);
     }
-    history_get_reach(history, &reach);
+    reach = history_get_reach(history);
     if (history_visible(history) <= u->through && reach.damaged_files == 0 &&
         reach.oldest > history__max(u->after, history->unwanted) && n->world->loser != n &&
         n->world->now_us >= n->full_until_us && !is_cut_by_limit(history, &reach))
@@ -216,7 +215,7 @@ void undo_log_check_end(struct world *w)
 
         if (!n->is_there || n->host->history_disk == NULL)
             continue;
-        history_get_reach(n->host->history, &reach);
+        reach = history_get_reach(n->host->history);
         if (reach.floor != reach.oldest)
             world_fail(w, i, "L-10: the gap below revision %llu stays open", U(reach.oldest));
         if (reach.disk_bytes > w->plan->settings.history_bytes)

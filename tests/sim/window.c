@@ -202,7 +202,7 @@ void window_check(struct node *n, const struct kv_state *state)
         return;
     if (n->window->read.starts == n->host->starts)
         end_read(n);
-    history_get_status(n->host->history, &status);
+    status = history_get_status(n->host->history);
     if (!status.is_open)
         return;
     if (status.visible != kv_state_revision(state) || status.floor > status.visible)

@@ -28,10 +28,9 @@ void etcd_server_want_sweep(struct etcd_server *server)
 bool etcd_server_is_leaderless(const struct etcd_server *server)
 {
     uint64_t max_us = server->limits.leaderless_max_us;
-    struct service_header header;
     uint64_t since_us;
+    struct service_header header = service_header(server->service);
 
-    service_header(server->service, &header);
     since_us = header.leader_lost_us != 0 ? header.leader_lost_us : server->opened_us;
     return header.leader_id == 0 &&
            server->now_us >= since_us + (max_us > LEADERLESS_MIN_US ? max_us : LEADERLESS_MIN_US);

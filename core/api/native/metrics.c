@@ -213,9 +213,8 @@ static void add_etcd_calls(struct exposition *to)
 
 static void add_history(struct exposition *to, const struct service *service)
 {
-    struct history_reach reach;
+    struct history_reach reach = history_get_reach(service_history(service));
 
-    history_get_reach(service_history(service), &reach);
     exposition_gauge(to, "dkv_history_oldest_revision", "Oldest revision that can be read.",
                      reach.oldest);
     exposition_gauge(to, "dkv_history_oldest_timestamp_seconds",

@@ -12,7 +12,7 @@ static void on_revision_checked(struct service_op *op, int status)
 
     if (!call_succeeded(call, status))
         return;
-    history_get_reach(service_history(op->service), &reach);
+    reach = history_get_reach(service_history(op->service));
     reply_json(call,
                json_pack("{sI sI sI so}", "revision", (json_int_t)revision, "newest_revision",
                          (json_int_t)op->revision, "oldest_revision", (json_int_t)reach.oldest,

@@ -84,9 +84,8 @@ static json_t *members(const struct service *service)
 static json_t *history(const struct service *service)
 {
     uint64_t now_ms = (uint64_t)clock_wall_us() / 1000, age_ms;
-    struct history_reach reach;
+    struct history_reach reach = history_get_reach(service_history(service));
 
-    history_get_reach(service_history(service), &reach);
     age_ms = now_ms > reach.oldest_ms ? now_ms - reach.oldest_ms : 0;
     return json_pack("{so so so sb so so}", "oldest_revision", json_u64(reach.oldest),
                      "oldest_time", moment_json(reach.oldest_ms), "age_s",

@@ -31,10 +31,9 @@ json_t *moment_json(uint64_t time_ms)
 static const char *describe_reach(const struct service *service, char text[REACH_SIZE])
 {
     char time[ACCESS_TIME_MS_SIZE];
-    struct history_reach reach;
     int len;
+    struct history_reach reach = history_get_reach(service_history(service));
 
-    history_get_reach(service_history(service), &reach);
     len = snprintf(text, REACH_SIZE, "this node has the revisions %" PRIu64 " to %" PRIu64,
                    reach.oldest > 0 ? reach.oldest : 1, service_newest_revision(service));
     if (reach.oldest_ms != 0)

@@ -71,7 +71,7 @@ int history_block_read(struct history_buffer *buffer, struct fs_file *file, uint
         return DKV_ECORRUPT;
     block_out->type = get_u32(block + 12);
     block_out->end = offset + len;
-    decoder_init(&block_out->payload, block + HISTORY_BLOCK_HEADER, len - HISTORY_BLOCK_HEADER);
+    block_out->payload = decoder_of(block + HISTORY_BLOCK_HEADER, len - HISTORY_BLOCK_HEADER);
     return DKV_OK;
 }
 

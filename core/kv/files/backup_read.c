@@ -225,7 +225,7 @@ static int take_block(struct kv_backup_reader *r, struct dkv_error *err)
     r->info.checksum = XXH3_64bits_withSeed(r->bytes.data, len, r->info.checksum);
     if (r->info.checksum != get_u64(r->bytes.data + len))
         return damaged(r, "a wrong checksum of the block", err);
-    decoder_init(&d, r->bytes.data, len);
+    d = decoder_of(r->bytes.data, len);
     if (r->type == BACKUP__END) {
         status = take_end(r, &d, err);
         expect(r, PART_PADDING, PADDING_UNIT + PADDING_HASH + 1);

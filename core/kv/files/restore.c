@@ -110,7 +110,7 @@ int kv_restore_decode(const void *data, size_t len, struct kv_restore *restore_o
 
     if (kv_command_decode(data, len, &command) != DKV_OK || command.op != KV_OP_RESTORE)
         return DKV_EINVAL;
-    decoder_init(&d, command.payload.data, command.payload.len);
+    d = decoder_of(command.payload.data, command.payload.len);
     restore_out->is_version_4 = kv_command_version(data, len) == KV_COMMAND_VERSION_4;
     restore_out->id = decoder_u64(&d);
     restore_out->checksum = decoder_u64(&d);

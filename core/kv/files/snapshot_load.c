@@ -153,7 +153,7 @@ static int load_records(struct load *l, size_t len)
 
     if (snapshot__is_cancelled(l->is_cancelled))
         return DKV_ECANCELED;
-    decoder_init(&d, l->payload, len);
+    d = decoder_of(l->payload, len);
     l->puts.count = 0;
     while (decoder_left(&d) > 0) {
         struct dkv_mutation put = {.kind = DKV_PUT};

@@ -83,14 +83,12 @@ static int check_room(void *ctx, const struct kv_footprint *content, uint64_t un
 {
     const struct node *n = ctx;
     struct restore_room room = {.store = n->store, .data_dir = n->settings->node.data_dir};
-    struct history_reach reach = {0};
 
     if (n->is_storage_away)
         return DKV_OK;
     room.storage_dir = storage_dir(n);
     if (n->history_disk != NULL)
-        history_get_reach(n->history, &reach);
-    room.history_bytes = reach.disk_bytes;
+        room.history_bytes = history_get_reach(n->history).disk_bytes;
     /* The history must outlast a backup whose rest is cut or does not fit. */
     room.history = content->is_partial ? NULL : n->history_disk;
     return restore_room_check(&room, content, unwritten_bytes, err);

@@ -112,7 +112,7 @@ void archive__on_frame(struct replica *r, raft_id from, uint8_t type, const stru
 
     if (r->config.archive.store == NULL || replica__peer(r, from) == NULL)
         return;
-    decoder_init(&d, payload->bytes, payload->len);
+    d = decoder_of(payload->bytes, payload->len);
     if (type == FRAME_ARCHIVED)
         on_progress(r, from, &d);
     else

@@ -37,9 +37,8 @@ void frames__send_outcome(struct replica *r, raft_id to, const struct backup_out
 void frames__on_outcome(struct replica *r, raft_id from, const struct blob *payload)
 {
     struct backup_outcome outcome;
-    struct decoder d;
+    struct decoder d = decoder_of(payload->bytes, payload->len);
 
-    decoder_init(&d, payload->bytes, payload->len);
     if (frames__take_outcome(&d, &outcome))
         upload__on_outcome(r, from, &outcome);
     else
@@ -71,10 +70,9 @@ void frames__send_order(struct replica *r, raft_id to, const struct backup_order
 void frames__on_order(struct replica *r, raft_id from, const struct blob *payload)
 {
     struct backup_order order = {0};
-    struct decoder d;
     uint8_t tokens;
+    struct decoder d = decoder_of(payload->bytes, payload->len);
 
-    decoder_init(&d, payload->bytes, payload->len);
     order.id = decoder_u64(&d);
     order.checksum = decoder_u64(&d);
     order.revision = decoder_u64(&d);

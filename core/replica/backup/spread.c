@@ -154,11 +154,10 @@ void spread__on_ack(struct replica *r, raft_id from, const struct blob *payload)
     struct backup_coordinator *c = &r->backup->coordinator;
     struct backup_target *target = find_target(c, from);
     struct backup_outcome outcome;
-    struct decoder d;
     uint64_t stored;
     bool is_valid;
+    struct decoder d = decoder_of(payload->bytes, payload->len);
 
-    decoder_init(&d, payload->bytes, payload->len);
     is_valid = frames__take_outcome(&d, &outcome);
     stored = decoder_u64(&d);
     if (!is_valid || d.failed) {
@@ -226,9 +225,8 @@ void spread__on_chunk(struct replica *r, raft_id from, const struct blob *payloa
 {
     struct backup_staged *staged;
     uint64_t id, size, offset;
-    struct decoder d;
+    struct decoder d = decoder_of(payload->bytes, payload->len);
 
-    decoder_init(&d, payload->bytes, payload->len);
     id = decoder_u64(&d);
     size = decoder_u64(&d);
     offset = decoder_u64(&d);
@@ -250,10 +248,9 @@ void spread__on_chunk(struct replica *r, raft_id from, const struct blob *payloa
 void spread__on_drop(struct replica *r, const struct blob *payload)
 {
     const struct backup_coordinator *c = &r->backup->coordinator;
-    struct decoder d;
     uint64_t id;
+    struct decoder d = decoder_of(payload->bytes, payload->len);
 
-    decoder_init(&d, payload->bytes, payload->len);
     id = decoder_u64(&d);
     if (id == 0 || (c->phase != RESTORE_NONE && c->id == id))
         r->frames_refused++;

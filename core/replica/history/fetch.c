@@ -36,7 +36,7 @@ static bool is_hopeless(const struct replica *r)
 
     if (r->now_us >= f->progress_us + PATIENCE_US)
         return true;
-    history_get_reach(r->config.history, &reach);
+    reach = history_get_reach(r->config.history);
     awaits_absent = f->gap.after > reach.floor || r->now_us < f->progress_us + CONNECT_US;
     for (size_t i = 0; i < r->peers_count; i++) {
         if (may_supply(r, &r->peers[i]) &&
@@ -156,10 +156,9 @@ static void take_chunk(struct replica *r, struct decoder *d)
 void undo__on_chunk(struct replica *r, raft_id from, const struct blob *payload)
 {
     const struct undo_fetch *f = &r->undo->fetch;
-    struct decoder d;
     uint8_t answer;
+    struct decoder d = decoder_of(payload->bytes, payload->len);
 
-    decoder_init(&d, payload->bytes, payload->len);
     if (f->phase != FETCH_ASKED || from != f->peer || decoder_u64(&d) != f->ticket)
         return;
     answer = decoder_u8(&d);

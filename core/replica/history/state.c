@@ -56,11 +56,7 @@ static bool undo__holds_applies(const struct replica *r)
 
 static uint64_t disk_bytes(const struct replica *r)
 {
-    struct history_reach reach = {0};
-
-    if (r->config.history_disk != NULL)
-        history_get_reach(r->config.history, &reach);
-    return reach.disk_bytes;
+    return r->config.history_disk != NULL ? history_get_reach(r->config.history).disk_bytes : 0;
 }
 
 static bool is_storage_full(const struct replica *r)

@@ -44,9 +44,8 @@ static void done(struct replica_job *job)
 void undo__on_wanted(struct replica *r, raft_id from, const struct blob *payload)
 {
     struct undo_export wanted = {.peer = from};
-    struct decoder d;
+    struct decoder d = decoder_of(payload->bytes, payload->len);
 
-    decoder_init(&d, payload->bytes, payload->len);
     wanted.ticket = decoder_u64(&d);
     wanted.gap.base = decoder_u64(&d);
     wanted.gap.through = decoder_u64(&d);

@@ -96,7 +96,7 @@ static struct cluster_identity newest_in_log(const struct replica *r)
     raft_status(r->raft, &status);
     members = raft_members_at(r->raft, status.last);
     if (members->context_len > 0) {
-        decoder_init(&d, members->context, members->context_len);
+        d = decoder_of(members->context, members->context_len);
         cluster_identity_decode(&d, &identity);
     }
     return identity;

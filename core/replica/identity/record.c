@@ -87,7 +87,7 @@ bool cluster_record_decode(const uint8_t *data, size_t len, struct cluster_recor
     memset(record, 0, sizeof(*record));
     if (len == 0)
         return true;
-    decoder_init(&d, data, len);
+    d = decoder_of(data, len);
     cluster_identity_decode(&d, &record->identity);
     flags = decoder_u8(&d);
     record->is_confirmed = (flags & FLAG_CONFIRMED) != 0;

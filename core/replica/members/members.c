@@ -30,7 +30,7 @@ static void decode_member(const struct raft_member *member, struct replica_membe
     struct decoder d;
 
     *m_out = (struct replica_member){.id = member->id};
-    decoder_init(&d, member->info, member->info_len);
+    d = decoder_of(member->info, member->info_len);
     (void)decoder_string(&d, m_out->name, sizeof(m_out->name));
     (void)decoder_string(&d, m_out->address, sizeof(m_out->address));
     if (decoder_left(&d) > 0) {

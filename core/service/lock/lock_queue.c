@@ -238,9 +238,8 @@ static void follow_run(struct lock_queues *queues, const struct history_run *run
 
 static void start_over(struct lock_queues *queues)
 {
-    struct history_status window;
+    struct history_status window = history_get_status(service_history(queues->service));
 
-    history_get_status(service_history(queues->service), &window);
     queues->position = window.visible;
     queues->epoch = window.epoch;
     for (struct list *at = queues->all.next; at != &queues->all; at = at->next)
@@ -251,11 +250,10 @@ static void on_moved(struct service_listener *listener)
 {
     struct lock_queues *queues = container_of(listener, struct lock_queues, listener);
     struct history *history = service_history(queues->service);
-    struct history_status window;
     struct history_run run;
     bool has_more;
+    struct history_status window = history_get_status(history);
 
-    history_get_status(history, &window);
     do {
         if (window.epoch != queues->epoch ||
             history_read(history, queues->position, &run) != DKV_OK) {

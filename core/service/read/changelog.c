@@ -111,9 +111,8 @@ static void read_page(struct service_op *op)
     struct changelog_state *s = state_of(op);
     struct service_changelog *log = s->log;
     struct history_pass *pass = &s->read.pass;
-    struct history_reach reach;
+    struct history_reach reach = history_get_reach(service_history(op->service));
 
-    history_get_reach(service_history(op->service), &reach);
     log->oldest = reach.floor;
     s->ends_at_gap = reach.floor < reach.oldest && log->since < reach.oldest;
     history_pass_fini(pass);

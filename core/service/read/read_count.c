@@ -224,7 +224,7 @@ void service_read_count(struct service_op *op, struct service_range_count *count
     struct history_status window;
 
     dkv_assert(count->keys.kind != KV_RANGE_KEY);
-    history_get_status(service_history(op->service), &window);
+    window = history_get_status(service_history(op->service));
     count->state = s;
     count->count = count->newest = 0;
     s->op = op;

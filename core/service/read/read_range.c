@@ -228,7 +228,7 @@ static bool may_mix_contents(const struct range_state *s)
 
     if (s->pieces == 1)
         return false;
-    history_get_status(service_history(s->op->service), &now);
+    now = history_get_status(service_history(s->op->service));
     return !s->window.is_open || now.epoch != s->window.epoch;
 }
 
@@ -324,7 +324,7 @@ static void scan_piece(struct service_op *op)
     if (!reads_have_client(op) || !reads_may_begin(op) || !reads_prepare_past(op, scan_piece))
         return;
     if (s->pieces++ == 0 && op->past.revision == 0)
-        history_get_status(service_history(op->service), &s->window);
+        s->window = history_get_status(service_history(op->service));
     buf_reset(&s->piece);
     s->piece_count = s->piece_bytes = s->stored_bytes = 0;
     s->is_cut = false;

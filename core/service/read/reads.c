@@ -125,7 +125,7 @@ int reads_check_past(const struct service_op *op, uint64_t *epoch_out, bool *is_
     if (!*is_on_disk_out)
         return status;
     status = service_check_reach(op->service, op->past.revision);
-    history_get_status(history, &window);
+    window = history_get_status(history);
     return status == DKV_OK && (!window.is_open || window.epoch != *epoch_out) ? SERVICE_EREPLACED
                                                                                : status;
 }

@@ -16,10 +16,7 @@ uint64_t service_newest_revision(const struct service *service)
 
 uint64_t service_oldest_revision(const struct service *service)
 {
-    struct history_reach reach;
-
-    history_get_reach(service_history(service), &reach);
-    return reach.floor;
+    return history_get_reach(service_history(service)).floor;
 }
 
 int service_check_reach(const struct service *service, uint64_t revision)

@@ -121,7 +121,7 @@ static void begin_pass(struct watchers *w)
 
     if (list_is_empty(&w->far_due))
         list_splice(&w->far_due, &w->far);
-    history_get_reach(service_history(w->service), &reach);
+    reach = history_get_reach(service_history(w->service));
     for (size_t i = 0; i < PASS_WATCHES && !list_is_empty(&w->far_due); i++) {
         struct service_watch *watch =
             container_of(list_pop(&w->far_due), struct service_watch, link);

@@ -114,9 +114,8 @@ static void on_progress(struct service_watch *watch, uint64_t revision)
 
 static void check_compaction(struct call *call, uint64_t position)
 {
-    struct history_status window;
+    struct history_status window = history_get_status(call->node->host->history);
 
-    history_get_status(call->node->host->history, &window);
     if (window.is_open && position >= window.floor)
         world_fail(call->actor->world, call->node->number,
                    "S-1: a watch at revision %llu is compacted, and the window begins at %llu",
@@ -255,9 +254,8 @@ static void fini_observer(struct call *call)
 static void check_none_missed(const struct observe_call *c, const struct kv_range *keys)
 {
     struct world *w = c->call.actor->world;
-    struct history_status window;
+    struct history_status window = history_get_status(c->call.node->host->history);
 
-    history_get_status(c->call.node->host->history, &window);
     if (!window.is_open || window.floor > c->revision)
         return;
     for (const struct key_change *change = changes_after(w, keys, c->revision);

@@ -12,7 +12,7 @@ static void numbers_are_read_little_endian_and_unaligned(void **state)
     struct decoder d;
 
     (void)state;
-    decoder_init(&d, bytes, sizeof(bytes));
+    d = decoder_of(bytes, sizeof(bytes));
     assert_int_equal(decoder_u8(&d), 1);
     assert_int_equal(decoder_u16(&d), 0x0302);
     assert_int_equal(decoder_u32(&d), 0x07060504);
@@ -26,7 +26,7 @@ static void a_read_past_the_end_fails_for_good(void **state)
     struct decoder d;
 
     (void)state;
-    decoder_init(&d, bytes, 3);
+    d = decoder_of(bytes, 3);
     assert_int_equal(decoder_u16(&d), 0x0201);
     assert_int_equal(decoder_u16(&d), 0);
     assert_true(d.failed);
@@ -40,7 +40,7 @@ static void borrowed_bytes_never_reach_past_the_end(void **state)
     struct decoder d;
 
     (void)state;
-    decoder_init(&d, bytes, 4);
+    d = decoder_of(bytes, 4);
     assert_ptr_equal(decoder_bytes(&d, 4), bytes);
     assert_ptr_equal(decoder_bytes(&d, 0), bytes + 4);
     assert_null(decoder_bytes(&d, SIZE_MAX));

@@ -144,11 +144,11 @@ static void test_a_name_that_is_too_long_or_holds_a_nul_is_refused(void **state)
     struct decoder d;
 
     (void)state;
-    decoder_init(&d, "\4\0abcd", 6);
+    d = decoder_of("\4\0abcd", 6);
     assert_false(decoder_string(&d, name, sizeof(name)));
-    decoder_init(&d, "\3\0a\0b", 5);
+    d = decoder_of("\3\0a\0b", 5);
     assert_false(decoder_string(&d, name, sizeof(name)));
-    decoder_init(&d, "\3\0abc", 5);
+    d = decoder_of("\3\0abc", 5);
     assert_true(decoder_string(&d, name, sizeof(name)));
     assert_string_equal(name, "abc");
 }
@@ -162,7 +162,7 @@ static void test_relayed_writes_come_out_in_order(void **state)
     (void)state;
     relay_write_encode(&b, &(struct relay_write){7, (const uint8_t *)"one", 3, 0});
     relay_write_encode(&b, &(struct relay_write){8, (const uint8_t *)"", 0, 5});
-    decoder_init(&d, b.data, b.len);
+    d = decoder_of(b.data, b.len);
     assert_true(relay_write_next(&d, &write));
     assert_true(write.ticket == 7 && write.command_len == 3 && write.tokens_revision == 0);
     assert_memory_equal(write.command, "one", 3);
@@ -170,7 +170,7 @@ static void test_relayed_writes_come_out_in_order(void **state)
     assert_true(write.ticket == 8 && write.command_len == 0 && write.tokens_revision == 5);
     assert_false(relay_write_next(&d, &write));
     assert_false(d.failed);
-    decoder_init(&d, b.data, b.len - 1);
+    d = decoder_of(b.data, b.len - 1);
     assert_true(relay_write_next(&d, &write));
     assert_false(relay_write_next(&d, &write));
     assert_true(d.failed);

@@ -49,9 +49,8 @@ static uint32_t start_with_etcd(struct replicas *all)
 
 static uint64_t floor_of(const struct replicas *all, uint32_t n)
 {
-    struct history_status status;
+    struct history_status status = history_get_status(all->nodes[n].history);
 
-    history_get_status(all->nodes[n].history, &status);
     return status.floor;
 }
 

@@ -50,9 +50,8 @@ static int teardown(void **state)
 
 static struct history_status status(void)
 {
-    struct history_status now;
+    struct history_status now = history_get_status(history);
 
-    history_get_status(history, &now);
     return now;
 }
 

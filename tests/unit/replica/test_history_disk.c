@@ -119,9 +119,8 @@ static void write_changes(unsigned count)
 
 static struct history_reach reach(void)
 {
-    struct history_reach found;
+    struct history_reach found = history_get_reach(history);
 
-    history_get_reach(history, &found);
     return found;
 }
 

@@ -165,11 +165,11 @@ static void test_writes_and_results(void **state)
     struct buf b = {0};
 
     (void)state;
-    decoder_init(&d, write->bytes, write->len);
+    d = decoder_of(write->bytes, write->len);
     assert_true(relay_write_next(&d, &w) && w.ticket == 4 && w.command_len == 3);
     relay_write_encode(&b, &w);
     assert_begins_with(&b, write_bytes);
-    decoder_init(&d, result->bytes, result->len);
+    d = decoder_of(result->bytes, result->len);
     assert_true(relay_result_next(&d, &r) && r.status == -5 && r.outcome == 2 && r.revision == 3);
     relay_result_encode(&b, &r);
     assert_begins_with(&b, result_bytes);

@@ -210,7 +210,7 @@ static void test_counts_from_files_match_the_model(void **state)
         .history = history, .fs = fs, .owner = 1, .max_bytes = 64 << 20, .free_bytes = free_bytes});
     replace_content();
     check_random_counts(800);
-    history_get_reach(history, &reach);
+    reach = history_get_reach(history);
     assert_true(reach.files > 4);
 }
 

@@ -69,11 +69,10 @@ static bool is_full(const struct node_view *view)
 void etcd_status(struct rpc *rpc)
 {
     Pb__StatusResponse response = PB__STATUS_RESPONSE__INIT;
-    struct service_header known;
     struct node_view view;
     char alarm[64], *errors[2];
+    struct service_header known = service_header(rpc->op.service);
 
-    service_header(rpc->op.service, &known);
     service_node_view(rpc->op.service, &view);
     response.version = response.storageversion = message_borrow(ETCD_VERSION);
     response.dbsize = response.dbsizeinuse = (int64_t)service_storage_size(rpc->op.service);
@@ -122,7 +121,7 @@ static void list_alarms(struct service_op *op, int status)
     if (!rpc_goes_on(rpc, status == DKV_EUNAVAIL ? DKV_OK : status))
         return;
     alarms = message_buffer_new();
-    service_header(op->service, &known);
+    known = service_header(op->service);
     service_node_view(op->service, &view);
     if (is_full(&view))
         add_alarm(alarms, rpc->request, known.member_id);
@@ -145,7 +144,7 @@ void etcd_alarm(struct rpc *rpc)
     if (request->action != PB__ALARM_REQUEST__ACTION__GET &&
         !rpc_goes_on(rpc, service_admit(&rpc->op, NEEDS_ADMIN_OF_ALL)))
         return;
-    service_header(rpc->op.service, &known);
+    known = service_header(rpc->op.service);
     if (request->action == PB__ALARM_REQUEST__ACTION__ACTIVATE)
         rpc_fail(rpc, GRPC_UNIMPLEMENTED, "dkv: NOSPACE begins and ends by itself");
     else if (known.leader_id == 0)
@@ -168,10 +167,9 @@ void etcd_move_leader(struct rpc *rpc)
     const Pb__MoveLeaderRequest *request = rpc->request;
     struct service_change *change = rpc_add_state(rpc, sizeof(*change), NULL);
     struct cluster_view view;
-    struct service_header known;
     int status = service_admit(&rpc->op, NEEDS_ADMIN_OF_ALL);
+    struct service_header known = service_header(rpc->op.service);
 
-    service_header(rpc->op.service, &known);
     if (status == DKV_OK && known.leader_id != known.member_id)
         status = ETCD_ENOT_LEADER;
     service_known_members(rpc->op.service, &view);

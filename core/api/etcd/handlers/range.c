@@ -169,10 +169,7 @@ static void on_key(struct service_op *op, int status)
 
 static uint64_t leader_of(const struct rpc *rpc)
 {
-    struct service_header known;
-
-    service_header(rpc->op.service, &known);
-    return known.leader_id;
+    return service_header(rpc->op.service).leader_id;
 }
 
 /* After the barrier.  False: the call has ended or begins again. */

@@ -288,9 +288,8 @@ void rpc_detach(struct rpc *rpc)
 Pb__Header *rpc_header(const struct rpc *rpc, uint64_t revision, Pb__Header *header_out)
 {
     bool has_revision = revision != 0 || service_is_settled(rpc->op.service);
-    struct service_header known;
+    struct service_header known = service_header(rpc->op.service);
 
-    service_header(rpc->op.service, &known);
     if (revision == 0)
         revision = service_newest_revision(rpc->op.service);
     pb__header__init(header_out);

@@ -67,9 +67,8 @@ static void handle(struct rpc *rpc)
 static void on_settled(struct service_op *op, int status)
 {
     struct rpc *rpc = rpc_of(op);
-    struct service_header header;
+    struct service_header header = service_header(op->service);
 
-    service_header(op->service, &header);
     if (status != DKV_ECANCELED && may_omit_revision(rpc->method))
         status = DKV_OK;
     else if (status == DKV_EUNCERTAIN && header.leader_id == 0)
