@@ -24,4 +24,10 @@ static inline bool slice_is(struct dkv_slice bytes, const char *text)
     return bytes.len == strlen(text) && slice_begins_with(bytes, text);
 }
 
+/* False if the text is NULL. */
+static inline bool text_is(const char *text, const char *other)
+{
+    return text != NULL && strcmp(text, other) == 0;
+}
+
 #endif

@@ -32,9 +32,7 @@ const char *conf__strdup(struct conf *conf, const char *text)
     return conf__strndup(conf, text, strlen(text));
 }
 
-static char *print_new(struct conf *conf, const char *fmt, va_list ap) DKV_PRINTF(2, 0);
-
-static char *print_new(struct conf *conf, const char *fmt, va_list ap)
+static DKV_PRINTF(2, 0) char *print_new(struct conf *conf, const char *fmt, va_list ap)
 {
     va_list again;
     char *text;

@@ -113,7 +113,6 @@ struct conf_entry *conf__section_entry(const struct conf_section *section, const
 /* The section, made if it is not there. */
 struct conf_section *conf__section(struct conf *conf, const char *kind, const char *name,
                                    const struct conf_origin *origin);
-bool conf__is_plugin_kind(const char *section);
 
 bool conf__is_path(const char *key, const char *text);
 /* For a known key or a plugin's option; false after complaining. */

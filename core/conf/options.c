@@ -21,11 +21,9 @@ struct filling {
     int status;
 };
 
-static void fail(struct filling *f, const struct conf_origin *origin, const char *fmt, ...)
-    DKV_PRINTF(3, 4);
-
 /* storage "lmdb": ... */
-static void fail(struct filling *f, const struct conf_origin *origin, const char *fmt, ...)
+static DKV_PRINTF(3, 4) void fail(struct filling *f, const struct conf_origin *origin,
+                                  const char *fmt, ...)
 {
     char text[sizeof(f->err->text)];
     va_list ap;

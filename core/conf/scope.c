@@ -5,7 +5,7 @@
 #include "conf/internal.h"
 #include "conf/suggest.h"
 
-bool conf__is_plugin_kind(const char *section)
+static bool is_plugin_kind(const char *section)
 {
     return strcmp(section, "storage") == 0 || strcmp(section, "transport") == 0 ||
            strcmp(section, "archive") == 0;
@@ -55,7 +55,7 @@ static bool complain_about_dot(struct conf *conf, const struct conf_origin *orig
     size_t len = strcspn(kind, ".");
     const char *before = conf__strndup(conf, kind, len);
 
-    if (kind[len] == '\0' || !conf__is_plugin_kind(before) || !conf__is_name(kind + len + 1))
+    if (kind[len] == '\0' || !is_plugin_kind(before) || !conf__is_name(kind + len + 1))
         return false;
     conf_error(conf, origin, "unknown section [%s]; write [%s \"%s\"]", kind, before,
                kind + len + 1);
@@ -88,7 +88,7 @@ void conf__enter(struct conf *conf, const struct conf_origin *origin, const char
 
     if (!conf_schema_has_section(kind)) {
         complain_about_section(conf, origin, kind);
-    } else if (name != NULL && !conf__is_plugin_kind(kind)) {
+    } else if (name != NULL && !is_plugin_kind(kind)) {
         conf_error(conf, origin,
                    "[%s] takes no name; only [storage \"...\"], [transport \"...\"] and "
                    "[archive \"...\"] do",

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/slice.h"
 #include "archive/store/bucket.h"
 #include "conf/options.h"
 #include "node/size_limits.h"
@@ -52,11 +53,6 @@ uint64_t plugins_storage_descriptors(struct conf *conf)
     return conf_settings(conf)->archive.is_on ? count + BUCKET_DESCRIPTORS : count;
 }
 
-static bool is_same(const char *name, const char *other)
-{
-    return other != NULL && strcmp(name, other) == 0;
-}
-
 static int find_etcd(const struct etcd_module **module_out, struct dkv_error *err)
 {
     *module_out = etcd_module_get();
@@ -79,8 +75,8 @@ static void check_etcd(struct conf *conf, struct dkv_error *err)
     if (status != DKV_OK)
         conf_error(conf, conf_origin(conf, "etcd.listen"), "etcd.listen: %s", found.text);
     keep_first(status, &found, err);
-    if (transport != NULL && !is_same(transport, s->http.transport) &&
-        !is_same(transport, s->peer.transport))
+    if (transport != NULL && !text_is(s->http.transport, transport) &&
+        !text_is(s->peer.transport, transport))
         keep_first(transport_check(conf, transport, &caps, &found), &found, err);
 }
 
@@ -123,9 +119,9 @@ static int open_etcd(struct conf *conf, struct plugins *p, struct dkv_error *err
 
     if (status != DKV_OK)
         return status;
-    if (is_same(s->etcd.transport, s->http.transport)) {
+    if (text_is(s->http.transport, s->etcd.transport)) {
         p->etcd_transport = p->http_transport;
-    } else if (is_same(s->etcd.transport, s->peer.transport)) {
+    } else if (text_is(s->peer.transport, s->etcd.transport)) {
         p->etcd_transport = p->peer_transport;
     } else {
         status = transport_open(conf, s->etcd.transport, &p->etcd, err);

@@ -52,8 +52,7 @@ struct check {
     const atomic_bool *is_over;
 };
 
-static void say(const struct check *check, int status, const char *fmt, ...) DKV_PRINTF(3, 4);
-static void say(const struct check *check, int status, const char *fmt, ...)
+static void DKV_PRINTF(3, 4) say(const struct check *check, int status, const char *fmt, ...)
 {
     char text[400];
     va_list ap;

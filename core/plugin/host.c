@@ -11,9 +11,7 @@
 _Static_assert((int)DKV_LOG_DEBUG == (int)LOG_DEBUG && (int)DKV_LOG_ERROR == (int)LOG_ERROR,
                "levels of the ABI are those of the log");
 
-static void host_log(void *ctx, int level, const char *fmt, ...) DKV_PRINTF(3, 4);
-
-static void host_log(void *ctx, int level, const char *fmt, ...)
+static void DKV_PRINTF(3, 4) host_log(void *ctx, int level, const char *fmt, ...)
 {
     const char *name = ctx;
     enum log_level at = level < LOG_DEBUG   ? LOG_DEBUG

@@ -5,6 +5,7 @@
 
 #include "base/error.h"
 #include "base/mem.h"
+#include "base/slice.h"
 #include "conf/conf.h"
 #include "conf/options.h"
 #include "plugin/host.h"
@@ -90,20 +91,15 @@ static int open_instance(struct transport *t, struct dkv_error *err)
     return DKV_OK;
 }
 
-static bool is_named(const char *setting, const char *name)
-{
-    return setting != NULL && strcmp(setting, name) == 0;
-}
-
 /* Where it is named: for clients, for peers, or for both. */
 static const struct conf_origin *origin_of(const struct conf *conf, const char *name)
 {
     const struct settings *s = conf_settings(conf);
     const struct conf_origin *origin = conf_origin(conf, "peer.transport");
 
-    if (is_named(s->http.transport, name))
+    if (text_is(s->http.transport, name))
         origin = conf_origin(conf, "http.transport");
-    else if (is_named(settings_etcd_transport(s), name))
+    else if (text_is(settings_etcd_transport(s), name))
         origin = conf_origin(conf, "etcd.transport");
     return origin->layer == CONF_DEFAULT ? conf_origin(conf, "transport.plugin") : origin;
 }
@@ -156,9 +152,7 @@ static int load(struct conf *conf, struct transport *t, struct dkv_error *err)
     return fill_options(conf, section, t->plugin.descriptor, &t->options, err);
 }
 
-static void say_nothing(void *ctx, int level, const char *fmt, ...) DKV_PRINTF(3, 4);
-
-static void say_nothing(void *ctx, int level, const char *fmt, ...)
+static void DKV_PRINTF(3, 4) say_nothing(void *ctx, int level, const char *fmt, ...)
 {
     (void)ctx;
     (void)level;
@@ -168,9 +162,9 @@ static void say_nothing(void *ctx, int level, const char *fmt, ...)
 /* transport.plugin names a section for both uses, but a node without a peer port has no peers. */
 static uint32_t uses_of(const struct settings *s, const char *name)
 {
-    if (!is_named(s->http.transport, name) && !is_named(settings_etcd_transport(s), name))
-        return is_named(s->peer.transport, name) ? DKV_USE_PEERS : DKV_USE_HTTP | DKV_USE_PEERS;
-    if (is_named(s->peer.transport, name) && s->peer.listen.host != NULL)
+    if (!text_is(s->http.transport, name) && !text_is(settings_etcd_transport(s), name))
+        return text_is(s->peer.transport, name) ? DKV_USE_PEERS : DKV_USE_HTTP | DKV_USE_PEERS;
+    if (text_is(s->peer.transport, name) && s->peer.listen.host != NULL)
         return DKV_USE_HTTP | DKV_USE_PEERS;
     return DKV_USE_HTTP;
 }

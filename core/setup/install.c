@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/slice.h"
 #include "datadir/fs_kind.h"
 #include "os/first_token.h"
 #include "archive/store/bucket.h"
@@ -46,11 +47,6 @@ static bool is_replaced(const struct setup *s, enum bundle_file file)
     return s->actions[file] == SETUP_REPLACE || s->actions[file] == SETUP_SAVE_AND_REPLACE;
 }
 
-static bool is_same(const char *text, const char *other)
-{
-    return other != NULL && strcmp(text, other) == 0;
-}
-
 static enum setup_action choose_action(const struct setup *s, enum bundle_file file)
 {
     const char *wanted = s->bundle.files[file], *installed = s->installed.files[file];
@@ -60,13 +56,13 @@ static enum setup_action choose_action(const struct setup *s, enum bundle_file f
     if (wanted == NULL)
         return SETUP_SKIP;
     is_edited = files_read(setup__path(s, file).text, &found, NULL) != DKV_ENOENT &&
-                !is_same((char *)found.data, wanted) && !is_same((char *)found.data, installed);
+                !text_is(wanted, (char *)found.data) && !text_is(installed, (char *)found.data);
     buf_fini(&found);
     if (!is_edited)
         return SETUP_REPLACE;
     if (s->is_first || !rules[file].is_editable || (file == BUNDLE_CONF && s->has_foreign_conf))
         return SETUP_SAVE_AND_REPLACE;
-    return is_same(wanted, installed) ? SETUP_KEEP : SETUP_KEEP_AND_OFFER;
+    return text_is(installed, wanted) ? SETUP_KEEP : SETUP_KEEP_AND_OFFER;
 }
 
 static void stage_file(struct setup *s, enum bundle_file file)

@@ -35,7 +35,7 @@ int propose__check_cluster(const struct replica *r)
 {
     if (replica_is_fenced(r))
         return REQUEST_EFENCED;
-    return members__read_by_all(r) >= KV_COMMAND_VERSION_TXN ? DKV_OK : DKV_ENOTSUP;
+    return replica_common_version(r) >= KV_COMMAND_VERSION_TXN ? DKV_OK : DKV_ENOTSUP;
 }
 
 /* The file is dropped, so that a repeated order cannot succeed after the client has heard this. */
@@ -175,7 +175,7 @@ static void propose(struct replica *r)
     if (command == NULL)
         return;
     /* The backup may hold what release 0.3 cannot read. */
-    if (members__read_by_all(r) >= KV_COMMAND_VERSION_4)
+    if (replica_common_version(r) >= KV_COMMAND_VERSION_4)
         kv_command_require_version_4(command);
     p->index = replica__propose_command(r, command);
     if (p->index != 0) {

@@ -105,7 +105,7 @@ static bool waits_for_state(const struct replica *r)
 
     if (r->state.term == r->term && !waits_for_hellos(r))
         return false;
-    readable = members__read_by_all(r);
+    readable = replica_common_version(r);
     FOR_EACH (request_write, write, &r->client->writes_new, head.link) {
         unsigned version = version_of(write);
 
@@ -204,7 +204,7 @@ static void mark_if_large(const struct replica *r, struct blob *command)
 
 static void admit_each(struct replica *r, bool *sets_deadlines)
 {
-    unsigned readable = members__read_by_all(r);
+    unsigned readable = replica_common_version(r);
     uint64_t claimed_bytes = 0;
 
     FOR_EACH (request_write, write, &r->client->writes_new, head.link) {

@@ -38,7 +38,7 @@ static bool has_room(const struct replica *r)
 
 static bool may_propose(const struct replica *r)
 {
-    return members__read_by_all(r) >= KV_COMMAND_VERSION_TXN && has_room(r) &&
+    return replica_common_version(r) >= KV_COMMAND_VERSION_TXN && has_room(r) &&
            !replica_is_fenced(r) && !r->is_stopping && !replica__lacks_valid_state(r);
 }
 
@@ -136,7 +136,7 @@ bool client__awaits_first_barrier(const struct replica *r)
 bool client__will_leave_floor(const struct replica *r)
 {
     return !r->client->empty_txn.was_refused && has_room(r) && !replica_is_fenced(r) &&
-           (r->leader == 0 || members__read_by_all(r) >= KV_COMMAND_VERSION_TXN);
+           (r->leader == 0 || replica_common_version(r) >= KV_COMMAND_VERSION_TXN);
 }
 
 void client__propose_empty_txn(struct replica *r, bool is_at_floor)

@@ -87,7 +87,7 @@ bool lease__tick_before_writes(struct replica *r, bool sets_deadlines)
     if (sets_deadlines)
         return lease__flush_clock(r);
     if (retain_us != 0 && (counted_us >= RETENTION_TICK_US || counted_us >= retain_us / 16) &&
-        members__read_by_all(r) >= KV_COMMAND_VERSION_TXN && !replica__lacks_space(r))
+        replica_common_version(r) >= KV_COMMAND_VERSION_TXN && !replica__lacks_space(r))
         (void)lease__flush_clock(r);
     return true;
 }

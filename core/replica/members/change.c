@@ -19,8 +19,7 @@
 
 enum { HEIR_START_US = 5 * 1000 * 1000 }; /* for a node that was let in, until it answers */
 
-static int refuse(struct request_members *q, int status, const char *fmt, ...) DKV_PRINTF(3, 4);
-static int refuse(struct request_members *q, int status, const char *fmt, ...)
+static int DKV_PRINTF(3, 4) refuse(struct request_members *q, int status, const char *fmt, ...)
 {
     va_list ap;
 

@@ -64,13 +64,13 @@ static unsigned read_by(const struct replica *r, const struct replica_peer *peer
     return version;
 }
 
-unsigned members__read_by_all(const struct replica *r)
+unsigned replica_common_version(const struct replica *replica)
 {
-    unsigned least = r->config.entry_version;
+    unsigned least = replica->config.entry_version;
 
-    for (size_t i = 0; i < r->peers_count; i++) {
-        const struct replica_peer *peer = &r->peers[i];
-        unsigned version = peer->member.id == r->config.self ? least : read_by(r, peer);
+    for (size_t i = 0; i < replica->peers_count; i++) {
+        const struct replica_peer *peer = &replica->peers[i];
+        unsigned version = peer->member.id == replica->config.self ? least : read_by(replica, peer);
 
         if (version < least)
             least = version;
@@ -112,11 +112,6 @@ bool members__can_all_log(const struct replica *r, uint32_t entry_len)
     return true;
 }
 
-unsigned replica_common_version(const struct replica *replica)
-{
-    return members__read_by_all(replica);
-}
-
 bool replica_admits_version(const struct replica *replica, unsigned entry_version)
 {
     return entry_version >= version_in_use(replica);
@@ -130,7 +125,7 @@ unsigned replica_large_bits(const struct replica *replica)
 /* Version 0.1 stops when its members change. */
 bool replica__all_know_changes(const struct replica *r)
 {
-    return members__read_by_all(r) >= 2;
+    return replica_common_version(r) >= 2;
 }
 
 /* Version 0.1 does not.  If a member that was not met yet is of that version, it drops the frame. */
