@@ -2,7 +2,6 @@
 
 #include <crypt.h>
 #include <ctype.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
 

@@ -1,8 +1,5 @@
 #include "kv/txn_run.h"
 
-#include <stdlib.h>
-#include <string.h>
-
 #include "base/assert.h"
 #include "base/mem.h"
 

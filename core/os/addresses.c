@@ -3,7 +3,6 @@
 #include <netdb.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "base/address.h"
 #include "base/error.h"

@@ -1,7 +1,5 @@
 #include "replica/relay.h"
 
-#include <string.h>
-
 /* In the length.  A cluster that has tokens has no node that does not know it. */
 #define WRITE_HAS_TOKENS (UINT32_C(1) << 31)
 

@@ -3,7 +3,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/mem.h"
 #include "base/slice.h"
 #include "datadir/fs_kind.h"
 #include "os/first_token.h"

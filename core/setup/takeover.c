@@ -9,7 +9,6 @@
 
 #include "admission/identity.h"
 #include "base/blob.h"
-#include "base/error.h"
 #include "base/mem.h"
 #include "kv/command.h"
 #include "kv/txn.h"

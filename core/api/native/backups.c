@@ -1,7 +1,6 @@
 /* GET /backups: a page of the backups that this node has saved. */
 #include "api/rest/routes.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "access/timestamp.h"

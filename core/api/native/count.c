@@ -1,8 +1,6 @@
 /* GET /kv/?count=1&prefix=&revision=: how many keys there are, and the revision of the newest. */
 #include "api/rest/routes.h"
 
-#include <stdlib.h>
-
 #include "api/rest/reply.h"
 #include "service/keys.h"
 

@@ -2,7 +2,6 @@
 #include "api/rest/routes.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "api/rest/params.h"
 #include "api/rest/reply.h"

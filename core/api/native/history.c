@@ -5,7 +5,6 @@
 #include "api/rest/routes.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "access/timestamp.h"
 #include "api/rest/json_bytes.h"

@@ -2,8 +2,6 @@
 #include "api/rest/routes.h"
 
 #include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "api/rest/fields.h"

@@ -3,7 +3,6 @@
 #include "api/rest/routes.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "api/rest/json_bytes.h"
 #include "api/rest/params.h"

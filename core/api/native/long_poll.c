@@ -4,8 +4,6 @@
  * further read.  That is linearizable: the key had this state at a time during the request. */
 #include "api/rest/routes.h"
 
-#include <stdlib.h>
-
 #include "api/rest/params.h"
 #include "api/rest/reply.h"
 #include "service/keys.h"

@@ -1,6 +1,5 @@
 /* GET /metrics, in the Prometheus text format. docs/monitoring.md describes every name. */
 #include <stdio.h>
-#include <string.h>
 
 #include "api/meter.h"
 #include "api/native/stats.h"

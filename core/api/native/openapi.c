@@ -2,7 +2,6 @@
 #include "api/rest/routes.h"
 
 #include "api/rest/embedded.h"
-#include "api/rest/reply.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/siphash.h"

@@ -2,8 +2,6 @@
  * written. */
 #include "api/native/snapshot.h"
 
-#include <stdlib.h>
-
 enum { PIECE_BYTES = 1 << 20, PIECE_US = 10 * 1000 * 1000 };
 
 struct upload {

@@ -2,7 +2,6 @@
 #include "api/native/snapshot.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "access/timestamp.h"
 #include "api/rest/routes.h"

@@ -1,7 +1,5 @@
 #include "api/rest/write.h"
 
-#include <stdlib.h>
-
 #include "api/rest/params.h"
 #include "base/assert.h"
 #include "service/keys.h"

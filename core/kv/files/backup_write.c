@@ -1,4 +1,3 @@
-#include <string.h>
 
 #include "base/assert.h"
 #include "kv/files/backup_format.h"

@@ -10,7 +10,6 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/site.h"
-#include "kv/machine/machine.h"
 #include "kv/files/snapshot_format.h"
 #include "kv/state.h"
 

@@ -7,7 +7,6 @@
 #include "os/disk_space.h"
 #include "os/free_memory.h"
 #include "history/disk/disk.h"
-#include "replica/request_backup.h"
 
 enum {
     MIB = 1 << 20,

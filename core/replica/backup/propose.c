@@ -10,7 +10,6 @@
 #include "replica/client/api.h"
 #include "replica/identity/api.h"
 #include "replica/identity/identity.h"
-#include "replica/members/api.h"
 #include "replica/space.h"
 
 bool propose__is_holder(const struct backup_order *order, raft_id id)

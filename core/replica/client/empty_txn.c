@@ -10,7 +10,6 @@
 #include "kv/txn.h"
 #include "history/files.h"
 #include "replica/identity/identity.h"
-#include "replica/members/api.h"
 #include "replica/space.h"
 
 enum { RETRY_ELECTIONS = 5, FIRST_BARRIER_ELECTIONS = 5 };

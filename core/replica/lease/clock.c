@@ -6,7 +6,6 @@
 #include "replica/lease/state.h"
 
 #include "base/assert.h"
-#include "replica/members/api.h"
 #include "replica/space.h"
 
 enum {

@@ -19,8 +19,6 @@
 #include "base/exit_codes.h"
 #include "base/file.h"
 #include "base/log.h"
-#include "base/mem.h"
-#include "kv/files/snapshot.h"
 #include "replica/client/api.h"
 #include "history/disk/disk.h"
 #include "replica/snapshot/api.h"

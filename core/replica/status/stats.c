@@ -1,5 +1,4 @@
 /* The replica's metrics: gathered from their owners when somebody asks. */
-#include "replica/status/state.h"
 
 #include <stdio.h>
 

@@ -8,7 +8,6 @@
  * asked only when a job's turn has come: otherwise a full queue would test guesses for free. */
 #include "service/auth/passwords.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "base/mem.h"

@@ -5,7 +5,6 @@
 #include "api/etcd/methods.h"
 #include "service/txn/leases.h"
 #include "service/read/revisions.h"
-#include "service/auth/rights.h"
 
 enum { TTL_MIN_S = 2, MS_PER_S = 1000, BATCH_MAX = 4096, RENEWALS_MAX = 12288 };
 

@@ -1,9 +1,7 @@
 #include "api/etcd/handlers/plan.h"
 
-#include "api/etcd/errors.h"
 #include "api/etcd/handlers/selection.h"
 #include "service/service.h"
-#include "service/txn/txn.h"
 
 struct planner {
     struct plan *plan;
