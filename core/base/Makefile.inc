@@ -31,7 +31,7 @@ libdkvcore_a_SOURCES += \
     core/base/slowlog.h core/base/slowlog.c \
     core/base/status.h \
     core/base/table.h core/base/table.c \
-    core/base/hex.h core/base/slice.h core/base/text.h core/base/text.c \
+    core/base/hex.h core/base/minmax.h core/base/slice.h core/base/text.h core/base/text.c \
     core/base/thread.h core/base/thread.c \
     core/base/typed.h core/base/typed.c \
     core/base/utf8.h core/base/utf8.c \

@@ -62,7 +62,7 @@ uint64_t history__files_begin(const struct history *h, uint64_t revision)
         if (file->after < revision && is_usable(h, file))
             revision = file->after;
     }
-    return history__max(revision, h->unwanted);
+    return max_u64(revision, h->unwanted);
 }
 
 /* After a start the log is applied again, and the files have many of its changes already. */
@@ -70,7 +70,7 @@ void history__advance_sealed(struct history *h)
 {
     const struct history_file *file;
 
-    h->sealed = history__max(h->sealed, history__max(h->floor, h->unwanted));
+    h->sealed = max_u64(h->sealed, max_u64(h->floor, h->unwanted));
     while ((file = history__next_file(h, h->sealed)) != NULL && file->after <= h->sealed)
         h->sealed = file->through;
 }
@@ -140,7 +140,7 @@ static uint64_t earliest_time(const struct history *h, uint64_t oldest)
 {
     uint64_t next_ms = time_of_next_change(h, oldest);
 
-    return oldest <= h->since ? history__min(next_ms, h->since_ms) : next_ms;
+    return oldest <= h->since ? min_u64(next_ms, h->since_ms) : next_ms;
 }
 
 void history__get_reach(const struct history *h, struct history_reach *reach_out)
@@ -150,7 +150,7 @@ void history__get_reach(const struct history *h, struct history_reach *reach_out
     *reach_out =
         (struct history_reach){.oldest = oldest,
                                .oldest_ms = earliest_time(h, oldest),
-                               .floor = h->fills_gaps ? history__min(oldest, h->unwanted) : oldest,
+                               .floor = h->fills_gaps ? min_u64(oldest, h->unwanted) : oldest,
                                .disk_bytes = h->disk_bytes,
                                .disk_bytes_max = h->disk_bytes_max,
                                .files = h->files_count,

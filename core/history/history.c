@@ -69,7 +69,7 @@ static void drop_oldest(struct history *h, size_t count)
         h->changes -= h->segments[i]->changes;
         list_push(&h->dropped, &h->segments[i]->link);
     }
-    h->floor = history__max(h->floor, h->segments[count - 1]->last);
+    h->floor = max_u64(h->floor, h->segments[count - 1]->last);
     history__trim_stamps(h);
     history__advance_sealed(h);
     h->count -= count;
@@ -124,11 +124,10 @@ void history__files_changed(struct history *h)
 /* The newest revision keeps its changes, because etcd's clients watch from that of a header. */
 static uint64_t last_dispensable(const struct history *h)
 {
-    uint64_t revision = history__max(history_visible(h), 1) - 1;
+    uint64_t revision = max_u64(history_visible(h), 1) - 1;
 
     for (const struct list *at = h->pins.next; at != &h->pins; at = at->next)
-        revision =
-            history__min(revision, container_of(at, const struct history_pin, link)->revision);
+        revision = min_u64(revision, container_of(at, const struct history_pin, link)->revision);
     return revision;
 }
 
@@ -145,12 +144,12 @@ void history_expire(struct history *history)
     if (age_ms == 0 || now_ms <= age_ms)
         return;
     history__lock(h);
-    revision = history__min(history__revision_before(h, now_ms - age_ms), last_dispensable(h));
+    revision = min_u64(history__revision_before(h, now_ms - age_ms), last_dispensable(h));
     if (revision > h->floor || revision > h->unwanted) {
         h->since = revision;
         h->since_ms = now_ms - age_ms;
-        h->unwanted = history__max(h->unwanted, revision);
-        h->floor = history__max(h->floor, revision);
+        h->unwanted = max_u64(h->unwanted, revision);
+        h->floor = max_u64(h->floor, revision);
         drop_oldest(h, find_segment(h, revision));
         history__files_changed(h);
     }
@@ -168,7 +167,7 @@ void history_set_max_bytes(struct history *history, size_t max_bytes)
 void history_pin(struct history *history, struct history_pin *pin, uint64_t revision)
 {
     history__lock(history);
-    pin->revision = history__min(revision, history_visible(history));
+    pin->revision = min_u64(revision, history_visible(history));
     list_push(&history->pins, &pin->link);
     history__unlock(history);
 }
@@ -187,7 +186,7 @@ static size_t segment_bytes(const struct history *h)
 {
     size_t bytes = h->config.max_bytes / SEGMENTS_WANTED;
 
-    return history__min(history__max(bytes, SEGMENT_BYTES_MIN), SEGMENT_BYTES_MAX);
+    return min_u64(max_u64(bytes, SEGMENT_BYTES_MIN), SEGMENT_BYTES_MAX);
 }
 
 static struct segment *segment_with_room(struct history *h, size_t cost)
@@ -280,7 +279,7 @@ static void on_reset(void *ctx, uint64_t floor, uint64_t visible)
     drop_oldest(h, h->count);
     h->floor = h->sealed = h->complete = floor;
     h->base = h->next_base;
-    h->unwanted = history__max(h->unwanted, h->base);
+    h->unwanted = max_u64(h->unwanted, h->base);
     h->stamps.count = 0;
     h->stamps_first = 0;
     h->since = floor;
@@ -301,7 +300,7 @@ static void on_compacted(void *ctx, uint64_t revision)
         return;
     history__lock(h);
     atomic_store(&h->compacted, revision);
-    h->unwanted = history__max(h->unwanted, history__last_compacted(h));
+    h->unwanted = max_u64(h->unwanted, history__last_compacted(h));
     history__advance_sealed(h);
     history__unlock(h);
 }
@@ -366,7 +365,7 @@ void history_note_restore(struct history *history, uint64_t revision)
     if (history == NULL)
         return;
     history__lock(history);
-    history->unwanted = history__max(history->unwanted, revision);
+    history->unwanted = max_u64(history->unwanted, revision);
     history__files_changed(history);
     history__unlock(history);
 }
@@ -412,7 +411,7 @@ struct history_status history_get_status(struct history *history)
 void history__fill_run(const struct history *h, uint64_t after, uint64_t until,
                        struct history_run *run)
 {
-    run->through = history__max(after, until);
+    run->through = max_u64(after, until);
     for (size_t i = find_segment(h, after); i < h->count; i++) {
         const struct segment *segment = h->segments[i];
 

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/blob.h"
+#include "base/minmax.h"
 #include "history/query.h"
 #include "history/timeline.h"
 
@@ -356,10 +357,8 @@ static uint64_t oldest_event(const struct history_pass *pass)
     uint64_t oldest = UINT64_MAX;
 
     for (const struct history_pass_range *r = pass->ranges; r < pass->ranges + pass->count; r++) {
-        for (size_t i = 0; i < r->events.count; i++) {
-            if (r->events.at[i].change.revision < oldest)
-                oldest = r->events.at[i].change.revision;
-        }
+        for (size_t i = 0; i < r->events.count; i++)
+            oldest = min_u64(oldest, r->events.at[i].change.revision);
     }
     return oldest;
 }

@@ -3,6 +3,7 @@
 #define HISTORY_PRIVATE_H
 
 #include "base/array.h"
+#include "base/minmax.h"
 #include "history/counts/blocks.h"
 #include "history/files.h"
 
@@ -51,20 +52,10 @@ struct history {
     struct history_stamp expired;       /* the last one that the writer found too old in a file */
 };
 
-static inline uint64_t history__min(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static inline uint64_t history__max(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 /* A watch may still start at the revision of a COMPACT, so the changes of that one stay. */
 static inline uint64_t history__last_compacted(const struct history *h)
 {
-    return history__max(history_compacted(h), 1) - 1;
+    return max_u64(history_compacted(h), 1) - 1;
 }
 
 void history__lock(const struct history *h);

@@ -378,7 +378,7 @@ int history_cursor_growth(struct history_cursor *cursor, struct dkv_slice first,
     const struct kv_range keys = {KV_RANGE_BETWEEN, first, end};
     struct history_file *file = cursor->file;
     const struct history_directory *directory = directory_of(cursor->reader, file);
-    uint64_t tag = history__max(after, file->after) - file->after + 1;
+    uint64_t tag = max_u64(after, file->after) - file->after + 1;
     size_t low, high;
 
     if (directory == NULL)

@@ -11,7 +11,7 @@ uint64_t history__now_ms(const struct history *h)
 
 void history_note_current(struct history *history, uint64_t age_ms, uint64_t grace_ms)
 {
-    uint64_t now_ms = history__now_ms(history), then_ms = now_ms - history__min(age_ms, now_ms);
+    uint64_t now_ms = history__now_ms(history), then_ms = now_ms - min_u64(age_ms, now_ms);
 
     atomic_store(&history->current_ms, then_ms);
     atomic_store(&history->late_ms, then_ms + grace_ms);
@@ -27,9 +27,9 @@ void history__stamp(struct history *h, const struct blob *changes)
     if (now_ms == 0)
         return;
     /* Stamps are searched by time, so they pause while a clock that was set back catches up. */
-    stamp.from_ms = stamp.until_ms = h->quiet_ms = history__max(now_ms, h->quiet_ms);
+    stamp.from_ms = stamp.until_ms = h->quiet_ms = max_u64(now_ms, h->quiet_ms);
     if (now_ms > atomic_load(&h->late_ms))
-        stamp.from_ms = history__min(atomic_load(&h->current_ms), now_ms);
+        stamp.from_ms = min_u64(atomic_load(&h->current_ms), now_ms);
     last = h->stamps.count > h->stamps_first ? &h->stamps.at[h->stamps.count - 1] : NULL;
     if (last != NULL && stamp.from_ms >= last->from_ms &&
         (stamp.from_ms == last->from_ms || stamp.until_ms <= last->from_ms + HISTORY_STAMP_MS)) {
@@ -82,9 +82,9 @@ struct history_file *history__find_stamp(const struct history *h, uint64_t revis
         struct history_file *file = history__next_file(h, revision);
         const struct history_stamp *stamp = history__next_stamp(h, revision, time_ms);
 
-        if (stamp != NULL && (file == NULL || history__max(stamp->after, revision) < file->after)) {
+        if (stamp != NULL && (file == NULL || max_u64(stamp->after, revision) < file->after)) {
             *stamp_out = *stamp;
-            stamp_out->after = history__max(stamp->after, revision);
+            stamp_out->after = max_u64(stamp->after, revision);
             return NULL;
         }
         if (file == NULL || file->until_ms > time_ms)
@@ -111,10 +111,10 @@ uint64_t history__revision_before(const struct history *h, uint64_t time_ms)
     uint64_t revision = young > h->stamps_first ? h->stamps.at[young - 1].through : 0;
 
     if (h->expired.until_ms <= time_ms)
-        revision = history__max(revision, h->expired.through);
+        revision = max_u64(revision, h->expired.through);
     for (size_t i = 0; i < h->files_count && h->files[i]->until_ms <= time_ms; i++) {
         if (h->files[i]->until_ms != 0)
-            revision = history__max(revision, h->files[i]->through);
+            revision = max_u64(revision, h->files[i]->through);
     }
     return revision;
 }

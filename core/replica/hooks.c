@@ -24,10 +24,8 @@ raft_index hooks__compaction_limit(const struct replica *r)
     raft_index least = UINT64_MAX;
 
     for (const struct replica_addon *const *at = r->addons; *at != NULL; at++) {
-        raft_index limit = (*at)->compaction_limit != NULL ? (*at)->compaction_limit(r) : least;
-
-        if (limit < least)
-            least = limit;
+        if ((*at)->compaction_limit != NULL)
+            least = min_u64(least, (*at)->compaction_limit(r));
     }
     return least;
 }

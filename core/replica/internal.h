@@ -5,6 +5,7 @@
 
 #include "base/buf.h"
 #include "base/codec.h"
+#include "base/minmax.h"
 #include "base/scratch.h"
 #include "raft/raft.h"
 #include "replica/relay.h"

@@ -180,8 +180,7 @@ raft_index replica__first_fetched(const struct replica *r)
     raft_index first = UINT64_MAX;
 
     FOR_EACH (fetch, f, &r->log->fetches, link) {
-        if (f->read.first < first)
-            first = f->read.first;
+        first = min_u64(first, f->read.first);
     }
     return first;
 }

@@ -3,6 +3,7 @@
 #define SERVICE_PRIVATE_H
 
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "service/backend.h"
 #include "service/read/revisions.h"
 
@@ -96,8 +97,7 @@ static inline void service__finish(struct service_op *op, int status)
 /* The storage may be ahead of what was known of it when the read began. */
 static inline void service__note_shown(struct service_op *op, uint64_t revision)
 {
-    if (revision > op->stale_index)
-        op->stale_index = revision;
+    op->stale_index = max_u64(op->stale_index, revision);
 }
 
 void service__succeed(struct service_op *op);

@@ -103,7 +103,7 @@ static void watch_from(struct node *n, struct history_reader *reader, uint64_t a
     struct history_pass_range range = {
         .keys = {.kind = KV_RANGE_PREFIX, .key = {"t", 1}},
         .after = after,
-        .until = history__min(after + WATCH_REVISIONS, history_visible(history)),
+        .until = min_u64(after + WATCH_REVISIONS, history_visible(history)),
         .limit = 1 + rng_below(&n->undo_log->rng, 50)};
     struct history_pass pass = {.ranges = &range, .count = 1};
     int status = history_pass_collect(history, reader, &pass);
@@ -198,7 +198,7 @@ void undo_log_check_start(struct node *n)
     }
     reach = history_get_reach(history);
     if (history_visible(history) <= u->through && reach.damaged_files == 0 &&
-        reach.oldest > history__max(u->after, history->unwanted) && n->world->loser != n &&
+        reach.oldest > max_u64(u->after, history->unwanted) && n->world->loser != n &&
         n->world->now_us >= n->full_until_us && !is_cut_by_limit(history, &reach))
         world_fail(n->world, n->number,
                    "L-9: the history reached back to %llu, and after the start only to %llu",

@@ -24,8 +24,8 @@ struct block {
 static void add_count(struct key_count *sum, const struct key_count *count)
 {
     sum->keys += count->keys;
-    sum->newest = history__max(sum->newest, count->newest);
-    sum->since = history__max(sum->since, count->since);
+    sum->newest = max_u64(sum->newest, count->newest);
+    sum->since = max_u64(sum->since, count->since);
 }
 
 /* --- the array --- */

@@ -22,7 +22,7 @@ int history_part_find(struct history *history, uint64_t epoch, const struct bloc
     }
     found = blocks_first_part(&history->blocks, query);
     buf_set(&part->end, found.end);
-    part->revision = history__min(history_visible(history), query->revision_max);
+    part->revision = min_u64(history_visible(history), query->revision_max);
     part->block_keys = blocks_target_keys(&history->blocks);
     history__unlock(history);
 
@@ -31,7 +31,7 @@ int history_part_find(struct history *history, uint64_t epoch, const struct bloc
     part->count = found.count;
     if (found.is_counted)
         return DKV_OK;
-    part->expected = history__min(found.count.keys, PART_BLOCKS * part->block_keys);
+    part->expected = min_u64(found.count.keys, PART_BLOCKS * part->block_keys);
     part->count = (struct key_count){.since = part->revision};
     blocks_fini(&part->scanned);
     part->block = blocks_append(&part->scanned, query->keys.first, part->revision);
@@ -52,7 +52,7 @@ static struct dkv_slice separator_of(struct dkv_slice previous, struct dkv_slice
 static void count_key(struct key_count *count, uint64_t revision)
 {
     count->keys++;
-    count->newest = history__max(count->newest, revision);
+    count->newest = max_u64(count->newest, revision);
 }
 
 bool history_part_add(struct history_part *part, struct dkv_slice previous, struct dkv_slice key,

@@ -86,7 +86,7 @@ int history_growth_step(struct history *history, struct history_reader *reader,
     dkv_assert(growth->after < growth->through);
     timeline_open(&t, history, reader, growth->after, growth->epoch, &unused);
     for (size_t i = 0; i < t.count && t.spans[i].after < reached; i++) {
-        uint64_t through = history__min(t.spans[i].through, reached);
+        uint64_t through = min_u64(t.spans[i].through, reached);
 
         sum += growth_in_span(&t.spans[i], &growth->keys, through);
         if (t.work >= STEP_WORK)

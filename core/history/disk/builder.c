@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "kv/txn.h"
 
 enum {
@@ -157,10 +158,8 @@ static void add_stamp(struct history_builder *b, struct history_stamp stamp, uin
     struct history_stamp *last = count == 0 ? NULL : &b->stamps.at[count - 1];
     uint64_t after = last == NULL ? b->head.after : last->through;
 
-    if (stamp.after < after)
-        stamp.after = after;
-    if (stamp.through > through)
-        stamp.through = through;
+    stamp.after = max_u64(stamp.after, after);
+    stamp.through = min_u64(stamp.through, through);
     if (stamp.after >= stamp.through)
         return;
     if (last != NULL && stamp.until_ms < last->until_ms)

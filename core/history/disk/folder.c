@@ -144,7 +144,7 @@ static bool join_open_file(struct history_disk *d, const struct history_span *op
     struct history_builder *b;
 
     if (newest == NULL || newest->through != open->after ||
-        newest->bytes > history__min(SMALL_FILE_BYTES, d->config.max_bytes / SMALL_FILES_PER_LIMIT))
+        newest->bytes > min_u64(SMALL_FILE_BYTES, d->config.max_bytes / SMALL_FILES_PER_LIMIT))
         return false;
     b = history_builder_new(d->config.fs, HISTORY_COPY, 0,
                             &(struct history_head){d->config.owner, open->base, newest->after});
@@ -226,7 +226,7 @@ void history_disk_truncate(struct history_disk *disk, uint64_t index)
         (void)disk->config.fs->ops->sync_dir(disk->config.fs, HISTORY_DIR);
     }
     history__lock(h);
-    h->unwanted = history__min(h->unwanted, h->base + index);
+    h->unwanted = min_u64(h->unwanted, h->base + index);
     h->sealed = h->floor;
     history__files_changed(h);
     history__unlock(h);

@@ -18,7 +18,7 @@ static bool find_gap(struct history_disk *d, struct history_span *gap_out)
     is_settled = h->is_open && h->fills_gaps && (d->open == NULL || d->open_epoch == h->epoch);
     *gap_out = (struct history_span){h->base, h->unwanted, history__files_begin(h, h->sealed)};
     for (size_t i = 0; i < h->files_count && h->files[i]->through < gap_out->through; i++)
-        gap_out->after = history__max(gap_out->after, h->files[i]->through);
+        gap_out->after = max_u64(gap_out->after, h->files[i]->through);
     history__unlock(h);
     return is_settled && gap_out->after < gap_out->through;
 }
@@ -103,7 +103,7 @@ static int read_chunk(struct fs *fs, const struct history_file *file, size_t max
     chunk->total = file->index_offset;
     if (chunk->offset >= chunk->total)
         return DKV_EUNAVAIL;
-    len = history__min(max, chunk->total - chunk->offset);
+    len = min_u64(max, chunk->total - chunk->offset);
     buf_reset(&chunk->bytes);
     status = file_read_path(fs, file->path, chunk->offset, len, &chunk->bytes, NULL);
     if (status == DKV_EUNAVAIL)
@@ -164,7 +164,7 @@ static int adopt_received(struct history_disk *d, const struct history_chunk *la
     if (!find_gap(d, &gap) || gap.base != last->file.base || gap.through <= last->file.after ||
         gap.through > last->file.through)
         return DKV_ECANCELED;
-    gap.after = history__max(gap.after, last->file.after);
+    gap.after = max_u64(gap.after, last->file.after);
     status = disk__add_copy(d, HISTORY_RECEIVED, &gap);
     if (status != DKV_OK)
         return status;

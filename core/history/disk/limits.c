@@ -27,8 +27,8 @@ static void publish_budget(struct history_disk *d)
     uint64_t bytes;
 
     history__lock(h);
-    bytes = history__min(h->config.max_bytes / HISTORY_FILES_PER_WINDOW, FILE_BYTES_MAX);
-    bytes = history__max(history__min(bytes, d->budget / FILES_MIN), d->budget / FILES_WANTED_MAX);
+    bytes = min_u64(h->config.max_bytes / HISTORY_FILES_PER_WINDOW, FILE_BYTES_MAX);
+    bytes = max_u64(min_u64(bytes, d->budget / FILES_MIN), d->budget / FILES_WANTED_MAX);
     if (d->failure != DKV_OK)
         bytes = 0;
     h->disk_bytes_max = d->budget;
@@ -47,7 +47,7 @@ void disk__set_budget(struct history_disk *d, bool is_disk_full)
 
     d->budget = atomic_load(&d->max_bytes);
     if (free_bytes != UINT64_MAX)
-        d->budget = history__min(d->budget, (free_bytes + used_bytes(d)) / FREE_SHARE);
+        d->budget = min_u64(d->budget, (free_bytes + used_bytes(d)) / FREE_SHARE);
     if (is_disk_full && used_bytes(d) > 0)
         log_warn("storage", "history.disk_full",
                  "the disk is full, so the files of the history are removed",
@@ -78,7 +78,7 @@ void disk__give_up_through(struct history_disk *d, uint64_t revision)
     struct history *h = d->config.history;
 
     history__lock(h);
-    h->unwanted = history__max(h->unwanted, revision);
+    h->unwanted = max_u64(h->unwanted, revision);
     history__files_changed(h);
     history__unlock(h);
 }
@@ -98,7 +98,7 @@ static bool is_over_budget(const struct history_disk *d)
 {
     const struct history *h = d->config.history;
 
-    return history__max(used_bytes(d), d->files_bytes + h->file_bytes) > d->budget ||
+    return max_u64(used_bytes(d), d->files_bytes + h->file_bytes) > d->budget ||
            h->files_count > FILES_MAX;
 }
 

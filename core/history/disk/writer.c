@@ -79,7 +79,7 @@ static void plan_step(const struct history_disk *d, struct step *step)
 
 static bool is_open_full(const struct history_disk *d)
 {
-    return history__max(d->open_cost, d->open->written) >= d->config.history->file_bytes ||
+    return max_u64(d->open_cost, d->open->written) >= d->config.history->file_bytes ||
            d->open->stamps.count >= FILE_STAMPS_MAX;
 }
 
@@ -128,7 +128,7 @@ void disk__follow(struct history_disk *d)
     uint64_t target;
 
     atomic_store(&d->due_bytes,
-                 atomic_load(&h->appended_bytes) + history__min(DUE_BYTES, h->file_bytes / 2));
+                 atomic_load(&h->appended_bytes) + min_u64(DUE_BYTES, h->file_bytes / 2));
     history__lock(h);
     target = h->complete;
     history__unlock(h);
@@ -138,7 +138,7 @@ void disk__follow(struct history_disk *d)
         plan_step(d, &step);
         if (d->open != NULL && !step.continues)
             disk__seal(d);
-        else if (step.span.after < history__min(target, step.span.through))
+        else if (step.span.after < min_u64(target, step.span.through))
             take_step(d, &step);
         else
             is_done = true;

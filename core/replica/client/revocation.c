@@ -42,10 +42,8 @@ uint64_t replica_newest_tokens_revision(const struct replica *replica)
 {
     uint64_t newest = 0;
 
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        if (replica->peers[i].tokens_revision > newest)
-            newest = replica->peers[i].tokens_revision;
-    }
+    for (size_t i = 0; i < replica->peers_count; i++)
+        newest = max_u64(newest, replica->peers[i].tokens_revision);
     return newest;
 }
 

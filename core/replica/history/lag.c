@@ -53,6 +53,5 @@ void undo__measure_lag(struct replica *r)
     history_note_current(r->config.history, (r->now_us - s->committed_us) / 1000,
                          grace_us(r) / 1000);
     s->committed = 0;
-    if (s->sample_us < s->committed_us + SAMPLE_US)
-        s->sample_us = s->committed_us + SAMPLE_US;
+    s->sample_us = max_u64(s->sample_us, s->committed_us + SAMPLE_US);
 }

@@ -120,8 +120,7 @@ void replica__on_change(struct replica *r, const struct peer_frame *frame)
         free(f);
         return; /* the asker has a deadline */
     }
-    if (time_us > r->config.limits.request_timeout_us)
-        time_us = r->config.limits.request_timeout_us;
+    time_us = min_u64(time_us, r->config.limits.request_timeout_us);
     q->head.deadline_us = r->now_us + time_us;
     replica__ask_members(r, q);
     q->has_begun = (flags & HAS_BEGUN) != 0; /* an earlier leader may have done it */

@@ -230,8 +230,7 @@ void replica__content_differs(struct replica *r)
 
     r->differs = true;
     r->repair->differs_us = r->now_us;
-    if (r->repair->log.content_least < suspect)
-        r->repair->log.content_least = suspect;
+    r->repair->log.content_least = max_u64(r->repair->log.content_least, suspect);
     replica_storage_damaged(r, "its content differs from that of the majority");
 }
 

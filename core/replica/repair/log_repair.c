@@ -219,8 +219,7 @@ static void go_on_without(struct replica *r)
     bool has_source =
         needed <= r->repair->log.settled || (r->leader != 0 && r->role != RAFT_LEADER);
 
-    if (applied > r->repair->log.forget)
-        r->repair->log.forget = applied;
+    r->repair->log.forget = max_u64(r->repair->log.forget, applied);
     if (needed == 0 || r->lacks_content)
         return;
     if (replica__has_nobody_to_ask(r))

@@ -92,11 +92,6 @@ static uint32_t encode_members(const struct raft_members *members, uint8_t **to)
     return (uint32_t)raft_members_encode(members, *to);
 }
 
-static raft_index least(raft_index a, raft_index b)
-{
-    return a < b ? a : b;
-}
-
 /* The first entry that a peer that lives still needs, or will when it has the snapshot that is made for
  * it. */
 static raft_index first_wanted(const struct replica *r)
@@ -116,7 +111,7 @@ static raft_index harmless_cut(const struct replica *r)
 
     if (!replica__is_full(r) &&
         wal_bytes_after(r->wal, wanted - 1) <= r->config.limits.log_catch_up_bytes)
-        cut = least(cut, wanted - 1);
+        cut = min_u64(cut, wanted - 1);
     return cut > forget ? cut : forget; /* nobody can be sent a hole */
 }
 
@@ -134,7 +129,7 @@ static raft_index needed_cut(const struct replica *r)
         return forget;
     if (cut == status.compacted) /* of a file that was the last one then, and so had to stay */
         return cut;
-    cut = least(cut, harmless_cut(r));
+    cut = min_u64(cut, harmless_cut(r));
     return cut > status.compacted ? cut : 0;
 }
 
@@ -142,10 +137,10 @@ static raft_index needed_cut(const struct replica *r)
  * storage has applied it, and nobody is reading it. */
 static raft_index last_dispensable(const struct replica *r, raft_index safe, raft_index durable)
 {
-    raft_index last = least(safe, r->state.index);
+    raft_index last = min_u64(safe, r->state.index);
 
-    last = least(last, durable); /* the own disk may be behind the storage */
-    return least(last, replica__first_fetched(r) - 1);
+    last = min_u64(last, durable); /* the own disk may be behind the storage */
+    return min_u64(last, replica__first_fetched(r) - 1);
 }
 
 /* The last entry that followers can do without.  snapshot.keep_size of the log stays for those that are
@@ -155,9 +150,9 @@ static raft_index last_not_kept(const struct replica *r, const struct raft_statu
     uint64_t bytes = wal_bytes_after(r->wal, status->compacted);
     uint64_t bytes_per_entry = bytes / (status->last - status->compacted) + 1;
     uint64_t kept = r->config.limits.log_keep_bytes / bytes_per_entry;
-    raft_index last = status->last - least(kept, status->last), needed = needed_cut(r);
+    raft_index last = status->last - min_u64(kept, status->last), needed = needed_cut(r);
 
-    return least(last > needed ? last : needed, harmless_cut(r));
+    return min_u64(last > needed ? last : needed, harmless_cut(r));
 }
 
 /* The entry up to which the log can be cut now; 0: it stays as it is. */
@@ -169,7 +164,7 @@ static raft_index cut_point(const struct replica *r, raft_index safe)
     raft_status(r->raft, &status);
     if (status.last <= status.compacted)
         return 0;
-    cut = least(last_dispensable(r, safe, status.durable), last_not_kept(r, &status));
+    cut = min_u64(last_dispensable(r, safe, status.durable), last_not_kept(r, &status));
     if (cut > status.compacted)
         return cut;
     /* The log begins there already, but a file is left that can go now. */

@@ -34,8 +34,7 @@ static bool on_item(struct service_range *range, struct dkv_slice key,
 
     (void)key;
     count->count++;
-    if (record->revision > count->newest)
-        count->newest = record->revision;
+    count->newest = max_u64(count->newest, record->revision);
     return true;
 }
 

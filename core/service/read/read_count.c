@@ -66,8 +66,7 @@ static void end_part(struct service_op *op, int status)
         return;
     }
     count->count += (uint64_t)((int64_t)s->part.count.keys - s->growth.sum);
-    if (s->part.count.newest > count->newest)
-        count->newest = s->part.count.newest;
+    count->newest = max_u64(count->newest, s->part.count.newest);
     if (kv_key_compare(reads_slice(&s->part.end), reads_slice(&s->end)) == 0) {
         s->done(op, DKV_OK);
         return;

@@ -80,8 +80,7 @@ static int take_record(struct service_lease *lease, struct dkv_slice key,
     lease->remaining_ms =
         stored.deadline_ms > lease->clock_ms ? stored.deadline_ms - lease->clock_ms : 0;
     /* The stored deadline of a lease that is renewed often is further away than was promised. */
-    if (lease->remaining_ms > stored.ttl_ms)
-        lease->remaining_ms = stored.ttl_ms;
+    lease->remaining_ms = min_u64(lease->remaining_ms, stored.ttl_ms);
     return DKV_OK;
 }
 
