@@ -77,8 +77,8 @@ static size_t file_position(const struct conf *conf, const struct conf_origin *o
     return conf->files_count;
 }
 
-void conf__verror(struct conf *conf, const struct conf_origin *origin, bool is_warning,
-                  const char *fmt, va_list ap)
+static DKV_PRINTF(4, 0) void add_message(struct conf *conf, const struct conf_origin *origin,
+                                         bool is_warning, const char *fmt, va_list ap)
 {
     struct conf_message *message;
     char *text;
@@ -105,7 +105,7 @@ void conf_error(struct conf *conf, const struct conf_origin *origin, const char 
     va_list ap;
 
     va_start(ap, fmt);
-    conf__verror(conf, origin, false, fmt, ap);
+    add_message(conf, origin, false, fmt, ap);
     va_end(ap);
 }
 
@@ -135,7 +135,7 @@ void conf_file_error(struct conf *conf, const struct conf_origin *origin, int st
     conf->unavailable_count += status == DKV_EUNAVAIL;
     conf->denied_count += status == DKV_EPERM || status == DKV_ENOENT;
     va_start(ap, fmt);
-    conf__verror(conf, origin, false, fmt, ap);
+    add_message(conf, origin, false, fmt, ap);
     va_end(ap);
 }
 
@@ -158,7 +158,7 @@ void conf_warning(struct conf *conf, const struct conf_origin *origin, const cha
     va_list ap;
 
     va_start(ap, fmt);
-    conf__verror(conf, origin, true, fmt, ap);
+    add_message(conf, origin, true, fmt, ap);
     va_end(ap);
 }
 

@@ -82,8 +82,6 @@ void *conf__alloc(struct conf *conf, size_t size); /* zeroed */
 const char *conf__strndup(struct conf *conf, const char *text, size_t len);
 const char *conf__strdup(struct conf *conf, const char *text);
 const char *conf__printf(struct conf *conf, const char *fmt, ...) DKV_PRINTF(2, 3);
-void conf__verror(struct conf *conf, const struct conf_origin *origin, bool is_warning,
-                  const char *fmt, va_list ap) DKV_PRINTF(4, 0);
 /* A value as it may be printed: passwords inside it are masked. */
 const char *conf__shown(struct conf *conf, const char *text);
 /* " (did you mean 'best'?)" or "". */

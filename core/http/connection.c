@@ -78,8 +78,6 @@ void http__conn_refuse(struct http_conn *conn, int status, const char *code, con
         conn->server->stats.timeouts++;
     else if (status == 429 || status == 503)
         conn->server->stats.shed++;
-    else
-        conn->server->stats.malformed++;
     if (conn->transport != &conn->server->config.transport)
         refusals_tell(REFUSED_CLIENT, conn->peer, detail);
     else if (status != 408 && status != 413 && status != 429 && status != 503)

@@ -308,7 +308,6 @@ struct http_config {
 struct http_stats {
     uint64_t accepted, refused; /* connections */
     uint64_t requests;          /* handed to the handler */
-    uint64_t malformed;         /* answered with 400, 414, 431, 413 or 501 by the server */
     uint64_t shed;              /* answered with 429 or 503 by the server */
     uint64_t timeouts;
     uint32_t connections, in_flight, waiting;

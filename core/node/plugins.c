@@ -104,10 +104,9 @@ int plugins_check(struct conf *conf, struct dkv_error *err)
 
 const char *plugins_kind(const struct conf *conf, const char *name)
 {
-    struct dkv_error err = {0};
     struct plugin plugin;
 
-    if (plugin_load(conf_plugin_dir(conf), name, 0, &plugin, &err) != DKV_OK)
+    if (plugin_load(conf_plugin_dir(conf), name, 0, &plugin, NULL) != DKV_OK)
         return NULL;
     return options_kind_name(plugin.descriptor->kind);
 }

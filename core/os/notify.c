@@ -68,7 +68,6 @@ static void extend_until_told(void *ctx)
 
 void notify_extend_begin(void)
 {
-    struct dkv_error err = {0};
     pthread_condattr_t attr;
 
     if (extender.is_running || getenv("NOTIFY_SOCKET") == NULL)
@@ -78,7 +77,7 @@ void notify_extend_begin(void)
     pthread_cond_init(&extender.wake, &attr);
     pthread_condattr_destroy(&attr);
     extender.is_running =
-        thread_start(&extender.thread, "notify", NULL, extend_until_told, NULL, &err) == DKV_OK;
+        thread_start(&extender.thread, "notify", NULL, extend_until_told, NULL, NULL) == DKV_OK;
     if (!extender.is_running)
         pthread_cond_destroy(&extender.wake);
 }

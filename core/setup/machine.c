@@ -15,12 +15,11 @@ enum place { PLACE_UNKNOWN, PLACE_ELSEWHERE, PLACE_HERE };
 static enum place place_of(const char *host)
 {
     struct address address = {0};
-    struct dkv_error err = {0};
     enum place place = PLACE_ELSEWHERE;
     struct addrinfo *list;
 
     snprintf(address.host, sizeof(address.host), "%s", host);
-    if (address_resolve(&address, false, &list, &err) != DKV_OK)
+    if (address_resolve(&address, false, &list, NULL) != DKV_OK)
         return PLACE_UNKNOWN;
     for (const struct addrinfo *one = list; one != NULL; one = one->ai_next) {
         if (address_is_here(one->ai_addr))

@@ -88,11 +88,10 @@ static enum content classify(struct fs *fs, const char *path, struct identity *w
 
 static enum content inspect(const char *path, struct identity *who)
 {
-    struct dkv_error err = {0};
     enum content content;
     struct fs *fs;
 
-    if (fs_posix_open(path, &fs, &err) != DKV_OK)
+    if (fs_posix_open(path, &fs, NULL) != DKV_OK)
         return path_exists(path) ? CONTENT_UNKNOWN : CONTENT_NONE;
     content = classify(fs, path, who);
     fs->ops->free(fs);

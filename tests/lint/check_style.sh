@@ -54,7 +54,7 @@ done <"$scratch/long" >>"$findings"
 lint_result "no function is longer than $FUNCTION_LINES lines"
 
 # Tests reach into a running module through these. Any other function needs a caller that ships.
-for_tests='admission_peer_at etcd_knows_status hraftd_knows_status reply_knows_status snapshot_knows_status
+for_tests='admission_peer_at hraftd_knows_status reply_knows_status snapshot_knows_status
 log_capture http_server_adopt http_server_address inbound_port links_has links_peer_at'
 
 # A function without a caller is named twice: by its declaration and by its definition.

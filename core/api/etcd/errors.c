@@ -129,29 +129,18 @@ static const struct {
     {SERVICE_ETOKENS_BEHIND, {GRPC_UNAVAILABLE, stopped}},
 };
 
-static const struct etcd_error *find_error(int status)
-{
-    for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++) {
-        if (errors[i].status == status)
-            return &errors[i].error;
-    }
-    return NULL;
-}
-
-bool etcd_knows_status(int status)
-{
-    return find_error(status) != NULL;
-}
-
 struct etcd_error etcd_error_of(int status)
 {
     /* A plugin or a newer leader may give any number. */
     static const struct etcd_error unexpected = {
         GRPC_UNAVAILABLE, "dkv: unexpected failure; a write may or may not take effect"};
-    const struct etcd_error *error = find_error(status);
 
     dkv_assert(status != DKV_OK);
-    return error != NULL ? *error : unexpected;
+    for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++) {
+        if (errors[i].status == status)
+            return errors[i].error;
+    }
+    return unexpected;
 }
 
 const struct etcd_code etcd_codes[] = {

@@ -30,8 +30,6 @@ struct etcd_error {
 
 /* Any status but DKV_OK.  The text is static. */
 struct etcd_error etcd_error_of(int status);
-/* Whether the table has a row for it. */
-bool etcd_knows_status(int status);
 /* By enum grpc_code: the name that Go gives the code, and the HTTP status of the gateway. */
 extern const struct etcd_code {
     const char *name;

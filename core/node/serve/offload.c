@@ -24,11 +24,10 @@ static void on_finished(evutil_socket_t fd, short what, void *finished)
 static struct offload *open_offload(struct event_base *base, const char *name)
 {
     struct offload *o = xcalloc(1, sizeof(*o));
-    struct dkv_error err = {0};
 
-    if (mailbox_open(&o->finished, &err) != DKV_OK)
+    if (mailbox_open(&o->finished, NULL) != DKV_OK)
         goto fail;
-    if (job_thread_start(&o->thread, name, &o->finished, &err) != DKV_OK)
+    if (job_thread_start(&o->thread, name, &o->finished, NULL) != DKV_OK)
         goto fail_finished;
     o->finished_event =
         event_new(base, mailbox_fd(&o->finished), EV_READ | EV_PERSIST, on_finished, &o->finished);

@@ -54,12 +54,11 @@ static void read_chunk(struct replica_job *job)
 {
     struct backup_chunk_reader *c = container_of(job, struct backup_chunk_reader, job);
     const struct replica *r = job->replica;
-    struct dkv_error err = {0};
     char path[STAGE_PATH_MAX];
 
     folder__staged_path(c->id, path);
     buf_reset(&c->chunk);
-    c->status = file_read_path(r->env->fs, path, c->offset, r->config.chunk_bytes, &c->chunk, &err);
+    c->status = file_read_path(r->env->fs, path, c->offset, r->config.chunk_bytes, &c->chunk, NULL);
 }
 
 static void on_chunk_read(struct replica_job *job)

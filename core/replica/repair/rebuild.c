@@ -120,9 +120,8 @@ void replica__on_snapshot_wanted(struct replica *r, const struct peer_frame *fra
 {
     const struct replica_peer *peer = replica__peer(r, frame->from);
     struct decoder d = frame_decoder(frame);
-    raft_index least;
+    raft_index least = decoder_u64(&d);
 
-    least = decoder_u64(&d);
     if (peer == NULL || d.failed) {
         r->frames_refused++;
         return;

@@ -385,9 +385,8 @@ void replica__on_query(struct replica *r, const struct peer_frame *frame)
 void replica__on_query_answer(struct replica *r, const struct peer_frame *frame)
 {
     struct decoder d = frame_decoder(frame);
-    uint64_t ticket;
+    uint64_t ticket = decoder_u64(&d);
 
-    ticket = decoder_u64(&d);
     FOR_EACH (request_cluster, query, &r->status->queries, head.link) {
         if (query->ticket != ticket)
             continue;

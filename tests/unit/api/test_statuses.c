@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -38,6 +39,11 @@ static void check_rows(const char *front_end, enum status_reach reach, bool (*kn
 static bool native_knows_status(int status)
 {
     return reply_knows_status(status) || snapshot_knows_status(status);
+}
+
+static bool etcd_knows_status(int status)
+{
+    return strcmp(etcd_error_of(status).text, etcd_error_of(DKV_STATUS_MIN).text) != 0;
 }
 
 static void each_front_end_has_its_rows(void **state)
