@@ -5,8 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "base/error.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/site.h"

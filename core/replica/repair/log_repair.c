@@ -5,7 +5,6 @@
  * In every other case the node waits, because the entry may be an acknowledged write. */
 #include "replica/repair/state.h"
 
-#include "base/error.h"
 #include "base/exit_codes.h"
 #include "base/log.h"
 #include "replica/apply.h"

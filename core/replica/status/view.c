@@ -8,7 +8,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/assert.h"
 #include "base/log.h"
 #include "replica/lease/api.h"
 #include "replica/members/api.h"
