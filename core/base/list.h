@@ -70,4 +70,17 @@ static inline void list_splice(struct list *target, struct list *source)
     list_init(source);
 }
 
+static inline void *list_item(const struct list *head, struct list *link, size_t offset)
+{
+    return link == head ? NULL : (char *)link - offset;
+}
+
+/* Visits each `struct tag` in a list. The body may remove or free its item, but no other. */
+#define FOR_EACH(tag, item, head, member)                                                          \
+    for (struct tag *item = list_item(head, (head)->next, offsetof(struct tag, member)),           \
+                    *item##_next;                                                                  \
+         (item) != NULL &&                                                                         \
+         (item##_next = list_item(head, (item)->member.next, offsetof(struct tag, member)), true); \
+         (item) = item##_next)
+
 #endif

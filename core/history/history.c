@@ -80,10 +80,8 @@ static void drop_oldest(struct history *h, size_t count)
 /* A pin below the floor has lost what it needs, and holds nothing. */
 static bool is_pinned(const struct history *h, const struct segment *oldest)
 {
-    for (const struct list *at = h->pins.next; at != &h->pins; at = at->next) {
-        uint64_t revision = container_of(at, const struct history_pin, link)->revision;
-
-        if (revision >= h->floor && revision < oldest->last)
+    FOR_EACH (history_pin, pin, &h->pins, link) {
+        if (pin->revision >= h->floor && pin->revision < oldest->last)
             return true;
     }
     return false;
@@ -126,8 +124,8 @@ static uint64_t last_dispensable(const struct history *h)
 {
     uint64_t revision = max_u64(history_visible(h), 1) - 1;
 
-    for (const struct list *at = h->pins.next; at != &h->pins; at = at->next)
-        revision = min_u64(revision, container_of(at, const struct history_pin, link)->revision);
+    FOR_EACH (history_pin, pin, &h->pins, link)
+        revision = min_u64(revision, pin->revision);
     return revision;
 }
 

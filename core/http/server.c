@@ -258,9 +258,7 @@ void http_server_drain(struct http_server *server, void (*done)(void *ctx), void
 /* As far as the sockets take them: no turn of the loop will come for the rest. */
 static void write_last_answers(const struct http_server *server)
 {
-    for (struct list *node = server->open.next; node != &server->open; node = node->next) {
-        const struct http_conn *conn = container_of(node, struct http_conn, link);
-
+    FOR_EACH (http_conn, conn, &server->open, link) {
         if (conn->transport->flush != NULL)
             conn->transport->flush(conn->transport->ctx, conn->bev);
     }

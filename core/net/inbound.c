@@ -463,12 +463,7 @@ void inbound_close(struct inbound **inbound)
 
 void inbound_close_from(struct inbound *inbound, uint64_t id)
 {
-    struct list *next;
-
-    for (struct list *at = inbound->connections.next; at != &inbound->connections; at = next) {
-        struct connection *c = container_of(at, struct connection, link);
-
-        next = at->next;
+    FOR_EACH (connection, c, &inbound->connections, link) {
         if (c->is_greeted && c->from == id)
             connection_free(c);
     }
@@ -477,12 +472,8 @@ void inbound_close_from(struct inbound *inbound, uint64_t id)
 void inbound_check_names(struct inbound *inbound)
 {
     char why[NET_WHY_MAX];
-    struct list *next;
 
-    for (struct list *at = inbound->connections.next; at != &inbound->connections; at = next) {
-        struct connection *c = container_of(at, struct connection, link);
-
-        next = at->next;
+    FOR_EACH (connection, c, &inbound->connections, link) {
         if (c->is_greeted &&
             !proof_holds(inbound->config.transport, c->bev, c->name, why, sizeof(why)))
             refuse(c, why);

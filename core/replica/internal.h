@@ -140,19 +140,6 @@ static inline struct decoder frame_decoder(const struct peer_frame *frame)
     return d;
 }
 
-static inline void *list_item(const struct list *head, struct list *link, size_t offset)
-{
-    return link == head ? NULL : (char *)link - offset;
-}
-
-/* Visits each `struct tag` in a list. The body may remove or free its item, but no other. */
-#define FOR_EACH(tag, item, head, member)                                                          \
-    for (struct tag *item = list_item(head, (head)->next, offsetof(struct tag, member)),           \
-                    *item##_next;                                                                  \
-         (item) != NULL &&                                                                         \
-         (item##_next = list_item(head, (item)->member.next, offsetof(struct tag, member)), true); \
-         (item) = item##_next)
-
 /* core.c */
 /* Runs `work` on the queue's thread. Before `done` follows on this one, job->is_busy is false again,
  * r->now_us is current, and a turn is due. `done` may be NULL. */

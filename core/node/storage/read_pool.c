@@ -43,9 +43,7 @@ struct read_queue {
 
 static struct read_queue *next_queue(const struct read_pool *pool)
 {
-    for (struct list *at = pool->queues.next; at != &pool->queues; at = at->next) {
-        struct read_queue *queue = container_of(at, struct read_queue, link);
-
+    FOR_EACH (read_queue, queue, &pool->queues, link) {
         if (!list_is_empty(&queue->waiting) && queue->untaken_bytes < UNTAKEN_BYTES_MAX)
             return queue;
     }

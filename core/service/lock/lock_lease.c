@@ -155,10 +155,8 @@ void lock_keeper_init(struct lock_keeper *keeper, struct service_backend *backen
 void lock_keeper_fini(struct lock_keeper *keeper)
 {
     dkv_assert(keeper->in_flight == 0 && list_is_empty(&keeper->resting));
-    for (struct list *at = keeper->ready.next, *next; at != &keeper->ready; at = next) {
-        next = at->next;
-        free(container_of(at, struct lock_lease, link));
-    }
+    FOR_EACH (lock_lease, lease, &keeper->ready, link)
+        free(lease);
 }
 
 void lock_keeper_turn(struct lock_keeper *keeper, uint64_t now_us)

@@ -103,9 +103,7 @@ bool lock_queue_is_first(const struct lock_waiter *waiter)
 
 static void wake_first(const struct lock_queue *queue)
 {
-    for (struct list *at = queue->waiters.next; at != &queue->waiters; at = at->next) {
-        struct lock_waiter *waiter = container_of(at, struct lock_waiter, link);
-
+    FOR_EACH (lock_waiter, waiter, &queue->waiters, link) {
         if (lock_queue_is_first(waiter))
             waiter->wake(waiter);
     }
@@ -373,9 +371,7 @@ bool lock__sweep(struct service *service)
 
     if (queues == NULL || list_is_empty(&queues->all))
         return false;
-    for (struct list *at = queues->all.next; at != &queues->all; at = at->next) {
-        struct lock_queue *queue = container_of(at, struct lock_queue, in_all);
-
+    FOR_EACH (lock_queue, queue, &queues->all, in_all) {
         if (queue->state == QUEUE_UNKNOWN)
             load(queue);
     }

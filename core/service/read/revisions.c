@@ -119,11 +119,10 @@ static void end_waits(struct service *service, bool (*is_over)(const struct serv
     if (list_is_empty(&service->awaiting))
         return;
     list_init(&over);
-    for (struct list *at = service->awaiting.next; at != &service->awaiting; at = node) {
-        node = at->next;
-        if (is_over(container_of(at, struct service_op, link))) {
-            list_remove(at);
-            list_push(&over, at);
+    FOR_EACH (service_op, op, &service->awaiting, link) {
+        if (is_over(op)) {
+            list_remove(&op->link);
+            list_push(&over, &op->link);
         }
     }
     if (list_is_empty(&service->awaiting))

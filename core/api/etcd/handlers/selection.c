@@ -235,10 +235,8 @@ void selection_fini(struct selection *selection)
 {
     if (selection->kvs == NULL)
         return;
-    for (struct list *at = selection->chunks.next, *next; at != &selection->chunks; at = next) {
-        next = at->next;
-        free(container_of(at, struct chunk, link));
-    }
+    FOR_EACH (chunk, chunk, &selection->chunks, link)
+        free(chunk);
     free((void *)selection->heap.at);
     evbuffer_free(selection->kvs);
     *selection = (struct selection){0};

@@ -328,10 +328,7 @@ void grpc_sweep(struct etcd_server *server)
 {
     unsigned closed = 0;
 
-    for (struct list *at = server->connections.next, *next; at != &server->connections; at = next) {
-        struct grpc_connection *c = container_of(at, struct grpc_connection, link);
-
-        next = at->next;
+    FOR_EACH (grpc_connection, c, &server->connections, link) {
         offer_large_windows(c);
         if (c->owes_bdp_ping) {
             answer_bdp_ping(c);

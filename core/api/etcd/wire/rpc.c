@@ -545,11 +545,8 @@ static void free_call(struct rpc *rpc)
 
 void rpc_recycle(struct etcd_server *server)
 {
-    for (struct list *at = server->over.next, *next; at != &server->over; at = next) {
-        struct rpc *rpc = container_of(at, struct rpc, link);
-
-        next = at->next;
-        list_remove(at);
+    FOR_EACH (rpc, rpc, &server->over, link) {
+        list_remove(&rpc->link);
         server->rpc_count--;
         rpc_wipe_secret(rpc);
         free(rpc->state);
@@ -560,7 +557,7 @@ void rpc_recycle(struct etcd_server *server)
             continue;
         }
         server->spare_count++;
-        list_push_front(&server->spare, at);
+        list_push_front(&server->spare, &rpc->link);
     }
 }
 
@@ -572,8 +569,6 @@ void rpc_close_all(struct etcd_server *server)
         run(container_of(node, struct rpc, in_due));
     dkv_assert(list_is_empty(&server->rpcs));
     rpc_recycle(server);
-    for (struct list *at = server->spare.next, *next; at != &server->spare; at = next) {
-        next = at->next;
-        free_call(container_of(at, struct rpc, link));
-    }
+    FOR_EACH (rpc, rpc, &server->spare, link)
+        free_call(rpc);
 }
