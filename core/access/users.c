@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "access/table_json.h"
+#include "base/buf_text.h"
 #include "base/error.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -59,13 +60,10 @@ bool access_user_name_is_valid(const char *name)
 static struct dkv_slice keep(struct access_users *all, struct buf *bytes)
 {
     size_t len = bytes->len;
-    char *copy = xcalloc(len + 1, 1);
+    char *text = xrealloc(buf_to_text(bytes), len + 1);
 
-    if (len > 0)
-        memcpy(copy, bytes->data, len);
-    buf_fini(bytes);
-    all->strings[all->strings_count++] = copy;
-    return (struct dkv_slice){copy, len};
+    all->strings[all->strings_count++] = text;
+    return (struct dkv_slice){text, len};
 }
 
 static bool read_bytes(struct access_users *all, const json_t *text, struct dkv_slice *bytes_out)

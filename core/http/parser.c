@@ -35,7 +35,8 @@ static struct http_span span(size_t at, size_t end)
     return (struct http_span){.at = (uint16_t)at, .len = (uint16_t)(end - at)};
 }
 
-bool http_text_is(const void *text, size_t len, const char *lower)
+/* Whether they are equal but for the case of ASCII letters; lower is in lower case. */
+static bool text_is(const void *text, size_t len, const char *lower)
 {
     const uint8_t *p = text;
 
@@ -52,7 +53,7 @@ bool http_text_is(const void *text, size_t len, const char *lower)
 
 /* Eight bytes at a time; a word with a suspect is looked at byte by byte, because a tab is fine.
  * So is an incomplete word at the end. */
-bool http_text_is_clean(const void *text, size_t len)
+static bool text_is_clean(const void *text, size_t len)
 {
     const uint64_t ones = UINT64_C(0x0101010101010101), highs = UINT64_C(0x8080808080808080);
     const uint8_t *p = text;
@@ -104,10 +105,10 @@ bool http_begins(const void *data, size_t len, enum http_method *method_out)
  * once that is known. */
 static int split_absolute(struct http_head *head, const uint8_t *data, size_t *at, size_t end)
 {
-    size_t scheme = end - *at > 8 && http_text_is(data + *at, 8, "https://") ? 8 : 7;
+    size_t scheme = end - *at > 8 && text_is(data + *at, 8, "https://") ? 8 : 7;
     size_t i;
 
-    if (end - *at <= scheme || (scheme == 7 && !http_text_is(data + *at, 7, "http://")))
+    if (end - *at <= scheme || (scheme == 7 && !text_is(data + *at, 7, "http://")))
         return malformed(head, "the request target is not a path");
     i = *at + scheme;
     while (i < end && data[i] != '/' && data[i] != '?')
@@ -197,7 +198,7 @@ static int parse_request_line(struct http_head *head, const uint8_t *data, size_
 static enum http_field field_if(const uint8_t *p, size_t len, const char *lower,
                                 enum http_field field)
 {
-    return http_text_is(p, len, lower) ? field : HTTP_FIELD_OTHER;
+    return text_is(p, len, lower) ? field : HTTP_FIELD_OTHER;
 }
 
 static enum http_field field_of(const uint8_t *p, size_t len)
@@ -268,9 +269,9 @@ static void parse_connection(struct http_head *head, const uint8_t *p, size_t le
         end = at;
         while (end < len && p[end] != ',' && p[end] != ' ' && p[end] != '\t')
             end++;
-        if (http_text_is(p + at, end - at, "close"))
+        if (text_is(p + at, end - at, "close"))
             head->close = true;
-        else if (http_text_is(p + at, end - at, "keep-alive"))
+        else if (text_is(p + at, end - at, "keep-alive"))
             head->keep_alive = true;
         at = end;
     }
@@ -324,14 +325,14 @@ static int check_field(struct http_head *head, enum http_field field, const uint
     case HTTP_CONTENT_LENGTH:
         return parse_content_length(head, p, len);
     case HTTP_TRANSFER_ENCODING:
-        head->chunked = http_text_is(p, len, "chunked");
+        head->chunked = text_is(p, len, "chunked");
         return head->chunked ? DKV_OK
                              : malformed(head, "Transfer-Encoding is not exactly: chunked");
     case HTTP_CONNECTION:
         parse_connection(head, p, len);
         return DKV_OK;
     case HTTP_EXPECT:
-        head->expect_continue = http_text_is(p, len, "100-continue");
+        head->expect_continue = text_is(p, len, "100-continue");
         return head->expect_continue ? DKV_OK : malformed(head, "Expect is not: 100-continue");
     case HTTP_TRAILER:
         return malformed(head, "trailers are not taken");
@@ -423,7 +424,7 @@ static int parse_line(struct http_head *head, const uint8_t *data, size_t at, si
     /* end is where CR must be.  Other control bytes include a CR or NUL on its own. */
     if (end < at || data[end] != '\r')
         return malformed(head, "a line ends with LF alone");
-    if (!http_text_is_clean(data + at, end - at))
+    if (!text_is_clean(data + at, end - at))
         return malformed(head, "the head holds a control byte");
     if (!head->has_request_line) {
         head->has_request_line = true;

@@ -94,9 +94,4 @@ static inline int http_hex_value(uint8_t c)
     return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
-/* Whether every byte of text may stand in a header's value. */
-bool http_text_is_clean(const void *text, size_t len);
-/* Whether they are equal but for the case of ASCII letters; lower is in lower case. */
-bool http_text_is(const void *text, size_t len, const char *lower);
-
 #endif

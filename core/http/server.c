@@ -267,7 +267,6 @@ static void write_last_answers(const struct http_server *server)
 void http_server_free(struct http_server **handle)
 {
     struct http_server *server = *handle;
-    struct list *node;
 
     if (server == NULL)
         return;
@@ -280,9 +279,7 @@ void http_server_free(struct http_server **handle)
     free_dead(server);
     while (!list_is_empty(&server->orphans))
         http__exchange_free(container_of(server->orphans.next, struct exchange, link));
-    while ((node = list_pop(&server->spares)) != NULL) {
-        struct exchange *ex = container_of(node, struct exchange, link);
-
+    FOR_EACH (exchange, ex, &server->spares, link) {
         if (ex->out != NULL)
             evbuffer_free(ex->out);
         free(ex);

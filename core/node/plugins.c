@@ -221,12 +221,11 @@ static void print_summary(void *to, const char *name)
     struct dkv_error err = {0};
     struct plugin plugin;
 
-    if (plugin_load(plugin_folder(), name, 0, &plugin, &err) != DKV_OK) {
+    if (plugin_load(plugin_folder(), name, 0, &plugin, &err) != DKV_OK)
         fprintf(to, "%s: %s\n", name, err.text);
-        return;
-    }
-    fprintf(to, "%s: %s plugin, %s\n", name, options_kind_name(plugin.descriptor->kind),
-            plugin.descriptor->summary != NULL ? plugin.descriptor->summary : "");
+    else
+        fprintf(to, "%s: %s plugin, %s\n", name, options_kind_name(plugin.descriptor->kind),
+                plugin.descriptor->summary != NULL ? plugin.descriptor->summary : "");
 }
 
 int plugins_print_list(FILE *to, struct dkv_error *err)

@@ -210,12 +210,10 @@ struct api *api_new(struct service *service, const struct api_access *origins)
 
 void api_free(struct api **api)
 {
-    struct list *node;
-
     if (*api == NULL)
         return;
-    while ((node = list_pop(&(*api)->free_calls)) != NULL)
-        free(container_of(node, struct call, link));
+    FOR_EACH (call, call, &(*api)->free_calls, link)
+        free(call);
     meter_release(&(*api)->meter);
     free((*api)->openapi);
     free(*api);

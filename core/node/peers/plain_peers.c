@@ -28,11 +28,10 @@ static void read_history(struct fs *fs, struct conf_history *history_out)
 
 void plain_peers_find_history(const char *data_dir, struct conf_history *history_out)
 {
-    struct dkv_error err = {0};
     struct fs *fs;
 
     *history_out = (struct conf_history){.exposure = EXPOSURE_NONE};
-    if (fs_posix_open(data_dir, &fs, &err) != DKV_OK)
+    if (fs_posix_open(data_dir, &fs, NULL) != DKV_OK)
         return;
     read_history(fs, history_out);
     fs->ops->free(fs);

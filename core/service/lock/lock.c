@@ -27,8 +27,7 @@ static void attempt(struct service_lock *lock);
 
 static void raise_to(uint64_t *known, uint64_t revision)
 {
-    if (revision > *known)
-        *known = revision;
+    *known = max_u64(*known, revision);
 }
 
 static void on_turn(struct service_op *op, int status);

@@ -3,6 +3,7 @@
 #include <stdatomic.h>
 
 #include "api/etcd/methods.h"
+#include "base/array.h"
 #include "service/txn/leases.h"
 #include "service/read/revisions.h"
 
@@ -12,7 +13,7 @@ struct lease {
     struct service_lease base;
     struct evbuffer *items; /* packed keys; NULL if the method has none */
     bool lacks_memory;
-    struct buf renewals; /* struct service_renewal, while they are in flight */
+    ARRAY(struct service_renewal) renewals; /* while they are in flight */
 };
 
 static void fini(struct rpc *rpc)
@@ -100,16 +101,6 @@ void etcd_lease_revoke(struct rpc *rpc)
 /* Of all threads.  The leader limits the requests that its followers may have pending. */
 static atomic_size_t renewals_in_flight;
 
-static struct service_renewal *renewals_of(const struct lease *lease)
-{
-    return (void *)lease->renewals.data;
-}
-
-static size_t renewal_count(const struct lease *lease)
-{
-    return lease->renewals.len / sizeof(struct service_renewal);
-}
-
 /* Each stream takes at most half of what is free, so that busy ones get equal parts. */
 static size_t batch_max(void)
 {
@@ -124,8 +115,8 @@ static bool must_repeat(const struct rpc *rpc)
 {
     const struct lease *lease = rpc->state;
 
-    for (size_t i = 0; i < renewal_count(lease); i++) {
-        if (renewals_of(lease)[i].status == DKV_EUNCERTAIN)
+    for (size_t i = 0; i < lease->renewals.count; i++) {
+        if (lease->renewals.at[i].status == DKV_EUNCERTAIN)
             return !rpc->has_ended && rpc->server->draining_us == 0 &&
                    !service_op_is_overdue(&rpc->op);
     }
@@ -155,15 +146,16 @@ static void on_renewed(struct service_op *op, int status)
     struct lease *lease = rpc->state;
 
     if (status == DKV_OK && must_repeat(rpc)) {
-        service_lease_renew_all(op, &lease->base, renewals_of(lease), renewal_count(lease),
+        service_lease_renew_all(op, &lease->base, lease->renewals.at, lease->renewals.count,
                                 on_renewed);
         return;
     }
     rpc_set_state_bytes(rpc, 0);
     if (rpc_goes_on(rpc, status))
-        send_renewals(rpc, renewals_of(lease), renewal_count(lease));
-    atomic_fetch_sub(&renewals_in_flight, renewal_count(lease));
-    buf_fini(&lease->renewals);
+        send_renewals(rpc, lease->renewals.at, lease->renewals.count);
+    atomic_fetch_sub(&renewals_in_flight, lease->renewals.count);
+    free(lease->renewals.at);
+    memset(&lease->renewals, 0, sizeof(lease->renewals));
     rpc_next(rpc);
 }
 
@@ -174,16 +166,17 @@ void etcd_lease_keep_alive(struct rpc *rpc)
     struct lease *lease = begin(rpc, 0);
     size_t most = batch_max();
 
-    dkv_assert(lease->renewals.len == 0);
+    dkv_assert(lease->renewals.count == 0);
     do {
         const struct service_renewal renewal = {.id = (uint64_t)((Pb__Lease *)rpc->request)->id};
 
-        buf_add(&lease->renewals, &renewal, sizeof(renewal));
-    } while (renewal_count(lease) < most && rpc_may_hold_urgent(rpc, lease->renewals.len) &&
+        ARRAY_PUSH(&lease->renewals, renewal);
+    } while (lease->renewals.count < most &&
+             rpc_may_hold_urgent(rpc, lease->renewals.count * sizeof(struct service_renewal)) &&
              rpc_take_another(rpc));
-    atomic_fetch_add(&renewals_in_flight, renewal_count(lease));
-    rpc_set_state_bytes(rpc, lease->renewals.len);
-    service_lease_renew_all(&rpc->op, &lease->base, renewals_of(lease), renewal_count(lease),
+    atomic_fetch_add(&renewals_in_flight, lease->renewals.count);
+    rpc_set_state_bytes(rpc, lease->renewals.count * sizeof(struct service_renewal));
+    service_lease_renew_all(&rpc->op, &lease->base, lease->renewals.at, lease->renewals.count,
                             on_renewed);
 }
 
