@@ -104,7 +104,7 @@ const struct conf_folder *conf_folder_at(const struct conf *conf, size_t i);
 void conf_error(struct conf *conf, const struct conf_origin *origin, const char *fmt, ...)
     DKV_PRINTF(3, 4);
 /* Unless the same place has an error already.  Another program may still write the file if the status
- * is DKV_EUNAVAIL, change its owner or mode if DKV_EPERM, or install a plugin if DKV_ENOENT. */
+ * is DKV_EUNAVAIL, change its owner or mode if DKV_EPERM, or mount the plugins if DKV_ENOENT. */
 void conf_file_error(struct conf *conf, const struct conf_origin *origin, int status,
                      const char *fmt, ...) DKV_PRINTF(4, 5);
 /* Whether all errors may pass without an edit; then `why` has the first.  Permissions and plugins

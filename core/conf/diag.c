@@ -133,7 +133,7 @@ void conf_file_error(struct conf *conf, const struct conf_origin *origin, int st
     if (has_error_at(conf, origin))
         return;
     conf->unavailable_count += status == DKV_EUNAVAIL;
-    conf->denied_count += status == DKV_EPERM || status == DKV_ENOENT;
+    conf->denied_count += status == DKV_EPERM || (status == DKV_ENOENT && conf->lacks_plugins);
     va_start(ap, fmt);
     add_message(conf, origin, false, fmt, ap);
     va_end(ap);

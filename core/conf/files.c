@@ -99,7 +99,8 @@ static void read_one(struct conf *conf, const char *path, const struct conf_orig
     conf->files[conf->files_count++] = itself.name;
     text = conf__slurp(conf, path, origin, &len);
     conf->files_bytes += len;
-    conf->lacks_file |= text == NULL || may_be_unfinished(path, text, len);
+    /* A main file that is missing is most likely mistyped. */
+    conf->lacks_file |= text == NULL ? conf->files_count > 1 : may_be_unfinished(path, text, len);
     if (text != NULL)
         conf__parse(conf, &reading, text, len);
     mem_free_secret(text, len);

@@ -53,7 +53,8 @@ struct conf {
     struct conf_message *messages;
     size_t messages_count, errors_count, warnings_count;
     size_t unavailable_count, denied_count; /* of the errors, by conf_file_error */
-    bool lacks_file; /* A file, also that of a variable, is missing or may be unfinished. */
+    bool lacks_file;    /* A file, also that of a variable, is missing or may be unfinished. */
+    bool lacks_plugins; /* Their folder is missing or empty, as before its mount. */
 
     const struct conf_input *input; /* during conf_load only */
     const char *plugin_dir;

@@ -72,14 +72,13 @@ static const char **names_of_kind(const struct checking *c, const char *kind)
 static void check_plugin(struct checking *c, const char *what, const char *kind,
                          const struct conf_item *item)
 {
-    bool exists = name_find(c->names, item->text) >= 0;
     const char **names;
 
-    if (exists && is_of_kind(c, item->text, kind))
+    if (name_find(c->names, item->text) >= 0 && is_of_kind(c, item->text, kind))
         return;
     c->has_failed = true;
     names = names_of_kind(c, kind);
-    conf_file_error(c->conf, &item->origin, exists ? DKV_EINVAL : DKV_ENOENT,
+    conf_file_error(c->conf, &item->origin, DKV_ENOENT,
                     "%s '%s': no such %s plugin in %s (have: %s)%s", what, item->text, kind,
                     c->conf->plugin_dir, conf__join(c->conf, names),
                     conf__near(c->conf, item->text, names));
@@ -129,6 +128,7 @@ void conf_check_plugins(struct conf *conf, conf_plugin_kind_fn *kind_of)
     struct checking c = {.conf = conf, .names = xcalloc(1, sizeof(*c.names)), .kind_of = kind_of};
     int error = conf_scan_plugins(conf->plugin_dir, add_name, &c);
 
+    conf->lacks_plugins = c.names[0] == NULL;
     if (error != 0) {
         conf_file_error(conf, &nowhere, DKV_ENOENT, "cannot read the plugin folder %s: %s%s",
                         conf->plugin_dir, strerror(error),

@@ -108,23 +108,30 @@ def test_plugins_that_are_missing_or_half_written():
         start(node, DKV_PLUGIN_PATH=str(folder))
         await_waiting(node, "cannot read the plugin folder")
         node.stop()
-        shutil.copytree(os.environ["DKV_PLUGIN_PATH"], folder)
+        folder.mkdir(0o755)
+        start(node, DKV_PLUGIN_PATH=str(folder))
+        await_waiting(node, "no such storage plugin")
+        node.stop()
+        shutil.copytree(os.environ["DKV_PLUGIN_PATH"], folder, dirs_exist_ok=True)
         for name in "trie", "tcp", "file":
             path = folder / f"{name}.so"
             whole = path.read_bytes()
-            for size in None, 0, 30, 5000:
-                path.unlink(missing_ok=True)
-                if size is not None:
-                    path.touch(0o644)
-                    path.write_bytes(whole[:size])
+            path.unlink()
+            start(node, DKV_PLUGIN_PATH=str(folder))
+            equal(node.process.wait(PATIENCE_S), 78, "a name that the folder lacks is mistyped")
+            for size in 0, 30, 5000:
+                path.touch(0o644)
+                path.write_bytes(whole[:size])
                 start(node, DKV_PLUGIN_PATH=str(folder))
-                await_waiting(node, name if size is None else f"{name}.so: the file is incomplete")
+                await_waiting(node, f"{name}.so: the file is incomplete")
                 node.stop()
             path.write_bytes(b"This is no library.\n")
             start(node, DKV_PLUGIN_PATH=str(folder))
             equal(node.process.wait(PATIENCE_S), 78)
             path.write_bytes(whole)
-        path.rename(folder / "new")
+        (folder / "new").write_bytes(whole)
+        (folder / "new").chmod(0o644)
+        path.write_bytes(whole[:30])
         start(node, DKV_PLUGIN_PATH=str(folder), NOTIFY_SOCKET=address)
         await_attempts(systemd)
         await_attempts(systemd)
@@ -147,14 +154,17 @@ def test_a_configuration_that_is_missing_or_half_written():
                     # However slow the machine is, the file is still new at the start.
                     os.utime(path, (time.time() + PATIENCE_S,) * 2)
                 equal(exit_code(node, *arguments, "--check-config"), 78)
+                if arguments and text is None:
+                    equal(exit_code(node, *arguments), 78, "a mistyped main file")
+                    continue
                 start(node, *arguments)
                 await_waiting(node, "")
                 node.stop()
             os.utime(path, (0, 0))
             equal(exit_code(node, *arguments), 78)
         path.unlink()
-        start(node, "--config", path)
-        await_waiting(node, "cannot open")
+        start(node)
+        await_waiting(node, path.name)
         path.write_text(whole)
         await_data(node)
 
