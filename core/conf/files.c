@@ -61,7 +61,7 @@ char *conf__slurp(struct conf *conf, const char *path, const struct conf_origin 
     return text;
 }
 
-/* Only its age tells a file that is being written from one that lacks its last newline for good. */
+/* Only its age tells a file that is being written from one that simply lacks its last newline. */
 static bool may_be_unfinished(const char *path, const char *text, size_t len)
 {
     enum { WRITING_MAX_S = 10 };

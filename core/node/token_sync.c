@@ -68,7 +68,7 @@ static void barrier_done(struct request *request)
 }
 
 /* Its storage may be away, or its disk full.  It would go on forwarding or proposing writes for
- * tokens that were taken back. */
+ * tokens that were revoked. */
 static void compare_with_others(struct token_sync *sync)
 {
     uint64_t own = access_board_revision(sync->board),
@@ -88,7 +88,7 @@ static void compare_with_others(struct token_sync *sync)
     }
 }
 
-/* What the storage has at a start may be a week old, and tokens were taken back since. */
+/* What the storage has at a start may be a week old, and tokens were revoked since. */
 void token_sync_turn(struct token_sync *sync, bool is_stopping)
 {
     replica_set_tokens_revision(sync->replica, access_board_revision(sync->board));

@@ -108,7 +108,7 @@ static void on_barrier(struct service_op *op, int status)
 }
 
 /* Another node may just have ended the client's watches for `auth enable` or a new password.  With
- * the answer of a node that lags, the client would lose them for good. */
+ * the answer of a node that lags, the client would give them up. */
 void service_login(struct service_op *op, struct service_password *login, service_done_fn *done)
 {
     dkv_assert(login->user != NULL && login->password != NULL);
