@@ -10,7 +10,7 @@ dist_check_SCRIPTS += tests/integration/plain_peers.sh tests/integration/typed.s
 
 dist_check_SCRIPTS += tests/integration/history_files.py
 EXTRA_DIST += tests/integration/data_history_1.tar.xz
-dist_check_SCRIPTS += tests/integration/moves.sh tests/integration/dkvctl.sh tests/integration/footprint.sh
+dist_check_SCRIPTS += tests/integration/moves.sh tests/integration/dkvctl_cluster.sh tests/integration/footprint.sh
 dist_check_SCRIPTS += tests/integration/watch.sh tests/integration/recipes.sh
 dist_check_SCRIPTS += tests/integration/locks.py tests/integration/dkvctl_writes.py
 dist_check_SCRIPTS += tests/integration/dkvctl_scripts.py tests/integration/listings.py
@@ -78,7 +78,7 @@ EXTRA_DIST += tests/integration/data_0.2.tar.xz tests/integration/data_0.3.tar.x
 EXTRA_DIST += tests/integration/sample.sh tests/integration/make_sample.sh
 dist_check_SCRIPTS += tests/integration/upgrade_0.3.0.sh
 EXTRA_DIST += tests/integration/data_0.3.0.tar.xz tests/integration/backup_0.3.0.backup
-EXTRA_DIST += tests/integration/rolling_upgrade.sh tests/integration/rolling_upgrade.py \
+EXTRA_DIST += tests/integration/rolling_upgrade_0.2.sh tests/integration/rolling_upgrade.py \
     tests/integration/build_release.sh
 EXTRA_DIST += tests/plugins/outside/tiny.c tests/plugins/outside/tally.c tests/plugins/outside/sorted.c \
     tests/plugins/outside/plain.c \
@@ -95,8 +95,8 @@ dist_check_SCRIPTS += tests/integration/from_etcd.sh tests/integration/etcd_list
     tests/integration/users.py \
     tests/integration/etcd_ranges.sh tests/integration/etcd_members.py
 endif
-EXTRA_DIST += tests/integration/to_etcd.py tests/etcd/way_back.sh
-EXTRA_DIST += tests/integration/etcd_ranges.py tests/integration/from_etcd.py tests/integration/users_lib.py \
+EXTRA_DIST += tests/integration/to_etcd_data.py tests/etcd/way_back.sh
+EXTRA_DIST += tests/integration/etcd_ranges_client.py tests/integration/from_etcd_data.py tests/integration/users_lib.py \
     tests/integration/users_0.4.backup
 
 if PLUGIN_ARCHIVE_S3

@@ -27,7 +27,7 @@ cluster_start
 wait_for 60 all_ready || give_up "five nodes are ready"
 
 check "reads, conditions, deletes and watches agree with a model" \
-    "$PYTHON" "$lib_srcdir/tests/integration/etcd_ranges.py" "${etcd[@]}"
+    "$PYTHON" "$lib_srcdir/tests/integration/etcd_ranges_client.py" "${etcd[@]}"
 check "all storages have the same content" wait_for 60 states_equal
 
 # ctl NODE ARGUMENT...

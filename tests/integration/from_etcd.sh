@@ -8,7 +8,7 @@ set -u
 . "$(dirname "$0")/dkvctl_lib.sh"
 need_tool "$ETCD" etcdctl "$PYTHON" openssl
 
-helper() { "$PYTHON" "$lib_srcdir/tests/integration/from_etcd.py" "$@"; }
+helper() { "$PYTHON" "$lib_srcdir/tests/integration/from_etcd_data.py" "$@"; }
 ctl() { etcdctl --command-timeout 2m --dial-timeout 2m "$@" >>"$work/etcdctl.log" 2>&1; }
 
 etcd_cluster_new 1 memory

@@ -10,7 +10,7 @@ set -u
 . "$(dirname "$0")/dkvctl_lib.sh"
 need_tool "$ETCD" "$ETCDCTL" "$PYTHON" openssl
 
-helper() { "$PYTHON" -B "$lib_srcdir/tests/integration/to_etcd.py" "$@"; }
+helper() { "$PYTHON" -B "$lib_srcdir/tests/integration/to_etcd_data.py" "$@"; }
 ctl() {
     "$ETCDCTL" --endpoints "$real_etcd" --command-timeout 2m --dial-timeout 2m "$@" 2>>"$work/etcdctl.log"
 }

@@ -17,6 +17,12 @@ grep -r -E '^(#|/\*) stages: ' tests --include='*.sh' --include='*.py' --include
 done >>"$findings"
 lint_result "the comments 'stages:' name stages"
 
+# Given both NAME.sh and NAME.py, automake runs the second in place of the first.
+find tests -name '*.sh' ! -path 'tests/bench/*' | while read -r script; do
+    [ ! -e "${script%.sh}.py" ] || echo "$script has the name of a Python file; rename one"
+done >>"$findings"
+lint_result "no Python file hides a script"
+
 for stage in $(compgen -A function stage_); do scripts_of "${stage#stage_}"; done | demands | while read -r demand; do
     package_of "$demand" >/dev/null || echo "a test demands $demand: add it to package_of in scripts/lib/test_packages.sh"
 done >>"$findings"

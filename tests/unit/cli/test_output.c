@@ -79,7 +79,7 @@ static const char *report_of(const char *survey_text)
     return text_of_buf(&text);
 }
 
-/* dkvctl.sh has the states that real nodes reach quickly. */
+/* dkvctl_cluster.sh has the states that real nodes reach quickly. */
 static void status_warns_before_something_fails(void **state)
 {
     const char *report = report_of(

@@ -1,7 +1,7 @@
 """The parts of to_etcd.sh that need binary data."""
 import sys
 
-from from_etcd import LEASES, b64, post, put
+from from_etcd_data import LEASES, b64, post, put
 
 WAITERS = [b"lock/b", b"lock/c", b"lock/a"]
 

@@ -1,10 +1,10 @@
 #!/bin/bash
 # A cluster of release 0.2.0 upgrades node by node while a client writes.
 #
-# usage: rolling_upgrade.sh PREFIX    where 0.2.0 is installed; if it is not, it is built from git's history
+# usage: rolling_upgrade_0.2.sh PREFIX    where 0.2.0 is installed; if it is not, it is built from git's history
 # shellcheck disable=SC2317
 set -u
-prefix=$(realpath -m "${1:?usage: rolling_upgrade.sh PREFIX}")
+prefix=$(realpath -m "${1:?usage: rolling_upgrade_0.2.sh PREFIX}")
 # shellcheck source=tests/integration/lib.sh
 . "$(dirname "$0")/lib.sh"
 need_tool curl jq
