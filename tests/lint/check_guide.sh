@@ -40,7 +40,7 @@ for words in 'no such %s plugin in %s (have: %s)' 'is not a name: 1 to 63 letter
     'writable by others (mode' 'not a dkv plugin: no symbol dkv_plugin' 'dkv_plugin is not a dkv descriptor (magic' \
     'whose plugin ABI is incompatible; rebuild it' 'its table of functions has no size' \
     'built for plugin ABI' 'rebuild the plugin' 'but the section asks for' 'lacks %s()' \
-    'claims %s, but lacks %s()' 'the storage it decorates' 'this plugin keeps data itself' 'holds keys of up to'; do
+    'claims DKV_CAP_SCAN, but lacks scan()' 'the storage it decorates' 'this plugin keeps data itself' 'holds keys of up to'; do
     grep -qF -e "$words" "$scratch/source" || echo "the daemon does not say: $words" >>"$findings"
 done
 lint_result "the messages that $guide explains are those of the loader"
