@@ -1,8 +1,6 @@
 /* POST /archive/flush and /archive/takeover, and the archive's status. */
 #include "api/native/archive.h"
 
-#include <stdlib.h>
-
 #include "api/exposition.h"
 #include "api/native/snapshot.h"
 #include "api/rest/routes.h"

@@ -1,7 +1,6 @@
 /* GET /node and GET /cluster: what this node knows of itself, what the leader knows of all. */
 #include "api/native/cluster.h"
 
-#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 

@@ -1,7 +1,6 @@
 /* /livez, /readyz, /health: the checks of service/health.h, as etcd and Kubernetes know them. */
 #include "api/rest/routes.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "api/native/stats.h"

@@ -3,7 +3,6 @@
 
 #include <event2/buffer.h>
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "api/buf_move.h"
 #include "api/rest/json_bytes.h"
