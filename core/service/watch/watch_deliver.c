@@ -41,7 +41,8 @@ void watch__forget_encodings(struct watchers *w)
 
 static void drop_blob(struct watchers *w)
 {
-    blob_unref(w->blob);
+    if (w->blob != NULL)
+        blob_unref(w->blob);
     w->blob = NULL;
 }
 
