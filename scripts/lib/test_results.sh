@@ -85,11 +85,11 @@ judge_tap() {
 
 # run_script STAGE SCRIPT [ARGUMENT...]: runs a program that prints TAP, on the build with gcc or $script_build.
 run_script() {
-    local stage=$1 log launcher=() rc=0
+    local stage=$1 log launcher=(tests/watchdog.sh) rc=0
     shift
     pending_among "$stage" <<<"$1" >/dev/null || return 0
     log=$logs/$stage-$(basename "$1").log
-    [[ $1 != *.py ]] || launcher=(tests/python.sh)
+    [[ $1 != *.py ]] || launcher+=(tests/python.sh)
     DKV_BUILDDIR=$work/${script_build:-gcc} measured "$stage $1" "${launcher[@]}" "$@" >"$log" 2>&1 </dev/null || rc=$?
     note_skips "$stage" "$1" "$log"
     judge_tap "$log" "$1" "$rc" || note_failed_test "$stage" "$1"

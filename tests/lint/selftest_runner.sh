@@ -12,6 +12,7 @@ mkdir "$work/scripts"
 cp -r "$lib_srcdir/scripts/test" "$lib_srcdir/scripts/lib" "$work/scripts/"
 chmod -R u+w "$work/scripts"
 mkdir -p "$work"/plugins "$work"/tests/{conformance,integration,mutants,unit}
+cp "$lib_srcdir/tests/watchdog.sh" "$work/tests/"
 : >"$work/tests/mutants/table"
 echo '# stages: main gcc full:asan' >"$work/tests/integration/rest.sh"
 echo '# stages: full:gcc full:asan tsan' >"$work/tests/conformance/storage_delay_lmdb.sh"
@@ -31,11 +32,10 @@ variable() {
     echo tests/unit/test_{new,slow} tests/conformance/test_new tests/lint/check_new.sh tests/integration/{new,rest}.sh \
         tests/conformance/storage_delay_lmdb.sh tests/integration/scenario.py
 }
-failing() { echo "${FAILING:+not }ok 1 in $mode"; }
 record() {
     echo "$1" >>ran
     [ "$1" != "${SILENT:-}" ] || return 1
-    [[ $1 != "${FAILING:-}" && $1 != "${FIXED:-}" ]] || run_script "$1" failing
+    [[ $1 != "${FAILING:-}" && $1 != "${FIXED:-}" ]] || run_script "$1" printf '%s\n' "${FAILING:+not }ok 1 in $mode"
     run_script "$1" echo "ok 1 ${SKIP:-}"
 }
 for name in $(compgen -A function stage_); do eval "$name() { record ${name#stage_}; }"; done

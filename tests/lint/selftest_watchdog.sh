@@ -1,0 +1,19 @@
+#!/bin/bash
+# A test that hangs, or leaves a process behind, does not keep the suite from ending.
+set -u
+# shellcheck source=tests/integration/lib.sh
+. "$(dirname "$0")/../integration/lib.sh"
+
+# run SCRIPT: like automake, its callers read until the last process has closed the output.
+run() {
+    "$lib_srcdir/tests/watchdog.sh" bash -c "$1" 2>/dev/null
+    echo "exit $?"
+}
+
+is "output and exit code pass through" $'ok 1\nexit 3' "$(run 'echo ok 1; exit 3')"
+is "a process that is left behind is killed" 'exit 0' "$(run 'setsid bash -c "sleep 300; echo alive" &')"
+output=$(TEST_TIMEOUT=3 run 'trap "" TERM; sleep 300; echo alive')
+check "a test that hangs fails" grep -q -x 'not ok - the test ends within 3 s' <<<"$output"
+check "its processes are listed" grep -q '^# .*sleep 300' <<<"$output"
+is "and killed" 'exit 137' "$(tail -n 1 <<<"$output")"
+finish

@@ -1,0 +1,43 @@
+#!/bin/bash
+# Runs a test that prints TAP. After TEST_TIMEOUT seconds the test fails, and its processes are listed and killed.
+# Processes that it leaves behind are killed too, because automake waits for all that hold its output open.
+#
+# usage: watchdog.sh COMMAND...
+set -u
+limit=${TEST_TIMEOUT:-10800}
+# Children inherit this variable, also those that lose their parent or start a session.
+mark=TEST_WATCHDOG_$$_$RANDOM=1
+
+processes() {
+    grep -l -s -z -x -F "$mark" /proc/[0-9]*/environ | cut -d / -f 3
+}
+
+# A process may fork before the signal reaches it.
+kill_processes() {
+    local pids
+    for _ in 1 2 3 4 5; do
+        mapfile -t pids < <(processes)
+        [ "${#pids[@]}" != 0 ] || break
+        kill -KILL "${pids[@]}" 2>/dev/null
+    done
+}
+
+# Standard input closes when the test ends.
+watch() {
+    local pid
+    read -r -t "$limit"
+    [ $? -gt 128 ] || return 0
+    printf '\nnot ok - the test ends within %s s\n' "$limit"
+    for pid in $(processes); do
+        echo "# $pid waits in $(cat "/proc/$pid/wchan"): $(tr '\0\n' '  ' <"/proc/$pid/cmdline" | cut -c -200)"
+    done 2>/dev/null
+    kill_processes
+}
+
+exec {running}> >(watch)
+# A test that is interrupted gets the time to clean up.
+trap : INT TERM HUP
+env "$mark" "$@" {running}>&-
+rc=$?
+kill_processes
+exit "$rc"
