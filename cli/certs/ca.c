@@ -324,12 +324,16 @@ int ca_issue(struct ca *ca, const struct ca_order *order, struct dkv_error *err)
                                    .hosts = is_node ? choose_hosts(ca, order, &hosts) : NULL,
                                    .days = order->days,
                                    .is_rsa = order->is_rsa};
-    struct x509_pair pair;
+    struct x509_pair pair = {0};
     int status;
 
     snprintf(uri, sizeof(uri), "dkv://%s/%s/%s", order->cluster, is_node ? "node" : "client",
              order->name);
-    if (x509_issue(&request, &ca->pair, &pair)) {
+    if (!x509_lasts(ca->pair.certificate, 0)) {
+        status = dkv_error_set(err, DKV_EINVAL,
+                               "the CA expired on %s; check the clock, or rotate the CA",
+                               x509_last_day(ca->pair.certificate).text);
+    } else if (x509_issue(&request, &ca->pair, &pair)) {
         add_row(ca, pair.certificate, order->name);
         status = commit_pair(ca, &files, order->name, &pair);
     } else {
@@ -343,7 +347,6 @@ int ca_issue(struct ca *ca, const struct ca_order *order, struct dkv_error *err)
 int ca_revoke(struct ca *ca, const char *name, struct dkv_error *err)
 {
     ASN1_TIME *now = X509_gmtime_adj(NULL, 0);
-    struct file_set files = {.err = err};
     struct buf index = {0};
     struct row row;
 
@@ -360,6 +363,13 @@ int ca_revoke(struct ca *ca, const char *name, struct dkv_error *err)
     ASN1_TIME_free(now);
     buf_fini(&ca->index);
     ca->index = index;
+    return ca_renew_list(ca, err);
+}
+
+int ca_renew_list(struct ca *ca, struct dkv_error *err)
+{
+    struct file_set files = {.err = err};
+
     file_set_stage(&files, file_of(ca, "ca", "index").text, buf_to_text(&ca->index), 0600);
     stage_list(ca, &files);
     return file_set_commit(&files);

@@ -29,7 +29,7 @@ struct ca_order {
     enum x509_role role;
     const char *hosts; /* beside the name and loopback; NULL: those of the previous certificate */
     const char *cluster;
-    int days;
+    int days; /* 0 for as long as the CA */
     bool is_rsa;
 };
 
@@ -55,5 +55,7 @@ bool ca_is_current(const struct ca *ca, const struct ca_order *order, int days);
 int ca_issue(struct ca *ca, const struct ca_order *order, struct dkv_error *err);
 /* Revokes all certificates that were issued for the name. */
 int ca_revoke(struct ca *ca, const char *name, struct dkv_error *err);
+/* Signs the revocation list again.  That of 0.4 may expire before its CA. */
+int ca_renew_list(struct ca *ca, struct dkv_error *err);
 
 #endif

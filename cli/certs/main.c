@@ -164,17 +164,22 @@ static int revoke_all(struct ca *ca, const struct options *o, struct dkv_error *
 
 static void describe(const struct ca *ca, const struct ca_order *order)
 {
+    bool is_cut = !x509_lasts(ca->pair.certificate, order->days);
     const char *separator = ", at ";
     struct ca_holder holder;
 
-    if (!x509_lasts(ca->pair.certificate, order->days))
-        fprintf(stderr,
-                "make-certs: %s/ca.pem expires before %s.pem, which is refused from then on; "
-                "docs/security.md says how to change to a new CA\n",
-                ca->directory.text, order->name);
     ca_find(ca, order->name, &holder);
-    printf("%s/%s.pem: %s %s of cluster %s, for %d days", ca->directory.text, order->name,
-           holder.is_node ? "node" : "client", order->name, holder.cluster, order->days);
+    if (is_cut)
+        fprintf(stderr,
+                "make-certs: %s/ca.pem expires before %d days have passed, and %s.pem with it; "
+                "docs/security.md says how to change to a new CA\n",
+                ca->directory.text, order->days, order->name);
+    printf("%s/%s.pem: %s %s of cluster %s, ", ca->directory.text, order->name,
+           holder.is_node ? "node" : "client", order->name, holder.cluster);
+    if (is_cut)
+        printf("until %s", x509_last_day(holder.pair.certificate).text);
+    else
+        printf("for %d days", order->days);
     for (char *rest = holder.hosts; holder.is_node && rest != NULL; separator = ", ")
         printf("%s%s", separator, strsep(&rest, ","));
     puts("");

@@ -8,7 +8,7 @@
 #include "base/mem.h"
 
 /* Validity begins a day early, which covers a clock that is set to another time zone. */
-enum { BACKDATE_DAYS = 1, LIST_DAYS = 3650, SERIAL_BITS = 127, RSA_BITS = 3072 };
+enum { BACKDATE_DAYS = 1, SERIAL_BITS = 127, RSA_BITS = 3072 };
 
 static EVP_PKEY *make_key(bool is_rsa)
 {
@@ -88,6 +88,16 @@ static bool add_extensions(X509 *certificate, X509 *issuer, const struct x509_re
            add_names(&context, request);
 }
 
+static bool set_validity(X509 *certificate, const X509 *issuer, int days)
+{
+    if (X509_time_adj_ex(X509_getm_notBefore(certificate), -BACKDATE_DAYS, 0, NULL) == NULL ||
+        X509_time_adj_ex(X509_getm_notAfter(certificate), days, 0, NULL) == NULL)
+        return false;
+    if (days == 0 || x509_expires_before(issuer, certificate))
+        return X509_set1_notAfter(certificate, X509_get0_notAfter(issuer));
+    return true;
+}
+
 bool x509_issue(const struct x509_request *request, const struct x509_pair *issuer,
                 struct x509_pair *pair_out)
 {
@@ -102,8 +112,7 @@ bool x509_issue(const struct x509_request *request, const struct x509_pair *issu
                                       MBSTRING_ASC, (const uint8_t *)request->common_name, -1, -1,
                                       0) &&
            X509_set_issuer_name(certificate, X509_get_subject_name(issuer->certificate)) &&
-           X509_time_adj_ex(X509_getm_notBefore(certificate), -BACKDATE_DAYS, 0, NULL) != NULL &&
-           X509_time_adj_ex(X509_getm_notAfter(certificate), request->days, 0, NULL) != NULL &&
+           set_validity(certificate, issuer->certificate, request->days) &&
            add_extensions(certificate, issuer->certificate, request) &&
            X509_sign(certificate, issuer->key, EVP_sha256()) > 0;
 }
@@ -193,6 +202,21 @@ bool x509_lasts(const X509 *certificate, int days)
     return X509_cmp_time(X509_get0_notAfter(certificate), &then) > 0;
 }
 
+bool x509_expires_before(const X509 *certificate, const X509 *other)
+{
+    return ASN1_TIME_compare(X509_get0_notAfter(certificate), X509_get0_notAfter(other)) < 0;
+}
+
+struct x509_day x509_last_day(const X509 *certificate)
+{
+    struct x509_day day = {"an unknown day"};
+    struct tm parts;
+
+    if (certificate != NULL && ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &parts))
+        (void)strftime(day.text, sizeof(day.text), "%Y-%m-%d", &parts);
+    return day;
+}
+
 bool x509_add_revoked(X509_CRL *list, const char *serial, const char *when)
 {
     X509_REVOKED *entry = X509_REVOKED_new();
@@ -215,10 +239,10 @@ bool x509_add_revoked(X509_CRL *list, const char *serial, const char *when)
 bool x509_sign_list(X509_CRL *list, const struct x509_pair *issuer, uint64_t number)
 {
     ASN1_TIME *from = X509_time_adj_ex(NULL, -BACKDATE_DAYS, 0, NULL);
-    ASN1_TIME *until = X509_time_adj_ex(NULL, LIST_DAYS, 0, NULL);
+    const ASN1_TIME *until = X509_get0_notAfter(issuer->certificate);
     ASN1_INTEGER *integer = ASN1_INTEGER_new();
-    bool is_signed = from != NULL && until != NULL && integer != NULL &&
-                     ASN1_INTEGER_set_uint64(integer, number) && X509_CRL_set_version(list, 1) &&
+    bool is_signed = from != NULL && integer != NULL && ASN1_INTEGER_set_uint64(integer, number) &&
+                     X509_CRL_set_version(list, 1) &&
                      X509_CRL_set_issuer_name(list, X509_get_subject_name(issuer->certificate)) &&
                      X509_CRL_set1_lastUpdate(list, from) &&
                      X509_CRL_set1_nextUpdate(list, until) &&
@@ -226,7 +250,6 @@ bool x509_sign_list(X509_CRL *list, const struct x509_pair *issuer, uint64_t num
                      X509_CRL_sort(list) && X509_CRL_sign(list, issuer->key, EVP_sha256()) > 0;
 
     ASN1_INTEGER_free(integer);
-    ASN1_TIME_free(until);
     ASN1_TIME_free(from);
     return is_signed;
 }

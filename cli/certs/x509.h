@@ -13,12 +13,16 @@ struct x509_pair {
     EVP_PKEY *key;
 };
 
+struct x509_day {
+    char text[16];
+};
+
 struct x509_request {
     enum x509_role role;
     const char *common_name;
     const char *uri;   /* NULL for a CA */
     const char *hosts; /* names and addresses with commas between them, or NULL */
-    int days;
+    int days;          /* 0 for as long as the issuer, which no certificate outlasts */
     bool is_rsa;
 };
 
@@ -36,6 +40,8 @@ bool x509_has_host(X509 *certificate, const char *host);
 char *x509_names(const X509 *certificate, bool wants_uris);
 char *x509_serial(const X509 *certificate);
 bool x509_lasts(const X509 *certificate, int days);
+bool x509_expires_before(const X509 *certificate, const X509 *other);
+struct x509_day x509_last_day(const X509 *certificate);
 
 /* `serial` is hexadecimal, and `when` an ASN.1 time. */
 bool x509_add_revoked(X509_CRL *list, const char *serial, const char *when);

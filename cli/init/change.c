@@ -1,5 +1,4 @@
 /* `dkvctl bundle add`, `replace`, `move`, `renew` and `revoke`.  They contact nobody. */
-#include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -175,8 +174,12 @@ static int move(struct ctl *ctl, struct directory *d)
 
 static void print_renewed(const struct directory *d, const char *cluster)
 {
-    printf("Renewed the certificates of %s for %" PRIu64 " days. Install them; no node restarts:\n",
-           cluster, field_u64(d->plan, "days"));
+    struct ca_holder first;
+
+    ca_find(&d->ca, field_text(plan_node(d->plan, 0), "name"), &first);
+    printf("Renewed the certificates of %s until %s. Install them; no node restarts:\n", cluster,
+           x509_last_day(first.pair.certificate).text);
+    ca_holder_fini(&first);
     directory_print_install(d, NULL, true);
     if (json_array_size(json_object_get(d->plan, "clients")) > 0)
         printf("Give the clients their new files from %s.\n",
@@ -190,6 +193,8 @@ static int renew(struct ctl *ctl, struct directory *d)
     if (ctl->args.has[FLAG_DAYS])
         json_object_set_new(d->plan, "days", json_integer((json_int_t)ctl->args.number[FLAG_DAYS]));
     exit = directory_issue_all(d, true);
+    if (exit == CTL_OK)
+        exit = directory_report(d, ca_renew_list(&d->ca, &d->err));
     return exit == CTL_OK ? finish(ctl, d, print_renewed, field_text(d->plan, "cluster")) : exit;
 }
 

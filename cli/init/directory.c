@@ -94,6 +94,7 @@ static int read_plan(struct directory *d)
         return directory_report(d, d->files.status);
     if (d->plan == NULL)
         return say_error(CTL_FAILED, "%s:%d: %s", path.text, error.line, error.text);
+    plan_upgrade(d->plan);
     if (plan_check(d->plan, &d->err) != DKV_OK)
         return say_error(CTL_FAILED, "%s: %s", path.text, d->err.text);
     return CTL_OK;

@@ -11,7 +11,7 @@
 #include "base/mem.h"
 #include "cli/certs/names.h"
 
-enum { NAME_LEN_MAX = 63, PORT_KINDS = 3 };
+enum { NAME_LEN_MAX = 63, PORT_KINDS = 3, VERSION_1_DEFAULT_DAYS = 365 };
 
 const char *const plan_archive_keys[PLAN_ARCHIVE_KEYS] = {"url", "endpoint", "region"};
 static const char *const port_kinds[PORT_KINDS] = {"http", "etcd", "peer"};
@@ -34,6 +34,15 @@ json_t *plan_node(const json_t *plan, size_t index)
 json_t *plan_find(const json_t *plan, const char *list, const char *name)
 {
     return field_find_named(json_object_get(plan, list), name);
+}
+
+void plan_upgrade(json_t *plan)
+{
+    if (field_u64(plan, "version") != 1)
+        return;
+    json_object_set_new(plan, "version", json_integer(PLAN_VERSION));
+    if (field_u64(plan, "days") == VERSION_1_DEFAULT_DAYS)
+        json_object_set_new(plan, "days", json_integer(0));
 }
 
 /* --- checks --- */
@@ -87,7 +96,8 @@ int plan_check(const json_t *plan, struct dkv_error *err)
     if (field_u64(plan, "version") != PLAN_VERSION)
         return dkv_error_set(err, DKV_EINVAL, "its version is not %d; use the dkvctl that wrote it",
                              PLAN_VERSION);
-    if (plan_node_count(plan) == 0 || !json_is_array(clients) || days == 0 || days > PLAN_DAYS_MAX)
+    if (plan_node_count(plan) == 0 || !json_is_array(clients) ||
+        !json_is_integer(json_object_get(plan, "days")) || days > PLAN_DAYS_MAX)
         return dkv_error_set(err, DKV_EINVAL, "nodes, clients or days is missing or wrong");
     if (has_control_character(json_object_get(plan, "archive")))
         return dkv_error_set(err, DKV_EINVAL, "a setting of the archive has a control character");

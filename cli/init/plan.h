@@ -5,11 +5,13 @@
 
 #include "cli/fields.h"
 
-enum { PLAN_VERSION = 1, PLAN_DAYS_MAX = 36500, PLAN_ARCHIVE_KEYS = 3 };
+enum { PLAN_VERSION = 2, PLAN_DAYS_MAX = 36500, PLAN_ARCHIVE_KEYS = 3 };
 
 /* The fields of "archive" that are keys of dkv.conf. */
 extern const char *const plan_archive_keys[PLAN_ARCHIVE_KEYS];
 
+/* Converts a plan of an earlier version. */
+void plan_upgrade(json_t *plan);
 int plan_check(const json_t *plan, struct dkv_error *err);
 int plan_check_name(const char *name, struct dkv_error *err);
 

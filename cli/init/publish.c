@@ -177,7 +177,8 @@ int directory_publish(struct directory *d)
     if (exit != CTL_OK)
         return exit;
     if (!x509_lasts(d->ca.pair.certificate, (int)field_u64(d->plan, "days")))
-        say_warning("the CA expires before new certificates do; see docs/setup.md");
+        say_warning("the CA expires on %s, and all certificates with it",
+                    x509_last_day(d->ca.pair.certificate).text);
     raise_serial(d->plan);
     if (plan_is_for(d->plan, "kubernetes"))
         stage_secrets(d);

@@ -41,7 +41,8 @@ dist_check_SCRIPTS += tests/integration/tls.sh tests/integration/tls_options.sh 
     tests/integration/secrets.sh tests/integration/storm.sh tests/integration/strangers.sh
 dist_check_SCRIPTS += tests/integration/setup_machine.sh tests/integration/upgrade_bundle.sh
 if ETCD_MODULE
-dist_check_SCRIPTS += tests/integration/setup_cluster.py
+dist_check_SCRIPTS += tests/integration/setup_cluster.py tests/integration/setup_certificates.py
+EXTRA_DIST += tests/integration/bundles.py
 endif
 noinst_PROGRAMS += tests/integration/impostor
 tests_integration_impostor_SOURCES = tests/integration/impostor.c
