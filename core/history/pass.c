@@ -169,6 +169,8 @@ static bool add_event(struct collector *c, struct span *span, struct history_pas
     if (!span_read(span, match->place, &event.change))
         return false;
     event.change.key = kv_arena_copy(&pass->arena, event.change.key);
+    if (event.change.writer.name.len > 0)
+        event.change.writer.name = kv_arena_copy(&pass->arena, event.change.writer.name);
     event.change.old_record = copy_record(pass, event.change.old_record);
     event.lacks_new = event.change.has_new && !span_has_new_records(span);
     if (event.lacks_new && match->has_next) {

@@ -2,6 +2,7 @@ libdkvcore_a_SOURCES += \
     core/kv/changes.h core/kv/changes_draft.h core/kv/changes.c \
     core/kv/check.h core/kv/check.c \
     core/kv/command.h core/kv/command.c \
+    core/kv/trailer.h core/kv/trailer.c \
     core/kv/lease.h core/kv/lease.c \
     core/kv/reader.h core/kv/reader.c \
     core/kv/receipt.h core/kv/receipt.c \

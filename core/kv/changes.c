@@ -46,7 +46,9 @@ bool kv_changes_next(const struct blob *changes, size_t *offset, struct kv_chang
         return false;
     at = changes->bytes + HEADER_BYTES + *offset;
     change_out->revision = get_u64(at);
-    key_len = get_u32(at + 8);
+    key_len = get_u16(at + 8);
+    change_out->writer =
+        (struct kv_writer){.name.len = at[10], .kind = (enum kv_writer_kind)at[11]};
     old_len = get_u32(at + 12);
     new_len = get_u32(at + 16);
     at += CHANGE_HEADER_BYTES;
@@ -55,7 +57,8 @@ bool kv_changes_next(const struct blob *changes, size_t *offset, struct kv_chang
     change_out->has_old = read_record((struct dkv_slice){at, old_len}, &change_out->old_record);
     at += old_len;
     change_out->has_new = read_record((struct dkv_slice){at, new_len}, &change_out->new_record);
-    *offset += CHANGE_HEADER_BYTES + key_len + old_len + new_len;
+    change_out->writer.name.data = at + new_len;
+    *offset += CHANGE_HEADER_BYTES + key_len + old_len + new_len + change_out->writer.name.len;
     return true;
 }
 
@@ -65,7 +68,7 @@ void kv_changes_peek(const struct blob *changes, size_t offset, struct kv_change
 
     dkv_assert(HEADER_BYTES + offset < changes->len);
     change_out->revision = get_u64(at);
-    change_out->key = (struct dkv_slice){at + CHANGE_HEADER_BYTES, get_u32(at + 8)};
+    change_out->key = (struct dkv_slice){at + CHANGE_HEADER_BYTES, get_u16(at + 8)};
     change_out->has_old = get_u32(at + 12) > 0;
     change_out->has_new = get_u32(at + 16) > 0;
 }
@@ -91,14 +94,17 @@ static size_t new_size(const struct kv_change *change)
 
 size_t kv_draft_change_bytes(const struct kv_change *change)
 {
-    return CHANGE_HEADER_BYTES + change->key.len + old_size(change) + new_size(change);
+    return CHANGE_HEADER_BYTES + change->key.len + old_size(change) + new_size(change) +
+           change->writer.name.len;
 }
 
 static uint8_t *write_change(uint8_t *at, const struct kv_change *change)
 {
     dkv_assert(change->key.len > 0 && (change->has_old || change->has_new));
     put_u64(at, change->revision);
-    put_u32(at + 8, (uint32_t)change->key.len);
+    put_u16(at + 8, (uint16_t)change->key.len);
+    at[10] = (uint8_t)change->writer.name.len;
+    at[11] = (uint8_t)change->writer.kind;
     put_u32(at + 12, (uint32_t)old_size(change));
     put_u32(at + 16, (uint32_t)new_size(change));
     at += CHANGE_HEADER_BYTES;
@@ -111,7 +117,9 @@ static uint8_t *write_change(uint8_t *at, const struct kv_change *change)
     at += old_size(change);
     if (change->has_new)
         at += kv_record_encode(at, &change->new_record).len;
-    return at;
+    if (change->writer.name.len > 0)
+        memcpy(at, change->writer.name.data, change->writer.name.len);
+    return at + change->writer.name.len;
 }
 
 static struct blob *allocate(size_t len)
@@ -172,13 +180,14 @@ bool kv_changes_encode(struct kv_changes_encoder *encoder, const struct kv_chang
 
 /* --- drafts --- */
 
-void kv_draft_open(struct kv_draft *draft, size_t earlier_bytes)
+void kv_draft_open(struct kv_draft *draft, size_t earlier_bytes, size_t writer_len)
 {
     enum { ENTRY_BYTES = KV_CHANGE_BYTES_MAX + KV_CHANGE_KEYS_MAX * CHANGE_HEADER_BYTES };
 
     dkv_assert(draft->blob == NULL);
     draft->len = HEADER_BYTES + earlier_bytes;
-    draft->blob = allocate(draft->len + ENTRY_BYTES);
+    draft->writer_len = writer_len;
+    draft->blob = allocate(draft->len + ENTRY_BYTES + KV_CHANGE_KEYS_MAX * writer_len);
     if (draft->blob != NULL)
         mem_advise_huge(draft->blob->bytes, draft->blob->len);
 }
@@ -196,7 +205,7 @@ bool kv_draft_add(struct kv_draft *draft, struct dkv_slice key, struct dkv_slice
     if (draft->blob == NULL || stored->len == 0 || offset + stored->len > draft->blob->len)
         return false;
     stored->data = memcpy(draft->blob->bytes + offset, stored->data, stored->len);
-    draft->len = offset + stored->len;
+    draft->len = offset + stored->len + draft->writer_len;
     return true;
 }
 

@@ -10,6 +10,7 @@
 struct kv_draft {
     struct blob *blob;
     size_t len; /* where the next change is expected */
+    size_t writer_len;
 };
 
 /* What a change takes in a blob. */
@@ -17,7 +18,7 @@ size_t kv_draft_change_bytes(const struct kv_change *change);
 
 /* Makes room for the deletes of one entry, behind earlier changes of so many bytes.  Without memory
  * the draft stays closed. */
-void kv_draft_open(struct kv_draft *draft, size_t earlier_bytes);
+void kv_draft_open(struct kv_draft *draft, size_t earlier_bytes, size_t writer_len);
 void kv_draft_close(struct kv_draft *draft);
 /* Copies the record of the key that is deleted next, and points *stored to the copy.  False: the
  * draft is closed or full. */

@@ -72,8 +72,12 @@ struct blob *kv_command_encode_compact(uint64_t revision)
 
 void kv_command_require_version_4(struct blob *command)
 {
-    dkv_assert(command->len >= KV_PAYLOAD_OFFSET && command->bytes[0] <= KV_COMMAND_VERSION_4);
-    command->bytes[0] = KV_COMMAND_VERSION_4;
+    kv_command_require_version(command, KV_COMMAND_VERSION_4);
+}
+
+void kv_command_require_version_5(struct blob *command)
+{
+    kv_command_require_version(command, KV_COMMAND_VERSION_5);
 }
 
 /* core/access writes the version first, and without spaces. */
@@ -103,11 +107,13 @@ static bool is_machines_key(struct dkv_slice key)
 static int decode_plain(const void *data, size_t len, struct kv_command *command_out)
 {
     struct kv_command c = {0};
-    uint8_t version, op;
-    struct decoder d = decoder_of(data, len);
+    unsigned version, op;
+    struct decoder d;
 
-    version = decoder_u8(&d);
-    op = decoder_u8(&d);
+    if (!kv_trailer_split(data, len, &c.trailer, &len, &version))
+        return DKV_EINVAL;
+    d = decoder_of(data, len);
+    op = decoder_u8(&d) == KV_COMMAND_VERSION_5 ? decoder_u8(&d) & ~KV_HAS_TRAILER : decoder_u8(&d);
     c.flags = decoder_u16(&d);
     c.key.len = decoder_u16(&d);
     (void)decoder_u16(&d);
@@ -116,7 +122,7 @@ static int decode_plain(const void *data, size_t len, struct kv_command *command
     c.match = decoder_u64(&d);
     c.key.data = decoder_bytes(&d, c.key.len);
     c.value.data = decoder_bytes(&d, c.value.len);
-    if (version == KV_COMMAND_VERSION_4 && !d.failed)
+    if ((version == KV_COMMAND_VERSION_4 || version == KV_COMMAND_VERSION_5) && !d.failed)
         version = kv_key_is_own(c.key) ? VERSION_OWN : VERSION_USERS;
     if (d.failed || decoder_left(&d) != 0 || version == 0 || version > VERSION_OWN)
         return DKV_EINVAL;
@@ -159,12 +165,18 @@ static int inspect_payload(const struct kv_command *command, struct kv_command_t
     return DKV_EINVAL;
 }
 
-static struct kv_command split_payload(const void *data, size_t len)
+static int decode_payload(const void *data, size_t len, struct kv_command *command_out,
+                          struct kv_command_traits *traits_out)
 {
-    return (struct kv_command){
-        .op = (enum kv_op)kv_command_peek_op(data, len),
-        .payload = {(const uint8_t *)data + KV_PAYLOAD_OFFSET, len - KV_PAYLOAD_OFFSET},
-    };
+    unsigned version;
+
+    *command_out = (struct kv_command){.op = (enum kv_op)kv_command_peek_op(data, len)};
+    if (!kv_trailer_split(data, len, &command_out->trailer, &len, &version) ||
+        version < KV_COMMAND_VERSION_TXN)
+        return DKV_EINVAL;
+    command_out->payload =
+        (struct dkv_slice){(const uint8_t *)data + KV_PAYLOAD_OFFSET, len - KV_PAYLOAD_OFFSET};
+    return inspect_payload(command_out, traits_out);
 }
 
 int kv_command_decode(const void *data, size_t len, struct kv_command *command_out)
@@ -173,18 +185,15 @@ int kv_command_decode(const void *data, size_t len, struct kv_command *command_o
 
     if (kv_command_peek_op(data, len) == 0)
         return decode_plain(data, len, command_out);
-    *command_out = split_payload(data, len);
-    return inspect_payload(command_out, &traits);
+    return decode_payload(data, len, command_out, &traits);
 }
 
 int kv_command_inspect(const void *data, size_t len, struct kv_command_traits *traits_out)
 {
     struct kv_command command;
 
-    if (kv_command_peek_op(data, len) != 0) {
-        command = split_payload(data, len);
-        return inspect_payload(&command, traits_out);
-    }
+    if (kv_command_peek_op(data, len) != 0)
+        return decode_payload(data, len, &command, traits_out);
     if (decode_plain(data, len, &command) != DKV_OK)
         return DKV_EINVAL;
     *traits_out = (struct kv_command_traits){

@@ -12,7 +12,8 @@
  * Version 3 is u8 version (3) | u8 op | payload; kv/txn.h and kv/timer.h describe the payloads.
  *
  * Version 4 has the layout that its op has in the earlier versions.  It marks a command whose content
- * release 0.3 would refuse or misread. */
+ * release 0.3 would refuse or misread.  Version 5 does the same for release 0.4, and may have a
+ * trailer (kv/trailer.h). */
 #ifndef KV_COMMAND_H
 #define KV_COMMAND_H
 
@@ -21,6 +22,7 @@
 #include <string.h>
 
 #include "dkv/types.h"
+#include "kv/trailer.h"
 
 struct blob;
 
@@ -30,10 +32,13 @@ struct blob;
 
 /* The newest version that this build reads.  What older ones cannot read gets a new version, and only
  * that: a leader proposes it when all members read it (core/replica/members/versions.c). */
-#define KV_COMMAND_VERSION 4u
+#define KV_COMMAND_VERSION 5u
 
 #define KV_COMMAND_VERSION_TXN 3u /* of all ops from KV_OP_TXN on */
 #define KV_COMMAND_VERSION_4   4u
+#define KV_COMMAND_VERSION_5   5u
+
+#define KV_HAS_TRAILER 0x80u /* in the byte of the op */
 
 /* The daemon's own keys; kv/lease.h and kv/receipt.h have more. */
 #define KV_KEY_TOKENS "\0access" /* who may do what: core/access */
@@ -63,7 +68,8 @@ struct kv_command {
     struct dkv_slice value; /* PUT only */
     /* Out of decode: of 0.1, which let users delete keys that begin with a zero byte.  There never was one. */
     bool is_old;
-    struct dkv_slice payload; /* out of decode, version 3 only, which has no key and no value */
+    struct dkv_slice payload;  /* out of decode, version 3 only, which has no key and no value */
+    struct kv_trailer trailer; /* out of decode */
 };
 
 static inline bool kv_key_is_own(struct dkv_slice key)
@@ -99,6 +105,8 @@ struct blob *kv_command_encode_compact(uint64_t revision);
 /* Makes an encoded command one of version 4.  A leader refuses it with DKV_ENOTSUP until all members
  * read that.  Once it is applied, release 0.3 can neither join nor open the data. */
 void kv_command_require_version_4(struct blob *command);
+/* The same for version 5 and release 0.4. */
+void kv_command_require_version_5(struct blob *command);
 /* Whether this value of KV_KEY_TOKENS is a document that release 0.3 cannot read. */
 bool kv_tokens_need_version_4(struct dkv_slice document);
 
@@ -107,6 +115,8 @@ static inline unsigned kv_command_peek_op(const void *data, size_t len)
 {
     const uint8_t *bytes = data;
 
+    if (len >= 2 && bytes[0] == KV_COMMAND_VERSION_5)
+        return (bytes[1] & ~KV_HAS_TRAILER) >= KV_OP_TXN ? bytes[1] & ~KV_HAS_TRAILER : 0;
     if (len >= 2 && bytes[0] == KV_COMMAND_VERSION_4)
         return bytes[1] >= KV_OP_TXN ? bytes[1] : 0;
     return len >= 2 && bytes[0] == KV_COMMAND_VERSION_TXN ? bytes[1] : 0;

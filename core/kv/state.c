@@ -7,6 +7,9 @@
 #include "kv/lease.h"
 #include "kv/receipt.h"
 
+/* The first versions of the states that need commands of version 4 and 5. */
+enum { NEEDS_4 = 3, NEEDS_5 = 7, LARGE_BITS = KV_LARGE_KEY | KV_LARGE_VALUE };
+
 static const uint8_t KEY[] = {KV_SPACE_META, 's', 't', 'a', 't', 'e'};
 
 struct dkv_slice kv_state_key(void)
@@ -27,7 +30,10 @@ void kv_state_move(uint8_t *bytes, uint64_t directory)
 void kv_state_encode(uint8_t *to, const struct kv_state *state, const struct kv_home *home)
 {
     dkv_assert(state->is_v2 || !state->needs_version_4);
-    to[0] = (uint8_t)(1 + state->is_v2 + (state->needs_version_4 ? 1 + state->large : 0));
+    dkv_assert(state->needs_version_4 || !state->needs_version_5);
+    to[0] = (uint8_t)(1 + state->is_v2);
+    if (state->needs_version_4)
+        to[0] = (uint8_t)((state->needs_version_5 ? NEEDS_5 : NEEDS_4) + state->large);
     kv_state_move(to, home->directory);
     put_u64(to + 8, state->digest.low);
     put_u64(to + 16, state->digest.high);
@@ -43,6 +49,13 @@ void kv_state_encode(uint8_t *to, const struct kv_state *state, const struct kv_
     put_u64(to + 88, state->leases);
     put_u64(to + 96, state->attachments);
     put_u64(to + 104, state->receipts);
+    if (!state->needs_version_5)
+        return;
+    put_u64(to + 112, state->time_ms);
+    put_u64(to + 120, state->version_5_since);
+    put_u64(to + 128, state->has_time);
+    put_u64(to + 136, state->leap_from_ms);
+    put_u64(to + 144, state->leap_to_ms);
 }
 
 /* Zero: it was stored before there was an id, or by a test that does not care. */
@@ -67,15 +80,26 @@ static void decode_v2(struct dkv_slice value, struct kv_state *state_out)
     state_out->leases = decoder_u64(&d);
     state_out->attachments = decoder_u64(&d);
     state_out->receipts = decoder_u64(&d);
+    state_out->time_ms = decoder_u64(&d);
+    state_out->version_5_since = decoder_u64(&d);
+    state_out->has_time = decoder_u64(&d) != 0;
+    state_out->leap_from_ms = decoder_u64(&d);
+    state_out->leap_to_ms = decoder_u64(&d);
+}
+
+static size_t size_of_version(uint8_t version)
+{
+    return kv_state_size(
+        &(struct kv_state){.is_v2 = version > 1, .needs_version_5 = version >= NEEDS_5});
 }
 
 int kv_state_decode(struct dkv_slice value, const struct kv_home *home, struct kv_state *state_out)
 {
     const uint8_t *at = value.data;
 
-    if (value.len > 0 && (at[0] < 1 || at[0] > 3 + (KV_LARGE_KEY | KV_LARGE_VALUE)))
+    if (value.len > 0 && (at[0] < 1 || at[0] > NEEDS_5 + LARGE_BITS))
         return DKV_ENOTSUP;
-    if (value.len == 0 || value.len != (at[0] == 1 ? KV_STATE_BYTES : KV_STATE_BYTES_MAX))
+    if (value.len == 0 || value.len != size_of_version(at[0]))
         return DKV_ECORRUPT;
     if (memcmp(at + 32, home->cluster_id, sizeof(home->cluster_id)) != 0)
         return STATUS_EFOREIGN;
@@ -83,8 +107,9 @@ int kv_state_decode(struct dkv_slice value, const struct kv_home *home, struct k
     state_out->digest.high = get_u64(at + 16);
     state_out->keys = get_u64(at + 24);
     state_out->term = get_u64(at + 48);
-    state_out->needs_version_4 = at[0] >= 3;
-    state_out->large = at[0] >= 3 ? (uint8_t)(at[0] - 3) : 0;
+    state_out->needs_version_4 = at[0] >= NEEDS_4;
+    state_out->needs_version_5 = at[0] >= NEEDS_5;
+    state_out->large = at[0] >= NEEDS_4 ? (uint8_t)((at[0] - NEEDS_4) & LARGE_BITS) : 0;
     decode_v2(value, state_out);
     return is_elsewhere(at, home) ? KV_EELSEWHERE : DKV_OK;
 }

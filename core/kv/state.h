@@ -10,6 +10,10 @@
  * Version 3 has the same fields, and is written from the first command of version 4 on.  The bits
  * of `large` are added to that number.
  *
+ * Version 7, again plus those bits, is written from the first command of version 5 on, and goes on:
+ *
+ *   | u64 time | u64 version_5_since | u64 has_time | u64 leap_from | u64 leap_to
+ *
  * All is the same on every node but the id of the data directory, which tells a storage outside of it that was
  * left behind by an earlier node of the same name: its content is that of another log, whatever the indexes
  * say.  Little-endian. */
@@ -23,7 +27,7 @@
 #include "dkv/types.h"
 #include "kv/record.h"
 
-enum { KV_STATE_BYTES = 56 /* of version 1 */, KV_STATE_BYTES_MAX = 112 };
+enum { KV_STATE_BYTES = 56 /* of version 1 */, KV_STATE_V2_BYTES = 112, KV_STATE_BYTES_MAX = 152 };
 
 /* A user's key, or its value, beyond the default limits of release 0.3. */
 enum { KV_LARGE_KEY = 1, KV_LARGE_VALUE = 2 };
@@ -47,6 +51,13 @@ struct kv_state {
     uint64_t compacted;   /* the revision of the last COMPACT */
     uint64_t changed;     /* no key has changed, and no lease begun or ended, after this revision */
     uint64_t leases, attachments, receipts; /* numbers of records */
+
+    bool needs_version_5; /* implies needs_version_4; without it the rest is 0 */
+    uint64_t time_ms;     /* the last time in the log, since 1970; 0: none */
+    bool has_time; /* The last command was made at that time, and not at an unknown later one. */
+    /* The widest recent step between two times in the log.  A clock may have gone wrong there. */
+    uint64_t leap_from_ms, leap_to_ms;
+    uint64_t version_5_since; /* the revision of the first such command, or of the last restore */
 };
 
 static inline uint64_t kv_state_revision(const struct kv_state *state)
@@ -86,7 +97,9 @@ bool kv_state_is_at(struct dkv_slice key);
 
 static inline size_t kv_state_size(const struct kv_state *state)
 {
-    return state->is_v2 ? KV_STATE_BYTES_MAX : KV_STATE_BYTES;
+    if (state->needs_version_5)
+        return KV_STATE_BYTES_MAX;
+    return state->is_v2 ? KV_STATE_V2_BYTES : KV_STATE_BYTES;
 }
 
 /* Writes kv_state_size() bytes. */

@@ -14,7 +14,7 @@ enum {
 };
 
 /* No setting bounds an entry: every node stores and sends the longest one of each kind. */
-#define ENTRY_BYTES_MAX ((size_t)KV_TXN_BYTES_MAX)
+#define ENTRY_BYTES_MAX ((size_t)KV_TXN_BYTES_MAX + KV_TRAILER_BYTES_MAX)
 _Static_assert(HEADERS_BYTES + KV_KEY_BYTES_MAX + KV_VALUE_BYTES_MAX <= ENTRY_BYTES_MAX, "a put");
 _Static_assert(HEADERS_BYTES + KV_RENEW_MAX * sizeof(struct kv_renewal) <= ENTRY_BYTES_MAX,
                "renewals");

@@ -111,7 +111,7 @@ int kv_restore_decode(const void *data, size_t len, struct kv_restore *restore_o
     if (kv_command_decode(data, len, &command) != DKV_OK || command.op != KV_OP_RESTORE)
         return DKV_EINVAL;
     d = decoder_of(command.payload.data, command.payload.len);
-    restore_out->is_version_4 = kv_command_version(data, len) == KV_COMMAND_VERSION_4;
+    restore_out->version = kv_command_version(data, len);
     restore_out->id = decoder_u64(&d);
     restore_out->checksum = decoder_u64(&d);
     restore_out->revision = decoder_u64(&d);
@@ -322,9 +322,12 @@ int kv_restore_make_snapshot(struct fs *fs, const char *from, const char *to,
     c.state = (struct kv_state){.index = info->index,
                                 .term = info->term,
                                 .is_v2 = true,
-                                .needs_version_4 = restore->is_version_4,
+                                .needs_version_4 = restore->version >= KV_COMMAND_VERSION_4,
+                                .needs_version_5 = restore->version >= KV_COMMAND_VERSION_5,
                                 .base = restore->revision - info->index,
                                 .changed = restore->revision};
+    if (c.state.needs_version_5)
+        c.state.version_5_since = restore->revision;
     status = put_all(&c, err);
     /* A lack of file descriptors or memory passes, and says nothing about the file. */
     if (status == DKV_ECANCELED || status == DKV_EUNAVAIL || status == DKV_ENOMEM)

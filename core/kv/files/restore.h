@@ -43,7 +43,7 @@ struct kv_restore {
     uint64_t checksum; /* of the file */
     uint64_t revision; /* of this entry */
     bool takes_tokens; /* those of the backup */
-    bool is_version_4; /* out of decode; the new state then needs that version */
+    unsigned version;  /* out of decode; the new state then needs that version */
     struct dkv_slice tokens;
     /* Where the replaced content was saved. */
     char node[KV_BACKUP_NAME_MAX], path[KV_RESTORE_PATH_MAX];

@@ -216,9 +216,24 @@ static int carry_out_v3(struct kv_machine *m, const struct kv_command *command,
     return DKV_ECORRUPT;
 }
 
+/* A batch that is given again may have its entries at other addresses, so the name is copied. */
+static struct kv_writer writer_of(struct kv_machine *m, const struct kv_command *command,
+                                  unsigned version)
+{
+    if (version < KV_COMMAND_VERSION_5 && !m->next_state.needs_version_5)
+        return (struct kv_writer){.kind = KV_WRITER_UNKNOWN};
+    if (command->op == KV_OP_EXPIRE)
+        return (struct kv_writer){.kind = KV_WRITER_EXPIRY};
+    if (command->trailer.writer.len == 0)
+        return (struct kv_writer){.kind = KV_WRITER_ANONYMOUS};
+    return (struct kv_writer){KV_WRITER_NAMED,
+                              kv_arena_copy(&m->overlay.arena, command->trailer.writer)};
+}
+
 int machine__carry_out(struct kv_machine *m, const struct raft_entry *entry,
                        struct kv_result *result_out)
 {
+    unsigned version = kv_command_version(entry->data, entry->len);
     struct kv_command command;
     int status;
 
@@ -227,6 +242,7 @@ int machine__carry_out(struct kv_machine *m, const struct raft_entry *entry,
     if (kv_command_decode(entry->data, entry->len, &command) != DKV_OK)
         return DKV_ECORRUPT;
     m->ending.keys_passed = 0;
+    m->writer = writer_of(m, &command, version);
     if (command.op < KV_OP_TXN)
         status = carry_out_plain(m, &command, result_out);
     else if (!(m->store->caps & DKV_CAP_SCAN))
@@ -236,8 +252,12 @@ int machine__carry_out(struct kv_machine *m, const struct raft_entry *entry,
     if (status != DKV_OK)
         return status;
     machine__end_emptied_leases(m);
-    if (kv_command_version(entry->data, entry->len) == KV_COMMAND_VERSION_4)
+    if (version >= KV_COMMAND_VERSION_4)
         m->next_state.needs_version_4 = true;
+    if (version >= KV_COMMAND_VERSION_5 && !m->next_state.needs_version_5) {
+        m->next_state.needs_version_5 = true;
+        m->next_state.version_5_since = m->revision;
+    }
     /* Release 0.3 must arrive at the same state. */
     if (!m->next_state.needs_version_4)
         m->next_state.large = 0;

@@ -104,6 +104,7 @@ struct kv_machine {
 
     /* The entry at work. */
     uint64_t revision;
+    struct kv_writer writer;
     struct kv_txn *txn; /* NULL until it is decoded */
     struct kv_source source;
     struct kv_effects effects;

@@ -251,7 +251,7 @@ static void open_draft(struct kv_machine *m)
                                                            .old_record = write->old_record,
                                                            .new_record = write->record});
     }
-    kv_draft_open(&m->overlay.draft, bytes);
+    kv_draft_open(&m->overlay.draft, bytes, m->writer.name.len);
 }
 
 static int read_piece(struct machine_scan *s)

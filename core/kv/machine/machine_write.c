@@ -48,6 +48,7 @@ static void add_change(struct kv_machine *m, struct dkv_slice key, const struct 
         ARRAY_PUSH(
             &m->part.changes,
             (struct kv_change){.revision = m->revision,
+                               .writer = m->writer,
                                .key = key,
                                .has_old = before != NULL,
                                .has_new = after != NULL,

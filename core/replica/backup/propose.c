@@ -173,9 +173,11 @@ static void propose(struct replica *r)
     command = encode(r);
     if (command == NULL)
         return;
-    /* The backup may hold what release 0.3 cannot read. */
+    /* The backup may hold what older releases cannot read. */
     if (replica_common_version(r) >= KV_COMMAND_VERSION_4)
         kv_command_require_version_4(command);
+    if (replica_common_version(r) >= KV_COMMAND_VERSION_5)
+        kv_command_require_version_5(command);
     p->index = replica__propose_command(r, command);
     if (p->index != 0) {
         dkv_assert(raft_term_at(r->raft, p->index) == p->order.term);

@@ -210,6 +210,8 @@ static void admit_each(struct replica *r, bool *sets_deadlines)
     FOR_EACH (request_write, write, &r->client->writes_new, head.link) {
         int status = DKV_OK;
 
+        if (readable < KV_COMMAND_VERSION_5)
+            kv_command_set_writer(&write->command, (struct dkv_slice){0});
         if (readable >= KV_COMMAND_VERSION_4 && !r->state.needs_version_4)
             mark_if_large(r, write->command);
         if (needs_upgrade(r, write, readable))

@@ -148,6 +148,7 @@ void replica__on_forward(struct replica *r, const struct peer_frame *frame)
             continue;
         }
         memcpy(command->bytes, relayed.command, relayed.command_len);
+        kv_command_clear_time(&remote->write.command); /* Only the leader sets it. */
         replica__ask_write(r, &remote->write);
     }
     if (d.failed)
@@ -158,6 +159,9 @@ void replica__on_forward(struct replica *r, const struct peer_frame *frame)
 
 static void relay(struct replica *r)
 {
+    const struct replica_peer *leader = replica__peer(r, r->leader);
+    unsigned readable = leader != NULL && leader->entry_version != 0 ? leader->entry_version
+                                                                     : replica_common_version(r);
     struct list sent;
 
     list_init(&sent);
@@ -169,6 +173,8 @@ static void relay(struct replica *r)
         if (r->frame.len > 0 && r->frame.len + write->command->len > FORWARD_BYTES_MAX)
             break;
         list_remove(&write->head.link);
+        if (readable < KV_COMMAND_VERSION_5)
+            kv_command_set_writer(&write->command, (struct dkv_slice){0});
         write->ticket = r->client->next_ticket++;
         write->relayed_to = r->leader;
         relay_write_encode(&r->frame, &(struct relay_write){

@@ -47,6 +47,8 @@ static unsigned presumed_version(const struct replica *r, raft_id member)
 /* What a node must read to hold the present state. */
 static unsigned version_in_use(const struct replica *r)
 {
+    if (r->state.needs_version_5)
+        return KV_COMMAND_VERSION_5;
     if (r->state.needs_version_4)
         return KV_COMMAND_VERSION_4;
     return r->state.is_v2 ? KV_COMMAND_VERSION_TXN : 1;

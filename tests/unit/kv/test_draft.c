@@ -84,7 +84,7 @@ static void test_a_draft_takes_only_changes_that_fit(void **state)
     struct kv_draft draft = {0};
 
     (void)state;
-    kv_draft_open(&draft, 0);
+    kv_draft_open(&draft, 0, 0);
     assert_true(kv_draft_add(&draft, text("k"), &stored));
     assert_int_equal(kv_record_decode(stored, &changes[0].old_record), DKV_OK);
     assert_false(kv_draft_add(&draft, text("l"), &(struct dkv_slice){zeros, draft.blob->len}));
