@@ -1,4 +1,4 @@
-/* The store of test_rocksdb.c, its faults, and calls to it. Only that file includes this one.
+/* The store of rocksdb's tests, its faults, and calls to it. One file of a program includes this.
  * The program's pread(), write() and fallocate() take the place of the C library's. */
 #ifndef CONFORMANCE_ROCKSDB_FIXTURE_H
 #define CONFORMANCE_ROCKSDB_FIXTURE_H

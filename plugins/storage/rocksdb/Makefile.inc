@@ -33,5 +33,11 @@ tests_conformance_test_rocksdb_SOURCES = tests/conformance/test_rocksdb.c \
     tests/conformance/rocksdb_fixture.h $(plugins_storage_rocksdb_rocksdb_so_SOURCES)
 tests_conformance_test_rocksdb_CFLAGS = $(plugins_storage_rocksdb_rocksdb_so_CFLAGS) $(CMOCKA_CFLAGS)
 tests_conformance_test_rocksdb_LDADD = $(plugins_storage_rocksdb_rocksdb_so_LDADD) $(CMOCKA_LIBS)
+
+check_PROGRAMS += tests/conformance/test_rocksdb_full
+tests_conformance_test_rocksdb_full_SOURCES = tests/conformance/test_rocksdb_full.c \
+    tests/conformance/rocksdb_fixture.h $(plugins_storage_rocksdb_rocksdb_so_SOURCES)
+tests_conformance_test_rocksdb_full_CFLAGS = $(tests_conformance_test_rocksdb_CFLAGS)
+tests_conformance_test_rocksdb_full_LDADD = $(tests_conformance_test_rocksdb_LDADD)
 endif
 endif

@@ -92,22 +92,70 @@ static void add_delete(void *batch, const char *key, size_t key_len)
     add_tagged(batch, (struct dkv_slice){key, key_len}, TAG_DELETE, (struct dkv_slice){0});
 }
 
+static uint64_t limit_bytes(const struct store *store)
+{
+    return MAX(store->options.cache_size / 2, (uint64_t)LIMIT_BYTES_MIN);
+}
+
+/* DKV_ENOSPC: they take half of the limit, so a compaction does not pay. */
+static int copy_newest_versions(const struct database *from, struct database *to)
+{
+    rocksdb_iterator_t *iterator = rocksdb_create_iterator(from->db, from->read[TIER_ALL]);
+    char *text = NULL;
+    bool fits = true;
+
+    for (rocksdb_iter_seek_to_first(iterator); fits && text == NULL && rocksdb_iter_valid(iterator);
+         rocksdb_iter_next(iterator)) {
+        struct dkv_slice key, value;
+
+        key.data = rocksdb_iter_key(iterator, &key.len);
+        value.data = rocksdb_iter_value(iterator, &value.len);
+        rocksdb_put(to->db, to->write_waiting, key.data, key.len, value.data, value.len, &text);
+        fits =
+            database_property(to, "rocksdb.cur-size-all-mem-tables") < limit_bytes(to->store) / 2;
+    }
+    rocksdb_iter_get_error(iterator, &text);
+    rocksdb_iter_destroy(iterator);
+    return text == NULL && !fits ? DKV_ENOSPC : store_check(from->store, text);
+}
+
+/* A memtable keeps every version of a key, so ticks and renewals alone would fill an overlay. */
+static int renew_overlay(struct database *database, struct dkv_error *err)
+{
+    struct database *old = atomic_load(&database->overlay), *next;
+    int status = database_open(database->store, FOLDER_NONE, &next, err);
+
+    if (status != DKV_OK)
+        return status;
+    if (old == NULL) {
+        atomic_store(&database->overlay, next);
+        return DKV_OK;
+    }
+    status = copy_newest_versions(old, next);
+    if (status == DKV_OK) {
+        store_retire_overlay(database, next);
+    } else {
+        atomic_store(&old->is_compaction_off, true);
+        database_close(next);
+    }
+    return status;
+}
+
 int overlay_write(struct database *database, rocksdb_writebatch_t *batch, bool may_wait,
                   struct dkv_error *err)
 {
-    struct store *store = database->store;
     struct database *overlay = atomic_load(&database->overlay);
     rocksdb_writebatch_t *tagged;
     int status;
 
-    if (overlay == NULL) {
-        status = may_wait ? database_open(store, FOLDER_NONE, &overlay, err) : DKV_PENDING;
+    if (overlay != NULL && atomic_load(&overlay->is_compaction_off))
+        return DKV_ENOSPC;
+    if (overlay == NULL || overlay_bytes(database) >= limit_bytes(database->store)) {
+        status = may_wait ? renew_overlay(database, err) : DKV_PENDING;
         if (status != DKV_OK)
             return status;
-        atomic_store(&database->overlay, overlay);
+        overlay = atomic_load(&database->overlay);
     }
-    if (overlay_bytes(database) >= MAX(store->options.cache_size / 2, (uint64_t)LIMIT_BYTES_MIN))
-        return DKV_ENOSPC;
     tagged = rocksdb_writebatch_create();
     rocksdb_writebatch_iterate(batch, tagged, add_put, add_delete);
     status = database_write(overlay, tagged, may_wait, err);
@@ -159,6 +207,6 @@ int overlay_drain(struct database *database, struct dkv_error *err)
     int status = overlay_copy(database, database, err);
 
     if (status == DKV_OK && atomic_load(&database->overlay) != NULL)
-        store_retire_overlay(database);
+        store_retire_overlay(database, NULL);
     return status;
 }

@@ -78,13 +78,13 @@ int store_open_for_writes(struct database *read_only, struct dkv_error *err)
     return status;
 }
 
-void store_retire_overlay(struct database *database)
+void store_retire_overlay(struct database *database, struct database *next)
 {
     struct store *store = database->store;
     struct database *overlay;
 
     pthread_mutex_lock(&store->lock);
-    overlay = atomic_exchange(&database->overlay, NULL);
+    overlay = atomic_exchange(&database->overlay, next);
     overlay->next_retired = store->retired;
     store->retired = overlay;
     pthread_mutex_unlock(&store->lock);

@@ -66,8 +66,8 @@ void store_release(struct database *database);
 void store_replace(struct store *store, struct database *database);
 /* Replaces a read-only database by its successor. May block. */
 int store_open_for_writes(struct database *read_only, struct dkv_error *err);
-/* Takes the overlay from the database, and retires it. */
-void store_retire_overlay(struct database *database);
+/* Retires the database's overlay, and takes `next` in its place, which may be NULL. */
+void store_retire_overlay(struct database *database, struct database *next);
 /* Closes and removes retired databases that nobody uses. */
 void store_reap(struct store *store);
 /* Gives the cache what the memtables and an overlay leave of cache_size. */
