@@ -18,10 +18,14 @@ bool archive_is_unreadable(int status)
 int archive_blame(const struct archive_name *name, struct dkv_error *err)
 {
     char text[ARCHIVE_NAME_MAX];
+    size_t space = sizeof(err->text) - strlen(err->text);
 
     dkv_assert(err->status != DKV_OK);
     archive_name_format(name, text);
-    return dkv_error_wrap(err, "%s", text);
+    if (strlen(text) + sizeof(": ") <= space || archive_is_unusable(err->status))
+        return dkv_error_wrap(err, "%s", text);
+    /* The end of a server's error has the id of the request, which says more than the name. */
+    return err->status;
 }
 
 static int outcome(int status, const struct archive_name *name, struct dkv_error *err)

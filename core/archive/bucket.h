@@ -22,7 +22,7 @@ struct archive_bucket {
 bool archive_is_unusable(int status);
 /* The same, or this object may not be read, as in a cold storage class. Another one may do. */
 bool archive_is_unreadable(int status);
-/* Puts the name before the text of `err`, and returns its status. */
+/* Puts the name before the text of `err`, unless that cuts a server's error. Returns its status. */
 int archive_blame(const struct archive_name *name, struct dkv_error *err);
 
 /* Takes an object without its seal, and leaves it so. */

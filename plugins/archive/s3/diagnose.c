@@ -6,7 +6,7 @@
 #include "xml.h"
 
 /* AWS tolerates 15 minutes, and other servers less. */
-enum { SKEW_MAX_S = 300, WORD_SIZE = 64 };
+enum { SKEW_MAX_S = 300, WORD_SIZE = 128 };
 
 /* The message and the other elements of an error may repeat credentials, and are never shown. */
 struct s3_error {
