@@ -267,7 +267,8 @@ static json_t *describe_quorum(bool has_leader, unsigned voters, unsigned voting
 static void add_health(json_t *report, const struct facts *facts, const json_t *rows)
 {
     json_int_t voters = 0, learners = 0, voting = 0;
-    bool is_degraded = false;
+    const json_t *archive = json_object_get(find_archive_node(facts->nodes), "archive");
+    bool is_degraded = json_is_false(json_object_get(archive, "recoverable"));
     const char *outage = find_outage(facts);
 
     for (size_t i = 0; i < json_array_size(rows); i++) {

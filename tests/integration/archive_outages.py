@@ -13,7 +13,7 @@ from buckets import (KEY, OTHER_KEY, Archive, Proxy, Request, Server, assert_no_
                      flush, new_directory, new_file, refusal, replace_file, run)
 from nodes import Cluster, Tap, equal, tests_of, wait_for
 
-DATA, DAMAGE, CONFIG, PERMISSION = 65, 70, 78, 77
+DEGRADED, DATA, DAMAGE, CONFIG, PERMISSION = 5, 65, 70, 78, 77
 IS_FULL = bool(os.environ.get("TEST_FULL"))
 
 
@@ -64,12 +64,22 @@ def test_a_full_gone_or_refusing_bucket_stops_no_write(server):
             wait_for_error(node, cause)
         wait_for(lambda: cause in node.ask("POST", "/archive/flush").json()["detail"])
         assert metric(node, "lag_seconds") > 0 and metric(node, "failing") == 1
-        expect(dkvctl(node, "status"), 0, "Archive at revision", "Warning: The archive is failing")
+        wait_for(lambda: status(node)["recoverable"] is False, "the verdict")
+        expect(dkvctl(node, "status"), DEGRADED, "Archive at revision", "Warning: The archive is failing")
         check_shows_no_secret(node)
         proxy.fault = Request.forward
         flush(node)
         wait_for(lambda: (status(node)["lag_ms"], status(node)["error"]) == (0, None))
     check_restores(archive, "written during", cause.encode())
+
+
+def test_a_long_request_id_is_shown_whole(server):
+    proxy, request_id = Proxy(server), "tx" + "0" * 40 + "-the-long-name-of-a-zone-in-a-gateway"
+    with one_node(Archive(proxy)) as cluster:
+        flush(cluster.nodes[0])
+        proxy.fault = lambda r: r.command == "PUT" and refusal(403, "AccessDenied", x_amz_request_id=request_id)
+        wait_for_error(cluster.nodes[0], "AccessDenied")
+        assert request_id in status(cluster.nodes[0])["error"], status(cluster.nodes[0])
 
 
 def test_new_credentials_and_keys_need_no_restart(server):
@@ -220,7 +230,7 @@ def test_a_copy_archives_nothing_until_it_takes_over(_):
         os.rename(copy, node.path)
         cluster.start()
         wait_for(lambda: status(node)["recoverable"] is False, "the verdict")
-        expect(dkvctl(node, "status"), 0, "NOT recoverable", "run: dkvctl archive takeover")
+        expect(dkvctl(node, "status"), DEGRADED, "NOT recoverable", "run: dkvctl archive takeover")
         equal(metric(node, "unrecoverable"), 1)
         expect(archive.dkvd("--archive-extract", new_directory() / "backup"), 0, ", 2 keys")
         expect(dkvctl(node, "archive", "takeover", "--yes"), 0)

@@ -151,8 +151,9 @@ export function judge(node, members) {
   const voting = rows.filter(row => row.votes).length;
   const quorum = Math.floor(voters / 2) + 1;
   const isLed = hasLeader(node);
+  const isUnrecoverable = node.archive && node.archive.recoverable === false;
   /** @type {Health} */
-  let health = rows.every(isFine) && voting === voters ? 'healthy' : 'degraded';
+  let health = rows.every(isFine) && voting === voters && !isUnrecoverable ? 'healthy' : 'degraded';
   let text = quorumText(voters, voting, rows.length - voters);
 
   if (node.conflict && node.conflict.fenced) {
