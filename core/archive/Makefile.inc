@@ -1,4 +1,5 @@
 libdkvcore_a_SOURCES += \
+    core/archive/backup_age.c \
     core/archive/bucket.c \
     core/archive/bucket.h \
     core/archive/catalogue.c \

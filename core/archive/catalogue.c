@@ -35,6 +35,11 @@ static void add_name(void *ctx, const char *text, uint64_t bytes)
         c->is_truncated = true;
         return;
     }
+    if (name.kind == ARCHIVE_CLAIM && name.reason == ARCHIVE_CHALLENGE) {
+        if (name.index > c->challenge.index)
+            c->challenge = name;
+        return;
+    }
     if (name.kind == ARCHIVE_CLAIM) {
         c->claims = reserve(c->claims, c->claims_count, &c->claims_cap, sizeof(*c->claims));
         c->claims[c->claims_count++] = name;

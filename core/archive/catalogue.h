@@ -22,7 +22,8 @@ struct archive_catalogue {
     size_t timelines_count;
     struct archive_name *claims; /* sorted by their sequence numbers; they are no `objects` */
     size_t claims_count, claims_cap;
-    uint64_t foreign_count; /* of the objects that dkv has not written */
+    struct archive_name challenge; /* the newest one, which is not in `claims`; index 0: none */
+    uint64_t foreign_count;        /* of the objects that dkv has not written */
     bool is_truncated;
 };
 
@@ -56,6 +57,10 @@ int archive_get_any_base(struct archive_bucket *bucket, const struct archive_tim
                          struct archive_base *base_out, struct dkv_error *err);
 /* The latest time in the names of its objects, in seconds since 1970. */
 uint64_t archive_last_upload_s(const struct archive_timeline *t);
+
+/* Nothing depends on this one of the catalogue's claims any more, so it may be deleted. */
+bool archive_claim_is_superseded(const struct archive_catalogue *catalogue,
+                                 const struct archive_name *claim);
 
 /* Finds the timeline that a recovery takes: that of the newest claim or, in an archive of 0.4, the
  * one whose end no other continues. DKV_ENOENT: there is none. DKV_EINVAL: there are several, which

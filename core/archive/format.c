@@ -16,7 +16,8 @@ enum { CLAIM_RANGE = 1 << 20, RANDOM_RANGE = 1 << 12, NEXT_CLAIMS = 16 };
 
 static const char *const REASONS[] = {[ARCHIVE_ELECTION] = "election",
                                       [ARCHIVE_BOOTSTRAP] = "bootstrap",
-                                      [ARCHIVE_TAKEOVER] = "takeover"};
+                                      [ARCHIVE_TAKEOVER] = "takeover",
+                                      [ARCHIVE_CHALLENGE] = "challenge"};
 
 /* --- names --- */
 
@@ -98,7 +99,7 @@ static void take_claim(const char *at, struct archive_name *name)
     name->index = take_number(&at);
     name->nonce = take_number(&at);
     (void)take_id(at, &name->timeline);
-    while (name->reason < ARCHIVE_TAKEOVER && strstr(at, REASONS[name->reason]) == NULL)
+    while (name->reason < ARCHIVE_CHALLENGE && strstr(at, REASONS[name->reason]) == NULL)
         name->reason++;
 }
 

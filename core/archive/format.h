@@ -26,7 +26,8 @@ enum archive_kind { ARCHIVE_DONE, ARCHIVE_PART, ARCHIVE_SEGMENT, ARCHIVE_CLAIM }
 /* A leader puts a claim before it uploads. The name says all, so that no damage, lost key or cold
  * storage class can hide who writes. */
 #define ARCHIVE_CLAIMS "writer/"
-enum archive_reason { ARCHIVE_ELECTION, ARCHIVE_BOOTSTRAP, ARCHIVE_TAKEOVER };
+/* A challenge claims nothing. It asks the holder of that claim to make a new one, if it still runs. */
+enum archive_reason { ARCHIVE_ELECTION, ARCHIVE_BOOTSTRAP, ARCHIVE_TAKEOVER, ARCHIVE_CHALLENGE };
 
 struct archive_name {
     struct archive_id timeline;

@@ -7,7 +7,7 @@
 #include "base/error.h"
 #include "base/mem.h"
 
-enum { TIMELINES_SHOWN = 4 };
+enum { TIMELINES_SHOWN = 4, CLAIMS_KEPT = 8 };
 
 struct choice {
     struct archive_bucket *bucket;
@@ -139,6 +139,22 @@ static bool has_claim(const struct archive_catalogue *c, const struct archive_ti
     for (size_t i = 0; i < c->claims_count; i++) {
         if (archive_id_equal(&c->claims[i].timeline, &t->id) &&
             (!only_takeover || c->claims[i].reason == ARCHIVE_TAKEOVER))
+            return true;
+    }
+    return false;
+}
+
+/* A few of the newest stay, so that the loss of one does not hide who writes. */
+bool archive_claim_is_superseded(const struct archive_catalogue *catalogue,
+                                 const struct archive_name *claim)
+{
+    const struct archive_name *end = catalogue->claims + catalogue->claims_count;
+
+    if (end - claim <= CLAIMS_KEPT)
+        return false;
+    for (const struct archive_name *later = claim + 1; later < end; later++) {
+        if (archive_id_equal(&later->timeline, &claim->timeline) &&
+            (later->reason == claim->reason || claim->reason == ARCHIVE_BOOTSTRAP))
             return true;
     }
     return false;

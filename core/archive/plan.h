@@ -5,6 +5,8 @@
 
 #include "archive/extract.h"
 
+struct kv_backup_info;
+
 struct archive_plan {
     struct archive_extraction *x;
     struct archive_bucket bucket;
@@ -33,5 +35,12 @@ int archive__pass_segment(const struct archive_plan *plan, const struct archive_
 /* Reports progress. DKV_ECANCELED: the extraction must end. */
 int archive__progress(struct archive_extraction *x, enum archive_phase phase, uint64_t done,
                       uint64_t total, struct dkv_error *err);
+
+/* backup_age.c */
+/* A cluster that loses both ticks and renewals only finds its leases as they were earlier. */
+bool archive_is_write(const struct raft_entry *entry);
+/* STATUS_EFOREIGN: the backup lacks a write that this plan gives, or is of another cluster. */
+int archive__check_backup(struct archive_plan *plan, const struct kv_backup_info *backup,
+                          struct dkv_error *err);
 
 #endif

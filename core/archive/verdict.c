@@ -53,6 +53,7 @@ static const struct archive_name *find_rival(const struct archive_catalogue *c,
     const struct archive_name *rival = NULL;
 
     s->was_first = true;
+    s->is_challenged = own->index != 0 && c->challenge.index == own->index;
     for (size_t i = 0; i < c->claims_count; i++) {
         const struct archive_name *claim = &c->claims[i];
         bool is_own_timeline = archive_id_equal(&claim->timeline, &own->timeline);
@@ -87,12 +88,14 @@ static int report_rival(const struct archive_id *timeline, const struct archive_
 }
 
 int archive_check_claim(struct archive_bucket *bucket, const struct archive_name *claim,
-                        struct dkv_error *err)
+                        bool *is_challenged_out, struct dkv_error *err)
 {
+    struct archive_standing standing = {0};
     struct archive_catalogue c = {0};
     int status = archive_catalogue_add(&c, bucket, NULL, ARCHIVE_CLAIMS, claim->index, err);
-    const struct archive_name *rival = find_rival(&c, claim, &(struct archive_standing){0});
+    const struct archive_name *rival = find_rival(&c, claim, &standing);
 
+    *is_challenged_out = standing.is_challenged;
     if (rival != NULL)
         status = report_rival(&rival->timeline, claim, err);
     archive_catalogue_fini(&c);
@@ -109,20 +112,55 @@ static void begin(struct archive_verdict *v)
     v->plan.x = &v->goal;
 }
 
+static size_t first_segment_after(const struct archive_timeline *t, raft_index index)
+{
+    size_t i = 0;
+
+    while (i < t->segments_count && t->segments[i].name.index <= index)
+        i++;
+    return i;
+}
+
+/* The size in the bucket of the plan's base, and of its segments up to the entry `last`. */
+static uint64_t listed_bytes(const struct archive_plan *p, raft_index last)
+{
+    const struct archive_timeline *t = p->timeline;
+    const struct archive_name *done = &p->done->name;
+    uint64_t bytes = 0;
+
+    for (const struct archive_listed *at = t->parts; at < t->segments + t->segments_count; at++) {
+        if (at->name.kind == ARCHIVE_PART
+                ? at->name.index == done->index && at->name.nonce == done->nonce
+                : at->name.index > done->index && at->name.index <= last)
+            bytes += at->bytes;
+    }
+    return bytes;
+}
+
+static void forget_reads(struct archive_verdict *v)
+{
+    v->verified = (struct archive_verified){0};
+    v->cursor.done.index = 0;
+}
+
 static void place_cursor(struct archive_verdict *v)
 {
     const struct archive_name *done = &v->plan.done->name, *read = &v->cursor.done;
     const struct archive_timeline *t = v->plan.timeline;
 
+    if (v->verified.index != 0 && (v->verified.base_nonce != done->nonce ||
+                                   v->verified.bytes != listed_bytes(&v->plan, v->verified.index)))
+        forget_reads(v);
     if (done->index != read->index || done->nonce != read->nonce) {
         if (v->cursor.reader != NULL)
             kv_backup_reader_free(&v->cursor.reader);
         v->cursor = (struct archive_cursor){.done = *done, .index = done->index};
     }
-    for (v->next = 0; v->next < t->segments_count; v->next++) {
-        if (t->segments[v->next].name.index > v->cursor.index)
-            break;
-    }
+    if (v->verified.index == 0 && v->cursor.part > v->plan.base.parts)
+        v->verified =
+            (struct archive_verified){done->nonce, done->index, listed_bytes(&v->plan, 0)};
+    v->next = first_segment_after(t, v->cursor.index);
+    v->next_unverified = first_segment_after(t, v->verified.index);
 }
 
 int archive_verdict_plan_any(struct archive_verdict *v, const struct archive_id *timeline,
@@ -181,13 +219,29 @@ static bool may_succeed(const struct archive_plan *p, const struct archive_clust
 {
     const struct archive_timeline *parent = archive_find_timeline(&p->catalogue, &cluster->parent);
 
-    if (cluster->succeeds == ARCHIVE_SUCCEEDS_NONE || cluster->succeeds == ARCHIVE_SUCCEEDS_ANY)
-        return cluster->succeeds == ARCHIVE_SUCCEEDS_ANY;
+    if (cluster->succeeds == ARCHIVE_SUCCEEDS_NONE)
+        return false;
+    if (cluster->succeeds == ARCHIVE_SUCCEEDS_BACKUP)
+        return archive_catalogue_is_empty(&p->catalogue);
     if (parent == NULL)
         return status == DKV_ENOENT;
     return archive_timeline_end(parent) <= cluster->parent_index &&
            (cluster->succeeds == ARCHIVE_SUCCEEDS_NAMED ||
             (status == DKV_OK && p->timeline == parent));
+}
+
+/* The plan's timeline is another cluster's, and the one that a recovery takes. */
+static int compare_backup(struct archive_verdict *v, const struct archive_cluster *cluster,
+                          struct dkv_error *err)
+{
+    int status = archive__plan_timeline(&v->plan, err);
+
+    if (status == DKV_OK)
+        status = archive__check_backup(&v->plan, cluster->backup, err);
+    v->standing.may_succeed = status == DKV_OK;
+    if (status == DKV_OK || archive_is_unreadable(status))
+        status = report_rival(&v->plan.timeline->id, &cluster->claim, err);
+    return conclude(v, status == STATUS_EFOREIGN ? ARCHIVE_CONTESTED : ARCHIVE_UNAVAILABLE, status);
 }
 
 /* Succeeds if a recovery takes the cluster's timeline. */
@@ -204,6 +258,8 @@ static int check_timeline(struct archive_verdict *v, const struct archive_cluste
     if (p->timeline == NULL && status != DKV_ENOENT)
         return conclude(v, ARCHIVE_UNAVAILABLE, status);
     s->end = own == NULL ? 0 : archive_timeline_end(own);
+    if (cluster->backup != NULL && status == DKV_OK && s->end == 0)
+        return compare_backup(v, cluster, err);
     s->may_succeed = s->end == 0 && may_succeed(p, cluster, status);
     if (rival != NULL)
         return conclude(v, ARCHIVE_CONTESTED, report_rival(&rival->timeline, &cluster->claim, err));
@@ -322,12 +378,47 @@ static int read_segment(struct archive_verdict *v, struct dkv_error *err)
     return DKV_OK;
 }
 
+/* While the cursor reads old segments again, a new one comes first, because a flush waits for it. */
+static int verify_segment(struct archive_verdict *v, struct dkv_error *err)
+{
+    const struct archive_timeline *t = v->plan.timeline;
+    const struct archive_listed *listed = &t->segments[v->next_unverified];
+    struct archive_segment segment;
+    int status;
+
+    if (v->next == v->next_unverified && v->cursor.part > v->plan.base.parts) {
+        status = read_segment(v, err);
+        if (v->cursor.index > v->verified.index)
+            v->verified.index = v->cursor.index;
+    } else {
+        archive_read_ahead(&v->plan.bucket, listed, t->segments_count - v->next_unverified);
+        status = archive_get_segment(&v->plan.bucket, &listed->name, &segment, err);
+        if (status == DKV_OK)
+            v->verified.index = listed->name.index;
+        else
+            status = archive__pass_segment(&v->plan, &listed->name, v->verified.index, err);
+    }
+    if (status == DKV_OK) {
+        v->verified.bytes += listed->bytes;
+        v->next_unverified++;
+    }
+    return status;
+}
+
+bool archive_verdict_is_verified(const struct archive_verdict *v)
+{
+    dkv_assert(v->answer == ARCHIVE_RECOVERABLE && v->plan.done != NULL);
+    return v->verified.index != 0 && v->next_unverified == v->plan.timeline->segments_count;
+}
+
 int archive_verdict_read(struct archive_verdict *v, struct dkv_error *err)
 {
     int status;
 
     dkv_assert(v->answer == ARCHIVE_RECOVERABLE && v->plan.done != NULL);
-    if (v->cursor.part <= v->plan.base.parts) {
+    if (v->verified.index != 0 && !archive_verdict_is_verified(v)) {
+        status = verify_segment(v, err);
+    } else if (v->cursor.part <= v->plan.base.parts) {
         status = read_part(v, err);
         if (status != DKV_OK)
             status = archive__pass_base(&v->plan, err);
@@ -338,6 +429,8 @@ int archive_verdict_read(struct archive_verdict *v, struct dkv_error *err)
     } else {
         return DKV_OK;
     }
+    if (archive_is_unusable(status))
+        forget_reads(v);
     return conclude_from(v, status == DKV_OK ? DKV_PENDING : status);
 }
 

@@ -12,7 +12,7 @@ enum archive_succession {
     ARCHIVE_SUCCEEDS_NONE,
     ARCHIVE_SUCCEEDS_LATEST, /* its parent, if a recovery takes that, and it has not gone on */
     ARCHIVE_SUCCEEDS_NAMED,  /* its parent, if that has not gone on */
-    ARCHIVE_SUCCEEDS_ANY     /* It begins with a backup file, which names no timeline. */
+    ARCHIVE_SUCCEEDS_BACKUP  /* the latest timeline, if its backup file has all writes of that */
 };
 
 /* The cluster that asks. */
@@ -21,13 +21,15 @@ struct archive_cluster {
     struct archive_id parent;
     raft_index parent_index;
     enum archive_succession succeeds;
-    raft_index uploaded; /* A recovery must reach this entry. */
+    const struct kv_backup_info *backup; /* that it began with; NULL: unknown */
+    raft_index uploaded;                 /* A recovery must reach this entry. */
 };
 
 /* What the archive says of that cluster. */
 struct archive_standing {
     uint64_t last_claim; /* the highest sequence number */
     bool has_claim;      /* Its own is there. */
+    bool is_challenged;  /* A cluster with the same claim asks whether its holder still runs. */
     bool is_shared;      /* A copy has claimed its timeline. */
     bool was_first;      /* Others have claimed after it, and none by a takeover. */
     bool may_succeed;
@@ -48,6 +50,14 @@ struct archive_cursor {
     uint64_t hash;    /* of its payload */
 };
 
+/* A node has read this base and the segments up to `index`. They need not be read again while a
+ * listing gives them the same size. */
+struct archive_verified {
+    uint64_t base_nonce;
+    raft_index index; /* 0: nothing is verified */
+    uint64_t bytes;
+};
+
 /* It starts zeroed, and the owner sets plan.bucket.store. */
 struct archive_verdict {
     enum archive_answer answer; /* of the last call */
@@ -55,7 +65,8 @@ struct archive_verdict {
     struct archive_extraction goal;
     struct archive_plan plan;
     struct archive_cursor cursor;
-    size_t next; /* in the plan's segments */
+    struct archive_verified verified; /* The owner may replace it before a plan. */
+    size_t next, next_unverified;     /* in the plan's segments */
 };
 
 /* Each of these sets the answer, and with any but ARCHIVE_RECOVERABLE returns an error. */
@@ -69,7 +80,9 @@ int archive_verdict_plan(struct archive_verdict *v, const struct archive_cluster
 /* Reads the next object of the plan that was not read before. DKV_PENDING: there may be more. */
 int archive_verdict_read(struct archive_verdict *v, struct dkv_error *err);
 
-/* All objects count as unread again. */
+/* Each object of the plan was read at some time, and still has the size that it had then. */
+bool archive_verdict_is_verified(const struct archive_verdict *v);
+/* All objects count as unread again, but stay verified. */
 void archive_verdict_rewind(struct archive_verdict *v);
 /* Frees the plan, and keeps the cursor. */
 void archive_verdict_end(struct archive_verdict *v);
@@ -77,6 +90,6 @@ void archive_verdict_fini(struct archive_verdict *v);
 
 /* STATUS_EFOREIGN: another cluster has a claim that is as new as this one, or newer. */
 int archive_check_claim(struct archive_bucket *bucket, const struct archive_name *claim,
-                        struct dkv_error *err);
+                        bool *is_challenged_out, struct dkv_error *err);
 
 #endif

@@ -93,6 +93,7 @@ struct node {
     char *backup_dir;
     bool had_backup_dir;
     struct archive_host archive;
+    uint64_t archive_bucket, archive_location; /* for the file ARCHIVE */
     /* The storage, or what stands in for it until the opener has it. */
     struct dkv_store *store;
     bool is_storage_away, is_storage_stuck; /* stuck: its plugin does not even return from open() */

@@ -10,6 +10,7 @@ libdkvcore_a_SOURCES += \
     core/replica/archive/founding.c \
     core/replica/archive/frames.c \
     core/replica/archive/host.h \
+    core/replica/archive/position.c \
     core/replica/archive/retention.c \
     core/replica/archive/segment.c \
     core/replica/archive/stamps.c \

@@ -10,6 +10,7 @@
 #include "archive/store/bucket.h"
 #include "archive/verdict.h"
 #include "conf/conf.h"
+#include "datadir/archive_file.h"
 #include "datadir/identity_file.h"
 #include "tools/archive_read.h"
 
@@ -17,6 +18,9 @@
 #define DAMAGE_ADVICE                                                                              \
     "If the cluster runs, restart its leader: the next one reads all objects, and repairs the "    \
     "archive. If not, --archive-list shows what is left."
+#define RIVAL_ADVICE                                                                               \
+    "If this node has missed an election, check on a running member. If a copy has the archive, "  \
+    "run on the original: dkvctl archive takeover"
 
 enum { GET_RETRIES = 2 };
 
@@ -29,6 +33,7 @@ struct check {
     bool is_source;                  /* Empty nodes with this configuration restore from it. */
     const struct archive_id *wanted; /* by archive.restore_from, or NULL */
     struct archive_verdict verdict;
+    struct archive_file uploads;        /* of node.data_dir */
     char remark[2 * ARCHIVE_ERROR_MAX]; /* on the last step */
     int status;                         /* of the first failure */
 };
@@ -115,7 +120,7 @@ static int try_recovery(struct check *c, struct dkv_error *err)
     char id[ARCHIVE_ID_TEXT_SIZE];
 
     if (status == DKV_ENOENT && may_hold_nothing(c)) {
-        (void)snprintf(c->remark, sizeof(c->remark), "no cluster has archived anything here yet");
+        (void)snprintf(c->remark, sizeof(c->remark), "the archive is empty");
         return DKV_OK;
     }
     if (status == DKV_OK) {
@@ -148,6 +153,40 @@ static int try_recovery(struct check *c, struct dkv_error *err)
     return DKV_OK;
 }
 
+static int read_uploads(struct check *c, struct dkv_error *err)
+{
+    const struct settings *s = conf_settings(c->conf);
+    struct fs *fs;
+    int status = fs_posix_open(s->node.data_dir, &fs, err);
+
+    if (status != DKV_OK)
+        return status;
+    status = archive_file_read(fs, archive_file_bucket(c->url, s->archive.endpoint), &c->uploads);
+    fs->ops->free(fs);
+    return status;
+}
+
+/* It asks what the node would ask, with what that has saved. */
+static int try_uploads(struct check *c, struct dkv_error *err)
+{
+    struct archive_cluster cluster = {
+        .claim = {.index = c->uploads.claim, .nonce = c->uploads.nonce},
+        .uploaded = c->uploads.index};
+    struct archive_verdict v = {.plan.bucket = {.store = c->store, .retries = GET_RETRIES}};
+    int status;
+
+    memcpy(cluster.claim.timeline.bytes, c->uploads.timeline, sizeof(c->uploads.timeline));
+    status = archive_verdict_plan(&v, &cluster, err);
+    if (status == DKV_OK && v.standing.ends_with_copy)
+        status = dkv_error_set(err, STATUS_EFOREIGN,
+                               "the newest object was written under a claim that this node lacks");
+    if (status != DKV_OK && v.answer != ARCHIVE_UNAVAILABLE)
+        (void)snprintf(c->remark, sizeof(c->remark), "%s",
+                       v.answer == ARCHIVE_DAMAGED ? DAMAGE_ADVICE : RIVAL_ADVICE);
+    archive_verdict_fini(&v);
+    return status == DKV_ENOENT ? DKV_ECORRUPT : status;
+}
+
 static int try_extraction(struct check *c, struct dkv_error *err)
 {
     return archive_try_extraction(c->conf, c->url, &c->verdict.plan.timeline->id, err);
@@ -171,6 +210,22 @@ static void run_step(struct check *c, const char *name,
         c->status = status;
 }
 
+static void compare_with_node(struct check *c)
+{
+    int status = read_uploads(c, &(struct dkv_error){0});
+
+    if (status == DKV_OK) {
+        run_step(c, "compare", try_uploads);
+    } else if (status == DKV_ENOENT) {
+        puts("  compare skipped: node.data_dir knows of no upload to this archive");
+    } else if (status == DKV_EPERM) {
+        puts("  compare skipped: this user may not read node.data_dir");
+    } else {
+        printf("  compare FAILED: the file ARCHIVE in node.data_dir: %s\n", status_text(status));
+        c->status = status;
+    }
+}
+
 static int check_url(struct check c, bool writes, bool is_full)
 {
     struct dkv_error err = {0};
@@ -192,6 +247,8 @@ static int check_url(struct check c, bool writes, bool is_full)
     /* Credentials that may only read are enough for an extraction. */
     if (c.status == DKV_OK || c.status == DKV_EPERM)
         run_step(&c, "read", try_recovery);
+    if (writes && c.status == DKV_OK)
+        compare_with_node(&c);
     if (is_full && c.verdict.answer == ARCHIVE_RECOVERABLE)
         run_step(&c, "extract", try_extraction);
     archive_verdict_fini(&c.verdict);

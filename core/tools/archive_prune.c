@@ -158,6 +158,25 @@ static int remove_generation(struct pruning *p, size_t generation, struct dkv_er
     return DKV_OK;
 }
 
+/* Those of a timeline without objects go too, unless they are later than the latest timeline's. */
+static int remove_claims(struct pruning *p, struct dkv_error *err)
+{
+    const struct archive_catalogue *c = p->catalogue;
+    size_t count = c->claims_count;
+
+    while (count > 0 &&
+           !archive_id_equal(&c->claims[count - 1].timeline, &p->verdict.plan.timeline->id))
+        count--;
+    for (size_t i = 0; i < count; i++) {
+        const struct archive_timeline *t = archive_find_timeline(c, &c->claims[i].timeline);
+
+        if ((t == NULL || p->why_kept[t - c->timelines] == NULL) &&
+            archive_remove(&p->verdict.plan.bucket, &c->claims[i], err) != DKV_OK)
+            return dkv_error_wrap(err, "delete");
+    }
+    return DKV_OK;
+}
+
 /* A parent goes before its child, because after an interruption it could pass for the latest. */
 static int remove_chosen(struct pruning *p, struct dkv_error *err)
 {
@@ -165,7 +184,7 @@ static int remove_chosen(struct pruning *p, struct dkv_error *err)
 
     for (size_t i = p->catalogue->timelines_count; status == DKV_OK && i > 1; i--)
         status = remove_generation(p, i, err);
-    return status;
+    return status == DKV_OK ? remove_claims(p, err) : status;
 }
 
 static int prune(struct pruning *p, bool is_confirmed, struct dkv_error *err)

@@ -102,6 +102,7 @@ EXTRA_DIST += tests/integration/etcd_ranges_client.py tests/integration/from_etc
 
 if PLUGIN_ARCHIVE_S3
 dist_check_SCRIPTS += tests/integration/archive_s3.py tests/integration/archive_outages.py
+dist_check_SCRIPTS += tests/integration/archive_copies.py
 endif
 EXTRA_DIST += tests/integration/archive_packages.py tests/integration/buckets.py tests/integration/swift_server.py
 

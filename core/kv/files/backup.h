@@ -70,5 +70,8 @@ int kv_backup_read(struct kv_backup_reader *reader, const void *data, size_t len
 /* There are no more bytes. The file is good only if this returns DKV_OK. */
 int kv_backup_finish(struct kv_backup_reader *reader, struct kv_backup_info *info_out,
                      struct dkv_error *err);
+/* Reads only the head, from the first bytes of a file. */
+int kv_backup_read_head(struct dkv_slice start, struct kv_backup_info *info_out,
+                        struct dkv_error *err);
 
 #endif

@@ -346,3 +346,16 @@ int kv_backup_finish(struct kv_backup_reader *reader, struct kv_backup_info *inf
     info_out->bytes = bytes;
     return DKV_OK;
 }
+
+int kv_backup_read_head(struct dkv_slice start, struct kv_backup_info *info_out,
+                        struct dkv_error *err)
+{
+    struct kv_backup_reader *reader = kv_backup_reader_new(NULL, NULL);
+    int status = kv_backup_read(reader, start.data, start.len, err);
+
+    if (status == DKV_OK && !reader->has_head)
+        status = damaged(reader, "no head", err);
+    *info_out = reader->info;
+    kv_backup_reader_free(&reader);
+    return status;
+}

@@ -1,6 +1,7 @@
 /* The daemon's side of replica/archive/host.h. */
 #include "base/error.h"
 #include "archive/store/bucket.h"
+#include "datadir/archive_file.h"
 #include "node/storage/archive_scratch.h"
 #include "node/node_private.h"
 
@@ -8,6 +9,49 @@ static const enum archive_restore RESTORE_MODES[] = {
     [SETTINGS_RESTORE_NO] = ARCHIVE_RESTORE_NO,
     [SETTINGS_RESTORE_IF_PRESENT] = ARCHIVE_RESTORE_IF_PRESENT,
     [SETTINGS_RESTORE_REQUIRED] = ARCHIVE_RESTORE_REQUIRED};
+
+/* --- the file ARCHIVE --- */
+
+static int save_position(void *ctx, const struct archive_position *position)
+{
+    const struct node *n = ctx;
+    struct archive_file file = {.claim = position->claim,
+                                .nonce = position->nonce,
+                                .index = position->index,
+                                .bucket = n->archive_bucket,
+                                .location = n->archive_location};
+
+    memcpy(file.timeline, position->timeline, sizeof(file.timeline));
+    return archive_file_write(datadir_fs(n->datadir), &file);
+}
+
+/* Returns false if the file has neither location, and leaves it alone then. */
+static bool replace_location(const struct node *n, uint64_t from, uint64_t to)
+{
+    struct fs *fs = datadir_fs(n->datadir);
+    struct archive_file file;
+
+    if (archive_file_read(fs, n->archive_bucket, &file) != DKV_OK || file.location == to)
+        return true;
+    if (file.location != from)
+        return false;
+    file.location = to;
+    /* A full disk must not keep the node from starting or stopping. */
+    (void)archive_file_write(fs, &file);
+    return true;
+}
+
+static void open_file(struct node *n)
+{
+    n->archive_bucket =
+        archive_file_bucket(n->settings->archive.url, n->settings->archive.endpoint);
+    n->archive_location = archive_file_location(n->settings->node.data_dir);
+    n->archive.may_be_copy = !replace_location(n, 0, n->archive_location);
+    n->archive.save_position = save_position;
+    n->archive.ctx = n;
+}
+
+/* --- opening and closing --- */
 
 int node__open_archive(struct node *n, struct dkv_error *err)
 {
@@ -24,6 +68,7 @@ int node__open_archive(struct node *n, struct dkv_error *err)
                                        .restore = RESTORE_MODES[s->restore],
                                        .is_source_elsewhere = strcmp(s->source_url, s->url) != 0,
                                        .source_timeline = s->source_timeline};
+    open_file(n);
     status = bucket_open(n->conf, s->url, &n->archive.store, err);
     if (status == DKV_OK)
         status = bucket_open(n->conf, s->source_url, &n->archive.source, err);
@@ -41,6 +86,8 @@ void node__cancel_archive(struct node *n)
 
 void node__close_archive(struct node *n)
 {
+    if (n->archive.store != NULL)
+        (void)replace_location(n, n->archive_location, 0);
     bucket_close(&n->archive.store);
     bucket_close(&n->archive.source);
     archive_scratch_free(&n->archive.scratch);

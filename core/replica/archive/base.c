@@ -211,6 +211,8 @@ void base__note_verdict(struct replica *r, const char *why)
 {
     struct archive_new_base *b = &r->archive->writer.base;
 
+    if (b->phase == BASE_NONE && why != NULL)
+        r->archive->writer.wants_base = true;
     if (b->phase != BASE_VERIFYING)
         return;
     if (why != NULL) {

@@ -96,7 +96,7 @@ bool flush__takes_over(const struct replica *r)
 
 static int outcome(const struct replica *r, const struct request_flush *flush)
 {
-    if (has_passed(&r->archive->inquiry, flush))
+    if (has_passed(&r->archive->inquiry, flush) && !position__is_behind(r, flush->barrier.index))
         return DKV_OK;
     if (atomic_load(&r->archive->is_cancelled))
         return DKV_ECANCELED;
@@ -118,7 +118,8 @@ void flush__turn(struct replica *r)
             const char *error = archive__error(r);
 
             (void)snprintf(flush->why, sizeof(flush->why), "%s",
-                           error[0] != '\0' ? error : "the upload is still under way");
+                           error[0] != '\0' ? error
+                                            : "the upload is still under way, or being read back");
         }
         list_remove(&flush->head.link);
         answer(flush, status);

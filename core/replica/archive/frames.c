@@ -1,13 +1,15 @@
 /* Both frames are sent on each change and repeated every second, so a lost one needs no care.
  *
  *   FRAME_ARCHIVED: u8 is_known | u64 index | u64 revision | u64 base revision | u64 base time
- *                   | u16 len | error | u8 verdict
+ *                   | u16 len | error | u8 verdict | u64 base nonce | u64 index | u64 bytes
  *   FRAME_FLUSH:    u64 index | u64 index at which the sender was found diverged, or 0 | u8 flags
  *
- * Release 0.4 neither sends nor reads the last byte of either. */
+ * Release 0.4 neither sends nor reads what follows the error, nor the flags. */
 #include "replica/archive/state.h"
 
 #define REPEAT_US SECONDS(1)
+/* A cluster that has had no leader for longer may have been replaced on purpose. */
+#define FAILOVER_US SECONDS(30)
 
 enum { WANTS_VERDICT = 1, WANTS_TAKEOVER = 2 };
 
@@ -16,6 +18,14 @@ static void send_to(struct replica *r, const struct replica_peer *peer, enum fra
     if (peer != NULL && peer->member.id != r->config.self &&
         peer->entry_version >= KV_COMMAND_VERSION_4)
         (void)replica__send(r, peer->member.id, type, &r->frame);
+}
+
+static void note_leader_answer(struct replica *r, bool is_known, enum archive_answer answer)
+{
+    if (answer > ARCHIVE_RECOVERABLE)
+        r->archive->writer.claim.held_until_us = 0;
+    else if (is_known && answer == ARCHIVE_RECOVERABLE)
+        r->archive->writer.claim.held_until_us = r->now_us + FAILOVER_US;
 }
 
 static void send_progress(struct replica *r)
@@ -29,6 +39,10 @@ static void send_progress(struct replica *r)
     buf_add_u64(&r->frame, a->progress.base_time_s);
     buf_add_string(&r->frame, archive__error(r));
     buf_add_u8(&r->frame, (uint8_t)a->inquiry.answer);
+    buf_add_u64(&r->frame, a->inquiry.verified.base_nonce);
+    buf_add_u64(&r->frame, a->inquiry.verified.index);
+    buf_add_u64(&r->frame, a->inquiry.verified.bytes);
+    note_leader_answer(r, a->writer.term == r->term, a->inquiry.answer);
     for (size_t i = 0; i < r->peers_count; i++)
         send_to(r, &r->peers[i], FRAME_ARCHIVED);
 }
@@ -58,6 +72,20 @@ void archive__send_frames(struct replica *r)
     send_to(r, replica__peer(r, r->leader), FRAME_FLUSH);
 }
 
+/* With this, neither a follower's flush nor the next leader's has to download the base. */
+static void take_verified(struct archive_inquiry *q, struct decoder *d)
+{
+    struct archive_verified verified;
+
+    verified.base_nonce = decoder_u64(d);
+    verified.index = decoder_u64(d);
+    verified.bytes = decoder_u64(d);
+    if (!d->failed &&
+        (verified.index > q->verified.index || verified.base_nonce != q->verified.base_nonce) &&
+        verified.index != 0)
+        q->verified = verified;
+}
+
 static void on_progress(struct replica *r, raft_id from, struct decoder *d)
 {
     struct archive_state *a = r->archive;
@@ -79,6 +107,9 @@ static void on_progress(struct replica *r, raft_id from, struct decoder *d)
     if (answer != a->inquiry.leader_answer && a->inquiry.answer > ARCHIVE_RECOVERABLE)
         a->inquiry.due_us = 0;
     a->inquiry.leader_answer = answer < ARCHIVE_ANSWERS ? answer : ARCHIVE_UNAVAILABLE;
+    note_leader_answer(r, is_known, a->inquiry.leader_answer);
+    if (decoder_left(d) > 0)
+        take_verified(&a->inquiry, d);
     memcpy(a->leader_error, error, sizeof(error));
     if (is_known)
         archive__set_progress(r, &progress);

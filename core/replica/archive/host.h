@@ -10,12 +10,23 @@ struct archive_scratch;
 
 enum archive_restore { ARCHIVE_RESTORE_NO, ARCHIVE_RESTORE_IF_PRESENT, ARCHIVE_RESTORE_REQUIRED };
 
+/* The cluster with this claim has uploaded its timeline up to the entry `index`. */
+struct archive_position {
+    uint8_t timeline[16];
+    uint64_t claim, nonce, index;
+};
+
 /* Only jobs of ENV_QUEUE_ARCHIVE call the stores. */
 struct archive_host {
     struct archive_store *store; /* NULL: this node archives nothing. */
     uint64_t interval_us, base_interval_us;
     uint64_t retain_us; /* 0: nothing is deleted. */
     uint64_t backlog_bytes_max;
+    /* Optional. Saves it durably, on ENV_QUEUE_BACKGROUND. */
+    int (*save_position)(void *ctx, const struct archive_position *position);
+    void *ctx;
+    /* The data directory comes from elsewhere, and its node had not stopped. */
+    bool may_be_copy;
 
     /* The rest is for the founding of a cluster. */
     enum archive_restore restore;

@@ -1,5 +1,5 @@
 /* Keeps the newest complete base that is older than archive.retain, and all after it. A pass follows
- * each base that was read back, and touches only the writer's own timeline.
+ * each base that was read back, and touches only the writer's own timeline, and old claims.
  *
  * A base must be old by two clocks. The wall clock may be wrong, now or when the base was made. The
  * replicated clock may fall behind real time, but never runs ahead of it. */
@@ -68,17 +68,42 @@ static bool has_expired(const struct archive_writer *w, const struct archive_nam
            (name->kind == ARCHIVE_SEGMENT ? name->index <= kept : name->index < kept);
 }
 
+/* The candidate with this number, if it is to be deleted: objects, claims, and last the challenge. */
+static const struct archive_name *expired_at(const struct archive_writer *w, size_t i)
+{
+    const struct archive_catalogue *c = &w->retention.catalogue;
+
+    if (i < c->count)
+        return has_expired(w, &c->objects[i].name) ? &c->objects[i].name : NULL;
+    i -= c->count;
+    if (i < c->claims_count)
+        return archive_claim_is_superseded(c, &c->claims[i]) ? &c->claims[i] : NULL;
+    return c->challenge.index != 0 && i > 0 && c->challenge.index < c->claims[i - 1].index
+               ? &c->challenge
+               : NULL;
+}
+
+static bool has_candidates(const struct archive_retention *p)
+{
+    return p->next <= p->catalogue.count + p->catalogue.claims_count;
+}
+
 /* The catalogue begins with the `done` objects, so no base looks complete without its parts. */
 static int prune(struct archive_writer *w)
 {
     struct archive_retention *p = &w->retention;
 
-    if (p->kept == 0)
-        return choose_kept(w);
-    for (unsigned deletes = 0; deletes < DELETES_MAX && p->next < p->catalogue.count; p->next++) {
-        const struct archive_name *name = &p->catalogue.objects[p->next].name;
+    if (!p->is_listed) {
+        int status =
+            archive_catalogue_add(&p->catalogue, &w->bucket, NULL, ARCHIVE_CLAIMS, 0, &w->err);
 
-        if (!has_expired(w, name))
+        p->is_listed = true;
+        return status == DKV_OK ? choose_kept(w) : status;
+    }
+    for (unsigned deletes = 0; deletes < DELETES_MAX && has_candidates(p); p->next++) {
+        const struct archive_name *name = expired_at(w, p->next);
+
+        if (name == NULL)
             continue;
         if (archive_remove(&w->bucket, name, &w->err) != DKV_OK)
             return w->err.status;
@@ -93,7 +118,7 @@ static void on_pruned(struct replica *r, int status)
     const struct archive_writer *w = &r->archive->writer;
     const struct archive_retention *p = &w->retention;
 
-    if (status == DKV_OK && p->kept != 0 && p->next < p->catalogue.count)
+    if (status == DKV_OK && has_candidates(p))
         return;
     if (status != DKV_OK)
         log_warn("snapshot", "archive.prune_failed",

@@ -102,6 +102,7 @@ static void archive__turn(struct replica *r)
     watch_disk(r);
     archive__found(r);
     writer__turn(r);
+    position__turn(r);
     flush__turn(r);
     archive__send_frames(r);
 }
@@ -118,6 +119,8 @@ void archive__set_progress(struct replica *r, const struct archive_progress *pro
 
     if (progress->base_revision != r->archive->progress.base_revision)
         r->archive->inquiry.due_us = 0;
+    if (progress->index != 0)
+        r->config.archive.may_be_copy = false;
     r->archive->progress = *progress;
     stamps__follow_progress(r, before);
 }

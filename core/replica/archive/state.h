@@ -17,7 +17,9 @@
 #include "replica/backup/api.h"
 #include "replica/identity/origin.h"
 
-#define SECONDS(n)    ((uint64_t)(n)*1000 * 1000)
+#define SECONDS(n) ((uint64_t)(n)*1000 * 1000)
+/* An idle leader lists the claims so often, to notice copies. */
+#define CLAIMS_US     SECONDS(15 * 60)
 #define BASE_PATH     BACKUP_WORK_DIR "/archive-base.tmp"
 #define FOUNDING_PATH BACKUP_WORK_DIR "/archive-founding.tmp"
 
@@ -61,8 +63,10 @@ struct archive_claim {
     struct archive_name name;
     struct cluster_origin origin; /* that has it */
     raft_term term;               /* in which it was made */
-    bool is_pending;
-    raft_term held_term;        /* In it, all verdicts have found that the archive is this one's. */
+    bool is_pending, wants_challenge;
+    raft_term held_term;    /* In it, all verdicts have found that the archive is this one's. */
+    uint64_t held_until_us; /* So long a new leader inherits that from the one before. */
+    uint64_t challenged_us; /* Since then this cluster's challenge is unanswered; 0: it has none. */
     uint64_t takeover_until_us; /* So long an operator's command is in force. */
 };
 
@@ -71,13 +75,16 @@ struct archive_inquiry {
     /* The task owns these. */
     struct archive_verdict verdict;
     struct archive_cluster cluster;
-    uint64_t reread_cost; /* A plan that costs no more is read whole. */
-    bool reads_new;       /* Of any other, the objects that were not read yet are. */
-    bool is_reading;      /* The next task goes on with the same plan. */
+    struct kv_backup_info backup;
+    raft_index backup_index; /* of its RESTORE */
+    uint64_t reread_cost;    /* A plan that costs no more is read whole. */
+    enum { READS_NOTHING, READS_UNVERIFIED, READS_UNREAD } reads; /* of any other plan */
+    bool is_reading; /* The next task goes on with the same plan. */
 
     raft_term term; /* of the writer that began the round, or 0 */
     uint64_t round, passed_round;
     raft_index passed_index;
+    struct archive_verified verified; /* by this node, or by a leader */
     enum archive_answer answer, leader_answer;
     char problem[ARCHIVE_ERROR_MAX];
     bool is_wanted; /* by a follower's flush */
@@ -104,11 +111,11 @@ struct archive_new_base {
 };
 
 struct archive_retention {
-    bool is_due;
+    bool is_due, is_listed;
     uint64_t now_us;          /* by the wall clock */
     struct kv_state verified; /* of the base that was read back */
     struct archive_catalogue catalogue;
-    raft_index kept; /* the oldest base that stays; 0: not decided */
+    raft_index kept; /* the oldest base that stays; 0: all do */
     size_t next;
     uint64_t removed;
 };
@@ -147,7 +154,8 @@ struct archive_writer {
     uint64_t failed_us;
     char error[ARCHIVE_ERROR_MAX];
 
-    bool checks_claim; /* before the task */
+    bool checks_claim;  /* before the task */
+    bool is_challenged; /* as that check has found */
     struct archive_claim claim;
     struct archive_upload segment;
     struct archive_new_base base;
@@ -165,6 +173,13 @@ struct archive_founding {
     char error[ARCHIVE_ERROR_MAX];
 };
 
+struct archive_saving {
+    struct replica_job job;
+    struct archive_position next, last;
+    int status;
+    uint64_t retry_us; /* 0: the last one is on disk */
+};
+
 struct archive_state {
     atomic_bool is_cancelled;
     uint64_t turn_us; /* when the room has its next turn */
@@ -180,6 +195,7 @@ struct archive_state {
     struct archive_writer writer;
     struct archive_inquiry inquiry;
     struct archive_founding founding;
+    struct archive_saving saving;
 };
 
 /* state.c */
@@ -255,6 +271,11 @@ raft_index flush__index(const struct replica *r);
 bool flush__awaits_verdict(const struct replica *r);
 /* A flush of this node, or for the leader of any, asks for a takeover. */
 bool flush__takes_over(const struct replica *r);
+
+/* position.c */
+void position__turn(struct replica *r);
+/* No attempt to save this entry and the present claim has ended yet. */
+bool position__is_behind(const struct replica *r, raft_index index);
 
 /* frames.c */
 void archive__send_frames(struct replica *r);

@@ -6,6 +6,8 @@
 #include "replica/identity/api.h"
 #include "replica/space.h"
 
+#define CHALLENGE_US (CLAIMS_US + SECONDS(5 * 60))
+
 /* --- the claim --- */
 
 static bool can_claim(const struct replica *r)
@@ -26,6 +28,7 @@ static void begin_claim(struct replica *r, enum archive_reason reason)
     c->origin.nonce = c->name.nonce;
     c->term = r->term;
     c->is_pending = true;
+    r->config.archive.may_be_copy = false;
 }
 
 /* The objects of two clusters cannot be told apart, so a timeline with a copy's is left behind. */
@@ -60,6 +63,53 @@ static void on_claim_put(struct replica *r, int status)
         writer__fail(r, w->err.text);
 }
 
+/* --- a cluster that may be a copy --- */
+
+static void stand_by(struct replica *r, const char *why)
+{
+    writer__reach(r, 0);
+    verdict__note(r, ARCHIVE_CONTESTED, why);
+    writer__fail(r, why);
+}
+
+static int put_challenge(struct archive_writer *w)
+{
+    struct archive_name name = w->replica->archive->inquiry.cluster.claim;
+
+    name.kind = ARCHIVE_CLAIM;
+    name.reason = ARCHIVE_CHALLENGE;
+    archive_object_begin(&w->bucket.object);
+    return archive_put(&w->bucket, &name, &w->bucket.object, &w->err);
+}
+
+static void on_challenge_put(struct replica *r, int status)
+{
+    if (status != DKV_OK)
+        writer__fail(r, r->archive->writer.err.text);
+}
+
+static bool may_be_copy(const struct replica *r)
+{
+    return r->config.archive.may_be_copy && r->archive->inquiry.cluster.claim.index != 0;
+}
+
+/* A living original answers with a new claim. Without an answer, the data has only been moved. */
+static void challenge(struct replica *r, uint64_t since_us)
+{
+    bool is_put = r->archive->inquiry.verdict.standing.is_challenged;
+
+    if (can_claim(r) && flush__takes_over(r)) {
+        take_over(r, false);
+    } else if (can_claim(r) && is_put && r->now_us >= since_us + CHALLENGE_US) {
+        begin_claim(r, ARCHIVE_ELECTION);
+    } else {
+        stand_by(r, "the data directory was copied from a node that had not stopped; uploads begin "
+                    "after 20 minutes, unless the original still runs");
+        r->archive->writer.claim.challenged_us = is_put ? since_us : 0;
+        r->archive->writer.claim.wants_challenge = !is_put;
+    }
+}
+
 /* --- the survey --- */
 
 bool survey__finds_other_history(const struct replica *r)
@@ -71,21 +121,20 @@ bool survey__finds_other_history(const struct replica *r)
            (own_term != 0 && own_term != s->end_term);
 }
 
-/* A leader that has held the archive all along is the original, and whoever came later a copy. */
+/* A cluster that has held the archive all along is the original, and whoever came later a copy. */
 static void contest(struct replica *r, const char *why)
 {
     const struct archive_standing *s = &r->archive->inquiry.verdict.standing;
     struct archive_writer *w = &r->archive->writer;
-    bool precedes = s->was_first && w->claim.held_term == r->term;
+    bool precedes =
+        s->was_first && (w->claim.held_term == r->term || r->now_us < w->claim.held_until_us);
 
     if (can_claim(r) && (precedes || flush__takes_over(r))) {
         take_over(r, s->is_shared || survey__finds_other_history(r));
     } else if (can_claim(r) && s->may_succeed) {
         begin_claim(r, ARCHIVE_BOOTSTRAP);
     } else {
-        writer__reach(r, 0);
-        verdict__note(r, ARCHIVE_CONTESTED, why);
-        writer__fail(r, why);
+        stand_by(r, why);
     }
 }
 
@@ -113,8 +162,11 @@ static void on_surveyed(struct replica *r, int status)
 {
     struct archive_inquiry *q = &r->archive->inquiry;
     struct archive_writer *w = &r->archive->writer;
+    uint64_t challenged_us = w->claim.challenged_us != 0 ? w->claim.challenged_us : r->now_us;
 
     (void)status;
+    /* An outage may have kept the original from answering, so the wait then begins again. */
+    w->claim.challenged_us = 0;
     if (!writer__is_active(r) || (q->term != r->term && r->role == RAFT_LEADER)) {
         /* A later writer may have changed what it has found. */
     } else if (q->verdict.answer == ARCHIVE_UNAVAILABLE) {
@@ -128,7 +180,9 @@ static void on_surveyed(struct replica *r, int status)
                    "copies, or were rolled back");
     } else if (q->verdict.answer == ARCHIVE_CONTESTED) {
         contest(r, w->err.text);
-    } else if (can_claim(r) && w->claim.term != r->term) {
+    } else if (may_be_copy(r)) {
+        challenge(r, challenged_us);
+    } else if (can_claim(r) && (w->claim.term != r->term || q->verdict.standing.is_challenged)) {
         begin_claim(r, q->verdict.standing.end == 0 ? ARCHIVE_BOOTSTRAP : ARCHIVE_ELECTION);
     } else {
         begin_writing(r);
@@ -140,13 +194,18 @@ void survey__begin(struct replica *r)
 {
     static const struct archive_task survey_task = {.work = verdict__plan, .done = on_surveyed};
     static const struct archive_task claim_task = {.work = put_claim, .done = on_claim_put};
+    static const struct archive_task challenge_task = {.work = put_challenge,
+                                                       .done = on_challenge_put};
     struct archive_writer *w = &r->archive->writer;
     struct archive_claim *c = &w->claim;
 
     verdict__describe_cluster(r);
     w->timeline = c->name.timeline = r->archive->inquiry.cluster.claim.timeline;
     c->origin.awaits_base = identity__origin(r)->awaits_base;
-    if (!c->is_pending || c->term != r->term || !can_claim(r)) {
+    if (c->wants_challenge) {
+        c->wants_challenge = false;
+        writer__run(r, &challenge_task);
+    } else if (!c->is_pending || c->term != r->term || !can_claim(r)) {
         r->archive->inquiry.term = r->term;
         r->archive->inquiry.cluster.uploaded = 0;
         writer__run(r, &survey_task);

@@ -28,6 +28,8 @@ void verdict__describe_cluster(struct replica *r)
     struct archive_cluster *c = &r->archive->inquiry.cluster;
 
     r->archive->inquiry.is_reading = false;
+    r->archive->inquiry.verdict.verified = r->archive->inquiry.verified;
+    r->archive->inquiry.backup_index = backup__last_restore(r);
     *c = (struct archive_cluster){.claim = {.index = origin->claim, .nonce = origin->nonce},
                                   .parent_index = origin->parent_index,
                                   .uploaded = r->archive->progress.index};
@@ -37,7 +39,7 @@ void verdict__describe_cluster(struct replica *r)
         c->succeeds = names_source_timeline(&r->config.archive) ? ARCHIVE_SUCCEEDS_NAMED
                                                                 : ARCHIVE_SUCCEEDS_LATEST;
     else if (identity__is_from_backup(r) && origin->claim == 0 && origin->parent_index == 0)
-        c->succeeds = ARCHIVE_SUCCEEDS_ANY;
+        c->succeeds = ARCHIVE_SUCCEEDS_BACKUP;
 }
 
 /* --- the task --- */
@@ -46,13 +48,24 @@ int verdict__plan(struct archive_writer *w)
 {
     struct archive_inquiry *q = &w->replica->archive->inquiry;
 
+    if (q->cluster.succeeds == ARCHIVE_SUCCEEDS_BACKUP &&
+        backup__read_restored(w->replica->env->fs, q->backup_index, &q->backup,
+                              &(struct dkv_error){0}) == DKV_OK)
+        q->cluster.backup = &q->backup;
     return archive_verdict_plan(&q->verdict, &q->cluster, &w->err);
+}
+
+static bool has_read_enough(const struct archive_inquiry *q)
+{
+    return q->reads == READS_NOTHING ||
+           (q->reads == READS_UNVERIFIED && archive_verdict_is_verified(&q->verdict));
 }
 
 static int ask(struct archive_writer *w)
 {
     struct archive_inquiry *q = &w->replica->archive->inquiry;
     struct env *env = w->replica->env;
+    bool rereads = false;
     uint64_t until_us;
     int status;
 
@@ -60,15 +73,17 @@ static int ask(struct archive_writer *w)
         status = verdict__plan(w);
         if (status != DKV_OK)
             return status;
-        if (q->verdict.standing.cost <= q->reread_cost)
+        rereads = q->verdict.standing.cost <= q->reread_cost;
+        if (rereads)
             archive_verdict_rewind(&q->verdict);
-        else if (!q->reads_new)
+        else if (has_read_enough(q))
             return DKV_OK;
     }
     until_us = env->ops->now_us(env) + READ_US;
     do {
         status = archive_verdict_read(&q->verdict, &w->err);
-    } while (status == DKV_PENDING && env->ops->now_us(env) < until_us);
+    } while (status == DKV_PENDING && (rereads || !has_read_enough(q)) &&
+             env->ops->now_us(env) < until_us);
     return status;
 }
 
@@ -95,9 +110,11 @@ static void note_yes(struct replica *r, int status)
     struct archive_inquiry *q = &r->archive->inquiry;
 
     verdict__note(r, ARCHIVE_RECOVERABLE, "");
-    q->passed_round = q->round;
-    q->passed_index = q->cluster.uploaded;
-    q->is_reading = status == DKV_PENDING && q->reads_new;
+    if (archive_verdict_is_verified(&q->verdict)) {
+        q->passed_round = q->round;
+        q->passed_index = q->cluster.uploaded;
+    }
+    q->is_reading = status == DKV_PENDING && !has_read_enough(q);
 }
 
 static void on_writer_answered(struct replica *r, int status)
@@ -114,7 +131,7 @@ static void on_writer_answered(struct replica *r, int status)
         r->archive->failures++;
         verdict__note(r, ARCHIVE_UNAVAILABLE, w->err.text);
     } else if (v->answer == ARCHIVE_CONTESTED || survey__finds_other_history(r) ||
-               (!v->standing.has_claim && !replica__is_full(r))) {
+               ((!v->standing.has_claim || v->standing.is_challenged) && !replica__is_full(r))) {
         w->term = 0;
     } else if (v->answer == ARCHIVE_DAMAGED) {
         verdict__note(r, ARCHIVE_DAMAGED, w->err.text);
@@ -139,6 +156,7 @@ static void on_answered(struct replica *r, int status)
     enum archive_answer answer = q->verdict.answer;
 
     q->is_reading = false;
+    q->verified = q->verdict.verified;
     if (q->term != w->term || q->cluster.claim.nonce != identity__origin(r)->nonce)
         q->due_us = 0;
     else if (q->term == r->term && r->role == RAFT_LEADER)
@@ -178,12 +196,15 @@ void verdict__run_task(struct replica *r)
     static const struct archive_task task = {.work = ask, .done = on_answered};
     struct archive_inquiry *q = &r->archive->inquiry;
 
-    if (!q->is_reading || is_wanted(r) || q->due_us == 0) {
-        q->reads_new = r->role == RAFT_LEADER;
-        q->reread_cost = is_wanted(r) ? FLUSH_COST : q->reads_new ? HOURLY_COST : 0;
+    /* A new plan would begin again with a damaged base, so a round first verifies all. */
+    if (!q->is_reading || (is_wanted(r) && q->passed_round == q->round) || q->due_us == 0) {
+        bool leads = r->role == RAFT_LEADER;
+
+        q->reads = leads ? READS_UNREAD : is_wanted(r) ? READS_UNVERIFIED : READS_NOTHING;
+        q->reread_cost = is_wanted(r) ? FLUSH_COST : leads ? HOURLY_COST : 0;
         if (q->is_reading) {
             q->reread_cost = 0;
-        } else if (q->reads_new && r->now_us >= q->reread_us) {
+        } else if (leads && r->now_us >= q->reread_us) {
             q->reread_cost = UINT64_MAX;
             q->reread_us = r->now_us + REREAD_US;
         }

@@ -9,10 +9,12 @@
 #include "replica/identity/api.h"
 #include "replica/identity/identity.h"
 
-/* A copy has the archive until the original notices, so an idle leader lists the claims too. */
-#define CLAIMS_US SECONDS(15 * 60)
-
-enum { FIRST_RETRY_US = 250 * 1000, RETRY_DOUBLINGS_MAX = 5, OUTAGE_FAILURES = 3 };
+enum {
+    FIRST_RETRY_US = 250 * 1000,
+    RETRY_DOUBLINGS_MAX = 5,
+    OLD_BACKUP_DOUBLINGS = 14,
+    OUTAGE_FAILURES = 3
+};
 
 /* A leader that has lost its quorum may have no successor, so it uploads the rest of its log. */
 static bool has_duty(const struct replica *r)
@@ -41,6 +43,8 @@ bool replica_is_flushing(const struct replica *replica)
     const struct archive_writer *w = &replica->archive->writer;
     uint64_t since_us;
 
+    if (position__is_behind(replica, replica->archive->progress.index))
+        return true;
     return replica->config.archive.store != NULL && writer__is_active(replica) &&
            !w->has_given_up && stamps__oldest_write(replica, w->stop_index, &since_us);
 }
@@ -49,7 +53,8 @@ bool replica_is_flushing(const struct replica *replica)
 
 static int check_claim(struct archive_writer *w)
 {
-    return archive_check_claim(&w->bucket, &w->replica->archive->inquiry.cluster.claim, &w->err);
+    return archive_check_claim(&w->bucket, &w->replica->archive->inquiry.cluster.claim,
+                               &w->is_challenged, &w->err);
 }
 
 static void work(struct replica_job *job)
@@ -57,6 +62,7 @@ static void work(struct replica_job *job)
     struct archive_writer *w = container_of(job, struct archive_writer, job);
 
     w->err = (struct dkv_error){0};
+    w->is_challenged = false;
     w->status = w->checks_claim ? check_claim(w) : DKV_OK;
     if (w->status == DKV_OK)
         w->status = w->task->work(w);
@@ -78,6 +84,8 @@ static void on_worked(struct replica_job *job)
         w->term = 0;
     else
         task->done(r, w->status);
+    if (w->is_challenged)
+        r->archive->inquiry.due_us = 0;
     archive__wake(r);
 }
 
@@ -169,6 +177,10 @@ static bool is_backing_off(const struct replica *r)
     if (w->failures == 0)
         return false;
     doublings = w->failures <= RETRY_DOUBLINGS_MAX ? w->failures - 1 : RETRY_DOUBLINGS_MAX;
+    /* Such a survey lists the whole archive, and only an operator is likely to change its result. */
+    if (r->archive->inquiry.answer == ARCHIVE_CONTESTED &&
+        r->archive->inquiry.cluster.succeeds == ARCHIVE_SUCCEEDS_BACKUP)
+        doublings = OLD_BACKUP_DOUBLINGS;
     if (r->is_stopping || flush__index(r) != 0 || flush__awaits_verdict(r))
         doublings = 0;
     return r->now_us < w->failed_us + ((uint64_t)FIRST_RETRY_US << doublings);

@@ -20,6 +20,11 @@ bool backup__awaits_content(const struct replica *r);
 /* Founds the cluster from this file of the data directory. Call it in each turn until that is done.
  * `path` is a constant. */
 void backup__found_from(struct replica *r, const char *path);
+/* The entry of the newest restore whose file this node has, or 0. */
+raft_index backup__last_restore(const struct replica *r);
+/* Reads the head of that file, and blocks. */
+int backup__read_restored(struct fs *fs, raft_index index, struct kv_backup_info *info_out,
+                          struct dkv_error *err);
 
 /* copy.c */
 struct backup_copy {

@@ -169,3 +169,23 @@ void founding__turn(struct replica *r)
     else if (f->path == NULL || r->role != RAFT_LEADER)
         f->error[0] = '\0';
 }
+
+raft_index backup__last_restore(const struct replica *r)
+{
+    return r->backup->applied;
+}
+
+int backup__read_restored(struct fs *fs, raft_index index, struct kv_backup_info *info_out,
+                          struct dkv_error *err)
+{
+    char path[STAGE_PATH_MAX];
+    struct buf start = {0};
+    int status;
+
+    folder__applied_path(index, path);
+    status = file_read_path(fs, path, 0, PIECE_BYTES, &start, err);
+    if (status == DKV_OK)
+        status = kv_backup_read_head((struct dkv_slice){start.data, start.len}, info_out, err);
+    buf_fini(&start);
+    return status;
+}

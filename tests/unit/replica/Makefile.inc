@@ -22,6 +22,7 @@ tests_unit_replica_test_archive_founding_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_archive_verdict
 tests_unit_replica_test_archive_verdict_SOURCES = tests/unit/replica/test_archive_verdict.c \
+    tests/unit/replica/archive_copies.c tests/unit/replica/archive_copies.h \
     tests/unit/replica/archive_world.c tests/unit/replica/archive_world.h $(replica_restores)
 tests_unit_replica_test_archive_verdict_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_archive_verdict_LDADD = $(UNIT_LIBS)

@@ -260,12 +260,14 @@ static void test_retention_keeps_its_period_and_other_timelines(void **state)
 static void test_retention_outlasts_a_wrong_clock(void **state)
 {
     static const int years[] = {1, 0, -1, 0, 1, 2, 3, 4, -20, 5};
+    struct bucket_object oldest;
     uint64_t first;
 
     (void)state;
     settings.base_interval_us = 10 * SECOND_US;
     settings.retain_us = 60 * SECOND_US;
     new_cluster();
+    oldest = *bucket_mem_find(&bucket, "/done", 0);
     clock_may_jump = true;
     restart_all();
     first = write_and_flush(1);
@@ -278,7 +280,7 @@ static void test_retention_outlasts_a_wrong_clock(void **state)
         write_for(2);
     }
     assert_true(bucket_mem_count(&bucket, "/done") > 10);
-    assert_int_equal(bucket.calls[BUCKET_REMOVE], 0);
+    assert_string_equal(bucket_mem_find(&bucket, "/done", 0)->name, oldest.name);
     assert_int_equal(keys_at(ARCHIVE_AT_REVISION, first), 1);
 
     /* The bases from the future expire too, and no node runs for as long as the retention. */

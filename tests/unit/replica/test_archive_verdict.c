@@ -1,119 +1,10 @@
 /* The verdict, and copies of a cluster that share its archive. */
 #include <stdlib.h>
 
-#include "archive_world.h"
+#include "archive_copies.h"
 #include "base/rng.h"
 
 #define HOUR_US (3600 * SECOND_US)
-
-enum copy_kind { CLONE, RECOVERED_ALONE, BOOTSTRAPPED, COPY_KINDS };
-
-static struct replicas *other;
-
-static void swap_clusters(void)
-{
-    struct replicas *kept = all;
-
-    all = other;
-    other = kept;
-    key_prefix = key_prefix[0] == 'k' ? "copy" : "key";
-}
-
-static void end_copy(void)
-{
-    if (other != NULL)
-        replicas_free(other);
-    other = NULL;
-}
-
-/* The copy is taken now. `meanwhile`, unless NULL, runs before it starts. Returns if it serves. */
-static bool start_copy(enum copy_kind kind, void (*meanwhile)(void))
-{
-    uint32_t count = kind == CLONE ? NODES : kind == RECOVERED_ALONE;
-    struct host_copy copies[NODES];
-    bool serves;
-
-    end_copy();
-    for (uint32_t n = 0; n < count; n++)
-        replicas_save(all, n, &copies[n]);
-    if (meanwhile != NULL)
-        meanwhile();
-    if (count > 0)
-        other = copy_nodes(copies, count);
-    swap_clusters();
-    if (count == 0) {
-        settings.restore = ARCHIVE_RESTORE_IF_PRESENT;
-        new_nodes();
-        settings.restore = ARCHIVE_RESTORE_NO;
-    }
-    (void)replicas_leader(all);
-    replicas_run(all, SECOND_US);
-    serves = replicas_view(all, replicas_leader(all)).content == VIEW_CONTENT_THERE;
-    swap_clusters();
-    return serves;
-}
-
-static int write_in_copy(unsigned count)
-{
-    struct request_flush request;
-    int status;
-
-    swap_clusters();
-    (void)write_keys(count);
-    status = flush(replicas_leader(all), &request);
-    swap_clusters();
-    return status;
-}
-
-static unsigned count_keys(const struct fake_store *content, const char *prefix)
-{
-    unsigned count = 0;
-
-    for (size_t i = 0; i < content->count; i++) {
-        const struct fake_pair *pair = &content->pairs[i];
-
-        count += pair->key_len > strlen(prefix) && pair->key[0] == KV_SPACE_USER &&
-                 memcmp(pair->key + 1, prefix, strlen(prefix)) == 0;
-    }
-    return count;
-}
-
-/* A recovery has no key of a copy, and at least so many of the original, which are its oldest. */
-static bool recovers(unsigned keys)
-{
-    struct archive_extraction x = {.goal = ARCHIVE_LATEST};
-    struct fake_store *content = NULL;
-    bool is_right = bucket_mem_extract(&bucket, &x, &content) == DKV_OK &&
-                    count_keys(content, "key") >= keys && count_keys(content, "copy") == 0;
-
-    if (content != NULL)
-        fake_store_free(content);
-    return is_right;
-}
-
-static void assert_answers(enum archive_answer answer)
-{
-    replicas_run(all, 2 * SECOND_US);
-    for (uint32_t n = 0; n < NODES; n++) {
-        if (all->nodes[n].replica != NULL)
-            assert_int_equal(replicas_view(all, n).archive.answer, answer);
-    }
-}
-
-/* The steps are short enough for the leader to stay. */
-static void let_pass(uint64_t us)
-{
-    for (uint64_t end_us = all->now_us + us; all->now_us < end_us;) {
-        replicas_set_clock(all, all->now_us + T_US / 2);
-        replicas_settle(all);
-    }
-}
-
-static int teardown(void **state)
-{
-    end_copy();
-    return archive_teardown(state);
-}
 
 /* --- lost and damaged objects --- */
 
@@ -175,9 +66,28 @@ static void test_a_flush_reads_only_what_is_new_of_a_long_chain(void **state)
     (void)write_keys(1);
     assert_int_equal(flush(replicas_leader(all), &request), DKV_OK);
     assert_int_equal(bucket.calls[BUCKET_GET], gets + 3);
+    assert_int_equal(flush((replicas_leader(all) + 1) % NODES, &request), DKV_OK);
+    assert_int_equal(bucket.calls[BUCKET_GET], gets + 5);
     remove_object(bucket_mem_find(&bucket, "/log/", 5)->name);
     assert_int_equal(flush(replicas_leader(all), &request), DKV_OK);
     assert_true(recovers(71));
+}
+
+static void test_a_flush_notices_a_truncated_object_in_a_long_chain(void **state)
+{
+    struct request_flush request;
+
+    for (uint32_t i = 0; i < 4; i++) {
+        (void)archive_setup(state);
+        settings.object_bytes = 0;
+        new_cluster();
+        for (unsigned keys = 0; keys < 70; keys++)
+            (void)write_and_flush(1);
+        bucket_mem_find(&bucket, i < 2 ? "/log/" : "/base/", 0)->bytes.len--;
+        assert_int_equal(flush((replicas_leader(all) + i % 2) % NODES, &request), DKV_OK);
+        assert_true(recovers(70));
+        (void)archive_teardown(state);
+    }
 }
 
 static void test_a_follower_with_another_bucket_says_so(void **state)
@@ -384,6 +294,65 @@ static void test_an_idle_original_takes_the_archive_back_within_15_minutes(void 
     }
 }
 
+static void test_the_original_takes_the_archive_back_after_a_failover(void **state)
+{
+    (void)state;
+    new_cluster();
+    (void)write_and_flush(1);
+    assert_true(start_copy(BOOTSTRAPPED, NULL));
+    assert_int_equal(write_in_copy(9), DKV_OK);
+    change_leader();
+    assert_answers(ARCHIVE_RECOVERABLE);
+    assert_true(recovers(1));
+}
+
+static void test_a_hot_copy_archives_only_if_the_original_is_gone(void **state)
+{
+    (void)state;
+    new_cluster();
+    (void)write_and_flush(1);
+    for (int is_gone = 0; is_gone < 2; is_gone++) {
+        assert_true(start_copy(HOT_COPY, NULL));
+        assert_int_equal(write_in_copy(9), DKV_EUNAVAIL);
+        let_pass(is_gone ? 0 : HOUR_US / 4 + SECOND_US);
+        swap_clusters();
+        let_pass(HOUR_US / 60 * 19);
+        assert_true(recovers(1));
+        let_pass(HOUR_US / 60 * 2);
+        assert_answers(is_gone ? ARCHIVE_RECOVERABLE : ARCHIVE_CONTESTED);
+        swap_clusters();
+        assert_int_equal(keys_at(ARCHIVE_LATEST, 0), is_gone ? 10 : 1);
+    }
+    assert_int_equal(bucket_mem_count(&bucket, "-takeover"), 0);
+}
+
+static void test_a_takeover_ends_the_wait_of_a_hot_copy(void **state)
+{
+    (void)state;
+    new_cluster();
+    assert_true(start_copy(HOT_COPY, NULL));
+    swap_clusters();
+    assert_int_equal(take_over(0), DKV_OK);
+    change_leader();
+    assert_answers(ARCHIVE_RECOVERABLE);
+}
+
+static void test_old_claims_are_deleted_and_an_old_copy_stays_stopped(void **state)
+{
+    (void)state;
+    settings.base_interval_us = 5 * SECOND_US;
+    settings.retain_us = HOUR_US;
+    new_cluster();
+    assert_true(start_copy(HOT_COPY, NULL));
+    for (unsigned i = 0; i < 16; i++)
+        change_leader();
+    (void)write_and_flush(1);
+    replicas_run(all, 6 * SECOND_US);
+    assert_int_equal(bucket_mem_count(&bucket, ARCHIVE_CLAIMS), 8);
+    assert_copy_is_stopped();
+    assert_true(recovers(1));
+}
+
 static void test_a_cluster_that_was_cut_off_leaves_the_archive_to_its_successor(void **state)
 {
     (void)state;
@@ -539,7 +508,7 @@ static void run_mix(void **state)
         (void)write_in_copy(9);
     write_some();
     (void)judge();
-    (void)teardown(state);
+    (void)copies_teardown(state);
 }
 
 static void test_a_recovery_is_right_or_the_verdict_has_said_no(void **state)
@@ -552,7 +521,7 @@ static void test_a_recovery_is_right_or_the_verdict_has_said_no(void **state)
     assert_true(mix.no_count > 0);
 }
 
-#define VERDICT_TEST(test) cmocka_unit_test_setup_teardown(test, archive_setup, teardown)
+#define VERDICT_TEST(test) cmocka_unit_test_setup_teardown(test, archive_setup, copies_teardown)
 
 int main(int argc, char **argv)
 {
@@ -560,6 +529,7 @@ int main(int argc, char **argv)
         VERDICT_TEST(test_a_flush_repairs_the_loss_or_damage_of_any_object),
         VERDICT_TEST(test_an_idle_leader_asks_once_an_hour),
         VERDICT_TEST(test_a_flush_reads_only_what_is_new_of_a_long_chain),
+        VERDICT_TEST(test_a_flush_notices_a_truncated_object_in_a_long_chain),
         VERDICT_TEST(test_a_follower_with_another_bucket_says_so),
         VERDICT_TEST(test_old_timelines_need_not_be_readable),
         VERDICT_TEST(test_the_loss_of_a_whole_timeline_does_not_bring_back_its_parent),
@@ -569,6 +539,10 @@ int main(int argc, char **argv)
         VERDICT_TEST(test_a_copy_that_is_known_for_one_writes_nothing),
         VERDICT_TEST(test_the_living_original_takes_the_archive_back),
         VERDICT_TEST(test_an_idle_original_takes_the_archive_back_within_15_minutes),
+        VERDICT_TEST(test_the_original_takes_the_archive_back_after_a_failover),
+        VERDICT_TEST(test_a_hot_copy_archives_only_if_the_original_is_gone),
+        VERDICT_TEST(test_a_takeover_ends_the_wait_of_a_hot_copy),
+        VERDICT_TEST(test_old_claims_are_deleted_and_an_old_copy_stays_stopped),
         VERDICT_TEST(test_a_cluster_that_was_cut_off_leaves_the_archive_to_its_successor),
         VERDICT_TEST(test_an_empty_cluster_does_not_replace_what_the_archive_has),
         VERDICT_TEST(test_a_recovery_is_right_or_the_verdict_has_said_no),

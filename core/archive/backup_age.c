@@ -1,0 +1,66 @@
+/* Whether a backup file has all writes of a timeline. */
+#include "archive/plan.h"
+
+#include <inttypes.h>
+
+#include "base/error.h"
+#include "kv/files/backup_io.h"
+#include "kv/machine/machine.h"
+
+bool archive_is_write(const struct raft_entry *entry)
+{
+    unsigned op = kv_command_peek_op(entry->data, entry->len);
+
+    return entry->type == RAFT_ENTRY_DATA && op != KV_OP_TICK && op != KV_OP_RENEW;
+}
+
+/* The revisions of two clusters cannot be compared. */
+static int check_cluster(struct archive_plan *p, const struct kv_backup_info *backup,
+                         struct dkv_error *err)
+{
+    struct kv_backup_info base;
+    struct dkv_slice body;
+    int status = archive_get_part(&p->bucket, &p->done->name, &p->base, 0, &body, err);
+
+    if (status == DKV_OK)
+        status = archive__of_base(p, kv_backup_read_head(body, &base, err), err);
+    if (status == DKV_OK &&
+        memcmp(base.cluster_id, backup->cluster_id, sizeof(base.cluster_id)) != 0)
+        return dkv_error_set(err, STATUS_EFOREIGN,
+                             "the archive belongs to another cluster than the backup that this "
+                             "one began with");
+    return status;
+}
+
+static int report_older(const struct kv_backup_info *backup, struct dkv_error *err)
+{
+    return dkv_error_set(err, STATUS_EFOREIGN,
+                         "this cluster began with a backup of revision %" PRIu64
+                         ", and the archive has later writes",
+                         backup->revision);
+}
+
+int archive__check_backup(struct archive_plan *plan, const struct kv_backup_info *backup,
+                          struct dkv_error *err)
+{
+    const struct archive_timeline *t = plan->timeline;
+    const struct kv_state *base = &plan->base.state;
+
+    if (kv_state_floor(base) > backup->revision)
+        return report_older(backup, err);
+    for (size_t i = t->segments_count; i > 0; i--) {
+        const struct archive_name *name = &t->segments[i - 1].name;
+        struct archive_segment segment;
+        struct raft_entry entry;
+
+        if (name->index <= base->index || base->base + name->index <= backup->revision)
+            break;
+        if (archive_get_segment(&plan->bucket, name, &segment, err) != DKV_OK)
+            return err->status;
+        while (archive_next_entry(&segment, &entry)) {
+            if (base->base + entry.index > backup->revision && archive_is_write(&entry))
+                return report_older(backup, err);
+        }
+    }
+    return check_cluster(plan, backup, err);
+}
