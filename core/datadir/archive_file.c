@@ -68,7 +68,7 @@ uint64_t archive_file_location(const char *data_dir)
     (void)snprintf(path, sizeof(path), "%s/LOCK", data_dir);
     facts[0] = stat(path, &lock) == 0 ? lock.st_ino : 0;
     facts[1] = birth_time_ns(path);
-    return XXH3_64bits_withSeed(facts, sizeof(facts), hash_machine_id()) | 1;
+    return XXH3_64bits_withSeed(facts, sizeof(facts), hash_machine_id());
 }
 
 static void format(const struct archive_file *f, char text_out[TEXT_SIZE])
@@ -76,8 +76,8 @@ static void format(const struct archive_file *f, char text_out[TEXT_SIZE])
     size_t len = ID_DIGITS;
 
     (void)hex_format(f->timeline, sizeof(f->timeline), text_out);
-    len += (size_t)snprintf(text_out + len, TEXT_SIZE - len, HEX HEX HEX HEX HEX, f->claim,
-                            f->nonce, f->index, f->bucket, f->location);
+    len += (size_t)snprintf(text_out + len, TEXT_SIZE - len, HEX HEX HEX HEX HEX " %d", f->claim,
+                            f->nonce, f->index, f->bucket, f->location, f->has_stopped);
     (void)snprintf(text_out + len, TEXT_SIZE - len, HEX "\n", XXH3_64bits(text_out, len));
 }
 
@@ -92,7 +92,8 @@ static bool parse(const char *text, struct archive_file *f)
     f->nonce = strtoull(rest, &rest, 16);
     f->index = strtoull(rest, &rest, 16);
     f->bucket = strtoull(rest, &rest, 16);
-    f->location = strtoull(rest, NULL, 16);
+    f->location = strtoull(rest, &rest, 16);
+    f->has_stopped = strtoull(rest, NULL, 16) != 0;
     format(f, again);
     return strcmp(text, again) == 0;
 }

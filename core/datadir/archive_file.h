@@ -9,12 +9,13 @@ struct archive_file {
     uint8_t timeline[16];
     uint64_t claim, nonce, index;
     uint64_t bucket;   /* of archive_file_bucket() */
-    uint64_t location; /* of archive_file_location(); 0: the node has stopped, and may be moved */
+    uint64_t location; /* of archive_file_location() */
+    bool has_stopped;  /* in an orderly way, so the directory may be moved */
 };
 
 /* A hash of archive.url and archive.endpoint. */
 uint64_t archive_file_bucket(const char *url, const char *endpoint);
-/* A hash, never 0, that outlasts a reboot and a rename. It differs for a copy of the files, and on
+/* A hash that outlasts a reboot and a rename. It differs for a copy of the files, and on
  * a machine with another /etc/machine-id. */
 uint64_t archive_file_location(const char *data_dir);
 

@@ -25,20 +25,22 @@ static int save_position(void *ctx, const struct archive_position *position)
     return archive_file_write(datadir_fs(n->datadir), &file);
 }
 
-/* Returns false if the file has neither location, and leaves it alone then. */
-static bool replace_location(const struct node *n, uint64_t from, uint64_t to)
+/* The file of a possible copy stays as it is, so that a restart does not end the doubt. */
+static void note_start_or_stop(struct node *n, bool has_stopped)
 {
     struct fs *fs = datadir_fs(n->datadir);
     struct archive_file file;
 
-    if (archive_file_read(fs, n->archive_bucket, &file) != DKV_OK || file.location == to)
-        return true;
-    if (file.location != from)
-        return false;
-    file.location = to;
+    if (archive_file_read(fs, n->archive_bucket, &file) != DKV_OK)
+        return;
+    n->archive.has_moved = file.location != n->archive_location;
+    n->archive.may_be_copy = n->archive.has_moved && !file.has_stopped;
+    if (n->archive.may_be_copy || file.has_stopped == has_stopped)
+        return;
+    file.location = n->archive_location;
+    file.has_stopped = has_stopped;
     /* A full disk must not keep the node from starting or stopping. */
     (void)archive_file_write(fs, &file);
-    return true;
 }
 
 static void open_file(struct node *n)
@@ -46,7 +48,7 @@ static void open_file(struct node *n)
     n->archive_bucket =
         archive_file_bucket(n->settings->archive.url, n->settings->archive.endpoint);
     n->archive_location = archive_file_location(n->settings->node.data_dir);
-    n->archive.may_be_copy = !replace_location(n, 0, n->archive_location);
+    note_start_or_stop(n, false);
     n->archive.save_position = save_position;
     n->archive.ctx = n;
 }
@@ -87,7 +89,7 @@ void node__cancel_archive(struct node *n)
 void node__close_archive(struct node *n)
 {
     if (n->archive.store != NULL)
-        (void)replace_location(n, n->archive_location, 0);
+        note_start_or_stop(n, true);
     bucket_close(&n->archive.store);
     bucket_close(&n->archive.source);
     archive_scratch_free(&n->archive.scratch);

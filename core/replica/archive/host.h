@@ -25,8 +25,8 @@ struct archive_host {
     /* Optional. Saves it durably, on ENV_QUEUE_BACKGROUND. */
     int (*save_position)(void *ctx, const struct archive_position *position);
     void *ctx;
-    /* The data directory comes from elsewhere, and its node had not stopped. */
-    bool may_be_copy;
+    bool has_moved;   /* The data directory comes from elsewhere. */
+    bool may_be_copy; /* Its node had not stopped there. */
 
     /* The rest is for the founding of a cluster. */
     enum archive_restore restore;

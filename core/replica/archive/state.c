@@ -120,7 +120,7 @@ void archive__set_progress(struct replica *r, const struct archive_progress *pro
     if (progress->base_revision != r->archive->progress.base_revision)
         r->archive->inquiry.due_us = 0;
     if (progress->index != 0)
-        r->config.archive.may_be_copy = false;
+        r->config.archive.has_moved = r->config.archive.may_be_copy = false;
     r->archive->progress = *progress;
     stamps__follow_progress(r, before);
 }

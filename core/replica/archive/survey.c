@@ -7,6 +7,8 @@
 #include "replica/space.h"
 
 #define CHALLENGE_US (CLAIMS_US + SECONDS(5 * 60))
+/* If a cold copy and its original start together, the original claims first. */
+#define HEAD_START_US SECONDS(2)
 
 /* --- the claim --- */
 
@@ -199,6 +201,9 @@ void survey__begin(struct replica *r)
     struct archive_writer *w = &r->archive->writer;
     struct archive_claim *c = &w->claim;
 
+    if (r->config.archive.has_moved && !r->is_stopping &&
+        r->now_us < r->leader_since_us + HEAD_START_US)
+        return;
     verdict__describe_cluster(r);
     w->timeline = c->name.timeline = r->archive->inquiry.cluster.claim.timeline;
     c->origin.awaits_base = identity__origin(r)->awaits_base;

@@ -326,6 +326,18 @@ static void test_a_hot_copy_archives_only_if_the_original_is_gone(void **state)
     assert_int_equal(bucket_mem_count(&bucket, "-takeover"), 0);
 }
 
+static void test_an_original_that_starts_just_after_its_cold_copy_goes_on(void **state)
+{
+    (void)state;
+    new_cluster();
+    settings.has_moved = true;
+    assert_true(start_copy(CLONE, NULL));
+    settings.has_moved = false;
+    restart_all();
+    (void)write_and_flush(1);
+    assert_copy_is_stopped();
+}
+
 static void test_a_takeover_ends_the_wait_of_a_hot_copy(void **state)
 {
     (void)state;
@@ -541,6 +553,7 @@ int main(int argc, char **argv)
         VERDICT_TEST(test_an_idle_original_takes_the_archive_back_within_15_minutes),
         VERDICT_TEST(test_the_original_takes_the_archive_back_after_a_failover),
         VERDICT_TEST(test_a_hot_copy_archives_only_if_the_original_is_gone),
+        VERDICT_TEST(test_an_original_that_starts_just_after_its_cold_copy_goes_on),
         VERDICT_TEST(test_a_takeover_ends_the_wait_of_a_hot_copy),
         VERDICT_TEST(test_old_claims_are_deleted_and_an_old_copy_stays_stopped),
         VERDICT_TEST(test_a_cluster_that_was_cut_off_leaves_the_archive_to_its_successor),
