@@ -78,9 +78,9 @@ static const struct archive_name *expired_at(const struct archive_writer *w, siz
     i -= c->count;
     if (i < c->claims_count)
         return archive_claim_is_superseded(c, &c->claims[i]) ? &c->claims[i] : NULL;
-    return c->challenge.index != 0 && i > 0 && c->challenge.index < c->claims[i - 1].index
-               ? &c->challenge
-               : NULL;
+    if (c->challenge.index == 0 || c->claims == NULL)
+        return NULL;
+    return c->challenge.index < c->claims[c->claims_count - 1].index ? &c->challenge : NULL;
 }
 
 static bool has_candidates(const struct archive_retention *p)
