@@ -28,6 +28,8 @@ const ROUTES = [
     load: async () => (await import('./views/backups.js')).backups },
   { name: 'slow', label: 'Slow log', isAllowed: isAdmin,
     load: async () => (await import('./views/slow.js')).slow },
+  { name: 'writers', label: 'Writers', isAllowed: isAdmin,
+    load: async () => (await import('./views/writers.js')).writers },
   { name: 'tokens', label: 'Tokens', isAllowed: () => hasAny('admin'),
     load: async () => (await import('./views/tokens.js')).tokens },
   { name: 'users', label: 'Users', isAllowed: isAdmin,

@@ -143,7 +143,12 @@ interface SlowEntry {
 
 interface Token {
   name: string; rules: Rule[]; created: string; expires: string | null;
-  certificate?: string; warnings?: string[]; token?: string;
+  certificate?: string; warnings?: string[]; token?: string; max_writes?: number;
+}
+
+interface Writer {
+  name: string; kind: string; max_writes: number | null;
+  writes: number; writes_per_s: number; refused_per_s: number;
 }
 
 type Lease = { id: string, ttl_ms: number, remaining_ms: number, owner?: string };
@@ -158,7 +163,7 @@ interface BackupFile {
   kind: 'scheduled' | 'replaced'; other_identity: boolean;
 }
 
-type User = { name: Key, has_password: boolean, roles: Key[] };
+type User = { name: Key, has_password: boolean, roles: Key[], max_writes?: number };
 type Role = { name: Key, permissions: Permission[] };
 /** Also has `prefix`, `key` or `range_end`, for `bytesOf`. */
 type Permission = { type: string };

@@ -157,6 +157,10 @@ static bool schedule_retry(struct client *client, struct call *call, uint64_t no
     /* A wrong endpoint is reported at once, but the outcome of a write is worth waiting for. */
     if (attempts->unanswered >= client->count && !call->is_patient && !attempts->is_uncertain)
         return false;
+    if (call->outwaits_limit && !attempts->is_uncertain && call_failed_with(call, "rate_limited")) {
+        call->started_us = now_us;
+        attempts->deadline_us = now_us + LONGEST_PAUSE_US + timeout_of(client, call);
+    }
     if (attempts->count % client->count == 0)
         pause_us = round > 4 ? LONGEST_PAUSE_US : (uint64_t)FIRST_PAUSE_US << (round - 1);
     /* An attempt that is cut short would turn a clear refusal into an unknown outcome. */

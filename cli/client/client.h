@@ -42,6 +42,7 @@ struct call {
     enum repeat repeat;
     const struct endpoint *only; /* one attempt, and at this node */
     bool is_patient;             /* go on even if no endpoint can be reached */
+    bool outwaits_limit;         /* a refusal for max_writes starts the timeout again */
     bool is_text;                /* a 2xx need not be JSON */
     bool has_secret_body;        /* --debug does not print it */
     size_t answer_max;   /* beyond it the verdict's code is "answer_too_long"; 0 for the default */

@@ -35,6 +35,7 @@ int run_snapshot_to_etcd(struct ctl *ctl), run_snapshot_list(struct ctl *ctl);
 int run_archive_flush(struct ctl *ctl), run_archive_takeover(struct ctl *ctl);
 int run_token_create(struct ctl *ctl), run_token_list(struct ctl *ctl);
 int run_token_revoke(struct ctl *ctl);
+int run_token_limit(struct ctl *ctl), run_user_limit(struct ctl *ctl), run_writers(struct ctl *ctl);
 int run_user_add(struct ctl *ctl), run_user_passwd(struct ctl *ctl);
 int run_user_list(struct ctl *ctl), run_user_grant(struct ctl *ctl);
 int run_user_revoke(struct ctl *ctl), run_user_delete(struct ctl *ctl);
@@ -67,6 +68,8 @@ int ctl_read_past(struct ctl *ctl, struct call *call);
 int ctl_count_keys(struct ctl *ctl, struct dkv_slice prefix, uint64_t *count_out);
 /* As client_do, with a JSON body, which it takes.  NULL stands for text that was not UTF-8. */
 int ctl_send_json(struct ctl *ctl, struct call *call, json_t *body);
+/* Gives the number of --max-writes, or NULL. */
+json_t *ctl_max_writes(const struct ctl *ctl);
 /* Prints the object and frees it. */
 void ctl_print_new(json_t *json);
 

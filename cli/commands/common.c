@@ -59,6 +59,13 @@ int ctl_send_json(struct ctl *ctl, struct call *call, json_t *body)
     return exit;
 }
 
+json_t *ctl_max_writes(const struct ctl *ctl)
+{
+    if (!ctl->args.has[FLAG_MAX_WRITES])
+        return NULL;
+    return json_integer((json_int_t)ctl->args.number[FLAG_MAX_WRITES]);
+}
+
 void ctl_print_new(json_t *json)
 {
     print_json(json);

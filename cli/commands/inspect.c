@@ -1,4 +1,4 @@
-/* slowlog and debug bundle, which ask every member. */
+/* slowlog, writers and debug bundle, which ask every member. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +10,7 @@
 #include "cli/commands/tar.h"
 #include "cli/status/report.h"
 #include "cli/status/survey.h"
+#include "cli/status/writers.h"
 
 static int ask_node(struct ctl *ctl, struct call *call, const json_t *node, const char *path)
 {
@@ -24,7 +25,7 @@ static int ask_node(struct ctl *ctl, struct call *call, const json_t *node, cons
     return exit;
 }
 
-/* --- slowlog --- */
+/* --- slowlog and writers --- */
 
 static void add_entry(struct grid *grid, const json_t *entry)
 {
@@ -48,24 +49,25 @@ static void add_entry(struct grid *grid, const json_t *entry)
              field_text(entry, "slowest_peer"));
 }
 
-static void print_entries(const struct ctl *ctl, const json_t *entries)
+static void print_entries(const json_t *entries, bool is_raw)
 {
     static const char *const titles[] = {"TIME", "NODE", ">DURATION", ">SIZE", "WHAT", NULL};
     struct grid grid;
 
-    if (ctl->output == OUTPUT_JSON) {
-        print_json(entries);
-    } else if (json_array_size(entries) == 0) {
+    if (json_array_size(entries) == 0) {
         say("No request was slower than log.slow_request.");
     } else {
-        grid_init(&grid, titles, ctl->output == OUTPUT_RAW);
+        grid_init(&grid, titles, is_raw);
         for (size_t i = 0; i < json_array_size(entries); i++)
             add_entry(&grid, json_array_get(entries, i));
         grid_finish(&grid);
     }
 }
 
-int run_slowlog(struct ctl *ctl)
+/* Merges the list `field` of each member's answer into one, and prints that. */
+static int gather(struct ctl *ctl, const char *path, const char *field,
+                  void (*merge)(json_t *all, const json_t *list, const json_t *node),
+                  void (*print)(const json_t *all, bool is_raw))
 {
     json_t *survey = survey_take(&ctl->client), *entries = json_array();
     const json_t *nodes = json_object_get(survey, "nodes");
@@ -76,8 +78,8 @@ int run_slowlog(struct ctl *ctl)
     for (size_t i = 0; i < json_array_size(nodes) && exit != CTL_DENIED; i++) {
         const json_t *node = json_array_get(nodes, i);
 
-        if (ask_node(ctl, &call, node, "/slowlog") == CTL_OK) {
-            survey_merge_entries(entries, json_object_get(call.json, "entries"), node);
+        if (ask_node(ctl, &call, node, path) == CTL_OK) {
+            merge(entries, json_object_get(call.json, field), node);
             answers++;
         } else {
             exit =
@@ -86,12 +88,25 @@ int run_slowlog(struct ctl *ctl)
     }
     if (answers > 0) {
         survey_warn_of_failures(survey);
-        print_entries(ctl, entries);
+        if (ctl->output == OUTPUT_JSON)
+            print_json(entries);
+        else
+            print(entries, ctl->output == OUTPUT_RAW);
     }
     call_fini(&call);
     json_decref(entries);
     json_decref(survey);
     return exit;
+}
+
+int run_slowlog(struct ctl *ctl)
+{
+    return gather(ctl, "/slowlog", "entries", survey_merge_entries, print_entries);
+}
+
+int run_writers(struct ctl *ctl)
+{
+    return gather(ctl, "/writers", "writers", writers_merge, writers_print);
 }
 
 /* --- debug bundle --- */

@@ -1,4 +1,5 @@
 #include "cli/commands/commands.h"
+#include "cli/status/writers.h"
 
 static void say_warnings(const json_t *token)
 {
@@ -12,8 +13,9 @@ static void say_warnings(const json_t *token)
     }
 }
 
-static json_t *describe_wish(const struct args *args)
+static json_t *describe_wish(const struct ctl *ctl)
 {
+    const struct args *args = &ctl->args;
     json_t *rules = json_array();
 
     for (size_t i = 1; i < args->count; i++) {
@@ -22,9 +24,10 @@ static json_t *describe_wish(const struct args *args)
             return NULL;
         }
     }
-    return json_pack("{s:o,s:s*,s:s*,s:s*,s:b}", "rules", rules, "ttl", args->text[FLAG_TOKEN_TTL],
-                     "expires", args->text[FLAG_EXPIRES], "certificate",
-                     args->text[FLAG_CERTIFICATE], "keep_secret", args->has[FLAG_KEEP_SECRET]);
+    return json_pack("{s:o,s:s*,s:s*,s:s*,s:b,s:o*}", "rules", rules, "ttl",
+                     args->text[FLAG_TOKEN_TTL], "expires", args->text[FLAG_EXPIRES], "certificate",
+                     args->text[FLAG_CERTIFICATE], "keep_secret", args->has[FLAG_KEEP_SECRET],
+                     "max_writes", ctl_max_writes(ctl));
 }
 
 static int confirm_replacement(struct ctl *ctl, struct call *call)
@@ -68,7 +71,7 @@ int run_token_create(struct ctl *ctl)
     call.method = "PUT";
     call.repeat = REPEAT_NEVER;
     if (exit == CTL_OK)
-        exit = ctl_send_json(ctl, &call, describe_wish(&ctl->args));
+        exit = ctl_send_json(ctl, &call, describe_wish(ctl));
     if (exit == CTL_OK)
         show_created(ctl, call.json);
     call_fini(&call);
@@ -89,6 +92,8 @@ static void add_token(struct grid *grid, const json_t *token)
     grid_add_text(grid, field_text(token, "name"));
     grid_add_text(grid, field_exists(token, "expires") ? field_text(token, "expires") : "never");
     grid_add_text(grid, field_text(token, "certificate"));
+    if (!grid->is_raw)
+        writers_add_limit(grid, token);
     grid_add_text(grid, text_of_buf(&text));
     buf_fini(&text);
     say_warnings(token);
@@ -96,7 +101,9 @@ static void add_token(struct grid *grid, const json_t *token)
 
 int run_token_list(struct ctl *ctl)
 {
-    static const char *const titles[] = {"NAME", "EXPIRES", "CERTIFICATE", "RULES", NULL};
+    static const char *const titles[] = {"NAME", "EXPIRES", "CERTIFICATE", ">LIMIT", "RULES", NULL};
+    /* Scripts rely on the positions of the raw columns. */
+    static const char *const raw_titles[] = {"NAME", "EXPIRES", "CERTIFICATE", "RULES", NULL};
     struct call call = {0};
     const json_t *tokens;
     struct grid grid;
@@ -108,7 +115,8 @@ int run_token_list(struct ctl *ctl)
     if (exit == CTL_OK && ctl->output == OUTPUT_JSON) {
         print_json(tokens != NULL ? tokens : json_null());
     } else if (exit == CTL_OK) {
-        grid_init(&grid, titles, ctl->output == OUTPUT_RAW);
+        grid_init(&grid, ctl->output == OUTPUT_RAW ? raw_titles : titles,
+                  ctl->output == OUTPUT_RAW);
         for (size_t i = 0; i < json_array_size(tokens); i++)
             add_token(&grid, json_array_get(tokens, i));
         grid_finish(&grid);

@@ -1,9 +1,11 @@
-/* The commands user, role and auth. */
+/* The commands user, role and auth, and token limit. */
 #include <string.h>
 
 #include "base/mem.h"
 #include "cli/client/login.h"
 #include "cli/commands/commands.h"
+#include "cli/status/writers.h"
+#include "conf/units.h"
 
 /* In the pattern, each * stands for the next operand, whose slashes must not separate segments. */
 static int set_path(const struct ctl *ctl, struct call *call, const char *pattern)
@@ -78,6 +80,37 @@ static int list(struct ctl *ctl, const char *collection, const char *const *titl
     return exit;
 }
 
+/* --- limits --- */
+
+static int limit(struct ctl *ctl, const char *pattern)
+{
+    const char *text = ctl->args.operands[1];
+    const long long max = (long long)flags[FLAG_MAX_WRITES].max;
+    int64_t number = 0;
+    char done[80];
+
+    if (strcmp(text, "none") == 0)
+        return change(ctl, "DELETE", pattern, json_null(), "Lifted the limit of");
+    if (units_parse_int(text, &number) != NULL || number < 1 || number > max)
+        return say_error(
+            CTL_USAGE,
+            "the limit is \"%s\"; give a number of writes a second from 1 to %lld, or none", text,
+            max);
+    (void)snprintf(done, sizeof(done), "Each node takes at most %lld write%s a second from",
+                   (long long)number, number == 1 ? "" : "s");
+    return change(ctl, "PUT", pattern, json_pack("{s:I}", "max_writes", (json_int_t)number), done);
+}
+
+int run_token_limit(struct ctl *ctl)
+{
+    return limit(ctl, "/access/tokens/*/limit");
+}
+
+int run_user_limit(struct ctl *ctl)
+{
+    return limit(ctl, "/access/users/*/limit");
+}
+
 /* --- users --- */
 
 int run_user_add(struct ctl *ctl)
@@ -88,8 +121,9 @@ int run_user_add(struct ctl *ctl)
 
     if (exit == CTL_OK)
         exit = change(ctl, "POST", "/access/users",
-                      json_pack("{s:s,s:o}", "name", ctl->args.operands[0], "password",
-                                has_password ? json_string(text_of_buf(&password)) : json_null()),
+                      json_pack("{s:s,s:o,s:o*}", "name", ctl->args.operands[0], "password",
+                                has_password ? json_string(text_of_buf(&password)) : json_null(),
+                                "max_writes", ctl_max_writes(ctl)),
                       "Added the user");
     mem_free_secret(password.data, password.cap);
     return exit;
@@ -120,15 +154,18 @@ static void add_user(struct grid *grid, const json_t *user)
     }
     grid_add_text(grid, field_text(user, "name"));
     grid_add_text(grid, field_is_true(user, "has_password") ? "yes" : "no");
+    if (!grid->is_raw)
+        writers_add_limit(grid, user);
     grid_add_text(grid, text_of_buf(&text));
     buf_fini(&text);
 }
 
 int run_user_list(struct ctl *ctl)
 {
-    static const char *const titles[] = {"NAME", "PASSWORD", "ROLES", NULL};
+    static const char *const titles[] = {"NAME", "PASSWORD", ">LIMIT", "ROLES", NULL};
+    static const char *const raw_titles[] = {"NAME", "PASSWORD", "ROLES", NULL};
 
-    return list(ctl, "users", titles, add_user);
+    return list(ctl, "users", ctl->output == OUTPUT_RAW ? raw_titles : titles, add_user);
 }
 
 int run_user_grant(struct ctl *ctl)

@@ -116,6 +116,7 @@ static void launch(struct upload *upload)
     call = &flight->call;
     call->method = flight->is_transaction ? "POST" : "PUT";
     call->is_text = !flight->is_transaction;
+    call->outwaits_limit = true;
     call->body = slice_of_buf(&flight->batch.body);
     call->repeat = upload->is_old_cluster || upload->omits_keys ? REPEAT_NEVER : REPEAT_WITH_KEY;
     if (upload->match != NULL) {

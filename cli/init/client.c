@@ -111,8 +111,10 @@ static int put_token(struct ctl *ctl, struct call *call, const char *name)
         return CTL_OK;
     call->method = "PUT";
     return ctl_send_json(ctl, call,
-                         json_pack("{s:o,s:s,s:O*}", "rules", make_rules(&ctl->args), "certificate",
-                                   name, "expires", json_object_get(call->json, "expires")));
+                         json_pack("{s:o,s:s,s:O*,s:O*}", "rules", make_rules(&ctl->args),
+                                   "certificate", name, "expires",
+                                   json_object_get(call->json, "expires"), "max_writes",
+                                   json_object_get(call->json, "max_writes")));
 }
 
 /* Only the directory says whom to ask, because the environment may name another cluster. */

@@ -3,9 +3,11 @@ libdkvcore_a_SOURCES += \
     core/access/change.h core/access/change.c \
     core/access/edit.h core/access/edit.c \
     core/access/jwt.h core/access/jwt.c \
+    core/access/logins.h core/access/logins.c \
     core/access/password.h core/access/password.c \
     core/access/role.h core/access/role.c \
     core/access/users.h core/access/users.c \
+    core/access/writers.h core/access/writers.c \
     core/access/guard.h core/access/guard.c \
     core/access/rule.h core/access/rule.c \
     core/access/secret.h core/access/secret.c \

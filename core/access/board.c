@@ -5,7 +5,9 @@
 #include <stdlib.h>
 
 #include "access/jwt.h"
+#include "access/logins.h"
 #include "access/users.h"
+#include "access/writers.h"
 #include "base/assert.h"
 #include "base/mem.h"
 
@@ -15,6 +17,7 @@ struct access_board {
     _Atomic uint64_t version;  /* grows with every change, under the lock */
     _Atomic uint64_t revision; /* of state.table, for those who need no lock */
     atomic_bool has_users, is_enabled;
+    struct access_meters meters;
 };
 
 struct access_board *access_board_new(void)
@@ -35,8 +38,20 @@ void access_board_free(struct access_board **board)
     *board = NULL;
     access_table_unref(b->state.table);
     jwt_key_free(&b->state.jwt_key);
+    access_writers_free(&b->meters.writers);
+    access_logins_free(&b->meters.logins);
     (void)pthread_mutex_destroy(&b->lock);
     free(b);
+}
+
+struct access_meters access_board_meters(struct access_board *board, const uint64_t hash_key[2])
+{
+    (void)pthread_mutex_lock(&board->lock);
+    if (board->meters.writers == NULL)
+        board->meters =
+            (struct access_meters){access_writers_new(hash_key), access_logins_new(hash_key)};
+    (void)pthread_mutex_unlock(&board->lock);
+    return board->meters;
 }
 
 static void unlock_changed(struct access_board *board)

@@ -20,8 +20,17 @@ struct access_state {
     struct jwt_key *jwt_key;    /* NULL: JWTs are refused */
 };
 
+/* What the threads of a node count together. */
+struct access_meters {
+    struct access_writers *writers;
+    struct access_logins *logins;
+};
+
 struct access_board *access_board_new(void);
 void access_board_free(struct access_board **board); /* when nobody looks any more */
+
+/* They live as long as the board, and have the hash key of the first call. */
+struct access_meters access_board_meters(struct access_board *board, const uint64_t hash_key[2]);
 
 /* Takes the reference.  One that is older than what is there is dropped: while a log is applied again, tokens that
  * were taken back long ago would be valid for a moment. */

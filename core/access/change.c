@@ -110,13 +110,15 @@ static int read_wish(const json_t *body, const struct access_hash *hash, int64_t
     if (status != DKV_OK)
         return status;
     copy_rules(body, wish->json);
+    if (field(body, "max_writes") != NULL)
+        json_object_set(wish->json, "max_writes", json_object_get(body, "max_writes"));
     if (json_object_get(wish->json, "certificate") == NULL)
         json_object_set_new(wish->json, "hash", access_hash_json(hash));
     return access_token_read(wish->json, wish->rules, &wish->token, err);
 }
 
-const char *const access_wish_members[] = {"rules",       "expires",     "ttl",
-                                           "certificate", "keep_secret", NULL};
+const char *const access_wish_members[] = {"rules",       "expires",    "ttl", "certificate",
+                                           "keep_secret", "max_writes", NULL};
 const char *const access_shown_members[] = {"name", "created", "warnings", NULL};
 
 int access_wish_read(const char *name, const json_t *body, const struct access_hash *hash,

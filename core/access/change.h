@@ -16,7 +16,7 @@ struct access_wish {
 };
 
 /* From {"rules": [...], "expires": "2027-01-31T00:00:00Z" or "ttl": "30d", "certificate": "NAME"} or, in place of
- * the last, "keep_secret": true.  The caller has made sure that the object has no others than these members.
+ * the last, "keep_secret": true; and "max_writes".  The caller has made sure that it has no other members.
  * `hash` is that of a new secret, in case the token needs one.
  * DKV_EINVAL, and err says what is wrong, where, and what to write. */
 extern const char *const access_wish_members[];  /* ends with NULL */

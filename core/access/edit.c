@@ -63,6 +63,42 @@ static bool remove_name(json_t *names, const char *name)
     return was_there;
 }
 
+/* --- limits --- */
+
+/* It leaves etcd's authRevision alone, so that JWTs stay valid. */
+static int set_limit(struct access_draft *d, json_t *holder, uint32_t max_writes)
+{
+    if (json_integer_value(json_object_get(holder, "max_writes")) == max_writes)
+        return DKV_OK;
+    if (max_writes == 0)
+        json_object_del(holder, "max_writes");
+    else
+        json_object_set_new(holder, "max_writes", json_integer(max_writes));
+    access_document_upgrade(d->document, ACCESS_VERSION_LIMITS);
+    d->has_changed = true;
+    return DKV_OK;
+}
+
+static int limit_user(struct access_draft *d, const struct access_edit *edit)
+{
+    json_t *user = json_object_get(d->users, edit->user);
+
+    return user != NULL ? set_limit(d, user, edit->max_writes) : ACCESS_ENO_USER;
+}
+
+static int limit_token(struct access_draft *d, const struct access_edit *edit)
+{
+    const json_t *tokens = json_object_get(d->document, "tokens");
+
+    for (size_t i = 0; i < json_array_size(tokens); i++) {
+        json_t *token = json_array_get(tokens, i);
+
+        if (strcmp(json_string_value(json_object_get(token, "name")), edit->token) == 0)
+            return set_limit(d, token, edit->max_writes);
+    }
+    return DKV_ENOENT;
+}
+
 /* --- the switch --- */
 
 static int enable(struct access_draft *d, const struct access_edit *edit)
@@ -115,6 +151,7 @@ static int add_user(struct access_draft *d, const struct access_edit *edit)
         json_object_set_new(user, "no_password", json_true());
     else
         set_verifier(user, edit->verifier);
+    (void)set_limit(d, user, edit->max_writes);
     json_object_set_new(d->users, edit->user, user);
     return changed(d);
 }
@@ -313,7 +350,9 @@ static int put_token(struct access_draft *d, const struct access_edit *edit)
     (void)delete_token(d, edit);
     json_array_append(json_object_get(d->document, "tokens"), edit->wish->json);
     if (needs_version_2(edit->wish->json))
-        access_document_upgrade(d->document);
+        access_document_upgrade(d->document, ACCESS_VERSION_USERS);
+    if (edit->wish->token.max_writes != 0)
+        access_document_upgrade(d->document, ACCESS_VERSION_LIMITS);
     return DKV_OK;
 }
 
@@ -337,6 +376,8 @@ static const struct {
     [ACCESS_ROLE_REVOKE] = {"role.revoke", revoke_permission, false},
     [ACCESS_TOKEN_PUT] = {"token.make", put_token, true},
     [ACCESS_TOKEN_DELETE] = {"token.delete", delete_token, false},
+    [ACCESS_TOKEN_LIMIT] = {"token.limit", limit_token, false},
+    [ACCESS_USER_LIMIT] = {"user.limit", limit_user, false},
 };
 
 const char *access_edit_text(enum access_edit_kind kind)
@@ -360,7 +401,7 @@ struct access_draft *access_draft_new(const struct access_table *table)
 /* Older releases cannot read version 2, so a change of tokens must not need it. */
 static void open_users(struct access_draft *d)
 {
-    access_document_upgrade(d->document);
+    access_document_upgrade(d->document, ACCESS_VERSION_USERS);
     if (json_object_get(d->document, "auth") == NULL)
         json_object_set_new(d->document, "auth", json_pack("{s:{},s:{}}", "users", "roles"));
     d->auth = json_object_get(d->document, "auth");

@@ -20,7 +20,9 @@ enum access_edit_kind {
     ACCESS_ROLE_GRANT,
     ACCESS_ROLE_REVOKE,
     ACCESS_TOKEN_PUT,
-    ACCESS_TOKEN_DELETE
+    ACCESS_TOKEN_DELETE,
+    ACCESS_TOKEN_LIMIT,
+    ACCESS_USER_LIMIT
 };
 
 /* All is borrowed.  A name that the kind does not need is NULL. */
@@ -34,6 +36,7 @@ struct access_edit {
     /* ROLE_GRANT: as in etcd, it replaces only the first permission with this key, and adds to any
      * later one with the same range. */
     bool replaces_only_first;
+    uint32_t max_writes;      /* USER_ADD and *_LIMIT; 0: no limit */
     struct access_wish *wish; /* TOKEN_PUT */
     int64_t now_s;            /* TOKEN_*: tokens that expired long before this are removed */
 };

@@ -20,6 +20,7 @@ struct slot {
 
 struct access_guard {
     struct access_board *board;
+    struct access_meters meters;
     uint64_t version;
     struct access_state state;
     uint64_t key[2];
@@ -43,6 +44,7 @@ struct access_guard *access_guard_new(struct access_board *board, const uint64_t
 
     memcpy(guard->key, hash_key, sizeof(guard->key));
     guard->board = board;
+    guard->meters = access_board_meters(board, hash_key);
     (void)access_guard_refresh(guard);
     return guard;
 }
@@ -92,6 +94,11 @@ bool access_guard_is_on_by_mode(const struct access_guard *guard)
 bool access_guard_may_lack(const struct access_guard *guard)
 {
     return !guard->state.is_whole;
+}
+
+struct access_meters access_guard_meters(const struct access_guard *guard)
+{
+    return guard->meters;
 }
 
 const struct access_table *access_guard_table(const struct access_guard *guard)

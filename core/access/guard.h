@@ -23,6 +23,7 @@ bool access_guard_is_on_by_mode(const struct access_guard *guard);
 bool access_guard_has_first(const struct access_guard *guard);
 /* Whether a token that the guard does not know may exist all the same: this node has just started, or is behind. */
 bool access_guard_may_lack(const struct access_guard *guard);
+struct access_meters access_guard_meters(const struct access_guard *guard);
 const struct access_table *access_guard_table(const struct access_guard *guard);
 
 /* What follows "Bearer "; NULL if there is no such token, or it has expired. */

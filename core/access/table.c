@@ -11,8 +11,6 @@
 #include "base/hex.h"
 #include "base/mem.h"
 
-enum { DOCUMENT_VERSION = 1, DOCUMENT_VERSION_USERS = 2 };
-
 struct access_table {
     _Atomic uint32_t refs;
     uint64_t revision;
@@ -38,6 +36,19 @@ bool access_hash_read(const char *text, struct access_hash *hash_out)
 {
     return text != NULL && strlen(text) == 2 * sizeof(hash_out->bytes) &&
            hex_parse(text, sizeof(hash_out->bytes), hash_out->bytes);
+}
+
+int access_limit_read(const json_t *object, uint32_t *max_writes_out, struct dkv_error *err)
+{
+    const json_t *limit = json_object_get(object, "max_writes");
+    json_int_t number = json_integer_value(limit);
+
+    if (limit != NULL && !json_is_null(limit) && (number < 1 || number > ACCESS_MAX_WRITES_MAX))
+        return dkv_error_set(err, DKV_EINVAL,
+                             "max_writes: write a whole number of writes a second, from 1 to %u",
+                             ACCESS_MAX_WRITES_MAX);
+    *max_writes_out = (uint32_t)number;
+    return DKV_OK;
 }
 
 static int read_rules(const json_t *list, struct access_rule *rules, struct access_token *token,
@@ -102,6 +113,8 @@ int access_token_read(const json_t *json, struct access_rule *rules, struct acce
         !access_hash_read(json_string_value(json_object_get(json, "hash")), &token_out->hash))
         return dkv_error_set(err, DKV_EINVAL, "token %s has neither a hash nor a certificate",
                              token_out->name);
+    if (access_limit_read(json, &token_out->max_writes, err) != DKV_OK)
+        return DKV_EINVAL;
     return read_rules(json_object_get(json, "rules"), rules, token_out, err);
 }
 
@@ -143,7 +156,7 @@ static int read_tokens(struct access_table *t, struct dkv_error *err)
     size_t count = json_array_size(list), rules = 0;
     json_int_t version = json_integer_value(json_object_get(t->root, "version"));
 
-    if (version < DOCUMENT_VERSION || version > DOCUMENT_VERSION_USERS || !json_is_array(list))
+    if (version < ACCESS_VERSION_FIRST || version > ACCESS_VERSION_LIMITS || !json_is_array(list))
         return dkv_error_set(err, DKV_EINVAL, "it is no table of tokens that this version knows");
     if (access_users_read(json_object_get(t->root, "auth"), &t->users, err) != DKV_OK)
         return DKV_EINVAL;
@@ -171,7 +184,7 @@ int access_table_new(struct dkv_slice text, uint64_t revision, struct access_tab
 
     atomic_init(&t->refs, 1);
     t->revision = revision;
-    t->root = text.len == 0 ? json_pack("{s:i,s:[]}", "version", DOCUMENT_VERSION, "tokens")
+    t->root = text.len == 0 ? json_pack("{s:i,s:[]}", "version", ACCESS_VERSION_FIRST, "tokens")
                             : json_loadb(text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
     status = read_tokens(t, err);
     if (status == DKV_OK)
@@ -247,7 +260,7 @@ const struct access_token *access_table_with_certificate(const struct access_tab
 
 json_t *access_table_copy(const struct access_table *table)
 {
-    return table == NULL ? json_pack("{s:i,s:[]}", "version", DOCUMENT_VERSION, "tokens")
+    return table == NULL ? json_pack("{s:i,s:[]}", "version", ACCESS_VERSION_FIRST, "tokens")
                          : json_deep_copy(table->root);
 }
 
@@ -258,9 +271,10 @@ const struct access_users *access_table_users(const struct access_table *table)
     return table == NULL ? &none : &table->users;
 }
 
-void access_document_upgrade(json_t *document)
+void access_document_upgrade(json_t *document, enum access_version at_least)
 {
-    json_object_set_new(document, "version", json_integer(DOCUMENT_VERSION_USERS));
+    if (json_integer_value(json_object_get(document, "version")) < at_least)
+        json_object_set_new(document, "version", json_integer(at_least));
 }
 
 static int add_text(const char *text, size_t len, void *to)

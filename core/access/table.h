@@ -7,6 +7,7 @@
  * client has to prove with its certificate.  Times are seconds since 1970; without "expires" it is valid for ever.
  * "literal" lists the indexes of the rules whose author has confirmed an unusual prefix.
  * Version 2 adds the right backup, and users and roles under "auth" (access/users.h).
+ * Version 3 adds "max_writes" to tokens and users.
  *
  * A table never changes once it is made, so any thread may read it. */
 #ifndef ACCESS_TABLE_H
@@ -16,7 +17,8 @@
 #include "access/secret.h"
 #include "access/typo.h"
 
-#define ACCESS_NAME_MAX 64u
+#define ACCESS_NAME_MAX       64u
+#define ACCESS_MAX_WRITES_MAX 1000000u
 /* The document is parsed on the thread that applies writes. */
 #define ACCESS_DOCUMENT_MAX (512u << 10)
 
@@ -27,8 +29,9 @@ struct access_token {
     int64_t created_s, expires_s; /* expires_s 0: never */
     const struct access_rule *rules;
     size_t rules_count;
-    uint64_t literal; /* a bit for each rule that is exempt from the checks for typos */
-    unsigned rights;  /* those that some rule allows */
+    uint64_t literal;    /* a bit for each rule that is exempt from the checks for typos */
+    unsigned rights;     /* those that some rule allows */
+    uint32_t max_writes; /* a second, on each node; 0: no limit */
     const struct access_user *user; /* whom it stands for; NULL for an ordinary token */
 };
 

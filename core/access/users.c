@@ -122,6 +122,7 @@ static bool read_user(struct access_users *all, const char *name, const json_t *
     struct access_user *user = &all->users[all->users_count++];
     const json_t *roles = json_object_get(json, "roles");
     struct buf owner = {0};
+    struct dkv_error err = {0};
 
     buf_addf(&owner, ACCESS_USER_PREFIX "%s", name);
     user->name = name;
@@ -140,7 +141,8 @@ static bool read_user(struct access_users *all, const char *name, const json_t *
         (!access_salt_is_valid(user->salt) ||
          !access_hash_read(json_string_value(json_object_get(json, "hash")), &user->token.hash)))
         return false;
-    return json_is_array(roles) && access_user_name_is_valid(name);
+    return json_is_array(roles) && access_user_name_is_valid(name) &&
+           access_limit_read(json, &user->token.max_writes, &err) == DKV_OK;
 }
 
 static void allocate(struct access_users *all, const json_t *users, json_t *roles)

@@ -13,6 +13,7 @@ enum { TEXT_SIZE = 400 };
 const char *const refusal_names[REFUSALS] = {
     [REFUSED_PEER] = "peers",   [REFUSED_CLIENT] = "clients", [REFUSED_REQUEST] = "requests",
     [REFUSED_TOKEN] = "tokens", [REFUSED_RIGHT] = "rights",   [REFUSED_FILE] = "files",
+    [REFUSED_WRITE] = "writes",
 };
 
 static const struct {
@@ -23,6 +24,7 @@ static const struct {
     [REFUSED_REQUEST] = {"http", "http.request_refused", "a request is not as HTTP wants it"},
     [REFUSED_TOKEN] = {"access", "access.refused", "a request without a valid token is refused"},
     [REFUSED_RIGHT] = {"access", "access.forbidden", "a request is beyond the rules of its token"},
+    [REFUSED_WRITE] = {"access", "access.rate_limited", "a client exceeds its limit of writes"},
 };
 static struct log_site
     sites[REFUSED_FILE]; /* so that who floods one leaves the others their lines */

@@ -13,6 +13,7 @@ enum refusal {
     REFUSED_REQUEST, /* that is malformed, or could be read in two ways */
     REFUSED_TOKEN,   /* a request without a token that is valid */
     REFUSED_RIGHT,   /* a request that its token does not allow */
+    REFUSED_WRITE,   /* a request beyond its client's max_writes */
     REFUSED_FILE,    /* a configuration or a certificate that was to be read again */
     REFUSALS
 };

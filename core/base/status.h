@@ -72,6 +72,7 @@ enum status_reach {
     X(SERVICE_EUNAUTHENTICATED, TO_ALL) /* The credentials belong to no valid token. */            \
     X(SERVICE_ETOKENS_BEHIND, TO_ALL)   /* The same, but this node may lack some tokens. */        \
     X(SERVICE_EFORBIDDEN, TO_ALL)       /* The token lacks a right: see op->denial. */             \
+    X(SERVICE_ERATE_LIMITED, TO_ALL)    /* The client exceeds max_writes: see op->limit. */        \
                                                                                                    \
     /* A login, or a change of users and roles, is refused; api/rest/auth.c has the texts. */      \
     X(ACCESS_EUSER_EMPTY, TO_NATIVE | TO_ETCD)                                                     \

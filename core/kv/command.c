@@ -81,9 +81,11 @@ void kv_command_require_version_5(struct blob *command)
 }
 
 /* core/access writes the version first, and without spaces. */
-bool kv_tokens_need_version_4(struct dkv_slice document)
+unsigned kv_tokens_entry_version(struct dkv_slice document)
 {
-    return slice_begins_with(document, "{\"version\":2,");
+    if (slice_begins_with(document, "{\"version\":3,"))
+        return KV_COMMAND_VERSION_5;
+    return slice_begins_with(document, "{\"version\":2,") ? KV_COMMAND_VERSION_4 : 0;
 }
 
 unsigned kv_command_version(const void *data, size_t len)

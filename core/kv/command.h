@@ -107,8 +107,8 @@ struct blob *kv_command_encode_compact(uint64_t revision);
 void kv_command_require_version_4(struct blob *command);
 /* The same for version 5 and release 0.4. */
 void kv_command_require_version_5(struct blob *command);
-/* Whether this value of KV_KEY_TOKENS is a document that release 0.3 cannot read. */
-bool kv_tokens_need_version_4(struct dkv_slice document);
+/* The version that a node must read to understand this value of KV_KEY_TOKENS; 0: any. */
+unsigned kv_tokens_entry_version(struct dkv_slice document);
 
 /* The op of a command with a payload, without validation; 0 for all others. */
 static inline unsigned kv_command_peek_op(const void *data, size_t len)

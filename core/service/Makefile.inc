@@ -1,4 +1,6 @@
 libdkvcore_a_SOURCES += \
+    core/service/auth/limits.c \
+    core/service/auth/limits.h \
     core/service/auth/login.c \
     core/service/auth/passwords.c \
     core/service/auth/passwords.h \

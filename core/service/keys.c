@@ -3,6 +3,7 @@
 
 #include "service/read/reads.h"
 #include "service/read/revisions.h"
+#include "service/auth/limits.h"
 #include "service/auth/rights.h"
 
 /* --- get --- */
@@ -107,7 +108,7 @@ static void on_written(struct request *request)
     service__finish(container_of(request, struct service_op, write.head), request->status);
 }
 
-void service__propose(struct service_op *op, struct blob *command)
+void service__propose(struct service_op *op, struct blob *command, struct service_cost cost)
 {
     dkv_assert(op->is_write);
     op->write = (struct request_write){
@@ -116,16 +117,17 @@ void service__propose(struct service_op *op, struct blob *command)
     if (command == NULL)
         service__finish(op, DKV_ENOMEM);
     else
-        service__ask(op->service, &op->write.head);
+        limits__submit(op, cost);
 }
 
 static void propose(struct service_op *op, const struct kv_command *command)
 {
     struct blob *encoded = kv_command_encode(command);
+    unsigned version = kv_key_is_own(command->key) ? kv_tokens_entry_version(command->value) : 0;
 
-    if (encoded != NULL && kv_key_is_own(command->key) && kv_tokens_need_version_4(command->value))
-        kv_command_require_version_4(encoded);
-    service__propose(op, encoded);
+    if (encoded != NULL && version != 0)
+        kv_command_require_version(encoded, version);
+    service__propose(op, encoded, limits__cost_of_command(command));
 }
 
 void service_write(struct service_op *op, const struct kv_command *command, service_done_fn *done)

@@ -16,6 +16,7 @@
 #include "base/buf.h"
 #include "base/status.h"
 #include "history/history.h"
+#include "kv/lease.h"
 #include "service/service.h"
 
 struct access_token;
@@ -86,6 +87,26 @@ struct service_loop {
     bool is_running, is_due;
 };
 
+/* What a proposal counts against its client's max_writes. */
+struct service_cost {
+    uint32_t writes;
+    struct dkv_slice deleted_key; /* Unless it is empty, the proposal writes nothing else. */
+    bool is_unlock;               /* The client has asked for this delete as an unlock. */
+    bool is_exempt;
+};
+
+struct service_limit {
+    /* Results with SERVICE_ERATE_LIMITED. */
+    uint32_t max_writes;
+    uint64_t wait_us;
+
+    /* The service's own. */
+    bool has_passed;
+    struct service_cost cost;
+    service_done_fn *done; /* of the write, while its key is read */
+    uint8_t lease_key[KV_LEASE_KEY_BYTES];
+};
+
 struct service_op {
     struct service *service;
     /* The front end sets this before the first operation if the request may change something. */
@@ -95,6 +116,7 @@ struct service_op {
 
     /* Results; each operation says which it sets. */
     struct service_denial denial;
+    struct service_limit limit;
     const struct kv_record *record;
     uint64_t revision;     /* A read shows all changes up to this one. */
     bool is_stale;         /* The read had no barrier; then the next two are valid. */

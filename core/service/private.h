@@ -106,7 +106,7 @@ void service__succeed(struct service_op *op);
  * returned once, to the call that has seen that. */
 bool service__loop(struct service_loop *loop, bool (*step)(struct service_loop *loop));
 /* Takes the command, which is NULL if memory was out, for an operation that has begun. */
-void service__propose(struct service_op *op, struct blob *command);
+void service__propose(struct service_op *op, struct blob *command, struct service_cost cost);
 /* Runs proceed() in a later turn, or fails the operation as service_defer says. */
 void service__defer(struct service_op *op, void (*proceed)(struct service_op *op));
 /* As service_defer, but it asks for no turn before the next sweep. */

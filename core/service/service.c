@@ -56,6 +56,7 @@ void service_op_init(struct service_op *op, struct service *service,
     op->is_free = false;
     op->tokens_changed = false;
     op->rights = 0;
+    op->limit.has_passed = false;
     op->past.is_pinned = false;
     op->past.value = (struct buf){0};
 }

@@ -194,6 +194,9 @@ static void check_users(const struct access_table *table, const struct access_ta
         edit.kind = (enum access_edit_kind)kind;
         check_edit(table, &edit);
     }
+    edit.kind = ACCESS_USER_LIMIT;
+    edit.max_writes = 7;
+    check_edit(table, &edit);
 }
 
 static void check_table(const uint8_t *data, size_t size)

@@ -94,11 +94,12 @@ dist_check_SCRIPTS += tests/integration/history_reads.py tests/integration/archi
 dist_check_SCRIPTS += tests/integration/signed_tokens.py
 dist_check_SCRIPTS += tests/integration/from_etcd.sh tests/integration/etcd_listener.sh \
     tests/integration/users.py \
+    tests/integration/rate_limits.py \
     tests/integration/etcd_ranges.sh tests/integration/etcd_members.py
 endif
 EXTRA_DIST += tests/integration/to_etcd_data.py tests/etcd/way_back.sh
 EXTRA_DIST += tests/integration/etcd_ranges_client.py tests/integration/from_etcd_data.py tests/integration/users_lib.py \
-    tests/integration/users_0.4.backup
+    tests/integration/users_0.4.backup tests/integration/limits_0.5.backup
 
 if PLUGIN_ARCHIVE_S3
 dist_check_SCRIPTS += tests/integration/archive_s3.py tests/integration/archive_outages.py

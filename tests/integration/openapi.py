@@ -248,7 +248,10 @@ def test_tokens(api):
           {"access": "token", "name": None, "rules": [], "expires": None})
     api.ask(403, "GET", "/kv/?separator=/", token=secret)
     api.ask(200, "GET", "/access/tokens?consistency=stale")
+    api.ask(204, "PUT", "/access/tokens/shop/limit", {"max_writes": 5})
     api.ask(200, "GET", "/access/tokens/shop")
+    api.ask(200, "GET", "/writers")
+    api.ask(204, "DELETE", "/access/tokens/shop/limit")
     api.ask((204, 404), "DELETE", "/access/tokens/shop")
     api.ask(404, "GET", "/access/tokens/shop")
 
@@ -256,6 +259,8 @@ def test_tokens(api):
 def test_users_and_roles(api):
     api.ask(204, "POST", "/access/users", {"name": "a/b"})
     api.ask(204, "PUT", "/access/users/a%2Fb/password", {"password": "secret"})
+    api.ask(204, "DELETE", "/access/users/a%2Fb/limit")
+    api.ask(204, "PUT", "/access/users/a%2Fb/limit", {"max_writes": 5})
     api.ask(204, "POST", "/access/roles", {"name": "r"})
     api.ask(204, "PUT", "/access/users/a%2Fb/roles/r")
     permissions = [{"type": "write", "prefix": "a/"}, {"type": "read", "key": "b", "range_end_b64": "/w=="}]

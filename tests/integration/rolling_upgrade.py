@@ -173,6 +173,27 @@ def the_new_sizes_wait_for_the_last_upgrade():
         cluster.await_agreement()
 
 
+def limits_of_writes_wait_for_the_last_upgrade():
+    changes = (("PUT", "/access/tokens/app/limit", {"max_writes": 5}),
+               ("POST", "/access/users", {"name": "app", "max_writes": 5}))
+    backup = pathlib.Path(SRCDIR, "tests/integration/limits_0.5.backup").read_bytes()
+    cluster = MixedCluster(2, tokens=True)
+    new, old = cluster.nodes
+    old.start(release=RELEASE)
+    with cluster:
+        for leader in cluster.nodes:
+            make_leader(leader, cluster)
+            expect(201, new, "PUT", "/access/tokens/app", {"rules": []})
+            expect(204, new, "DELETE", "/access/tokens/app/limit")
+            for change in *changes, ("PUT", "/access/tokens/app", {"rules": [], "max_writes": 5}):
+                equal(expect(501, new, *change).json()["code"], "upgrade_first")
+            assert b"dkv 0.5" in expect(409, new, "PUT", "/snapshot?tokens=backup", backup).body
+        upgrade(cluster, old)
+        for change in changes:
+            expect(204, old, *change)
+        assert "access.unreadable" not in log_of(old)
+
+
 def a_recovery_has_every_flushed_write(cluster, archive):
     key, path = f"flushed{next(serial)}", buckets.new_directory() / "backup"
     leader = cluster.leader()
@@ -196,6 +217,8 @@ def main():
     install_release()
     tap, sessions = Tap(), []
     archive = buckets.Archive() if VERSION != "0.3.0" else None
+    if VERSION == "0.4.0":
+        tap.run(limits_of_writes_wait_for_the_last_upgrade)
     if VERSION == "0.3.0":
         tap.run(an_entry_that_exceeds_a_segment_waits_for_the_last_upgrade)
         tap.run(the_new_sizes_wait_for_the_last_upgrade)

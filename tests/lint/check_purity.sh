@@ -16,9 +16,11 @@ site table text typed'
 log='log__event log__level refusals_tell'
 # These draw from the system, for the command line and the front ends.  No pure part may call them.
 impure='access_secret_make access_salt_make access_verifier_from_bcrypt'
-# The board's lock guards a copy, and the clock limits the CPU time spent on JWTs.
+# The locks guard what threads share, and the clock limits the CPU time spent on JWTs.
 # The last two functions are pure, and share their objects with some that are not.
 exceptions='board.o names pthread_mutex_
+logins.o names pthread_mutex_
+writers.o names pthread_mutex_
 jwt.o names clock_now_us$
 secret.o names getrandom$
 password.o names getrandom$

@@ -147,3 +147,31 @@ def test_an_open_node_with_a_token_file_asks_for_it_to_add_a_user(browser, _):
         browser.expect("#users", "early no password")
         browser.check_console("status of 403")
         browser.reset()
+
+
+def test_a_writer_is_limited_and_keeps_its_limit_with_a_new_secret(browser, cluster):
+    def limit():
+        return node.ask_settled("GET", "/access/tokens/runaway").json().get("max_writes")
+
+    node = cluster.nodes[0]
+    secret = node.ask_settled("PUT", "/access/tokens/runaway", {"rules": ["allow write *"]}).json()["token"]
+    node.ask_settled("DELETE", "/kv/absent", token=secret)
+    browser.open(node, "writers")
+    browser.sign_in(cluster.token)
+    browser.click_labelled("Limit runaway")
+    browser.type("#max-writes", "250")
+    browser.complete("Limit the token")
+    browser.expect("#writers", "250")
+    check_layout(browser, "writers")
+    browser.click("#nav-tokens")
+    browser.expect("#tokens", "at most 250")
+    browser.click_labelled("New secret runaway")
+    browser.click_button("Replace")
+    browser.complete("The token runaway")
+    equal(limit(), 250)
+    browser.click("#nav-writers")
+    browser.click_labelled("Limit runaway")
+    browser.type("#max-writes", Keys.END + 3 * Keys.BACKSPACE)
+    browser.complete("Limit the token")
+    equal(limit(), None)
+    node.ask_settled("DELETE", "/access/tokens/runaway")

@@ -8,6 +8,7 @@ import { liveList, pageOf } from '../lib/list.js';
 import { consistency } from '../lib/monitor.js';
 import { ruleText, session } from '../lib/session.js';
 import { signIn } from './signin.js';
+import { limitField, limitNote } from './writers.js';
 
 /** @param {string} name */
 const pathOf = name => api.pathOf('access', 'tokens', keyOfText(name));
@@ -88,18 +89,20 @@ function create() {
   const rules = rulesField([]);
   const ttl = input({ id: 'token-ttl', value: '90d' });
   const certificate = input({ id: 'token-certificate' });
+  const limit = limitField();
   write({
     title: 'Create a token', confirm: 'Create',
     body: [field('Name', name), rules.element,
-      field('Expires after', ttl, 'Such as 12h or 90d. Leave it empty for never.'),
+      field('Expires after', ttl, 'Such as 12h or 90d. Leave it empty for never.'), limit.element,
       field('Client certificate', certificate, 'Its name. Leave it empty to get a secret.')],
-  }, undefined, () => ({ name: name.value.trim(), rules: rules.value(),
+  }, undefined, () => ({ name: name.value.trim(), rules: rules.value(), max_writes: limit.value(),
     ttl: ttl.value.trim() || null, certificate: certificate.value.trim() || null }));
 }
 
 /** @param {Token} token */
 function edit(token) {
   const rules = rulesField(token.rules);
+  const limit = limitField(token.max_writes);
   const when = select('token-expiry', [...token.expires ? [['keep', date(token.expires)]] : [],
     ['never', 'Never'], ['ttl', 'After…']]);
   const ttl = input({ id: 'token-ttl', value: '90d' });
@@ -109,9 +112,9 @@ function edit(token) {
   write({
     title: `Edit ${token.name}`, confirm: 'Save',
     body: [rules.element, h('div', { class: 'row' }, field('Expires', when), ttlField),
-      isOwn(token.name) && notice('warn', 'You are signed in with this token.')],
+      limit.element, isOwn(token.name) && notice('warn', 'You are signed in with this token.')],
   }, token, () => ({ ...token, rules: rules.value(), keep_secret: token.certificate ? null : true,
-    expires: when.value === 'keep' ? token.expires : null,
+    expires: when.value === 'keep' ? token.expires : null, max_writes: limit.value(),
     ttl: when.value === 'ttl' ? ttl.value.trim() : null }));
 }
 
@@ -120,7 +123,8 @@ const replaceSecret = token => write({
   title: `Replace the secret of ${token.name}?`, confirm: 'Replace', isDangerous: true,
   body: [h('p', {}, 'All nodes refuse the old one within a second. Rules and expiry stay.'),
     signsOut(token.name)],
-}, token, () => ({ name: token.name, rules: token.rules, expires: token.expires }));
+}, token, () => ({ name: token.name, rules: token.rules, expires: token.expires,
+  max_writes: token.max_writes }));
 
 /** @param {Token} token */
 const revoke = ({ name }) => ask({
@@ -152,7 +156,8 @@ const LIST = {
     query, token => [token.name, ...token.rules.map(ruleText).map(keyOfText)]),
   idOf: token => token.name,
   columns: [
-    ['Name', ({ name, certificate }) => [name, isOwn(name) && h('small', {}, ' yours'),
+    ['Name', ({ name, certificate, max_writes: limit }) => [name,
+      isOwn(name) && h('small', {}, ' yours'), limitNote(limit),
       certificate && h('small', {}, ` certificate ${certificate}`)], 'title'],
     ['Rules', rulesCell, 'full'],
     ['Created', token => date(token.created), 'nowrap wide'],

@@ -8,6 +8,7 @@ import {
 import { liveList, pageOf } from '../lib/list.js';
 import { consistency } from '../lib/monitor.js';
 import { session } from '../lib/session.js';
+import { limitNote, setLimit } from './writers.js';
 
 const ROOT = 'root';
 const NO_BOUND = '\0';
@@ -141,13 +142,14 @@ export function users(signal) {
     },
     idOf: user => user.name,
     columns: [
-      ['Name', user => [keyText(user.name), !user.has_password && h('small', {}, ' no password')],
-        'title'],
+      ['Name', user => [keyText(user.name), !user.has_password && h('small', {}, ' no password'),
+        limitNote(user.max_writes)], 'title'],
       ['Roles', user => h('div', { class: 'rules' },
         user.roles.length > 0 ? user.roles.map(role => roleChip(user, role)) : 'none'), 'full'],
       ['Actions', user => rowActions(escapeKey(user.name), {
         'Grant role': () => grantRole(user, user.choices),
         'Set password': () => setPassword(user),
+        Limit: () => setLimit('user', user.name, user.max_writes),
         Delete: () => remove('user', user.name, h('p', {}, 'All nodes will refuse its clients.'),
           ifSelf(user.name, 'will be signed out')),
       }), 'buttons'],

@@ -71,6 +71,7 @@ static const struct {
     {SERVICE_ENOT_OWNER, {GRPC_PERMISSION_DENIED, denied}},
     {DKV_ENOSPC, {GRPC_RESOURCE_EXHAUSTED, ETCD "mvcc: database space exceeded"}},
     {DKV_ENOMEM, {GRPC_RESOURCE_EXHAUSTED, too_many}},
+    {SERVICE_ERATE_LIMITED, {GRPC_RESOURCE_EXHAUSTED, too_many}},
     {REQUEST_EDEADLINES, {GRPC_RESOURCE_EXHAUSTED, too_many}},
     {ETCD_ETOO_MANY_WATCHES,
      {GRPC_RESOURCE_EXHAUSTED, "dkv: this node has as many watches as etcd.max_watches allows"}},

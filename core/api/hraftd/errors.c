@@ -41,6 +41,7 @@ static enum answer answer_for(int status)
     case SERVICE_EUNAUTHENTICATED:
     case SERVICE_ETOKENS_BEHIND:
     case SERVICE_EFORBIDDEN:
+    case SERVICE_ERATE_LIMITED:
     case SERVICE_ESTARTING:
     case SERVICE_EREBUILDING:
     case SERVICE_EGONE:

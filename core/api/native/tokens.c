@@ -1,6 +1,7 @@
 /* /access/tokens and /access/self: an admin creates, changes, reads and revokes tokens. */
 #include "api/native/snapshot.h"
 #include "api/native/stats.h"
+#include "api/native/writers.h"
 #include "api/rest/routes.h"
 
 #include <string.h>
@@ -15,6 +16,7 @@
 struct change {
     char name[ACCESS_NAME_MAX + 1];
     struct access_wish wish;
+    uint32_t max_writes;
     char secret[ACCESS_SECRET_LEN + 1];
     struct service_edit edit;
 };
@@ -49,6 +51,12 @@ static void add_warnings(json_t *object, const struct access_token *token)
     json_decref(warnings);
 }
 
+static void add_limit(json_t *object, const struct access_token *token)
+{
+    if (token->max_writes != 0)
+        json_object_set_new(object, "max_writes", json_integer(token->max_writes));
+}
+
 static json_t *token_json(const struct access_token *token)
 {
     json_t *object = json_object(), *rules = json_array();
@@ -67,6 +75,7 @@ static json_t *token_json(const struct access_token *token)
                                               : snapshot_time((uint64_t)token->expires_s));
     if (token->certificate != NULL)
         json_object_set_new(object, "certificate", json_string(token->certificate));
+    add_limit(object, token);
     add_warnings(object, token);
     return object;
 }
@@ -119,6 +128,7 @@ static json_t *self_json(const struct service_op *op)
                                                : snapshot_time((uint64_t)op->caller_expires_s));
     if (caller->user != NULL)
         add_roles(self, caller->user);
+    add_limit(self, caller);
     return self;
 }
 
@@ -186,7 +196,7 @@ static void on_edited(struct service_op *op, int status)
                       c->edit.why.text);
     else if (status != DKV_OK)
         reply_status(call, status);
-    else if (c->edit.edit.kind == ACCESS_TOKEN_DELETE)
+    else if (c->edit.edit.kind != ACCESS_TOKEN_PUT)
         reply_empty(call, 204, 0);
     else
         reply_stored(call, c);
@@ -196,7 +206,8 @@ static void edit(struct call *call, enum access_edit_kind kind)
 {
     struct change *c = call->state;
 
-    c->edit.edit = (struct access_edit){.kind = kind, .token = c->name, .wish = &c->wish};
+    c->edit.edit = (struct access_edit){
+        .kind = kind, .token = c->name, .wish = &c->wish, .max_writes = c->max_writes};
     service_edit_users(&call->op, &c->edit, on_edited);
 }
 
@@ -248,22 +259,43 @@ static bool take_name(struct call *call, struct dkv_slice rest)
     return false;
 }
 
+static bool cut_limit_suffix(struct dkv_slice *rest)
+{
+    static const char suffix[] = "/limit";
+    const size_t len = sizeof(suffix) - 1;
+
+    if (rest->len <= len || memcmp((const char *)rest->data + rest->len - len, suffix, len) != 0)
+        return false;
+    rest->len -= len;
+    return true;
+}
+
+static void change_limit(struct call *call, struct change *c)
+{
+    if (writers_read_limit(call, &c->max_writes))
+        edit(call, ACCESS_TOKEN_LIMIT);
+}
+
 void route_tokens(struct call *call, struct dkv_slice rest)
 {
     static const char *const of_read[] = {"consistency", NULL}, *const of_write[] = {NULL};
     enum http_method method = call->request->method;
     bool is_read = method == HTTP_GET || method == HTTP_HEAD;
+    bool is_limit = cut_limit_suffix(&rest);
     struct change *c = call_new_state(call, sizeof(*c), state_fini);
 
     if (!take_name(call, rest))
         return;
-    if (!is_read && (c->name[0] == '\0' || (method != HTTP_PUT && method != HTTP_DELETE)))
+    if (!is_read && !is_limit &&
+        (c->name[0] == '\0' || (method != HTTP_PUT && method != HTTP_DELETE)))
         reply_method_not_allowed(call, c->name[0] == '\0' ? "GET, HEAD" : "GET, HEAD, PUT, DELETE");
     else if (call_has_condition(call))
         reply_problem(call, &problem_bad_header,
                       "tokens have no ETag; If-Match and If-None-Match are for /kv/KEY");
     else if (!call_check_query(call, is_read ? of_read : of_write))
         return;
+    else if (is_limit)
+        change_limit(call, c);
     else if (is_read)
         show_when_readable(call);
     else if (method == HTTP_DELETE)

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/native/writers.h"
 #include "api/rest/body.h"
 #include "api/rest/fields.h"
 #include "api/rest/json_bytes.h"
@@ -117,6 +118,8 @@ static void add_user(struct buf *to, const struct access_user *user)
 {
     buf_add_text(to, "{\"name\":");
     json_bytes_add_key(to, slice_of(user->name));
+    if (user->token.max_writes != 0)
+        buf_addf(to, ",\"max_writes\":%u", user->token.max_writes);
     buf_addf(to, ",\"has_password\":%s,\"roles\":[", user->salt != NULL ? "true" : "false");
     for (size_t i = 0; i < user->roles_count; i++) {
         json_bytes_separate(to);
@@ -251,11 +254,12 @@ static void edit(struct asked *a, enum access_edit_kind kind)
 
 static void post_user(struct call *call, struct asked *a)
 {
-    static const char *const names[] = {"name", "password", NULL};
+    static const char *const names[] = {"name", "password", "max_writes", NULL};
 
     if (!call_check_method(call, "GET, HEAD, POST") ||
         !load_body(a, names, "{\"name\":\"app\",\"password\":\"PASSWORD\"}") ||
-        !take_text(a, "name", &a->change.edit.user))
+        !take_text(a, "name", &a->change.edit.user) ||
+        !writers_take_limit(&a->body, &a->change.edit.max_writes))
         return;
     if (body_get(a->body.object, "password") == NULL || take_new_password(a))
         edit(a, ACCESS_USER_ADD);
@@ -268,6 +272,12 @@ static void put_password(struct call *call, struct asked *a)
     if (call_check_method(call, "PUT") && load_body(a, names, "{\"password\":\"PASSWORD\"}") &&
         take_new_password(a))
         edit(a, ACCESS_USER_PASSWORD);
+}
+
+static void change_limit(struct call *call, struct asked *a)
+{
+    if (writers_read_limit(call, &a->change.edit.max_writes))
+        edit(a, ACCESS_USER_LIMIT);
 }
 
 static void change_roles(struct call *call, struct asked *a)
@@ -292,6 +302,8 @@ void route_users(struct call *call, struct dkv_slice rest)
         post_user(call, a);
     else if (a->count == 2 && strcmp(a->parts[1], "password") == 0)
         put_password(call, a);
+    else if (a->count == 2 && strcmp(a->parts[1], "limit") == 0)
+        change_limit(call, a);
     else if (a->count == 3 && strcmp(a->parts[1], "roles") == 0)
         change_roles(call, a);
     else if (a->count > 1)

@@ -101,6 +101,8 @@ static const struct problem problem_key_reused = {
     422, "idempotency_key_reused", "The Idempotency-Key belongs to another request", OUTCOME_NONE};
 static const struct problem problem_waiting = {429, "too_many_waiting",
                                                "Too many requests are waiting", OUTCOME_NONE};
+static const struct problem problem_rate_limited = {429, "rate_limited",
+                                                    "This client writes too fast", OUTCOME_NONE};
 static const struct problem problem_deadlines = {
     429, "too_many_deadlines", "There are too many leases and receipts", OUTCOME_NONE};
 const struct problem problem_partly_deleted = {503, "partly_deleted", "Not all keys were deleted",
@@ -182,7 +184,9 @@ static void send_document(struct call *call, const struct problem *problem,
         if (view.conflict.exists)
             conflict_add_fields(body, &view);
     }
-    if (problem->status == 503 || problem->status == 429 || problem->status == 507)
+    if (problem == &problem_rate_limited)
+        fields->retry_after_s = (unsigned)((call->op.limit.wait_us + 999999) / 1000000);
+    else if (problem->status == 503 || problem->status == 429 || problem->status == 507)
         fields->retry_after_s = RETRY_AFTER_S;
     fields->content_type = problem_type;
     dump(&text, body);
@@ -367,7 +371,16 @@ static void reply_value_too_long(struct call *call)
                   service_value_max(call->op.service));
 }
 
+static void reply_rate_limited(struct call *call)
+{
+    reply_problem(call, &problem_rate_limited,
+                  "this token or user has max_writes %u a second on each node; slow down, or ask "
+                  "an admin to raise it",
+                  call->op.limit.max_writes);
+}
+
 static const struct reply_row rows[] = {
+    {SERVICE_ERATE_LIMITED, .reply = reply_rate_limited},
     {SERVICE_ETOKENS_BEHIND, &problem_no_tokens,
      .detail = "this node has just started or is behind, and does not know all tokens; try again, "
                "or ask another node"},

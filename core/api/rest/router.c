@@ -105,6 +105,7 @@ static const struct route routes[] = {
     {"/access/self", ROUTE_EXACT, route_self, .reading = NEEDS_TOKEN, .takes_anonymous = true},
     {"/metrics", ROUTE_EXACT, route_metrics, .reading = NEEDS_TOKEN},
     {"/slowlog", ROUTE_EXACT, route_slowlog, .reading = NEEDS_ADMIN_OF_ALL},
+    {"/writers", ROUTE_EXACT, route_writers, .reading = NEEDS_ADMIN_OF_ALL},
     {"/config", ROUTE_EXACT, route_config, .reading = NEEDS_ADMIN_OF_ALL},
     {"/snapshot", ROUTE_EXACT, route_snapshot, NEEDS_BACKUP, NEEDS_ADMIN_OF_ALL,
      .writes = UNSAFE_METHODS, .streams_put = true},

@@ -45,6 +45,7 @@ void route_node(struct call *call, struct dkv_slice rest);    /* /node */
 void route_cluster(struct call *call, struct dkv_slice rest); /* /cluster */
 void route_metrics(struct call *call, struct dkv_slice rest); /* /metrics */
 void route_slowlog(struct call *call, struct dkv_slice rest); /* /slowlog */
+void route_writers(struct call *call, struct dkv_slice rest); /* /writers */
 void route_config(struct call *call, struct dkv_slice rest);  /* /config */
 void route_members(struct call *call, struct dkv_slice rest); /* /cluster/members… */
 void route_replace(struct call *call, struct dkv_slice rest); /* /cluster/replace */

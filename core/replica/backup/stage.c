@@ -91,7 +91,7 @@ static int check_record(void *ctx, struct dkv_slice key, struct dkv_slice stored
     status = check_limits(s, key, record.value, err);
     measure(s, key, stored);
     if (kv_backup_is_tokens_key(key))
-        s->has_new_tokens = kv_tokens_need_version_4(record.value);
+        s->tokens_version = (uint8_t)kv_tokens_entry_version(record.value);
     if (status == DKV_OK && s->from == 0 && kv_backup_is_tokens_key(key))
         status = check_tokens(s, record.value, err);
     if (status == DKV_OK && s->from == 0)

@@ -106,8 +106,8 @@ struct backup_stage {
     uint64_t active_us; /* not the job's */
     bool is_unwanted;   /* not the job's */
     bool is_last;
-    bool has_new_tokens; /* see kv_tokens_need_version_4; valid with info.has_tokens */
-    bool must_match;     /* this node's own backup.restore_from */
+    uint8_t tokens_version; /* see kv_tokens_entry_version; valid with info.has_tokens */
+    bool must_match;        /* this node's own backup.restore_from */
     uint64_t written;
     uint32_t key_max, value_max;
     struct kv_footprint footprint; /* of the records so far */

@@ -125,10 +125,13 @@ void upload__on_stored(struct replica *r)
     } else if (request->tokens == BACKUP_TOKENS_TAKE && !stage->info.has_tokens) {
         upload__end(r, BACKUP_EREFUSED, "the backup has no tokens; restore it with tokens=keep");
     } else if (request->tokens != BACKUP_TOKENS_KEEP && stage->info.has_tokens &&
-               stage->has_new_tokens && replica_common_version(r) < KV_COMMAND_VERSION_4) {
+               replica_common_version(r) < stage->tokens_version) {
         upload__end(r, BACKUP_EREFUSED,
-                    "the backup has users or rights that need dkv 0.4 on all members; "
-                    "upgrade them, or restore it with tokens=keep");
+                    stage->tokens_version == KV_COMMAND_VERSION_5
+                        ? "the backup's tokens need dkv 0.5 on all members; "
+                          "upgrade them, or restore it with tokens=keep"
+                        : "the backup has users or rights that need dkv 0.4 on all members; "
+                          "upgrade them, or restore it with tokens=keep");
     } else {
         c->info = request->info = stage->info;
         c->phase = RESTORE_SPREAD;

@@ -1,8 +1,8 @@
-/* A hash takes some 50 ms, so a few clients can fill the queue.  Logins from addresses and for names
- * with fewer recent failures therefore go first, and push the others out of a full queue.
+/* A hash takes some 50 ms, so a few clients can fill the queue.  Logins from sources with fewer recent
+ * failures therefore go first, and push the others out of a full queue.  Those of a source that is
+ * slowed (access/logins.h) stay in the queue until they are due.
  *
- * A flood must also leave the CPU to other requests.  Once the queue has overflowed, refusals and the
- * logins of those who keep failing wait for the next sweep.
+ * A flood must also leave the CPU to other requests, so refusals wait for the next sweep.
  *
  * etcd's clients log in for each connection and stream, so right passwords are cached.  The cache is
  * asked only when a job's turn has come: otherwise a full queue would test guesses for free. */
@@ -19,6 +19,7 @@ enum {
     REFUSED_MAX = 1024,
     SOURCES = 1024,
     FAILURES_HALF_LIFE = 1024,
+    DELAY_MAX_US = 4000 * 1000,
     CACHED = 256
 };
 
@@ -33,8 +34,6 @@ struct passwords {
     size_t count;
     struct list refused; /* operations */
     size_t refused_count;
-    bool has_overflowed; /* since the last sweep */
-    bool is_paused;      /* A password was wrong since then. */
     struct service_password *running;
     struct service_hash hash;
     uint64_t key[2];
@@ -64,34 +63,27 @@ void passwords__make_salt(const struct service *service, char salt_out[ACCESS_SA
 
 /* --- the order --- */
 
-static uint16_t source_of(const struct passwords *p, const char *text)
+static struct access_logins *logins_of(const struct passwords *p)
 {
-    uint64_t hash[2];
-
-    siphash13_wide(text, strlen(text), p->key, hash);
-    return (uint16_t)(hash[0] % SOURCES);
+    return access_guard_meters(p->service->backend->guard).logins;
 }
 
 static unsigned penalty_of(const struct passwords *p, const struct service_password *job)
 {
     if (job->user == NULL)
         return 0;
-    return (unsigned)p->failures[job->address_source] + p->failures[job->name_source];
-}
-
-static bool keeps_failing(const struct passwords *p, const struct service_password *job)
-{
-    return job->user != NULL && p->failures[job->address_source] > 0 &&
-           p->failures[job->name_source] > 0;
+    return (unsigned)p->failures[job->source.address % SOURCES] +
+           p->failures[job->source.pair % SOURCES];
 }
 
 /* SIZE_MAX if no job may run. */
 static size_t find_best(const struct passwords *p)
 {
+    uint64_t now_us = service__now_us(p->service);
     size_t best = SIZE_MAX;
 
     for (size_t i = 0; i < p->count; i++) {
-        if (p->is_paused && keeps_failing(p, p->waiting[i]))
+        if (p->waiting[i]->source.due_us > now_us)
             continue;
         if (best == SIZE_MAX || penalty_of(p, p->waiting[i]) < penalty_of(p, p->waiting[best]))
             best = i;
@@ -125,6 +117,7 @@ void passwords__record(struct service *service, const struct service_password *j
 {
     struct passwords *p = service->passwords;
 
+    access_logins_record(logins_of(p), &job->source, is_right, service__now_us(service));
     if (is_right) {
         struct cached_secret *slot = &p->cache[job->tag[0] % CACHED];
 
@@ -132,9 +125,8 @@ void passwords__record(struct service *service, const struct service_password *j
         memcpy(slot->secret, job->secret, sizeof(slot->secret));
         return;
     }
-    p->is_paused = p->has_overflowed;
-    p->failures[job->address_source]++;
-    p->failures[job->name_source]++;
+    p->failures[job->source.address % SOURCES]++;
+    p->failures[job->source.pair % SOURCES]++;
     if (++p->failures_count % FAILURES_HALF_LIFE != 0)
         return;
     for (size_t i = 0; i < SOURCES; i++)
@@ -202,6 +194,27 @@ static void finish_running(struct passwords *p, int status)
     service__finish(op, status);
 }
 
+static void refuse(struct passwords *p, struct service_password *job);
+
+/* Returns true if the job has been put off or refused, because its source is slowed. */
+static bool hold_back(struct passwords *p, size_t index)
+{
+    struct service_backend *backend = p->service->backend;
+    struct service_password *job = p->waiting[index];
+    uint64_t wait_max_us = min_u64(DELAY_MAX_US, backend->request_timeout_us / 5 * 4);
+
+    if (job->user == NULL || job->source.due_us != 0)
+        return false;
+    if (!access_logins_reserve(logins_of(p), &job->source, service__now_us(p->service),
+                               wait_max_us)) {
+        refuse(p, take(p, index));
+        return true;
+    }
+    if (job->source.due_us != 0)
+        backend->sweep_wanted(backend);
+    return job->source.due_us != 0;
+}
+
 static void run_next(struct passwords *p)
 {
     size_t best;
@@ -209,6 +222,8 @@ static void run_next(struct passwords *p)
     while (p->running == NULL && (best = find_best(p)) != SIZE_MAX) {
         int status;
 
+        if (hold_back(p, best))
+            continue;
         p->running = take(p, best);
         status = start(p, p->running);
         if (status != DKV_PENDING)
@@ -230,15 +245,13 @@ static void on_hashed(struct env_job *job)
 
 static void refuse(struct passwords *p, struct service_password *job)
 {
-    if (!p->has_overflowed)
-        p->service->backend->sweep_wanted(p->service->backend);
-    p->has_overflowed = true;
     if (!job->may_linger || p->refused_count == REFUSED_MAX || p->service->is_draining) {
         service__finish(job->op, SERVICE_EPASSWORDS_BUSY);
         return;
     }
     list_push(&p->refused, &job->op->link);
-    p->refused_count++;
+    if (p->refused_count++ == 0)
+        p->service->backend->sweep_wanted(p->service->backend);
 }
 
 static void send_refusals(struct passwords *p)
@@ -251,16 +264,16 @@ static void send_refusals(struct passwords *p)
     }
 }
 
-void passwords__sweep(struct service *service)
+bool passwords__sweep(struct service *service)
 {
     struct passwords *p = service->passwords;
 
-    if (p == NULL || !p->has_overflowed)
-        return;
-    p->has_overflowed = p->is_paused = false;
+    if (p == NULL)
+        return false;
     send_refusals(p);
     drop_unwanted(p);
     run_next(p);
+    return p->count + p->refused_count > 0;
 }
 
 void passwords__derive(struct service_op *op, struct service_password *job, service_done_fn *done)
@@ -270,10 +283,8 @@ void passwords__derive(struct service_op *op, struct service_password *job, serv
     dkv_assert(p->count < QUEUE_MAX);
     service__begin(op, done);
     job->op = op;
-    if (job->user != NULL) {
-        job->address_source = source_of(p, op->front_end->peer(op));
-        job->name_source = source_of(p, job->user);
-    }
+    if (job->user != NULL)
+        job->source = access_logins_identify(logins_of(p), op->front_end->peer(op), job->user);
     p->waiting[p->count++] = job;
     run_next(p);
     /* Logins need no token, so they must not use up the clients' share of requests in flight. */

@@ -176,7 +176,7 @@ static int check_token(struct service_op *op, struct service_edit *e)
     struct access_wish *wish = e->edit.wish;
     int status = old != NULL ? service_authorize_stored_token(op, old) : DKV_OK;
 
-    if (e->edit.kind == ACCESS_TOKEN_DELETE)
+    if (e->edit.kind != ACCESS_TOKEN_PUT)
         return old != NULL
                    ? status
                    : dkv_error_set(&e->why, DKV_ENOENT, "there is no token %s", e->edit.token);

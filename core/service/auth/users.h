@@ -6,6 +6,7 @@
 #define SERVICE_AUTH_USERS_H
 
 #include "access/edit.h"
+#include "access/logins.h"
 #include "service/members.h"
 
 struct service_password {
@@ -18,7 +19,7 @@ struct service_password {
     service_done_fn *done;
     char salt[ACCESS_SALT_LEN + 1];
     uint64_t tag[2];
-    uint16_t address_source, name_source;
+    struct access_login source;
 };
 
 /* Exchanges a name and a password for a bearer secret.  A token's secret is its password, and "root"

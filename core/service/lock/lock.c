@@ -426,5 +426,6 @@ void service_unlock(struct service_op *op, struct service_lock *lock, service_do
     dkv_assert(lock->fence != 0);
     begin(op, lock, done);
     lock->is_trying = true;
+    lock->txn.is_unlock = true;
     propose_unlock(lock, on_unlocked);
 }

@@ -96,8 +96,8 @@ bool service_sweep(struct service *service)
              most_us = service->backend->request_timeout_us + GRACE_US;
     bool has_lock_waiters = lock__sweep(service);
     bool has_jobs = history_jobs_sweep(service);
+    bool has_logins = passwords__sweep(service);
 
-    passwords__sweep(service);
     if (!list_is_empty(&service->deferred))
         service->backend->turn_wanted(service->backend);
     if (now_us > most_us) {
@@ -105,7 +105,7 @@ bool service_sweep(struct service *service)
         refuse_older(&service->lists, now_us - most_us);
         refuse_older(&service->history_jobs.running, now_us - most_us);
     }
-    return service__sweep_waits(service) || has_lock_waiters || has_jobs ||
+    return service__sweep_waits(service) || has_lock_waiters || has_jobs || has_logins ||
            service->gets.count + service->lists.count > 0;
 }
 

@@ -2,6 +2,7 @@
  *
  * It runs several operations on the op in turn, and keeps the front end's done() meanwhile. */
 #include "service/txn/lease_share.h"
+#include "service/auth/limits.h"
 #include "service/auth/rights.h"
 #include "service/txn/txn_private.h"
 
@@ -11,10 +12,11 @@ static void finish(struct service_txn *t, int status)
     service__call_done(&t->done, t->op, status);
 }
 
-static void propose(struct service_op *op, struct blob *command, service_done_fn *done)
+static void propose(struct service_op *op, struct blob *command, struct service_cost cost,
+                    service_done_fn *done)
 {
     service__begin(op, done);
-    service__propose(op, command);
+    service__propose(op, command, cost);
 }
 
 static int status_of(const struct kv_result *result)
@@ -123,6 +125,13 @@ static int prepare_to_read(const struct service_txn *t)
     return view.content == VIEW_CONTENT_LOST ? SERVICE_EREBUILDING : DKV_OK;
 }
 
+/* Further attempts at a lock and further steps of a delete belong to the same write. */
+static struct service_cost cost_of(const struct service_txn *t)
+{
+    return t->op->limit.has_passed ? (struct service_cost){0}
+                                   : limits__cost_of_txn(&t->txn, t->is_unlock);
+}
+
 static void begin_write(struct service_txn *t)
 {
     struct blob *command = NULL;
@@ -142,7 +151,7 @@ static void begin_write(struct service_txn *t)
     t->txn.caller = (struct dkv_slice){NULL, 0};
     dkv_assert(status != DKV_EINVAL);
     if (status == DKV_OK)
-        propose(t->op, command, on_written);
+        propose(t->op, command, cost_of(t), on_written);
     else
         finish(t, status == DKV_ETOOBIG ? SERVICE_ETXN_TOO_LARGE : status);
 }
@@ -269,7 +278,7 @@ void service_compact(struct service_op *op, uint64_t revision, service_done_fn *
     if (status == DKV_OK && service_caller_user(op) != NULL)
         status = service_authorize_prefix(op, ACCESS_ADMIN, all_keys.key);
     if (status == DKV_OK)
-        propose(op, kv_command_encode_compact(revision), done);
+        propose(op, kv_command_encode_compact(revision), (struct service_cost){.writes = 1}, done);
     else
         done(op, status);
 }

@@ -9,3 +9,7 @@ tests_unit_access_test_guard_LDADD = $(UNIT_LIBS)
 check_PROGRAMS += tests/unit/access/test_typo
 tests_unit_access_test_typo_SOURCES = tests/unit/access/test_typo.c
 tests_unit_access_test_typo_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/access/test_meters
+tests_unit_access_test_meters_SOURCES = tests/unit/access/test_meters.c
+tests_unit_access_test_meters_LDADD = $(UNIT_LIBS)

@@ -251,7 +251,9 @@ static void test_a_document_of_another_version_is_refused(void **state)
     static const char *const wrong[] = {
         "x",
         "{}",
-        "{\"version\":3,\"tokens\":[]}",
+        "{\"version\":4,\"tokens\":[]}",
+        "{\"version\":3,\"tokens\":[{\"name\":\"a\",\"certificate\":\"a\",\"rules\":[],\"max_"
+        "writes\":-1}]}",
         "{\"version\":1}",
         "{\"version\":1,\"tokens\":[{\"name\":\"a\",\"rules\":[]}]}",
         "{\"version\":1,\"tokens\":[{\"rules\":[]}]}"};

@@ -100,15 +100,19 @@ static void test_a_bounded_number_of_refusals_waits_for_the_sweep(void **state)
     assert_int_equal(flood.sweeps_wanted, 2);
 }
 
-static void test_an_overflow_pauses_only_those_who_keep_failing(void **state)
+static void test_a_slowed_source_gets_two_turns_a_second_and_holds_up_nobody(void **state)
 {
     (void)state;
-    submit(ADMITTED + 1, "app", true);
-    assert_int_equal(hash_all(), 1);
+    submit(20, "app", false);
+    assert_int_equal(hash_all(), 5);
+    assert_int_equal(flood.open, 8);
+    assert_int_equal(flood.refused, 7);
     submit(1, NULL, false); /* An admin sets a password. */
-    assert_int_equal(hash_all(), 1);
-    (void)service_sweep(world.service);
-    assert_int_equal(hash_all(), ADMITTED - 1);
+    submit(1, "other", false);
+    assert_int_equal(hash_all(), 2);
+    run_ms(1000);
+    assert_true(service_sweep(world.service));
+    assert_int_equal(hash_all(), 2);
 }
 
 int main(void)
@@ -116,8 +120,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_a_bounded_number_of_refusals_waits_for_the_sweep,
                                         begin_test, end_test),
-        cmocka_unit_test_setup_teardown(test_an_overflow_pauses_only_those_who_keep_failing,
-                                        begin_test, end_test),
+        cmocka_unit_test_setup_teardown(
+            test_a_slowed_source_gets_two_turns_a_second_and_holds_up_nobody, begin_test, end_test),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -167,6 +167,7 @@ static void delete_key(struct rpc *rpc, ProtobufCBinaryData key, const Pb__Leade
     struct change *change = new_change(rpc, leader);
 
     add_op(change, (struct kv_txn_op){.kind = KV_TXN_DELETE, .range = only(key)});
+    change->txn.is_unlock = true;
     service_txn(&rpc->op, &change->txn, on_changed);
 }
 
