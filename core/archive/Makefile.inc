@@ -11,6 +11,8 @@ libdkvcore_a_SOURCES += \
     core/archive/latest.c \
     core/archive/plan.c \
     core/archive/plan.h \
+    core/archive/time_search.c \
+    core/archive/time_search.h \
     core/archive/store.h \
     core/archive/store/bucket.c \
     core/archive/store/bucket.h \

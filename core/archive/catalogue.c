@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "base/mem.h"
+#include "archive/time_search.h"
 
 /* --archive-check leaves such an object in a bucket that refuses deletes. */
 #define PROBE_PREFIX "check/"
@@ -198,16 +199,16 @@ int archive_chain_time(struct archive_bucket *bucket, const struct archive_timel
     for (size_t i = timeline->segments_count; i > 0 && !is_found; i--) {
         const struct archive_name *name = &timeline->segments[i - 1].name;
         struct archive_segment segment;
-        struct archive_stamp stamp;
+        uint64_t time_us;
 
         if (name->index > end || name->index <= base->state.index)
             continue;
         if (archive_get_segment(bucket, name, &segment, err) != DKV_OK)
             return err->status;
-        while (archive_next_stamp(&segment, &stamp)) {
-            *time_us_out = stamp.time_us;
-            is_found = true;
-        }
+        time_us = archive_last_time_us(segment);
+        is_found = time_us != 0;
+        if (is_found)
+            *time_us_out = time_us;
     }
     return DKV_OK;
 }

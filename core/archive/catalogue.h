@@ -47,7 +47,7 @@ raft_index archive_chain_end(const struct archive_timeline *timeline, raft_index
 /* DKV_ENOENT, with its name, if the listing lacks a part of this base. */
 int archive_check_parts(const struct archive_timeline *timeline, const struct archive_name *done,
                         const struct archive_base *base, struct dkv_error *err);
-/* The time of the last stamp in the chain of this base, or else that of the base. */
+/* The last time in the chain of this base, or else that of the base. */
 int archive_chain_time(struct archive_bucket *bucket, const struct archive_timeline *timeline,
                        const struct archive_base *base, uint64_t *time_us_out,
                        struct dkv_error *err);

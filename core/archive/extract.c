@@ -147,6 +147,8 @@ static int apply_batch(struct replay *p, size_t count, struct dkv_error *err)
     while (p->batch_status == DKV_PENDING)
         wait_for_store(p->x->scratch);
     p->x->state = *kv_machine_state(p->machine);
+    if (p->x->state.has_time)
+        p->x->time_us = p->x->state.time_ms * 1000;
     if (p->batch_status == DKV_ECORRUPT)
         return dkv_error_set(err, DKV_ENOTSUP, "this version of dkv cannot read an entry in it");
     return of_scratch(p->batch_status, err);
@@ -196,7 +198,8 @@ static int replay_segment(struct replay *p, const struct archive_name *name, str
                                 kv_state_revision(&x->state));
             return archive_blame(name, err);
         }
-        x->time_us = stamp.time_us;
+        if (stamp.time_us != 0)
+            x->time_us = stamp.time_us;
         x->good_revision = kv_state_revision(&x->state);
     }
     return apply_until(p, &segment, last, err) == DKV_OK ? DKV_OK : archive_blame(name, err);

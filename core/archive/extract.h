@@ -44,7 +44,7 @@ struct archive_extraction {
     /* Out. */
     struct archive_id timeline;
     struct kv_state state;
-    uint64_t time_us; /* of the last stamp up to that state */
+    uint64_t time_us; /* the last known one up to that state */
     bool is_empty;    /* with DKV_ENOENT: the listing has succeeded, and shown nothing */
     /* With an error: what can be extracted instead, as far as is known; 0: nothing. */
     uint64_t good_revision;

@@ -198,6 +198,18 @@ bool archive_next_entry(struct archive_segment *segment, struct raft_entry *entr
     return !d->failed;
 }
 
+struct kv_trailer archive_entry_trailer(const struct raft_entry *entry)
+{
+    struct kv_trailer trailer;
+    unsigned version;
+    size_t len;
+
+    if (entry->type != RAFT_ENTRY_DATA ||
+        !kv_trailer_split(entry->data, entry->len, &trailer, &len, &version))
+        return (struct kv_trailer){0};
+    return trailer;
+}
+
 bool archive_next_stamp(struct archive_segment *segment, struct archive_stamp *stamp_out)
 {
     struct decoder *d = &segment->stamps;

@@ -4,7 +4,7 @@
 #define ARCHIVE_FORMAT_H
 
 #include "base/codec.h"
-#include "kv/state.h"
+#include "kv/log_time.h"
 #include "raft/types.h"
 #include "archive/store.h"
 
@@ -57,7 +57,8 @@ void archive_object_seal(struct buf *object, const char *name);
 int archive_object_open(const struct buf *object, const char *name, struct dkv_slice *body_out,
                         struct dkv_error *err);
 
-/* A node had applied the entry `index` at that time, and its kv_state_mark() was `mark`. */
+/* The writer's kv_state_mark() after the entry `index`. Release 0.4 has added the time at which it
+ * applied the entry, and later ones write 0. */
 struct archive_stamp {
     raft_index index;
     uint64_t time_us, mark;
@@ -78,6 +79,8 @@ struct archive_segment {
 bool archive_segment_decode(struct dkv_slice body, const struct archive_name *name,
                             struct archive_segment *segment_out);
 bool archive_next_entry(struct archive_segment *segment, struct raft_entry *entry_out);
+/* Empty unless the entry is a command that has one. */
+struct kv_trailer archive_entry_trailer(const struct raft_entry *entry);
 bool archive_next_stamp(struct archive_segment *segment, struct archive_stamp *stamp_out);
 
 /* The body of a base's `done`. Its parts, joined, are a backup file. Times count from 1970. */

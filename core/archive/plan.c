@@ -4,7 +4,9 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/minmax.h"
 #include "kv/files/backup_io.h"
+#include "archive/time_search.h"
 
 int archive__progress(struct archive_extraction *x, enum archive_phase phase, uint64_t done,
                       uint64_t total, struct dkv_error *err)
@@ -44,7 +46,7 @@ static bool is_base_after_goal(const struct archive_plan *p)
         return true;
     if (p->x->goal == ARCHIVE_AT_REVISION)
         return kv_state_revision(&p->base.state) > p->x->at;
-    return p->x->goal == ARCHIVE_AT_TIME && p->base.time_us > p->x->at;
+    return p->x->goal == ARCHIVE_AT_TIME && archive_base_since_us(&p->base) > p->x->at;
 }
 
 static int report_missing_done(const struct archive_name *part, struct dkv_error *err)
@@ -196,37 +198,57 @@ static bool lasts_until_goal(struct archive_plan *p, raft_index end)
            base.restore_index == end + 1 && p->x->at < base.restore_us;
 }
 
-/* The clocks of leaders differ, so stamps are not sorted by time, and the first later one counts. */
+/* A time after the goal ends the search, unless a later entry corrects it. The names show where
+ * that may be, because they have the time of the upload. */
+static bool may_be_corrected(const struct archive_timeline *t, size_t first, uint64_t time_ms)
+{
+    for (size_t i = first; i < t->segments_count; i++) {
+        if (kv_time_steps_back(time_ms, (t->segments[i].name.nonce >> 32) * 1000 + 999))
+            return true;
+    }
+    return false;
+}
+
+static int search_log(struct archive_plan *p, struct archive_time_search *search, raft_index end,
+                      struct dkv_error *err)
+{
+    const struct archive_timeline *t = p->timeline;
+    raft_index from = search->reached;
+
+    for (size_t i = 0; i < t->segments_count; i++) {
+        const struct archive_name *name = &t->segments[i].name;
+        struct archive_segment segment;
+
+        if (name->index <= search->reached || name->first > min_u64(search->reached + 1, end))
+            continue;
+        if (search->next_ms != 0 && !may_be_corrected(t, i, search->next_ms))
+            break;
+        archive_read_ahead(&p->bucket, &t->segments[i], t->segments_count - i);
+        if (archive__progress(p->x, ARCHIVE_SEARCHING, search->reached - from, end - from, err) ==
+                DKV_OK &&
+            archive_get_segment(&p->bucket, name, &segment, err) == DKV_OK)
+            archive_time_search_add(search, segment, end);
+        else if (archive__pass_segment(p, name, search->reached, err) != DKV_OK)
+            return err->status;
+    }
+    return DKV_OK;
+}
+
 static int find_time(struct archive_plan *p, raft_index end, struct dkv_error *err)
 {
-    raft_index from = p->base.state.index, reached = from;
+    struct archive_time_search search = archive_time_search_begin(&p->base, p->x->at);
+    int status = search_log(p, &search, end, err);
 
-    p->last = from;
-    for (size_t i = 0; i < p->timeline->segments_count; i++) {
-        const struct archive_name *name = &p->timeline->segments[i].name;
-        struct archive_segment segment;
-        struct archive_stamp stamp;
-
-        if (name->index <= p->last || name->index > end)
-            continue;
-        archive_read_ahead(&p->bucket, &p->timeline->segments[i], p->timeline->segments_count - i);
-        if (archive__progress(p->x, ARCHIVE_SEARCHING, p->last - from, end - from, err) != DKV_OK ||
-            archive_get_segment(&p->bucket, name, &segment, err) != DKV_OK) {
-            if (archive__pass_segment(p, name, reached, err) == DKV_OK)
-                continue;
-            p->x->good_revision = p->base.state.base + p->last;
-            return err->status;
-        }
-        reached = name->index;
-        while (archive_next_stamp(&segment, &stamp)) {
-            if (stamp.index <= p->last)
-                continue;
-            if (stamp.time_us > p->x->at)
-                return DKV_OK;
-            p->last = stamp.index;
-        }
+    p->last = search.found;
+    if (status == DKV_OK && search.is_ambiguous)
+        status = dkv_error_set(err, DKV_ENOENT,
+                               "the times of the changes around then are unknown, because of a "
+                               "wrong clock or a release before 0.5; give a revision");
+    if (status != DKV_OK) {
+        p->x->good_revision = p->base.state.base + p->last;
+        return status;
     }
-    return lasts_until_goal(p, end) ? DKV_OK : report_end(p, end, err);
+    return search.next_ms != 0 || lasts_until_goal(p, end) ? DKV_OK : report_end(p, end, err);
 }
 
 static int plan_with_bases(struct archive_plan *p, size_t count, struct dkv_error *err)

@@ -30,6 +30,8 @@ libdkvcore_a_SOURCES += \
     core/history/reader.h \
     core/history/segment.c \
     core/history/segment.h \
-    core/history/stamps.c \
+    core/history/times.c \
+    core/history/times.h \
+    core/history/window_times.c \
     core/history/timeline.c \
     core/history/timeline.h

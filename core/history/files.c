@@ -125,31 +125,13 @@ struct fs *history_fs(const struct history *history)
     return history->fs;
 }
 
-static uint64_t time_of_next_change(const struct history *h, uint64_t revision)
-{
-    struct history_stamp stamp;
-    const struct history_file *file = history__find_stamp(h, revision, 0, &stamp);
-
-    if (file != NULL)
-        return file->after < revision && revision == h->since ? h->since_ms : file->from_ms;
-    return stamp.through != 0 ? history_stamp_begin_ms(&stamp) : h->quiet_ms;
-}
-
-/* The first change after a restore or an upgrade can be undone by a time before it. */
-static uint64_t earliest_time(const struct history *h, uint64_t oldest)
-{
-    uint64_t next_ms = time_of_next_change(h, oldest);
-
-    return oldest <= h->since ? min_u64(next_ms, h->since_ms) : next_ms;
-}
-
 void history__get_reach(const struct history *h, struct history_reach *reach_out)
 {
     uint64_t oldest = history__files_begin(h, h->floor);
 
     *reach_out =
         (struct history_reach){.oldest = oldest,
-                               .oldest_ms = earliest_time(h, oldest),
+                               .oldest_ms = history__earliest_ms(h, oldest),
                                .floor = h->fills_gaps ? min_u64(oldest, h->unwanted) : oldest,
                                .disk_bytes = h->disk_bytes,
                                .disk_bytes_max = h->disk_bytes_max,

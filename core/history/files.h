@@ -17,12 +17,13 @@ enum { HISTORY_PATH_MAX = 64 };
 struct history_file {
     uint64_t after, through;
     uint64_t changes, bytes;
-    uint64_t from_ms, until_ms; /* Its changes were made between these times. */
+    uint64_t from_ms, until_ms; /* its earliest known time, and that of its last change, or 0 */
 
     /* The rest is private to the files' reader and writer. */
     char path[HISTORY_PATH_MAX];
+    uint32_t version;
     uint64_t base; /* of struct kv_state; a restore raises it */
-    uint64_t index_offset, stamps_offset, directory_offset;
+    uint64_t index_offset, times_offset, directory_offset;
     _Atomic uint32_t refs;
     atomic_bool is_damaged, is_removed;
     _Atomic(struct history_directory *) directory; /* The first reader loads it. */
@@ -49,28 +50,12 @@ struct fs *history_fs(const struct history *history);
 
 struct history_reach {
     uint64_t oldest;    /* Files and window have every change after this revision. */
-    uint64_t oldest_ms; /* the earliest time that can be looked up, since 1970; 0: no clock */
+    uint64_t oldest_ms; /* the earliest time that can be looked up, since 1970; 0: none */
     uint64_t floor;     /* What is below is compacted.  From here to `oldest` is being fetched. */
     uint64_t disk_bytes, disk_bytes_max, files;
     uint64_t fetched_bytes, damaged_files; /* since the start */
 };
 
 struct history_reach history_get_reach(struct history *history);
-
-/* The changes in (after, through] were made between two times, in milliseconds since 1970.  These
- * are at most HISTORY_STAMP_MS apart, unless the node applied the changes late, as it caught up.
- * Then from_ms may be 0. */
-struct history_stamp {
-    uint64_t after, through;
-    uint64_t from_ms, until_ms;
-};
-
-enum { HISTORY_STAMP_MS = 100 };
-
-/* The earliest time that the stamp knows. */
-static inline uint64_t history_stamp_begin_ms(const struct history_stamp *stamp)
-{
-    return stamp->from_ms != 0 ? stamp->from_ms : stamp->until_ms;
-}
 
 #endif

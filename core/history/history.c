@@ -70,7 +70,7 @@ static void drop_oldest(struct history *h, size_t count)
         list_push(&h->dropped, &h->segments[i]->link);
     }
     h->floor = max_u64(h->floor, h->segments[count - 1]->last);
-    history__trim_stamps(h);
+    history__trim_times(h);
     history__advance_sealed(h);
     h->count -= count;
     memmove(h->segments, h->segments + count, h->count * sizeof(struct segment *));
@@ -137,15 +137,13 @@ void history_set_retain_ms(struct history *history, uint64_t retain_ms)
 void history_expire(struct history *history)
 {
     struct history *h = history;
-    uint64_t now_ms = history__now_ms(h), age_ms = atomic_load(&h->retain_ms), revision;
+    uint64_t now_ms = history_now_ms(h), age_ms = atomic_load(&h->retain_ms), revision;
 
     if (age_ms == 0 || now_ms <= age_ms)
         return;
     history__lock(h);
     revision = min_u64(history__revision_before(h, now_ms - age_ms), last_dispensable(h));
     if (revision > h->floor || revision > h->unwanted) {
-        h->since = revision;
-        h->since_ms = now_ms - age_ms;
         h->unwanted = max_u64(h->unwanted, revision);
         h->floor = max_u64(h->floor, revision);
         drop_oldest(h, find_segment(h, revision));
@@ -214,8 +212,17 @@ static void on_append(void *ctx, struct blob *changes)
     h->bytes += cost;
     h->changes += kv_changes_count(changes);
     atomic_fetch_add_explicit(&h->appended_bytes, cost, memory_order_relaxed);
-    history__stamp(h, changes);
     trim(h);
+    history__unlock(h);
+}
+
+static void on_times(void *ctx, const struct kv_period *periods, size_t count)
+{
+    struct history *h = ctx;
+
+    history__lock(h);
+    for (size_t i = 0; i < count; i++)
+        kv_periods_add(&h->periods, periods[i], UINT64_MAX);
     history__unlock(h);
 }
 
@@ -278,10 +285,7 @@ static void on_reset(void *ctx, uint64_t floor, uint64_t visible)
     h->floor = h->sealed = h->complete = floor;
     h->base = h->next_base;
     h->unwanted = max_u64(h->unwanted, h->base);
-    h->stamps.count = 0;
-    h->stamps_first = 0;
-    h->since = floor;
-    h->since_ms = h->quiet_ms = history__now_ms(h);
+    history__reset_times(h);
     atomic_store(&h->reset_floor, floor);
     h->is_open = true;
     h->epoch++;
@@ -310,6 +314,8 @@ static void on_next_state(void *ctx, const struct kv_state *state)
 
     history__lock(h);
     h->next_base = state->base;
+    h->next_time_ms = kv_state_time_ms(state);
+    atomic_store_explicit(&h->log_has_times, state->needs_version_5, memory_order_relaxed);
     if (h->is_open)
         h->complete = kv_state_floor(state);
     history__unlock(h);
@@ -318,6 +324,7 @@ static void on_next_state(void *ctx, const struct kv_state *state)
 void history_hooks(struct history *history, struct kv_history_hooks *hooks_out)
 {
     *hooks_out = (struct kv_history_hooks){.append = on_append,
+                                           .times = on_times,
                                            .publish = on_publish,
                                            .close = on_close,
                                            .reset = on_reset,
@@ -353,7 +360,7 @@ void history_free(struct history **history)
     for (size_t i = 0; i < h->files_count; i++)
         history__file_unref(h->files[i]);
     free(h->files);
-    free(h->stamps.at);
+    free(h->periods.list.at);
     blocks_fini(&h->blocks);
     free(h);
 }

@@ -19,7 +19,6 @@ struct history_config {
     size_t max_bytes;
     void (*lock)(void *ctx); /* both NULL if there is only one thread */
     void (*unlock)(void *ctx);
-    uint64_t (*wall_ms)(void *ctx); /* since 1970; NULL: changes have no times */
     void *ctx;
 };
 
@@ -29,9 +28,9 @@ struct history *history_new(const struct history_config *config);
 void history_free(struct history **history);
 void history_hooks(struct history *history, struct kv_history_hooks *hooks_out);
 void history_set_max_bytes(struct history *history, size_t max_bytes);
-/* The node has applied all that was committed `age_ms` ago.  What it applies within `grace_ms` of
- * that moment counts as made when it is applied. */
-void history_note_current(struct history *history, uint64_t age_ms, uint64_t grace_ms);
+/* The cluster's present time, and that of its founding, since 1970; 0: unknown.  One thread calls
+ * this, at least every 100 ms. */
+void history_set_time(struct history *history, uint64_t now_ms, uint64_t founded_ms);
 /* history_expire gives up the changes that are older than this, in window and files; 0: none. */
 void history_set_retain_ms(struct history *history, uint64_t retain_ms);
 void history_expire(struct history *history);
@@ -53,6 +52,7 @@ struct history_status {
 
 struct history_status history_get_status(struct history *history);
 /* These take no lock.  The version rises when `visible` moves, and with the epoch. */
+uint64_t history_now_ms(const struct history *history);
 uint64_t history_visible(const struct history *history);
 uint64_t history_version(const struct history *history);
 uint64_t history_compacted(const struct history *history);   /* by the last COMPACT; 0: none */

@@ -1,4 +1,4 @@
-/* Private to core/history: the window, its files and its stamps, which share one lock. */
+/* Private to core/history: the window, its files and its times, which share one lock. */
 #ifndef HISTORY_PRIVATE_H
 #define HISTORY_PRIVATE_H
 
@@ -6,6 +6,7 @@
 #include "base/minmax.h"
 #include "history/counts/blocks.h"
 #include "history/files.h"
+#include "kv/log_time.h"
 
 /* One file fills while another is sealed, and the rest absorbs a slow disk. */
 enum { HISTORY_FILES_PER_WINDOW = 3 };
@@ -16,9 +17,9 @@ struct history {
     _Atomic uint64_t visible, version, compacted;
     _Atomic uint64_t reset_floor, retain_ms;
     _Atomic uint64_t appended_bytes; /* since the start, as the window counts them */
-    atomic_bool awaits_files;
-    _Atomic unsigned open_files;          /* of all readers */
-    _Atomic uint64_t current_ms, late_ms; /* of history_note_current */
+    atomic_bool awaits_files, log_has_times;
+    _Atomic unsigned open_files;         /* of all readers */
+    _Atomic uint64_t now_ms, founded_ms; /* of history_set_time */
 
     /* The rest is under the lock, as is config.max_bytes. */
     uint64_t floor, epoch;
@@ -32,7 +33,8 @@ struct history {
     struct list pins;
     struct list dropped;      /* segments, which history__unlock releases */
     uint64_t base, next_base; /* of struct kv_state */
-    uint64_t complete;        /* The last change; a start from this content has its floor here. */
+    uint64_t next_time_ms;
+    uint64_t complete; /* The last change; a start from this content has its floor here. */
 
     /* Only the writer changes this array, so it may read it without the lock. */
     struct history_file **files; /* the oldest first; they may leave gaps, but do not overlap */
@@ -45,17 +47,21 @@ struct history {
     bool fills_gaps;
     uint64_t disk_bytes, disk_bytes_max, fetched_bytes, damaged_files;
 
-    ARRAY(struct history_stamp) stamps; /* of the window's changes */
-    size_t stamps_first;                /* Those before it have left the window. */
-    uint64_t quiet_ms;                  /* Nothing has changed since. */
-    uint64_t since, since_ms;           /* This revision had been reached by that time. */
-    struct history_stamp expired;       /* the last one that the writer found too old in a file */
+    struct kv_periods periods; /* of the window's changes, and of some before them */
+    struct kv_period expired;  /* the last one that was found too old outside of those */
+    struct kv_period seen;     /* `visible` at some time, while the log has no times */
 };
 
 /* A watch may still start at the revision of a COMPACT, so the changes of that one stay. */
 static inline uint64_t history__last_compacted(const struct history *h)
 {
     return max_u64(history_compacted(h), 1) - 1;
+}
+
+/* Of two times that may be unknown. */
+static inline uint64_t history__earlier(uint64_t a_ms, uint64_t b_ms)
+{
+    return a_ms == 0 || b_ms == 0 ? max_u64(a_ms, b_ms) : min_u64(a_ms, b_ms);
 }
 
 void history__lock(const struct history *h);
@@ -84,19 +90,13 @@ uint64_t history__files_begin(const struct history *h, uint64_t revision);
 void history__advance_sealed(struct history *h);
 void history__get_reach(const struct history *h, struct history_reach *reach_out);
 
-/* stamps.c */
-uint64_t history__now_ms(const struct history *h);
-void history__stamp(struct history *h, const struct blob *changes);
-void history__trim_stamps(struct history *h);
-/* The window's first stamp that ends after both the revision and the time, or NULL.  Borrowed. */
-const struct history_stamp *history__next_stamp(const struct history *h, uint64_t revision,
-                                                uint64_t time_ms);
-/* The same in window and files.  It returns the file that has the stamp, or else fills *stamp_out,
- * whose `through` is 0 if there is none. */
-struct history_file *history__find_stamp(const struct history *h, uint64_t revision,
-                                         uint64_t time_ms, struct history_stamp *stamp_out);
-/* The time by which the stamps up to this revision of the window had ended; 0: unknown. */
-uint64_t history__reached_ms(const struct history *h, uint64_t revision);
+/* window_times.c */
+void history__reset_times(struct history *h);
+void history__trim_times(struct history *h);
+/* Adds the window's periods in (to->after, through]. */
+void history__copy_times(const struct history *h, struct kv_periods *to, uint64_t through);
+/* The earliest known time of a state from the revision `oldest` on, or 0. */
+uint64_t history__earliest_ms(const struct history *h, uint64_t oldest);
 /* The last revision whose changes are known to be older than the time; 0: none. */
 uint64_t history__revision_before(const struct history *h, uint64_t time_ms);
 

@@ -42,7 +42,7 @@ struct history_reader {
         uint64_t used;
     } open[HISTORY_READER_FILES];
     uint64_t uses;
-    struct cached_block changes, stamps;
+    struct cached_block changes, times;
 };
 
 struct history_cursor {
@@ -98,9 +98,9 @@ void history_reader_free(struct history_reader **reader)
     *reader = NULL;
     history_reader_rest(r);
     forget_block(&r->changes);
-    forget_block(&r->stamps);
+    forget_block(&r->times);
     buf_fini(&r->changes.buffer.bytes);
-    buf_fini(&r->stamps.buffer.bytes);
+    buf_fini(&r->times.buffer.bytes);
     free(r);
 }
 
@@ -335,7 +335,7 @@ int history_reader_change(struct history_reader *reader, struct history_file *fi
         return status;
     payload = reader->changes.block.payload;
     (void)decoder_bytes(&payload, inner);
-    if (history_change_decode(&payload, change_out) != DKV_OK ||
+    if (history_change_decode(&payload, file->version, file->after, change_out) != DKV_OK ||
         !covers(file, change_out->revision) || history_place(offset, inner, change_out) != place)
         return fail(file, DKV_ECORRUPT);
     return DKV_OK;
@@ -405,97 +405,15 @@ int history_cursor_growth(struct history_cursor *cursor, struct dkv_slice first,
     return DKV_OK;
 }
 
-/* --- by time --- */
+/* --- times --- */
 
-static int search_stamps(struct decoder stamps, uint64_t revision, uint64_t time_ms,
-                         struct history_stamp *stamp_out)
+int history_reader_periods(struct history_reader *reader, struct history_file *file,
+                           struct kv_periods *to)
 {
-    size_t low = 0, high = decoder_left(&stamps) / HISTORY_STAMP_BYTES;
-    int status = DKV_ENOENT;
+    int status = read_cached(reader, &reader->times, file, file->times_offset, HISTORY_TIMES);
 
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        struct decoder at = stamps;
-        struct history_stamp stamp;
-
-        (void)decoder_bytes(&at, middle * HISTORY_STAMP_BYTES);
-        (void)history_stamp_decode(&at, &stamp);
-        if (stamp.through > revision && stamp.until_ms > time_ms) {
-            *stamp_out = stamp;
-            status = DKV_OK;
-            high = middle;
-        } else {
-            low = middle + 1;
-        }
-    }
+    if (status == DKV_OK && history_periods_decode(reader->times.block.payload, file->version,
+                                                   file->through, to) != DKV_OK)
+        return fail(file, DKV_ECORRUPT);
     return status;
-}
-
-/* Takes the reference to the file. */
-static int stamp_in_file(struct history_reader *r, struct history_file *file, uint64_t revision,
-                         uint64_t time_ms, struct history_stamp *stamp_out)
-{
-    int status = read_cached(r, &r->stamps, file, file->stamps_offset, HISTORY_STAMPS);
-
-    if (status == DKV_OK)
-        status = search_stamps(r->stamps.block.payload, revision, time_ms, stamp_out);
-    history__file_unref(file);
-    return status;
-}
-
-int history_stamp_of(struct history_reader *reader, uint64_t revision,
-                     struct history_stamp *stamp_out)
-{
-    struct history_file *file;
-    int status = DKV_OK;
-
-    if (revision == 0)
-        return DKV_ENOENT;
-    history__lock(reader->history);
-    file = history__find_stamp(reader->history, revision - 1, 0, stamp_out);
-    if (file != NULL)
-        (void)history__file_ref(file);
-    history__unlock(reader->history);
-    if (file != NULL)
-        status = stamp_in_file(reader, file, revision - 1, 0, stamp_out);
-    if (status != DKV_OK)
-        return status;
-    return stamp_out->after < revision && revision <= stamp_out->through ? DKV_OK : DKV_ENOENT;
-}
-
-int history_stamp_at(struct history_reader *reader, uint64_t time_ms,
-                     struct history_stamp *stamp_out)
-{
-    struct history_file *file = NULL;
-    struct history_reach reach;
-    int status;
-
-    history__lock(reader->history);
-    history__get_reach(reader->history, &reach);
-    if (time_ms >= reach.oldest_ms)
-        file = history__find_stamp(reader->history, reach.oldest, time_ms, stamp_out);
-    if (file != NULL)
-        (void)history__file_ref(file);
-    history__unlock(reader->history);
-    if (time_ms < reach.oldest_ms)
-        return reach.floor < reach.oldest ? HISTORY_EFETCHING : HISTORY_ECOMPACTED;
-    if (file == NULL)
-        return stamp_out->through != 0 ? DKV_OK : DKV_ENOENT;
-    status = stamp_in_file(reader, file, 0, time_ms, stamp_out);
-    return status == DKV_OK && stamp_out->after < reach.oldest ? HISTORY_ECOMPACTED : status;
-}
-
-int history_stamp_before(struct history_reader *reader, struct history_file *file, uint64_t time_ms,
-                         struct history_stamp *stamp_out)
-{
-    int status = read_cached(reader, &reader->stamps, file, file->stamps_offset, HISTORY_STAMPS);
-    struct decoder stamps = reader->stamps.block.payload;
-    struct history_stamp stamp;
-
-    if (status != DKV_OK)
-        return status;
-    *stamp_out = (struct history_stamp){0};
-    while (history_stamp_decode(&stamps, &stamp) && stamp.until_ms <= time_ms)
-        *stamp_out = stamp;
-    return covers(file, stamp_out->through) ? DKV_OK : DKV_ENOENT;
 }

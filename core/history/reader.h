@@ -1,4 +1,4 @@
-/* Reads the files of the history (files.h): by key through their indexes, or by time.
+/* Reads the files of the history (files.h): by key through their indexes, and their times.
  *
  * Every call may block, so none belongs on a thread that serves Raft.  One thread at a time uses a
  * reader with its cursors, and holds references to their files meanwhile.
@@ -10,6 +10,7 @@
 
 #include "base/fs.h"
 #include "history/files.h"
+#include "kv/log_time.h"
 
 struct history_reader;
 
@@ -58,18 +59,8 @@ int history_cursor_growth(struct history_cursor *cursor, struct dkv_slice first,
 int history_reader_change(struct history_reader *reader, struct history_file *file, uint64_t place,
                           struct kv_change *change_out);
 
-/* --- by time, in files and window alike --- */
-
-/* The stamp of a change.  DKV_ENOENT: its time is not known. */
-int history_stamp_of(struct history_reader *reader, uint64_t revision,
-                     struct history_stamp *stamp_out);
-/* The first stamp that ends after a time.  If it also begins after it, the state at that time was
- * that of stamp.after; otherwise it was one from there to stamp.through.  DKV_ENOENT: nothing has
- * changed since.  HISTORY_ECOMPACTED: the time is before history_reach.oldest_ms. */
-int history_stamp_at(struct history_reader *reader, uint64_t time_ms,
-                     struct history_stamp *stamp_out);
-/* The file's last stamp that ends by a time.  DKV_ENOENT: there is none. */
-int history_stamp_before(struct history_reader *reader, struct history_file *file, uint64_t time_ms,
-                         struct history_stamp *stamp_out);
+/* Adds the periods of a file.  times.h also knows which of them a later correction has voided. */
+int history_reader_periods(struct history_reader *reader, struct history_file *file,
+                           struct kv_periods *to);
 
 #endif

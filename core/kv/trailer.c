@@ -7,6 +7,7 @@
 #include "base/blob.h"
 #include "base/codec.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "kv/command.h"
 
 enum { VERSION_MASK = 0x3f, HAS_WRITER = 0x40, HAS_TIME = 0x80, TIME_BYTES = 6 };
@@ -119,7 +120,7 @@ static struct blob *end_edit(struct blob *command, const struct edit *edit)
         return command;
     command = resize(command, edit->len, edit->len + len);
     memcpy(command->bytes + edit->len, trailer, len);
-    command->bytes[0] = (uint8_t)(len > 0 ? KV_COMMAND_VERSION_5 : edit->version);
+    command->bytes[0] = (uint8_t)max_u64(len > 0 ? KV_COMMAND_VERSION_5 : 0, edit->version);
     command->bytes[1] =
         (uint8_t)((command->bytes[1] & ~KV_HAS_TRAILER) | (len > 0 ? KV_HAS_TRAILER : 0));
     return command;

@@ -5,6 +5,7 @@ libdkvcore_a_SOURCES += \
     core/replica/apply.h \
     core/replica/apply_job.h \
     core/replica/archive/api.h \
+    core/replica/archive/backlog.c \
     core/replica/archive/base.c \
     core/replica/archive/flush.c \
     core/replica/archive/founding.c \
@@ -13,7 +14,6 @@ libdkvcore_a_SOURCES += \
     core/replica/archive/position.c \
     core/replica/archive/retention.c \
     core/replica/archive/segment.c \
-    core/replica/archive/stamps.c \
     core/replica/archive/state.c \
     core/replica/archive/state.h \
     core/replica/archive/stop.h \
@@ -58,7 +58,6 @@ libdkvcore_a_SOURCES += \
     core/replica/core.c \
     core/replica/history/api.h \
     core/replica/history/fetch.c \
-    core/replica/history/lag.c \
     core/replica/history/state.c \
     core/replica/history/state.h \
     core/replica/history/supply.c \
@@ -137,5 +136,9 @@ libdkvcore_a_SOURCES += \
     core/replica/status/stats.c \
     core/replica/status/transfer.c \
     core/replica/status/view.c \
+    core/replica/time/api.h \
+    core/replica/time/clocks.c \
+    core/replica/time/propose.c \
+    core/replica/time/state.h \
     core/replica/wire.c \
     core/replica/wire.h

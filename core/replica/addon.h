@@ -32,7 +32,6 @@ struct replica_addon {
     void (*ask)(struct replica *r, struct request *request);
     enum frame_type first_frame, last_frame;
     void (*on_frame)(struct replica *r, raft_id from, uint8_t type, const struct blob *payload);
-    void (*on_message)(struct replica *r, const struct raft_message *message); /* before Raft */
 
     /* In both, r->state is the new state. */
     void (*batch_applied)(struct replica *r, const struct kv_batch *batch);

@@ -73,25 +73,6 @@ int replica__step(struct replica *r, struct raft_event *event)
     return status;
 }
 
-raft_index replica__propose_command(struct replica *r, struct blob *command)
-{
-    raft_index index = 0;
-    struct raft_event event = {.type = RAFT_PROPOSE};
-    struct raft_payload payload;
-
-    dkv_assert(r->role == RAFT_LEADER);
-    if (command == NULL)
-        return 0;
-    payload = (struct raft_payload){.data = command->bytes, .len = command->len, .owner = command};
-    event.propose.payloads = &payload;
-    event.propose.count = 1;
-    event.propose.first_out = &index;
-    if (replica__step(r, &event) != DKV_OK)
-        index = 0;
-    blob_unref(command);
-    return index;
-}
-
 struct replica_peer *replica__peer(struct replica *r, raft_id id)
 {
     for (size_t i = 0; i < r->peers_count; i++) {

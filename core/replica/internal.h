@@ -114,6 +114,7 @@ struct replica {
     struct repair_state *repair;
     struct snapshots *snapshots;
     struct status_state *status;
+    struct time_state *time;
     struct undo_state *undo;
 };
 
@@ -148,9 +149,7 @@ void replica__submit(struct replica *r, enum env_queue queue, struct replica_job
 void replica__fail(struct replica *r, int exit_code, const char *fmt, ...) DKV_PRINTF(3, 4);
 bool replica__send(struct replica *r, raft_id to, enum frame_type type, const struct buf *payload);
 uint64_t replica__now(struct replica *r);
-int replica__step(struct replica *r, struct raft_event *event); /* fills in the time */
-/* Takes the command, which may be NULL.  Returns its index, or 0 if it was not proposed. */
-raft_index replica__propose_command(struct replica *r, struct blob *command);
+int replica__step(struct replica *r, struct raft_event *event);    /* fills in the time */
 bool replica__is_alone(const struct replica_config *config);       /* nobody else has its data */
 struct replica_peer *replica__peer(struct replica *r, raft_id id); /* NULL if unknown */
 const char *replica__name_of(const struct replica *r, raft_id id); /* "" if unknown */

@@ -19,6 +19,7 @@
 #include "replica/repair/api.h"
 #include "replica/snapshot/api.h"
 #include "replica/status/api.h"
+#include "replica/time/api.h"
 #include "replica/wire.h"
 
 /* Deadlines are looked at this often; clients' time-outs are seconds. */
@@ -219,6 +220,7 @@ static void tick(struct replica *r)
     replica__remember_tick(r);
     replica__expire_joiners(r);
     replica__promote(r);
+    time__tick(r);
 }
 
 void replica_turn(struct replica *replica)
@@ -244,6 +246,7 @@ void replica_turn(struct replica *replica)
     client__propose_empty_txn(r, apply__is_at_floor(r));
     replica__propose(r);
     lease__end_turn(r);
+    time__correct_log(r);
     replica__ask_reads(r);
     if (r->needs_poll) {
         r->needs_poll = false;
@@ -355,7 +358,6 @@ static void on_raft(struct replica *r, const struct peer_frame *frame)
         r->held_until_us = 0; /* there is a leader */
     if (r->held_until_us != 0 || replica__abstains(r, &message) || !replica__can_read(r, &message))
         return;
-    NOTIFY_ADDONS(r, on_message, r, &message);
     event.message = &message;
     if (replica__step(r, &event) == DKV_EINVAL)
         r->frames_refused++;
@@ -388,6 +390,8 @@ static frame_handler_fn *const FRAME_HANDLERS[UINT8_MAX + 1] = {
     [FRAME_VOUCH] = replica__on_vouch,
     [FRAME_PROBE] = replica__on_probe,
     [FRAME_PROBE_ANSWER] = replica__on_probe,
+    [FRAME_CLOCK_WANTED] = time__on_question,
+    [FRAME_CLOCK] = time__on_answer,
 };
 
 void replica_frame(struct replica *replica, raft_id from, uint8_t type, struct blob *payload)
@@ -405,6 +409,7 @@ void replica_peer_ready(struct replica *replica, raft_id peer)
 {
     (void)replica__now(replica);
     identity__peer_ready(replica, peer);
+    time__peer_ready(replica, peer);
     replica__repeat_info(replica, peer);
     replica->needs_turn = true;
 }

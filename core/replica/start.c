@@ -18,6 +18,7 @@
 #include "replica/repair/api.h"
 #include "replica/snapshot/api.h"
 #include "replica/status/api.h"
+#include "replica/time/api.h"
 #include "replica/wire.h"
 
 /* An operator has said so, and it has not begun yet.  It waits for the storage, which may have more than the log. */
@@ -424,6 +425,7 @@ int replica_open(const struct replica_config *config, replica_restore_fn *restor
     if (config->etcd_url == NULL)
         r->config.etcd_url = "";
     r->env = config->env;
+    time__open(r);
     lease__open(r);
     addons__open(r);
     apply__open(r);
@@ -492,6 +494,7 @@ void replica_close(struct replica **replica)
     client__close(r);
     apply__close(r);
     lease__close(r);
+    time__close(r);
     wire_entries_fini(&r->received);
     buf_fini(&r->frame);
     free(r);

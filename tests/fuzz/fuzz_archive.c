@@ -68,6 +68,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     x.goal = (enum archive_goal)(decoder_u8(&d) % GOALS);
     x.at = decoder_u8(&d);
+    /* Times before 2020 count as unknown, so the high values stand for later ones. */
+    if (x.goal == ARCHIVE_AT_TIME && x.at >= 128)
+        x.at = (x.at << 34) * 1000;
     bucket_mem_init(&bucket);
     put_empty_base(&bucket);
     for (;;) {

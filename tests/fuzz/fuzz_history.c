@@ -12,6 +12,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 enum { CHANGES = 200, EDIT = 3 };
 
+#define START_MS UINT64_C(1800000000000)
+
 static const struct history_head head = {.owner = 1};
 
 static struct fs *make_image(void)
@@ -23,17 +25,20 @@ static struct fs *make_image(void)
     dkv_assert(fs->ops->mkdir(fs, HISTORY_DIR) == DKV_OK);
     b = history_builder_new(fs, HISTORY_OPEN, 0, &head);
     for (uint64_t i = 1; i <= CHANGES; i++) {
-        const struct kv_change change = {.revision = i,
-                                         .key = {&"a/long/key/with/parts"[i % 5], 1 + i % 16},
-                                         .has_old = i % 4 == 0,
-                                         .has_new = i % 8 != 0,
-                                         .old_record = {1, 1, 1, {"value", 5}, i % 3}};
+        const struct kv_change change = {
+            .revision = i,
+            .key = {&"a/long/key/with/parts"[i % 5], 1 + i % 16},
+            .has_old = i % 4 == 0,
+            .has_new = i % 8 != 0,
+            .old_record = {1, 1, 1, {"value", 5}, i % 3},
+            .writer = {(enum kv_writer_kind)(i % 4), {"app", i % 4 == KV_WRITER_NAMED ? 3 : 0}}};
 
         history_builder_add(b, &change);
         b->through = i;
+        kv_periods_add(&b->periods, (struct kv_period){i - 1, i, START_MS + i - 5 * (i % 26 == 0)},
+                       i);
         if (i % 50 != 0)
             continue;
-        history_builder_stamp(b, (struct history_stamp){i - 50, i, i, i + 1}, i);
         dkv_assert(history_builder_sync(b) == DKV_OK);
     }
     dkv_assert(history_builder_seal(&b, &file) == DKV_OK);
@@ -80,7 +85,8 @@ static void read_summaries(struct history_reader *reader, struct history_file *f
     struct history_cursor *cursor = history_cursor_new(reader, file);
     const struct dkv_slice none = {0};
     struct history_entry entry;
-    struct history_stamp stamp;
+    struct kv_periods periods = {.after = file->after};
+    uint64_t through = file->after, time_ms = 0;
     struct budget budget = {0};
     int64_t sum;
     int status = history_cursor_seek(cursor, none, 0, &entry);
@@ -88,9 +94,31 @@ static void read_summaries(struct history_reader *reader, struct history_file *f
     for (unsigned keys = 0; status == DKV_OK && keys <= UINT16_MAX; keys++)
         status = history_cursor_next_key(cursor, &entry);
     (void)history_cursor_growth(cursor, none, none, CHANGES / 2, &budget, &sum);
-    if (history_stamp_before(reader, file, CHANGES / 2, &stamp) == DKV_OK)
-        dkv_assert(stamp.through > file->after && stamp.through <= file->through);
+    (void)history_reader_periods(reader, file, &periods);
+    for (size_t i = 0; i < periods.list.count; i++) {
+        struct kv_period period = periods.list.at[i];
+
+        dkv_assert(period.after >= through && period.through <= file->through);
+        dkv_assert(period.time_ms == 0 || period.time_ms >= time_ms);
+        through = period.through;
+        time_ms = max_u64(time_ms, period.time_ms);
+    }
+    free(periods.list.at);
     history_cursor_free(&cursor);
+}
+
+/* Nothing writes version 1 any more, so the input itself is tried as its payloads. */
+static void read_version_1(const uint8_t *data, size_t size)
+{
+    struct decoder changes = decoder_of(data, size);
+    struct kv_periods periods = {0};
+    struct kv_change change;
+
+    while (history_change_decode(&changes, 1, 0, &change) == DKV_OK)
+        dkv_assert(change.writer.kind == KV_WRITER_UNKNOWN);
+    (void)history_periods_decode(decoder_of(data, size), 1, CHANGES, &periods);
+    dkv_assert(kv_periods_find(&periods, CHANGES) == periods.list.count);
+    free(periods.list.at);
 }
 
 /* Takes the file, and says whether all of it could be read. */
@@ -148,5 +176,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         (void)read_file(fs, file, is_forged);
     copy_file(fs, path, is_forged);
     fs->ops->free(fs);
+    read_version_1(data, size);
     return 0;
 }

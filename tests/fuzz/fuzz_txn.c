@@ -20,17 +20,37 @@ struct outcome {
     uint64_t marks[ENTRIES_MAX];
 };
 
-static void check_encoding(const uint8_t *data, size_t len, struct dkv_slice payload)
+static void check_encoding(struct dkv_slice payload)
 {
     struct kv_txn *txn = NULL;
     struct blob *blob = NULL;
 
     dkv_assert(kv_txn_decode(payload, &txn) == DKV_OK);
     dkv_assert(kv_txn_encode(txn, &blob) == DKV_OK);
-    /* A proposer may raise the version in the first byte. */
-    dkv_assert(blob->len == len && memcmp(blob->bytes + 1, data + 1, len - 1) == 0);
+    dkv_assert(blob->len == KV_PAYLOAD_OFFSET + payload.len &&
+               memcmp(blob->bytes + KV_PAYLOAD_OFFSET, payload.data, payload.len) == 0);
     blob_unref(blob);
     free(txn);
+}
+
+/* A leader drops and adds trailers, and the command must stay valid. */
+static void check_trailer(const uint8_t *data, size_t len, const struct kv_trailer *trailer)
+{
+    struct blob *blob = blob_try((uint32_t)len);
+    struct kv_command command;
+
+    dkv_assert(blob != NULL);
+    memcpy(blob->bytes, data, len);
+    kv_command_set_time(&blob, 1);
+    dkv_assert(kv_command_decode(blob->bytes, blob->len, &command) == DKV_OK);
+    kv_command_clear_time(&blob);
+    kv_command_set_writer(&blob, (struct dkv_slice){0});
+    dkv_assert(kv_command_decode(blob->bytes, blob->len, &command) == DKV_OK);
+    kv_command_set_writer(&blob, trailer->writer);
+    if (trailer->has_time)
+        kv_command_set_time(&blob, trailer->time_ms);
+    dkv_assert(blob->len == len && memcmp(blob->bytes, data, len) == 0);
+    blob_unref(blob);
 }
 
 static bool is_command(const uint8_t *data, size_t len)
@@ -41,7 +61,9 @@ static bool is_command(const uint8_t *data, size_t len)
 
     dkv_assert(kv_command_inspect(data, len, &traits) == status);
     if (status == DKV_OK && command.op == KV_OP_TXN)
-        check_encoding(data, len, command.payload);
+        check_encoding(command.payload);
+    if (status == DKV_OK)
+        check_trailer(data, len, &command.trailer);
     return status == DKV_OK && command.op != KV_OP_RESTORE;
 }
 

@@ -135,7 +135,7 @@ def test_a_compaction_purges_old_values():
 
 
 def quiet_time():
-    """A time that shares no stamp with the changes before and after it."""
+    """A time that lies between the changes before and after it."""
     moment = time.time() + 0.11
     wait_for(lambda: time.time() > moment + 0.01)
     return datetime.datetime.fromtimestamp(moment, datetime.timezone.utc).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
@@ -156,8 +156,7 @@ def undo_first_change(begin_history, compacts=False):
             node.stop()
             cluster.start()
             answer = node.ask_settled("GET", "/kv/key?time=" + moment)
-            # A stall of the machine makes the time ambiguous.
-            assert answer.body == value(1) or answer.status == 409, answer.body
+            equal(answer.body, value(1))
 
 
 def test_a_time_before_the_first_change_after_an_upgrade():

@@ -137,6 +137,15 @@ def all_nodes_have_the_same_content(cluster):
         equal(re.findall(r"event=(?:digest\.|storage\.damaged|storage\.lost).*", log), [])
 
 
+def a_time_means_the_same_on_all_nodes(cluster):
+    cluster.nodes[0].put("timed", b"x")
+    change = expect(200, cluster.nodes[0], "GET", "/history/timed").json()["changes"][0]
+    path = "/revision?time=" + change["time"]
+    for node in cluster.nodes:
+        equal(expect(200, node, "GET", "/history/timed").json()["changes"][0], change)
+        assert expect(200, node, "GET", path).json()["revision"] >= change["revision"]
+
+
 def an_entry_that_exceeds_a_segment_waits_for_the_last_upgrade():
     body = {"if": [{"key": "a", "value": "x" * 200000}], "else": [{"put": {"key": "a", "value": "b"}}]}
     cluster = MixedCluster(2, {"cluster.value_max": "1KiB", "wal.segment_size": "128KiB"})
@@ -234,6 +243,7 @@ def main():
         tap.run(load.check, name="transactions, watches and locks agree with one log")
         # A restart would hide a difference, because the new version then applies the log again.
         tap.run(all_nodes_have_the_same_content, cluster)
+        tap.run(a_time_means_the_same_on_all_nodes, cluster)
         tap.run(sessions_survive_a_crash_and_end_with_their_leases, cluster, sessions)
     tap.finish()
 

@@ -46,7 +46,7 @@ def grant(node):
 
 
 def quiet_moment(margin_s=0.2):
-    """A time that shares no stamp with a change before or after it."""
+    """A time that lies between the changes before and after it."""
     moment = time.time() + margin_s
     wait_for(lambda: time.time() > moment + margin_s)
     return datetime.datetime.fromtimestamp(moment, datetime.timezone(datetime.timedelta(hours=2))).isoformat()
@@ -220,18 +220,17 @@ def test_compaction_moves_the_reach(node):
     assert re.search(r"\ndkv_history_oldest_timestamp_seconds \d{10}\n", metrics)
 
 
-def test_a_time_that_a_node_has_missed_is_ambiguous_there(_):
+def test_a_time_that_a_node_has_missed_is_the_same_there(_):
     with Cluster(3, "lmdb") as cluster:
         late, leader = cluster.follower(), cluster.leader()
         late.put("a", "1")
         equal(late.get("a"), b"1")
         late.stop()
         leader.put("a", "2")
-        moment = quiet_moment(1)
+        moment = quiet_moment()
         leader.put("a", "3")
         cluster.start()
-        assert "was down or behind" in ctl(late, "get", "a", "--time", moment, code=1).stderr
-        equal(dkvctl.run([late, leader], "get", "a", "--time", moment).stdout, "2")
+        equal(ctl(late, "get", "a", "--time", moment).stdout, "2")
 
 
 def main():

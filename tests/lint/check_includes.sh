@@ -19,19 +19,19 @@ core/kv/machine base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h
 core/access  base/ access/ kv/txn.h conf/units.h dkv/types.h jansson.h openssl/crypto.h openssl/sha.h openssl/err.h openssl/pem.h
 core/replica base/ replica/ raft/message.h raft/raft.h raft/types.h wal/wal.h kv/ net/claim.h net/frame.h history/files.h history/history.h history/disk/disk.h archive/view.h
 core/replica/archive archive/
-core/history base/ kv/machine/arena.h history/ kv/changes.h kv/machine/machine.h kv/txn.h
+core/history base/ kv/machine/arena.h history/ kv/changes.h kv/log_time.h kv/machine/machine.h kv/txn.h
 core/history/counts base/ history/ kv/changes.h kv/txn.h
-core/history/disk base/ history/ kv/txn.h
+core/history/disk base/ history/ kv/log_time.h kv/txn.h
 core/datadir base/ datadir/ dkv/types.h xxhash.h
 core/archive/store base/ archive/store/ archive/store.h common/archive.h conf/conf.h plugin/archive.h dkv/archive.h openssl/
-core/archive base/ archive/ dkv/storage.h kv/files/backup_io.h kv/machine/arena.h kv/machine/machine.h kv/state.h raft/types.h xxhash.h
+core/archive base/ archive/ dkv/storage.h kv/files/backup_io.h kv/machine/arena.h kv/machine/machine.h kv/command.h kv/log_time.h raft/types.h xxhash.h
 core/admission base/ admission/ conf/settings.h datadir/datadir.h datadir/known_peers.h kv/command.h net/hello.h replica/replica.h replica/identity/identity.h xxhash.h
 core/net     base/ net/ plugin/transport.h dkv/ event2/ xxhash.h
 core/http    base/ http/ plugin/transport.h dkv/ event2/
 core/service base/ history/history.h replica/stats.h service/ access/password.h access/guard.h access/rule.h kv/lease.h kv/reader.h replica/request.h replica/request_backup.h
 core/service/auth base/ service/ access/edit.h access/logins.h access/table.h access/users.h access/writers.h kv/txn.h
 core/service/lock base/ service/ access/secret.h kv/changes.h kv/lease.h kv/txn.h
-core/service/read base/ service/ history/counts/counts.h history/files.h history/history.h history/query.h kv/txn.h
+core/service/read base/ service/ history/counts/counts.h history/files.h history/history.h history/query.h history/times.h kv/txn.h
 core/service/txn base/ service/ access/secret.h access/users.h kv/lease.h kv/machine/arena.h kv/txn.h kv/txn_run.h
 core/service/watch base/ service/ kv/changes.h kv/txn.h
 core/api     base/ api/exposition.h api/json_large.h api/meter.h api/origins.h dkv/types.h jansson.h api/buf_move.h api/watch_encoder.h service/watch/watch.h event2/buffer.h
@@ -62,7 +62,7 @@ cat >"$scratch/floors" <<'FLOORS'
 loop     replica.c start.c invariants.c addons.c loop.h
 add-ons  archive/ backup/ history/
 state    apply.c apply.h log.c log.h repair/ snapshot/ status/
-requests client/ identity/ lease/ members/
+requests client/ identity/ lease/ members/ time/
 leaves   archive/host.h backup/host.h repair/peer.h
 FLOORS
 

@@ -339,7 +339,7 @@ static void encode_txn(struct operation *o)
         return;
     }
     o->write.command = txn_encode(&o->txn);
-    o->txn_hash = ledger_hash(&(struct raft_entry){
+    o->txn_hash = ledger_request_hash(&(struct raft_entry){
         .type = RAFT_ENTRY_DATA, .data = o->write.command->bytes, .len = o->write.command->len});
 }
 

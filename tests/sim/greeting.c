@@ -9,8 +9,8 @@
 
 enum { WRITE_AGAIN_US = 5000000 };
 #define NOBODY        UINT64_MAX
-#define WALL_CLOCK_US ((uint64_t)1 << 50)
-#define STOPPED_US    ((uint64_t)1 << 50)
+#define WALL_CLOCK_US ((uint64_t)3 << 49)
+#define STOPPED_US    ((uint64_t)3 << 49)
 
 static struct replica *replica_of(const struct node *n)
 {

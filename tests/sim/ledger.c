@@ -17,10 +17,12 @@
 
 struct record { /* an entry */
     raft_term term;
-    uint64_t hash;   /* 0: it is committed, and nobody has applied it yet */
-    uint64_t digest; /* of the state after it; 0: no node has stopped there */
-    uint64_t mark;   /* of that state, by the first node that has applied the entry */
-    uint64_t base;   /* its revision minus its index */
+    uint64_t hash;    /* 0: it is committed, and nobody has applied it yet */
+    uint64_t digest;  /* of the state after it; 0: no node has stopped there */
+    uint64_t mark;    /* of that state, by the first node that has applied the entry */
+    uint64_t base;    /* its revision minus its index */
+    uint64_t time_ms; /* by the log; 0: unknown */
+    uint64_t request_hash;
     struct kv_result result;
     bool is_claimed;
 };
@@ -170,6 +172,21 @@ uint64_t ledger_hash(const struct raft_entry *e)
     return (XXH3_64bits(e->data, e->len) + 2 * e->type) | 1;
 }
 
+/* The leader adds a trailer, which also changes the first two bytes. */
+uint64_t ledger_request_hash(const struct raft_entry *e)
+{
+    struct kv_trailer trailer;
+    unsigned version;
+    size_t len;
+
+    if (e->type != RAFT_ENTRY_DATA ||
+        !kv_trailer_split(e->data, e->len, &trailer, &len, &version) || len < KV_PAYLOAD_OFFSET)
+        return ledger_hash(e);
+    return (XXH3_64bits((const uint8_t *)e->data + KV_PAYLOAD_OFFSET, len - KV_PAYLOAD_OFFSET) +
+            2 * (((const uint8_t *)e->data)[1] & ~KV_HAS_TRAILER)) |
+           1;
+}
+
 static struct key *find_key(struct world *w, struct dkv_slice name)
 {
     uint64_t number = 0;
@@ -255,6 +272,30 @@ static void check_mark(struct node *n, struct record *r, raft_index index, uint6
     r->mark = mark;
 }
 
+static uint64_t time_after(const struct raft_entry *e, uint64_t before_ms)
+{
+    struct kv_command c;
+
+    if (e->type != RAFT_ENTRY_DATA || kv_command_decode(e->data, e->len, &c) != DKV_OK ||
+        !c.trailer.has_time || before_ms - c.trailer.time_ms <= 1000)
+        return before_ms;
+    return c.trailer.time_ms;
+}
+
+bool ledger_allows_time(const struct world *w, uint64_t revision, uint64_t time_ms)
+{
+    const struct ledger *l = w->ledger;
+    raft_index index = index_of(w, revision);
+
+    if (l->records[index].time_ms == 0 || l->records[index].time_ms == time_ms)
+        return true;
+    for (raft_index later = index + 1; time_ms == 0 && later <= l->applied; later++) {
+        if (l->records[later].time_ms < l->records[index].time_ms)
+            return true;
+    }
+    return false;
+}
+
 void ledger_apply(struct world *w, struct node *n, const struct kv_batch *batch)
 {
     struct ledger *l = w->ledger;
@@ -270,7 +311,9 @@ void ledger_apply(struct world *w, struct node *n, const struct kv_batch *batch)
         r = record_at(l, e->index);
         if (e->index == l->applied + 1) {
             r->hash = ledger_hash(e);
+            r->request_hash = ledger_request_hash(e);
             r->base = l->records[l->applied].base;
+            r->time_ms = time_after(e, l->records[l->applied].time_ms);
             /* A unit test writes any keys and commands, so the first node sets the measure. */
             r->result = w->hand == NULL ? judge(w, n->number, e) : *result;
             l->applied = e->index;
@@ -363,7 +406,7 @@ void ledger_claim_result(struct world *w, uint32_t node, uint64_t hash, raft_ind
     for (raft_index index = since + 1; index <= l->applied; index++) {
         struct record *r = &l->records[index];
 
-        if (r->hash == hash && !r->is_claimed && r->result.outcome == result->outcome &&
+        if (r->request_hash == hash && !r->is_claimed && r->result.outcome == result->outcome &&
             r->result.revision == result->revision) {
             r->is_claimed = true;
             return;

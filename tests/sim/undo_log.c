@@ -9,6 +9,7 @@
 #include "history/counts/counts.h"
 #include "history/private.h"
 #include "history/query.h"
+#include "history/times.h"
 #include "replica/internal.h"
 
 #define U(x) ((unsigned long long)(x))
@@ -97,6 +98,24 @@ static void read_at(struct node *n, struct history_reader *reader, uint64_t revi
 
 /* --- watches --- */
 
+static void check_times(struct node *n, struct history_reader *reader, const struct blob *changes)
+{
+    struct history_times *times = history_times_open(n->host->history, reader);
+    struct kv_change change;
+
+    for (size_t at = 0; kv_changes_next(changes, &at, &change);) {
+        uint64_t time_ms = history_time_of(times, change.revision);
+        bool is_lost = fs_mem_is_off(n->host->fs) ||
+                       history_get_reach(n->host->history).oldest >= change.revision;
+
+        if (!ledger_allows_time(n->world, change.revision, time_ms) &&
+            !(time_ms == 0 && (is_lost || n->undo_log->has_rot)))
+            world_fail(n->world, n->number, "L-8: revision %llu has the time %llu, not the log's",
+                       U(change.revision), U(time_ms));
+    }
+    history_times_close(&times);
+}
+
 static void watch_from(struct node *n, struct history_reader *reader, uint64_t after)
 {
     struct history *history = n->host->history;
@@ -122,6 +141,8 @@ static void watch_from(struct node *n, struct history_reader *reader, uint64_t a
                          after);
     else
         check_refusal(n, after, status);
+    if (status == DKV_OK && range.changes != NULL)
+        check_times(n, reader, range.changes);
     history_pass_fini(&pass);
 }
 

@@ -326,7 +326,10 @@ raft_index ledger_committed(const struct world *w);
 raft_index ledger_applied(const struct world *w);
 /* The revision of an applied entry, which is its index until the first restore. */
 uint64_t ledger_revision_of(const struct world *w, raft_index index);
-uint64_t ledger_hash(const struct raft_entry *e); /* never 0 */
+/* Whether a node may give this time for a change: that of the log, or 0 after a correction. */
+bool ledger_allows_time(const struct world *w, uint64_t revision, uint64_t time_ms);
+uint64_t ledger_hash(const struct raft_entry *e);         /* never 0 */
+uint64_t ledger_request_hash(const struct raft_entry *e); /* the same with any trailer */
 void ledger_apply(struct world *w, struct node *n, const struct kv_batch *batch);
 void ledger_state(struct world *w, struct node *n, const struct kv_state *state);
 /* Every put has a number of its own, which is in its value. */

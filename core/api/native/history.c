@@ -59,10 +59,7 @@ static void add_change(struct service_changelog *log, const struct kv_change *ch
 
     json_bytes_separate(&s->body);
     buf_addf(&s->body, "{\"revision\":%" PRIu64, change->revision);
-    /* A read at the end of the stamp includes the change. */
-    add_time(&s->body, "time", log->stamp.until_ms);
-    if (moment_is_rough(&log->stamp))
-        buf_add_text(&s->body, ",\"late\":true");
+    add_time(&s->body, "time", log->time_ms);
     buf_addf(&s->body, ",\"type\":\"%s\",", change->has_new ? "put" : "delete");
     json_bytes_add(&s->body, "key", change->key);
     if (change->has_new)

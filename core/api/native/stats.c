@@ -83,7 +83,7 @@ static json_t *members(const struct service *service)
 
 static json_t *history(const struct service *service)
 {
-    uint64_t now_ms = (uint64_t)clock_wall_us() / 1000, age_ms;
+    uint64_t now_ms = history_now_ms(service_history(service)), age_ms;
     struct history_reach reach = history_get_reach(service_history(service));
 
     age_ms = now_ms > reach.oldest_ms ? now_ms - reach.oldest_ms : 0;

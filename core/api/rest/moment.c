@@ -8,6 +8,7 @@
 #include "api/rest/params.h"
 #include "api/rest/reply.h"
 #include "base/clock.h"
+#include "base/minmax.h"
 
 enum {
     TIME_TEXT_SIZE = 128,
@@ -69,50 +70,33 @@ static void refuse_too_old(struct call *call)
 
 static void refuse_ambiguous(struct call *call)
 {
-    const struct history_stamp *stamp = &call->moment.stamp;
-    char from[ACCESS_TIME_MS_SIZE], until[ACCESS_TIME_MS_SIZE], reach[REACH_SIZE];
+    char reach[REACH_SIZE];
 
     reply_problem(call, &problem_ambiguous_time,
-                  "this node was down or behind then, and knows only that the revision was %" PRIu64
-                  " at %s and %" PRIu64 " at %s; give a revision, or ask another node; %s",
-                  stamp->after,
-                  stamp->from_ms == 0 ? "an unknown time"
-                                      : access_time_format_ms((int64_t)stamp->from_ms, from),
-                  stamp->through, access_time_format_ms((int64_t)stamp->until_ms, until),
-                  describe_reach(call->op.service, reach));
+                  "it is unknown when the changes after revision %" PRIu64
+                  " were made, because of a wrong clock or a member that could not log times; give "
+                  "a revision; %s",
+                  call->moment.found.revision, describe_reach(call->op.service, reach));
 }
 
-/* A time within a stamp gets the state before it, so that an undo never includes the mistake. */
-static void on_stamp(struct service_op *op, int status)
+static void on_found(struct service_op *op, int status)
 {
     struct call *call = call_of(op);
     struct moment *moment = &call->moment;
-    uint64_t revision = op->revision;
 
     if (status == SERVICE_ECOMPACTED) {
         refuse_too_old(call);
         return;
     }
-    if (status != DKV_ENOENT && !call_succeeded(call, status))
+    if (!call_succeeded(call, status))
         return;
-    if (status == DKV_OK && moment->stamp.from_ms < moment->time_ms &&
-        moment_is_rough(&moment->stamp)) {
+    if (moment->found.is_ambiguous) {
         refuse_ambiguous(call);
         return;
     }
-    if (status == DKV_OK && moment->stamp.after < revision)
-        revision = moment->stamp.after;
     /* 0 would mean the present, and the first entry of a log changes no key. */
-    moment->revision = revision > 0 ? revision : 1;
+    moment->revision = max_u64(min_u64(moment->found.revision, op->revision), 1);
     moment->then(call);
-}
-
-static void on_caught_up(struct service_op *op, int status)
-{
-    struct call *call = call_of(op);
-
-    if (call_succeeded(call, status))
-        service_stamp_at(op, call->moment.time_ms, &call->moment.stamp, on_stamp);
 }
 
 /* --- the query --- */
@@ -126,7 +110,7 @@ static const char *parse_time(char *text, int64_t now_ms, int64_t *time_out)
 
     if (params_parse_duration((struct dkv_slice){text, strlen(text)}, &age_ms) == NULL) {
         *time_out = now_ms - (int64_t)age_ms;
-        return NULL;
+        return now_ms != 0 ? NULL : "is an age, but this node does not know the time yet";
     }
     if (strpbrk(text, "-:") == NULL)
         return "is neither a time nor an age with one unit";
@@ -135,7 +119,7 @@ static const char *parse_time(char *text, int64_t now_ms, int64_t *time_out)
         last_space[1] >= '0' && last_space[1] <= '9')
         *last_space = '+';
     wrong = access_time_parse_ms(text, time_out);
-    if (wrong == NULL && *time_out > now_ms + CLOCK_SKEW_MS)
+    if (wrong == NULL && now_ms != 0 && *time_out > now_ms + CLOCK_SKEW_MS)
         return "is in the future";
     return wrong;
 }
@@ -143,7 +127,7 @@ static const char *parse_time(char *text, int64_t now_ms, int64_t *time_out)
 static bool take_time(struct call *call, struct dkv_slice raw)
 {
     char text[TIME_TEXT_SIZE] = "", now[ACCESS_TIME_MS_SIZE], reach[REACH_SIZE];
-    int64_t now_ms = clock_wall_us() / 1000, time_ms = 0;
+    int64_t now_ms = (int64_t)history_now_ms(service_history(call->op.service)), time_ms = 0;
     const char *wrong = "is too long, or not percent-encoded";
     size_t len = 0;
 
@@ -155,9 +139,18 @@ static bool take_time(struct call *call, struct dkv_slice raw)
         return true;
     reply_problem(call, &problem_bad_time,
                   "\"%s\" %s; write an age such as 10m, or a time such as %s, which is now; %s",
-                  text, wrong, access_time_format_ms(now_ms, now),
+                  text, wrong,
+                  access_time_format_ms(now_ms != 0 ? now_ms : clock_wall_us() / 1000, now),
                   describe_reach(call->op.service, reach));
     return false;
+}
+
+static void on_caught_up(struct service_op *op, int status)
+{
+    struct call *call = call_of(op);
+
+    if (call_succeeded(call, status))
+        service_moment_at(op, call->moment.time_ms, &call->moment.found, on_found);
 }
 
 void moment_take(struct call *call, moment_fn *then)

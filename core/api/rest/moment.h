@@ -17,7 +17,7 @@ struct moment {
 
     /* The rest serves the look-up of a time. */
     uint64_t time_ms;
-    struct history_stamp stamp;
+    struct history_moment found;
     moment_fn *then;
 };
 
@@ -29,11 +29,5 @@ void moment_refuse_revision(struct call *call);
 
 /* A new reference: RFC 3339 with milliseconds, or null for 0. */
 json_t *moment_json(uint64_t time_ms);
-
-/* Whether the node applied these changes late, so that it knows their time only roughly. */
-static inline bool moment_is_rough(const struct history_stamp *stamp)
-{
-    return stamp->until_ms - stamp->from_ms > HISTORY_STAMP_MS;
-}
 
 #endif

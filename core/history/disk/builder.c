@@ -88,7 +88,7 @@ struct history_builder *history_builder_new(struct fs *fs, const char *path, uns
     b->fs = fs;
     b->path = path;
     b->head = *head;
-    b->through = b->marked = b->last_revision = head->after;
+    b->through = b->marked = b->last_revision = b->periods.after = head->after;
     (void)fs->ops->remove(fs, path);
     b->status = fs->ops->open(fs, path, FS_WRITE | FS_CREATE | flags, &b->file);
     history_head_encode(begin_block(b), head);
@@ -105,7 +105,7 @@ void history_builder_free(struct history_builder **builder)
     *builder = NULL;
     file_close(b->file);
     buf_fini(&b->out);
-    free(b->stamps.at);
+    free(b->periods.list.at);
     history_index_fini(&b->index);
     history_table_encoder_fini(&b->landmarks);
     free(b);
@@ -120,7 +120,7 @@ void history_builder_discard(struct history_builder **builder)
     history_builder_free(builder);
 }
 
-/* --- changes and stamps --- */
+/* --- changes and marks --- */
 
 static void begin_changes(struct history_builder *b)
 {
@@ -146,54 +146,10 @@ void history_builder_add(struct history_builder *b, const struct kv_change *chan
     row.value =
         history_place(b->written + b->block, b->out.len - b->block - HISTORY_BLOCK_HEADER, change);
     history_index_add(&b->index, &row);
-    history_change_encode(&b->out, change);
+    history_change_encode(&b->out, b->head.after, change);
     b->last_revision = change->revision;
     if (b->out.len - b->block >= HISTORY_BLOCK_BYTES)
         end_block(b, HISTORY_CHANGES);
-}
-
-static void add_stamp(struct history_builder *b, struct history_stamp stamp, uint64_t through)
-{
-    size_t count = b->stamps.count;
-    struct history_stamp *last = count == 0 ? NULL : &b->stamps.at[count - 1];
-    uint64_t after = last == NULL ? b->head.after : last->through;
-
-    stamp.after = max_u64(stamp.after, after);
-    stamp.through = min_u64(stamp.through, through);
-    if (stamp.after >= stamp.through)
-        return;
-    if (last != NULL && stamp.until_ms < last->until_ms)
-        stamp.until_ms = last->until_ms;
-    if (last != NULL && count > b->stamps_marked && stamp.from_ms != 0 &&
-        stamp.from_ms == last->from_ms) {
-        last->through = stamp.through;
-        last->until_ms = stamp.until_ms;
-        return;
-    }
-    ARRAY_PUSH(&b->stamps, stamp);
-}
-
-/* A file may begin with an empty stamp, which says since when the state before it was current.
- * That lets a time before its first change be looked up without an older file. */
-void history_builder_stamp(struct history_builder *b, struct history_stamp stamp, uint64_t through)
-{
-    uint64_t after = b->head.after;
-
-    if (b->stamps.count == 1 && b->stamps_marked == 0 && b->stamps.at->through == after &&
-        (stamp.after < after || history_stamp_begin_ms(&stamp) < b->stamps.at->until_ms))
-        b->stamps.count = 0;
-    if (stamp.through > after) {
-        add_stamp(b, stamp, through);
-    } else if (b->stamps.count == 0 && stamp.until_ms != 0) {
-        ARRAY_PUSH(&b->stamps,
-                   (struct history_stamp){after, after, stamp.until_ms, stamp.until_ms});
-    }
-}
-
-static void encode_stamps(const struct history_builder *b, size_t first, struct buf *to)
-{
-    for (size_t i = first; i < b->stamps.count; i++)
-        history_stamp_encode(to, &b->stamps.at[i]);
 }
 
 static void write_mark(struct history_builder *b)
@@ -204,10 +160,10 @@ static void write_mark(struct history_builder *b)
     if (b->has_open_block)
         end_block(b, HISTORY_CHANGES);
     buf_add_u64(begin_block(b), b->through);
-    encode_stamps(b, b->stamps_marked, &b->out);
+    history_periods_encode(&b->out, &b->periods, b->periods.unchanged);
     end_block(b, HISTORY_MARK);
     b->marked = b->through;
-    b->stamps_marked = b->stamps.count;
+    b->periods.unchanged = b->periods.list.count;
 }
 
 int history_builder_sync(struct history_builder *b)
@@ -259,9 +215,9 @@ static void write_tail(struct history_builder *b, struct history_file *file)
     write_mark(b);
     file->index_offset = end_offset(b);
     write_pages(b, &directory);
-    file->stamps_offset = end_offset(b);
-    encode_stamps(b, 0, begin_block(b));
-    end_block(b, HISTORY_STAMPS);
+    file->times_offset = end_offset(b);
+    history_periods_encode(begin_block(b), &b->periods, 0);
+    end_block(b, HISTORY_TIMES);
     file->directory_offset = end_offset(b);
     write_table(b, &directory, HISTORY_DIRECTORY);
     write_table(b, &b->landmarks, HISTORY_LANDMARKS);
@@ -274,15 +230,16 @@ static void write_tail(struct history_builder *b, struct history_file *file)
 static struct history_file *describe(const struct history_builder *b)
 {
     struct history_file *file = xcalloc(1, sizeof(*file));
-    size_t stamps = b->stamps.count;
+    size_t periods = b->periods.list.count;
 
     atomic_init(&file->refs, 1);
     file->base = b->head.base;
     file->after = b->head.after;
     file->through = b->through;
     file->changes = b->index.count;
-    file->from_ms = stamps == 0 ? 0 : history_stamp_begin_ms(b->stamps.at);
-    file->until_ms = stamps == 0 ? 0 : b->stamps.at[stamps - 1].until_ms;
+    file->version = HISTORY_FILE_VERSION;
+    file->from_ms = kv_periods_first_ms(&b->periods, 0);
+    file->until_ms = periods == 0 ? 0 : b->periods.list.at[periods - 1].time_ms;
     return file;
 }
 

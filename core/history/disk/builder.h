@@ -4,15 +4,14 @@
 #ifndef HISTORY_DISK_BUILDER_H
 #define HISTORY_DISK_BUILDER_H
 
-#include "base/array.h"
 #include "history/disk/index.h"
 
 struct history_builder {
     int status;
     struct history_head head;
-    uint64_t through; /* The caller raises it once it has added all changes up to there. */
-    uint64_t written; /* bytes */
-    ARRAY(struct history_stamp) stamps;
+    uint64_t through;          /* The caller raises it once it has added all changes up to there. */
+    uint64_t written;          /* bytes */
+    struct kv_periods periods; /* The caller adds those of its changes. */
 
     /* The rest is private. */
     struct fs *fs;
@@ -24,7 +23,6 @@ struct history_builder {
     uint64_t last_revision, marked, synced_bytes, landmark_offset;
     struct history_index index;
     struct history_table_encoder landmarks;
-    size_t stamps_marked;
 };
 
 /* Replaces the file at `path`, which is borrowed.  `flags` are hints of base/fs.h. */
@@ -37,8 +35,6 @@ void history_builder_discard(struct history_builder **builder);
 
 /* Revisions are above `through`, and do not fall. */
 void history_builder_add(struct history_builder *b, const struct kv_change *change);
-/* Adds the part of a stamp that lies above the stamps so far, and at or below `through`. */
-void history_builder_stamp(struct history_builder *b, struct history_stamp stamp, uint64_t through);
 
 /* Makes all up to `through` durable. */
 int history_builder_sync(struct history_builder *b);
@@ -51,7 +47,7 @@ int history_builder_seal(struct history_builder **builder, struct history_file *
 /* Reads a file, sealed or not, as far as it is intact, and says up to where it is complete. */
 int history_survey(struct fs *fs, const char *path, struct history_head *head_out,
                    uint64_t *through_out);
-/* Adds the changes and stamps in (b->through, through] of a file, and raises b->through.  It trusts
+/* Adds the changes and periods in (b->through, through] of a file, and raises b->through.  It trusts
  * nothing in the file: the status becomes DKV_ECORRUPT unless all of them are there. */
 void history_builder_copy(struct history_builder *b, const char *path, uint64_t through);
 

@@ -8,6 +8,7 @@
 struct source {
     struct fs_file *file;
     struct history_head head;
+    uint32_t version;
     struct history_buffer buffer;
     uint64_t offset, size;
     uint64_t marked, last_revision;
@@ -23,7 +24,7 @@ static int open_source(struct source *s, struct fs *fs, const char *path)
     if (status == DKV_OK)
         status = fs->ops->size(s->file, &s->size);
     if (status == DKV_OK)
-        status = history_head_read(s->file, &s->head);
+        status = history_head_read(s->file, &s->head, &s->version);
     s->buffer.read_ahead = HISTORY_SCAN_BYTES;
     s->offset = HISTORY_HEAD_BYTES;
     s->marked = s->last_revision = s->head.after;
@@ -41,8 +42,8 @@ static int take_changes(struct source *s, struct decoder *payload)
     while (decoder_left(payload) > 0) {
         struct kv_change change;
 
-        if (history_change_decode(payload, &change) != DKV_OK || change.revision <= s->marked ||
-            change.revision < s->last_revision)
+        if (history_change_decode(payload, s->version, s->head.after, &change) != DKV_OK ||
+            change.revision <= s->marked || change.revision < s->last_revision)
             return DKV_ECORRUPT;
         s->last_revision = change.revision;
         if (s->to != NULL && change.revision > s->to->through && change.revision <= s->through)
@@ -54,14 +55,12 @@ static int take_changes(struct source *s, struct decoder *payload)
 static int take_mark(struct source *s, struct decoder *payload)
 {
     uint64_t marked = decoder_u64(payload);
-    struct history_stamp stamp;
+    struct kv_periods *periods = s->to != NULL ? &s->to->periods : NULL;
 
     if (marked <= s->marked || marked < s->last_revision ||
-        decoder_left(payload) % HISTORY_STAMP_BYTES != 0)
+        history_periods_decode(*payload, s->version, s->through, periods) != DKV_OK)
         return DKV_ECORRUPT;
     s->marked = marked;
-    while (s->to != NULL && history_stamp_decode(payload, &stamp))
-        history_builder_stamp(s->to, stamp, s->through);
     return DKV_OK;
 }
 

@@ -10,7 +10,7 @@
 #include "base/xxh3.h"
 #include "kv/txn.h"
 
-enum { MAGIC = 0x48564b44 /* "DKVH" */, FORMAT_VERSION = 1, CHANGE_HEADER = 15, ROW_BYTES = 22 };
+enum { MAGIC = 0x48564b44 /* "DKVH" */, ROW_BYTES = 22 };
 
 void history_path(char path_out[HISTORY_PATH_MAX], uint64_t after, uint64_t through)
 {
@@ -80,19 +80,21 @@ int history_block_read(struct history_buffer *buffer, struct fs_file *file, uint
 void history_head_encode(struct buf *to, const struct history_head *head)
 {
     buf_add_u32(to, MAGIC);
-    buf_add_u32(to, FORMAT_VERSION);
+    buf_add_u32(to, HISTORY_FILE_VERSION);
     buf_add_u64(to, head->owner);
     buf_add_u64(to, head->base);
     buf_add_u64(to, head->after);
 }
 
-static int decode_head(struct history_block *block, struct history_head *head_out)
+static int decode_head(struct history_block *block, struct history_head *head_out,
+                       uint32_t *version_out)
 {
     struct decoder *d = &block->payload;
 
     if (block->type != HISTORY_HEAD || decoder_u32(d) != MAGIC)
         return DKV_ECORRUPT;
-    if (decoder_u32(d) != FORMAT_VERSION)
+    *version_out = decoder_u32(d);
+    if (*version_out < 1 || *version_out > HISTORY_FILE_VERSION)
         return DKV_ENOTSUP;
     head_out->owner = decoder_u64(d);
     head_out->base = decoder_u64(d);
@@ -100,14 +102,14 @@ static int decode_head(struct history_block *block, struct history_head *head_ou
     return d->failed || head_out->after < head_out->base ? DKV_ECORRUPT : DKV_OK;
 }
 
-int history_head_read(struct fs_file *file, struct history_head *head_out)
+int history_head_read(struct fs_file *file, struct history_head *head_out, uint32_t *version_out)
 {
     struct history_buffer buffer = {.read_ahead = HISTORY_HEAD_BYTES};
     struct history_block block;
     int status = history_block_read(&buffer, file, 0, HISTORY_HEAD_BYTES, &block);
 
     if (status == DKV_OK)
-        status = decode_head(&block, head_out);
+        status = decode_head(&block, head_out, version_out);
     buf_fini(&buffer.bytes);
     return status;
 }
@@ -119,7 +121,7 @@ void history_foot_encode(struct buf *to, const struct history_file *file)
     buf_add_u64(to, file->from_ms);
     buf_add_u64(to, file->until_ms);
     buf_add_u64(to, file->index_offset);
-    buf_add_u64(to, file->stamps_offset);
+    buf_add_u64(to, file->times_offset);
     buf_add_u64(to, file->directory_offset);
 }
 
@@ -132,11 +134,15 @@ static int decode_foot(struct history_block *block, struct history_file *file)
     file->from_ms = decoder_u64(d);
     file->until_ms = decoder_u64(d);
     file->index_offset = decoder_u64(d);
-    file->stamps_offset = decoder_u64(d);
+    file->times_offset = decoder_u64(d);
     file->directory_offset = decoder_u64(d);
+    if (!kv_time_is_plausible(file->until_ms))
+        file->until_ms = 0;
+    if (!kv_time_is_plausible(file->from_ms))
+        file->from_ms = file->until_ms;
     history_path(file->path, file->after, file->through);
     if (block->type != HISTORY_FOOT || d->failed || file->through <= file->after ||
-        file->index_offset > file->stamps_offset || file->stamps_offset > file->directory_offset ||
+        file->index_offset > file->times_offset || file->times_offset > file->directory_offset ||
         file->directory_offset > file->bytes)
         return DKV_ECORRUPT;
     return DKV_OK;
@@ -147,7 +153,7 @@ static int read_ends(struct fs_file *handle, uint64_t owner, struct history_file
     struct history_buffer buffer = {.read_ahead = HISTORY_FOOT_BYTES};
     struct history_block block;
     struct history_head head;
-    int status = history_head_read(handle, &head);
+    int status = history_head_read(handle, &head, &file->version);
 
     if (status == DKV_OK)
         status = handle->fs->ops->size(handle, &file->bytes);
@@ -187,56 +193,138 @@ int history_file_load(struct fs *fs, const char *path, uint64_t owner,
     return status;
 }
 
-/* --- changes and stamps --- */
+/* --- varints: seven bits to a byte, the lowest first --- */
 
-void history_change_encode(struct buf *to, const struct kv_change *change)
+static void add_varint(struct buf *to, uint64_t value)
 {
-    size_t old_len = change->has_old ? kv_record_size(&change->old_record) : 0;
-    size_t len = CHANGE_HEADER + change->key.len + old_len;
-    uint8_t *at = buf_reserve(to, len);
+    uint8_t *at = buf_reserve(to, 10);
 
-    dkv_assert(change->key.len > 0 && change->key.len <= UINT16_MAX);
-    put_u64(at, change->revision);
-    put_u32(at + 8, (uint32_t)old_len);
-    put_u16(at + 12, (uint16_t)change->key.len);
-    at[14] = change->has_new;
-    memcpy(at + CHANGE_HEADER, change->key.data, change->key.len);
-    if (change->has_old)
-        (void)kv_record_encode(at + CHANGE_HEADER + change->key.len, &change->old_record);
-    to->len += len;
+    for (; value >= 0x80; value >>= 7)
+        *at++ = (uint8_t)(value | 0x80);
+    *at++ = (uint8_t)value;
+    to->len = (size_t)(at - to->data);
 }
 
-int history_change_decode(struct decoder *from, struct kv_change *change_out)
+static uint64_t take_varint(struct decoder *from)
 {
-    struct dkv_slice old;
+    uint64_t value = 0;
 
-    *change_out = (struct kv_change){.revision = decoder_u64(from)};
-    old.len = decoder_u32(from);
-    change_out->key.len = decoder_u16(from);
-    change_out->has_new = decoder_u8(from) != 0;
-    change_out->has_old = old.len != 0;
+    for (unsigned shift = 0; shift < 64; shift += 7) {
+        uint8_t byte = decoder_u8(from);
+
+        value |= (uint64_t)(byte & 0x7f) << shift;
+        if (byte < 0x80)
+            return value;
+    }
+    from->failed = true;
+    return 0;
+}
+
+/* --- changes --- */
+
+void history_change_encode(struct buf *to, uint64_t after, const struct kv_change *change)
+{
+    size_t old_len = change->has_old ? kv_record_size(&change->old_record) : 0;
+    const struct kv_writer *writer = &change->writer;
+
+    dkv_assert(change->key.len > 0 && change->key.len <= UINT16_MAX && change->revision > after);
+    dkv_assert((writer->kind == KV_WRITER_NAMED) == (writer->name.len > 0));
+    add_varint(to, change->revision - after);
+    add_varint(to, old_len);
+    add_varint(to, change->key.len);
+    add_varint(to, writer->name.len << 3 | (unsigned)writer->kind << 1 | change->has_new);
+    buf_add(to, writer->name.data, writer->name.len);
+    buf_add(to, change->key.data, change->key.len);
+    if (change->has_old)
+        (void)kv_record_encode(buf_reserve(to, old_len), &change->old_record);
+    to->len += old_len;
+}
+
+int history_change_decode(struct decoder *from, uint32_t version, uint64_t after,
+                          struct kv_change *change_out)
+{
+    uint64_t revision = version == 1 ? decoder_u64(from) : after + take_varint(from);
+    uint64_t old_len = version == 1 ? decoder_u32(from) : take_varint(from);
+    uint64_t key_len = version == 1 ? decoder_u16(from) : take_varint(from);
+    uint64_t flags = version == 1 ? decoder_u8(from) != 0 : take_varint(from);
+    uint64_t name_len = flags >> 3;
+    struct dkv_slice old = {.len = (size_t)old_len};
+
+    *change_out = (struct kv_change){.revision = revision,
+                                     .key.len = (size_t)key_len,
+                                     .has_old = old_len != 0,
+                                     .has_new = (flags & 1) != 0,
+                                     .writer.kind = (enum kv_writer_kind)(flags >> 1 & 3),
+                                     .writer.name.len = (size_t)name_len};
+    if (old_len > UINT32_MAX || key_len > UINT16_MAX || name_len > KV_WRITER_BYTES_MAX ||
+        (change_out->writer.kind == KV_WRITER_NAMED) != (name_len > 0))
+        return DKV_ECORRUPT;
+    change_out->writer.name.data = decoder_bytes(from, change_out->writer.name.len);
     change_out->key.data = decoder_bytes(from, change_out->key.len);
     old.data = decoder_bytes(from, old.len);
-    if (from->failed || change_out->key.len == 0 || !(change_out->has_old || change_out->has_new))
+    if (from->failed || key_len == 0 || !(change_out->has_old || change_out->has_new))
         return DKV_ECORRUPT;
     return change_out->has_old ? kv_record_decode(old, &change_out->old_record) : DKV_OK;
 }
 
-void history_stamp_encode(struct buf *to, const struct history_stamp *stamp)
+/* --- periods --- */
+
+void history_periods_encode(struct buf *to, const struct kv_periods *periods, size_t first)
 {
-    buf_add_u64(to, stamp->after);
-    buf_add_u64(to, stamp->through);
-    buf_add_u64(to, stamp->from_ms);
-    buf_add_u64(to, stamp->until_ms);
+    struct kv_period last = {0};
+
+    for (size_t i = first; i < periods->list.count; i++) {
+        struct kv_period period = periods->list.at[i];
+
+        add_varint(to, period.after - last.through);
+        add_varint(to, period.through - period.after);
+        add_varint(to, period.time_ms - last.time_ms);
+        last = period;
+    }
 }
 
-bool history_stamp_decode(struct decoder *from, struct history_stamp *stamp_out)
+/* Version 1 has the span in which a node applied the changes.  A wide one means that the node was
+ * catching up, and tells only by when they had been made. */
+static uint64_t take_old_period(struct decoder *from, struct kv_period *period_out)
 {
-    stamp_out->after = decoder_u64(from);
-    stamp_out->through = decoder_u64(from);
-    stamp_out->from_ms = decoder_u64(from);
-    stamp_out->until_ms = decoder_u64(from);
-    return !from->failed;
+    enum { EXACT_MS = 100 };
+    uint64_t from_ms, until_ms;
+
+    period_out->after = decoder_u64(from);
+    period_out->through = decoder_u64(from);
+    from_ms = decoder_u64(from);
+    until_ms = decoder_u64(from);
+    if (!kv_time_is_plausible(until_ms))
+        until_ms = 0;
+    period_out->time_ms = until_ms - from_ms <= EXACT_MS ? until_ms : 0;
+    return until_ms;
+}
+
+int history_periods_decode(struct decoder from, uint32_t version, uint64_t through,
+                           struct kv_periods *to)
+{
+    struct kv_period period = {0};
+
+    while (decoder_left(&from) > 0) {
+        uint64_t reached_ms = 0;
+
+        if (version == 1) {
+            reached_ms = take_old_period(&from, &period);
+        } else {
+            period.after = period.through + take_varint(&from);
+            period.through = period.after + take_varint(&from);
+            period.time_ms += take_varint(&from);
+        }
+        if (from.failed || period.through < period.after ||
+            (period.time_ms != 0 && !kv_time_is_plausible(period.time_ms)))
+            return DKV_ECORRUPT;
+        if (to != NULL)
+            kv_periods_add(to, period, through);
+        if (to != NULL && reached_ms > period.time_ms)
+            kv_periods_add(to, (struct kv_period){period.through, period.through, reached_ms},
+                           through);
+    }
+    return DKV_OK;
 }
 
 /* --- tables --- */

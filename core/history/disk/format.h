@@ -1,6 +1,6 @@
 /* The format of a history file, which docs/formats.md describes.  It is a sequence of blocks:
  *
- *   HEAD | { CHANGES* MARK }* | PAGE* | STAMPS | DIRECTORY | LANDMARKS | FOOT
+ *   HEAD | { CHANGES* MARK }* | PAGE* | TIMES | DIRECTORY | LANDMARKS | FOOT
  *
  * A file that is not sealed ends anywhere, and counts up to its last MARK.  Functions that read
  * return DKV_ECORRUPT for what is not in this format. */
@@ -11,18 +11,19 @@
 #include "base/codec.h"
 #include "base/fs.h"
 #include "history/files.h"
+#include "kv/log_time.h"
 
 #define HISTORY_OPEN     HISTORY_DIR "/open"
 #define HISTORY_COPY     HISTORY_DIR "/copy.tmp"
 #define HISTORY_RECEIVED HISTORY_DIR "/received.tmp"
 
 enum {
+    HISTORY_FILE_VERSION = 2,
     HISTORY_BLOCK_HEADER = 16,
     HISTORY_BLOCK_BYTES = 4096, /* A block ends with the change or the row that reaches this. */
     HISTORY_SCAN_BYTES = 128 << 10,
     HISTORY_HEAD_BYTES = HISTORY_BLOCK_HEADER + 32,
-    HISTORY_FOOT_BYTES = HISTORY_BLOCK_HEADER + 56,
-    HISTORY_STAMP_BYTES = 32
+    HISTORY_FOOT_BYTES = HISTORY_BLOCK_HEADER + 56
 };
 
 void history_path(char path_out[HISTORY_PATH_MAX], uint64_t after, uint64_t through);
@@ -32,9 +33,9 @@ void history_path(char path_out[HISTORY_PATH_MAX], uint64_t after, uint64_t thro
 enum history_block_type {
     HISTORY_HEAD = 1,
     HISTORY_CHANGES,
-    HISTORY_MARK,      /* the revision up to which the file is complete, and the new stamps */
+    HISTORY_MARK,      /* the revision up to which the file is complete, and the new periods */
     HISTORY_PAGE,      /* a table of changes, with their places */
-    HISTORY_STAMPS,    /* all of them again */
+    HISTORY_TIMES,     /* all of them again */
     HISTORY_DIRECTORY, /* a table of the last row of each page, with the page's offset */
     HISTORY_LANDMARKS, /* a table of offsets, each with the last revision before it */
     HISTORY_FOOT
@@ -69,18 +70,23 @@ struct history_head {
 };
 
 void history_head_encode(struct buf *to, const struct history_head *head);
-int history_head_read(struct fs_file *file, struct history_head *head_out);
+int history_head_read(struct fs_file *file, struct history_head *head_out, uint32_t *version_out);
 
 void history_foot_encode(struct buf *to, const struct history_file *file);
 /* Reads head and foot of a sealed file, and gives one reference.  STATUS_EFOREIGN: another's. */
 int history_file_load(struct fs *fs, const char *path, uint64_t owner,
                       struct history_file **file_out);
 
-void history_change_encode(struct buf *to, const struct kv_change *change);
-int history_change_decode(struct decoder *from, struct kv_change *change_out);
+/* `after` and `version` are those of the file.  Only the newest version is written. */
+void history_change_encode(struct buf *to, uint64_t after, const struct kv_change *change);
+int history_change_decode(struct decoder *from, uint32_t version, uint64_t after,
+                          struct kv_change *change_out);
 
-void history_stamp_encode(struct buf *to, const struct history_stamp *stamp);
-bool history_stamp_decode(struct decoder *from, struct history_stamp *stamp_out);
+/* Encodes the periods from a position on. */
+void history_periods_encode(struct buf *to, const struct kv_periods *periods, size_t first);
+/* Adds those up to the revision `through`.  With `to` of NULL they are only checked. */
+int history_periods_decode(struct decoder from, uint32_t version, uint64_t through,
+                           struct kv_periods *to);
 
 /* A place has the offset of a block, that of a change in its payload, and these flags. */
 enum { HISTORY_HAS_OLD = 1, HISTORY_HAS_NEW = 2 };

@@ -1,6 +1,8 @@
 /* What the files may take, and which of them go. */
 #include "history/disk/private.h"
 
+#include <stdlib.h>
+
 #include "base/error.h"
 #include "base/log.h"
 #include "history/reader.h"
@@ -157,24 +159,38 @@ static void purge_compacted(struct history_disk *d)
         atomic_store(&file->is_damaged, true);
 }
 
-/* A quiet cluster's file can span months, and history_expire cannot read its stamps. */
+static struct history_file *last_file_begun_by(const struct history *h, uint64_t time_ms)
+{
+    for (size_t i = h->files_count; i-- > 0;) {
+        if (h->files[i]->from_ms != 0 && h->files[i]->from_ms <= time_ms)
+            return h->files[i];
+    }
+    return NULL;
+}
+
+/* A quiet cluster's file can span months, and history_expire cannot read its times. */
 static void find_expired(struct history_disk *d)
 {
     struct history *h = d->config.history;
-    uint64_t now_ms = history__now_ms(h), age_ms = atomic_load(&h->retain_ms);
+    uint64_t now_ms = history_now_ms(h), age_ms = atomic_load(&h->retain_ms);
+    struct history_file *file =
+        age_ms == 0 || now_ms <= age_ms ? NULL : last_file_begun_by(h, now_ms - age_ms);
+    struct kv_periods periods = {0};
+    const struct kv_period *period = NULL;
     struct history_reader *reader;
-    struct history_stamp stamp;
 
-    if (age_ms == 0 || now_ms <= age_ms || h->files_count == 0 ||
-        h->files[0]->from_ms > now_ms - age_ms)
+    if (file == NULL)
         return;
     reader = history_reader_new(h, d->config.fs);
-    if (history_stamp_before(reader, h->files[0], now_ms - age_ms, &stamp) == DKV_OK) {
-        history__lock(h);
-        h->expired = stamp;
-        history__unlock(h);
-    }
+    periods.after = file->after;
+    if (history_reader_periods(reader, file, &periods) == DKV_OK)
+        period = kv_periods_at(&periods, now_ms - age_ms);
+    history__lock(h);
+    if (period != NULL && period->through > h->expired.through)
+        h->expired = *period;
+    history__unlock(h);
     history_reader_free(&reader);
+    free(periods.list.at);
 }
 
 void history_disk_maintain(struct history_disk *disk, bool is_disk_full)

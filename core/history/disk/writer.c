@@ -7,14 +7,14 @@
 #include "base/mem.h"
 #include "history/segment.h"
 
-enum { DUE_BYTES = 1 << 20, FILE_STAMPS_MAX = 16384 };
+enum { DUE_BYTES = 1 << 20 };
 
 /* The window's next changes, which continue the open file or begin a new one. */
 struct step {
     struct history_span span;
     uint64_t epoch;
     struct history_run run;
-    ARRAY(struct history_stamp) stamps;
+    struct kv_periods periods;
     bool continues;
     bool meets_file; /* The changes after the span are in a sealed file. */
 };
@@ -50,7 +50,6 @@ void disk__seal(struct history_disk *d)
 static void plan_step(const struct history_disk *d, struct step *step)
 {
     struct history *h = d->config.history;
-    const struct history_stamp *stamp;
     const struct history_file *next;
     uint64_t after;
 
@@ -64,23 +63,15 @@ static void plan_step(const struct history_disk *d, struct step *step)
     step->meets_file = next != NULL && next->after <= step->run.through;
     step->span =
         (struct history_span){h->base, after, step->meets_file ? next->after : step->run.through};
-    if (!step->continues) {
-        const struct history_stamp before = {.through = after,
-                                             .until_ms = history__reached_ms(h, after)};
-
-        ARRAY_PUSH(&step->stamps, before);
-    }
-    while (after < step->span.through && (stamp = history__next_stamp(h, after, 0)) != NULL) {
-        ARRAY_PUSH(&step->stamps, *stamp);
-        after = stamp->through;
-    }
+    step->periods.after = after;
+    if (after < step->span.through)
+        history__copy_times(h, &step->periods, step->span.through);
     history__unlock(h);
 }
 
 static bool is_open_full(const struct history_disk *d)
 {
-    return max_u64(d->open_cost, d->open->written) >= d->config.history->file_bytes ||
-           d->open->stamps.count >= FILE_STAMPS_MAX;
+    return max_u64(d->open_cost, d->open->written) >= d->config.history->file_bytes;
 }
 
 /* Returns the revision up to which it came before the file was full. */
@@ -113,8 +104,8 @@ static void take_step(struct history_disk *d, const struct step *step)
         d->open_cost = 0;
     }
     d->open->through = add_changes(d, step);
-    for (size_t i = 0; i < step->stamps.count; i++)
-        history_builder_stamp(d->open, step->stamps.at[i], d->open->through);
+    for (size_t i = 0; i < step->periods.list.count; i++)
+        kv_periods_add(&d->open->periods, step->periods.list.at[i], d->open->through);
     if (d->open->status != DKV_OK)
         disk__fail(d, d->open->status);
     else if (step->meets_file || is_open_full(d))
@@ -143,7 +134,7 @@ void disk__follow(struct history_disk *d)
         else
             is_done = true;
         history_run_release(&step.run);
-        free(step.stamps.at);
+        free(step.periods.list.at);
     }
     if (history_awaits_files(h))
         disk__seal(d);

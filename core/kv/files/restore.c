@@ -112,6 +112,7 @@ int kv_restore_decode(const void *data, size_t len, struct kv_restore *restore_o
         return DKV_EINVAL;
     d = decoder_of(command.payload.data, command.payload.len);
     restore_out->version = kv_command_version(data, len);
+    restore_out->time_ms = command.trailer.time_ms;
     restore_out->id = decoder_u64(&d);
     restore_out->checksum = decoder_u64(&d);
     restore_out->revision = decoder_u64(&d);
@@ -325,7 +326,9 @@ int kv_restore_make_snapshot(struct fs *fs, const char *from, const char *to,
                                 .needs_version_4 = restore->version >= KV_COMMAND_VERSION_4,
                                 .needs_version_5 = restore->version >= KV_COMMAND_VERSION_5,
                                 .base = restore->revision - info->index,
-                                .changed = restore->revision};
+                                .changed = restore->revision,
+                                .time_ms = restore->time_ms,
+                                .has_time = restore->time_ms != 0};
     if (c.state.needs_version_5)
         c.state.version_5_since = restore->revision;
     status = put_all(&c, err);

@@ -43,6 +43,7 @@ struct kv_restore {
     uint64_t checksum; /* of the file */
     uint64_t revision; /* of this entry */
     bool takes_tokens; /* those of the backup */
+    uint64_t time_ms;  /* out of decode; 0: unknown */
     unsigned version;  /* out of decode; the new state then needs that version */
     struct dkv_slice tokens;
     /* Where the replaced content was saved. */

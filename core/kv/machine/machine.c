@@ -95,6 +95,7 @@ void kv_machine_close(struct kv_machine **machine)
     kv_effects_fini(&m->effects);
     free(m->part.mutations.at);
     free(m->part.changes.at);
+    free(m->part.periods.at);
     free(m->emptied.at);
     buf_fini(&m->scratch);
     free(m);
@@ -182,8 +183,11 @@ static void begin_part(struct kv_machine *m)
     overlay_reset(&m->overlay);
     m->part.mutations.count = 0;
     m->part.changes.count = 0;
-    m->part = (struct machine_part){
-        .first = m->cursor, .mutations = m->part.mutations, .changes = m->part.changes};
+    m->part.periods.count = 0;
+    m->part = (struct machine_part){.first = m->cursor,
+                                    .mutations = m->part.mutations,
+                                    .changes = m->part.changes,
+                                    .periods = m->part.periods};
 }
 
 /* The state follows entry by entry, because batches end at different entries on different nodes. */
@@ -244,6 +248,8 @@ static int seal_part(struct kv_machine *m)
     dkv_assert(m->cursor > m->part.first);
     if (status != DKV_OK)
         return status;
+    if (feeds_history(m) && m->config.history.times != NULL && m->part.periods.count > 0)
+        m->config.history.times(m->config.history.ctx, m->part.periods.at, m->part.periods.count);
     report_next_state(m, &m->next_state);
     for (const struct overlay_item *item = m->overlay.first; item != NULL; item = item->next) {
         if (item->changed && (item->exists || item->existed))

@@ -12,6 +12,7 @@
 #include "dkv/storage.h"
 #include "kv/changes.h"
 #include "kv/command.h"
+#include "kv/log_time.h"
 #include "kv/record.h"
 #include "kv/state.h"
 #include "kv/timer.h"
@@ -43,6 +44,8 @@ struct kv_history_hooks {
     void (*reset)(void *ctx, uint64_t floor, uint64_t visible);
     /* Optional.  The revision of the last COMPACT, before each publish() and reset(). */
     void (*compacted)(void *ctx, uint64_t revision);
+    /* Optional.  When the changes were made, after append().  Borrows the periods. */
+    void (*times)(void *ctx, const struct kv_period *periods, size_t count);
     /* Optional.  The state that the storage is about to get, after append(); and before reset(). */
     void (*next_state)(void *ctx, const struct kv_state *state);
     void *ctx;

@@ -230,6 +230,19 @@ static struct kv_writer writer_of(struct kv_machine *m, const struct kv_command 
                               kv_arena_copy(&m->overlay.arena, command->trailer.writer)};
 }
 
+static void note_time(struct kv_machine *m, const struct kv_trailer *trailer)
+{
+    struct machine_part *part = &m->part;
+    size_t changes = part->changes.count;
+
+    if (kv_state_take_time(&m->next_state, trailer))
+        m->next_state.changed = m->revision;
+    else if (changes == 0 || part->changes.at[changes - 1].revision != m->revision)
+        return;
+    ARRAY_PUSH(&part->periods,
+               (struct kv_period){m->revision - 1, m->revision, kv_state_time_ms(&m->next_state)});
+}
+
 int machine__carry_out(struct kv_machine *m, const struct raft_entry *entry,
                        struct kv_result *result_out)
 {
@@ -266,6 +279,7 @@ int machine__carry_out(struct kv_machine *m, const struct raft_entry *entry,
         m->next_state.is_v2 = true;
         m->next_state.changed = m->revision;
     }
+    note_time(m, &command.trailer);
     dkv_assert(m->next_state.leases == m->leases.leases.count);
     dkv_assert(m->next_state.attachments == m->leases.members.count);
     return DKV_OK;

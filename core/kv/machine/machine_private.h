@@ -37,6 +37,7 @@ struct machine_part {
     const struct overlay_item *tokens; /* if it has changed them */
     ARRAY(struct dkv_mutation) mutations;
     ARRAY(struct kv_change) changes;
+    ARRAY(struct kv_period) periods;
     struct kv_changes_encoder encoder;
     struct dkv_apply apply;
 };

@@ -3,7 +3,6 @@
 #include <limits.h>
 #include <stdio.h>
 
-#include "base/clock.h"
 #include "node/node_private.h"
 #include "os/disk_space.h"
 #include "plugin/host.h"
@@ -17,12 +16,6 @@ static void lock(void *ctx)
 static void unlock(void *ctx)
 {
     (void)pthread_mutex_unlock(ctx);
-}
-
-static uint64_t wall_ms(void *ctx)
-{
-    (void)ctx;
-    return (uint64_t)clock_wall_us() / 1000;
 }
 
 static uint64_t free_bytes(void *ctx)
@@ -58,11 +51,8 @@ static void open_files(struct node *n, const struct settings_history *limits)
 void node__open_history(struct node *n, struct kv_history_hooks *hooks_out)
 {
     const struct settings *s = conf_settings(n->life->conf);
-    const struct history_config config = {.max_bytes = s->history.max_size,
-                                          .lock = lock,
-                                          .unlock = unlock,
-                                          .wall_ms = wall_ms,
-                                          .ctx = &n->history_lock};
+    const struct history_config config = {
+        .max_bytes = s->history.max_size, .lock = lock, .unlock = unlock, .ctx = &n->history_lock};
 
     (void)pthread_mutex_init(&n->history_lock, NULL);
     (void)pthread_mutex_init(&n->history_disk_lock, NULL);

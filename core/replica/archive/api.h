@@ -8,7 +8,7 @@
 /* state.c */
 extern const struct replica_addon archive__addon;
 
-/* stamps.c; r->state is the new one. */
+/* backlog.c; r->state is the new one. */
 void archive__batch_applied(struct replica *r, const struct kv_batch *batch);
 void archive__content_replaced(struct replica *r);
 

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "archive/time_search.h"
 #include "base/assert.h"
 #include "base/error.h"
 #include "base/file.h"
@@ -69,6 +70,10 @@ static bool is_due(const struct replica *r)
         return false;
     if (w->wants_base || (chain->log_bytes > chain->base.bytes &&
                           chain->log_bytes > (uint64_t)LOG_OBJECTS_MIN * host->object_bytes))
+        return true;
+    /* No time before that of a base can be extracted with it. */
+    if (r->state.index > chain->done.index &&
+        kv_time_steps_back(archive_base_since_us(&chain->base) / 1000, r->state.time_ms))
         return true;
     /* A base from a clock that was far ahead must not put off all later ones. */
     now_us = backup__time_us(r);
@@ -251,7 +256,7 @@ void base__run_task(struct replica *r)
         if (b->record.restore_index == 0 && w->restore_index != 0 &&
             w->restore_index <= b->done.index) {
             b->record.restore_index = w->restore_index;
-            b->record.restore_us = stamps__time_of(r, w->restore_index);
+            b->record.restore_us = w->restore_us;
         }
         writer__run(r, &done_task);
     }

@@ -64,7 +64,7 @@ void archive__send_frames(struct replica *r)
         return;
     }
     buf_add_u64(&r->frame, flush__index(r));
-    buf_add_u64(&r->frame, r->differs ? a->stamps.last : 0);
+    buf_add_u64(&r->frame, r->differs ? a->backlog.last : 0);
     doubts =
         a->inquiry.answer > ARCHIVE_RECOVERABLE || a->inquiry.leader_answer > ARCHIVE_RECOVERABLE;
     buf_add_u8(&r->frame, (uint8_t)((doubts && a->flushes_count > 0 ? WANTS_VERDICT : 0) |

@@ -13,7 +13,7 @@
 enum { READ_BYTES = 512 << 10 };
 
 _Static_assert(OBJECT_BYTES / 4 * 5 + WAL_ENTRY_BYTES_MAX +
-                       (STAMPS_MAX + 2) * sizeof(struct archive_stamp) <=
+                       (PERIODS_MAX + 2) * sizeof(struct archive_stamp) <=
                    ARCHIVE_OBJECT_MAX,
                "the largest entry fits into a segment that is nearly full");
 
@@ -27,13 +27,14 @@ static bool is_full(const struct replica *r)
 
 static void finish(struct replica *r)
 {
-    const struct archive_stamps *stamps = &r->archive->stamps;
+    const struct archive_backlog *backlog = &r->archive->backlog;
     struct archive_upload *s = &r->archive->writer.segment;
 
     s->phase = SEGMENT_READY;
-    for (size_t i = 0; i < stamps->count && stamps->periods[i].stamp.index <= s->name.index; i++) {
-        if (stamps->periods[i].stamp.index >= s->name.first)
-            archive_add_stamp(&s->object, &stamps->periods[i].stamp);
+    for (size_t i = 0; i < backlog->count && backlog->periods[i].stamp.index <= s->name.index;
+         i++) {
+        if (backlog->periods[i].stamp.index >= s->name.first)
+            archive_add_stamp(&s->object, &backlog->periods[i].stamp);
     }
     if (s->name.index < s->name.first)
         segment__drop(r);
@@ -51,6 +52,7 @@ static bool add_entries(struct replica *r, const struct wal_read *read)
         dkv_assert(entry->index == w->segment.name.index + 1);
         if (replica__is_restore(entry)) {
             w->restore_index = entry->index;
+            w->restore_us = archive_entry_trailer(entry).time_ms * 1000;
             w->is_chain_open = false;
             return false;
         }
@@ -108,18 +110,18 @@ static bool is_due(const struct replica *r)
     if (flush__index(r) > archived || a->writer.stop_index > archived ||
         r->state.base != a->writer.chain.base.state.base)
         return true;
-    if (a->stamps.bytes >= host->object_bytes ||
+    if (a->backlog.bytes >= host->object_bytes ||
         wal_bytes_after(r->wal, archived) > host->backlog_bytes_max / 2)
         return true;
-    if (stamps__oldest_write(r, UINT64_MAX, &since_us))
+    if (backlog__oldest_write(r, UINT64_MAX, &since_us))
         return r->now_us >= since_us + host->interval_us;
-    return a->stamps.count > 0 && r->now_us >= a->stamps.periods[0].began_us + IDLE_US;
+    return a->backlog.count > 0 && r->now_us >= a->backlog.periods[0].began_us + IDLE_US;
 }
 
 void segment__want_all(struct replica *r)
 {
     r->archive->writer.target = r->state.index;
-    stamps__close(r);
+    backlog__close(r);
 }
 
 void segment__prepare(struct replica *r)

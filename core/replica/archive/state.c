@@ -63,7 +63,7 @@ static void archive__close(struct replica *r)
     retention__drop(r);
     archive_verdict_fini(&a->inquiry.verdict);
     buf_fini(&a->writer.segment.object);
-    free(a->stamps.periods);
+    free(a->backlog.periods);
     free(a);
     r->archive = NULL;
 }
@@ -72,8 +72,8 @@ static void archive__check(const struct replica *r)
 {
     const struct archive_state *a = r->archive;
 
-    dkv_assert(a->stamps.count <= STAMPS_MAX);
-    dkv_assert(a->stamps.count == 0 || a->stamps.periods[0].stamp.index > a->progress.index);
+    dkv_assert(a->backlog.count <= PERIODS_MAX);
+    dkv_assert(a->backlog.count == 0 || a->backlog.periods[0].stamp.index > a->progress.index);
     dkv_assert(a->flushes_count > 0 || list_is_empty(&a->flushes));
 }
 
@@ -122,7 +122,7 @@ void archive__set_progress(struct replica *r, const struct archive_progress *pro
     if (progress->index != 0)
         r->config.archive.has_moved = r->config.archive.may_be_copy = false;
     r->archive->progress = *progress;
-    stamps__follow_progress(r, before);
+    backlog__follow_progress(r, before);
 }
 
 /* --- local files --- */
@@ -227,7 +227,7 @@ static void archive__view(const struct replica *r, struct node_view *view)
                               .failures = a->failures,
                               .uploaded_bytes = a->uploaded_bytes,
                               .gaps = a->gaps};
-    if (stamps__oldest_write(r, UINT64_MAX, &since_us))
+    if (backlog__oldest_write(r, UINT64_MAX, &since_us))
         view->archive.lag_us = r->now_us > since_us ? r->now_us - since_us : 1;
     (void)snprintf(view->archive.error, sizeof(view->archive.error), "%s", archive__error(r));
     if (view->restore.is_founding && view->restore.error[0] == '\0')

@@ -1,4 +1,4 @@
-/* Private to this folder. Every node keeps stamps, and knows how far the archive reaches. The leader
+/* Private to this folder. Every node knows its backlog, and how far the archive reaches. The leader
  * is also the writer, which runs one task at a time on ENV_QUEUE_ARCHIVE:
  *
  *   survey.c     After an election it claims the archive, and finds where that ends.
@@ -23,7 +23,7 @@
 #define BASE_PATH     BACKUP_WORK_DIR "/archive-base.tmp"
 #define FOUNDING_PATH BACKUP_WORK_DIR "/archive-founding.tmp"
 
-enum { OBJECT_BYTES = 4 << 20, STAMPS_MAX = 16384 };
+enum { OBJECT_BYTES = 4 << 20, PERIODS_MAX = 16384 };
 
 /* A stamp, with what the lag needs of the entries since the stamp before. */
 struct archive_period {
@@ -33,12 +33,12 @@ struct archive_period {
     raft_index last_write; /* 0: it has only entries that can wait */
 };
 
-struct archive_stamps {
+struct archive_backlog {
     struct archive_period *periods; /* that are not archived, the oldest first */
     size_t count, cap;
     raft_index last;        /* that was noted */
     uint64_t open_until_us; /* So long the newest period takes more entries. */
-    uint64_t bytes;         /* of the entries since stamps__close */
+    uint64_t bytes;         /* of the entries since backlog__close */
     /* The archive had reached this entry, and at that time was found not to any more. */
     raft_index lost_index;
     uint64_t lost_us;
@@ -134,6 +134,7 @@ struct archive_writer {
     raft_term term; /* of the last good survey; 0: one is needed */
     struct archive_chain chain;
     bool is_chain_open;       /* Segments can continue it. */
+    uint64_t restore_us;      /* the time of the entry `restore_index` */
     raft_index restore_index; /* of the RESTORE that has closed it */
     raft_index target;        /* The log is due up to here. */
     raft_index flush_index;   /* that followers wait for */
@@ -186,7 +187,7 @@ struct archive_state {
     uint64_t disk_us; /* when the free space is looked at next */
     bool is_short_of_space;
     struct archive_progress progress;
-    struct archive_stamps stamps;
+    struct archive_backlog backlog;
     struct list flushes; /* that have passed their barrier */
     size_t flushes_count;
     uint64_t send_us, sent_roles, heard_us;
@@ -206,14 +207,12 @@ const char *archive__error(const struct replica *r);
 /* In the background, and before any copy that is begun later. `path` is a constant. */
 void archive__remove_file(struct replica *r, const char *path);
 
-/* stamps.c */
+/* backlog.c */
 /* The applied entry keeps its stamp. */
-void stamps__close(struct replica *r);
-void stamps__follow_progress(struct replica *r, raft_index before);
+void backlog__close(struct replica *r);
+void backlog__follow_progress(struct replica *r, raft_index before);
 /* False if all writes up to the entry `last` are archived. */
-bool stamps__oldest_write(const struct replica *r, raft_index last, uint64_t *since_us_out);
-/* The time of the first stamp from `index` on, or 0. */
-uint64_t stamps__time_of(const struct replica *r, raft_index index);
+bool backlog__oldest_write(const struct replica *r, raft_index last, uint64_t *since_us_out);
 
 /* writer.c */
 bool writer__is_active(const struct replica *r);

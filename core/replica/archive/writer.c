@@ -46,7 +46,7 @@ bool replica_is_flushing(const struct replica *replica)
     if (position__is_behind(replica, replica->archive->progress.index))
         return true;
     return replica->config.archive.store != NULL && writer__is_active(replica) &&
-           !w->has_given_up && stamps__oldest_write(replica, w->stop_index, &since_us);
+           !w->has_given_up && backlog__oldest_write(replica, w->stop_index, &since_us);
 }
 
 /* --- for the tasks --- */

@@ -11,6 +11,7 @@
 #include "replica/identity/api.h"
 #include "replica/identity/identity.h"
 #include "replica/space.h"
+#include "replica/time/api.h"
 
 bool propose__is_holder(const struct backup_order *order, raft_id id)
 {

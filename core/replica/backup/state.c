@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "replica/time/api.h"
 
 static void backup__open(struct replica *r)
 {
@@ -224,11 +225,7 @@ int backup__check_room(const struct replica *r, const struct kv_footprint *conte
 
 uint64_t backup__time_us(const struct replica *r)
 {
-    const struct backup_host *host = &r->config.backup_host;
-
-    if (host->wall_clock_us != NULL)
-        return host->wall_clock_us(host->ctx);
-    return r->config.wall_clock_us + r->now_us - r->backup->opened_us;
+    return time__wall_us(r);
 }
 
 uint64_t backup__time_s(const struct replica *r)

@@ -12,6 +12,7 @@
 #include "kv/timer.h"
 #include "replica/identity/identity.h"
 #include "replica/lease/api.h"
+#include "replica/time/api.h"
 
 /* What one turn proposes at most; the rest goes the turn after. */
 enum { PROPOSAL_MAX = 4096 };
@@ -127,11 +128,10 @@ static void propose_as_leader(struct replica *r)
     struct raft_event event = {.type = RAFT_PROPOSE};
 
     reserve_proposal(r);
-    event.propose.payloads = r->client->payloads;
     event.propose.count = collect(r);
     event.propose.first_out = &first;
     event.propose.term_out = &term;
-    if (replica__step(r, &event) != DKV_OK)
+    if (time__propose(r, &event, r->client->payloads, &r->client->proposed[0]->command) != DKV_OK)
         return; /* they stay, and are tried again in the next turn, until their time is up */
     for (uint32_t i = 0; i < event.propose.count; i++) {
         struct request_write *write = r->client->proposed[i];

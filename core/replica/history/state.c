@@ -5,8 +5,11 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "replica/apply.h"
+#include "replica/identity/identity.h"
+#include "replica/time/api.h"
 
 enum {
+    TIME_US = 250,
     MAINTAIN_US = 1000 * 1000,
     /* The log and the storage find freed space within this time.  Less is not worth waiting for. */
     FREEING_US = 3 * 1000 * 1000,
@@ -153,7 +156,11 @@ static void undo__turn(struct replica *r)
 
     if (r->config.history == NULL)
         return;
-    undo__measure_lag(r);
+    if (r->now_us >= s->time_us) {
+        s->time_us = r->now_us + TIME_US;
+        history_set_time(r->config.history, time__settled_ms(r),
+                         replica_identity(r)->founded_us / 1000);
+    }
     if (r->now_us >= s->expire_us) {
         s->expire_us = r->now_us + MAINTAIN_US;
         history_expire(r->config.history);
@@ -183,7 +190,6 @@ const struct replica_addon undo__addon = {
     .first_frame = FRAME_HISTORY_WANTED,
     .last_frame = FRAME_HISTORY,
     .on_frame = on_frame,
-    .on_message = undo__note_message,
     .free_space = undo__free_space,
     .answers[ADDON_IS_FREEING_SPACE] = undo__is_freeing_space,
     .answers[ADDON_HOLDS_APPLIES] = undo__holds_applies,

@@ -64,27 +64,18 @@ struct undo_job {
 
 struct undo_state {
     struct undo_job writer;
-    uint64_t maintain_us, expire_us;
+    uint64_t maintain_us, expire_us, time_us;
     uint64_t reset_floor;        /* as the last job saw it */
     enum undo_shortage shortage; /* as the last job found it */
     uint64_t space_wanted_until_us, freeing_until_us;
     struct undo_fetch fetch;
     struct undo_export exports[UNDO_EXPORTS_MAX];
-
-    /* Once this index is applied, the node has all that was committed at that time; 0: none. */
-    raft_index committed;
-    uint64_t committed_us;
-    uint64_t turn_us, sample_us;
 };
 
 /* fetch.c */
 void undo__fetch(struct replica *r);
 void undo__on_chunk(struct replica *r, raft_id from, const struct blob *payload);
 void undo__take_result(struct replica *r, const struct undo_job *job);
-
-/* lag.c */
-void undo__measure_lag(struct replica *r);
-void undo__note_message(struct replica *r, const struct raft_message *message);
 
 /* supply.c */
 void undo__on_wanted(struct replica *r, raft_id from, const struct blob *payload);

@@ -2,6 +2,7 @@
 #include "replica/history/state.h"
 
 #include "base/codec.h"
+#include "kv/command.h"
 
 /* A chunk must cross a slow link before the peer stops waiting for it. */
 enum { CHUNK_BYTES_MAX = 512 << 10 };
@@ -57,7 +58,9 @@ void undo__on_wanted(struct replica *r, raft_id from, const struct blob *payload
     /* Only members may have the data. */
     if (replica__peer(r, from) == NULL)
         return;
-    if (r->config.history_disk == NULL) {
+    /* Release 0.4 cannot read these files. */
+    if (r->config.history_disk == NULL ||
+        replica__peer(r, from)->entry_version == KV_COMMAND_VERSION_4) {
         answer(r, &wanted, UNDO_NONE);
         return;
     }

@@ -12,6 +12,8 @@ void lease__check(const struct replica *r);
 /* Call it when the role or the term has changed. */
 void lease__role_changed(struct replica *r);
 /* Call these in each turn, before and after the writes of clients are proposed. */
+/* Whether this node leads and could get a renewal applied. */
+bool lease__can_write(const struct replica *r);
 void lease__begin_turn(struct replica *r);
 void lease__end_turn(struct replica *r);
 

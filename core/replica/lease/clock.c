@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "replica/space.h"
+#include "replica/time/api.h"
 
 enum {
     /* A leader that was paused reads the renewals in its sockets before much time has passed. */

@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "replica/time/api.h"
 
 enum {
     /* Writes of clients wait behind no more than this many timers. */

@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "replica/client/api.h"
+#include "replica/time/api.h"
 
 static struct request_renew *renewal_at(struct list *link)
 {

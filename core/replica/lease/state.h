@@ -44,10 +44,6 @@ struct lease_state {
     struct list barrier_rounds;
 };
 
-/* state.c */
-/* Whether this node leads and could get a renewal applied. */
-bool lease__can_write(const struct replica *r);
-
 /* deadlines.c */
 bool lease__is_current(const struct replica *r); /* the table shows r->state */
 void lease__read_backlog(struct replica *r);

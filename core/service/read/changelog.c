@@ -13,7 +13,7 @@ struct changelog_state {
     struct history_pass_range range;
     struct service_changelog *log;
     service_done_fn *done;
-    struct buf stamps; /* one for each change */
+    struct buf times; /* one for each change */
     bool ends_at_gap;
     unsigned retries;
 };
@@ -25,49 +25,52 @@ static struct changelog_state *state_of(const struct service_op *op)
 
 /* --- times --- */
 
-static int find_stamp_at(struct history_job *job)
+static int find_moment_at(struct history_job *job)
 {
-    return history_stamp_at(job->reader, job->time_ms, job->ctx);
+    struct history_times *times = history_times_open(job->history, job->reader);
+    int status = history_moment_at(times, job->time_ms, job->ctx);
+
+    history_times_close(&times);
+    return status;
 }
 
-void service_stamp_at(struct service_op *op, uint64_t time_ms, struct history_stamp *stamp_out,
-                      service_done_fn *done)
+void service_moment_at(struct service_op *op, uint64_t time_ms, struct history_moment *moment_out,
+                       service_done_fn *done)
 {
     struct history_job *job;
 
     service__begin(op, done);
     op->is_list = false;
-    job = history_job_new(op, stamp_out);
+    job = history_job_new(op, moment_out);
     job->time_ms = time_ms;
-    history_job_submit(job, find_stamp_at, history_job_finish);
+    history_job_submit(job, find_moment_at, history_job_finish);
 }
 
-static int find_stamps(struct history_job *job)
+static int find_times(struct history_job *job)
 {
     struct changelog_state *s = job->ctx;
-    struct history_stamp stamp = {0};
+    struct history_times *times = history_times_open(job->history, job->reader);
     struct kv_change change;
 
     for (size_t offset = 0; kv_changes_next(s->range.changes, &offset, &change);) {
-        bool is_known = change.revision > stamp.after && change.revision <= stamp.through;
+        uint64_t time_ms = history_time_of(times, change.revision);
 
-        if (!is_known && history_stamp_of(job->reader, change.revision, &stamp) != DKV_OK)
-            stamp = (struct history_stamp){0};
-        buf_add(&s->stamps, &stamp, sizeof(stamp));
+        buf_add(&s->times, &time_ms, sizeof(time_ms));
     }
+    history_times_close(&times);
     return DKV_OK;
 }
 
 /* --- a page --- */
 
-static void on_stamps(struct history_job *job, int status)
+static void on_times(struct history_job *job, int status)
 {
     struct changelog_state *s = job->ctx;
-    const struct history_stamp *stamps = (const void *)s->stamps.data;
+    const uint64_t *times = (const void *)s->times.data;
     struct kv_change change;
 
     for (size_t at = 0; status == DKV_OK && kv_changes_next(s->range.changes, &at, &change);) {
-        s->log->stamp = *stamps++;
+        s->log->time_ms = *times++;
         s->log->item(s->log, &change);
     }
     service_fill_turn(job->op->service);
@@ -98,7 +101,7 @@ static void on_changes(struct service_op *op, int status)
     }
     if (status == DKV_OK && s->range.changes != NULL) {
         service__begin(op, s->done);
-        history_job_submit(history_job_new(op, s), find_stamps, on_stamps);
+        history_job_submit(history_job_new(op, s), find_times, on_times);
     } else if (may_go_on && s->retries++ < RETRIES_MAX) {
         read_page(op);
     } else {
@@ -160,7 +163,7 @@ void service_changelog(struct service_op *op, struct service_changelog *log,
     log->state->log = log;
     log->state->done = done;
     log->state->retries = 0;
-    buf_reset(&log->state->stamps);
+    buf_reset(&log->state->times);
     op->compound = &log->state->read;
     op->seen_keys = kv_range_prefix(&log->keys);
     service_await_revision(op, log->revision, consistency, on_revision);
@@ -172,7 +175,7 @@ void service_changelog_fini(struct service_changelog *log)
     if (log->state == NULL)
         return;
     history_pass_fini(&log->state->read.pass);
-    buf_fini(&log->state->stamps);
+    buf_fini(&log->state->times);
     free(log->state);
     log->state = NULL;
 }

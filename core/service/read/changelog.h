@@ -5,7 +5,7 @@
 #ifndef SERVICE_READ_CHANGELOG_H
 #define SERVICE_READ_CHANGELOG_H
 
-#include "history/files.h"
+#include "history/times.h"
 #include "service/read/revisions.h"
 
 /* The front end owns it.  It starts zeroed, and release() calls service_changelog_fini. */
@@ -21,7 +21,7 @@ struct service_changelog {
     bool deletes_only;
     /* The change has both records, and is borrowed until it returns.  Items count only with DKV_OK. */
     void (*item)(struct service_changelog *log, const struct kv_change *change);
-    struct history_stamp stamp; /* of that change; zeroed if its time is unknown */
+    uint64_t time_ms; /* of that change; 0: unknown */
 
     /* Results.  A page may be short, or even empty, although there is more. */
     bool has_more;
@@ -35,9 +35,9 @@ void service_changelog(struct service_op *op, struct service_changelog *log,
                        enum service_consistency consistency, service_done_fn *done);
 void service_changelog_fini(struct service_changelog *log);
 
-/* As history_stamp_at (history/reader.h).  `stamp_out` is borrowed until release(), and
+/* As history_moment_at (history/times.h).  `moment_out` is borrowed until release(), and
  * done() may start the next read. */
-void service_stamp_at(struct service_op *op, uint64_t time_ms, struct history_stamp *stamp_out,
-                      service_done_fn *done);
+void service_moment_at(struct service_op *op, uint64_t time_ms, struct history_moment *moment_out,
+                       service_done_fn *done);
 
 #endif

@@ -14,6 +14,11 @@ tests_unit_replica_test_archive_SOURCES = tests/unit/replica/test_archive.c \
 tests_unit_replica_test_archive_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_archive_LDADD = $(UNIT_LIBS)
 
+check_PROGRAMS += tests/unit/replica/test_time
+tests_unit_replica_test_time_SOURCES = tests/unit/replica/test_time.c $(replica_restores)
+tests_unit_replica_test_time_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
+tests_unit_replica_test_time_LDADD = $(UNIT_LIBS)
+
 check_PROGRAMS += tests/unit/replica/test_archive_founding
 tests_unit_replica_test_archive_founding_SOURCES = tests/unit/replica/test_archive_founding.c \
     tests/unit/replica/archive_world.c tests/unit/replica/archive_world.h $(replica_restores)

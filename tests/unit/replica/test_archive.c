@@ -41,7 +41,7 @@ static void test_each_revision_and_time_can_be_extracted(void **state)
     settings.base_interval_us = 3 * SECOND_US;
     new_cluster();
     for (unsigned i = 0; i < 6; i++) {
-        times[i] = wall_us() - 1;
+        times[i] = wall_us() - 1000;
         last = write_keys(5);
         replicas_run(all, SECOND_US + T_US);
     }
@@ -103,7 +103,7 @@ static void test_a_restore_ends_the_chain(void **state)
     (void)state;
     new_cluster();
     before = write_keys(3);
-    before_us = wall_us() - 1;
+    before_us = wall_us() - 1000;
     assert_int_equal(restores_run(all, 0, &restore, &file), DKV_OK);
     replicas_run(all, T_US);
     assert_int_equal(keys_at(ARCHIVE_AT_REVISION, restore.request.revision), 7);

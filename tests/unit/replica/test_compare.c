@@ -281,7 +281,10 @@ static void test_an_old_leader_is_not_asked(void **state)
 /* Whether the node answers a question with this state; it must see no reason for a poll. */
 static bool answers(struct replicas *all, uint32_t n, const struct node_view *view)
 {
-    struct kv_state state = {.digest = view->digest, .keys = view->keys};
+    struct kv_state state = {.digest = view->digest,
+                             .keys = view->keys,
+                             .is_v2 = view->keys > 0,
+                             .changed = view->applied_index};
     struct blob *payload = blob_try(24);
 
     put_u64(payload->bytes, view->applied_index);

@@ -230,7 +230,6 @@ static void test_a_node_without_the_api_proposes_nothing(void **state)
     restart(all, (leader + 1) % 3);
     replicas_run(all, 20 * T_US);
     assert_int_equal(replicas_view(all, leader).revision, revision);
-    assert_false(all->nodes[leader].replica->state.is_v2);
 }
 
 static void test_nothing_is_proposed_beside_an_older_member(void **state)

@@ -13,9 +13,11 @@
 #include "kv/txn.h"
 #include "history/disk/disk.h"
 #include "history/disk/index.h"
-#include "history/reader.h"
+#include "history/times.h"
 
-enum { WINDOW = 64 << 10, DISK = 1 << 20, VALUE = 1000, START_MS = 1000000 };
+enum { WINDOW = 64 << 10, DISK = 1 << 20, VALUE = 1000 };
+
+#define START_MS UINT64_C(1800000000000)
 
 static struct fs *fs;
 static struct history *history;
@@ -24,10 +26,10 @@ static struct kv_history_hooks hooks;
 static struct kv_state applied;
 static uint64_t now_ms, capacity, owner;
 
-static uint64_t wall_ms(void *ctx)
+static void pass_time(uint64_t elapsed_ms)
 {
-    (void)ctx;
-    return now_ms;
+    now_ms += elapsed_ms;
+    history_set_time(history, now_ms, 0);
 }
 
 static uint64_t free_bytes(void *ctx)
@@ -38,7 +40,8 @@ static uint64_t free_bytes(void *ctx)
 
 static void load(uint64_t base, uint64_t index)
 {
-    applied = (struct kv_state){.base = base, .index = index};
+    applied = (struct kv_state){
+        .base = base, .index = index, .needs_version_5 = true, .time_ms = now_ms, .has_time = true};
     hooks.close(hooks.ctx);
     hooks.next_state(hooks.ctx, &applied);
     hooks.reset(hooks.ctx, base + index, base + index);
@@ -46,11 +49,12 @@ static void load(uint64_t base, uint64_t index)
 
 static void start(uint64_t index)
 {
-    history = history_new(&(struct history_config){.max_bytes = WINDOW, .wall_ms = wall_ms});
+    history = history_new(&(struct history_config){.max_bytes = WINDOW});
     history_hooks(history, &hooks);
     disk = history_disk_open(&(struct history_disk_config){
         .history = history, .fs = fs, .owner = owner, .max_bytes = DISK, .free_bytes = free_bytes});
     load(0, index);
+    pass_time(0);
 }
 
 static void stop(void)
@@ -101,16 +105,18 @@ static void apply(void)
     assert_true(kv_changes_encode(&encoder, &change, &(struct budget){0}));
     hooks.append(hooks.ctx, encoder.blob);
     blob_unref(encoder.blob);
+    hooks.times(hooks.ctx,
+                &(struct kv_period){revision - 1, revision, applied.needs_version_5 ? now_ms : 0},
+                1);
     hooks.next_state(hooks.ctx, &applied);
     hooks.publish(hooks.ctx, revision);
 }
 
-/* One change a second, on a node that is current. */
+/* One change a second. */
 static void write_changes(unsigned count)
 {
     while (count-- > 0) {
-        now_ms += 1000;
-        history_note_current(history, 0, 500);
+        pass_time(1000);
         apply();
         if (history_disk_is_due(disk))
             (void)history_disk_follow(disk, &(struct history_span){0});
@@ -275,7 +281,7 @@ static void test_old_changes_expire(void **state)
     history_set_retain_ms(history, 60000);
     history_expire(history);
     assert_in_range(reach().floor, 29, 40);
-    now_ms += 55000;
+    pass_time(55000);
     history_expire(history);
     assert_int_equal(reach().floor, 95);
     history_disk_maintain(disk, false);
@@ -292,11 +298,11 @@ static void test_a_part_of_a_file_expires(void **state)
     start(8);
     assert_int_equal(reach().files, 1);
     history_set_retain_ms(history, 4500);
-    for (uint64_t revision = 3; revision < 8; revision++, now_ms += 1000) {
+    for (uint64_t revision = 3; revision < 8; revision++, pass_time(1000)) {
         history_disk_maintain(disk, false);
         history_expire(history);
         assert_int_equal(reach().floor, revision);
-        assert_int_equal(reach().oldest_ms, now_ms - 4500);
+        assert_int_equal(reach().oldest_ms, START_MS + 1000 * revision);
         assert_whole_after(revision);
     }
 }
@@ -380,45 +386,51 @@ static void test_restarts_add_no_files(void **state)
     assert_whole_after(0);
 }
 
-static void test_a_replay_keeps_the_times_and_invents_none(void **state)
+/* Returns a revision, or a status. */
+static int64_t revision_at(uint64_t time_ms)
 {
-    struct history_reader *reader;
-    struct history_stamp stamp;
+    struct history_reader *reader = history_reader_new(history, fs);
+    struct history_times *times = history_times_open(history, reader);
+    struct history_moment moment = {0};
+    int status = history_moment_at(times, time_ms, &moment);
 
+    history_times_close(&times);
+    history_reader_free(&reader);
+    assert_false(moment.is_ambiguous);
+    return status == DKV_OK ? (int64_t)moment.revision : status;
+}
+
+static void test_a_replay_keeps_the_times(void **state)
+{
     (void)state;
     write_changes(50);
     stop();
-    now_ms += 3600000;
+    now_ms = START_MS + 40000;
     start(40);
-    while (applied.index < 55)
-        apply();
-    reader = history_reader_new(history, fs);
-    assert_int_equal(history_stamp_of(reader, 45, &stamp), DKV_OK);
-    assert_int_equal(stamp.until_ms, START_MS + 45000);
-    assert_int_equal(history_stamp_at(reader, START_MS + 7500, &stamp), DKV_OK);
-    assert_true(stamp.after == 7 && stamp.from_ms == START_MS + 8000);
-    assert_int_equal(history_stamp_at(reader, now_ms - 60000, &stamp), DKV_OK);
-    assert_true(stamp.after == 50 && stamp.through == 55 && stamp.from_ms == 0);
-    assert_int_equal(history_stamp_at(reader, now_ms, &stamp), DKV_ENOENT);
-    assert_int_equal(history_stamp_at(reader, START_MS, &stamp), DKV_OK);
-    assert_int_equal(stamp.after, 0);
-    assert_int_equal(history_stamp_at(reader, START_MS - 1, &stamp), HISTORY_ECOMPACTED);
-    history_reader_free(&reader);
+    write_changes(15);
+    for (uint64_t revision = 0; revision <= 55; revision++)
+        assert_int_equal(revision_at(START_MS + 1000 * revision + 999), revision);
+    assert_int_equal(revision_at(START_MS - 1), HISTORY_ECOMPACTED);
 }
 
 static void test_times_reach_back_to_a_restore(void **state)
 {
-    struct history_reader *reader = history_reader_new(history, fs);
-    struct history_stamp stamp;
-
     (void)state;
     write_changes(20);
     load(1000, 21);
     write_changes(1);
-    assert_int_equal(history_stamp_at(reader, now_ms - 1000, &stamp), DKV_OK);
-    assert_true(stamp.after == 1021 && stamp.from_ms == now_ms);
-    assert_int_equal(history_stamp_at(reader, now_ms - 1001, &stamp), HISTORY_EFETCHING);
-    history_reader_free(&reader);
+    assert_int_equal(revision_at(now_ms - 1000), 1021);
+    assert_int_equal(revision_at(now_ms - 1001), HISTORY_EFETCHING);
+}
+
+static void test_changes_expire_while_the_log_has_no_times(void **state)
+{
+    (void)state;
+    applied.needs_version_5 = false;
+    history_set_retain_ms(history, 10000);
+    write_changes(35);
+    history_expire(history);
+    assert_in_range(reach().floor, 15, 25);
 }
 
 #define WITH(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
@@ -438,7 +450,8 @@ int main(void)
         WITH(test_files_of_another_past_go),
         WITH(test_restarts_add_no_files),
         WITH(test_times_reach_back_to_a_restore),
-        WITH(test_a_replay_keeps_the_times_and_invents_none),
+        WITH(test_a_replay_keeps_the_times),
+        WITH(test_changes_expire_while_the_log_has_no_times),
     };
 
     return cmocka_run_group_tests_name("replica/history_disk", tests, NULL, NULL);

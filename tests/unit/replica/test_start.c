@@ -340,14 +340,14 @@ static void test_a_snapshot_of_an_entry_that_is_not_in_the_log_is_ignored(void *
     assert_null(fs_mem_bytes(fs, to, &(size_t){0}));
 }
 
-/* The state machine's own record; the term of the last entry is its last field. */
+/* The state machine's own record; the term of the last entry ends its first version. */
 static void set_term(struct fake_store *store, uint64_t term)
 {
     static const char name[] = "mstate";
     const struct fake_pair *pair = fake_store_find(store, name, sizeof(name) - 1);
 
     assert_non_null(pair);
-    put_u64(pair->value + pair->value_len - 8, term);
+    put_u64(pair->value + KV_STATE_BYTES - 8, term);
 }
 
 static void test_a_storage_whose_last_entry_is_not_in_the_log_is_refused(void **state)

@@ -1,5 +1,5 @@
-/* Entries have no time, so each node notes when it applies them, to a second. The same notes give
- * the lag, which therefore grows also when the writer hangs or there is none. */
+/* Each node notes, to a second, since when entries wait for the archive. So the lag grows also when
+ * the writer hangs or there is none. */
 #include "replica/archive/state.h"
 
 #include "base/assert.h"
@@ -8,7 +8,7 @@
 #define PERIOD_US SECONDS(1)
 
 /* A long outage costs precision, not memory. */
-static void merge_pairs(struct archive_stamps *s)
+static void merge_pairs(struct archive_backlog *s)
 {
     dkv_assert(s->count % 2 == 0);
     for (size_t i = 0; i < s->count; i += 2) {
@@ -25,9 +25,9 @@ static void merge_pairs(struct archive_stamps *s)
     s->count /= 2;
 }
 
-static void begin_period(struct archive_stamps *s, uint64_t now_us)
+static void begin_period(struct archive_backlog *s, uint64_t now_us)
 {
-    if (s->count == STAMPS_MAX)
+    if (s->count == PERIODS_MAX)
         merge_pairs(s);
     if (s->count == s->cap) {
         s->cap = s->cap == 0 ? 16 : 2 * s->cap;
@@ -39,7 +39,7 @@ static void begin_period(struct archive_stamps *s, uint64_t now_us)
 
 static void note(struct replica *r, raft_index last_write)
 {
-    struct archive_stamps *s = &r->archive->stamps;
+    struct archive_backlog *s = &r->archive->backlog;
     uint64_t now_us = replica__now(r);
     struct archive_period *period;
 
@@ -49,7 +49,7 @@ static void note(struct replica *r, raft_index last_write)
     if (s->count == 0 || now_us >= s->open_until_us)
         begin_period(s, now_us);
     period = &s->periods[s->count - 1];
-    period->stamp = (struct archive_stamp){s->last, backup__time_us(r), kv_state_mark(&r->state)};
+    period->stamp = (struct archive_stamp){.index = s->last, .mark = kv_state_mark(&r->state)};
     if (period->last_write == 0)
         period->first_write_us = now_us;
     if (last_write != 0)
@@ -71,7 +71,7 @@ void archive__batch_applied(struct replica *r, const struct kv_batch *batch)
     if (r->config.archive.store == NULL)
         return;
     for (size_t i = 0; i < batch->count; i++) {
-        r->archive->stamps.bytes += batch->entries[i].len;
+        r->archive->backlog.bytes += batch->entries[i].len;
         if (is_write(&batch->entries[i]))
             last_write = batch->entries[i].index;
     }
@@ -83,21 +83,21 @@ void archive__content_replaced(struct replica *r)
 {
     if (r->config.archive.store == NULL)
         return;
-    stamps__close(r);
+    backlog__close(r);
     note(r, r->state.index);
-    stamps__close(r);
+    backlog__close(r);
     archive__wake(r);
 }
 
-void stamps__close(struct replica *r)
+void backlog__close(struct replica *r)
 {
-    r->archive->stamps.open_until_us = 0;
-    r->archive->stamps.bytes = 0;
+    r->archive->backlog.open_until_us = 0;
+    r->archive->backlog.bytes = 0;
 }
 
-void stamps__follow_progress(struct replica *r, raft_index before)
+void backlog__follow_progress(struct replica *r, raft_index before)
 {
-    struct archive_stamps *s = &r->archive->stamps;
+    struct archive_backlog *s = &r->archive->backlog;
     raft_index archived = r->archive->progress.index;
     size_t over = 0;
 
@@ -113,9 +113,9 @@ void stamps__follow_progress(struct replica *r, raft_index before)
     memmove(s->periods, s->periods + over, s->count * sizeof(*s->periods));
 }
 
-bool stamps__oldest_write(const struct replica *r, raft_index last, uint64_t *since_us_out)
+bool backlog__oldest_write(const struct replica *r, raft_index last, uint64_t *since_us_out)
 {
-    const struct archive_stamps *s = &r->archive->stamps;
+    const struct archive_backlog *s = &r->archive->backlog;
     raft_index archived = r->archive->progress.index;
     uint64_t since_us = archived < s->lost_index ? s->lost_us : UINT64_MAX;
     size_t i = 0;
@@ -126,15 +126,4 @@ bool stamps__oldest_write(const struct replica *r, raft_index last, uint64_t *si
         since_us = s->periods[i].first_write_us;
     *since_us_out = since_us;
     return since_us != UINT64_MAX && archived < last;
-}
-
-uint64_t stamps__time_of(const struct replica *r, raft_index index)
-{
-    const struct archive_stamps *s = &r->archive->stamps;
-
-    for (size_t i = 0; i < s->count; i++) {
-        if (s->periods[i].stamp.index >= index)
-            return s->periods[i].stamp.time_us;
-    }
-    return 0;
 }

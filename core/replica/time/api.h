@@ -1,0 +1,32 @@
+/* The cluster's time, which the leader puts into the log (docs/decisions/0057-time-in-the-log.md).
+ * Nothing in Raft or in leases depends on it. */
+#ifndef REPLICA_TIME_API_H
+#define REPLICA_TIME_API_H
+
+#include "replica/internal.h"
+
+/* clocks.c */
+void time__open(struct replica *r);
+void time__close(struct replica *r);
+void time__tick(struct replica *r);
+void time__peer_ready(struct replica *r, raft_id peer);
+void time__on_question(struct replica *r, const struct peer_frame *frame);
+void time__on_answer(struct replica *r, const struct peer_frame *frame);
+/* The median of the members' clocks, since 1970; 0: none of them is set. */
+uint64_t time__now_ms(const struct replica *r);
+/* The same, but 0 while a node that has just started knows only its own clock. */
+uint64_t time__settled_ms(struct replica *r);
+/* For names and ages: this node's clock, unless the median shows that it is wrong. */
+uint64_t time__wall_us(const struct replica *r);
+
+/* propose.c; as leader */
+/* Steps Raft with a RAFT_PROPOSE.  `first` is the command of the first payload.  It gets the time if
+ * that has moved, and may be replaced for it. */
+int time__propose(struct replica *r, struct raft_event *event, struct raft_payload *payloads,
+                  struct blob **first);
+/* Takes the command, which may be NULL.  Returns its index, or 0 if it was not proposed. */
+raft_index replica__propose_command(struct replica *r, struct blob *command);
+/* Proposes an empty entry if the log's last time is unknown or wrong. */
+void time__correct_log(struct replica *r);
+
+#endif
