@@ -12,7 +12,7 @@ PLUGIN_LINK = $(AM_LDFLAGS) -shared $(DKV_NO_UNDEFINED)
 
 dkvincludedir = $(includedir)/dkv
 dkvinclude_HEADERS = include/dkv/types.h include/dkv/plugin.h include/dkv/storage.h include/dkv/transport.h \
-    include/dkv/archive.h include/dkv/wrap.h
+    include/dkv/archive.h include/dkv/certificate.h include/dkv/wrap.h
 pkgconfig_DATA = dkv-plugin.pc
 
 EXTRA_DIST = GNUmakefile autogen.sh LICENSE

@@ -18,6 +18,7 @@ libdkvctl_a_SOURCES = \
     cli/commands/new_file.c cli/commands/new_file.h cli/commands/snapshot.c cli/commands/status.c \
     cli/commands/tar.c cli/commands/tar.h cli/commands/token.c cli/commands/txn.c cli/commands/watch.c \
     cli/commands/archive.c cli/args/config.c cli/args/config.h \
+    cli/commands/certificates.c \
     cli/commands/backups.c cli/commands/hook.c cli/commands/hook.h \
     cli/etcd/changes.c cli/etcd/changes.h cli/etcd/copy.c cli/etcd/copy.h cli/etcd/gateway.c \
     cli/etcd/gateway.h \

@@ -15,6 +15,7 @@ include core/wal/Makefile.inc
 include core/plugin/Makefile.inc
 include core/kv/Makefile.inc
 include core/access/Makefile.inc
+include core/trust/Makefile.inc
 include core/net/Makefile.inc
 include core/history/Makefile.inc
 include core/archive/Makefile.inc

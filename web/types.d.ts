@@ -117,6 +117,7 @@ interface NodeStatus {
   keys: number | null; digest_check: string; only_learns: boolean;
   storage: string; storage_bytes: number | null; storage_limit_bytes: number | null;
   certificate_expires: string | null; certificate_expires_soon: boolean;
+  certificate_warnings?: string[];
   members: Member[]; peers: Peer[];
   conflict: { fenced: boolean, detail: string } | null;
   disk: { size_bytes: number, available_bytes: number } | null;

@@ -299,6 +299,10 @@ const struct command commands[] = {
      .summary = "Check that each endpoint is ready",
      .details = "It needs no token. The exit code is 5 if one is not ready, and 6 if none "
                 "answers."},
+    {.name = "certificates", .operands = "", .run = run_certificates,
+     .summary = "List certificates, and when they expire",
+     .details = "It lists the CAs, the nodes, and the clients that have connected. It asks every "
+                "member, and needs no leader."},
     {.name = "members list", .alias = "members", .operands = "", .run = run_members_list,
      .summary = "List members, and nodes that ask to join"},
     {.name = "members add", .operands = "NAME", .run = run_members_add,

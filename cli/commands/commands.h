@@ -25,6 +25,7 @@ int run_lease_revoke(struct ctl *ctl), run_lease_list(struct ctl *ctl);
 int run_lease_show(struct ctl *ctl);
 int run_import(struct ctl *ctl);
 int run_status(struct ctl *ctl), run_health(struct ctl *ctl), run_slowlog(struct ctl *ctl);
+int run_certificates(struct ctl *ctl);
 int run_members_list(struct ctl *ctl), run_members_add(struct ctl *ctl);
 int run_members_remove(struct ctl *ctl), run_members_replace(struct ctl *ctl);
 int run_members_promote(struct ctl *ctl), run_members_demote(struct ctl *ctl);

@@ -138,6 +138,25 @@ static void advise_on_strangers(struct advice *advice)
     }
 }
 
+/* Release 0.4 issued for 365 days and backdated by one, and read the clock once for each end. */
+static void advise_on_lifetimes(struct advice *advice)
+{
+    const uint64_t old_default_s = (uint64_t)366 * 24 * 3600;
+
+    for (size_t i = 0; i < json_array_size(advice->nodes); i++) {
+        const json_t *own = json_object_get(json_array_get(advice->nodes, i), "certificate");
+        uint64_t lifetime_s = field_u64(own, "lifetime_s");
+
+        if (lifetime_s >= old_default_s && lifetime_s <= old_default_s + 2 &&
+            strncmp(field_text(own, "issuer"), "CA of ", strlen("CA of ")) == 0) {
+            add(advice->steps,
+                "The certificates of dkv 0.4 last one year. In a cluster from \"dkvctl init\", one "
+                "\"dkvctl bundle renew\" gives certificates that last as long as the CA.");
+            return;
+        }
+    }
+}
+
 /* --- warnings --- */
 
 static void warn_if_mixed(struct advice *advice, const char *field, const char *what,
@@ -183,14 +202,34 @@ static void warn_of_member(struct advice *advice, const json_t *row)
             name, failure != NULL ? ": " : "", field_text(failure, "error"));
 }
 
+static void add_once(json_t *list, json_t *sentence)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        if (json_equal(json_array_get(list, i), sentence))
+            return;
+    }
+    if (json_is_string(sentence))
+        json_array_append(list, sentence);
+}
+
+/* All nodes warn of the same CA and clients.  One of 0.4 sends only a date. */
+static void warn_of_certificates(struct advice *advice, const json_t *node)
+{
+    const json_t *warnings = json_object_get(node, "certificate_warnings");
+
+    for (size_t i = 0; i < json_array_size(warnings); i++)
+        add_once(advice->warnings, json_array_get(warnings, i));
+    if (json_array_size(warnings) == 0 && field_is_true(node, "certificate_expires_soon"))
+        add(advice->warnings, "The certificate of %s, or its CA, expires at %s; renew it.",
+            field_text(node, "name"), field_text(node, "certificate_expires"));
+}
+
 static void warn_of_node(struct advice *advice, const json_t *node, size_t index)
 {
     const json_t *backup = json_object_get(node, "backup");
     const char *name = field_text(node, "name");
 
-    if (field_is_true(node, "certificate_expires_soon"))
-        add(advice->warnings, "The certificate of %s, or its CA, expires at %s; renew it.", name,
-            field_text(node, "certificate_expires"));
+    warn_of_certificates(advice, node);
     if (field_exists(node, "storage_full"))
         add(advice->warnings, "%s refuses new values: %s", name, field_text(node, "storage_full"));
     if (field_is_true(backup, "dir_missing"))
@@ -270,6 +309,7 @@ void report_advise(json_t *report, const json_t *survey, const json_t *nodes)
     advise_on_restores(&advice);
     advise_by_state(&advice);
     advise_on_strangers(&advice);
+    advise_on_lifetimes(&advice);
     warn_if_mixed(&advice, "version", "The versions differ", "Finish the rolling upgrade.");
     warn_if_mixed(&advice, "access", "access.mode differs",
                   "A node with off gives everybody access to all keys.");

@@ -143,10 +143,14 @@ groups:
         annotations:
           summary: The archive of a dkv cluster has lost a range of revisions.
       - alert: DkvCertificateExpiring
-        expr: dkv_tls_cert_expiry_timestamp_seconds - time() < 14 * 86400
+        # The second part is for nodes and transport plugins of 0.4.
+        expr: >-
+          dkv_tls_certs_expiring > 0
+          or (dkv_tls_cert_expiry_timestamp_seconds - time() < 14 * 86400
+          unless ignoring (kind) dkv_tls_certs_expiring)
         labels: {severity: warning}
         annotations:
-          summary: A certificate of a dkv node expires within 14 days.
+          summary: A certificate in a dkv cluster must be replaced.
       - alert: DkvFileDescriptorsLow
         expr: process_open_fds{job="dkv"} / process_max_fds > 0.8
         for: 5m

@@ -213,6 +213,10 @@ tests:
     input_series:
       - series: 'dkv_tls_cert_expiry_timestamp_seconds{job="dkv",instance="n1"}'
         values: 1210000x201
+      - series: 'dkv_tls_cert_expiry_timestamp_seconds{job="dkv",instance="n2"}'
+        values: 86400x201
+      - series: 'dkv_tls_certs_expiring{job="dkv",instance="n2",kind="client"}'
+        values: 0x10 1x190
     alert_rule_test:
       - {eval_time: 1m, alertname: DkvCertificateExpiring}
       - eval_time: 40m
@@ -220,7 +224,10 @@ tests:
         exp_alerts:
           - exp_labels: {job: dkv, instance: n1, severity: warning}
             exp_annotations:
-              summary: A certificate of a dkv node expires within 14 days.
+              summary: A certificate in a dkv cluster must be replaced.
+          - exp_labels: {job: dkv, instance: n2, kind: client, severity: warning}
+            exp_annotations:
+              summary: A certificate in a dkv cluster must be replaced.
   - interval: 1m
     input_series:
       - series: 'process_open_fds{job="dkv",instance="n1"}'

@@ -11,6 +11,7 @@ libdkvcore_a_SOURCES += \
 libdkvcore_a_SOURCES += \
     core/api/native/cluster.h core/api/native/cluster.c \
     core/api/native/archive.h core/api/native/archive.c \
+    core/api/native/certificates.h core/api/native/certificates.c \
     core/api/native/count.c \
     core/api/native/delete.c \
     core/api/native/health.c \
@@ -54,6 +55,7 @@ EXTRA_DIST += core/api/embed.sh
 
 openapi_parts = core/api/openapi/common.json core/api/openapi/keys.json core/api/openapi/leases.json \
     core/api/openapi/users.json \
+    core/api/openapi/certificates.json \
     core/api/openapi/history.json \
     core/api/openapi/cluster.json core/api/openapi/access.json core/api/openapi/monitoring.json \
     core/api/openapi/static.json core/api/openapi/schemas.json core/api/openapi/status_schemas.json

@@ -1,6 +1,7 @@
 libdkvcore_a_SOURCES += \
     core/datadir/archive_file.h core/datadir/archive_file.c \
     core/datadir/auth_mark.h core/datadir/auth_mark.c \
+    core/datadir/certificates_file.h core/datadir/certificates_file.c \
     core/datadir/client_urls.h core/datadir/client_urls.c \
     core/datadir/datadir.h core/datadir/datadir.c core/datadir/files.c core/datadir/internal.h \
     core/datadir/exposure.h core/datadir/exposure.c \

@@ -236,6 +236,8 @@ struct http_transport {
      * if it is not good any more.  NULL: there never is one. */
     bool (*identify)(void *ctx, struct bufferevent *bev, char name_out[HTTP_IDENTITY_MAX],
                      char common_name_out[HTTP_IDENTITY_MAX]);
+    /* When this number changes, all clients are identified again.  May be NULL. */
+    const _Atomic unsigned *epoch;
     /* Why a connection has failed, for the log; first thing after that.  NULL: nobody can say. */
     void (*explain)(void *ctx, struct bufferevent *bev, struct dkv_error *why_out);
     bool is_encrypted; /* only who speaks plain HTTP gets an answer in the clear: a refusal */

@@ -16,6 +16,8 @@ void http__conn_identify(struct http_conn *conn)
     conn->proved_us = conn->server->now_us;
     if (transport->identify == NULL)
         return;
+    if (transport->epoch != NULL)
+        conn->proved_epoch = *transport->epoch;
     is_lost = !transport->identify(transport->ctx, conn->bev, name, common_name) ||
               (conn->identity != NULL && strcmp(conn->identity, name) != 0);
     if (conn->identity == NULL && name[0] != '\0')

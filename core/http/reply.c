@@ -27,6 +27,7 @@ static const struct status_line status_lines[] = {
     LINE(200, "OK"),
     LINE(204, "No Content"),
     LINE(201, "Created"),
+    LINE(202, "Accepted"),
     LINE(304, "Not Modified"),
     LINE(307, "Temporary Redirect"),
     LINE(400, "Bad Request"),

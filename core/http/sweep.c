@@ -6,7 +6,7 @@
 #include "base/refusals.h"
 #include "http/server.h"
 
-/* A certificate that ends, or that is revoked, ends its connection within a minute. */
+/* A certificate that expires ends its connection within a minute. */
 #define IDENTIFY_AGAIN_MS 20000u
 /* A queued request then learns that it was not carried out, which a closed socket would not say. */
 #define DRAIN_QUEUE_MS 2000u
@@ -109,6 +109,15 @@ static void check_time_outs(struct http_conn *conn, uint64_t now_us)
     }
 }
 
+static bool is_proof_outdated(const struct http_conn *conn, uint64_t now_us)
+{
+    const struct http_transport *transport = conn->transport;
+
+    return transport->identify != NULL &&
+           (is_over(conn->proved_us, IDENTIFY_AGAIN_MS, now_us) ||
+            (transport->epoch != NULL && *transport->epoch != conn->proved_epoch));
+}
+
 static void sweep_one(struct http_conn *conn, uint64_t now_us)
 {
     const struct http_server *server = conn->server;
@@ -123,7 +132,7 @@ static void sweep_one(struct http_conn *conn, uint64_t now_us)
         }
         return;
     }
-    if (conn->transport->identify != NULL && is_over(conn->proved_us, IDENTIFY_AGAIN_MS, now_us)) {
+    if (is_proof_outdated(conn, now_us)) {
         http__conn_identify(conn);
         if (conn->is_dead)
             return;

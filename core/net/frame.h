@@ -55,7 +55,8 @@ enum frame_type { /* append-only: on the wire */
                   FRAME_RESTORE_ACK = 46,
                   FRAME_RESTORE_DROP = 47,
                   FRAME_RESTORE_ORDER = 48, /* the leader is asked to propose it */
-                  FRAME_RESTORE_OUTCOME = 49
+                  FRAME_RESTORE_OUTCOME = 49,
+                  FRAME_CERTIFICATES = 60 /* revocations and clients, as in trust/lines.h */
 };
 
 struct frame_header {

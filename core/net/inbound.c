@@ -16,7 +16,6 @@
 #include "base/list.h"
 #include "base/mem.h"
 #include "base/refusals.h"
-#include "net/proof.h"
 
 enum {
     HELLO_TIMEOUT_S = 3,
@@ -55,6 +54,7 @@ struct connection {
     bool is_greeted, is_refused, is_frame_timed;
     uint64_t from;
     char name[NET_NAME_MAX];
+    struct dkv_certificate certificate;
     char origin[ADDRESS_TEXT_SIZE]; /* for the log */
     struct stream whole, parts;     /* the input; and what came in parts, put together */
 };
@@ -122,7 +122,8 @@ static bool is_who_it_says(struct connection *c, const struct net_hello *hello,
     if (name != NULL && strcmp(name, hello->name) != 0)
         snprintf(answer->why, sizeof(answer->why), "node %s calls with the id of node %s",
                  hello->name, name);
-    else if (proof_holds(config->transport, c->bev, hello->name, answer->why, sizeof(answer->why)))
+    else if (proof_holds(config->transport, c->bev, hello->name, &c->certificate, answer->why,
+                         sizeof(answer->why)))
         answer->verdict = NET_WELCOME;
     return answer->verdict == NET_WELCOME;
 }
@@ -474,9 +475,28 @@ void inbound_check_names(struct inbound *inbound)
     char why[NET_WHY_MAX];
 
     FOR_EACH (connection, c, &inbound->connections, link) {
-        if (c->is_greeted &&
-            !proof_holds(inbound->config.transport, c->bev, c->name, why, sizeof(why)))
+        if (c->is_greeted && !proof_holds(inbound->config.transport, c->bev, c->name,
+                                          &c->certificate, why, sizeof(why)))
             refuse(c, why);
+    }
+}
+
+const struct dkv_certificate *inbound_certificate(const struct inbound *inbound, uint64_t id)
+{
+    const struct dkv_certificate *newest = NULL;
+
+    FOR_EACH (connection, c, &inbound->connections, link) {
+        if (c->is_greeted && c->from == id)
+            newest = &c->certificate;
+    }
+    return newest;
+}
+
+void inbound_each_certificate(const struct inbound *inbound, proof_certificate_fn *each, void *ctx)
+{
+    FOR_EACH (connection, c, &inbound->connections, link) {
+        if (c->is_greeted && c->certificate.not_after != 0)
+            each(ctx, &c->certificate);
     }
 }
 

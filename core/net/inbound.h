@@ -10,6 +10,7 @@
 #include "dkv/transport.h"
 #include "net/frame.h"
 #include "net/hello.h"
+#include "net/proof.h"
 
 struct event_base;
 struct inbound;
@@ -37,6 +38,9 @@ void inbound_close(struct inbound **inbound);
 void inbound_adopt(struct inbound *inbound, evutil_socket_t fd, const struct sockaddr *from);
 /* Closes the connections of nodes that no longer prove who they are. */
 void inbound_check_names(struct inbound *inbound);
+/* Borrows the certificate of this node's newest connection; NULL if it has no connection. */
+const struct dkv_certificate *inbound_certificate(const struct inbound *inbound, uint64_t id);
+void inbound_each_certificate(const struct inbound *inbound, proof_certificate_fn *each, void *ctx);
 /* Closes those of this node, which is no member any more: it learns why when it calls again. */
 void inbound_close_from(struct inbound *inbound, uint64_t id);
 uint16_t inbound_port(const struct inbound *inbound); /* for tests that listen on port 0 */

@@ -48,6 +48,9 @@ struct link {
     enum link_state state;
     struct event *timer;
     struct bufferevent *bev;
+    struct dkv_certificate certificate;
+    /* The connection before a takeover.  Frames wait until the peer has read all of it and closed it. */
+    struct bufferevent *previous;
     struct evbuffer *waiting; /* frames, to be sent in parts when the output has room */
     struct resolve *resolve;
     struct addrinfo *addresses;        /* of the attempt under way, or of the connection */
@@ -132,6 +135,13 @@ static void change_address(struct link *link)
     link->other_address = address;
 }
 
+static void close_previous(struct link *link)
+{
+    if (link->previous != NULL)
+        bufferevent_free(link->previous);
+    link->previous = NULL;
+}
+
 static void drop(struct link *link, const char *why)
 {
     bool was_ready = link->state == LINK_READY;
@@ -141,6 +151,7 @@ static void drop(struct link *link, const char *why)
         bufferevent_free(link->bev);
         link->bev = NULL;
     }
+    close_previous(link);
     (void)evbuffer_drain(link->waiting, evbuffer_get_length(link->waiting));
     remember(link, why);
     snprintf(link->lost, sizeof(link->lost), "%s: %s", link->peer_name, why);
@@ -248,7 +259,8 @@ static bool is_expected(struct link *link)
 {
     char why[NET_WHY_MAX];
 
-    if (proof_holds(link->config.transport, link->bev, link->peer_name, why, sizeof(why)))
+    if (proof_holds(link->config.transport, link->bev, link->peer_name, &link->certificate, why,
+                    sizeof(why)))
         return true;
     refusals_add(REFUSED_PEER);
     drop(link, why);
@@ -421,6 +433,7 @@ void link_free(struct link **link)
         resolve_disown(l->resolve);
     if (l->bev != NULL)
         bufferevent_free(l->bev);
+    close_previous(l);
     forget_addresses(l);
     event_free(l->timer);
     evbuffer_free(l->waiting);
@@ -436,6 +449,58 @@ void link_move(struct link *link, const char *address)
         return;
     free(link->other_address);
     link->other_address = xstrdup(address);
+}
+
+const struct dkv_certificate *link_certificate(const struct link *link)
+{
+    dkv_assert(link->state == LINK_READY);
+    return &link->certificate;
+}
+
+struct link *link_new_successor(const struct link *link)
+{
+    struct link_config config = link->config;
+
+    config.peer_name = link->peer_name;
+    config.address = link->address;
+    config.other_address = link->other_address;
+    config.ready = config.lost = NULL;
+    config.refused = NULL;
+    return link_new(&config);
+}
+
+static void on_previous_event(struct bufferevent *bev, short what, void *arg)
+{
+    struct link *link = arg;
+
+    dkv_assert(bev == link->previous && link->state == LINK_READY);
+    (void)event_del(link->timer);
+    if (what & BEV_EVENT_EOF)
+        close_previous(link);
+    else
+        drop(link, "it broke while a new one took over");
+}
+
+bool link_take_over(struct link *link, struct link **successor)
+{
+    struct dkv_transport *transport = link->config.transport;
+
+    if (link->state != LINK_READY || (*successor)->state != LINK_READY || link->previous != NULL ||
+        evbuffer_get_length(link->waiting) > 0 ||
+        evbuffer_get_length(bufferevent_get_output(link->bev)) > 0)
+        return false;
+    link->previous = link->bev;
+    link->bev = (*successor)->bev;
+    link->certificate = (*successor)->certificate;
+    (*successor)->bev = NULL;
+    link_free(successor);
+    bufferevent_setcb(link->bev, on_read, NULL, on_event, link);
+    bufferevent_setcb(link->previous, NULL, NULL, on_previous_event, link);
+    if (transport->ops->end == NULL || transport->ops->end(transport, link->previous) != DKV_OK)
+        (void)shutdown(bufferevent_getfd(link->previous), SHUT_WR);
+    link->time_left_us = link->config.connect_timeout_us;
+    wait_for_peer(link);
+    return true;
 }
 
 bool link_is_ready(const struct link *link)
@@ -476,6 +541,8 @@ struct evbuffer *link_output(struct link *link, size_t payload_len, bool is_urge
     ahead = evbuffer_get_length(output);
     if (ahead + (is_urgent ? 0 : waiting) > link->config.queue_bytes_max)
         return NULL;
+    if (link->previous != NULL)
+        return link->waiting;
     return is_urgent || (waiting == 0 && ahead + payload_len <= AHEAD_BYTES) ? output
                                                                              : link->waiting;
 }
@@ -502,7 +569,7 @@ void link_flush(struct link *link)
     struct evbuffer *output = link->bev == NULL ? NULL : bufferevent_get_output(link->bev);
     int status = DKV_OK;
 
-    while (output != NULL && status == DKV_OK) {
+    while (output != NULL && link->previous == NULL && status == DKV_OK) {
         add_parts(link, output);
         if (evbuffer_get_length(output) == 0 || transport->ops->flush == NULL)
             return;

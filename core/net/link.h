@@ -61,6 +61,13 @@ const char *link_lost(const struct link *link);
 struct evbuffer *link_output(struct link *link, size_t payload_len, bool is_urgent);
 /* Closes the connection if the peer no longer proves who it is; the link tries again. */
 void link_check_name(struct link *link);
+const struct dkv_certificate *
+link_certificate(const struct link *link); /* of a ready link's peer */
+/* Gives a second link to the same peer, whose connection link_take_over() can move into this one. */
+struct link *link_new_successor(const struct link *link);
+/* Continues on the successor's connection, and frees the successor.  No frame is lost or overtaken.
+ * False, and nothing has changed, unless both are ready and all output has left. */
+bool link_take_over(struct link *link, struct link **successor);
 /* At the end of the loop's turn: sends what is there. */
 void link_flush(struct link *link);
 

@@ -11,13 +11,16 @@
 /* Restarted peers leave half-open connections behind for a while. */
 enum { INBOUND_PER_PEER = 4, INBOUND_OTHERS = 8 };
 
-/* Certificates that end, or that are revoked, end connections within a minute. */
+/* Certificates that expire end connections within a minute. */
 enum { CHECK_NAMES_S = 20 };
 
 struct peer {
     uint64_t id;
     struct link *link;
     uint64_t sent_bytes;
+    struct dkv_certificate_id shown; /* when the peer called last */
+    bool is_outdated;
+    struct link *successor; /* of an outdated link, while that is ready */
 };
 
 struct links {
@@ -51,9 +54,49 @@ static void on_check_names(evutil_socket_t fd, short what, void *arg)
 
 void links_check_names(struct links *links)
 {
-    for (uint32_t i = 0; i < links->count; i++)
+    for (uint32_t i = 0; i < links->count; i++) {
         link_check_name(links->peers[i].link);
+        if (links->peers[i].successor != NULL)
+            link_check_name(links->peers[i].successor);
+    }
     inbound_check_names(links->inbound);
+}
+
+/* A peer that calls with a new certificate also answers with it.  Only a change counts, because
+ * release 0.4 goes on calling with its old one. */
+static bool note_certificate(struct peer *peer, const struct dkv_certificate *shown)
+{
+    if (shown == NULL || !link_is_ready(peer->link) ||
+        memcmp(&shown->id, &peer->shown, sizeof(shown->id)) == 0)
+        return false;
+    peer->shown = shown->id;
+    return memcmp(&shown->id, &link_certificate(peer->link)->id, sizeof(shown->id)) != 0;
+}
+
+void links_renew(struct links *links, bool has_new_certificate)
+{
+    for (uint32_t i = 0; i < links->count; i++) {
+        struct peer *peer = &links->peers[i];
+        bool has_changed = note_certificate(peer, inbound_certificate(links->inbound, peer->id)) ||
+                           has_new_certificate;
+
+        peer->is_outdated |= has_changed;
+        if (has_changed || !link_is_ready(peer->link))
+            link_free(&peer->successor);
+        if (peer->is_outdated && peer->successor == NULL && link_is_ready(peer->link))
+            peer->successor = link_new_successor(peer->link);
+    }
+}
+
+void links_each_certificate(const struct links *links, proof_certificate_fn *each, void *ctx)
+{
+    for (uint32_t i = 0; i < links->count; i++) {
+        const struct link *link = links->peers[i].link;
+
+        if (link_is_ready(link) && link_certificate(link)->not_after != 0)
+            each(ctx, link_certificate(link));
+    }
+    inbound_each_certificate(links->inbound, each, ctx);
 }
 
 int links_open(const struct links_config *config, struct links **links_out, struct dkv_error *err)
@@ -90,8 +133,10 @@ void links_close(struct links **links)
     if (c == NULL)
         return;
     *links = NULL;
-    for (uint32_t i = 0; i < c->count; i++)
+    for (uint32_t i = 0; i < c->count; i++) {
         link_free(&c->peers[i].link);
+        link_free(&c->peers[i].successor);
+    }
     link_free(&c->probe);
     links_end_calls(c);
     event_free(c->check_names);
@@ -171,6 +216,7 @@ void links_remove(struct links *links, uint64_t peer_id)
 
     dkv_assert(peer != NULL);
     link_free(&peer->link);
+    link_free(&peer->successor);
     inbound_close_from(links->inbound, peer_id);
     *peer = links->peers[--links->count];
 }
@@ -229,8 +275,13 @@ void links_measure(const struct links *links, uint64_t peer_id, uint64_t *rtt_us
 
 void links_flush(struct links *links)
 {
-    for (uint32_t i = 0; i < links->count; i++)
-        link_flush(links->peers[i].link);
+    for (uint32_t i = 0; i < links->count; i++) {
+        struct peer *peer = &links->peers[i];
+
+        link_flush(peer->link);
+        if (peer->successor != NULL && link_take_over(peer->link, &peer->successor))
+            peer->is_outdated = false;
+    }
 }
 
 bool links_probe(struct links *links, uint64_t peer_id, const char *name, const char *address,

@@ -68,6 +68,11 @@ bool links_probe(struct links *links, uint64_t peer_id, const char *name, const 
 void links_end_probe(struct links *links);
 /* Closes connections to and from nodes that no longer prove who they are; done by itself three times a minute. */
 void links_check_names(struct links *links);
+/* Replaces the links that were made with an earlier certificate of either end, without losing a frame.
+ * Otherwise they would break when that expires or its CA is dropped.  Call it regularly. */
+void links_renew(struct links *links, bool has_new_certificate);
+/* Those that peers have shown on the open connections, in both directions. */
+void links_each_certificate(const struct links *links, proof_certificate_fn *each, void *ctx);
 /* Once at the end of the loop's turn: at most one write for each peer. */
 void links_flush(struct links *links);
 

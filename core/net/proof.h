@@ -10,9 +10,11 @@
 
 #include "dkv/transport.h"
 
+typedef void proof_certificate_fn(void *ctx, const struct dkv_certificate *certificate);
+
 /* True also for a transport that cannot prove names: then nobody on the network must be able to reach the
  * port (peer.insecure).  Else why_out has a sentence. */
 bool proof_holds(struct dkv_transport *transport, struct bufferevent *bev, const char *name,
-                 char *why_out, size_t size);
+                 struct dkv_certificate *certificate_out, char *why_out, size_t size);
 
 #endif

@@ -18,10 +18,13 @@ libdkvcore_a_SOURCES += \
     core/node/node_serve.c \
     core/node/peers/node_cluster.c \
     core/node/peers/node_peers.c \
+    core/node/peers/node_trust.c \
     core/node/peers/plain_peers.c \
     core/node/peers/plain_peers.h \
     core/node/plugins.c \
     core/node/plugins.h \
+    core/node/serve/client_port.c \
+    core/node/serve/client_port.h \
     core/node/serve/offload.c \
     core/node/serve/offload.h \
     core/node/serve/rest.c \

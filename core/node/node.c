@@ -319,6 +319,9 @@ static int open_all(struct node *n)
     node__open_urls(n);
     node__open_monitor(n);
     node__watch_mail(n);
+    status = node__open_trust(n, &err);
+    if (status != DKV_OK)
+        return fail(n, status, &err);
     node__watch_keys(n);
     status = node__open_access(n, &err);
     if (status == DKV_OK)
@@ -353,6 +356,7 @@ static void close_all(struct node *n)
     outlast_promise(n);
     replica_close(&n->replica);
     node__close_archive(n);
+    node__close_trust(n);
     admission_close(&n->admission);
     if (n->has_from_workers)
         mailbox_close(&n->from_workers);
@@ -448,6 +452,7 @@ int node_run(struct conf *conf, const struct node_source *source)
     while (life.begins_again)
         exit_code = live(conf, &life);
     plugins_close(&life.plugins);
+    trust_free(&life.trust);
     if (life.conf != conf)
         conf_free(&life.conf);
     access_board_free(&life.access);

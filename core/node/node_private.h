@@ -25,10 +25,11 @@
 #include "replica/stats.h"
 #include "node/serve/rest.h"
 #include "node/serve/worker.h"
+#include "trust/trust.h"
 
 enum { NODE_MORE_MEMBERS = 8 /* that may join in one life, with descriptors for all */ };
 enum { NODE_TRANSPORTS = 3 /* of http, peer and etcd */ };
-enum { NODE_WORKERS_MAX = 64, NODE_EVENTS_MAX = 10 };
+enum { NODE_WORKERS_MAX = 64, NODE_EVENTS_MAX = 11 };
 
 enum node_stop {
     NODE_RUNNING,
@@ -69,6 +70,8 @@ struct life {
     struct access_board *access;
     struct plugins plugins; /* the transports, with their reloaded options and files */
     struct node_keys_trouble keys_trouble[NODE_TRANSPORTS];
+    struct trust *trust; /* NULL if no transport has certificates */
+    bool has_long_crl;
     struct opener *opener;           /* kept only if the storage has opened late */
     struct event_base *storage_base; /* the loop that the opener opens it for */
     uint64_t damaged_us;             /* when the storage was last corrupted; 0: never */
@@ -149,6 +152,7 @@ struct node {
         bool has_first;
     } reload;
     struct node_job keys_job; /* of the transports; see node_certificates.c */
+    struct node_trust *trust; /* NULL if that of the life is */
 
     atomic_int verdict;           /* as kv_reader_open's; on any thread */
     struct node_job identity_job; /* writes what has changed in identity.dir */
@@ -238,9 +242,19 @@ void node__apply_latest_conf(struct node *n); /* what an earlier life has reload
 void node__set_log_levels(const struct conf_log_levels *levels);
 
 /* node_certificates.c */
+void node__attach_trust(struct life *life);   /* once, when the transports are open */
+void node__list_certificates(struct node *n); /* not while keys are being read */
 void node__watch_keys(struct node *n);
 /* Beside the loop.  With the options in conf, which gets the errors; NULL: only if the files have changed. */
 void node__read_keys(struct node *n, struct conf *conf);
+
+/* node_trust.c */
+int node__open_trust(struct node *n, struct dkv_error *err); /* before the first connection */
+void node__close_trust(struct node *n);                      /* after the env and the replica */
+/* Sends each peer what is new, and all to the one that has reconnected, unless that is 0. */
+void node__send_trust(struct node *n, uint64_t reconnected);
+void node__take_revoked(void *trust, struct dkv_slice record); /* on the machine's thread */
+void node__receive_trust(struct node *n, uint64_t from, const struct blob *lines);
 
 /* node_peers.c */
 extern const struct replica_ops node__replica_ops;

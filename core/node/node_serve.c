@@ -21,6 +21,7 @@ int node__open_plugins(struct node *n, struct dkv_error *err)
 
         if (status != DKV_OK)
             return status;
+        node__attach_trust(n->life);
         if (n->life->plugins.etcd_module != NULL)
             n->life->plugins.etcd_module->init();
     }
@@ -61,6 +62,7 @@ int node__open_rest(struct node *n, struct dkv_error *err)
                                  .etcd_module = n->life->plugins.etcd_module,
                                  .ops = &node__local_ops,
                                  .access = n->life->access,
+                                 .trust = n->life->trust,
                                  .serves_metrics = true,
                                  .connections_max = n->connections_max,
                                  .ctx = n};

@@ -19,6 +19,8 @@ struct transport {
     char *name;
     uint32_t uses;        /* DKV_USE_* */
     char *cluster, *node; /* the configuration may be replaced while the transport lives */
+    bool (*is_revoked)(void *ctx, const struct dkv_certificate_id *id);
+    void *revoked_ctx;
 };
 
 /* Texts of the options are those of a configuration, which may be replaced while the transport lives. */
@@ -63,14 +65,31 @@ void transport_close(struct transport **transport)
     free(t);
 }
 
-static struct dkv_transport_args args_of(const struct transport *t, const void *options)
+void transport_set_revocations(struct transport *transport,
+                               bool (*is_revoked)(void *ctx, const struct dkv_certificate_id *id),
+                               void *ctx)
+{
+    transport->is_revoked = is_revoked;
+    transport->revoked_ctx = ctx;
+}
+
+static int ask_revocations(void *ctx, const struct dkv_certificate_id *id)
+{
+    const struct transport *t = ctx;
+
+    return t->is_revoked != NULL && t->is_revoked(t->revoked_ctx, id);
+}
+
+static struct dkv_transport_args args_of(struct transport *t, const void *options)
 {
     return (struct dkv_transport_args){.size = sizeof(struct dkv_transport_args),
                                        .uses = t->uses,
                                        .host = &t->host,
                                        .options = options,
                                        .cluster = t->cluster,
-                                       .node = t->node};
+                                       .node = t->node,
+                                       .is_revoked = ask_revocations,
+                                       .revoked_ctx = t};
 }
 
 static int open_instance(struct transport *t, struct dkv_error *err)

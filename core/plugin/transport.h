@@ -21,6 +21,10 @@ bool transport_reloads(const struct transport *transport); /* false for NULL */
 /* Any thread, one at a time.  Takes the options of conf, or, if that is NULL, keeps those it has, and reads its
  * files again.  After a failure the options are as they were, and conf has the error. */
 int transport_reload(struct transport *transport, struct conf *conf, struct dkv_error *err);
+/* Says who answers dkv_transport_args.is_revoked.  Call it before the first connection. */
+void transport_set_revocations(struct transport *transport,
+                               bool (*is_revoked)(void *ctx, const struct dkv_certificate_id *id),
+                               void *ctx);
 /* Borrowed. */
 struct dkv_transport *transport_instance(const struct transport *transport);
 void transport_close(struct transport **transport);

@@ -32,9 +32,11 @@
  *      DKV_ROLE_GRPC_SERVER and DKV_CAP_GRPC
  * 1.2  dkv 0.4.0: dkv_host.before_commit, dkv_storage_ops.scan_keys and .descriptors,
  *      DKV_PLUGIN_ARCHIVE and dkv/archive.h
+ * 1.3  dkv 0.5.0: dkv/certificate.h, dkv_transport_ops.certificates, dkv_transport_args.is_revoked,
+ *      dkv_peer.certificate
  */
 #define DKV_ABI_MAJOR    1u
-#define DKV_ABI_MINOR    2u
+#define DKV_ABI_MINOR    3u
 #define DKV_PLUGIN_MAGIC 0x31564b44u /* "DKV1" */
 
 enum dkv_plugin_kind { DKV_PLUGIN_STORAGE = 1, DKV_PLUGIN_TRANSPORT = 2, DKV_PLUGIN_ARCHIVE = 3 };

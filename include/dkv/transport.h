@@ -7,6 +7,7 @@
 
 #include <event2/util.h>
 
+#include "dkv/certificate.h"
 #include "dkv/plugin.h"
 
 struct bufferevent;
@@ -40,6 +41,9 @@ struct dkv_peer {
     /* Since ABI 1.2: the CN of a client's certificate, which names a user as in etcd.  If it is left
      * empty, `name` does.  Text that is not UTF-8 names no user. */
     char common_name[256];
+    /* Since ABI 1.3: what the peer has proved itself with.  It stays zeroed for this transport's own
+     * certificate, which `dkvd --health` shows. */
+    struct dkv_certificate certificate;
 };
 
 /* Base of every instance: the first member of the plugin's own struct.  The plugin allocates it
@@ -64,6 +68,11 @@ struct dkv_transport_args {
     const void *options; /* the struct described by dkv_plugin.options */
     const char *cluster; /* cluster.name and node.name, for a proof that belongs to one cluster */
     const char *node;
+    /* Since ABI 1.3; may be NULL.  Nonzero if the cluster has revoked the certificate.  A transport
+     * with certificates() MUST ask in each handshake and each peer(), for the whole chain below its
+     * root.  Any thread, until close(); the same in each reload(). */
+    int (*is_revoked)(void *ctx, const struct dkv_certificate_id *id);
+    void *revoked_ctx;
 };
 
 /* Threads.  open and close run while nobody else calls; reload on any thread, one at a time, while
@@ -145,8 +154,11 @@ struct dkv_transport_ops {
      * Without this slot, and when it gives an error, the daemon calls shutdown(fd, SHUT_WR). */
     int (*end)(struct dkv_transport *transport, struct bufferevent *bev);
     /* Optional.  When the first of what this transport proves itself with expires, in seconds since
-     * 1970; 0: never.  The plugin itself warns in the log, the daemon shows the date. */
+     * 1970; 0: never.  A plugin without certificates() warns in the log by itself. */
     int64_t (*expires)(struct dkv_transport *transport);
+    /* Optional, since ABI 1.3.  Lists what is in force, with an enum dkv_certificate_kind.  The daemon
+     * calls it after open() and after each reload(), never during one, and warns of what expires. */
+    void (*certificates)(struct dkv_transport *transport, dkv_certificate_fn *each, void *ctx);
 };
 
 #endif

@@ -119,34 +119,25 @@ static struct dkv_transport *open_for_days(long own, long ca)
     return transport;
 }
 
-static void test_the_log_says_when_a_certificate_expires_soon(void **state)
+static void keep_by_kind(void *ctx, int kind, const struct dkv_certificate *certificate)
 {
-    (void)state;
-    dkv_plugin.ops.transport->close(open_for_days(15, 16));
-    assert_string_equal(logged, "");
-    dkv_plugin.ops.transport->close(open_for_days(13, 16));
-    expect_text(logged, "the certificate of this node expires on 20");
-    dkv_plugin.ops.transport->close(open_for_days(365, 13));
-    expect_text(logged, "the certificate of a CA above this node expires on 20");
+    ((struct dkv_certificate *)ctx)[kind] = *certificate;
 }
 
-/* The daemon asks every few seconds whether the files have changed. */
-static void test_a_node_without_connections_warns_each_day(void **state)
+static void test_the_daemon_learns_when_each_certificate_expires(void **state)
 {
-    struct dkv_transport *transport = open_for_days(13, 16);
-    struct tls_options options = options_of("long");
-    struct dkv_transport_args args = args_of(&options);
-    struct dkv_error err = {0};
+    struct dkv_certificate found[DKV_CERTIFICATE_REVOKED + 1] = {0};
+    const struct dkv_certificate *own = &found[DKV_CERTIFICATE_OWN];
+    struct dkv_transport *transport = open_for_days(365, 13);
 
     (void)state;
-    options.ca = tls_path("long-ca.pem");
-    logged[0] = '\0';
-    assert_int_equal(transport->ops->reload(transport, &args, &err), DKV_OK);
-    assert_string_equal(logged, "");
-    clock_ahead_ms += DAY_S * 1000u;
-    assert_int_equal(transport->ops->reload(transport, &args, &err), DKV_OK);
-    expect_text(logged, "the certificate of this node expires on 20");
+    transport->ops->certificates(transport, keep_by_kind, found);
+    assert_int_equal(found[DKV_CERTIFICATE_ISSUER].not_after, transport->ops->expires(transport));
+    assert_true(own->not_after > transport->ops->expires(transport));
+    assert_memory_equal(own->id.issuer_key, found[DKV_CERTIFICATE_NODE_CA].key, sizeof(own->key));
+    assert_memory_not_equal(own->id.issuer_key, own->key, sizeof(own->key));
     transport->ops->close(transport);
+    dkv_plugin.ops.transport->close(open_for_days(13, 16));
 }
 
 /* --- handshakes --- */
@@ -544,8 +535,7 @@ int main(void)
         cmocka_unit_test(test_a_start_with_a_bad_certificate_is_refused),
         cmocka_unit_test(test_a_start_with_bad_files_is_refused),
         cmocka_unit_test(test_a_key_that_others_can_read_is_refused),
-        cmocka_unit_test(test_the_log_says_when_a_certificate_expires_soon),
-        cmocka_unit_test(test_a_node_without_connections_warns_each_day),
+        cmocka_unit_test(test_the_daemon_learns_when_each_certificate_expires),
         cmocka_unit_test(test_only_nodes_come_in_on_the_port_of_nodes),
         cmocka_unit_test(test_who_leaves_before_the_handshake_is_told_apart),
         cmocka_unit_test(test_a_node_connects_only_to_whom_it_means),

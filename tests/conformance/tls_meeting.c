@@ -56,7 +56,6 @@ int make_all(void **state)
 /* --- the daemon's side --- */
 
 char logged[1024];
-uint64_t clock_ahead_ms;
 
 static void keep_line(void *ctx, int level, const char *fmt, ...) DKV_PRINTF(3, 4);
 
@@ -78,7 +77,7 @@ static void keep_line(void *ctx, int level, const char *fmt, ...)
 static uint64_t now_ms(void *ctx)
 {
     (void)ctx;
-    return (uint64_t)time(NULL) * 1000 + clock_ahead_ms;
+    return (uint64_t)time(NULL) * 1000;
 }
 
 static const struct dkv_host host = {.size = sizeof(host), .log = keep_line, .now_ms = now_ms};

@@ -14,7 +14,6 @@ extern const struct dkv_plugin dkv_plugin;
 int make_all(void **state);
 
 extern char logged[1024];       /* the plugin's last line */
-extern uint64_t clock_ahead_ms; /* of the clock that the daemon gives it */
 
 /* With the certificate of the file NAME.pem, as node n1 of the cluster dkv. */
 struct tls_options options_of(const char *name);

@@ -91,6 +91,10 @@ tests_fuzz_fuzz_bucket_CFLAGS = $(AM_CFLAGS) $(CURL_CFLAGS) $(EXPAT_CFLAGS)
 tests_fuzz_fuzz_bucket_LDADD = $(FUZZ_LIBS) $(CURL_LIBS) $(EXPAT_LIBS)
 endif
 
+fuzz_programs += tests/fuzz/fuzz_trust
+tests_fuzz_fuzz_trust_SOURCES = tests/fuzz/fuzz_trust.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_trust_LDADD = $(FUZZ_LIBS)
+
 fuzz_programs += tests/fuzz/fuzz_bundle
 tests_fuzz_fuzz_bundle_SOURCES = tests/fuzz/fuzz_bundle.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_bundle_LDADD = $(FUZZ_LIBS)

@@ -43,6 +43,7 @@ dist_check_SCRIPTS += tests/integration/setup_machine.sh tests/integration/upgra
 if ETCD_MODULE
 dist_check_SCRIPTS += tests/integration/setup_cluster.py tests/integration/setup_certificates.py
 EXTRA_DIST += tests/integration/bundles.py
+dist_check_SCRIPTS += tests/integration/revocations.py
 endif
 noinst_PROGRAMS += tests/integration/impostor
 tests_integration_impostor_SOURCES = tests/integration/impostor.c

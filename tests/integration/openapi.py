@@ -340,6 +340,16 @@ def test_a_node_without_a_leader(api):
         api.ask(503, "GET", path)
 
 
+def test_certificates(api):
+    api.ask(501, "POST", "/certificates/revocations", {"revoked": []})
+    with Cluster(1, tls=True) as secure:
+        node = secure.nodes[0]
+        entry = {"issuer_key": api.ask(200, "GET", "/certificates", node=node).json()["cas"][0]["key"], "serial": "7F"}
+        api.ask(202, "POST", "/certificates/revocations", {"revoked": [entry]}, node=node)
+        equal(api.ask(200, "GET", "/certificates", node=node).json()["revoked"], [entry])
+        api.ask(200, "GET", "/node", node=node)
+
+
 def test_every_operation_has_succeeded(api):
     equal({operation["operationId"] for _, _, operation in api.operations()} - api.succeeded, set())
 

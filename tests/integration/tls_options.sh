@@ -63,9 +63,10 @@ check "the node shows its certificate" shows "$work/old/n1.pem"
 make_certs --days 13 "$work/old" n1
 put "$work/old/n1.key" n1.key && put "$work/old/n1.pem" n1.pem
 check "and a new one without a signal" wait_for 60 shows "$work/old/n1.pem"
-check "which expires within 14 days, as the log says" wait_for 60 log_has 'the certificate of this node expires on'
-https
-is "and GET /node" true "$(jq .certificate_expires_soon "$work/out")"
+is_far_from_its_end() {
+    https && jq -e '.certificate.lifetime_s < 15 * 86400 and (.certificate_expires_soon | not)' "$work/out" >/dev/null
+}
+check "a short lifetime alone is no cause for a warning" wait_for 60 is_far_from_its_end
 
 # --- cipher suites ---
 

@@ -17,6 +17,7 @@ core/kv      base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h openssl/evp.h
 core/kv/files base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h openssl/evp.h
 core/kv/machine base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h
 core/access  base/ access/ kv/txn.h conf/units.h dkv/types.h jansson.h openssl/crypto.h openssl/sha.h openssl/err.h openssl/pem.h
+core/trust   base/ trust/ access/timestamp.h dkv/certificate.h
 core/replica base/ replica/ raft/message.h raft/raft.h raft/types.h wal/wal.h kv/ net/claim.h net/frame.h history/files.h history/history.h history/disk/disk.h archive/view.h
 core/replica/archive archive/
 core/history base/ kv/machine/arena.h history/ kv/changes.h kv/log_time.h kv/machine/machine.h kv/txn.h
@@ -43,12 +44,12 @@ core/api/etcd/server.h base/ api/etcd/module.h service/service.h
 core/api/etcd/handlers base/ api/etcd/handlers/ api/etcd/errors.h api/etcd/methods.h api/etcd/wire/message.h api/etcd/wire/rpc.h service/ kv/txn.h event2/buffer.h openssl/evp.h api/watch_encoder.h api/buf_move.h
 core/api/etcd/wire base/ api/etcd/wire/ api/etcd/errors.h api/etcd/limit_log.h api/etcd/etcd.pb-c.h api/etcd/server.h api/rest/api.h api/json_large.h api/meter.h http/http.h service/op.h service/read/revisions.h service/auth/rights.h service/service.h service/txn/txn.h service/watch/watch.h event2/
 core/api/hraftd base/ api/hraftd/ api/rest/ api/native/members.h service/ jansson.h
-core/api/native base/ event2/buffer.h service/read/revisions.h service/lock/lock.h service/lock/lock_list.h service/watch/watch.h service/txn/leases.h service/txn/txn.h replica/stats.h api/ http/ service/service.h service/op.h service/barrier.h service/keys.h service/members.h service/auth/rights.h access/guard.h access/table_json.h service/auth/limits.h service/auth/users.h dkv/ jansson.h service/backup.h access/timestamp.h service/health.h
+core/api/native base/ trust/ event2/buffer.h service/read/revisions.h service/lock/lock.h service/lock/lock_list.h service/watch/watch.h service/txn/leases.h service/txn/txn.h replica/stats.h api/ http/ service/service.h service/op.h service/barrier.h service/keys.h service/members.h service/auth/rights.h access/guard.h access/table_json.h service/auth/limits.h service/auth/users.h dkv/ jansson.h service/backup.h access/timestamp.h service/health.h
 core/os base/ os/ access/jwt.h access/secret.h conf/conf.h dkv/types.h replica/stats.h
-core/node base/ archive/store/bucket.h admission/admission.h conf/ raft/ wal/ plugin/ kv/ replica/ datadir/ net/ api/ access/ node/ dkv/ event2/ history/history.h os/addresses.h os/core_dumps.h os/descriptors.h os/disk_space.h os/first_token.h os/jwt_file.h os/notify.h os/system_stats.h
+core/node base/ trust/trust.h archive/store/bucket.h admission/admission.h conf/ raft/ wal/ plugin/ kv/ replica/ datadir/ net/ api/ access/ node/ dkv/ event2/ history/history.h os/addresses.h os/core_dumps.h os/descriptors.h os/disk_space.h os/first_token.h os/jwt_file.h os/notify.h os/system_stats.h
 core/node/storage base/ datadir/archive_file.h datadir/mount.h conf/ kv/ plugin/ replica/apply_job.h node/storage/ dkv/ event2/ archive/extract.h archive/store/bucket.h history/disk/disk.h history/files.h node/node_private.h os/disk_space.h os/free_memory.h replica/backup/folder.h replica/request_backup.h
-core/node/serve base/ conf/ http/ api/ service/backend.h service/service.h node/serve/ dkv/ event2/ plugin/
-core/node/peers base/ node/ conf/conf.h datadir/datadir.h datadir/exposure.h datadir/identity_file.h dkv/transport.h replica/wire.h wal/inspect.h
+core/node/serve base/ trust/trust.h conf/ http/ api/ service/backend.h service/service.h node/serve/ dkv/ event2/ plugin/
+core/node/peers base/ trust/lines.h datadir/certificates_file.h node/ conf/conf.h datadir/datadir.h datadir/exposure.h datadir/identity_file.h dkv/transport.h replica/wire.h wal/inspect.h
 core/tools   base/ access/timestamp.h node/storage/archive_scratch.h archive/catalogue.h archive/verdict.h archive/store/bucket.h conf/ wal/ plugin/ datadir/ replica/snapshot/folder.h admission/identity.h os/addresses.h os/descriptors.h os/first_token.h node/plugins.h tools/ dkv/ event2/ jansson.h
 core/setup   archive/store/bucket.h base/ setup/ conf/ admission/identity.h datadir/ kv/command.h kv/txn.h os/first_token.h node/plugins.h wal/inspect.h openssl/sha.h
 core/main.c  os/notify.h setup/setup.h tools/ archive/store/bucket.h base/ conf/ datadir/ node/ dkv/ event2/ os/core_dumps.h os/first_token.h os/jwt_file.h

@@ -111,6 +111,7 @@ function warningsOf(node, rows) {
   const diskUsed = disk ? 1 - disk.available_bytes / disk.size_bytes : 0;
   const versions = mixed(rows, 'version');
   const modes = mixed(rows, 'access');
+  const certificates = node.certificate_warnings || [];
   return [
     conflict && `There are two clusters: ${conflict.detail}`,
     versions && `The versions differ: ${versions}. Finish the rolling upgrade.`,
@@ -122,8 +123,9 @@ function warningsOf(node, rows) {
     ...rows.map(row => row.state === 'ok' && Number(row.lag) > FAR_BEHIND &&
       `${row.name} is ${roughCount(Number(row.lag))} entries behind; ` +
       'check its disk and its network.'),
-    node.certificate_expires_soon && `The certificate of ${name}, or its CA, expires at ` +
-      `${node.certificate_expires}; renew it.`,
+    ...certificates,
+    node.certificate_expires_soon && certificates.length === 0 &&
+      `The certificate of ${name}, or its CA, expires at ${node.certificate_expires}; renew it.`,
     node.storage_full && `${name} refuses new values: ${node.storage_full}`,
     backup.dir_missing ? `${name} cannot save backups: ${backup.error}` :
       backup.result === 'failed' && `The last backup on ${name} has failed: ${backup.error}`,

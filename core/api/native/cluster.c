@@ -6,6 +6,7 @@
 
 #include "api/rest/conflict.h"
 #include "api/native/archive.h"
+#include "api/native/certificates.h"
 #include "api/native/snapshot.h"
 #include "api/native/stats.h"
 #include "api/rest/reply.h"
@@ -125,16 +126,6 @@ json_t *cluster_time_or_null(time_t at)
     return at == 0 ? json_null() : snapshot_time((uint64_t)at);
 }
 
-static void add_certificate(json_t *body, const struct service *service)
-{
-    enum { SOON_S = 14 * 24 * 3600 };
-    int64_t at = service_certificate_expires(service);
-
-    json_object_set_new(body, "certificate_expires", cluster_time_or_null((time_t)at));
-    json_object_set_new(body, "certificate_expires_soon",
-                        json_boolean(at != 0 && at - clock_wall_s() < SOON_S));
-}
-
 void route_node(struct call *call, struct dkv_slice rest)
 {
     struct node_view view;
@@ -177,7 +168,7 @@ void route_node(struct call *call, struct dkv_slice rest)
     json_object_set_new(body, "access",
                         json_string(service_requires_tokens(call->op.service) ? "token" : "off"));
     stats_add_to_node(body, call->op.service, &view);
-    add_certificate(body, call->op.service);
+    certificates_describe(call, view.name, body);
     json_object_set_new(body, "refused", refused());
     reply_json(call, body);
 }

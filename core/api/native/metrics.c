@@ -4,6 +4,7 @@
 #include "api/meter.h"
 #include "api/native/stats.h"
 #include "api/native/archive.h"
+#include "api/native/certificates.h"
 #include "api/rest/reply.h"
 #include "api/rest/routes.h"
 #include "api/exposition.h"
@@ -269,6 +270,7 @@ static void add_health(struct exposition *to, struct call *call, const struct no
     add_if_known(to, "dkv_tls_cert_expiry_timestamp_seconds",
                  "When the first of this node's certificates expires.",
                  (uint64_t)service_certificate_expires(call->op.service));
+    certificates_add_metrics(call, to);
     exposition_family(to, "dkv_build_info", "gauge", "The version of dkvd, as a label.");
     exposition_count(to, LABEL("version", PACKAGE_VERSION), 1);
 }

@@ -13,9 +13,11 @@ struct buf;
 struct http_error;
 struct http_request;
 struct meter;
+struct trust;
 
 struct api *api_new(struct service *service, const struct api_access *origins);
 void api_free(struct api **api); /* nothing may be pending in the service */
+void api_set_trust(struct api *api, struct trust *trust); /* borrows it */
 
 /* Borrows this thread's meter, which counts the requests of all protocols. */
 struct meter *api_meter(const struct api *api);

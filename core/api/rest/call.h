@@ -16,6 +16,7 @@ struct api {
     struct service *service;
     const struct api_access *origins;
     struct meter *meter;
+    struct trust *trust;           /* NULL if no transport has certificates */
     struct embedded_file *openapi; /* made at the first request for it */
     struct list free_calls;
     size_t free_count, live_count;

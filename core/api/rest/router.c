@@ -16,6 +16,7 @@
 enum {
     HRAFTD_BODY_ROOM = 64 << 10, /* for keys, and many small values */
     TXN_BODY_ROOM = 512 << 10,   /* the same for three full lists */
+    REVOCATIONS_BODY_MAX = 2 << 20,
     USER_BODY_MAX = 4 << 10,
     LEASE_BODY_MAX = 4 << 10,
     TOKEN_BODY_MAX = 128 << 10, /* 30 rules with the longest keys */
@@ -103,6 +104,9 @@ static const struct route routes[] = {
     {"/access/login", ROUTE_EXACT, route_login, NEEDS_TOKEN, NEEDS_NOTHING,
      .writes = UNSAFE_METHODS, .body_max = USER_BODY_MAX},
     {"/access/self", ROUTE_EXACT, route_self, .reading = NEEDS_TOKEN, .takes_anonymous = true},
+    {"/certificates", ROUTE_EXACT, route_certificates, .reading = NEEDS_ADMIN_OF_ALL},
+    {"/certificates/revocations", ROUTE_EXACT, route_revocations, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL,
+     .writes = UNSAFE_METHODS, .body_max = REVOCATIONS_BODY_MAX},
     {"/metrics", ROUTE_EXACT, route_metrics, .reading = NEEDS_TOKEN},
     {"/slowlog", ROUTE_EXACT, route_slowlog, .reading = NEEDS_ADMIN_OF_ALL},
     {"/writers", ROUTE_EXACT, route_writers, .reading = NEEDS_ADMIN_OF_ALL},
@@ -331,6 +335,11 @@ void api_count(void *ctx, const struct http_request *request, int status, uint64
     meter_count(api->meter, request->label, request->method, status, elapsed_us);
     if (route != NULL && is_about_keys(route))
         meter_count_data_request(api->meter, (route->writes >> request->method & 1) != 0);
+}
+
+void api_set_trust(struct api *api, struct trust *trust)
+{
+    api->trust = trust;
 }
 
 struct meter *api_meter(const struct api *api)

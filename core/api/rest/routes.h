@@ -61,6 +61,8 @@ void route_hraftd_key(struct call *call, struct dkv_slice rest); /* /key… */
 void route_hraftd_join(struct call *call, struct dkv_slice rest);
 void route_hraftd_status(struct call *call, struct dkv_slice rest);
 
+void route_certificates(struct call *call, struct dkv_slice rest);
+void route_revocations(struct call *call, struct dkv_slice rest);
 void route_backups(struct call *call, struct dkv_slice rest);
 void route_archive_flush(struct call *call, struct dkv_slice rest);
 void route_archive_takeover(struct call *call, struct dkv_slice rest);

@@ -238,6 +238,7 @@ static void on_ready(void *ctx, uint64_t peer_id)
 {
     struct node *n = ctx;
 
+    node__send_trust(n, peer_id);
     admission_peer_ready(n->admission, peer_id);
 }
 
@@ -259,7 +260,10 @@ static void on_frame(void *ctx, uint64_t from, uint8_t type, struct blob *payloa
 {
     struct node *n = ctx;
 
-    replica_frame(n->replica, from, type, payload);
+    if (type == FRAME_CERTIFICATES)
+        node__receive_trust(n, from, payload);
+    else
+        replica_frame(n->replica, from, type, payload);
 }
 
 static void on_note(void *ctx, const char *text)

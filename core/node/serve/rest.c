@@ -15,6 +15,7 @@
 #include "base/mem.h"
 #include "base/slowlog.h"
 #include "http/http.h"
+#include "node/serve/client_port.h"
 #include "node/serve/offload.h"
 
 struct rest {
@@ -23,6 +24,7 @@ struct rest {
     struct service *service;
     struct api *api;
     struct api_access *access;
+    struct client_port port, etcd_port;
     struct http_server *server;
     struct http_server *metrics_server; /* NULL: there is none on this thread */
     struct http_server *etcd_server;    /* NULL without etcd.listen */
@@ -155,58 +157,6 @@ struct request_origin *rest_origin(struct service_backend *backend)
     return container_of(backend, struct rest, backend)->config.origin;
 }
 
-static int wrap(void *ctx, struct event_base *base, evutil_socket_t fd,
-                struct bufferevent **bev_out, struct dkv_error *err)
-{
-    struct dkv_transport *transport = ctx;
-
-    return transport->ops->wrap(transport, base, fd, DKV_ROLE_HTTP_SERVER, NULL, bev_out, err);
-}
-
-static int wrap_grpc(void *ctx, struct event_base *base, evutil_socket_t fd,
-                     struct bufferevent **bev_out, struct dkv_error *err)
-{
-    struct dkv_transport *transport = ctx;
-
-    return transport->ops->wrap(transport, base, fd, DKV_ROLE_GRPC_SERVER, NULL, bev_out, err);
-}
-
-static void flush(void *ctx, struct bufferevent *bev)
-{
-    struct dkv_transport *transport = ctx;
-
-    (void)transport->ops->flush(transport, bev);
-}
-
-static int end(void *ctx, struct bufferevent *bev)
-{
-    struct dkv_transport *transport = ctx;
-
-    return transport->ops->end(transport, bev);
-}
-
-static bool identify(void *ctx, struct bufferevent *bev, char name_out[HTTP_IDENTITY_MAX],
-                     char common_name_out[HTTP_IDENTITY_MAX])
-{
-    struct dkv_transport *transport = ctx;
-    struct dkv_peer peer = {.flags = 0};
-
-    if (transport->ops->peer(transport, bev, &peer) != DKV_OK)
-        return false;
-    if ((peer.flags & DKV_PEER_VERIFIED) != 0) {
-        snprintf(name_out, HTTP_IDENTITY_MAX, "%s", peer.name);
-        snprintf(common_name_out, HTTP_IDENTITY_MAX, "%s", peer.common_name);
-    }
-    return true;
-}
-
-static void explain(void *ctx, struct bufferevent *bev, struct dkv_error *why_out)
-{
-    struct dkv_transport *transport = ctx;
-
-    transport->ops->explain(transport, bev, why_out);
-}
-
 static void warn(void *ctx, const char *text)
 {
     (void)ctx;
@@ -270,7 +220,7 @@ static void limit_service(struct service_backend *backend, const struct rest_lim
     backend->reads_max = limits->requests_in_flight_max / 2;
 }
 
-static void configure(const struct rest_config *config, struct dkv_transport *transport,
+static void configure(const struct rest_config *config, struct client_port *port,
                       struct http_config *http)
 {
     const struct settings_http *s = &config->settings->http;
@@ -284,14 +234,7 @@ static void configure(const struct rest_config *config, struct dkv_transport *tr
     http->reuse_port = config->origin != NULL;
     http->turn_max_us = config->origin == NULL ? READ_TURN_US : 0;
     http->warn = warn;
-    http->transport =
-        (struct http_transport){.ctx = transport,
-                                .wrap = wrap,
-                                .flush = transport->ops->flush == NULL ? NULL : flush,
-                                .end = transport->ops->end == NULL ? NULL : end,
-                                .identify = transport->caps & DKV_CAP_PEER_NAME ? identify : NULL,
-                                .explain = transport->ops->explain == NULL ? NULL : explain,
-                                .is_encrypted = (transport->caps & DKV_CAP_ENCRYPTED) != 0};
+    http->transport = client_port_transport(port);
 }
 
 static int64_t expires(struct dkv_transport *transport)
@@ -356,11 +299,10 @@ static void open_etcd(struct rest *rest)
 
     rest->etcd = config->etcd_module->open(&etcd, &handler);
     dkv_assert(rest->etcd != NULL);
-    configure(config, config->etcd_transport, &http);
+    rest->etcd_port = (struct client_port){config->etcd_transport, config->trust, true};
+    configure(config, &rest->etcd_port, &http);
     /* Patroni sends "{}" with GET /version. */
     http.get_may_have_body = true;
-    if ((config->etcd_transport->caps & DKV_CAP_GRPC) != 0)
-        http.transport.wrap = wrap_grpc;
     rest->etcd_server = http_server_new(&http, config->base, &handler);
 }
 
@@ -407,7 +349,9 @@ int rest_open(const struct rest_config *config, struct rest **rest_out, struct d
     r->sweep = evtimer_new(config->base, on_sweep, r);
     dkv_assert(r->turn != NULL && r->sweep != NULL); /* libevent got xmalloc, or memory is out */
     handler.ctx = r->api;
-    configure(config, config->transport, &http);
+    api_set_trust(r->api, config->trust);
+    r->port = (struct client_port){config->transport, config->trust, false};
+    configure(config, &r->port, &http);
     r->server = http_server_new(&http, config->base, &handler);
     if (config->etcd_module != NULL)
         open_etcd(r);

@@ -33,6 +33,7 @@ struct rest_config {
     const struct etcd_module *etcd_module; /* NULL without etcd.listen */
     const struct service_backend_ops *ops;
     struct access_board *access; /* borrowed */
+    struct trust *trust;         /* borrowed; NULL if no transport has certificates */
     void *ctx;                   /* rest_ctx gives it back */
     /* Where the Raft thread returns requests.  NULL: Raft runs on this thread too. */
     struct request_origin *origin;

@@ -1,6 +1,7 @@
 tls_sources = plugins/transport/tls/tls.c plugins/transport/tls/tls.h \
     plugins/transport/tls/conn.c plugins/transport/tls/conn.h \
     plugins/transport/tls/context.c plugins/transport/tls/context.h \
+    plugins/transport/tls/describe.c plugins/transport/tls/describe.h \
     plugins/transport/tls/explain.c plugins/transport/tls/explain.h \
     plugins/transport/tls/files.c plugins/transport/tls/files.h \
     plugins/transport/tls/hello.c plugins/transport/tls/hello.h \

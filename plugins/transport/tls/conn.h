@@ -5,6 +5,7 @@
 #include <openssl/ssl.h>
 
 #include "hello.h"
+#include "identity.h"
 #include "keyring.h"
 #include "pool.h"
 
@@ -35,7 +36,8 @@ struct conn {
     unsigned records;
 
     /* Of the failure, for explain(). */
-    char why[200]; /* what is wrong with the peer's certificate, or with what it does */
+    char why
+        [IDENTITY_WHY_SIZE]; /* what is wrong with the peer's certificate, or with what it does */
     int ssl_error, system_error;
     unsigned long code;
 };

@@ -99,7 +99,7 @@ static void read_dns(struct names *names, const ASN1_STRING *value, const char *
 
 /* As in etcd the last CN counts, in any encoding but UniversalString.  One with a NUL or of more than
  * 255 bytes names nobody, because its beginning may be another name. */
-static void read_common_name(const X509_NAME *subject, char name_out[IDENTITY_NAME_SIZE])
+void identity_common_name(const X509_NAME *subject, char name_out[IDENTITY_NAME_SIZE])
 {
     const unsigned long types = B_ASN1_UTF8STRING | B_ASN1_PRINTABLESTRING | B_ASN1_T61STRING |
                                 B_ASN1_BMPSTRING | B_ASN1_IA5STRING | B_ASN1_NUMERICSTRING;
@@ -137,7 +137,18 @@ static void read_names(const X509 *cert, const char *wanted, struct names *names
             read_dns(names, one->d.dNSName, wanted);
     }
     GENERAL_NAMES_free(list);
-    read_common_name(X509_get_subject_name(cert), names->common);
+    identity_common_name(X509_get_subject_name(cert), names->common);
+}
+
+void identity_label(const X509 *cert, char name_out[IDENTITY_NAME_SIZE])
+{
+    struct names names;
+    const char *name;
+
+    read_names(cert, NULL, &names);
+    /* Clients with different CNs often share a DNS name, such as localhost. */
+    name = names.common[0] != '\0' ? names.common : names.first_dns;
+    memcpy(name_out, names.name[0] != '\0' ? names.name : name, IDENTITY_NAME_SIZE);
 }
 
 static bool is_usable(const struct names *names, const char *cluster, struct identity *identity)

@@ -11,13 +11,17 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-enum { IDENTITY_NAME_SIZE = 256 };
+#include "dkv/certificate.h"
+
+enum { IDENTITY_NAME_SIZE = 256, IDENTITY_WHY_SIZE = 252 /* as in struct dkv_error */ };
 
 struct identity {
     char name[IDENTITY_NAME_SIZE];
     char common_name[IDENTITY_NAME_SIZE]; /* a client's user: from its URI, or else its CN */
-    char why[200];   /* what is wrong with the certificate, if the call has given false */
-    int chain_error; /* X509_V_ERR_*, if it is the chain and not a name; else 0 */
+    char why
+        [IDENTITY_WHY_SIZE]; /* what is wrong with the certificate, if the call has given false */
+    int chain_error;         /* X509_V_ERR_*, if it is the chain and not a name; else 0 */
+    struct dkv_certificate certificate; /* set by verify_peer() */
 };
 
 /* Is this the certificate of a node of the cluster, and, unless `wanted` is NULL or "", of this node?
@@ -26,5 +30,10 @@ bool identity_of_node(const X509 *cert, const char *cluster, const char *wanted,
                       struct identity *identity_out);
 /* The same for somebody who uses the REST API; nodes do that too.  name may stay "". */
 bool identity_of_client(const X509 *cert, const char *cluster, struct identity *identity_out);
+
+/* What people call this certificate, whether or not it is accepted; "" if it has no name. */
+void identity_label(const X509 *cert, char name_out[IDENTITY_NAME_SIZE]);
+/* Leaves name_out as it is if there is no usable CN. */
+void identity_common_name(const X509_NAME *subject, char name_out[IDENTITY_NAME_SIZE]);
 
 #endif

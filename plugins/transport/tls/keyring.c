@@ -49,6 +49,26 @@ static int refuse_lists(const char *crl, const char *option, const char *path,
                     crl, option, path == NULL ? "(not set)" : path);
 }
 
+/* OpenSSL sorts a store and a list at their first use, which may be a handshake on another thread.
+ * So describe.c gets the lists apart from the store, and sorted already. */
+static int collect_lists(struct keyring *keyring, struct dkv_error *err)
+{
+    const STACK_OF(X509_OBJECT) *all = X509_STORE_get0_objects(keyring->nodes);
+
+    keyring->lists = sk_X509_CRL_new_reserve(NULL, sk_X509_OBJECT_num(all));
+    if (keyring->lists == NULL)
+        return tls_fail(err, DKV_ENOMEM, "out of memory");
+    for (int i = 0; i < sk_X509_OBJECT_num(all); i++) {
+        X509_CRL *list = X509_OBJECT_get0_X509_CRL(sk_X509_OBJECT_value(all, i));
+
+        if (list != NULL) {
+            sk_X509_REVOKED_sort(X509_CRL_get_REVOKED(list));
+            (void)sk_X509_CRL_push(keyring->lists, list);
+        }
+    }
+    return DKV_OK;
+}
+
 static int read_lists(struct keyring *keyring, const struct tls_options *o, struct dkv_error *err)
 {
     bool has_clients = keyring_serves(keyring, DKV_ROLE_HTTP_SERVER) &&
@@ -66,7 +86,7 @@ static int read_lists(struct keyring *keyring, const struct tls_options *o, stru
                                     : refuse_lists(o->crl, "client_ca", o->client_ca, err);
     (void)X509_STORE_set_flags(keyring->nodes, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
     (void)X509_STORE_set_flags(keyring->clients, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
-    return DKV_OK;
+    return collect_lists(keyring, err);
 }
 
 static int check_options(const struct keyring *keyring, const struct tls_options *o,
@@ -153,6 +173,10 @@ int keyring_open(const struct dkv_transport_args *args, struct keyring **keyring
 
     if (keyring == NULL)
         return tls_fail(err, DKV_ENOMEM, "out of memory");
+    if (args->size >= offsetof(struct dkv_transport_args, revoked_ctx) + sizeof(void *)) {
+        keyring->is_revoked = args->is_revoked;
+        keyring->revoked_ctx = args->revoked_ctx;
+    }
     keyring->socket = options->socket;
     keyring->client_certs = options->client_certs;
     return give(keyring, read_all(keyring, options, err), keyring_out);
@@ -188,6 +212,8 @@ int keyring_with_lists(const struct keyring *old, const struct tls_options *opti
 
     if (keyring == NULL)
         return tls_fail(err, DKV_ENOMEM, "out of memory");
+    keyring->is_revoked = old->is_revoked;
+    keyring->revoked_ctx = old->revoked_ctx;
     keyring->socket = old->socket;
     keyring->client_certs = old->client_certs;
     memcpy(keyring->ciphers, old->ciphers, sizeof(keyring->ciphers));
@@ -218,6 +244,7 @@ void keyring_unref(struct keyring *keyring)
         return;
     for (size_t i = 0; i < sizeof(keyring->contexts) / sizeof(keyring->contexts[0]); i++)
         SSL_CTX_free(keyring->contexts[i]);
+    sk_X509_CRL_free(keyring->lists);
     X509_STORE_free(keyring->nodes);
     X509_STORE_free(keyring->clients);
     X509_free(keyring->own);

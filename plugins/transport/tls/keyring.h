@@ -14,8 +14,11 @@ struct keyring {
     struct socket_options socket; /* no file, but of the same moment */
     SSL_CTX *contexts[4];         /* by role: DKV_ROLE_* - 1; NULL if it is not served */
     X509_STORE *nodes, *clients;  /* who signs them, and what was revoked */
-    int64_t client_certs;         /* enum client_certs */
-    char ciphers[256];            /* of TLS 1.2, in the syntax of OpenSSL */
+    STACK_OF(X509_CRL) * lists;   /* borrowed from `nodes`; NULL if there are none */
+    int (*is_revoked)(void *ctx, const struct dkv_certificate_id *id); /* the daemon's, or NULL */
+    void *revoked_ctx;
+    int64_t client_certs; /* enum client_certs */
+    char ciphers[256];    /* of TLS 1.2, in the syntax of OpenSSL */
     X509 *own;
     STACK_OF(X509) * others; /* between it and the CA */
     EVP_PKEY *key;

@@ -12,13 +12,13 @@
 #include <sys/stat.h>
 #include <time.h>
 
+#include "describe.h"
 #include "explain.h"
-#include "files.h"
 #include "own.h"
 #include "stream.h"
 #include "verify.h"
 
-enum { DAY_SECONDS = 24 * 60 * 60, WARNING_DAYS = 14 };
+enum { DAY_SECONDS = 24 * 60 * 60 };
 
 int tls_fail(struct dkv_error *err, int status, const char *fmt, ...)
 {
@@ -57,19 +57,11 @@ static void format_day(int64_t seconds, char *into, size_t size)
         (void)snprintf(into, size, "an unknown day");
 }
 
-static void warn_of_end(struct tls_transport *t, const struct keyring *keyring)
+static void warn_of_old_list(struct tls_transport *t, const struct keyring *keyring)
 {
-    int64_t now = (int64_t)time(NULL), left = keyring->expires - now;
-    bool is_own = keyring->expires == files_time(X509_get0_notAfter(keyring->own));
+    int64_t now = (int64_t)time(NULL);
     char day[40];
 
-    if (left < (int64_t)WARNING_DAYS * DAY_SECONDS) {
-        format_day(keyring->expires, day, sizeof(day));
-        t->host->log(t->host->ctx, left <= 0 ? DKV_LOG_ERROR : DKV_LOG_WARNING,
-                     "the certificate of %sthis node %s on %s; without a new one %s",
-                     is_own ? "" : "a CA above ", left <= 0 ? "expired" : "expires", day,
-                     left <= 0 ? "nobody connects to it" : "nobody connects to it from then on");
-    }
     if (keyring->crl_next != 0 && keyring->crl_next < now) {
         format_day(keyring->crl_next, day, sizeof(day));
         t->host->log(t->host->ctx, DKV_LOG_WARNING,
@@ -84,7 +76,7 @@ static void look_at_the_date(struct tls_transport *t, const struct keyring *keyr
 
     if (now >= due &&
         atomic_compare_exchange_strong(&t->warn_at_ms, &due, now + DAY_SECONDS * UINT64_C(1000)))
-        warn_of_end(t, keyring);
+        warn_of_old_list(t, keyring);
 }
 
 static int64_t tls_expires(struct dkv_transport *base)
@@ -94,6 +86,11 @@ static int64_t tls_expires(struct dkv_transport *base)
 
     keyring_unref(keyring);
     return expires;
+}
+
+static void tls_certificates(struct dkv_transport *base, dkv_certificate_fn *each, void *ctx)
+{
+    describe_keyring(transport_of(base)->keyring, each, ctx);
 }
 
 /* --- life --- */
@@ -274,11 +271,14 @@ static int tls_reload(struct dkv_transport *base, const struct dkv_transport_arg
 {
     struct tls_transport *t = transport_of(base);
     struct tls_options options = *(const struct tls_options *)args->options;
-    struct dkv_transport_args in_force = {.uses = t->keyring->uses,
+    struct dkv_transport_args in_force = {.size = sizeof(in_force),
+                                          .uses = t->keyring->uses,
                                           .host = t->host,
                                           .options = &options,
                                           .cluster = args->cluster,
-                                          .node = args->node};
+                                          .node = args->node,
+                                          .is_revoked = t->keyring->is_revoked,
+                                          .revoked_ctx = t->keyring->revoked_ctx};
     bool is_new = args->options != t->options;
     int status;
 
@@ -344,6 +344,7 @@ static int tls_peer(struct dkv_transport *base, struct bufferevent *bev, struct 
     if (verify_peer(keyring, conn->role, cert, SSL_get_peer_cert_chain(conn->ssl), wanted,
                     &identity)) {
         peer_out->flags = cert == NULL ? 0 : DKV_PEER_VERIFIED;
+        peer_out->certificate = identity.certificate;
         memcpy(peer_out->common_name, identity.common_name, sizeof(peer_out->common_name));
     } else {
         (void)snprintf(conn->why, sizeof(conn->why), "%s", identity.why);
@@ -412,6 +413,7 @@ static const struct dkv_transport_ops tls_ops = {
     .flush = tls_flush,
     .end = tls_end,
     .expires = tls_expires,
+    .certificates = tls_certificates,
 };
 
 DKV_PLUGIN_DECLARE(.name = "tls", .version = PACKAGE_VERSION, .kind = DKV_PLUGIN_TRANSPORT,

@@ -31,7 +31,7 @@ struct tls_transport {
     char *lists_stamp; /* the same of the revocation lists alone */
     const struct tls_options *options; /* those that the daemon has, and gives to each reload */
     char *newer_crl; /* of options that were refused, but whose lists are in force; or NULL */
-    atomic_uint_least64_t warn_at_ms; /* when to look again whether something expires soon */
+    atomic_uint_least64_t warn_at_ms; /* when to look again whether a list is outdated */
 };
 
 /* Fills err and returns status. */

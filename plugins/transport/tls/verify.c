@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "conn.h"
+#include "describe.h"
 #include "files.h"
 #include "signed.h"
 
@@ -136,8 +137,28 @@ struct chain {
     int purpose;
     X509 *cert;
     STACK_OF(X509) * others;
-    int64_t expires; /* out */
+    const struct keyring *keyring; /* with it, the daemon's revocations count too */
+    int64_t expires;               /* out */
+    struct dkv_certificate leaf;   /* out */
 };
+
+static bool passes_daemon(const struct keyring *keyring, X509_STORE_CTX *context)
+{
+    const STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(context);
+
+    if (keyring == NULL || keyring->is_revoked == NULL)
+        return true;
+    for (int depth = 0; depth + 1 < sk_X509_num(chain); depth++) {
+        struct dkv_certificate_id id = describe_id(chain, depth);
+
+        if (keyring->is_revoked(keyring->revoked_ctx, &id)) {
+            X509_STORE_CTX_set_error(context, X509_V_ERR_CERT_REVOKED);
+            X509_STORE_CTX_set_error_depth(context, depth);
+            return false;
+        }
+    }
+    return true;
+}
 
 static bool follow(struct chain *chain, unsigned long flags, struct identity *why_out)
 {
@@ -151,13 +172,15 @@ static bool follow(struct chain *chain, unsigned long flags, struct identity *wh
             context, chain->purpose == X509_PURPOSE_SSL_SERVER ? "ssl_server" : "ssl_client");
         X509_STORE_CTX_set_flags(context, flags);
         X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(context), SECURITY_LEVEL);
-        is_good = X509_verify_cert(context) == 1;
-        if (is_good)
+        is_good = X509_verify_cert(context) == 1 && passes_daemon(chain->keyring, context);
+        if (is_good) {
             chain->expires = first_end(X509_STORE_CTX_get0_chain(context));
-        else
+            describe_certificate(X509_STORE_CTX_get0_chain(context), 0, &chain->leaf);
+        } else {
             explain_chain(X509_STORE_CTX_get_error(context),
                           X509_STORE_CTX_get_current_cert(context),
                           X509_STORE_CTX_get_error_depth(context), why_out);
+        }
     }
     X509_STORE_CTX_free(context);
     return is_good;
@@ -172,22 +195,31 @@ static bool follow_as_far_as_possible(struct chain *chain, struct identity *why_
             follow(chain, X509_V_FLAG_PARTIAL_CHAIN, why_out));
 }
 
-bool verify_chain(X509_STORE *store, int purpose, X509 *cert, STACK_OF(X509) * others,
-                  int64_t *expires_out, struct identity *why_out)
+static bool judge_chain(struct chain *chain, STACK_OF(X509) * others, struct identity *why_out)
 {
-    struct chain chain = {store, purpose, cert, sk_X509_new_null(), 0};
     bool is_good = false;
 
     *why_out = (struct identity){.why = "out of memory"};
+    chain->others = sk_X509_new_null();
     (void)ERR_set_mark();
-    if (chain.others != NULL && signed_by_trusted(store, cert, others, chain.others))
-        is_good = follow_as_far_as_possible(&chain, why_out);
-    else if (chain.others != NULL)
-        explain_chain(X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY, cert, 0, why_out);
+    if (chain->others != NULL &&
+        signed_by_trusted(chain->store, chain->cert, others, chain->others))
+        is_good = follow_as_far_as_possible(chain, why_out);
+    else if (chain->others != NULL)
+        explain_chain(X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY, chain->cert, 0, why_out);
+    sk_X509_free(chain->others);
+    (void)ERR_pop_to_mark();
+    return is_good;
+}
+
+bool verify_chain(X509_STORE *store, int purpose, X509 *cert, STACK_OF(X509) * others,
+                  int64_t *expires_out, struct identity *why_out)
+{
+    struct chain chain = {.store = store, .purpose = purpose, .cert = cert};
+    bool is_good = judge_chain(&chain, others, why_out);
+
     if (is_good && expires_out != NULL)
         *expires_out = chain.expires;
-    sk_X509_free(chain.others);
-    (void)ERR_pop_to_mark();
     return is_good;
 }
 
@@ -226,8 +258,8 @@ static bool verify_ourselves(const struct keyring *keyring, int role, const char
                              struct identity *identity_out)
 {
     X509 *own = keyring->own;
-    bool is_trusted = verify_chain(keyring->nodes, X509_PURPOSE_SSL_SERVER, own, keyring->others,
-                                   NULL, identity_out);
+    struct chain chain = {keyring->nodes, X509_PURPOSE_SSL_SERVER, own, .keyring = keyring};
+    bool is_trusted = judge_chain(&chain, keyring->others, identity_out);
 
     if (!is_trusted &&
         (keyring->is_signed_by_ca || identity_out->chain_error == X509_V_ERR_CERT_REVOKED))
@@ -286,15 +318,24 @@ bool verify_peer(const struct keyring *keyring, int role, X509 *cert, STACK_OF(X
                  const char *wanted, struct identity *identity_out)
 {
     bool is_server = role == DKV_ROLE_PEER_SERVER || role == DKV_ROLE_HTTP_SERVER;
+    struct chain chain = {.store = role == DKV_ROLE_HTTP_SERVER ? keyring->clients : keyring->nodes,
+                          .purpose = is_server ? X509_PURPOSE_SSL_CLIENT : X509_PURPOSE_SSL_SERVER,
+                          .cert = cert,
+                          .keyring = keyring};
+    bool is_good;
 
     if (cert == NULL)
         return verify_nobody(keyring, role, identity_out);
     if (is_ourselves(keyring, role, cert))
-        return verify_ourselves(keyring, role, wanted, identity_out);
-    return verify_chain(role == DKV_ROLE_HTTP_SERVER ? keyring->clients : keyring->nodes,
-                        is_server ? X509_PURPOSE_SSL_CLIENT : X509_PURPOSE_SSL_SERVER, cert, others,
-                        NULL, identity_out) &&
-           verify_names(keyring, role, cert, wanted, identity_out);
+        is_good = verify_ourselves(keyring, role, wanted, identity_out);
+    else
+        is_good = judge_chain(&chain, others, identity_out) &&
+                  verify_names(keyring, role, cert, wanted, identity_out);
+    if (is_good)
+        identity_out->certificate = chain.leaf;
+    else
+        describe_refused(cert, identity_out->why, sizeof(identity_out->why));
+    return is_good;
 }
 
 int verify_in_handshake(X509_STORE_CTX *context, void *arg)

@@ -6,6 +6,10 @@ tests_unit_access_test_table_LDADD = $(UNIT_LIBS)
 tests_unit_access_test_guard_SOURCES = tests/unit/access/test_guard.c
 tests_unit_access_test_guard_LDADD = $(UNIT_LIBS)
 
+check_PROGRAMS += tests/unit/access/test_trust
+tests_unit_access_test_trust_SOURCES = tests/unit/access/test_trust.c
+tests_unit_access_test_trust_LDADD = $(UNIT_LIBS)
+
 check_PROGRAMS += tests/unit/access/test_typo
 tests_unit_access_test_typo_SOURCES = tests/unit/access/test_typo.c
 tests_unit_access_test_typo_LDADD = $(UNIT_LIBS)

@@ -1,0 +1,223 @@
+"""Revocations reach every node and stay, and the cluster warns of certificates that expire."""
+# needs: faketime openssl plugin:lmdb
+import contextlib
+import http.client
+import json
+import os
+import shutil
+import signal
+import socket
+import ssl
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from nodes import PATIENCE_S, SRCDIR, Cluster, Tap, equal, free_port, tests_of, wait_for
+
+
+class Secure(Cluster):
+    """Each node has its own copy of the revocation list, and n2 serves clients on workers."""
+
+    def __init__(self, count, **options):
+        super().__init__(count, "lmdb", tls=True, **options)
+        self.first_list = Path(self.certs, "crl.pem").read_text()
+
+    def configuration(self, node):
+        if not hasattr(node, "etcd"):
+            node.etcd = free_port()
+            Path(node.path + ".crl").write_text(self.first_list)
+        section = '[transport "tls"]\n'
+        text = super().configuration(node).replace(section, f"{section}client_certs = optional\ncrl = {node.path}.crl\n")
+        return text + f"[etcd]\nlisten = 127.0.0.1:{node.etcd}\n[threads]\nworkers = {2 * (node.name == 'n2')}\n"
+
+    def make_certs(self, *options, nodes=(), clock="+0"):
+        subprocess.run(["faketime", "-f", clock, SRCDIR + "/scripts/make-certs", *options, self.certs, *nodes],
+                       check=True, capture_output=True, env=dict(os.environ, ASAN_OPTIONS="verify_asan_link_order=0"))
+
+    def context(self, name):
+        context = ssl.create_default_context(cafile=self.certs + "/ca.pem")
+        context.load_cert_chain(f"{self.certs}/{name}.pem", f"{self.certs}/{name}.key")
+        return context
+
+    def client(self, name, *options, **more):
+        self.make_certs("--client", name, *options, **more)
+        return self.context(name)
+
+    def serial(self, name):
+        command = ["openssl", "x509", "-noout", "-serial", "-in", f"{self.certs}/{name}.pem"]
+        return subprocess.check_output(command, text=True).strip().removeprefix("serial=")
+
+    def revoke(self, name):
+        node = self.nodes[0]
+        entry = {"issuer_key": known(node)["cas"][0]["key"], "serial": self.serial(name)}
+        answer = node.ask("POST", "/certificates/revocations", {"revoked": [entry]})
+        equal(answer.status, 202)
+        return answer.json()["added"]
+
+    def dkvctl(self, *words):
+        return subprocess.run([os.environ["TEST_DKVCTL"], "--endpoints", self.nodes[0].url, "--timeout", "60s",
+                               "--cacert", self.certs + "/ca.pem", *words], capture_output=True, text=True).stdout
+
+
+def known(node):
+    return node.ask("GET", "/certificates").json()
+
+
+def warnings(node):
+    return node.ask("GET", "/node").json()["certificate_warnings"]
+
+
+def await_log(node, *texts):
+    wait_for(lambda: any(all(text in line for text in texts)
+                         for line in Path(node.path + ".log").read_text().splitlines()), texts)
+
+
+def connect(port, context):
+    return http.client.HTTPSConnection("127.0.0.1", port, context=context, timeout=PATIENCE_S)
+
+
+def answers(connection):
+    try:
+        connection.request("GET", "/livez")
+        connection.getresponse().read()
+        return True
+    except OSError:
+        return False
+
+
+def accepts(node, context):
+    with contextlib.closing(connect(node.port, context)) as connection:
+        return answers(connection)
+
+
+def start_alone(node):
+    node.start()
+    wait_for(lambda: accepts(node, node.cluster.context(node.name)), "an answer")
+
+
+def test_a_revocation_ends_connections_and_reaches_absent_nodes():
+    with Secure(3) as cluster:
+        n1, n2, n3 = cluster.nodes
+        stolen = cluster.client("app")
+        stolen.maximum_version = ssl.TLSVersion.TLSv1_2
+        n3.stop()
+        held = [connect(port, stolen) for node in (n1, n2) for port in (node.port, node.etcd)]
+        assert all(answers(connection) for connection in held)
+        session = held[0].sock.session
+        equal([cluster.revoke("app"), cluster.revoke("app")], [1, 0])
+        for connection in held:
+            wait_for(lambda: not answers(connection), "the end of an open connection")
+        with socket.create_connection(("127.0.0.1", n1.port)) as plain, contextlib.suppress(OSError):
+            stolen.wrap_socket(plain, server_hostname="127.0.0.1", session=session)
+            raise AssertionError("a session was resumed")
+        await_log(n2, "was revoked", f"(app, serial {cluster.serial('app')})")
+
+        cluster.start()
+        wait_for(lambda: not accepts(n3, stolen), "the refusal by a node that was down")
+        cluster.make_certs(nodes=["n4=127.0.0.1"])
+        n4 = cluster.start_joining()
+        wait_for(lambda: n1.ask("POST", "/cluster/members", {"name": "n4"}).status < 300, "a new member")
+        wait_for(n4.is_ready, "its start")
+        assert not accepts(n4, stolen) and accepts(n4, cluster.client("app"))
+
+        cluster.revoke("n3")
+        for node in n1, n2, n4:
+            wait_for(lambda: "n3" not in [peer["name"] for peer in known(node)["peers"]], "the end of n3's links")
+            await_log(node, "net.peer_refused", "was revoked", "(n3, serial")
+
+
+def test_a_list_on_one_node_counts_without_a_quorum_and_for_good():
+    cluster = Secure(4)
+    with contextlib.ExitStack() as stack:
+        stack.push(cluster)
+        n1, n2 = cluster.nodes[:2]
+        stolen = cluster.client("app")
+        start_alone(n1)
+        start_alone(n2)
+        assert accepts(n2, stolen)
+        cluster.make_certs("--revoke", "app")
+        # A directory in the way of the temporary file stands for a disk that takes no writes.
+        obstacle = Path(n2.path, "CERTIFICATES.tmp")
+        wait_for(Path(n2.path, "CERTIFICATES").exists, "the first file")
+        (obstacle / "full").mkdir(parents=True)
+        Path(n1.path + ".crl").write_text(cluster.first_list + Path(cluster.certs, "crl.pem").read_text())
+        n1.process.send_signal(signal.SIGHUP)
+        await_log(n2, "certificate.not_stored")
+        assert not accepts(n2, stolen) and not known(n2)["stored"]
+        shutil.rmtree(obstacle)
+        for node in n1, n2:
+            wait_for(lambda: known(node)["stored"], "the file")
+            assert not known(node)["replicated"]
+            node.kill()
+        Path(n1.path + ".crl").write_text(cluster.first_list)
+        for node in n1, n2:
+            start_alone(node)
+            assert not accepts(node, stolen)
+            node.kill()
+
+
+def test_a_bad_request_revokes_nothing():
+    with Secure(1, tokens=True) as cluster:
+        node = cluster.nodes[0]
+        ca = known(node)["cas"][0]
+        good = {"issuer_key": ca["key"], "serial": "7f"}
+        for bad, cause in (({"serial": "7g"}, "hex digits"), ({"serial": "1" * 41}, "hex digits"),
+                           ({"serial": 7}, "serial"), ({"issuer_key": "0" * 64}, "no such CA"),
+                           ({"serial": ca["serial"]}, "rotate it"), ({"name": "app"}, "name")):
+            answer = node.ask("POST", "/certificates/revocations", {"revoked": [good, good | bad]})
+            assert answer.status == 400 and cause in answer.json()["detail"], answer.body
+        many = [good | {"serial": f"{i:x}"} for i in range(8193)]
+        equal(node.ask("POST", "/certificates/revocations", {"revoked": many}).status, 409)
+        equal(node.ask("POST", "/certificates/revocations", {"revoked": [good]}, token=None).status, 401)
+        equal(known(node)["revoked"], [])
+
+
+def test_all_nodes_warn_of_a_client_until_it_has_renewed():
+    with Secure(2) as cluster:
+        n1, n2 = cluster.nodes
+        assert accepts(n1, cluster.client("app", "--days", "1", clock="-20h"))
+        await_log(n2, "certificate.expiring", "client", "app", "expires at")
+        n1.stop()
+        n2.stop()
+        cluster.start()
+        equal(json.loads(cluster.dkvctl("status", "-o", "json"))["warnings"].count(warnings(n1)[0]), 1)
+        assert b'dkv_tls_certs_expiring{kind="client"} 1' in n2.ask("GET", "/metrics").body
+        assert accepts(n2, cluster.client("app"))
+        wait_for(lambda: warnings(n1) == [], "the end of the warning")
+        rows = [line.split("\t") for line in cluster.dkvctl("certificates", "-o", "raw").splitlines()]
+        equal([(row[0], row[1][:5], row[3]) for row in rows],
+              [("ca", "CA of", "ok"), ("node", "n1", "ok"), ("node", "n2", "ok"),
+               ("client", "app", "renewed"), ("client", "app", "ok")])
+
+
+def test_links_change_to_new_certificates_without_a_failed_write():
+    def write(node):
+        with contextlib.closing(connect(node.port, context)) as connection:
+            while not is_done:
+                connection.request("PUT", "/kv/key", "value")
+                response = connection.getresponse()
+                assert (response.read(), response.status // 100) == (b"", 2), response.status
+
+    with Secure(2) as cluster, ThreadPoolExecutor() as pool:
+        is_done, context = False, cluster.client("app")
+        writers = [pool.submit(write, cluster.follower()) for _ in range(2)]
+        try:
+            for node, other in cluster.nodes, reversed(cluster.nodes):
+                cluster.make_certs("--days", "1", nodes=[node.name], clock="-20h")
+                node.process.send_signal(signal.SIGHUP)
+                serial = cluster.serial(node.name)
+                wait_for(lambda: [peer["serial"] for peer in known(other)["peers"]] == [serial], "new links")
+        finally:
+            is_done = True
+        for writer in writers:
+            writer.result()
+        for node in cluster.nodes:
+            await_log(node, "certificate.expiring", "certificate of node")
+            assert node.ask("GET", "/node").json()["certificate_expires_soon"]
+            equal(Path(node.path + ".log").read_text().count("net.connected"), 1)
+
+
+tap = Tap()
+for test in tests_of(dict(globals())):
+    tap.run(test)
+tap.finish()
