@@ -76,7 +76,6 @@ nobase_dist_doc_DATA += docs/decisions/0054-counts.md
 nobase_dist_doc_DATA += docs/decisions/0055-rocksdb.md
 nobase_dist_doc_DATA += docs/decisions/0056-bundles.md \
     docs/decisions/0057-time-in-the-log.md
-nobase_dist_doc_DATA += docs/decisions/0056-bundles.md
 nobase_dist_doc_DATA += docs/decisions/0060-revocations.md
 nobase_dist_doc_DATA += docs/decisions/0046-fewer-messages.md
 nobase_dist_doc_DATA += docs/decisions/0049-users.md
