@@ -29,9 +29,14 @@ def start(node, token, seconds, *args):
     return subprocess.Popen(list(map(str, command)), stdout=subprocess.PIPE)
 
 
+def errors_of(result):
+    """A request that still waits for a connection at the end has not failed."""
+    return result["failed"] - result["errors"].get("never_sent", 0)
+
+
 def measure(*args):
     result = json.loads(start(*args).communicate()[0])
-    equal(result["failed"], 0, result["errors"])
+    equal(errors_of(result), 0, result["errors"])
     return result
 
 
@@ -51,11 +56,11 @@ def compare(titles, rounds, one, other):
 
 def figure_flood(options):
     def alone():
-        times = measure(leader, calm, options.seconds, "-c", 8, "--rate", 500)["put"]["latency_us"]
+        times = measure(leader, calm, options.seconds, "--rate", 500)["put"]["latency_us"]
         return {name + ", µs": times[name] for name in ("p50", "p99")}
 
     def flooded():
-        with start(leader, runaway, options.seconds, "-c", 32, "--rate", 10 * options.limit) as flood:
+        with start(leader, runaway, options.seconds, "--rate", 10 * options.limit) as flood:
             figures = alone()
             floods.append(json.loads(flood.communicate()[0]))
         return figures
@@ -66,7 +71,7 @@ def figure_flood(options):
         compare("beside the flood | alone", options.rounds, flooded, alone)
     print(f"\nWith a limit of {options.limit}, the flood had "
           f"{statistics.median(flood['per_second'] for flood in floods):.0f} writes and "
-          f"{statistics.median(flood['failed'] / flood['seconds'] for flood in floods):.0f} refusals a second.")
+          f"{statistics.median(errors_of(flood) / flood['seconds'] for flood in floods):.0f} refusals a second.")
 
 
 def cost_of_writes(prefix, seconds):
@@ -86,7 +91,7 @@ def main():
     parser = argparse.ArgumentParser("tests/python.sh tests/bench/limits.py", description=__doc__)
     parser.add_argument("--build", metavar="PREFIX", help="an installed build to measure instead of this tree's")
     parser.add_argument("--against", metavar="PREFIX", help="an installed build to compare with")
-    for name, default in ("rounds", 7), ("seconds", 3), ("limit", 500):
+    for name, default in ("rounds", 7), ("seconds", 2), ("limit", 500):
         parser.add_argument("--" + name, type=int, default=default, help="default: %(default)s")
     options = parser.parse_args()
     if options.against:
