@@ -3,14 +3,15 @@
 #include "base/codec.h"
 #include "base/xxh3.h"
 
-enum { RECORD_VERSION = 1, HAS_LEASE = 1 << 8 };
+enum { RECORD_VERSION = 1, HAS_LEASE = 1 << 8, IS_LOCK = 1 << 11 };
 
 void kv_record_put_header(void *to, const struct kv_record *record)
 {
     uint8_t *at = to;
 
     /* These are the version, the flags and the two zero bytes at once. */
-    put_u32(at, RECORD_VERSION | (record->lease != 0 ? HAS_LEASE : 0));
+    put_u32(at, RECORD_VERSION | (record->lease != 0 ? HAS_LEASE : 0) |
+                    (record->is_lock ? IS_LOCK : 0));
     put_u32(at + 4, record->changes);
     put_u64(at + 8, record->create_revision);
     put_u64(at + 16, record->revision);
@@ -31,7 +32,8 @@ int kv_record_decode(struct dkv_slice data, struct kv_record *record_out)
 {
     const uint8_t *at = data.data;
 
-    if (data.len < KV_RECORD_HEADER_BYTES || (get_u32(at) & ~(uint32_t)HAS_LEASE) != RECORD_VERSION)
+    if (data.len < KV_RECORD_HEADER_BYTES ||
+        (get_u32(at) & ~(uint32_t)(HAS_LEASE | IS_LOCK)) != RECORD_VERSION)
         return DKV_ECORRUPT;
     record_out->lease = 0;
     if (get_u32(at) & HAS_LEASE) {
@@ -40,6 +42,9 @@ int kv_record_decode(struct dkv_slice data, struct kv_record *record_out)
         if (record_out->lease == 0)
             return DKV_ECORRUPT;
     }
+    record_out->is_lock = (get_u32(at) & IS_LOCK) != 0;
+    if (record_out->is_lock && record_out->lease == 0)
+        return DKV_ECORRUPT;
     record_out->changes = get_u32(at + 4);
     record_out->create_revision = get_u64(at + 8);
     record_out->revision = get_u64(at + 16);

@@ -5,8 +5,8 @@
  *   u8 version (1) | u8 flags | u16 zero | u32 changes | u64 create_revision
  *   | u64 revision | u64 lease, if bit 0 of the flags is set | value
  *
- * Bits 1 and 2 are reserved for two more optional u64.  A revision is kv_state.base plus the Raft
- * index of the entry that last changed the key. */
+ * Bits 1 and 2 are reserved for two more optional u64, and bit 3 marks a lock.  A revision is
+ * kv_state.base plus the Raft index of the entry that last changed the key. */
 #ifndef KV_RECORD_H
 #define KV_RECORD_H
 
@@ -34,6 +34,7 @@ static inline bool kv_space_is_replicated(uint8_t space)
 
 struct kv_record {
     uint32_t changes; /* writes since the key was created, 1 for a new key */
+    bool is_lock;     /* see kv_txn_takes_lock; it ends when the key leaves its lease */
     uint64_t create_revision;
     uint64_t revision;
     struct dkv_slice value;

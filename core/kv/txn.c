@@ -88,6 +88,22 @@ bool kv_txn_is_read_only(const struct kv_txn *txn)
     return kv_txn_walk(txn, &(struct kv_txn_walker){.op = is_write}) == 0;
 }
 
+struct kv_condition kv_condition_lock_is_free(struct dkv_slice key)
+{
+    return (struct kv_condition){.range = {.kind = KV_RANGE_KEY, .key = key},
+                                 .target = KV_TARGET_EXISTS,
+                                 .relation = KV_LESS,
+                                 .number = 1};
+}
+
+bool kv_txn_takes_lock(const struct kv_txn *txn)
+{
+    const struct kv_condition *first = txn->block.conditions;
+
+    return txn->block.condition_count == 1 && first->target == KV_TARGET_EXISTS &&
+           first->relation == KV_LESS && first->number == 1;
+}
+
 void kv_txn_from_command(const struct kv_command *command, uint64_t lease, uint64_t ttl_ms,
                          struct kv_plain_txn *plain_out)
 {

@@ -162,6 +162,11 @@ int kv_txn_walk(const struct kv_txn *txn, const struct kv_txn_walker *walker);
 /* No branch has a put, delete, grant or revoke. */
 bool kv_txn_is_read_only(const struct kv_txn *txn);
 
+/* A transaction takes a lock if its only condition is "exists < 1", which no client can send.  Unlike
+ * a flag, older releases can evaluate that.  From version 5 on, its new key is marked as a lock. */
+struct kv_condition kv_condition_lock_is_free(struct dkv_slice key);
+bool kv_txn_takes_lock(const struct kv_txn *txn);
+
 /* A plain write as a transaction, so that it can have a lease or a receipt.  It points into itself,
  * and must not be moved. */
 struct kv_plain_txn {

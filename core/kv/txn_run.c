@@ -360,7 +360,9 @@ static int run_put(struct kv_txn_run *run, const struct kv_txn_op *op)
     if (!write->exists && (op->flags & (KV_PUT_IGNORE_VALUE | KV_PUT_IGNORE_LEASE)))
         return refuse(run, KV_OUTCOME_NO_KEY);
     if (!write->exists)
-        write->record = (struct kv_record){.create_revision = revision};
+        write->record = (struct kv_record){.is_lock = run->marks_lock && op->lease != 0,
+                                           .create_revision = revision,
+                                           .lease = op->lease};
     else if (op->flags & KV_OP_PREVIOUS)
         (void)show(run, write->key, &write->record);
     run->op_result.count = write->exists;
@@ -369,8 +371,10 @@ static int run_put(struct kv_txn_run *run, const struct kv_txn_op *op)
     write->record.revision = revision;
     if (!(op->flags & KV_PUT_IGNORE_VALUE))
         write->record.value = op->value;
-    if (!(op->flags & KV_PUT_IGNORE_LEASE))
+    if (!(op->flags & KV_PUT_IGNORE_LEASE) && op->lease != write->record.lease) {
         write->record.lease = op->lease;
+        write->record.is_lock = false;
+    }
     return DKV_OK;
 }
 

@@ -105,7 +105,7 @@ struct kv_txn_frame {
     size_t next; /* of the conditions, and then of the branch's operations */
 };
 
-/* The caller sets the first seven fields and zeroes the rest. */
+/* The caller sets the first eight fields and zeroes the rest. */
 struct kv_txn_run {
     const struct kv_txn *txn;
     struct kv_source *source;
@@ -113,6 +113,7 @@ struct kv_txn_run {
     const struct kv_txn_visitor *visitor; /* NULL: gets are skipped */
     struct kv_effects *effects;           /* out */
     struct budget *budget;
+    bool marks_lock; /* the keys that it creates on a lease */
     /* For gets: the number of the source's keys in the range of its cursor.  It may pause the run as
      * the source does.  If it is NULL, the run reads them all. */
     int (*count)(struct kv_source *source, const struct kv_source_read *read, uint64_t *count_out);

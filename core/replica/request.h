@@ -239,6 +239,7 @@ struct node_view {
     enum view_role role;
     uint64_t term, commit_index, applied_index, keys;
     uint64_t revision;         /* of the entry at applied_index */
+    uint64_t version_5_since;  /* as in kv_state */
     uint64_t leases, receipts; /* that exist */
     uint64_t leases_expired;   /* by entries that this node has applied since its start */
     uint64_t snapshot_index;   /* of the newest snapshot file; 0: none */

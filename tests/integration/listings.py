@@ -66,6 +66,10 @@ def test_other_keys_on_leases_are_no_locks():
             for _ in range(1 + number % 3):
                 node.put(f"{number}".ljust(1000, "."), "", "?ttl=1h" if number % 2 else "?lease=" + lease)
         take(node, "on-lease", "lease=" + lease)
+        node.put("on-lease", "another value", "?lease=" + lease)
+        node.ask_settled("POST", "/txn", {"then": [{"put": {"key": "twice", "value": "", "lease": lease}}] * 2})
+        take(node, "former", "lease=" + lease)
+        node.put("former", "", "?ttl=1h")
         take(node, "with-ttl", "ttl=1h&ticket=0123456789abcdef")
         node.put("rewritten", "", "?ttl=1h")
         for _ in range(3):

@@ -19,6 +19,17 @@ bool kv_backup_is_tokens_key(struct dkv_slice key)
            kv_key_is_tokens((struct dkv_slice){space + 1, key.len - 1});
 }
 
+/* Release 0.4 would call a backup with the mark of a lock damaged, also in `dkvctl snapshot save`. */
+static struct dkv_slice without_mark(struct kv_export *e, struct dkv_slice stored)
+{
+    struct kv_record record;
+
+    if (kv_record_decode(stored, &record) != DKV_OK || !record.is_lock)
+        return stored;
+    record.is_lock = false;
+    return kv_record_encode(buf_reserve(&e->unmarked, stored.len), &record);
+}
+
 static int add_record(struct dkv_read *read, struct dkv_slice key, struct dkv_slice stored)
 {
     struct kv_export *e = container_of(read, struct kv_export, read.read);
@@ -34,7 +45,7 @@ static int add_record(struct dkv_read *read, struct dkv_slice key, struct dkv_sl
     kv_digest_add(&e->digest, kv_digest_of((struct dkv_slice){space + 1, key.len - 1}, stored));
     if (kv_backup_is_tokens_key(key))
         buf_add(&e->tokens, stored.data, stored.len);
-    kv_backup_add(&e->writer, key, stored, e->out);
+    kv_backup_add(&e->writer, key, e->keeps_digest ? stored : without_mark(e, stored), e->out);
     return 0;
 }
 
@@ -77,6 +88,7 @@ void kv_export_fini(struct kv_export *export)
 {
     kv_backup_writer_fini(&export->writer);
     buf_fini(&export->tokens);
+    buf_fini(&export->unmarked);
 }
 
 static int read_all(struct fs_file *file, struct kv_backup_reader *reader,

@@ -15,12 +15,13 @@
 struct kv_export {
     struct kv_state state;      /* in: that of the view */
     struct kv_backup_info info; /* in */
+    bool keeps_digest;          /* in: the records stay as they are, for the archive */
     struct buf tokens;          /* out: the stored record of the tokens; empty if there is none */
 
     struct kv_backup_writer writer;
     struct dkv_snapshot_read read;
     struct kv_digest digest;
-    struct buf *out;
+    struct buf *out, unmarked;
     bool has_begun, has_bad_record;
 };
 

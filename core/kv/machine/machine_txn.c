@@ -270,6 +270,9 @@ int machine__carry_out_txn(struct kv_machine *m, struct dkv_slice payload,
                                                             .revision = m->revision,
                                                             .effects = &m->effects,
                                                             .budget = &m->budget}};
+        /* Release 0.4 must arrive at the same records. */
+        m->progress.run.marks_lock =
+            m->writer.kind != KV_WRITER_UNKNOWN && kv_txn_takes_lock(m->txn);
     }
     if (!(m->txn->flags & KV_TXN_RECEIPT))
         return run(m, NULL, result_out);

@@ -41,6 +41,7 @@ static void on_pinned(struct apply_job *job)
     source->retry_us = replica__now(r) + RETRY_US;
     source->time_us = backup__time_us(r);
     r->needs_turn = true;
+    source->export.keeps_digest = source == &r->backup->copier.source;
     if (job->status == DKV_OK)
         describe(r, &source->export, &job->state);
     else if (job->status == DKV_EUNAVAIL)

@@ -82,6 +82,7 @@ void replica_node_view(const struct replica *replica, struct node_view *view_out
     view_out->revision = r->state.base + r->state.index;
     view_out->leases = r->state.leases;
     view_out->receipts = r->state.receipts;
+    view_out->version_5_since = r->state.version_5_since;
     view_out->leases_expired = lease__expired(r);
     view_out->keys = r->state.keys;
     view_out->digest = r->state.digest;

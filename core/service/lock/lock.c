@@ -350,22 +350,18 @@ static void propose(struct service_lock *lock, enum attempt kind)
 
     /* The mark is no part of the request, whose receipt a node of release 0.4 must recognize. */
     *block = lock->request;
-    block->then_count = lock->request.then_count + 1;
-    lock->ops[3] = (struct kv_txn_op){.kind = KV_TXN_PUT,
-                                      .flags = KV_PUT_IGNORE_VALUE | KV_PUT_IGNORE_LEASE,
-                                      .range = lock->ops[2].range};
+    lock->conditions[2] = kv_condition_lock_is_free(lock->key);
+    block->conditions = &lock->conditions[2];
     if (kind == ATTEMPT_GATED) {
         /* This grant fails the transaction if the gate exists.  Without keys it creates nothing. */
-        lock->ops[4] = (struct kv_txn_op){.kind = KV_TXN_GRANT,
+        lock->ops[3] = (struct kv_txn_op){.kind = KV_TXN_GRANT,
                                           .flags = KV_GRANT_UNTIL_EMPTY,
                                           .lease = lock->scan.name.gate,
                                           .ttl_ms = LOCK_LEASE_TTL_MS};
         block->then_count++;
     } else if (kind == ATTEMPT_BEHIND) {
         /* Nothing is less than 0, so the `else` branch runs. */
-        lock->conditions[2] = lock->conditions[0];
-        lock->conditions[2].relation = KV_LESS;
-        block->conditions = &lock->conditions[2];
+        lock->conditions[2].number = 0;
     }
     lock->attempt = (uint8_t)kind;
     lock->is_trying = true;

@@ -1,7 +1,6 @@
 /* Locks: a lock is a key on a lease, and its fencing token is the revision that created the key.
  *
- * The transaction that takes a lock writes the key twice.  That marks it as a lock in a way that all
- * releases store alike: it has two changes in the revision of its creation.
+ * Its record is marked as that of a lock (kv_txn_takes_lock).
  *
  * The operations follow the contract of op.h, on the thread of the service.  They check their
  * arguments and rights, and fail, as service_txn does.  The front end owns the struct, which starts
@@ -37,7 +36,7 @@ struct service_lock {
     struct service_txn txn;
     struct kv_txn_block request; /* an attempt without regard to the queue */
     struct kv_condition conditions[3];
-    struct kv_txn_op ops[5];
+    struct kv_txn_op ops[4];
     uint8_t attempt; /* the kind of the last one */
     struct service_watch watch;
     struct service_watch_scope scope;

@@ -10,7 +10,6 @@
 #include "service/read/reads.h"
 
 enum { UNREAD_BYTES_MAX = 64 << 10, READS_PER_TURN = 32 };
-enum { MARKED_CHANGES = 2 };
 
 /* --- the names of the page --- */
 
@@ -33,6 +32,16 @@ static bool strip_lease(struct dkv_slice *key, uint64_t lease)
     (void)snprintf(suffix, sizeof(suffix), "/%s%" PRIx64, is_negative ? "-" : "",
                    is_negative ? UINT64_MAX - lease + 1 : lease);
     return strip_suffix(key, suffix);
+}
+
+enum lock_verdict service_lock_verdict(struct dkv_slice key, const struct kv_record *record,
+                                       uint64_t marks_since)
+{
+    dkv_assert(record->lease != 0);
+    if (record->is_lock || strip_lease(&key, record->lease))
+        return LOCK_VERDICT_YES;
+    return marks_since != 0 && record->create_revision >= marks_since ? LOCK_VERDICT_NO
+                                                                      : LOCK_VERDICT_UNKNOWN;
 }
 
 static bool is_wanted(const struct service_lock_list *list, struct dkv_slice name)
@@ -108,7 +117,7 @@ static void on_gate(struct service_op *op, int status)
     judge(op, status, status == DKV_OK);
 }
 
-/* Waiters also show a lock without the mark: one of release 0.4, or one with a new value. */
+/* Waiters also show a lock without the mark: one from before an upgrade or a restore. */
 static void on_leased_key(struct service_op *op, int status)
 {
     struct service_lock_list *list = op->compound;
@@ -116,7 +125,7 @@ static void on_leased_key(struct service_op *op, int status)
 
     if (status != DKV_OK || record->lease == 0) {
         judge(op, status, false);
-    } else if (record->changes == MARKED_CHANGES && record->revision == record->create_revision) {
+    } else if (record->is_lock) {
         judge(op, status, true);
     } else {
         lock_name_init(&list->scan.name, list->key);

@@ -97,7 +97,7 @@ static void apply(void)
 {
     static const char value[VALUE];
     uint64_t revision = applied.base + ++applied.index;
-    const struct kv_record record = {1, 1, revision, {value, VALUE}, 0};
+    const struct kv_record record = {1, false, 1, revision, {value, VALUE}, 0};
     const struct kv_change change = {revision, {"k", 1}, true, true, record, record, {0}};
     struct kv_changes_encoder encoder;
 
