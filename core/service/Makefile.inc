@@ -8,6 +8,8 @@ libdkvcore_a_SOURCES += \
     core/service/auth/rights.h \
     core/service/auth/users.c \
     core/service/auth/users.h \
+    core/service/auth/writer.c \
+    core/service/auth/writer.h \
     core/service/backend.h \
     core/service/backup.c \
     core/service/backup.h \

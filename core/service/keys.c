@@ -5,6 +5,7 @@
 #include "service/read/revisions.h"
 #include "service/auth/limits.h"
 #include "service/auth/rights.h"
+#include "service/auth/writer.h"
 
 /* --- get --- */
 
@@ -114,6 +115,8 @@ void service__propose(struct service_op *op, struct blob *command, struct servic
     op->write = (struct request_write){
         .head = {.kind = REQUEST_WRITE, .tokens_revision = op->tokens_revision, .done = on_written},
         .command = command};
+    if (command != NULL)
+        service_writer_attach(op, &op->write.command);
     if (command == NULL)
         service__finish(op, DKV_ENOMEM);
     else

@@ -30,7 +30,7 @@ core/admission base/ admission/ conf/settings.h datadir/datadir.h datadir/known_
 core/net     base/ net/ plugin/transport.h dkv/ event2/ xxhash.h
 core/http    base/ http/ plugin/transport.h dkv/ event2/
 core/service base/ history/history.h replica/stats.h service/ access/password.h access/guard.h access/rule.h kv/lease.h kv/reader.h replica/request.h replica/request_backup.h
-core/service/auth base/ service/ access/edit.h access/logins.h access/table.h access/users.h access/writers.h kv/txn.h
+core/service/auth base/ service/ access/edit.h access/logins.h access/table.h access/users.h access/writers.h kv/changes.h kv/trailer.h kv/txn.h
 core/service/lock base/ service/ access/secret.h kv/changes.h kv/lease.h kv/txn.h
 core/service/read base/ service/ history/counts/counts.h history/files.h history/history.h history/query.h history/times.h kv/txn.h
 core/service/txn base/ service/ access/secret.h access/users.h kv/lease.h kv/machine/arena.h kv/txn.h kv/txn_run.h

@@ -13,12 +13,15 @@
 #include "base/codec.h"
 #include "base/text.h"
 #include "service/keys.h"
+#include "service/lock/lock_list.h"
 
-enum { PAGE_CHANGES = 1000 };
+enum { PAGE_CHANGES = 1000, BY_BYTES_MAX = 255 };
 
 struct history_state {
+    struct service *service;
     struct service_changelog log;
-    struct buf key, body;
+    struct buf key, by, body;
+    uint64_t marks_since; /* 0 until it is known */
     bool shows_previous;
 };
 
@@ -28,6 +31,7 @@ static void state_fini(void *state)
 
     service_changelog_fini(&s->log);
     buf_fini(&s->key);
+    buf_fini(&s->by);
     buf_fini(&s->body);
 }
 
@@ -41,10 +45,37 @@ static void add_time(struct buf *to, const char *name, uint64_t time_ms)
         buf_addf(to, ",\"%s\":\"%s\"", name, access_time_format_ms((int64_t)time_ms, text));
 }
 
-static void add_content(struct history_state *s, const struct kv_record *record)
+static void add_writer(struct buf *to, struct service_writer writer)
+{
+    if (writer.name.len > 0) {
+        buf_add_u8(to, ',');
+        json_bytes_add(to, "by", writer.name);
+    }
+    if (writer.kind != WRITER_UNKNOWN)
+        buf_addf(to, ",\"by_kind\":\"%s\"", service_writer_kind_text(writer.kind));
+}
+
+static void add_lock(struct history_state *s, struct dkv_slice key, const struct kv_record *record)
+{
+    enum lock_verdict verdict;
+    struct node_view view;
+
+    if (s->marks_since == 0) {
+        service_node_view(s->service, &view);
+        s->marks_since = view.version_5_since;
+    }
+    verdict = service_lock_verdict(key, record, s->marks_since);
+    if (verdict != LOCK_VERDICT_UNKNOWN)
+        buf_addf(&s->body, ",\"lock\":%s", verdict == LOCK_VERDICT_YES ? "true" : "false");
+}
+
+static void add_content(struct history_state *s, struct dkv_slice key,
+                        const struct kv_record *record)
 {
     char lease[PARAMS_LEASE_TEXT_SIZE];
 
+    if (record->lease != 0)
+        add_lock(s, key, record);
     if (s->log.keys_only)
         return;
     buf_add_u8(&s->body, ',');
@@ -62,11 +93,12 @@ static void add_change(struct service_changelog *log, const struct kv_change *ch
     add_time(&s->body, "time", log->time_ms);
     buf_addf(&s->body, ",\"type\":\"%s\",", change->has_new ? "put" : "delete");
     json_bytes_add(&s->body, "key", change->key);
+    add_writer(&s->body, service_writer_of(change));
     if (change->has_new)
-        add_content(s, &change->new_record);
+        add_content(s, change->key, &change->new_record);
     if (change->has_old && s->shows_previous) {
         buf_addf(&s->body, ",\"previous\":{\"revision\":%" PRIu64, change->old_record.revision);
-        add_content(s, &change->old_record);
+        add_content(s, change->key, &change->old_record);
         buf_add_u8(&s->body, '}');
     }
     buf_add_u8(&s->body, '}');
@@ -94,6 +126,8 @@ static void on_page(struct service_op *op, int status)
         return;
     buf_addf(&s->body, "],\"newest_revision\":%" PRIu64 ",\"oldest_revision\":%" PRIu64,
              op->revision, s->log.oldest);
+    if (s->log.unknown_writers > 0)
+        buf_addf(&s->body, ",\"unknown_writers\":%" PRIu64, s->log.unknown_writers);
     if (s->log.has_more)
         add_cursor(s);
     buf_add_text(&s->body, "}\n");
@@ -106,6 +140,7 @@ static void read_page(struct call *call)
 
     if (s->log.revision == 0)
         s->log.revision = call->moment.revision;
+    s->service = call->op.service;
     s->log.item = add_change;
     buf_add_text(&s->body, "{\"changes\":[");
     service_changelog(&call->op, &s->log, call->moment.consistency, on_page);
@@ -155,6 +190,18 @@ static bool take_cursor(struct call *call, struct service_changelog *log)
     return false;
 }
 
+static bool take_writer(struct call *call, struct history_state *s)
+{
+    if (call_query(call, "by").data == NULL)
+        return true;
+    if (call_query_decode(call, "by", BY_BYTES_MAX, &s->by))
+        s->log.by = service_writer_parse((struct dkv_slice){s->by.data, s->by.len});
+    if (s->log.by.name.len > 0)
+        return true;
+    reply_problem(call, &problem_bad_query, "by takes the name of a token or user");
+    return false;
+}
+
 /* The past needs the rights of a get or a list of the present. */
 static bool may_show(struct call *call, const struct service_changelog *log)
 {
@@ -164,7 +211,8 @@ static bool may_show(struct call *call, const struct service_changelog *log)
 }
 
 #define PAGE_PARAMETERS                                                                            \
-    "revision", "time", "since", "after", "limit", "keys", "previous", "deleted", "consistency"
+    "revision", "time", "since", "after", "limit", "keys", "previous", "deleted", "by",            \
+        "consistency"
 
 void route_history(struct call *call, struct dkv_slice rest)
 {
@@ -186,6 +234,6 @@ void route_history(struct call *call, struct dkv_slice rest)
         params_take_switch(call, "deleted", &s->log.deletes_only) &&
         params_take_number(call, "since", &s->log.since, &has_since) &&
         params_take_limit(call, PAGE_CHANGES, &s->log.limit) && take_cursor(call, &s->log) &&
-        may_show(call, &s->log))
+        take_writer(call, s) && may_show(call, &s->log))
         moment_take(call, read_page);
 }

@@ -14,6 +14,7 @@ struct changelog_state {
     struct service_changelog *log;
     service_done_fn *done;
     struct buf times; /* one for each change */
+    uint64_t shown;
     bool ends_at_gap;
     unsigned retries;
 };
@@ -63,6 +64,29 @@ static int find_times(struct history_job *job)
 
 /* --- a page --- */
 
+/* No index has the writers, so a page of one writer looks at as many changes as a page can have. */
+static size_t changes_to_read(const struct service_changelog *log)
+{
+    return log->by.name.len == 0 && log->limit < LIMIT_MAX ? log->limit : LIMIT_MAX;
+}
+
+static void offer(struct changelog_state *s, const struct kv_change *change)
+{
+    struct service_changelog *log = s->log;
+
+    if (s->shown == log->limit) {
+        log->has_more = true;
+    } else if (log->by.name.len > 0 && !service_writer_matches(&log->by, change)) {
+        log->unknown_writers += change->writer.kind == KV_WRITER_UNKNOWN;
+    } else {
+        log->item(log, change);
+        if (++s->shown == log->limit && log->by.name.len > 0) {
+            log->revision = change->revision;
+            buf_set(&log->after, change->key);
+        }
+    }
+}
+
 static void on_times(struct history_job *job, int status)
 {
     struct changelog_state *s = job->ctx;
@@ -71,7 +95,7 @@ static void on_times(struct history_job *job, int status)
 
     for (size_t at = 0; status == DKV_OK && kv_changes_next(s->range.changes, &at, &change);) {
         s->log->time_ms = *times++;
-        s->log->item(s->log, &change);
+        offer(s, &change);
     }
     service_fill_turn(job->op->service);
     service__finish(job->op, status);
@@ -123,7 +147,7 @@ static void read_page(struct service_op *op)
         (struct history_pass_range){.keys = log->keys,
                                     .after = log->since > reach.oldest ? log->since : reach.oldest,
                                     .until = log->revision,
-                                    .limit = log->limit < LIMIT_MAX ? log->limit : LIMIT_MAX};
+                                    .limit = changes_to_read(log)};
     if (s->range.until <= s->range.after) {
         bool is_in_gap = log->revision > log->since && log->revision > reach.floor;
 
@@ -160,6 +184,7 @@ void service_changelog(struct service_op *op, struct service_changelog *log,
     dkv_assert(log->limit > 0 && log->item != NULL);
     if (log->state == NULL)
         log->state = xcalloc(1, sizeof(*log->state));
+    log->state->shown = log->unknown_writers = 0;
     log->state->log = log;
     log->state->done = done;
     log->state->retries = 0;

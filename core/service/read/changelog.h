@@ -6,6 +6,7 @@
 #define SERVICE_READ_CHANGELOG_H
 
 #include "history/times.h"
+#include "service/auth/writer.h"
 #include "service/read/revisions.h"
 
 /* The front end owns it.  It starts zeroed, and release() calls service_changelog_fini. */
@@ -19,13 +20,15 @@ struct service_changelog {
     uint64_t limit; /* at least 1; a page also ends after about 1 MiB */
     bool keys_only; /* The records have empty values. */
     bool deletes_only;
+    struct service_writer by; /* If it has a name, only its changes are wanted. */
     /* The change has both records, and is borrowed until it returns.  Items count only with DKV_OK. */
     void (*item)(struct service_changelog *log, const struct kv_change *change);
     uint64_t time_ms; /* of that change; 0: unknown */
 
     /* Results.  A page may be short, or even empty, although there is more. */
     bool has_more;
-    uint64_t oldest; /* Changes up to this revision are no longer known. */
+    uint64_t unknown_writers; /* changes that were left out, and may be those of `by` */
+    uint64_t oldest;          /* Changes up to this revision are no longer known. */
 
     struct changelog_state *state; /* the service's own */
 };
