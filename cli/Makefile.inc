@@ -36,7 +36,8 @@ libdkvctl_a_SOURCES += cli/commands/backup_file.c cli/commands/backup_file.h cli
     cli/commands/patient_output.c cli/commands/patient_output.h cli/etcd/load.c cli/etcd/load.h
 libdkvctl_a_SOURCES += cli/commands/history.c cli/commands/moment.c cli/commands/revert.c \
     cli/revert/apply.c cli/revert/apply.h cli/revert/plan.c cli/revert/plan.h cli/revert/state.c \
-    cli/revert/state.h
+    cli/revert/state.h cli/revert/version.c cli/revert/version.h cli/revert/writer.c \
+    cli/revert/writer.h
 
 bin_PROGRAMS += dkvctl
 dkvctl_SOURCES = cli/main.c

@@ -35,6 +35,7 @@ enum flag_id {
     FLAG_PREFIX,
     FLAG_ALL,
     FLAG_DELETED,
+    FLAG_BY,
     FLAG_PLAN_ONLY,
     FLAG_VALUES,
     FLAG_LIMIT,

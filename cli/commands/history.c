@@ -8,6 +8,7 @@ enum { PAGE_MAX = 1000 };
 struct listing {
     struct ctl *ctl;
     uint64_t count, limit;
+    uint64_t unknown_writers; /* changes that --by could not judge */
     struct call call;
     struct grid grid;
     struct buf cursor, bytes;
@@ -26,11 +27,28 @@ static int fetch_page(struct listing *listing)
         call_query_number(call, "previous", 1, "");
     if (ctl->args.has[FLAG_DELETED])
         call_query_number(call, "deleted", 1, "");
+    if (ctl->args.has[FLAG_BY])
+        call_query(call, "by", slice_of_text(ctl->args.text[FLAG_BY]));
     if (listing->cursor.len > 0)
         call_query(call, "after", slice_of_buf(&listing->cursor));
     ctl_add_consistency(ctl, call);
     (void)ctl_read_past(ctl, call);
     return call_report(call);
+}
+
+/* No token has a colon or a bracket in its name, so none looks like a user or an expiry. */
+static void add_writer(struct listing *listing, const json_t *change)
+{
+    struct buf *text = &listing->bytes;
+
+    buf_reset(text);
+    if (field_exists(change, "by"))
+        buf_addf(text, "%s%s", field_is(change, "by_kind", "user") ? "user:" : "",
+                 field_text(change, "by"));
+    else
+        buf_addf(text, "(%s)",
+                 field_exists(change, "by_kind") ? field_text(change, "by_kind") : "unknown");
+    grid_add_bytes(&listing->grid, slice_of_buf(text));
 }
 
 static void add_row(struct listing *listing, const json_t *change)
@@ -44,6 +62,8 @@ static void add_row(struct listing *listing, const json_t *change)
         grid_add_text(grid, field_text(change, "time"));
     grid_add_text(grid, field_text(change, "type"));
     grid_color(grid, field_is(change, "type", "delete") ? COLOR_RED : COLOR_NONE);
+    if (listing->ctl->output == OUTPUT_TABLE)
+        add_writer(listing, change);
     field_bytes(change, "key", &listing->bytes);
     grid_add_bytes(grid, slice_of_buf(&listing->bytes));
     field_bytes(change, "value", &listing->bytes);
@@ -61,6 +81,7 @@ static void show_page(struct listing *listing)
         else
             add_row(listing, json_array_get(changes, i));
     }
+    listing->unknown_writers += field_u64(listing->call.json, "unknown_writers");
     listing->count += json_array_size(changes);
     if (!is_json && json_array_size(changes) > 0)
         grid_flush(&listing->grid);
@@ -98,7 +119,10 @@ static int show_pages(struct listing *listing)
 
 int run_history(struct ctl *ctl)
 {
-    static const char *const titles[] = {">REVISION", "TIME", "TYPE", "KEY", "VALUE", NULL};
+    static const char *const titles[] = {">REVISION", "TIME", "TYPE", "BY", "KEY", "VALUE", NULL};
+    /* Scripts rely on the positions of these. */
+    static const char *const raw_titles[] = {">REVISION", "TIME", "TYPE", "KEY", "VALUE", NULL};
+    bool is_raw = ctl->output == OUTPUT_RAW;
     struct listing listing = {
         .ctl = ctl, .limit = ctl->args.has[FLAG_LIMIT] ? ctl->args.number[FLAG_LIMIT] : UINT64_MAX};
     int exit = ctl->args.has[FLAG_PREFIX] ? CTL_OK : ctl_check_name(ctl, "key");
@@ -107,9 +131,13 @@ int run_history(struct ctl *ctl)
         exit = ctl_resolve_time(ctl);
     if (exit != CTL_OK)
         return exit;
-    grid_init(&listing.grid, titles, ctl->output == OUTPUT_RAW);
+    grid_init(&listing.grid, is_raw ? raw_titles : titles, is_raw);
     listing.grid.cuts_last_column = true;
     exit = show_pages(&listing);
+    if (listing.unknown_writers > 0)
+        say_warning("left out %" PRIu64 " change%s whose writer is unknown, because a member ran "
+                    "dkv 0.4 or older",
+                    listing.unknown_writers, human_plural(listing.unknown_writers));
     grid_discard(&listing.grid);
     call_fini(&listing.call);
     buf_fini(&listing.cursor);

@@ -4,13 +4,14 @@
 
 static void describe(const struct plan *plan, bool is_one_transaction)
 {
-    if (plan->detached > 0)
-        say_warning("this takes %" PRIu64 " key%s from a lease; the holder of a lock is not told",
-                    plan->detached, human_plural(plan->detached));
     say("Back to revision %" PRIu64 ": %" PRIu64 " to create, %" PRIu64 " to change, %" PRIu64
         " to delete.",
         plan->past, plan->counts[PLAN_CREATE], plan->counts[PLAN_CHANGE],
         plan->counts[PLAN_DELETE]);
+    if (plan->moved > 0)
+        say_warning("this puts %" PRIu64 " key%s on or off a lease; a client that uses such a key "
+                    "in place of a lock is not told",
+                    plan->moved, human_plural(plan->moved));
     if (!is_one_transaction)
         say("That is too much for one transaction, so readers see the steps in between.");
 }
@@ -42,12 +43,16 @@ static int follow(struct ctl *ctl, const struct plan *plan)
     int exit;
 
     if (skipped > 0)
-        say_warning("skipping %" PRIu64
-                    " key%s whose lease cannot be used; \"dkvctl get --revision "
-                    "%" PRIu64 "\" has the value%s",
-                    skipped, human_plural(skipped), plan->past, human_plural(skipped));
+        say_warning("skipping %" PRIu64 " key%s; \"dkvctl history\" has the earlier values",
+                    skipped, human_plural(skipped));
+    if (plan_size(plan) == 0 && plan->conflicts > 0)
+        return CTL_OK;
     if (plan_size(plan) == 0 && skipped > 0)
         return say_error(CTL_NOT_FOUND, "no key can be reverted");
+    if (plan_size(plan) == 0 && ctl->args.has[FLAG_BY]) {
+        say("Nothing is left of that writer's changes since revision %" PRIu64 ".", plan->past);
+        return CTL_OK;
+    }
     if (plan_size(plan) == 0) {
         say("Nothing differs from revision %" PRIu64 ".%s", plan->past,
             ctl->args.has[FLAG_PREFIX] ? "" : " For all keys that begin so, add --prefix.");
@@ -76,6 +81,10 @@ int run_revert(struct ctl *ctl)
     exit = plan_make(ctl, &plan);
     if (exit == CTL_OK)
         exit = follow(ctl, &plan);
+    if (exit == CTL_OK && plan.conflicts > 0 && !ctl->args.has[FLAG_PLAN_ONLY])
+        exit =
+            say_error(CTL_CONDITION, "left %" PRIu64 " key%s that somebody else has changed since",
+                      plan.conflicts, human_plural(plan.conflicts));
     plan_fini(&plan);
     return exit;
 }

@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "cli/import/spool.h"
 #include "cli/revert/state.h"
+#include "cli/revert/writer.h"
 #include "kv/txn.h"
 
 enum { PREVIEW_ROWS = 20, FLUSH_ROWS = 1000, LEASES_REMEMBERED_MAX = 100000 };
@@ -28,8 +29,7 @@ static int refuse_spool(void)
                      spool_directory(), strerror(errno));
 }
 
-static void show(struct planner *p, enum plan_action action, const struct buf *key,
-                 const char *note)
+static void show(struct planner *p, enum plan_action action, struct dkv_slice key, const char *note)
 {
     static const char *const names[] = {"create", "change", "delete", "skip"};
     static const enum color colors[] = {COLOR_GREEN, COLOR_NONE, COLOR_RED, COLOR_YELLOW};
@@ -38,7 +38,7 @@ static void show(struct planner *p, enum plan_action action, const struct buf *k
     if (p->ctl->output == OUTPUT_JSON) {
         json_t *row = json_pack("{ss ss}", "action", names[action], "note", note);
 
-        field_set_bytes(row, "key", slice_of_buf(key));
+        field_set_bytes(row, "key", key);
         print_json_line(row);
         json_decref(row);
     } else if (is_preview && action != PLAN_SKIP && p->plan->counts[action] > PREVIEW_ROWS) {
@@ -46,46 +46,53 @@ static void show(struct planner *p, enum plan_action action, const struct buf *k
     } else {
         grid_add_text(&p->grid, names[action]);
         grid_color(&p->grid, colors[action]);
-        grid_add_bytes(&p->grid, slice_of_buf(key));
+        grid_add_bytes(&p->grid, key);
         grid_add_bytes(&p->grid, slice_of_text(note));
         if (++p->rows % FLUSH_ROWS == 0)
             grid_flush(&p->grid);
     }
 }
 
-static void encode_operation(struct buf *to, enum plan_action action, const struct state *state)
+static void encode_operation(struct buf *to, enum plan_action action, const struct difference *d)
 {
     buf_reset(to);
     buf_addf(to, "{\"%s\":{\"key_b64\":\"", action == PLAN_DELETE ? "delete" : "put");
-    text_add_base64(to, state->key.data, state->key.len);
+    text_add_base64(to, d->key.data, d->key.len);
     if (action != PLAN_DELETE) {
         buf_add_text(to, "\",\"value_b64\":\"");
-        text_add_base64(to, slice_of_buf(&state->value).data, state->value.len);
-        if (state->lease[0] != '\0')
-            buf_addf(to, "\",\"lease\":\"%s", state->lease);
+        text_add_base64(to, d->past_value.data, d->past_value.len);
+        if (d->past.lease[0] != '\0')
+            buf_addf(to, "\",\"lease\":\"%s", d->past.lease);
     }
     buf_add_text(to, "\"}}");
 }
 
-static int add_step(struct planner *p, enum plan_action action)
+static int add_step(struct planner *p, const struct difference *d)
 {
-    const struct state *state = action == PLAN_DELETE ? &p->present : &p->past;
-    bool is_detached = action != PLAN_CREATE && p->present.lease[0] != '\0' &&
-                       (action == PLAN_DELETE || strcmp(p->present.lease, p->past.lease) != 0);
+    enum plan_action put = d->present.revision == 0 ? PLAN_CREATE : PLAN_CHANGE;
+    enum plan_action action = d->past.revision == 0 ? PLAN_DELETE : put;
+    const struct version *shown = action == PLAN_DELETE ? &d->present : &d->past;
+    bool is_moved = strcmp(d->present.lease, d->past.lease) != 0;
     char note[120];
 
     (void)snprintf(note, sizeof(note), "%s of revision %" PRIu64 "%s%s",
-                   human_size((double)state->value.len).text, state->key_revision,
-                   action != PLAN_DELETE && state->lease[0] != '\0' ? ", with its lease" : "",
-                   is_detached ? "; it leaves its present lease" : "");
-    encode_operation(&p->operation, action, state);
+                   human_size(shown->value_bytes).text, shown->revision,
+                   d->past.lease[0] != '\0' ? ", with its lease" : "",
+                   is_moved && d->present.lease[0] != '\0' ? "; it leaves its present lease" : "");
+    encode_operation(&p->operation, action, d);
     p->plan->counts[action]++;
-    p->plan->detached += is_detached;
-    p->plan->bytes += plan_step_bytes(state->key.len, p->operation.len);
-    show(p, action, &state->key, note);
-    if (!spool_write(p->plan->steps, slice_of_buf(&state->key), slice_of_buf(&p->operation),
-                     action == PLAN_CREATE ? 0 : p->present.key_revision))
+    p->plan->moved += is_moved;
+    p->plan->bytes += plan_step_bytes(d->key.len, p->operation.len);
+    show(p, action, d->key, note);
+    if (!spool_write(p->plan->steps, d->key, slice_of_buf(&p->operation), d->present.revision))
         return refuse_spool();
+    return CTL_OK;
+}
+
+static int skip(struct planner *p, const struct difference *d, const char *why)
+{
+    p->plan->counts[PLAN_SKIP]++;
+    show(p, PLAN_SKIP, d->key, why);
     return CTL_OK;
 }
 
@@ -109,19 +116,37 @@ static int look_up_lease(struct planner *p, const char *lease)
     return CTL_OK;
 }
 
-/* Without its lease the key would stay for ever, and so would a lock. */
-static int add_put(struct planner *p, enum plan_action action)
+static bool has_lock(const struct difference *d, enum version_lock lock)
 {
-    int exit = look_up_lease(p, p->past.lease);
-    const char *obstacle = field_text(p->obstacles, p->past.lease);
+    return d->past.lock == lock || d->present.lock == lock;
+}
 
+static int plan_key(void *context, struct difference *d)
+{
+    struct planner *p = context;
+    int exit;
+
+    if (kv_digest_equal(d->past.digest, d->present.digest))
+        return CTL_OK;
+    exit = difference_find_locks(p->ctl, p->plan->past, p->plan->present, d);
     if (exit != CTL_OK)
         return exit;
-    if (obstacle[0] == '\0')
-        return add_step(p, action);
-    p->plan->counts[PLAN_SKIP]++;
-    show(p, PLAN_SKIP, &p->past.key, obstacle);
-    return CTL_OK;
+    /* A put would give the lock to its former holder, and a delete to the first waiter. */
+    if (has_lock(d, LOCK_YES))
+        return skip(p, d, "it is a lock");
+    if (d->obstacle != NULL) {
+        p->plan->conflicts++;
+        return skip(p, d, d->obstacle);
+    }
+    exit = look_up_lease(p, d->past.lease);
+    if (exit != CTL_OK)
+        return exit;
+    /* Without its lease the key would stay for ever. */
+    if (field_text(p->obstacles, d->past.lease)[0] != '\0')
+        return skip(p, d, field_text(p->obstacles, d->past.lease));
+    if (has_lock(d, LOCK_UNKNOWN))
+        return skip(p, d, "it may be a lock from before an upgrade or a restore");
+    return add_step(p, d);
 }
 
 static int compare_keys(const struct state *a, const struct state *b)
@@ -131,22 +156,22 @@ static int compare_keys(const struct state *a, const struct state *b)
     return kv_key_compare(slice_of_buf(&a->key), slice_of_buf(&b->key));
 }
 
-static bool have_same_content(const struct state *a, const struct state *b)
+static struct version version_in(const struct state *state)
 {
-    return kv_key_compare(slice_of_buf(&a->value), slice_of_buf(&b->value)) == 0 &&
-           strcmp(a->lease, b->lease) == 0;
+    return version_of(state->key_revision, slice_of_buf(&state->value), state->lease);
 }
 
 static int plan_least_key(struct planner *p)
 {
-    int order = compare_keys(&p->past, &p->present), exit = CTL_OK;
+    int order = compare_keys(&p->past, &p->present), exit;
+    struct difference d = {.key = slice_of_buf(order <= 0 ? &p->past.key : &p->present.key),
+                           .past_value = slice_of_buf(&p->past.value)};
 
-    if (order < 0)
-        exit = add_put(p, PLAN_CREATE);
-    else if (order > 0)
-        exit = add_step(p, PLAN_DELETE);
-    else if (!have_same_content(&p->past, &p->present))
-        exit = add_put(p, PLAN_CHANGE);
+    if (order <= 0)
+        d.past = version_in(&p->past);
+    if (order >= 0)
+        d.present = version_in(&p->present);
+    exit = plan_key(p, &d);
     if (exit == CTL_OK && order <= 0)
         exit = state_next(&p->past);
     if (exit == CTL_OK && order >= 0)
@@ -154,10 +179,22 @@ static int plan_least_key(struct planner *p)
     return exit;
 }
 
-static int begin(struct planner *p)
+static int compare_states(struct planner *p)
 {
     int exit;
 
+    p->past = (struct state){.ctl = p->ctl, .revision = p->plan->past};
+    p->present = (struct state){.ctl = p->ctl, .revision = p->plan->present};
+    exit = state_next(&p->past);
+    if (exit == CTL_OK)
+        exit = state_next(&p->present);
+    while (exit == CTL_OK && !(p->past.is_over && p->present.is_over))
+        exit = plan_least_key(p);
+    return exit;
+}
+
+static int plan_keys(struct planner *p)
+{
     call_path(&p->call, "/revision", slice_of_text(""));
     call_query_number(&p->call, "revision", p->plan->past, "");
     if (ctl_read_past(p->ctl, &p->call) != CTL_OK)
@@ -166,10 +203,9 @@ static int begin(struct planner *p)
     p->plan->steps = spool_open();
     if (p->plan->steps == NULL)
         return refuse_spool();
-    p->past = (struct state){.ctl = p->ctl, .revision = p->plan->past};
-    p->present = (struct state){.ctl = p->ctl, .revision = p->plan->present};
-    exit = state_next(&p->past);
-    return exit == CTL_OK ? state_next(&p->present) : exit;
+    if (p->ctl->args.has[FLAG_BY])
+        return writer_find_differences(p->ctl, p->plan->past, p->plan->present, plan_key, p);
+    return compare_states(p);
 }
 
 int plan_make(struct ctl *ctl, struct plan *plan_out)
@@ -180,9 +216,7 @@ int plan_make(struct ctl *ctl, struct plan *plan_out)
 
     *plan_out = (struct plan){.past = ctl->args.number[FLAG_REVISION]};
     grid_init(&p.grid, titles, ctl->output == OUTPUT_RAW);
-    exit = begin(&p);
-    while (exit == CTL_OK && !(p.past.is_over && p.present.is_over))
-        exit = plan_least_key(&p);
+    exit = plan_keys(&p);
     if (exit == CTL_OK && !spool_rewind(plan_out->steps))
         exit = refuse_spool();
     if (exit == CTL_OK && p.rows > 0)

@@ -69,7 +69,7 @@ def test_pages_have_each_change_once_and_the_newest_first(node):
     for query, values in ("", [None, "2", "1"]), ("?deleted=1", [None]), (f"?revision={second}&since={first}", ["2"]):
         equal([change.get("value") for change in ask(node, "GET", "/history/pages/b" + query)["changes"]], values)
     rows = ctl(node, "history", b"pages/\xff\x01", "--limit", "1").stdout.splitlines()
-    equal([row.split() for row in rows[1:]], [[str(third), whole[0]["time"], "delete", r"pages/\xff\x01"]])
+    equal([row.split() for row in rows[1:]], [[str(third), whole[0]["time"], "delete", "root", r"pages/\xff\x01"]])
     for query in "", "?key=a&prefix=a", "a?limit=0", "a?after=YQ==", "a?keys=2", "a?time=1s&revision=1":
         equal(ask(node, "GET", "/history/" + query, status=400)["code"], "bad_query")
 
@@ -157,7 +157,7 @@ def test_keys_come_back_only_with_their_lease(node):
     node.put("leased/ended", "x", "?ttl=1h")
     past = present(node)
     ask(node, "DELETE", "/kv/?prefix=leased/")
-    ask(node, "POST", "/lock/leased/lock?ttl=1h")
+    node.put("leased/new", "x", "?ttl=1h")
     result = ctl(node, "revert", "--prefix", "leased/", "--revision", past)
     assert re.search("skip +leased/ended +its lease has ended", result.stdout) and "of a lock" in result.stderr, result
     equal([(item["key"], item["lease"]) for item in content(node, "leased/")], [("leased/alive", lease)])
