@@ -6,8 +6,12 @@ type Entry = { value: Uint8Array, revision: number, lease?: string };
 type Item = { key: Key, isFolder: boolean };
 type Change = { type: 'put' | 'delete', key: Key };
 /** `previous` is the revision of the value that it has replaced, or 0. */
-type PastChange = Change & { revision: number, previous: number, time?: string, late?: boolean };
-type PastPage = { changes: PastChange[], next?: string, oldest: number };
+type Writer = { by?: string, by_kind?: string };
+type PastQuery = { after?: string, by?: string };
+type PastChange = Change & Writer &
+  { revision: number, previous: number, time?: string, late?: boolean };
+type PastEntry = Entry & { mayBeLock: boolean };
+type PastPage = { changes: PastChange[], next?: string, oldest: number, unknownWriters: number };
 type DiffLine = { sign: string, text: string };
 type Right = 'read' | 'write' | 'list' | 'admin' | 'backup';
 type Rule = string | { literal: string };

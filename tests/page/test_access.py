@@ -29,6 +29,27 @@ def test_signing_in_and_out(browser, cluster):
     return "status of 401"
 
 
+def test_changes_name_their_writers_and_are_filtered_by_them(browser, cluster):
+    node = cluster.nodes[0]
+    node.put("written/a", "1")
+    node.put("written/a", "2")
+    node.ask_settled("DELETE", "/kv/written/a", token=make_token(node, "cleaner", "allow write written/"))
+    node.ask_settled("DELETE", "/access/tokens/cleaner")
+    browser.open(node, "keys/written/")
+    browser.sign_in(cluster.token)
+    browser.click("#deleted summary")
+    browser.expect("#deleted-keys", "cleaner")
+    browser.click("#changed summary")
+    wait_for(lambda: browser.texts("#changed-keys td:last-child") == ["cleaner", "root", "root"])
+    check_layout(browser, "changes")
+    browser.type("#changed-by", "cleaner")
+    wait_for(lambda: browser.texts("#changed-keys td:last-child") == ["cleaner"])
+    browser.click("#changed-keys a")
+    browser.expect("#versions", "cleaner")
+    browser.type("#history-by", "root")
+    wait_for(lambda: browser.texts("#versions td:nth-child(3)") == ["root"])
+
+
 def test_a_token_is_created_and_revoked(browser, cluster):
     node = cluster.nodes[0]
     browser.open(node, "tokens")

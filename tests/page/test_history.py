@@ -57,3 +57,27 @@ def test_a_folder_shows_and_restores_deleted_keys(browser, cluster):
     wait_for(lambda: node.get("gone/session") == b"cart")
     equal(browser.script("return window.ran"), None)
     return "status of 404"
+
+
+def test_a_restore_neither_gives_nor_takes_a_lock(browser, cluster):
+    node = cluster.nodes[0]
+    lease = node.ask_settled("POST", "/leases", {"ttl": "1h"}).json()["id"]
+    node.put("jobs/held", "plain")
+    node.ask_settled("POST", "/lock/jobs/released?lease=" + lease, "former")
+    transact(node, {"delete": {"prefix": "jobs/"}})
+    node.ask_settled("POST", "/lock/jobs/held?lease=" + lease, "holder")
+    browser.open(node, "keys/jobs/")
+    browser.click("#deleted summary")
+    browser.expect("#deleted-keys", "(anonymous)")
+    browser.click("#deleted-keys button")
+    browser.confirm("Restore this value?")
+    browser.expect("#dialog-error", "could hand a lock")
+    browser.click("#dialog-cancel")
+    browser.open_key(node, "jobs/held")
+    browser.click("#history summary")
+    browser.expect("#diff ins", "plain")
+    browser.click("#restore-value")
+    browser.confirm("Restore this value?")
+    browser.expect("#dialog-error", "could hand a lock")
+    equal([node.get("jobs/released"), node.get("jobs/held")], [None, b"holder"])
+    node.ask_settled("DELETE", "/leases/" + lease)

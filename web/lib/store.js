@@ -3,6 +3,8 @@ import * as api from './api.js';
 import { bytesOf, encode, keyOf, toBytes, toKey } from './bytes.js';
 import { consistency } from './monitor.js';
 
+const EMPTY_PAGES_MAX = 20;
+
 /** @param {any} item @returns {Entry} */
 function entryOf(item) {
   const value = item.value === undefined ? toBytes(atob(item.value_b64)) : encode(item.value);
@@ -82,19 +84,35 @@ const history = query =>
  * @param {ApiOptions['query']} query @returns {Promise<PastPage>}
  */
 export async function changes(query) {
-  const page = await history({ ...query, keys: 1 });
-  if (page.changes.length === 0 && page.next) return changes({ ...query, after: page.next });
+  let [page, unknownWriters, reads] = [/** @type {any} */ (null), 0, 0];
+  do {
+    page = await history({ ...query, keys: 1, ...page && { after: page.next } });
+    unknownWriters += page.unknown_writers || 0;
+  } while (page.changes.length === 0 && page.next && ++reads < EMPTY_PAGES_MAX);
   return {
     changes: page.changes.map((/** @type {any} */ item) =>
       ({ ...item, key: keyOf(item), previous: item.previous ? item.previous.revision : 0 })),
     next: page.next,
     oldest: page.oldest_revision,
+    unknownWriters,
   };
 }
 
-/** @param {PastChange} change @returns {Promise<Entry>} what its key had before */
-export async function replacedBy({ key, revision }) {
+/** @param {Key} key @param {number} revision */
+async function changeAt(key, revision) {
   const [item] = (await history({ key, revision, since: revision - 1 })).changes;
   if (!item) throw new Error('The history no longer has this value.');
-  return entryOf(item.previous);
+  return item;
+}
+
+/** @param {{lease?: string, lock?: boolean}} record of the history */
+const mayBeLock = ({ lease, lock }) => Boolean(lease) && lock !== false;
+
+/** @param {Key} key @param {number} revision that has written it */
+export const mayBeLockAt = async (key, revision) => mayBeLock(await changeAt(key, revision));
+
+/** @param {PastChange} change @returns {Promise<PastEntry>} what its key had before */
+export async function replacedBy({ key, revision }) {
+  const { previous } = await changeAt(key, revision);
+  return { ...entryOf(previous), mayBeLock: mayBeLock(previous) };
 }

@@ -3,7 +3,7 @@ import { escapeKey, percentDecode, unescapeBytes } from '../lib/bytes.js';
 import { button, empty, fill, h, input, keyText, patch } from '../lib/dom.js';
 import { hasAny, mayAll, scopes } from '../lib/session.js';
 import { folderPanel, keyPanel, newKeyPanel } from './keys/detail.js';
-import { deletedKeys } from './keys/history.js';
+import { folderHistory } from './keys/history.js';
 import { folderLink, keyLink, newKeyLink } from './keys/links.js';
 import { keyTree } from './keys/tree.js';
 
@@ -16,7 +16,7 @@ function panelOf(key, kind, signal) {
   if (key !== '') return folderPanel(key);
   const hint = 'The arrow keys move in the tree, and Enter opens a key. Press / to search.';
   return { element:
-    h('div', {}, empty('Select a key', hint), mayAll('list', '') && deletedKeys('')) };
+    h('div', {}, empty('Select a key', hint), mayAll('list', '') && folderHistory('')) };
 }
 
 /** @param {AbortSignal} signal @returns {View} */

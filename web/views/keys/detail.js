@@ -11,7 +11,7 @@ import { hasAny, may, mayAll } from '../../lib/session.js';
 import * as store from '../../lib/store.js';
 import { watch } from '../../lib/watch.js';
 import { editForm } from './editor.js';
-import { deletedKeys, earlierValues } from './history.js';
+import { earlierValues, folderHistory } from './history.js';
 import { folderLink, keyLink, leaseLink, newKeyLink } from './links.js';
 import { valueViewer } from './value.js';
 
@@ -219,5 +219,5 @@ export function folderPanel(prefix) {
         mayList && button('Count', () => count(false), { id: 'count' }),
         mayList && mayAll('write', prefix) &&
           button('Delete all…', () => count(true), { id: 'delete-prefix', class: 'danger' }))),
-    result, mayList && deletedKeys(prefix)) };
+    result, mayList && folderHistory(prefix)) };
 }

@@ -1,17 +1,18 @@
-// The earlier values of a key, and the deleted keys of a folder.
+// The earlier values of a key, and the changes and deleted keys of a folder.
 import { codeOf } from '../../lib/api.js';
-import { firstDifference } from '../../lib/bytes.js';
+import { encode, firstDifference, toKey } from '../../lib/bytes.js';
 import { ask, toast } from '../../lib/dialog.js';
 import { diff } from '../../lib/diff.js';
-import { button, failure, fill, h, keyText, notice, patch, table } from '../../lib/dom.js';
-import { date, exact, size } from '../../lib/format.js';
+import { button, failure, fill, h, input, keyText, notice, patch, table } from '../../lib/dom.js';
+import { date, exact, plural, size } from '../../lib/format.js';
 import { may } from '../../lib/session.js';
 import * as store from '../../lib/store.js';
 import { historyLink } from './links.js';
 import { valueViewer } from './value.js';
 
 const VALUES_PAGE = 20;
-const DELETES_PAGE = 100;
+const FOLDER_PAGE = 100;
+const TYPING_MS = 200;
 const DIFF_LINES_MAX = 2000;
 
 /** @param {PastChange} change */
@@ -19,19 +20,34 @@ const when = ({ time, late, revision }) =>
   time ? `${late ? 'before ' : ''}${date(time)}` : `at revision ${exact(revision)}`;
 
 /**
+ * No token has a colon or a bracket in its name, so none looks like a user or an expiry.
+ * @param {Writer} writer
+ */
+const who = ({ by, by_kind: kind }) =>
+  by ? keyText(toKey(encode(kind === 'user' ? `user:${by}` : by))) : `(${kind || 'unknown'})`;
+
+/** @param {PastChange} change */
+const linkTo = ({ key }) => h('a', { href: historyLink(key) }, keyText(key));
+
+/**
  * A section that reads its changes a page at a time, and only while it is open.
  * @param {string} id @param {string} title
- * @param {(after: string | undefined, shown: PastChange[]) => Promise<PastPage>} read
+ * @param {(query: PastQuery, shown: PastChange[]) => Promise<PastPage>} read
  * @param {(changes: PastChange[]) => Child} render
  * @param {Child} [below]
  */
 function pagedSection(id, title, read, render, below) {
   const [list, end] = [h('div', { class: 'changes' }), h('div', { role: 'status' })];
+  const filter = input({ id: `${id}-by`, type: 'search', placeholder: 'Filter by token or user',
+    'aria-label': `${title}: filter by token or user`, oninput() {
+      clearTimeout(typing);
+      typing = setTimeout(load, TYPING_MS);
+    } });
   const element = h('details', { id, ontoggle: () => element.open && load() },
-    h('summary', {}, title), h('div', { class: 'stack' }, list, end, below));
+    h('summary', {}, title), h('div', { class: 'stack' }, filter, list, end, below));
   /** @type {PastChange[]} */
   let changes = [];
-  let [loads, isFirstPage] = [0, true];
+  let [loads, isFirstPage, typing, unknownWriters] = [0, true, 0, 0];
   const draw = () => patch(list, changes.length > 0 && render(changes));
 
   /** @param {string} [after] */
@@ -40,15 +56,17 @@ function pagedSection(id, title, read, render, below) {
     const kept = after ? changes : [];
     isFirstPage = !after;
     try {
-      const page = await read(after, kept);
+      const page = await read({ after, by: toKey(encode(filter.value)) || undefined }, kept);
       if (own !== loads) return;
       changes = [...kept, ...page.changes];
+      unknownWriters = (after ? unknownWriters : 0) + page.unknownWriters;
       draw();
       patch(end, page.next ?
         button('Look further back', () => load(page.next), { class: 'small' }) :
         h('small', {}, changes.length > 0 ? 'That is all' : 'There are none',
           page.oldest > 0 && ` after revision ${exact(page.oldest)}, where the history begins`,
-          '.'));
+          '.', unknownWriters > 0 &&
+            ` The writer of ${plural(unknownWriters, 'other change')} is unknown.`));
     } catch (error) {
       if (own === loads) fill(end, failure(error));
     }
@@ -59,16 +77,19 @@ function pagedSection(id, title, read, render, below) {
 }
 
 /**
- * @param {Key} key @param {Entry} earlier
- * @param {number} revision that the key must still have; 0 if it must be absent
+ * @param {Key} key @param {PastEntry} earlier
+ * @param {Entry | null} present what the key must still have
  */
-function restore(key, earlier, revision) {
+function restore(key, earlier, present) {
+  const revision = present ? present.revision : 0;
   let { lease } = earlier;
   return ask({
     title: 'Restore this value?', confirm: 'Restore',
     body: [h('p', {}, keyText(key), ` gets its value of revision ${exact(earlier.revision)} `,
       `(${size(earlier.value.length)}), and ${lease ? 'the lease that it had' : 'no expiry'}.`)],
     async action() {
+      if (earlier.mayBeLock || (present && present.lease && await store.mayBeLockAt(key, revision)))
+        throw new Error('Not restored: that could hand a lock to somebody, or take one away.');
       const isDone = await store.put(key, revision, earlier.value, { lease }).catch(error => {
         if (codeOf(error) !== 'lease_not_found') throw error;
         lease = undefined;
@@ -100,16 +121,16 @@ export function earlierValues(key, isOpen) {
   const viewer = valueViewer('earlier-value', 'Earlier value');
   /** @type {Entry | null} */
   let present = null;
-  /** @type {Entry | null} */
+  /** @type {PastEntry | null} */
   let earlier = null;
   let chosen = 0;
 
   function compare() {
-    const [entry, revision] = [earlier, present ? present.revision : 0];
+    const [entry, shown] = [earlier, present];
     patch(head, entry && h('div', { class: 'heading' },
       h('h3', {}, `The value of revision ${exact(entry.revision)}`),
       may('write', key) &&
-        button('Restore…', () => restore(key, entry, revision), { id: 'restore-value' })));
+        button('Restore…', () => restore(key, entry, shown), { id: 'restore-value' })));
     patch(differences, entry && present && diffView(present.value, entry.value));
     whole.hidden = !entry;
   }
@@ -126,9 +147,9 @@ export function earlierValues(key, isOpen) {
     else viewer.show(found.value);
   }
 
-  /** @param {string | undefined} after */
-  async function read(after) {
-    const page = await store.changes({ key, after, limit: VALUES_PAGE });
+  /** @param {PastQuery} query */
+  async function read(query) {
+    const page = await store.changes({ ...query, key, limit: VALUES_PAGE });
     const changes = page.changes.filter(change => change.previous > 0);
     if (chosen === 0 && changes.length > 0) choose(changes[0]);
     return { ...page, changes };
@@ -139,6 +160,7 @@ export function earlierValues(key, isOpen) {
     ['Revision', change => exact(change.previous), 'title'],
     ['Until', change => `${change.type === 'put' ? 'replaced' : 'deleted'} ${when(change)}`,
       'full'],
+    ['By', who, 'full'],
     ['', change => button('Show', () => choose(change),
       { class: 'small', 'aria-pressed': String(change.revision === chosen) }), 'buttons'],
   ];
@@ -161,13 +183,13 @@ export function earlierValues(key, isOpen) {
 }
 
 /** @param {Key} prefix */
-export function deletedKeys(prefix) {
+function deletedKeys(prefix) {
   const problem = h('div');
   const restored = new Set();
 
-  /** @param {string | undefined} after @param {PastChange[]} shown */
-  async function read(after, shown) {
-    const page = await store.changes({ prefix, after, deleted: 1, limit: DELETES_PAGE });
+  /** @param {PastQuery} query @param {PastChange[]} shown */
+  async function read(query, shown) {
+    const page = await store.changes({ ...query, prefix, deleted: 1, limit: FOLDER_PAGE });
     const seen = new Set(shown.map(change => change.key));
     const newest = page.changes.filter(change => !seen.has(change.key) && seen.add(change.key));
     const isBack = await Promise.all(newest.map(change => store.exists(change.key)));
@@ -178,7 +200,7 @@ export function deletedKeys(prefix) {
   async function bringBack(change) {
     fill(problem);
     try {
-      if (await restore(change.key, await store.replacedBy(change), 0)) restored.add(change);
+      if (await restore(change.key, await store.replacedBy(change), null)) restored.add(change);
       section.draw();
     } catch (error) {
       fill(problem, failure(error));
@@ -187,8 +209,9 @@ export function deletedKeys(prefix) {
 
   /** @type {Column<PastChange>[]} */
   const columns = [
-    ['Key', ({ key }) => h('a', { href: historyLink(key) }, keyText(key)), 'title plain'],
+    ['Key', linkTo, 'title plain'],
     ['Deleted', when, 'full nowrap'],
+    ['By', who, 'full'],
     ['', change => restored.has(change) ? 'Restored' :
       may('read', change.key) && may('write', change.key) &&
         button('Restore…', () => bringBack(change), { class: 'small' }), 'buttons nowrap'],
@@ -197,3 +220,22 @@ export function deletedKeys(prefix) {
     table('deleted-keys', 'Deleted keys', changes, change => btoa(change.key), columns), problem);
   return section.element;
 }
+
+/** @param {Key} prefix */
+function allChanges(prefix) {
+  /** @type {Column<PastChange>[]} */
+  const columns = [
+    ['Key', linkTo, 'title plain'],
+    ['Change', change => `${change.type === 'put' ? 'written' : 'deleted'} ${when(change)}`,
+      'full'],
+    ['By', who, 'full'],
+  ];
+  return pagedSection('changed', 'Changes',
+    query => store.changes({ ...query, prefix, limit: FOLDER_PAGE }),
+    changes => table('changed-keys', 'Changes', changes,
+      change => `${change.revision} ${btoa(change.key)}`, columns)).element;
+}
+
+/** @param {Key} prefix */
+export const folderHistory = prefix =>
+  h('div', { class: 'stack' }, deletedKeys(prefix), allChanges(prefix));
