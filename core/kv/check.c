@@ -8,6 +8,8 @@ static int add_record(struct dkv_read *read, struct dkv_slice key, struct dkv_sl
     struct kv_check *check = container_of(read, struct kv_check, read.read);
     struct kv_record record;
 
+    if (check->each != NULL && key.len > 0)
+        check->each(check, key, value);
     if (key.len == 0 || !kv_space_is_replicated(*(const uint8_t *)key.data))
         return 0;
     check->status = kv_record_decode(value, &record);

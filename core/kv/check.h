@@ -14,6 +14,8 @@ struct kv_check {
     struct kv_state sum;       /* of the records so far */
     struct dkv_snapshot_read read;
     int status;
+    /* Optional.  It gets each record, also the machine's state. */
+    void (*each)(struct kv_check *check, struct dkv_slice key, struct dkv_slice value);
 };
 
 void kv_check_begin(struct kv_check *check, struct dkv_snapshot *view,

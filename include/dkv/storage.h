@@ -116,6 +116,19 @@ struct dkv_restore_write {
     size_t count;
 };
 
+/* No overwritten or deleted value may stay in the store's files, nor in what DKV_OPEN_ANEW has set
+ * aside.  Without this flag a store rewrites only if that frees a quarter of its files. */
+#define DKV_REWRITE_PURGE (1u << 0)
+
+struct dkv_rewrite {
+    uint32_t flags; /* DKV_REWRITE_* */
+    uint32_t step;  /* 0 at first; the plugin's own, and kept after DKV_PENDING */
+    uint64_t keys;  /* about how many the store has */
+    /* Restores the store from a view of itself, on the calling thread, and verifies the content.
+     * After an error the plugin returns that status and leaves err alone. */
+    int (*copy)(struct dkv_rewrite *rewrite, struct dkv_error *err);
+};
+
 /* Base of every instance: the first member of the plugin's own struct.  The plugin allocates it
  * zeroed and sets caps and limits in open(); the daemon sets ops and host when open() has returned.
  * The daemon starts only if the limits hold what the cluster allows (cluster.key_max and value_max,
@@ -308,6 +321,12 @@ struct dkv_storage_ops {
      * options that check() has accepted.  The daemon keeps them from its clients.  A store that needs
      * no more than 16, and one for each reader, need not say so. */
     uint32_t (*descriptors)(const void *options);
+
+    /* Optional; since 1.3; threads as for restore_*.  Frees the store's files of old values, and
+     * keeps content and index, also in a crash.  It may block, and may cancel views.  After
+     * DKV_PENDING the daemon applies batches for a moment, and calls again.  Without this slot a
+     * purge does not succeed. */
+    int (*rewrite)(struct dkv_store *store, struct dkv_rewrite *rewrite, struct dkv_error *err);
 };
 
 #endif

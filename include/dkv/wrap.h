@@ -231,4 +231,13 @@ static inline void dkv_wrap_stats(struct dkv_store *base,
         inner->ops->stats(inner, each, ctx);
 }
 
+/* Not for a decorator that keeps values in files of its own. */
+static inline int dkv_wrap_rewrite(struct dkv_store *base, struct dkv_rewrite *rewrite,
+                                   struct dkv_error *err)
+{
+    struct dkv_store *inner = dkv_wrap_inner(base);
+
+    return inner->ops->rewrite == NULL ? DKV_ENOTSUP : inner->ops->rewrite(inner, rewrite, err);
+}
+
 #endif

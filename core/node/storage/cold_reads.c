@@ -486,6 +486,7 @@ struct dkv_store *cold_reads_wrap(struct dkv_store *inner)
         .full = dkv_wrap_full,
         .explain = inner->ops->explain != NULL ? dkv_wrap_explain : NULL,
         .stats = cold_stats,
+        .rewrite = dkv_wrap_rewrite,
     };
     dkv_wrap_init(&store->wrap, &(struct dkv_store_args){.inner = inner});
     store->wrap.base.ops = &store->ops;

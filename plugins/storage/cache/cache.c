@@ -200,6 +200,7 @@ static const struct dkv_storage_ops cache_ops = {
     .check = cache_check,
     .summary = cache_summary,
     .stats = cache_stats,
+    .rewrite = dkv_wrap_rewrite,
 };
 
 DKV_PLUGIN_DECLARE(.name = "cache", .version = PACKAGE_VERSION, .kind = DKV_PLUGIN_STORAGE,

@@ -3,7 +3,8 @@ lmdb_sources = plugins/storage/lmdb/lmdb.c plugins/storage/lmdb/store.h \
     plugins/storage/lmdb/env.h plugins/storage/lmdb/fault.h plugins/storage/lmdb/gate.c plugins/storage/lmdb/guard.c plugins/storage/lmdb/guard.h \
     plugins/storage/lmdb/merge.c plugins/storage/lmdb/merge.h plugins/storage/lmdb/overlay.c \
     plugins/storage/lmdb/overlay.h plugins/storage/lmdb/pending.c plugins/storage/lmdb/reader.c \
-    plugins/storage/lmdb/restore.c plugins/storage/lmdb/room.c plugins/storage/lmdb/snapshot.c plugins/storage/lmdb/status.c \
+    plugins/storage/lmdb/restore.c plugins/storage/lmdb/rewrite.c \
+    plugins/storage/lmdb/room.c plugins/storage/lmdb/snapshot.c plugins/storage/lmdb/status.c \
     plugins/storage/lmdb/audit.c plugins/storage/lmdb/audit.h \
     plugins/storage/lmdb/chunk.c plugins/storage/lmdb/chunk.h \
     plugins/storage/lmdb/schedule.c plugins/storage/lmdb/schedule.h \

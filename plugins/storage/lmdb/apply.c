@@ -108,7 +108,7 @@ static void wait_settled(struct lmdb_store *store)
     pthread_mutex_unlock(&store->lock);
 }
 
-static int commit_wait(struct lmdb_store *store, uint64_t index)
+int commit_wait(struct lmdb_store *store, uint64_t index)
 {
     int status;
 

@@ -54,3 +54,11 @@ void aside_make_room(const char *path, const struct dkv_host *host)
         host_log(host, LOG_LEVEL_WARNING, "lmdb: %s is removed, to make room for the new content",
                  name);
 }
+
+int aside_remove(const char *path)
+{
+    char name[PATH_MAX];
+
+    name_of(name, path, "damaged.mdb");
+    return unlink(name) == 0 || errno == ENOENT ? directory_sync(path, "") : errno;
+}

@@ -10,4 +10,7 @@ int aside_put(const char *path, const struct dkv_host *host, struct dkv_error *e
 /* Something complete takes its place: it goes if the disk would be short of room with both. */
 void aside_make_room(const char *path, const struct dkv_host *host);
 
+/* Removes it durably.  Returns an errno. */
+int aside_remove(const char *path);
+
 #endif

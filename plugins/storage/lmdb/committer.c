@@ -306,12 +306,15 @@ static bool round_go(struct lmdb_store *store)
 /* Somebody else may have made room on the disk, and nothing is committed where values are refused. */
 static void look_at_disk(struct lmdb_store *store)
 {
-    if (!atomic_load(&store->env.disk_full) || store__now_ms() < store->look_ms)
+    if (store->paused || !atomic_load(&store->env.disk_full) || store__now_ms() < store->look_ms)
         return;
     store->look_ms = store__now_ms() + RETRY_MS;
+    store->busy = true;
     pthread_mutex_unlock(&store->lock);
     env_measure(&store->env);
     pthread_mutex_lock(&store->lock);
+    store->busy = false;
+    pthread_cond_broadcast(&store->settled);
 }
 
 static void trim_pool(struct lmdb_store *store)

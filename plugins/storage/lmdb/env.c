@@ -57,7 +57,7 @@ static int directory_make(const char *path, struct dkv_error *err)
     return DKV_OK;
 }
 
-static int directory_sync(const char *path, const char *above)
+int directory_sync(const char *path, const char *above)
 {
     char name[PATH_MAX];
     int fd, status;
@@ -521,4 +521,33 @@ void env_close(struct env *env)
     env->free_bits = env->known_keys = NULL;
     env->mdb = NULL;
     env->lock_fd = -1;
+}
+
+/* Other threads read the sizes without a lock, so the struct is not copied as a whole. */
+static void take_file(struct env *to, const struct env *from)
+{
+    to->mdb = from->mdb;
+    memcpy(to->content, from->content, sizeof(to->content));
+    to->meta = from->meta;
+    to->catalog = from->catalog;
+    to->disk_reserve = from->disk_reserve;
+    to->file_bytes = from->file_bytes;
+    to->free_bytes = from->free_bytes;
+    to->base = from->base;
+    to->map_bytes = from->map_bytes;
+    to->page_size = from->page_size;
+    to->pages = from->pages;
+    to->free_bits = from->free_bits;
+    to->known_keys = from->known_keys;
+    to->is_audited = from->is_audited;
+    to->digest = from->digest;
+}
+
+void env_exchange(struct env *a, struct env *b)
+{
+    struct env held = {0};
+
+    take_file(&held, a);
+    take_file(a, b);
+    take_file(b, &held);
 }

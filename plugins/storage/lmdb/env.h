@@ -86,6 +86,10 @@ void host_log(const struct dkv_host *host, int level, const char *fmt, ...) DKV_
 int env_open(struct env *env, const struct env_config *config, struct env_state *state_out,
              struct dkv_error *err);
 void env_close(struct env *env);
+/* Exchanges the open files of two environments, of which nobody has a view. */
+void env_exchange(struct env *a, struct env *b);
+/* Syncs the directory that both texts name together.  Returns an errno. */
+int directory_sync(const char *path, const char *above);
 
 /* What a call that may write pages has given, with errno 0 before it.  LMDB says EIO of a write that was
  * cut short, which a full disk does; of one that failed it passes errno on. */

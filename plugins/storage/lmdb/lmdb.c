@@ -96,9 +96,9 @@ static void lmdb_stats(struct dkv_store *base,
     each(ctx, "reserve_bytes", atomic_load(&env->disk_reserve));
 }
 
-static int content_open(struct lmdb_store *store, bool is_anew, struct dkv_error *err)
+struct env_config store_env_config(const struct lmdb_store *store, bool is_anew)
 {
-    struct env_config config = {
+    return (struct env_config){
         .path = store->options.path,
         .map_size = store->options.map_size,
         .reserve = 4 * store->options.overlay_max + RESERVE,
@@ -107,11 +107,17 @@ static int content_open(struct lmdb_store *store, bool is_anew, struct dkv_error
         .host = store->host,
         .is_anew = is_anew,
     };
+}
+
+static int content_open(struct lmdb_store *store, bool is_anew, struct dkv_error *err)
+{
+    struct env_config config = store_env_config(store, is_anew);
     struct env_state state;
     int status = env_open(&store->env, &config, &state, err);
 
     if (status != DKV_OK)
         return status;
+    (void)rewrite_remove_folder(store);
     full_text_make(store);
     committer_set_limits(store);
     store->active = state.active;
@@ -288,6 +294,7 @@ static const struct dkv_storage_ops operations = {
     .stats = lmdb_stats,
     .check = lmdb_check,
     .limits = lmdb_limits,
+    .rewrite = lmdb_rewrite,
 };
 
 DKV_PLUGIN_DECLARE(.name = "lmdb", .version = PACKAGE_VERSION, .kind = DKV_PLUGIN_STORAGE,

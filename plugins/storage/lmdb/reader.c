@@ -17,8 +17,10 @@ int lmdb_reader_open(struct dkv_store *base, struct event_base *loop,
     (void)loop;
     if (reader == NULL)
         return error_set(err, DKV_ENOMEM, "open a reader: out of memory");
+    pthread_mutex_lock(&store->lock);
     code = view_begin(&reader->view, &store->env);
     if (code != 0) {
+        pthread_mutex_unlock(&store->lock);
         free(reader);
         return error_set(err, lmdb_status(code), "open a reader of %s: %s%s", store->options.path,
                          mdb_strerror(code), code == MDB_READERS_FULL ? "; raise max_readers" : "");
@@ -26,7 +28,6 @@ int lmdb_reader_open(struct dkv_store *base, struct event_base *loop,
     view_reset(&reader->view);
     (void)pthread_mutex_init(&reader->lock, NULL);
     reader->base.store = base;
-    pthread_mutex_lock(&store->lock);
     reader->next = store->readers;
     store->readers = reader;
     pthread_mutex_unlock(&store->lock);
@@ -44,8 +45,8 @@ void lmdb_reader_close(struct dkv_reader *base)
     for (at = &store->readers; *at != reader; at = &(*at)->next)
         continue;
     *at = reader->next;
-    pthread_mutex_unlock(&store->lock);
     view_end(&reader->view);
+    pthread_mutex_unlock(&store->lock);
     (void)pthread_mutex_destroy(&reader->lock);
     free(reader);
 }
@@ -159,6 +160,20 @@ static int entry_emit(const struct entry *entry, struct dkv_get *get)
     return DKV_OK;
 }
 
+static int begin_reading(struct lmdb_reader *reader)
+{
+    int code = view_begin(&reader->view, &store_of(reader->base.store)->env);
+
+    atomic_store_explicit(&reader->is_reading, code == 0, memory_order_relaxed);
+    return code;
+}
+
+static void end_reading(struct lmdb_reader *reader)
+{
+    view_reset(&reader->view);
+    atomic_store_explicit(&reader->is_reading, false, memory_order_release);
+}
+
 /* The overlay's bytes are emitted under the reader's lock, LMDB's while its view is live. */
 int lmdb_get(struct dkv_reader *base, struct dkv_get *get)
 {
@@ -179,12 +194,12 @@ int lmdb_get(struct dkv_reader *base, struct dkv_get *get)
     }
     fault_point("pairing");
     content = store->active;
-    code = view_begin(&reader->view, &store->env);
+    code = begin_reading(reader);
     pthread_mutex_unlock(&reader->lock);
     if (code != 0)
         return lmdb_status(code);
     status = row_get(reader, content, get);
-    view_reset(&reader->view);
+    end_reading(reader);
     return status;
 }
 
@@ -216,7 +231,7 @@ static int scan_run(struct dkv_reader *base, struct dkv_scan *scan, bool is_keys
     atomic_fetch_add_explicit(&store->current->scans, 1, memory_order_relaxed);
     fault_point("pairing");
     content = store->active;
-    code = view_begin(&reader->view, &store->env);
+    code = begin_reading(reader);
     pthread_mutex_unlock(&reader->lock);
     status = lmdb_status(code);
     if (code == 0) {
@@ -226,7 +241,7 @@ static int scan_run(struct dkv_reader *base, struct dkv_scan *scan, bool is_keys
     }
     merge_end(&merge);
     if (code == 0)
-        view_reset(&reader->view);
+        end_reading(reader);
     return status;
 }
 

@@ -23,9 +23,14 @@ struct lmdb_restore {
     bool is_unordered; /* the keys of some chunk were */
 };
 
+static struct env *target_env(struct lmdb_store *store)
+{
+    return store->successor != NULL ? store->successor : &store->env;
+}
+
 static int database_clear(struct lmdb_store *store, unsigned which)
 {
-    return env_write(&store->env, &(struct write){.content = which, .clears = true});
+    return env_write(target_env(store), &(struct write){.content = which, .clears = true});
 }
 
 /* DKV_OK, or what stopped the store. */
@@ -79,7 +84,7 @@ static int flush(struct lmdb_store *store, struct lmdb_restore *restore)
     fresh = generation_new(restore->index);
     if (fresh == NULL)
         return DKV_ENOMEM;
-    code = env_write(&store->env, &write);
+    code = env_write(target_env(store), &write);
     fault_point("restore-flush");
     if (code != 0) {
         generation_unref(fresh);
@@ -124,8 +129,9 @@ int lmdb_restore_write(struct dkv_restore *base, struct dkv_restore_write *write
 static int state_turn(struct lmdb_store *store, const struct lmdb_restore *restore)
 {
     struct env_state state = {.index = restore->index, .active = restore->target};
+    int code = env_write(target_env(store), &(struct write){.state = &state});
 
-    return env_write(&store->env, &(struct write){.state = &state});
+    return code == 0 && store->successor != NULL ? rewrite_publish(store) : code;
 }
 
 static void pause_committer(struct lmdb_store *store)
@@ -156,6 +162,8 @@ static void content_turn(struct lmdb_store *store, const struct lmdb_restore *re
     old[0] = store->current;
     old[1] = store->committing;
     gate_close(store);
+    if (store->successor != NULL)
+        rewrite_switch(store);
     store->current = fresh;
     store->committing = NULL;
     store->active = restore->target;

@@ -114,6 +114,16 @@ void snapshots_expire(struct lmdb_store *store)
     }
 }
 
+void snapshots_cancel(struct lmdb_store *store)
+{
+    for (struct lmdb_snapshot *at = store->snapshots; at != NULL; at = at->next) {
+        pthread_mutex_lock(&at->lock);
+        if (at->view.txn != NULL)
+            give_up(at, "the file was rewritten");
+        pthread_mutex_unlock(&at->lock);
+    }
+}
+
 static int chunk_emit(struct lmdb_snapshot *snapshot, struct dkv_snapshot_read *read)
 {
     size_t bytes = 0;
@@ -163,13 +173,18 @@ void lmdb_snapshot_close(struct dkv_snapshot *base)
     struct lmdb_snapshot *snapshot = (struct lmdb_snapshot *)base;
     struct lmdb_store *store = store_of(base->store);
     struct lmdb_snapshot **at;
+    bool was_open;
 
     pthread_mutex_lock(&store->lock);
     for (at = &store->snapshots; *at != snapshot; at = &(*at)->next)
         continue;
     *at = snapshot->next;
+    /* Once the snapshot is off the list, a rewrite may close its file. */
+    was_open = snapshot->view.txn != NULL;
+    view_end(&snapshot->view);
     pthread_mutex_unlock(&store->lock);
-    release(snapshot);
+    if (was_open)
+        merge_end(&snapshot->merge);
     /* Pages came free: a commit that found the map full may fit now. */
     pthread_mutex_lock(&store->lock);
     store->retry_now = store->failure == DKV_ENOSPC;

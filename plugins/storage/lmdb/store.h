@@ -51,8 +51,9 @@ struct lmdb_reader {
     struct dkv_reader base;
     struct lmdb_reader *next; /* store->lock */
     pthread_mutex_t lock;
-    struct view view; /* reset while nothing is being read; the reader's thread */
-    struct gap gap;   /* of the last miss; ascending new keys all fall into it */
+    struct view view;       /* reset while nothing is being read; the reader's thread */
+    atomic_bool is_reading; /* The view is live.  It is set under `lock`. */
+    struct gap gap;         /* of the last miss; ascending new keys all fall into it */
 };
 
 struct lmdb_snapshot;
@@ -108,6 +109,7 @@ struct lmdb_store {
     struct op_queue applies;     /* struct dkv_apply in order of arrival */
     struct op_queue syncs;       /* struct dkv_index, index = what it waits for */
     bool restoring;
+    struct env *successor; /* the new file that a restore fills during a rewrite; else NULL */
 };
 
 static inline struct lmdb_store *store_of(struct dkv_store *base)
@@ -122,6 +124,9 @@ static inline bool store_is_stopped(const struct lmdb_store *store)
 }
 
 uint64_t store__now_ms(void); /* the committer's clock; monotonic */
+
+/* lmdb.c */
+struct env_config store_env_config(const struct lmdb_store *store, bool is_anew);
 
 /* gate.c: call with store->lock held. */
 void gate_close(struct lmdb_store *store);
@@ -146,6 +151,7 @@ void pending_wake(struct lmdb_store *store);
 int lmdb_apply(struct dkv_store *base, struct dkv_apply *apply);
 int lmdb_applied(struct dkv_store *base, struct dkv_index *index);
 int lmdb_sync_op(struct dkv_store *base, struct dkv_index *index);
+int commit_wait(struct lmdb_store *store, uint64_t index);
 /* One attempt; DKV_PENDING: no room yet. */
 int apply_try(struct lmdb_store *store, const struct dkv_apply *apply);
 /* DKV_PENDING while index->index (what was applied when it was asked for) is not committed. */
@@ -165,11 +171,20 @@ int lmdb_snapshot_read(struct dkv_snapshot *base, struct dkv_snapshot_read *read
 void lmdb_snapshot_close(struct dkv_snapshot *base);
 /* Lets go of the pages of snapshots older than the limit; store->lock is held. */
 void snapshots_expire(struct lmdb_store *store);
+void snapshots_cancel(struct lmdb_store *store); /* all of them, with the same lock */
 
 /* restore.c */
 int lmdb_restore_open(struct dkv_store *base, uint64_t index, struct dkv_restore **restore_out);
 int lmdb_restore_write(struct dkv_restore *base, struct dkv_restore_write *write);
 int lmdb_restore_commit(struct dkv_restore *base, struct dkv_op *op);
 void lmdb_restore_abort(struct dkv_restore *base);
+
+/* rewrite.c */
+int lmdb_rewrite(struct dkv_store *base, struct dkv_rewrite *rewrite, struct dkv_error *err);
+/* Both return an errno. */
+int rewrite_remove_folder(const struct lmdb_store *store);
+int rewrite_publish(const struct lmdb_store *store); /* The successor's file takes the old name. */
+/* With the gate closed and the committer paused: ends all views, and moves to the successor. */
+void rewrite_switch(struct lmdb_store *store);
 
 #endif

@@ -139,3 +139,12 @@ void memory_restore_abort(struct dkv_restore *base)
     table_free(restore->table);
     free(restore);
 }
+
+/* There are no files that could hold old values. */
+int memory_rewrite(struct dkv_store *base, struct dkv_rewrite *rewrite, struct dkv_error *err)
+{
+    (void)base;
+    (void)rewrite;
+    (void)err;
+    return DKV_OK;
+}

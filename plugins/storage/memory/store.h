@@ -102,6 +102,7 @@ int memory_restore_open(struct dkv_store *base, uint64_t index, struct dkv_resto
 int memory_restore_write(struct dkv_restore *base, struct dkv_restore_write *write);
 int memory_restore_commit(struct dkv_restore *base, struct dkv_op *op);
 void memory_restore_abort(struct dkv_restore *base);
+int memory_rewrite(struct dkv_store *base, struct dkv_rewrite *rewrite, struct dkv_error *err);
 
 /* The table of calls, equal for both storages. */
 #define MEMORY_OPS(open_function)                                                                  \
@@ -114,6 +115,7 @@ void memory_restore_abort(struct dkv_restore *base);
         .restore_open = memory_restore_open, .restore_write = memory_restore_write,                \
         .restore_commit = memory_restore_commit, .restore_abort = memory_restore_abort,            \
         .summary = memory_summary, .stats = memory_stats, .scan_keys = memory_scan_keys,           \
+        .rewrite = memory_rewrite,                                                                 \
     }
 
 #endif

@@ -4,7 +4,8 @@ redis_sources = plugins/storage/redis/store.h \
     plugins/storage/redis/link.h plugins/storage/redis/lookup.c plugins/storage/redis/lookup.h \
     plugins/storage/redis/meta.c plugins/storage/redis/meta.h \
     plugins/storage/redis/open.c plugins/storage/redis/reader.c plugins/storage/redis/reader.h plugins/storage/redis/reply.h \
-    plugins/storage/redis/restore.c plugins/storage/redis/scan.c plugins/storage/redis/script.c \
+    plugins/storage/redis/restore.c plugins/storage/redis/rewrite.c \
+    plugins/storage/redis/scan.c plugins/storage/redis/script.c \
     plugins/storage/redis/script.h plugins/storage/redis/server.c plugins/storage/redis/server.h \
     plugins/storage/redis/session.c plugins/storage/redis/session.h plugins/storage/redis/snapshot.c \
     plugins/storage/redis/state.c plugins/storage/redis/watch.c plugins/storage/redis/wire.c \

@@ -95,6 +95,7 @@ static const struct dkv_storage_ops operations = {
     .stats = redis_stats,
     .check = redis_check,
     .limits = redis_limits,
+    .rewrite = redis_rewrite,
 };
 
 DKV_PLUGIN_DECLARE(.name = "redis", .version = PACKAGE_VERSION, .kind = DKV_PLUGIN_STORAGE,

@@ -152,6 +152,9 @@ int redis_restore_write(struct dkv_restore *base, struct dkv_restore_write *writ
 int redis_restore_commit(struct dkv_restore *base, struct dkv_op *op);
 void redis_restore_abort(struct dkv_restore *base);
 
+/* rewrite.c */
+int redis_rewrite(struct dkv_store *base, struct dkv_rewrite *rewrite, struct dkv_error *err);
+
 /* open.c */
 int redis_check(const void *options, struct dkv_error *err);
 int redis_open(const struct dkv_store_args *args, struct dkv_store **store_out,

@@ -290,3 +290,33 @@ void folder_make_room(const struct folder *folder)
     folder->host->log(folder->host->ctx, DKV_LOG_WARNING,
                       "%s is removed, to make room for the new content", path);
 }
+
+static int check_entry(const struct folder *folder, const char *name, struct dkv_error *err)
+{
+    uint64_t number = number_of(name, DATABASE_PREFIX);
+
+    if (name[0] == '.' || strcmp(name, "lost+found") == 0 || strcmp(name, "reserve") == 0 ||
+        number == folder->newest)
+        return DKV_OK;
+    if (number != 0 || number_of(name, MARKER_PREFIX) != 0)
+        return DKV_PENDING;
+    return status_set(err, DKV_EINVAL, "%s/%s may hold old values; remove it", folder->path, name);
+}
+
+int folder_purge(const struct folder *folder, struct dkv_error *err)
+{
+    const struct dirent *entry;
+    char path[PATH_MAX];
+    int status = DKV_OK;
+    DIR *dir;
+
+    name_damaged(folder, path);
+    remove_directory(path);
+    dir = opendir(folder->path);
+    if (dir == NULL)
+        return status_of_errno("list", folder->path, err);
+    while (status == DKV_OK && (entry = readdir(dir)) != NULL)
+        status = check_entry(folder, entry->d_name, err);
+    (void)closedir(dir);
+    return status == DKV_OK ? sync_directory(folder, ".", err) : status;
+}

@@ -37,4 +37,7 @@ int folder_set_aside(struct folder *folder, struct dkv_error *err);
 /* Removes damaged/ if the disk could not hold as much again. */
 void folder_make_room(const struct folder *folder);
 
+/* Removes damaged/ durably. DKV_PENDING: a replaced database is still there. */
+int folder_purge(const struct folder *folder, struct dkv_error *err);
+
 #endif

@@ -34,7 +34,7 @@ static uint64_t number_after(const char *text, const char *label)
     return found != NULL ? strtoull(found + strlen(label), NULL, 10) : 0;
 }
 
-static struct table_totals read_totals(const struct database *database)
+struct table_totals reclaim_read_totals(const struct database *database)
 {
     char *text = rocksdb_property_value(database->db, "rocksdb.aggregated-table-properties");
     struct table_totals totals = {.entries = number_after(text, "# entries="),
@@ -57,7 +57,7 @@ void reclaim_init(struct reclaim *reclaim, const struct database *database)
                                 .compacted_ms = now_ms(database),
                                 .backoff = 1,
                                 .are_files_new = true};
-    reclaim->tables = read_totals(database);
+    reclaim->tables = reclaim_read_totals(database);
 }
 
 static void notice_new_files(struct reclaim *reclaim, const struct database *database)
@@ -67,7 +67,7 @@ static void notice_new_files(struct reclaim *reclaim, const struct database *dat
     if (version == reclaim->version)
         return;
     reclaim->version = version;
-    reclaim->tables = read_totals(database);
+    reclaim->tables = reclaim_read_totals(database);
     reclaim->are_files_new = true;
 }
 

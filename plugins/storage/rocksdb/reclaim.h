@@ -23,4 +23,6 @@ void reclaim_init(struct reclaim *reclaim, const struct database *database);
 /* Compacts the database if that pays, which may take minutes. */
 void reclaim_step(struct reclaim *reclaim, struct database *database);
 
+struct table_totals reclaim_read_totals(const struct database *database);
+
 #endif

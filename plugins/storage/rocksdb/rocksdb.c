@@ -328,6 +328,7 @@ static const struct dkv_storage_ops operations = {
     .limits = limits,
     .scan_keys = reader_scan_keys,
     .descriptors = descriptors,
+    .rewrite = store_rewrite,
 };
 
 DKV_PLUGIN_DECLARE(.name = "rocksdb", .version = PACKAGE_VERSION, .kind = DKV_PLUGIN_STORAGE,

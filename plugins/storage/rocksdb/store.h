@@ -104,4 +104,7 @@ void restore_abort(struct dkv_restore *base);
 /* Gives the folder its first database. */
 int restore_empty(struct store *store, struct dkv_error *err);
 
+/* rewrite.c */
+int store_rewrite(struct dkv_store *base, struct dkv_rewrite *rewrite, struct dkv_error *err);
+
 #endif

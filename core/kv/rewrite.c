@@ -1,0 +1,123 @@
+#include "kv/rewrite.h"
+
+#include <stdlib.h>
+
+#include "base/array.h"
+#include "base/buf.h"
+#include "base/error.h"
+#include "base/list.h"
+#include "kv/check.h"
+
+enum { PIECE_BYTES = 512 << 10 };
+
+/* emit() may not call the storage, so a piece is collected first. */
+struct copy {
+    struct kv_check check;
+    struct buf bytes;
+    ARRAY(struct dkv_mutation) puts;
+};
+
+static void collect(struct kv_check *check, struct dkv_slice key, struct dkv_slice value)
+{
+    struct copy *c = container_of(check, struct copy, check);
+    struct dkv_mutation put = {.kind = DKV_PUT, .key.len = key.len, .value.len = value.len};
+    struct kv_record record;
+
+    put.revision = !kv_state_is_at(key) && kv_record_decode(value, &record) == DKV_OK
+                       ? record.revision
+                       : kv_state_revision(&check->expected);
+    buf_add(&c->bytes, key.data, key.len);
+    buf_add(&c->bytes, value.data, value.len);
+    ARRAY_PUSH(&c->puts, put);
+}
+
+static int write_piece(struct copy *c, struct dkv_restore *restore)
+{
+    struct dkv_restore_write write = {.puts = c->puts.at, .count = c->puts.count};
+    const uint8_t *at = c->bytes.data;
+    int status;
+
+    for (size_t i = 0; i < c->puts.count; i++) {
+        struct dkv_mutation *put = &c->puts.at[i];
+
+        put->key.data = at;
+        put->value.data = at + put->key.len;
+        at += put->key.len + put->value.len;
+    }
+    status = restore->store->ops->restore_write(restore, &write);
+    c->puts.count = 0;
+    buf_reset(&c->bytes);
+    return status;
+}
+
+static int fill(struct kv_rewrite *rewrite, struct dkv_snapshot *view, struct dkv_restore *restore,
+                struct dkv_error *err)
+{
+    struct copy c = {0};
+    int status = DKV_OK, step = DKV_PENDING;
+
+    kv_check_begin(&c.check, view, rewrite->state);
+    c.check.each = collect;
+    while (status == DKV_OK && step == DKV_PENDING) {
+        step = atomic_load(rewrite->is_cancelled) ? DKV_ECANCELED
+                                                  : kv_check_step(&c.check, PIECE_BYTES, err);
+        status = step == DKV_OK || step == DKV_PENDING ? write_piece(&c, restore) : step;
+        atomic_store(&rewrite->copied, c.check.sum.keys);
+    }
+    buf_fini(&c.bytes);
+    free(c.puts.at);
+    return status;
+}
+
+static int copy_content(struct dkv_rewrite *call, struct dkv_error *err)
+{
+    struct kv_rewrite *rewrite = container_of(call, struct kv_rewrite, call);
+    const struct dkv_storage_ops *ops = rewrite->store->ops;
+    struct dkv_snapshot *view;
+    struct dkv_restore *restore;
+    int status;
+
+    rewrite->needs_copy = true;
+    if ((rewrite->store->caps & DKV_CAP_SNAPSHOT) == 0)
+        return DKV_ENOTSUP;
+    status = rewrite->may_copy ? ops->snapshot_open(rewrite->store, &view) : DKV_EUNAVAIL;
+    if (status != DKV_OK)
+        return status;
+    /* A part of a batch that has failed may be in the storage. */
+    status = view->index == rewrite->state->index
+                 ? ops->restore_open(rewrite->store, view->index, &restore)
+                 : DKV_EUNAVAIL;
+    if (status != DKV_OK) {
+        ops->snapshot_close(view);
+        return status;
+    }
+    status = fill(rewrite, view, restore, err);
+    ops->snapshot_close(view);
+    if (status == DKV_OK)
+        return ops->restore_commit(restore, &(struct dkv_op){0});
+    ops->restore_abort(restore);
+    return status;
+}
+
+int kv_rewrite_run(struct kv_rewrite *rewrite, struct dkv_store *store,
+                   const struct kv_state *state, struct dkv_error *err)
+{
+    int status = DKV_ENOTSUP;
+
+    rewrite->store = store;
+    rewrite->state = state;
+    rewrite->call.copy = copy_content;
+    rewrite->call.keys = state->keys + state->leases + state->attachments + state->receipts;
+    if (store->ops->rewrite != NULL)
+        status = store->ops->rewrite(store, &rewrite->call, err);
+    rewrite->is_pending = status == DKV_PENDING;
+    if (status == DKV_OK || status == DKV_PENDING)
+        return DKV_OK;
+    err->text[sizeof(err->text) - 1] = '\0';
+    if (err->text[0] != '\0')
+        return status;
+    if (status == DKV_ENOTSUP)
+        return dkv_error_set(
+            err, status, "the storage plugin has no rewrite(), so its files may hold old values");
+    return dkv_error_set(err, status, "rewrite the storage: %s", status_text(status));
+}

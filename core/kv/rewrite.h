@@ -1,0 +1,28 @@
+/* The daemon's side of a storage's rewrite(): it copies the content from a view into a restore, and
+ * commits only what has the machine's digest.  It blocks, and nothing may be applied meanwhile. */
+#ifndef KV_REWRITE_H
+#define KV_REWRITE_H
+
+#include <stdatomic.h>
+
+#include "dkv/storage.h"
+#include "kv/state.h"
+
+struct kv_rewrite {
+    struct dkv_rewrite call; /* The caller sets its flags. */
+    const atomic_bool *is_cancelled;
+    bool may_copy;           /* Without it a storage that needs a copy fails with DKV_EUNAVAIL. */
+    bool needs_copy;         /* out */
+    bool is_pending;         /* out, with DKV_OK: give the same struct again later */
+    _Atomic uint64_t copied; /* users' keys so far; any thread */
+
+    /* Private. */
+    struct dkv_store *store;
+    const struct kv_state *state;
+};
+
+/* DKV_ENOTSUP: the plugin has no rewrite().  DKV_ECORRUPT: the content is damaged. */
+int kv_rewrite_run(struct kv_rewrite *rewrite, struct dkv_store *store,
+                   const struct kv_state *state, struct dkv_error *err);
+
+#endif
