@@ -38,6 +38,7 @@ libdkvctl_a_SOURCES += cli/commands/history.c cli/commands/moment.c cli/commands
     cli/revert/apply.c cli/revert/apply.h cli/revert/plan.c cli/revert/plan.h cli/revert/state.c \
     cli/revert/state.h cli/revert/version.c cli/revert/version.h cli/revert/writer.c \
     cli/revert/writer.h
+libdkvctl_a_SOURCES += cli/purge/copies.c cli/purge/copies.h cli/purge/purge.c
 
 bin_PROGRAMS += dkvctl
 dkvctl_SOURCES = cli/main.c

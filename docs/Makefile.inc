@@ -12,6 +12,7 @@ nobase_dist_doc_DATA += docs/etcd.md docs/etcd-operations.md
 nobase_dist_doc_DATA += docs/formats.md
 nobase_dist_doc_DATA += docs/glossary.md
 nobase_dist_doc_DATA += docs/guarantees.md docs/history.md docs/write-limits.md
+nobase_dist_doc_DATA += docs/purge.md docs/decisions/0059-purge.md
 nobase_dist_doc_DATA += docs/http.md docs/limits.md
 nobase_dist_doc_DATA += docs/kubernetes.md
 nobase_dist_doc_DATA += docs/log-events.md

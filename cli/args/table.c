@@ -198,6 +198,14 @@ const struct command commands[] = {
      .summary = "Delete the history before a revision or a time",
      .details = "It asks first. The present keys stay. The history is bounded without it.",
      .example = "dkvctl compact --time 7d"},
+    {.name = "purge", .operands = "", .run = run_purge,
+     .summary = "Remove all old values from the files of all members",
+     .details = "It asks first, and deletes the whole history. The present keys stay.\n"
+                "It lists the backups and archive objects that may still hold old values.",
+     .example = "dkvctl del db/password && dkvctl purge"},
+    {.name = "purge status", .operands = "", .run = run_purge_status,
+     .summary = "Wait for the last purge, and show what is left",
+     .example = "dkvctl purge status"},
 
     {.group = "Watches, transactions and leases",
      .name = "watch", .operands = "KEY [-- COMMAND...]", .run = run_watch,

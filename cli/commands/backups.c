@@ -4,7 +4,7 @@
 #include "cli/commands/commands.h"
 #include "cli/status/survey.h"
 
-static int ask_node(struct ctl *ctl, const json_t *node, json_t *backups)
+int ctl_list_backups(struct ctl *ctl, const json_t *node, json_t *backups)
 {
     struct endpoint endpoint;
     struct call call = {.only = &endpoint};
@@ -65,7 +65,7 @@ int run_snapshot_list(struct ctl *ctl)
     int exit = survey_check(survey);
 
     for (size_t i = 0; i < json_array_size(nodes) && exit != CTL_DENIED; i++) {
-        int result = ask_node(ctl, json_array_get(nodes, i), backups);
+        int result = ctl_list_backups(ctl, json_array_get(nodes, i), backups);
 
         if (result != CTL_OK)
             exit = result;

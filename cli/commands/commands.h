@@ -19,6 +19,7 @@ struct ctl {
 int run_get(struct ctl *ctl), run_put(struct ctl *ctl), run_del(struct ctl *ctl);
 int run_list(struct ctl *ctl), run_count(struct ctl *ctl), run_export(struct ctl *ctl);
 int run_history(struct ctl *ctl), run_revert(struct ctl *ctl), run_compact(struct ctl *ctl);
+int run_purge(struct ctl *ctl), run_purge_status(struct ctl *ctl);
 int run_watch(struct ctl *ctl), run_txn(struct ctl *ctl), run_lock(struct ctl *ctl);
 int run_lease_grant(struct ctl *ctl), run_lease_renew(struct ctl *ctl);
 int run_lease_revoke(struct ctl *ctl), run_lease_list(struct ctl *ctl);
@@ -66,6 +67,8 @@ int ctl_resolve_time(struct ctl *ctl);
 int ctl_require_moment(struct ctl *ctl);
 /* As client_try, but it goes on to the next endpoint while a node lacks that part of the past. */
 int ctl_read_past(struct ctl *ctl, struct call *call);
+/* Adds the saved backups of a node of a survey to the array, and says why that has failed. */
+int ctl_list_backups(struct ctl *ctl, const json_t *node, json_t *backups);
 int ctl_count_keys(struct ctl *ctl, struct dkv_slice prefix, uint64_t *count_out);
 /* As client_do, with a JSON body, which it takes.  NULL stands for text that was not UTF-8. */
 int ctl_send_json(struct ctl *ctl, struct call *call, json_t *body);

@@ -164,9 +164,7 @@ static int compact(struct ctl *ctl)
     else if (exit == CTL_OK && ctl->output == OUTPUT_RAW)
         printf("%" PRIu64 "\n", revision);
     else if (exit == CTL_OK)
-        say("Compacted the history before revision %" PRIu64 ". What a node has in memory stays "
-            "readable there.",
-            revision);
+        say("Compacted the history before revision %" PRIu64 ".", revision);
     call_fini(&call);
     return exit;
 }

@@ -80,6 +80,7 @@ char *render_dkv_conf(const json_t *plan, const json_t *node)
     add_file(&text, "crl", BUNDLE_CRL);
     buf_add_text(&text, "client_certs = optional\n");
     buf_addf(&text, "\n[storage]\nplugin = %s\n", field_text(plan, "storage"));
+    buf_add_text(&text, "\n[history]\nundo = 24h\n");
     buf_add_text(&text, "\n[backup]\ninterval = 6h\n");
     if (field_exists(plan, "archive"))
         add_archive(&text, json_object_get(plan, "archive"));

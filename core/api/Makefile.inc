@@ -27,6 +27,7 @@ libdkvcore_a_SOURCES += \
     core/api/native/metrics.c \
     core/api/native/openapi.c \
     core/api/native/page.c \
+    core/api/native/purge.c \
     core/api/native/restore.c \
     core/api/native/revision.c \
     core/api/native/snapshot.h core/api/native/snapshot.c \

@@ -1,5 +1,8 @@
 #include "base/file.h"
 
+#include <stdio.h>
+#include <string.h>
+
 #include "base/assert.h"
 #include "base/error.h"
 
@@ -88,4 +91,51 @@ int file_write_paced(struct fs_file *file, const void *data, size_t len, uint64_
     if (status != DKV_OK)
         return status;
     return is_last ? file->fs->ops->sync(file) : file_sync_paced(file, offset, offset + len);
+}
+
+bool file_has_ending(const char *name, const char *ending)
+{
+    const char *dot = strrchr(name, '.');
+
+    return dot != NULL && strcmp(dot, ending) == 0;
+}
+
+static int collect_name(void *ctx, const char *name)
+{
+    if (strcmp(name, "lost+found") != 0)
+        buf_add(ctx, name, strlen(name) + 1);
+    return 0;
+}
+
+static int sweep_file(struct fs *fs, const char *path, enum file_fate fate, struct dkv_error *err)
+{
+    int status = fate == FILE_REMOVE ? fs->ops->remove(fs, path) : DKV_OK;
+
+    if (fate == FILE_REPORT)
+        return dkv_error_set(err, STATUS_EFOREIGN, "%s", path);
+    if (status != DKV_OK && status != DKV_ENOENT)
+        return dkv_error_set(err, status, "remove %s: %s", path, status_text(status));
+    return DKV_OK;
+}
+
+int file_sweep(struct fs *fs, const char *dir, file_fate_fn *fate, const void *ctx,
+               struct dkv_error *err)
+{
+    struct buf names = {0};
+    int status = fs->ops->list(fs, dir, collect_name, &names), failure = DKV_OK;
+
+    for (size_t at = 0; at < names.len; at += strlen((const char *)names.data + at) + 1) {
+        const char *name = (const char *)names.data + at;
+        char path[320];
+
+        (void)snprintf(path, sizeof(path), "%s/%s", dir, name);
+        if (sweep_file(fs, path, fate(ctx, name), err) != DKV_OK)
+            failure = err->status;
+    }
+    buf_fini(&names);
+    if (status == DKV_OK)
+        status = fs->ops->sync_dir(fs, dir);
+    if (status != DKV_OK && status != DKV_ENOENT)
+        return dkv_error_set(err, status, "%s: %s", dir, status_text(status));
+    return failure;
 }

@@ -28,4 +28,14 @@ int file_sync_paced(struct fs_file *file, uint64_t old_size, uint64_t size);
 int file_write_paced(struct fs_file *file, const void *data, size_t len, uint64_t offset,
                      bool is_last);
 
+bool file_has_ending(const char *name, const char *ending);
+
+enum file_fate { FILE_KEEP, FILE_REMOVE, FILE_REPORT };
+typedef enum file_fate file_fate_fn(const void *ctx, const char *name);
+
+/* Durably removes files of a directory, which need not exist. It fails, and names the file, if one
+ * cannot be removed, and with STATUS_EFOREIGN for one that is to be reported. */
+int file_sweep(struct fs *fs, const char *dir, file_fate_fn *fate, const void *ctx,
+               struct dkv_error *err);
+
 #endif

@@ -215,6 +215,9 @@ const struct conf_key conf_schema[] = {
     {KEY("history", "retain", DURATION), .fallback = "0s", .max = MIN(60 * 24 * 3650),
      .flags = RELOADABLE, FIELD(history.retain_us),
      .help = "Older changes are dropped, such as 24h; 0 = no limit by age."},
+    {KEY("history", "undo", DURATION), .fallback = "0s", .max = MIN(60 * 24 * 3650),
+     .flags = RELOADABLE, FIELD(history.undo_us),
+     .help = "Changes stay so long for undo, although etcd's clients have compacted them."},
 
     {KEY("snapshot", "log_size", SIZE), .fallback = "64MiB", .min = KIB(4), .max = GIB(256),
      .flags = RELOADABLE, FIELD(snapshot.log_size),

@@ -123,7 +123,7 @@ struct settings_raft {
 };
 
 struct settings_history {
-    uint64_t max_size, disk_size, retain_us;
+    uint64_t max_size, disk_size, retain_us, undo_us;
 };
 
 struct settings_snapshot {

@@ -28,6 +28,7 @@ libdkvcore_a_SOURCES += \
     core/history/query.h \
     core/history/reader.c \
     core/history/reader.h \
+    core/history/retention.c \
     core/history/segment.c \
     core/history/segment.h \
     core/history/times.c \

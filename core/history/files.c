@@ -127,17 +127,18 @@ struct fs *history_fs(const struct history *history)
 
 void history__get_reach(const struct history *h, struct history_reach *reach_out)
 {
-    uint64_t oldest = history__files_begin(h, h->floor);
+    uint64_t hidden = history__last_hidden(h);
+    uint64_t oldest = max_u64(history__files_begin(h, h->floor), hidden);
 
-    *reach_out =
-        (struct history_reach){.oldest = oldest,
-                               .oldest_ms = history__earliest_ms(h, oldest),
-                               .floor = h->fills_gaps ? min_u64(oldest, h->unwanted) : oldest,
-                               .disk_bytes = h->disk_bytes,
-                               .disk_bytes_max = h->disk_bytes_max,
-                               .files = h->files_count,
-                               .fetched_bytes = h->fetched_bytes,
-                               .damaged_files = h->damaged_files};
+    *reach_out = (struct history_reach){
+        .oldest = oldest,
+        .oldest_ms = history__earliest_ms(h, oldest),
+        .floor = h->fills_gaps ? min_u64(oldest, max_u64(h->unwanted, hidden)) : oldest,
+        .disk_bytes = h->disk_bytes,
+        .disk_bytes_max = h->disk_bytes_max,
+        .files = h->files_count,
+        .fetched_bytes = h->fetched_bytes,
+        .damaged_files = h->damaged_files};
 }
 
 struct history_reach history_get_reach(struct history *history)

@@ -119,37 +119,12 @@ void history__files_changed(struct history *h)
     atomic_fetch_add(&h->version, 1);
 }
 
-/* The newest revision keeps its changes, because etcd's clients watch from that of a header. */
-static uint64_t last_dispensable(const struct history *h)
+void history__raise_floor(struct history *h, uint64_t revision)
 {
-    uint64_t revision = max_u64(history_visible(h), 1) - 1;
-
-    FOR_EACH (history_pin, pin, &h->pins, link)
-        revision = min_u64(revision, pin->revision);
-    return revision;
-}
-
-void history_set_retain_ms(struct history *history, uint64_t retain_ms)
-{
-    atomic_store(&history->retain_ms, retain_ms);
-}
-
-void history_expire(struct history *history)
-{
-    struct history *h = history;
-    uint64_t now_ms = history_now_ms(h), age_ms = atomic_load(&h->retain_ms), revision;
-
-    if (age_ms == 0 || now_ms <= age_ms)
-        return;
-    history__lock(h);
-    revision = min_u64(history__revision_before(h, now_ms - age_ms), last_dispensable(h));
-    if (revision > h->floor || revision > h->unwanted) {
-        h->unwanted = max_u64(h->unwanted, revision);
-        h->floor = max_u64(h->floor, revision);
-        drop_oldest(h, find_segment(h, revision));
-        history__files_changed(h);
-    }
-    history__unlock(h);
+    h->unwanted = max_u64(h->unwanted, revision);
+    h->floor = max_u64(h->floor, revision);
+    drop_oldest(h, find_segment(h, revision));
+    history__files_changed(h);
 }
 
 void history_set_max_bytes(struct history *history, size_t max_bytes)
@@ -256,6 +231,7 @@ static void on_publish(void *ctx, uint64_t visible)
     dkv_assert(visible >= before);
     history__lock(h);
     atomic_store(&h->visible, visible);
+    history__follow_compactions(h);
     if (blocks_len(&h->blocks) > 0 && !history__update_blocks(h, &h->blocks, before, SIZE_MAX))
         blocks_fini(&h->blocks);
     history__unlock(h);
@@ -290,6 +266,7 @@ static void on_reset(void *ctx, uint64_t floor, uint64_t visible)
     h->is_open = true;
     h->epoch++;
     atomic_store(&h->visible, visible);
+    history__follow_compactions(h);
     history__files_changed(h);
     history__unlock(h);
 }
@@ -298,13 +275,7 @@ static void on_compacted(void *ctx, uint64_t revision)
 {
     struct history *h = ctx;
 
-    if (revision == history_compacted(h))
-        return;
-    history__lock(h);
     atomic_store(&h->compacted, revision);
-    h->unwanted = max_u64(h->unwanted, history__last_compacted(h));
-    history__advance_sealed(h);
-    history__unlock(h);
 }
 
 /* The state of a new content takes effect with the reset that follows. */
@@ -316,6 +287,7 @@ static void on_next_state(void *ctx, const struct kv_state *state)
     h->next_base = state->base;
     h->next_time_ms = kv_state_time_ms(state);
     atomic_store_explicit(&h->log_has_times, state->needs_version_5, memory_order_relaxed);
+    h->retention.next_forgotten = state->forgotten;
     if (h->is_open)
         h->complete = kv_state_floor(state);
     history__unlock(h);

@@ -34,6 +34,12 @@ void history_set_time(struct history *history, uint64_t now_ms, uint64_t founded
 /* history_expire gives up the changes that are older than this, in window and files; 0: none. */
 void history_set_retain_ms(struct history *history, uint64_t retain_ms);
 void history_expire(struct history *history);
+/* The files keep changes for so long through a SOFT_COMPACT.  Set it before the machine is opened. */
+void history_set_undo_ms(struct history *history, uint64_t undo_ms);
+/* All members read SOFT_COMPACT.  No lock. */
+bool history_can_keep_undo(const struct history *history);
+/* The changes of the newest revision are expiring, so no watch can begin with it.  No lock. */
+bool history_needs_revision(const struct history *history);
 /* A restore has made this revision, so no member has a change before it.  NULL is fine. */
 void history_note_restore(struct history *history, uint64_t revision);
 /* The window is full of changes that no sealed file has, so the next batch should wait.  No lock. */

@@ -11,6 +11,17 @@
 /* One file fills while another is sealed, and the rest absorbs a slow disk. */
 enum { HISTORY_FILES_PER_WINDOW = 3 };
 
+/* The revisions are the last whose changes are meant. All but the atomics are under the lock. */
+struct history_retention {
+    uint64_t hidden;           /* from new reads, although window or files may still have them */
+    uint64_t hidden_before;    /* at the last history_expire */
+    uint64_t presumed;         /* to have expired; see history_disk_presume_time */
+    _Atomic uint64_t erased;   /* from the oldest file too, which is otherwise removed whole */
+    _Atomic uint64_t outlived; /* It was the newest revision when history.retain ended for it. */
+    uint64_t next_forgotten;   /* of struct kv_state */
+    _Atomic uint64_t undo_ms;
+};
+
 struct history {
     struct history_config config;
     struct fs *fs;
@@ -31,6 +42,7 @@ struct history {
     uint64_t changes;
     struct blocks blocks; /* at `visible` */
     struct list pins;
+    struct history_retention retention;
     struct list dropped;      /* segments, which history__unlock releases */
     uint64_t base, next_base; /* of struct kv_state */
     uint64_t next_time_ms;
@@ -52,12 +64,6 @@ struct history {
     struct kv_period seen;     /* `visible` at some time, while the log has no times */
 };
 
-/* A watch may still start at the revision of a COMPACT, so the changes of that one stay. */
-static inline uint64_t history__last_compacted(const struct history *h)
-{
-    return max_u64(history_compacted(h), 1) - 1;
-}
-
 /* Of two times that may be unknown. */
 static inline uint64_t history__earlier(uint64_t a_ms, uint64_t b_ms)
 {
@@ -75,12 +81,20 @@ void history__file_unref(struct history_file *file); /* NULL is fine */
 /* history.c */
 /* After a change of the files or of their limits: moves `sealed`, trims the window, wakes readers. */
 void history__files_changed(struct history *h);
+void history__raise_floor(struct history *h, uint64_t revision); /* of window and files */
 void history__fill_run(const struct history *h, uint64_t after, uint64_t until,
                        struct history_run *run);
 /* Moves blocks from a revision on to `visible`.  False: the window lacks the changes, or they are too
  * many, and the blocks are of no use. */
 bool history__update_blocks(const struct history *h, struct blocks *blocks, uint64_t after,
                             size_t changes_max);
+
+/* retention.c */
+uint64_t history__ago_ms(uint64_t now_ms, uint64_t age_ms); /* 0 if either is; it needs no lock */
+/* The changes up to this revision are older than history.undo. */
+void history__end_undo(struct history *h, uint64_t revision);
+void history__follow_compactions(struct history *h); /* when `visible` has moved */
+uint64_t history__last_hidden(const struct history *h);
 
 /* files.c */
 /* The first intact file of this content that ends after the revision, or NULL.  Borrowed. */

@@ -70,6 +70,28 @@ struct blob *kv_command_encode_compact(uint64_t revision)
     return kv_command_encode_payload(KV_OP_COMPACT, (struct dkv_slice){payload, sizeof(payload)});
 }
 
+static struct blob *encode_version_5(enum kv_op op, struct dkv_slice payload)
+{
+    struct blob *command = kv_command_encode_payload(op, payload);
+
+    if (command != NULL)
+        kv_command_require_version_5(command);
+    return command;
+}
+
+struct blob *kv_command_encode_soft_compact(uint64_t revision)
+{
+    uint8_t payload[8];
+
+    put_u64(payload, revision);
+    return encode_version_5(KV_OP_SOFT_COMPACT, (struct dkv_slice){payload, sizeof(payload)});
+}
+
+struct blob *kv_command_encode_purge(void)
+{
+    return encode_version_5(KV_OP_PURGE, (struct dkv_slice){0});
+}
+
 void kv_command_require_version_4(struct blob *command)
 {
     kv_command_require_version(command, KV_COMMAND_VERSION_4);
@@ -146,7 +168,8 @@ static int inspect_payload(const struct kv_command *command, struct kv_command_t
 {
     *traits = (struct kv_command_traits){
         .op = command->op,
-        .is_leader_only = command->op != KV_OP_TXN && command->op != KV_OP_COMPACT,
+        .is_leader_only = command->op != KV_OP_TXN && command->op != KV_OP_COMPACT &&
+                          command->op != KV_OP_SOFT_COMPACT && command->op != KV_OP_PURGE,
         .sets_deadlines = command->op == KV_OP_RENEW,
     };
     switch (command->op) {
@@ -156,7 +179,10 @@ static int inspect_payload(const struct kv_command *command, struct kv_command_t
     case KV_OP_RENEW:
     case KV_OP_EXPIRE:
         return kv_timer_payload_is_valid(command->op, command->payload) ? DKV_OK : DKV_EINVAL;
+    case KV_OP_PURGE:
+        return command->payload.len == 0 ? DKV_OK : DKV_EINVAL;
     case KV_OP_COMPACT:
+    case KV_OP_SOFT_COMPACT:
         return command->payload.len == sizeof(uint64_t) ? DKV_OK : DKV_EINVAL;
     case KV_OP_RESTORE:
         return DKV_OK;
@@ -174,7 +200,7 @@ static int decode_payload(const void *data, size_t len, struct kv_command *comma
 
     *command_out = (struct kv_command){.op = (enum kv_op)kv_command_peek_op(data, len)};
     if (!kv_trailer_split(data, len, &command_out->trailer, &len, &version) ||
-        version < KV_COMMAND_VERSION_TXN)
+        version < (command_out->op > KV_OP_RESTORE ? KV_COMMAND_VERSION_5 : KV_COMMAND_VERSION_TXN))
         return DKV_EINVAL;
     command_out->payload =
         (struct dkv_slice){(const uint8_t *)data + KV_PAYLOAD_OFFSET, len - KV_PAYLOAD_OFFSET};

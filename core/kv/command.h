@@ -51,7 +51,11 @@ enum kv_op { /* append-only: on disk and on the wire */
              KV_OP_RENEW = 5,
              KV_OP_EXPIRE = 6,
              KV_OP_COMPACT = 7, /* u64 revision */
-             KV_OP_RESTORE = 8  /* opaque here; it replaces the content, so no batch may have it */
+             KV_OP_RESTORE = 8, /* opaque here; it replaces the content, so no batch may have it */
+             /* These need version 5. */
+             KV_OP_SOFT_COMPACT = 11, /* as COMPACT, but nodes may keep the history for undo */
+             KV_OP_PURGE =
+                 12 /* no payload; a COMPACT at its own revision, and files are rewritten */
 };
 
 /* Conditions, judged when the entry is applied; at most one. */
@@ -101,6 +105,8 @@ enum { KV_PAYLOAD_OFFSET = 2 };
 struct blob *kv_command_allocate(enum kv_op op, size_t payload_len);
 struct blob *kv_command_encode_payload(enum kv_op op, struct dkv_slice payload);
 struct blob *kv_command_encode_compact(uint64_t revision);
+struct blob *kv_command_encode_soft_compact(uint64_t revision);
+struct blob *kv_command_encode_purge(void);
 
 /* Makes an encoded command one of version 4.  A leader refuses it with DKV_ENOTSUP until all members
  * read that.  Once it is applied, release 0.3 can neither join nor open the data. */

@@ -56,6 +56,8 @@ void kv_state_encode(uint8_t *to, const struct kv_state *state, const struct kv_
     put_u64(to + 128, state->has_time);
     put_u64(to + 136, state->leap_from_ms);
     put_u64(to + 144, state->leap_to_ms);
+    put_u64(to + 152, state->forgotten);
+    put_u64(to + 160, state->purged);
 }
 
 /* Zero: it was stored before there was an id, or by a test that does not care. */
@@ -85,6 +87,8 @@ static void decode_v2(struct dkv_slice value, struct kv_state *state_out)
     state_out->has_time = decoder_u64(&d) != 0;
     state_out->leap_from_ms = decoder_u64(&d);
     state_out->leap_to_ms = decoder_u64(&d);
+    state_out->forgotten = state_out->needs_version_5 ? decoder_u64(&d) : state_out->compacted;
+    state_out->purged = decoder_u64(&d);
 }
 
 static size_t size_of_version(uint8_t version)

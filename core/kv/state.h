@@ -13,6 +13,7 @@
  * Version 7, again plus those bits, is written from the first command of version 5 on, and goes on:
  *
  *   | u64 time | u64 version_5_since | u64 has_time | u64 leap_from | u64 leap_to
+ *   | u64 forgotten | u64 purged
  *
  * All is the same on every node but the id of the data directory, which tells a storage outside of it that was
  * left behind by an earlier node of the same name: its content is that of another log, whatever the indexes
@@ -27,7 +28,7 @@
 #include "dkv/types.h"
 #include "kv/record.h"
 
-enum { KV_STATE_BYTES = 56 /* of version 1 */, KV_STATE_V2_BYTES = 112, KV_STATE_BYTES_MAX = 152 };
+enum { KV_STATE_BYTES = 56 /* of version 1 */, KV_STATE_V2_BYTES = 112, KV_STATE_BYTES_MAX = 168 };
 
 /* A user's key, or its value, beyond the default limits of release 0.3. */
 enum { KV_LARGE_KEY = 1, KV_LARGE_VALUE = 2 };
@@ -48,7 +49,8 @@ struct kv_state {
     uint8_t large;        /* KV_LARGE_*: what was put from that command on */
     uint64_t base;        /* revision minus index; only a restore raises it */
     uint64_t clock_ms;    /* the sum of all TICKs */
-    uint64_t compacted;   /* the revision of the last COMPACT */
+    uint64_t compacted;   /* the highest revision of a COMPACT, SOFT_COMPACT or PURGE */
+    uint64_t forgotten;   /* the same without SOFT_COMPACT */
     uint64_t changed;     /* no key has changed, and no lease begun or ended, after this revision */
     uint64_t leases, attachments, receipts; /* numbers of records */
 
@@ -58,6 +60,7 @@ struct kv_state {
     /* The widest recent step between two times in the log.  A clock may have gone wrong there. */
     uint64_t leap_from_ms, leap_to_ms;
     uint64_t version_5_since; /* the revision of the first such command, or of the last restore */
+    uint64_t purged;          /* the revision of the last PURGE; it outlasts a restore */
 };
 
 static inline uint64_t kv_state_revision(const struct kv_state *state)
@@ -88,7 +91,9 @@ static inline uint64_t kv_state_mark(const struct kv_state *state)
 
     for (size_t i = 0; state->is_v2 && i < sizeof(fields) / sizeof(fields[0]); i++)
         mixed = (mixed + fields[i]) * 0x9e3779b97f4a7c15u;
-    mark += mixed;
+    mark += mixed + state->purged;
+    if (state->needs_version_5)
+        mark += state->compacted - state->forgotten;
     return mark == 0 ? 1 : mark;
 }
 

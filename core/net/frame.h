@@ -56,6 +56,7 @@ enum frame_type { /* append-only: on the wire */
                   FRAME_RESTORE_DROP = 47,
                   FRAME_RESTORE_ORDER = 48, /* the leader is asked to propose it */
                   FRAME_RESTORE_OUTCOME = 49,
+                  FRAME_PURGE = 55,       /* how far the sender has come, and whose turn it is */
                   FRAME_CERTIFICATES = 60 /* revocations and clients, as in trust/lines.h */
 };
 

@@ -51,5 +51,5 @@ libdkvcore_a_SOURCES += \
     core/node/storage/read_pool.h \
     core/node/storage/restore_room.c \
     core/node/storage/restore_room.h \
-    core/node/storage/wait_meter.c \
+    core/node/storage/unused.c core/node/storage/wait_meter.c \
     core/node/storage/wait_meter.h

@@ -197,7 +197,8 @@ struct rest_limits node__rest_limits(const struct node *n);
 struct replica_limits node__replica_limits(const struct node *n);
 /* Of this node alone, with the storage and its state as they were at the start. */
 struct size_limits node__size_limits(const struct node *n);
-uint64_t node__free_disk_bytes(void *ctx); /* as in struct replica_ops */
+uint64_t node__free_disk_bytes(void *ctx);                         /* as in struct replica_ops */
+int node__check_unused_storages(void *ctx, struct dkv_error *err); /* likewise */
 int node__reserve_descriptors(struct node *n, struct dkv_error *err);
 void node__adopt_limits(struct node *n); /* after a change of the settings */
 void node__set_size_limits(void *ctx, uint32_t key_max, uint32_t value_max); /* ctx is the node */

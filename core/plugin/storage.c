@@ -223,6 +223,24 @@ int storage_check_limits(const struct storage *storage, const struct storage_con
     return DKV_OK;
 }
 
+bool storage_has_folder(const struct storage *storage, bool (*is_same)(const char *, const char *),
+                        const char *path)
+{
+    for (const struct storage *s = storage; s != NULL; s = s->inner) {
+        const struct dkv_option *option = s->plugin.descriptor->options;
+
+        for (; option != NULL && option->name != NULL; option++) {
+            const char *folder = NULL;
+
+            if ((option->flags & DKV_OPTION_FOLDER) != 0)
+                memcpy(&folder, (const char *)s->options + option->offset, sizeof(folder));
+            if (folder != NULL && is_same(folder, path))
+                return true;
+        }
+    }
+    return false;
+}
+
 uint64_t storage_descriptors(const struct storage *storage)
 {
     uint64_t count = 0;

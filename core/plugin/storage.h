@@ -39,4 +39,8 @@ int storage_check_limits(const struct storage *storage, const struct storage_con
 /* The file descriptors that the plugins of a loaded storage declare, in all. */
 uint64_t storage_descriptors(const struct storage *storage);
 
+/* Whether an option of the chain, or its default, names a folder that `is_same` finds at `path`. */
+bool storage_has_folder(const struct storage *storage, bool (*is_same)(const char *, const char *),
+                        const char *path);
+
 #endif

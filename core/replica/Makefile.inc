@@ -99,6 +99,15 @@ libdkvcore_a_SOURCES += \
     core/replica/members/state.h \
     core/replica/members/versions.c \
     core/replica/members/vouch.c \
+    core/replica/purge/api.h \
+    core/replica/purge/files.c \
+    core/replica/purge/objects.c \
+    core/replica/purge/phases.c \
+    core/replica/purge/reports.c \
+    core/replica/purge/state.c \
+    core/replica/purge/state.h \
+    core/replica/purge/storage.c \
+    core/replica/request_purge.h \
     core/replica/relay.c \
     core/replica/relay.h \
     core/replica/repair/api.h \
@@ -119,6 +128,7 @@ libdkvcore_a_SOURCES += \
     core/replica/snapshot/api.h \
     core/replica/snapshot/folder.c \
     core/replica/snapshot/folder.h \
+    core/replica/snapshot/purge.c \
     core/replica/snapshot/receive.c \
     core/replica/snapshot/send.c \
     core/replica/snapshot/snapshot.c \

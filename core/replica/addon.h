@@ -1,5 +1,5 @@
-/* An add-on is a module that a replica can work without: backup, archive and history. It may call
- * the modules below it. They know no add-on, and reach them only through their tables. */
+/* An add-on is a module that a replica can work without: backup, archive, history and purge. It may
+ * call the modules below it. They know no add-on, and reach them only through their tables. */
 #ifndef REPLICA_ADDON_H
 #define REPLICA_ADDON_H
 

@@ -5,10 +5,11 @@
 #include "replica/archive/api.h"
 #include "replica/backup/api.h"
 #include "replica/history/api.h"
+#include "replica/purge/api.h"
 
 /* The archive comes after backup, whose state and view it builds on. */
 static const struct replica_addon *const ADDONS[] = {&backup__addon, &archive__addon, &undo__addon,
-                                                     NULL};
+                                                     &purge__addon, NULL};
 
 void addons__open(struct replica *r)
 {

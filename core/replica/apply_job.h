@@ -7,6 +7,7 @@
 
 #include "base/list.h"
 #include "kv/machine/machine.h"
+#include "kv/rewrite.h"
 #include "kv/files/snapshot.h"
 
 enum apply_kind {
@@ -14,6 +15,7 @@ enum apply_kind {
     APPLY_SYNC,    /* durable_index: up to where the storage survives a crash */
     APPLY_PIN,     /* view, state: a snapshot view of exactly state.index */
     APPLY_RESTORE, /* path: replaces the storage's content, then state */
+    APPLY_REWRITE, /* rewrite: frees the storage's files of old values */
     APPLY_LOOK     /* nothing but what every job tells */
 };
 
@@ -33,6 +35,7 @@ struct apply_job {
     const char *full;      /* out: what the storage says is full; NULL: it takes new values */
     struct kv_deadlines deadlines; /* out: of LOOK, and of ENTRIES with DKV_OK */
     char path[64];
+    struct kv_rewrite *rewrite;
     const atomic_bool *is_cancelled; /* RESTORE: the node stops; NULL: never */
 };
 

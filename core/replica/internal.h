@@ -111,6 +111,7 @@ struct replica {
     struct identity_state *identity;
     struct lease_state *lease;
     struct members_state *members;
+    struct purge_state *purge;
     struct repair_state *repair;
     struct snapshots *snapshots;
     struct status_state *status;

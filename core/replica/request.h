@@ -34,6 +34,7 @@ enum request_kind {
     REQUEST_MEMBERS,
     REQUEST_RENEW,
     REQUEST_BACKUP,
+    REQUEST_PURGE,
     REQUEST_FLUSH
 };
 

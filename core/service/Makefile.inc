@@ -13,6 +13,8 @@ libdkvcore_a_SOURCES += \
     core/service/backend.h \
     core/service/backup.c \
     core/service/backup.h \
+    core/service/purge.c \
+    core/service/purge.h \
     core/service/barrier.c \
     core/service/barrier.h \
     core/service/health.c \

@@ -249,6 +249,20 @@ uint64_t service_storage_size(const struct service *service)
     return (view.keys + 1) * GUESSED_BYTES_PER_KEY;
 }
 
+static void note_file_size(void *ctx, const char *name, uint64_t value)
+{
+    if (strcmp(name, "file_bytes") == 0 && value > *(uint64_t *)ctx)
+        *(uint64_t *)ctx = value;
+}
+
+uint64_t service_storage_file_size(const struct service *service)
+{
+    uint64_t bytes = service_storage_size(service);
+
+    service_storage_stats(service, note_file_size, &bytes);
+    return bytes;
+}
+
 static void note_limit(void *ctx, const char *name, uint64_t value)
 {
     if (strcmp(name, "limit_bytes") == 0 || strcmp(name, "server_limit_bytes") == 0)

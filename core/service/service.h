@@ -66,6 +66,8 @@ void service_storage_stats(const struct service *service,
                            void (*each)(void *ctx, const char *name, uint64_t value), void *ctx);
 /* An estimate in bytes, never 0. */
 uint64_t service_storage_size(const struct service *service);
+/* The same with the free space in its files. */
+uint64_t service_storage_file_size(const struct service *service);
 /* The storage's limit, or without one the size of the disk, which must hold its snapshots. */
 uint64_t service_storage_quota(const struct service *service);
 

@@ -9,7 +9,7 @@ libdkvcore_a_SOURCES += \
     core/wal/job.c \
     core/wal/loss.c \
     core/wal/open.c \
-    core/wal/read.c \
+    core/wal/purge.c core/wal/read.c \
     core/wal/recover.c \
     core/wal/recycle.c \
     core/wal/renew.c \

@@ -125,7 +125,8 @@ raft_index wal_cut_for(const struct wal *wal, uint64_t file_bytes)
 /* On a full disk a file that the log has outgrown is better than none. */
 static bool is_worth_recycling(const struct wal *w, uint64_t bytes)
 {
-    return wal__is_valid_size(w, bytes) && (bytes >= w->spare_bytes || w->is_full);
+    return !w->is_purging && wal__is_valid_size(w, bytes) &&
+           (bytes >= w->spare_bytes || w->is_full);
 }
 
 /* Where the slots of a segment end; 0: only its reach tells. */
@@ -180,7 +181,7 @@ bool wal_is_resetting(const struct wal *wal)
 /* A reset writes a base of its own, and a newer one. */
 bool wal_is_cutting(const struct wal *wal)
 {
-    return wal->compaction != NULL || wal_is_resetting(wal);
+    return wal->compaction != NULL || wal_is_resetting(wal) || wal__awaits_clean_segment(wal);
 }
 
 void wal_compact(struct wal *wal, raft_index index, raft_term term, const void *base_data,

@@ -76,6 +76,7 @@ struct wal__spare {
     uint64_t bytes;
     struct fs_file *file;
     bool replaces_old;  /* A recycled file with this id has the wrong size, and is removed first. */
+    bool is_named;      /* It was ready before, and is wiped under that name. */
     bool is_recycled;   /* was a segment: its blocks are there, and have old records */
     uint64_t slots_end; /* Its header zone is filled with zeros up to here; 0: not known yet. */
     uint64_t data_reach; /* And its data zone up to this reach; 0: all, or not known yet. */
@@ -154,6 +155,8 @@ struct wal {
     struct wal_stats stats; /* but for file_bytes */
 
     struct compaction *compaction; /* under way */
+    bool is_purging;
+    uint64_t clean_seq; /* of the segment that the purge has opened; 0: none yet */
 
     struct wal__hole *holes; /* by index */
     uint32_t holes_count;
@@ -165,6 +168,7 @@ struct wal {
 /* wal.c */
 struct wal__segment *wal__last_segment(struct wal *w);
 void wal__start_jobs(struct wal *w);
+void wal__open_segment(struct wal *w); /* an empty one, after the last entry */
 struct wal__job *wal__new_job(struct wal *w);
 void wal__free_job(struct wal__job *job);
 bool wal__has_room(const struct wal *w, const struct wal__job *job, uint32_t len);
@@ -196,6 +200,9 @@ void wal__mark(struct wal *w);
 
 /* read.c */
 int wal__read_now(struct wal *w, struct wal_read *read); /* blocking; done() is not called */
+
+/* purge.c */
+bool wal__awaits_clean_segment(const struct wal *w);
 
 /* recycle.c */
 uint64_t wal__pool_bytes(const struct wal__pool *pool);

@@ -88,7 +88,7 @@ static int finish(struct fs *fs, struct wal__spare *spare)
     wal__spare_path(from, spare->id, "making");
     wal__spare_path(to, spare->id, "spare");
     site_pass("spare.synced");
-    return status == DKV_OK ? fs->ops->rename(fs, from, to) : status;
+    return status == DKV_OK && !spare->is_named ? fs->ops->rename(fs, from, to) : status;
 }
 
 /* The next part of a file, from offset on: below slots_end, or in the data zone within the reach.
@@ -155,7 +155,7 @@ static void discard(struct fs *fs, struct wal__spare *spare)
     char path[WAL__PATH_MAX];
 
     file_close(spare->file);
-    wal__spare_path(path, spare->id, "making");
+    wal__spare_path(path, spare->id, spare->is_named ? "spare" : "making");
     (void)fs->ops->remove(fs, path);
     wal__spare_path(path, spare->id, "old");
     if (spare->is_recycled)

@@ -177,6 +177,12 @@ static struct wal__job *roll(struct wal *w, struct wal__job *job, raft_index fir
     return job;
 }
 
+void wal__open_segment(struct wal *w)
+{
+    (void)roll(w, wal__new_job(w), w->last_index + 1, 0);
+    wal__start_jobs(w);
+}
+
 bool wal__has_room(const struct wal *w, const struct wal__job *job, uint32_t len)
 {
     const struct wal__segment *s = &w->segments[w->segments_count - 1];

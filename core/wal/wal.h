@@ -164,6 +164,19 @@ void wal_set_kept_bytes_max(struct wal *wal, uint64_t bytes);
 bool wal_is_cutting(const struct wal *wal); /* a cut or a reset is under way */
 bool wal_is_resetting(const struct wal *wal);
 
+/* --- a purge: no file keeps a byte of the entries so far --- */
+
+/* Until wal_purge_end no segment is recycled. */
+void wal_purge_begin(struct wal *wal);
+/* Wipes the spares, and moves the log to one of them.  Repeat it after DKV_PENDING, and after
+ * DKV_ENOSPC.  With DKV_OK the older segments go once the log is compacted up to *cut_out. */
+int wal_purge_step(struct wal *wal, raft_index *cut_out);
+/* After that compaction, the number of the first clean segment; before it 0. */
+uint64_t wal_purge_first_segment(const struct wal *wal);
+/* Blocking, in a job: durably removes all other files that may have such entries. */
+int wal_purge_files(struct fs *fs, uint64_t first_segment, raft_index cut, struct dkv_error *err);
+void wal_purge_end(struct wal *wal);
+
 /* What the entries after index take on disk, headers and padding included. */
 uint64_t wal_bytes_after(const struct wal *wal, raft_index index);
 /* Up to where the log has to be cut for its files, but for the last of them, to take no more than

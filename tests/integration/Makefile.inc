@@ -19,6 +19,8 @@ EXTRA_DIST += tests/integration/dkvctl.py
 dist_check_SCRIPTS += tests/integration/undo.py tests/integration/writers.py
 dist_check_SCRIPTS += tests/integration/history_model.py
 EXTRA_DIST += tests/integration/wrong_clock.c
+dist_check_SCRIPTS += tests/integration/purge.py tests/integration/purge_long.py \
+    tests/integration/retention.py
 EXTRA_DIST += tests/integration/bundle_1.tar.xz
 dist_check_SCRIPTS += tests/integration/metrics.sh
 EXTRA_DIST += tests/integration/monitoring.sh tests/bench/metrics.sh

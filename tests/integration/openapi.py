@@ -299,6 +299,9 @@ def test_the_archive(api):
     wait_for(lambda: api.ask((200, 503), "POST", "/archive/flush").status == 200)
     wait_for(lambda: api.ask((200, 503), "POST", "/archive/takeover").status == 200)
     wait_for(lambda: api.ask(200, "GET", "/node").json()["archive"]["revision"])
+    api.ask(200, "POST", "/purge")
+    wait_for(lambda: api.ask(200, "GET", "/purge").json()["done"])
+    assert api.ask(200, "GET", "/purge/archive").json()["objects"]
 
 
 def test_backups(api):

@@ -194,6 +194,8 @@ static int do_job(struct host *h, struct apply_job *job)
         if (h->has_no_room)
             return DKV_ENOSPC;
         return restore(h, job->path, &state, &job->err);
+    case APPLY_REWRITE:
+        return h->has_no_room ? dkv_error_set(&job->err, DKV_ENOSPC, "no space") : DKV_OK;
     case APPLY_LOOK:
         return DKV_OK;
     }

@@ -280,7 +280,9 @@ static struct kv_result apply(struct step *s, const struct kv_command *command)
         return apply_plain(s, command);
     if (command->op == KV_OP_TXN)
         return apply_encoded_txn(s, command->payload);
-    if (command->op == KV_OP_COMPACT)
+    if (command->op == KV_OP_PURGE)
+        m->compacted = s->after.revision;
+    if (command->op == KV_OP_COMPACT || command->op == KV_OP_SOFT_COMPACT)
         return (struct kv_result){compact(s, get_u64(command->payload.data)), s->after.revision};
     if (command->op == KV_OP_TICK) {
         m->clock_ms += kv_tick_elapsed_ms(command);

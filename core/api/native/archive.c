@@ -66,6 +66,16 @@ void archive_add_metrics(struct exposition *to, const struct archive_view *view)
                        view->gaps);
 }
 
+void archive_reply_status(struct call *call, int status, const char *why)
+{
+    if (status == DKV_EINVAL)
+        reply_problem(call, &problem_off, "archive.url is not set on this node");
+    else if (status == DKV_EUNAVAIL && why[0] != '\0')
+        reply_problem(call, &problem_behind, "%s", why);
+    else
+        reply_status(call, status);
+}
+
 static void on_flushed(struct service_op *op, int status)
 {
     struct call *call = call_of(op);
@@ -75,12 +85,8 @@ static void on_flushed(struct service_op *op, int status)
     op->is_write = false;
     if (status == DKV_OK)
         reply_json(call, json_pack("{sI}", "revision", (json_int_t)flush->revision));
-    else if (status == DKV_EINVAL)
-        reply_problem(call, &problem_off, "archive.url is not set on this node");
-    else if (status == DKV_EUNAVAIL && flush->why[0] != '\0')
-        reply_problem(call, &problem_behind, "%s", flush->why);
     else
-        reply_status(call, status);
+        archive_reply_status(call, status, flush->why);
 }
 
 static void begin_flush(struct call *call, bool takes_over)

@@ -11,4 +11,8 @@ struct exposition;
 json_t *archive_describe(const struct archive_view *view);
 void archive_add_metrics(struct exposition *to, const struct archive_view *view);
 
+struct call;
+/* Answers with the failure of a request that needs the archive. */
+void archive_reply_status(struct call *call, int status, const char *why);
+
 #endif

@@ -50,7 +50,7 @@ static void compact(struct call *call)
     if (call->moment.revision == 0)
         reply_problem(call, &problem_bad_query, "give the oldest revision or time that is to stay");
     else
-        service_compact(&call->op, call->moment.revision, on_compacted);
+        service_compact(&call->op, call->moment.revision, false, on_compacted);
 }
 
 void route_compact(struct call *call, struct dkv_slice rest)

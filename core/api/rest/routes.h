@@ -73,7 +73,9 @@ void route_login(struct call *call, struct dkv_slice rest); /* /access/login */
 
 void route_history(struct call *call, struct dkv_slice rest);  /* /history/{key} */
 void route_revision(struct call *call, struct dkv_slice rest); /* /revision */
-void route_compact(struct call *call, struct dkv_slice rest);  /* /compact */
+void route_purge(struct call *call, struct dkv_slice rest);    /* /purge */
+void route_purge_archive(struct call *call, struct dkv_slice rest);
+void route_compact(struct call *call, struct dkv_slice rest); /* /compact */
 
 void route_openapi(struct call *call, struct dkv_slice rest); /* /openapi.json */
 void route_page(struct call *call, struct dkv_slice rest);    /* /ui… */

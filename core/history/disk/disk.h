@@ -33,6 +33,9 @@ void history_disk_set_max_bytes(struct history_disk *disk, uint64_t max_bytes);
 
 /* At a start: removes the changes of the entries after this index, which may not come again. */
 void history_disk_truncate(struct history_disk *disk, uint64_t index);
+/* At a start: hides what is older than history.retain by this clock, until the cluster's time is
+ * known.  It deletes nothing, because the clock may be wrong. */
+void history_disk_presume_time(struct history_disk *disk, uint64_t now_ms);
 /* Removes all files durably, and makes no more: their source has diverged.  NULL is fine. */
 void history_disk_distrust(struct history_disk *disk);
 
@@ -52,6 +55,8 @@ void history_disk_sync(struct history_disk *disk);
 /* About once a second: syncs, and removes what is damaged, compacted or beyond the limits.  A full
  * disk gets all the space back. */
 void history_disk_maintain(struct history_disk *disk, bool is_disk_full);
+/* After the PURGE of this revision: durably removes all that has an earlier change. */
+int history_disk_purge(struct history_disk *disk, uint64_t revision, struct dkv_error *err);
 /* Whether the files' disk has next to nothing free. */
 bool history_disk_is_tight(const struct history_disk *disk);
 

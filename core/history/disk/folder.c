@@ -66,9 +66,12 @@ static int seal_and_add(struct history_disk *d, struct history_builder *builder)
     struct history_file *file;
     int status = history_builder_seal(&builder, &file);
 
-    if (status == DKV_OK)
-        disk__add(d, file);
-    return status;
+    if (status != DKV_OK)
+        return status;
+    /* A peer's file may have expired changes, which no reader may see. */
+    disk__note_expired(d, file);
+    disk__add(d, file);
+    return DKV_OK;
 }
 
 int disk__add_copy(struct history_disk *d, const char *path, const struct history_span *span)

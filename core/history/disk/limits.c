@@ -4,6 +4,9 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include <string.h>
+
+#include "base/file.h"
 #include "base/log.h"
 #include "history/reader.h"
 
@@ -144,11 +147,11 @@ static void seal_if_unwanted(struct history_disk *d)
         disk__seal(d);
 }
 
-/* A compaction is how a secret is purged, so the oldest file loses its compacted part too. */
+/* A compaction is meant to delete, so the oldest file loses its compacted part too. */
 static void purge_compacted(struct history_disk *d)
 {
     const struct history *h = d->config.history;
-    uint64_t last = history__last_compacted(h);
+    uint64_t last = atomic_load(&h->retention.erased);
     struct history_file *file = h->files_count == 0 ? NULL : h->files[0];
     int status;
 
@@ -169,28 +172,67 @@ static struct history_file *last_file_begun_by(const struct history *h, uint64_t
 }
 
 /* A quiet cluster's file can span months, and history_expire cannot read its times. */
+static struct kv_period read_period_at(struct history_disk *d, struct history_file *file,
+                                       uint64_t time_ms)
+{
+    struct kv_periods periods = {0};
+    struct kv_period found = {0};
+    struct history_reader *reader;
+
+    if (file == NULL || time_ms == 0 || file->from_ms > time_ms)
+        return found;
+    reader = history_reader_new(d->config.history, d->config.fs);
+    periods.after = file->after;
+    if (history_reader_periods(reader, file, &periods) == DKV_OK &&
+        kv_periods_at(&periods, time_ms) != NULL)
+        found = *kv_periods_at(&periods, time_ms);
+    history_reader_free(&reader);
+    free(periods.list.at);
+    return found;
+}
+
+void disk__note_expired(struct history_disk *d, struct history_file *file)
+{
+    struct history *h = d->config.history;
+    struct kv_period period =
+        read_period_at(d, file, history__ago_ms(history_now_ms(h), h->retain_ms));
+
+    history__lock(h);
+    if (period.through > h->expired.through)
+        h->expired = period;
+    history__unlock(h);
+}
+
 static void find_expired(struct history_disk *d)
 {
     struct history *h = d->config.history;
-    uint64_t now_ms = history_now_ms(h), age_ms = atomic_load(&h->retain_ms);
-    struct history_file *file =
-        age_ms == 0 || now_ms <= age_ms ? NULL : last_file_begun_by(h, now_ms - age_ms);
-    struct kv_periods periods = {0};
-    const struct kv_period *period = NULL;
-    struct history_reader *reader;
+    uint64_t now_ms = history_now_ms(h), undo_ms = history__ago_ms(now_ms, h->retention.undo_ms);
+    struct history_file *file = last_file_begun_by(h, undo_ms);
+    struct kv_period period = {0};
 
-    if (file == NULL)
+    if (now_ms == 0)
         return;
-    reader = history_reader_new(h, d->config.fs);
-    periods.after = file->after;
-    if (history_reader_periods(reader, file, &periods) == DKV_OK)
-        period = kv_periods_at(&periods, now_ms - age_ms);
+    disk__note_expired(d, last_file_begun_by(h, history__ago_ms(now_ms, h->retain_ms)));
+    if (file != NULL && file->after + 1 < history_compacted(h))
+        period = read_period_at(d, file, undo_ms);
     history__lock(h);
-    if (period != NULL && period->through > h->expired.through)
-        h->expired = *period;
+    h->retention.presumed = 0;
+    history__end_undo(h, period.through);
     history__unlock(h);
-    history_reader_free(&reader);
-    free(periods.list.at);
+}
+
+void history_disk_presume_time(struct history_disk *disk, uint64_t now_ms)
+{
+    struct history *h = disk->config.history;
+    uint64_t time_ms = history__ago_ms(now_ms, h->retain_ms);
+    struct kv_period period;
+
+    disk__lock(disk);
+    period = read_period_at(disk, last_file_begun_by(h, time_ms), time_ms);
+    history__lock(h);
+    h->retention.presumed = period.through;
+    history__unlock(h);
+    disk__unlock(disk);
 }
 
 void history_disk_maintain(struct history_disk *disk, bool is_disk_full)
@@ -206,6 +248,37 @@ void history_disk_maintain(struct history_disk *disk, bool is_disk_full)
     purge_compacted(disk);
     find_expired(disk);
     disk__unlock(disk);
+}
+
+static enum file_fate fate_of(const void *ctx, const char *name)
+{
+    const struct history_disk *d = ctx;
+    const struct history *h = d->config.history;
+
+    for (size_t i = 0; i < h->files_count; i++) {
+        if (strcmp(name, &h->files[i]->path[sizeof(HISTORY_DIR)]) == 0)
+            return FILE_KEEP;
+    }
+    return d->open != NULL && strcmp(name, &HISTORY_OPEN[sizeof(HISTORY_DIR)]) == 0 ? FILE_KEEP
+                                                                                    : FILE_REMOVE;
+}
+
+int history_disk_purge(struct history_disk *disk, uint64_t revision, struct dkv_error *err)
+{
+    const struct history *h = disk->config.history;
+    int status;
+
+    disk__lock(disk);
+    disk__give_up_through(disk, revision - 1);
+    seal_if_unwanted(disk);
+    disk__drop_excess(disk);
+    purge_compacted(disk);
+    /* Without space for a shorter copy, the later changes of that file go too. */
+    while (h->files_count > 0 && h->files[0]->after < revision - 1)
+        disk__remove(disk, 0);
+    status = file_sweep(disk->config.fs, HISTORY_DIR, fate_of, disk, err);
+    disk__unlock(disk);
+    return status;
 }
 
 bool history_disk_is_tight(const struct history_disk *disk)

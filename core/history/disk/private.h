@@ -42,6 +42,8 @@ int disk__add_copy(struct history_disk *d, const char *path, const struct histor
 void disk__report_damage(struct history_disk *d, const char *path, int status);
 
 /* limits.c */
+/* Finds the part of a file that is older than history.retain.  NULL is fine. */
+void disk__note_expired(struct history_disk *d, struct history_file *file);
 void disk__set_budget(struct history_disk *d, bool is_disk_full);
 void disk__drop_excess(struct history_disk *d);
 void disk__drop_damaged(struct history_disk *d);

@@ -113,6 +113,7 @@ int kv_restore_decode(const void *data, size_t len, struct kv_restore *restore_o
     d = decoder_of(command.payload.data, command.payload.len);
     restore_out->version = kv_command_version(data, len);
     restore_out->time_ms = command.trailer.time_ms;
+    restore_out->purged = 0;
     restore_out->id = decoder_u64(&d);
     restore_out->checksum = decoder_u64(&d);
     restore_out->revision = decoder_u64(&d);
@@ -329,8 +330,10 @@ int kv_restore_make_snapshot(struct fs *fs, const char *from, const char *to,
                                 .changed = restore->revision,
                                 .time_ms = restore->time_ms,
                                 .has_time = restore->time_ms != 0};
-    if (c.state.needs_version_5)
+    if (c.state.needs_version_5) {
         c.state.version_5_since = restore->revision;
+        c.state.purged = restore->purged;
+    }
     status = put_all(&c, err);
     /* A lack of file descriptors or memory passes, and says nothing about the file. */
     if (status == DKV_ECANCELED || status == DKV_EUNAVAIL || status == DKV_ENOMEM)

@@ -45,6 +45,7 @@ struct kv_restore {
     bool takes_tokens; /* those of the backup */
     uint64_t time_ms;  /* out of decode; 0: unknown */
     unsigned version;  /* out of decode; the new state then needs that version */
+    uint64_t purged;   /* of the state before it, and not in the entry; a member may still owe it */
     struct dkv_slice tokens;
     /* Where the replaced content was saved. */
     char node[KV_BACKUP_NAME_MAX], path[KV_RESTORE_PATH_MAX];

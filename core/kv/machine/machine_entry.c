@@ -180,8 +180,10 @@ static void renew(struct kv_machine *m, const struct kv_command *command)
     }
 }
 
-static enum kv_txn_outcome compact(struct kv_machine *m, uint64_t revision)
+static enum kv_txn_outcome compact(struct kv_machine *m, enum kv_op op, uint64_t revision)
 {
+    if (op == KV_OP_COMPACT && revision > m->next_state.forgotten && revision < m->revision)
+        m->next_state.forgotten = revision;
     if (revision <= m->next_state.compacted)
         return KV_OUTCOME_COMPACTED;
     if (revision >= m->revision)
@@ -205,8 +207,12 @@ static int carry_out_v3(struct kv_machine *m, const struct kv_command *command,
         return DKV_OK;
     case KV_OP_EXPIRE:
         return expire(m, command, &result_out->outcome);
+    case KV_OP_PURGE:
+        m->next_state.purged = m->next_state.forgotten = m->next_state.compacted = m->revision;
+        return DKV_OK;
     case KV_OP_COMPACT:
-        result_out->outcome = compact(m, get_u64(command->payload.data));
+    case KV_OP_SOFT_COMPACT:
+        result_out->outcome = compact(m, command->op, get_u64(command->payload.data));
         return DKV_OK;
     case KV_OP_RESTORE:
     case KV_OP_PUT:

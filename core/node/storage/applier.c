@@ -118,6 +118,9 @@ static int run_pin(struct applier *a, struct apply_job *job)
 
 static int restore_now(struct applier *a, struct apply_job *job)
 {
+    if (job->kind == APPLY_REWRITE)
+        return kv_rewrite_run(job->rewrite, a->config.store, kv_machine_state(a->machine),
+                              &job->err);
     return kv_snapshot_restore(a->config.env->fs, job->path, a->config.store,
                                a->config.machine.home.directory, job->is_cancelled, &job->err);
 }
@@ -142,6 +145,9 @@ static int load_state(struct applier *a, struct apply_job *job)
 {
     int status;
 
+    /* A rewrite leaves the content as it was. */
+    if (job->kind == APPLY_REWRITE)
+        return DKV_OK;
     a->load = (struct kv_load){.done = load_done};
     status = kv_machine_load(a->machine, &a->load);
     if (status != DKV_PENDING && status != DKV_OK)
@@ -166,7 +172,8 @@ static int run_restore(struct applier *a, struct apply_job *job)
 {
     int status;
 
-    kv_machine_close_history(a->machine);
+    if (job->kind == APPLY_RESTORE)
+        kv_machine_close_history(a->machine);
     if (a->config.is_folded && !a->is_starting) {
         a->restore_job = (struct env_job){.work = restore_work, .done = restore_done};
         a->config.env->ops->submit(a->config.env, ENV_QUEUE_SNAPSHOTS, &a->restore_job);
@@ -187,6 +194,7 @@ static int run_job(struct applier *a, struct apply_job *job)
     case APPLY_PIN:
         return run_pin(a, job);
     case APPLY_RESTORE:
+    case APPLY_REWRITE:
         return run_restore(a, job);
     case APPLY_LOOK:
         return DKV_OK;
@@ -202,7 +210,8 @@ static struct apply_job *next_job(struct applier *a)
     if (a->is_stopped || a->job != NULL || list_is_empty(&a->jobs))
         return NULL;
     job = container_of(a->jobs.next, struct apply_job, link);
-    if (a->sync != NULL && (job->kind == APPLY_SYNC || job->kind == APPLY_RESTORE))
+    if (a->sync != NULL &&
+        (job->kind == APPLY_SYNC || job->kind == APPLY_RESTORE || job->kind == APPLY_REWRITE))
         return NULL;
     list_remove(&job->link);
     return job;

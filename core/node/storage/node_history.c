@@ -67,6 +67,7 @@ void node__limit_history(struct node *n, const struct settings_history *limits)
 {
     history_set_max_bytes(n->history, limits->max_size);
     history_set_retain_ms(n->history, limits->retain_us / 1000);
+    history_set_undo_ms(n->history, limits->undo_us / 1000);
     if (n->history_disk != NULL)
         history_disk_set_max_bytes(n->history_disk, limits->disk_size);
 }

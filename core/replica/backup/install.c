@@ -211,6 +211,7 @@ static void start_conversion(struct replica *r)
     snapshot__describe(r, in->entry.index, in->info);
     snapshot__abandon_file(r);
     in->keep_from = snapshot__startable(r);
+    in->restore.purged = r->state.purged;
     in->earlier = r->backup->applied;
     replica__submit(r, ENV_QUEUE_SNAPSHOTS, &in->job, convert, on_converted);
 }

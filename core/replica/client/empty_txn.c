@@ -67,6 +67,8 @@ static bool is_at_oldest(const struct replica *r, bool is_at_floor)
 {
     uint64_t revision = r->state.base + r->state.index;
 
+    if (r->config.history != NULL && history_needs_revision(r->config.history))
+        return true;
     if (!is_at_floor)
         return false;
     return r->config.history_disk == NULL || revision == 0 ||

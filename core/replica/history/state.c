@@ -47,6 +47,7 @@ static void undo__recover(struct replica *r, raft_index last)
     /* An answer to the last process must not pass for one to this process. */
     r->undo->fetch.ticket = r->env->ops->random(r->env);
     history_disk_truncate(disk, last);
+    history_disk_presume_time(disk, r->config.wall_clock_us / 1000);
     if (replica__is_alone(&r->config) && !r->lacks_content && history_disk_follow(disk, &gap))
         history_disk_give_up(disk, &gap);
 }
@@ -156,7 +157,7 @@ static void undo__turn(struct replica *r)
 
     if (r->config.history == NULL)
         return;
-    if (r->now_us >= s->time_us) {
+    if (r->now_us >= s->time_us || history_now_ms(r->config.history) == 0) {
         s->time_us = r->now_us + TIME_US;
         history_set_time(r->config.history, time__settled_ms(r),
                          replica_identity(r)->founded_us / 1000);

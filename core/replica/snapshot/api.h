@@ -48,6 +48,14 @@ void snapshot__describe(const struct replica *r, raft_index index,
 /* Another module has published a file of an entry that is durable in the log. */
 void snapshot__adopt(struct replica *r, const struct snapshot_file *file);
 
+/* purge.c; repeat these after DKV_PENDING or false. */
+/* DKV_OK once a start can do without the log up to `cut`. */
+int snapshot__cover(struct replica *r, raft_index cut, struct dkv_error *err);
+/* Then compacts that far, whatever others would like to keep, unless the log is being read. */
+void snapshot__force_cut(struct replica *r, raft_index cut);
+/* True once no older snapshot is in use or on its way, so that their files can be removed. */
+bool snapshot__release_before(struct replica *r, raft_index index);
+
 /* send.c */
 void snapshot__tick(struct replica *r);
 /* False unless a snapshot is being sent to the peer. */

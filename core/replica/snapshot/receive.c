@@ -287,6 +287,33 @@ void replica__on_chunk(struct replica *r, const struct peer_frame *frame)
     write_next(r);
 }
 
+static void drop_work(struct replica_job *job)
+{
+    discard(container_of(job, struct snapshot_receiver, job));
+}
+
+static void drop_done(struct replica_job *job)
+{
+    container_of(job, struct snapshot_receiver, job)->is_restarted = false;
+    write_next(job->replica);
+}
+
+bool snapshot__drop_transfer(struct replica *r, raft_index least)
+{
+    struct snapshot_receiver *in = &r->snapshots->receiver;
+
+    if (in->job.is_busy)
+        return false;
+    if (in->what.index >= least && in->written > 0)
+        return true;
+    drop_chunks(in);
+    in->what.index = 0;
+    if (in->file == NULL)
+        return true;
+    replica__submit(r, ENV_QUEUE_BACKGROUND, &in->job, drop_work, drop_done);
+    return false;
+}
+
 void snapshot__receiver_fini(struct replica *r)
 {
     struct snapshot_receiver *in = &r->snapshots->receiver;

@@ -184,12 +184,25 @@ static void tell_if_harmful(const struct replica *r, raft_index cut)
         LOG_U64("index", cut), LOG_END);
 }
 
-static void cut_log(struct replica *r, raft_index safe)
+void snapshot__compact_log(struct replica *r, raft_index cut)
 {
     struct raft_event event = {.type = RAFT_COMPACTED};
-    raft_index *later = &r->snapshots->cut_later, cut;
     uint8_t *members = NULL;
     uint32_t members_len;
+
+    event.compacted.index = cut;
+    event.compacted.term = raft_term_at(r->raft, cut);
+    members_len = encode_members(raft_members_at(r->raft, cut), &members);
+    wal_compact(r->wal, cut, event.compacted.term, members, members_len);
+    free(members);
+    if (replica__step(r, &event) != DKV_OK)
+        replica__fail(r, EXIT_CODE_DAMAGE, "Raft refused to forget the log up to %llu",
+                      (unsigned long long)cut);
+}
+
+static void cut_log(struct replica *r, raft_index safe)
+{
+    raft_index *later = &r->snapshots->cut_later, cut;
 
     if (r->is_damaged) /* the snapshot that replaces the content has to lie in the log */
         return;
@@ -202,14 +215,7 @@ static void cut_log(struct replica *r, raft_index safe)
     if (cut == 0)
         return;
     tell_if_harmful(r, cut);
-    event.compacted.index = cut;
-    event.compacted.term = raft_term_at(r->raft, cut);
-    members_len = encode_members(raft_members_at(r->raft, cut), &members);
-    wal_compact(r->wal, cut, event.compacted.term, members, members_len);
-    free(members);
-    if (replica__step(r, &event) != DKV_OK)
-        replica__fail(r, EXIT_CODE_DAMAGE, "Raft refused to forget the log up to %llu",
-                      (unsigned long long)cut);
+    snapshot__compact_log(r, cut);
 }
 
 /* --- making a file: pin on the home thread, write in the background --- */
@@ -218,6 +224,7 @@ static void made_nothing(struct replica *r, const char *why)
 {
     r->snapshots->making = MAKING_NOTHING;
     r->snapshots->retry_us = replica__now(r) + RETRY_US;
+    (void)dkv_error_set(&r->snapshots->failure, DKV_EUNAVAIL, "make a snapshot: %s", why);
     log_warn("snapshot", "snapshot.failed", "no snapshot could be made; trying again later",
              LOG_STR("err", why), LOG_END);
 }
@@ -333,8 +340,12 @@ static void sync_done(struct apply_job *job)
     r->snapshots->retry_us = replica__now(r) + RETRY_US / 5;
     if (job->status == DKV_ECORRUPT)
         replica_storage_damaged(r, "a commit found a damaged page");
-    if (job->status != DKV_OK)
+    r->snapshots->sync_wanted = false;
+    if (job->status != DKV_OK) {
+        (void)dkv_error_set(&r->snapshots->failure, job->status, "sync the storage: %s",
+                            status_text(job->status));
         return;
+    }
     r->snapshots->synced = job->durable_index;
     cut_log(r, job->durable_index);
 }
@@ -427,7 +438,7 @@ void replica__maybe_compact(struct replica *r)
     /* The schedule comes last: the log is cut also where its snapshots fail. */
     if (is_needed)
         post(r, APPLY_PIN, MAKING_PIN, pin_done);
-    else if (is_long)
+    else if (is_long || s->sync_wanted)
         post(r, APPLY_SYNC, MAKING_SYNC, sync_done);
     else if (is_due(r))
         post(r, APPLY_PIN, MAKING_PIN, pin_done);

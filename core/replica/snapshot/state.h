@@ -69,6 +69,8 @@ struct snapshots {
     raft_index pinned;  /* what the file that is made has, at least */
     raft_index cut_later; /* the log can be cut up to here once nobody reads it; 0 = no */
     uint64_t retry_us;
+    bool sync_wanted;
+    struct dkv_error failure;   /* of the last sync or file that has failed */
     struct apply_job apply_job; /* sync and pin */
     struct replica_job save_job;
     atomic_bool is_file_unwanted; /* the one that is being written */
@@ -88,6 +90,7 @@ struct snapshots {
 };
 
 /* snapshot.c */
+void snapshot__compact_log(struct replica *r, raft_index cut);
 void snapshot__note_newest(struct replica *r, const struct snapshot_file *file);
 
 /* send.c */
@@ -95,6 +98,8 @@ void snapshot__start_waiting(struct replica *r); /* a file is there for those th
 void snapshot__senders_fini(struct replica *r);
 
 /* receive.c */
+/* Gives up a transfer of an older snapshot. True once its file is gone. */
+bool snapshot__drop_transfer(struct replica *r, raft_index least);
 void snapshot__receiver_fini(struct replica *r);
 
 #endif

@@ -267,7 +267,8 @@ void service_delete_range(struct service_op *op, struct service_delete *request,
 
 /* --- etcd's Compact --- */
 
-void service_compact(struct service_op *op, uint64_t revision, service_done_fn *done)
+void service_compact(struct service_op *op, uint64_t revision, bool keeps_undo,
+                     service_done_fn *done)
 {
     const struct kv_range all_keys = {.kind = KV_RANGE_PREFIX, .key = {"", 0}};
     int status = service_refresh_caller(op);
@@ -278,7 +279,11 @@ void service_compact(struct service_op *op, uint64_t revision, service_done_fn *
     if (status == DKV_OK && service_caller_user(op) != NULL)
         status = service_authorize_prefix(op, ACCESS_ADMIN, all_keys.key);
     if (status == DKV_OK)
-        propose(op, kv_command_encode_compact(revision), (struct service_cost){.writes = 1}, done);
+        propose(op,
+                keeps_undo && history_can_keep_undo(op->service->backend->history)
+                    ? kv_command_encode_soft_compact(revision)
+                    : kv_command_encode_compact(revision),
+                (struct service_cost){.writes = 1}, done);
     else
         done(op, status);
 }

@@ -86,6 +86,7 @@ void service_delete_range(struct service_op *op, struct service_delete *request,
 
 /* Stores etcd's compacted revision, and needs `write` on all keys.  With DKV_OK, op->write.result
  * has KV_OUTCOME_SUCCEEDED, KV_OUTCOME_COMPACTED or KV_OUTCOME_FUTURE. */
-void service_compact(struct service_op *op, uint64_t revision, service_done_fn *done);
+void service_compact(struct service_op *op, uint64_t revision, bool keeps_undo,
+                     service_done_fn *done);
 
 #endif

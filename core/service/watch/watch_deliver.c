@@ -289,7 +289,9 @@ static void go_on(struct watchers *w, struct service_watch *watch, const struct 
 
 static void leave_to_replay(struct watchers *w, struct service_watch *watch)
 {
-    int status = service_check_reach(w->service, watch->position);
+    int status = watch->position < service_oldest_revision(w->service)
+                     ? SERVICE_ECOMPACTED
+                     : service_check_reach(w->service, watch->position);
     bool skips_gaps = watch->ops->skips_gaps || watch->kind == SERVICE_WATCH_LOCK;
 
     watch->is_far = true;

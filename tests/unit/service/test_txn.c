@@ -294,7 +294,7 @@ static unsigned compact(struct client *c, uint64_t revision, int status)
 {
     struct caller caller;
 
-    service_compact(begin(&caller, c), revision, on_done);
+    service_compact(begin(&caller, c), revision, false, on_done);
     assert_int_equal(end(&caller), status);
     return kv_result_outcome(&caller.op.write.result);
 }

@@ -6,6 +6,7 @@
 #include "service/barrier.h"
 #include "service/health.h"
 #include "service/members.h"
+#include "service/purge.h"
 #include "service/auth/rights.h"
 #include "service/service.h"
 
@@ -75,7 +76,8 @@ void etcd_status(struct rpc *rpc)
 
     service_node_view(rpc->op.service, &view);
     response.version = response.storageversion = message_borrow(ETCD_VERSION);
-    response.dbsize = response.dbsizeinuse = (int64_t)service_storage_size(rpc->op.service);
+    response.dbsize = (int64_t)service_storage_file_size(rpc->op.service);
+    response.dbsizeinuse = (int64_t)service_storage_size(rpc->op.service);
     response.dbsizequota = (int64_t)service_storage_quota(rpc->op.service);
     response.leader = known.leader_id;
     response.raftindex = view.commit_index;
@@ -185,10 +187,24 @@ void etcd_move_leader(struct rpc *rpc)
         service_change_members(&rpc->op, change, on_moved);
 }
 
-/* No storage of dkv needs it, and the cron jobs that call it keep working. */
+static void on_defragmented(struct service_op *op, int status)
+{
+    struct rpc *rpc = rpc_of(op);
+    const char *why = ((const struct service_purge *)rpc->state)->request.why;
+
+    if (!rpc_goes_on(rpc, why[0] != '\0' ? DKV_OK : status))
+        return;
+    if (status == DKV_OK)
+        rpc_send_header(rpc, 0);
+    else
+        rpc_fail(rpc, status == DKV_ENOSPC ? GRPC_RESOURCE_EXHAUSTED : GRPC_UNAVAILABLE, "dkv: %s",
+                 why);
+}
+
 void etcd_defragment(struct rpc *rpc)
 {
-    rpc_send_header(rpc, 0);
+    service_purge_ask(&rpc->op, rpc_add_state(rpc, sizeof(struct service_purge), NULL),
+                      PURGE_DEFRAGMENT, on_defragmented);
 }
 
 /* --- health and version --- */

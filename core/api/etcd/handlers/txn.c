@@ -289,7 +289,8 @@ static int check_past_range(struct rpc *rpc, uint64_t revision, struct kv_txn_op
 
     if (revision > service_newest_revision(service))
         status = SERVICE_EFUTURE;
-    else if (revision < service_compacted_revision(service))
+    else if (revision < service_compacted_revision(service) ||
+             revision < service_oldest_revision(service))
         status = SERVICE_ECOMPACTED;
     if (status == DKV_OK || status == HISTORY_EFETCHING)
         return status;

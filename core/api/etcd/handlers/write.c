@@ -209,6 +209,6 @@ void etcd_compact(struct rpc *rpc)
 {
     const Pb__CompactRequest *request = rpc->request;
 
-    service_compact(&rpc->op, request->revision > 0 ? (uint64_t)request->revision : 0,
+    service_compact(&rpc->op, request->revision > 0 ? (uint64_t)request->revision : 0, true,
                     on_compacted);
 }

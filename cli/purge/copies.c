@@ -1,0 +1,112 @@
+#include "cli/purge/copies.h"
+
+#include <inttypes.h>
+
+#include "cli/status/survey.h"
+
+enum { LISTING_US = 120 * 1000 * 1000 };
+
+static int find_backups(struct ctl *ctl, const json_t *nodes, json_t *purge)
+{
+    const json_t *members = json_object_get(purge, "members");
+    json_t *backups = json_array();
+    int exit = CTL_OK;
+
+    for (size_t i = 0; i < json_array_size(members); i++) {
+        const char *name = field_text(json_array_get(members, i), "name");
+        const json_t *node = field_find_named(nodes, name);
+
+        if (node == NULL)
+            say_warning("%s cannot be reached, so its backups are not listed", name);
+        else if (ctl_list_backups(ctl, node, backups) != CTL_OK)
+            exit = CTL_FAILED;
+    }
+    for (size_t i = json_array_size(backups); i > 0; i--) {
+        const json_t *backup = json_array_get(backups, i - 1);
+
+        if (field_u64(backup, "revision") >= field_u64(purge, "revision") &&
+            !field_is_true(backup, "other_identity"))
+            json_array_remove(backups, i - 1);
+    }
+    json_object_set_new(purge, "backups", backups);
+    return exit;
+}
+
+static int find_objects(struct ctl *ctl, json_t *purge)
+{
+    struct call call = {.wait_us = LISTING_US};
+    int exit;
+
+    call_path(&call, "/purge/archive", slice_of_text(""));
+    exit = client_try(&ctl->client, &call);
+    if (exit == CTL_OK && field_u64(call.json, "revision") < field_u64(purge, "revision"))
+        exit = say_error(CTL_FAILED, "the archive is not listed, because the node is behind");
+    else if (exit == CTL_OK)
+        json_object_set(purge, "archive", json_object_get(call.json, "objects"));
+    else if (call_failed_with(&call, "no_archive"))
+        exit = CTL_OK;
+    else
+        exit = say_error(CTL_FAILED, "the archive may hold old values, and cannot be listed: %s",
+                         call.verdict.text);
+    call_fini(&call);
+    return exit;
+}
+
+int copies_find(struct ctl *ctl, json_t *purge)
+{
+    json_t *survey = survey_take(&ctl->client);
+    int exit = find_backups(ctl, json_object_get(survey, "nodes"), purge);
+
+    json_decref(survey);
+    return find_objects(ctl, purge) == CTL_OK ? exit : CTL_FAILED;
+}
+
+static void print_and_reset(struct buf *line)
+{
+    print_line(slice_of_buf(line));
+    buf_fini(line);
+}
+
+static void print_backups(const json_t *backups)
+{
+    struct buf line = {0};
+
+    puts("\nThese backups may still hold old values:");
+    for (size_t i = 0; i < json_array_size(backups); i++) {
+        const json_t *backup = json_array_get(backups, i);
+
+        buf_addf(&line, "  %s: %s", field_text(backup, "node"), field_text(backup, "file"));
+        print_and_reset(&line);
+    }
+    puts("Save a new one with \"dkvctl snapshot save FILE\", and then delete them.");
+}
+
+static void print_objects(const json_t *folders)
+{
+    struct buf line = {0};
+
+    puts("\nThese objects below archive.url may still hold old values:");
+    for (size_t i = 0; i < json_array_size(folders); i++) {
+        const json_t *folder = json_array_get(folders, i);
+
+        buf_addf(&line, "  %s", field_text(folder, "first"));
+        print_and_reset(&line);
+        if (field_u64(folder, "count") == 1)
+            continue;
+        buf_addf(&line, "    to %s (%" PRIu64 " objects)", field_text(folder, "last"),
+                 field_u64(folder, "count"));
+        print_and_reset(&line);
+    }
+    puts("A recovery may need them. To replace them, give archive.url a new prefix, and restart\n"
+         "the nodes one by one. When \"dkvctl archive flush\" succeeds, delete the old prefix.");
+}
+
+void copies_print(const json_t *purge)
+{
+    if (json_array_size(json_object_get(purge, "backups")) > 0)
+        print_backups(json_object_get(purge, "backups"));
+    if (json_array_size(json_object_get(purge, "archive")) > 0)
+        print_objects(json_object_get(purge, "archive"));
+    puts("\nAlso replace older backups that you keep elsewhere, and erase the data of former "
+         "members.");
+}

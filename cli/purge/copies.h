@@ -1,0 +1,12 @@
+/* The backups and archive objects that a purge leaves alone. */
+#ifndef CLI_PURGE_COPIES_H
+#define CLI_PURGE_COPIES_H
+
+#include "cli/commands/commands.h"
+
+/* Adds "backups" and "archive" to an answer of GET /purge. Returns the exit code, and has said
+ * which list is incomplete. */
+int copies_find(struct ctl *ctl, json_t *purge);
+void copies_print(const json_t *purge);
+
+#endif

@@ -1,0 +1,36 @@
+/* A former plugin's files stay in store/, and may be the last copy of something.  So a purge names
+ * them, and leaves their removal to the operator. */
+#include <limits.h>
+#include <stdio.h>
+#include <sys/stat.h>
+
+#include "base/file.h"
+#include "node/node_private.h"
+
+static bool is_same_file(const char *path, const char *other_path)
+{
+    struct stat one, other;
+
+    return stat(path, &one) == 0 && stat(other_path, &other) == 0 && one.st_dev == other.st_dev &&
+           one.st_ino == other.st_ino;
+}
+
+static bool is_in_use(const struct node *n, const char *name)
+{
+    char path[PATH_MAX];
+
+    (void)snprintf(path, sizeof(path), "%s/store/%s", n->settings->node.data_dir, name);
+    return storage_has_folder(opener_storage(n->life->opener), is_same_file, path);
+}
+
+static enum file_fate fate_of(const void *ctx, const char *name)
+{
+    return is_in_use(ctx, name) || is_in_use(ctx, ".") ? FILE_KEEP : FILE_REPORT;
+}
+
+int node__check_unused_storages(void *ctx, struct dkv_error *err)
+{
+    const struct node *n = ctx;
+
+    return file_sweep(n->env->fs, "store", fate_of, n, err);
+}

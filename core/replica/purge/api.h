@@ -1,0 +1,10 @@
+/* This add-on frees a node's files of old values after a PURGE, one member at a time, and rewrites
+ * the storage for etcd's Defragment (docs/decisions/0059-purge.md). */
+#ifndef REPLICA_PURGE_API_H
+#define REPLICA_PURGE_API_H
+
+#include "replica/addon.h"
+
+extern const struct replica_addon purge__addon;
+
+#endif

@@ -1,0 +1,95 @@
+/* Lists the archive's objects that may hold purged values: those that begin before the PURGE, and
+ * all of other timelines, whose indexes say nothing here. */
+#include "replica/purge/state.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "archive/format.h"
+#include "base/error.h"
+#include "replica/identity/identity.h"
+
+_Static_assert((int)PURGE_NAME_MAX >= (int)ARCHIVE_NAME_MAX, "the names fit");
+
+static bool may_hold_old_values(const struct purge_listing *l, const char *text)
+{
+    struct archive_name name;
+
+    if (!archive_name_parse(text, &name) || name.kind == ARCHIVE_CLAIM)
+        return false;
+    return memcmp(name.timeline.bytes, l->timeline, sizeof(l->timeline)) != 0 ||
+           (name.kind == ARCHIVE_SEGMENT ? name.first : name.index) < l->index;
+}
+
+/* Stores mostly list in order, so the search begins at the end. NULL: there are too many. */
+static struct purge_objects *folder_of(struct purge_listing *l, const char *name)
+{
+    size_t len = (size_t)(strrchr(name, '/') - name) + 1;
+    size_t count = l->folders.len / sizeof(struct purge_objects);
+    struct purge_objects *all = (void *)l->folders.data;
+
+    for (size_t i = count; i > 0; i--) {
+        if (strncmp(all[i - 1].first, name, len) == 0)
+            return &all[i - 1];
+    }
+    if (count == PURGE_FOLDERS_MAX)
+        return NULL;
+    buf_add(&l->folders, &(struct purge_objects){.count = 0}, sizeof(*all));
+    all = (void *)l->folders.data;
+    return &all[count];
+}
+
+static void note_object(void *ctx, const char *name, uint64_t bytes)
+{
+    struct purge_objects *folder = may_hold_old_values(ctx, name) ? folder_of(ctx, name) : NULL;
+
+    if (folder == NULL)
+        return;
+    if (folder->count++ == 0 || strcmp(name, folder->first) < 0)
+        (void)snprintf(folder->first, sizeof(folder->first), "%s", name);
+    if (strcmp(name, folder->last) > 0)
+        (void)snprintf(folder->last, sizeof(folder->last), "%s", name);
+    folder->bytes += bytes;
+}
+
+static void list_objects(struct replica_job *job)
+{
+    struct purge_listing *l = container_of(job, struct purge_listing, run.job);
+    struct archive_store *store = job->replica->config.archive.store;
+
+    l->run.err = (struct dkv_error){0};
+    l->run.status = store->ops->list(store, "", "", note_object, l, &l->run.err);
+    if (l->folders.len == PURGE_FOLDERS_MAX * sizeof(struct purge_objects))
+        l->run.status =
+            dkv_error_set(&l->run.err, DKV_ETOOBIG, "it has too many old bases to list");
+}
+
+static void on_listed(struct replica_job *job)
+{
+    struct purge_listing *l = container_of(job, struct purge_listing, run.job);
+
+    FOR_EACH (request_purge, request, &l->served, head.link)
+        buf_set(&request->data, (struct dkv_slice){l->folders.data, l->folders.len});
+    buf_fini(&l->folders);
+    purge__answer_all(job->replica, &l->served, l->run.status == DKV_OK ? DKV_OK : DKV_EUNAVAIL,
+                      l->run.err.text);
+}
+
+void purge__list_archive(struct replica *r)
+{
+    struct purge_listing *l = &r->purge->listing;
+
+    if (list_is_empty(&l->waiting) || l->run.job.is_busy)
+        return;
+    if (r->config.archive.store == NULL) {
+        purge__answer_all(r, &l->waiting, DKV_EINVAL, "");
+    } else if (r->state.purged == 0) {
+        purge__answer_all(r, &l->waiting, r->lacks_content ? SERVICE_EREBUILDING : DKV_OK, "");
+    } else {
+        /* After a restore the index of the PURGE is lost, and that of the restore stands in. */
+        l->index = max_u64(r->state.purged, r->state.version_5_since) - r->state.base;
+        memcpy(l->timeline, replica_identity(r)->id, sizeof(l->timeline));
+        list_splice(&l->served, &l->waiting);
+        replica__submit(r, ENV_QUEUE_ARCHIVE, &l->run.job, list_objects, on_listed);
+    }
+}

@@ -1,0 +1,165 @@
+/* Members report their progress to each other, and the leader says whose turn it is. Turns only keep
+ * the cluster serving: two nodes that work at once, as in a partition, lose nothing. */
+#include "replica/purge/state.h"
+
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/text.h"
+
+#define REPEAT_US  SECONDS(1)
+#define SILENCE_US SECONDS(10)
+
+static struct purge_report own_report(const struct replica *r)
+{
+    const struct purge_state *p = r->purge;
+    struct purge_report report = {.revision = p->revision};
+
+    memcpy(report.error, p->error, sizeof(report.error));
+    if (p->phase == PHASE_DONE)
+        report.progress = PURGE_DONE;
+    else if (p->is_active)
+        report.progress = p->phase < PHASE_STORAGE ? PURGE_AT_LOG : PURGE_AT_STORAGE;
+    else
+        report.progress = r->now_us < p->retry_us ? PURGE_BLOCKED : PURGE_WAITING;
+    if (report.progress == PURGE_AT_STORAGE) {
+        report.copied_keys = atomic_load(&p->rewrite.work.copied);
+        report.keys = r->state.keys;
+    }
+    return report;
+}
+
+static struct purge_peer *find_peer(const struct replica *r, raft_id id)
+{
+    for (size_t i = 0; i < MEMBERS_MAX; i++) {
+        if (r->purge->peers[i].id == id)
+            return &r->purge->peers[i];
+    }
+    return NULL;
+}
+
+static struct purge_report report_of(const struct replica *r, raft_id id)
+{
+    const struct purge_peer *peer = find_peer(r, id);
+
+    if (id == r->config.self)
+        return own_report(r);
+    if (peer != NULL && peer->report.progress == PURGE_DONE &&
+        peer->report.revision >= r->state.purged)
+        return peer->report;
+    if (!replica__can_reach(r, id) || (peer != NULL && r->now_us >= peer->heard_us + SILENCE_US))
+        return (struct purge_report){.progress = PURGE_DOWN};
+    return peer != NULL ? peer->report : (struct purge_report){.progress = PURGE_WAITING};
+}
+
+void purge__list_members(struct replica *r, struct buf *to)
+{
+    for (size_t i = 0; i < r->peers_count && r->state.purged != 0; i++) {
+        struct purge_member member = {.report = report_of(r, r->peers[i].member.id)};
+
+        /* To have finished an earlier purge does not count. */
+        if (member.report.revision < r->state.purged && member.report.progress == PURGE_DONE)
+            member.report.progress = PURGE_WAITING;
+        if (member.report.progress == PURGE_WAITING && member.report.error[0] != '\0')
+            member.report.progress = PURGE_BLOCKED;
+        text_make_utf8(member.report.error);
+        memcpy(member.name, r->peers[i].member.name, sizeof(member.name));
+        buf_add(to, &member, sizeof(member));
+    }
+}
+
+/* The leader comes last, so that leadership moves only once. */
+static unsigned claim_of(const struct replica *r, raft_id id)
+{
+    enum { NONE, LEADER, FOLLOWER, GRANTED, AT_WORK };
+    struct purge_report report = report_of(r, id);
+
+    if (report.progress == PURGE_AT_LOG || report.progress == PURGE_AT_STORAGE)
+        return AT_WORK;
+    if (report.progress != PURGE_WAITING || report.revision == 0)
+        return NONE;
+    if (id == r->purge->turn)
+        return GRANTED;
+    if (id != r->config.self)
+        return FOLLOWER;
+    return r->peers_count == 1 || r->now_us >= r->purge->began_us + REPEAT_US ? LEADER : NONE;
+}
+
+static raft_id choose_turn(const struct replica *r)
+{
+    raft_id chosen = 0;
+    unsigned best = 0;
+
+    for (size_t i = 0; i < r->peers_count; i++) {
+        unsigned claim = claim_of(r, r->peers[i].member.id);
+
+        if (claim > best) {
+            best = claim;
+            chosen = r->peers[i].member.id;
+        }
+    }
+    return chosen;
+}
+
+void purge__exchange_reports(struct replica *r)
+{
+    struct purge_state *p = r->purge;
+    struct purge_report report;
+
+    if (p->revision == 0)
+        return;
+    if (r->role == RAFT_LEADER)
+        p->turn = choose_turn(r);
+    report = own_report(r);
+    buf_reset(&r->frame);
+    buf_add_u64(&r->frame, report.revision);
+    buf_add_u8(&r->frame, (uint8_t)report.progress);
+    buf_add_u64(&r->frame, report.copied_keys);
+    buf_add_u64(&r->frame, report.keys);
+    buf_add_u64(&r->frame, p->turn);
+    buf_add_string(&r->frame, report.error);
+    if (r->now_us < p->send_us && p->sent.len == r->frame.len &&
+        memcmp(p->sent.data, r->frame.data, r->frame.len) == 0)
+        return;
+    p->send_us = r->now_us + REPEAT_US;
+    buf_set(&p->sent, (struct dkv_slice){r->frame.data, r->frame.len});
+    for (size_t i = 0; i < r->peers_count; i++) {
+        if (r->peers[i].member.id != r->config.self)
+            (void)replica__send(r, r->peers[i].member.id, FRAME_PURGE, &p->sent);
+    }
+}
+
+/* There is a slot for each member, once those of former members are reused. */
+static struct purge_peer *slot_for(const struct replica *r, raft_id member)
+{
+    struct purge_peer *slot = find_peer(r, member);
+
+    for (size_t i = 0; slot == NULL && i < MEMBERS_MAX; i++) {
+        if (replica_member(r, r->purge->peers[i].id) == NULL)
+            slot = &r->purge->peers[i];
+    }
+    dkv_assert(slot != NULL);
+    return slot;
+}
+
+void purge__on_frame(struct replica *r, raft_id from, uint8_t type, const struct blob *payload)
+{
+    struct decoder d = decoder_of(payload->bytes, payload->len);
+    struct purge_peer heard = {.id = from, .heard_us = r->now_us};
+    raft_id turn;
+
+    (void)type;
+    heard.report.revision = decoder_u64(&d);
+    heard.report.progress = (enum purge_progress)decoder_u8(&d);
+    heard.report.copied_keys = decoder_u64(&d);
+    heard.report.keys = decoder_u64(&d);
+    turn = decoder_u64(&d);
+    (void)decoder_string(&d, heard.report.error, sizeof(heard.report.error));
+    if (d.failed || heard.report.progress > PURGE_DONE || replica_member(r, from) == NULL) {
+        r->frames_refused++;
+        return;
+    }
+    *slot_for(r, from) = heard;
+    if (from == r->leader)
+        r->purge->turn = turn;
+}

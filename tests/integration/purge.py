@@ -1,0 +1,428 @@
+"""After dkvctl purge, a search of all files finds no old value. purge_long.py runs the longer scenarios."""
+# needs: plugin:lmdb
+import contextlib
+import copy
+import ctypes
+import ctypes.util
+import glob
+import itertools
+import json
+import os
+import random
+import shutil
+import subprocess
+import threading
+
+from nodes import BUILDDIR, Cluster, PATIENCE_S, Tap, equal, free_port, tests_of, wait_for
+
+# Nothing in it repeats, so LZ4 and LZF leave its first occurrence in each block as it is.
+SECRET = b"Zq7#xW2!pL9$vK4%mB6&tR1*yH8(dN3)"
+PIECES = [SECRET[i:i + 8] for i in range(0, len(SECRET), 8)]
+FAST = "[raft]\nelection_timeout = 1s\n"
+
+
+def zstd_frames(data):
+    """Huffman codes hide even the first occurrence, so each frame is unpacked."""
+    parts = data.split(b"\x28\xb5\x2f\xfd")[1:]
+    zstd = parts and ctypes.CDLL(ctypes.util.find_library("zstd"))
+    for part in parts:
+        frame, out = b"\x28\xb5\x2f\xfd" + part, ctypes.create_string_buffer(1 << 20)
+        size = zstd.ZSTD_findFrameCompressedSize(frame, ctypes.c_size_t(len(frame)))
+        if size > 0:
+            zstd.ZSTD_decompress(out, ctypes.c_size_t(len(out)), frame, ctypes.c_size_t(size))
+            yield out.raw
+
+
+def holders(*directories):
+    """The files that have a piece of the secret, relative to their directory."""
+    found = set()
+    for directory in directories:
+        for path in glob.glob(directory + "/**", recursive=True):
+            with contextlib.suppress(FileNotFoundError, IsADirectoryError), open(path, "rb") as file:
+                data = file.read()
+                if any(piece in text for text in (data, *zstd_frames(data)) for piece in PIECES):
+                    found.add(os.path.relpath(path, directory))
+    return found
+
+
+def folders(*directories):
+    return {name.split("/")[0] for name in holders(*directories)}
+
+
+def ctl(cluster, *words, code=0):
+    urls = ",".join(node.url for node in cluster.nodes)
+    done = subprocess.run([BUILDDIR + "/dkvctl", "--endpoints", urls, "--timeout", "60s", *words], text=True,
+                          stdin=subprocess.DEVNULL, capture_output=True, timeout=3 * PATIENCE_S)
+    equal(done.returncode, code, done.stdout + done.stderr)
+    return done.stdout + done.stderr
+
+
+def store_secret(node):
+    node.put("kept", "for good")
+    node.put("small", SECRET)
+    node.put("large", bytes(random.Random(1).choices(b"abcdefgh", k=9000)) + SECRET * 50)
+    node.put("l" * 900, SECRET)
+    equal(node.ask_settled("PUT", "/kv/receipt", SECRET, {"Idempotency-Key": "once"}).status, 201)
+    equal(node.ask_settled("PUT", "/kv/kept", SECRET, {"If-None-Match": "*"}).status, 412)
+
+
+def delete_secret(node):
+    node.put("small", "harmless")
+    for key in "large", "l" * 900, "receipt":
+        node.ask_settled("DELETE", "/kv/" + key)
+
+
+def restart(cluster):
+    """It also brings the values into the storages' files."""
+    for node in cluster.nodes:
+        node.get("kept")
+        node.stop()
+        cluster.start()
+
+
+def leak(cluster):
+    store_secret(cluster.nodes[0])
+    restart(cluster)
+    delete_secret(cluster.nodes[0])
+
+
+def serves(node):
+    return SECRET in node.ask_settled("GET", "/history/?prefix=&previous=1").body
+
+
+def check_clean(*nodes):
+    for node in nodes:
+        equal(holders(node.path), set(), node.name)
+        assert not serves(node)
+        equal([node.get(key) for key in ("kept", "small", "large")], [b"for good", b"harmless", None])
+
+
+def await_done(node):
+    wait_for(lambda: node.ask_settled("GET", "/purge").json()["done"], "the end of the purge")
+
+
+def log_of(node):
+    with open(node.path + ".log") as log:
+        return log.read()
+
+
+@contextlib.contextmanager
+def load(cluster):
+    """A client of each node writes and reads. No acknowledged write may be lost."""
+    stop, written, wrong = threading.Event(), [], []
+
+    def run(node):
+        for i in itertools.takewhile(lambda _: not stop.wait(0.01), itertools.count()):
+            node.put(f"load/{node.name}/{i}", "v")
+            written.append(f"load/{node.name}/{i}")
+            wrong.extend({node.get("kept")} - {b"for good"})
+
+    threads = [threading.Thread(target=run, args=(node,), daemon=True) for node in cluster.nodes]
+    for thread in threads:
+        thread.start()
+    try:
+        yield
+        assert all(thread.is_alive() for thread in threads)
+    finally:
+        stop.set()
+    for thread in threads:
+        thread.join()
+    equal(wrong, [])
+    for node in cluster.nodes:
+        assert all(node.get(key) == b"v" for key in written[::5])
+
+
+def purge_under_load(storage, conf, places):
+    with Cluster(3, storage, FAST + conf) as cluster:
+        leak(cluster)
+        wait_for(lambda: all(folders(node.path) >= places for node in cluster.nodes), "the secret in all places")
+        ctl(cluster, "purge", code=2)
+        assert serves(cluster.nodes[0])
+        with load(cluster):
+            said = ctl(cluster, "purge", "--yes")
+            check_clean(*cluster.nodes)
+        assert all(node.name + ": done" in said for node in cluster.nodes), said
+        lines = sorted(line for node in cluster.nodes for line in log_of(node).splitlines() if "=purge." in line)
+        equal(["purge.begins" in line for line in lines], [True, False] * 3, lines)
+        for node in cluster.nodes:
+            node.kill()
+        cluster.start()
+        await_done(cluster.nodes[0])
+        check_clean(*cluster.nodes)
+        equal([log_of(node).count("purge.begins") for node in cluster.nodes], [1, 1, 1])
+
+
+def test_short_lmdb_purges_one_node_at_a_time():
+    purge_under_load("lmdb", "", {"wal", "store", "history"})
+
+
+def test_long_memory():
+    purge_under_load("memory", "[snapshot]\nlog_size = 4KiB\n", {"wal", "history"})
+
+
+def test_long_cache_with_threads():
+    purge_under_load("cache", '[storage "cache"]\nwraps = lmdb\n[threads]\napply = yes\nworkers = 2\n', {"store"})
+
+
+def test_rocksdb_with_each_compression():
+    purge_under_load("rocksdb", "", {"wal", "store"})
+    with Cluster(1, "rocksdb", '[storage "rocksdb"]\ncompression = zstd\n') as cluster:
+        node = cluster.nodes[0]
+        store_secret(node)
+        restart(cluster)
+        assert {name.split(".")[-1] for name in holders(node.path + "/store")} >= {"sst", "blob"}
+        shutil.copytree(node.path + "/store/rocksdb/db.1", node.path + "/store/rocksdb/damaged")
+        delete_secret(node)
+        ctl(cluster, "purge", "--yes")
+        check_clean(node)
+
+
+def test_redis_writes_its_files_again():
+    cluster = Cluster(1, "redis")
+    files, socket = cluster.directory + "/redis", cluster.directory + "/s"
+    cluster.conf = f'[storage "redis"]\nserver = {socket}\n'
+    os.mkdir(files)
+
+    def redis(*words):
+        return subprocess.run(["redis-cli", "-s", socket, *words], capture_output=True, check=True).stdout
+
+    server = subprocess.Popen(["redis-server", "--port", "0", "--unixsocket", socket, "--dir", files,
+                               "--appendonly", "yes"], stdout=subprocess.DEVNULL)
+    try:
+        with cluster:
+            node = cluster.nodes[0]
+            store_secret(node)
+            redis("SAVE")
+            delete_secret(node)
+            equal(len(folders(files)), 2)
+            redis("ACL", "SETUSER", "default", "-bgsave")
+            assert "denies BGSAVE" in ctl(cluster, "purge", "--yes", code=1)
+            redis("ACL", "SETUSER", "default", "+bgsave")
+            ctl(cluster, "purge", "--yes")
+            equal(holders(files), set())
+            check_clean(node)
+    finally:
+        server.kill()
+        server.wait()
+
+
+def test_short_a_single_node_with_recycled_segments_and_snapshots():
+    with Cluster(1, "trie", "[snapshot]\nlog_size = 8MiB\nkeep_size = 0\n") as cluster:
+        node = cluster.nodes[0]
+        store_secret(node)
+
+        def is_everywhere():
+            for _ in range(8):
+                node.put("large", SECRET * 30000)
+            return {name.split(".")[-1] for name in holders(node.path)} >= {"seg", "spare", "snap"}
+
+        wait_for(is_everywhere)
+        delete_secret(node)
+        ctl(cluster, "purge", "status", code=3)
+        ctl(cluster, "purge", "--yes")
+        check_clean(node)
+        node.kill()
+        cluster.start()
+        check_clean(node)
+
+
+def test_long_what_repairs_restores_and_other_plugins_have_left():
+    with Cluster(1, "lmdb") as cluster:
+        node, backup = cluster.nodes[0], cluster.directory + "/saved"
+        store_secret(node)
+        ctl(cluster, "snapshot", "save", backup)
+        ctl(cluster, "snapshot", "restore", backup, "--yes")
+        delete_secret(node)
+        os.mkdir(node.path + "/store/rocksdb")
+        for name in (f"wal/{1:016x}-{1:016x}.entry", f"wal/{9:016x}-{9:016x}.cut", f"wal/{99:016x}.old",
+                     "snap/receive.tmp", "history/copy.tmp", "backup/a.tmp", "store/lmdb/damaged.mdb",
+                     "store/rocksdb/1.sst"):
+            with open(f"{node.path}/{name}", "wb") as file:
+                file.write(SECRET)
+        equal(folders(node.path), {"wal", "snap", "history", "backup", "store", "restore"})
+        assert "store/rocksdb in its data directory" in ctl(cluster, "purge", "--yes", code=1)
+        shutil.rmtree(node.path + "/store/rocksdb")
+        await_done(node)
+        replaced, = holders(node.path)
+        assert f"n1: {node.path}/{replaced}" in ctl(cluster, "purge", "status")
+
+
+def test_long_a_member_that_is_down_purges_when_it_returns():
+    with Cluster(3, "lmdb", FAST) as cluster:
+        leak(cluster)
+        *others, absent = cluster.nodes
+        absent.kill()
+        assert "n3 is down, and purges when it returns" in ctl(cluster, "purge", "--yes", code=1)
+        check_clean(*others)
+        assert holders(absent.path)
+        # A restore replaces the replicated state, and must keep the purge in it.
+        ctl(cluster, "snapshot", "save", cluster.directory + "/saved")
+        ctl(cluster, "snapshot", "restore", cluster.directory + "/saved", "--yes")
+        cluster.start()
+        await_done(others[0])
+        check_clean(*cluster.nodes)
+
+
+def fill(node, count, size, prefix="fill/"):
+    rng = random.Random(2)
+    for first in range(0, count, 100):
+        puts = [{"put": {"key": f"{prefix}{i:06}", "value": rng.randbytes(size // 2).hex()}}
+                for i in range(first, first + 100)]
+        equal(node.ask_settled("POST", "/txn", {"then": puts}).status, 200)
+
+
+def crash_in_the_midst(storage, new_folder):
+    with Cluster(1, storage) as cluster:
+        node = cluster.nodes[0]
+        fill(node, 10000, 3000)
+        for is_there in (lambda: node.ask("GET", "/purge").json()["members"][0]["state"] == "log",
+                         lambda: os.path.exists(f"{node.path}/store/{storage}/{new_folder}")):
+            leak(cluster)
+            digest = node.ask("GET", "/node").json()["digest"]
+            node.ask_settled("POST", "/purge")
+            wait_for(lambda: is_there() or (node.ask("GET", "/purge").json()["done"] and
+                                            node.ask("POST", "/purge") is None))
+            node.kill()
+            cluster.start()
+            await_done(node)
+            check_clean(node)
+            equal(node.ask("GET", "/node").json()["digest"], digest)
+
+
+def test_long_a_crash_in_the_midst():
+    crash_in_the_midst("lmdb", "rewrite")
+
+
+def test_rocksdb_after_a_crash_in_the_midst():
+    crash_in_the_midst("rocksdb", "new")
+
+
+def purge_on_a_small_disk(storage):
+    cluster = Cluster(1, storage, "[history]\ndisk_size = 0\n[snapshot]\nlog_size = 4MiB\nkeep_size = 0\n")
+    node = cluster.nodes[0]
+    os.mkdir(node.path)
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=320m,mode=700", "none", node.path], check=True)
+    try:
+        with cluster:
+            fill(node, 16000, 3000)
+            leak(cluster)
+            with open(node.path + "/filler", "wb") as filler:
+                os.posix_fallocate(filler.fileno(), 0, shutil.disk_usage(node.path).free - (12 << 20))
+            assert "space" in ctl(cluster, "purge", "--yes", code=1)
+            equal(node.get("kept"), b"for good")
+            os.remove(node.path + "/filler")
+            await_done(node)
+            check_clean(node)
+    finally:
+        subprocess.run(["umount", node.path], check=True)
+
+
+def test_long_too_little_space():
+    purge_on_a_small_disk("lmdb")
+    purge_on_a_small_disk("memory")
+
+
+def test_rocksdb_with_too_little_space():
+    purge_on_a_small_disk("rocksdb")
+
+
+def test_long_the_archive_is_listed_and_can_be_replaced():
+    cluster = Cluster(3, "lmdb")
+
+    def archive_to(name):
+        os.mkdir(f"{cluster.directory}/{name}")
+        cluster.conf = FAST + f"[archive]\nurl = file://{cluster.directory}/{name}\nencrypt = no\n"
+        return f"{cluster.directory}/{name}"
+
+    old = archive_to("old")
+    with cluster:
+        ctl(cluster, "archive", "flush")
+        leak(cluster)
+        assert "new prefix" in ctl(cluster, "purge", "--yes")
+        check_clean(*cluster.nodes)
+        listed = cluster.nodes[0].ask("GET", "/purge/archive").json()["objects"]
+        assert holders(old) and all(any(run["first"] <= name <= run["last"] for run in listed) for name in holders(old))
+        assert not any("archive.gap" in log_of(node) for node in cluster.nodes)
+        new = archive_to("new")
+        restart(cluster)
+        ctl(cluster, "archive", "flush")
+        equal(holders(new), set())
+        assert "new prefix" not in ctl(cluster, "purge", "status")
+
+
+def test_short_only_an_admin_may_purge():
+    with Cluster(1, tokens=True) as cluster:
+        node = cluster.nodes[0]
+        token = node.ask_settled("PUT", "/access/tokens/app", {"rules": ["allow write *"]}).json()["token"]
+        for request in ("POST", "/purge"), ("GET", "/purge"), ("GET", "/purge/archive"):
+            equal(node.ask(*request, token=token).status, 403)
+        equal(node.ask("GET", "/purge").json(), {"revision": 0, "done": False, "members": []})
+
+
+class EtcdCluster(Cluster):
+    def configuration(self, node):
+        node.etcd_port = getattr(node, "etcd_port", None) or free_port()
+        return super().configuration(node) + f"[etcd]\nlisten = 127.0.0.1:{node.etcd_port}\n"
+
+
+def etcd(node, path, lines=0, **fields):
+    gateway = copy.copy(node)
+    gateway.port = node.etcd_port
+    return gateway.ask_settled("POST", "/v3/" + path, json.dumps(fields), lines=lines)
+
+
+def defragment(storage, count, size):
+    with EtcdCluster(1, storage) as cluster:
+        node = cluster.nodes[0]
+
+        def files_after_deleting(digits):
+            keys = [f"fill/{i:06}" for i in range(count) if i % 10 in digits]
+            for at in range(0, len(keys), 100):
+                node.ask_settled("POST", "/txn", {"then": [{"delete": {"key": key}} for key in keys[at:at + 100]]})
+            equal(etcd(node, "maintenance/defragment").status, 200)
+            newest = max(glob.glob(f"{node.path}/store/*/d[ab][t.]*"))
+            return (newest, os.stat(newest).st_ino), int(etcd(node, "maintenance/status").json()["dbSize"])
+
+        fill(node, count, size)
+        revision, value = node.ask("GET", "/revision").json()["revision"], node.get("fill/000001")
+        before = files_after_deleting(())
+        equal(files_after_deleting(())[0], before[0], "nothing can be won")
+        after = files_after_deleting((1, 2, 3, 5, 6, 8))
+        assert after[1] < before[1] * 0.6, (before, after)
+        equal(files_after_deleting(())[0], after[0])
+        equal(node.ask("GET", f"/kv/fill/000001?revision={revision}").body, value)
+        equal(node.ask("GET", "/node").json()["keys"], count * 4 // 10)
+
+
+def test_etcd_defragment_shrinks_lmdb():
+    defragment("lmdb", 5000, 200)
+
+
+def test_rocksdb_shrinks_by_defragment():
+    if can_run("etcd"):
+        defragment("rocksdb", 5000, 200)
+        defragment("rocksdb", 1000, 3000)
+
+
+def can_run(group):
+    if group == "etcd":
+        with open(BUILDDIR + "/config.h") as config:
+            return "\n#define HAVE_ETCD" in config.read()
+    if group == "redis" and not shutil.which("redis-server"):
+        return False
+    return group in ("short", "long") or bool(glob.glob(f"{os.environ['DKV_PLUGIN_PATH']}/*{group}.so"))
+
+
+def main(namespace, *groups):
+    tap = Tap()
+    for group in groups:
+        for test in tests_of(dict(namespace), group):
+            if can_run(group):
+                tap.run(test)
+            else:
+                tap.skip(test.__name__, "needs " + group)
+    tap.finish()
+
+
+if __name__ == "__main__":
+    main(globals(), "short", "etcd")
