@@ -344,6 +344,7 @@ def test_a_node_without_a_leader(api):
 
 
 def test_certificates(api):
+    api.ask(200, "HEAD", "/certificates")
     api.ask(501, "POST", "/certificates/revocations", {"revoked": []})
     with Cluster(1, tls=True) as secure:
         node = secure.nodes[0]
