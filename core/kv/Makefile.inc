@@ -7,6 +7,7 @@ libdkvcore_a_SOURCES += \
     core/kv/lease.h core/kv/lease.c \
     core/kv/reader.h core/kv/reader.c \
     core/kv/receipt.h core/kv/receipt.c \
+    core/kv/revoked.h \
     core/kv/record.h core/kv/record.c \
     core/kv/state.h core/kv/state.c \
     core/kv/timer.h core/kv/timer.c \

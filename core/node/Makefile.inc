@@ -44,6 +44,7 @@ libdkvcore_a_SOURCES += \
     core/node/storage/node_archive.c \
     core/node/storage/node_backup.c \
     core/node/storage/node_history.c \
+    core/node/storage/node_revoked.c \
     core/node/storage/node_storage.c \
     core/node/storage/opener.c \
     core/node/storage/opener.h \

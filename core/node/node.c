@@ -343,6 +343,7 @@ static void outlast_promise(const struct node *n)
 static void close_all(struct node *n)
 {
     node__close_rest(n);
+    node__close_revoked(n);
     links_close(&n->links);
     if (n->replica != NULL)
         replica_seal(n->replica);
@@ -357,6 +358,7 @@ static void close_all(struct node *n)
     replica_close(&n->replica);
     node__close_archive(n);
     node__close_trust(n);
+    free(n->revoked);
     admission_close(&n->admission);
     if (n->has_from_workers)
         mailbox_close(&n->from_workers);

@@ -245,6 +245,7 @@ static void turn(struct node *n)
     /* Storage on this thread, or a cluster of one, often has the answer at once. */
     for (int i = 0; i < TURNS_MAX && (take_mail(n) || replica_deadline_us(n->replica) == 0); i++)
         turn_replica(n);
+    node__record_revoked(n);
     node__follow_members(n);
     node__publish(n);
     node__wake_followers(n);

@@ -153,6 +153,7 @@ struct node {
     } reload;
     struct node_job keys_job; /* of the transports; see node_certificates.c */
     struct node_trust *trust; /* NULL if that of the life is */
+    struct node_revoked *revoked;
 
     atomic_int verdict;           /* as kv_reader_open's; on any thread */
     struct node_job identity_job; /* writes what has changed in identity.dir */
@@ -225,6 +226,10 @@ struct backup_host node__backup_host(struct node *n);
 int node__restore(void *ctx, const char *path, struct kv_state *state_out, struct dkv_error *err);
 void node__close_storage(struct node *n);
 
+/* node_revoked.c */
+void node__record_revoked(struct node *n); /* each turn of the loop */
+void node__close_revoked(struct node *n);  /* before the storage; free() it after the replica */
+
 /* node_history.c */
 void node__open_history(struct node *n, struct kv_history_hooks *hooks_out);
 void node__close_history(struct node *n);
@@ -254,7 +259,6 @@ int node__open_trust(struct node *n, struct dkv_error *err); /* before the first
 void node__close_trust(struct node *n);                      /* after the env and the replica */
 /* Sends each peer what is new, and all to the one that has reconnected, unless that is 0. */
 void node__send_trust(struct node *n, uint64_t reconnected);
-void node__take_revoked(void *trust, struct dkv_slice record); /* on the machine's thread */
 void node__receive_trust(struct node *n, uint64_t from, const struct blob *lines);
 
 /* node_peers.c */

@@ -27,12 +27,14 @@ class Secure(Cluster):
             node.etcd = free_port()
             Path(node.path + ".crl").write_text(self.first_list)
         section = '[transport "tls"]\n'
-        text = super().configuration(node).replace(section, f"{section}client_certs = optional\ncrl = {node.path}.crl\n")
+        options = f"client_certs = optional\ncrl = {node.path}.crl\n"
+        text = super().configuration(node).replace(section, section + options)
         return text + f"[etcd]\nlisten = 127.0.0.1:{node.etcd}\n[threads]\nworkers = {2 * (node.name == 'n2')}\n"
 
     def make_certs(self, *options, nodes=(), clock="+0"):
         subprocess.run(["faketime", "-f", clock, SRCDIR + "/scripts/make-certs", *options, self.certs, *nodes],
-                       check=True, capture_output=True, env=dict(os.environ, ASAN_OPTIONS="verify_asan_link_order=0"))
+                       check=True, capture_output=True,
+                       env=dict(os.environ, ASAN_OPTIONS="verify_asan_link_order=0"))
 
     def context(self, name):
         context = ssl.create_default_context(cafile=self.certs + "/ca.pem")
@@ -119,6 +121,7 @@ def test_a_revocation_ends_connections_and_reaches_absent_nodes():
         wait_for(lambda: n1.ask("POST", "/cluster/members", {"name": "n4"}).status < 300, "a new member")
         wait_for(n4.is_ready, "its start")
         assert not accepts(n4, stolen) and accepts(n4, cluster.client("app"))
+        wait_for(lambda: all(known(node)["replicated"] for node in cluster.nodes), "the record on all nodes")
 
         cluster.revoke("n3")
         for node in n1, n2, n4:
@@ -154,6 +157,24 @@ def test_a_list_on_one_node_counts_without_a_quorum_and_for_good():
             start_alone(node)
             assert not accepts(node, stolen)
             node.kill()
+
+
+def test_backups_carry_revocations_and_take_none_back():
+    with Secure(1) as cluster:
+        node, stolen, backup = cluster.nodes[0], cluster.client("app"), Path(cluster.directory, "backup")
+        before = node.ask_settled("GET", "/snapshot").body
+        cluster.revoke("app")
+        wait_for(lambda: known(node)["replicated"], "the record")
+        equal(node.ask_settled("PUT", "/snapshot", before).status, 200)
+        assert not accepts(node, stolen)
+        wait_for(lambda: known(node)["replicated"], "the record after the restore")
+        backup.write_bytes(node.ask_settled("GET", "/snapshot").body)
+        node.stop()
+        shutil.rmtree(node.path)
+        cluster.conf += f"[backup]\nrestore_from = {backup}\n"
+        cluster.start()
+        wait_for(lambda: not accepts(node, stolen), "the refusal by a new cluster")
+        assert accepts(node, cluster.client("app"))
 
 
 def test_a_bad_request_revokes_nothing():

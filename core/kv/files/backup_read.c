@@ -12,6 +12,7 @@
 #include "kv/files/backup_format.h"
 #include "kv/lease.h"
 #include "kv/receipt.h"
+#include "kv/revoked.h"
 
 enum part { PART_MAGIC, PART_BLOCK_HEADER, PART_BLOCK, PART_PADDING };
 enum { PADDING_UNIT = 512, PADDING_HASH = 32 };
@@ -165,7 +166,7 @@ static bool take_own_record(struct kv_backup_reader *r, struct dkv_slice key,
         r->info.has_tokens = true;
         return is_first;
     }
-    return kv_lease_decode(key, value, &lease) == DKV_OK ||
+    return kv_key_is_revoked(key) || kv_lease_decode(key, value, &lease) == DKV_OK ||
            kv_attachment_decode(key, value, &attachment) == DKV_OK ||
            kv_receipt_decode(key, value, &receipt) == DKV_OK;
 }

@@ -1,11 +1,9 @@
 /* Stores and replicates what core/trust knows, and logs its warnings.
  *
  * Revocations travel between peers and into a file, both outside Raft, because they must hold
- * without a quorum or a storage, and after a restore.  The leader also copies them into the
- * replicated state, so that a cluster which is rebuilt from a backup or the archive has them. */
+ * without a quorum or a storage, and after a restore. */
 #include <stdlib.h>
 
-#include "base/assert.h"
 #include "base/buf_text.h"
 #include "base/clock.h"
 #include "base/error.h"
@@ -38,10 +36,6 @@ struct node_trust {
     struct node_job job;
     struct trust_position written; /* the job's, as is its status */
     int write_status;
-
-    struct request_write record;
-    bool is_recording;
-    uint64_t record_at;
 
     struct buf warned; /* the sentences that were logged last, each with its NUL */
     uint64_t warned_at;

@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "base/file.h"
 #include "kv/lease.h"
+#include "kv/revoked.h"
 #include "replica/identity/api.h"
 
 enum { KEY_SHOWN = 40 };
@@ -39,7 +40,7 @@ static int check_limits(const struct backup_stage *s, struct dkv_slice stored_ke
 
     if (kv_attachment_decode(key, value, &attachment) == DKV_OK)
         key = attachment.key;
-    else if (kv_key_is_own(key) && !kv_backup_is_tokens_key(stored_key))
+    else if (kv_key_is_own(key) && !kv_backup_is_tokens_key(stored_key) && !kv_key_is_revoked(key))
         return DKV_OK; /* Every storage holds a lease and a receipt. */
     if (key.len > s->key_max && !kv_key_is_own(key))
         return exceeds(key, "key", key.len, s->key_max, err);
