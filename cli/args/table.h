@@ -78,6 +78,7 @@ enum flag_id {
     FLAG_ARCHIVE_REGION,
     FLAG_ARCHIVE_CREDENTIALS,
     FLAG_FOR,
+    FLAG_UNCHECKED,
     FLAG_COUNT
 };
 

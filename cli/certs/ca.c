@@ -6,8 +6,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/assert.h"
 #include "base/error.h"
 #include "base/mem.h"
+#include "setup/pem.h"
 
 /* The columns of ca.index. */
 enum { ROW_STATE, ROW_EXPIRES, ROW_REVOKED, ROW_SERIAL, ROW_FILE, ROW_SUBJECT, ROW_COLUMNS };
@@ -68,29 +70,68 @@ bool ca_has_signed(const struct ca *ca, const char *name)
     return false;
 }
 
+/* 'V' or 'R', or 0 if the index lacks the serial. */
+static char state_of(const struct ca *ca, const char *serial)
+{
+    struct row row;
+
+    for (size_t offset = 0; next_row(ca, &offset, &row);) {
+        if (strcmp(row.columns[ROW_SERIAL], serial) == 0)
+            return row.columns[ROW_STATE][0];
+    }
+    return 0;
+}
+
+bool ca_is_revoked(const struct ca *ca, const char *serial)
+{
+    return state_of(ca, serial) == 'R';
+}
+
+char *ca_list_revoked(const struct ca *ca)
+{
+    struct buf text = {0};
+    struct row row;
+
+    for (size_t offset = 0; next_row(ca, &offset, &row);) {
+        if (row.columns[ROW_STATE][0] == 'R')
+            buf_addf(&text, "%s\n", row.columns[ROW_SERIAL]);
+    }
+    return buf_to_text(&text);
+}
+
 static bool is_revoked(const struct ca *ca, const X509 *certificate)
 {
     char *serial = x509_serial(certificate);
-    bool is_found = false;
-    struct row row;
+    bool is_found = ca_is_revoked(ca, serial);
 
-    for (size_t offset = 0; !is_found && next_row(ca, &offset, &row);)
-        is_found = row.columns[ROW_STATE][0] == 'R' && strcmp(row.columns[ROW_SERIAL], serial) == 0;
     free(serial);
     return is_found;
 }
 
-static void add_row(struct ca *ca, const X509 *certificate, const char *name)
+static void add_serial(struct ca *ca, const char *serial, const ASN1_TIME *end, const char *name)
 {
-    const ASN1_TIME *end = X509_get0_notAfter(certificate);
-    char *serial = x509_serial(certificate);
-
     if (ca->index.len > 0 && ca->index.data[ca->index.len - 1] != '\n')
         buf_add_u8(&ca->index, '\n');
     buf_addf(&ca->index, "V\t%.*s\t\t%s\tunknown\t/CN=%s\n", ASN1_STRING_length(end),
              (const char *)ASN1_STRING_get0_data(end), serial, name);
     buf_to_text(&ca->index);
+}
+
+static void add_row(struct ca *ca, const X509 *certificate, const char *name)
+{
+    char *serial = x509_serial(certificate);
+
+    add_serial(ca, serial, X509_get0_notAfter(certificate), name);
     free(serial);
+}
+
+void ca_adopt(struct ca *ca, const char *name, const char *serial)
+{
+    enum { SERIAL_DIGITS_MAX = 40 };
+    size_t len = strspn(serial, "0123456789ABCDEF");
+
+    if (len > 0 && len <= SERIAL_DIGITS_MAX && serial[len] == '\0' && state_of(ca, serial) == 0)
+        add_serial(ca, serial, X509_get0_notAfter(ca->roots[0].certificate), name);
 }
 
 /* --- files --- */
@@ -115,11 +156,26 @@ static int commit_pair(struct ca *ca, struct file_set *files, const char *name,
     return file_set_commit(files);
 }
 
-static char *make_list(const struct ca *ca, uint64_t number)
+static void add_old_lists(const struct ca *ca, const struct x509_pair *root, struct buf *to)
+{
+    struct buf text = {0};
+    pem_lists *lists;
+
+    (void)files_read(file_of(ca, "crl", "pem").text, &text, NULL);
+    lists = pem_read_lists(buf_to_text(&text));
+    for (int i = 0; i < sk_X509_CRL_num(lists); i++) {
+        if (pem_is_list_of(sk_X509_CRL_value(lists, i), root->certificate))
+            pem_add_list(to, sk_X509_CRL_value(lists, i));
+    }
+    pem_free_lists(lists);
+    buf_fini(&text);
+}
+
+static bool add_new_list(const struct ca *ca, const struct x509_pair *root, uint64_t number,
+                         struct buf *to)
 {
     X509_CRL *list = X509_CRL_new();
     bool is_good = list != NULL;
-    char *text = NULL;
     struct row row;
 
     for (size_t offset = 0; is_good && next_row(ca, &offset, &row);) {
@@ -131,10 +187,27 @@ static char *make_list(const struct ca *ca, uint64_t number)
         if (row.columns[ROW_STATE][0] == 'R')
             is_good = x509_add_revoked(list, row.columns[ROW_SERIAL], when);
     }
-    if (is_good && x509_sign_list(list, &ca->pair, number))
-        text = x509_list_pem(list);
+    is_good = is_good && x509_sign_list(list, root, number);
+    if (is_good)
+        pem_add_list(to, list);
     X509_CRL_free(list);
-    return text;
+    return is_good;
+}
+
+/* A root whose key is lost keeps its last list. */
+static char *make_lists(const struct ca *ca, uint64_t number)
+{
+    struct buf text = {0};
+
+    for (size_t i = 0; i < ca->root_count; i++) {
+        if (ca->roots[i].key == NULL) {
+            add_old_lists(ca, &ca->roots[i], &text);
+        } else if (!add_new_list(ca, &ca->roots[i], number, &text)) {
+            buf_fini(&text);
+            return NULL;
+        }
+    }
+    return buf_to_text(&text);
 }
 
 static void stage_number(struct file_set *files, const char *path, uint64_t number)
@@ -155,12 +228,40 @@ static void stage_list(const struct ca *ca, struct file_set *files)
         number = strtoull(buf_to_text(&text), NULL, 16);
     buf_fini(&text);
     stage_number(files, counter.text, number + 1);
-    stage_pem(files, file_of(ca, "crl", "pem").text, make_list(ca, number), 0644);
+    stage_pem(files, file_of(ca, "crl", "pem").text, make_lists(ca, number), 0644);
 }
 
-/* --- opening --- */
+/* --- roots --- */
 
-static int create(struct ca *ca, const struct ca_order *order, struct dkv_error *err)
+/* Takes the text, as stage_pem does. */
+static void stage_in_front(struct file_set *files, const char *path, char *text, mode_t mode)
+{
+    struct buf old = {0}, all = {0};
+
+    if (files->status == DKV_OK && path_exists(path))
+        files->status = files_read(path, &old, files->err);
+    if (text != NULL)
+        buf_addf(&all, "%s%s", text, buf_to_text(&old));
+    stage_pem(files, path, text != NULL ? buf_to_text(&all) : NULL, mode);
+    buf_fini(&old);
+    free(text);
+}
+
+/* ca.pem comes last, because a key or a list without its certificate is ignored. */
+static int commit_root(struct ca *ca, struct file_set *files)
+{
+    void (*stage)(struct file_set *, const char *, char *, mode_t) =
+        ca->root_count > 1 ? stage_in_front : stage_pem;
+
+    stage_list(ca, files);
+    file_set_stage(files, file_of(ca, "ca", "index").text, buf_to_text(&ca->index), 0600);
+    stage(files, file_of(ca, "ca", "key").text, x509_key_pem(ca->roots[0].key), 0600);
+    stage(files, file_of(ca, "ca", "pem").text, x509_certificate_pem(ca->roots[0].certificate),
+          0644);
+    return file_set_commit(files);
+}
+
+int ca_add_root(struct ca *ca, const struct ca_order *order, struct dkv_error *err)
 {
     char name[CA_NAME_SIZE], line[CA_NAME_SIZE + 1];
     struct x509_request request = {
@@ -168,27 +269,88 @@ static int create(struct ca *ca, const struct ca_order *order, struct dkv_error 
     struct file_set files = {.err = err};
     uint64_t random;
 
+    if (ca->root_count == CA_ROOTS_MAX)
+        return dkv_error_set(err, DKV_ETOOBIG, "%s/ca.pem already has %d CAs", ca->directory.text,
+                             CA_ROOTS_MAX);
     if (RAND_bytes((uint8_t *)&random, sizeof(random)) != 1)
         return crypto_failure(err, "random numbers");
     /* Messages name the CA, and a second one for the same cluster is a common mistake. */
     snprintf(name, sizeof(name), "CA of %.40s (%06" PRIx64 ")", order->cluster, random >> 40);
-    if (!x509_issue(&request, NULL, &ca->pair))
+    memmove(ca->roots + 1, ca->roots, ca->root_count++ * sizeof(ca->roots[0]));
+    if (!x509_issue(&request, NULL, &ca->roots[0]))
         return crypto_failure(err, "a CA");
     ca->is_new = true;
-    add_row(ca, ca->pair.certificate, name);
+    add_row(ca, ca->roots[0].certificate, name);
     snprintf(ca->cluster, sizeof(ca->cluster), "%s", order->cluster);
     snprintf(line, sizeof(line), "%s\n", ca->cluster);
     file_set_stage(&files, file_of(ca, "ca", "cluster").text, line, 0600);
     /* Serials are random here.  Only `openssl ca` counts on from this file. */
     stage_number(&files, file_of(ca, "ca", "serial").text, random);
-    stage_list(ca, &files);
-    return commit_pair(ca, &files, "ca", &ca->pair);
+    return commit_root(ca, &files);
+}
+
+int ca_drop_old_roots(struct ca *ca, struct dkv_error *err)
+{
+    struct file_set files = {.err = err};
+
+    dkv_assert(ca->roots[0].key != NULL);
+    while (ca->root_count > 1)
+        x509_pair_fini(&ca->roots[--ca->root_count]);
+    return commit_root(ca, &files);
+}
+
+bool ca_has_root(const struct ca *ca, const char *key_id)
+{
+    for (size_t i = 0; i < ca->root_count; i++) {
+        if (strcmp(x509_key_id(ca->roots[i].certificate).text, key_id) == 0)
+            return true;
+    }
+    return false;
+}
+
+bool ca_has_all_keys(const struct ca *ca)
+{
+    for (size_t i = 0; i < ca->root_count; i++) {
+        if (ca->roots[i].key == NULL)
+            return false;
+    }
+    return true;
+}
+
+const struct x509_pair *ca_choose_root(const struct ca *ca, const struct ca_order *order)
+{
+    const struct x509_pair *old = &ca->roots[1];
+
+    return order->prefers_old_root && old->key != NULL && x509_lasts(old->certificate, 0)
+               ? old
+               : &ca->roots[0];
+}
+
+/* --- opening --- */
+
+static int load_keyless(struct ca *ca, struct dkv_error *err)
+{
+    struct path path = file_of(ca, "ca", "pem");
+    struct buf text = {0};
+    int status = files_read(path.text, &text, err);
+    pem_certificates *roots = pem_read_certificates(buf_to_text(&text));
+
+    while (sk_X509_num(roots) > 0 && ca->root_count < CA_ROOTS_MAX)
+        ca->roots[ca->root_count++].certificate = sk_X509_shift(roots);
+    pem_free_certificates(roots);
+    x509_read_keys(file_of(ca, "ca", "key").text, ca->roots, ca->root_count);
+    if (files_read(file_of(ca, "ca", "cluster").text, &text, NULL) == DKV_OK)
+        (void)sscanf(buf_to_text(&text), "%64[A-Za-z0-9._-]", ca->cluster);
+    buf_fini(&text);
+    if (status == DKV_OK && ca->root_count == 0)
+        status = dkv_error_set(err, DKV_ECORRUPT, "%s has no certificate", path.text);
+    return status == DKV_OK ? files_read(file_of(ca, "ca", "index").text, &ca->index, err) : status;
 }
 
 static int load(struct ca *ca, struct dkv_error *err)
 {
     struct path certificate = file_of(ca, "ca", "pem"), key = file_of(ca, "ca", "key");
-    struct buf text = {0};
+    int status;
 
     if (!path_exists(key.text))
         return dkv_error_set(err, DKV_ENOENT,
@@ -198,18 +360,28 @@ static int load(struct ca *ca, struct dkv_error *err)
     if (!path_exists(certificate.text))
         return dkv_error_set(err, DKV_ENOENT, "%s has ca.key without ca.pem; take another folder",
                              ca->directory.text);
-    ca->pair = x509_read_pair(certificate.text, key.text);
-    if (ca->pair.key == NULL)
-        return dkv_error_set(err, DKV_ECORRUPT, "cannot read a private key from %s", key.text);
-    if (!x509_pair_matches(&ca->pair))
+    status = load_keyless(ca, err);
+    if (status == DKV_OK && ca->roots[0].key == NULL)
         return dkv_error_set(err, DKV_EINVAL,
-                             "%s does not begin with the certificate of ca.key; keep a file with "
+                             "%s does not begin with the certificate of ca.key, or that key cannot "
+                             "be read; keep a file with "
                              "two CAs elsewhere",
                              certificate.text);
-    if (files_read(file_of(ca, "ca", "cluster").text, &text, NULL) == DKV_OK)
-        (void)sscanf(buf_to_text(&text), "%64[A-Za-z0-9._-]", ca->cluster);
-    buf_fini(&text);
-    return files_read(file_of(ca, "ca", "index").text, &ca->index, err);
+    return status;
+}
+
+static struct ca closed_ca(const char *directory)
+{
+    return (struct ca){.directory = path_format("%s", directory), .cluster = "dkv", .lock = -1};
+}
+
+int ca_open_keyless(struct ca *ca, const char *directory, struct dkv_error *err)
+{
+    int status;
+
+    *ca = closed_ca(directory);
+    status = files_lock(directory, &ca->lock, err);
+    return status == DKV_OK ? load_keyless(ca, err) : status;
 }
 
 int ca_open(struct ca *ca, const char *directory, const struct ca_order *order,
@@ -218,7 +390,7 @@ int ca_open(struct ca *ca, const char *directory, const struct ca_order *order,
     struct file_set files = {.err = err};
     int status;
 
-    *ca = (struct ca){.directory = path_format("%s", directory), .cluster = "dkv", .lock = -1};
+    *ca = closed_ca(directory);
     if (order != NULL)
         file_set_mkdir(&files, directory, 0700);
     status = file_set_commit(&files);
@@ -234,12 +406,13 @@ int ca_open(struct ca *ca, const char *directory, const struct ca_order *order,
         return load(ca, err);
     if (order == NULL)
         return dkv_error_set(err, DKV_ENOENT, "there is no CA in the folder \"%s\"", directory);
-    return create(ca, order, err);
+    return ca_add_root(ca, order, err);
 }
 
 void ca_close(struct ca *ca)
 {
-    x509_pair_fini(&ca->pair);
+    while (ca->root_count > 0)
+        x509_pair_fini(&ca->roots[--ca->root_count]);
     buf_fini(&ca->index);
     if (ca->lock >= 0)
         close(ca->lock);
@@ -281,6 +454,16 @@ static bool has_hosts(X509 *certificate, const char *hosts)
     return has_all;
 }
 
+static bool has_good_root(const struct ca *ca, X509 *certificate, const struct ca_order *order,
+                          int days)
+{
+    for (size_t i = 0; i < (order->prefers_old_root ? ca->root_count : 1); i++) {
+        if (X509_verify(certificate, X509_get0_pubkey(ca->roots[i].certificate)) == 1)
+            return x509_lasts(ca->roots[i].certificate, days);
+    }
+    return false;
+}
+
 bool ca_is_current(const struct ca *ca, const struct ca_order *order, int days)
 {
     struct ca_holder holder;
@@ -289,11 +472,10 @@ bool ca_is_current(const struct ca *ca, const struct ca_order *order, int days)
 
     ca_find(ca, order->name, &holder);
     certificate = holder.pair.certificate;
-    is_current = x509_pair_matches(&holder.pair) && X509_verify(certificate, ca->pair.key) == 1 &&
+    is_current = x509_pair_matches(&holder.pair) && has_good_root(ca, certificate, order, days) &&
                  (order->role == X509_ROLE_NODE ? holder.is_node : holder.is_client) &&
                  strcmp(holder.cluster, order->cluster) == 0 && x509_lasts(certificate, days) &&
-                 x509_lasts(ca->pair.certificate, days) && !is_revoked(ca, certificate) &&
-                 has_hosts(certificate, order->hosts);
+                 !is_revoked(ca, certificate) && has_hosts(certificate, order->hosts);
     ca_holder_fini(&holder);
     return is_current;
 }
@@ -329,11 +511,15 @@ int ca_issue(struct ca *ca, const struct ca_order *order, struct dkv_error *err)
 
     snprintf(uri, sizeof(uri), "dkv://%s/%s/%s", order->cluster, is_node ? "node" : "client",
              order->name);
-    if (!x509_lasts(ca->pair.certificate, 0)) {
+    if (!x509_lasts(ca->roots[0].certificate, 0)) {
         status = dkv_error_set(err, DKV_EINVAL,
                                "the CA expired on %s; check the clock, or rotate the CA",
-                               x509_last_day(ca->pair.certificate).text);
-    } else if (x509_issue(&request, &ca->pair, &pair)) {
+                               x509_last_day(ca->roots[0].certificate).text);
+    } else if (ca->roots[0].key == NULL) {
+        status =
+            dkv_error_set(err, DKV_ENOENT,
+                          "%s needs a new certificate, and the CA's key is missing", order->name);
+    } else if (x509_issue(&request, ca_choose_root(ca, order), &pair)) {
         add_row(ca, pair.certificate, order->name);
         status = commit_pair(ca, &files, order->name, &pair);
     } else {
@@ -344,6 +530,21 @@ int ca_issue(struct ca *ca, const struct ca_order *order, struct dkv_error *err)
     return status;
 }
 
+/* The index of a rebuilt directory is empty. */
+static void adopt_newest(struct ca *ca, const char *name)
+{
+    struct ca_holder holder;
+
+    ca_find(ca, name, &holder);
+    if (holder.pair.certificate != NULL) {
+        char *serial = x509_serial(holder.pair.certificate);
+
+        ca_adopt(ca, name, serial);
+        free(serial);
+    }
+    ca_holder_fini(&holder);
+}
+
 int ca_revoke(struct ca *ca, const char *name, struct dkv_error *err)
 {
     ASN1_TIME *now = X509_gmtime_adj(NULL, 0);
@@ -352,6 +553,7 @@ int ca_revoke(struct ca *ca, const char *name, struct dkv_error *err)
 
     if (now == NULL)
         return crypto_failure(err, "a time");
+    adopt_newest(ca, name);
     for (size_t offset = 0; next_row(ca, &offset, &row);) {
         if (row.columns[ROW_STATE][0] == 'V' && is_row_of(&row, name)) {
             row.columns[ROW_STATE] = "R";

@@ -164,7 +164,7 @@ static int revoke_all(struct ca *ca, const struct options *o, struct dkv_error *
 
 static void describe(const struct ca *ca, const struct ca_order *order)
 {
-    bool is_cut = !x509_lasts(ca->pair.certificate, order->days);
+    bool is_cut = !x509_lasts(ca->roots[0].certificate, order->days);
     const char *separator = ", at ";
     struct ca_holder holder;
 

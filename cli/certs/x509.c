@@ -1,14 +1,17 @@
 #include "cli/certs/x509.h"
 
 #include <arpa/inet.h>
+#include <openssl/err.h>
 #include <openssl/pem.h>
 #include <string.h>
 
 #include "base/buf_text.h"
+#include "base/hex.h"
 #include "base/mem.h"
 
-/* Validity begins a day early, which covers a clock that is set to another time zone. */
-enum { BACKDATE_DAYS = 1, SERIAL_BITS = 127, RSA_BITS = 3072 };
+/* Validity begins over a day early, which covers a clock that is set to another time zone.  By the
+ * 25th hour `dkvctl status` tells a chosen year from the default of 0.4. */
+enum { BACKDATE_S = 25 * 3600, SERIAL_BITS = 127, RSA_BITS = 3072 };
 
 static EVP_PKEY *make_key(bool is_rsa)
 {
@@ -90,7 +93,7 @@ static bool add_extensions(X509 *certificate, X509 *issuer, const struct x509_re
 
 static bool set_validity(X509 *certificate, const X509 *issuer, int days)
 {
-    if (X509_time_adj_ex(X509_getm_notBefore(certificate), -BACKDATE_DAYS, 0, NULL) == NULL ||
+    if (X509_time_adj_ex(X509_getm_notBefore(certificate), 0, -BACKDATE_S, NULL) == NULL ||
         X509_time_adj_ex(X509_getm_notAfter(certificate), days, 0, NULL) == NULL)
         return false;
     if (days == 0 || x509_expires_before(issuer, certificate))
@@ -129,6 +132,24 @@ struct x509_pair x509_read_pair(const char *certificate_path, const char *key_pa
     BIO_free(certificate);
     BIO_free(key);
     return pair;
+}
+
+void x509_read_keys(const char *path, struct x509_pair *pairs, size_t count)
+{
+    BIO *file = BIO_new_file(path, "r");
+    EVP_PKEY *key;
+
+    while (file != NULL && (key = PEM_read_bio_PrivateKey(file, NULL, NULL, NULL)) != NULL) {
+        for (size_t i = 0; i < count && key != NULL; i++) {
+            if (pairs[i].key == NULL && X509_check_private_key(pairs[i].certificate, key) == 1) {
+                pairs[i].key = key;
+                key = NULL;
+            }
+        }
+        EVP_PKEY_free(key);
+    }
+    BIO_free(file);
+    ERR_clear_error();
 }
 
 bool x509_pair_matches(const struct x509_pair *pair)
@@ -195,6 +216,16 @@ char *x509_serial(const X509 *certificate)
     return buf_to_text(&text);
 }
 
+struct x509_key_id x509_key_id(const X509 *certificate)
+{
+    uint8_t digest[SHA256_DIGEST_LENGTH];
+    struct x509_key_id id = {""};
+
+    if (X509_pubkey_digest(certificate, EVP_sha256(), digest, NULL))
+        hex_format(digest, sizeof(digest), id.text);
+    return id;
+}
+
 bool x509_lasts(const X509 *certificate, int days)
 {
     time_t then = time(NULL) + (time_t)days * 86400;
@@ -238,7 +269,7 @@ bool x509_add_revoked(X509_CRL *list, const char *serial, const char *when)
 
 bool x509_sign_list(X509_CRL *list, const struct x509_pair *issuer, uint64_t number)
 {
-    ASN1_TIME *from = X509_time_adj_ex(NULL, -BACKDATE_DAYS, 0, NULL);
+    ASN1_TIME *from = X509_time_adj_ex(NULL, 0, -BACKDATE_S, NULL);
     const ASN1_TIME *until = X509_get0_notAfter(issuer->certificate);
     ASN1_INTEGER *integer = ASN1_INTEGER_new();
     bool is_signed = from != NULL && integer != NULL && ASN1_INTEGER_set_uint64(integer, number) &&
@@ -279,11 +310,4 @@ char *x509_key_pem(EVP_PKEY *key)
 
     return text_of_bio(bio, bio != NULL &&
                                 PEM_write_bio_PrivateKey(bio, key, NULL, NULL, 0, NULL, NULL));
-}
-
-char *x509_list_pem(X509_CRL *list)
-{
-    BIO *bio = BIO_new(BIO_s_mem());
-
-    return text_of_bio(bio, bio != NULL && PEM_write_bio_X509_CRL(bio, list));
 }

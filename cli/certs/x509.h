@@ -17,6 +17,11 @@ struct x509_day {
     char text[16];
 };
 
+/* The SHA-256 of a public key, as GET /certificates has it. */
+struct x509_key_id {
+    char text[2 * SHA256_DIGEST_LENGTH + 1];
+};
+
 struct x509_request {
     enum x509_role role;
     const char *common_name;
@@ -31,6 +36,8 @@ bool x509_issue(const struct x509_request *request, const struct x509_pair *issu
                 struct x509_pair *pair_out);
 /* A part that is missing or cannot be read is NULL. */
 struct x509_pair x509_read_pair(const char *certificate_path, const char *key_path);
+/* Gives each pair its key, if the file has it. */
+void x509_read_keys(const char *path, struct x509_pair *pairs, size_t count);
 bool x509_pair_matches(const struct x509_pair *pair);
 void x509_pair_fini(struct x509_pair *pair);
 
@@ -39,6 +46,7 @@ bool x509_has_host(X509 *certificate, const char *host);
 /* The alternative names: the URIs, or else the hosts, with commas between them.  Never NULL. */
 char *x509_names(const X509 *certificate, bool wants_uris);
 char *x509_serial(const X509 *certificate);
+struct x509_key_id x509_key_id(const X509 *certificate);
 bool x509_lasts(const X509 *certificate, int days);
 bool x509_expires_before(const X509 *certificate, const X509 *other);
 struct x509_day x509_last_day(const X509 *certificate);
@@ -49,6 +57,5 @@ bool x509_sign_list(X509_CRL *list, const struct x509_pair *issuer, uint64_t num
 
 char *x509_certificate_pem(X509 *certificate);
 char *x509_key_pem(EVP_PKEY *key);
-char *x509_list_pem(X509_CRL *list);
 
 #endif

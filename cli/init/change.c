@@ -1,8 +1,8 @@
-/* `dkvctl bundle add`, `replace`, `move`, `renew` and `revoke`.  They contact nobody. */
+/* `dkvctl bundle add`, `replace`, `move`, `renew` and `revoke`. */
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/init/directory.h"
+#include "cli/init/revocation.h"
 #include "setup/bundle.h"
 
 typedef void print_next_fn(const struct directory *d, const char *name);
@@ -37,6 +37,17 @@ static void print_added(const struct directory *d, const char *name)
     print_admission(d, "members add", name);
 }
 
+/* The old certificate would also pass as current if an alias was only removed. */
+static int update_aliases(struct directory *d, json_t *known, json_t *node)
+{
+    if (!field_exists(node, "aliases") || field_is(known, "aliases", field_text(node, "aliases"))) {
+        say_warning("%s is a node already, and stays as it is", field_text(node, "name"));
+        return CTL_OK;
+    }
+    json_object_update(known, node);
+    return directory_issue(d, known);
+}
+
 static int add(struct ctl *ctl, struct directory *d)
 {
     json_t *node = plan_parse_node(d->plan, ctl->args.operands[0], &d->err);
@@ -52,7 +63,7 @@ static int add(struct ctl *ctl, struct directory *d)
                          "an empty machine, and \"dkvctl bundle move\" keeps its data",
                          name, field_text(known, "host"));
     else if (known != NULL)
-        json_object_update(known, node);
+        exit = update_aliases(d, known, node);
     if (exit == CTL_OK)
         exit = finish(ctl, d, print_added, name);
     json_decref(node);
@@ -71,19 +82,61 @@ static int check_removable(const struct directory *d, const char *name)
     return CTL_OK;
 }
 
-static void print_replaced(const struct directory *d, const char *name)
+static void print_replaced(const struct directory *d, const char *name, bool needs_setup)
 {
-    printf("Made new files for %s, and revoked its old certificates. Install the files on all\n"
-           "nodes, so that the others refuse those:\n",
-           name);
+    printf("Made new files for %s. Install the files on all nodes%s:\n", name,
+           needs_setup ? ", which carries the revocation too" : "");
     if (plan_is_for(d->plan, "compose"))
         directory_print_install(d, name, false);
     directory_print_install(d, NULL, true);
     print_admission(d, "members replace", name);
 }
 
+static void print_revoked(const struct directory *d, const struct remote *remote, const char *name,
+                          bool needs_setup)
+{
+    if (needs_setup) {
+        puts("Repeat this command, or carry the revocation to the nodes in their files:");
+        directory_print_install(d, NULL, true);
+    }
+    if (field_find_named(remote->members, name) != NULL) {
+        printf("%s is still a member. Remove it:\n", name);
+        directory_print_command(d, "members remove", name);
+    }
+}
+
+/* The files come first, so that they can carry the revocation if the cluster does not take it. */
+static int revoke_in(struct ctl *ctl, struct directory *d, struct remote *remote, const char *name)
+{
+    bool is_replacement = plan_find(d->plan, "nodes", name) != NULL;
+    int exit = ctl->args.has[FLAG_FORCE] ? CTL_OK : revocation_check_quorum(remote, name);
+
+    if (exit == CTL_OK)
+        exit = revocation_record(d, remote, name);
+    if (exit == CTL_OK)
+        exit = directory_publish(d);
+    if (exit != CTL_OK)
+        return exit;
+    if (!is_replacement)
+        (void)unlink(path_format("%s/%s.bundle", d->path.text, name).text);
+    directory_warn_of_hosts(d);
+    exit = revocation_deliver(d, remote, name);
+    if (ctl->output == OUTPUT_JSON) {
+        print_json(d->plan);
+        return exit;
+    }
+    if (exit == CTL_OK)
+        printf("Revoked the certificates of %s. The cluster refuses them.\n", name);
+    if (is_replacement)
+        print_replaced(d, name, exit == CTL_UNREACHABLE);
+    else
+        print_revoked(d, remote, name, exit == CTL_UNREACHABLE);
+    return exit;
+}
+
 static int replace_node(struct ctl *ctl, struct directory *d, const char *name, json_t *moved)
 {
+    struct remote remote;
     int exit = check_removable(d, name);
 
     if (exit != CTL_OK)
@@ -94,8 +147,13 @@ static int replace_node(struct ctl *ctl, struct directory *d, const char *name, 
             return say_error(CTL_USAGE, "%s", d->err.text);
     }
     plan_end_bootstrap(d->plan);
-    exit = directory_report(d, ca_revoke(&d->ca, name, &d->err));
-    return exit == CTL_OK ? finish(ctl, d, print_replaced, name) : exit;
+    exit = remote_open(&remote, ctl, d, name);
+    if (exit == CTL_OK) {
+        remote_survey(&remote);
+        exit = revoke_in(ctl, d, &remote, name);
+    }
+    remote_close(&remote);
+    return exit;
 }
 
 static int replace(struct ctl *ctl, struct directory *d)
@@ -144,6 +202,8 @@ static int move_node(struct ctl *ctl, struct directory *d, json_t *moved)
 
     if (known == NULL)
         return say_error(CTL_NOT_FOUND, "%s has no node %s", d->path.text, name);
+    if (field_is(known, "host", field_text(moved, "host")))
+        say_warning("the directory already has %s at %s", name, field_text(known, "host"));
     /* With other addresses, empty nodes would bootstrap a second cluster beside the first. */
     if (plan_node_count(d->plan) > 1)
         plan_end_bootstrap(d->plan);
@@ -186,10 +246,33 @@ static void print_renewed(const struct directory *d, const char *cluster)
                path_for_shell(directory_path(d, "clients").text).text);
 }
 
+static int check_renewable(const struct directory *d)
+{
+    const X509 *root = d->ca.roots[0].certificate;
+    struct ca_holder first;
+    bool can_extend;
+
+    if (plan_rotation(d->plan) != ROTATION_NONE)
+        return say_error(CTL_CONDITION, "the CA is being rotated, which renews all certificates; "
+                                        "go on with \"dkvctl bundle rotate-ca\"");
+    ca_find(&d->ca, field_text(plan_node(d->plan, 0), "name"), &first);
+    can_extend =
+        first.pair.certificate == NULL || x509_expires_before(first.pair.certificate, root);
+    ca_holder_fini(&first);
+    if (can_extend || x509_lasts(root, DIRECTORY_CA_WARNING_DAYS))
+        return CTL_OK;
+    return say_error(CTL_CONDITION,
+                     "a renewal gains no time, because the CA is valid only until %s; run \"dkvctl "
+                     "bundle rotate-ca\"",
+                     x509_last_day(root).text);
+}
+
 static int renew(struct ctl *ctl, struct directory *d)
 {
-    int exit;
+    int exit = check_renewable(d);
 
+    if (exit != CTL_OK)
+        return exit;
     if (ctl->args.has[FLAG_DAYS])
         json_object_set_new(d->plan, "days", json_integer((json_int_t)ctl->args.number[FLAG_DAYS]));
     exit = directory_issue_all(d, true);
@@ -198,45 +281,39 @@ static int renew(struct ctl *ctl, struct directory *d)
     return exit == CTL_OK ? finish(ctl, d, print_renewed, field_text(d->plan, "cluster")) : exit;
 }
 
-static void print_revoked(const struct directory *d, const char *command, const char *name)
+/* The plan no longer has the name when the command is repeated. */
+static int revoke_known(struct ctl *ctl, struct directory *d, struct remote *remote,
+                        const char *name)
 {
-    printf("Revoked the certificates of %s. Tell the cluster, unless you have:\n", name);
-    directory_print_command(d, command, name);
-    puts("Then give the nodes the new revocation list:");
-    directory_print_install(d, NULL, true);
-}
+    bool is_node = plan_find(d->plan, "nodes", name) != NULL;
+    int exit;
 
-static void print_revoked_node(const struct directory *d, const char *name)
-{
-    print_revoked(d, "members remove", name);
-}
-
-static void print_revoked_client(const struct directory *d, const char *name)
-{
-    print_revoked(d, "token revoke", name);
+    remote_survey(remote);
+    if (!is_node &&
+        (plan_check_name(name, NULL) != DKV_OK || !revocation_has_target(d, remote, name)))
+        return say_error(CTL_NOT_FOUND, "%s has no node or client %s", d->path.text, name);
+    exit = confirm(ctl->args.has[FLAG_YES], "This revokes all certificates of %s.", name);
+    if (exit != CTL_OK)
+        return exit;
+    plan_remove(d->plan, is_node ? "nodes" : "clients", name);
+    if (is_node)
+        plan_end_bootstrap(d->plan);
+    return revoke_in(ctl, d, remote, name);
 }
 
 static int revoke_name(struct ctl *ctl, struct directory *d)
 {
     const char *name = ctl->args.operands[0];
-    bool is_client = plan_find(d->plan, "clients", name) != NULL;
-    int exit;
+    int exit = plan_find(d->plan, "nodes", name) != NULL ? check_removable(d, name) : CTL_OK;
+    struct remote remote;
 
-    if (!is_client && plan_find(d->plan, "nodes", name) == NULL)
-        return say_error(CTL_NOT_FOUND, "%s has no node or client %s", d->path.text, name);
-    exit = is_client ? CTL_OK : check_removable(d, name);
-    if (exit == CTL_OK)
-        exit = confirm(ctl->args.has[FLAG_YES], "This revokes all certificates of %s.", name);
-    if (exit == CTL_OK)
-        exit = directory_report(d, ca_revoke(&d->ca, name, &d->err));
     if (exit != CTL_OK)
         return exit;
-    plan_remove(d->plan, is_client ? "clients" : "nodes", name);
-    if (is_client)
-        return finish(ctl, d, print_revoked_client, name);
-    plan_end_bootstrap(d->plan);
-    (void)unlink(path_format("%s/%s.bundle", d->path.text, name).text);
-    return finish(ctl, d, print_revoked_node, name);
+    exit = remote_open(&remote, ctl, d, name);
+    if (exit == CTL_OK)
+        exit = revoke_known(ctl, d, &remote, name);
+    remote_close(&remote);
+    return exit;
 }
 
 int run_bundle_add(struct ctl *ctl)
@@ -261,5 +338,5 @@ int run_bundle_renew(struct ctl *ctl)
 
 int run_bundle_revoke(struct ctl *ctl)
 {
-    return directory_run(ctl, revoke_name);
+    return directory_run_keyless(ctl, revoke_name);
 }

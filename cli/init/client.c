@@ -1,8 +1,9 @@
 /* `dkvctl bundle client`: a client's certificate, its rights in the cluster, and its settings. */
 #include <string.h>
+#include <time.h>
 
 #include "base/text.h"
-#include "cli/init/directory.h"
+#include "cli/init/remote.h"
 
 struct program {
     const char *name;
@@ -96,6 +97,14 @@ static void say_rules(const json_t *token)
     free(rules);
 }
 
+static bool has_expired(const json_t *token)
+{
+    struct tm parts = {0};
+
+    return strptime(field_text(token, "expires"), "%Y-%m-%dT%H:%M:%S", &parts) != NULL &&
+           timegm(&parts) <= time(NULL);
+}
+
 /* A client that exists keeps its rules unless new ones are given, so a renewal never widens them. */
 static int put_token(struct ctl *ctl, struct call *call, const char *name)
 {
@@ -107,6 +116,11 @@ static int put_token(struct ctl *ctl, struct call *call, const char *name)
     if (exit == CTL_OK && !field_is(call->json, "certificate", name))
         return say_error(CTL_FAILED, "the cluster has another token named %s; take another name",
                          name);
+    if (exit == CTL_OK && has_expired(call->json))
+        return say_error(CTL_FAILED,
+                         "nothing was issued: the token %s has expired; run \"dkvctl token revoke "
+                         "%s\", and repeat this with its rules",
+                         name, name);
     if (exit == CTL_OK && ctl->args.count == 1)
         return CTL_OK;
     call->method = "PUT";
@@ -117,33 +131,19 @@ static int put_token(struct ctl *ctl, struct call *call, const char *name)
                                    json_object_get(call->json, "max_writes")));
 }
 
-/* Only the directory says whom to ask, because the environment may name another cluster. */
 static int grant(struct ctl *ctl, struct directory *d, const char *name)
 {
-    struct path ca = directory_path(d, "ca/ca.pem"), token = directory_path(d, DIRECTORY_TOKEN);
-    struct buf endpoints = {0};
     struct call call = {0};
-    struct args args = {.command = ctl->args.command};
-    int exit;
+    struct remote remote;
+    int exit = remote_open(&remote, ctl, d, NULL);
 
-    plan_add_endpoints(&endpoints, d->plan, "https://", "http");
-    args.text[FLAG_ENDPOINTS] = text_of_buf(&endpoints);
-    args.text[FLAG_CACERT] = ca.text;
-    args.text[FLAG_TOKEN_FILE] = token.text;
-    args.has[FLAG_ENDPOINTS] = args.has[FLAG_CACERT] = args.has[FLAG_TOKEN_FILE] = true;
-    args.text[FLAG_TIMEOUT] = ctl->args.text[FLAG_TIMEOUT];
-    args.number[FLAG_TIMEOUT] = ctl->args.number[FLAG_TIMEOUT];
-    args.has[FLAG_DEBUG] = ctl->args.has[FLAG_DEBUG];
     call_path(&call, "/access/tokens/", slice_of_text(name));
-    exit = client_open(&ctl->client, &args);
     if (exit == CTL_OK)
         exit = put_token(ctl, &call, name);
     if (exit == CTL_OK)
         say_rules(call.json);
     call_fini(&call);
-    client_close(&ctl->client);
-    ctl->client = (struct client){0};
-    buf_fini(&endpoints);
+    remote_close(&remote);
     return exit;
 }
 

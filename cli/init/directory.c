@@ -88,7 +88,8 @@ static int read_plan(struct directory *d)
     free(text);
     if (d->files.status == DKV_ENOENT)
         return say_error(CTL_FAILED,
-                         "there is no %s; name the directory of \"dkvctl init\" with --dir",
+                         "there is no %s; name the directory of \"dkvctl init\" with --dir, or see "
+                         "docs/certificates.md if it is lost",
                          path.text);
     if (d->files.status != DKV_OK)
         return directory_report(d, d->files.status);
@@ -113,21 +114,47 @@ static int check_token(struct directory *d)
     return exit;
 }
 
-int directory_run(struct ctl *ctl, int (*change)(struct ctl *ctl, struct directory *d))
+static int run(struct ctl *ctl, directory_change_fn *change, bool needs_key)
 {
     struct directory *d = directory_new(ctl);
-    int exit = directory_report(d, files_lock(d->path.text, &d->lock, &d->err));
+    int exit = CTL_OK;
 
+    if (path_exists(d->path.text))
+        exit = directory_report(d, files_lock(d->path.text, &d->lock, &d->err));
     if (exit == CTL_OK)
         exit = read_plan(d);
     if (exit == CTL_OK)
         exit = check_token(d);
     if (exit == CTL_OK)
-        exit = directory_report(d, ca_open(&d->ca, directory_path(d, "ca").text, NULL, &d->err));
+        exit = directory_report(d, ca_open_keyless(&d->ca, directory_path(d, "ca").text, &d->err));
+    if (exit == CTL_OK && needs_key && d->ca.roots[0].key == NULL)
+        exit = say_error(CTL_FAILED,
+                         "cannot read the CA's key from %s; put it back, or make a new CA with "
+                         "\"dkvctl bundle rotate-ca\"",
+                         directory_path(d, "ca/ca.key").text);
     if (exit == CTL_OK)
         exit = change(ctl, d);
     directory_free(d);
     return exit;
+}
+
+int directory_run(struct ctl *ctl, directory_change_fn *change)
+{
+    return run(ctl, change, true);
+}
+
+int directory_run_keyless(struct ctl *ctl, directory_change_fn *change)
+{
+    return run(ctl, change, false);
+}
+
+struct ca_order directory_ca_order(const struct directory *d)
+{
+    enum { CA_DAYS_MIN = 3650 };
+    int days = 2 * (int)field_u64(d->plan, "days");
+
+    return (struct ca_order){.cluster = field_text(d->plan, "cluster"),
+                             .days = days > CA_DAYS_MIN ? days : CA_DAYS_MIN};
 }
 
 static int issue(struct directory *d, const json_t *holder, bool renews)
@@ -136,6 +163,7 @@ static int issue(struct directory *d, const json_t *holder, bool renews)
                              .role = X509_ROLE_CLIENT,
                              .cluster = field_text(d->plan, "cluster"),
                              .days = (int)field_u64(d->plan, "days")};
+    enum plan_rotation step = plan_rotation(d->plan);
     struct buf hosts = {0};
     int status = DKV_OK;
 
@@ -145,8 +173,14 @@ static int issue(struct directory *d, const json_t *holder, bool renews)
         order.role = X509_ROLE_NODE;
         order.hosts = text_of_buf(&hosts);
     }
-    if (renews || !ca_is_current(&d->ca, &order, 0))
+    order.prefers_old_root =
+        step == ROTATION_TRUST || (step == ROTATION_CLIENTS && order.role == X509_ROLE_NODE);
+    if (renews || !ca_is_current(&d->ca, &order, 0)) {
+        if (order.prefers_old_root && ca_choose_root(&d->ca, &order) == &d->ca.roots[0])
+            say_warning("the old CA cannot sign, so only those who trust the new one accept %s",
+                        order.name);
         status = ca_issue(&d->ca, &order, &d->err);
+    }
     buf_fini(&hosts);
     return directory_report(d, status);
 }

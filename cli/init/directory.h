@@ -14,6 +14,10 @@
 #define DIRECTORY_TOKEN       "root.token"
 #define DIRECTORY_ARCHIVE_KEY "archive.key"
 #define DIRECTORY_CREDENTIALS "archive.credentials"
+#define DIRECTORY_GITIGNORE   "# This directory holds secrets.\n*\n"
+
+/* The nodes warn from then on too. */
+enum { DIRECTORY_CA_WARNING_DAYS = 180 };
 
 struct directory {
     struct path path;
@@ -24,11 +28,17 @@ struct directory {
     struct dkv_error err;
 };
 
+typedef int directory_change_fn(struct ctl *ctl, struct directory *d);
+
 /* Gives the directory of --dir, and touches nothing. */
 struct directory *directory_new(const struct ctl *ctl);
 void directory_free(struct directory *d);
 /* Locks and reads an existing directory, and runs `change` on it. */
-int directory_run(struct ctl *ctl, int (*change)(struct ctl *ctl, struct directory *d));
+int directory_run(struct ctl *ctl, directory_change_fn *change);
+/* The same, even if the CA's key is lost. */
+int directory_run_keyless(struct ctl *ctl, directory_change_fn *change);
+/* Makes the directory from the nodes' files that the operands name, unless it exists. */
+int directory_rebuild(const struct ctl *ctl);
 
 struct path directory_path(const struct directory *d, const char *name);
 /* Prints d->err unless the status is DKV_OK. */
@@ -40,6 +50,7 @@ char *directory_read(struct directory *d, const char *name);
 void directory_stage(struct directory *d, const char *name, char *text, mode_t mode);
 void directory_stage_plan(struct directory *d);
 
+struct ca_order directory_ca_order(const struct directory *d);
 /* Issues the certificate of one of the plan's nodes or clients. */
 int directory_issue(struct directory *d, const json_t *holder);
 /* Issues all certificates, or only those that are missing, revoked or expired. */

@@ -10,7 +10,7 @@
 #include "conf/conf.h"
 #include "setup/bundle.h"
 
-enum { CA_DAYS_MIN = 3650, ARCHIVE_KEY_BYTES = 32, FIRST_UNPRIVILEGED_PORT = 1024 };
+enum { ARCHIVE_KEY_BYTES = 32, FIRST_UNPRIVILEGED_PORT = 1024 };
 
 static int check_kubernetes_flags(const struct args *args)
 {
@@ -210,7 +210,7 @@ static int write_secrets(struct directory *d, const struct args *args)
     int exit = CTL_OK;
 
     directory_stage_plan(d);
-    stage_if_missing(d, ".gitignore", xstrdup("# This directory holds secrets.\n*\n"));
+    stage_if_missing(d, ".gitignore", xstrdup(DIRECTORY_GITIGNORE));
     stage_if_missing(d, DIRECTORY_TOKEN, make_token());
     if (field_exists(d->plan, "archive"))
         stage_if_missing(d, DIRECTORY_ARCHIVE_KEY, make_archive_key());
@@ -221,9 +221,7 @@ static int write_secrets(struct directory *d, const struct args *args)
 
 static int create(struct directory *d, const struct args *args)
 {
-    int days = 2 * (int)args->number[FLAG_DAYS];
-    struct ca_order order = {.cluster = field_text(d->plan, "cluster"),
-                             .days = days > CA_DAYS_MIN ? days : CA_DAYS_MIN};
+    struct ca_order order = directory_ca_order(d);
     int exit = directory_report(d, file_set_mkdir(&d->files, d->path.text, 0700));
 
     if (exit == CTL_OK)

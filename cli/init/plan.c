@@ -21,6 +21,16 @@ bool plan_is_for(const json_t *plan, const char *target)
     return field_is(plan, "target", target);
 }
 
+enum plan_rotation plan_rotation(const json_t *plan)
+{
+    return (enum plan_rotation)field_u64(plan, "rotation");
+}
+
+bool plan_is_old_ca(const json_t *plan, const char *key_id)
+{
+    return field_exists(json_object_get(plan, "old_cas"), key_id);
+}
+
 size_t plan_node_count(const json_t *plan)
 {
     return json_array_size(json_object_get(plan, "nodes"));
@@ -99,6 +109,10 @@ int plan_check(const json_t *plan, struct dkv_error *err)
     if (plan_node_count(plan) == 0 || !json_is_array(clients) ||
         !json_is_integer(json_object_get(plan, "days")) || days > PLAN_DAYS_MAX)
         return dkv_error_set(err, DKV_EINVAL, "nodes, clients or days is missing or wrong");
+    if (field_u64(plan, "rotation") > ROTATION_RETIRE ||
+        (plan_rotation(plan) != ROTATION_NONE) !=
+            (json_object_size(json_object_get(plan, "old_cas")) > 0))
+        return dkv_error_set(err, DKV_EINVAL, "rotation or old_cas is wrong");
     if (has_control_character(json_object_get(plan, "archive")))
         return dkv_error_set(err, DKV_EINVAL, "a setting of the archive has a control character");
     status = plan_check_name(field_text(plan, "cluster"), err);

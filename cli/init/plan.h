@@ -7,6 +7,15 @@
 
 enum { PLAN_VERSION = 2, PLAN_DAYS_MAX = 36500, PLAN_ARCHIVE_KEYS = 3 };
 
+/* The steps of a CA's rotation.  cluster.json has these numbers. */
+enum plan_rotation {
+    ROTATION_NONE,
+    ROTATION_TRUST,   /* Nodes trust both CAs. */
+    ROTATION_CLIENTS, /* Clients do too, and show it with certificates of the new one. */
+    ROTATION_NODES,   /* Nodes have certificates of the new CA. */
+    ROTATION_RETIRE   /* Nodes trust only the new CA. */
+};
+
 /* The fields of "archive" that are keys of dkv.conf. */
 extern const char *const plan_archive_keys[PLAN_ARCHIVE_KEYS];
 
@@ -16,6 +25,9 @@ int plan_check(const json_t *plan, struct dkv_error *err);
 int plan_check_name(const char *name, struct dkv_error *err);
 
 bool plan_is_for(const json_t *plan, const char *target);
+enum plan_rotation plan_rotation(const json_t *plan);
+/* Whether the rotation retires the CA with this x509_key_id. */
+bool plan_is_old_ca(const json_t *plan, const char *key_id);
 size_t plan_node_count(const json_t *plan);
 json_t *plan_node(const json_t *plan, size_t index);
 /* `list` is "nodes" or "clients".  NULL if it lacks the name. */

@@ -176,9 +176,11 @@ int directory_publish(struct directory *d)
 
     if (exit != CTL_OK)
         return exit;
-    if (!x509_lasts(d->ca.pair.certificate, (int)field_u64(d->plan, "days")))
-        say_warning("the CA expires on %s, and all certificates with it",
-                    x509_last_day(d->ca.pair.certificate).text);
+    if (!x509_lasts(d->ca.roots[0].certificate, (int)field_u64(d->plan, "days")) ||
+        !x509_lasts(d->ca.roots[0].certificate, DIRECTORY_CA_WARNING_DAYS))
+        say_warning("the CA expires on %s, and all certificates with it; \"dkvctl bundle "
+                    "rotate-ca\" makes a new one",
+                    x509_last_day(d->ca.roots[0].certificate).text);
     raise_serial(d->plan);
     if (plan_is_for(d->plan, "kubernetes"))
         stage_secrets(d);

@@ -42,7 +42,7 @@ static const struct flag FLAGS[] = {
      "with --setup: accept a bundle whose host is no address of this machine, as behind NAT",
      .field = FIELD(any_host)},
     {"keep-data", NULL,
-     "with --setup: the data directory is this node's, although no bundle is installed",
+     "with --setup: the data directory is this node's, although no bundle of this CA is installed",
      .field = FIELD(keep_data)},
     {"check-config", NULL,
      "say everything that is wrong with the configuration and exit; touches no data",

@@ -40,6 +40,14 @@ int setup__refuse(int code, const char *format, ...) DKV_PRINTF(2, 3);
 /* Prints s->err unless the status is DKV_OK. */
 int setup__report(const struct setup *s, int status);
 
+/* succession.c */
+/* Refuses a bundle that must not follow the one in `record`, and adds the revocations that it lacks. */
+int setup__succeed(struct setup *s, const char *record);
+
+/* overrides.c */
+/* Says which of the installed files the node does not use. */
+int setup__check_overrides(const struct setup *s);
+
 /* machine.c */
 int setup__check_host(const struct setup *s);
 /* Whether several nodes of the cluster are on this machine. */

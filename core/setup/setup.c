@@ -76,29 +76,6 @@ static int use_root(struct setup *s, const char *root)
     return EXIT_CODE_OK;
 }
 
-/* The CA identifies a cluster, because two runs of `dkvctl init` may use the same names. */
-static int check_succession(const struct setup *s, const char *record)
-{
-    const struct bundle *next = &s->bundle, *now = &s->installed;
-    const char *path = s->cmdline->argument;
-    bool is_same_cluster = strcmp(next->files[BUNDLE_CA], now->files[BUNDLE_CA]) == 0;
-
-    if (!is_same_cluster || strcmp(next->node, now->node) != 0)
-        return setup__refuse(EXIT_CODE_DATA,
-                             "%s is for another %s: it is for node %s of cluster %s, and this "
-                             "machine is node %s of cluster %s%s.\nTo give this node up, stop it, "
-                             "and move its data and %s elsewhere.",
-                             path, is_same_cluster ? "machine" : "cluster", next->node,
-                             next->cluster, now->node, now->cluster,
-                             is_same_cluster ? "" : ", with another CA", record);
-    if (next->serial < now->serial)
-        return setup__refuse(EXIT_CODE_DATA,
-                             "%s is older than the installed bundle, and could undo a renewal or a "
-                             "revocation; copy the present %s.bundle",
-                             path, next->node);
-    return EXIT_CODE_OK;
-}
-
 static int check_installed(struct setup *s)
 {
     struct path record = path_format("%s/" SETUP_RECORD, s->conf_dir.text);
@@ -110,7 +87,7 @@ static int check_installed(struct setup *s)
     code = read_bundle(s, record.text, &s->installed);
     if (code != EXIT_CODE_OK)
         return setup__refuse(code, "to do without %s, remove it and add --keep-data", record.text);
-    return check_succession(s, record.text);
+    return setup__succeed(s, record.text);
 }
 
 /* file_set_abort undoes all that this does. */
@@ -167,7 +144,8 @@ static int install(struct setup *s)
         return code;
     printf("Installed node %s of cluster %s in %s.\n", s->bundle.node, s->bundle.cluster,
            s->conf_dir.text);
-    return start(s);
+    code = start(s);
+    return code == EXIT_CODE_OK ? setup__check_overrides(s) : code;
 }
 
 int setup_main(const struct cmdline *cmdline)

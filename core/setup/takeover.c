@@ -20,9 +20,9 @@
 
 enum content { CONTENT_NONE, CONTENT_UNWRITTEN, CONTENT_WRITTEN, CONTENT_MEMBER, CONTENT_UNKNOWN };
 
-static const char *const disposable[] = {"NODE",      "IDENTITY", "EXISTS", "PEERS",   "URLS",
-                                         "TRANSPORT", "wal",      "snap",   "history", "store",
-                                         "backup",    "restore",  DISCARDED};
+static const char *const disposable[] = {
+    "NODE", "IDENTITY", "EXISTS", "PEERS",  "URLS",    "TRANSPORT",    "wal",
+    "snap", "history",  "store",  "backup", "restore", "CERTIFICATES", DISCARDED};
 
 enum { DISPOSABLE_COUNT = sizeof(disposable) / sizeof(disposable[0]) };
 

@@ -22,7 +22,7 @@ package_of() {
     promtool) packages_of 'promtool=promtool|prometheus' ;;
 
     chromium | clang | debootstrap | eslint | faketime | flake8 | git | lintian | mandoc | node-css-tree) echo "$1" ;;
-    shellcheck | strace | tidy | yq) echo "$1" ;;
+    shellcheck | socat | strace | tidy | yq) echo "$1" ;;
     abidw) echo abigail-tools ;;
     chromedriver) echo chromium-driver ;;
     clang-format-14) echo 'clang-format-14|clang-format' ;;

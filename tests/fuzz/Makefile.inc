@@ -99,6 +99,11 @@ fuzz_programs += tests/fuzz/fuzz_bundle
 tests_fuzz_fuzz_bundle_SOURCES = tests/fuzz/fuzz_bundle.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_bundle_LDADD = $(FUZZ_LIBS)
 
+fuzz_programs += tests/fuzz/fuzz_plan
+tests_fuzz_fuzz_plan_SOURCES = tests/fuzz/fuzz_plan.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_plan_CPPFLAGS = $(cli_cppflags)
+tests_fuzz_fuzz_plan_LDADD = $(CLI_LIBS) $(DKV_FUZZER_LDFLAGS)
+
 fuzz_programs += tests/fuzz/fuzz_import
 tests_fuzz_fuzz_import_SOURCES = tests/fuzz/fuzz_import.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_import_CPPFLAGS = $(cli_cppflags)

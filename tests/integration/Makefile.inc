@@ -46,8 +46,10 @@ dist_check_SCRIPTS += tests/integration/tls.sh tests/integration/tls_options.sh 
 dist_check_SCRIPTS += tests/integration/setup_machine.sh tests/integration/upgrade_bundle.sh
 if ETCD_MODULE
 dist_check_SCRIPTS += tests/integration/setup_cluster.py tests/integration/setup_certificates.py
-EXTRA_DIST += tests/integration/bundles.py
 dist_check_SCRIPTS += tests/integration/revocations.py
+dist_check_SCRIPTS += tests/integration/setup_rotation.py tests/integration/setup_rotation_faults.py
+dist_check_SCRIPTS += tests/integration/setup_page_proxy.py
+EXTRA_DIST += tests/integration/bundles.py tests/integration/directory_2.tar.xz
 endif
 noinst_PROGRAMS += tests/integration/impostor
 tests_integration_impostor_SOURCES = tests/integration/impostor.c

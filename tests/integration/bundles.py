@@ -4,11 +4,13 @@
 """
 import contextlib
 import http.client
+import json
 import os
 import signal
 import ssl
 import subprocess
 import tempfile
+import threading
 from pathlib import Path
 
 from nodes import PATIENCE_S, WORK, Tap, equal, free_port, note, tests_of, wait_for
@@ -16,6 +18,8 @@ from nodes import PATIENCE_S, WORK, Tap, equal, free_port, note, tests_of, wait_
 DKVD, DKVCTL = os.environ["TEST_DKVD"], os.environ["TEST_DKVCTL"]
 HTTP, ETCD, PEER = [free_port() for _ in range(15)][::5]
 THREE = ("n1=127.0.0.1", "n2=127.0.0.2", "n3=127.0.0.3")
+HOSTS = tuple(operand.split("=")[1] for operand in THREE)
+WRITES_PER_LINK = 10
 running = {}
 
 
@@ -37,7 +41,10 @@ def until_done(*command, **options):
 
 
 def tree():
-    return {path: (path.stat().st_mode, path.is_file() and path.read_bytes()) for path in Path().rglob("*")}
+    """All files but those that running nodes write."""
+    busy = tuple(name + rest for name in running for rest in (".log", "/var/"))
+    return {path: (path.stat().st_mode, path.is_file() and path.read_bytes())
+            for path in Path().rglob("*") if not str(path).startswith(busy)}
 
 
 def refused(code, cause, *command):
@@ -97,6 +104,113 @@ def await_voters(count):
         rows = [line.split()[1:3] for line in admin("members").splitlines()[1:]]
         return sorted(rows) == [["leader", "ok"]] + [["voter", "ok"]] * (count - 1)
     wait_for(are_there, f"{count} voters")
+
+
+def start_three(*flags):
+    init(*THREE, *flags)
+    install("n1", "n2", "n3")
+    await_voters(3)
+
+
+def bundle_exits(code, text, *words, **options):
+    """Runs `dkvctl bundle` once."""
+    result = attempt(DKVCTL, "bundle", *words, "--dir=prod", "--yes", **options)
+    assert result.returncode == code and text in result.stdout + result.stderr, result
+
+
+def plan():
+    return json.loads(Path("prod/cluster.json").read_text())
+
+
+def context_of(client):
+    """Has the client's files as they are now."""
+    context = ssl.create_default_context(cafile=f"prod/clients/{client}/ca.pem")
+    context.load_cert_chain(f"prod/clients/{client}/client.pem", f"prod/clients/{client}/client.key")
+    return context
+
+
+def is_refused(context, host):
+    """Whether a node that serves others ends the connection of this certificate."""
+    try:
+        post(host, HTTP, "/txn")
+    except OSError:
+        return False
+    try:
+        post(host, HTTP, "/txn", context=context)
+    except (ssl.SSLError, ConnectionError) as error:
+        assert not isinstance(error, ssl.SSLCertVerificationError), error
+        return True
+    return False
+
+
+class Load:
+    """A client that writes and reads on each host, over old and new connections, and never retries."""
+
+    def __init__(self, client, hosts=HOSTS):
+        self.client, self.context = client, context_of(client)
+        self.written, self.failures = dict.fromkeys(hosts, 0), []
+        self.pause_s = 0
+        self.stopped = threading.Event()
+
+    def __enter__(self):
+        for host in self.written:
+            wait_for(lambda: post(host, HTTP, "/txn", context=self.context) not in (401, 503), "the token")
+        self.stopped.clear()
+        self.threads = [threading.Thread(target=self.work, args=(host,)) for host in self.written]
+        for thread in self.threads:
+            thread.start()
+        return self
+
+    def __exit__(self, *_):
+        self.stopped.set()
+        for thread in self.threads:
+            thread.join()
+        equal(self.failures, [])
+
+    def reload(self):
+        """Restarts with its new files.  If both certificates overlap, the old one counts as used for minutes."""
+        self.__exit__()
+        self.context = context_of(self.client)
+        self.__enter__()
+
+    def await_progress(self):
+        """Waits until each host has served a new connection."""
+        before = dict(self.written)
+        wait_for(lambda: self.failures or all(self.written[host] > before[host] + WRITES_PER_LINK for host in before))
+        equal(self.failures, [])
+
+    def write_and_read(self, link, host):
+        value = str(self.written[host] + 1).encode()
+        for method, body in (("PUT", value), ("GET", None)):
+            link.request(method, "/kv/load/" + host, body)
+            answer = link.getresponse()
+            content = answer.read()
+            assert answer.status < 300 and (body or content == value), (method, answer.status, content)
+        self.written[host] += 1
+
+    def work(self, host):
+        try:
+            while not self.stopped.is_set():
+                link = http.client.HTTPSConnection(host, HTTP, context=self.context, timeout=PATIENCE_S)
+                with contextlib.closing(link):
+                    for _ in range(WRITES_PER_LINK):
+                        self.write_and_read(link, host)
+                        self.stopped.wait(self.pause_s)
+        except Exception as error:
+            self.failures.append((host, repr(error)))
+
+
+def rotate_ca(*loads, operands=()):
+    """Takes the running nodes through the rest of a rotation."""
+    bundle("rotate-ca", *operands)
+    while step := plan()["rotation"]:
+        if step != 2:
+            install(*running)
+        for load in loads:
+            if step == 2:
+                load.reload()
+            load.await_progress()
+        bundle("rotate-ca")
 
 
 def in_own_directory(test):

@@ -1,12 +1,15 @@
 """Lifetimes, renewal and revocation, as docs/certificates.md describes them."""
 # needs: openssl plugin:lmdb
 import json
+import os
+import shutil
 import ssl
 import time
 from pathlib import Path
 
-from bundles import DKVCTL, THREE, attempt, bundle, init, run, run_tests
-from nodes import equal
+from bundles import (DKVCTL, HOSTS, HTTP, THREE, admin, attempt, bundle, bundle_exits, context_of, init, install,
+                     is_refused, post, refused, run, run_tests, setup_command, start, start_three, stop)
+from nodes import equal, wait_for
 
 DAY_S = 86400
 
@@ -49,6 +52,74 @@ def test_820_days_are_within_the_limit_of_apple():
     text = run("openssl", "x509", "-noout", "-text", "-in", "prod/ca/n1.pem")
     for needed in ("DNS:kv.test", "TLS Web Server Authentication", "SHA256"):
         assert needed in text, text
+
+
+def restore_directory():
+    shutil.rmtree("prod")
+    os.rename("backup", "prod")
+
+
+def test_one_command_revokes_even_from_a_restored_directory():
+    start_three()
+    shutil.copytree("prod", "backup")
+    bundle("client", "app")
+    app = context_of("app")
+    post(HOSTS[0], HTTP, "/txn", context=app)
+    wait_for(lambda: "app" in admin("certificates"))
+    restore_directory()
+    stop("n3")
+    wait_for(lambda: "unreachable" in admin("members"))
+    refused(4, "no quorum without n2", DKVCTL, "bundle", "replace", "--dir=prod", "n2")
+    refused(3, "no node or client", DKVCTL, "bundle", "revoke", "--dir=prod", "typo")
+    for _ in range(2):
+        bundle_exits(0, "n3 has not confirmed", "revoke", "app")
+        assert is_refused(app, HOSTS[0]) and is_refused(app, HOSTS[1])
+    start("n3")
+    wait_for(lambda: is_refused(app, HOSTS[2]))
+
+
+def test_setup_carries_a_revocation_and_never_takes_it_back():
+    init(*THREE)
+    old = ssl.create_default_context(cafile="prod/ca/ca.pem")
+    old.load_cert_chain("prod/ca/n3.pem", "prod/ca/n3.key")
+    shutil.copytree("prod", "backup")
+    bundle_exits(6, "not yet on all nodes", "replace", "n3")
+    run(*setup_command("n1"))
+    run(*setup_command("n3"))
+    restore_directory()
+    wait_for(lambda: bundle("add", "n4=127.0.0.4") and "lacks revocations" in attempt(*setup_command("n1")).stderr)
+    refused(65, "was revoked", *setup_command("n3"))
+    install("n1")
+    wait_for(lambda: is_refused(old, HOSTS[0]))
+    bundle_exits(6, "dkvd --setup prod/n2.bundle", "revoke", "n4", "--timeout=1s")
+
+
+def test_setup_fails_if_the_node_would_not_use_its_files():
+    init(*THREE)
+    run(*setup_command("n1"))
+    shutil.copytree("n1/etc/dkv/tls", "own")
+    os.symlink("n1/etc/dkv/tls", "link")
+    os.mkdir("n1/etc/dkv/conf.d")
+    bundle("renew")
+    for folder, key, name, code in (("own", "cert", "node", 78), ("own", "crl", "crl", 78), ("link", "crl", "crl", 0)):
+        Path("n1/etc/dkv/conf.d/own.conf").write_text(f'[transport "tls"]\n{key} = {Path.cwd()}/{folder}/{name}.pem\n')
+        result = attempt(*setup_command("n1"))
+        equal((result.returncode, f"own.conf:2: transport.tls.{key}" in result.stderr), (code, code != 0), result)
+
+
+def test_an_alias_can_be_removed_and_no_change_is_named():
+    init("n1=127.0.0.1,a.test,b.test")
+    bundle("add", "n1=127.0.0.1,a.test")
+    assert b"b.test" not in ssl.PEM_cert_to_DER_cert(Path("prod/ca/n1.pem").read_text())
+    bundle_exits(0, "stays as it is", "add", "n1=127.0.0.1,a.test")
+    bundle_exits(0, "already has n1 at", "move", "n1=127.0.0.1")
+
+
+def test_a_client_whose_token_has_expired_gets_no_certificate():
+    init(THREE[0])
+    install("n1")
+    admin("token", "create", "app", "allow read *", "--certificate=app", "--ttl=1s")
+    wait_for(lambda: "has expired" in attempt(DKVCTL, "bundle", "client", "--dir=prod", "app").stderr)
 
 
 run_tests(globals())

@@ -10,7 +10,7 @@ import ssl
 from pathlib import Path
 
 from bundles import (DKVCTL, DKVD, ETCD, HTTP, PEER, THREE, admin, attempt, await_voters, bundle, init, install, post,
-                     refused, run, run_tests, running, setup_command, start, stop, tree, until_done)
+                     refused, run, run_tests, setup_command, start, stop, tree, until_done)
 from nodes import SRCDIR, equal, wait_for
 
 
@@ -87,7 +87,6 @@ def test_a_cluster_is_set_up_grown_repaired_and_renewed():
     as_app = (DKVCTL, "--config", "prod/clients/app/dkvctl.conf", "--timeout=1s", "get", "hello")
     until_done(*as_app)
     bundle("revoke", "app")
-    install(*running)
     wait_for(lambda: attempt(*as_app).returncode != 0 and "revoked" in Path("n1.log").read_text())
     token = Path("prod/root.token").read_text().strip()
     assert token not in printed + "".join(log.read_text() for log in Path().glob("*.log"))
@@ -213,7 +212,7 @@ def test_a_repetition_keeps_edits_and_follows_a_moved_root():
     before = tree()
     assert "Kept" in run(*setup_command("n1"))
     assert tree() == before
-    bundle("replace", "n3=127.0.0.9")
+    bundle("move", "n3=127.0.0.9")
     assert "dkv.conf.new" in run(*setup_command("n1"))
     equal(conf.read_bytes(), before[conf][1])
     assert "127.0.0.9" in conf.with_suffix(".conf.new").read_text()

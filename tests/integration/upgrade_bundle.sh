@@ -15,6 +15,13 @@ check "the bundle is installed" quietly "$DKVD" --setup sample/n1.bundle --root 
 check "and its node could start" quietly "$DKVD" --check-config --config n1/etc/dkv/dkv.conf
 check "the directory renews it" quietly "$DKVCTL" bundle renew --dir sample --days 30
 check "for the same node" quietly "$DKVD" --setup sample/n1.bundle --root n1
+check "and it begins a rotation" quietly "$DKVCTL" bundle rotate-ca --dir sample --yes
+check "which the node takes" quietly "$DKVD" --setup sample/n1.bundle --root n1
+
+tar --no-same-owner -xf "$lib_srcdir/tests/integration/directory_2.tar.xz" || give_up "the second sample is unpacked"
+cp rotating/ca/n1.pem before.pem
+check "a directory of version 2 adds a node during a rotation" quietly "$DKVCTL" bundle add --dir rotating n2=127.0.0.2
+is "with the old CA" "$(openssl x509 -noout -issuer -in before.pem)" "$(openssl x509 -noout -issuer -in rotating/ca/n2.pem)"
 
 verify() { quietly openssl verify -crl_check -CRLfile certs/crl.pem -CAfile certs/ca.pem "certs/$1.pem"; }
 is_revoked() { ! verify "$1" && grep -q revoked out.log; }

@@ -52,7 +52,7 @@ core/node/storage base/ datadir/archive_file.h datadir/mount.h conf/ kv/ plugin/
 core/node/serve base/ trust/trust.h conf/ http/ api/ service/backend.h service/service.h node/serve/ dkv/ event2/ plugin/
 core/node/peers base/ trust/lines.h datadir/certificates_file.h node/ conf/conf.h datadir/datadir.h datadir/exposure.h datadir/identity_file.h dkv/transport.h replica/wire.h wal/inspect.h
 core/tools   base/ access/timestamp.h node/storage/archive_scratch.h archive/catalogue.h archive/verdict.h archive/store/bucket.h conf/ wal/ plugin/ datadir/ replica/snapshot/folder.h admission/identity.h os/addresses.h os/descriptors.h os/first_token.h node/plugins.h tools/ dkv/ event2/ jansson.h
-core/setup   archive/store/bucket.h base/ setup/ conf/ admission/identity.h datadir/ kv/command.h kv/txn.h os/first_token.h node/plugins.h wal/inspect.h openssl/sha.h
+core/setup   archive/store/bucket.h base/ setup/ conf/ admission/identity.h datadir/ kv/command.h kv/txn.h os/first_token.h node/plugins.h wal/inspect.h openssl/
 core/main.c  os/notify.h setup/setup.h tools/ archive/store/bucket.h base/ conf/ datadir/ node/ dkv/ event2/ os/core_dumps.h os/first_token.h os/jwt_file.h
 include/dkv  dkv/ event2/
 TABLE

@@ -1,0 +1,35 @@
+/* The running cluster of a directory.  Only the directory says whom to ask, because the environment
+ * may name another cluster. */
+#ifndef CLI_INIT_REMOTE_H
+#define CLI_INIT_REMOTE_H
+
+#include "cli/init/directory.h"
+
+/* It must not move while it is open. */
+struct remote {
+    struct client *client;
+    /* After a survey, each node's "name", and either an "error" with its HTTP "status", or the index
+     * of its "endpoint" and the fields of GET /certificates. */
+    json_t *nodes;
+    json_t *members; /* as the leader sees them; NULL without a leader */
+
+    json_t *plan; /* as it was at the opening */
+    const char *shunned;
+    size_t indexes[ENDPOINTS_MAX]; /* of each endpoint's node in the plan */
+    struct args args;
+    struct path ca, token;
+    struct buf endpoints;
+};
+
+/* Opens ctl->client, and returns the exit code.  The node `shunned`, which may be NULL, is never
+ * asked, so it gets no token.  Close it in any case. */
+int remote_open(struct remote *remote, struct ctl *ctl, const struct directory *d,
+                const char *shunned);
+void remote_close(struct remote *remote);
+
+/* Asks all nodes for their certificates, and the leader for the members.  It prints nothing. */
+void remote_survey(struct remote *remote);
+/* Lets the call go only to a node that has answered the survey. */
+void remote_aim(const struct remote *remote, const json_t *node, struct call *call);
+
+#endif
