@@ -252,8 +252,8 @@ static void test_a_document_of_another_version_is_refused(void **state)
         "x",
         "{}",
         "{\"version\":4,\"tokens\":[]}",
-        "{\"version\":3,\"tokens\":[{\"name\":\"a\",\"certificate\":\"a\",\"rules\":[],\"max_"
-        "writes\":-1}]}",
+        ("{\"version\":3,\"tokens\":[{\"name\":\"a\",\"certificate\":\"a\",\"rules\":[],"
+         "\"max_writes\":-1}]}"),
         "{\"version\":1}",
         "{\"version\":1,\"tokens\":[{\"name\":\"a\",\"rules\":[]}]}",
         "{\"version\":1,\"tokens\":[{\"rules\":[]}]}"};
