@@ -113,7 +113,7 @@ const struct flag flags[FLAG_COUNT] = {
     [FLAG_CERTIFICATE] = {"certificate", TYPE_TEXT, "NAME",
         .help = "Accept the client certificate of this name instead of a secret."},
     [FLAG_KEEP_SECRET] = {"keep-secret", TYPE_SWITCH,
-        .help = "Change the rules, expiry and limit of a token, and keep its secret."},
+        .help = "Change the rules and expiry of a token, and keep its secret."},
     [FLAG_MAX_WRITES] = {"max-writes", TYPE_NUMBER, "N",
         "Allow at most N writes a second on each node.", .min = 1, .max = 1000000},
     [FLAG_DURATION] = {"duration", TYPE_DURATION, "DURATION",

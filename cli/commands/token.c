@@ -56,6 +56,9 @@ static void show_created(const struct ctl *ctl, const json_t *token)
         say("The token %s %s%s.%s", field_text(token, "name"),
             expires ? "expires at " : "never expires", field_text(token, "expires"),
             has_secret ? " Its secret is not shown again." : "");
+    if (ctl->output == OUTPUT_TABLE && field_exists(token, "max_writes"))
+        say("Its limit of writes is %.0f a second on each node.",
+            field_number(token, "max_writes"));
 }
 
 int run_token_create(struct ctl *ctl)

@@ -110,6 +110,7 @@ static int read_wish(const json_t *body, const struct access_hash *hash, int64_t
     if (status != DKV_OK)
         return status;
     copy_rules(body, wish->json);
+    wish->keeps_limit = json_object_get(body, "max_writes") == NULL;
     if (field(body, "max_writes") != NULL)
         json_object_set(wish->json, "max_writes", json_object_get(body, "max_writes"));
     if (json_object_get(wish->json, "certificate") == NULL)
@@ -176,6 +177,16 @@ int access_check_typos(const struct access_token *token, const struct access_tok
     return DKV_OK;
 }
 
+/* A new secret or a new rule must not set a runaway client free. */
+static void keep_limit(struct access_wish *wish, const struct access_token *old)
+{
+    wish->token.max_writes = old != NULL ? old->max_writes : 0;
+    if (wish->token.max_writes != 0)
+        json_object_set_new(wish->json, "max_writes", json_integer(wish->token.max_writes));
+    else
+        json_object_del(wish->json, "max_writes");
+}
+
 int access_wish_resolve(struct access_wish *wish, const struct access_token *old,
                         struct dkv_error *err)
 {
@@ -188,6 +199,8 @@ int access_wish_resolve(struct access_wish *wish, const struct access_token *old
         return dkv_error_set(err, DKV_ENOENT,
                              "there is no secret of a token %s to keep; leave keep_secret out",
                              wish->token.name);
+    if (wish->keeps_limit)
+        keep_limit(wish, old);
     wish->is_new = old == NULL;
     wish->has_new_secret = wish->token.certificate == NULL && !keeps_secret;
     if (wish->token.certificate == NULL)

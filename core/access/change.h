@@ -11,6 +11,7 @@ struct access_wish {
     struct access_token token; /* borrows from json and rules, so the struct must not move */
     struct access_rule rules[ACCESS_RULES_MAX];
     bool keeps_secret; /* of the token that has this name already */
+    bool keeps_limit;  /* The body has no max_writes, not even null. */
     bool is_sent_back; /* The body came from GET and has no keep_secret: keep any secret. */
     bool is_new, has_new_secret; /* set by access_wish_resolve */
 };

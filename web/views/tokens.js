@@ -123,8 +123,7 @@ const replaceSecret = token => write({
   title: `Replace the secret of ${token.name}?`, confirm: 'Replace', isDangerous: true,
   body: [h('p', {}, 'All nodes refuse the old one within a second. Rules and expiry stay.'),
     signsOut(token.name)],
-}, token, () => ({ name: token.name, rules: token.rules, expires: token.expires,
-  max_writes: token.max_writes }));
+}, token, () => ({ name: token.name, rules: token.rules, expires: token.expires }));
 
 /** @param {Token} token */
 const revoke = ({ name }) => ask({
