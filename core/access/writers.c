@@ -14,6 +14,8 @@
 #define ONE_WRITE UINT64_C(1000000)
 #define WINDOW_US (ACCESS_RATE_WINDOW_S * UINT64_C(1000000))
 
+enum { FLOOD_REFUSALS = 1000 };
+
 struct counter {
     uint64_t total, current, previous; /* The last two are those of adjacent windows. */
 };
@@ -144,13 +146,15 @@ static uint64_t charge(struct entry *entry, uint32_t count, enum access_charge h
     return wait_us;
 }
 
-uint64_t access_writers_charge(struct access_writers *writers, const struct access_client *client,
-                               uint32_t count, enum access_charge how, uint64_t now_us)
+struct access_verdict access_writers_charge(struct access_writers *writers,
+                                            const struct access_client *client, uint32_t count,
+                                            enum access_charge how, uint64_t now_us)
 {
     char bytes[1 + ACCESS_USER_NAME_MAX];
     const struct dkv_slice key = {bytes, 1 + strnlen(client->name, ACCESS_USER_NAME_MAX)};
     struct entry *entry;
-    uint64_t hash, wait_us;
+    struct access_verdict verdict;
+    uint64_t hash;
 
     dkv_assert(count > 0 && client->max_writes <= ACCESS_MAX_WRITES_MAX);
     bytes[0] = (char)client->kind;
@@ -163,11 +167,12 @@ uint64_t access_writers_charge(struct access_writers *writers, const struct acce
     if (entry->max_writes != client->max_writes)
         entry->spent = 0;
     entry->max_writes = client->max_writes;
-    wait_us = charge(entry, count, how);
+    verdict.wait_us = charge(entry, count, how);
+    verdict.is_flood = entry->refused.previous + entry->refused.current > FLOOD_REFUSALS;
     if (writers->table.count > ACCESS_WRITERS_MAX)
         evict_oldest(writers);
     (void)pthread_mutex_unlock(&writers->lock);
-    return wait_us;
+    return verdict;
 }
 
 /* The previous window counts by the part of it that a sliding window would still cover. */

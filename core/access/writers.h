@@ -39,16 +39,22 @@ enum access_charge {
     ACCESS_COUNT_ONLY
 };
 
+struct access_verdict {
+    uint64_t wait_us; /* until the bucket has room; 0: the writes may go on */
+    bool is_flood;    /* Over 1,000 of the client's writes were refused in the last two windows. */
+};
+
 struct access_writers;
 
 /* Clients must not be able to guess the key. */
 struct access_writers *access_writers_new(const uint64_t hash_key[2]);
 void access_writers_free(struct access_writers **writers);
 
-/* Returns 0 if the writes may go on, or else the microseconds until the bucket has room.  The bucket
- * holds the writes of one second.  Room for one admits any count, and the rest becomes a debt. */
-uint64_t access_writers_charge(struct access_writers *writers, const struct access_client *client,
-                               uint32_t count, enum access_charge how, uint64_t now_us);
+/* The bucket holds the writes of one second.  Room for one admits any count, and the rest becomes
+ * a debt. */
+struct access_verdict access_writers_charge(struct access_writers *writers,
+                                            const struct access_client *client, uint32_t count,
+                                            enum access_charge how, uint64_t now_us);
 /* Gives at most `max` clients, by their rate of attempts and then by their writes. */
 size_t access_writers_top(struct access_writers *writers, uint64_t now_us, size_t max,
                           struct access_writer *top_out);

@@ -50,6 +50,9 @@ struct service_front_end {
     uint64_t (*age_us)(const struct service_op *op);
     /* Gives back the op and all that its operations borrowed. */
     void (*release)(struct service_op *op);
+    /* Called around a long wait: the request is no longer in flight, and its age restarts.  Only the
+     * first call may return false, if too many requests wait. */
+    bool (*park)(struct service_op *op);
 };
 
 enum service_denial_reason {
@@ -92,7 +95,7 @@ struct service_cost {
     uint32_t writes;
     struct dkv_slice deleted_key; /* Unless it is empty, the proposal writes nothing else. */
     bool is_unlock;               /* The client has asked for this delete as an unlock. */
-    bool is_exempt;
+    bool is_conditional, is_exempt;
 };
 
 struct service_limit {
@@ -101,7 +104,7 @@ struct service_limit {
     uint64_t wait_us;
 
     /* The service's own. */
-    bool has_passed;
+    bool has_passed, is_flood;
     struct service_cost cost;
     service_done_fn *done; /* of the write, while its key is read */
     uint8_t lease_key[KV_LEASE_KEY_BYTES];

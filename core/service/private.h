@@ -41,6 +41,8 @@ struct service {
     struct lock_queues *lock_queues; /* NULL until a request waits for a lock */
     struct passwords *passwords;     /* NULL until the first is hashed */
     struct list edits;               /* of the token table, which wait while is_editing */
+    struct list flood;               /* operations whose refusal waits for the sweep */
+    size_t flood_count;
     bool is_editing;
     bool is_draining;
     size_t probes_waiting;
@@ -69,6 +71,11 @@ static inline void service__random(const struct service *service, void *bytes_ou
 static inline void service__ask(const struct service *service, struct request *request)
 {
     service->backend->ops->ask(service->backend, request);
+}
+
+static inline bool service__park(struct service_op *op)
+{
+    return op->front_end->park(op);
 }
 
 static inline void service__begin(struct service_op *op, service_done_fn *done)

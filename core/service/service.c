@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "replica/stats.h"
+#include "service/auth/limits.h"
 #include "service/auth/passwords.h"
 #include "service/private.h"
 #include "service/watch/watch.h"
@@ -23,6 +24,7 @@ struct service *service_new(struct service_backend *backend)
     list_init(&service->listeners);
     list_init(&service->awaiting);
     list_init(&service->edits);
+    list_init(&service->flood);
     return service;
 }
 
@@ -168,6 +170,7 @@ void service_cancel(struct service *service)
         service_drain(service);
     while (service_watch_count(service) > 0);
     passwords__cancel(service);
+    limits__send_refusals(service);
     users__run_edits(service);
     service__cancel_waits(service);
     history_jobs__cancel(service);

@@ -1,5 +1,6 @@
 """Prints a Markdown table for small writes with a token to the leader of three nodes: one client's p99 while another
 sends ten times its limit, or with --against the rate and the disk bytes beside those of another build.
+A node delays the refusals of a flood, which reaches its rate only with --connections beyond 256 for each thread.
 It needs the load generator (make bench)."""
 import argparse
 import json
@@ -60,7 +61,8 @@ def figure_flood(options):
         return {name + ", µs": times[name] for name in ("p50", "p99")}
 
     def flooded():
-        with start(leader, runaway, options.seconds, "--rate", 10 * options.limit) as flood:
+        with start(leader, runaway, options.seconds, "--rate", 10 * options.limit,
+                   "--connections", options.connections) as flood:
             figures = alone()
             floods.append(json.loads(flood.communicate()[0]))
         return figures
@@ -91,7 +93,7 @@ def main():
     parser = argparse.ArgumentParser("tests/python.sh tests/bench/limits.py", description=__doc__)
     parser.add_argument("--build", metavar="PREFIX", help="an installed build to measure instead of this tree's")
     parser.add_argument("--against", metavar="PREFIX", help="an installed build to compare with")
-    for name, default in ("rounds", 7), ("seconds", 2), ("limit", 500):
+    for name, default in ("rounds", 7), ("seconds", 2), ("limit", 500), ("connections", 64):
         parser.add_argument("--" + name, type=int, default=default, help="default: %(default)s")
     options = parser.parse_args()
     if options.against:

@@ -15,6 +15,7 @@ from users_lib import UsersCluster
 
 CONF = "[http]\nrequest_timeout = 1m\n[cluster]\nmax_txn_ops = 1000\n[threads]\nworkers = 3\n"
 RULES = ["allow read *", "allow write *", "allow list *"]
+THOUSAND = {"then": [{"delete": {"key": f"none/{i}"}} for i in range(1000)]}
 TOO_MANY = 8, "too many requests"
 
 
@@ -39,7 +40,7 @@ class Client:
 
     def exhaust(self):
         """At one write a second, this debt outlasts the test."""
-        self.expect(200, "POST", "/txn", {"then": [{"delete": {"key": f"none/{i}"}} for i in range(1000)]})
+        self.expect(200, "POST", "/txn", THOUSAND)
         self.expect(429, "PUT", "/kv/refused", b"")
 
 
@@ -101,6 +102,10 @@ def test_renewals_and_unlocks_pass():
         api.must("election/resign", leader=leader)
         equal(api.must("kv/range", key=b"held/", range_end=b"held0"), {})
         api.must("lease/revoke", ID=lease)
+        api.must("kv/deleterange", key=keys[1])
+        api.must("kv/txn", compare=[{"key": b"gone", "target": "VALUE", "value": b"me"}],
+                 success=[{"request_delete_range": {"key": b"gone"}}])
+        equal(api.call("kv/deleterange", key=b"order/123"), TOO_MANY)
         client.expect(204, "DELETE", f"/leases/{spare}")
 
 
@@ -147,6 +152,31 @@ def test_threads_share_a_limit_and_dkvctl_adds_up_the_nodes():
     ctl("writers", token=client.token, code=8)
     metrics = client.expect(200, "GET", "/metrics").body
     assert b'dkv_refused_total{reason="writes"}' in metrics and b"flood" not in metrics
+
+
+def test_a_flood_waits_for_its_refusals():
+    client = new_token("deaf", "--max-writes", "1")
+    put = ["etcdctl", "--endpoints", client.node.etcd, "--user", "deaf:" + client.token, "--dial-timeout", "2m",
+           "--command-timeout", "2m", "put", "a", "b"]
+    client.exhaust()
+    for is_refused in (lambda: client.expect(429, "PUT", "/kv/a", b""), lambda: client.expect(429, "DELETE", "/kv/a"),
+                       lambda: client.expect(429, "POST", "/lock/a?ttl=1h&wait=1s", b""),
+                       lambda: client.etcd.call("kv/put", key=b"a") == TOO_MANY,
+                       lambda: b"too many requests" in subprocess.run(put, capture_output=True).stderr):
+        began = time.monotonic()
+        client.expect(429, "POST", "/txn", THOUSAND)
+        # Two of the five meet on one thread, whose sweeps are 250 ms apart.
+        assert all(is_refused() for _ in range(5))
+        assert time.monotonic() - began > 0.2
+
+
+def test_a_replaced_token_keeps_its_limit():
+    root, path = Client(cluster.token), "/access/tokens/kept"
+    for flags, limit in (["--max-writes", "5"], 5), (["--keep-secret"], 5), ([], 5), (["--max-writes", "6"], 6):
+        new_token("kept", *flags)
+        equal(root.expect(200, "GET", path).json()["max_writes"], limit)
+    root.expect(201, "PUT", path, {"rules": RULES, "max_writes": None})
+    assert "max_writes" not in root.expect(200, "GET", path).json()
 
 
 def test_an_import_waits_for_its_limit():

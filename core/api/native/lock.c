@@ -40,11 +40,6 @@ static void on_abort(struct http_request *request, enum http_abort why)
     service_lock_abandon(request->user);
 }
 
-static bool park(struct service_op *op)
-{
-    return http_request_park(call_of(op)->request);
-}
-
 static bool is_ticket(struct dkv_slice text)
 {
     const unsigned char *bytes = text.data;
@@ -96,7 +91,6 @@ static void acquire(struct call *call, struct service_lock *lock)
         return;
     }
     lock->value = call->request->body;
-    lock->park = park;
     call->request->user = lock;
     call->request->on_abort = on_abort;
     service_lock(&call->op, lock, on_locked);

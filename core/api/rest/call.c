@@ -38,13 +38,19 @@ static uint64_t age_us(const struct service_op *op)
     return http_request_age_us(request_of(op));
 }
 
+static bool park(struct service_op *op)
+{
+    return http_request_park(call_of(op)->request);
+}
+
 static void release(struct service_op *op);
 
 static const struct service_front_end front_end = {.credentials = credentials,
                                                    .peer = peer,
                                                    .is_connected = is_connected,
                                                    .age_us = age_us,
-                                                   .release = release};
+                                                   .release = release,
+                                                   .park = park};
 
 struct call *call_new(struct api *api, struct http_request *request)
 {

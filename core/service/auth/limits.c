@@ -4,6 +4,7 @@
  * key decides: a lock is on a lease.  It is read only when the limit would refuse the delete. */
 #include "service/auth/limits.h"
 
+#include <ctype.h>
 #include <stdio.h>
 
 #include "base/blob.h"
@@ -11,6 +12,8 @@
 #include "service/auth/rights.h"
 #include "service/private.h"
 #include "service/txn/lease_share.h"
+
+enum { DELAYED_MAX = 256, LEASE_DIGITS_MIN = 8, LEASE_DIGITS_MAX = 16 };
 
 static struct access_writers *writers_of(const struct service *service)
 {
@@ -84,7 +87,8 @@ static int find_only_write(void *ctx, const struct kv_txn_op *op)
 struct service_cost limits__cost_of_txn(const struct kv_txn *txn, bool is_unlock)
 {
     struct service_cost cost = {.writes = (uint32_t)max_u64(1, count_in_block(&txn->block)),
-                                .is_unlock = is_unlock};
+                                .is_unlock = is_unlock,
+                                .is_conditional = txn->block.condition_count > 0};
     const struct kv_txn_op *only = NULL;
 
     (void)kv_txn_walk(txn, &(struct kv_txn_walker){.op = find_only_write, .ctx = &only});
@@ -111,16 +115,19 @@ static struct access_client client_of(const struct service_op *op)
 static int charge(struct service_op *op, enum access_charge how)
 {
     struct access_client client;
+    struct access_verdict verdict;
     char why[200];
 
     /* This finds the caller again if the tokens have changed. */
     if (!op->is_free && service_caller_name(op).len == 0)
         return REQUEST_EOUTDATED;
     client = client_of(op);
+    verdict = access_writers_charge(writers_of(op->service), &client, op->limit.cost.writes, how,
+                                    service__now_us(op->service));
     op->limit.max_writes = client.max_writes;
-    op->limit.wait_us = access_writers_charge(
-        writers_of(op->service), &client, op->limit.cost.writes, how, service__now_us(op->service));
-    if (op->limit.wait_us == 0)
+    op->limit.wait_us = verdict.wait_us;
+    op->limit.is_flood = verdict.is_flood;
+    if (verdict.wait_us == 0)
         return DKV_OK;
     if (how == ACCESS_CHARGE_IF_ROOM)
         return DKV_PENDING;
@@ -129,6 +136,33 @@ static int charge(struct service_op *op, enum access_charge how)
                    client.max_writes);
     refusals_tell(REFUSED_WRITE, op->front_end->peer(op), why);
     return SERVICE_ERATE_LIMITED;
+}
+
+/* A client that ignores Retry-After would otherwise keep this thread busy with refusals. */
+static bool delay_refusal(struct service_op *op)
+{
+    struct service *service = op->service;
+
+    if (!op->limit.is_flood || service->flood_count == DELAYED_MAX || service->is_draining ||
+        !service__park(op))
+        return false;
+    dkv_assert(!op->is_held);
+    list_push(&service->flood, &op->link);
+    service->flood_count++;
+    service->backend->sweep_wanted(service->backend);
+    return true;
+}
+
+void limits__send_refusals(struct service *service)
+{
+    /* An answer may start the next request of its connection, which waits for the next sweep. */
+    for (size_t left = service->flood_count; left > 0; left--) {
+        struct list *node = list_pop(&service->flood);
+
+        dkv_assert(node != NULL);
+        service->flood_count--;
+        service__finish(container_of(node, struct service_op, link), SERVICE_ERATE_LIMITED);
+    }
 }
 
 static void conclude(struct service_op *op, int status)
@@ -140,7 +174,8 @@ static void conclude(struct service_op *op, int status)
     }
     blob_unref(op->write.command);
     op->write.command = NULL;
-    service__finish(op, status);
+    if (status != SERVICE_ERATE_LIMITED || !delay_refusal(op))
+        service__finish(op, status);
 }
 
 /* --- whether a delete releases a lock --- */
@@ -162,15 +197,31 @@ static void on_lease(struct service_op *op, int status)
     decide(op, status, verdict == DKV_OK || verdict == DKV_PENDING || verdict == DKV_ENOENT);
 }
 
-/* An unlock that is repeated, or comes after the expiry, gets its usual answer too. */
+/* etcd's clients append a slash and the id of their lease, in hexadecimal, to the name of a lock. */
+static bool is_named_like_lock(struct dkv_slice key)
+{
+    const uint8_t *bytes = key.data;
+    size_t start = key.len;
+
+    while (start > 0 && isxdigit(bytes[start - 1]))
+        start--;
+    return start > 0 && bytes[start - 1] == '/' && key.len - start >= LEASE_DIGITS_MIN &&
+           key.len - start <= LEASE_DIGITS_MAX;
+}
+
 static void on_key(struct service_op *op, int status)
 {
+    const struct service_cost *cost = &op->limit.cost;
     bool has_lease = status == DKV_OK && op->record->lease != 0;
 
-    if (has_lease && !op->limit.cost.is_unlock)
+    /* An unlock that is repeated, or comes after the expiry, is known only by its form. */
+    if (status == DKV_ENOENT)
+        decide(op, status,
+               cost->is_unlock || cost->is_conditional || is_named_like_lock(cost->deleted_key));
+    else if (has_lease && !cost->is_unlock)
         service_read_key(op, kv_lease_key(op->limit.lease_key, op->record->lease), 0, on_lease);
     else
-        decide(op, status, op->limit.cost.is_unlock && (has_lease || status == DKV_ENOENT));
+        decide(op, status, has_lease);
 }
 
 static void on_barrier(struct service_op *op, int status)

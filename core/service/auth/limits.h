@@ -20,5 +20,7 @@ struct service_cost limits__cost_of_txn(const struct kv_txn *txn, bool is_unlock
 /* Passes op->write to the replica, or frees its command and fails the operation.  With
  * SERVICE_ERATE_LIMITED, op->limit says for how long. */
 void limits__submit(struct service_op *op, struct service_cost cost);
+/* Ends the operations whose refusal has been delayed. */
+void limits__send_refusals(struct service *service);
 
 #endif

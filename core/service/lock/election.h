@@ -13,16 +13,11 @@
 #include "service/txn/txn.h"
 #include "service/watch/watch.h"
 
-/* Called before and after each wait.  It restarts the age of the op.  False ends the operation with
- * DKV_ENOMEM; only the first call may return it. */
-typedef bool service_park_fn(struct service_op *op);
-
 struct service_campaign {
     struct dkv_slice prefix, key, value;
     uint64_t lease;
     uint64_t ttl_ms;  /* Unless it is 0, the lease is granted with the key. */
     bool keeps_value; /* of a key that exists */
-    service_park_fn *park;
 
     /* Results with DKV_OK. */
     uint64_t create_revision;
@@ -54,7 +49,6 @@ void service_campaign_fini(struct service_campaign *campaign);
 
 struct service_observer {
     struct dkv_slice prefix;
-    service_park_fn *park;
 
     /* Results with DKV_OK, besides op->record. */
     struct buf key;

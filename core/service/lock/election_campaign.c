@@ -108,7 +108,7 @@ static void verify(struct service_op *op, int status)
 static void count_again(struct service_campaign *c)
 {
     service_watch_cancel(&c->watch);
-    (void)c->park(c->watch.op);
+    (void)service__park(c->watch.op);
     service_defer(c->watch.op, verify);
 }
 
@@ -174,8 +174,8 @@ static void wait_after(struct service_campaign *c, uint64_t revision, uint64_t d
 
     service_unpin(c->watch.op);
     if (has_client(c))
-        status =
-            c->park(c->watch.op) ? service_watch_start(&c->watch, &scope, revision) : DKV_ENOMEM;
+        status = service__park(c->watch.op) ? service_watch_start(&c->watch, &scope, revision)
+                                            : DKV_ENOMEM;
     if (status != DKV_OK)
         on_ended(&c->watch, status);
 }
@@ -313,7 +313,7 @@ void service_campaign(struct service_op *op, struct service_campaign *campaign,
     const struct kv_range keys = candidates(campaign);
     int status;
 
-    dkv_assert(done != NULL && campaign->done == NULL && campaign->park != NULL);
+    dkv_assert(done != NULL && campaign->done == NULL);
     dkv_assert(campaign->lease != 0 && (!campaign->keeps_value || campaign->value.len == 0));
     campaign->done = done;
     campaign->watch = (struct service_watch){.op = op, .ops = &ops, .kind = SERVICE_WATCH_KEYS};

@@ -3,6 +3,7 @@
 #include "service/lock/election.h"
 #include "service/keys.h"
 #include "service/read/reads.h"
+#include "service/private.h"
 
 static struct kv_range candidates(const struct service_observer *o)
 {
@@ -42,7 +43,7 @@ static void on_failed(struct service_observer *o, int status)
         finish(o, status);
         return;
     }
-    (void)o->park(o->watch.op);
+    (void)service__park(o->watch.op);
     service_defer(o->watch.op, read_present);
 }
 
@@ -58,7 +59,8 @@ static void await_change(struct service_observer *o)
         scope.keys = (struct kv_range){.kind = KV_RANGE_KEY, .key = reads_slice(&o->key)};
     service_unpin(op);
     if (op->front_end->is_connected(op))
-        status = o->park(op) ? service_watch_start(&o->watch, &scope, o->revision) : DKV_ENOMEM;
+        status =
+            service__park(op) ? service_watch_start(&o->watch, &scope, o->revision) : DKV_ENOMEM;
     if (status != DKV_OK)
         on_failed(o, status);
 }
@@ -85,7 +87,7 @@ static enum service_delivery on_changes(struct service_watch *watch,
         o->create_revision = 0;
     o->revision = changes->revision;
     service_watch_cancel(watch);
-    (void)o->park(watch->op);
+    (void)service__park(watch->op);
     service_defer(watch->op, read_changed);
     return SERVICE_TAKEN;
 }
@@ -164,7 +166,7 @@ void service_observe(struct service_op *op, struct service_observer *observer,
 
 void service_observe_next(struct service_observer *observer, service_done_fn *done)
 {
-    dkv_assert(done != NULL && observer->done == NULL && observer->park != NULL);
+    dkv_assert(done != NULL && observer->done == NULL);
     observer->done = done;
     observer->is_following = true;
     /* No limit counts the last value while the observer waits. */

@@ -40,7 +40,7 @@ static void try_if_due(struct service_lock *lock)
     if (lock->is_trying || !(lock->must_try || is_due))
         return;
     lock->is_trying = true;
-    (void)lock->park(lock->watch.op);
+    (void)service__park(lock->watch.op);
     service_defer(lock->watch.op, on_turn);
 }
 
@@ -143,7 +143,7 @@ static int watch_after(struct service_lock *lock, uint64_t revision)
     int status = DKV_OK;
 
     if (lock->waiter.queue == NULL) {
-        if (!lock->park(lock->watch.op))
+        if (!service__park(lock->watch.op))
             return SERVICE_ETOO_MANY_WAITING;
         join_queue(lock);
     }
@@ -389,7 +389,7 @@ static void begin(struct service_op *op, struct service_lock *lock, service_done
 void service_lock(struct service_op *op, struct service_lock *lock, service_done_fn *done)
 {
     dkv_assert((lock->lease == 0) != (lock->ttl_ms == 0));
-    dkv_assert(lock->wait_ms == 0 || (lock->park != NULL && lock->idempotency_key.len == 0));
+    dkv_assert(lock->wait_ms == 0 || lock->idempotency_key.len == 0);
     dkv_assert(lock->ticket.len == 0 || lock->idempotency_key.len == 0);
     begin(op, lock, done);
     lock->scope.deadline_us = service__now_us(op->service) + lock->wait_ms * 1000;

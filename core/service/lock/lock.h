@@ -23,9 +23,6 @@ struct service_lock {
      * place in the queue, and their new lease. */
     struct dkv_slice ticket;
     bool keeps_ticket; /* The place outlasts the end of the wait, for the next request. */
-    /* Called before the request waits, and before each later attempt.  It restarts the age of the
-     * op.  False ends the operation with SERVICE_ETOO_MANY_WAITING. */
-    bool (*park)(struct service_op *op);
 
     /* Results with DKV_OK, besides `lease`.  `fence` is the argument of service_unlock. */
     uint64_t fence;

@@ -1,5 +1,6 @@
 #include "service/read/reads.h"
 
+#include "service/auth/limits.h"
 #include "service/auth/passwords.h"
 #include "service/read/history_jobs.h"
 
@@ -98,6 +99,7 @@ bool service_sweep(struct service *service)
     bool has_jobs = history_jobs_sweep(service);
     bool has_logins = passwords__sweep(service);
 
+    limits__send_refusals(service);
     if (!list_is_empty(&service->deferred))
         service->backend->turn_wanted(service->backend);
     if (now_us > most_us) {

@@ -196,7 +196,7 @@ static void release(struct service_op *op)
     free(call);
 }
 
-bool call_park(struct service_op *op)
+static bool park(struct service_op *op)
 {
     call_of(op)->age_from_us = call_of(op)->node->host->e.now_us;
     return true;
@@ -216,8 +216,8 @@ static struct node *choose_node(struct world *w)
 
 void *call_open(struct actor *a, size_t size, enum needs needs, void (*fini)(struct call *call))
 {
-    static const struct service_front_end front_end = {credentials, peer, is_connected, age_us,
-                                                       release};
+    static const struct service_front_end front_end = {credentials, peer,    is_connected,
+                                                       age_us,      release, park};
     struct world *w = a->world;
     struct node *n = choose_node(w);
     struct call *call;

@@ -88,7 +88,6 @@ bool call_reach(struct call *call);
 int call_answer(struct call *call, const char *what, int status);
 /* Now and then the reads of its node stall, and its client loses its rights meanwhile. */
 void call_race_revocation(struct call *call, uint64_t one_in);
-bool call_park(struct service_op *op);
 /* S-6: the client has had its rights at this revision or a later one. */
 void call_check_rights(const struct call *call, uint64_t revision, const char *what);
 /* The same for a write with this revision, by the revocations that bind the leader. */

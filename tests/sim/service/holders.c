@@ -240,8 +240,7 @@ static void start_lock(struct holder_call *c)
     struct actor *a = c->call.actor;
     const struct claim *claim = &c->claim;
 
-    c->lock = (struct service_lock){
-        .key = slice_of(claim->key), .value = slice_of(a->name), .park = call_park};
+    c->lock = (struct service_lock){.key = slice_of(claim->key), .value = slice_of(a->name)};
     if (claim->way == WAY_OWN_LEASE)
         c->lock.lease = claim->lease;
     else
@@ -262,8 +261,7 @@ static void start_campaign(struct holder_call *c)
     c->campaign = (struct service_campaign){.prefix = slice_of("e/"),
                                             .key = slice_of(c->claim.key),
                                             .value = slice_of(c->call.actor->name),
-                                            .lease = c->claim.lease,
-                                            .park = call_park};
+                                            .lease = c->claim.lease};
     call_race_revocation(&c->call, 16);
     service_campaign(&c->call.op, &c->campaign, on_acquired);
 }

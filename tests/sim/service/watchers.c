@@ -332,7 +332,7 @@ static void act_as_observer(struct actor *a)
     if (c == NULL)
         return;
     n = c->call.node;
-    c->observer = (struct service_observer){.prefix = slice_of("e/"), .park = call_park};
+    c->observer = (struct service_observer){.prefix = slice_of("e/")};
     service_observe(&c->call.op, &c->observer, on_observed);
     node_touched(n);
 }

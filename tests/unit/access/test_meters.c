@@ -38,7 +38,8 @@ static int teardown(void **state)
 static uint64_t charge(const char *name, uint32_t limit, uint32_t count)
 {
     return access_writers_charge(writers, &(struct access_client){ACCESS_BY_TOKEN, name, limit},
-                                 count, ACCESS_CHARGE_OR_REFUSE, now_us);
+                                 count, ACCESS_CHARGE_OR_REFUSE, now_us)
+        .wait_us;
 }
 
 static void test_a_flood_gets_its_limit_and_one_burst(void **state)

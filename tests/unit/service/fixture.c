@@ -104,6 +104,7 @@ int setup(void **state)
     world.solo.host.asks_for_tokens = true;
     world.solo.host.window_bytes = 1 << 20;
     world.solo.config.limits.request_timeout_us = UINT64_C(600) * 1000 * 1000;
+    world.refuses_waiters = false;
     world.serving = &world.solo.host.serving;
     world.hooks = &world.serving->hooks;
     world.backend = &world.serving->backend;
@@ -135,8 +136,7 @@ static struct service_credentials credentials_of(const struct service_op *op)
 
 static const char *peer(const struct service_op *op)
 {
-    (void)op;
-    return "127.0.0.1";
+    return caller_of(op)->address[0] != '\0' ? caller_of(op)->address : "127.0.0.1";
 }
 
 static bool is_connected(const struct service_op *op)
@@ -157,10 +157,16 @@ static void release(struct service_op *op)
         caller->release(caller);
 }
 
+static bool park(struct service_op *op)
+{
+    (void)op;
+    return !world.refuses_waiters;
+}
+
 void caller_open(struct caller *caller, struct service_credentials credentials)
 {
-    static const struct service_front_end front_end = {credentials_of, peer, is_connected, age_us,
-                                                       release};
+    static const struct service_front_end front_end = {credentials_of, peer,    is_connected,
+                                                       age_us,         release, park};
 
     *caller = (struct caller){.credentials = credentials};
     service_op_init(&caller->op, world.service, &front_end);

@@ -26,6 +26,7 @@ struct world {
     struct host_hooks *hooks;
     struct service_backend *backend;
     struct service *service;
+    bool refuses_waiters;
     uint64_t tokens_revision;
 };
 
@@ -35,6 +36,7 @@ struct caller {
     struct service_op op;
     struct service_credentials credentials;
     char secret[32];
+    char address[16]; /* empty: 127.0.0.1 */
     uint64_t age_us;
     bool has_left;
     void (*release)(struct caller *caller); /* or NULL */

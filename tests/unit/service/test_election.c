@@ -13,7 +13,6 @@ static struct client {
     char shown[32]; /* to an observer: KEY=VALUE */
 } clients[CLIENTS];
 static size_t client_count;
-static bool has_room;
 static unsigned lost_answers; /* So many more writes take effect, and end with DKV_EUNCERTAIN. */
 static bool has_leader;
 
@@ -26,12 +25,6 @@ static void on_answered(void *ctx, struct request *request)
         lost_answers--;
         request->status = DKV_EUNCERTAIN;
     }
-}
-
-static bool park(struct service_op *op)
-{
-    (void)op;
-    return has_room;
 }
 
 static void on_done(struct service_op *op, int status)
@@ -66,8 +59,7 @@ static struct client *campaign_with(const char *key, uint64_t lease, uint64_t tt
                                             .key = slice_of(key),
                                             .value = slice_of("v"),
                                             .lease = lease,
-                                            .ttl_ms = ttl_ms,
-                                            .park = park};
+                                            .ttl_ms = ttl_ms};
     c->caller.op.is_write = true;
     service_campaign(&c->caller.op, &c->campaign, on_done);
     settle();
@@ -89,7 +81,7 @@ static struct client *observe(void)
 {
     struct client *c = client_new("app");
 
-    c->observer = (struct service_observer){.prefix = slice_of("e/"), .park = park};
+    c->observer = (struct service_observer){.prefix = slice_of("e/")};
     service_observe(&c->caller.op, &c->observer, on_done);
     settle();
     return c;
@@ -220,7 +212,7 @@ static void a_candidate_that_cannot_wait_withdraws_its_key(void **state)
     (void)campaign("e/1");
     leave(campaign("e/2"));
     assert_int_equal(key_count(), 1);
-    has_room = false;
+    world.refuses_waiters = true;
     assert_int_equal(campaign("e/3")->status, DKV_ENOMEM);
     assert_int_equal(key_count(), 1);
 }
@@ -331,7 +323,7 @@ static void an_observer_behind_the_window_gets_the_present_leader(void **state)
 static int begin_test(void **state)
 {
     client_count = lost_answers = 0;
-    has_room = has_leader = true;
+    has_leader = true;
     (void)setup(state);
     world.hooks->answered = on_answered;
     return 0;

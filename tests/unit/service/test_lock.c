@@ -13,17 +13,10 @@ static struct client {
     int status; /* DKV_PENDING until it has ended */
 } clients[CLIENTS];
 static size_t client_count;
-static bool has_room;
 
 static void on_done(struct service_op *op, int status)
 {
     container_of(op, struct client, caller.op)->status = status;
-}
-
-static bool park(struct service_op *op)
-{
-    (void)op;
-    return has_room;
 }
 
 static struct client *client_new(const char *token)
@@ -31,7 +24,7 @@ static struct client *client_new(const char *token)
     struct client *c = &clients[client_count++];
 
     assert_true(client_count <= CLIENTS);
-    *c = (struct client){.lock = {.key = slice_of("lock"), .park = park}, .status = DKV_PENDING};
+    *c = (struct client){.lock = {.key = slice_of("lock")}, .status = DKV_PENDING};
     caller_admit(&c->caller, token);
     return c;
 }
@@ -131,7 +124,7 @@ static void test_a_handover_takes_one_attempt(void **state)
     assert_int_equal(lease_count(), 1 + GATE + 1);
     run_ms(WAIT_MS + 500);
     assert_int_equal(second->status, SERVICE_ELOCKED);
-    has_room = false;
+    world.refuses_waiters = true;
     assert_int_equal(acquire("app", 0, LONG_MS)->status, SERVICE_ETOO_MANY_WAITING);
 }
 
@@ -265,7 +258,6 @@ static bool check_tokens_revision(void *ctx, struct request *request)
 static int begin_test(void **state)
 {
     client_count = 0;
-    has_room = true;
     (void)setup(state);
     world.hooks->ask = check_tokens_revision;
     return 0;

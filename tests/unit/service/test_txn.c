@@ -49,8 +49,8 @@ static void on_done(struct service_op *op, int status)
 
 static struct service_op *begin(struct caller *caller, struct client *client)
 {
-    static const struct service_front_end front_end = {credentials, peer, is_connected, age_us,
-                                                       release};
+    static const struct service_front_end front_end = {credentials, peer,    is_connected,
+                                                       age_us,      release, NULL};
 
     *caller = (struct caller){.client = client, .status = DKV_PENDING};
     service_op_init(&caller->op, client->world->ask.service, &front_end);

@@ -6,11 +6,6 @@
 
 enum { DEFAULT_TTL_MS = 60 * 1000 };
 
-static bool park(struct service_op *op)
-{
-    return rpc_park(rpc_of(op));
-}
-
 static void add_prefix(struct buf *to, ProtobufCBinaryData name)
 {
     buf_add(to, message_slice(name).data, name.len);
@@ -55,7 +50,6 @@ static struct service_campaign *new_campaign(struct rpc *rpc, ProtobufCBinaryDat
     c->prefix = (struct dkv_slice){candidate->key.data, name.len + 1};
     c->key = (struct dkv_slice){candidate->key.data, candidate->key.len};
     c->value = (struct dkv_slice){"", 0};
-    c->park = park;
     rpc_set_state_bytes(rpc, sizeof(*candidate) + candidate->key.cap);
     return c;
 }
@@ -277,6 +271,5 @@ void etcd_observe(struct rpc *rpc)
 
     add_prefix(&o->prefix, request->name);
     o->observer.prefix = (struct dkv_slice){o->prefix.data, o->prefix.len};
-    o->observer.park = park;
     service_observe(&rpc->op, &o->observer, on_observed);
 }

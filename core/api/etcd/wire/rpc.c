@@ -73,11 +73,17 @@ static void release(struct service_op *op)
     retire_if_over(rpc);
 }
 
+static bool park(struct service_op *op)
+{
+    return rpc_park(rpc_of(op));
+}
+
 static const struct service_front_end front_end = {.credentials = rpc__credentials,
                                                    .peer = peer,
                                                    .is_connected = is_connected,
                                                    .age_us = age_us,
-                                                   .release = release};
+                                                   .release = release,
+                                                   .park = park};
 
 /* --- the beginning --- */
 

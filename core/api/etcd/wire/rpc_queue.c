@@ -130,7 +130,7 @@ void rpc__set_in_flight(struct rpc *rpc, bool is_in_flight)
 
 bool rpc_park(struct rpc *rpc)
 {
-    dkv_assert(rpc->method->may_park);
+    dkv_assert(rpc->method->may_park || rpc->op.is_write);
     rpc_note_progress(rpc);
     if (rpc->is_parked || rpc->transport == NULL)
         return true;
