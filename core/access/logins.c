@@ -1,6 +1,7 @@
 /* Each source has a leaky bucket, which is stored as the time at which it will be empty. */
 #include "access/logins.h"
 
+#include <arpa/inet.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,7 +11,7 @@
 #include "base/minmax.h"
 #include "base/siphash.h"
 
-enum { SLOTS = 2048 };
+enum { SLOTS = 2048, IPV6_NETWORK_BYTES = 8 };
 
 struct pace {
     uint64_t burst, interval_us;
@@ -28,7 +29,7 @@ struct access_logins {
     pthread_mutex_t lock;
     uint64_t key[2];
     struct slot addresses[SLOTS], pairs[SLOTS];
-    uint64_t known[SLOTS]; /* These pairs have logged in, so only their own failures slow them. */
+    uint64_t known[SLOTS];
 };
 
 struct access_logins *access_logins_new(const uint64_t hash_key[2])
@@ -49,14 +50,23 @@ void access_logins_free(struct access_logins **logins)
     *logins = NULL;
 }
 
-struct access_login access_logins_identify(const struct access_logins *logins, const char *address,
+struct access_login access_logins_identify(struct access_logins *logins, const char *address,
                                            const char *name)
 {
     uint64_t of_address[2], of_pair[2];
+    struct in6_addr ipv6;
+    struct access_login login;
 
     siphash13_wide(address, strlen(address), logins->key, of_address);
     siphash13_wide(name, strlen(name), of_address, of_pair);
-    return (struct access_login){.address = of_address[0], .pair = of_pair[0]};
+    /* One host can use a whole /64.  The pair keeps the full address, because a LAN shares one too. */
+    if (inet_pton(AF_INET6, address, &ipv6) == 1)
+        siphash13_wide(&ipv6, IPV6_NETWORK_BYTES, logins->key, of_address);
+    login = (struct access_login){.address = of_address[0], .pair = of_pair[0]};
+    (void)pthread_mutex_lock(&logins->lock);
+    login.is_known = logins->known[login.pair % SLOTS] == login.pair;
+    (void)pthread_mutex_unlock(&logins->lock);
+    return login;
 }
 
 static uint64_t level_us(const struct slot *slots, uint64_t source, uint64_t now_us)
@@ -85,15 +95,10 @@ static void refund(struct slot *slots, uint64_t source, struct pace pace, uint64
     slots[source % SLOTS].empty_us -= min_u64(level_us(slots, source, now_us), pace.interval_us);
 }
 
-static bool is_known(const struct access_logins *logins, const struct access_login *login)
-{
-    return logins->known[login->pair % SLOTS] == login->pair;
-}
-
 static void charge(struct access_logins *logins, const struct access_login *login, uint64_t now_us)
 {
     fill(logins->pairs, login->pair, pair_pace, now_us);
-    if (!is_known(logins, login))
+    if (!login->is_known)
         fill(logins->addresses, login->address, address_pace, now_us);
 }
 
@@ -105,7 +110,7 @@ bool access_logins_reserve(struct access_logins *logins, struct access_login *lo
     dkv_assert(login->due_us == 0);
     (void)pthread_mutex_lock(&logins->lock);
     wait_us = delay_us(logins->pairs, login->pair, pair_pace, now_us);
-    if (!is_known(logins, login))
+    if (!login->is_known)
         wait_us =
             max_u64(wait_us, delay_us(logins->addresses, login->address, address_pace, now_us));
     /* It pays in advance, so that parallel logins get one turn each. */

@@ -12,8 +12,9 @@
 #include <stdint.h>
 
 struct access_login {
-    uint64_t address, pair; /* hashes of the address, and of it with the name */
+    uint64_t address, pair; /* hashes of the address or its /64, and of the address and name */
     uint64_t due_us;        /* 0 unless it has reserved a later turn */
+    bool is_known;          /* The pair has logged in before, so only its own failures count. */
 };
 
 struct access_logins;
@@ -22,7 +23,7 @@ struct access_logins;
 struct access_logins *access_logins_new(const uint64_t hash_key[2]);
 void access_logins_free(struct access_logins **logins);
 
-struct access_login access_logins_identify(const struct access_logins *logins, const char *address,
+struct access_login access_logins_identify(struct access_logins *logins, const char *address,
                                            const char *name);
 /* Sets due_us if the source is slowed.  False if it has no turn within `wait_max_us`. */
 bool access_logins_reserve(struct access_logins *logins, struct access_login *login,

@@ -1,6 +1,7 @@
 /* A hash takes some 50 ms, so a few clients can fill the queue.  Logins from sources with fewer recent
- * failures therefore go first, and push the others out of a full queue.  Those of a source that is
- * slowed (access/logins.h) stay in the queue until they are due.
+ * attempts therefore go first, and push the others out of a full queue.  An attempt counts from its
+ * arrival until a right password, because most of a flood is never hashed.  The logins of a source
+ * that is slowed (access/logins.h) stay in the queue until they are due.
  *
  * A flood must also leave the CPU to other requests, so refusals wait for the next sweep.
  *
@@ -17,8 +18,8 @@
 enum {
     QUEUE_MAX = 256,
     REFUSED_MAX = 1024,
-    SOURCES = 1024,
-    FAILURES_HALF_LIFE = 1024,
+    SOURCES = 1 << 16,
+    HALF_LIFE_US = 60 * 1000 * 1000,
     DELAY_MAX_US = 4000 * 1000,
     CACHED = 256
 };
@@ -37,8 +38,8 @@ struct passwords {
     struct service_password *running;
     struct service_hash hash;
     uint64_t key[2];
-    uint16_t failures[SOURCES];
-    unsigned failures_count;
+    uint16_t by_address[SOURCES], by_pair[SOURCES]; /* attempts */
+    uint64_t half_lives;
     struct cached_secret cache[CACHED];
 };
 
@@ -72,8 +73,33 @@ static unsigned penalty_of(const struct passwords *p, const struct service_passw
 {
     if (job->user == NULL)
         return 0;
-    return (unsigned)p->failures[job->source.address % SOURCES] +
-           p->failures[job->source.pair % SOURCES];
+    return (job->source.is_known ? 0u : p->by_address[job->source.address % SOURCES]) +
+           p->by_pair[job->source.pair % SOURCES];
+}
+
+static void count_attempt(struct passwords *p, const struct access_login *source)
+{
+    uint64_t half_lives = service__now_us(p->service) / HALF_LIFE_US;
+    uint64_t shift = min_u64(half_lives - p->half_lives, 16);
+
+    p->half_lives = half_lives;
+    for (size_t i = 0; shift > 0 && i < SOURCES; i++) {
+        p->by_address[i] = (uint16_t)(p->by_address[i] >> shift);
+        p->by_pair[i] = (uint16_t)(p->by_pair[i] >> shift);
+    }
+    if (p->by_address[source->address % SOURCES] < UINT16_MAX)
+        p->by_address[source->address % SOURCES]++;
+    if (p->by_pair[source->pair % SOURCES] < UINT16_MAX)
+        p->by_pair[source->pair % SOURCES]++;
+}
+
+static void forget_attempts(struct passwords *p, const struct access_login *source)
+{
+    uint16_t *of_address = &p->by_address[source->address % SOURCES];
+    uint16_t *of_pair = &p->by_pair[source->pair % SOURCES];
+
+    *of_address = (uint16_t)(*of_address - min_u64(*of_address, *of_pair));
+    *of_pair = 0;
 }
 
 /* SIZE_MAX if no job may run. */
@@ -123,14 +149,8 @@ void passwords__record(struct service *service, const struct service_password *j
 
         memcpy(slot->tag, job->tag, sizeof(slot->tag));
         memcpy(slot->secret, job->secret, sizeof(slot->secret));
-        return;
+        forget_attempts(p, &job->source);
     }
-    p->failures[job->source.address % SOURCES]++;
-    p->failures[job->source.pair % SOURCES]++;
-    if (++p->failures_count % FAILURES_HALF_LIFE != 0)
-        return;
-    for (size_t i = 0; i < SOURCES; i++)
-        p->failures[i] /= 2;
 }
 
 /* --- hashing --- */
@@ -283,8 +303,10 @@ void passwords__derive(struct service_op *op, struct service_password *job, serv
     dkv_assert(p->count < QUEUE_MAX);
     service__begin(op, done);
     job->op = op;
-    if (job->user != NULL)
+    if (job->user != NULL) {
         job->source = access_logins_identify(logins_of(p), op->front_end->peer(op), job->user);
+        count_attempt(p, &job->source);
+    }
     p->waiting[p->count++] = job;
     run_next(p);
     /* Logins need no token, so they must not use up the clients' share of requests in flight. */

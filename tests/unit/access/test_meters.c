@@ -128,6 +128,21 @@ static void test_many_names_slow_the_address_but_not_its_known_users(void **stat
     }
 }
 
+static void test_an_ipv6_network_is_one_source_but_one_host_cannot_use_it_up(void **state)
+{
+    char address[40];
+
+    (void)state;
+    for (unsigned i = 0; i < 100; i++) {
+        (void)snprintf(address, sizeof(address), "2001:db8::%x:0:0:1", i << 8);
+        assert_int_equal(log_in(address, "root", false), i < 20 ? 0 : SECONDS(1) / 4);
+    }
+    assert_int_equal(log_in("2001:db8:0:1::1", "root", false), 0);
+    for (int i = 0; i < 100; i++)
+        (void)log_in("2001:db8:0:1::1", "root", false);
+    assert_int_equal(log_in("2001:db8:0:1::2", "root", true), 0);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -137,6 +152,7 @@ int main(void)
         TEST(test_a_crowd_pushes_out_only_idle_clients),
         TEST(test_wrong_passwords_slow_one_name_at_one_address),
         TEST(test_many_names_slow_the_address_but_not_its_known_users),
+        TEST(test_an_ipv6_network_is_one_source_but_one_host_cannot_use_it_up),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

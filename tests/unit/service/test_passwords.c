@@ -9,6 +9,8 @@ enum { ADMITTED = 256, DELAYED = 1024 };
 static struct {
     struct service_hash *hash;
     unsigned open, refused, hashed, sweeps_wanted;
+    unsigned source; /* of the next logins */
+    bool is_right;
 } flood;
 
 struct login {
@@ -25,7 +27,8 @@ static void release(struct caller *caller)
 static void on_derived(struct service_op *op, int status)
 {
     if (status == DKV_OK)
-        passwords__record(world.service, &container_of(op, struct login, caller.op)->job, false);
+        passwords__record(world.service, &container_of(op, struct login, caller.op)->job,
+                          flood.is_right);
     flood.hashed += status == DKV_OK;
     flood.refused += status == SERVICE_EPASSWORDS_BUSY;
     service_op_close(op);
@@ -36,10 +39,11 @@ static void submit(unsigned count, const char *user, bool may_linger)
     for (unsigned i = 0; i < count; i++) {
         struct login *login = xcalloc(1, sizeof(*login));
 
-        login->job =
-            (struct service_password){.user = user, .password = "wrong", .may_linger = may_linger};
+        login->job = (struct service_password){
+            .user = user, .password = flood.is_right ? "right" : "wrong", .may_linger = may_linger};
         flood.open++;
         caller_open(&login->caller, (struct service_credentials){.certificate = ""});
+        (void)snprintf(login->caller.address, sizeof(login->caller.address), "%u", flood.source);
         login->caller.release = release;
         passwords__derive(&login->caller.op, &login->job, on_derived);
     }
@@ -59,15 +63,19 @@ static void on_sweep_wanted(struct service_backend *backend)
     flood.sweeps_wanted++;
 }
 
+static void hash_one(void)
+{
+    struct service_hash *hash = flood.hash;
+
+    flood.hash = NULL;
+    hash->is_derived = true;
+    hash->job.done(&hash->job);
+}
+
 static unsigned hash_all(void)
 {
-    for (flood.hashed = 0; flood.hash != NULL;) {
-        struct service_hash *hash = flood.hash;
-
-        flood.hash = NULL;
-        hash->is_derived = true;
-        hash->job.done(&hash->job);
-    }
+    for (flood.hashed = 0; flood.hash != NULL;)
+        hash_one();
     return flood.hashed;
 }
 
@@ -115,6 +123,36 @@ static void test_a_slowed_source_gets_two_turns_a_second_and_holds_up_nobody(voi
     assert_int_equal(hash_all(), 2);
 }
 
+static void expect_next_turn(unsigned source)
+{
+    flood.source = source;
+    flood.is_right = true;
+    submit(1, "root", false);
+    flood.is_right = false;
+    hash_one();
+    assert_string_equal(flood.hash->input.password, "right");
+}
+
+static void test_a_clean_source_goes_before_many_that_were_never_checked(void **state)
+{
+    (void)state;
+    for (flood.source = 1; flood.source <= 1000; flood.source++)
+        submit(3, "root", false);
+    expect_next_turn(0);
+}
+
+static void test_a_known_source_goes_before_many_that_try_once(void **state)
+{
+    (void)state;
+    flood.is_right = true;
+    submit(1, "root", false);
+    hash_one();
+    flood.is_right = false;
+    for (flood.source = 1; flood.source <= 300; flood.source++)
+        submit(1, "root", false);
+    expect_next_turn(0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -122,6 +160,10 @@ int main(void)
                                         begin_test, end_test),
         cmocka_unit_test_setup_teardown(
             test_a_slowed_source_gets_two_turns_a_second_and_holds_up_nobody, begin_test, end_test),
+        cmocka_unit_test_setup_teardown(
+            test_a_clean_source_goes_before_many_that_were_never_checked, begin_test, end_test),
+        cmocka_unit_test_setup_teardown(test_a_known_source_goes_before_many_that_try_once,
+                                        begin_test, end_test),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
