@@ -192,6 +192,16 @@ def test_revisions_do_not_fall_with_threads():
             list(pool.map(converse, cluster.nodes * 4))
 
 
+def test_a_scan_of_few_large_values_may_outlast_the_request_timeout():
+    conf = '[storage "delay"]\nwraps = memory\ndelay = 200ms\n[http]\nrequest_timeout = 1s\n'
+    with EtcdCluster(1, "delay", conf) as cluster, client.Grpc(cluster.nodes[0].etcd) as grpc:
+        for i in range(18):
+            cluster.nodes[0].put(f"k{i}", bytes(530_000))
+        wait_for(lambda: getattr(grpc.outcome("Range", **client.prefix(b"k")), "count", 0) == 18, "the range")
+        with client.Gateway(cluster.nodes[0].etcd) as gateway:
+            wait_for(lambda: gateway.http("POST", "/v3/maintenance/hashkv", "{}")[0] == 200, "the hash")
+
+
 if __name__ == "__main__":
     tap = nodes.Tap()
     for test in nodes.tests_of(dict(globals())):

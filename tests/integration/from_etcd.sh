@@ -11,7 +11,7 @@ need_tool "$ETCD" etcdctl "$PYTHON" openssl
 helper() { "$PYTHON" "$lib_srcdir/tests/integration/from_etcd_data.py" "$@"; }
 ctl() { etcdctl --command-timeout 2m --dial-timeout 2m "$@" >>"$work/etcdctl.log" 2>&1; }
 
-etcd_cluster_new 1 memory
+etcd_cluster_new 1 memory '[http]' 'request_timeout = 2m'
 cluster_start
 real_etcd_start
 cd "$work" || exit 1

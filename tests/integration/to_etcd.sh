@@ -15,7 +15,7 @@ ctl() {
     "$ETCDCTL" --endpoints "$real_etcd" --command-timeout 2m --dial-timeout 2m "$@" 2>>"$work/etcdctl.log"
 }
 
-etcd_cluster_new 1 memory
+etcd_cluster_new 1 memory '[http]' 'request_timeout = 2m'
 cluster_start
 wait_for 60 all_ready || give_up "the node is ready"
 cd "$work" || exit 1

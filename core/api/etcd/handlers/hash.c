@@ -7,8 +7,6 @@
 #include "base/xxh3.h"
 #include "service/read/revisions.h"
 
-enum { RECORDS_PER_PROGRESS = 16 };
-
 struct hash {
     struct rpc *rpc;
     struct service_range range;
@@ -28,8 +26,7 @@ static bool add_record(struct service_range *range, struct dkv_slice key,
     hash->sum = XXH3_64bits_withSeed(head, sizeof(head), hash->sum);
     hash->sum = XXH3_64bits_withSeed(key.data, key.len, hash->sum);
     hash->sum = XXH3_64bits_withSeed(record->value.data, record->value.len, hash->sum);
-    if (hash->records++ % RECORDS_PER_PROGRESS == 0)
-        rpc_note_progress(hash->rpc);
+    rpc_note_record(hash->rpc, hash->records++, record->value.len);
     return true;
 }
 

@@ -15,7 +15,6 @@
 enum {
     STREAM_MESSAGE_BYTES = 1 << 20,
     RANGE_RESPONSE_FIELD = 1, /* of RangeStreamResponse */
-    KEYS_PER_PROGRESS = 128,
     UNCOUNTED_BYTES_MAX = 4096
 };
 
@@ -100,8 +99,7 @@ static bool take_record(struct service_range *range, struct dkv_slice key,
 
     if (is_message_full(read) || !selection_offer(selection, key, record))
         return false;
-    if (selection->taken % KEYS_PER_PROGRESS == 0)
-        rpc_note_progress(read->rpc);
+    rpc_note_record(read->rpc, selection->taken, record->value.len);
     bytes = read->other_bytes + selection_bytes(selection);
     /* All threads share that account, which is too costly for each small record. */
     if (selection->taken > 1 && bytes < read->rpc->state_bytes + UNCOUNTED_BYTES_MAX)

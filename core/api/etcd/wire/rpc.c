@@ -415,6 +415,14 @@ void rpc_note_progress(struct rpc *rpc)
     rpc->since_us = rpc->server->clock_us();
 }
 
+void rpc_note_record(struct rpc *rpc, uint64_t number, size_t value_len)
+{
+    enum { RECORDS_PER_PROGRESS = 128, LARGE_VALUE_BYTES = 4096 };
+
+    if (number % RECORDS_PER_PROGRESS == 0 || value_len >= LARGE_VALUE_BYTES)
+        rpc_note_progress(rpc);
+}
+
 void rpc_yield(struct rpc *rpc, service_done_fn *then)
 {
     rpc_note_progress(rpc);

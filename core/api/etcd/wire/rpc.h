@@ -225,6 +225,8 @@ bool rpc_park(struct rpc *rpc);
 void rpc_note_progress(struct rpc *rpc);
 /* The same, and it goes on in the next turn. */
 void rpc_yield(struct rpc *rpc, service_done_fn *then);
+/* Notes the progress of a scan, without reading the clock for each small record. */
+void rpc_note_record(struct rpc *rpc, uint64_t number, size_t value_len);
 /* The handler of a bidirectional stream is ready for the next request. */
 void rpc_next(struct rpc *rpc);
 /* Before that: ends rpc->request, and sets it to the next one.  False: none has arrived. */
