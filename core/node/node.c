@@ -309,7 +309,7 @@ static int open_all(struct node *n)
         return fail(n, status, &err);
     n->has_from_workers = true;
     status = node__open_storage(n, &err);
-    if (n->life->begins_again || node__storage_is_gone(n, status, &err))
+    if ((status != DKV_OK && n->stop == NODE_STOPPED) || node__storage_is_gone(n, status, &err))
         return status;
     if (status != DKV_OK)
         return fail(n, status, &err);

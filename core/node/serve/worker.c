@@ -120,7 +120,8 @@ static void run(void *ctx)
 
         take_mail(w);
         rest_flush(w->rest);
-        can_block = mailbox_sleep(&w->mail);
+        /* The order that should wake the loop for its stop may have been taken just now. */
+        can_block = !thread_should_stop(&w->thread) && mailbox_sleep(&w->mail);
         (void)event_base_loop(w->base, EVLOOP_ONCE | (can_block ? 0 : EVLOOP_NONBLOCK));
     }
     (void)sem_post(&w->halted);

@@ -77,7 +77,8 @@ static int begin_without(struct node *n, const struct dkv_error *err)
     log_error("storage", "storage.damaged",
               "the storage is damaged; it is set aside, and the content is rebuilt",
               LOG_STR("err", err->text), LOG_END);
-    n->life->begins_again = n->begins_anew = true;
+    node__hear_signals(n);
+    n->life->begins_again = n->begins_anew = n->stop == NODE_RUNNING;
     n->stop = NODE_STOPPED;
     return err->status;
 }
