@@ -93,13 +93,16 @@ finish() {
 lib_shell=$BASHPID
 lib_work=
 lib_cleanup() {
-    local pid folder
+    local pid folder killed=()
     # A subshell that ends is not the end of the test.
     [ "$BASHPID" = "$lib_shell" ] || return 0
-    for pid in "${pids[@]}" "${lib_tests_pids[@]}"; do
-        [ -z "$pid" ] || kill -9 "$pid" 2>/dev/null
-    done
-    wait 2>/dev/null
+    for pid in "${pids[@]}" "${lib_tests_pids[@]}" $(jobs -p); do
+        # The id of a process that has ended may be another test's by now.
+        grep -q -s -x "PPid:.$lib_shell" "/proc/$pid/status" || continue
+        kill -9 "$pid"
+        killed+=("$pid")
+    done 2>/dev/null
+    [ "${#killed[@]}" = 0 ] || wait "${killed[@]}" 2>/dev/null
     [ "${KEEP_WORK:-0}" != 1 ] || return 0
     # A script with several clusters points $work at a subfolder.
     for folder in "$work" "$lib_work"; do

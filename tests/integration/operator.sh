@@ -21,6 +21,7 @@ expect_members() { wait_for 60 members_are 1 "$2" || give_up "$1: $look_body" &&
 configure_first() { : >"$work/n$1.conf" && manual_configure "$1" three-nodes $'= n1\n' "= n$1"$'\n'; }
 exits_cleanly() {
     local pid=${pids[$1]}
+    wait_for 60 test ! -e "/proc/$pid" || give_up "n$1 exits"
     pids[$1]=
     wait "$pid"
 }

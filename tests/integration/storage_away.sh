@@ -121,7 +121,12 @@ node_start 3
 mood fine
 check "the node is back" settled
 mood twice
-ask 3 GET '/kv/first?consistency=stale'
+# A read that is refused does not reach the plugin.
+ends_after_a_read() {
+    ask 3 GET '/kv/first?consistency=stale'
+    ! kill -0 "${pids[3]}" 2>/dev/null
+}
+wait_for 60 ends_after_a_read || give_up "a plugin that answers twice ends the node"
 rc=0
 wait "${pids[3]}" || rc=$?
 pids[3]=
