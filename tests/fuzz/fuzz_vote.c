@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/mem.h"
+#include "datadir/archive_file.h"
 #include "datadir/datadir.h"
 #include "fs_mem.h"
 #include "admission/identity.h"
@@ -204,10 +205,29 @@ static void check_format(const uint8_t *data, size_t size)
     fs->ops->free(fs);
 }
 
+static void check_archive(const uint8_t *data, size_t size)
+{
+    uint64_t bucket = archive_file_bucket("file:///proc/self/cwd", "");
+    struct fs *fs = make_file("ARCHIVE", data, size);
+    struct archive_file found;
+    int status = archive_file_read(fs, bucket, &found);
+
+    dkv_assert(status == DKV_OK || status == DKV_ENOENT || status == DKV_ECORRUPT);
+    if (status == DKV_OK) {
+        const uint8_t *again;
+        size_t len;
+
+        dkv_assert(archive_file_write(fs, &found) == DKV_OK);
+        again = fs_mem_bytes(fs, "ARCHIVE", &len);
+        dkv_assert(len == size && memcmp(again, data, size) == 0);
+    }
+    fs->ops->free(fs);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static void (*const readers[])(const uint8_t *, size_t) = {check_vote, check_node, check_peers,
-                                                               check_format};
+                                                               check_format, check_archive};
 
     if (size > 0)
         readers[data[0] % (sizeof(readers) / sizeof(readers[0]))](data + 1, size - 1);

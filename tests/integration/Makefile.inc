@@ -22,6 +22,7 @@ EXTRA_DIST += tests/integration/wrong_clock.c
 dist_check_SCRIPTS += tests/integration/purge.py tests/integration/purge_long.py \
     tests/integration/retention.py
 EXTRA_DIST += tests/integration/bundle_1.tar.xz
+EXTRA_DIST += tests/integration/archive_2.ARCHIVE
 dist_check_SCRIPTS += tests/integration/metrics.sh
 EXTRA_DIST += tests/integration/monitoring.sh tests/bench/metrics.sh
 

@@ -4,8 +4,10 @@ A sample has two encrypted timelines.  The second continues the first, and delet
 Sample 1 is from release 0.4, and sample 2 also has claims.
 The arguments `make FILE` write a new sample.
 """
+import contextlib
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tarfile
@@ -103,6 +105,21 @@ def test_clusters_continue_it_also_after_recover_alone(sample):
         flush(joiner)
 
 
+def check_data_directory(sample):
+    """The file has a hash of the URL, so that must be the same wherever the sample is unpacked."""
+    def check():
+        with contextlib.ExitStack() as stack:
+            stack.callback(os.chdir, os.getcwd())
+            os.chdir(archive.directory)
+            return archive.dkvd("--archive-check", "--set", f"node.data_dir={data}", url="file:///proc/self/cwd")
+
+    archive, data = unpack(sample.with_suffix(".tar.xz")), new_directory()
+    shutil.copy(sample, data / "ARCHIVE")
+    expect(check(), 0, "compare ok")
+    max(archive.directory.glob(sample.read_text().split()[0] + "/log/*")).unlink()
+    expect(check(), 70, "has lost all after revision")
+
+
 if sys.argv[1:2] == ["make"]:
     make(sys.argv[2])
 else:
@@ -110,5 +127,6 @@ else:
     for path in sorted(Path(SRCDIR, "tests/integration").glob("archive_*.tar.xz")):
         for test in tests_of(globals()):
             tap.run(test, path, name=f"{test.__name__}: {path.name}")
+    tap.run(check_data_directory, Path(SRCDIR, "tests/integration/archive_2.ARCHIVE"), name="the file ARCHIVE is read")
     assert tap.count > 0, "there is no sample"
     tap.finish()
