@@ -105,11 +105,17 @@ static void challenge(struct replica *r, uint64_t since_us)
     } else if (can_claim(r) && is_put && r->now_us >= since_us + CHALLENGE_US) {
         begin_claim(r, ARCHIVE_ELECTION);
     } else {
-        stand_by(r, "the data directory was copied from a node that had not stopped; uploads begin "
-                    "after 20 minutes, unless the original still runs");
+        stand_by(r, "the data directory was copied or moved from a node that had not stopped; "
+                    "uploads begin after 20 minutes, unless the original still runs");
         r->archive->writer.claim.challenged_us = is_put ? since_us : 0;
         r->archive->writer.claim.wants_challenge = !is_put;
     }
+}
+
+/* An original that an outage has kept from answering tries again within about a minute. */
+static uint64_t prolong_challenge(const struct replica *r, uint64_t since_us)
+{
+    return since_us != 0 && r->now_us > since_us + CLAIMS_US ? r->now_us - CLAIMS_US : since_us;
 }
 
 /* --- the survey --- */
@@ -164,14 +170,14 @@ static void on_surveyed(struct replica *r, int status)
 {
     struct archive_inquiry *q = &r->archive->inquiry;
     struct archive_writer *w = &r->archive->writer;
-    uint64_t challenged_us = w->claim.challenged_us != 0 ? w->claim.challenged_us : r->now_us;
+    uint64_t challenged_us = w->claim.challenged_us;
 
     (void)status;
-    /* An outage may have kept the original from answering, so the wait then begins again. */
     w->claim.challenged_us = 0;
     if (!writer__is_active(r) || (q->term != r->term && r->role == RAFT_LEADER)) {
         /* A later writer may have changed what it has found. */
     } else if (q->verdict.answer == ARCHIVE_UNAVAILABLE) {
+        w->claim.challenged_us = prolong_challenge(r, challenged_us);
         verdict__note(r, ARCHIVE_UNAVAILABLE, w->err.text);
         writer__fail(r, w->err.text);
     } else if (can_claim(r) && w->claim.term == r->term && !q->verdict.standing.has_claim) {
@@ -183,7 +189,7 @@ static void on_surveyed(struct replica *r, int status)
     } else if (q->verdict.answer == ARCHIVE_CONTESTED) {
         contest(r, w->err.text);
     } else if (may_be_copy(r)) {
-        challenge(r, challenged_us);
+        challenge(r, challenged_us != 0 ? challenged_us : r->now_us);
     } else if (can_claim(r) && (w->claim.term != r->term || q->verdict.standing.is_challenged)) {
         begin_claim(r, q->verdict.standing.end == 0 ? ARCHIVE_BOOTSTRAP : ARCHIVE_ELECTION);
     } else {

@@ -316,7 +316,12 @@ static void test_a_hot_copy_archives_only_if_the_original_is_gone(void **state)
         assert_int_equal(write_in_copy(9), DKV_EUNAVAIL);
         let_pass(is_gone ? 0 : HOUR_US / 4 + SECOND_US);
         swap_clusters();
-        let_pass(HOUR_US / 60 * 19);
+        let_pass(HOUR_US / 60 * 10);
+        /* A short outage does not begin the wait again. */
+        set_bucket_status(DKV_EUNAVAIL);
+        replicas_run(all, 10 * SECOND_US);
+        set_bucket_status(DKV_OK);
+        let_pass(HOUR_US / 60 * 9 - 10 * SECOND_US);
         assert_true(recovers(1));
         let_pass(HOUR_US / 60 * 2);
         assert_answers(is_gone ? ARCHIVE_RECOVERABLE : ARCHIVE_CONTESTED);
