@@ -394,7 +394,7 @@ const struct command commands[] = {
      .example = "dkvctl snapshot to-etcd dkv.backup http://127.0.0.1:2379"},
     {.name = "archive flush", .operands = "", .run = run_archive_flush,
      .summary = "Wait until a recovery would give all acknowledged writes",
-     .details = "Raise --timeout if a large upload is under way."},
+     .details = "It waits a minute for a slow upload, or as long as --timeout says."},
     {.name = "archive takeover", .operands = "", .run = run_archive_takeover,
      .summary = "Make this cluster the one that the archive recovers",
      .details = "Any other cluster with the same archive.url stops archiving. Nothing is deleted. "

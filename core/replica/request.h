@@ -114,12 +114,14 @@ struct request_barrier {
 struct request_flush {
     struct request head;
     bool takes_over;             /* in: the cluster takes the archive from any other */
+    uint64_t wait_us;            /* in: so long it outlasts the request timeout, if nothing fails */
     uint64_t revision;           /* out: the archive reaches it */
     char why[ARCHIVE_ERROR_MAX]; /* out, with DKV_EUNAVAIL; "": there is no leader */
     /* The replica's own. */
     struct request_barrier barrier;
     struct replica *replica;
     uint64_t round; /* of the last verdict before it */
+    uint64_t wait_until_us;
 };
 
 enum view_role {

@@ -101,7 +101,7 @@ static void on_flushed(struct request *request)
 }
 
 void service_flush_archive(struct service_op *op, struct service_flush *flush, bool takes_over,
-                           service_done_fn *done)
+                           uint64_t wait_ms, service_done_fn *done)
 {
     dkv_assert(op->is_free || (op->rights & ACCESS_ADMIN) != 0);
     service__begin(op, done);
@@ -109,6 +109,7 @@ void service_flush_archive(struct service_op *op, struct service_flush *flush, b
         service_audit(op, "archive.takeover", "");
     flush->op = op;
     flush->request.takes_over = takes_over;
+    flush->request.wait_us = wait_ms * 1000;
     flush->request.head = (struct request){.kind = REQUEST_FLUSH, .done = on_flushed};
     service__ask(op->service, &flush->request.head);
 }

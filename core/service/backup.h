@@ -47,6 +47,6 @@ struct service_flush {
 
 /* Ends as struct request_flush says.  The op was admitted with NEEDS_ADMIN_OF_ALL. */
 void service_flush_archive(struct service_op *op, struct service_flush *flush, bool takes_over,
-                           service_done_fn *done);
+                           uint64_t wait_ms, service_done_fn *done);
 
 #endif

@@ -82,6 +82,47 @@ def test_a_long_request_id_is_shown_whole(server):
         assert request_id in status(cluster.nodes[0])["error"], status(cluster.nodes[0])
 
 
+def test_a_flush_waits_for_a_slow_bucket_beside_writes(server):
+    def write_and_delay(request):
+        leader.put("other", "value")
+        if request.command == "GET" and "/log/" in request.path:
+            time.sleep(1.1)
+
+    proxy = Proxy(server)
+    archive = Archive(proxy)
+    with Cluster(2, conf=archive.conf(interval="1s") + "[http]\nrequest_timeout = 1s") as cluster:
+        leader, follower = cluster.leader(), cluster.follower()
+        flush(leader)
+        proxy.fault = write_and_delay
+        for node in leader, follower:
+            node.put("key", node.name)
+            flush(node)
+        equal([leader.ask("POST", "/archive/flush?wait=" + wait).status for wait in ("1s", "11m")], [503, 400])
+        proxy.fault = lambda _: refusal(403, "QuotaExceeded")
+        wait_for(lambda: "it is full" in leader.ask("POST", "/archive/flush?wait=10m").json()["detail"])
+    check_restores(Archive(server, url=archive["url"]), "key", follower.name.encode())
+
+
+def test_a_flush_finds_damage_in_a_slow_bucket(server):
+    def delay_or_damage(request):
+        if request.command == "GET" and request.path in segments:
+            return 200, {}, bytes(len(request.forward()[2]))
+        if request.command == "GET" and request.path.endswith("/" + 16 * "0"):
+            time.sleep(1.1)
+
+    proxy = Proxy(server)
+    archive = Archive(proxy)
+    with Cluster(1, conf=archive.conf(interval="1h")) as cluster:
+        node = cluster.nodes[0]
+        for value in "12":
+            node.put("key", value)
+            flush(node)
+        segments = {path for method, path, _ in proxy.requests if method == "PUT" and "/log/" in path}
+        proxy.fault = delay_or_damage
+        flush(node)
+    expect(archive.dkvd("--archive-extract", new_directory() / "backup"), 0, ", 1 keys")
+
+
 def test_new_credentials_and_keys_need_no_restart(server):
     archive = Archive(server, credentials_file=new_file(credentials(secret="old")))
     with one_node(archive) as cluster:

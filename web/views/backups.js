@@ -148,7 +148,8 @@ const flush = () => ask({
   title: 'Upload to the archive now?', confirm: 'Upload',
   body: [h('p', {}, 'This waits until the archive has every write that has been acknowledged.')],
   async action() {
-    const { revision } = await api.json('archive/flush', { method: 'POST', isRead: true });
+    const { revision } = await api.json('archive/flush',
+      { method: 'POST', query: { wait: '60s' }, isRead: true, timeoutMs: 90000 });
     toast(`The archive has revision ${exact(revision)}.`);
   },
 });

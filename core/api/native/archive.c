@@ -3,6 +3,7 @@
 
 #include "api/exposition.h"
 #include "api/native/snapshot.h"
+#include "api/rest/params.h"
 #include "api/rest/routes.h"
 #include "service/backup.h"
 
@@ -91,11 +92,15 @@ static void on_flushed(struct service_op *op, int status)
 
 static void begin_flush(struct call *call, bool takes_over)
 {
-    if (!call_check_method(call, "POST") || !call_check_query(call, call_no_parameters))
+    static const char *const names[] = {"wait", NULL};
+    uint64_t wait_ms;
+
+    if (!call_check_method(call, "POST") || !call_check_query(call, names) ||
+        !params_take_duration(call, "wait", ROUTE_WAIT_MAX_MS, &wait_ms))
         return;
     (void)call_new_state(call, sizeof(struct service_flush), NULL);
     http_request_set_lengthy(call->request);
-    service_flush_archive(&call->op, call->state, takes_over, on_flushed);
+    service_flush_archive(&call->op, call->state, takes_over, wait_ms, on_flushed);
 }
 
 void route_archive_flush(struct call *call, struct dkv_slice rest)

@@ -46,6 +46,7 @@ void archive__ask_flush(struct replica *r, struct request *request)
     flush->replica = r;
     flush->why[0] = '\0';
     flush->head.deadline_us = r->now_us + r->config.limits.request_timeout_us;
+    flush->wait_until_us = r->now_us + flush->wait_us;
     flush->barrier =
         (struct request_barrier){.head = {.kind = REQUEST_BARRIER, .done = on_barrier}};
     replica__ask_barrier(r, &flush->barrier);
@@ -94,13 +95,22 @@ bool flush__takes_over(const struct replica *r)
     return r->now_us < a->writer.claim.takeover_until_us;
 }
 
+/* A repeated flush needs a new upload and verdict, so on a slow bucket only waiting succeeds. */
+static bool may_wait(const struct replica *r, const struct request_flush *flush)
+{
+    if (r->now_us < flush->head.deadline_us)
+        return true;
+    return r->now_us < flush->wait_until_us && r->leader != 0 && !r->is_stopping &&
+           archive__error(r)[0] == '\0';
+}
+
 static int outcome(const struct replica *r, const struct request_flush *flush)
 {
     if (has_passed(&r->archive->inquiry, flush) && !position__is_behind(r, flush->barrier.index))
         return DKV_OK;
     if (atomic_load(&r->archive->is_cancelled))
         return DKV_ECANCELED;
-    return r->now_us >= flush->head.deadline_us ? DKV_EUNAVAIL : DKV_PENDING;
+    return may_wait(r, flush) ? DKV_PENDING : DKV_EUNAVAIL;
 }
 
 void flush__turn(struct replica *r)

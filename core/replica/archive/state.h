@@ -78,7 +78,8 @@ struct archive_inquiry {
     struct kv_backup_info backup;
     raft_index backup_index; /* of its RESTORE */
     uint64_t reread_cost;    /* A plan that costs no more is read whole. */
-    enum { READS_NOTHING, READS_UNVERIFIED, READS_UNREAD } reads; /* of any other plan */
+    /* With READS_ALL, a flush also waits for the objects that were verified before. */
+    enum { READS_NOTHING, READS_UNVERIFIED, READS_UNREAD, READS_ALL } reads;
     bool is_reading; /* The next task goes on with the same plan. */
 
     raft_term term; /* of the writer that began the round, or 0 */

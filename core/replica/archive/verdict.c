@@ -65,7 +65,6 @@ static int ask(struct archive_writer *w)
 {
     struct archive_inquiry *q = &w->replica->archive->inquiry;
     struct env *env = w->replica->env;
-    bool rereads = false;
     uint64_t until_us;
     int status;
 
@@ -73,17 +72,17 @@ static int ask(struct archive_writer *w)
         status = verdict__plan(w);
         if (status != DKV_OK)
             return status;
-        rereads = q->verdict.standing.cost <= q->reread_cost;
-        if (rereads)
+        if (q->verdict.standing.cost <= q->reread_cost) {
             archive_verdict_rewind(&q->verdict);
-        else if (has_read_enough(q))
+            q->reads = q->verdict.standing.cost <= FLUSH_COST ? READS_ALL : READS_UNREAD;
+        }
+        if (has_read_enough(q))
             return DKV_OK;
     }
     until_us = env->ops->now_us(env) + READ_US;
     do {
         status = archive_verdict_read(&q->verdict, &w->err);
-    } while (status == DKV_PENDING && (rereads || !has_read_enough(q)) &&
-             env->ops->now_us(env) < until_us);
+    } while (status == DKV_PENDING && !has_read_enough(q) && env->ops->now_us(env) < until_us);
     return status;
 }
 
@@ -110,7 +109,7 @@ static void note_yes(struct replica *r, int status)
     struct archive_inquiry *q = &r->archive->inquiry;
 
     verdict__note(r, ARCHIVE_RECOVERABLE, "");
-    if (archive_verdict_is_verified(&q->verdict)) {
+    if (archive_verdict_is_verified(&q->verdict) && (q->reads != READS_ALL || status == DKV_OK)) {
         q->passed_round = q->round;
         q->passed_index = q->cluster.uploaded;
     }
@@ -202,9 +201,9 @@ void verdict__run_task(struct replica *r)
 
         q->reads = leads ? READS_UNREAD : is_wanted(r) ? READS_UNVERIFIED : READS_NOTHING;
         q->reread_cost = is_wanted(r) ? FLUSH_COST : leads ? HOURLY_COST : 0;
-        if (q->is_reading) {
+        if (q->is_reading && !is_wanted(r)) {
             q->reread_cost = 0;
-        } else if (leads && r->now_us >= q->reread_us) {
+        } else if (!q->is_reading && leads && r->now_us >= q->reread_us) {
             q->reread_cost = UINT64_MAX;
             q->reread_us = r->now_us + REREAD_US;
         }
