@@ -2,6 +2,7 @@
 
 tests/python.sh runs such a test, and provides the work directory, the ports and the programs.
 """
+import atexit
 import http.client
 import itertools
 import json
@@ -210,6 +211,13 @@ def note(text):
         print("#", line, flush=True)
 
 
+def exit_without_destructors(code):
+    """Python's shutdown ends daemon threads that may hold a lock, for which gRPC's destructors then wait forever."""
+    atexit.register(os._exit, code)
+    atexit.register(sys.stdout.flush)
+    sys.exit(code)
+
+
 class Tap:
     """Runs test functions, or those whose names contain one of the command line's arguments."""
 
@@ -240,7 +248,7 @@ class Tap:
 
     def finish(self):
         print(f"1..{self.count}")
-        sys.exit(self.failed > 0)
+        exit_without_destructors(int(self.failed > 0))
 
 
 def tests_of(namespace, group=""):

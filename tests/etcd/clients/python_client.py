@@ -1,5 +1,6 @@
 """Uses python3-etcd3 on three endpoints, and prints a verdict for each case. python.sh runs this."""
 import io
+import os
 import sys
 import threading
 import traceback
@@ -154,4 +155,5 @@ def main():
 
 
 if __name__ == '__main__':
-    sys.exit(main())
+    # At a normal exit, gRPC's destructors may wait forever for the lock of a daemon thread.
+    os._exit(int(main()))
