@@ -41,6 +41,7 @@ static int post(struct applier *a, enum repeat repeat)
 {
     a->call.method = "POST";
     a->call.repeat = repeat;
+    a->call.outwaits_limit = true;
     a->call.body = slice_of_buf(&a->body);
     call_path(&a->call, "/txn", slice_of_text(""));
     return client_try(&a->ctl->client, &a->call);
