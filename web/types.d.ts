@@ -6,9 +6,9 @@ type Entry = { value: Uint8Array, revision: number, lease?: string };
 type Item = { key: Key, isFolder: boolean };
 type Change = { type: 'put' | 'delete', key: Key };
 /** `previous` is the revision of the value that it has replaced, or 0. */
-type Writer = { by?: string, by_kind?: string };
+type PastWriter = { by?: string, by_kind?: string };
 type PastQuery = { after?: string, by?: string };
-type PastChange = Change & Writer &
+type PastChange = Change & PastWriter &
   { revision: number, previous: number, time?: string, late?: boolean };
 type PastEntry = Entry & { mayBeLock: boolean };
 type PastPage = { changes: PastChange[], next?: string, oldest: number, unknownWriters: number };

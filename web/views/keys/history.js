@@ -21,7 +21,7 @@ const when = ({ time, late, revision }) =>
 
 /**
  * No token has a colon or a bracket in its name, so none looks like a user or an expiry.
- * @param {Writer} writer
+ * @param {PastWriter} writer
  */
 const who = ({ by, by_kind: kind }) =>
   by ? keyText(toKey(encode(kind === 'user' ? `user:${by}` : by))) : `(${kind || 'unknown'})`;
