@@ -246,6 +246,8 @@ class Run:
                                       ASAN_OPTIONS=os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"):
             self.cluster.start()
         self.lead(node)
+        logged = seconds_of(log_of(node).split("\n")[-2].split()[0])
+        assert abs(logged - shift_s - time.time()) < 600, "the node's clock is not shifted"
         self.write()
         self.check()
         node.kill()

@@ -8,6 +8,7 @@ import subprocess
 
 import etcd3
 
+import buckets
 import dkvctl
 from mixed_cluster import back_up_and_restore, grant, must
 from nodes import Tap, equal, quote, tests_of, wait_for
@@ -234,6 +235,20 @@ def test_a_revert_neither_gives_nor_takes_a_lock(node):
     past = present(node)
     must(node, "DELETE", "/kv/locks/held")
     assert "may be a lock" in revert(node, "locks/", past, code=3)["held"]
+
+
+def test_the_archive_replays_locks_to_the_same_digest(_):
+    archive = buckets.Archive()
+    with UsersCluster(1, conf=PATIENT) as cluster:
+        node = cluster.nodes[0]
+        lease = must(node, "POST", "/lock/in-base?ttl=1h", "").json()["lease"]
+        cluster.conf += archive.conf()
+        cluster.restart()
+        buckets.flush(node)
+        node.put("in-base", "rewritten", "?lease=" + lease)
+        must(node, "POST", "/lock/in-segment?ttl=1h", "")
+        buckets.flush(node)
+        buckets.expect(archive.dkvd("--archive-extract", buckets.new_directory() / "backup"), 0, "2 keys")
 
 
 def main():
