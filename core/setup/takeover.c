@@ -21,8 +21,8 @@
 enum content { CONTENT_NONE, CONTENT_UNWRITTEN, CONTENT_WRITTEN, CONTENT_MEMBER, CONTENT_UNKNOWN };
 
 static const char *const disposable[] = {
-    "NODE", "IDENTITY", "EXISTS", "PEERS",  "URLS",    "TRANSPORT",    "wal",
-    "snap", "history",  "store",  "backup", "restore", "CERTIFICATES", DISCARDED};
+    "NODE",    "IDENTITY", "EXISTS", "PEERS",   "URLS",         "TRANSPORT", "wal",    "snap",
+    "history", "store",    "backup", "restore", "CERTIFICATES", "ARCHIVE",   DISCARDED};
 
 enum { DISPOSABLE_COUNT = sizeof(disposable) / sizeof(disposable[0]) };
 
@@ -45,13 +45,18 @@ static int is_worth_keeping(void *ctx, const char *name)
     return strcmp(name, "FORMAT") != 0 && is_significant(NULL, name);
 }
 
-/* A node that serves etcd's API proposes empty transactions by itself. */
+/* A node that serves etcd's API proposes empty transactions by itself.  Their trailers differ. */
 static bool is_no_write(void *ctx, const struct raft_entry *entry)
 {
     const struct blob *empty_txn = ctx;
+    struct kv_command empty, found;
 
-    return entry->type != RAFT_ENTRY_DATA ||
-           (entry->len == empty_txn->len && memcmp(entry->data, empty_txn->bytes, entry->len) == 0);
+    if (entry->type != RAFT_ENTRY_DATA)
+        return true;
+    return kv_command_decode(empty_txn->bytes, empty_txn->len, &empty) == DKV_OK &&
+           kv_command_decode(entry->data, entry->len, &found) == DKV_OK && found.op == empty.op &&
+           found.payload.len == empty.payload.len &&
+           memcmp(found.payload.data, empty.payload.data, empty.payload.len) == 0;
 }
 
 static bool was_never_written(struct fs *fs, const struct identity *who)
