@@ -1,6 +1,8 @@
 /* A history file with any edits.  If the first byte is odd, its checksums are then made right, so
  * that the parsers see it.  It is read as a sealed file, and copied as an open or a peer's file is.
  * Whatever a copy accepts can be read without an error. */
+#include <stdlib.h>
+
 #include "base/assert.h"
 #include "fs_mem.h"
 #include "kv/txn.h"
@@ -30,13 +32,17 @@ static struct fs *make_image(void)
             .key = {&"a/long/key/with/parts"[i % 5], 1 + i % 16},
             .has_old = i % 4 == 0,
             .has_new = i % 8 != 0,
-            .old_record = {1, 1, 1, {"value", 5}, i % 3},
+            .old_record = {.changes = 1,
+                           .create_revision = 1,
+                           .revision = 1,
+                           .value = {"value", 5},
+                           .lease = i % 3},
             .writer = {(enum kv_writer_kind)(i % 4), {"app", i % 4 == KV_WRITER_NAMED ? 3 : 0}}};
 
         history_builder_add(b, &change);
         b->through = i;
-        kv_periods_add(&b->periods, (struct kv_period){i - 1, i, START_MS + i - 5 * (i % 26 == 0)},
-                       i);
+        kv_periods_add(&b->periods,
+                       (struct kv_period){i - 1, i, START_MS + i - (i % 26 == 0 ? 5U : 0U)}, i);
         if (i % 50 != 0)
             continue;
         dkv_assert(history_builder_sync(b) == DKV_OK);
