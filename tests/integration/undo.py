@@ -220,6 +220,13 @@ def test_compaction_moves_the_reach(node):
     assert re.search(r"\ndkv_history_oldest_timestamp_seconds \d{10}\n", metrics)
 
 
+def is_listening(node):
+    try:
+        return node.ask("GET", "/readyz")
+    except OSError:
+        return False
+
+
 def test_a_time_that_a_node_has_missed_is_the_same_there(_):
     with Cluster(3, "lmdb") as cluster:
         late, leader = cluster.follower(), cluster.leader()
@@ -231,6 +238,14 @@ def test_a_time_that_a_node_has_missed_is_the_same_there(_):
         leader.put("a", "3")
         cluster.start()
         equal(ctl(late, "get", "a", "--time", moment).stdout, "2")
+        for node in cluster.nodes:
+            node.kill()
+        late.start()
+        wait_for(lambda: is_listening(late))
+        for node in cluster.nodes:
+            if node is not late:
+                node.start()
+        equal(late.ask_settled("GET", "/kv/a?time=0s").body, b"3")
 
 
 def main():

@@ -102,15 +102,16 @@ static void on_found(struct service_op *op, int status)
 /* --- the query --- */
 
 /* Returns NULL, or what is wrong, worded to follow the quoted text. */
-static const char *parse_time(char *text, int64_t now_ms, int64_t *time_out)
+static const char *parse_time(char *text, int64_t now_ms, int64_t *time_out, bool *is_age_out)
 {
     char *last_space = strrchr(text, ' ');
     const char *wrong;
     uint64_t age_ms;
 
     if (params_parse_duration((struct dkv_slice){text, strlen(text)}, &age_ms) == NULL) {
-        *time_out = now_ms - (int64_t)age_ms;
-        return now_ms != 0 ? NULL : "is an age, but this node does not know the time yet";
+        *time_out = (int64_t)age_ms;
+        *is_age_out = true;
+        return NULL;
     }
     if (strpbrk(text, "-:") == NULL)
         return "is neither a time nor an age with one unit";
@@ -131,9 +132,10 @@ static bool take_time(struct call *call, struct dkv_slice raw)
     const char *wrong = "is too long, or not percent-encoded";
     size_t len = 0;
 
+    call->moment.is_age = false;
     if (raw.len < sizeof(text) && http_query_decode(raw, text, &len) == DKV_OK &&
         strlen(text) == len)
-        wrong = parse_time(text, now_ms, &time_ms);
+        wrong = parse_time(text, now_ms, &time_ms, &call->moment.is_age);
     call->moment.time_ms = time_ms > 0 ? (uint64_t)time_ms : 0;
     if (wrong == NULL)
         return true;
@@ -145,11 +147,29 @@ static bool take_time(struct call *call, struct dkv_slice raw)
     return false;
 }
 
+static void resolve_age(struct call *call)
+{
+    uint64_t now_ms = history_now_ms(service_history(call->op.service));
+    struct moment *moment = &call->moment;
+
+    if (!moment->is_age || now_ms == 0)
+        return;
+    moment->time_ms = now_ms - min_u64(moment->time_ms, now_ms);
+    moment->is_age = false;
+}
+
 static void on_caught_up(struct service_op *op, int status)
 {
     struct call *call = call_of(op);
 
-    if (call_succeeded(call, status))
+    if (!call_succeeded(call, status))
+        return;
+    resolve_age(call);
+    if (call->moment.is_age)
+        reply_problem(
+            call, &problem_ambiguous_time,
+            "this node does not know the time yet, so give a date or a revision instead of an age");
+    else
         service_moment_at(op, call->moment.time_ms, &call->moment.found, on_found);
 }
 
@@ -171,6 +191,7 @@ void moment_take(struct call *call, moment_fn *then)
         reply_problem(call, &problem_bad_query, "give revision or time, not both");
     } else if (take_time(call, time)) {
         moment->then = then;
+        resolve_age(call);
         service_await_revision(&call->op, 0, moment->consistency, on_caught_up);
     }
 }

@@ -17,6 +17,7 @@ struct moment {
 
     /* The rest serves the look-up of a time. */
     uint64_t time_ms;
+    bool is_age; /* time_ms is still an age, because the node did not know the time yet. */
     struct history_moment found;
     moment_fn *then;
 };
