@@ -9,7 +9,7 @@ dist_check_SCRIPTS += tests/integration/cmdline.sh tests/integration/rest.sh tes
 dist_check_SCRIPTS += tests/integration/plain_peers.sh tests/integration/typed.sh
 
 dist_check_SCRIPTS += tests/integration/history_files.py
-EXTRA_DIST += tests/integration/data_history_1.tar.xz
+EXTRA_DIST += tests/integration/data_history_1.tar.xz tests/integration/data_history_2.tar.xz
 dist_check_SCRIPTS += tests/integration/moves.sh tests/integration/dkvctl_cluster.sh tests/integration/footprint.sh
 dist_check_SCRIPTS += tests/integration/watch.sh tests/integration/recipes.sh
 dist_check_SCRIPTS += tests/integration/locks.py tests/integration/dkvctl_writes.py
@@ -80,7 +80,8 @@ EXTRA_DIST += tests/integration/data_0.4_sizes.tar.xz
 EXTRA_DIST += tests/integration/data_0.4_states.tar.xz
 dist_check_SCRIPTS += tests/integration/backup.sh tests/integration/upgrade_backup.sh
 dist_check_SCRIPTS += tests/integration/upgrade_archive.py
-EXTRA_DIST += tests/integration/archive_1.tar.xz tests/integration/archive_2.tar.xz
+EXTRA_DIST += tests/integration/archive_1.tar.xz tests/integration/archive_2.tar.xz \
+    tests/integration/archive_3.tar.xz
 EXTRA_DIST += tests/integration/backup_1.backup
 dist_check_SCRIPTS += tests/integration/upgrade_0.2.sh tests/integration/upgrade_0.3.sh
 EXTRA_DIST += tests/integration/data_0.2.tar.xz tests/integration/data_0.3.tar.xz

@@ -1,18 +1,19 @@
 """The files of the history on real nodes.  With --make-sample it writes the sample of their format."""
 import datetime
 import glob
+import json
 import os
 import signal
 import subprocess
 import sys
 import time
 
-from mixed_cluster import back_up_and_restore
+from mixed_cluster import back_up_and_restore, must
 from nodes import BUILDDIR, SRCDIR, Cluster, Tap, equal, tests_of, wait_for
 
 SMALL_WINDOW = "[history]\nmax_size = 64KiB\ndisk_size = 16MiB\n"
 SHORT_LOG = "[snapshot]\nlog_size = 16KiB\nkeep_size = 0\ncatch_up_size = 0\nchunk_size = 4KiB\n"
-SAMPLE = SRCDIR + "/tests/integration/data_history_1.tar.xz"
+SAMPLE = SRCDIR + "/tests/integration/data_history_%d.tar.xz"
 
 
 def value(number):
@@ -205,20 +206,52 @@ def test_a_reload_sets_the_limits():
         node.stop()
 
 
+def unpack(version):
+    cluster = Cluster(1, "lmdb", tokens=True)
+    subprocess.run(["tar", "-C", cluster.directory, "--no-same-owner", "-xJf", SAMPLE % version], check=True)
+    return cluster
+
+
+def changes(node):
+    """Returns the revision, time and writer of each, the newest first."""
+    return [[change.get(field) for field in ("revision", "time", "by_kind", "by")]
+            for change in must(node, "GET", "/history/?prefix=&keys=1").json()["changes"]]
+
+
 def test_files_of_format_1_open():
-    cluster = Cluster(1, "lmdb")
-    node, = cluster.nodes
-    subprocess.run(["tar", "-C", cluster.directory, "--no-same-owner", "-xJf", SAMPLE], check=True)
-    with cluster:
-        last = int(node.ask_settled("GET", "/kv/key").headers["ETag"].strip('"'))
+    with unpack(1) as cluster:
+        node, = cluster.nodes
+        last, _, kind, _ = changes(node)[0]
+        equal(kind, None)
         check(node, {last - 19 + i: value(i) for i in range(20)})
 
 
+def test_files_of_format_2_and_entries_of_version_5_open():
+    for lost in [], ["history", "store"]:
+        cluster = unpack(2)
+        node, = cluster.nodes
+        for folder in lost:
+            os.rename(f"{node.path}/{folder}", f"{node.path}.{folder}")
+        with cluster, open(cluster.directory + "/changes.json") as file:
+            wanted = json.load(file)
+            # A clock that is behind the sample's may void its times.
+            if wanted[0][1] < quiet_time():
+                equal(changes(node), wanted)
+            equal([change[2:] for change in changes(node)], [change[2:] for change in wanted])
+            check(node, {change[0]: value(19 - i) for i, change in enumerate(wanted[:20])})
+
+
 def make_sample():
-    with Cluster(1, "lmdb", SMALL_WINDOW) as cluster:
-        overwrite(cluster.nodes[0], range(20))
-        cluster.nodes[0].stop()
-        subprocess.run(["tar", "-C", cluster.directory, "--numeric-owner", "-ScJf", SAMPLE, "n1"], check=True)
+    with Cluster(1, "lmdb", SMALL_WINDOW, tokens=True) as cluster:
+        node, = cluster.nodes
+        node.put("brief", "", "?ttl=1s")
+        wait_for(lambda: node.get("brief") is None)
+        overwrite(node, range(20))
+        with open(cluster.directory + "/changes.json", "w") as file:
+            json.dump(changes(node), file)
+        node.stop()
+        subprocess.run(["tar", "-C", cluster.directory, "--numeric-owner", "-ScJf", SAMPLE % 2, "n1", "changes.json"],
+                       check=True)
 
 
 if sys.argv[1:] == ["--make-sample"]:

@@ -1,7 +1,7 @@
 """This version lists, extracts and continues the sample of each version of the archive's format.
 
 A sample has two encrypted timelines.  The second continues the first, and deletes a key.
-Sample 1 is from release 0.4, and sample 2 also has claims.
+Sample 1 is from release 0.4, sample 2 also has claims, and sample 3 has its times in the entries.
 The arguments `make FILE` write a new sample.
 """
 import contextlib
