@@ -55,10 +55,13 @@ struct raft_peer {
     struct raft_stash fetched;
 };
 
-/* A configuration, in force from index on. */
+/* A configuration, in force from index on.  A quiet cluster may log thousands before a compaction, so
+ * older ones are kept as their entries, which are a hundredth of the size. */
 struct raft_conf {
     raft_index index;
-    struct raft_members *members;
+    struct raft_members *members; /* may be NULL, but not in the latest two */
+    void *encoded;                /* NULL if it came from a snapshot */
+    uint32_t encoded_len;
 };
 
 struct raft_ticket {
@@ -253,6 +256,7 @@ void raft__conf_append(struct raft *r, const struct raft_entry *e);
 void raft__conf_truncate(struct raft *r, raft_index from);
 void raft__conf_compact(struct raft *r, raft_index index);
 void raft__conf_reset(struct raft *r, raft_index index, const struct raft_members *members);
+/* Decodes its members, if need be. */
 const struct raft_conf *raft__conf_at(const struct raft *r, raft_index index);
 const struct raft_members *raft__members(const struct raft *r); /* the latest */
 struct raft_peer *raft__peer(struct raft *r, raft_id id);

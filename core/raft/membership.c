@@ -87,18 +87,42 @@ static void take_effect(struct raft *r)
     r->members_changed = true;
 }
 
-static void push(struct raft *r, raft_index index, const struct raft_members *m)
+static void decode(struct raft_conf *conf)
 {
-    struct raft_members *copy = xmalloc(sizeof(*copy));
+    int rc;
 
-    *copy = *m;
+    if (conf->members != NULL)
+        return;
+    conf->members = xmalloc(sizeof(*conf->members));
+    rc = raft_members_decode(conf->encoded, conf->encoded_len, conf->members);
+    dkv_assert(rc == DKV_OK); /* checked when the entry came in */
+}
+
+static void push(struct raft *r, struct raft_conf conf)
+{
+    struct raft_conf *older = r->confs_count > 2 ? &r->confs[r->confs_count - 2] : NULL;
+
+    if (older != NULL) {
+        dkv_assert(older->encoded != NULL);
+        free(older->members);
+        older->members = NULL;
+    }
+    decode(&conf);
     r->confs = array_reserve(r->confs, r->confs_count, &r->confs_max, sizeof(*r->confs));
-    r->confs[r->confs_count++] = (struct raft_conf){index, copy};
+    r->confs[r->confs_count++] = conf;
+}
+
+static void release(struct raft_conf *conf)
+{
+    free(conf->members);
+    free(conf->encoded);
 }
 
 static void pop(struct raft *r)
 {
-    free(r->confs[--r->confs_count].members);
+    release(&r->confs[--r->confs_count]);
+    if (r->confs_count > 1)
+        decode(&r->confs[r->confs_count - 2]);
 }
 
 void raft__conf_fini(struct raft *r)
@@ -113,11 +137,12 @@ void raft__conf_fini(struct raft *r)
 
 void raft__conf_reset(struct raft *r, raft_index index, const struct raft_members *members)
 {
-    struct raft_members copy = *members; /* may be one of ours */
+    struct raft_members *copy = xmalloc(sizeof(*copy));
 
+    *copy = *members; /* may be one of ours */
     while (r->confs_count > 0)
         pop(r);
-    push(r, index, &copy);
+    push(r, (struct raft_conf){.index = index, .members = copy});
     take_effect(r);
 }
 
@@ -144,11 +169,10 @@ int raft__conf_start(struct raft *r, const struct raft_start *start)
 
 void raft__conf_append(struct raft *r, const struct raft_entry *e)
 {
-    struct raft_members m;
-    int rc = raft_members_decode(e->data, e->len, &m);
+    struct raft_conf conf = {.index = e->index, .encoded = xmalloc(e->len), .encoded_len = e->len};
 
-    dkv_assert(rc == DKV_OK); /* checked when the entry came in */
-    push(r, e->index, &m);
+    memcpy(conf.encoded, e->data, e->len);
+    push(r, conf);
     take_effect(r);
 }
 
@@ -170,6 +194,7 @@ const struct raft_conf *raft__conf_at(const struct raft *r, raft_index index)
 
     while (i > 0 && r->confs[i].index > index)
         i--;
+    decode(&r->confs[i]);
     return &r->confs[i];
 }
 
@@ -178,7 +203,7 @@ void raft__conf_compact(struct raft *r, raft_index index)
     uint32_t gone = 0;
 
     while (gone + 1 < r->confs_count && r->confs[gone + 1].index <= index)
-        free(r->confs[gone++].members);
+        release(&r->confs[gone++]);
     r->confs_count -= gone;
     memmove(r->confs, r->confs + gone, r->confs_count * sizeof(*r->confs));
 }

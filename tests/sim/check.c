@@ -161,7 +161,7 @@ void check_commit(struct node *n)
     }
     for (uint32_t i = 1; i < r->confs_count; i++) {
         if (r->confs[i].index > ledger_committed(w) && r->confs[i].index <= r->commit)
-            past_members(n, r->confs[i].members);
+            past_members(n, raft__conf_at(r, r->confs[i].index)->members);
     }
     for (raft_index i = from + 1; i <= r->commit; i++)
         ledger_commit(w, n->number, i, raft__tail_term(&r->tail, i));

@@ -1,4 +1,5 @@
 /* Snapshots, compaction, start, and the configuration through all of them. */
+#include "raft/core.h"
 #include "tests/unit/raft/lone.h"
 
 #include <string.h>
@@ -447,6 +448,26 @@ static void test_r_m11_a_voter_of_the_committed_configuration_may_still_campaign
     assert_int_equal(l->out.role, RAFT_FOLLOWER);
 }
 
+static void test_old_configurations_stay_encoded_until_they_are_needed(void **state)
+{
+    static struct raft_members m;
+    struct lone *l = *state;
+    unsigned decoded = 0;
+
+    with_entries(l, 2);
+    for (raft_index index = 3; index < 20; index++) {
+        m = members_of(1, index);
+        lone_append_config(l, 1, index - 1, 1, &m);
+    }
+    for (uint32_t i = 0; i < l->r->confs_count; i++)
+        decoded += l->r->confs[i].members != NULL;
+    assert_int_equal(decoded, 3);
+    assert_non_null(raft_members_find(raft_members_at(l->r, 5), 5));
+    lone_append(l, 3, 2, 10, 1, 0, TERMS(2));
+    assert_int_equal(l->out.members_index, 10);
+    assert_non_null(raft_members_find(l->out.members, 10));
+}
+
 static void test_r_s6_a_snapshot_has_the_configuration_of_its_index(void **state)
 {
     static struct raft_members m;
@@ -533,6 +554,7 @@ int main(void)
         LONE(test_start_reads_unapplied_entries_back_from_the_log),
         LONE(test_r_m3_a_configuration_holds_from_append_and_is_rolled_back),
         LONE(test_r_m11_a_voter_of_the_committed_configuration_may_still_campaign),
+        LONE(test_old_configurations_stay_encoded_until_they_are_needed),
         LONE(test_r_s6_a_snapshot_has_the_configuration_of_its_index),
         LONE(test_r_s7_r_s14_an_install_brings_its_configuration),
         LONE(test_r_m19_configurations_above_the_snapshot_are_found_at_start),

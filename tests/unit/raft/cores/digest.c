@@ -187,7 +187,7 @@ uint64_t raft_digest(const struct raft *r)
     mix(&h, r->receipt_sent);
     for (uint32_t i = 0; i < r->confs_count; i++) {
         mix(&h, r->confs[i].index);
-        mix_members(&h, r->confs[i].members);
+        mix_members(&h, raft__conf_at(r, r->confs[i].index)->members);
     }
     for (uint32_t i = 0; i < r->peers_count; i++)
         mix_peer(&h, r, &r->peers[i]);
