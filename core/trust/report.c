@@ -121,7 +121,7 @@ static void format_warning(const struct trust_row *row, const char *node,
     static const struct {
         const char *subject, *remedy;
     } words[] = {
-        [TRUST_CA] = {"The CA", "rotate it"},
+        [TRUST_CA] = {"The CA", "rotate it, as with \"dkvctl bundle rotate-ca\""},
         [TRUST_ISSUER] = {"The intermediate CA", "renew the certificates below it"},
         [TRUST_OWN] = {"The certificate of node", "renew it"},
         [TRUST_CLIENT] = {"The certificate of client", "give it a new one, or revoke it"},
