@@ -9,10 +9,11 @@ import signal
 import socket
 import ssl
 import subprocess
+import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from nodes import PATIENCE_S, SRCDIR, Cluster, Tap, equal, free_port, tests_of, wait_for
+from nodes import BUILDDIR, PATIENCE_S, WORK, Cluster, Tap, equal, free_port, tests_of, wait_for
 
 
 class Secure(Cluster):
@@ -31,10 +32,15 @@ class Secure(Cluster):
         text = super().configuration(node).replace(section, section + options)
         return text + f"[etcd]\nlisten = 127.0.0.1:{node.etcd}\n[threads]\nworkers = {2 * (node.name == 'n2')}\n"
 
-    def make_certs(self, *options, nodes=(), clock="+0"):
-        subprocess.run(["faketime", "-f", clock, SRCDIR + "/scripts/make-certs", *options, self.certs, *nodes],
-                       check=True, capture_output=True,
-                       env=dict(os.environ, ASAN_OPTIONS="verify_asan_link_order=0"))
+    def make_certs(self, *options, nodes=(), clock=None):
+        environment = dict(os.environ)
+        if clock:
+            # The program faketime fails if a killed process with its id has left a semaphore behind.
+            library = next(Path("/usr/lib").glob("*/faketime/libfaketime.so.1"))
+            environment.update(LD_PRELOAD=str(library), FAKETIME=clock, ASAN_OPTIONS="verify_asan_link_order=0")
+        result = subprocess.run([BUILDDIR + "/dkv-make-certs", *options, self.certs, *nodes],
+                                capture_output=True, env=environment)
+        assert result.returncode == 0, result
 
     def context(self, name):
         context = ssl.create_default_context(cafile=self.certs + "/ca.pem")
@@ -175,6 +181,21 @@ def test_backups_carry_revocations_and_take_none_back():
         cluster.start()
         wait_for(lambda: not accepts(node, stolen), "the refusal by a new cluster")
         assert accepts(node, cluster.client("app"))
+
+
+def test_the_archive_carries_revocations():
+    bucket = tempfile.mkdtemp(dir=WORK)
+    with Secure(1, conf=f"[archive]\nurl = file://{bucket}\nencrypt = no\nrestore = if-present\n") as cluster:
+        node, stolen = cluster.nodes[0], cluster.client("app")
+        node.put("key", "value")
+        cluster.revoke("app")
+        wait_for(lambda: known(node)["replicated"], "the record")
+        equal(node.ask_settled("POST", "/archive/flush").status, 200)
+        node.kill()
+        shutil.rmtree(node.path)
+        cluster.start()
+        equal(node.get("key"), b"value")
+        wait_for(lambda: not accepts(node, stolen), "the refusal by a new cluster")
 
 
 def test_a_bad_request_revokes_nothing():
