@@ -76,8 +76,11 @@ void etcd_status(struct rpc *rpc)
 
     service_node_view(rpc->op.service, &view);
     response.version = response.storageversion = message_borrow(ETCD_VERSION);
-    response.dbsize = (int64_t)service_storage_file_size(rpc->op.service);
     response.dbsizeinuse = (int64_t)service_storage_size(rpc->op.service);
+    response.dbsize = (int64_t)service_storage_file_size(rpc->op.service);
+    /* The storage may have shrunk between the two. */
+    if (response.dbsizeinuse > response.dbsize)
+        response.dbsizeinuse = response.dbsize;
     response.dbsizequota = (int64_t)service_storage_quota(rpc->op.service);
     response.leader = known.leader_id;
     response.raftindex = view.commit_index;
