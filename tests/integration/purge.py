@@ -12,6 +12,7 @@ import random
 import shutil
 import subprocess
 import threading
+import urllib.request
 
 from nodes import BUILDDIR, Cluster, PATIENCE_S, Tap, equal, free_port, tests_of, wait_for
 
@@ -78,6 +79,13 @@ def restart(cluster):
         node.get("kept")
         node.stop()
         cluster.start()
+
+
+def join(cluster):
+    node = cluster.start_joining()
+    wait_for(lambda: cluster.nodes[0].ask("POST", "/cluster/members", {"name": node.name}).status == 200)
+    cluster.start()
+    return node
 
 
 def leak(cluster):
@@ -348,6 +356,28 @@ def test_long_the_archive_is_listed_and_can_be_replaced():
         ctl(cluster, "archive", "flush")
         equal(holders(new), set())
         assert "new prefix" not in ctl(cluster, "purge", "status")
+
+
+def test_long_watches_and_locks_outlast_it_and_a_new_node_is_clean():
+    with Cluster(2, "lmdb", FAST) as cluster:
+        node = cluster.nodes[0]
+        leak(cluster)
+        equal(node.ask_settled("POST", "/lock/held?ttl=600s").status, 200)
+        with urllib.request.urlopen(node.url + "/watch?key=later", timeout=PATIENCE_S) as watch:
+            ctl(cluster, "purge", "--yes")
+            node.put("later", "seen")
+            assert any(b'"seen"' in line for line in watch)
+        equal(node.ask_settled("POST", "/lock/held?ttl=600s").status, 409)
+        new = join(cluster)
+        await_done(node)
+        check_clean(new)
+
+
+def test_long_a_plugin_without_rewrite_is_named():
+    with Cluster(1, "delay", '[storage "delay"]\nwraps = lmdb\n') as cluster:
+        leak(cluster)
+        assert "has no rewrite()" in ctl(cluster, "purge", "--yes", code=1)
+        assert folders(cluster.nodes[0].path) <= {"store"}
 
 
 def test_short_only_an_admin_may_purge():

@@ -4,7 +4,7 @@ import base64
 import signal
 
 from nodes import Cluster, equal, wait_for
-from purge import EtcdCluster, FAST, SECRET, ctl, etcd, holders, log_of, main, restart, serves
+from purge import EtcdCluster, FAST, SECRET, ctl, etcd, holders, join, log_of, main, restart, serves
 
 KEY = base64.b64encode(b"key").decode()
 
@@ -25,13 +25,6 @@ def check_hidden(node, revision):
     for path in (f"/kv/key?revision={revision}", f"/kv/?revision={revision}",
                  f"/history/key?revision={revision}", f"/watch?key=key&since={revision - 1}"):
         equal(node.ask_settled("GET", path, lines=1).status, 410, path)
-
-
-def join(cluster):
-    node = cluster.start_joining()
-    wait_for(lambda: cluster.nodes[0].ask("POST", "/cluster/members", {"name": node.name}).status == 200)
-    cluster.start()
-    return node
 
 
 def test_short_a_compaction_binds_present_and_future_nodes():
