@@ -138,7 +138,7 @@ static int check_space(const struct lmdb_store *store, uint64_t bytes, struct dk
         (uint64_t)disk.f_bavail * disk.f_frsize >= bytes)
         return DKV_OK;
     return error_set(err, DKV_ENOSPC, "a copy of the data needs %llu MiB of free space in %s",
-                     (unsigned long long)(bytes / MIB + 1), store->options.path);
+                     (unsigned long long)bytes / MIB + 1, store->options.path);
 }
 
 static int replace_file(struct lmdb_store *store, struct dkv_rewrite *rewrite,
