@@ -116,7 +116,9 @@ static void check_compaction(struct call *call, uint64_t position)
 {
     struct history_status window = history_get_status(call->node->host->history);
 
-    if (window.is_open && position >= window.floor)
+    /* A compaction binds watches before the window has dropped its changes. */
+    if (window.is_open && position >= window.floor &&
+        position + 1 >= history_compacted(call->node->host->history))
         world_fail(call->actor->world, call->node->number,
                    "S-1: a watch at revision %llu is compacted, and the window begins at %llu",
                    U(position), U(window.floor));
@@ -256,7 +258,8 @@ static void check_none_missed(const struct observe_call *c, const struct kv_rang
     struct world *w = c->call.actor->world;
     struct history_status window = history_get_status(c->call.node->host->history);
 
-    if (!window.is_open || window.floor > c->revision)
+    if (!window.is_open || window.floor > c->revision ||
+        history_compacted(c->call.node->host->history) > c->revision + 1)
         return;
     for (const struct key_change *change = changes_after(w, keys, c->revision);
          change != NULL && change->revision < c->observer.revision;
