@@ -48,6 +48,8 @@ dist_check_SCRIPTS += tests/integration/setup_machine.sh tests/integration/upgra
 if ETCD_MODULE
 dist_check_SCRIPTS += tests/integration/setup_cluster.py tests/integration/setup_certificates.py
 dist_check_SCRIPTS += tests/integration/revocations.py
+dist_check_SCRIPTS += tests/integration/nine_years.py
+EXTRA_DIST += tests/integration/moving_clock.c
 dist_check_SCRIPTS += tests/integration/setup_rotation.py tests/integration/setup_rotation_faults.py
 dist_check_SCRIPTS += tests/integration/setup_page_proxy.py
 EXTRA_DIST += tests/integration/bundles.py tests/integration/directory_2.tar.xz

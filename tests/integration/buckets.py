@@ -97,6 +97,9 @@ def unused_port():
 class Server:
     """Swift, or the program that VERSITYGW names, with one bucket.  A context manager."""
 
+    def __init__(self, environment=()):
+        self.environment = dict(environment)
+
     def __enter__(self):
         self.port, directory = unused_port(), new_directory()
         self.endpoint = f"http://127.0.0.1:{self.port}"
@@ -107,7 +110,7 @@ class Server:
                        "--secret", SECRET, "--quiet", "posix", directory]
         self.log = Path(f"{directory}.log")
         with self.log.open("w") as log:
-            self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env={})
+            self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=self.environment)
         try:
             wait_for(self.listens, "the S3 server")
             self.put_empty("")
