@@ -71,6 +71,21 @@ void inbound_close_from(struct inbound *inbound, uint64_t id)
         inbound->callers[i] = inbound->callers[--inbound->callers_count];
 }
 
+/* This network has no TLS, so no connection has a certificate, or is handed over to a new one. */
+const struct dkv_certificate *inbound_certificate(const struct inbound *inbound, uint64_t id)
+{
+    (void)inbound;
+    (void)id;
+    return NULL;
+}
+
+void inbound_each_certificate(const struct inbound *inbound, proof_certificate_fn *each, void *ctx)
+{
+    (void)inbound;
+    (void)each;
+    (void)ctx;
+}
+
 void fake_net_call(const struct net_hello *hello, struct net_hello_answer *answer_out)
 {
     const char *name = net.config.name_of(net.config.ctx, hello->from);
@@ -164,6 +179,24 @@ struct evbuffer *link_output(struct link *link, size_t payload_len, bool is_urge
 void link_check_name(struct link *link)
 {
     (void)link;
+}
+
+const struct dkv_certificate *link_certificate(const struct link *link)
+{
+    (void)link;
+    return NULL;
+}
+
+struct link *link_new_successor(const struct link *link)
+{
+    return link_new(&link->config);
+}
+
+bool link_take_over(struct link *link, struct link **successor)
+{
+    (void)link;
+    (void)successor;
+    return false;
 }
 
 void link_flush(struct link *link)
