@@ -21,7 +21,7 @@ package_of() {
     node) packages_of node=nodejs ;;
     promtool) packages_of 'promtool=promtool|prometheus' ;;
 
-    chromium | clang | debootstrap | eslint | faketime | flake8 | git | lintian | mandoc | node-css-tree) echo "$1" ;;
+    chromium | clang | debootstrap | eslint | flake8 | git | lintian | mandoc | node-css-tree) echo "$1" ;;
     shellcheck | socat | strace | tidy | yq) echo "$1" ;;
     abidw) echo abigail-tools ;;
     chromedriver) echo chromium-driver ;;

@@ -1,6 +1,5 @@
 """A node waits for files, mounts and the clock, and goes on by itself."""
 # needs: plugin:lmdb plugin:tls openssl
-# uses: faketime
 import contextlib
 import os
 import select
@@ -11,6 +10,7 @@ import subprocess
 import time
 from pathlib import Path
 
+from clocks import YEAR_S, shifted_clock
 from nodes import PATIENCE_S, SRCDIR, WORK, Cluster, Tap, equal, tests_of, wait_for
 
 
@@ -222,12 +222,12 @@ def test_a_node_that_may_not_bootstrap_waits_for_its_data():
         node.stop()
 
 
-def with_wrong_dates():
+def test_a_certificate_that_is_not_valid_now():
     with stopped_node(tls=True) as node:
         certs = node.cluster.certs
         os.rename(certs, certs + ".good")
-        for offset, cause in ("-20y", "expired"), ("+1y", "not valid before"):
-            subprocess.run(["faketime", "-f", offset, SRCDIR + "/scripts/make-certs", certs, "n1=127.0.0.1"],
+        for years, cause in (-20, "expired"), (1, "not valid before"):
+            subprocess.run([SRCDIR + "/scripts/make-certs", certs, "n1=127.0.0.1"], env=shifted_clock(years * YEAR_S),
                            check=True, capture_output=True)
             node.kill()
             start(node)
@@ -256,8 +256,6 @@ if __name__ == "__main__":
     tap = Tap()
     for test in tests_of(dict(globals())):
         tap.run(test)
-    if shutil.which("faketime"):
-        tap.run(with_wrong_dates, name="a certificate that is not valid now")
     may_mount = subprocess.run(["unshare", "--mount", "true"], capture_output=True).returncode == 0
     if may_mount and os.path.exists("/etc/fstab"):
         tap.run(with_fstab, name="a mount point of /etc/fstab")

@@ -1,5 +1,5 @@
 """Revocations reach every node and stay, and the cluster warns of certificates that expire."""
-# needs: faketime openssl plugin:lmdb
+# needs: openssl plugin:lmdb
 import contextlib
 import http.client
 import json
@@ -13,6 +13,7 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from clocks import HOUR_S, shifted_clock
 from nodes import BUILDDIR, PATIENCE_S, WORK, Cluster, Tap, equal, free_port, tests_of, wait_for
 
 
@@ -33,13 +34,8 @@ class Secure(Cluster):
         return text + f"[etcd]\nlisten = 127.0.0.1:{node.etcd}\n[threads]\nworkers = {2 * (node.name == 'n2')}\n"
 
     def make_certs(self, *options, nodes=(), clock=None):
-        environment = dict(os.environ)
-        if clock:
-            # The program faketime fails if a killed process with its id has left a semaphore behind.
-            library = next(Path("/usr/lib").glob("*/faketime/libfaketime.so.1"))
-            environment.update(LD_PRELOAD=str(library), FAKETIME=clock, ASAN_OPTIONS="verify_asan_link_order=0")
         result = subprocess.run([BUILDDIR + "/dkv-make-certs", *options, self.certs, *nodes],
-                                capture_output=True, env=environment)
+                                capture_output=True, env=shifted_clock(clock) if clock else None)
         assert result.returncode == 0, result
 
     def context(self, name):
@@ -217,7 +213,7 @@ def test_a_bad_request_revokes_nothing():
 def test_all_nodes_warn_of_a_client_until_it_has_renewed():
     with Secure(2) as cluster:
         n1, n2 = cluster.nodes
-        assert accepts(n1, cluster.client("app", "--days", "1", clock="-20h"))
+        assert accepts(n1, cluster.client("app", "--days", "1", clock=-20 * HOUR_S))
         await_log(n2, "certificate.expiring", "client", "app", "expires at")
         n1.stop()
         n2.stop()
@@ -245,7 +241,7 @@ def test_links_change_to_new_certificates_without_a_failed_write():
         writers = [pool.submit(write, cluster.follower()) for _ in range(2)]
         try:
             for node, other in cluster.nodes, reversed(cluster.nodes):
-                cluster.make_certs("--days", "1", nodes=[node.name], clock="-20h")
+                cluster.make_certs("--days", "1", nodes=[node.name], clock=-20 * HOUR_S)
                 node.process.send_signal(signal.SIGHUP)
                 serial = cluster.serial(node.name)
                 wait_for(lambda: [peer["serial"] for peer in known(other)["peers"]] == [serial], "new links")

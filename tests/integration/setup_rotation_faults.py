@@ -1,5 +1,5 @@
 """The CA is rotated under load, with kills, without its key or directory, and after it has expired."""
-# needs: faketime strace plugin:lmdb
+# needs: strace plugin:lmdb
 # stages: full:gcc full:asan
 import itertools
 import os
@@ -10,12 +10,13 @@ from pathlib import Path
 from bundles import (DKVCTL, ETCD, HTTP, PEER, THREE, Load, admin, attempt, await_voters, bundle, bundle_exits,
                      context_of, install, is_refused, plan, refused, rotate_ca, run, run_tests, running, setup_command,
                      start, start_three, stop)
+from clocks import DAY_S, shifted_clock
 from nodes import equal, note, wait_for
 
 ROTATE = (DKVCTL, "bundle", "rotate-ca", "--dir=prod", "--yes")
 INSTALLED = [f"n{i}/etc/dkv/installed.bundle" for i in (1, 2, 3)]
-# LeakSanitizer does not work under ptrace, and faketime is loaded before ASan.
-WRAPPED = os.environ | {"ASAN_OPTIONS": "detect_leaks=0:verify_asan_link_order=0"}
+# LeakSanitizer does not work under ptrace.
+WRAPPED = os.environ | {"ASAN_OPTIONS": "detect_leaks=0"}
 
 
 def killed_at(rename, *command):
@@ -129,7 +130,7 @@ def test_a_node_misses_the_whole_rotation():
 
 def test_the_ca_has_expired():
     def days_ago(days, *command):
-        return attempt("faketime", "-f", f"-{days}d", *command, env=WRAPPED)
+        return attempt(*command, env=shifted_clock(-days * DAY_S))
 
     days_ago(3660, DKVCTL, "init", "--dir=prod", f"--http-port={HTTP}", f"--etcd-port={ETCD}", f"--peer-port={PEER}",
              *THREE)

@@ -17,3 +17,14 @@ int clock_gettime(clockid_t id, struct timespec *time_out)
     }
     return result;
 }
+
+/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name) */
+time_t time(time_t *time_out)
+{
+    struct timespec now = {0};
+
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    if (time_out != NULL)
+        *time_out = now.tv_sec;
+    return now.tv_sec;
+}
