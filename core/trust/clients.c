@@ -1,5 +1,7 @@
 #include "trust/clients.h"
 
+#include <stdlib.h>
+
 #include "base/assert.h"
 #include "base/mem.h"
 
@@ -9,6 +11,11 @@ enum { SEEN_STEP_S = 60, QUIET_S = 300 };
 static int64_t later(int64_t one, int64_t other)
 {
     return one > other ? one : other;
+}
+
+static int64_t earlier(int64_t one, int64_t other)
+{
+    return one < other ? one : other;
 }
 
 static struct client_entry *find(const struct clients *clients,
@@ -74,6 +81,8 @@ void clients_merge(struct clients *clients, const struct client_entry *other,
 
     dkv_assert(other->seen_s >= 0 && other->certificate.not_after >= 0);
     if (entry != NULL) {
+        if (other->seen_s > entry->seen_s)
+            entry->heard_s = now_s;
         raise_times(clients, entry, other->seen_s, other->renewed_s);
         return;
     }
@@ -81,6 +90,7 @@ void clients_merge(struct clients *clients, const struct client_entry *other,
     if (entry == NULL)
         return;
     *entry = *other;
+    entry->heard_s = earlier(other->seen_s, now_s);
     entry->sequence = ++clients->sequence;
     clients->events++;
 }
@@ -100,7 +110,8 @@ static void mark_renewed(struct clients *clients, const struct dkv_certificate *
             client_is_renewed(entry) ||
             (older->not_before > newer->not_before && older->not_after >= newer->not_after))
             continue;
-        if (is_first_use || now_s >= entry->seen_s + QUIET_S)
+        entry->heard_s = earlier(entry->heard_s, now_s);
+        if (is_first_use || now_s >= entry->heard_s + QUIET_S)
             raise_times(clients, entry, 0, later(now_s, entry->seen_s + 1));
     }
 }
@@ -111,9 +122,11 @@ void clients_note(struct clients *clients, const struct dkv_certificate *certifi
     struct client_entry *entry = find(clients, certificate);
 
     mark_renewed(clients, certificate, now_s);
-    if (entry == NULL)
+    if (entry == NULL) {
         clients_merge(clients, &(struct client_entry){.certificate = *certificate, .seen_s = now_s},
                       revoked, now_s);
-    else if (client_is_renewed(entry) || now_s >= entry->seen_s + SEEN_STEP_S)
-        raise_times(clients, entry, later(now_s, entry->renewed_s), 0);
+    } else if (client_is_renewed(entry) || llabs(now_s - entry->heard_s) >= SEEN_STEP_S) {
+        entry->heard_s = now_s;
+        raise_times(clients, entry, later(now_s, later(entry->renewed_s, entry->seen_s + 1)), 0);
+    }
 }

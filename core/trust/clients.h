@@ -1,7 +1,8 @@
 /* The certificates with which clients have connected to any node.
  *
  * Both times of an entry only rise, so nodes agree once they have merged each other's entries.  A
- * change sets one time above the other even if the clock is behind.  Zero-initialised is empty. */
+ * change sets one time above the other even if the clock is behind.  A clock that was ahead leaves
+ * them in the future, so durations are measured from heard_s.  Zero-initialised is empty. */
 #ifndef TRUST_CLIENTS_H
 #define TRUST_CLIENTS_H
 
@@ -13,6 +14,7 @@ struct client_entry {
     struct dkv_certificate certificate;
     int64_t seen_s;
     int64_t renewed_s; /* when its name came with a newer certificate; 0: never */
+    int64_t heard_s;   /* when seen_s rose last, by this node's clock; it is not passed on */
     uint64_t sequence; /* of its last change on this node */
 };
 

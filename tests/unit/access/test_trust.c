@@ -133,6 +133,22 @@ static void test_a_renewal_counts_while_the_old_certificate_is_unused(void **sta
     assert_string_equal(warned(here, DAY(351)), "");
 }
 
+static void test_a_clock_that_was_ahead_does_not_hold_up_a_renewal(void **state)
+{
+    struct dkv_certificate old = issue(3, "app", DAY(400)), fresh = issue(4, "app", DAY(800));
+
+    (void)state;
+    fresh.not_before = DAY(300);
+    trust_note_client(here, &old, DAY(399));
+    for (int s = 0; s <= 1000; s += 20) {
+        trust_note_client(here, &fresh, DAY(350) + s);
+        if (s > 0)
+            assert_string_equal(warned(here, DAY(350)), s < 900 ? "app" : "");
+        if (s <= 600)
+            trust_note_client(here, &old, DAY(350) + s);
+    }
+}
+
 static void test_a_full_list_keeps_the_clients_that_expire_first(void **state)
 {
     struct dkv_certificate first = issue(3, "a", DAY(400)), last = issue(4, "b", DAY(400));
@@ -199,6 +215,7 @@ int main(void)
         WITH(test_the_notice_is_a_quarter_of_the_lifetime_or_180_days),
         WITH(test_a_client_warns_until_it_is_gone),
         WITH(test_a_renewal_counts_while_the_old_certificate_is_unused),
+        WITH(test_a_clock_that_was_ahead_does_not_hold_up_a_renewal),
         WITH(test_a_full_list_keeps_the_clients_that_expire_first),
         WITH(test_revocations_only_accumulate_up_to_their_limit),
         WITH(test_a_file_of_0_5_is_read_around_its_damage),
