@@ -20,6 +20,7 @@
 
 #include <event2/util.h>
 
+#include "dkv/certificate.h"
 #include "dkv/types.h"
 
 struct buf;
@@ -235,9 +236,11 @@ struct http_transport {
     /* Whom the client's certificate names, as it is judged now; "" if there is none, or it has no name.  False
      * if it is not good any more.  NULL: there never is one. */
     bool (*identify)(void *ctx, struct bufferevent *bev, char name_out[HTTP_IDENTITY_MAX],
-                     char common_name_out[HTTP_IDENTITY_MAX]);
+                     char common_name_out[HTTP_IDENTITY_MAX], struct dkv_certificate_id *id_out);
     /* When this number changes, all clients are identified again.  May be NULL. */
     const _Atomic unsigned *epoch;
+    /* A cheap check for the requests that come before that.  It must be set if `epoch` is. */
+    bool (*is_revoked)(void *ctx, const struct dkv_certificate_id *id);
     /* Why a connection has failed, for the log; first thing after that.  NULL: nobody can say. */
     void (*explain)(void *ctx, struct bufferevent *bev, struct dkv_error *why_out);
     bool is_encrypted; /* only who speaks plain HTTP gets an answer in the clear: a refusal */

@@ -18,8 +18,9 @@ void http__conn_identify(struct http_conn *conn)
         return;
     if (transport->epoch != NULL)
         conn->proved_epoch = *transport->epoch;
-    is_lost = !transport->identify(transport->ctx, conn->bev, name, common_name) ||
-              (conn->identity != NULL && strcmp(conn->identity, name) != 0);
+    is_lost =
+        !transport->identify(transport->ctx, conn->bev, name, common_name, &conn->certificate) ||
+        (conn->identity != NULL && strcmp(conn->identity, name) != 0);
     if (conn->identity == NULL && name[0] != '\0')
         conn->identity = xstrdup(name);
     if (conn->common_name == NULL && common_name[0] != '\0')
@@ -30,8 +31,14 @@ void http__conn_identify(struct http_conn *conn)
     }
 }
 
+/* A returning node learns of old revocations just before it serves, and the sweep comes later. */
 struct http_client http__conn_client(const struct http_conn *conn)
 {
+    const struct http_transport *transport = conn->transport;
+
+    if (transport->epoch != NULL && *transport->epoch != conn->proved_epoch &&
+        transport->is_revoked(transport->ctx, &conn->certificate))
+        return (struct http_client){conn->peer, "", NULL};
     return (struct http_client){conn->peer, conn->identity != NULL ? conn->identity : "",
                                 conn->common_name};
 }

@@ -77,6 +77,8 @@ int node__open_access(struct node *n, struct dkv_error *err)
     bool has_first;
 
     n->tokens = (struct token_sync){.env = n->env, .replica = n->replica, .board = n->life->access};
+    /* A rebuilt cluster must read its revocations before a certificate selects a token. */
+    n->tokens.is_held = n->life->trust != NULL;
     auth_mark_read(&n->auth_mark, n->datadir == NULL ? NULL : datadir_fs(n->datadir));
     if (!n->life->is_first)
         return DKV_OK;

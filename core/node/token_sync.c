@@ -64,7 +64,15 @@ static void barrier_done(struct request *request)
     if (request->status != DKV_OK || access_board_revision(sync->board) < sync->lacks)
         return;
     sync->is_whole = true;
-    access_board_set_whole(sync->board, true);
+    if (!sync->is_held)
+        access_board_set_whole(sync->board, true);
+}
+
+void token_sync_release(struct token_sync *sync)
+{
+    if (sync->is_held && sync->is_whole)
+        access_board_set_whole(sync->board, true);
+    sync->is_held = false;
 }
 
 /* Its storage may be away, or its disk full.  It would go on forwarding or proposing writes for

@@ -13,6 +13,7 @@ struct token_sync {
     struct replica *replica;
     struct access_board *board;
     bool is_whole; /* as in struct access_state */
+    bool is_held;  /* The board hears of that only after token_sync_release(). */
 
     struct request_barrier barrier;
     bool is_asking;
@@ -26,5 +27,7 @@ void token_sync_turn(struct token_sync *sync, bool is_stopping);
 void token_sync_take(void *board, uint64_t revision, struct dkv_slice value);
 /* For replica_ops.check_tokens, on any thread. */
 int token_sync_check(struct dkv_slice text, struct dkv_error *err);
+
+void token_sync_release(struct token_sync *sync);
 
 #endif

@@ -161,10 +161,11 @@ static int wrap(void *ctx, struct event_base *base, evutil_socket_t fd,
 }
 
 static bool identify(void *ctx, struct bufferevent *bev, char name_out[HTTP_IDENTITY_MAX],
-                     char common_name_out[HTTP_IDENTITY_MAX])
+                     char common_name_out[HTTP_IDENTITY_MAX], struct dkv_certificate_id *id_out)
 {
     const struct world *w = ctx;
 
+    (void)id_out;
     common_name_out[0] = '\0';
     (void)bev;
     strcpy(name_out, w->mode & 16 ? "other" : "client");

@@ -41,7 +41,7 @@ static int end(void *ctx, struct bufferevent *bev)
 }
 
 static bool identify(void *ctx, struct bufferevent *bev, char name_out[HTTP_IDENTITY_MAX],
-                     char common_name_out[HTTP_IDENTITY_MAX])
+                     char common_name_out[HTTP_IDENTITY_MAX], struct dkv_certificate_id *id_out)
 {
     struct dkv_transport *transport = transport_of(ctx);
     struct trust *trust = ((struct client_port *)ctx)->trust;
@@ -52,10 +52,16 @@ static bool identify(void *ctx, struct bufferevent *bev, char name_out[HTTP_IDEN
     if ((peer.flags & DKV_PEER_VERIFIED) != 0) {
         (void)snprintf(name_out, HTTP_IDENTITY_MAX, "%s", peer.name);
         (void)snprintf(common_name_out, HTTP_IDENTITY_MAX, "%s", peer.common_name);
+        *id_out = peer.certificate.id;
         if (trust != NULL && peer.certificate.not_after != 0)
             trust_note_client(trust, &peer.certificate, clock_wall_s());
     }
     return true;
+}
+
+static bool is_revoked(void *ctx, const struct dkv_certificate_id *id)
+{
+    return trust_is_revoked(((struct client_port *)ctx)->trust, id);
 }
 
 static void explain(void *ctx, struct bufferevent *bev, struct dkv_error *why_out)
@@ -76,6 +82,7 @@ struct http_transport client_port_transport(struct client_port *port)
         .end = transport->ops->end == NULL ? NULL : end,
         .identify = transport->caps & DKV_CAP_PEER_NAME ? identify : NULL,
         .epoch = port->trust == NULL ? NULL : trust_epoch(port->trust),
+        .is_revoked = is_revoked,
         .explain = transport->ops->explain == NULL ? NULL : explain,
         .is_encrypted = (transport->caps & DKV_CAP_ENCRYPTED) != 0};
 }

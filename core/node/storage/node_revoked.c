@@ -103,6 +103,7 @@ static void begin_write(struct node *n, struct node_revoked *r)
 static void end_read(struct node *n, struct node_revoked *r)
 {
     kv_reader_close(&r->reader);
+    token_sync_release(&n->tokens);
     if (r->status == DKV_OK && trust_get_status(r->trust).is_recorded) {
         r->phase = SETTLED;
         return;

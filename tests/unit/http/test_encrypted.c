@@ -33,8 +33,9 @@ static int wrap(void *ctx, struct event_base *base, evutil_socket_t fd,
 }
 
 static bool identify(void *ctx, struct bufferevent *bev, char name_out[HTTP_IDENTITY_MAX],
-                     char common_name_out[HTTP_IDENTITY_MAX])
+                     char common_name_out[HTTP_IDENTITY_MAX], struct dkv_certificate_id *id_out)
 {
+    (void)id_out;
     common_name_out[0] = '\0';
     (void)ctx;
     (void)bev;

@@ -281,8 +281,9 @@ static void test_it_is_lost_when_the_server_is_freed(void **state)
 }
 
 static bool identify(void *ctx, struct bufferevent *bev, char name_out[HTTP_IDENTITY_MAX],
-                     char common_name_out[HTTP_IDENTITY_MAX])
+                     char common_name_out[HTTP_IDENTITY_MAX], struct dkv_certificate_id *id_out)
 {
+    (void)id_out;
     common_name_out[0] = '\0';
     (void)ctx;
     (void)bev;
