@@ -71,7 +71,7 @@ static enum trust_state state_of(const struct trust_rows *list, const struct tru
 static bool is_in_use(const struct trust_row *row, int64_t now_s)
 {
     if (row->kind != TRUST_CLIENT)
-        return row->kind == TRUST_OWN || row->kind == TRUST_ISSUER;
+        return row->kind != TRUST_CA;
     return row->state <= TRUST_EXPIRED &&
            now_s - row->certificate.not_after < notice_s(&row->certificate, EXPIRED_NOTICE_MAX_S);
 }
@@ -124,6 +124,7 @@ static void format_warning(const struct trust_row *row, const char *node,
         [TRUST_CA] = {"The CA", "rotate it, as with \"dkvctl bundle rotate-ca\""},
         [TRUST_ISSUER] = {"The intermediate CA", "renew the certificates below it"},
         [TRUST_OWN] = {"The certificate of node", "renew it"},
+        [TRUST_PEER] = {"The certificate of node", "renew it"},
         [TRUST_CLIENT] = {"The certificate of client", "give it a new one, or revoke it"},
     };
     const char *verb = row->state == TRUST_EXPIRED ? "expired at " : "expires at ";
