@@ -250,6 +250,13 @@ bool links_is_ready(const struct links *links, uint64_t peer_id)
     return peer != NULL && link_is_ready(peer->link);
 }
 
+const struct dkv_certificate *links_certificate(const struct links *links, uint64_t peer_id)
+{
+    const struct peer *peer = find(links, peer_id);
+
+    return peer != NULL && link_is_ready(peer->link) ? link_certificate(peer->link) : NULL;
+}
+
 bool links_send(struct links *links, uint64_t peer_id, enum frame_type type,
                 const struct buf *payload, bool is_urgent)
 {

@@ -71,6 +71,8 @@ void links_check_names(struct links *links);
 /* Replaces the links that were made with an earlier certificate of either end, without losing a frame.
  * Otherwise they would break when that expires or its CA is dropped.  Call it regularly. */
 void links_renew(struct links *links, bool has_new_certificate);
+/* Borrows that of a ready link's peer; NULL for any other. */
+const struct dkv_certificate *links_certificate(const struct links *links, uint64_t peer_id);
 /* Those that peers have shown on the open connections, in both directions. */
 void links_each_certificate(const struct links *links, proof_certificate_fn *each, void *ctx);
 /* Once at the end of the loop's turn: at most one write for each peer. */

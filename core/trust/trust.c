@@ -15,6 +15,7 @@ struct trust {
     size_t stored, recorded;
     struct clients clients;
     struct trust_rows own, peers;
+    struct trust_voters voters;
 };
 
 struct trust *trust_new(void)
@@ -101,6 +102,14 @@ void trust_set_own(struct trust *trust, struct trust_rows rows)
 void trust_set_peers(struct trust *trust, struct trust_rows rows)
 {
     replace_rows(trust, &trust->peers, rows);
+}
+
+void trust_set_voters(struct trust *trust, const struct trust_voters *voters)
+{
+    dkv_assert(voters->connected <= voters->count && voters->count <= MEMBERS_MAX);
+    lock(trust);
+    trust->voters = *voters;
+    unlock(trust);
 }
 
 /* --- copies --- */
@@ -191,6 +200,31 @@ bool trust_is_revoked(struct trust *trust, const struct dkv_certificate_id *id)
     return is_revoked;
 }
 
+bool trust_would_end_quorum(struct trust *trust, const struct revoked *more)
+{
+    const struct trust_voters *voters = &trust->voters;
+    size_t before = 0, after = 0, quorum;
+
+    lock(trust);
+    quorum = voters->count / 2 + 1;
+    for (size_t i = 0; i < voters->connected; i++) {
+        if (!revoked_has(&trust->revoked, &voters->ids[i])) {
+            before++;
+            after += !revoked_has(more, &voters->ids[i]);
+        }
+    }
+    /* The CAs above the other voters are not known, and are most likely those above this node. */
+    for (size_t i = 0; i < trust->own.count; i++) {
+        const struct trust_row *row = &trust->own.rows[i];
+
+        if (row->kind == TRUST_ISSUER && (row->uses & TRUST_USE_PEER) != 0 &&
+            revoked_has(more, &row->certificate.id))
+            after = 0;
+    }
+    unlock(trust);
+    return before >= quorum && after < quorum;
+}
+
 struct trust_status trust_get_status(struct trust *trust)
 {
     struct trust_status status;
@@ -230,7 +264,7 @@ struct trust_rows trust_report(struct trust *trust, int64_t now_s)
         all.rows[all.count++] =
             (struct trust_row){.certificate = entry->certificate,
                                .kind = TRUST_CLIENT,
-                               .seen_s = entry->seen_s,
+                               .seen_s = entry->seen_s <= now_s ? entry->seen_s : entry->heard_s,
                                .state = client_is_renewed(entry) ? TRUST_RENEWED : TRUST_OK};
     }
     trust_rows_judge(&all, &trust->revoked, now_s);

@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 
 #include "base/buf.h"
+#include "base/limits.h"
 #include "trust/report.h"
 
 struct trust;
@@ -22,6 +23,11 @@ struct trust_status {
     struct trust_position position;
     bool is_stored;   /* the file has all revocations */
     bool is_recorded; /* the replicated record has them, and with it each new backup */
+};
+
+struct trust_voters {
+    size_t count, connected;
+    struct dkv_certificate_id ids[MEMBERS_MAX]; /* of the connected ones, including this node */
 };
 
 struct trust *trust_new(void);
@@ -39,6 +45,10 @@ const atomic_uint *trust_epoch(const struct trust *trust);
 /* Each takes the rows. */
 void trust_set_own(struct trust *trust, struct trust_rows rows);
 void trust_set_peers(struct trust *trust, struct trust_rows rows);
+
+void trust_set_voters(struct trust *trust, const struct trust_voters *voters);
+/* Whether the connected voters are a majority now, and would be none after these revocations. */
+bool trust_would_end_quorum(struct trust *trust, const struct revoked *more);
 
 /* Appends the lines that a copy at `since` lacks, and returns its position with them. */
 struct trust_position trust_export(struct trust *trust, struct trust_position since,

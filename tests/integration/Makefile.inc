@@ -47,9 +47,11 @@ dist_check_SCRIPTS += tests/integration/tls.sh tests/integration/tls_options.sh 
 dist_check_SCRIPTS += tests/integration/setup_machine.sh tests/integration/upgrade_bundle.sh
 if ETCD_MODULE
 dist_check_SCRIPTS += tests/integration/setup_cluster.py tests/integration/setup_certificates.py
-dist_check_SCRIPTS += tests/integration/revocations.py
 dist_check_SCRIPTS += tests/integration/nine_years.py
 EXTRA_DIST += tests/integration/moving_clock.c
+dist_check_SCRIPTS += tests/integration/revocations.py tests/integration/revocations_long.py \
+    tests/integration/upgrade_certificates.py
+EXTRA_DIST += tests/integration/certificates_1.tar.xz
 dist_check_SCRIPTS += tests/integration/setup_rotation.py tests/integration/setup_rotation_faults.py
 dist_check_SCRIPTS += tests/integration/setup_page_proxy.py
 EXTRA_DIST += tests/integration/bundles.py tests/integration/directory_2.tar.xz

@@ -346,7 +346,7 @@ def test_a_node_without_a_leader(api):
 def test_certificates(api):
     api.ask(200, "HEAD", "/certificates")
     api.ask(501, "POST", "/certificates/revocations", {"revoked": []})
-    with Cluster(1, tls=True) as secure:
+    with Cluster(1, tls=True, tokens=True) as secure:
         node = secure.nodes[0]
         entry = {"issuer_key": api.ask(200, "GET", "/certificates", node=node).json()["cas"][0]["key"], "serial": "7F"}
         api.ask(202, "POST", "/certificates/revocations", {"revoked": [entry]}, node=node)

@@ -20,8 +20,8 @@ from nodes import BUILDDIR, PATIENCE_S, WORK, Cluster, Tap, equal, free_port, te
 class Secure(Cluster):
     """Each node has its own copy of the revocation list, and n2 serves clients on workers."""
 
-    def __init__(self, count, **options):
-        super().__init__(count, "lmdb", tls=True, **options)
+    def __init__(self, count, storage="lmdb", **options):
+        super().__init__(count, storage, tls=True, tokens=True, **options)
         self.first_list = Path(self.certs, "crl.pem").read_text()
 
     def configuration(self, node):
@@ -51,16 +51,24 @@ class Secure(Cluster):
         command = ["openssl", "x509", "-noout", "-serial", "-in", f"{self.certs}/{name}.pem"]
         return subprocess.check_output(command, text=True).strip().removeprefix("serial=")
 
-    def revoke(self, name):
+    def ask_to_revoke(self, *names, query="", **options):
         node = self.nodes[0]
-        entry = {"issuer_key": known(node)["cas"][0]["key"], "serial": self.serial(name)}
-        answer = node.ask("POST", "/certificates/revocations", {"revoked": [entry]})
+        entries = [{"issuer_key": known(node)["cas"][0]["key"], "serial": self.serial(name)} for name in names]
+        return node.ask("POST", "/certificates/revocations" + query, {"revoked": entries}, **options)
+
+    def grant(self, name):
+        token = {"rules": ["allow read key", "allow write key"], "certificate": name}
+        assert self.nodes[0].ask_settled("PUT", "/access/tokens/" + name, token).status < 300
+
+    def revoke(self, name):
+        answer = self.ask_to_revoke(name)
         equal(answer.status, 202)
         return answer.json()["added"]
 
     def dkvctl(self, *words):
         return subprocess.run([os.environ["TEST_DKVCTL"], "--endpoints", self.nodes[0].url, "--timeout", "60s",
-                               "--cacert", self.certs + "/ca.pem", *words], capture_output=True, text=True).stdout
+                               "--cacert", self.certs + "/ca.pem", "--token-file", self.directory + "/token", *words],
+                              capture_output=True, text=True).stdout
 
 
 def known(node):
@@ -89,6 +97,18 @@ def answers(connection):
         return False
 
 
+def is_closed(connection):
+    """It must get no write through while it is still open."""
+    try:
+        connection.request("PUT", "/kv/key", "stolen")
+        response = connection.getresponse()
+        response.read()
+    except OSError:
+        connection.close()
+        return True
+    assert response.status in (401, 503), response.status
+
+
 def accepts(node, context):
     with contextlib.closing(connect(node.port, context)) as connection:
         return answers(connection)
@@ -104,12 +124,15 @@ def test_a_revocation_ends_connections_and_reaches_absent_nodes():
         n1, n2, n3 = cluster.nodes
         stolen = cluster.client("app")
         stolen.maximum_version = ssl.TLSVersion.TLSv1_2
+        cluster.grant("app")
         n3.stop()
         held = [connect(port, stolen) for node in (n1, n2) for port in (node.port, node.etcd)]
         assert all(answers(connection) for connection in held)
         session = held[0].sock.session
-        equal([cluster.revoke("app"), cluster.revoke("app")], [1, 0])
-        for connection in held:
+        equal(cluster.revoke("app"), 1)
+        wait_for(lambda: is_closed(held[0]), "the end of a busy connection")
+        equal(cluster.revoke("app"), 0)
+        for connection in held[1:]:
             wait_for(lambda: not answers(connection), "the end of an open connection")
         with socket.create_connection(("127.0.0.1", n1.port)) as plain, contextlib.suppress(OSError):
             stolen.wrap_socket(plain, server_hostname="127.0.0.1", session=session)
@@ -125,10 +148,28 @@ def test_a_revocation_ends_connections_and_reaches_absent_nodes():
         assert not accepts(n4, stolen) and accepts(n4, cluster.client("app"))
         wait_for(lambda: all(known(node)["replicated"] for node in cluster.nodes), "the record on all nodes")
 
-        cluster.revoke("n3")
+        wait_for(lambda: cluster.ask_to_revoke("n3").status == 202, "a quorum without n3")
         for node in n1, n2, n4:
             wait_for(lambda: "n3" not in [peer["name"] for peer in known(node)["peers"]], "the end of n3's links")
             await_log(node, "net.peer_refused", "was revoked", "(n3, serial")
+
+
+def test_a_request_needs_an_admin_and_spares_the_quorum():
+    cluster = Secure(3)
+    cluster.conf = cluster.conf.replace("mode = token", "mode = off")
+    with cluster:
+        n1 = cluster.nodes[0]
+        partial = n1.ask_settled("PUT", "/access/tokens/team", {"rules": ["allow admin team/"]}).json()["token"]
+        equal([cluster.ask_to_revoke("n3", token=token).status for token in (None, partial)], [401, 403])
+        wait_for(lambda: len(known(n1)["peers"]) == 2, "the links")
+        equal(cluster.ask_to_revoke("n2", "n3").json()["code"], "majority_at_risk")
+        equal(known(n1)["revoked"], [])
+        wait_for(lambda: cluster.ask_to_revoke("n3").status == 202, "a quorum without n3")
+        equal([cluster.ask_to_revoke(name).status for name in ("n1", "n2", "n3")], [409, 409, 202])
+        n1.put("key", "value")
+        equal(cluster.ask_to_revoke("n2", query="?force=yes").status, 202)
+        cluster.client("app")
+        equal(cluster.revoke("app"), 1)
 
 
 def test_a_list_on_one_node_counts_without_a_quorum_and_for_good():
@@ -195,7 +236,7 @@ def test_the_archive_carries_revocations():
 
 
 def test_a_bad_request_revokes_nothing():
-    with Secure(1, tokens=True) as cluster:
+    with Secure(1) as cluster:
         node = cluster.nodes[0]
         ca = known(node)["cas"][0]
         good = {"issuer_key": ca["key"], "serial": "7f"}
@@ -238,6 +279,7 @@ def test_links_change_to_new_certificates_without_a_failed_write():
 
     with Secure(2) as cluster, ThreadPoolExecutor() as pool:
         is_done, context = False, cluster.client("app")
+        cluster.grant("app")
         writers = [pool.submit(write, cluster.follower()) for _ in range(2)]
         try:
             for node, other in cluster.nodes, reversed(cluster.nodes):
@@ -245,6 +287,7 @@ def test_links_change_to_new_certificates_without_a_failed_write():
                 node.process.send_signal(signal.SIGHUP)
                 serial = cluster.serial(node.name)
                 wait_for(lambda: [peer["serial"] for peer in known(other)["peers"]] == [serial], "new links")
+                assert any(f'node "{node.name}"' in sentence for sentence in warnings(other))
         finally:
             is_done = True
         for writer in writers:
@@ -255,7 +298,8 @@ def test_links_change_to_new_certificates_without_a_failed_write():
             equal(Path(node.path + ".log").read_text().count("net.connected"), 1)
 
 
-tap = Tap()
-for test in tests_of(dict(globals())):
-    tap.run(test)
-tap.finish()
+if __name__ == "__main__":
+    tap = Tap()
+    for test in tests_of(dict(globals())):
+        tap.run(test)
+    tap.finish()

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "api/exposition.h"
+#include "api/native/members.h"
 #include "api/native/stats.h"
 #include "api/native/snapshot.h"
 #include "api/rest/fields.h"
@@ -188,6 +189,16 @@ static bool take_entries(const struct fields *body, struct revoked *set)
     return is_good;
 }
 
+static bool spares_quorum(struct call *call, const struct revoked *set)
+{
+    if (!trust_would_end_quorum(call->api->trust, set))
+        return true;
+    reply_problem(call, &problem_majority,
+                  "nothing was revoked, because the quorum needs a node with one of these "
+                  "certificates; give it a new one first, or add ?force=yes");
+    return false;
+}
+
 static void revoke_all(struct call *call, const struct revoked *set)
 {
     struct trust *trust = call->api->trust;
@@ -207,13 +218,19 @@ static void revoke_all(struct call *call, const struct revoked *set)
                                   (json_int_t)trust_get_status(trust).position.revoked));
 }
 
+/* A revocation is final, so like a change of tokens it needs an admin even on an open node. */
 void route_revocations(struct call *call, struct dkv_slice rest)
 {
+    static const char *const parameters[] = {"force", NULL};
     struct fields body = {.call = call};
     struct revoked set = {0};
+    bool is_forced;
 
     (void)rest;
-    if (!call_check_method(call, "POST") || !call_check_query(call, call_no_parameters))
+    if (!call_check_method(call, "POST") ||
+        !call_succeeded(
+            call, service_authorize_prefix(&call->op, ACCESS_ADMIN, (struct dkv_slice){"", 0})) ||
+        !call_check_query(call, parameters) || !members_take_force(call, &is_forced))
         return;
     if (call->api->trust == NULL) {
         reply_problem(call, &problem_not_supported,
@@ -221,7 +238,8 @@ void route_revocations(struct call *call, struct dkv_slice rest)
         return;
     }
     body.object = fields_load(call, (size_t)8 * REVOKED_MAX, EXAMPLE);
-    if (body.object != NULL && take_entries(&body, &set))
+    if (body.object != NULL && take_entries(&body, &set) &&
+        (is_forced || spares_quorum(call, &set)))
         revoke_all(call, &set);
     json_decref(body.object);
     free(set.ids);

@@ -195,7 +195,7 @@ static bool is_plain(struct call *call, enum http_method method, const char *con
            call_check_query(call, parameters);
 }
 
-static bool take_force(struct call *call, bool *is_forced_out)
+bool members_take_force(struct call *call, bool *is_forced_out)
 {
     struct dkv_slice value = call_query(call, "force");
 
@@ -351,7 +351,7 @@ static void route_all(struct call *call)
             cluster_ask(call, show_members);
     } else if (method != HTTP_POST) {
         reply_method_not_allowed(call, "GET, HEAD, POST");
-    } else if (is_plain(call, HTTP_POST, force) && take_force(call, &wish.is_forced)) {
+    } else if (is_plain(call, HTTP_POST, force) && members_take_force(call, &wish.is_forced)) {
         ask_change(call, &wish, fields, shown, read_add);
     }
 }
@@ -418,7 +418,7 @@ void route_members(struct call *call, struct dkv_slice rest)
     }
     wish.action = step->action;
     if (is_plain(call, step->method, step->parameters) && take_path_name(call, name, wish.name) &&
-        take_force(call, &wish.is_forced))
+        members_take_force(call, &wish.is_forced))
         ask_change(call, &wish, call_no_parameters, NULL, NULL);
 }
 
@@ -438,7 +438,7 @@ void route_replace(struct call *call, struct dkv_slice rest)
     struct request_members wish = {.action = MEMBER_REPLACE};
 
     (void)rest;
-    if (is_plain(call, HTTP_POST, force) && take_force(call, &wish.is_forced))
+    if (is_plain(call, HTTP_POST, force) && members_take_force(call, &wish.is_forced))
         ask_change(call, &wish, fields, NULL, read_replace);
 }
 
@@ -462,6 +462,6 @@ void route_conflict(struct call *call, struct dkv_slice rest)
     struct request_members wish = {.action = MEMBER_LIFT_FENCE};
 
     (void)rest;
-    if (is_plain(call, HTTP_DELETE, force) && take_force(call, &wish.is_forced))
+    if (is_plain(call, HTTP_DELETE, force) && members_take_force(call, &wish.is_forced))
         ask_change(call, &wish, call_no_parameters, NULL, NULL);
 }

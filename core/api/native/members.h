@@ -7,5 +7,7 @@
 
 /* done() answers the call, whose state is then the struct service_change. */
 void members_ask(struct call *call, const struct request_members *wish, service_done_fn *done);
+/* Reads the parameter `force`.  If it returns false, it has answered. */
+bool members_take_force(struct call *call, bool *is_forced_out);
 
 #endif

@@ -108,7 +108,7 @@ static const struct route routes[] = {
      .writes = UNSAFE_METHODS, .body_max = USER_BODY_MAX},
     {"/access/self", ROUTE_EXACT, route_self, .reading = NEEDS_TOKEN, .takes_anonymous = true},
     {"/certificates", ROUTE_EXACT, route_certificates, .reading = NEEDS_ADMIN_OF_ALL},
-    {"/certificates/revocations", ROUTE_EXACT, route_revocations, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL,
+    {"/certificates/revocations", ROUTE_EXACT, route_revocations, NEEDS_TOKEN, NEEDS_ADMIN,
      .writes = UNSAFE_METHODS, .body_max = REVOCATIONS_BODY_MAX},
     {"/metrics", ROUTE_EXACT, route_metrics, .reading = NEEDS_TOKEN},
     {"/slowlog", ROUTE_EXACT, route_slowlog, .reading = NEEDS_ADMIN_OF_ALL},

@@ -4,6 +4,7 @@
  * without a quorum or a storage, and after a restore. */
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "base/buf_text.h"
 #include "base/clock.h"
 #include "base/error.h"
@@ -145,6 +146,26 @@ static void add_peer(void *rows, const struct dkv_certificate *certificate)
     trust_rows_add(rows, TRUST_PEER, certificate, 0);
 }
 
+static void list_voters(struct node *n)
+{
+    struct trust_voters voters = {0};
+    const struct replica_member *member;
+
+    for (size_t i = 0; (member = replica_member_at(n->replica, i)) != NULL; i++) {
+        const struct dkv_certificate *shown = links_certificate(n->links, member->id);
+
+        if (member->is_learner)
+            continue;
+        dkv_assert(voters.count < MEMBERS_MAX);
+        voters.count++;
+        if (member->id == n->header.member_id)
+            voters.ids[voters.connected++] = n->trust->own;
+        else if (shown != NULL)
+            voters.ids[voters.connected++] = shown->id;
+    }
+    trust_set_voters(n->trust->trust, &voters);
+}
+
 static void follow_links(struct node *n)
 {
     struct node_trust *t = n->trust;
@@ -153,6 +174,7 @@ static void follow_links(struct node *n)
 
     links_renew(n->links, memcmp(&own, &t->own, sizeof(own)) != 0);
     t->own = own;
+    list_voters(n);
     links_each_certificate(n->links, add_peer, &rows);
     trust_set_peers(t->trust, rows);
     node__send_trust(n, 0);
