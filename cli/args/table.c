@@ -70,6 +70,8 @@ const struct flag flags[FLAG_COUNT] = {
     [FLAG_ALL] = {"all", TYPE_SWITCH, .help = "Allow the empty prefix, which stands for every key."},
     [FLAG_DELETED] = {"deleted", TYPE_SWITCH, .help = "Show only deletions."},
     [FLAG_BY] = {"by", TYPE_TEXT, "NAME", .help = "Only the changes of this token or user."},
+    [FLAG_LEASED] = {"leased", TYPE_SWITCH,
+        .help = "Also keys with a lease or TTL, if no client uses them as locks."},
     [FLAG_PLAN_ONLY] = {"dry-run", TYPE_SWITCH, .help = "Only show what would change."},
     [FLAG_VALUES] = {"values", TYPE_SWITCH, .help = "Show revisions and values too."},
     [FLAG_LIMIT] = {"limit", TYPE_NUMBER, "N", "Show at most N keys or changes.", .min = 1},
@@ -189,11 +191,12 @@ const struct command commands[] = {
                 "change, with the value that it replaced.",
      .example = "dkvctl history --prefix --limit 20 app/"},
     {.name = "revert", .operands = "KEY", .run = run_revert,
-     .flags = FLAG(PREFIX) | FLAG(ALL) | FLAG(REVISION) | FLAG(TIME) | FLAG(BY) | FLAG(PLAN_ONLY),
+     .flags = FLAG(PREFIX) | FLAG(ALL) | FLAG(REVISION) | FLAG(TIME) | FLAG(BY) | FLAG(LEASED) |
+              FLAG(PLAN_ONLY),
      .summary = "Take keys back to a revision or a time",
      .details = "It shows what it would create, change and delete, and asks. Then it writes in one "
-                "transaction, or says that it takes several. It skips locks, and keys whose lease "
-                "has ended. A key that changes meanwhile, or that somebody else has changed after "
+                "transaction, or says that it takes several. It skips locks, and keys that have or "
+                "had a lease. A key that changes meanwhile, or that somebody else has changed after "
                 "the writer of --by, stays as it is, and the exit code is 4.",
      .example = "dkvctl revert --prefix app/ --time 10m"},
     {.name = "compact", .operands = "", .run = run_compact, .flags = FLAG(REVISION) | FLAG(TIME),

@@ -36,6 +36,7 @@ enum flag_id {
     FLAG_ALL,
     FLAG_DELETED,
     FLAG_BY,
+    FLAG_LEASED,
     FLAG_PLAN_ONLY,
     FLAG_VALUES,
     FLAG_LIMIT,

@@ -8,10 +8,6 @@ static void describe(const struct plan *plan, bool is_one_transaction)
         " to delete.",
         plan->past, plan->counts[PLAN_CREATE], plan->counts[PLAN_CHANGE],
         plan->counts[PLAN_DELETE]);
-    if (plan->moved > 0)
-        say_warning("this puts %" PRIu64 " key%s on or off a lease; a client that uses such a key "
-                    "in place of a lock is not told",
-                    plan->moved, human_plural(plan->moved));
     if (!is_one_transaction)
         say("That is too much for one transaction, so readers see the steps in between.");
 }
@@ -45,6 +41,10 @@ static int follow(struct ctl *ctl, const struct plan *plan)
     if (skipped > 0)
         say_warning("skipping %" PRIu64 " key%s; \"dkvctl history\" has the earlier values",
                     skipped, human_plural(skipped));
+    if (plan->leased > 0)
+        say("--leased reverts %" PRIu64
+            " more key%s. Add it only if no client takes them for locks.",
+            plan->leased, human_plural(plan->leased));
     if (plan_size(plan) == 0 && plan->conflicts > 0)
         return CTL_OK;
     if (plan_size(plan) == 0 && skipped > 0)

@@ -81,7 +81,6 @@ static int add_step(struct planner *p, const struct difference *d)
                    is_moved && d->present.lease[0] != '\0' ? "; it leaves its present lease" : "");
     encode_operation(&p->operation, action, d);
     p->plan->counts[action]++;
-    p->plan->moved += is_moved;
     p->plan->bytes += plan_step_bytes(d->key.len, p->operation.len);
     show(p, action, d->key, note);
     if (!spool_write(p->plan->steps, d->key, slice_of_buf(&p->operation), d->present.revision))
@@ -146,6 +145,12 @@ static int plan_key(void *context, struct difference *d)
         return skip(p, d, field_text(p->obstacles, d->past.lease));
     if (has_lock(d, LOCK_UNKNOWN))
         return skip(p, d, "it may be a lock from before an upgrade or a restore");
+    /* Clients build their own locks from such keys, and nothing tells those from the others. */
+    if ((d->past.lease[0] != '\0' || d->present.lease[0] != '\0') &&
+        !p->ctl->args.has[FLAG_LEASED]) {
+        p->plan->leased++;
+        return skip(p, d, "a key on a lease may be a client's lock");
+    }
     return add_step(p, d);
 }
 

@@ -13,7 +13,7 @@ struct plan {
     uint64_t past, present; /* the revisions that are compared */
     uint64_t counts[PLAN_ACTIONS];
     uint64_t conflicts; /* skipped keys that another writer has changed */
-    uint64_t moved;     /* keys that join or leave a lease */
+    uint64_t leased;    /* skipped keys that --leased would revert */
     uint64_t bytes;     /* of the JSON of all steps */
     /* A step is a record with the key, its operation of POST /txn, and in `line` the revision that
      * the key must still have. */

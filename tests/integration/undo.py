@@ -158,8 +158,8 @@ def test_keys_come_back_only_with_their_lease(node):
     past = present(node)
     ask(node, "DELETE", "/kv/?prefix=leased/")
     node.put("leased/new", "x", "?ttl=1h")
-    result = ctl(node, "revert", "--prefix", "leased/", "--revision", past)
-    assert re.search("skip +leased/ended +its lease has ended", result.stdout) and "of a lock" in result.stderr, result
+    result = ctl(node, "revert", "--prefix", "leased/", "--revision", past, "--leased")
+    assert re.search("skip +leased/ended +its lease has ended", result.stdout), result
     equal([(item["key"], item["lease"]) for item in content(node, "leased/")], [("leased/alive", lease)])
     ctl(node, "revert", "leased/ended", "--revision", past, code=3)
 
@@ -170,7 +170,7 @@ def test_a_change_during_the_question_is_not_overwritten(node):
     past = write(node, {b"race/%d" % i: b"old" for i in range(5)})
     ask(node, "DELETE", "/kv/?prefix=race/")
     write(node, {b"race/3": b"wrong", b"race/6": b"wrong"})
-    command = dkvctl.command([node], "revert", "--prefix", "race/", "--revision", past)
+    command = dkvctl.command([node], "revert", "--prefix", "race/", "--revision", past, "--leased")
     command.remove("--yes")
     keyboard, terminal = os.openpty()
     with subprocess.Popen(command, stdin=terminal, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True,

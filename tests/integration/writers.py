@@ -213,6 +213,32 @@ def test_a_change_during_the_question_stays(node):
     equal((process.returncode, content(node, "race/")), (4, {"0": "theirs", "1": "theirs"}))
 
 
+def test_a_revert_leaves_the_locks_that_clients_build(node):
+    first, second = ("?lease=" + grant(node) for _ in range(2))
+    for key in "released", "passed", "renamed":
+        node.put("own/" + key, "first", first)
+    node.put("own/config", "good")
+    past = present(node)
+    must(node, "DELETE", "/kv/?prefix=own/")
+    held = {"passed": second, "taken": second, "renamed": first}
+    for key, lease in held.items():
+        node.put("own/" + key, "second", lease)
+    for args in (), ("--by", "root"):
+        node.put("own/config", "bad")
+        equal(set(revert(node, "own/", past, *args)), {"released", *held})
+        equal(content(node, "own/"), {"config": "good", **dict.fromkeys(held, "second")})
+    assert "--leased reverts 1 more" in ctl(node, "revert", "own/taken", "--revision", past, code=3).stderr
+
+
+def test_a_revert_outwaits_the_write_limit_of_its_token(node):
+    past = present(node)
+    for batch in range(3):
+        must(node, "POST", "/txn", {"then": [{"put": {"key": f"slow/{batch}/{i}", "value": ""}} for i in range(100)]})
+    token = make_token(node, "slow", max_writes=100)
+    dkvctl.run([node], "revert", "--prefix", "slow/", "--revision", past, token=token)
+    equal(content(node, "slow/"), {})
+
+
 def test_a_revert_neither_gives_nor_takes_a_lock(node):
     def take(name):
         must(node, "POST", f"/lock/locks/{name}?lease={lease}", "")
@@ -221,7 +247,7 @@ def test_a_revert_neither_gives_nor_takes_a_lock(node):
         return [name, f"{name}/{int(lease, 16):x}"]
 
     lease, gateway = grant(node), Gateway(node.etcd_port, node.cluster.token)
-    for args in (), ("--by", "root"):
+    for args in ("--leased",), ("--leased", "--by", "root"):
         must(node, "DELETE", "/kv/?prefix=locks/")
         released = take("released")
         node.put("locks/session", "", "?lease=" + lease)
@@ -234,7 +260,7 @@ def test_a_revert_neither_gives_nor_takes_a_lock(node):
     back_up_and_restore(node)
     past = present(node)
     must(node, "DELETE", "/kv/locks/held")
-    assert "may be a lock" in revert(node, "locks/", past, code=3)["held"]
+    assert "may be a lock" in revert(node, "locks/", past, "--leased", code=3)["held"]
 
 
 def test_the_archive_replays_locks_to_the_same_digest(_):

@@ -50,6 +50,7 @@ def test_a_folder_shows_and_restores_deleted_keys(browser, cluster):
     browser.expect("#earlier-value", "cart")
     browser.expect("#detail", "No such key")
     browser.click("#restore-value")
+    browser.expect("dialog", "use a key on a lease as a lock")
     browser.confirm("the lease that it had")
     browser.expect("#dialog-error", "its lease has ended")
     equal(node.get("gone/session"), None)

@@ -86,7 +86,9 @@ function restore(key, earlier, present) {
   return ask({
     title: 'Restore this value?', confirm: 'Restore',
     body: [h('p', {}, keyText(key), ` gets its value of revision ${exact(earlier.revision)} `,
-      `(${size(earlier.value.length)}), and ${lease ? 'the lease that it had' : 'no expiry'}.`)],
+      `(${size(earlier.value.length)}), and ${lease ? 'the lease that it had' : 'no expiry'}.`),
+    Boolean(lease || (present && present.lease)) && notice('warn',
+      'Clients such as Patroni use a key on a lease as a lock. Restore it only if it is none.')],
     async action() {
       if (earlier.mayBeLock || (present && present.lease && await store.mayBeLockAt(key, revision)))
         throw new Error('Not restored: that could hand a lock to somebody, or take one away.');
