@@ -40,6 +40,8 @@ static void add_condition(struct buf *to, struct dkv_slice key, uint64_t revisio
 static int post(struct applier *a, enum repeat repeat)
 {
     a->call.method = "POST";
+    a->call.header[0] = '\0';
+    a->call.is_text = false;
     a->call.repeat = repeat;
     a->call.outwaits_limit = true;
     a->call.body = slice_of_buf(&a->body);
@@ -71,6 +73,30 @@ static int write_steps(struct applier *a, size_t count)
     }
     buf_add_text(&a->body, "]}");
     return post(a, REPEAT_WITH_KEY);
+}
+
+/* Above 6 MiB, the base64 of a value fits into no body of POST /txn. */
+static int put_first_step(struct applier *a)
+{
+    const struct spool_record *step = a->steps;
+    json_t *operation = json_loadb((const char *)step->value.data, step->value.len, 0, NULL);
+    const json_t *put = json_object_get(operation, "put");
+    struct call *call = &a->call;
+
+    if (field_bytes(put, "value", &a->body)) {
+        call->method = "PUT";
+        call->is_text = true;
+        call->body = slice_of_buf(&a->body);
+        call_path(call, "/kv/", slice_of_buf(&step->key));
+        if (field_exists(put, "lease"))
+            call_query(call, "lease", slice_of_text(field_text(put, "lease")));
+        (void)snprintf(call->header, sizeof(call->header),
+                       step->line != 0 ? "If-Match: \"%" PRIu64 "\"" : "If-None-Match: *",
+                       step->line);
+        (void)client_try(&a->ctl->client, call);
+    }
+    json_decref(operation);
+    return call->verdict.exit;
 }
 
 /* The limits are settings of the cluster, so a read of the same shape and length finds out. */
@@ -154,9 +180,9 @@ static int handle_refusal(struct applier *a, size_t count)
         a->width = count / 2;
         return CTL_OK;
     }
-    if (!lacks_lease)
+    if (!lacks_lease && !call_failed_with(&a->call, "condition_failed"))
         return call_report(&a->call);
-    miss_step(a, 0, "its lease has ended");
+    miss_step(a, 0, lacks_lease ? "its lease has ended" : "it has changed");
     a->width = SIZE_MAX;
     return CTL_OK;
 }
@@ -164,14 +190,18 @@ static int handle_refusal(struct applier *a, size_t count)
 static int attempt(struct applier *a)
 {
     size_t count = a->count < a->width ? a->count : a->width;
+    int exit = write_steps(a, count);
+    bool is_put = count == 1 && call_failed_with(&a->call, "body_too_large");
 
-    if (write_steps(a, count) != CTL_OK)
+    if (is_put)
+        exit = put_first_step(a);
+    if (exit != CTL_OK)
         return handle_refusal(a, count);
-    if (!field_is_true(a->call.json, "succeeded"))
+    if (!is_put && !field_is_true(a->call.json, "succeeded"))
         return miss_changed_key(a, count);
     a->result->keys += count;
     a->result->transactions++;
-    a->result->revision = field_u64(a->call.json, "revision");
+    a->result->revision = is_put ? a->call.revision : field_u64(a->call.json, "revision");
     remove_steps(a, 0, count);
     return CTL_OK;
 }

@@ -9,6 +9,7 @@ import subprocess
 import time
 
 import dkvctl
+from mixed_cluster import MixedCluster
 from nodes import Cluster, Tap, equal, quote, tests_of, wait_for
 
 
@@ -149,6 +150,20 @@ def test_values_beyond_the_size_of_a_body_are_reverted(node):
     ask(node, "DELETE", "/kv/?prefix=big/")
     assert "too much for one" in ctl(node, "revert", "--prefix", "big/", "--revision", past).stderr
     equal({key: node.get(key) for key in values}, values)
+
+
+def test_a_value_beyond_any_transaction_is_reverted(_):
+    with MixedCluster(1, {"cluster.value_max": "7MiB", "wal.segment_size": "16MiB"}) as cluster:
+        node, value = cluster.nodes[0], b"x" * (6 << 20)
+        node.put("a", "small")
+        node.put("b", value)
+        node.put("c", "small")
+        past = present(node)
+        ask(node, "DELETE", "/kv/?prefix=a")
+        for key in "bc":
+            node.put(key, "wrong")
+        ctl(node, "revert", "--prefix", "", "--all", "--revision", past)
+        assert [node.get(key) for key in "abc"] == [b"small", value, b"small"]
 
 
 def test_keys_come_back_only_with_their_lease(node):
