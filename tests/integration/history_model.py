@@ -278,7 +278,8 @@ def survive(run, fault):
 def locks_of_the_old_release_stay_released(node):
     past = must(node, "GET", "/revision").json()["revision"]
     equal(must(node, "DELETE", "/kv/?prefix=lock/").json()["deleted"], 3)
-    dkvctl.run([node], "revert", "--prefix", "lock/", "--revision", str(past), token=node.cluster.token, code=3)
+    dkvctl.run([node], "revert", "--prefix", "lock/", "--leased", "--revision", str(past), token=node.cluster.token,
+               code=3)
 
 
 def upgrade(tap, run):
