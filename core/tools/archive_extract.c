@@ -174,6 +174,10 @@ static int extract(struct tool *t, const char *file, const char *name)
         fprintf(stderr, "dkvd: %s: %s\n", file, status_text(status));
         return EXIT_CODE_IO;
     }
+    /* A node gives that revision for the time, but a backup also needs later changes of tokens. */
+    if (x->goal == ARCHIVE_AT_TIME && kv_state_floor(&x->state) != kv_state_revision(&x->state))
+        fprintf(stderr, "no key has changed between revision %" PRIu64 " and that time\n",
+                kv_state_floor(&x->state));
     archive_id_format(&x->timeline, timeline);
     printf("%s: revision %" PRIu64 ", %" PRIu64 " keys, %s, timeline %s\n", file,
            kv_state_revision(&x->state), x->state.keys,
