@@ -73,6 +73,8 @@ static int collect_key(void *context, const json_t *change)
     struct search *s = context;
     struct written_key *key = find_key(s, change);
 
+    if (field_is(change, "by_kind", "expiry"))
+        return say_error(CTL_USAGE, "an expiry cannot be reverted, because its lease has ended");
     if (s->name == NULL) {
         s->name = xstrdup(field_text(change, "by"));
         s->kind = xstrdup(field_text(change, "by_kind"));

@@ -1,10 +1,12 @@
 """The history names the writer of each change, and a revert takes back one writer and no lock."""
 # needs: openssl module:grpc module:etcd3
 import concurrent.futures
+import datetime
 import json
 import os
 import re
 import subprocess
+import time
 
 import etcd3
 
@@ -136,6 +138,10 @@ def test_there_is_no_name_without_authentication(_):
         root.must("auth/disable")
         root.must("kv/put", key=b"k")
         equal(writers(node, "k"), [("anonymous", None), ("user", "root"), ("anonymous", None)])
+        equal(writers(node, "k&by=(anonymous)"), [("anonymous", None)] * 2)
+        node.put("k", "wrong")
+        revert(node, "k", "1", "--by", "(anonymous)")
+        equal(node.get("k"), b"")
 
 
 def test_an_expiry_a_token_and_a_user_differ_whatever_their_names(node):
@@ -149,9 +155,10 @@ def test_an_expiry_a_token_and_a_user_differ_whatever_their_names(node):
           ["BY", "user:expiry", "(expiry)", "expiry", "root"])
     for name, kinds in ("expiry", ["user", "token"]), ("user:expiry", ["user"]), ("expir", []), ("user:root", []):
         equal([kind for kind, _ in writers(node, "same/&by=" + name)][::-1], kinds)
+    equal(writers(node, "same/&by=(expiry)"), [("expiry", None)])
     for name in "", "user:", "%zz", "n" * 256:
         equal(node.ask_settled("GET", "/history/a?by=" + name).status, 400)
-    for name, code in ("expiry", 2), ("mistyped", 3), ("", 2), ("token:expiry", 0):
+    for name, code in ("expiry", 2), ("mistyped", 3), ("", 2), ("(expiry)", 2), ("token:expiry", 0):
         revert(node, "same/", past, "--by", name, code=code)
     equal(content(node, "same/"), {"a": "good", "b": ""})
 
@@ -275,6 +282,23 @@ def test_the_archive_replays_locks_to_the_same_digest(_):
         must(node, "POST", "/lock/in-segment?ttl=1h", "")
         buckets.flush(node)
         buckets.expect(archive.dkvd("--archive-extract", buckets.new_directory() / "backup"), 0, "2 keys")
+
+
+def test_the_archive_names_the_revision_that_a_node_gives_for_a_time(_):
+    archive = buckets.Archive()
+    with UsersCluster(1, conf=PATIENT + archive.conf(), tokens=True) as cluster:
+        node = cluster.nodes[0]
+        buckets.flush(node)
+        node.put("k", "")
+        make_token(node, "no-key")
+        moment = time.time() + 0.1
+        wait_for(lambda: time.time() > moment + 0.1)
+        node.put("k", "later")
+        buckets.flush(node)
+        text = datetime.datetime.fromtimestamp(moment, datetime.timezone.utc).isoformat(timespec="milliseconds")
+        revision = must(node, "GET", "/revision?time=" + quote(text)).json()["revision"]
+        buckets.expect(archive.dkvd("--archive-extract", buckets.new_directory() / "backup", "--time", text),
+                       0, f"between revision {revision} and that time")
 
 
 def main():

@@ -4,6 +4,7 @@
 
 #include "access/users.h"
 #include "base/assert.h"
+#include "base/slice.h"
 #include "kv/trailer.h"
 #include "service/auth/rights.h"
 #include "service/private.h"
@@ -62,6 +63,10 @@ struct service_writer service_writer_parse(struct dkv_slice text)
 {
     const char *bytes = text.data;
 
+    if (slice_is(text, "(anonymous)"))
+        return (struct service_writer){WRITER_ANONYMOUS, text};
+    if (slice_is(text, "(expiry)"))
+        return (struct service_writer){WRITER_EXPIRY, text};
     for (enum writer_kind kind = WRITER_TOKEN; kind <= WRITER_TOKEN_FILE; kind++) {
         const char *prefix = service_writer_kind_text(kind);
         size_t len = strlen(prefix);
@@ -77,6 +82,8 @@ bool service_writer_matches(const struct service_writer *wanted, const struct kv
     struct service_writer writer = service_writer_of(change);
 
     dkv_assert(wanted->name.len > 0);
+    if (wanted->kind == WRITER_ANONYMOUS || wanted->kind == WRITER_EXPIRY)
+        return wanted->kind == writer.kind;
     return (wanted->kind == WRITER_UNKNOWN || wanted->kind == writer.kind) &&
            writer.name.len == wanted->name.len && kv_key_compare(writer.name, wanted->name) == 0;
 }

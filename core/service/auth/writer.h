@@ -19,7 +19,7 @@ enum writer_kind {
 
 struct service_writer {
     enum writer_kind kind;
-    struct dkv_slice name; /* borrowed; empty for the kinds before WRITER_TOKEN */
+    struct dkv_slice name; /* borrowed; a change has none for the kinds before WRITER_TOKEN */
 };
 
 /* Names the caller in the command, which may move.  The caller's rights have just been checked. */
@@ -27,7 +27,8 @@ void service_writer_attach(struct service_op *op, struct blob **command);
 struct service_writer service_writer_of(const struct kv_change *change);
 const char *service_writer_kind_text(enum writer_kind kind);
 
-/* Reads NAME or KIND:NAME.  The first has WRITER_UNKNOWN, and matches that name of any kind. */
+/* Reads NAME, KIND:NAME, (anonymous) or (expiry).  The first has WRITER_UNKNOWN, and matches that
+ * name of any kind. */
 struct service_writer service_writer_parse(struct dkv_slice text);
 bool service_writer_matches(const struct service_writer *wanted, const struct kv_change *change);
 
