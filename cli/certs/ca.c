@@ -82,6 +82,11 @@ static char state_of(const struct ca *ca, const char *serial)
     return 0;
 }
 
+bool ca_has_serial(const struct ca *ca, const char *serial)
+{
+    return state_of(ca, serial) != 0;
+}
+
 bool ca_is_revoked(const struct ca *ca, const char *serial)
 {
     return state_of(ca, serial) == 'R';
@@ -130,7 +135,7 @@ void ca_adopt(struct ca *ca, const char *name, const char *serial)
     enum { SERIAL_DIGITS_MAX = 40 };
     size_t len = strspn(serial, "0123456789ABCDEF");
 
-    if (len > 0 && len <= SERIAL_DIGITS_MAX && serial[len] == '\0' && state_of(ca, serial) == 0)
+    if (len > 0 && len <= SERIAL_DIGITS_MAX && serial[len] == '\0' && !ca_has_serial(ca, serial))
         add_serial(ca, serial, X509_get0_notAfter(ca->roots[0].certificate), name);
 }
 
@@ -319,11 +324,11 @@ bool ca_has_all_keys(const struct ca *ca)
 
 const struct x509_pair *ca_choose_root(const struct ca *ca, const struct ca_order *order)
 {
-    const struct x509_pair *old = &ca->roots[1];
-
-    return order->prefers_old_root && old->key != NULL && x509_lasts(old->certificate, 0)
-               ? old
-               : &ca->roots[0];
+    for (size_t i = 1; i < ca->root_count && order->prefers_old_root; i++) {
+        if (ca->roots[i].key != NULL && x509_is_valid_now(ca->roots[i].certificate))
+            return &ca->roots[i];
+    }
+    return &ca->roots[0];
 }
 
 /* --- opening --- */
@@ -464,6 +469,12 @@ static bool has_good_root(const struct ca *ca, X509 *certificate, const struct c
     return false;
 }
 
+/* If the CA has not begun either, it is the present clock that is wrong. */
+static bool is_postdated(const struct ca *ca, const X509 *certificate)
+{
+    return !x509_has_begun(certificate) && x509_has_begun(ca->roots[0].certificate);
+}
+
 bool ca_is_current(const struct ca *ca, const struct ca_order *order, int days)
 {
     struct ca_holder holder;
@@ -475,7 +486,8 @@ bool ca_is_current(const struct ca *ca, const struct ca_order *order, int days)
     is_current = x509_pair_matches(&holder.pair) && has_good_root(ca, certificate, order, days) &&
                  (order->role == X509_ROLE_NODE ? holder.is_node : holder.is_client) &&
                  strcmp(holder.cluster, order->cluster) == 0 && x509_lasts(certificate, days) &&
-                 !is_revoked(ca, certificate) && has_hosts(certificate, order->hosts);
+                 !is_postdated(ca, certificate) && !is_revoked(ca, certificate) &&
+                 has_hosts(certificate, order->hosts);
     ca_holder_fini(&holder);
     return is_current;
 }

@@ -64,6 +64,7 @@ const struct x509_pair *ca_choose_root(const struct ca *ca, const struct ca_orde
 void ca_find(const struct ca *ca, const char *name, struct ca_holder *holder_out);
 void ca_holder_fini(struct ca_holder *holder);
 bool ca_has_signed(const struct ca *ca, const char *name);
+bool ca_has_serial(const struct ca *ca, const char *serial);
 bool ca_is_revoked(const struct ca *ca, const char *serial);
 /* Gives the revoked serials, each with a line feed. */
 char *ca_list_revoked(const struct ca *ca);

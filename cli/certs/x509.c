@@ -226,6 +226,18 @@ struct x509_key_id x509_key_id(const X509 *certificate)
     return id;
 }
 
+bool x509_has_begun(const X509 *certificate)
+{
+    time_t now = time(NULL);
+
+    return X509_cmp_time(X509_get0_notBefore(certificate), &now) < 0;
+}
+
+bool x509_is_valid_now(const X509 *certificate)
+{
+    return x509_has_begun(certificate) && x509_lasts(certificate, 0);
+}
+
 bool x509_lasts(const X509 *certificate, int days)
 {
     time_t then = time(NULL) + (time_t)days * 86400;

@@ -47,6 +47,8 @@ bool x509_has_host(X509 *certificate, const char *host);
 char *x509_names(const X509 *certificate, bool wants_uris);
 char *x509_serial(const X509 *certificate);
 struct x509_key_id x509_key_id(const X509 *certificate);
+bool x509_has_begun(const X509 *certificate);
+bool x509_is_valid_now(const X509 *certificate);
 bool x509_lasts(const X509 *certificate, int days);
 bool x509_expires_before(const X509 *certificate, const X509 *other);
 struct x509_day x509_last_day(const X509 *certificate);

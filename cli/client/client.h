@@ -60,6 +60,7 @@ struct call {
     json_t *json;
     uint64_t revision; /* the ETag, or 0 */
     uint64_t keys;     /* Dkv-Keys, or 0 */
+    int64_t date_s;    /* the node's clock; not above 0 if unknown */
     char lease[LEASE_ID_SIZE];
     const struct endpoint *endpoint; /* of the last attempt */
     bool is_to_etcd;

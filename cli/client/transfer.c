@@ -60,6 +60,15 @@ static bool header_value(struct dkv_slice line, const char *name, char value_out
     return true;
 }
 
+static void read_date(struct call *call, struct dkv_slice line)
+{
+    char copy[64];
+
+    snprintf(copy, sizeof(copy), "%.*s", (int)line.len, (const char *)line.data);
+    if (strncasecmp(copy, "Date:", 5) == 0)
+        call->date_s = curl_getdate(copy + 5, NULL);
+}
+
 static size_t on_header(char *data, size_t size, size_t count, void *context)
 {
     struct dkv_slice line = {data, size * count};
@@ -72,6 +81,8 @@ static size_t on_header(char *data, size_t size, size_t count, void *context)
         call->keys = strtoull(value, NULL, 10);
     else if (header_value(line, "Dkv-Lease", value))
         snprintf(call->lease, sizeof(call->lease), "%.16s", value);
+    else
+        read_date(call, line);
     curl_easy_getinfo(call->curl, CURLINFO_RESPONSE_CODE, &call->status);
     return line.len;
 }
@@ -181,6 +192,7 @@ void transfer_prepare(const struct client *client, struct call *call)
     attempts->error[0] = call->lease[0] = '\0';
     call->status = 0;
     call->revision = call->keys = 0;
+    call->date_s = 0;
     buf_reset(&call->answer);
     json_decref(call->json);
     call->json = NULL;

@@ -105,33 +105,44 @@ static void print_revoked(const struct directory *d, const struct remote *remote
     }
 }
 
+/* A full disk here must not keep a leaked key valid there. */
+static void revoke_without_files(const struct directory *d, struct remote *remote, const char *name)
+{
+    if (revocation_deliver(d, remote, name) == CTL_OK)
+        say("The cluster refuses %s, but the files in %s are not up to date.", name, d->path.text);
+}
+
 /* The files come first, so that they can carry the revocation if the cluster does not take it. */
 static int revoke_in(struct ctl *ctl, struct directory *d, struct remote *remote, const char *name)
 {
     bool is_replacement = plan_find(d->plan, "nodes", name) != NULL;
     int exit = ctl->args.has[FLAG_FORCE] ? CTL_OK : revocation_check_quorum(remote, name);
+    bool needs_setup;
 
-    if (exit == CTL_OK)
-        exit = revocation_record(d, remote, name);
+    if (exit != CTL_OK)
+        return exit;
+    exit = revocation_record(d, remote, name);
     if (exit == CTL_OK)
         exit = directory_publish(d);
+    if (exit != CTL_OK && !is_replacement)
+        revoke_without_files(d, remote, name);
     if (exit != CTL_OK)
         return exit;
     if (!is_replacement)
         (void)unlink(path_format("%s/%s.bundle", d->path.text, name).text);
     directory_warn_of_hosts(d);
     exit = revocation_deliver(d, remote, name);
-    if (ctl->output == OUTPUT_JSON) {
-        print_json(d->plan);
-        return exit;
-    }
-    if (exit == CTL_OK)
+    needs_setup = exit == CTL_UNREACHABLE;
+    if (exit == CTL_OK && ctl->output != OUTPUT_JSON)
         printf("Revoked the certificates of %s. The cluster refuses them.\n", name);
-    if (is_replacement)
-        print_replaced(d, name, exit == CTL_UNREACHABLE);
+    if (ctl->output == OUTPUT_JSON)
+        print_json(d->plan);
+    else if (is_replacement)
+        print_replaced(d, name, needs_setup);
     else
-        print_revoked(d, remote, name, exit == CTL_UNREACHABLE);
-    return exit;
+        print_revoked(d, remote, name, needs_setup);
+    /* A replacement goes on with --setup in any case, and a script must not stop before it. */
+    return is_replacement && needs_setup ? CTL_OK : exit;
 }
 
 static int replace_node(struct ctl *ctl, struct directory *d, const char *name, json_t *moved)

@@ -113,6 +113,11 @@ static int put_token(struct ctl *ctl, struct call *call, const char *name)
     if (exit != CTL_OK && exit != CTL_NOT_FOUND)
         return say_error(call_report(call),
                          "nothing was issued: the cluster must give %s its rights", name);
+    if (remote_clock_is_behind(call))
+        return say_error(CTL_FAILED,
+                         "nothing was issued: the clock of %s is over a day behind that of this "
+                         "machine; correct the wrong one",
+                         call->endpoint->url);
     if (exit == CTL_OK && !field_is(call->json, "certificate", name))
         return say_error(CTL_FAILED, "the cluster has another token named %s; take another name",
                          name);

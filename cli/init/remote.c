@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/clock.h"
 #include "base/mem.h"
 #include "base/slice.h"
 #include "base/text.h"
@@ -86,13 +87,23 @@ void remote_aim(const struct remote *remote, const json_t *node, struct call *ca
     call->only = &remote->client->endpoints[field_u64(node, "endpoint")];
 }
 
-static void add_answer(struct remote *remote, json_t *answer, size_t endpoint)
+bool remote_clock_is_behind(const struct call *call)
 {
+    enum { DAY_S = 86400 };
+
+    return call->date_s > 0 && clock_wall_s() - call->date_s > DAY_S;
+}
+
+static void add_answer(struct remote *remote, const struct call *call, size_t endpoint)
+{
+    json_t *answer = call->json;
+
     if (!field_exists(answer, "node") ||
         field_find_named(remote->nodes, field_text(answer, "node")) != NULL)
         return;
     json_object_set(answer, "name", json_object_get(answer, "node"));
     json_object_set_new(answer, "endpoint", json_integer((json_int_t)endpoint));
+    json_object_set_new(answer, "clock_is_behind", json_boolean(remote_clock_is_behind(call)));
     field_insert_named(remote->nodes, json_incref(answer));
 }
 
@@ -156,7 +167,7 @@ void remote_survey(struct remote *remote)
         const struct call *call = client_wait(client, CLIENT_FOREVER, -1);
 
         if (call != NULL && call->verdict.exit == CTL_OK)
-            add_answer(remote, call->json, (size_t)(call - calls));
+            add_answer(remote, call, (size_t)(call - calls));
     }
     ask_for_members(remote);
     for (size_t i = 0; i < count; i++) {

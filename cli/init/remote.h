@@ -9,7 +9,7 @@
 struct remote {
     struct client *client;
     /* After a survey, each node's "name", and either an "error" with its HTTP "status", or the index
-     * of its "endpoint" and the fields of GET /certificates. */
+     * of its "endpoint", whether its "clock_is_behind", and the fields of GET /certificates. */
     json_t *nodes;
     json_t *members; /* as the leader sees them; NULL without a leader */
 
@@ -29,6 +29,8 @@ void remote_close(struct remote *remote);
 
 /* Asks all nodes for their certificates, and the leader for the members.  It prints nothing. */
 void remote_survey(struct remote *remote);
+/* Whether the node that has answered would take a certificate issued now for not yet valid. */
+bool remote_clock_is_behind(const struct call *call);
 /* Lets the call go only to a node that has answered the survey. */
 void remote_aim(const struct remote *remote, const json_t *node, struct call *call);
 

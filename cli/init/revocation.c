@@ -65,13 +65,18 @@ static json_t *find_in_cluster(const struct directory *d, const struct remote *r
     return found;
 }
 
-bool revocation_has_target(const struct directory *d, const struct remote *remote, const char *name)
+static bool is_in_cluster(const struct directory *d, const struct remote *remote, const char *name)
 {
     json_t *found = find_in_cluster(d, remote, name);
-    bool is_known = json_array_size(found) > 0 || ca_has_signed(&d->ca, name);
+    bool is_known = json_array_size(found) > 0;
 
     json_decref(found);
     return is_known;
+}
+
+bool revocation_has_target(const struct directory *d, const struct remote *remote, const char *name)
+{
+    return ca_has_signed(&d->ca, name) || is_in_cluster(d, remote, name);
 }
 
 int revocation_record(struct directory *d, const struct remote *remote, const char *name)
@@ -121,26 +126,42 @@ static int post_revoked(const struct directory *d, struct client *client, const 
     return exit;
 }
 
-static bool deliver_to(const struct directory *d, struct remote *remote, const json_t *node)
+static bool await_flag(struct remote *remote, struct call *call, const char *flag)
 {
     uint64_t until_us = clock_now_us() + remote->args.number[FLAG_TIMEOUT];
-    struct call call = {0};
-    bool is_stored;
-    int exit;
 
-    remote_aim(remote, node, &call);
-    exit = post_revoked(d, remote->client, node, &call);
-    call_path(&call, "/certificates", slice_of_text(""));
-    while (exit == CTL_OK) {
-        exit = client_try(remote->client, &call);
-        if (field_is_true(call.json, "stored") || clock_now_us() >= until_us)
+    call_path(call, "/certificates", slice_of_text(""));
+    while (client_try(remote->client, call) == CTL_OK) {
+        if (field_is_true(call->json, flag))
+            return true;
+        if (clock_now_us() >= until_us)
             break;
         clock_sleep_us(POLL_US);
     }
-    is_stored = exit == CTL_OK && field_is_true(call.json, "stored");
+    return false;
+}
+
+/* The log takes revocations only with a quorum, and only when no member runs a release before 0.5. */
+static bool reaches_absent_nodes(struct remote *remote)
+{
+    struct call call = {0};
+    bool is_replicated = remote->members != NULL && await_flag(remote, &call, "replicated");
+
+    call_fini(&call);
+    return is_replicated;
+}
+
+static bool deliver_to(const struct directory *d, struct remote *remote, const json_t *node)
+{
+    struct call call = {0};
+    bool is_stored;
+
+    remote_aim(remote, node, &call);
+    is_stored = post_revoked(d, remote->client, node, &call) == CTL_OK &&
+                await_flag(remote, &call, "stored");
     if (!is_stored)
         say_warning("%s has not stored the revocation: %s", field_text(node, "name"),
-                    exit == CTL_OK ? "check its disk" : call.verdict.text);
+                    call.verdict.exit == CTL_OK ? "check its disk" : call.verdict.text);
     call_fini(&call);
     return is_stored;
 }
@@ -172,6 +193,37 @@ static const char *find_foreign_ca(const struct directory *d, const struct remot
     return NULL;
 }
 
+static bool is_index_outdated(const struct directory *d, const struct remote *remote)
+{
+    for (size_t i = 0; i < json_array_size(remote->nodes); i++) {
+        const json_t *serves = json_object_get(json_array_get(remote->nodes, i), "serves");
+
+        for (size_t k = 0; k < json_array_size(serves); k++) {
+            const json_t *own = json_array_get(serves, k);
+
+            if (is_own_ca(d, field_text(own, "issuer_key")) &&
+                !ca_has_serial(&d->ca, field_text(own, "serial")))
+                return true;
+        }
+    }
+    return false;
+}
+
+/* A directory from before a renewal lacks the very certificate that a stolen machine has. */
+static int check_index(const struct directory *d, const struct remote *remote, const char *name)
+{
+    if (!is_index_outdated(d, remote))
+        return CTL_OK;
+    say_warning("%s does not know all certificates that were issued, as if it came from a backup",
+                d->path.text);
+    if (is_in_cluster(d, remote, name))
+        return CTL_OK;
+    return say_error(CTL_FAILED,
+                     "%s may have a certificate that the cluster does not know either, and that "
+                     "stays valid until \"dkvctl bundle rotate-ca\" is complete",
+                     name);
+}
+
 int revocation_deliver(const struct directory *d, struct remote *remote, const char *name)
 {
     const char *foreign = find_foreign_ca(d, remote);
@@ -193,13 +245,14 @@ int revocation_deliver(const struct directory *d, struct remote *remote, const c
                          "the nodes also trust \"%s\", which this directory lacks; what that CA "
                          "has issued to %s stays valid",
                          foreign, name);
-    /* Without a leader here, the absent nodes could be a majority that serves elsewhere. */
-    if (stored == 0 || stored + (remote->members != NULL ? absent : 0) < count) {
+    if (check_index(d, remote, name) != CTL_OK)
+        return CTL_FAILED;
+    if (stored == 0 || stored + absent < count || (absent > 0 && !reaches_absent_nodes(remote))) {
         if (!ca_has_all_keys(&d->ca))
             return say_error(CTL_FAILED, "not all nodes have the revocation, and without the CA's "
                                          "key no bundle carries it; repeat this command");
-        return say_error(CTL_UNREACHABLE,
-                         "%s is revoked in the directory, but not yet on all nodes", name);
+        say_warning("the revocation of %s is not yet on all nodes", name);
+        return CTL_UNREACHABLE;
     }
     if (absent > 0)
         say("Nodes learn of revocations as soon as they reach another node.");

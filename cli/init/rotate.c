@@ -33,7 +33,9 @@ static void print_step(const struct ctl *ctl, const struct directory *d)
             path.text, path.text);
         break;
     case ROTATION_NODES:
-        puts("Step 3 of 4: give the nodes their certificates of the new CA:");
+        printf("This step locks out browsers and clients that lack the present %s/ca/ca.pem.\n"
+               "Step 3 of 4: give the nodes their certificates of the new CA:\n",
+               path.text);
         break;
     case ROTATION_RETIRE:
         puts("Step 4 of 4: remove the old CA from the nodes:");
@@ -90,9 +92,10 @@ static int begin(const struct ctl *ctl, struct directory *d)
     if (has_key && since_s < REPETITION_S && !ctl->args.has[FLAG_UNCHECKED])
         return say_error(CTL_CONDITION,
                          "the rotation is complete; to begin another within a day, add --force");
+    if (!has_key)
+        say_warning("%s lacks the key of its CA, so the rotation begins without it", d->path.text);
     exit = confirm(ctl->args.has[FLAG_YES],
-                   "%sThis makes a new CA for %s. All nodes and clients will need new files.",
-                   has_key ? "" : "The directory lacks the key of its CA. ",
+                   "This makes a new CA for %s. All nodes and clients will need new files.",
                    field_text(d->plan, "cluster"));
     if (exit != CTL_OK)
         return exit;
@@ -211,8 +214,24 @@ static int advance(struct ctl *ctl, struct directory *d)
                           : exit;
 }
 
+/* Only the CA that a rotation replaces may have expired. */
+static bool contradicts_clock(const struct directory *d)
+{
+    const X509 *newest = d->ca.roots[0].certificate;
+    bool is_new = plan_rotation(d->plan) != ROTATION_NONE && !lacks_new_ca(d);
+
+    return is_new ? !x509_is_valid_now(newest) : !x509_has_begun(newest);
+}
+
 static int rotate(struct ctl *ctl, struct directory *d)
 {
+    if (contradicts_clock(d)) {
+        if (ctl->args.has[FLAG_UNCHECKED])
+            return begin(ctl, d);
+        return say_error(CTL_FAILED,
+                         "the newest CA is not valid by the clock of this machine. Correct the "
+                         "clock; if it was wrong when that CA was made, --force makes another");
+    }
     if (lacks_new_ca(d))
         return take_step(ctl, d, ROTATION_TRUST);
     if (plan_rotation(d->plan) == ROTATION_NONE || d->ca.roots[0].key == NULL)

@@ -32,6 +32,8 @@ static const char *judge_node(const struct directory *d, const json_t *node)
 
     if (field_exists(node, "error"))
         return field_text(node, "error");
+    if (field_is_true(node, "clock_is_behind"))
+        return "its clock is over a day behind that of this machine; correct the wrong one";
     if (new_ca == NULL)
         return "it does not trust the new CA";
     if (old_ca != NULL && step == ROTATION_RETIRE)

@@ -53,7 +53,7 @@ dist_check_SCRIPTS += tests/integration/revocations.py tests/integration/revocat
     tests/integration/upgrade_certificates.py
 EXTRA_DIST += tests/integration/certificates_1.tar.xz
 dist_check_SCRIPTS += tests/integration/setup_rotation.py tests/integration/setup_rotation_faults.py
-dist_check_SCRIPTS += tests/integration/setup_page_proxy.py
+dist_check_SCRIPTS += tests/integration/setup_page_proxy.py tests/integration/setup_mishaps.py
 EXTRA_DIST += tests/integration/bundles.py tests/integration/directory_2.tar.xz
 endif
 noinst_PROGRAMS += tests/integration/impostor

@@ -83,7 +83,7 @@ def test_setup_carries_a_revocation_and_never_takes_it_back():
     old = ssl.create_default_context(cafile="prod/ca/ca.pem")
     old.load_cert_chain("prod/ca/n3.pem", "prod/ca/n3.key")
     shutil.copytree("prod", "backup")
-    bundle_exits(6, "not yet on all nodes", "replace", "n3")
+    bundle_exits(0, "not yet on all nodes", "replace", "n3")
     run(*setup_command("n1"))
     run(*setup_command("n3"))
     restore_directory()
