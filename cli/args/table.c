@@ -195,8 +195,8 @@ const struct command commands[] = {
               FLAG(PLAN_ONLY),
      .summary = "Take keys back to a revision or a time",
      .details = "It shows what it would create, change and delete, and asks. Then it writes in one "
-                "transaction, or says that it takes several. It skips locks, and keys that have or "
-                "had a lease. A key that changes meanwhile, or that somebody else has changed after "
+                "transaction, or says that it takes several. It skips locks, and leased keys that "
+                "may be locks. A key that changes meanwhile, or that somebody else has changed after "
                 "the writer of --by, stays as it is, and the exit code is 4.",
      .example = "dkvctl revert --prefix app/ --time 10m"},
     {.name = "compact", .operands = "", .run = run_compact, .flags = FLAG(REVISION) | FLAG(TIME),

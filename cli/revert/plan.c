@@ -120,6 +120,14 @@ static bool has_lock(const struct difference *d, enum version_lock lock)
     return d->past.lock == lock || d->present.lock == lock;
 }
 
+/* Clients build their own locks from keys on leases.  A key that has existed without one is no lock. */
+static bool may_change_holder(const struct difference *d)
+{
+    bool was_permanent = d->past.revision != 0 && d->past.lease[0] == '\0';
+
+    return !was_permanent && strcmp(d->past.lease, d->present.lease) != 0;
+}
+
 static int plan_key(void *context, struct difference *d)
 {
     struct planner *p = context;
@@ -145,9 +153,7 @@ static int plan_key(void *context, struct difference *d)
         return skip(p, d, field_text(p->obstacles, d->past.lease));
     if (has_lock(d, LOCK_UNKNOWN))
         return skip(p, d, "it may be a lock from before an upgrade or a restore");
-    /* Clients build their own locks from such keys, and nothing tells those from the others. */
-    if ((d->past.lease[0] != '\0' || d->present.lease[0] != '\0') &&
-        !p->ctl->args.has[FLAG_LEASED]) {
+    if (may_change_holder(d) && !p->ctl->args.has[FLAG_LEASED]) {
         p->plan->leased++;
         return skip(p, d, "a key on a lease may be a client's lock");
     }

@@ -222,18 +222,19 @@ def test_a_change_during_the_question_stays(node):
 
 def test_a_revert_leaves_the_locks_that_clients_build(node):
     first, second = ("?lease=" + grant(node) for _ in range(2))
-    for key in "released", "passed", "renamed":
+    for key in "released", "passed", "address":
         node.put("own/" + key, "first", first)
     node.put("own/config", "good")
     past = present(node)
     must(node, "DELETE", "/kv/?prefix=own/")
-    held = {"passed": second, "taken": second, "renamed": first}
+    held = {"passed": second, "taken": second}
     for key, lease in held.items():
         node.put("own/" + key, "second", lease)
     for args in (), ("--by", "root"):
-        node.put("own/config", "bad")
+        node.put("own/config", "bad", second)
+        node.put("own/address", "bad", first)
         equal(set(revert(node, "own/", past, *args)), {"released", *held})
-        equal(content(node, "own/"), {"config": "good", **dict.fromkeys(held, "second")})
+        equal(content(node, "own/"), {"config": "good", "address": "first", **dict.fromkeys(held, "second")})
     assert "--leased reverts 1 more" in ctl(node, "revert", "own/taken", "--revision", past, code=3).stderr
 
 
