@@ -40,6 +40,7 @@ struct key {
 struct ledger {
     struct record *records; /* [index] */
     raft_index committed, applied, max;
+    uint64_t known_ms; /* the last time in the log that was not unknown */
     struct key *keys;
     uint64_t keys_count;
     uint64_t *puts; /* the entry of each; 0: there is none yet; REFUSED */
@@ -136,6 +137,7 @@ static void apply_restores(struct world *w, uint32_t node)
                        (unsigned long long)content->revision);
         l->applied++;
         l->records[l->applied].base = content->revision - l->applied;
+        l->records[l->applied].time_ms = l->known_ms = content->time_ms;
         for (uint32_t key = 0; key < l->keys_count; key++)
             change(&l->keys[key], l->applied, restored_has_key(content, key) ? content->put : 0,
                    content->key_revision);
@@ -272,14 +274,19 @@ static void check_mark(struct node *n, struct record *r, raft_index index, uint6
     r->mark = mark;
 }
 
-static uint64_t time_after(const struct raft_entry *e, uint64_t before_ms)
+/* A step back of up to a second only pauses the time, also if unknown times lie between. */
+static uint64_t take_time(struct ledger *l, const struct raft_entry *e)
 {
     struct kv_command c;
 
     if (e->type != RAFT_ENTRY_DATA || kv_command_decode(e->data, e->len, &c) != DKV_OK ||
-        !c.trailer.has_time || before_ms - c.trailer.time_ms <= 1000)
-        return before_ms;
-    return c.trailer.time_ms;
+        !c.trailer.has_time)
+        return l->records[e->index - 1].time_ms;
+    if (c.trailer.time_ms == 0)
+        return 0;
+    if (c.trailer.time_ms > l->known_ms || l->known_ms - c.trailer.time_ms > 1000)
+        l->known_ms = c.trailer.time_ms;
+    return l->known_ms;
 }
 
 bool ledger_allows_time(const struct world *w, uint64_t revision, uint64_t time_ms)
@@ -287,10 +294,10 @@ bool ledger_allows_time(const struct world *w, uint64_t revision, uint64_t time_
     const struct ledger *l = w->ledger;
     raft_index index = index_of(w, revision);
 
-    if (l->records[index].time_ms == 0 || l->records[index].time_ms == time_ms)
+    if (l->records[index].time_ms == time_ms)
         return true;
     for (raft_index later = index + 1; time_ms == 0 && later <= l->applied; later++) {
-        if (l->records[later].time_ms < l->records[index].time_ms)
+        if (l->records[later].time_ms != 0 && l->records[later].time_ms < l->records[index].time_ms)
             return true;
     }
     return false;
@@ -313,7 +320,7 @@ void ledger_apply(struct world *w, struct node *n, const struct kv_batch *batch)
             r->hash = ledger_hash(e);
             r->request_hash = ledger_request_hash(e);
             r->base = l->records[l->applied].base;
-            r->time_ms = time_after(e, l->records[l->applied].time_ms);
+            r->time_ms = take_time(l, e);
             /* A unit test writes any keys and commands, so the first node sets the measure. */
             r->result = w->hand == NULL ? judge(w, n->number, e) : *result;
             l->applied = e->index;

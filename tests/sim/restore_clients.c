@@ -154,6 +154,7 @@ void restore_clients_see_entry(struct node *n, const struct raft_entry *e)
     c->index = e->index;
     c->term = e->term;
     c->content.revision = command.revision;
+    c->content.time_ms = command.time_ms;
 }
 
 const struct restored *restore_clients_apply(struct world *w, raft_index index)

@@ -297,7 +297,7 @@ void actors_check_end(struct world *w); /* long after that */
 struct restored {
     uint64_t put, key_revision; /* of all its keys */
     uint64_t clock_ms;
-    uint64_t revision; /* of the entry */
+    uint64_t revision, time_ms; /* of the entry */
 };
 static inline bool restored_has_key(const struct restored *content, uint32_t key)
 {
