@@ -11,7 +11,7 @@ enum { JOBS_MAX = 64 };
 
 static const char usage[] =
     "usage: dkv-sim [--profile NAME] [--minutes N] --seed N | --seeds A..B\n"
-    "       dkv-sim --plan FILE...\n"
+    "       dkv-sim [--seed N | --seeds A..B] --plan FILE...\n"
     "\n"
     "Runs clusters of replicas in virtual time and checks what dkv promises after every event.\n"
     "\n"
@@ -32,7 +32,7 @@ struct options {
     const char *profile;
     uint64_t first, last, minutes, jobs, bug;
     const char *shrink_to; /* NULL: no */
-    bool is_plan, prints, traces, logs, stops;
+    bool is_plan, has_seed, prints, traces, logs, stops;
 };
 
 static struct {
@@ -90,10 +90,13 @@ static bool get_plan(struct plan *plan, const struct options *o, uint64_t seed, 
     struct dkv_error err = {0};
 
     if (path != NULL) {
-        if (plan_read(plan, path, &err) == DKV_OK)
-            return true;
-        fprintf(stderr, "dkv-sim: %s\n", err.text);
-        return false;
+        if (plan_read(plan, path, &err) != DKV_OK) {
+            fprintf(stderr, "dkv-sim: %s\n", err.text);
+            return false;
+        }
+        if (o->has_seed)
+            plan->settings.seed = seed;
+        return true;
     }
     if (plan_make(plan, o->profile, seed, o->minutes * 60)) {
         plan->settings.bug = o->bug;
@@ -104,18 +107,20 @@ static bool get_plan(struct plan *plan, const struct options *o, uint64_t seed, 
 }
 
 /* Some runs take ten times as long as others, so the next one begins when any has ended. */
-static bool run_all(const struct options *o, char **paths, uint64_t count)
+static bool run_all(const struct options *o, char **paths, uint64_t paths_count)
 {
     static struct run runs[JOBS_MAX];
     static struct plan plans[JOBS_MAX];
-    uint64_t begun = 0;
+    uint64_t seeds = o->last - o->first + 1;
+    uint64_t begun = 0, count = o->is_plan ? seeds * paths_count : seeds;
     size_t running = 0, ended;
 
     while (begun < count || running > 0) {
         struct plan *plan = &plans[running];
 
         if (begun < count && running < o->jobs) {
-            if (!get_plan(plan, o, o->first + begun, o->is_plan ? paths[begun] : NULL))
+            if (!get_plan(plan, o, o->first + begun % seeds,
+                          o->is_plan ? paths[begun / seeds] : NULL))
                 return false;
             if (o->prints)
                 plan_write(plan, stdout);
@@ -163,14 +168,15 @@ static bool read_options(int argc, char **argv, struct options *o)
                                           {"log", no_argument, NULL, 'l'},
                                           {"stop", no_argument, NULL, 'x'},
                                           {NULL, 0, NULL, 0}};
-    bool has_seed = false;
+    bool shapes_plan = false;
     int c;
 
     while ((c = getopt_long(argc, argv, "", names, NULL)) != -1) {
+        shapes_plan = shapes_plan || c == 'p' || c == 'm' || c == 'b';
         if (c == 'p')
             o->profile = optarg;
-        else if (c == 's')
-            has_seed = read_seeds(optarg, o);
+        else if (c == 's' && read_seeds(optarg, o))
+            o->has_seed = true;
         else if (c == 'm')
             o->minutes = strtoull(optarg, NULL, 10);
         else if (c == 'j')
@@ -192,8 +198,8 @@ static bool read_options(int argc, char **argv, struct options *o)
         else
             return false;
     }
-    return (o->is_plan ? optind < argc : has_seed && optind == argc) && o->minutes > 0 &&
-           o->jobs > 0 && o->jobs <= JOBS_MAX;
+    return (o->is_plan ? optind < argc && !shapes_plan : o->has_seed && optind == argc) &&
+           o->minutes > 0 && o->jobs > 0 && o->jobs <= JOBS_MAX;
 }
 
 int main(int argc, char **argv)
@@ -206,7 +212,7 @@ int main(int argc, char **argv)
     }
     if (!o.logs)
         (void)log_set_level(NULL, LOG_FATAL);
-    if (!run_all(&o, argv + optind, o.is_plan ? (uint64_t)(argc - optind) : o.last - o.first + 1))
+    if (!run_all(&o, argv + optind, (uint64_t)(argc - optind)))
         return 64;
     if (totals.runs == 0)
         return 0;
