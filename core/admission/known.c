@@ -5,6 +5,7 @@
 #include "admission/private.h"
 
 #include "base/assert.h"
+#include "kv/command.h"
 
 const struct datadir_peer *admission_known_peer(const struct admission *a, raft_id id)
 {
@@ -82,10 +83,24 @@ static struct datadir_peer learn_incarnation(struct admission *a, raft_id id, ui
     return peer;
 }
 
+/* A node whose storage is not open announces the newest version.  If that storage could not hold
+ * leases before, the next time in the log would lock the node out. */
+unsigned admission__version_of(const struct admission *a, const struct net_hello *hello)
+{
+    const struct datadir_peer *known = known_peers_find(&a->known, hello->from);
+    const unsigned without_leases = KV_COMMAND_VERSION_TXN - 1;
+
+    if (hello->is_capacity_unsure && known != NULL && known->entry_version == without_leases &&
+        replica_admits_version(a->replica, without_leases))
+        return without_leases;
+    return 1 + hello->features;
+}
+
 static void learn_caller(struct admission *a, const struct net_hello *hello)
 {
     struct datadir_peer peer = learn_incarnation(a, hello->from, hello->incarnation);
     struct net_sizes capacity = admission__capacity_of(hello);
+    unsigned version = admission__version_of(a, hello);
 
     dkv_assert(peer.incarnation == hello->incarnation);
     /* The record rises only when the member's storage has confirmed that. */
@@ -94,10 +109,10 @@ static void learn_caller(struct admission *a, const struct net_hello *hello)
     if (hello->is_capacity_unsure && peer.value_max < capacity.value)
         capacity.value = peer.value_max;
     if (peer.key_max != capacity.key || peer.value_max != capacity.value ||
-        peer.entry_version != 1 + hello->features) {
+        peer.entry_version != version) {
         peer.key_max = capacity.key;
         peer.value_max = capacity.value;
-        peer.entry_version = 1 + hello->features;
+        peer.entry_version = version;
         known_peers_put(&a->known, &peer);
     }
 }

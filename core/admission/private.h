@@ -71,6 +71,7 @@ bool admission__knows_other_incarnation(const struct admission *a, raft_id id,
 /* The first member that the caller knows with another incarnation, or NULL. */
 const struct replica_member *admission__disputed_member(const struct admission *a,
                                                         const struct net_hello *hello);
+unsigned admission__version_of(const struct admission *a, const struct net_hello *hello);
 void admission__learn(struct admission *a, const struct net_hello *hello);
 /* Returns false if some must be kept for now. */
 bool admission__forget_former_members(struct admission *a);

@@ -1,6 +1,7 @@
 """Members with other storages or settings, and members that are down, apply the same log."""
 import contextlib
 import os
+import pathlib
 import subprocess
 import tarfile
 
@@ -128,6 +129,28 @@ def test_no_lease_is_granted_that_a_member_cannot_hold():
         restart_without_third(cluster)
         answer = cluster.nodes[0].ask_settled("POST", "/leases", {"ttl": "1h"})
         equal((answer.status, answer.json()["code"]), (501, "upgrade_first"))
+
+
+def test_a_storage_without_leases_may_be_away_at_a_start():
+    """Its node then announces the newest entries, and the first time in the log would bind it to them."""
+    cluster = MixedCluster(3)
+    third = cluster.nodes[2]
+    mood = pathlib.Path(third.path + ".mood")
+    cluster.own["n3"] = {**without_room_for_a_lease(MIB), "storage.plugin": "moody",
+                         'storage "moody".wraps': "limited", 'storage "moody".mood': mood}
+    with cluster:
+        restart_without_third(cluster)
+        mood.write_text("away")
+        third.start()
+        wait_for(lambda: b"storage_away" in must(cluster.nodes[0], "GET", "/cluster").body, "the third node")
+        cluster.nodes[0].put("k", "v")
+        mood.unlink()
+        cluster.start()
+        cluster.await_agreement()
+        cluster.absent.clear()
+        cluster.restart()
+        third.put("k", b"v" * MIB)
+        equal(third.ask_settled("POST", "/leases", {"ttl": "1h"}).status, 501)
 
 
 def test_a_storage_with_leases_lowers_a_value_max_that_it_cannot_hold():
