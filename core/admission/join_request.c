@@ -26,10 +26,11 @@ static bool check_joiner(const struct admission *a, const struct net_hello *hell
         return admission__refuse_too_old(a, hello->name, answer);
     if (!replica_admits_version(a->replica, 1 + hello->features) &&
         !replica_admits_version(a->replica, KV_COMMAND_VERSION_TXN))
-        return admission__refuse(answer, NET_UNKNOWN_NODE,
-                                 "the cluster has data that node %s cannot read: it needs dkvd 0.4 "
-                                 "or newer, and a storage that can hold leases",
-                                 hello->name);
+        return admission__refuse(
+            answer, NET_UNKNOWN_NODE,
+            "the cluster has data that node %s cannot read: it needs dkvd %s "
+            "or newer, and a storage that can hold leases",
+            hello->name, replica_admits_version(a->replica, KV_COMMAND_VERSION_4) ? "0.4" : "0.5");
     if (!replica_admits_version(a->replica, 1 + hello->features))
         return admission__refuse(
             answer, NET_UNKNOWN_NODE,
