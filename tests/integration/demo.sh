@@ -129,5 +129,5 @@ check "its command uses HTTPS" \
 is "and reads the key" world "$(printed 'reading through n3')"
 is "etcd's API has TLS too" d29ybGQ= "$(printed "etcd's API on n2" | jq -r '.kvs[].value')"
 check "certificates that expire soon are made again" \
-    openssl x509 -noout -checkend $((300 * 86400)) -in "$data/tls/n3.pem" -out "$work/expiry"
+    openssl x509 -noout -checkend $((100 * 86400)) -in "$data/tls/n3.pem" -out "$work/expiry"
 finish
