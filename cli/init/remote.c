@@ -67,6 +67,7 @@ int remote_open(struct remote *remote, struct ctl *ctl, const struct directory *
     args->has[FLAG_ENDPOINTS] = args->has[FLAG_CACERT] = args->has[FLAG_TOKEN_FILE] = true;
     args->text[FLAG_TIMEOUT] = ctl->args.text[FLAG_TIMEOUT];
     args->number[FLAG_TIMEOUT] = ctl->args.number[FLAG_TIMEOUT];
+    args->has[FLAG_FORCE] = ctl->args.has[FLAG_FORCE];
     args->has[FLAG_DEBUG] = ctl->args.has[FLAG_DEBUG];
     return client_open(remote->client, args);
 }

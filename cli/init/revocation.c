@@ -100,7 +100,7 @@ static void add_revoked(json_t *to, const struct directory *d, const char *key_i
 }
 
 /* All are sent, so that an earlier revocation which did not arrive does now. */
-static int post_revoked(const struct directory *d, struct client *client, const json_t *node,
+static int post_revoked(const struct directory *d, struct remote *remote, const json_t *node,
                         struct call *call)
 {
     const json_t *cas = json_object_get(node, "cas");
@@ -118,7 +118,9 @@ static int post_revoked(const struct directory *d, struct client *client, const 
     call->method = "POST";
     call->body = slice_of_text(text != NULL ? text : "");
     call_path(call, "/certificates/revocations", slice_of_text(""));
-    exit = client_try(client, call);
+    if (remote->args.has[FLAG_FORCE])
+        call_query(call, "force", slice_of_text("yes"));
+    exit = client_try(remote->client, call);
     call->method = NULL;
     call->body = (struct dkv_slice){0};
     free(text);
@@ -157,7 +159,7 @@ static bool deliver_to(const struct directory *d, struct remote *remote, const j
     bool is_stored;
 
     remote_aim(remote, node, &call);
-    is_stored = post_revoked(d, remote->client, node, &call) == CTL_OK &&
+    is_stored = post_revoked(d, remote, node, &call) == CTL_OK &&
                 await_flag(remote, &call, "stored");
     if (!is_stored)
         say_warning("%s has not stored the revocation: %s", field_text(node, "name"),

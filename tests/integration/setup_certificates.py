@@ -76,6 +76,10 @@ def test_one_command_revokes_even_from_a_restored_directory():
         assert is_refused(app, HOSTS[0]) and is_refused(app, HOSTS[1])
     start("n3")
     wait_for(lambda: is_refused(app, HOSTS[2]))
+    stop("n3")
+    wait_for(lambda: "unreachable" in admin("members"))
+    attempt(DKVCTL, "bundle", "revoke", "--dir=prod", "--yes", "--force", "--timeout=3s", "n2")
+    wait_for(lambda: "was revoked" in Path("n2.log").read_text(), "a forced revocation that ends the quorum")
 
 
 def test_setup_carries_a_revocation_and_never_takes_it_back():
