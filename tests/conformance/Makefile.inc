@@ -12,7 +12,7 @@ dkv_plugin_check_SOURCES = tests/conformance/suite/main.c tests/conformance/suit
     tests/conformance/storage/case_long.c tests/conformance/storage/case_damage.c \
     tests/conformance/storage/disk.c tests/conformance/storage/disk.h \
     tests/conformance/storage/case_restore.c tests/conformance/storage/case_scan.c \
-    tests/conformance/storage/case_long_keys.c \
+    tests/conformance/storage/case_long_keys.c tests/conformance/storage/case_rewrite.c \
     tests/conformance/storage/case_snapshot.c tests/conformance/storage/case_summary.c \
     tests/conformance/storage/case_threads.c \
     tests/conformance/storage/timing.c tests/conformance/storage/timing.h \

@@ -358,6 +358,34 @@ static void power_fails(void)
     lose_power_in(work_little, 2 * rounds);
 }
 
+static void work_rewrite(struct shared *shared)
+{
+    struct model model = {.index = 0};
+    uint64_t durable;
+    struct db db;
+
+    db_open(&db);
+    for (unsigned i = 0; i < 2; i++) {
+        shared->begun = model.index + 5;
+        db_run(&db, &model, suite.seed, model.index + 5);
+        CHECK_STATUS(db_sync(&db, &durable), DKV_OK);
+        shared->durable = durable;
+        if (db_try_rewrite(&db, &model, DKV_REWRITE_PURGE))
+            shared->stage = SYNCED;
+    }
+    (void)kill(getpid(), SIGKILL);
+}
+
+static void power_fails_in_rewrite(void)
+{
+    struct shared *shared = shared_new();
+
+    run_to_crash(work_rewrite, shared);
+    if (shared->stage != SYNCED)
+        suite_skip("it has no rewrite()");
+    lose_power_in(work_rewrite, suite.is_long ? 250 : SUITE_SANITIZED ? 3 : 14);
+}
+
 static int failing_error;
 
 /* Memory comes back by itself, as space does; a disk does not. */
@@ -494,5 +522,7 @@ const struct suite_case durable_cases[] = {
     {39, "a killed process does not keep the store locked, a living one does", locks,
      DKV_CAP_DURABLE},
     {47, "killed in a restore it has the old content or the new", restore_killed, DKV_CAP_DURABLE},
+    {72, "when power fails in a rewrite it keeps what was durable", power_fails_in_rewrite,
+     DKV_CAP_DURABLE | DKV_CAP_SNAPSHOT},
     {0, NULL, NULL, 0},
 };

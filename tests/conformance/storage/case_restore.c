@@ -282,6 +282,31 @@ static void readers_meanwhile(void)
     db_close(&db);
 }
 
+static void readers_during_rewrites(void)
+{
+    struct model model = coloured('a', 1000);
+    struct onlooker o = {.store = NULL};
+    struct db db;
+
+    db_open(&db);
+    o.store = db.store;
+    db_restore(&db, &model);
+    db_rewrite(&db, &model, DKV_REWRITE_PURGE);
+    CHECK_INT(pthread_create(&o.thread, NULL, look_on, &o), 0);
+    for (unsigned i = 0; i < (suite.is_long ? 300 : 6); i++) {
+        pthread_t opener;
+
+        wait_for_a_look(&o);
+        CHECK_INT(pthread_create(&opener, NULL, open_and_close, db.store), 0);
+        db_rewrite(&db, &model, DKV_REWRITE_PURGE);
+        (void)pthread_join(opener, NULL);
+    }
+    o.is_over = true;
+    (void)pthread_join(o.thread, NULL);
+    model_clear(&model);
+    db_close(&db);
+}
+
 static void round_trip(struct db *db, const struct model *model)
 {
     struct model got;
@@ -333,5 +358,7 @@ const struct suite_case restore_cases[] = {
      readers_meanwhile, DKV_CAP_SCAN | DKV_CAP_SNAPSHOT},
     {52, "snapshots of nothing and of a big value are restored; of two puts the later counts",
      extremes, DKV_CAP_SNAPSHOT},
+    {71, "readers go on during a rewrite", readers_during_rewrites,
+     DKV_CAP_SCAN | DKV_CAP_SNAPSHOT},
     {0, NULL, NULL, 0},
 };

@@ -120,5 +120,9 @@ void restore_pairs(struct dkv_restore *restore, const struct model *model, size_
 int restore_commit(struct dkv_restore *restore);
 void restore_abort(struct dkv_restore *restore);
 void db_restore(struct db *db, const struct model *model);
+/* Of a store that has the model's content. Without rewrite() the first returns false, and the
+ * second skips the case. */
+bool db_try_rewrite(struct db *db, const struct model *model, uint32_t flags);
+void db_rewrite(struct db *db, const struct model *model, uint32_t flags);
 
 #endif

@@ -13,12 +13,12 @@
 
 extern const struct suite_case basic_cases[], scan_cases[], thread_cases[], async_cases[],
     durable_cases[], leak_cases[], snapshot_cases[], restore_cases[], summary_cases[], long_cases[],
-    long_key_cases[], damage_cases[];
+    long_key_cases[], damage_cases[], rewrite_cases[];
 
 static const struct suite_case *const groups[] = {
     basic_cases,  scan_cases,     thread_cases,   async_cases,   durable_cases,
     damage_cases, leak_cases,     snapshot_cases, restore_cases, summary_cases,
-    long_cases,   long_key_cases, NULL,
+    long_cases,   long_key_cases, rewrite_cases,  NULL,
 };
 
 /* A slow store gets less work, which finds fewer faults.  So one stall must not decide that. */
