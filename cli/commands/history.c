@@ -164,7 +164,9 @@ static int compact(struct ctl *ctl)
     else if (exit == CTL_OK && ctl->output == OUTPUT_RAW)
         printf("%" PRIu64 "\n", revision);
     else if (exit == CTL_OK)
-        say("Compacted the history before revision %" PRIu64 ".", revision);
+        say("Compacted the history before revision %" PRIu64 ". What that revision replaced stays; "
+            "\"dkvctl purge\" removes all old values.",
+            revision);
     call_fini(&call);
     return exit;
 }

@@ -103,7 +103,8 @@ static int name_unfinished(const json_t *members)
         if (field_is(member, "state", "down"))
             say("%s is down, and purges when it returns.", name);
         else if (field_exists(member, "error"))
-            say("%s cannot finish, and keeps trying: %s", name, field_text(member, "error"));
+            say("%s could not finish, and tries again within five minutes: %s", name,
+                field_text(member, "error"));
         else if (!field_is(member, "state", "done"))
             say("%s purges when it has caught up with a leader.", name);
     }
@@ -141,6 +142,10 @@ static int follow(struct ctl *ctl, uint64_t revision)
         exit = say_error(CTL_NOT_FOUND, "this cluster has had no purge");
     else if (exit == CTL_OK)
         exit = report(ctl, w.answer);
+    /* A later command may have been refused or interrupted before its purge began. */
+    if (exit == CTL_OK && revision == 0)
+        say("What was overwritten or deleted after revision %" PRIu64 " needs another purge.",
+            field_u64(w.answer, "revision"));
     json_decref(w.answer);
     return exit;
 }
@@ -155,8 +160,11 @@ int run_purge(struct ctl *ctl)
 
     if (exit == CTL_OK)
         exit = ask(ctl, &call);
-    if (exit == CTL_OK)
+    if (exit == CTL_OK) {
+        say("The purge has begun at revision %" PRIu64 ", and goes on if you interrupt this.",
+            field_u64(call.json, "revision"));
         exit = follow(ctl, field_u64(call.json, "revision"));
+    }
     call_fini(&call);
     return exit;
 }
