@@ -128,6 +128,7 @@ interface NodeStatus {
   rates: { reads: number, writes: number };
   role: string;
   storage_full: string | null;
+  purge_pending: string | null;
   restore: { founding: boolean, error: string | null };
   archive: {
     revision: number | null, lag_ms: number, behind: boolean, error: string | null,

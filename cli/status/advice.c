@@ -232,6 +232,9 @@ static void warn_of_node(struct advice *advice, const json_t *node, size_t index
     warn_of_certificates(advice, node);
     if (field_exists(node, "storage_full"))
         add(advice->warnings, "%s refuses new values: %s", name, field_text(node, "storage_full"));
+    if (field_exists(node, "purge_pending"))
+        add(advice->warnings, "%s has not finished the purge: %s", name,
+            field_text(node, "purge_pending"));
     if (field_is_true(backup, "dir_missing"))
         add(advice->warnings, "%s cannot save backups: %s", name, field_text(backup, "error"));
     else if (field_is(backup, "result", "failed"))

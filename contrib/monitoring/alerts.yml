@@ -107,6 +107,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A dkv node has repaired corrupted data.
+      - alert: DkvPurgePending
+        expr: dkv_purge_pending == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: A dkv node has not finished a purge.
       - alert: DkvBackupDirMissing
         expr: dkv_backup_dir_missing == 1
         for: 5m

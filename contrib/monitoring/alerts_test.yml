@@ -244,6 +244,18 @@ tests:
               summary: A dkv node uses over 80 % of its file descriptors.
   - interval: 1m
     input_series:
+      - series: 'dkv_purge_pending{job="dkv",instance="n1"}'
+        values: 0 1x200
+    alert_rule_test:
+      - {eval_time: 40m, alertname: DkvPurgePending}
+      - eval_time: 70m
+        alertname: DkvPurgePending
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n1, severity: warning}
+            exp_annotations:
+              summary: A dkv node has not finished a purge.
+  - interval: 1m
+    input_series:
       - series: 'dkv_backup_dir_missing{job="dkv",instance="n1"}'
         values: 0 1x200
     alert_rule_test:

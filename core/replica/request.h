@@ -262,6 +262,7 @@ struct node_view {
     bool only_learns;          /* it is no voter, or one that has lost its votes */
     char full[200];            /* why the storage takes no new values; "": it does */
     char storage_trouble[240]; /* why the storage does not answer; "": it does */
+    char purge_pending[400];   /* why it has not finished the last purge; "": it has */
     char lost_peers[400]; /* "n1: why; n3: why": to whom it has no connection; core/node says it */
     char full_members[200]; /* "n1, n3": names, where this node leads and refuses writes for them */
     uint64_t turn_age_us;   /* since the raft loop last turned */

@@ -206,6 +206,15 @@ def test_redis_writes_its_files_again():
             redis("ACL", "SETUSER", "default", "-bgsave")
             assert "denies BGSAVE" in ctl(cluster, "purge", "--yes", code=1)
             redis("ACL", "SETUSER", "default", "+bgsave")
+            # A former prefix is named, also among many keys, and those of others are not.
+            former = redis("KEYS", "*").split()
+            redis("EVAL", "for i = 1, 25000 do redis.call('SET', i, '') end", "0")
+            redis("HSET", "other:data", "", redis("HGET", min(former), "").strip() + b"0")
+            node.stop()
+            cluster.conf += "prefix = second:\n"
+            cluster.start()
+            assert f'prefix "{min(former).decode().removesuffix("data")}"' in ctl(cluster, "purge", "--yes", code=1)
+            redis("UNLINK", *former)
             ctl(cluster, "purge", "--yes")
             equal(holders(files), set())
             check_clean(node)
@@ -253,6 +262,29 @@ def test_long_what_repairs_restores_and_other_plugins_have_left():
         await_done(node)
         replaced, = holders(node.path)
         assert f"n1: {node.path}/{replaced}" in ctl(cluster, "purge", "status")
+
+
+def test_short_a_blocked_purge_shows_and_unfinished_backups_go():
+    cluster = Cluster(1)
+    node, backups = cluster.nodes[0], cluster.directory + "/backups"
+    cluster.conf = f"[backup]\ndir = {backups}\n"
+    foreign = {"dkv-n1-b-0123456789ab-scheduled.tmp", "dkv-n2-0123456789ab-scheduled.tmp", "notes.tmp"}
+    os.mkdir(backups)
+    for name in foreign | {"dkv-n1-0123456789ab-scheduled.tmp", "dkv-n1-replaced.tmp"}:
+        with open(f"{backups}/{name}", "wb") as file:
+            file.write(SECRET)
+    with cluster:
+        os.makedirs(node.path + "/store/lmdb")
+        node.ask_settled("POST", "/purge")
+        wait_for(lambda: "store/lmdb" in (node.ask("GET", "/node").json()["purge_pending"] or ""))
+        wait_for(lambda: "n1 has not finished the purge: store/lmdb" in ctl(cluster, "status"))
+        assert b"\ndkv_purge_pending 1" in node.ask("GET", "/metrics").body
+        os.rmdir(node.path + "/store/lmdb")
+        await_done(node)
+        wait_for(lambda: b"\ndkv_purge_pending 0" in node.ask("GET", "/metrics").body)
+        assert "finished the purge" not in ctl(cluster, "status")
+        assert "needs another purge" in ctl(cluster, "purge", "status")
+        equal(holders(backups), foreign)
 
 
 def test_long_a_member_that_is_down_purges_when_it_returns():

@@ -127,6 +127,7 @@ function warningsOf(node, rows) {
     node.certificate_expires_soon && certificates.length === 0 &&
       `The certificate of ${name}, or its CA, expires at ${node.certificate_expires}; renew it.`,
     node.storage_full && `${name} refuses new values: ${node.storage_full}`,
+    node.purge_pending && `${name} has not finished the purge: ${node.purge_pending}`,
     backup.dir_missing ? `${name} cannot save backups: ${backup.error}` :
       backup.result === 'failed' && `The last backup on ${name} has failed: ${backup.error}`,
     ['differs', 'undecided'].includes(node.digest_check) &&

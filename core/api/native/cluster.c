@@ -164,6 +164,7 @@ void route_node(struct call *call, struct dkv_slice rest)
                         json_pack("{sb so}", "founding", view.restore.is_founding, "error",
                                   snapshot_text(view.restore.error)));
     json_object_set_new(body, "storage_full", snapshot_text(view.full));
+    json_object_set_new(body, "purge_pending", snapshot_text(view.purge_pending));
     json_object_set_new(body, "storage_stats", storage_stats(call->op.service));
     json_object_set_new(body, "access",
                         json_string(service_requires_tokens(call->op.service) ? "token" : "off"));

@@ -310,6 +310,8 @@ void route_metrics(struct call *call, struct dkv_slice rest)
     add_state(&out, &view, &stats);
     add_history(&out, service);
     add_backup(&out, &view.backup);
+    exposition_gauge(&out, "dkv_purge_pending", "Whether the last purge is unfinished here.",
+                     view.purge_pending[0] != '\0');
     archive_add_metrics(&out, &view.archive);
     add_health(&out, call, &stats);
     add_process(&out, &stats);

@@ -4,6 +4,7 @@
 #define REPLICA_BACKUP_API_H
 
 #include "replica/addon.h"
+#include "replica/backup/folder.h"
 #include "replica/request_backup.h"
 
 #define BACKUP_WORK_DIR "restore"
@@ -25,6 +26,12 @@ raft_index backup__last_restore(const struct replica *r);
 /* Reads the head of that file, and blocks. */
 int backup__read_restored(struct fs *fs, raft_index index, struct kv_backup_info *info_out,
                           struct dkv_error *err);
+
+/* save.c */
+struct backup_folder saver__folder(struct replica *r);
+/* Removes what crashes have left of this node's backups. It blocks, on ENV_QUEUE_SNAPSHOTS. */
+int saver__remove_unfinished(const struct replica *r, struct backup_folder *folder,
+                             struct dkv_error *err);
 
 /* copy.c */
 struct backup_copy {

@@ -3,6 +3,7 @@
 #include "replica/backup/state.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/assert.h"
 #include "base/error.h"
@@ -166,6 +167,30 @@ static void work(struct replica_job *job)
     if (s->status != DKV_OK)
         (void)s->folder.fs->ops->remove(s->folder.fs, temporary);
     saver__close_folder(job->replica, &s->folder);
+}
+
+/* Any owner counts, because the cluster may have had another identity at the crash. */
+static enum file_fate fate_of(const void *prefix, const char *name)
+{
+    if (strncmp(name, prefix, strlen(prefix)) != 0)
+        return FILE_KEEP;
+    name += strlen(prefix);
+    if (strspn(name, "0123456789abcdef") == BACKUP_OWNER_LEN && name[BACKUP_OWNER_LEN] == '-')
+        name += BACKUP_OWNER_LEN + 1;
+    return strcmp(name, "scheduled.tmp") == 0 || strcmp(name, "replaced.tmp") == 0 ? FILE_REMOVE
+                                                                                   : FILE_KEEP;
+}
+
+int saver__remove_unfinished(const struct replica *r, struct backup_folder *folder,
+                             struct dkv_error *err)
+{
+    int status = saver__open_folder(r, folder, err);
+
+    if (status != DKV_OK)
+        return status;
+    status = file_sweep(folder->fs, folder->dir, fate_of, folder->prefix, err);
+    saver__close_folder(r, folder);
+    return status == DKV_OK ? DKV_OK : dkv_error_wrap(err, "backup.dir");
 }
 
 static void work_on_copy(struct replica_job *job)

@@ -282,7 +282,6 @@ void download__turn(struct replica *r);
 void download__cancel(struct replica *r);
 
 /* save.c */
-struct backup_folder saver__folder(struct replica *r);
 /* For jobs. A folder has its file system only between these two calls. */
 int saver__open_folder(const struct replica *r, struct backup_folder *folder,
                        struct dkv_error *err);

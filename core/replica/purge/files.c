@@ -114,7 +114,8 @@ void purge__write_record(struct replica_job *job)
         end_job(&p->files, status, "it goes when the restore or the archive's upload has ended");
         return;
     }
-    if (r->config.ops->check_unused_storages != NULL)
+    status = saver__remove_unfinished(r, &p->backups, err);
+    if (status == DKV_OK && r->config.ops->check_unused_storages != NULL)
         status = r->config.ops->check_unused_storages(r->config.ctx, err);
     if (status == DKV_OK)
         status = create_record(r->env->fs, p->revision, err);

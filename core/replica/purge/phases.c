@@ -164,6 +164,7 @@ static void take_turn(struct replica *r)
     p->is_active = true;
     p->error[0] = '\0';
     p->patience_us = r->now_us + FOLLOWERS_US;
+    p->backups = saver__folder(r);
     if (p->failures == 0)
         log_info("storage", "purge.begins", "removing old values from the files of this node",
                  LOG_U64("revision", p->revision), LOG_END);

@@ -120,6 +120,20 @@ static void purge__turn(struct replica *r)
     purge__exchange_reports(r);
 }
 
+static const char *why_pending(const struct purge_state *p)
+{
+    if (p->error[0] != '\0' || p->phase == PHASE_DONE)
+        return p->error;
+    if (!p->is_active)
+        return "it waits for its turn";
+    return p->phase < PHASE_STORAGE ? "it is purging its log" : "it is rewriting its storage";
+}
+
+static void purge__view(const struct replica *r, struct node_view *view)
+{
+    (void)snprintf(view->purge_pending, sizeof(view->purge_pending), "%s", why_pending(r->purge));
+}
+
 /* A rewrite would cancel the view of a scrub, and verifies the content itself. */
 static bool purge__waits_for_view(const struct replica *r)
 {
@@ -138,5 +152,6 @@ const struct replica_addon purge__addon = {
     .first_frame = FRAME_PURGE,
     .last_frame = FRAME_PURGE,
     .on_frame = purge__on_frame,
+    .view = purge__view,
     .answers[ADDON_WAITS_FOR_VIEW] = purge__waits_for_view,
 };

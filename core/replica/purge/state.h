@@ -6,6 +6,7 @@
 #ifndef REPLICA_PURGE_STATE_H
 #define REPLICA_PURGE_STATE_H
 
+#include "replica/backup/api.h"
 #include "replica/purge/api.h"
 #include "replica/request_purge.h"
 
@@ -64,6 +65,7 @@ struct purge_state {
     raft_index cut;
     uint64_t first_segment;
     struct purge_job files;
+    struct backup_folder backups; /* for that job */
     struct request_flush flush;
     bool is_flushing;
     struct purge_rewrite rewrite;

@@ -1,11 +1,14 @@
 /* Redis keeps old values in its append-only file and its dump, so a purge has it write both again.
  * Redis runs one such job at a time, and one that has begun earlier does not count. */
+#include <stdio.h>
 #include <string.h>
 
 #include "error.h"
 #include "server.h"
 
-enum step { STEP_FIRST, STEP_AWAITS_AOF, STEP_AWAITS_DUMP };
+enum step { STEP_FIRST, STEP_SEARCHES, STEP_AWAITS_IDLE, STEP_AWAITS_AOF, STEP_AWAITS_DUMP };
+
+#define DATA_NAME "data"
 
 static bool says(const char *info, const char *name, const char *value)
 {
@@ -66,7 +69,7 @@ static int take_step(struct session *session, struct dkv_rewrite *rewrite, const
         return redis_error(err, DKV_EIO, "Redis could not write its files again; see its log");
     if (rewrite->step == STEP_AWAITS_DUMP || !may_have_files(info))
         return DKV_OK;
-    if (rewrite->step == STEP_FIRST &&
+    if (rewrite->step == STEP_AWAITS_IDLE &&
         (!says(info, "aof_enabled", "0") || !says(info, "aof_last_rewrite_time_sec", "-1")))
         return begin_job(session, rewrite, STEP_AWAITS_AOF, err);
     return begin_job(session, rewrite, STEP_AWAITS_DUMP, err);
@@ -98,6 +101,62 @@ static int check_content(struct redis_store *store, struct session *session, str
     return status;
 }
 
+/* Data that was set aside may be the last copy of something, so the operator removes it. */
+static int check_hash(struct session *session, const redisReply *key, struct dkv_error *err)
+{
+    const struct redis_store *store = session->store;
+    struct moment moment;
+    redisReply *reply;
+    int status = DKV_OK;
+
+    if (key->type != REDIS_REPLY_STRING || strlen(key->str) < strlen(DATA_NAME) ||
+        strcmp(key->str, store->keys[KEY_DATA]) == 0)
+        return DKV_OK;
+    reply = session_command(session, "HGET", key->str, "");
+    if (session_failed(session, reply)) {
+        /* SCAN also lists the keys of other users. */
+        if (session->fault.kind != FAULT_COMMAND_DENIED && session->fault.kind != FAULT_WRONG_TYPE)
+            status = session_report(session, err);
+    } else if (reply->type == REDIS_REPLY_STRING &&
+               meta_read(reply_text(reply), store->owner, &moment) == META_OURS) {
+        status = redis_error(err, DKV_EINVAL,
+                             "Redis has older data of this node under the prefix \"%.*s\"; delete "
+                             "its keys data, order, old, old-order, new and new-order",
+                             (int)(strlen(key->str) - strlen(DATA_NAME)), key->str);
+    }
+    freeReplyObject(reply);
+    return status;
+}
+
+static int check_page(struct redis_store *store, struct session *session, const redisReply *page,
+                      struct dkv_error *err)
+{
+    int status = DKV_OK;
+
+    if (page->type != REDIS_REPLY_ARRAY || page->elements != 2 ||
+        page->element[0]->type != REDIS_REPLY_STRING || page->element[1]->type != REDIS_REPLY_ARRAY)
+        return redis_error(err, DKV_EIO, "Redis gives a malformed reply to SCAN");
+    for (size_t i = 0; i < page->element[1]->elements && status == DKV_OK; i++)
+        status = check_hash(session, page->element[1]->element[i], err);
+    (void)snprintf(store->purge_cursor, sizeof(store->purge_cursor), "%s", page->element[0]->str);
+    return status == DKV_OK && strcmp(store->purge_cursor, "0") != 0 ? DKV_PENDING : status;
+}
+
+/* A shared server may have millions of keys, so batches are applied between the pages. */
+static int search_former_prefixes(struct redis_store *store, struct session *session,
+                                  struct dkv_rewrite *rewrite, struct dkv_error *err)
+{
+    const char *cursor = rewrite->step == STEP_FIRST ? "0" : store->purge_cursor;
+    redisReply *page = session_command(session, "SCAN", cursor, "MATCH", "*" DATA_NAME, "COUNT",
+                                       "10000", "TYPE", "hash");
+    int status = session_failed(session, page) ? refused(session, "SCAN", err)
+                                               : check_page(store, session, page, err);
+
+    freeReplyObject(page);
+    rewrite->step = status == DKV_OK ? STEP_AWAITS_IDLE : STEP_SEARCHES;
+    return status;
+}
+
 int redis_rewrite(struct dkv_store *base, struct dkv_rewrite *rewrite, struct dkv_error *err)
 {
     struct redis_store *store = store_of(base);
@@ -109,7 +168,9 @@ int redis_rewrite(struct dkv_store *base, struct dkv_rewrite *rewrite, struct dk
     if (session_open_store(&session, store) != DKV_OK)
         return session_report(&session, err);
     status = check_content(store, &session, err);
-    if (status == DKV_OK && rewrite->step == STEP_FIRST)
+    if (status == DKV_OK && rewrite->step <= STEP_SEARCHES)
+        status = search_former_prefixes(store, &session, rewrite, err);
+    if (status == DKV_OK && rewrite->step == STEP_AWAITS_IDLE)
         status = remove_copies(store, &session, err);
     if (status == DKV_OK) {
         redisReply *reply = session_command(&session, "INFO", "persistence");

@@ -81,6 +81,7 @@ struct redis_store {
     struct link *home;
     struct watch *watch;
     struct apply_call *apply;
+    char purge_cursor[24]; /* of the search for former prefixes */
     uint64_t uncertain; /* index of a batch of which nobody knows whether it took effect; 0: none */
     bool is_full;
     bool has_info; /* the server allows INFO */
