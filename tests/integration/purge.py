@@ -346,8 +346,11 @@ def purge_on_a_small_disk(storage):
         with cluster:
             fill(node, 16000, 3000)
             leak(cluster)
+            # A snapshot in progress would change the free space.
+            node.stop()
             with open(node.path + "/filler", "wb") as filler:
                 os.posix_fallocate(filler.fileno(), 0, shutil.disk_usage(node.path).free - (12 << 20))
+            cluster.start()
             assert "space" in ctl(cluster, "purge", "--yes", code=1)
             equal(node.get("kept"), b"for good")
             os.remove(node.path + "/filler")
