@@ -159,8 +159,8 @@ static bool deliver_to(const struct directory *d, struct remote *remote, const j
     bool is_stored;
 
     remote_aim(remote, node, &call);
-    is_stored = post_revoked(d, remote, node, &call) == CTL_OK &&
-                await_flag(remote, &call, "stored");
+    is_stored =
+        post_revoked(d, remote, node, &call) == CTL_OK && await_flag(remote, &call, "stored");
     if (!is_stored)
         say_warning("%s has not stored the revocation: %s", field_text(node, "name"),
                     call.verdict.exit == CTL_OK ? "check its disk" : call.verdict.text);

@@ -13,7 +13,7 @@ extern const struct dkv_plugin dkv_plugin;
 /* The setup of a group of tests: makes the certificates that tls_meeting.c lists. */
 int make_all(void **state);
 
-extern char logged[1024];       /* the plugin's last line */
+extern char logged[1024]; /* the plugin's last line */
 
 /* With the certificate of the file NAME.pem, as node n1 of the cluster dkv. */
 struct tls_options options_of(const char *name);

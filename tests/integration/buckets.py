@@ -110,7 +110,8 @@ class Server:
                        "--secret", SECRET, "--quiet", "posix", directory]
         self.log = Path(f"{directory}.log")
         with self.log.open("w") as log:
-            self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=self.environment)
+            self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                                            env=self.environment)
         try:
             wait_for(self.listens, "the S3 server")
             self.put_empty("")

@@ -15,8 +15,8 @@ import time
 from pathlib import Path
 
 from buckets import BUCKET, Proxy, Request, Server, credentials, new_file
-from bundles import (DKVCTL, HOSTS, HTTP, THREE, Load, admin, attempt, await_voters, bundle, context_of, init, rotate_ca,
-                     run, run_tests, running, setup_command, start)
+from bundles import (DKVCTL, HOSTS, HTTP, THREE, Load, admin, attempt, await_voters, bundle, context_of, init,
+                     rotate_ca, run, run_tests, running, setup_command, start)
 from nodes import PATIENCE_S, SRCDIR, WORK, equal, note, wait_for
 
 NODES = dict(operand.split("=") for operand in THREE)
@@ -99,8 +99,8 @@ class Life:
 
     def await_archive(self):
         try:
-            wait_for(lambda: all(archive["recoverable"] and archive["revision"] >= self.revision and not archive["error"]
-                                 for archive in self.archives()), f"the archive on day {self.day}")
+            wait_for(lambda: all(archive["recoverable"] and archive["revision"] >= self.revision and
+                                 not archive["error"] for archive in self.archives()), f"the archive on day {self.day}")
         except AssertionError:
             note(status().stdout)
             raise
