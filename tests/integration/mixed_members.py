@@ -153,6 +153,33 @@ def test_a_storage_without_leases_may_be_away_at_a_start():
         equal(third.ask_settled("POST", "/leases", {"ttl": "1h"}).status, 501)
 
 
+def test_a_leader_logs_no_time_before_its_storage_is_open():
+    cluster = MixedCluster(1)
+    node = cluster.nodes[0]
+    mood = pathlib.Path(node.path + ".mood")
+    cluster.common = {**without_room_for_a_lease(MIB), "storage.plugin": "moody",
+                      'storage "moody".wraps': "limited", 'storage "moody".mood': mood}
+
+    def leads():
+        with contextlib.suppress(OSError):
+            return node.ask("GET", "/node").json().get("role") == "leader"
+    with cluster:
+        node.put("old", "v")
+        node.stop()
+        mood.write_text("away")
+        cluster.own["n1"] = {"http.request_timeout": "1s"}
+        node.start()
+        wait_for(leads, "a leader without its storage")
+        assert node.ask("PUT", "/kv/early", "v").status in (503, 504)
+        mood.unlink()
+        cluster.start()
+        cluster.own.clear()
+        cluster.restart()
+        equal([node.get("old"), node.get("early")], [b"v", None])
+        node.put("k", b"v" * MIB)
+        equal(node.ask_settled("POST", "/leases", {"ttl": "1h"}).status, 501)
+
+
 def test_a_storage_with_leases_lowers_a_value_max_that_it_cannot_hold():
     with MixedCluster(1, without_room_for_a_lease(4 * MIB)) as cluster:
         node = cluster.nodes[0]
