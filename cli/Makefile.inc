@@ -49,7 +49,7 @@ dkvctl_LDADD = $(CLI_LIBS)
 
 include cli/init/Makefile.inc
 
-dist_man_MANS += docs/dkvctl.1
+dist_man_MANS += docs/reference/man/dkvctl.1
 
 bashcompletiondir = $(datadir)/bash-completion/completions
 dist_bashcompletion_DATA = cli/shell/dkvctl

@@ -1,5 +1,5 @@
 /* The content of cluster.json: the nodes, clients and settings from which all files are generated.
- * docs/formats.md has its fields.  No I/O; the error is DKV_EINVAL. */
+ * docs/internals/formats.md has its fields.  No I/O; the error is DKV_EINVAL. */
 #ifndef CLI_INIT_PLAN_H
 #define CLI_INIT_PLAN_H
 

@@ -1,6 +1,6 @@
 /* Passwords.  A user's bearer secret is derived from the bcrypt hash of the password, and the table
  * stores only the salt and the SHA-256 of that secret.  So a login writes nothing, its secret is
- * valid on all nodes, and no copy of the table allows one (docs/decisions/0049-users.md).
+ * valid on all nodes, and no copy of the table allows one (docs/internals/decisions/0049-users.md).
  *
  * Any thread. */
 #ifndef ACCESS_PASSWORD_H

@@ -1,4 +1,4 @@
-/* The users and roles of a table (docs/formats.md).  A user is a token whose rights come from roles,
+/* The users and roles of a table (docs/internals/formats.md).  A user is a token whose rights come from roles,
  * and whose secret comes from a password.
  *
  * All is borrowed from the table, and never changes.  Any thread. */

@@ -3,7 +3,7 @@
  * A page that somebody opens can make the browser send requests to any address the browser reaches,
  * also to 127.0.0.1 (CSRF), and can let its own name resolve to that address to read the answers
  * (DNS rebinding).  The first shows in Origin, the second in Host, which is then a name that this node
- * does not know.  docs/decisions/0020-names-and-browsers.md says how dkv recognises a browser. */
+ * does not know.  docs/internals/decisions/0020-names-and-browsers.md says how dkv recognises a browser. */
 #ifndef API_ORIGINS_H
 #define API_ORIGINS_H
 

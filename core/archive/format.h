@@ -1,4 +1,4 @@
-/* The names and the content of the archive's objects (docs/archive-format.md). Nothing here does
+/* The names and the content of the archive's objects (docs/internals/archive-format.md). Nothing here does
  * I/O, and any thread may call it. */
 #ifndef ARCHIVE_FORMAT_H
 #define ARCHIVE_FORMAT_H

@@ -1,4 +1,4 @@
-/* Named places at which a test can end or pause a real daemon (docs/testing.md).
+/* Named places at which a test can end or pause a real daemon (docs/internals/testing.md).
  *
  * In dkvd a site does nothing.  The black box links the same objects with another site_pass(), and
  * finds the names by searching the source: write each as a literal, "area.what_has_happened".  A

@@ -10,7 +10,7 @@
  * side by side; anything else waits for the answers before it, and what follows waits for its own.
  *
  * Malformed requests, limits and time-outs are answered here and never reach the handler; an
- * answer given here has outcome "none": nothing was done.  docs/http.md lists the limits. */
+ * answer given here has outcome "none": nothing was done.  docs/reference/http.md lists the limits. */
 #ifndef HTTP_HTTP_H
 #define HTTP_HTTP_H
 

@@ -1,4 +1,4 @@
-/* What the times in the log mean (docs/decisions/0057-time-in-the-log.md).  Any thread.
+/* What the times in the log mean (docs/internals/decisions/0057-time-in-the-log.md).  Any thread.
  *
  * Times are milliseconds since 1970, and 0 is an unknown one.  A time below an earlier one corrects
  * a wrong clock, and makes all earlier times above it unknown.  So known times never fall. */

@@ -1,4 +1,4 @@
-/* A transaction as a tree, and as the payload of a TXN command (docs/formats.md).
+/* A transaction as a tree, and as the payload of a TXN command (docs/internals/formats.md).
  *
  * The proposer fills in the structs, which only borrow, and encodes them.  kv/txn_run.h evaluates
  * them.  Any thread. */

@@ -1,4 +1,4 @@
-/* Entries of the own log whose payload is damaged (docs/decisions/0032-repair.md).
+/* Entries of the own log whose payload is damaged (docs/internals/decisions/0032-repair.md).
  *
  * Their index and term are known, so the node votes as if it had them: no leader that lacks one is elected with
  * its vote.  But it is no copy of them.  So it does not acknowledge them, and it does not lead while one of them

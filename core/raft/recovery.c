@@ -1,5 +1,5 @@
 /* A member that has lost something it had acknowledged: the end of its log, or, with an older copy of
- * its disk, nobody knows what (docs/decisions/0023-lost-and-recovered.md has the proof).
+ * its disk, nobody knows what (docs/internals/decisions/0023-lost-and-recovered.md has the proof).
  *
  * How it knows.  A start has cut off the end of the log: then only that end is missing, and the hard
  * state has an upper bound of it (lost_term, lost_index).  Or somebody remembers that this node has

@@ -1,5 +1,5 @@
 /* A bundle: all that one node needs, in a text file.  `dkvctl init` writes it, and `dkvd --setup`
- * installs it.  docs/formats.md has the layout.  Pure. */
+ * installs it.  docs/internals/formats.md has the layout.  Pure. */
 #ifndef SETUP_BUNDLE_H
 #define SETUP_BUNDLE_H
 

@@ -1,5 +1,5 @@
 /* Revocations and clients as lines of text, for the file CERTIFICATES, for peers and for the
- * replicated record (docs/formats.md).  Each line stands alone, so damage costs only that line.
+ * replicated record (docs/internals/formats.md).  Each line stands alone, so damage costs only that line.
  * Pure functions. */
 #ifndef TRUST_LINES_H
 #define TRUST_LINES_H

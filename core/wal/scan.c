@@ -4,7 +4,7 @@
  * header in front of the payload nor its copy in the header zone verifies is where the segment's
  * log ends, rightly or not.  It is the normal end if both places are blank.  If they are not, or
  * if the last batch is incomplete, something was torn: harmless in the last segment above the
- * durable mark (docs/decisions/0009-torn-end.md).  Everything else is damage.  Where only a payload
+ * durable mark (docs/internals/decisions/0009-torn-end.md).  Everything else is damage.  Where only a payload
  * is damaged the walk goes on, and the entry is a hole. */
 #include "wal/scan.h"
 

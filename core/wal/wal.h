@@ -4,14 +4,14 @@
  * nothing here blocks after wal_open.  Batches are written in the order of their submission; while
  * one job runs, later batches gather and go together in the next one, with one sync (group commit).
  *
- * What is promised (docs/formats.md has the layout): a header's checksum is verified before any of
+ * What is promised (docs/internals/formats.md has the layout): a header's checksum is verified before any of
  * its lengths is trusted; a batch begins on a block of its own, so a torn write never touches what
  * was synced; every start writes to a new file; truncation is a new segment, never a cut; a torn
  * end and damage are kept apart by the durable mark that every header carries.  Any failed write or sync
  * ends the node (env->fail_stop, 74), and nothing is retried.
  *
  * A node that is alone does not start on a damaged log.  Any other does, and learns what it has to get from the
- * others (docs/decisions/0032-repair.md). */
+ * others (docs/internals/decisions/0032-repair.md). */
 #ifndef WAL_WAL_H
 #define WAL_WAL_H
 
@@ -69,7 +69,7 @@ struct wal_recovery {
     uint32_t configs_count;
     bool is_sealed; /* by wal_seal */
     /* This start has cut off an end that was not whole: a write that was under way, or, rarely, one
-     * that was acknowledged and has rotted (docs/decisions/0009-torn-end.md).  The next start does
+     * that was acknowledged and has rotted (docs/internals/decisions/0009-torn-end.md).  The next start does
      * not know of it if anything was written to the log in between. */
     bool tail_unknown;
     /* The last entry that what was cut off is known to have had; 0 if no header can be read there. */

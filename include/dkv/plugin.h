@@ -3,7 +3,7 @@
  * A plugin is a shared object NAME.so in the plugin folder (`pkg-config --variable=pluginsdir
  * dkv-plugin`), linked with -z defs: it may use libc, libevent and its own libraries, never a symbol
  * of the daemon.  It is loaded with RTLD_NOW | RTLD_LOCAL and is never unloaded.  One plugin may be
- * opened several times in a process, so it keeps no state outside its instances.  docs/plugin-guide.md
+ * opened several times in a process, so it keeps no state outside its instances.  docs/internals/plugin-guide.md
  * has an example and says how to build, test and install. */
 #ifndef DKV_PLUGIN_H
 #define DKV_PLUGIN_H

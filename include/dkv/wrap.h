@@ -3,7 +3,7 @@
  * A decorator takes from here what it leaves alone.  Its own structs begin with the ones below, its open()
  * calls dkv_wrap_init(), and the slots of its table that it does not fill itself are the functions of the
  * same name.  The operations that are passed on are those of the caller, so what is pending in the
- * store underneath is answered by that store.  docs/plugin-guide.md has an example.
+ * store underneath is answered by that store.  docs/internals/plugin-guide.md has an example.
  *
  * All of this is compiled into the plugin; nothing here is part of the ABI. */
 #ifndef DKV_WRAP_H

@@ -72,7 +72,7 @@ check "an empty node takes at most 40 MB" test "$(inside 'du -s -B1 /var/lib/dkv
 check "the certificate script works" quietly 'dkv-make-certs /tmp/certs n1'
 # shellcheck disable=SC2016
 is "every document that a program names is installed" '' "$(inside '
-    for page in $(grep -a -o -h -E "docs/[a-z-]+\.md" /usr/sbin/dkvd /usr/bin/dkvctl /usr/lib/*/dkv/plugins/*); do
+    for page in $(grep -a -o -h -E "docs/[a-z/-]+\.md" /usr/sbin/dkvd /usr/bin/dkvctl /usr/lib/*/dkv/plugins/*); do
         [ -f "/usr/share/doc/dkv/$page" ] || echo "$page"
     done')"
 

@@ -41,7 +41,7 @@ check "commits are timed" on_a_node has 'dkv_raft_commit_duration_seconds_count 
 check "keys are counted" wait_for 60 has 2 'dkv_storage_keys 1'
 
 undocumented=$(sed -n 's/^# TYPE \([a-z_]*\) .*/\1/p' <<<"$look_body" | sort |
-    comm -23 - <(grep -oE '(dkv|process)_[a-z_]+' "$lib_srcdir/docs/monitoring.md" | sort -u))
+    comm -23 - <(grep -oE '(dkv|process)_[a-z_]+' "$lib_srcdir/docs/reference/metrics.md" | sort -u))
 is "every metric is documented" "" "$undocumented"
 check "/node has the measurements" wait_for 60 holds 1 /node '.cluster_name == "dkv" and
     .disk.available_bytes > 0 and .storage_bytes > 0 and .rates.writes >= 0 and .leader_for_s != null

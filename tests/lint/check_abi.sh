@@ -1,6 +1,6 @@
 #!/bin/sh
 # The headers of include/dkv describe the ABI that tests/lint/abi.xml has, so none changes by accident.
-# A change on purpose: tests/lint/check_abi.sh --accept, with the reason in docs/decisions.
+# A change on purpose: tests/lint/check_abi.sh --accept, with the reason in docs/internals/decisions.
 . "$(dirname "$0")/lib.sh"
 
 known=tests/lint/abi.xml

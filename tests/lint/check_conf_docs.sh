@@ -4,7 +4,7 @@
 set -u
 
 dkvd="${DKV_BUILDDIR:?}/dkvd"
-docs="${DKV_SRCDIR:?}/docs"
+docs="${DKV_SRCDIR:?}/docs/reference/man"
 dir=$(mktemp -d) || exit 99
 trap 'rm -rf "$dir"' EXIT
 n=0

@@ -1,9 +1,9 @@
 #!/bin/sh
-# The code in docs/plugin-guide.md is that of tests/plugins/outside, which is built and run.  sorted.c is too
+# The code in docs/internals/plugin-guide.md is that of tests/plugins/outside, which is built and run.  sorted.c is too
 # long for it: there the guide only says where it is.  Of checkpoint.c it shows parts.
 . "$(dirname "$0")/lib.sh"
 
-guide=docs/plugin-guide.md
+guide=docs/internals/plugin-guide.md
 
 # shown FILE: all blocks of the guide that are marked with it, without empty lines
 shown()

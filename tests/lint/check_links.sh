@@ -25,8 +25,10 @@ while read -r file link; do
 done <"$scratch/links" >>"$findings"
 lint_result "every link has its target"
 
-c_files | xargs -r grep -HoE 'docs/[a-z0-9/-]+\.md' | sort -u | while IFS=: read -r file page; do
+# The headers of an earlier ABI are frozen copies.
+c_files | grep -v '^tests/plugins/abi-' | xargs -r grep -HoE 'docs/[a-z0-9/-]+\.md' | sort -u >"$scratch/cited"
+while IFS=: read -r file page; do
     [ -e "$page" ] || echo "$file cites $page, which does not exist"
-done >>"$findings"
+done <"$scratch/cited" >>"$findings"
 lint_result "every page that the code cites exists"
 lint_done

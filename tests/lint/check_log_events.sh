@@ -1,9 +1,9 @@
 #!/bin/sh
-# docs/log-events.md lists exactly the events that the source logs, with their levels.
+# docs/reference/log-events.md lists exactly the events that the source logs, with their levels.
 # stages: main lint distcheck
 . "$(dirname "$0")/lib.sh"
 
-page=docs/log-events.md
+page=docs/reference/log-events.md
 
 # Prints "EVENT LEVEL" for each place that names an event.  LEVEL is "?" where a table or an
 # expression chooses it.  A log call whose event is not a literal prints "FILE unreadable".

@@ -106,7 +106,7 @@ lint_result "header guards are named after their files"
 
 # Code cites decisions by number, so the others keep theirs when one is deleted.
 previous=
-for file in docs/decisions/[0-9]*.md; do
+for file in docs/internals/decisions/[0-9]*.md; do
     [ -e "$file" ] || continue
     number=${file##*/}
     number=${number%%-*}

@@ -139,20 +139,20 @@ printf '/* %s: later */\n' "TO""DO" >>"$tree/core/raft/good.c"
 catches check_style.sh "something left for later"
 sed 's/RAFT_GOOD_H/GOOD_H/' "$tree/core/raft/good.h" >"$tree/core/raft/other.h"
 catches check_style.sh "a wrong header guard"
-mkdir -p "$tree/docs/decisions"
-echo '    docs/decisions/0002-two.md docs/decisions/0002-again.md' >"$tree/docs/Makefile.inc"
-echo '# 0002: Two' >"$tree/docs/decisions/0002-two.md"
-echo '# 0002: Again' >"$tree/docs/decisions/0002-again.md"
+mkdir -p "$tree/docs/internals/decisions"
+echo '    docs/internals/decisions/0002-two.md docs/internals/decisions/0002-again.md' >"$tree/docs/Makefile.inc"
+echo '# 0002: Two' >"$tree/docs/internals/decisions/0002-two.md"
+echo '# 0002: Again' >"$tree/docs/internals/decisions/0002-again.md"
 catches check_style.sh "two decisions with one number"
 
 # A tree with one event and one link, for the checks of the documents.
 # shellcheck disable=SC2016
 add_documents()
 {
-    mkdir "$tree/docs"
+    mkdir -p "$tree/docs/reference"
     printf 'log_warn(\n    "raft", "raft.slow", "slow", LOG_END);\n' >>"$tree/core/raft/good.c"
-    printf '# Log events\n\n| `raft.slow` | warn | Slow. | |\n' >"$tree/docs/log-events.md"
-    echo '[events](docs/log-events.md#log-events)' >"$tree/README.md"
+    printf '# Log events\n\n| `raft.slow` | warn | Slow. | |\n' >"$tree/docs/reference/log-events.md"
+    echo '[events](docs/reference/log-events.md#log-events)' >"$tree/README.md"
 }
 
 add_documents
@@ -162,7 +162,7 @@ echo 'log_info("raft", "raft.new", "new", LOG_END);' >>"$tree/core/raft/good.c"
 catches check_log_events.sh "an event that is not listed"
 add_documents
 # shellcheck disable=SC2016
-echo '| `raft.gone` | warn | Gone. | |' >>"$tree/docs/log-events.md"
+echo '| `raft.gone` | warn | Gone. | |' >>"$tree/docs/reference/log-events.md"
 catches check_log_events.sh "an event that is not logged"
 add_documents
 sed -i 's/log_warn/log_error/' "$tree/core/raft/good.c"
@@ -174,7 +174,7 @@ add_documents
 echo '[gone](docs/gone.md)' >>"$tree/README.md"
 catches check_links.sh "a link to a missing page"
 add_documents
-echo '[gone](docs/log-events.md#gone)' >>"$tree/README.md"
+echo '[gone](docs/reference/log-events.md#gone)' >>"$tree/README.md"
 catches check_links.sh "a link to a missing heading"
 add_documents
 echo '/* See docs/gone.md. */' >>"$tree/core/raft/good.c"

@@ -2,7 +2,7 @@
  *
  * One node at a time, and only while all others are well: if every copy of an acknowledged write may be gone,
  * nobody can promise that it is there.  After an older copy, what comes next waits until the others have
- * greeted the node, because they know what it had (docs/decisions/0023). */
+ * greeted the node, because they know what it had (docs/internals/decisions/0023). */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -93,7 +93,7 @@ static void put_back(struct node *n)
 
 /* --- content that differs --- */
 
-/* A leader that no other voter answers would pass its content on (docs/decisions/0033). */
+/* A leader that no other voter answers would pass its content on (docs/internals/decisions/0033). */
 static bool can_all_compare(const struct world *w)
 {
     for (uint32_t i = 0; i < w->count; i++) {

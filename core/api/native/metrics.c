@@ -1,4 +1,4 @@
-/* GET /metrics, in the Prometheus text format. docs/monitoring.md describes every name. */
+/* GET /metrics, in the Prometheus text format. docs/reference/metrics.md describes every name. */
 #include <stdio.h>
 
 #include "api/meter.h"

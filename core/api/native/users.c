@@ -61,7 +61,7 @@ static void refuse_path(struct call *call)
 {
     reply_problem(call, &problem_no_route,
                   "there is nothing at this path; percent-encode names, also their slashes "
-                  "(docs/admin-api.md)");
+                  "(docs/reference/routes.md)");
 }
 
 static struct asked *begin(struct call *call, struct dkv_slice rest)

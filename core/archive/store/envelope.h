@@ -1,5 +1,5 @@
 /* The form of an object in the bucket: compressed with zstd, encrypted with AES-256-GCM, and bound
- * to its name.  docs/archive-format.md has the layout.  Any thread. */
+ * to its name.  docs/internals/archive-format.md has the layout.  Any thread. */
 #ifndef ARCHIVE_STORE_ENVELOPE_H
 #define ARCHIVE_STORE_ENVELOPE_H
 

@@ -1,4 +1,4 @@
-/* The format of a history file, which docs/formats.md describes.  It is a sequence of blocks:
+/* The format of a history file, which docs/internals/formats.md describes.  It is a sequence of blocks:
  *
  *   HEAD | { CHANGES* MARK }* | PAGE* | TIMES | DIRECTORY | LANDMARKS | FOOT
  *

@@ -1,5 +1,5 @@
 /* This add-on uploads bases and the committed log to a bucket, and founds a cluster from one
- * (docs/decisions/0051-archive.md). */
+ * (docs/internals/decisions/0051-archive.md). */
 #ifndef REPLICA_ARCHIVE_API_H
 #define REPLICA_ARCHIVE_API_H
 

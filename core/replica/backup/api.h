@@ -1,5 +1,5 @@
 /* This add-on streams backups to clients, saves them on a schedule, and restores them into the
- * running cluster (docs/decisions/0043-live-restore.md). The archive builds on these functions. */
+ * running cluster (docs/internals/decisions/0043-live-restore.md). The archive builds on these functions. */
 #ifndef REPLICA_BACKUP_API_H
 #define REPLICA_BACKUP_API_H
 

@@ -1,7 +1,7 @@
 /* Which cluster a replica belongs to, and what it does when it meets another one.
  *
  * The owner of the connections shows the replica every hello and every answer to one, and does
- * what it says.  docs/decisions/0039-cluster-identity.md has the rules.  Raft thread; pure. */
+ * what it says.  docs/internals/decisions/0039-cluster-identity.md has the rules.  Raft thread; pure. */
 #ifndef REPLICA_IDENTITY_IDENTITY_H
 #define REPLICA_IDENTITY_IDENTITY_H
 

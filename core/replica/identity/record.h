@@ -1,6 +1,6 @@
 /* What a cluster records of itself in the context of Raft's configuration.  From there it reaches
  * snapshots and the base of the log, and is known at a start before any storage is open.
- * docs/formats.md has the encoding. */
+ * docs/internals/formats.md has the encoding. */
 #ifndef REPLICA_IDENTITY_RECORD_H
 #define REPLICA_IDENTITY_RECORD_H
 

@@ -1,4 +1,4 @@
-/* Finds a replica whose content is not that of the others (docs/decisions/0033).
+/* Finds a replica whose content is not that of the others (docs/internals/decisions/0033).
  *
  * The same entries give the same state, so the marks of two nodes at one index of the log are equal.
  * Followers compare theirs with the leader's.  A difference does not say which of the two is wrong: each

@@ -1,6 +1,6 @@
 /* What the repair module keeps in each struct replica_peer.
  *
- * A damaged entry is fetched from any node that has it (docs/decisions/0032-repair.md):
+ * A damaged entry is fetched from any node that has it (docs/internals/decisions/0032-repair.md):
  *
  *   ENTRY_WANTED   u64 index | u64 term
  *   ENTRY          u64 index | u64 term | u8 answer | with a copy: u8 type, payload */

@@ -1,4 +1,4 @@
-/* The cluster's time, which the leader puts into the log (docs/decisions/0057-time-in-the-log.md).
+/* The cluster's time, which the leader puts into the log (docs/internals/decisions/0057-time-in-the-log.md).
  * Nothing in Raft or in leases depends on it. */
 #ifndef REPLICA_TIME_API_H
 #define REPLICA_TIME_API_H

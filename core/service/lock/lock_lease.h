@@ -2,7 +2,7 @@
  *
  * A ticket is one waiter's place, and the revision of its grant is its position.  The gate exists
  * while a lock has waiters, and for one TTL longer.  Ids and owners are shared between nodes and
- * versions (docs/formats.md).  A keeper grants, renews and revokes such leases on the thread of its
+ * versions (docs/internals/formats.md).  A keeper grants, renews and revokes such leases on the thread of its
  * service.  It repeats what fails, except for a revocation: that lease expires. */
 #ifndef SERVICE_LOCK_LOCK_LEASE_H
 #define SERVICE_LOCK_LOCK_LEASE_H

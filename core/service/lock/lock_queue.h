@@ -1,4 +1,4 @@
-/* Private to core/service: whose turn it is at a lock (docs/decisions/0047-lock-queue.md).
+/* Private to core/service: whose turn it is at a lock (docs/internals/decisions/0047-lock-queue.md).
  *
  * A thread keeps a copy of the tickets of each lock for which it has waiters.  The order only decides
  * who tries next; mutual exclusion never depends on it.  All calls happen on the thread of the service. */

@@ -117,11 +117,11 @@ static void completion_follows_the_table(void **state)
     assert_string_equal(complete("get a --if-a"), "");
 }
 
-/* After a change of the table, run: dkvctl __manual > docs/dkvctl.1 */
+/* After a change of the table, run: dkvctl __manual > docs/reference/man/dkvctl.1 */
 static void the_manual_page_matches_the_table(void **state)
 {
     static char page[64 * 1024];
-    FILE *file = open_in_source("docs", "dkvctl.1");
+    FILE *file = open_in_source("docs/reference/man", "dkvctl.1");
 
     (void)state;
     assert_true(fread(page, 1, sizeof(page) - 1, file) > 0);
@@ -129,7 +129,7 @@ static void the_manual_page_matches_the_table(void **state)
     buf_reset(&text);
     help_manual(&text);
     if (strcmp(page, text_of_buf(&text)) != 0)
-        fail_msg("run: dkvctl __manual > docs/dkvctl.1");
+        fail_msg("run: dkvctl __manual > docs/reference/man/dkvctl.1");
 }
 
 static const char *endpoint_of(const char *typed, bool is_secure)

@@ -1,4 +1,4 @@
-/* A node comes back without something that it had acknowledged (docs/decisions/0023). */
+/* A node comes back without something that it had acknowledged (docs/internals/decisions/0023). */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,7 +1,7 @@
 /* Maintenance/Snapshot: a backup of dkv, in the frame that etcdctl expects.
  *
  * etcdctl takes only a length of 32 more than a multiple of 512.  So zeros follow the file, and then
- * the SHA-256 of all before (docs/formats.md). */
+ * the SHA-256 of all before (docs/internals/formats.md). */
 #include <openssl/evp.h>
 
 #include "api/etcd/methods.h"
