@@ -24,11 +24,13 @@ int backup_file_read(FILE *file, const char *path, const struct backup_pass *pas
     struct progress progress;
     struct buf piece = {0};
     struct stat facts;
-    uint64_t size = 0;
+    uint64_t size = 0, total = fstat(fileno(file), &facts) == 0 ? (uint64_t)facts.st_size : 0;
     int status = DKV_OK, exit = CTL_OK;
 
-    progress_start(&progress, pass->label, NULL,
-                   fstat(fileno(file), &facts) == 0 ? (uint64_t)facts.st_size : 0);
+    /* Standard input may begin anywhere in a file. */
+    if (total > 0 && ftello(file) == 0 && !kv_backup_may_have_padding(total))
+        kv_backup_reader_skip_sha256(reader);
+    progress_start(&progress, pass->label, NULL, total);
     while (status == DKV_OK && exit == CTL_OK && !feof(file)) {
         size_t len = fread(buf_reserve(&piece, READ_BYTES), 1, READ_BYTES, file);
 

@@ -64,6 +64,10 @@ typedef int kv_backup_record_fn(void *ctx, struct dkv_slice key, struct dkv_slic
 
 struct kv_backup_reader *kv_backup_reader_new(kv_backup_record_fn *each, void *ctx); /* or NULL */
 void kv_backup_reader_free(struct kv_backup_reader **reader);
+/* The SHA-256 of the padding takes most of a reader's time, and covers nothing that the checksums do
+ * not. This leaves it unchecked, for a file that was verified before or has no padding. */
+void kv_backup_reader_skip_sha256(struct kv_backup_reader *reader);
+bool kv_backup_may_have_padding(uint64_t file_bytes);
 /* Takes the next bytes, in pieces of any size. After an error the reader can only be freed. */
 int kv_backup_read(struct kv_backup_reader *reader, const void *data, size_t len,
                    struct dkv_error *err);

@@ -122,6 +122,7 @@ int kv_backup_read_file(struct fs *fs, const char *path, kv_backup_record_fn *ea
     if (status != DKV_OK)
         return dkv_error_set(err, status, "open %s: %s", path, status_text(status));
     reader = kv_backup_reader_new(each, ctx);
+    kv_backup_reader_skip_sha256(reader); /* The node has written or verified its files. */
     status = read_all(file, reader, is_cancelled, err);
     if (status == DKV_OK)
         status = kv_backup_finish(reader, info_out, err);

@@ -32,7 +32,7 @@ struct kv_backup_reader {
     bool has_head, has_failed;
     uint64_t records;
     struct kv_backup_info info;
-    EVP_MD_CTX *sha256; /* of the parts before this one; only the end says if it is needed */
+    EVP_MD_CTX *sha256; /* of the parts before this one; NULL if it is skipped */
 };
 
 static int damaged(const struct kv_backup_reader *r, const char *what, struct dkv_error *err)
@@ -43,9 +43,9 @@ static int damaged(const struct kv_backup_reader *r, const char *what, struct dk
 
 static void add_to_sha256(const struct kv_backup_reader *r, size_t len)
 {
-    int is_added = EVP_DigestUpdate(r->sha256, r->bytes.data, len);
+    bool is_added = r->sha256 == NULL || EVP_DigestUpdate(r->sha256, r->bytes.data, len) == 1;
 
-    dkv_assert(is_added == 1);
+    dkv_assert(is_added);
 }
 
 static void expect(struct kv_backup_reader *r, enum part part, size_t len)
@@ -73,7 +73,7 @@ static int foreign(const struct buf *start, struct dkv_error *err)
         hint = ", but a compressed file; unpack it first";
     else if (bytes.len >= sizeof(bbolt_head) &&
              memcmp(bytes.data, bbolt_head, sizeof(bbolt_head)) == 0)
-        hint = "; it looks like a snapshot of etcd, which docs/etcd.md says how to migrate";
+        hint = "; it looks like a snapshot of etcd, which \"dkvctl snapshot from-etcd\" converts";
     else if (slice_begins_with(bytes, "{") || slice_begins_with(bytes, "["))
         hint = "; it looks like JSON, such as an export or an error message";
     return dkv_error_set(err, KV_BACKUP_EFOREIGN, "the file is not a dkv backup%s", hint);
@@ -239,9 +239,14 @@ static int take_block(struct kv_backup_reader *r, struct dkv_error *err)
 
 /* --- the stream --- */
 
+bool kv_backup_may_have_padding(uint64_t file_bytes)
+{
+    return file_bytes % PADDING_UNIT == PADDING_HASH;
+}
+
 static bool is_padding(const struct kv_backup_reader *r)
 {
-    if (r->bytes.len < PADDING_HASH || (r->offset + r->bytes.len) % PADDING_UNIT != PADDING_HASH)
+    if (r->bytes.len < PADDING_HASH || !kv_backup_may_have_padding(r->offset + r->bytes.len))
         return false;
     for (size_t i = 0; i < r->bytes.len - PADDING_HASH; i++) {
         if (r->bytes.data[i] != 0)
@@ -257,6 +262,8 @@ static int take_padding(const struct kv_backup_reader *r, struct dkv_error *err)
 
     if (!is_padding(r))
         return damaged(r, "bytes behind its end", err);
+    if (r->sha256 == NULL)
+        return DKV_OK;
     zeros = r->bytes.len - PADDING_HASH;
     add_to_sha256(r, zeros);
     if (EVP_DigestFinal_ex(r->sha256, hash, NULL) != 1 ||
@@ -293,6 +300,12 @@ struct kv_backup_reader *kv_backup_reader_new(kv_backup_record_fn *each, void *c
     r->ctx = ctx;
     expect(r, PART_MAGIC, BACKUP__MAGIC_BYTES);
     return r;
+}
+
+void kv_backup_reader_skip_sha256(struct kv_backup_reader *reader)
+{
+    EVP_MD_CTX_free(reader->sha256);
+    reader->sha256 = NULL;
 }
 
 void kv_backup_reader_free(struct kv_backup_reader **reader)

@@ -254,6 +254,8 @@ int stage__begin(struct replica *r, uint64_t id, raft_id from, const char **why_
     s->must_match = from != 0 && r->config.backup_host.read_founding != NULL &&
                     backup__awaits_restore(r) && identity__has_backup(r, r->config.self);
     s->reader = kv_backup_reader_new(check_record, s);
+    if (from != 0)
+        kv_backup_reader_skip_sha256(s->reader); /* The sender has checked it. */
     return DKV_OK;
 }
 
