@@ -1,7 +1,7 @@
 # dkvctl, the command-line client.  All but main.c is one library, which the tests link too.
 cli_cppflags = $(AM_CPPFLAGS) -I$(top_srcdir) $(JANSSON_CFLAGS) $(CURL_CFLAGS) $(XXHASH_CFLAGS) \
-    -DDKV_SYSCONF_DIR='"$(sysconfdir)/dkv"'
-CLI_LIBS = libdkvctl.a libdkvcore.a $(CURL_LIBS) $(JANSSON_LIBS) $(XXHASH_LIBS) $(CRYPTO_LIBS)
+    $(CRYPTO_CFLAGS) $(ZLIB_CFLAGS) -DDKV_SYSCONF_DIR='"$(sysconfdir)/dkv"'
+CLI_LIBS = libdkvctl.a libdkvcore.a $(CURL_LIBS) $(JANSSON_LIBS) $(XXHASH_LIBS) $(CRYPTO_LIBS) $(ZLIB_LIBS)
 
 noinst_LIBRARIES += libdkvctl.a
 libdkvctl_a_CPPFLAGS = $(cli_cppflags)
@@ -38,6 +38,12 @@ libdkvctl_a_SOURCES += cli/commands/history.c cli/commands/moment.c cli/commands
     cli/revert/apply.c cli/revert/apply.h cli/revert/plan.c cli/revert/plan.h cli/revert/state.c \
     cli/revert/state.h cli/revert/version.c cli/revert/version.h cli/revert/writer.c \
     cli/revert/writer.h
+libdkvctl_a_SOURCES += cli/etcd/auth.c cli/etcd/auth.h cli/etcd/backup.c cli/etcd/backup.h \
+    cli/etcd/load_users.c cli/etcd/load_users.h cli/etcd/file/bolt.c cli/etcd/file/bolt.h \
+    cli/etcd/file/buckets.h cli/etcd/file/buckets_keys.c cli/etcd/file/buckets_meta.c \
+    cli/etcd/file/buckets_users.c cli/etcd/file/convert.c cli/etcd/file/convert.h \
+    cli/etcd/file/hash.c cli/etcd/file/hash.h cli/etcd/file/protobuf.c cli/etcd/file/protobuf.h \
+    cli/etcd/file/unzip.c cli/etcd/file/unzip.h cli/etcd/file/wal.c cli/etcd/file/wal.h
 libdkvctl_a_SOURCES += cli/purge/copies.c cli/purge/copies.h cli/purge/purge.c
 
 bin_PROGRAMS += dkvctl

@@ -108,6 +108,8 @@ const struct flag flags[FLAG_COUNT] = {
         .fallback = "4KiB", .min = 1, .max = 4096},
     [FLAG_VALUE_MAX] = {"value-max", TYPE_SIZE, "SIZE", "cluster.value_max of the new cluster.",
         .fallback = "2MiB", .min = 1, .max = 8 << 20},
+    [FLAG_SKIP_UNSUPPORTED] = {"skip-unsupported", TYPE_SWITCH,
+        .help = "Leave out the keys that dkv cannot hold, and list them."},
     [FLAG_TOKEN_TTL] = {"ttl", TYPE_DURATION, "DURATION", "The token expires after this time.",
         .min = MS(1000)},
     [FLAG_EXPIRES] = {"expires", TYPE_TEXT, "TIME",
@@ -376,24 +378,25 @@ const struct command commands[] = {
      .details = "The cluster keeps running, and keeps its members. It keeps its tokens too, "
                 "unless it never had any. The leader first saves the content that is replaced. "
                 "With - it reads standard input, and needs --yes."},
-    {.name = "snapshot from-etcd", .operands = "URL FILE", .run = run_snapshot_from_etcd,
+    {.name = "snapshot from-etcd", .operands = "FILE|URL FILE", .run = run_snapshot_from_etcd,
      .is_offline = true,
-     .flags = FLAG(KEY_MAX) | FLAG(VALUE_MAX),
-     .summary = "Make a backup of a running etcd, to restore into dkv",
-     .details = "It copies all keys with their revisions, and all leases, users and roles, from "
-                "etcd 3.4 or later, and names the users that need a new password. "
-                "--cacert, --cert, --key and --user are those for etcd. "
-                "Stop the programs that write "
-                "first: the exit code is 4 if a key without a lease changes meanwhile, and 9 if "
-                "keys do not fit dkv.",
-     .example = "dkvctl snapshot from-etcd http://127.0.0.1:2379 etcd.backup"},
+     .flags = FLAG(KEY_MAX) | FLAG(VALUE_MAX) | FLAG(SKIP_UNSUPPORTED),
+     .summary = "Turn etcd's snapshot into a backup, to restore into dkv",
+     .details = "It reads the file of etcdctl snapshot save, k3s's zip of it, or a stopped "
+                "member's db, of etcd 3.4 to 3.7. It copies all keys with their revisions, and all "
+                "leases, roles, users and passwords. With a URL it reads a running etcd, which "
+                "reveals no passwords; --cacert, --cert, --key and --user are then those for etcd. "
+                "Stop the programs that write first. The exit code is 4 if the copy would miss "
+                "writes, and 9 if keys do not fit dkv.",
+     .example = "dkvctl snapshot from-etcd etcd.db etcd.backup"},
     {.name = "snapshot to-etcd", .operands = "FILE URL", .run = run_snapshot_to_etcd,
      .is_offline = true,
      .summary = "Write a backup into an empty running etcd",
-     .details = "It copies all keys and leases, but no revisions, history, tokens or users. "
+     .details = "It copies all keys, leases, users and roles, but no revisions, history or tokens, "
+                "and names the users that need a new password. "
                 "--cacert, --cert and --key are those for etcd. The exit code is 4 if etcd is not "
-                "empty, and 9 if the keys do not fit. docs/back-to-etcd.md has the steps that keep "
-                "revisions from falling.",
+                "empty, and 9 if the keys do not fit. docs/migrate-from-etcd.md has the steps that "
+                "keep revisions from falling.",
      .example = "dkvctl snapshot to-etcd dkv.backup http://127.0.0.1:2379"},
     {.name = "archive flush", .operands = "", .run = run_archive_flush,
      .summary = "Wait until a recovery would give all acknowledged writes",

@@ -6,11 +6,13 @@
 
 #include "access/timestamp.h"
 #include "base/clock.h"
+#include "base/slice.h"
 #include "cli/commands/backup_file.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/new_file.h"
 #include "cli/commands/patient_output.h"
 #include "cli/etcd/copy.h"
+#include "cli/etcd/file/convert.h"
 #include "cli/import/spool.h"
 #include "kv/files/backup.h"
 
@@ -127,18 +129,60 @@ static int fetch_from_dkv(struct ctl *ctl, struct download *download, struct bac
     return exit;
 }
 
+/* An endpoint may be a bare host, so what does not exist is a file only if it looks like one. */
+static bool is_file_name(const char *source)
+{
+    const char *suffix = strrchr(source, '.'), *slash = strchr(source, '/');
+    struct stat facts;
+
+    if (stat(source, &facts) == 0 && (!S_ISDIR(facts.st_mode) || slash != NULL))
+        return true;
+    return strstr(source, "://") == NULL &&
+           ((slash != NULL && slash[1] != '\0') || text_is(source, "-") || text_is(suffix, ".db") ||
+            text_is(suffix, ".zip") || text_is(suffix, ".etcd"));
+}
+
+static int read_etcd_file(const char *path, const struct etcd_backup_config *config)
+{
+    FILE *file = input_open(path);
+    int exit;
+
+    if (file == NULL)
+        return CTL_FAILED;
+    exit = convert_etcd_file(file, path, config);
+    input_close(file);
+    return exit;
+}
+
+static int read_etcd_url(const struct ctl *ctl, const char *url,
+                         const struct etcd_backup_config *config)
+{
+    struct gateway gateway = {0};
+    int exit = gateway_open(&gateway, &ctl->args, url);
+
+    if (exit == CTL_OK)
+        exit = copy_etcd(&gateway, config);
+    if (exit == CTL_UNREACHABLE && strchr(url, ':') == NULL)
+        say("%s was taken for a host, because there is no file of this name.", url);
+    gateway_close(&gateway);
+    return exit;
+}
+
 static int fetch_from_etcd(struct ctl *ctl, struct download *download, struct backup *backup_out)
 {
-    const struct copy_config config = {.key_max = ctl->args.number[FLAG_KEY_MAX],
-                                       .value_max = ctl->args.number[FLAG_VALUE_MAX],
-                                       .write = store,
-                                       .context = download};
-    struct gateway gateway = {0};
-    int exit = gateway_open(&gateway, &ctl->args, ctl->args.operands[0]);
+    const struct etcd_backup_config config = {.key_max = ctl->args.number[FLAG_KEY_MAX],
+                                              .value_max = ctl->args.number[FLAG_VALUE_MAX],
+                                              .skips_unsupported =
+                                                  ctl->args.has[FLAG_SKIP_UNSUPPORTED],
+                                              .write = store,
+                                              .context = download};
+    const char *source = ctl->args.operands[0];
+    int exit;
 
     download->reader = kv_backup_reader_new(NULL, NULL);
-    if (exit == CTL_OK)
-        exit = copy_etcd(&gateway, &config);
+    kv_backup_reader_skip_sha256(download->reader);
+    exit = is_file_name(source) ? read_etcd_file(source, &config)
+                                : read_etcd_url(ctl, source, &config);
     if (exit == CTL_OK)
         (void)kv_backup_finish(download->reader, &backup_out->info, &download->error);
     backup_out->size = download->size;
@@ -146,7 +190,6 @@ static int fetch_from_etcd(struct ctl *ctl, struct download *download, struct ba
         exit =
             say_error(CTL_FAILED, "etcd's content gives no valid backup: %s", download->error.text);
     kv_backup_reader_free(&download->reader);
-    gateway_close(&gateway);
     return exit;
 }
 
@@ -205,11 +248,11 @@ int run_snapshot_save(struct ctl *ctl)
 
 int run_snapshot_from_etcd(struct ctl *ctl)
 {
-    struct stat source;
+    struct stat source, target;
 
-    if (stat(ctl->args.operands[0], &source) == 0 && S_ISREG(source.st_mode))
-        return say_error(CTL_USAGE,
-                         "%s is a file; start an etcd on it, and give its URL (docs/etcd.md)",
+    if (stat(ctl->args.operands[0], &source) == 0 && stat(ctl->args.operands[1], &target) == 0 &&
+        source.st_dev == target.st_dev && source.st_ino == target.st_ino)
+        return say_error(CTL_USAGE, "the backup would replace %s; give it another name",
                          ctl->args.operands[0]);
     return save(ctl, ctl->args.operands[1], fetch_from_etcd);
 }

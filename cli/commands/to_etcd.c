@@ -4,10 +4,24 @@
 
 #include "cli/commands/commands.h"
 #include "cli/etcd/load.h"
+#include "cli/term/escape.h"
 
 static bool do_revisions_rise(const struct load_result *result)
 {
     return (uint64_t)result->first_revision >= result->backup.revision;
+}
+
+static void warn_of_names(const char *what, const json_t *names)
+{
+    struct buf list = {0};
+
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        buf_add_text(&list, "\n  ");
+        escape_line(&list, slice_of_text(json_string_value(json_array_get(names, i))));
+    }
+    if (list.len > 0)
+        say_warning("%s:%s", what, text_of_buf(&list));
+    buf_fini(&list);
 }
 
 static void warn_of_losses(const struct load_result *result)
@@ -15,13 +29,17 @@ static void warn_of_losses(const struct load_result *result)
     if (result->expired_keys > 0)
         say_warning("leases have ended meanwhile, and taken %" PRIu64 " key%s with them",
                     result->expired_keys, human_plural(result->expired_keys));
-    if (result->backup.has_tokens)
-        say_warning("tokens, users and roles are not copied; create them with etcdctl");
+    warn_of_names("these users need a new password (etcdctl user passwd NAME)",
+                  result->auth.need_password);
+    warn_of_names("etcd has no tokens, so these are not copied", result->auth.tokens);
+    if (result->auth.must_enable)
+        say_warning(
+            "etcd lets everyone in until you set the passwords and run \"etcdctl auth enable\"");
     if (!do_revisions_rise(result))
         say_warning(
             "revisions have fallen: etcd began at %" PRId64 ", and the backup is at %" PRIu64
             ". If clients keep revisions or fencing tokens, as Kubernetes does, begin again "
-            "with \"etcdutl snapshot restore --bump-revision\" (docs/back-to-etcd.md)",
+            "with \"etcdutl snapshot restore --bump-revision\" (docs/migrate-from-etcd.md)",
             result->first_revision, result->backup.revision);
 }
 
@@ -29,8 +47,10 @@ static void show(const struct ctl *ctl, const struct load_result *result)
 {
     if (ctl->output == OUTPUT_JSON)
         ctl_print_new(json_pack(
-            "{sI sI sI sb}", "keys", (json_int_t)result->keys, "leases", (json_int_t)result->leases,
-            "revision", (json_int_t)result->revision, "revisions_rise", do_revisions_rise(result)));
+            "{sI sI sI sb sI sI sO}", "keys", (json_int_t)result->keys, "leases",
+            (json_int_t)result->leases, "revision", (json_int_t)result->revision, "revisions_rise",
+            do_revisions_rise(result), "users", (json_int_t)result->auth.users, "roles",
+            (json_int_t)result->auth.roles, "need_password", result->auth.need_password));
     else if (ctl->output == OUTPUT_RAW)
         printf("%" PRId64 "\n", result->revision);
     else
@@ -38,6 +58,9 @@ static void show(const struct ctl *ctl, const struct load_result *result)
             "Keys have new revisions and versions, and no history. Leases begin their TTL again.",
             result->keys, human_plural(result->keys), result->leases, human_plural(result->leases),
             result->revision);
+    if (ctl->output == OUTPUT_TABLE && result->auth.users + result->auth.roles > 0)
+        say("Wrote %" PRIu64 " user%s and %" PRIu64 " role%s.", result->auth.users,
+            human_plural(result->auth.users), result->auth.roles, human_plural(result->auth.roles));
     warn_of_losses(result);
 }
 
@@ -45,7 +68,7 @@ int run_snapshot_to_etcd(struct ctl *ctl)
 {
     const char *path = ctl->args.operands[0];
     struct gateway gateway = {0};
-    struct load_result result;
+    struct load_result result = {0};
     FILE *file;
     int exit;
 
@@ -59,6 +82,8 @@ int run_snapshot_to_etcd(struct ctl *ctl)
         exit = load_etcd(&gateway, file, path, &result);
     if (exit == CTL_OK)
         show(ctl, &result);
+    json_decref(result.auth.need_password);
+    json_decref(result.auth.tokens);
     gateway_close(&gateway);
     input_close(file);
     return exit;

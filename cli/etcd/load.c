@@ -34,6 +34,7 @@ struct load {
     struct buf leases;      /* struct pending_lease, ordered by id after the first pass */
     struct buf leased_keys; /* struct leased_key */
     FILE *spool;
+    struct access_table *users; /* or NULL */
 
     json_t *batch;
     size_t batch_bytes, puts_max;
@@ -104,6 +105,15 @@ static int set_aside(struct load *load, struct dkv_slice key, struct dkv_slice s
     return spool_write(load->spool, key, stored, 0) ? CTL_OK : refuse_spool();
 }
 
+static int read_users(struct load *load, const struct kv_record *record)
+{
+    struct dkv_error error = {0};
+
+    if (access_table_new(record->value, record->revision, &load->users, &error) != DKV_OK)
+        return say_error(CTL_FAILED, "cannot read the backup's users: %s", error.text);
+    return CTL_OK;
+}
+
 static int survey_record(void *context, struct dkv_slice stored_key, struct dkv_slice stored,
                          struct dkv_error *error)
 {
@@ -117,6 +127,8 @@ static int survey_record(void *context, struct dkv_slice stored_key, struct dkv_
         note_size(load, key, record.value);
         if (record.lease != 0)
             load->exit = set_aside(load, key, stored, record.create_revision);
+    } else if (kv_key_is_tokens(key)) {
+        load->exit = read_users(load, &record);
     } else if (kv_lease_decode(key, record.value, &pending.lease) == DKV_OK) {
         pending.lease.owner = (struct dkv_slice){0};
         buf_add(&load->leases, &pending, sizeof(pending));
@@ -425,8 +437,10 @@ static int prepare(struct load *load, FILE *file, const char *path)
 
 static int write_all(struct load *load, FILE *file, const char *path)
 {
-    int exit = read_file(load, file, path, "Writing", write_record);
+    int exit = load_users(load->gateway, load->users, &load->result->auth);
 
+    if (exit == CTL_OK)
+        exit = read_file(load, file, path, "Writing", write_record);
     if (exit == CTL_OK)
         exit = flush(load);
     if (exit == CTL_OK)
@@ -456,5 +470,6 @@ int load_etcd(struct gateway *gateway, FILE *file, const char *path, struct load
     buf_fini(&load.leases);
     buf_fini(&load.leased_keys);
     json_decref(load.batch);
+    access_table_unref(load.users);
     return exit;
 }

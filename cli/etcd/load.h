@@ -1,11 +1,11 @@
-/* Writes the keys and leases of a backup into an empty running etcd.
+/* Writes the keys, leases and users of a backup into an empty running etcd.
  *
  * The file is read twice: nothing is written before all of it is verified.  Keys with a lease wait
  * in a spool, so memory holds one batch, and a few bytes for each of them and each lease. */
 #ifndef CLI_ETCD_LOAD_H
 #define CLI_ETCD_LOAD_H
 
-#include "cli/etcd/gateway.h"
+#include "cli/etcd/load_users.h"
 #include "kv/files/backup.h"
 
 struct load_result {
@@ -13,6 +13,7 @@ struct load_result {
     uint64_t keys, leases;            /* that were written */
     uint64_t expired_keys;            /* whose lease has ended in etcd meanwhile */
     int64_t first_revision, revision; /* etcd's, before and after */
+    struct loaded_users auth;         /* The caller takes its arrays. */
 };
 
 /* Returns the exit code, and has said why it failed.  `path` is only for messages. */

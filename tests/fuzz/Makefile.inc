@@ -109,6 +109,11 @@ tests_fuzz_fuzz_import_SOURCES = tests/fuzz/fuzz_import.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_import_CPPFLAGS = $(cli_cppflags)
 tests_fuzz_fuzz_import_LDADD = $(CLI_LIBS) $(DKV_FUZZER_LDFLAGS)
 
+fuzz_programs += tests/fuzz/fuzz_etcd_file
+tests_fuzz_fuzz_etcd_file_SOURCES = tests/fuzz/fuzz_etcd_file.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_etcd_file_CPPFLAGS = $(cli_cppflags)
+tests_fuzz_fuzz_etcd_file_LDADD = $(CLI_LIBS) $(DKV_FUZZER_LDFLAGS)
+
 if ETCD_MODULE
 fuzz_programs += tests/fuzz/fuzz_etcd_messages tests/fuzz/fuzz_gateway tests/fuzz/fuzz_grpc
 fuzz_etcd = tests/fuzz/etcd_world.c tests/fuzz/etcd_world.h tests/fuzz/input.h $(fuzz_api)

@@ -52,7 +52,7 @@ longest() {
     query | gateway) echo 2000 ;;
     grpc | etcd_messages) echo 1000 ;;
     certificate | snapshot) echo 1500 ;;
-    body | conf | target) echo 12000 ;;
+    body | conf | etcd_file | target) echo 12000 ;;
     http) echo 25000 ;; # more than the longest head that is allowed
     *) echo 4096 ;;
     esac
@@ -106,6 +106,7 @@ run() {
     # What was found before is an input as any other, and fails again unless it was fixed.
     find "$work/findings" -name "$1-*" -exec mv -t "$work/$1" {} +
     [ -z "${TEST_SEED:-}" ] || args+=("-seed=$TEST_SEED")
+    [ "$1" != etcd_file ] || args+=(-close_fd_mask=2) # It prints why it refuses each input.
     [ ! -f "$dict" ] || args+=("-dict=$dict")
     "$build/tests/fuzz/fuzz_$1" -entropic_scale_per_exec_time=1 -timeout=60 -report_slow_units=60 \
         -max_total_time=$((600 + 50 * time)) \

@@ -105,6 +105,8 @@ EXTRA_DIST += tests/integration/without_etcd.py
 if ETCD_MODULE
 dist_check_SCRIPTS += tests/integration/etcd_rolling.py
 dist_check_SCRIPTS += tests/integration/etcd_restarts.py tests/integration/to_etcd.sh
+dist_check_SCRIPTS += tests/integration/from_etcd_file.py
+EXTRA_DIST += tests/integration/etcd_member.py
 dist_check_SCRIPTS += tests/integration/history_reads.py tests/integration/archive_users.py
 dist_check_SCRIPTS += tests/integration/signed_tokens.py
 dist_check_SCRIPTS += tests/integration/from_etcd.sh tests/integration/etcd_listener.sh \

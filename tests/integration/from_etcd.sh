@@ -91,7 +91,9 @@ ctl del --prefix many/
 
 ctl snapshot save etcd.db
 expect 1 'looks like a snapshot of etcd' snapshot verify etcd.db
-expect 2 'start an etcd on it' snapshot from-etcd etcd.db b
+expect 0 '"keys":9' snapshot from-etcd etcd.db b -o json
+head -c -1 etcd.db >cut.db
+expect 1 'cut.db is truncated' snapshot from-etcd cut.db b
 
 # --- users ---
 
