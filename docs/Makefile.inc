@@ -4,7 +4,7 @@ dist_man_MANS += docs/reference/man/dkv-make-certs.1
 dist_man_MANS += docs/reference/man/dkv-plugin-check.1
 
 nobase_dist_doc_DATA += docs/archive.md
-nobase_dist_doc_DATA += docs/back-to-etcd.md
+nobase_dist_doc_DATA += docs/migrate-from-etcd.md
 nobase_dist_doc_DATA += docs/backup.md
 nobase_dist_doc_DATA += docs/benchmarks.md
 nobase_dist_doc_DATA += docs/certificates.md

@@ -81,6 +81,9 @@ stage_etcd37() {
     COREDNS=$work/etcd37/coredns run_script etcd37 tests/etcd/programs/coredns.py
     run_script etcd37 tests/etcd/programs/rabbitmq.py
     ETCD=$work/etcd37/etcd ETCDUTL=$work/etcd37/etcdutl run_script etcd37 tests/integration/to_etcd.sh
+    ETCD=$work/etcd37/etcd ETCDCTL=$work/etcd37/etcdctl ETCDUTL=$work/etcd37/etcdutl \
+        run_script etcd37 tests/integration/from_etcd_file.py
+    ETCDUTL=$work/etcd37/etcdutl run_script etcd37 tests/etcd/programs/patroni_migration.sh
 }
 
 stage_archive() {
