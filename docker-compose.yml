@@ -17,15 +17,15 @@ x-environment: &environment
   DKV_STORAGE_REDIS_SERVER: # passed through if set
   DKV_TRANSPORT_PLUGIN: # likewise
   # A container that is reconnected to a network can get a new address, so listen on all of them.
-  DKV_PEER_LISTEN: "0.0.0.0:8300"
+  DKV_PEER_LISTEN: "8300"
   # Any container on the network peers may join, including a node that lost its volume.
   DKV_CLUSTER_AUTO_JOIN: "yes"
   # Allows peers without authentication. It has no effect with TLS.
   DKV_PEER_INSECURE: "yes"
   # etcd's API; each node publishes it beside its REST port.
-  DKV_ETCD_LISTEN: "0.0.0.0:2379"
+  DKV_ETCD_LISTEN: "2379"
   # For the profile monitoring. This port is not published.
-  DKV_METRICS_LISTEN: "0.0.0.0:9500"
+  DKV_METRICS_LISTEN: "9500"
 
 services:
   n1:

@@ -42,6 +42,7 @@ remove_all() {
     local id
     [ "$BASHPID" = "$lib_shell" ] || return 0
     run_compose --profile redis --profile tls --profile more --profile n5 down -v --remove-orphans --timeout 5
+    docker rm -f -v "$project-alone" >/dev/null 2>&1
     docker rmi -f "dkv:$DKV_IMAGE_TAG" >/dev/null 2>&1
     # What the build stage left behind, by its label: other images are other people's.
     for id in $(docker images -q "${of_build[@]}"); do
@@ -77,6 +78,15 @@ run_compose build || give_up "the image builds"
 ok "the image builds, $(docker image inspect -f '{{.Size}}' "dkv:$DKV_IMAGE_TAG" | awk '{printf "%.0f MB", $1 / 1e6}')"
 check "the image does not run as root" \
     test "$(docker image inspect -f '{{.Config.User}}' "dkv:$DKV_IMAGE_TAG")" = 10001:10001
+
+# It has no network but its own loopback.
+docker run -d --name "$project-alone" --network none --read-only --sysctl net.ipv6.conf.lo.disable_ipv6=0 \
+    -e DKV_NODE_NAME=n1 -e DKV_STORAGE_PLUGIN=rocksdb "dkv:$DKV_IMAGE_TAG" >/dev/null ||
+    give_up "a container starts with rocksdb"
+alone() { docker exec "$project-alone" dkvctl --endpoints "$@" 2>>"$work/compose.log"; }
+check "a node with rocksdb takes a write over IPv4" wait_for 60 alone 127.0.0.1:8500 put key value
+is "and gives it over IPv6" value "$(alone '[::1]:8500' get key)"
+docker rm -f -v "$project-alone" >/dev/null
 
 for port in 8501 8502 8503 8504 8505 8371 8372 8373 8374 8375; do
     port_is_free "$port" || give_up "port $port, which docker-compose.yml publishes, is taken"
