@@ -22,6 +22,8 @@ services:
       # These are passed through if they are set.
       DKV_ARCHIVE_ENDPOINT:
       DKV_ARCHIVE_REGION:
+      AWS_ENDPOINT_URL:
+      AWS_REGION:
       AWS_ACCESS_KEY_ID:
       AWS_SECRET_ACCESS_KEY:
       AWS_SESSION_TOKEN:

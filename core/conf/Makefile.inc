@@ -1,4 +1,5 @@
 libdkvcore_a_SOURCES += \
+    core/conf/aws.c \
     core/conf/check.c core/conf/check_archive.c \
     core/conf/cmdline.h core/conf/cmdline.c \
     core/conf/conf.h core/conf/conf.c core/conf/internal.h \

@@ -45,6 +45,7 @@ static void read_layers(struct conf *conf, const struct conf_input *input)
         conf__read_files(conf, input->path, input->path_may_be_absent);
     conf__read_sets(conf);
     conf__read_environment(conf);
+    conf__read_aws_environment(conf);
     if (input->path != NULL && !is_anything_set(conf))
         conf_error(conf, &nowhere,
                    "nothing is configured: there is no %s; name a file with --config, or try dkv "

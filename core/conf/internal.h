@@ -121,6 +121,7 @@ bool conf__check_typos(struct conf *conf, const struct conf_scope *scope,
 bool conf__needs_quotes(struct conf *conf, const char *text);
 
 void conf__read_environment(struct conf *conf);
+void conf__read_aws_environment(struct conf *conf);
 void conf__warn_of_etcd_variable(struct conf *conf, const struct conf_origin *origin);
 void conf__read_sets(struct conf *conf);
 /* UTF-8 without control characters. */

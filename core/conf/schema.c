@@ -248,14 +248,14 @@ const struct conf_key conf_schema[] = {
     {KEY("archive", "url", TEXT), .fallback = "\"\"", FIELD(archive.url),
      .help = "s3://BUCKET/PREFIX, or file:///DIRECTORY that all nodes share; empty = no archive."},
     {KEY("archive", "endpoint", TEXT), .fallback = "\"\"", FIELD(archive.endpoint),
-     .help = "The S3 server, such as https://s3.example.org:9000; empty = AWS."},
+     .help =
+         "The S3 server, such as https://s3.example.org:9000; empty = AWS_ENDPOINT_URL, or AWS."},
     {KEY("archive", "region", NAME), .fallback = "us-east-1", FIELD(archive.region),
-     .help = "The region of the bucket."},
+     .help = "The region of the bucket. AWS_REGION replaces the default."},
     {KEY("archive", "ca_file", TEXT), .fallback = "\"\"", FIELD(archive.ca_file),
      .help = "Certificates that verify the S3 server, in PEM; empty = those of the system."},
     {KEY("archive", "credentials_file", TEXT), .fallback = "\"\"", FIELD(archive.credentials_file),
-     .help =
-         "Credentials in AWS's ini format; empty = AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY."},
+     .help = "Credentials in AWS's ini format; empty = the keys or the role in AWS's variables."},
     {KEY("archive", "key_file", TEXT), .fallback = "\"\"", FIELD(archive.key_file),
      .help = "Keys of 64 hexadecimal digits, one a line. The first encrypts, and all decrypt."},
     {KEY("archive", "encrypt", BOOL), .fallback = "yes", FIELD(archive.encrypt),

@@ -42,6 +42,7 @@ package_of() {
     systemd-*) echo systemd ;;
     tsc) echo node-typescript ;;
 
+    module:botocore) echo python3-botocore ;;
     module:dns) echo python3-dnspython ;;
     module:grpc) echo python3-grpcio ;;
     module:etcd3 | module:hpack | module:jsonschema | module:requests | module:selenium | module:swift)

@@ -86,7 +86,8 @@ tests_fuzz_fuzz_wal_LDADD = $(FUZZ_LIBS)
 if PLUGIN_ARCHIVE_S3
 fuzz_programs += tests/fuzz/fuzz_bucket
 tests_fuzz_fuzz_bucket_SOURCES = tests/fuzz/fuzz_bucket.c tests/fuzz/input.h $(FUZZ_MAIN) \
-    plugins/archive/s3/diagnose.c plugins/archive/s3/listing.c plugins/archive/s3/xml.c
+    plugins/archive/s3/diagnose.c plugins/archive/s3/listing.c plugins/archive/s3/xml.c \
+    plugins/archive/s3/credentials.c plugins/archive/s3/session.c
 tests_fuzz_fuzz_bucket_CFLAGS = $(AM_CFLAGS) $(CURL_CFLAGS) $(EXPAT_CFLAGS)
 tests_fuzz_fuzz_bucket_LDADD = $(FUZZ_LIBS) $(CURL_LIBS) $(EXPAT_LIBS)
 endif

@@ -5,9 +5,12 @@
  *   u8 encrypts | u8 offset | u8 flipped bits | u8 bytes to cut | content
  *                            The envelope of the content opens exactly if it is unchanged.
  *   u16 version | u16 cipher | u32 length | zstd frame
- *                            With valid checksums, it fails or has the length that it claims. */
+ *                            With valid checksums, it fails or has the length that it claims.
+ *   an answer of STS, or of a container endpoint
+ *                            Its credentials are complete and cannot break a header. */
 #include "archive/s3/diagnose.h"
 #include "archive/s3/listing.h"
+#include "archive/s3/session.h"
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/xxh3.h"
@@ -39,8 +42,15 @@ static void try_listing(struct dkv_slice input)
         dkv_assert(err.status == DKV_EIO);
 }
 
+static void check_printable(const char *text)
+{
+    for (const char *c = text; *c != '\0'; c++)
+        dkv_assert(*c >= ' ' && *c <= '~');
+}
+
 static void try_error(struct dkv_slice input)
 {
+    static const struct provider provider = {.kind = PROVIDER_STS, .scheme = "http"};
     static const struct location location = {.scheme = "http", .region = "us-east-1"};
     struct http_response response = {.status = 300 + input_byte(&input)};
     struct dkv_error err = {0};
@@ -53,8 +63,11 @@ static void try_error(struct dkv_slice input)
     response.len = body.len;
     status = diagnose_response(&response, &location, &is_transient, &err);
     dkv_assert(status != DKV_OK && (status != DKV_ENOENT || response.status == 404));
-    for (const char *c = err.text; *c != '\0'; c++)
-        dkv_assert(*c >= ' ' && *c <= '~');
+    check_printable(err.text);
+    (void)diagnose_may_be_in_region(&response, location.region);
+    status = diagnose_provider(&response, &provider, &is_transient, &err);
+    dkv_assert(status == DKV_EPERM || status == DKV_EUNAVAIL);
+    check_printable(err.text);
     buf_fini(&body);
 }
 
@@ -105,10 +118,32 @@ static void try_frame(struct dkv_slice input)
     buf_fini(&opened);
 }
 
+static void check_credentials(const struct credentials *c)
+{
+    dkv_assert(c->key_id[0] != '\0' && c->secret[0] != '\0');
+    dkv_assert(strpbrk(c->key_id, "\r\n") == NULL && strpbrk(c->token, "\r\n") == NULL);
+}
+
+static void try_sts(struct dkv_slice input)
+{
+    struct session session;
+
+    if (session_parse_xml(input, &session))
+        check_credentials(&session.credentials);
+}
+
+static void try_container(struct dkv_slice input)
+{
+    struct session session;
+
+    if (session_parse_json(input, &session))
+        check_credentials(&session.credentials);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static void (*const tries[])(struct dkv_slice) = {try_listing, try_error, try_damage,
-                                                      try_frame};
+                                                      try_frame,   try_sts,   try_container};
     struct dkv_slice input = {data, size};
     size_t kind = input_byte(&input) % (sizeof(tries) / sizeof(tries[0]));
 

@@ -119,10 +119,12 @@ EXTRA_DIST += tests/integration/etcd_ranges_client.py tests/integration/from_etc
     tests/integration/users_0.4.backup tests/integration/limits_0.5.backup
 
 if PLUGIN_ARCHIVE_S3
-dist_check_SCRIPTS += tests/integration/archive_s3.py tests/integration/archive_outages.py
+dist_check_SCRIPTS += tests/integration/archive_s3.py tests/integration/archive_outages.py \
+    tests/integration/archive_identity.py
 dist_check_SCRIPTS += tests/integration/archive_copies.py
 endif
-EXTRA_DIST += tests/integration/archive_packages.py tests/integration/buckets.py tests/integration/swift_server.py
+EXTRA_DIST += tests/integration/archive_packages.py tests/integration/buckets.py \
+    tests/integration/providers.py tests/integration/swift_server.py
 
 dist_check_SCRIPTS += tests/integration/cold_reads.py
 

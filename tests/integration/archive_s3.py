@@ -8,6 +8,7 @@ import time
 from buckets import (BUCKET, KEY, KEY_ID, SECRET, Archive, Proxy, Request, Server, credentials, expect, new_directory,
                      new_file, refusal, run, unused_port)
 from nodes import BUILDDIR, SRCDIR, Tap, equal, quote, tests_of
+from providers import Container, Sts
 
 USAGE, UNAVAILABLE, IO, PERMISSION, CONFIG = 64, 69, 74, 77, 78
 
@@ -146,6 +147,12 @@ def test_credentials_from_the_environment_and_from_a_profile(server):
     expect(check(proxy, "--set", "archive.s3.profile=dkv", credentials_file=new_file(text.replace("\n", "\r\n"))), 0)
     headers = proxy.requests[0][2]
     assert headers["x-amz-security-token"] == "t0/k==" and "x-amz-security-token" in headers["authorization"]
+
+
+def test_credentials_from_a_provider(server):
+    for provider in Sts(server), Container(server):
+        expect(check(provider.bucket, credentials_file="", environment=provider.variables()), 0)
+        equal(provider.issued, 1)
 
 
 def test_mistakes_in_the_configuration_show_no_secret(server):

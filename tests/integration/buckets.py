@@ -175,7 +175,7 @@ class Request(http.server.BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(body)
 
-    do_GET = do_PUT = do_DELETE = do_CONNECT = answer
+    do_GET = do_POST = do_PUT = do_DELETE = do_CONNECT = answer
 
     def log_message(self, *_):
         pass

@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "common/archive.h"
+#include "common/aws.h"
 
-#define BLANKS          " \t\r\n"
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
 enum { FILE_BYTES_MAX = 128 << 10 };
@@ -20,34 +20,32 @@ struct field {
     size_t size;
 };
 
-static size_t trimmed_length(const char *text)
-{
-    size_t len = strlen(text);
-
-    while (len > 0 && strchr(BLANKS, text[len - 1]) != NULL)
-        len--;
-    return len;
-}
-
 static char *trim(char *text)
 {
-    text[trimmed_length(text)] = '\0';
-    return text + strspn(text, BLANKS);
+    text[aws_trimmed_length(text)] = '\0';
+    return text + strspn(text, AWS_BLANKS);
 }
 
-/* Values go into headers.  One from a Kubernetes secret often ends in a line feed. */
-static int set_field(const struct field *field, const char *value, struct dkv_error *err)
+static char *skip_byte_order_mark(char *text)
 {
-    size_t len = trimmed_length(value);
+    size_t len = strlen(BYTE_ORDER_MARK);
 
-    if (len >= field->size)
-        return archive_error(err, DKV_EINVAL, "credentials: %s is too long", field->name);
-    for (size_t i = 0; i < len; i++) {
-        if ((unsigned char)value[i] < ' ')
-            return archive_error(err, DKV_EINVAL, "credentials: %s has a control character",
-                                 field->name);
+    return strncmp(text, BYTE_ORDER_MARK, len) == 0 ? text + len : text;
+}
+
+int credentials_copy(const char *name, const char *value, char *value_out, size_t size,
+                     struct dkv_error *err)
+{
+    const char *start = value + strspn(value, AWS_BLANKS);
+    int len = aws_trimmed_length(start);
+
+    if ((size_t)len >= size)
+        return archive_error(err, DKV_EINVAL, "credentials: %s is too long", name);
+    for (int i = 0; i < len; i++) {
+        if ((unsigned char)start[i] < ' ')
+            return archive_error(err, DKV_EINVAL, "credentials: %s has a control character", name);
     }
-    snprintf(field->value, field->size, "%.*s", (int)len, value);
+    snprintf(value_out, size, "%.*s", len, start);
     return DKV_OK;
 }
 
@@ -59,7 +57,7 @@ static int read_environment(const struct field *fields, struct dkv_error *err)
         const char *value = getenv(f->name);
 
         if (value != NULL)
-            status = set_field(f, value, err);
+            status = credentials_copy(f->name, value, f->value, f->size, err);
     }
     return status;
 }
@@ -70,8 +68,6 @@ static int parse_file(char *text, const char *profile, const struct field *field
     bool is_in_profile = false;
     int status = DKV_OK;
 
-    if (strncmp(text, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0)
-        text += strlen(BYTE_ORDER_MARK);
     while (text != NULL && status == DKV_OK) {
         char *rest = strsep(&text, "\n"), *name = trim(strsep(&rest, "=]"));
 
@@ -81,31 +77,65 @@ static int parse_file(char *text, const char *profile, const struct field *field
             continue;
         for (const struct field *f = fields; f->name != NULL; f++) {
             if (strcasecmp(name, f->name) == 0)
-                status = set_field(f, trim(rest), err);
+                status = credentials_copy(f->name, rest, f->value, f->size, err);
         }
     }
     return status;
 }
 
-static int read_file(const char *path, const char *profile, const struct field *fields,
-                     struct dkv_error *err)
-{
+/* The caller wipes the text, also after an error. */
+struct secret_file {
     char text[FILE_BYTES_MAX + 1];
+    size_t len;
+};
+
+static int load(const char *path, struct secret_file *file_out, struct dkv_error *err)
+{
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
-    ssize_t len = fd < 0 ? -1 : read(fd, text, sizeof(text));
-    int status, error = errno;
+    ssize_t len = fd < 0 ? -1 : read(fd, file_out->text, sizeof(file_out->text));
+    int error = errno;
 
     if (fd >= 0)
         close(fd);
+    file_out->len = len < 0 ? 0 : (size_t)len;
+    file_out->text[len > FILE_BYTES_MAX ? 0 : file_out->len] = '\0';
     if (len < 0)
         return archive_error(err, DKV_EINVAL, "credentials: %s: %s", path, strerror(error));
-    if (len > FILE_BYTES_MAX) {
-        status = archive_error(err, DKV_EINVAL, "credentials: %s is too long", path);
-    } else {
-        text[len] = '\0';
-        status = parse_file(text, profile, fields, err);
-    }
-    explicit_bzero(text, (size_t)len);
+    if (len > FILE_BYTES_MAX)
+        return archive_error(err, DKV_EINVAL, "credentials: %s is too long", path);
+    return DKV_OK;
+}
+
+static int read_file(const char *path, const char *profile, const struct field *fields,
+                     struct dkv_error *err)
+{
+    struct secret_file file;
+    int status = load(path, &file, err);
+
+    if (status == DKV_OK)
+        status = parse_file(skip_byte_order_mark(file.text), profile, fields, err);
+    explicit_bzero(file.text, file.len);
+    return status;
+}
+
+int credentials_read_token(const char *path, char *token_out, size_t size, struct dkv_error *err)
+{
+    struct secret_file file;
+    int status = load(path, &file, err);
+
+    /* Such a path may be the token itself, in the wrong variable. */
+    if (status != DKV_OK && path[0] != '/')
+        status = archive_error(
+            err, status, "credentials: the token file cannot be read; give its absolute path");
+    if (status == DKV_OK && strlen(file.text) != file.len)
+        status = archive_error(err, DKV_EINVAL, "credentials: %s is not text in UTF-8", path);
+    if (status == DKV_OK)
+        status = credentials_copy(path, skip_byte_order_mark(file.text), token_out, size, err);
+    if (status == DKV_OK && token_out[0] == '\0')
+        status = archive_error(err, DKV_EINVAL, "credentials: %s is empty", path);
+    explicit_bzero(file.text, file.len);
+    if (status != DKV_OK)
+        status = err->status = DKV_EUNAVAIL;
     return status;
 }
 
@@ -130,6 +160,5 @@ int credentials_read(const char *path, const char *profile, struct credentials *
                              "under [%s]",
                              path, profile);
     return archive_error(err, DKV_EINVAL,
-                         "credentials: set archive.credentials_file, or AWS_ACCESS_KEY_ID and "
-                         "AWS_SECRET_ACCESS_KEY");
+                         "credentials: set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
 }

@@ -11,6 +11,7 @@ enum { SKEW_MAX_S = 300, WORD_SIZE = 128 };
 /* The message and the other elements of an error may repeat credentials, and are never shown. */
 struct s3_error {
     char code[WORD_SIZE], region[WORD_SIZE], request_id[WORD_SIZE];
+    char summary[2 * WORD_SIZE + 48];
     bool is_about_encryption;
 };
 
@@ -70,9 +71,38 @@ static const struct cause CAUSES[] = {
     {NULL, 0, DKV_EIO, false, "server: it refuses the request"},
 };
 
-static const struct cause *find_cause(const char *code, long http_status)
+#define PROVIDER_FAILED "has failed"
+#define TOKEN_EXPIRED   "says that the token has expired"
+
+/* These follow the name of the provider.  AWS's clients also retry InvalidIdentityToken, which STS
+ * answers when it cannot fetch the issuer's keys. */
+static const struct cause PROVIDER_CAUSES[] = {
+    {"ExpiredToken", 0, DKV_EPERM, false, TOKEN_EXPIRED},
+    {"ExpiredTokenException", 0, DKV_EPERM, false, TOKEN_EXPIRED},
+    {"InvalidIdentityToken", 0, DKV_EPERM, true,
+     "refuses the token; check its issuer and audience"},
+    {"IDPCommunicationError", 0, DKV_EUNAVAIL, true, "cannot reach the issuer of the token"},
+    {"AccessDenied", 0, DKV_EPERM, false,
+     "refuses the role; check AWS_ROLE_ARN and its trust policy"},
+    {"ValidationError", 0, DKV_EPERM, false,
+     "refuses the form of AWS_ROLE_ARN, AWS_ROLE_SESSION_NAME or the token"},
+    {"RegionDisabledException", 0, DKV_EPERM, false, "is disabled in this region"},
+    {"Throttling", 0, DKV_EUNAVAIL, true, "asks for fewer requests"},
+    {NULL, 400, DKV_EPERM, false, "refuses the request"},
+    {NULL, 401, DKV_EPERM, false, "refuses the token"},
+    {NULL, 403, DKV_EPERM, false, "refuses the token"},
+    {NULL, 429, DKV_EUNAVAIL, true, "asks for fewer requests"},
+    {NULL, 500, DKV_EUNAVAIL, true, PROVIDER_FAILED},
+    {NULL, 502, DKV_EUNAVAIL, true, PROVIDER_FAILED},
+    {NULL, 503, DKV_EUNAVAIL, true, PROVIDER_FAILED},
+    {NULL, 504, DKV_EUNAVAIL, true, PROVIDER_FAILED},
+    {NULL, 0, DKV_EUNAVAIL, false, "issues no credentials; check its URL"},
+};
+
+static const struct cause *find_cause(const struct cause *causes, const char *code,
+                                      long http_status)
 {
-    const struct cause *c = CAUSES;
+    const struct cause *c = causes;
 
     while ((c->code != NULL && strcmp(c->code, code) != 0) ||
            (c->http_status != 0 && c->http_status != http_status))
@@ -92,16 +122,29 @@ static void read_error(void *ctx, const char *path, const char *text)
 {
     struct s3_error *e = ctx;
 
-    if (strcmp(path, "/Error/Code") == 0)
+    if (strcmp(path, "/Error/Code") == 0 || strcmp(path, "/ErrorResponse/Error/Code") == 0)
         copy_word(e->code, text);
     else if (strcmp(path, "/Error/Region") == 0)
         copy_word(e->region, text);
-    else if (strcmp(path, "/Error/RequestId") == 0)
+    else if (strcmp(path, "/Error/RequestId") == 0 || strcmp(path, "/ErrorResponse/RequestId") == 0)
         copy_word(e->request_id, text);
     if (strcmp(path, "/Error/Code") == 0 || strcmp(path, "/Error/Message") == 0)
         e->is_about_encryption |= strncmp(text, "KMS", strlen("KMS")) == 0 ||
                                   strstr(text, "kms:") != NULL ||
                                   strcasestr(text, "encryption") != NULL;
+}
+
+static struct s3_error parse_error(const struct http_response *r)
+{
+    struct s3_error e = {.code = ""};
+
+    (void)xml_read((struct dkv_slice){r->body, r->len}, read_error, &e);
+    copy_word(e.region, r->region);
+    copy_word(e.request_id, r->request_id);
+    snprintf(e.summary, sizeof(e.summary), "HTTP %ld%s%s%s%s", r->status,
+             e.code[0] == '\0' ? "" : " ", e.code, e.request_id[0] == '\0' ? "" : ", request id ",
+             e.request_id);
+    return e;
 }
 
 /* Many causes share a code such as AccessDenied, so the request and the message must tell. */
@@ -143,27 +186,22 @@ static int diagnose_refusal(const struct http_response *r, const struct location
                             bool *is_transient_out, struct dkv_error *err)
 {
     long skew_s = r->date > 0 ? time(NULL) - r->date : 0;
-    struct s3_error e = {.code = ""};
+    const struct s3_error e = parse_error(r);
+    const char *answer = e.summary;
     const struct cause *cause;
-    char answer[2 * WORD_SIZE + 48];
 
-    (void)xml_read((struct dkv_slice){r->body, r->len}, read_error, &e);
-    copy_word(e.region, r->region);
-    copy_word(e.request_id, r->request_id);
-    snprintf(answer, sizeof(answer), "HTTP %ld%s%s%s%s", r->status, e.code[0] == '\0' ? "" : " ",
-             e.code, e.request_id[0] == '\0' ? "" : ", request id ", e.request_id);
     if (r->status <= 400 && e.region[0] != '\0' && strcmp(e.region, l->region) != 0)
         return archive_error(err, DKV_EINVAL, "region: set archive.region = %s (%s)", e.region,
                              answer);
     if (r->status == 403 && labs(skew_s) > SKEW_MAX_S)
         return archive_error(err, DKV_EPERM, "clock: it is %ld s %s the server's (%s)",
                              labs(skew_s), skew_s > 0 ? "ahead of" : "behind", answer);
-    cause = find_cause(e.code, r->status);
+    cause = find_cause(CAUSES, e.code, r->status);
     *is_transient_out = cause->is_transient;
     return archive_error(err, status_of(cause, r), "%s (%s)", explain(cause, &e, r), answer);
 }
 
-static int diagnose_transfer(const struct http_response *r, const struct location *l,
+static int diagnose_transfer(const struct http_response *r, const char *scheme, const char *host,
                              bool *is_transient_out, struct dkv_error *err)
 {
     const char *detail = r->detail[0] != '\0' ? r->detail : curl_easy_strerror(r->result);
@@ -179,7 +217,7 @@ static int diagnose_transfer(const struct http_response *r, const struct locatio
         return archive_error(err, DKV_EINVAL, "certificate: %s; see archive.ca_file", detail);
     if (r->tunnel_status >= 300)
         return archive_error(err, r->tunnel_status < 500 ? DKV_EPERM : DKV_EUNAVAIL,
-                             "proxy: %s gives no tunnel to %s (HTTP %ld)", r->proxy, l->host,
+                             "proxy: %s gives no tunnel to %s (HTTP %ld)", r->proxy, host,
                              r->tunnel_status);
     if (code == CURLE_COULDNT_RESOLVE_PROXY ||
         (code == CURLE_COULDNT_CONNECT && r->proxy[0] != '\0'))
@@ -189,10 +227,10 @@ static int diagnose_transfer(const struct http_response *r, const struct locatio
                         code == CURLE_GOT_NOTHING || code == CURLE_PARTIAL_FILE;
     if (r->proxy[0] != '\0' && r->tunnel_status == 0 && r->status == 0)
         return archive_error(err, DKV_EUNAVAIL, "proxy: %s brings no answer from %s: %s", r->proxy,
-                             l->host, curl_easy_strerror(code));
+                             host, curl_easy_strerror(code));
     if (code == CURLE_OPERATION_TIMEDOUT)
-        return archive_error(err, DKV_EUNAVAIL, "address: %s does not answer in time", l->host);
-    return archive_error(err, DKV_EUNAVAIL, "address: %s://%s: %s", l->scheme, l->host,
+        return archive_error(err, DKV_EUNAVAIL, "address: %s does not answer in time", host);
+    return archive_error(err, DKV_EUNAVAIL, "address: %s://%s: %s", scheme, host,
                          curl_easy_strerror(code));
 }
 
@@ -202,10 +240,44 @@ int diagnose_response(const struct http_response *response, const struct locatio
     *is_transient_out = false;
     /* A server may refuse an upload and close the connection before it has read the body. */
     if (response->result != CURLE_OK && response->status < 300) {
-        (void)diagnose_transfer(response, location, is_transient_out, err);
+        (void)diagnose_transfer(response, location->scheme, location->host, is_transient_out, err);
         return diagnose_add_request_id(response, err);
     }
     if (response->status == 200 || response->status == 204)
         return DKV_OK;
     return diagnose_refusal(response, location, is_transient_out, err);
+}
+
+int diagnose_provider(const struct http_response *response, const struct provider *provider,
+                      bool *is_transient_out, struct dkv_error *err)
+{
+    const char *name = provider->kind == PROVIDER_STS ? "STS" : "the container endpoint";
+    const struct cause *cause;
+    struct s3_error e;
+
+    *is_transient_out = false;
+    if (response->result != CURLE_OK) {
+        struct dkv_error why;
+        int status =
+            diagnose_transfer(response, provider->scheme, provider->host, is_transient_out, &why);
+
+        return archive_error(err, status, "credentials: %s: %s", name, why.text);
+    }
+    if (response->status == 200)
+        return DKV_OK;
+    e = parse_error(response);
+    cause = find_cause(PROVIDER_CAUSES, e.code, response->status);
+    *is_transient_out = cause->is_transient;
+    return archive_error(err, cause->status, "credentials: %s at %s %s (%s)", name, provider->host,
+                         cause->text, e.summary);
+}
+
+bool diagnose_may_be_in_region(const struct http_response *response, const char *region)
+{
+    const struct s3_error e = parse_error(response);
+    const char *cause = find_cause(CAUSES, e.code, response->status)->text;
+
+    if (e.region[0] != '\0')
+        return strcmp(e.region, region) == 0;
+    return strncmp(cause, "region:", strlen("region:")) == 0;
 }

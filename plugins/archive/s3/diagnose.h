@@ -5,10 +5,16 @@
 
 #include "http.h"
 #include "location.h"
+#include "provider.h"
 
 /* is_transient_out: the same request may succeed in a moment. */
 int diagnose_response(const struct http_response *response, const struct location *location,
                       bool *is_transient_out, struct dkv_error *err);
+int diagnose_provider(const struct http_response *response, const struct provider *provider,
+                      bool *is_transient_out, struct dkv_error *err);
+
+/* Whether S3 refuses the region of the request, and names either this one or none. */
+bool diagnose_may_be_in_region(const struct http_response *response, const char *region);
 
 /* Adds the id of the request, if the server has given one, to the text.  Returns the status. */
 int diagnose_add_request_id(const struct http_response *response, struct dkv_error *err);

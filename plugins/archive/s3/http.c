@@ -17,6 +17,9 @@ enum {
     STOP_POLL_MS = 50
 };
 
+/* The pause doubles each time.  The daemon covers longer outages with its own back-off. */
+enum { ATTEMPTS = 4, FIRST_PAUSE_MS = 200 };
+
 /* The library is never unloaded, and curl_global_init is not thread-safe before libcurl 7.84. */
 __attribute__((constructor)) static void initialize_curl(void)
 {
@@ -37,6 +40,20 @@ void http_close(struct http *http)
     if (http->multi != NULL)
         curl_multi_cleanup(http->multi);
     free(http->ca_file);
+}
+
+bool http_add_header(struct curl_slist **headers, const char *name, const char *value)
+{
+    struct curl_slist *longer;
+    char *line;
+
+    if (asprintf(&line, "%s: %s", name, value) < 0)
+        return false;
+    longer = curl_slist_append(*headers, line);
+    free(line);
+    if (longer != NULL)
+        *headers = longer;
+    return longer != NULL;
 }
 
 static size_t take_body(char *data, size_t size, size_t count, void *ctx)
@@ -122,7 +139,10 @@ static void configure(const struct http *http, CURL *easy, const struct http_req
         curl_easy_setopt(easy, CURLOPT_CAINFO, http->ca_file);
         curl_easy_setopt(easy, CURLOPT_CAPATH, (char *)NULL);
     }
-    if (response->is_put) {
+    curl_easy_setopt(easy, CURLOPT_TIMEOUT, request->timeout_s);
+    if (request->is_direct)
+        curl_easy_setopt(easy, CURLOPT_PROXY, "");
+    if (response->is_put || request->body.len > 0) {
         const void *body = request->body.len == 0 ? "" : request->body.data;
 
         curl_easy_setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)request->body.len);
@@ -173,9 +193,14 @@ void http_response_fini(struct http_response *response)
     response->body = NULL;
 }
 
-void http_pause(const struct http *http, uint64_t ms)
+bool http_back_off(const struct http *http, unsigned attempt)
 {
+    uint64_t ms = (uint64_t)FIRST_PAUSE_MS << attempt;
+
+    if (attempt + 1 >= ATTEMPTS)
+        return false;
     for (uint64_t slept = 0; slept < ms && !http->host->is_stopping(http->host->ctx);
          slept += STOP_POLL_MS)
         (void)poll(NULL, 0, STOP_POLL_MS);
+    return true;
 }

@@ -16,7 +16,9 @@ struct http {
 struct http_request {
     const char *method, *url;
     struct curl_slist *headers;
-    struct dkv_slice body; /* of a PUT */
+    struct dkv_slice body; /* of a PUT or POST */
+    long timeout_s;        /* for the whole exchange; 0: only silence ends it */
+    bool is_direct;        /* It bypasses any proxy. */
 };
 
 struct http_response {
@@ -38,12 +40,14 @@ struct http_response {
 bool http_open(struct http *http, const struct dkv_host *host, const char *ca_file, long timeout_s);
 void http_close(struct http *http);
 
+bool http_add_header(struct curl_slist **headers, const char *name, const char *value);
+
 /* Follows no redirect.  A stop of the host ends it with CURLE_ABORTED_BY_CALLBACK, and a body that
  * is too long with CURLE_WRITE_ERROR. */
 void http_send(struct http *http, const struct http_request *request,
                struct http_response *response_out);
 void http_response_fini(struct http_response *response);
-/* Ends early at a stop of the host. */
-void http_pause(const struct http *http, uint64_t ms);
+/* Pauses after a failed attempt, counted from 0, or returns false if that was the last. */
+bool http_back_off(const struct http *http, unsigned attempt);
 
 #endif

@@ -9,20 +9,19 @@
 #include "diagnose.h"
 #include "sign.h"
 
-/* The pause doubles each time.  The daemon covers longer outages with its own back-off. */
-enum { ATTEMPTS = 4, FIRST_PAUSE_MS = 200 };
-
 /* What all attempts of a request share. */
 struct prepared {
     const struct s3_request *request;
+    const struct location *location;
     struct credentials credentials;
     char path[1024], *url;
     char body_hash[SIGN_HASH_SIZE];
     char body_md5[25]; /* in base64, or "" */
 };
 
-static bool prepare(const struct location *l, struct prepared *p)
+static bool prepare(struct prepared *p)
 {
+    const struct location *l = p->location;
     const struct s3_request *r = p->request;
     uint8_t md5[16];
 
@@ -38,24 +37,10 @@ static bool prepare(const struct location *l, struct prepared *p)
                     r->query[0] == '\0' ? "" : "?", r->query) >= 0;
 }
 
-static bool add_header(struct curl_slist **headers, const char *name, const char *value)
-{
-    struct curl_slist *longer;
-    char *line;
-
-    if (asprintf(&line, "%s: %s", name, value) < 0)
-        return false;
-    longer = curl_slist_append(*headers, line);
-    free(line);
-    if (longer != NULL)
-        *headers = longer;
-    return longer != NULL;
-}
-
 static bool add_signed_headers(const struct s3_client *c, const struct prepared *p, const char *now,
                                struct curl_slist **headers)
 {
-    const struct location *l = &c->location;
+    const struct location *l = p->location;
     bool is_put = strcmp(p->request->method, "PUT") == 0;
     const struct sign_field fields[] = {
         {"content-md5", p->body_md5},
@@ -77,12 +62,12 @@ static bool add_signed_headers(const struct s3_client *c, const struct prepared 
                                          .key_id = p->credentials.key_id,
                                          .secret = p->credentials.secret};
     char *authorization = sign_authorization(&to_sign);
-    bool ok = authorization != NULL && add_header(headers, "authorization", authorization);
+    bool ok = authorization != NULL && http_add_header(headers, "authorization", authorization);
 
     free(authorization);
     for (const struct sign_field *f = fields; ok && f->name != NULL; f++) {
         if (f->value[0] != '\0')
-            ok = add_header(headers, f->name, f->value);
+            ok = http_add_header(headers, f->name, f->value);
     }
     return ok;
 }
@@ -111,28 +96,73 @@ static int send_with_retries(struct s3_client *c, const struct prepared *p,
         int status;
 
         send_once(c, p, response_out);
-        status = diagnose_response(response_out, &c->location, &is_transient, err);
-        if (!is_transient || attempt + 1 == ATTEMPTS)
+        status = diagnose_response(response_out, p->location, &is_transient, err);
+        if (!is_transient || !http_back_off(&c->http, attempt))
             return status;
         *err = (struct dkv_error){0};
         http_response_fini(response_out);
-        http_pause(&c->http, (uint64_t)FIRST_PAUSE_MS << attempt);
     }
+}
+
+static int send_with_identity(struct s3_client *c, struct prepared *p,
+                              struct http_response *response_out, struct dkv_error *err)
+{
+    int status = identity_refresh(&c->identity, &c->http, err);
+
+    if (status != DKV_OK)
+        return status;
+    p->credentials = c->identity.credentials;
+    status = send_with_retries(c, p, response_out, err);
+    /* A session may be revoked, or expire while a paused machine's clock stands still. */
+    if (status != DKV_EPERM || !identity_replace(&c->identity, &c->http))
+        return status;
+    *err = (struct dkv_error){0};
+    http_response_fini(response_out);
+    p->credentials = c->identity.credentials;
+    return send_with_retries(c, p, response_out, err);
+}
+
+static int send_with_keys(struct s3_client *c, struct prepared *p,
+                          struct http_response *response_out, struct dkv_error *err)
+{
+    int status = credentials_read(c->credentials_file, c->profile, &p->credentials, err);
+
+    return status == DKV_OK ? send_with_retries(c, p, response_out, err) : status;
+}
+
+static int run_at(struct s3_client *c, const struct location *location,
+                  const struct s3_request *request, struct http_response *response_out,
+                  struct dkv_error *err)
+{
+    struct prepared p = {.request = request, .location = location};
+    int status;
+
+    *response_out = (struct http_response){0};
+    if (!prepare(&p))
+        return archive_error(err, DKV_ENOMEM, "out of memory");
+    if (c->identity.provider.kind == PROVIDER_NONE)
+        status = send_with_keys(c, &p, response_out, err);
+    else
+        status = send_with_identity(c, &p, response_out, err);
+    free(p.url);
+    explicit_bzero(&p.credentials, sizeof(p.credentials));
+    return status;
 }
 
 int request_run(struct s3_client *client, const struct s3_request *request,
                 struct http_response *response_out, struct dkv_error *err)
 {
-    struct prepared p = {.request = request};
-    int status = credentials_read(client->credentials_file, client->profile, &p.credentials, err);
+    int status = run_at(client, &client->location, request, response_out, err);
 
-    *response_out = (struct http_response){0};
-    if (status == DKV_OK && !prepare(&client->location, &p))
-        status = archive_error(err, DKV_ENOMEM, "out of memory");
+    if (status != DKV_EINVAL || !client->has_fallback ||
+        !diagnose_may_be_in_region(response_out, client->fallback.region))
+        return status;
+    *err = (struct dkv_error){0};
+    http_response_fini(response_out);
+    status = run_at(client, &client->fallback, request, response_out, err);
     if (status == DKV_OK) {
-        status = send_with_retries(client, &p, response_out, err);
-        free(p.url);
+        client->location = client->fallback;
+        client->has_fallback = false;
     }
-    explicit_bzero(&p.credentials, sizeof(p.credentials));
     return status;
 }

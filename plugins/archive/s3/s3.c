@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "common/archive.h"
+#include "common/aws.h"
 #include "credentials.h"
 #include "diagnose.h"
 #include "listing.h"
@@ -125,6 +126,7 @@ static void s3_close(struct dkv_archive *archive)
     free(client->credentials_file);
     free(client->profile);
     free(client->kms_key_id);
+    explicit_bzero(&client->identity, sizeof(client->identity));
     free(archive);
 }
 
@@ -142,8 +144,8 @@ static int check_encryption(const struct s3_options *o, struct dkv_error *err)
 }
 
 /* Another program may write the files later, but the environment stays as it is. */
-static int check_files(const struct dkv_archive_args *args, const char *profile,
-                       struct dkv_error *err)
+static int check_keys(const struct dkv_archive_args *args, const char *profile,
+                      struct dkv_error *err)
 {
     struct credentials credentials;
     int status = credentials_read(args->credentials_file, profile, &credentials, err);
@@ -151,16 +153,43 @@ static int check_files(const struct dkv_archive_args *args, const char *profile,
     explicit_bzero(&credentials, sizeof(credentials));
     if (status != DKV_OK && args->credentials_file[0] != '\0')
         status = err->status = DKV_EUNAVAIL;
-    if (status == DKV_OK && args->ca_file[0] != '\0' && access(args->ca_file, R_OK) != 0)
-        return archive_error(err, DKV_EUNAVAIL, "certificate: %s: %s", args->ca_file,
-                             strerror(errno));
     return status;
+}
+
+/* Keys come before a provider, as in AWS's clients. */
+static int choose_credentials(const struct dkv_archive_args *args, const struct location *location,
+                              struct provider *provider_out, struct dkv_error *err)
+{
+    const struct s3_options *o = args->options;
+    int status;
+
+    if (args->credentials_file[0] != '\0' ||
+        aws_first_set(AWS_ENVIRON, "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY") != NULL)
+        return check_keys(args, o->profile, err);
+    status = provider_from_environment(location, provider_out, err);
+    return status == DKV_OK ? identity_check(provider_out, err) : status;
+}
+
+/* ECS and EKS set AWS_REGION by themselves.  Release 0.4 ignored it, so a configuration without a
+ * region may mean a bucket in the default one. */
+static bool find_fallback(const struct dkv_archive_args *args, struct location *fallback_out)
+{
+    const struct s3_options *o = args->options;
+    const char *variable = aws_region_variable(AWS_ENVIRON);
+    struct dkv_archive_args other = {
+        .location = args->location, .endpoint = args->endpoint, .region = AWS_DEFAULT_REGION};
+    struct dkv_error ignored;
+
+    return variable != NULL && strcmp(args->region, other.region) != 0 &&
+           strncmp(aws_getenv(AWS_ENVIRON, variable), args->region, strlen(args->region)) == 0 &&
+           location_parse(&other, (enum addressing)o->addressing, fallback_out, &ignored) == DKV_OK;
 }
 
 static int s3_open(const struct dkv_archive_args *args, struct dkv_archive **archive_out,
                    struct dkv_error *err)
 {
     const struct s3_options *o = args->options;
+    struct provider provider = {.kind = PROVIDER_NONE};
     struct location location;
     struct s3_archive *a;
     int status = location_parse(args, (enum addressing)o->addressing, &location, err);
@@ -168,19 +197,24 @@ static int s3_open(const struct dkv_archive_args *args, struct dkv_archive **arc
     if (status == DKV_OK)
         status = check_encryption(o, err);
     if (status == DKV_OK)
-        status = check_files(args, o->profile, err);
+        status = choose_credentials(args, &location, &provider, err);
     if (status != DKV_OK)
         return status;
+    if (args->ca_file[0] != '\0' && access(args->ca_file, R_OK) != 0)
+        return archive_error(err, DKV_EUNAVAIL, "certificate: %s: %s", args->ca_file,
+                             strerror(errno));
     a = calloc(1, sizeof(*a));
     if (a == NULL)
         return archive_error(err, DKV_ENOMEM, "out of memory");
     snprintf(a->page_size, sizeof(a->page_size), "%d", (int)o->page_size);
     a->client = (struct s3_client){
         .location = location,
+        .identity.provider = provider,
         .credentials_file = strdup(args->credentials_file),
         .profile = strdup(o->profile),
         .encryption = o->encryption == ENCRYPTION_NO ? "" : ENCRYPTIONS[o->encryption],
         .kms_key_id = strdup(o->kms_key_id)};
+    a->client.has_fallback = find_fallback(args, &a->client.fallback);
     if (!http_open(&a->client.http, args->host, args->ca_file, (long)(o->timeout_ms / 1000)) ||
         a->client.credentials_file == NULL || a->client.profile == NULL ||
         a->client.kms_key_id == NULL) {

@@ -22,8 +22,8 @@ endif
 if PLUGIN_ARCHIVE_S3
 check_PROGRAMS += tests/unit/plugin/test_s3
 tests_unit_plugin_test_s3_SOURCES = tests/unit/plugin/test_s3.c $(s3_offline_sources)
-tests_unit_plugin_test_s3_CFLAGS = $(AM_CFLAGS) $(CRYPTO_CFLAGS) $(EXPAT_CFLAGS)
-tests_unit_plugin_test_s3_LDADD = $(UNIT_LIBS) $(EXPAT_LIBS)
+tests_unit_plugin_test_s3_CFLAGS = $(AM_CFLAGS) $(CRYPTO_CFLAGS) $(CURL_CFLAGS) $(EXPAT_CFLAGS)
+tests_unit_plugin_test_s3_LDADD = $(UNIT_LIBS) $(CURL_LIBS) $(EXPAT_LIBS)
 endif
 check_PROGRAMS += tests/unit/plugin/test_envelope
 tests_unit_plugin_test_envelope_SOURCES = tests/unit/plugin/test_envelope.c

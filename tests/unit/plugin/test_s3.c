@@ -5,11 +5,14 @@
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
 #include "archive/s3/listing.h"
 #include "archive/s3/location.h"
+#include "archive/s3/provider.h"
+#include "archive/s3/session.h"
 #include "archive/s3/sign.h"
 #include "base/buf.h"
 
@@ -161,11 +164,96 @@ static void test_no_doubtful_page_is_an_empty_listing(void **state)
     check_page(PAGE(LAST "<Contents/>"), NULL);
 }
 
+#define WEB      "AWS_WEB_IDENTITY_TOKEN_FILE=/t AWS_ROLE_ARN=r "
+#define FULL     "AWS_CONTAINER_CREDENTIALS_FULL_URI="
+#define RELATIVE "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI="
+
+/* This only parses: the test links no code that sends.  `wanted` is NULL for a refusal. */
+static void check_provider(const char *endpoint, const char *variables, const char *wanted)
+{
+    const struct dkv_archive_args args = {.location = "bkt", .endpoint = endpoint, .region = "r-1"};
+    char *text = strdup(variables), *rest = text, *list[8] = {NULL}, **saved = environ;
+    struct dkv_error err = {0};
+    struct provider provider;
+    struct location bucket;
+    int status;
+
+    assert_int_equal(location_parse(&args, ADDRESSING_AUTO, &bucket, &err), DKV_OK);
+    for (size_t i = 0; rest != NULL; i++)
+        list[i] = strsep(&rest, " ");
+    environ = list;
+    status = provider_from_environment(&bucket, &provider, &err);
+    environ = saved;
+    assert_int_equal(status, wanted == NULL ? DKV_EINVAL : DKV_OK);
+    if (wanted != NULL)
+        assert_string_equal(provider.url, wanted);
+    free(text);
+}
+
+static void test_the_url_of_sts(void **state)
+{
+    static const char REGIONAL[] = "https://sts.r-1.amazonaws.com/";
+
+    (void)state;
+    check_provider("", "", NULL);
+    check_provider("", WEB FULL "http://localhost", REGIONAL);
+    check_provider("", WEB "AWS_DEFAULT_REGION=d AWS_REGION=cn-1\n",
+                   "https://sts.cn-1.amazonaws.com.cn/");
+    check_provider("", WEB "AWS_REGION=a.example/", NULL);
+    check_provider("", WEB "AWS_ENDPOINT_URL=http://a AWS_ENDPOINT_URL_STS=http://b/c",
+                   "http://b/c");
+    check_provider("", WEB "AWS_ENDPOINT_URL=http://a AWS_IGNORE_CONFIGURED_ENDPOINT_URLS=True",
+                   REGIONAL);
+    check_provider("https://s3.dualstack.r-1.amazonaws.com", WEB, REGIONAL);
+    check_provider("https://s3.amazonaws.com.example", WEB, NULL);
+}
+
+static void test_the_url_of_a_container_endpoint(void **state)
+{
+    (void)state;
+    check_provider("", RELATIVE "/v2/x " FULL "http://localhost", "http://169.254.170.2/v2/x");
+    check_provider("", FULL "http://169.254.170.23/v1", "http://169.254.170.23/v1");
+    check_provider("", FULL "http://[fd00:ec2::23]/v1", "http://[fd00:ec2::23]/v1");
+    check_provider("", FULL "http://127.1.2.3:81/?a", "http://127.1.2.3:81/?a");
+    check_provider("", FULL "https://a.example", "https://a.example");
+    check_provider("", RELATIVE ".example/", NULL);
+    check_provider("", FULL "http://192.0.2.1/", NULL);
+    check_provider("", FULL "http://127.0.0.1.example/", NULL);
+    check_provider("", FULL "http://user@localhost/", NULL);
+    check_provider("", FULL "ftp://localhost/", NULL);
+}
+
+/* Returns -1 if the time is not understood. */
+static time_t expiration_of(const char *text)
+{
+    struct session session;
+    struct buf json = {0};
+
+    buf_addf(&json, "{\"AccessKeyId\":\"i\",\"SecretAccessKey\":\"s\",\"Expiration\":\"%s\"}",
+             text);
+    assert_true(session_parse_json((struct dkv_slice){json.data, json.len}, &session));
+    buf_fini(&json);
+    return session.has_expiration ? session.expiration : -1;
+}
+
+static void test_expirations(void **state)
+{
+    (void)state;
+    assert_int_equal(expiration_of("2001-09-09T01:46:40Z"), 1000000000);
+    assert_int_equal(expiration_of("2001-09-09T07:16:40.123456789+05:30"), 1000000000);
+    assert_int_equal(expiration_of("2001-09-08T17:46:40-08:00"), 1000000000);
+    assert_int_equal(expiration_of("2001-09-09T01:46:40+"), -1);
+    assert_int_equal(expiration_of("soon"), -1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_signatures_equal_those_of_aws),
                                        cmocka_unit_test(test_queries_are_canonical),
                                        cmocka_unit_test(test_locations),
+                                       cmocka_unit_test(test_the_url_of_sts),
+                                       cmocka_unit_test(test_the_url_of_a_container_endpoint),
+                                       cmocka_unit_test(test_expirations),
                                        cmocka_unit_test(test_pages_and_escaped_names),
                                        cmocka_unit_test(test_no_doubtful_page_is_an_empty_listing)};
 
