@@ -16,7 +16,8 @@ enum backup_step {
     BACKUP_WRITE,   /* takes the next piece of a file to restore */
     BACKUP_RESTORE, /* takes the last piece, and ends when this node has the new content */
     BACKUP_ABORT,
-    BACKUP_LIST /* gives a page of this node's saved backups, and has no session */
+    BACKUP_LIST,     /* gives a page of this node's saved backups, and has no session */
+    BACKUP_READ_FILE /* gives the next piece of one of them, or DKV_ENOENT, and has no session */
 };
 
 enum backup_tokens {                            /* append-only: on the wire */
@@ -46,6 +47,12 @@ struct backup_page {
     size_t limit;
 };
 
+struct backup_cursor {
+    char name[BACKUP_NAME_MAX];
+    uint64_t offset;         /* The replica moves it past each piece. */
+    bool has_other_identity; /* out */
+};
+
 struct request_backup {
     struct request head;
     enum backup_step step;
@@ -56,9 +63,10 @@ struct request_backup {
     enum backup_tokens tokens; /* in, for BACKUP_RESTORE */
     /* In, for BACKUP_LIST. `data` gets each struct backup_entry, the newest first. */
     struct backup_page page;
+    struct backup_cursor file; /* for BACKUP_READ_FILE */
 
     /* Out. */
-    bool is_last;               /* BACKUP_READ: the session is over; BACKUP_LIST: no page follows */
+    bool is_last;               /* No piece or page follows, and a session is over. */
     struct kv_backup_info info; /* BACKUP_READ: all but size and checksum; BACKUP_RESTORE: all */
     uint64_t revision;          /* BACKUP_RESTORE: that of the restore */
     struct backup_counts restored, replaced;

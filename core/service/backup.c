@@ -3,6 +3,18 @@
 #include "service/private.h"
 #include "service/auth/rights.h"
 
+/* Clusters may share backup.dir, and the permission to back up one does not extend to another. */
+static int admit_to_file(struct service_backup *backup)
+{
+    const struct request_backup *request = &backup->request;
+    int status = service_admit(backup->op, request->file.has_other_identity ? NEEDS_ADMIN_OF_ALL
+                                                                            : NEEDS_BACKUP);
+
+    if (status == DKV_OK && request->file.offset == request->data.len)
+        service_audit(backup->op, "snapshot.save", request->file.name);
+    return status;
+}
+
 static void on_answered(struct request *head)
 {
     struct service_backup *backup = container_of(head, struct service_backup, request.head);
@@ -11,7 +23,10 @@ static void on_answered(struct request *head)
     backup->is_open =
         head->status == DKV_OK &&
         (request->step == BACKUP_WRITE || (request->step == BACKUP_READ && !request->is_last));
-    service__finish(backup->op, head->status);
+    if (head->status == DKV_OK && request->step == BACKUP_READ_FILE)
+        service__finish(backup->op, admit_to_file(backup));
+    else
+        service__finish(backup->op, head->status);
 }
 
 static bool is_stopping(const struct service *service)
@@ -24,8 +39,9 @@ static bool is_stopping(const struct service *service)
 
 static void ask(struct service_op *op, struct service_backup *backup, enum backup_step step)
 {
-    enum needs needs =
-        step == BACKUP_READ || step == BACKUP_LIST ? NEEDS_BACKUP : NEEDS_ADMIN_OF_ALL;
+    enum needs needs = step == BACKUP_READ || step == BACKUP_LIST || step == BACKUP_READ_FILE
+                           ? NEEDS_BACKUP
+                           : NEEDS_ADMIN_OF_ALL;
     int status = step == BACKUP_ABORT ? DKV_OK : service_admit(op, needs);
 
     backup->request.why[0] = '\0';
@@ -75,6 +91,14 @@ void service_backup_list(struct service_op *op, struct service_backup *backup,
     dkv_assert(backup->request.session == 0);
     service__begin(op, done);
     ask(op, backup, BACKUP_LIST);
+}
+
+void service_backup_read_file(struct service_op *op, struct service_backup *backup,
+                              service_done_fn *done)
+{
+    dkv_assert(backup->request.session == 0);
+    service__begin(op, done);
+    ask(op, backup, BACKUP_READ_FILE);
 }
 
 void service_restore_write(struct service_op *op, struct service_backup *backup, bool is_last,

@@ -28,6 +28,11 @@ void service_backup_next(struct service_op *op, struct service_backup *backup,
 void service_backup_list(struct service_op *op, struct service_backup *backup,
                          service_done_fn *done);
 
+/* Puts the next piece of the saved backup request.file into request.data, until request.is_last.
+ * One of another cluster identity needs an admin. */
+void service_backup_read_file(struct service_op *op, struct service_backup *backup,
+                              service_done_fn *done);
+
 /* Takes the next piece of a file from request.data. The last one, which may be empty, ends when the
  * restore is done. */
 void service_restore_write(struct service_op *op, struct service_backup *backup, bool is_last,

@@ -1,6 +1,7 @@
 """GET /locks, GET /backups and dkvctl snapshot list."""
 import base64
 import concurrent.futures
+import http.client
 import json
 import os
 import pathlib
@@ -148,6 +149,50 @@ def test_the_backups_of_members_that_share_a_directory():
                   list(range(1, 9)))
         folder.rename(f"{folder}.away")
         assert "mount or create it" in dkvctl.run([node], "snapshot", "list", code=1).stderr
+
+
+def test_a_saved_backup_is_downloaded_within_permissions():
+    folder = pathlib.Path(tempfile.mkdtemp(dir=WORK))
+    with Cluster(1, conf=f"[backup]\ndir = {folder}\ninterval = 1h", tokens=True) as cluster:
+        node = cluster.nodes[0]
+        own = pathlib.Path(wait_for(lambda: node.ask("GET", "/node").json()["backup"]["file"]))
+        reader, saver = (node.ask("PUT", "/access/tokens/" + right, {"rules": [f"allow {right} *"]}).json()["token"]
+                         for right in ("read", "backup"))
+
+        def get(name, token=True):
+            return node.ask("GET", "/backups/" + quote(name), token=token)
+
+        equal(get(own.name, saver).body, own.read_bytes())
+        equal([get(own.name, token).status for token in (None, reader)], [401, 403])
+        start = node.ask("GET", "/node").json()["cluster_name"] + "-n1-20200101T000000Z-"
+        other = folder / (start + "r1.backup")
+        for size in 0, 1 << 20, (2 << 20) + 1:
+            other.write_bytes((bytes(range(251)) * 9000)[:size])
+            assert get(other.name).body == other.read_bytes()
+        equal(get(other.name, saver).status, 403)
+
+        (folder / (start + "dir")).mkdir()
+        unlisted = "notes.txt", own.name.replace("-n1-", "-n2-"), start + "dir/12345678-r1.backup"
+        for name in unlisted:
+            (folder / name).touch()
+        for name in *unlisted, "", "x" * 300, own.name + "\0", f"../{folder.name}/{own.name}", start + "r2.backup":
+            equal((name, get(name).status), (name, 404))
+        (folder / (start + "r2.backup")).symlink_to("notes.txt")
+        equal(get(start + "r2.backup").status, 500)
+
+        os.truncate(other, 1 << 30)
+        request = urllib.request.Request(f"{node.url}/backups/{other.name}",
+                                         headers={"Authorization": "Bearer " + cluster.token})
+        abandoned, stalled, cut = (urllib.request.urlopen(request, timeout=PATIENCE_S) for _ in range(3))
+        abandoned.close()
+        node.put("written", "meanwhile")
+        other.unlink()
+        try:
+            cut.read()
+            raise AssertionError("a part of the file looks like the whole")
+        except (http.client.IncompleteRead, ConnectionError):
+            stalled.close()
+        node.stop()
 
 
 if __name__ == "__main__":

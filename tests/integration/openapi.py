@@ -247,6 +247,7 @@ def test_tokens(api):
     equal(api.ask(200, "GET", "/access/self", token=None).json(),
           {"access": "token", "name": None, "rules": [], "expires": None})
     api.ask(403, "GET", "/kv/?separator=/", token=secret)
+    api.ask(403, "GET", "/kv/?keys=1&contains=a", token=secret)
     api.ask(200, "GET", "/access/tokens?consistency=stale")
     api.ask(204, "PUT", "/access/tokens/shop/limit", {"max_writes": 5})
     api.ask(200, "GET", "/access/tokens/shop")
@@ -308,7 +309,9 @@ def test_backups(api):
     backup = api.ask(200, "GET", "/snapshot").body
     api.ask(400, "PUT", "/snapshot", backup[:-1])
     api.ask(200, "PUT", "/snapshot?tokens=keep", backup)
-    assert any([api.ask(200, "GET", "/backups", node=node).json()["backups"] for node in api.cluster.nodes])
+    assert [api.ask(200, "GET", "/backups/" + saved["name"], node=node) for node in api.cluster.nodes
+            for saved in api.ask(200, "GET", "/backups", node=node).json()["backups"]]
+    api.ask(404, "GET", "/backups/absent")
     api.ask(410, "GET", "/kv/?revision=1")
     api.ask(410, "GET", "/watch?prefix=&since=1")
 

@@ -102,6 +102,24 @@ def test_own_keys_stay_out_of_reach(node):
     equal(list_all(node, b"\0", b"/", b"", 10), [])
 
 
+def test_contains_finds_each_match_once_in_bounded_pages(node):
+    keys = [f"find/{i:04}/{'NeedLe' if i in (0, 1, 2, 2559) else 'hay'}/{'x' * 480}" for i in range(2560)]
+    for at in range(0, len(keys), 128):
+        puts = [{"put": {"key": key, "value": "v"}} for key in keys[at:at + 128]]
+        equal(node.ask_settled("POST", "/txn", {"then": puts}).status, 200)
+    for text, wanted in ("nEEdl", keys[:3] + keys[-1:]), ("%00%FF", []):
+        path = "/kv/?prefix=find/&keys=1&limit=2&contains=" + text
+        pages = [node.ask_settled("GET", path).json()]
+        while "next" in pages[-1]:
+            pages.append(node.ask_settled("GET", f"{path}&after={pages[-1]['next']}").json())
+        equal([key for page in pages for key in page["keys"]], wanted)
+        assert len(pages) > 1 and all(len(page["keys"]) <= 2 for page in pages)
+    equal(node.ask_settled("GET", "/kv/?prefix=find/&contains=d/0000").json()["items"][0]["value"], "v")
+    for query in "", "%", "a&separator=/", "a&count=1":
+        equal(node.ask("GET", "/kv/?contains=" + query).status, 400)
+    equal(node.ask("DELETE", "/kv/?prefix=find/&contains=hay").status, 400)
+
+
 def main():
     tap = Tap()
     for storage in "trie", "lmdb":

@@ -1,4 +1,4 @@
-/* GET /backups: a page of the backups that this node has saved. */
+/* GET /backups: a page of the backups that this node has saved.  GET /backups/NAME: one of them. */
 #include "api/rest/routes.h"
 
 #include <string.h>
@@ -67,14 +67,22 @@ static bool take_page(struct call *call, struct backup_page *page)
     return is_good;
 }
 
-void route_backups(struct call *call, struct dkv_slice rest)
+static void list_backups(struct call *call)
 {
     static const char *const parameters[] = {"after", "limit", NULL};
     struct service_backup *backup = call_new_state(call, sizeof(*backup), state_fini);
 
-    (void)rest;
-    if (call_check_method(call, "GET") &&
-        call_check_no_condition(call, "a list has no ETag, and takes no condition") &&
-        call_check_query(call, parameters) && take_page(call, &backup->request.page))
+    if (call_check_query(call, parameters) && take_page(call, &backup->request.page))
         service_backup_list(&call->op, backup, on_listed);
+}
+
+void route_backups(struct call *call, struct dkv_slice rest)
+{
+    if (!call_check_method(call, "GET") ||
+        !call_check_no_condition(call, "/backups has no ETag, and takes no condition"))
+        return;
+    if (rest.len == 0)
+        list_backups(call);
+    else if (call_check_query(call, call_no_parameters))
+        snapshot_send_file(call, (struct dkv_slice){(const char *)rest.data + 1, rest.len - 1});
 }

@@ -2,7 +2,10 @@
  *
  * A page ends after `limit` items or about a mebibyte of values, whichever comes first, and then
  * says where the next one begins.  Keys and values that are not UTF-8 come as key_b64 and
- * value_b64, and the cursor as next_b64, which goes back as after_b64. */
+ * value_b64, and the cursor as next_b64, which goes back as after_b64.
+ *
+ * With contains=, a page has the matches among a bounded number of keys, so it may be empty and
+ * still have a cursor. */
 #include "api/rest/auth.h"
 #include "api/rest/routes.h"
 
@@ -15,12 +18,15 @@
 #include "api/rest/reply.h"
 #include "service/keys.h"
 
-enum { PAGE_ITEMS = 1000, PAGE_JSON_BYTES = 2 << 20 };
+enum { PAGE_ITEMS = 1000, PAGE_JSON_BYTES = 2 << 20, SEARCH_KEYS = 50000, SEARCH_US = 100000 };
 
 struct list_state {
     struct service_list page;
     struct buf items, prefixes; /* the members of JSON arrays */
     bool shows_leases;
+
+    struct buf contains; /* in lower case */
+    uint64_t matches_left, search_deadline_us;
 };
 
 static void state_fini(void *state)
@@ -30,6 +36,7 @@ static void state_fini(void *state)
     service_list_fini(&s->page);
     buf_fini(&s->items);
     buf_fini(&s->prefixes);
+    buf_fini(&s->contains);
 }
 
 static void add_item(struct service_list *page, struct dkv_slice key,
@@ -53,6 +60,31 @@ static void add_item(struct service_list *page, struct dkv_slice key,
     buf_add_u8(&s->items, '}');
     /* Escapes make a value up to six times as long, and a page is encoded in one step. */
     page->is_full = s->items.len >= PAGE_JSON_BYTES;
+}
+
+static void copy_in_lower_case(uint8_t *to, const uint8_t *from, size_t len)
+{
+    for (size_t i = 0; i < len; i++)
+        to[i] = from[i] >= 'A' && from[i] <= 'Z' ? (uint8_t)(from[i] - 'A' + 'a') : from[i];
+}
+
+static void add_if_match(struct service_list *page, struct dkv_slice key,
+                         const struct kv_record *record)
+{
+    struct list_state *s = container_of(page, struct list_state, page);
+    uint64_t now_us = service_now_us(page->op->service);
+    uint8_t name[KV_KEY_BYTES_MAX];
+
+    dkv_assert(key.len <= sizeof(name) && s->matches_left > 0);
+    copy_in_lower_case(name, key.data, key.len);
+    if (memmem(name, key.len, s->contains.data, s->contains.len) != NULL) {
+        add_item(page, key, record);
+        s->matches_left--;
+    }
+    /* On a slow storage, a count of keys alone would let the request time out. */
+    if (s->search_deadline_us == 0)
+        s->search_deadline_us = now_us + SEARCH_US;
+    page->is_full |= s->matches_left == 0 || now_us > s->search_deadline_us;
 }
 
 static void add_prefix(struct service_list *page, struct dkv_slice prefix)
@@ -113,6 +145,25 @@ static bool take_separator(struct call *call, struct list_state *s)
     return true;
 }
 
+static bool take_contains(struct call *call, struct list_state *s)
+{
+    if (call_query(call, "contains").data == NULL)
+        return true;
+    if (!call_query_decode(call, "contains", KV_KEY_BYTES_MAX, &s->contains) ||
+        s->contains.len == 0 || s->page.separator.len > 0) {
+        reply_problem(
+            call, &problem_bad_query,
+            "contains takes 1 to %d percent-encoded bytes, and does not go with separator",
+            KV_KEY_BYTES_MAX);
+        return false;
+    }
+    copy_in_lower_case(s->contains.data, s->contains.data, s->contains.len);
+    s->matches_left = s->page.limit;
+    s->page.limit = SEARCH_KEYS;
+    s->page.item = add_if_match;
+    return true;
+}
+
 static bool take_leases(struct call *call, struct list_state *s)
 {
     struct dkv_slice leases = call_query(call, "leases");
@@ -153,7 +204,7 @@ void route_list(struct call *call, struct dkv_slice rest)
 {
     static const char *const parameters[] = {"prefix", "after",       "after_b64", "limit",
                                              "keys",   "consistency", "revision",  "separator",
-                                             "leases", "time",        NULL};
+                                             "leases", "time",        "contains",  NULL};
     struct list_state *s;
 
     (void)rest;
@@ -170,7 +221,7 @@ void route_list(struct call *call, struct dkv_slice rest)
     if (params_take_switch(call, "keys", &s->page.keys_only) &&
         params_take_bounds(call, &s->page.prefix, &s->page.after) &&
         params_take_limit(call, PAGE_ITEMS, &s->page.limit) && take_separator(call, s) &&
-        take_leases(call, s) &&
+        take_contains(call, s) && take_leases(call, s) &&
         auth_may_list(call, (struct dkv_slice){s->page.prefix.data, s->page.prefix.len},
                       s->page.keys_only))
         moment_take(call, read_page);

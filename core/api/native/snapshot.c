@@ -1,7 +1,8 @@
-/* /snapshot: GET streams a backup, and restore.c has PUT. */
+/* /snapshot: GET streams a backup, and restore.c has PUT.  Saved backups are streamed likewise. */
 #include "api/native/snapshot.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "access/timestamp.h"
 #include "api/rest/routes.h"
@@ -90,7 +91,7 @@ json_t *snapshot_describe_schedule(const struct backup_view *view)
 struct download {
     struct service_backup backup;
     bool is_asking; /* An operation is under way. */
-    bool has_started, waits_for_drain;
+    bool is_file, has_started, waits_for_drain;
 };
 
 static void state_fini(void *state)
@@ -141,7 +142,10 @@ static void send_piece(struct call *call)
     } else {
         d->waits_for_drain = status == DKV_PENDING;
         d->is_asking = true;
-        service_backup_next(&call->op, &d->backup, on_piece);
+        if (d->is_file)
+            service_backup_read_file(&call->op, &d->backup, on_piece);
+        else
+            service_backup_next(&call->op, &d->backup, on_piece);
     }
 }
 
@@ -166,17 +170,24 @@ static void start(struct call *call)
     struct download *d = call->state;
     const struct kv_backup_info *info = &d->backup.request.info;
     const char *stale = call_stale_lines(call);
-    char lines[256];
+    char lines[256] = "";
     struct http_reply_fields fields = {.content_type = "application/octet-stream", .extra = lines};
 
-    (void)snprintf(lines, sizeof(lines), "Dkv-Revision: %llu\r\nDkv-Keys: %llu\r\n%s",
-                   (unsigned long long)info->revision, (unsigned long long)info->keys,
-                   stale == NULL ? "" : stale);
+    if (!d->is_file)
+        (void)snprintf(lines, sizeof(lines), "Dkv-Revision: %llu\r\nDkv-Keys: %llu\r\n%s",
+                       (unsigned long long)info->revision, (unsigned long long)info->keys,
+                       stale == NULL ? "" : stale);
     d->has_started = true;
     call->request->user = call;
     call->request->on_drain = on_drain;
     call->request->on_abort = on_abort;
     http_reply_start(call->request, 200, &fields);
+}
+
+static void reply_no_file(struct call *call)
+{
+    reply_problem(call, &problem_not_found,
+                  "this node has no such backup; GET /backups lists its own");
 }
 
 static void on_piece(struct service_op *op, int status)
@@ -189,6 +200,8 @@ static void on_piece(struct service_op *op, int status)
         service_backup_abort(op, &d->backup, on_aborted);
     } else if (call->request == NULL) {
         call_free(call);
+    } else if (status == DKV_ENOENT && d->is_file && !d->has_started) {
+        reply_no_file(call);
     } else if (status != DKV_OK && !d->has_started) {
         snapshot_reply_status(call, status, d->backup.request.why);
     } else if (status != DKV_OK) {
@@ -212,6 +225,23 @@ static void download(struct call *call)
     d->is_asking = true;
     http_request_set_lengthy(call->request);
     service_backup_begin(&call->op, &d->backup, consistency, on_piece);
+}
+
+void snapshot_send_file(struct call *call, struct dkv_slice name)
+{
+    struct download *d = call_new_state(call, sizeof(*d), state_fini);
+    char decoded[3 * BACKUP_NAME_MAX];
+    size_t len;
+
+    if (name.len > sizeof(decoded) || http_decode(name, decoded, &len) != DKV_OK ||
+        len >= BACKUP_NAME_MAX || memchr(decoded, '\0', len) != NULL) {
+        reply_no_file(call);
+        return;
+    }
+    memcpy(d->backup.request.file.name, decoded, len);
+    d->is_file = d->is_asking = true;
+    http_request_set_lengthy(call->request);
+    service_backup_read_file(&call->op, &d->backup, on_piece);
 }
 
 void route_snapshot(struct call *call, struct dkv_slice rest)

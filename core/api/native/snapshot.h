@@ -14,5 +14,7 @@ json_t *snapshot_text(const char *text); /* null if it is empty; any bytes becom
 json_t *snapshot_describe_schedule(const struct backup_view *view);
 
 void snapshot_restore(struct call *call); /* PUT */
+/* Streams a backup that this node has saved.  The name is percent-encoded. */
+void snapshot_send_file(struct call *call, struct dkv_slice name);
 
 #endif

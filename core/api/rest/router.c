@@ -116,7 +116,7 @@ static const struct route routes[] = {
     {"/config", ROUTE_EXACT, route_config, .reading = NEEDS_ADMIN_OF_ALL},
     {"/snapshot", ROUTE_EXACT, route_snapshot, NEEDS_BACKUP, NEEDS_ADMIN_OF_ALL,
      .writes = UNSAFE_METHODS, .streams_put = true},
-    {"/backups", ROUTE_EXACT, route_backups, .reading = NEEDS_BACKUP},
+    {"/backups", ROUTE_PARTS, route_backups, .reading = NEEDS_BACKUP},
     {"/archive/flush", ROUTE_EXACT, route_archive_flush, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL,
      .writes = UNSAFE_METHODS},
     {"/archive/takeover", ROUTE_EXACT, route_archive_takeover, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL,

@@ -70,7 +70,7 @@ static void backup__close(struct replica *r)
     kv_export_fini(&b->proposal.saver.source.export);
     kv_export_fini(&b->copier.source.export);
     buf_fini(&b->chunks.chunk);
-    buf_fini(&b->lister.entries);
+    buf_fini(&b->lister.data);
     buf_fini(&b->founding.request.data);
     stage__close(r);
     install__close(r);
@@ -106,7 +106,7 @@ static void take_request(struct replica *r, struct request_backup *request)
         backup__answer(request, DKV_ECANCELED, "");
     } else if (request->step == BACKUP_READ) {
         download__ask(r, request);
-    } else if (request->step == BACKUP_LIST) {
+    } else if (request->step == BACKUP_LIST || request->step == BACKUP_READ_FILE) {
         lister__ask(r, request);
     } else if (request->step != BACKUP_ABORT) {
         upload__ask(r, request);

@@ -85,7 +85,7 @@ struct backup_schedule {
     struct backup_view view;
 };
 
-/* Lists the backup directory for one client after another. */
+/* Lists the backup directory, or reads a piece of a file in it, for one client after another. */
 struct backup_lister {
     struct list requests; /* The job runs for the first. */
     size_t count;
@@ -94,7 +94,8 @@ struct backup_lister {
     /* The job's own while it runs. */
     struct backup_folder folder;
     struct backup_page page;
-    struct buf entries;
+    struct backup_cursor file;
+    struct buf data;
     bool has_more;
     struct dkv_error err;
 };
