@@ -183,6 +183,7 @@ interface Route {
 type Progress = (bytes: number, total?: number) => void;
 type Kind = 'folder' | 'key' | 'more' | 'note';
 type Row = { id: string, kind: Kind, key: Key, parent: Key, level: number, text?: string };
+type KeySearch = { prefixes: Key[], text: Key, after?: Key };
 type Format = 'Text' | 'JSON' | 'Hex';
 type SlowLog = { threshold_ms: number, entries: SlowEntry[] };
 type Editable =

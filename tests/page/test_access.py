@@ -220,3 +220,19 @@ def test_the_rule_that_refuses_a_list_is_named(browser, cluster):
     browser.expect(".finder", "deny list secret/")
     browser.type("#key-search", "app/")
     browser.expect('[id="key:app/key"]')
+
+
+def test_a_search_stays_within_permissions(browser, cluster):
+    node = cluster.nodes[0]
+    for folder in "one", "two", "two/open", "two/secret", "three":
+        node.put(folder + "/wanted", "")
+    browser.open(node, "keys")
+    browser.sign_in(make_token(node, "finder", "allow list one/", "allow list two/", "allow list two/open/",
+                               "deny list two/secret/"))
+    browser.replace("#key-search", "")
+    browser.type("#key-contains", "want")
+    browser.expect("#match-status", "2 keys found.")
+    equal(browser.texts("#matches a"), ["one/wanted", "two/open/wanted"])
+    browser.expect(".finder .notice", "deny list two/secret/")
+    browser.type("#key-search", "three/")
+    browser.expect(".finder .notice", "Nothing was searched")

@@ -1,8 +1,10 @@
 """The archive and the scheduled backups."""
+import filecmp
 import os
 
 from buckets import Archive, flush
 from nodes import Cluster, equal, wait_for
+from test_access import make_token
 from test_layout import check_layout
 
 # The number of rows of tiles that end before the right edge of their card.
@@ -76,4 +78,39 @@ def test_backup_files_and_an_upload_to_the_archive(browser, _):
         browser.expect("#archive", "failing")
         browser.expect("#dialog-error", "The archive is behind")
         browser.check_console("status of 50[03]")
+        browser.reset()
+
+
+def test_a_listed_backup_is_downloaded_with_a_token(browser, _):
+    """PAGE_BACKUP_MIB sets the size of the second file."""
+    with Cluster(1, conf="[backup]\ninterval = 1h\n", tokens=True) as cluster:
+        node = cluster.nodes[0]
+        saved = wait_for(lambda: node.ask("GET", "/node").json()["backup"]["file"])
+        large = saved.replace(".backup", ".replaced.backup")
+        with open(large, "wb") as file:
+            file.seek(int(os.environ.get("PAGE_BACKUP_MIB", 5)) << 20)
+            file.write(b"end")
+        browser.open(node, "backups")
+        browser.sign_in(make_token(node, "saver", "allow backup *"))
+        for path in saved, large:
+            name = os.path.basename(path)
+            copy = f"{browser.downloads}/{name}"
+            browser.click_labelled("Download " + name)
+            browser.expect("#file-status", "Downloaded " + name)
+            wait_for(lambda: os.path.exists(copy) and filecmp.cmp(path, copy, shallow=False), "an equal copy")
+            os.remove(copy)
+        check_layout(browser, "backup-download")
+
+        os.truncate(large, 1 << 33)
+        browser.expect("#backup-files", "8 GiB")
+        browser.driver.set_network_conditions(latency=0, throughput=4 << 20)
+        try:
+            browser.click_labelled("Download " + name)
+            browser.expect("#file-status", " left")
+            os.remove(large)
+        finally:
+            browser.driver.delete_network_conditions()
+        browser.expect("#file-status", "nothing was saved")
+        assert not os.path.exists(copy)
+        browser.check_console("net::ERR_")
         browser.reset()

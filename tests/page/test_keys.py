@@ -314,3 +314,86 @@ def test_a_key_is_found_and_edited_by_keyboard(browser, cluster):
     browser.press(Keys.ESCAPE)
     browser.expect_gone("#dialog")
     equal((browser.script("return document.activeElement.id"), node.get("typed/folder/key")), ("delete", b"not old"))
+
+
+def test_json_is_formatted_on_request_and_keeps_every_token(browser, cluster):
+    node = cluster.nodes[0]
+    value = '\ufeff{"b":12345678901234567890,"2":[1.10,-0,1E400],"b":"\\u00e9\\/ é,:{ }","1":{\r\n}}\r\n'.encode()
+    lines = ('{\n  "b": 12345678901234567890,\n  "2": [\n    1.10,\n    -0,\n    1E400\n  ],\n'
+             '  "b": "\\u00e9\\/ é,:{ }",\n  "1": {}\n}\n')
+    node.put("format", value)
+    browser.open_key(node, "format")
+    browser.click("#edit")
+    unformatted = browser.expect("#editor", '{"b":1')
+    browser.click("#format-json")
+    equal(browser.texts("#editor"), [lines])
+    browser.click_button("Undo")
+    equal(browser.texts("#editor"), [unformatted])
+    browser.click("#format-json")
+    equal(node.get("format"), value)
+    save(browser)
+    equal(node.get("format"), ("\ufeff" + lines.replace("\n", "\r\n")).encode())
+
+
+def test_invalid_json_is_pointed_at_also_in_a_later_part(browser, cluster):
+    node = cluster.nodes[0]
+    value = ("[\r\n" + '  "an item of a long list",\r\n' * 1500 + '  {"é😀": 1}]').encode()
+    node.put("invalid", value)
+    browser.open_key(node, "invalid")
+    browser.click("#edit")
+    browser.click_button("Next")
+    browser.type("#editor", Keys.CONTROL + Keys.END + Keys.NULL + Keys.LEFT * 2 + ";")
+    browser.click_button("Previous")
+    browser.click("#format-json")
+    browser.expect("#editor-message", "line 1502, column 11: expected “,” or “}”")
+    equal(browser.script("const e = document.activeElement;"
+                         "return [e.value.slice(e.selectionStart, e.selectionEnd), e.scrollTop > 0]"), [";", True])
+    check_layout(browser, "invalid-json")
+    browser.click("#save")
+    browser.expect("#dialog", "line 1502, column 11")
+    equal(node.get("invalid"), value)
+
+
+def test_the_formatter_agrees_with_the_parser_of_the_browser(browser, cluster):
+    browser.open(cluster.nodes[0])
+    equal(browser.script(r"""const [sample, chars] = arguments;
+        return import('/ui/lib/json.js').then(({ formatJson }) => {
+            const format = text => new TextDecoder().decode(formatJson(new TextEncoder().encode(text)));
+            const outcome = parse => { try { return JSON.stringify(parse()); } catch (e) { return e.name; } };
+            const texts = [...sample].flatMap((_, i) => ['', ...chars].flatMap(char =>
+                [i, i + 1, 999].map(rest => sample.slice(0, i) + char + sample.slice(rest))));
+            return [...texts, '['.repeat(100000)].filter(text => outcome(() => JSON.parse(format(text))) !==
+                outcome(() => JSON.parse(text)).replace('SyntaxError', 'Error'));
+        })""", r'{"a":[-1.5e+3,0,true,null,{},[]],"\u00e9\n":"x"} ', '{}[],:"\\0-.e \n\x7f\xa0\u2028'), [])
+
+
+def test_keys_are_found_by_a_part_of_their_name(browser, cluster):
+    node = cluster.nodes[0]
+    names = [f"part/{i:03}/Needle" for i in range(120)]
+    transact(node, *({"put": {"key": name, "value": name}} for name in names))
+    node.put(b"part/\xff<b>needle", "odd")
+    browser.open(node, "keys")
+    browser.type("#key-contains", "eEdl")
+    browser.expect("#match-status", "100 keys found so far")
+    browser.cut_off("contains=")
+    browser.click("#more-matches")
+    browser.expect(".finder .notice", "does not answer")
+    browser.cut_off(None)
+    browser.click("#more-matches")
+    browser.expect("#match-status", "121 keys found.")
+    equal(browser.texts("#matches a"), names + [r"part/\xff<b>needle"])
+    browser.type("#key-search", "part/11")
+    browser.expect("#match-status", "10 keys found.")
+    equal(browser.texts("#prefix-link"), [])
+    check_layout(browser, "matches")
+    equal(browser.script("return new Set([...document.querySelectorAll('#matches a')].map(e => e.offsetTop)).size"), 10)
+    browser.type("#matches a", Keys.DOWN)
+    browser.press(Keys.ENTER)
+    browser.expect("#value", names[111])
+    browser.click_button("Delete")
+    browser.complete(names[111])
+    browser.expect("#match-status", "9 keys found.")
+    browser.type("#key-contains", "x")
+    browser.expect(".finder", "No name contains")
+    browser.replace("#key-contains", "")
+    browser.expect('[id="folder:part/110/"]')

@@ -59,7 +59,7 @@ function fold(lines) {
  * @returns {Key[] | null} both indented, if they are JSON and differ in more than its layout
  */
 function asJson(values) {
-  const [a, b] = values.map(jsonText).map(text => text && keyOfText(indentJson(text)));
+  const [a, b] = values.map(jsonText).map(text => text && keyOfText(indentJson(text) || text));
   return a && b && a !== b && a.length + b.length <= 8 * BYTES_MAX ? [a, b] : null;
 }
 

@@ -1,5 +1,6 @@
 // Lays out JSON from its tokens, since parsing would round large numbers and drop repeated names.
-import { decode } from './bytes.js';
+import { decode, encode, toKey } from './bytes.js';
+import { checkJson } from './json_syntax.js';
 
 const OUTPUT_MAX = 8 << 20;
 
@@ -15,7 +16,7 @@ export function jsonText(bytes) {
   }
 }
 
-/** @param {string} text valid JSON @returns {string} as it was, if the result would be huge */
+/** @param {string} text valid JSON @returns {string | null} null if the result would be huge */
 export function indentJson(text) {
   const tokens = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s"{}[\],:]+/g;
   let out = '';
@@ -24,8 +25,22 @@ export function indentJson(text) {
     if (token === '{' || token === '[') out += token + (margin += '  ');
     else if (token === '}' || token === ']') out += (margin = margin.slice(0, -2)) + token;
     else if (token === ',') out += token + margin;
+    else if ('{['.includes(token[0])) out += token[0] + token.slice(-1);
     else out += token === ':' ? ': ' : token;
-    if (out.length > OUTPUT_MAX) return text;
+    if (out.length > OUTPUT_MAX) return null;
   }
   return out;
+}
+
+/**
+ * Changes only the space between tokens. A byte order mark, CRLF and a final line break stay.
+ * @param {Uint8Array} bytes @throws {Error} a JsonError if they are not JSON
+ */
+export function formatJson(bytes) {
+  checkJson(toKey(bytes));
+  const text = String(decode(bytes));
+  const lines = indentJson(text);
+  if (lines === null) throw new Error('The JSON is valid, but too large or too deep to format.');
+  const whole = `${text[0] === '\ufeff' ? text[0] : ''}${lines}${text.endsWith('\n') ? '\n' : ''}`;
+  return encode(text.includes('\r\n') ? whole.replaceAll('\n', '\r\n') : whole);
 }

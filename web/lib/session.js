@@ -74,12 +74,22 @@ export const deniedPrefix = (right, prefix) =>
 export const mayAll = (right, prefix) => !session.needsToken ||
   (rulesAllow(right, prefix) && deniedPrefix(right, prefix) === undefined);
 
+/** @param {Key[]} all */
+const widest = all => [...new Set(all)].sort()
+  .filter(prefix => !all.some(other => other !== prefix && prefix.startsWith(other)));
+
 /** @param {Right} right @returns {Key[]} the widest prefixes on which the token has the right */
 export function scopes(right) {
   if (!session.needsToken) return [''];
-  const all = [...new Set(prefixes(right, true))].filter(key => rulesAllow(right, key)).sort();
-  return all.filter(prefix => !all.some(other => other !== prefix && prefix.startsWith(other)));
+  return widest(prefixes(right, true).filter(key => rulesAllow(right, key)));
 }
+
+/**
+ * @param {Right} right @param {Key} prefix
+ * @returns {Key[]} the widest prefixes within it on which no rule denies the right for any key
+ */
+export const wholeScopes = (right, prefix) => widest(
+  [prefix, ...prefixes(right, true)].filter(key => key.startsWith(prefix) && mayAll(right, key)));
 
 /** @param {Right[]} rights @returns {boolean} whether the token has one of them on some key */
 export const hasAny = (...rights) => rights.some(right =>

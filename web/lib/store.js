@@ -30,6 +30,19 @@ export async function list(prefix, after, limit) {
   };
 }
 
+/**
+ * Searches on in the first prefix. A page may be empty without being the last.
+ * @param {KeySearch} search @param {number} limit @param {AbortSignal} signal
+ * @returns {Promise<{keys: Key[], next: Key | undefined}>}
+ */
+export async function find({ prefixes: [prefix], text, after }, limit, signal) {
+  const page = await api.json('kv/', { signal, query: {
+    prefix, contains: text, limit, keys: 1, after_b64: after && btoa(after),
+    consistency: consistency(),
+  } });
+  return { keys: page.keys.map(keyOf), next: bytesOf(page, 'next') || undefined };
+}
+
 /** @param {Key} key */
 export async function get(key) {
   const answer = await api.json('txn', {

@@ -1,5 +1,6 @@
 // Backups and the archive. A transfer goes on while another view is shown.
 import * as api from '../lib/api.js';
+import { keyOfText } from '../lib/bytes.js';
 import { ask, toast } from '../lib/dialog.js';
 import {
   badge, button, facts, failure, field, fill, h, heading, notice, patch, saveFile, select,
@@ -8,6 +9,8 @@ import { date, duration, exact, plural, size } from '../lib/format.js';
 import { PAGE_ROWS, liveList } from '../lib/list.js';
 import { isLeaderless, monitor, observe } from '../lib/monitor.js';
 import { isAdmin } from '../lib/session.js';
+
+const PROGRESS_MS = 100;
 
 /** @param {number} bytes @param {number | undefined} total @param {number} seconds */
 function progressText(bytes, total, seconds) {
@@ -19,7 +22,7 @@ function progressText(bytes, total, seconds) {
 
 /**
  * Shows the progress of a transfer, and then its result.
- * @param {HTMLButtonElement} trigger @param {HTMLElement} status
+ * @param {HTMLButtonElement | null} trigger @param {HTMLElement} status
  * @param {(progress: Progress, signal: AbortSignal) => Promise<HTMLElement>} work
  */
 async function run(trigger, status, work) {
@@ -33,7 +36,7 @@ async function run(trigger, status, work) {
     // Once the last byte has arrived, a restore goes on without the client.
     bytes !== total && button('Cancel', () => control.abort(), { class: 'small' })));
 
-  trigger.disabled = true;
+  if (trigger) trigger.disabled = true;
   addEventListener('beforeunload', guard);
   progress(0);
   const result = await work(progress, control.signal)
@@ -41,33 +44,46 @@ async function run(trigger, status, work) {
   fill(status, result);
   if (!status.isConnected) toast(result.textContent);
   removeEventListener('beforeunload', guard);
-  trigger.disabled = false;
+  if (trigger) trigger.disabled = false;
+}
+
+/**
+ * A link cannot carry the token, so the file becomes a blob, which the browser may keep on disk.
+ * @param {Response} response @param {(bytes: number) => void} progress
+ * @param {string} alternative for a file that is too large
+ */
+function receive({ body }, progress, alternative) {
+  let [bytes, shownAt] = [0, 0];
+  const counter = new TransformStream({
+    transform(chunk, output) {
+      bytes += chunk.length;
+      output.enqueue(chunk);
+      if (performance.now() < shownAt + PROGRESS_MS) return;
+      shownAt = performance.now();
+      progress(bytes);
+    },
+  });
+  return new Response(body && body.pipeThrough(counter)).blob().catch(() => {
+    throw new Error(`The download broke off after ${size(bytes)}, so nothing was saved. ` +
+      `If the backup is too large for the browser, ${alternative}.`);
+  });
 }
 
 /** @param {Progress} progress @param {AbortSignal} signal */
 async function download(progress, signal) {
   const { node } = monitor;
   const isStale = isLeaderless();
-  const { body, headers } =
+  const response =
     await api.open('snapshot', { signal, query: { consistency: isStale ? 'stale' : undefined } });
-  let bytes = 0;
-  const counter = new TransformStream({
-    transform(chunk, output) {
-      progress(bytes += chunk.length);
-      output.enqueue(chunk);
-    },
-  });
-  const blob = await new Response(body && body.pipeThrough(counter)).blob().catch(() => {
-    throw new Error(`The download broke off after ${size(bytes)}, so nothing was saved. ` +
-      'If the backup is too large for the browser, use “dkvctl snapshot save”.');
-  });
+  const blob = await receive(response, progress, 'use “dkvctl snapshot save”');
+  const { headers } = response;
   const revision = Number(headers.get('Dkv-Revision'));
   const time = new Date().toISOString().replace(/[-:]|\.\d+/g, '');
   const name = `${node ? node.cluster_name : 'dkv'}-${time}-r${revision}.backup`;
   saveFile(blob, name);
   return notice(isStale ? 'warn' : 'good', 'Downloaded ', h('code', {}, name),
     `: ${plural(Number(headers.get('Dkv-Keys')), 'key')} at revision ${exact(revision)}, `,
-    `${size(bytes)}.`, isStale && ' There is no leader, so it may lack the newest writes.');
+    `${size(blob.size)}.`, isStale && ' There is no leader, so it may lack the newest writes.');
 }
 
 function downloadCard() {
@@ -177,6 +193,24 @@ const archiveState = ({ archive }) => [
     ' makes a backup of any archived time, which you can restore here.'),
 ];
 
+const fileStatus = h('div', { id: 'file-status' });
+
+/** @param {BackupFile} backup */
+function downloadFile({ name, size_bytes: total }) {
+  if (fileStatus.querySelector('progress')) {
+    toast('Another backup is being downloaded. Wait for it, or cancel it.');
+    return;
+  }
+  run(null, fileStatus, async (progress, signal) => {
+    const path = api.pathOf('backups', keyOfText(name));
+    const blob = await receive(await api.open(path, { signal }),
+      bytes => total && bytes < total && progress(bytes, total), `fetch /${path} with curl`);
+    saveFile(blob, name);
+    return notice('good', 'Downloaded ', h('code', {}, name), `, ${size(blob.size)}.`);
+  });
+  fileStatus.scrollIntoView({ block: 'nearest' });
+}
+
 /** @type {ListSpec<BackupFile>} */
 const FILES = {
   id: 'backup-files', label: 'Backups on this node',
@@ -194,6 +228,9 @@ const FILES = {
       size(backup.size_bytes), 'nowrap'],
     ['Revision', backup => exact(backup.revision), 'nowrap full'],
     ['File', backup => h('code', {}, backup.file), 'full'],
+    ['Actions', backup => backup.size_bytes !== null && (!backup.other_identity || isAdmin()) &&
+      h('div', { class: 'actions' }, button('Download', () => downloadFile(backup),
+        { class: 'small', 'aria-label': `Download ${backup.name}` })), 'buttons'],
   ],
 };
 
@@ -210,5 +247,6 @@ export function backups(signal) {
   return { element: h('div', { class: 'stack' },
     heading('Backups', 'One file with all keys, leases, tokens and users at one revision.'),
     h('div', { class: 'pair' }, scheduled, archived),
-    h('div', { class: 'pair' }, downloading, isAdmin() && restoring), liveList(signal, FILES)) };
+    h('div', { class: 'pair' }, downloading, isAdmin() && restoring),
+    liveList(signal, FILES), fileStatus) };
 }

@@ -5,6 +5,7 @@ import { hasAny, mayAll, scopes } from '../lib/session.js';
 import { folderPanel, keyPanel, newKeyPanel } from './keys/detail.js';
 import { folderHistory } from './keys/history.js';
 import { folderLink, keyLink, newKeyLink } from './keys/links.js';
+import { keyMatches } from './keys/matches.js';
 import { keyTree } from './keys/tree.js';
 
 const TYPING_MS = 200;
@@ -25,6 +26,9 @@ export function keys(signal) {
   const tree = keyTree(signal);
   const search = input({ id: 'key-search', type: 'search', placeholder: 'Search by prefix',
     'aria-label': 'Search by prefix', class: 'mono', oninput: onInput });
+  const matches = keyMatches(signal);
+  const contains = input({ id: 'key-contains', type: 'search', placeholder: 'Name contains',
+    'aria-label': 'Name contains', class: 'mono', oninput: onInput });
   const prefixTools = h('div', { class: 'actions' });
   const detail = h('section', { id: 'detail', class: 'card detail ages', tabindex: -1,
     'aria-label': 'Selection' });
@@ -35,14 +39,23 @@ export function keys(signal) {
   let root = '';
   let timer = 0;
 
+  function showMatches() {
+    const text = unescapeBytes(contains.value);
+    matches.search(root, text);
+    tree.element.hidden = tree.status.hidden = text !== '';
+    matches.element.hidden = text === '';
+  }
+
   /** @param {Key} prefix */
   function showRoot(prefix) {
     root = prefix;
     tree.setRoot(prefix);
+    showMatches();
     patch(prefixTools,
       roots[0] !== '' && roots.map(scope => button(keyText(scope), () => setSearch(scope),
         { class: 'small', 'aria-pressed': String(prefix.startsWith(scope)) })),
-      prefix !== '' && mayAll('list', prefix) &&
+      // Beside matches, this link would seem to delete only those.
+      prefix !== '' && contains.value === '' && mayAll('list', prefix) &&
         h('a', { id: 'prefix-link', href: folderLink(prefix) }, 'Count or delete these keys'));
   }
 
@@ -64,11 +77,18 @@ export function keys(signal) {
     location.hash = key === '' || key.endsWith('/') ? folderLink(key) : keyLink(key);
   }
 
+  /** @param {Event} event */
+  function searchAgain(event) {
+    event.preventDefault();
+    onInput();
+  }
+
   /** @param {Key} key @param {boolean} isFolder */
   function select(key, isFolder) {
     const scope = roots.find(prefix => key.startsWith(prefix));
     if (!key.startsWith(root) && scope !== undefined) setSearch(scope);
     tree.select(selected = key, isFolder);
+    matches.select(key);
   }
 
   function keepEdit() {
@@ -95,7 +115,7 @@ export function keys(signal) {
     select(key, kind === 'prefix');
     if (kind === 'new') /** @type {HTMLElement} */ (detail.querySelector('input')).focus();
     // On a narrow screen the key takes the place of the tree.
-    else if (hadFocus || tree.element.offsetParent === null) detail.focus();
+    else if (hadFocus || search.offsetParent === null) detail.focus();
   }
 
   const element = h('div', { class: 'browser' }, h('h1', { class: 'unseen' }, 'Keys'),
@@ -104,7 +124,8 @@ export function keys(signal) {
         hasAny('write') && button('New key', () => {
           location.hash = newKeyLink(folder || root);
         }, { id: 'new-key', class: 'primary' })),
-      prefixTools, tree.element, tree.status),
+      h('form', { class: 'row', onsubmit: searchAgain }, contains),
+      prefixTools, tree.element, tree.status, matches.element, matches.status),
     detail);
 
   document.addEventListener('keydown', event => {
@@ -112,6 +133,7 @@ export function keys(signal) {
     event.preventDefault();
     search.select();
   }, { signal });
+  addEventListener('confirmed', showMatches, { signal });
   signal.addEventListener('abort', () => control.abort());
   setSearch(roots[0] || '');
   return { element, go, keepEdit,

@@ -171,7 +171,8 @@ export function editForm(start, entry, isNew, onEnd) {
     const value = draft();
     if (!value || !jsonText(before) || jsonText(value) || await ask({
       title: 'Save invalid JSON?', confirm: 'Save anyway', cancel: 'Keep editing',
-      body: [h('p', {}, 'The value was a JSON object or array, and no longer is.')],
+      body: [h('p', {}, 'The value was a JSON object or array, and no longer is.'),
+        h('p', {}, editor.showJsonError())],
     })) save(entry);
   }
 

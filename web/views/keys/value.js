@@ -1,10 +1,11 @@
 // Shows or edits a value as text, JSON or hex. A large value is laid out one part at a time.
 import {
-  concat, encode, firstDifference, hexLines, parseHex, split, textForm, toKey,
+  concat, encode, escapeBytes, firstDifference, hexLines, parseHex, split, textForm, toKey,
 } from '../../lib/bytes.js';
-import { button, failure, fill, h, mark, markEscapes, patch } from '../../lib/dom.js';
+import { button, failure, fill, h, mark, markEscapes, notice, patch } from '../../lib/dom.js';
 import { exact } from '../../lib/format.js';
-import { indentJson, jsonText } from '../../lib/json.js';
+import { formatJson, indentJson, jsonText } from '../../lib/json.js';
+import { JsonError, checkJson } from '../../lib/json_syntax.js';
 
 const PART_BYTES = 32768;
 const JSON_TOKEN = /("[^"\\\n]*(?:\\.[^"\\\n]*)*":?|-?\d[\d.eE+-]*|true|false|null)/;
@@ -77,7 +78,7 @@ export function valueViewer(id, label) {
     const format = chosen && formats.includes(chosen) ? chosen :
       json !== null && parts.length <= 8 ? 'JSON' : looksBinary(parts[0]) ? 'Hex' : 'Text';
     if (format === 'JSON' && !jsonParts)
-      jsonParts = split(encode(indentJson(String(json))), PART_BYTES);
+      jsonParts = split(encode(indentJson(String(json)) || String(json)), PART_BYTES);
     const shown = (format === 'JSON' && jsonParts) || parts;
     index = Math.min(index, shown.length - 1);
     const form = textForm(shown[index]);
@@ -114,14 +115,28 @@ export function valueViewer(id, label) {
   };
 }
 
+/**
+ * Browsers do not scroll to a selection, so this measures the text before it.
+ * @param {HTMLTextAreaElement} area @param {number} start @param {number} end
+ */
+function selectAt(area, start, end) {
+  const text = area.value;
+  area.value = text.slice(0, start);
+  const overflow = area.scrollHeight - area.clientHeight;
+  area.value = text;
+  area.setSelectionRange(start, end);
+  area.focus();
+  area.scrollTop = overflow > 0 ? overflow + area.clientHeight / 2 : 0;
+}
+
 /** @param {Uint8Array} bytes */
 export function valueEditor(bytes) {
   const tools = h('div', { class: 'toolbar' });
   const area = h('textarea', { id: 'editor', 'aria-label': 'Value', dir: 'ltr', spellcheck: 'false',
     autocapitalize: 'off', 'aria-describedby': 'editor-note' });
   const note = h('small', { id: 'editor-note' });
-  const problem = h('div');
-  const parts = split(bytes, PART_BYTES);
+  const problem = h('div', { id: 'editor-message' });
+  let parts = split(bytes, PART_BYTES);
   let index = 0;
   let original = '';
   let parse = parseHex;
@@ -141,10 +156,11 @@ export function valueEditor(bytes) {
   /** @param {() => void} action */
   function attempt(action) {
     try {
-      action();
       fill(problem);
+      action();
     } catch (error) {
       fill(problem, failure(error));
+      if (error instanceof JsonError) pointAt(error.offset);
     }
   }
 
@@ -161,9 +177,42 @@ export function valueEditor(bytes) {
     patch(tools, toolbar(['Text', 'Hex'], format, index, parts.length, (name, to) => attempt(() => {
       commit();
       show(name, to);
-    })));
+    })), button('Format JSON', () => attempt(reformat), { id: 'format-json', class: 'small' }));
   }
 
+  /** @throws {Error} if the hex is not valid */
+  function get() {
+    commit();
+    return concat(parts);
+  }
+
+  /** @param {Uint8Array} value */
+  function set(value) {
+    parts = split(value, PART_BYTES);
+    show('Text', 0);
+    selectAt(area, 0, 0);
+  }
+
+  function reformat() {
+    const before = get();
+    set(formatJson(before));
+    fill(problem, notice('info', 'The JSON is valid. It is formatted, and not saved yet. ',
+      button('Undo', () => attempt(() => set(before)), { class: 'small' })));
+  }
+
+  /** @param {number} offset of a byte in the whole value */
+  function pointAt(offset) {
+    let [at, rest] = [0, offset];
+    while (at < parts.length - 1 && rest >= parts[at].length) rest -= parts[at++].length;
+    show('Text', at);
+    const head = parts[at].subarray(0, rest);
+    const { length } =
+      textForm(parts[at]).isEscaped ? escapeBytes(toKey(head), '\n\t') : textForm(head).text;
+    selectAt(area, length, length + 1);
+  }
+
+  // After another edit a position would be wrong, and Undo would discard that edit.
+  area.addEventListener('input', () => fill(problem));
   // A large paste bypasses the textarea, whose layout would freeze the page.
   area.addEventListener('beforeinput', event => {
     const { data } = event;
@@ -179,10 +228,11 @@ export function valueEditor(bytes) {
       area.setSelectionRange(0, 0);
       area.focus();
     },
-    /** @throws {Error} if the hex is not valid */
-    get() {
-      commit();
-      return concat(parts);
+    get,
+    /** Points at a syntax error. @returns {string} its message, or '' */
+    showJsonError() {
+      attempt(() => checkJson(toKey(get())));
+      return problem.textContent || '';
     },
   };
 }
