@@ -36,6 +36,7 @@ nobase_dist_doc_DATA += docs/reference/http.md
 nobase_dist_doc_DATA += docs/reference/limits.md
 nobase_dist_doc_DATA += docs/reference/log-events.md
 nobase_dist_doc_DATA += docs/reference/metrics.md
+nobase_dist_doc_DATA += docs/reference/etcd-metrics.md
 nobase_dist_doc_DATA += docs/reference/routes.md
 
 nobase_dist_doc_DATA += docs/internals/architecture.md

@@ -18,10 +18,13 @@ void exposition_family(struct exposition *to, const char *name, const char *type
 
 static void add_label(struct buf *to, bool is_first, const char *name, const char *value)
 {
+    size_t plain_len = strcspn(value, "\\\"\n");
+
     buf_add_text(to, is_first ? "{" : ",");
     buf_add_text(to, name);
     buf_add_text(to, "=\"");
-    for (; *value != '\0'; value++) {
+    buf_add(to, value, plain_len);
+    for (value += plain_len; *value != '\0'; value++) {
         if (strchr("\\\"\n", *value) != NULL)
             buf_add_text(to, "\\");
         buf_add(to, *value == '\n' ? "n" : value, 1);
@@ -68,23 +71,44 @@ void exposition_seconds(struct exposition *to, const struct label *labels, uint6
     buf_addf(&to->text, "%s\n", seconds(text, us));
 }
 
-void exposition_histogram(struct exposition *to, const struct label *labels,
-                          const struct histogram *histogram)
+/* Queries compare a bound as text, so 1 must not be 1.0. */
+static const char *bound_text(char to[SECONDS_SIZE], const struct buckets *buckets, unsigned i)
+{
+    uint64_t us;
+
+    if (i == buckets->bounds_count)
+        return "+Inf";
+    us = buckets->bounds_us != NULL ? buckets->bounds_us[i] : buckets->first_us << i;
+    if (us % 1000000 != 0)
+        return seconds(to, us);
+    (void)snprintf(to, SECONDS_SIZE, "%" PRIu64, us / 1000000);
+    return to;
+}
+
+void exposition_buckets(struct exposition *to, const struct label *labels, struct buckets buckets)
 {
     char text[SECONDS_SIZE];
     uint64_t count = 0;
 
-    for (unsigned i = 0; i < HISTOGRAM_BUCKETS; i++) {
-        count += histogram->buckets[i];
-        begin_sample(to, "_bucket", labels,
-                     i < HISTOGRAM_BOUNDS ? seconds(text, (uint64_t)HISTOGRAM_FIRST_US << i)
-                                          : "+Inf");
+    for (unsigned i = 0; i <= buckets.bounds_count; i++) {
+        count += buckets.counts[i];
+        begin_sample(to, "_bucket", labels, bound_text(text, &buckets, i));
         buf_addf(&to->text, "%" PRIu64 "\n", count);
     }
     begin_sample(to, "_sum", labels, NULL);
-    buf_addf(&to->text, "%s\n", seconds(text, histogram->sum_us));
+    buf_addf(&to->text, "%s\n", seconds(text, buckets.sum_us));
     begin_sample(to, "_count", labels, NULL);
     buf_addf(&to->text, "%" PRIu64 "\n", count);
+}
+
+void exposition_histogram(struct exposition *to, const struct label *labels,
+                          const struct histogram *histogram)
+{
+    exposition_buckets(to, labels,
+                       (struct buckets){.first_us = HISTOGRAM_FIRST_US,
+                                        .bounds_count = HISTOGRAM_BOUNDS,
+                                        .counts = histogram->buckets,
+                                        .sum_us = histogram->sum_us});
 }
 
 void exposition_gauge(struct exposition *to, const char *name, const char *help, uint64_t value)

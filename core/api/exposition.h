@@ -16,13 +16,23 @@ struct label {
 };
 #define LABEL(name, value) ((const struct label[]){{name, value}, {NULL, NULL}})
 
+/* A histogram with bounds of its own. */
+struct buckets {
+    const uint64_t *bounds_us; /* NULL: they begin at first_us and double */
+    uint64_t first_us;
+    unsigned bounds_count;
+    const uint64_t *counts; /* not cumulative; one more than bounds */
+    uint64_t sum_us;
+};
+
 /* type is "counter", "gauge" or "histogram". */
 void exposition_family(struct exposition *to, const char *name, const char *type, const char *help);
-/* In these three, labels may be NULL. */
+/* In these four, labels may be NULL. */
 void exposition_count(struct exposition *to, const struct label *labels, uint64_t value);
 void exposition_seconds(struct exposition *to, const struct label *labels, uint64_t us);
 void exposition_histogram(struct exposition *to, const struct label *labels,
                           const struct histogram *histogram);
+void exposition_buckets(struct exposition *to, const struct label *labels, struct buckets buckets);
 
 /* Families of one sample. */
 void exposition_gauge(struct exposition *to, const char *name, const char *help, uint64_t value);

@@ -13,7 +13,7 @@ enum { SERIES = METER_ROUTES + METER_ETCD_METHODS };
 
 struct counters {
     _Atomic uint64_t buckets[HISTOGRAM_BUCKETS], sum_us;
-    _Atomic uint64_t counts[]; /* the rows of meter_route.requests, or meter_etcd_method.calls */
+    _Atomic uint64_t counts[]; /* the rows of meter_route.requests, or meter_etcd_method.counts */
 };
 
 struct meter {
@@ -22,8 +22,16 @@ struct meter {
     struct counters *_Atomic series[SERIES]; /* each is allocated by its first request */
 };
 
+const char *const meter_grpc_code_names[METER_GRPC_CODES] = {
+    "OK",       "Canceled",       "Unknown",          "InvalidArgument",   "DeadlineExceeded",
+    "NotFound", "AlreadyExists",  "PermissionDenied", "ResourceExhausted", "FailedPrecondition",
+    "Aborted",  "OutOfRange",     "Unimplemented",    "Internal",          "Unavailable",
+    "DataLoss", "Unauthenticated"};
+const uint64_t meter_grpc_bounds_us[METER_GRPC_BOUNDS] = {
+    5000, 10000, 25000, 50000, 100000, 250000, 500000, 1000000, 2500000, 5000000, 10000000};
+
 static struct meter meters[METERS_MAX];
-static const char *const *etcd_method_names;
+static const struct meter_etcd_name *etcd_method_names;
 static unsigned etcd_method_count;
 
 static uint64_t load(const _Atomic uint64_t *counter)
@@ -38,10 +46,10 @@ static void add(_Atomic uint64_t *counter, uint64_t n)
 
 static size_t counts_of(unsigned series)
 {
-    return series < METER_ROUTES ? METER_METHODS * METER_CODES : METER_GRPC_CODES;
+    return series < METER_ROUTES ? METER_METHODS * METER_CODES : METER_ETCD_COUNTS;
 }
 
-static void count_one(struct meter *meter, unsigned series, size_t at, uint64_t elapsed_us)
+static struct counters *counters_of(struct meter *meter, unsigned series)
 {
     struct counters *counters = atomic_load_explicit(&meter->series[series], memory_order_relaxed);
 
@@ -49,6 +57,11 @@ static void count_one(struct meter *meter, unsigned series, size_t at, uint64_t 
         counters = xcalloc(1, sizeof(*counters) + counts_of(series) * sizeof(counters->counts[0]));
         atomic_store(&meter->series[series], counters);
     }
+    return counters;
+}
+
+static void count_one(struct counters *counters, size_t at, uint64_t elapsed_us)
+{
     add(&counters->counts[at], 1);
     if (elapsed_us == UINT64_MAX)
         return;
@@ -117,7 +130,7 @@ void meter_count(struct meter *meter, unsigned route, unsigned method, int statu
                  uint64_t elapsed_us)
 {
     dkv_assert(route < METER_ROUTES && method < METER_METHODS);
-    count_one(meter, route, method * METER_CODES + code_of(status), elapsed_us);
+    count_one(counters_of(meter, route), method * METER_CODES + code_of(status), elapsed_us);
 }
 
 void meter_count_data_request(struct meter *meter, bool is_write)
@@ -137,18 +150,43 @@ bool meter_sum_route(unsigned route, struct meter_route *sum_out)
     return sum_series(route, sum_out->requests, &sum_out->duration);
 }
 
-void meter_name_etcd_methods(const char *const *names, unsigned count)
+void meter_name_etcd_methods(const struct meter_etcd_name *names, unsigned count)
 {
     dkv_assert(count <= METER_ETCD_METHODS);
     etcd_method_names = names;
     etcd_method_count = count;
 }
 
+const struct meter_etcd_name *meter_etcd_name_at(unsigned method)
+{
+    return method < etcd_method_count ? &etcd_method_names[method] : NULL;
+}
+
+void meter_add_etcd(struct meter *meter, unsigned method, enum meter_etcd_count count, uint64_t n)
+{
+    dkv_assert(method < etcd_method_count && count < METER_ETCD_COUNTS);
+    add(&counters_of(meter, METER_ROUTES + method)->counts[count], n);
+}
+
+static unsigned grpc_bucket(uint64_t us)
+{
+    unsigned bucket = 0;
+
+    while (bucket < METER_GRPC_BOUNDS && us > meter_grpc_bounds_us[bucket])
+        bucket++;
+    return bucket;
+}
+
 void meter_count_etcd_call(struct meter *meter, unsigned method, unsigned grpc_status, bool is_data,
                            bool is_write, uint64_t elapsed_us)
 {
+    struct counters *counters;
+
     dkv_assert(method < etcd_method_count && grpc_status < METER_GRPC_CODES);
-    count_one(meter, METER_ROUTES + method, grpc_status, elapsed_us);
+    counters = counters_of(meter, METER_ROUTES + method);
+    count_one(counters, grpc_status, elapsed_us);
+    if (elapsed_us != UINT64_MAX)
+        add(&counters->counts[METER_GRPC_BUCKETS + grpc_bucket(elapsed_us)], 1);
     if (is_data)
         meter_count_data_request(meter, is_write);
 }
@@ -156,8 +194,8 @@ void meter_count_etcd_call(struct meter *meter, unsigned method, unsigned grpc_s
 const char *meter_sum_etcd_method(unsigned method, struct meter_etcd_method *sum_out)
 {
     dkv_assert(method < METER_ETCD_METHODS);
-    return sum_series(METER_ROUTES + method, sum_out->calls, &sum_out->duration)
-               ? etcd_method_names[method]
+    return sum_series(METER_ROUTES + method, sum_out->counts, &sum_out->duration)
+               ? etcd_method_names[method].method
                : NULL;
 }
 

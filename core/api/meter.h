@@ -10,7 +10,7 @@
 #include "base/histogram.h"
 
 enum { METER_ROUTES = 64, METER_METHODS = 6, METER_CODES = 1 + 4 * 32 };
-enum { METER_ETCD_METHODS = 64, METER_GRPC_CODES = 17 };
+enum { METER_ETCD_METHODS = 64, METER_GRPC_CODES = 17, METER_GRPC_BOUNDS = 11 };
 
 struct meter;
 
@@ -35,17 +35,38 @@ int meter_status(unsigned code);
 
 /* ---- etcd's API ---- */
 
+extern const char *const meter_grpc_code_names[METER_GRPC_CODES];
+extern const uint64_t meter_grpc_bounds_us[METER_GRPC_BOUNDS];
+
+/* The counts of a method. Those below METER_GRPC_CODES are the calls that ended with that status. */
+enum meter_etcd_count {
+    METER_STARTED = METER_GRPC_CODES,
+    METER_RECEIVED_BYTES,
+    METER_SENT_BYTES,
+    METER_GRPC_BUCKETS, /* the first of the durations by meter_grpc_bounds_us */
+    METER_ETCD_COUNTS = METER_GRPC_BUCKETS + METER_GRPC_BOUNDS + 1
+};
+
+struct meter_etcd_name {
+    const char *method;
+    char service[32]; /* empty for a page, such as /health */
+    const char *type; /* such as "unary" */
+};
+
 struct meter_etcd_method {
-    uint64_t calls[METER_GRPC_CODES];
+    uint64_t counts[METER_ETCD_COUNTS];
     struct histogram duration;
 };
 
 /* Before the serving threads start. The names are borrowed until the process ends. */
-void meter_name_etcd_methods(const char *const *names, unsigned count);
+void meter_name_etcd_methods(const struct meter_etcd_name *names, unsigned count);
+/* Returns NULL behind the last method. */
+const struct meter_etcd_name *meter_etcd_name_at(unsigned method);
 /* method is an index into those names. is_data: the call counts as a read or as a write.
  * elapsed_us UINT64_MAX: the call is not timed. */
 void meter_count_etcd_call(struct meter *meter, unsigned method, unsigned grpc_status, bool is_data,
                            bool is_write, uint64_t elapsed_us);
+void meter_add_etcd(struct meter *meter, unsigned method, enum meter_etcd_count count, uint64_t n);
 /* Returns the name of the method, or NULL if it has had no call. */
 const char *meter_sum_etcd_method(unsigned method, struct meter_etcd_method *sum_out);
 

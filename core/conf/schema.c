@@ -292,6 +292,8 @@ const struct conf_key conf_schema[] = {
 
     {KEY("metrics", "listen", ADDRESS), .sample = "127.0.0.1:9500", FIELD(metrics.listen),
      .help = "A port that serves only /metrics, in plain HTTP and without a token. Default: none."},
+    {KEY("metrics", "etcd", BOOL), .fallback = "off", FIELD(metrics.etcd),
+     .help = "Adds etcd's series on metrics.listen; etcd.listen always has them."},
 
     {KEY("log", "level", LOG_LEVELS), .fallback = "info", .flags = RELOADABLE, FIELD(log.level),
      .help = "debug, info, warn, error or fatal; some parts otherwise: info, net=error."},

@@ -193,6 +193,7 @@ struct settings_log {
 
 struct settings_metrics {
     struct conf_address listen; /* host NULL: none */
+    bool etcd;
 };
 
 struct settings {

@@ -17,7 +17,8 @@ enum { CHECK_NAMES_S = 20 };
 struct peer {
     uint64_t id;
     struct link *link;
-    uint64_t sent_bytes;
+    struct links_traffic traffic;
+    uint64_t sampled_bytes;          /* sent before the last sample of the round-trip time */
     struct dkv_certificate_id shown; /* when the peer called last */
     bool is_outdated;
     struct link *successor; /* of an outdated link, while that is ready */
@@ -264,20 +265,44 @@ bool links_send(struct links *links, uint64_t peer_id, enum frame_type type,
     struct evbuffer *output =
         peer == NULL ? NULL : link_output(peer->link, payload->len, is_urgent);
 
-    if (output == NULL)
+    if (output == NULL) {
+        if (peer != NULL)
+            peer->traffic.dropped_frames++;
         return false;
+    }
     frame_add(output, type, payload);
-    peer->sent_bytes += FRAME_HEADER_BYTES + payload->len;
+    peer->traffic.sent_bytes += FRAME_HEADER_BYTES + payload->len;
     return true;
 }
 
 void links_measure(const struct links *links, uint64_t peer_id, uint64_t *rtt_us_out,
-                   uint64_t *sent_bytes_out)
+                   struct links_traffic *traffic_out)
 {
     const struct peer *peer = find(links, peer_id);
 
     *rtt_us_out = peer == NULL ? 0 : link_rtt_us(peer->link);
-    *sent_bytes_out = peer == NULL ? 0 : peer->sent_bytes;
+    *traffic_out = peer == NULL ? (struct links_traffic){0} : peer->traffic;
+}
+
+void links_count_received(struct links *links, uint64_t peer_id, size_t payload_len)
+{
+    struct peer *peer = find(links, peer_id);
+
+    if (peer != NULL)
+        peer->traffic.received_bytes += FRAME_HEADER_BYTES + payload_len;
+}
+
+/* TCP measures only while it sends, so an idle link would repeat an old value. */
+void links_sample_rtt(struct links *links)
+{
+    for (uint32_t i = 0; i < links->count; i++) {
+        struct peer *peer = &links->peers[i];
+        uint64_t rtt_us = link_rtt_us(peer->link);
+
+        if (rtt_us != 0 && peer->sampled_bytes != peer->traffic.sent_bytes)
+            histogram_observe(&peer->traffic.rtt, rtt_us);
+        peer->sampled_bytes = peer->traffic.sent_bytes;
+    }
 }
 
 void links_flush(struct links *links)

@@ -5,12 +5,18 @@
 #ifndef NET_LINKS_H
 #define NET_LINKS_H
 
+#include "base/histogram.h"
 #include "net/inbound.h"
 #include "net/link.h"
 
 enum { LINKS_MAX = 2 * MEMBERS_MAX }; /* also to nodes that are no members yet, or no more */
 
 struct links;
+
+struct links_traffic {
+    uint64_t sent_bytes, received_bytes, dropped_frames;
+    struct histogram rtt;
+};
 
 struct links_config {
     struct env *env;
@@ -57,7 +63,10 @@ void links_tell_lost(const struct links *links, char *text_out, size_t size);
 bool links_is_ready(const struct links *links, uint64_t peer_id);
 /* Both are 0 for an unknown peer. */
 void links_measure(const struct links *links, uint64_t peer_id, uint64_t *rtt_us_out,
-                   uint64_t *sent_bytes_out);
+                   struct links_traffic *traffic_out);
+void links_count_received(struct links *links, uint64_t peer_id, size_t payload_len);
+/* Adds each link's round-trip time to its histogram.  Call it regularly. */
+void links_sample_rtt(struct links *links);
 /* False if the frame was dropped.  An urgent one may arrive before those that were sent earlier. */
 bool links_send(struct links *links, uint64_t peer_id, enum frame_type type,
                 const struct buf *payload, bool is_urgent);

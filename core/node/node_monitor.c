@@ -63,8 +63,13 @@ void node__measure(const struct node *n, struct node_stats *stats_out)
     replica_stats(n->replica, replica);
     for (uint32_t i = 0; n->links != NULL && i < replica->peers_count; i++) {
         struct peer_stats *peer = &replica->peers[i];
+        struct links_traffic traffic;
 
-        links_measure(n->links, peer->id, &peer->rtt_us, &peer->sent_bytes);
+        links_measure(n->links, peer->id, &peer->rtt_us, &traffic);
+        peer->sent_bytes = traffic.sent_bytes;
+        peer->received_bytes = traffic.received_bytes;
+        peer->dropped_frames = traffic.dropped_frames;
+        peer->rtt = traffic.rtt;
     }
 }
 
@@ -115,6 +120,8 @@ static void sample(struct node *n, uint64_t now_us)
 
     m->sample_us = now_us + SAMPLE_US;
     m->rates[m->rates_count++ % RATE_SAMPLES] = (struct rate_sample){now_us, meter_sum_totals()};
+    if (n->links != NULL)
+        links_sample_rtt(n->links);
     notify_watchdog();
     node__report_status(n);
     if (!m->job.is_busy)

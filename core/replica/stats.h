@@ -29,7 +29,10 @@ struct peer_stats {
     bool has_lag; /* Only a leader knows it. */
     uint64_t lag;
     uint64_t snapshot_sent_bytes, snapshot_bytes, snapshot_us; /* snapshot_bytes 0: no transfer */
-    uint64_t rtt_us, sent_bytes;                               /* of core/node; rtt_us 0: unknown */
+    /* core/node fills in the rest. */
+    uint64_t rtt_us; /* 0: unknown */
+    uint64_t sent_bytes, received_bytes, dropped_frames;
+    struct histogram rtt;
 };
 
 struct replica_stats {

@@ -234,52 +234,46 @@ void service_storage_stats(const struct service *service,
 
 static void note_size(void *ctx, const char *name, uint64_t value)
 {
-    if (strcmp(name, "size_bytes") == 0 || strcmp(name, "server_used_bytes") == 0)
-        *(uint64_t *)ctx = value;
+    struct storage_size *size = ctx;
+
+    if (strcmp(name, "size_bytes") == 0 || strcmp(name, "server_used_bytes") == 0) {
+        size->bytes = value;
+    } else if (strcmp(name, "limit_bytes") == 0 || strcmp(name, "server_limit_bytes") == 0) {
+        size->limit_bytes = value;
+    } else if (strcmp(name, "file_bytes") == 0) {
+        size->total_bytes = value;
+        size->has_files = true;
+    }
 }
 
-uint64_t service_storage_size(const struct service *service)
+struct storage_size service_storage_size(const struct service *service)
+{
+    struct storage_size size = {0};
+    struct node_stats stats;
+    uint64_t fitting_bytes;
+
+    service_storage_stats(service, note_size, &size);
+    service_node_stats(service, &stats);
+    if (size.total_bytes < size.bytes)
+        size.total_bytes = size.bytes;
+    size.disk_bytes = stats.system.disk_bytes;
+    size.quota_bytes = size.limit_bytes;
+    fitting_bytes = size.total_bytes + stats.system.disk_available_bytes;
+    if (size.has_files && size.disk_bytes != 0 &&
+        (size.limit_bytes == 0 || fitting_bytes < size.limit_bytes))
+        size.quota_bytes = fitting_bytes;
+    return size;
+}
+
+uint64_t service_storage_estimate(const struct service *service)
 {
     enum { GUESSED_BYTES_PER_KEY = 256 };
+    uint64_t bytes = service_storage_size(service).bytes;
     struct node_view view;
-    uint64_t bytes = 0;
 
-    service_storage_stats(service, note_size, &bytes);
     if (bytes != 0)
         return bytes;
     /* A plugin need not report its size.  The machine's own state counts as one key. */
     service_node_view(service, &view);
     return (view.keys + 1) * GUESSED_BYTES_PER_KEY;
-}
-
-static void note_file_size(void *ctx, const char *name, uint64_t value)
-{
-    if (strcmp(name, "file_bytes") == 0 && value > *(uint64_t *)ctx)
-        *(uint64_t *)ctx = value;
-}
-
-uint64_t service_storage_file_size(const struct service *service)
-{
-    uint64_t bytes = service_storage_size(service);
-
-    service_storage_stats(service, note_file_size, &bytes);
-    return bytes;
-}
-
-static void note_limit(void *ctx, const char *name, uint64_t value)
-{
-    if (strcmp(name, "limit_bytes") == 0 || strcmp(name, "server_limit_bytes") == 0)
-        *(uint64_t *)ctx = value;
-}
-
-uint64_t service_storage_quota(const struct service *service)
-{
-    struct node_stats stats;
-    uint64_t bytes = 0;
-
-    service_storage_stats(service, note_limit, &bytes);
-    if (bytes != 0)
-        return bytes;
-    service_node_stats(service, &stats);
-    return stats.system.disk_bytes;
 }

@@ -64,11 +64,18 @@ void service_known_members(const struct service *service, struct cluster_view *v
 int64_t service_certificate_expires(const struct service *service);
 void service_storage_stats(const struct service *service,
                            void (*each)(void *ctx, const char *name, uint64_t value), void *ctx);
-/* An estimate in bytes, never 0. */
-uint64_t service_storage_size(const struct service *service);
-/* The same with the free space in its files. */
-uint64_t service_storage_file_size(const struct service *service);
-/* The storage's limit, or without one the size of the disk, which must hold its snapshots. */
-uint64_t service_storage_quota(const struct service *service);
+
+/* 0 stands for what the storage plugin does not report. */
+struct storage_size {
+    uint64_t bytes;       /* in use */
+    uint64_t total_bytes; /* with the free space in its files */
+    uint64_t limit_bytes; /* as configured */
+    uint64_t quota_bytes; /* that limit, or less if its files would fill the disk first */
+    uint64_t disk_bytes;
+    bool has_files;
+};
+struct storage_size service_storage_size(const struct service *service);
+/* The bytes in use, or without them a guess; never 0. */
+uint64_t service_storage_estimate(const struct service *service);
 
 #endif

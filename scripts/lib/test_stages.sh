@@ -76,6 +76,7 @@ stage_etcd37() {
     ETCD=$work/etcd37/etcd SEEDS=$(seq 20) run_script etcd37 tests/etcd/differential.py
     REFERENCE=$work/etcd37/etcd run_script etcd37 tests/integration/etcd_services.py
     REFERENCE=$work/etcd37/etcd run_script etcd37 tests/integration/identities.py
+    REFERENCE=$work/etcd37/etcd run_script etcd37 tests/integration/etcd_metrics.py
     REFERENCE=$work/etcd37/etcd CLIENTV3=$work/etcd37/clientv3 run_script etcd37 tests/etcd/programs/clientv3.py
     ETCDCTL=$work/etcd37/etcdctl run_script etcd37 tests/etcd/programs/etcdctl37.py
     COREDNS=$work/etcd37/coredns run_script etcd37 tests/etcd/programs/coredns.py
@@ -116,6 +117,7 @@ stage_kubernetes() {
 
 stage_monitoring() {
     run_script monitoring tests/integration/monitoring.sh
+    run_script monitoring tests/integration/etcd_alerts.py
 }
 
 stage_upgrade() {

@@ -1,5 +1,7 @@
 #include "api/etcd/methods.h"
 
+#include <string.h>
+
 #include "api/meter.h"
 
 #define METHOD(service, name)    #name, "/etcdserverpb." #service "/" #name
@@ -127,9 +129,19 @@ const struct rpc_routes etcd_routes = {methods, METHODS, advice,
 
 void etcd_name_methods(void)
 {
-    static const char *names[METHODS];
+    static const char *const types[] = {[RPC_UNARY] = "unary",
+                                        [RPC_SERVER_STREAM] = "server_stream",
+                                        [RPC_BIDIRECTIONAL] = "bidi_stream"};
+    static struct meter_etcd_name names[METHODS];
 
-    for (size_t i = 0; i < METHODS; i++)
-        names[i] = methods[i].name;
+    for (size_t i = 0; i < METHODS; i++) {
+        const char *service = methods[i].path != NULL ? methods[i].path + 1 : "";
+        size_t len = strcspn(service, "/");
+
+        dkv_assert(len < sizeof(names[i].service));
+        memcpy(names[i].service, service, len);
+        names[i].method = methods[i].name;
+        names[i].type = types[methods[i].kind];
+    }
     meter_name_etcd_methods(names, METHODS);
 }

@@ -5,6 +5,7 @@
 #include "api/native/stats.h"
 #include "api/native/archive.h"
 #include "api/native/certificates.h"
+#include "api/native/etcd_metrics.h"
 #include "api/rest/reply.h"
 #include "api/rest/routes.h"
 #include "api/exposition.h"
@@ -106,7 +107,7 @@ static void add_plugin_stat(void *ctx, const char *name, uint64_t value)
 static void add_storage(struct exposition *to, const struct service *service,
                         const struct node_view *view, const struct replica_stats *stats)
 {
-    struct storage_size size = stats_storage_size(service);
+    struct storage_size size = service_storage_size(service);
 
     exposition_gauge(to, "dkv_storage_up", "Whether the storage answers and has its data.",
                      view->storage_trouble[0] == '\0' && view->content != VIEW_CONTENT_LOST);
@@ -175,17 +176,12 @@ static void add_clients(struct exposition *to, const struct replica_stats *stats
 static void add_etcd_codes(struct exposition *to, const char *method,
                            const struct meter_etcd_method *sum)
 {
-    static const char *const names[METER_GRPC_CODES] = {
-        "OK",       "Canceled",       "Unknown",          "InvalidArgument",   "DeadlineExceeded",
-        "NotFound", "AlreadyExists",  "PermissionDenied", "ResourceExhausted", "FailedPrecondition",
-        "Aborted",  "OutOfRange",     "Unimplemented",    "Internal",          "Unavailable",
-        "DataLoss", "Unauthenticated"};
-
     for (unsigned code = 0; code < METER_GRPC_CODES; code++) {
-        const struct label labels[] = {{"method", method}, {"code", names[code]}, {NULL, NULL}};
+        const struct label labels[] = {
+            {"method", method}, {"code", meter_grpc_code_names[code]}, {NULL, NULL}};
 
-        if (sum->calls[code] > 0)
-            exposition_count(to, labels, sum->calls[code]);
+        if (sum->counts[code] > 0)
+            exposition_count(to, labels, sum->counts[code]);
     }
 }
 
@@ -315,6 +311,8 @@ void route_metrics(struct call *call, struct dkv_slice rest)
     archive_add_metrics(&out, &view.archive);
     add_health(&out, call, &stats);
     add_process(&out, &stats);
+    if (call->wants_etcd_metrics)
+        etcd_metrics_add(&out, service, &view, &stats.replica);
     reply_text(call, 200, "text/plain; version=0.0.4; charset=utf-8", out.text.data, out.text.len);
     buf_fini(&out.text);
 }

@@ -12,24 +12,6 @@
 #include "base/slowlog.h"
 #include "replica/stats.h"
 
-static void note_size(void *ctx, const char *name, uint64_t value)
-{
-    struct storage_size *size = ctx;
-
-    if (strcmp(name, "size_bytes") == 0 || strcmp(name, "server_used_bytes") == 0)
-        size->bytes = value;
-    else if (strcmp(name, "limit_bytes") == 0 || strcmp(name, "server_limit_bytes") == 0)
-        size->limit_bytes = value;
-}
-
-struct storage_size stats_storage_size(const struct service *service)
-{
-    struct storage_size size = {0};
-
-    service_storage_stats(service, note_size, &size);
-    return size;
-}
-
 static json_t *number_or_null(uint64_t n)
 {
     return n == 0 ? json_null() : json_u64(n);
@@ -96,7 +78,7 @@ static json_t *history(const struct service *service)
 
 void stats_add_to_node(json_t *body, const struct service *service, const struct node_view *view)
 {
-    struct storage_size size = stats_storage_size(service);
+    struct storage_size size = service_storage_size(service);
     struct node_stats stats;
 
     service_node_stats(service, &stats);

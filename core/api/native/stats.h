@@ -6,12 +6,6 @@
 
 #include "api/rest/call.h"
 
-/* What the storage plugin says of its size; 0 where it says nothing. */
-struct storage_size {
-    uint64_t bytes, limit_bytes;
-};
-struct storage_size stats_storage_size(const struct service *service);
-
 /* Adds the measured fields of GET /node. */
 void stats_add_to_node(json_t *body, const struct service *service, const struct node_view *view);
 

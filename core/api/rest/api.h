@@ -18,6 +18,10 @@ struct trust;
 struct api *api_new(struct service *service, const struct api_access *origins);
 void api_free(struct api **api); /* nothing may be pending in the service */
 void api_set_trust(struct api *api, struct trust *trust); /* borrows it */
+/* Whether metrics.listen has etcd's series too. */
+void api_set_etcd_metrics(struct api *api, bool is_on);
+/* Answers /metrics on etcd.listen. */
+void api_handle_etcd_metrics(struct api *api, struct http_request *request);
 
 /* Borrows this thread's meter, which counts the requests of all protocols. */
 struct meter *api_meter(const struct api *api);

@@ -70,6 +70,7 @@ struct call *call_new(struct api *api, struct http_request *request)
     call->key_len = 0;
     call->lease = 0;
     call->is_replayed = false;
+    call->wants_etcd_metrics = false;
     call->place = NULL;
     call->end_stream = NULL;
     call->state = NULL;

@@ -18,6 +18,7 @@ struct api {
     struct meter *meter;
     struct trust *trust;           /* NULL if no transport has certificates */
     struct embedded_file *openapi; /* made at the first request for it */
+    bool has_etcd_metrics;         /* on metrics.listen */
     struct list free_calls;
     size_t free_count, live_count;
 };
@@ -38,6 +39,7 @@ struct call {
     void (*end_stream)(struct call *call, const void *document, size_t len);
     void *state; /* from call_new_state */
     void (*state_fini)(void *state);
+    bool wants_etcd_metrics;
 };
 
 static inline struct call *call_of(struct service_op *op)

@@ -317,6 +317,7 @@ void api_handle_metrics(void *ctx, struct http_request *request)
     struct call *call = call_new(ctx, request);
     const struct route *route = find_route(request->path);
 
+    call->wants_etcd_metrics = call->api->has_etcd_metrics;
     if (!api_allows_request(call->api, request))
         refuse_caller(call);
     else if (route == NULL || route->handle != route_metrics)
@@ -343,6 +344,29 @@ void api_count(void *ctx, const struct http_request *request, int status, uint64
 void api_set_trust(struct api *api, struct trust *trust)
 {
     api->trust = trust;
+}
+
+void api_set_etcd_metrics(struct api *api, bool is_on)
+{
+    api->has_etcd_metrics = is_on;
+}
+
+/* As in etcd, `auth enable` does not stop scrapes. */
+void api_handle_etcd_metrics(struct api *api, struct http_request *request)
+{
+    struct call *call = call_new(api, request);
+    const struct route *route = find_route(request->path);
+
+    dkv_assert(route != NULL && route->handle == route_metrics);
+    call->wants_etcd_metrics = true;
+    call->op.may_catch_up = true;
+    service_refresh_tokens(api->service);
+    if (!api_allows_request(api, request))
+        refuse_caller(call);
+    else if (service_requires_tokens_by_mode(api->service))
+        dispatch(call, route);
+    else
+        route_metrics(call, (struct dkv_slice){NULL, 0});
 }
 
 struct meter *api_meter(const struct api *api)

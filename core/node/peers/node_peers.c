@@ -261,6 +261,7 @@ static void on_frame(void *ctx, uint64_t from, uint8_t type, struct blob *payloa
 {
     struct node *n = ctx;
 
+    links_count_received(n->links, from, payload->len);
     if (type == FRAME_CERTIFICATES)
         node__receive_trust(n, from, payload);
     else

@@ -350,6 +350,7 @@ int rest_open(const struct rest_config *config, struct rest **rest_out, struct d
     dkv_assert(r->turn != NULL && r->sweep != NULL); /* libevent got xmalloc, or memory is out */
     handler.ctx = r->api;
     api_set_trust(r->api, config->trust);
+    api_set_etcd_metrics(r->api, config->settings->metrics.etcd);
     r->port = (struct client_port){config->transport, config->trust, false};
     configure(config, &r->port, &http);
     r->server = http_server_new(&http, config->base, &handler);

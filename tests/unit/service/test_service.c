@@ -396,12 +396,12 @@ static void test_readiness_needs_a_leader_and_all_local_checks(void **state)
 
 static void test_a_storage_without_statistics_has_a_size(void **state)
 {
-    uint64_t empty = service_storage_size(world.service);
+    uint64_t empty = service_storage_estimate(world.service);
 
     (void)state;
     assert_true(empty > 0);
     solo_edit_view(&world.solo)->keys = 1000;
-    assert_true(service_storage_size(world.service) > empty);
+    assert_true(service_storage_estimate(world.service) > empty);
 }
 
 #define WITH(test) cmocka_unit_test_setup_teardown(test, begin_test, teardown)

@@ -67,6 +67,17 @@ static bool is_full(const struct node_view *view)
     return view->is_disk_full || view->full[0] != '\0';
 }
 
+/* Clients divide by these, so they are estimated for a storage that reports none. */
+static void set_sizes(Pb__StatusResponse *response, const struct service *service)
+{
+    struct storage_size size = service_storage_size(service);
+    uint64_t used = service_storage_estimate(service);
+
+    response->dbsizeinuse = (int64_t)used;
+    response->dbsize = (int64_t)(size.total_bytes > used ? size.total_bytes : used);
+    response->dbsizequota = (int64_t)(size.quota_bytes != 0 ? size.quota_bytes : size.disk_bytes);
+}
+
 void etcd_status(struct rpc *rpc)
 {
     Pb__StatusResponse response = PB__STATUS_RESPONSE__INIT;
@@ -76,12 +87,7 @@ void etcd_status(struct rpc *rpc)
 
     service_node_view(rpc->op.service, &view);
     response.version = response.storageversion = message_borrow(ETCD_VERSION);
-    response.dbsizeinuse = (int64_t)service_storage_size(rpc->op.service);
-    response.dbsize = (int64_t)service_storage_file_size(rpc->op.service);
-    /* The storage may have shrunk between the two. */
-    if (response.dbsizeinuse > response.dbsize)
-        response.dbsizeinuse = response.dbsize;
-    response.dbsizequota = (int64_t)service_storage_quota(rpc->op.service);
+    set_sizes(&response, rpc->op.service);
     response.leader = known.leader_id;
     response.raftindex = view.commit_index;
     response.raftterm = known.term;

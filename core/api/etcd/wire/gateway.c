@@ -276,16 +276,6 @@ static const struct rpc_transport transport = {
 
 /* --- requests --- */
 
-/* As in etcd, `auth enable` does not stop scrapes. */
-static void serve_metrics(const struct etcd_server *server, struct http_request *request)
-{
-    service_refresh_tokens(server->service);
-    if (service_requires_tokens_by_mode(server->service))
-        api_handle(server->api, request);
-    else
-        api_handle_metrics(server->api, request);
-}
-
 /* The part of the path that names a probe or /version; empty if it is no such page. */
 static struct dkv_slice page_url(struct dkv_slice path)
 {
@@ -351,7 +341,7 @@ static const struct rpc_method *route(const struct etcd_server *server,
         server->routes, wants_page ? page_url(request->path) : url_of(request->path));
 
     if (slice_is(request->path, "/metrics"))
-        serve_metrics(server, request);
+        api_handle_etcd_metrics(server->api, request);
     else if (!wants_page && !api_allows_request(server->api, request))
         refuse(request, 0,
                (struct etcd_error){
@@ -397,6 +387,7 @@ static struct rpc *begin_call(struct etcd_server *server, struct http_request *r
     take_metadata(rpc, request);
     if (rpc_begin(rpc, method))
         return rpc;
+    rpc_meter(rpc, METER_STARTED, 1);
     write_output(rpc);
     return NULL;
 }
@@ -497,6 +488,7 @@ void gateway_request(void *server, struct http_request *request)
 
     if (rpc == NULL)
         return;
+    rpc_meter(rpc, METER_STARTED, 1);
     status = take_timeout(rpc, request, why);
     if (is_page(request->path))
         read_query(request->path, request->query, &messages);

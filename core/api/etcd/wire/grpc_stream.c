@@ -300,6 +300,7 @@ static void begin_call(struct rpc *rpc)
                                          : "unknown service or method; docs/etcd.md lists them");
     } else {
         (void)rpc_begin(rpc, headers->method);
+        rpc_meter(rpc, METER_STARTED, 1);
     }
 }
 

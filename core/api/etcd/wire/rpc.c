@@ -135,6 +135,16 @@ bool rpc_begin(struct rpc *rpc, const struct rpc_method *method)
     return !rpc->has_ended;
 }
 
+static unsigned method_index(const struct rpc *rpc)
+{
+    return (unsigned)(rpc->method - rpc->server->routes->methods);
+}
+
+void rpc_meter(const struct rpc *rpc, enum meter_etcd_count count, uint64_t n)
+{
+    meter_add_etcd(api_meter(rpc->server->api), method_index(rpc), count, n);
+}
+
 void *rpc_add_state(struct rpc *rpc, size_t size, const struct rpc_hooks *hooks)
 {
     dkv_assert(rpc->state == NULL && !rpc->is_closed);
@@ -172,8 +182,7 @@ static void count_call(const struct rpc *rpc)
         elapsed_us = rpc->server->clock_us() - rpc->began_us;
         keep_if_slow(rpc, elapsed_us);
     }
-    meter_count_etcd_call(api_meter(rpc->server->api),
-                          (unsigned)(method - rpc->server->routes->methods), rpc->code,
+    meter_count_etcd_call(api_meter(rpc->server->api), method_index(rpc), rpc->code,
                           method->is_data, rpc->op.is_write, elapsed_us);
 }
 
@@ -318,6 +327,7 @@ static bool begin_message(struct rpc *rpc, const void *message, size_t rest_len)
         return false;
     if (evbuffer_get_length(rpc->output) == 0)
         rpc->output_us = rpc->server->now_us;
+    rpc_meter(rpc, METER_SENT_BYTES, len);
     rpc_put_prefix(prefix, len);
     message_add_bytes(rpc->output, prefix, sizeof(prefix));
     if (message != NULL)

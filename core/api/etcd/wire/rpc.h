@@ -9,6 +9,7 @@
 #include "api/etcd/errors.h"
 #include "api/etcd/wire/message.h"
 #include "api/etcd/server.h"
+#include "api/meter.h"
 #include "service/auth/rights.h"
 
 enum {
@@ -174,6 +175,8 @@ bool rpc_set_timeout(struct rpc *rpc, struct dkv_slice timeout, uint64_t passed_
 #define RPC_BAD_TIMEOUT "grpc-timeout takes up to 8 digits and one of the units H, M, S, m, u and n"
 /* After the metadata.  False: the caller is refused, and the call has ended. */
 bool rpc_begin(struct rpc *rpc, const struct rpc_method *method);
+/* Adds to a metric of the call's method.  The transport counts the start, after rpc_begin. */
+void rpc_meter(const struct rpc *rpc, enum meter_etcd_count count, uint64_t n);
 void rpc_receive(struct rpc *rpc, const uint8_t *data, size_t len);
 void rpc_end_input(struct rpc *rpc);
 /* After bytes were removed from rpc->output. */

@@ -88,6 +88,7 @@ static int gzip_inflate(struct dkv_slice compressed, size_t len_max, struct buf 
 
 static int unpack_plain(struct rpc *rpc, struct dkv_slice message)
 {
+    rpc_meter(rpc, METER_RECEIVED_BYTES, message.len);
     message_arena_reset(&rpc->arena, message.len);
     return message_unpack(&rpc->arena, rpc->method->request, message, &rpc->request);
 }
