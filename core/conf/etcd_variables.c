@@ -88,7 +88,7 @@ void conf__warn_of_etcd_variable(struct conf *conf, const struct conf_origin *or
 
         if (fnmatch(variables[i].pattern, origin->name + strlen(prefix), 0) == 0) {
             conf_warning(conf, origin,
-                         "dkv ignores etcd's settings; %s%s (docs/etcd-operations.md)",
+                         "dkv ignores etcd's settings; %s%s (docs/reference/etcd-api.md)",
                          equivalent != NULL ? "use " : "it has no equivalent",
                          equivalent != NULL ? equivalent : "");
             return;

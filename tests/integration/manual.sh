@@ -13,10 +13,13 @@ manual_faults=()
 manual_node=0
 manual_deadline=0
 
+# manual_read PAGE [HEADING]: the whole page, or one of its sections.
 manual_read() {
-    local line number=0 label='' name='' indent='' is_inside=0
+    local line number=0 label='' name='' indent='' is_inside=0 section=''
     while IFS= read -r line; do
         number=$((number + 1))
+        [[ $line != '## '* ]] || section=${line#'## '}
+        [[ $# = 1 || $section = "$2" ]] || continue
         if [[ $line =~ ^(\ *)(\`\`\`|~~~)(.*)$ ]]; then
             is_inside=$((!is_inside))
             indent=${BASH_REMATCH[1]} name=''

@@ -121,7 +121,7 @@ def test_the_document_is_well_formed(api):
 
 
 def test_it_has_every_error_code_of_the_manual(api):
-    with open(SRCDIR + "/docs/rest.md") as manual:
+    with open(SRCDIR + "/docs/reference/errors.md") as manual:
         codes = re.findall(r"^\| \d{3} \| `(\w+)` \|", manual.read(), re.M)
     equal(set(api.served["components"]["schemas"]["Problem"]["properties"]["code"]["enum"]) ^ set(codes), set())
 

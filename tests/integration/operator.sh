@@ -1,5 +1,5 @@
 #!/bin/bash
-# Every procedure of docs/operations.md, with the commands and the configuration of that page.
+# Every procedure of docs/operations.md, with the commands and the configuration of the manual.
 # order: first
 # uses: systemd-sysusers systemd-tmpfiles
 # shellcheck disable=SC2317
@@ -12,6 +12,9 @@ need_tool curl jq
 . "$(dirname "$0")/manual.sh"
 ask_plainly=1
 manual_read docs/operations.md
+manual_read docs/setup.md 'Install from source'
+manual_read docs/monitoring.md Logs
+manual_read docs/reference/settings.md
 
 THREE='n1:voter n2:voter n3:voter'
 export DKV_WAL_SEGMENT_SIZE=8MiB DKV_HTTP_REQUEST_TIMEOUT=2s
@@ -142,7 +145,7 @@ for i in 1 2 3 4; do
     rm -r "$work/n$i" && mkdir -m 700 "$work/n$i"
 done
 configure_first 1
-sed -i '/^peers/d; /^insecure/d' "$work/n1.conf"
+sed -i '/^peers/d' "$work/n1.conf"
 node_start 1
 on 1 members
 put_settled 1 a alone || give_up "a single node takes a key"
