@@ -136,8 +136,8 @@ static int take_shared(struct rebuild *r, bool may_lack_nodes)
     if (plan_node_count(plan) < count && !may_lack_nodes)
         return say_error(
             CTL_USAGE,
-            "name the bundles of all %zu nodes, at %s; if one is gone for good, add --force", count,
-            bundle->hosts);
+            "name the bundles of all %zu nodes, at %s; if one is permanently lost, add --force",
+            count, bundle->hosts);
     /* As after a replacement, only a single node may still bootstrap. */
     if (count == 1 && setting_of(bundle, "cluster", "bootstrap").text[0] == '\0')
         json_object_set_new(plan_find(plan, "nodes", bundle->node), "bootstrap", json_true());

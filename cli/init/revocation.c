@@ -179,7 +179,7 @@ static bool is_for_peers(const json_t *certificate)
     return false;
 }
 
-/* A directory from before a rotation can still reach nodes that are in the middle of it. */
+/* A directory from before a rotation can still reach nodes on which it is in progress. */
 static const char *find_foreign_ca(const struct directory *d, const struct remote *remote)
 {
     for (size_t i = 0; i < json_array_size(remote->nodes); i++) {

@@ -67,7 +67,7 @@ static enum trust_state state_of(const struct trust_rows *list, const struct tru
     return left_s <= notice_s(certificate, NOTICE_MAX_S) ? TRUST_EXPIRES_SOON : TRUST_OK;
 }
 
-/* A client that has stayed away since its expiry may be gone for good, so its warning ends. */
+/* A client that has stayed away since its expiry may never return, so its warning ends. */
 static bool is_in_use(const struct trust_row *row, int64_t now_s)
 {
     if (row->kind != TRUST_CLIENT)
