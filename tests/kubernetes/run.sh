@@ -43,21 +43,13 @@ need_go() {
         skip_all "missing: Go $wanted or later; $(command -v go) is ${found:-of an unknown version}"
 }
 
-# Without debugging information the build needs less time and memory.
-build() (
-    local flags=('-gcflags=all=-dwarf=false' '-ldflags=-s -w')
-    export CGO_ENABLED=0
-    cd "$here" &&
-        go build "${flags[@]}" -o "$bin/" k8s.io/kubernetes/cmd/{kube-apiserver,kubectl} ./workload &&
-        go test -c -vet=off "${flags[@]}" -o "$bin/storage.test" ./storage
-)
-
 need_go
 need_tool curl jq openssl ss
 [[ $* != *migration* ]] || need_tool "$ETCD" "$ETCDCTL" "$ETCDUTL"
 make_work
 note "building Kubernetes $(awk '$1 == "k8s.io/kubernetes" { print $2 }' "$here/go.mod") in $bin"
-build >"$work/build.log" 2>&1 || give_up "the Go programs are built"
+"$here/build.sh" "$bin" kube-apiserver kubectl workload storage.test >"$work/build.log" 2>&1 ||
+    give_up "the Go programs are built"
 for part in "$@"; do
     note "$part"
     "test_$part"
