@@ -1,14 +1,26 @@
 EXTRA_DIST += \
 	tests/kubernetes/apiserver.sh \
+	tests/kubernetes/build.sh \
+	tests/kubernetes/cluster.sh \
+	tests/kubernetes/coredns/main.go \
 	tests/kubernetes/excused \
 	tests/kubernetes/go.mod \
 	tests/kubernetes/go.sum \
+	tests/kubernetes/isolate.sh \
+	tests/kubernetes/kube.py \
+	tests/kubernetes/kube_client.py \
+	tests/kubernetes/kube_deployment.py \
+	tests/kubernetes/kube_images.py \
+	tests/kubernetes/kube_node.py \
 	tests/kubernetes/lib.sh \
 	tests/kubernetes/migration.sh \
+	tests/kubernetes/move_from_etcd.py \
 	tests/kubernetes/objects.yaml \
+	tests/kubernetes/own_store.py \
 	tests/kubernetes/run.sh \
 	tests/kubernetes/server.sh \
 	tests/kubernetes/storage.sh \
 	tests/kubernetes/storage/fixture_test.go \
 	tests/kubernetes/storage/storage_test.go \
-	tests/kubernetes/workload/main.go
+	tests/kubernetes/workload/main.go \
+	tests/kubernetes/writer/main.go
