@@ -172,7 +172,7 @@ static void describe(const struct ca *ca, const struct ca_order *order)
     if (is_cut)
         fprintf(stderr,
                 "make-certs: %s/ca.pem expires before %d days have passed, and %s.pem with it; "
-                "docs/security.md says how to change to a new CA\n",
+                "docs/certificates.md says how to change to a new CA\n",
                 ca->directory.text, order->days, order->name);
     printf("%s/%s.pem: %s %s of cluster %s, ", ca->directory.text, order->name,
            holder.is_node ? "node" : "client", order->name, holder.cluster);

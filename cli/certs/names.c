@@ -31,7 +31,7 @@ static int check_host(const char *host, struct dkv_error *err)
 
     if (strchr(host, '=') != NULL)
         return dkv_error_set(err, DKV_EINVAL,
-                             "put a blank between two nodes, and a comma between the hosts of one");
+                             "put a space between two nodes, and a comma between the hosts of one");
     if (host[strspn(host, HOST_CHARS)] != '\0' || strlen(host) > HOST_LEN_MAX)
         return dkv_error_set(err, DKV_EINVAL,
                              "a host is a DNS name or an address, without brackets or https://");

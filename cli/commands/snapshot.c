@@ -187,8 +187,7 @@ static int fetch_from_etcd(struct ctl *ctl, struct download *download, struct ba
         (void)kv_backup_finish(download->reader, &backup_out->info, &download->error);
     backup_out->size = download->size;
     if (download->error.status != DKV_OK)
-        exit =
-            say_error(CTL_FAILED, "etcd's content gives no valid backup: %s", download->error.text);
+        exit = say_error(CTL_FAILED, "etcd's data gives no valid backup: %s", download->error.text);
     kv_backup_reader_free(&download->reader);
     return exit;
 }
@@ -345,7 +344,7 @@ static void show_restored(const struct ctl *ctl, const json_t *answer)
         human_plural(keys), field_u64(answer, "revision"), field_text(answer, "tokens"));
     show_changes(answer);
     if (field_exists(replaced, "file"))
-        say("The replaced content is saved on %s: %s", field_text(replaced, "node"),
+        say("The replaced data is saved on %s: %s", field_text(replaced, "node"),
             field_text(replaced, "file"));
 }
 

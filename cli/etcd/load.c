@@ -335,7 +335,7 @@ static int write_leased_key(struct load *load, const struct spool_record *spoole
         pending = bsearch(&(struct pending_lease){.lease.id = record.lease}, leases, count,
                           sizeof(*leases), compare_leases);
     if (pending == NULL)
-        return say_error(CTL_FAILED, "the backup is damaged: it lacks the lease of a key");
+        return say_error(CTL_FAILED, "the backup is corrupted: it lacks the lease of a key");
     exit = grant(load, pending);
     if (exit != CTL_OK)
         return exit;

@@ -140,8 +140,8 @@ int room_check(struct client *client, const json_t *survey, FILE *spool,
     /* A cluster takes writes as long as a majority has room. */
     if (2 * short_count >= json_array_size(nodes) && !client->args->has[FLAG_IGNORE_ROOM])
         return say_error(CTL_LIMIT,
-                         "the keys need about %s, and the %s of %s has room for %s; make room, or "
-                         "try with --ignore-room",
+                         "the keys need about %s, and the %s of %s has space for %s; free some "
+                         "space, or try with --ignore-room",
                          human_size((double)shortage.needed).text, shortage.place, shortage.node,
                          human_size((double)shortage.available).text);
     if (count_short(nodes, (struct demand){distinct, MARGIN, false}, &shortage) > 0)

@@ -112,7 +112,7 @@ static int put_token(struct ctl *ctl, struct call *call, const char *name)
 
     if (exit != CTL_OK && exit != CTL_NOT_FOUND)
         return say_error(call_report(call),
-                         "nothing was issued: the cluster must give %s its rights", name);
+                         "nothing was issued: the cluster must give %s its permissions", name);
     if (remote_clock_is_behind(call))
         return say_error(CTL_FAILED,
                          "nothing was issued: the clock of %s is over a day behind that of this "
@@ -188,7 +188,7 @@ static int issue_client(struct ctl *ctl, struct directory *d)
         return say_error(CTL_USAGE, "%s is a node; take another name", name);
     /* Once its token is revoked, a certificate stands for the user of its name. */
     if (strcmp(name, "root") == 0)
-        return say_error(CTL_USAGE, "root is the user with all rights; take another name");
+        return say_error(CTL_USAGE, "root is the user with all permissions; take another name");
     if (plan_find(d->plan, "clients", name) == NULL)
         field_insert_named(json_object_get(d->plan, "clients"), json_pack("{s:s}", "name", name));
     exit = grant(ctl, d, name);

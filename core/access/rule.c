@@ -78,8 +78,8 @@ const char *access_rule_parse(struct dkv_slice text, struct access_rule *rule_ou
     while (i < RIGHTS && !slice_is(right, rights[i].text))
         i++;
     if (i == RIGHTS)
-        return "has an unknown right; there are read, write, list, admin and backup, one in each "
-               "rule";
+        return "has an unknown permission; there are read, write, list, admin and backup, one in "
+               "each rule";
     if (rights[i].right == ACCESS_BACKUP && !slice_is(text, "allow backup *"))
         return "is about backups, which have all keys; the only such rule is \"allow backup *\"";
     rule_out->allows = slice_is(verb, "allow");

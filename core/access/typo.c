@@ -125,7 +125,7 @@ static const char *find_certain(struct dkv_slice prefix)
         (begins_with(prefix, "[") && contains(prefix, "/]")))
         return "has brackets around its prefix";
     if (begins_with_right(prefix))
-        return "has a second right; each rule has one";
+        return "has a second permission; each rule has one";
     if (has_variable(prefix))
         return "has a variable, which is not expanded";
     if (contains(prefix, "\\/"))
@@ -221,6 +221,6 @@ const char *access_typo_in_words(struct dkv_slice rule)
         return "needs exactly one plain space between its words";
     if (isupper((unsigned char)text[0]) &&
         (begins_with(rule, "allow") || begins_with(rule, "deny")))
-        return "has capital letters; write allow, deny and the right in lower case";
+        return "has capital letters; write allow, deny and the permission in lower case";
     return NULL;
 }

@@ -193,7 +193,7 @@ static int replay_segment(struct replay *p, const struct archive_name *name, str
             return archive_blame(name, err);
         if (stamp.mark != kv_state_mark(&x->state)) {
             (void)dkv_error_set(err, DKV_ECORRUPT,
-                                "its writer had other content at revision %" PRIu64
+                                "its writer had other data at revision %" PRIu64
                                 ", as with cloned data directories or a diverged node",
                                 kv_state_revision(&x->state));
             return archive_blame(name, err);
@@ -365,7 +365,7 @@ int archive_extract(struct archive_extraction *x)
 const char *archive_phase_text(enum archive_phase phase)
 {
     static const char *const texts[] = {[ARCHIVE_SEARCHING] = "searching the log",
-                                        [ARCHIVE_LOADING] = "loading the base",
+                                        [ARCHIVE_LOADING] = "loading the base backup",
                                         [ARCHIVE_REPLAYING] = "replaying the log",
                                         [ARCHIVE_WRITING] = "writing the backup"};
 

@@ -238,13 +238,14 @@ static int choose(const struct choice *c, const struct archive_timeline **timeli
         return DKV_OK;
     if (archive_catalogue_is_empty(all))
         return dkv_error_set(err, DKV_ENOENT, "the archive is empty");
-    return dkv_error_set(
-        err, DKV_ENOENT,
-        "the archive has %" PRIu64 " objects, but its last writer has no base with its `done`; %s",
-        objects,
-        all->foreign_count > 0 ? "check the prefix of the URL"
-                               : "remove them if a new cluster was lost during its first upload, "
-                                 "or name an older timeline");
+    return dkv_error_set(err, DKV_ENOENT,
+                         "the archive has %" PRIu64
+                         " objects, but its last writer has no base backup with its `done`; %s",
+                         objects,
+                         all->foreign_count > 0
+                             ? "check the prefix of the URL"
+                             : "remove them if a new cluster was lost during its first upload, "
+                               "or name an older timeline");
 }
 
 int archive_find_latest(struct archive_bucket *bucket, const struct archive_catalogue *catalogue,

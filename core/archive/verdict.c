@@ -14,8 +14,8 @@ const char *archive_next_step(enum archive_answer answer)
     static const char *const steps[ARCHIVE_ANSWERS] = {
         [ARCHIVE_UNAVAILABLE] = "Remove the cause of the error; dkvd --archive-check tries each "
                                 "kind of request.",
-        [ARCHIVE_DAMAGED] = "The leader uploads a new base by itself. Find out what deletes or "
-                            "changes objects, such as a lifecycle rule.",
+        [ARCHIVE_DAMAGED] = "The leader uploads a new base backup by itself. Find out what deletes "
+                            "or changes objects, such as a lifecycle rule.",
         [ARCHIVE_CONTESTED] = "If this is the cluster that a recovery shall give, run: dkvctl "
                               "archive takeover. If it is a copy, give it another archive.url.",
         [ARCHIVE_NOT_SHARED] = "Give all nodes the same archive.url and archive.key_file. A "
@@ -264,8 +264,9 @@ static int check_timeline(struct archive_verdict *v, const struct archive_cluste
     if (rival != NULL)
         return conclude(v, ARCHIVE_CONTESTED, report_rival(&rival->timeline, &cluster->claim, err));
     if (s->end == 0 && (p->timeline == NULL || p->catalogue.claims_count > 0))
-        return conclude(v, ARCHIVE_DAMAGED,
-                        dkv_error_set(err, DKV_ENOENT, "the archive has no base of this cluster"));
+        return conclude(
+            v, ARCHIVE_DAMAGED,
+            dkv_error_set(err, DKV_ENOENT, "the archive has no base backup of this cluster"));
     if (status == DKV_OK && p->timeline != own)
         status = report_rival(&p->timeline->id, &cluster->claim, err);
     return status == DKV_OK ? DKV_OK : conclude(v, ARCHIVE_CONTESTED, status);

@@ -318,17 +318,19 @@ static void check_path(struct conf *conf, const char *what, const struct conf_it
     if (item->text[0] == '/')
         return;
     if (item->text[0] != '~')
-        conf_error(conf, &item->origin,
-                   "%s: \"%s\" does not begin with /; write the whole path, such as /var/lib/dkv",
-                   what, conf__shown(conf, item->text));
+        conf_error(
+            conf, &item->origin,
+            "%s: \"%s\" does not begin with /; write the absolute path, such as /var/lib/dkv", what,
+            conf__shown(conf, item->text));
     else if (item->text[1] == '/' && home != NULL && home[0] == '/')
         conf_error(conf, &item->origin,
                    "%s: \"%s\" does not begin with /, and ~ is not expanded (did you mean '%s%s'?)",
                    what, conf__shown(conf, item->text), home, item->text + 1);
     else
-        conf_error(conf, &item->origin,
-                   "%s: \"%s\" does not begin with /, and ~ is not expanded; write the whole path",
-                   what, conf__shown(conf, item->text));
+        conf_error(
+            conf, &item->origin,
+            "%s: \"%s\" does not begin with /, and ~ is not expanded; write the absolute path",
+            what, conf__shown(conf, item->text));
 }
 
 static bool has_text(const struct conf *conf, const char *section, const char *name)
@@ -420,7 +422,7 @@ static void check_token_file(struct conf *conf)
         check_path(conf, "access.token_file", item);
     else /* which is in a log soon, and must not be repeated there */
         conf_error(conf, &item->origin,
-                   "access.token_file: write the whole path of a file, not the token in it");
+                   "access.token_file: write the absolute path of a file, not the token in it");
 }
 
 void conf__check(struct conf *conf)

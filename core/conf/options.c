@@ -172,7 +172,7 @@ static const char *store(struct filling *f, const struct dkv_option *option, con
 static const char *wrong_folder(const struct dkv_option *option, const char *text)
 {
     return (option->flags & DKV_OPTION_FOLDER) != 0 && text[0] != '/'
-               ? "does not begin with /; write the whole path"
+               ? "does not begin with /; write the absolute path"
                : NULL;
 }
 

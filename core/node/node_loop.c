@@ -102,12 +102,11 @@ void node__begin_anew(struct node *n)
     if (n->stop != NODE_RUNNING)
         return;
     if (n->life->damaged_us != 0 && now_us < n->life->damaged_us + DAMAGED_TWICE_US) {
-        log_fatal(
-            "storage", "storage.damaged_again",
-            "the storage is damaged again, soon after it was rebuilt: look for errors of the disk "
-            "and of the memory of the machine that has it (with redis, that of the server), before "
-            "you start this node again",
-            LOG_END);
+        log_fatal("storage", "storage.damaged_again",
+                  "the storage is corrupted again, soon after it was rebuilt: look for errors of "
+                  "the disk and of the memory of the machine that has it (with redis, that of the "
+                  "server), before you start this node again",
+                  LOG_END);
         node__stop(n, EXIT_CODE_DAMAGE);
         return;
     }

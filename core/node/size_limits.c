@@ -76,7 +76,7 @@ static void fit_to_store(struct size_limits *limits, const struct dkv_store *sto
     if (!holds(store->value_max, limits->value_max + KV_STORED_VALUE_EXTRA)) {
         limits->storage_shortfall =
             "leases need values of 48 bytes more than cluster.value_max; give the storage more "
-            "room, or stop all nodes and lower that setting";
+            "space, or stop all nodes and lower that setting";
         if (has_transactions)
             limits->value_max = (uint32_t)store->value_max - KV_STORED_VALUE_EXTRA;
     }

@@ -60,7 +60,7 @@ static int check_limits(const struct storage_config *config, const struct dkv_st
     if (store->value_max != 0 && store->value_max < config->value_max)
         return dkv_error_set(err, DKV_ETOOBIG,
                              "holds values of up to %" PRIu64 " bytes, but the cluster allows "
-                             "%" PRIu64 "; give it more room, or take another storage",
+                             "%" PRIu64 "; give it more space, or take another storage",
                              store->value_max, config->value_max);
     return DKV_OK;
 }

@@ -55,7 +55,7 @@ static void on_failed(struct replica *r, int status)
     if (status == DKV_ECORRUPT)
         replica__fail(
             r, EXIT_CODE_DAMAGE,
-            "entries %llu to %llu cannot be applied: one is damaged or of a newer version",
+            "entries %llu to %llu cannot be applied: one is corrupted or of a newer version",
             (unsigned long long)first, (unsigned long long)last);
     else if (status == DKV_ETOOBIG)
         replica__fail(r, EXIT_CODE_IO,
@@ -92,7 +92,7 @@ static void note_room(struct replica *r, const struct apply_job *job)
                  "the storage is full: new values are refused, reads and deletions go on",
                  LOG_STR("err", job->full), LOG_END);
     else if (job->full == NULL && r->refuses_values != NULL)
-        log_info("storage", "storage.has_room", "the storage has room again", LOG_END);
+        log_info("storage", "storage.has_room", "the storage has free space again", LOG_END);
     r->refuses_values = job->full;
 }
 
@@ -190,7 +190,7 @@ static void on_applied(struct apply_job *job)
         return;
     }
     if (job->status == KV_EDAMAGED) {
-        replica_storage_damaged(r, "a record that a write needs is damaged");
+        replica_storage_damaged(r, "a record that a write needs is corrupted");
         r->apply->retry_apply_us = replica__now(r) + 100000;
         return;
     }

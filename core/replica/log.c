@@ -51,8 +51,8 @@ static void tell_losses(const struct wal_recovery *found)
 {
     if (found->cut[0] != '\0')
         log_error("wal", "wal.cut",
-                  "the log is damaged, and ends before the damage until a leader has sent the "
-                  "rest; look for errors of the disk",
+                  "the log is corrupted, and ends before the corruption until a leader has sent "
+                  "the rest; look for errors of the disk",
                   LOG_STR("err", found->cut), LOG_U64("last_index", found->last_index), LOG_END);
     else if (found->tail_unknown)
         log_warn("wal", "wal.torn_end",
@@ -61,8 +61,8 @@ static void tell_losses(const struct wal_recovery *found)
                  LOG_U64("cut_off_index", found->torn_index), LOG_END);
     if (found->has_lost_vote)
         log_error("wal", "wal.vote_lost",
-                  "the vote file is missing, damaged or old: this node only learns until a leader "
-                  "has brought it up to date; look for errors of the disk",
+                  "the vote file is missing, corrupted or old: this node only learns until a "
+                  "leader has brought it up to date; look for errors of the disk",
                   LOG_END);
 }
 

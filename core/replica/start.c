@@ -61,7 +61,7 @@ static int restore_storage(struct replica *r, const struct wal_recovery *recover
     if (status != DKV_OK)
         return status;
     if (found.damaged[0] != '\0')
-        log_error("snapshot", "snapshot.damaged", "a snapshot file is damaged and is not used",
+        log_error("snapshot", "snapshot.damaged", "a snapshot file is corrupted and is not used",
                   LOG_STR("err", found.damage.text), LOG_END);
     file = found.newest;
     snapshot__start_with(r, &file);
@@ -88,7 +88,7 @@ static int restore_storage(struct replica *r, const struct wal_recovery *recover
             "and %s%s: this node's data is incomplete.  Put back the %s that belongs to this log",
             (unsigned long long)r->state.index, (unsigned long long)recovery->base_index,
             found.damaged[0] == '\0' ? "there is no snapshot in between" : found.damaged,
-            found.damaged[0] == '\0' ? "" : ", the snapshot that could help, is damaged",
+            found.damaged[0] == '\0' ? "" : ", the snapshot that could help, is corrupted",
             r->config.storage_is_durable ? "storage" : "snapshot");
     log_info("node", "node.restoring", "bringing the storage up from a snapshot",
              LOG_U64("index", file.index), LOG_U64("storage_index", r->state.index), LOG_END);
@@ -179,11 +179,10 @@ static bool make_storage_durable(struct replica *r)
 
 static void do_without_storage(struct replica *r, const char *why)
 {
-    log_warn(
-        "storage", "storage.ahead_of_log",
-        "the storage has more than the log, and cannot take its place: the content is rebuilt, "
-        "and this node answers no reads until then",
-        LOG_STR("why", why), LOG_U64("storage_index", r->state.index), LOG_END);
+    log_warn("storage", "storage.ahead_of_log",
+             "the storage has more than the log, and cannot take its place: the data is rebuilt, "
+             "and this node answers no reads until then",
+             LOG_STR("why", why), LOG_U64("storage_index", r->state.index), LOG_END);
     replica__rebuild_later(r, snapshot__newest(r)); /* without one, the leader is asked */
 }
 

@@ -153,7 +153,7 @@ static int parse(char *text, struct bundle *bundle, struct dkv_error *err)
 
     if (text == NULL || !take_number(&body, MAGIC, &version))
         return dkv_error_set(err, DKV_ECORRUPT,
-                             "is no bundle of \"dkvctl init\", or is cut short or damaged");
+                             "is no bundle of \"dkvctl init\", or is cut short or corrupted");
     if (version != FORMAT_VERSION)
         return dkv_error_set(err, DKV_ENOTSUP,
                              "has version %" PRIu64 ", and this dkvd reads %d; upgrade it", version,
@@ -164,7 +164,7 @@ static int parse(char *text, struct bundle *bundle, struct dkv_error *err)
                              "is cut short: it does not end with its checksum; copy it again");
     if (!has_checksum(text, trailer))
         return dkv_error_set(err, DKV_ECORRUPT,
-                             "is damaged or was edited: its checksum is wrong; copy it again");
+                             "is corrupted or was edited: its checksum is wrong; copy it again");
     *trailer = '\0';
     if (!parse_body(body, bundle))
         return dkv_error_set(err, DKV_ECORRUPT, "has a missing, unknown or malformed part");

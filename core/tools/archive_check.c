@@ -148,7 +148,7 @@ static int try_recovery(struct check *c, struct dkv_error *err)
     (void)snprintf(c->remark, sizeof(c->remark),
                    "a recovery gives revision %" PRIu64 " of the timeline %s%s%s",
                    plan->base.state.base + plan->last, id,
-                   plan->passed.status != DKV_OK ? ", from an older base: " : "",
+                   plan->passed.status != DKV_OK ? ", from an older base backup: " : "",
                    plan->passed.status != DKV_OK ? plan->passed.text : "");
     return DKV_OK;
 }

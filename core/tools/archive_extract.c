@@ -165,7 +165,7 @@ static int extract(struct tool *t, const char *file, const char *name)
         return status == DKV_ENOENT ? EXIT_CODE_DATA : exit_code_of(status);
     }
     if (x->error[0] != '\0')
-        fprintf(stderr, "dkvd: a base was passed over: %s\n", x->error);
+        fprintf(stderr, "dkvd: a base backup was passed over: %s\n", x->error);
     status = x->fs->ops->rename(x->fs, x->path, name);
     if (status == DKV_OK)
         status = x->fs->ops->sync_dir(x->fs, ".");

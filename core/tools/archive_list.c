@@ -68,13 +68,13 @@ static void print_chains(struct listing *l, const struct archive_timeline *t)
         }
         if (base.state.index > end)
             end = print_chain(l, t, &base, end);
-        printf("    base at revision %" PRIu64 ", %s, %" PRIu64 " keys\n",
+        printf("    base backup at revision %" PRIu64 ", %s, %" PRIu64 " keys\n",
                kv_state_revision(&base.state), format_time(base.time_us, time), base.state.keys);
     }
     if (t->bases_count == 0)
-        puts("  no complete base");
+        puts("  no complete base backup");
     if (end < archive_timeline_end(t)) {
-        puts("  gap: the rest of the log cannot be reached from a base");
+        puts("  gap: the rest of the log cannot be reached from a base backup");
         if (l->exit_code == EXIT_CODE_OK)
             l->exit_code = EXIT_CODE_DAMAGE;
     }

@@ -75,19 +75,18 @@ static int judge(struct fs *fs, const struct wal_recovery *log, const struct sna
     unsigned long long base = log->base_index, newest = found->newest.index;
 
     if (found->damaged[0] != '\0')
-        buf_addf(report, "damaged     %s\n", found->damage.text);
+        buf_addf(report, "corrupted   %s\n", found->damage.text);
     if (newest > 0)
         buf_addf(report, "snapshot    %llu, intact\n", newest);
     if (base == 0 || newest >= base) {
-        buf_addf(report,
-                 "verdict     a start would succeed; a storage that keeps its content must be "
-                 "the one of this log\n");
+        buf_addf(report, "verdict     a start would succeed; a storage that keeps its data must be "
+                         "the one of this log\n");
         return EXIT_CODE_OK;
     }
     if (!is_alone) {
         buf_addf(report,
                  "verdict     a start would succeed; a storage that does not have everything up to "
-                 "entry %llu\n            gets its content from the leader\n",
+                 "entry %llu\n            gets its data from the leader\n",
                  base);
         return EXIT_CODE_OK;
     }

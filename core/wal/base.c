@@ -57,7 +57,7 @@ static int explain(int status, struct dkv_error *err)
                              WAL__BASE_PATH
                              ": %s; it says where the log begins. Keep the data directory, and "
                              "put this file back or see RECOVERY in dkvd(8)",
-                             status == DKV_ENOENT ? "missing" : "both copies are damaged");
+                             status == DKV_ENOENT ? "missing" : "both copies are corrupted");
     if (status == DKV_ENOTSUP)
         return dkv_error_set(err, STATUS_EFOREIGN,
                              WAL__BASE_PATH ": written by a newer dkvd; use that one");

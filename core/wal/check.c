@@ -30,11 +30,11 @@ static void describe(const struct wal *w, const struct wal_recovery *r, struct b
              (unsigned long long)wal_recovery_term(r, r->last_index));
     if (r->holes_count > 0)
         buf_addf(report,
-                 "damaged     %u of the entries, the first is %llu: a start gets them from the "
+                 "corrupted   %u of the entries, the first is %llu: a start gets them from the "
                  "other nodes\n",
                  r->holes_count, (unsigned long long)r->first_hole);
     if (r->cut[0] != '\0')
-        buf_addf(report, "damaged     %s: a start gets the rest of the log from a leader\n",
+        buf_addf(report, "corrupted   %s: a start gets the rest of the log from a leader\n",
                  r->cut);
     if (r->tail_unknown)
         buf_add_text(report,

@@ -41,7 +41,7 @@ static int read_super(struct scan *s, uint64_t seq, struct wal__super *super_out
         return dkv_error_set(err, STATUS_EFOREIGN, "%s: written by a newer dkvd; use that one",
                              s->path);
     if (status != DKV_OK)
-        return wal__scan_fault(s, s->out->last_index + 1, "both superheaders are damaged");
+        return wal__scan_fault(s, s->out->last_index + 1, "both superheaders are corrupted");
     if (!wal__is_same(&super_out->identity, &s->w->config.identity))
         return dkv_error_set(err, STATUS_EFOREIGN, "%s: belongs to another node or cluster",
                              s->path);
@@ -182,7 +182,7 @@ static int judge_damage(struct scan *s, const wal__names *names, size_t first,
     struct survey all;
 
     if (s->w->base_is_lost)
-        snprintf(s->out->cut, sizeof(s->out->cut), WAL__BASE_PATH ": missing or damaged");
+        snprintf(s->out->cut, sizeof(s->out->cut), WAL__BASE_PATH ": missing or corrupted");
     else if (s->path[0] == '\0')
         snprintf(s->out->cut, sizeof(s->out->cut), WAL__DIR ": %s", s->fault);
     else

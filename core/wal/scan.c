@@ -262,14 +262,15 @@ static int end_of_segment(struct scan *s, bool is_last)
     if (has_later_batch(s, &b) && !lacks_a_mark(s, &b, next))
         return wal__scan_fault(s, next, "a record is missing, and later ones are there");
     if (!is_last)
-        return wal__scan_fault(s, next, "a record is damaged in the middle of the log");
+        return wal__scan_fault(s, next, "a record is corrupted in the middle of the log");
     /* The copies of headers share a block, and the power may have gone while it was written. */
     if (s->out->is_sealed && (b.is_there || !is_blank(header_at(s))))
         return wal__scan_fault(s, next, "there is something behind the seal");
     if (s->out->is_sealed)
         return DKV_OK;
     if (!s->w->config.is_alone && next <= s->w->config.storage_index && has_applied_config(s))
-        return wal__scan_fault(s, next, "a record is damaged beside an applied change of members");
+        return wal__scan_fault(s, next,
+                               "a record is corrupted beside an applied change of members");
     cut_off(s, &b, next);
     return DKV_OK;
 }

@@ -173,9 +173,8 @@ static int choose(struct wal__vote *vote, const struct wal_identity *identity,
         return DKV_OK;
     return dkv_error_set(
         err, DKV_ECORRUPT,
-        WAL__VOTE_PATH
-        ": both copies are damaged; without them this node could vote "
-        "twice. Put the file back, or keep the data directory and see RECOVERY in dkvd(8)");
+        WAL__VOTE_PATH ": both copies are corrupted; without them this node could vote twice. Put "
+                       "the file back, or keep the data directory and see RECOVERY in dkvd(8)");
 }
 
 int wal__vote_open(struct fs *fs, const struct wal_identity *identity, bool may_create,

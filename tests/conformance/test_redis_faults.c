@@ -135,7 +135,7 @@ static void failed_over_to_an_older_copy(void **state)
     server_start(f, NULL);
     WAIT_FOR(f, put(f, 4, "d", "4") == DKV_ELOST);
     expect_lost(f, DKV_ELOST);
-    assert_true(explains(f, "older content"));
+    assert_true(explains(f, "older data"));
     store_open(f);
     assert_int_equal(applied(f), 3);
     assert_int_equal(put(f, 4, "d", "4"), DKV_OK);
@@ -206,7 +206,7 @@ static void flushed_while_nobody_asks(void **state)
 
     fill(f);
     server_say(f, "FLUSHALL");
-    WAIT_FOR(f, explains(f, "the content is gone"));
+    WAIT_FOR(f, explains(f, "the data is gone"));
     f->store->ops->explain(f->store, &why);
     assert_int_equal(why.status, DKV_ELOST);
     expect_lost(f, DKV_ELOST);

@@ -449,10 +449,10 @@ static void test_a_file_whose_end_is_missing_is_refused(void **state)
 
     (void)state;
     options.ca = cut_short("ca.pem", "other-ca.pem");
-    expect_refused(&options, "a certificate in it is damaged");
+    expect_refused(&options, "a certificate in it is corrupted");
     options = options_of("n1");
     options.crl = cut_short("ca.crl", "other-ca.crl");
-    expect_refused(&options, "a revocation list in it is damaged");
+    expect_refused(&options, "a revocation list in it is corrupted");
 }
 
 static void test_a_start_with_certificates_that_peers_would_refuse_is_refused(void **state)

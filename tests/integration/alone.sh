@@ -66,7 +66,7 @@ is "and nothing was changed" "$before" "$(sum "$work/n1")"
 cp -a "$work/n1" "$work/damaged"
 rm "$work/damaged/wal/base"
 recover damaged no
-check "of a damaged log it says so" said 77 'CAREFUL: wal/base: missing or damaged'
+check "of a damaged log it says so" said 77 'CAREFUL: wal/base: missing or corrupted'
 rm "$work/damaged/wal/"*
 recover damaged yes
 check "a node without any log is refused, with the next step" said 70 \

@@ -57,7 +57,7 @@ def test_the_check_misses_no_loss_of_the_newest_objects():
         expect(check(archive, node), DAMAGE, "has lost all after revision")
     for folder in archive.directory.iterdir():
         shutil.rmtree(folder)
-    expect(check(archive, node), DAMAGE, "no base of this cluster")
+    expect(check(archive, node), DAMAGE, "no base backup of this cluster")
     expect(check(Archive(), node), 0, "compare skipped")
     saved = Path(node.path, "ARCHIVE")
     whole = saved.read_bytes()

@@ -132,7 +132,7 @@ node_stop "$n" || give_up "it stops"
 rm -rf "$work/n$n/store"
 rm -f "$work/n$n"/snap/*.snap
 "$DKVD" --check-recovery "$work/n$n" >"$work/verdict"
-check "without storage a start is said to succeed" grep -q 'gets its content from the leader' "$work/verdict"
+check "without storage a start is said to succeed" grep -q 'gets its data from the leader' "$work/verdict"
 node_start "$n"
 check "a node whose storage is gone comes back" settled
 check "and has said why" says "$n" storage.lacks_content

@@ -114,7 +114,7 @@ is "so does the one for etcd's API" d29ybGQ= "$(printed "etcd's API on n2" | jq 
 check "the line for etcdctl has the next free port" \
     grep -q "etcdctl --endpoints http://127.0.0.1:$((port + 16)) get hello" "$work/demo.log"
 is "the web page is at the address that it prints" 200 \
-    "$(status_of "$(sed -n 's/^==> the web page: *//p' "$work/demo.log")")"
+    "$(status_of "$(sed -n 's/^==> the web UI: *//p' "$work/demo.log")")"
 stop_demo
 node_stop 1
 

@@ -100,17 +100,17 @@ def test_an_import_checks_a_value_that_only_a_transaction_can_write():
 def test_an_import_checks_the_room():
     with Cluster(1, "lmdb", SMALL_STORAGE) as cluster:
         node = cluster.leader()
-        refuses(node, table(range(50), 100000), 9, "the storage of n1 has room for")
+        refuses(node, table(range(50), 100000), 9, "the storage of n1 has space for")
         # These are 3 MiB, but each value takes a whole page.
-        refuses(node, table(range(1500), 2100), 9, "the storage of n1 has room for")
+        refuses(node, table(range(1500), 2100), 9, "the storage of n1 has space for")
         dkvctl.run([node], "import", "-", stdin=table([0] * 500, 10000))
         assert "may fill the storage" in dkvctl.run([node], "import", "-", stdin=table(range(22), 100000)).stderr
         wait_for(lambda: node.ask("GET", "/node").json()["storage_bytes"] > 2200000)
-        refuses(node, table(range(100, 122), 100000), 9, "the storage of n1 has room for")
+        refuses(node, table(range(100, 122), 100000), 9, "the storage of n1 has space for")
         with dkvctl.started([node], "import", "--ignore-room", "-") as process:
             errors = process.communicate(table(range(100, 122), 100000))[1]
         # Batches run in parallel, so any of them may be the one that finds the storage full.
-        assert "has room for" not in errors and (process.returncode == 0 or "is used up" in errors), errors
+        assert "has space for" not in errors and (process.returncode == 0 or "is used up" in errors), errors
 
 
 def test_export_and_import_warn_of_locks():

@@ -256,7 +256,7 @@ run_once() {
 mkdir -m 700 "$work/first" "$work/second"
 run_once --set "node.data_dir=$work/first"
 check "content that an earlier node of this name has left outside of its data directory" start_fails 65 \
-    "the content of another data directory" "${outside[@]}" --set "node.data_dir=$work/second"
+    "the data of another data directory" "${outside[@]}" --set "node.data_dir=$work/second"
 check "the directory that it belongs to starts again" run_once --set "node.data_dir=$work/first"
 rm -r "$work/outside"
 check "with --dev nothing is kept: once" run_once --dev

@@ -154,7 +154,7 @@ node_stop 2 || give_up "a node stops"
 other=2
 read -r file offset <<<"$(newest)"
 printf 'N' | dd of="$file" bs=1 seek="$offset" conv=notrunc status=none
-check "--check-recovery names the damage" grep -q '^damaged .* gets them from the other nodes' \
+check "--check-recovery names the damage" grep -q '^corrupted .* gets them from the other nodes' \
     <<<"$("$DKVD" --check-recovery "$work/n2")"
 node_start 2
 node_start 3

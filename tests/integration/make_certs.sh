@@ -68,7 +68,7 @@ check "one name as node and client" refuses 'a node and a client' --client n7 "$
 check "to revoke a name that only looks like one" refuses 'has made no certificate for n.' --revoke n. "$prod"
 check "to revoke a good name and a wrong one" refuses 'has made no certificate for typo' --revoke n1 --revoke typo "$prod"
 check "a URL" refuses 'without brackets or https://' "$work/none" n1=https://a.example
-check "a comma between nodes" refuses 'put a blank between' "$work/none" n1=127.0.0.1,n2=127.0.0.2
+check "a comma between nodes" refuses 'put a space between' "$work/none" n1=127.0.0.1,n2=127.0.0.2
 check "to revoke in a folder without a CA" refuses 'there is no CA' --revoke n1 "$work/none"
 cp "$certs/ca.pem" "$prod/ca.pem"
 check "the certificate of another CA" refuses 'does not begin with the certificate of' "$prod" n1

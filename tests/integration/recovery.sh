@@ -178,7 +178,7 @@ check "the check says which" grep -qE '^snapshot +[0-9]+, intact$' "$work/verdic
 cp -r "$work/n1" "$work/kept"
 poke "$newest" 2000
 check "the newest is damaged, the one before will do" says 0 "a start would succeed"
-check "which one it is, is said" grep -q "^damaged .*snap/$(basename "$newest")" "$work/verdict"
+check "which one it is, is said" grep -q "^corrupted .*snap/$(basename "$newest")" "$work/verdict"
 node_start 1
 wait_for 20 all_ready || give_up "a node comes back from the older snapshot"
 is "with every key" "$written" "$(field keys 1)"
@@ -191,7 +191,8 @@ node_kill 1
 rm -rf "$work/n1" && mv "$work/kept" "$work/n1"
 for i in "$work"/n1/snap/*.snap; do poke "$i" 2000; done
 check "both are damaged: exit 70" says 70 "no intact snapshot holds it"
-check "a start says which one could have helped" refuses 70 "snap/$(basename "$newest"), the snapshot that could help, is damaged"
+check "a start says which one could have helped" \
+    refuses 70 "snap/$(basename "$newest"), the snapshot that could help, is corrupted"
 "$lib_builddir/tests/integration/newer_snapshot" "$newest"
 check "one of a newer format: exit 65" says 65 "snapshot format 9, this daemon reads 1; it was written by a newer dkvd"
 check "a start says the same" refuses 65 "snapshot format 9, this daemon reads 1; it was written by a newer dkvd"

@@ -115,7 +115,7 @@ rm -f "$redis_folder/dump.rdb"
 redis_again
 all_written "killed, and back with nothing"
 for i in 1 2 3; do check "n$i has said so" logged "$i" storage.lost; done
-check "the plugin's line has the cause in err" grep -q 'event=plugin.note.* err="the content is gone' "$work/n1.log"
+check "the plugin's line has the cause in err" grep -q 'event=plugin.note.* err="the data is gone' "$work/n1.log"
 
 begin_writing
 tell FLUSHALL

@@ -265,15 +265,17 @@ refuses tokens 1 "a wrong token" 'there is no such token' gets 401 "${shop}x" /k
 refuses tokens 1 "a token that was taken back" 'there is no such token' gets 401 "$late" /kv/shop/a
 wait_for 60 gets 401 "$brief" /kv/shop/a
 refuses tokens 1 "an expired token" 'its token brief has expired' gets 401 "$brief" /kv/shop/a
-refuses rights 1 "a token without the right" 'its token shop lacks the right write' gets 403 "$shop" /kv/shop/a -X PUT -d 2
-refuses rights 1 "or without it on this key" 'its token shop lacks the right read' gets 403 "$shop" /kv/other
+refuses rights 1 "a token without the right" 'its token shop lacks the permission write' \
+    gets 403 "$shop" /kv/shop/a -X PUT -d 2
+refuses rights 1 "or without it on this key" 'its token shop lacks the permission read' gets 403 "$shop" /kv/other
 
 # --- a certificate in place of a token ---
 
 as "$first" 1 /access/tokens/alice -X PUT -d '{"rules": ["allow read shop/"], "certificate": "alice"}'
 alice=(--cert "$certs/alice.pem" --key "$certs/alice.key")
 check "alice may read" gets 200 '' /kv/shop/a "${alice[@]}"
-refuses rights 1 "and not write" 'its token alice lacks the right write' gets 403 '' /kv/shop/a "${alice[@]}" -X PUT -d 2
+refuses rights 1 "and not write" 'its token alice lacks the permission write' \
+    gets 403 '' /kv/shop/a "${alice[@]}" -X PUT -d 2
 check "and not read something else" gets 403 '' /kv/other "${alice[@]}"
 refuses tokens 1 "bob, whom no token is for" 'no token is for its certificate, which names bob' \
     gets 401 '' /kv/shop/a --cert "$certs/bob.pem" --key "$certs/bob.key"

@@ -176,7 +176,8 @@ def test_wrong_bundles_are_refused():
     init(*THREE)
     init(*THREE, directory="other/prod")
     text = Path("prod/n1.bundle").read_text()
-    for cause, content in (("is no bundle", ""), ("is cut short", text[:-2]), ("is damaged", text.replace("6h", "7h")),
+    for cause, content in (("is no bundle", ""), ("is cut short", text[:-2]),
+                           ("is corrupted", text.replace("6h", "7h")),
                            ("has version 2", text.replace("bundle 1", "bundle 2"))):
         Path("bad").write_text(content)
         refused(65, "bad " + cause, *setup_command("n1", "bad"))

@@ -172,7 +172,7 @@ echo "key = $(base64 -w 0 P-256.key)" >pasted && sed -i -e '/^key = /{r pasted' 
 check "a key in place of its path is named, and not printed" \
     eval '! check_config && shows "not its content" && ! grep -q LS0t out'
 { cat web.pem && head -c 20 issuing.pem; } >short.pem
-check "a file that ends in a BEGIN line is damaged" refuses 'is damaged' short.pem P-256.key
+check "a file that ends in a BEGIN line is damaged" refuses 'is corrupted' short.pem P-256.key
 
 # --- chains ---
 

@@ -74,11 +74,11 @@ for i in 2 3; do
     check "and soon on node $i" wait_for 1 gets "$app" "$i" 200
 done
 as "$app" 2 GET /kv/other
-check "beyond its rules: 403, with what is missing" refused 403 right_missing none 'lacks the right read on other'
+check "beyond its rules: 403, with what is missing" refused 403 right_missing none 'lacks the permission read on other'
 as "$app" 3 PUT /kv/other -d x
 check "for writes too" refused 403 right_missing none 'allow write other'
 as "$app" 3 GET /access/tokens
-check "and for the tokens" refused 403 right_missing none 'has the right admin on no key'
+check "and for the tokens" refused 403 right_missing none 'has the permission admin on no key'
 as "${app}x" 1 GET /kv/app/a
 check "a wrong token: 401" refused 401 token_needed none
 

@@ -247,7 +247,7 @@ def test_a_restore_that_runs_out_of_room_goes_on_when_there_is_some():
         # Each node alone would fit.
         set_limit(26 * MIB)
         restore(node)
-        wait_for_status(node, "at least 13 MiB beside the old content: free memory, or raise its limit")
+        wait_for_status(node, "at least 13 MiB beside the old data: free memory, or raise its limit")
         limit(0)
         for node in cluster.nodes:
             equal(node.get("k0"), VALUE)
@@ -446,7 +446,7 @@ def test_a_base_leaves_room_for_the_log_unless_a_founding_waits_for_it():
         leave_free(node.path, 48 * MIB)
         # A restore is followed by a new base.
         equal(restore(node, file).get("keys"), 1)
-        wait_for_status(node, "must stay free for the log; make room")
+        wait_for_status(node, "must stay free for the log; free some space")
         node.put("key", "newer")
         # Scheduled backups leave more than this, so they cannot starve the archive.
         os.truncate(node.path + "/filler", os.path.getsize(node.path + "/filler") - 48 * MIB)

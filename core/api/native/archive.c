@@ -55,8 +55,8 @@ void archive_add_metrics(struct exposition *to, const struct archive_view *view)
     exposition_gauge(to, "dkv_archive_revision", "Newest revision in the archive.", view->revision);
     exposition_gauge(to, "dkv_archive_backlog_bytes", "Log that waits for its upload.",
                      view->backlog_bytes);
-    exposition_gauge(to, "dkv_archive_base_timestamp_seconds", "When the newest base was made.",
-                     view->base_time_s);
+    exposition_gauge(to, "dkv_archive_base_timestamp_seconds",
+                     "When the newest base backup was made.", view->base_time_s);
     exposition_counter(to, "dkv_archive_requests_total", "Puts, gets, lists and deletes.",
                        view->requests);
     exposition_counter(to, "dkv_archive_failures_total", "Requests to the archive that failed.",

@@ -105,7 +105,7 @@ static void on_unlocked(struct service_op *op, int status)
     if (status == SERVICE_ELOCK_GONE)
         reply_problem(
             call, &problem_condition,
-            "no lock on this key has that fence; it was released, or its lease has ended");
+            "no lock on this key has that fencing token; it was released, or its lease has ended");
     else if (call_succeeded(call, status))
         reply_empty(call, 204, 0);
 }
@@ -134,7 +134,7 @@ void route_lock(struct call *call, struct dkv_slice rest)
     struct service_lock *lock;
 
     if (!call_check_method(call, "POST, DELETE") ||
-        !call_check_no_condition(call, "a lock has no ETag; its fence is the condition"))
+        !call_check_no_condition(call, "a lock has no ETag; its fencing token is the condition"))
         return;
     if (rest.len == 0) {
         reply_problem(call, &problem_bad_key, "the key is empty; write /lock/KEY");

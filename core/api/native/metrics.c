@@ -222,7 +222,7 @@ static void add_history(struct exposition *to, const struct service *service)
     exposition_counter(to, "dkv_history_fetched_bytes_total",
                        "History that was fetched from peers.", reach.fetched_bytes);
     exposition_counter(to, "dkv_history_damaged_files_total",
-                       "Files of the history that were found damaged.", reach.damaged_files);
+                       "Files of the history that were found corrupted.", reach.damaged_files);
 }
 
 static void add_state(struct exposition *to, const struct node_view *view,

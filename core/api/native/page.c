@@ -46,7 +46,7 @@ void route_page(struct call *call, struct dkv_slice rest)
     file = find_file(rest.len == 1 ? slice_of("index.html")
                                    : (struct dkv_slice){(const char *)rest.data + 1, rest.len - 1});
     if (file == NULL)
-        reply_problem(call, &problem_no_route, "the web page has no such file; open /ui/");
+        reply_problem(call, &problem_no_route, "the web UI has no such file; open /ui/");
     else
         embedded_reply(call, file);
 }

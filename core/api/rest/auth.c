@@ -91,8 +91,8 @@ static void refuse_keys(struct call *call, const char *which)
     int len = keys.len == 0 ? 1 : (int)keys.len;
 
     reply_problem(call, &problem_right,
-                  "this token lacks the right %s on %s%.*s; it needs a rule such as \"allow %s "
-                  "%.*s\", and none that denies it",
+                  "this token lacks the permission %s on %s%.*s; it needs a rule such as \"allow "
+                  "%s %.*s\", and none that denies it",
                   right, which, len, text, right, len, text);
 }
 
@@ -110,8 +110,8 @@ static void reply_forbidden(struct call *call)
         break;
     case DENIED_ANY_KEY:
         reply_problem(call, &problem_right,
-                      "this token has the right %s on no key; an admin can give it a rule such as "
-                      "\"allow %s PREFIX\"",
+                      "this token has the permission %s on no key; an admin can give it a rule "
+                      "such as \"allow %s PREFIX\"",
                       access_right_text(denial->right), access_right_text(denial->right));
         break;
     case DENIED_KEY:
@@ -125,20 +125,20 @@ static void reply_forbidden(struct call *call)
                       "the rules of this token have changed meanwhile; try again");
         break;
     case DENIED_TOKEN:
-        reply_problem(call, &problem_right,
-                      "token %.*s has a rule about keys on which this token lacks the right admin",
-                      (int)denial->subject.len, (const char *)denial->subject.data);
+        reply_problem(
+            call, &problem_right,
+            "token %.*s has a rule about keys on which this token lacks the permission admin",
+            (int)denial->subject.len, (const char *)denial->subject.data);
         break;
     }
 }
 
 static void reply_tokens_too_large(struct call *call)
 {
-    reply_problem(
-        call, &problem_too_long,
-        "all tokens, users and roles together have room for %zu bytes (cluster.value_max, at most "
-        "512 KiB): revoke some that nobody uses",
-        service_tokens_max(call->op.service));
+    reply_problem(call, &problem_too_long,
+                  "all tokens, users and roles together have space for %zu bytes "
+                  "(cluster.value_max, at most 512 KiB): revoke some that nobody uses",
+                  service_tokens_max(call->op.service));
 }
 
 const struct reply_row auth_rows[] = {

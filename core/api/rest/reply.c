@@ -56,7 +56,7 @@ const struct problem problem_upgrade = {501, "upgrade_first", "Not all nodes kno
                                         OUTCOME_NONE};
 const struct problem problem_no_leader = {503, "no_leader", "No leader", OUTCOME_NONE};
 const struct problem problem_not_now = {503, "not_now", "Not possible at the moment", OUTCOME_NONE};
-static const struct problem problem_no_content = {503, "no_content", "This node lacks content",
+static const struct problem problem_no_content = {503, "no_content", "This node lacks data",
                                                   OUTCOME_NONE};
 const struct problem problem_no_tokens = {503, "no_tokens",
                                           "This node does not know the tokens yet", OUTCOME_NONE};
@@ -69,7 +69,7 @@ static const struct problem problem_restoring = {503, "restoring", "A backup is 
                                                  OUTCOME_NONE};
 const struct problem problem_stopping = {503, "stopping", "The node is stopping", OUTCOME_NONE};
 const struct problem problem_timeout = {504, "timeout", "No answer in time", OUTCOME_UNKNOWN};
-const struct problem problem_disk_full = {507, "disk_full", "No room for more", OUTCOME_NONE};
+const struct problem problem_disk_full = {507, "disk_full", "No free space", OUTCOME_NONE};
 
 /* Transactions, leases and revisions. */
 const struct problem problem_unknown_field = {400, "unknown_field", "The body has an unknown field",
@@ -281,8 +281,8 @@ static void reply_unless_away(struct call *call, const struct problem *problem, 
 static void reply_rebuilding(struct call *call)
 {
     reply_unless_away(call, &problem_no_content,
-                      "this node's storage was damaged or lost, and its content is fetched "
-                      "from another node; ask another one until then");
+                      "this node's storage was corrupted or lost, and its data is fetched from "
+                      "another node; ask another one until then");
 }
 
 static void reply_starting(struct call *call)
@@ -321,7 +321,7 @@ static void reply_full(struct call *call)
 
 static void reply_conflict(struct call *call, const struct problem *problem)
 {
-    char text[CONFLICT_TEXT_SIZE] = "the cluster is fenced; see GET /cluster";
+    char text[CONFLICT_TEXT_SIZE] = "the cluster is quarantined; see GET /cluster";
     struct node_view view;
 
     service_node_view(call->op.service, &view);
@@ -395,9 +395,9 @@ static const struct reply_row rows[] = {
     {SERVICE_ESTARTING, .reply = reply_starting},
     {SERVICE_EREBUILDING, .reply = reply_rebuilding},
     {DKV_ECORRUPT, &problem_no_content,
-     .detail = "this node's storage is damaged, and is being rebuilt; ask another node"},
+     .detail = "this node's storage is corrupted, and is being rebuilt; ask another node"},
     {DKV_ELOST, &problem_no_content,
-     .detail = "this node's storage has lost content, and is being rebuilt; ask another node"},
+     .detail = "this node's storage has lost data, and is being rebuilt; ask another node"},
     {DKV_EUNCERTAIN, &problem_timeout, .is_for_writes = true,
      .detail = "the write was sent, but its result did not come in time: it may or may not take "
                "effect; read the key before you write again"},
@@ -418,7 +418,7 @@ static const struct reply_row rows[] = {
     {SERVICE_EFUTURE, &problem_future_revision,
      .detail = "the cluster has not reached that revision; use one that a node has given"},
     {SERVICE_EREPLACED, &problem_no_content,
-     .detail = "a snapshot is replacing this node's content; try again, or ask another node"},
+     .detail = "a snapshot is replacing this node's data; try again, or ask another node"},
     {HISTORY_EFETCHING, &problem_no_content,
      .detail =
          "this node is fetching that revision from its peers; try again, or ask another node"},

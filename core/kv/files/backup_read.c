@@ -37,8 +37,8 @@ struct kv_backup_reader {
 
 static int damaged(const struct kv_backup_reader *r, const char *what, struct dkv_error *err)
 {
-    return dkv_error_set(err, KV_BACKUP_EDAMAGED, "the backup is damaged: %s at offset %llu", what,
-                         (unsigned long long)r->offset);
+    return dkv_error_set(err, KV_BACKUP_EDAMAGED, "the backup is corrupted: %s at offset %llu",
+                         what, (unsigned long long)r->offset);
 }
 
 static void add_to_sha256(const struct kv_backup_reader *r, size_t len)

@@ -175,7 +175,7 @@ static bool grow(struct kv_restore_check *c)
 
 static int contradiction(const char *what, struct dkv_error *err)
 {
-    return dkv_error_set(err, KV_BACKUP_EDAMAGED, "the backup is damaged: %s", what);
+    return dkv_error_set(err, KV_BACKUP_EDAMAGED, "the backup is corrupted: %s", what);
 }
 
 int kv_restore_check_add(struct kv_restore_check *check, struct dkv_slice stored_key,

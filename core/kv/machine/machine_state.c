@@ -175,10 +175,10 @@ static int load_failed(const struct kv_machine *m, int status, struct dkv_error 
     if (m->load.status == KV_EELSEWHERE)
         return dkv_error_set(
             err, STATUS_EFOREIGN,
-            "the storage has the content of another data directory than this one, and may be its "
-            "only copy.  Put back the directory that belongs to it, or keep that content and give "
-            "this node an empty storage (redis: another prefix; lmdb: another path): see \"Set "
-            "data aside\" in docs/recovery.md and \"Start over\" in docs/storage.md");
+            "the storage has the data of another data directory than this one, and may be its only "
+            "copy.  Put back the directory that belongs to it, or keep that data and give this "
+            "node an empty storage (redis: another prefix; lmdb: another path): see \"Set data "
+            "aside\" in docs/recovery.md");
     if (m->load.status == DKV_ENOTSUP)
         return dkv_error_set(err, STATUS_EFOREIGN,
                              "the state in the storage has a format that this daemon does not "
@@ -186,7 +186,7 @@ static int load_failed(const struct kv_machine *m, int status, struct dkv_error 
     if (m->load.status == KV_EDAMAGED)
         return dkv_error_set(
             err, DKV_ECORRUPT,
-            "a lease or a receipt in the storage is damaged or missing at index %llu",
+            "a lease or a receipt in the storage is corrupted or missing at index %llu",
             (unsigned long long)m->load.state.index);
     if (m->load.step > STEP_STATE && m->load.step < STEP_TOKENS)
         return dkv_error_set(err, status, "scan the storage for leases and receipts: %s",

@@ -20,7 +20,7 @@ int node__read_cluster_identity(struct node *n, struct dkv_error *err)
     status = identity_file_read(datadir_fs(n->datadir), &n->cluster.stored);
     if (status == DKV_ECORRUPT)
         log_warn("node", "node.identity_file",
-                 "the file IDENTITY in the data directory is damaged; it is written again from "
+                 "the file IDENTITY in the data directory is corrupted; it is written again from "
                  "the log",
                  LOG_END);
     else if (status != DKV_OK)

@@ -88,9 +88,9 @@ int plain_peers_check(struct conf *conf, uint32_t caps, struct dkv_error *err)
     if (was_as_open_before(conf, exposure)) {
         conf_warning(
             conf, origin,
-            "this node goes on without TLS, as its data directory shows that it did before, "
-            "and anybody who reaches %s can change all data: take peer.transport = tls "
-            "(docs/security.md), or write peer.insecure = yes and peer.listen = %s",
+            "this node goes on without TLS, as its data directory shows that it did before, and "
+            "anybody who reaches %s can change all data: take peer.transport = tls "
+            "(docs/certificates.md), or write peer.insecure = yes and peer.listen = %s",
             open, s->peer.listen.text);
         return DKV_OK;
     }
@@ -98,8 +98,8 @@ int plain_peers_check(struct conf *conf, uint32_t caps, struct dkv_error *err)
                         "over %s anybody who reaches %s could speak as a node and change all data",
                         s->peer.transport, open);
     conf_file_error(conf, origin, DKV_EINVAL,
-                    "%s: take peer.transport = tls (docs/security.md) or, if only the nodes can "
-                    "reach it, write peer.insecure = yes%s",
+                    "%s: take peer.transport = tls (docs/certificates.md) or, if only the nodes "
+                    "can reach it, write peer.insecure = yes%s",
                     err->text,
                     exposure == EXPOSURE_ALL_ADDRESSES
                         ? "; the port is open on all addresses unless peer.listen names one"
@@ -118,7 +118,7 @@ void plain_peers_record(const struct settings *settings, uint32_t caps, struct d
 
     if (exposure != EXPOSURE_NONE && !settings->peer.insecure)
         log_warn("node", "peer.plain",
-                 "peers are not authenticated, as before; switch to TLS (docs/security.md), or "
+                 "peers are not authenticated, as before; switch to TLS (docs/certificates.md), or "
                  "confirm it with peer.insecure = yes and keep this address in peer.listen",
                  LOG_STR("listen", settings->peer.listen.text), LOG_END);
     if (status != DKV_OK && exposure != EXPOSURE_NONE && !settings->peer.insecure)

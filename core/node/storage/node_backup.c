@@ -139,7 +139,7 @@ static int check_growth(void *ctx, enum backup_place place, uint64_t bytes, uint
     return dkv_error_set(err, DKV_ENOSPC, "no space: %llu MiB must stay free for the log; %s",
                          (unsigned long long)(reserve / MIB),
                          place == BACKUP_IN_DATA_DIR
-                             ? "make room on the disk of the leader's data directory"
+                             ? "free some space on the disk of the leader's data directory"
                              : "remove old backups, or put backup.dir on another disk");
 }
 

@@ -111,7 +111,7 @@ static int try_once(struct opener *o, struct dkv_error *err)
     if (status != DKV_ECORRUPT || o->config.storage.is_anew)
         return status;
     log_error("storage", "storage.damaged",
-              "the storage is damaged; it is set aside, and the content is rebuilt",
+              "the storage is corrupted; it is set aside, and the data is rebuilt",
               LOG_STR("err", err->text), LOG_END);
     o->config.storage.is_anew = true;
     *err = (struct dkv_error){0};

@@ -119,8 +119,8 @@ static int check_server(const struct storage_sizes *sizes, const struct kv_footp
         return DKV_OK;
     return dkv_error_set(
         err, BACKUP_ELIMITS,
-        "its storage is limited to %llu bytes, and needs about %llu MiB for the old "
-        "and the new content; raise that limit (redis: maxmemory), or delete keys",
+        "its storage is limited to %llu bytes, and needs about %llu MiB for the old and the new "
+        "data; raise that limit (redis: maxmemory), or delete keys",
         (unsigned long long)sizes->limit, mib(sizes->used + needed));
 }
 
@@ -133,8 +133,8 @@ static int check_memory(const struct storage_sizes *sizes, const struct kv_footp
     if (needed <= available)
         return check_limit(sizes->limit, size_with(content, 0), err);
     return dkv_error_set(err, BACKUP_ELIMITS,
-                         "its storage needs about %llu MiB of memory beside the old content, and "
-                         "%llu MiB are free; give dkvd more memory",
+                         "its storage needs about %llu MiB of memory beside the old data, and %llu "
+                         "MiB are free; give dkvd more memory",
                          mib(needed), (unsigned long long)(available / MIB));
 }
 

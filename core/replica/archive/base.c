@@ -37,9 +37,9 @@ static void give_up(struct replica *r, const char *why)
     b->retry_us = r->now_us + (SECONDS(1) << b->failures);
     if (b->failures < RETRY_DOUBLINGS_MAX)
         b->failures++;
-    (void)snprintf(b->error, sizeof(b->error), "make a base: %.380s", why);
-    log_error("snapshot", "archive.base_failed", "a base has failed; another one is made later",
-              LOG_STR("err", why), LOG_END);
+    (void)snprintf(b->error, sizeof(b->error), "make a base backup: %.370s", why);
+    log_error("snapshot", "archive.base_failed",
+              "a base backup has failed; another one is made later", LOG_STR("err", why), LOG_END);
 }
 
 /* The local file must not hold the room that the storage needs until an outage ends. */
@@ -207,7 +207,7 @@ static void on_done_put(struct replica *r, int status)
     r->archive->inquiry.due_us = 0;
     r->archive->inquiry.reread_us = 0;
     b->error[0] = '\0';
-    log_info("snapshot", "archive.base", "the archive has a new base",
+    log_info("snapshot", "archive.base", "the archive has a new base backup",
              LOG_U64("revision", kv_state_revision(&b->record.state)),
              LOG_U64("bytes", b->record.bytes), LOG_END);
 }

@@ -28,7 +28,7 @@ static void report(struct archive_extraction *x, enum archive_phase phase, uint6
     if (now_us < f->reported_us + REPORT_US)
         return;
     f->reported_us = now_us;
-    log_info("snapshot", "archive.extracting", "the cluster's content is being extracted",
+    log_info("snapshot", "archive.extracting", "the cluster's data is being extracted",
              LOG_STR("step", archive_phase_text(phase)), LOG_U64("done", done),
              LOG_U64("total", total), LOG_END);
 }
@@ -85,10 +85,10 @@ static void fail(struct archive_founding *f, const char *why)
     f->phase = FOUNDING_NONE;
     f->retry_us = r->now_us + RETRY_US + (r->now_us - f->began_us);
     if (strncmp(why, f->error, sizeof(f->error) - 1) != 0)
-        log_error(
-            "snapshot", "archive.founding_failed",
-            "the cluster cannot be founded from the archive; it serves nothing, and keeps trying",
-            LOG_STR("err", why), LOG_END);
+        log_error("snapshot", "archive.founding_failed",
+                  "the cluster cannot be bootstrapped from the archive; it serves nothing, and "
+                  "keeps trying",
+                  LOG_STR("err", why), LOG_END);
     (void)snprintf(f->error, sizeof(f->error), "%.399s", why);
 }
 
@@ -112,7 +112,7 @@ static void on_extracted(struct replica_job *job)
         log_info("snapshot", "archive.empty", "the archive is empty, so the cluster begins empty",
                  LOG_END);
     else
-        log_info("snapshot", "archive.extracted", "the cluster is founded from the archive",
+        log_info("snapshot", "archive.extracted", "the cluster is bootstrapped from the archive",
                  LOG_STR("timeline", timeline), LOG_U64("revision", kv_state_revision(&x->state)),
                  LOG_U64("keys", x->state.keys), LOG_END);
 }

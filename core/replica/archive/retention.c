@@ -122,7 +122,7 @@ static void on_pruned(struct replica *r, int status)
         return;
     if (status != DKV_OK)
         log_warn("snapshot", "archive.prune_failed",
-                 "expired objects stay in the archive until the next base",
+                 "expired objects stay in the archive until the next base backup",
                  LOG_STR("err", w->err.text), LOG_END);
     else if (p->removed > 0)
         log_info("snapshot", "archive.pruned", "expired objects were deleted from the archive",

@@ -151,7 +151,7 @@ void writer__note_gap(struct replica *r, const char *why)
     r->archive->writer.is_chain_open = false;
     r->archive->gaps++;
     log_error("snapshot", "archive.gap",
-              "some revisions cannot be extracted from the archive; a new base follows",
+              "some revisions cannot be extracted from the archive; a new base backup follows",
               LOG_STR("why", why), LOG_U64("revision", r->archive->progress.revision), LOG_END);
 }
 

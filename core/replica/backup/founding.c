@@ -55,10 +55,10 @@ static void fail(struct backup_founding *f, const char *why)
     (void)snprintf(error, sizeof(error), "%.150s: %.240s",
                    f->path != NULL ? "the archive" : r->config.backup_host.founding_name, why);
     if (strcmp(error, f->error) != 0 && !r->backup->is_cancelled)
-        log_error(
-            "snapshot", "restore.founding_failed",
-            "the cluster cannot be founded from its backup; it serves nothing, and keeps trying",
-            LOG_STR("err", error), LOG_END);
+        log_error("snapshot", "restore.founding_failed",
+                  "the cluster cannot be bootstrapped from its backup; it serves nothing, and "
+                  "keeps trying",
+                  LOG_STR("err", error), LOG_END);
     memcpy(f->error, error, sizeof(error));
 }
 

@@ -76,8 +76,7 @@ static void explain_stall(struct replica *r, int status, const char *why)
                        "free space on the disk of node.data_dir, for a snapshot of %llu MiB", mib);
     else
         (void)snprintf(in->stall, sizeof(in->stall),
-                       "the storage needs room for at least %llu MiB beside the old content: %s",
-                       mib,
+                       "the storage needs space for at least %llu MiB beside the old data: %s", mib,
                        r->config.storage_is_durable
                            ? "free space on its disk, or raise its limit (lmdb: map_size)"
                            : "free memory, or raise its limit (redis: maxmemory)");
@@ -119,7 +118,7 @@ static void do_without_file(struct replica *r)
         return;
     }
     log_warn("snapshot", "restore.lacks_file",
-             "this node lacks the file of a restore, and fetches the new content from the leader",
+             "this node lacks the file of a restore, and fetches the new data from the leader",
              LOG_STR("err", in->err.text), LOG_U64("index", index), LOG_END);
     release(&in->entry);
     report_applied(r, index - 1);
@@ -226,7 +225,7 @@ static void finish(struct replica *r, const struct kv_state *state)
     dkv_assert(state->index == in->entry.index);
     history_note_restore(r->config.history, in->restore.revision);
     apply__content_replaced(r, state);
-    log_info("snapshot", "restore.done", "the content is now that of a backup",
+    log_info("snapshot", "restore.done", "the data is now that of a backup",
              LOG_U64("revision", in->restore.revision), LOG_U64("keys", state->keys),
              LOG_U64("leases", state->leases), LOG_U64("replaced_leases", replaced.leases),
              LOG_STR("tokens", in->restore.takes_tokens ? "restored" : "kept"),
@@ -255,7 +254,7 @@ static void on_loaded(struct apply_job *job)
     } else if (is_overtaken(r)) {
         return;
     } else if (job->status == KV_EDAMAGED) {
-        replica_storage_damaged(r, "the restore of a backup found a damaged page");
+        replica_storage_damaged(r, "the restore of a backup found a corrupted page");
     } else if (replica__may_pass(job->status) || job->status == DKV_ENOMEM ||
                job->status == DKV_ECORRUPT) {
         in->has_snapshot = job->status != DKV_ECORRUPT;
@@ -290,7 +289,7 @@ static bool take_next(struct replica *r)
         in->restore.id != 0 && in->restore.revision >= in->entry.index && !r->config.is_volatile)
         return true;
     replica__fail(r, EXIT_CODE_DAMAGE,
-                  "entry %llu cannot be applied: it is damaged or of a newer version",
+                  "entry %llu cannot be applied: it is corrupted or of a newer version",
                   (unsigned long long)in->entry.index);
     return false;
 }

@@ -97,7 +97,7 @@ static void give_up_if_impossible(struct replica *r)
     else if (r->is_stopping || replica__lacks_valid_state(r))
         give_up(r, BACKUP_EREFUSED, "the leader is handing over; try again");
     else if (p->order.is_founding && !backup__awaits_restore(r))
-        give_up(r, BACKUP_EREFUSED, "the cluster has its content already");
+        give_up(r, BACKUP_EREFUSED, "the cluster has its data already");
     else if (p->order.is_founding && identity__origin(r)->awaits_base && p->from != r->config.self)
         give_up(r, BACKUP_EREFUSED, "the new leader makes its own extraction");
     else if (replica__is_outdated(r, &tokens))
@@ -168,7 +168,7 @@ static void propose(struct replica *r)
 
     if (!p->order.is_founding &&
         kv_state_mark(&r->state) != kv_state_mark(&p->saver.source.export.state)) {
-        give_up(r, BACKUP_EREFUSED, "the content has changed since it was saved; try again");
+        give_up(r, BACKUP_EREFUSED, "the data has changed since it was saved; try again");
         return;
     }
     command = encode(r);
@@ -199,14 +199,14 @@ static void await_saver(struct replica *r)
         char path[BACKUP_PATH_MAX];
 
         saver__path(r, p->saver.name, path);
-        log_info("snapshot", "restore.saved", "the content that a restore will replace is saved",
+        log_info("snapshot", "restore.saved", "the data that a restore will replace is saved",
                  LOG_STR("file", path), LOG_END);
         p->phase = PROPOSAL_SAVED;
         p->deadline_us = r->now_us + r->config.limits.request_timeout_us;
         return;
     }
     (void)snprintf(why, sizeof(why),
-                   "the leader %.40s cannot save the present content in its backup.dir: %.190s",
+                   "the leader %.40s cannot save the present data in its backup.dir: %.190s",
                    replica__name_of(r, r->config.self), p->saver.err.text);
     give_up(r, backup__client_status(status), why);
 }

@@ -123,7 +123,7 @@ static void on_barrier(struct request *request)
     if (request->status == DKV_ECANCELED || r->backup->is_cancelled) {
         s->phase = SCHEDULE_IDLE;
     } else if (request->status != DKV_OK) {
-        fail(r, "this node cannot confirm with a leader that its content is up to date");
+        fail(r, "this node cannot confirm with a leader that its data is up to date");
     } else {
         s->phase = SCHEDULE_SAVING;
         saver__begin(r, &s->saver, false);

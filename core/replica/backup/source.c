@@ -59,11 +59,12 @@ int source__pin(struct replica *r, struct backup_source *source, struct dkv_erro
     status = source->pin.status;
     if (status == DKV_EUNAVAIL && r->now_us >= source->deadline_us)
         return dkv_error_set(err, status,
-                             "the storage is away, or busy with another snapshot or backup");
+                             "the storage is unavailable, or busy with another snapshot or backup");
     if (status != DKV_OK && status != DKV_EUNAVAIL)
         return dkv_error_set(err, status, "%s", source->pin.err.text);
     if (replica__lacks_valid_state(r))
-        return dkv_error_set(err, DKV_EUNAVAIL, "this node's storage is damaged or being rebuilt");
+        return dkv_error_set(err, DKV_EUNAVAIL,
+                             "this node's storage is corrupted or being rebuilt");
     if (r->now_us < source->retry_us)
         return DKV_PENDING;
     source->is_pinning = true;

@@ -57,17 +57,17 @@ static int check_tokens(const struct backup_stage *s, struct dkv_slice text, str
     if (ops->check_tokens == NULL || ops->check_tokens(text, &cause) == DKV_OK)
         return DKV_OK;
     return dkv_error_set(err, KV_BACKUP_EDAMAGED,
-                         "the backup is damaged: its tokens cannot be read: %.200s", cause.text);
+                         "the backup is corrupted: its tokens cannot be read: %.200s", cause.text);
 }
 
 static int check_numbers(const struct kv_backup_info *info, struct dkv_error *err)
 {
     if (info->revision > KV_RESTORE_REVISION_MAX)
         return dkv_error_set(err, KV_BACKUP_EDAMAGED,
-                             "the backup is damaged: its revision is above 2^53 - 2^46");
+                             "the backup is corrupted: its revision is above 2^53 - 2^46");
     if (info->clock_ms > RESTORED_CLOCK_MAX)
         return dkv_error_set(err, KV_BACKUP_EDAMAGED,
-                             "the backup is damaged: its clock is above 2^61");
+                             "the backup is corrupted: its clock is above 2^61");
     return DKV_OK;
 }
 

@@ -130,7 +130,7 @@ void upload__on_stored(struct replica *r)
                     stage->tokens_version == KV_COMMAND_VERSION_5
                         ? "the backup's tokens need dkv 0.5 on all members; "
                           "upgrade them, or restore it with tokens=keep"
-                        : "the backup has users or rights that need dkv 0.4 on all members; "
+                        : "the backup has users or permissions that need dkv 0.4 on all members; "
                           "upgrade them, or restore it with tokens=keep");
     } else {
         c->info = request->info = stage->info;
@@ -223,7 +223,7 @@ static void await_entry(struct replica *r)
         c->heard_us = r->now_us;
     /* A snapshot does not show which entries it stands for. */
     if (replica__lacks_valid_state(r)) {
-        upload__end(r, DKV_EUNCERTAIN, "this node gets its content from the leader");
+        upload__end(r, DKV_EUNCERTAIN, "this node gets its data from the leader");
     } else if (r->state.term > c->term) {
         upload__end(r, BACKUP_EREFUSED, "the leader has changed; try again");
     } else if (r->now_us > c->heard_us + SILENCE_US) {

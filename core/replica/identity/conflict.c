@@ -228,7 +228,7 @@ static void report(struct replica *r, const struct fence *fence)
 
     r->identity->reported_fenced = fence != NULL;
     if (fence == NULL) {
-        log_warn("raft", "cluster.unfenced", "the fence was lifted: this cluster serves again",
+        log_warn("raft", "cluster.unfenced", "the quarantine was lifted: this cluster serves again",
                  LOG_END);
         return;
     }
@@ -279,8 +279,8 @@ int identity__lift_fence(struct replica *r, struct request_members *request)
         return DKV_OK;
     if (rival != NULL && !request->is_forced) {
         (void)snprintf(request->why, sizeof(request->why),
-                       "the other cluster still has a quorum, as node %s says, and would fence "
-                       "this one again: stop its nodes first",
+                       "the other cluster still has a quorum, as node %s says, and would "
+                       "quarantine this one again: stop its nodes first",
                        rival->node);
         request->if_late = DKV_EINVAL;
         return DKV_PENDING;

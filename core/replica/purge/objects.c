@@ -61,7 +61,7 @@ static void list_objects(struct replica_job *job)
     l->run.status = store->ops->list(store, "", "", note_object, l, &l->run.err);
     if (l->folders.len == PURGE_FOLDERS_MAX * sizeof(struct purge_objects))
         l->run.status =
-            dkv_error_set(&l->run.err, DKV_ETOOBIG, "it has too many old bases to list");
+            dkv_error_set(&l->run.err, DKV_ETOOBIG, "it has too many old base backups to list");
 }
 
 static void on_listed(struct replica_job *job)

@@ -32,8 +32,8 @@ static void keep_damaged(struct replica *r)
 {
     if (replica__has_nobody_to_ask(r)) {
         replica__fail(r, EXIT_CODE_DAMAGE,
-                      "the storage is damaged (%s), and this node has neither all of its log nor a "
-                      "snapshot to rebuild it from.  Put back a copy of the whole data directory",
+                      "the storage is corrupted (%s), and this node has neither all of its log nor "
+                      "a snapshot to rebuild it from.  Put back a copy of the whole data directory",
                       r->repair->damage);
         return;
     }
@@ -41,8 +41,8 @@ static void keep_damaged(struct replica *r)
         return;
     r->repair->reported_damaged_us = r->now_us + TELL_US;
     log_error("storage", "storage.damaged_kept",
-              "the storage is damaged: this node answers no reads, and keeps what it has until "
-              "another node has sent it the content",
+              "the storage is corrupted: this node answers no reads, and keeps what it has until "
+              "another node has sent it the data",
               LOG_STR("err", r->repair->damage), LOG_END);
 }
 
@@ -70,7 +70,7 @@ void replica__begin_anew(struct replica *r)
         return;
     r->repair->begins_anew = r->is_stopping = true;
     log_error("storage", "storage.damaged",
-              "the storage is damaged; the node begins anew, and rebuilds its content",
+              "the storage is corrupted; the node restarts, and rebuilds its data",
               LOG_STR("err", r->repair->damage), LOG_END);
     replica__snapshots_stop(r);
     r->needs_cancel = r->needs_turn = true;
@@ -112,7 +112,7 @@ static void verify_done(struct replica_job *job)
             replica__begin_anew(r);
         return;
     }
-    log_error("snapshot", "snapshot.damaged", "a snapshot file is damaged and is not used",
+    log_error("snapshot", "snapshot.damaged", "a snapshot file is corrupted and is not used",
               LOG_STR("err", v->err.text), LOG_END);
     snapshot__distrust(r, &v->file);
 }
@@ -231,7 +231,7 @@ void replica__content_differs(struct replica *r)
     r->differs = true;
     r->repair->differs_us = r->now_us;
     r->repair->log.content_least = max_u64(r->repair->log.content_least, suspect);
-    replica_storage_damaged(r, "its content differs from that of the majority");
+    replica_storage_damaged(r, "its data differs from that of the majority");
 }
 
 /* The new content can only come from a leader.  If the others cannot elect one by themselves, this node helps:

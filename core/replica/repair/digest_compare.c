@@ -93,7 +93,7 @@ static void open_poll(struct replica *r, raft_index index)
 static void close_poll(struct replica *r)
 {
     if (r->repair->compare.is_undecided && !replica__lacks_valid_state(r))
-        log_info("storage", "digest.decided", "the content of this node is no longer in doubt",
+        log_info("storage", "digest.decided", "the data of this node is no longer in doubt",
                  LOG_U64("index", r->repair->compare.poll.index), LOG_END);
     r->repair->compare.poll.index = 0;
     r->repair->compare.is_undecided = false;
@@ -126,7 +126,7 @@ static void win(struct replica *r)
 
     if (opponent != NULL)
         log_warn("storage", "digest.peer_differs",
-                 "another node has other content than the majority, and has to rebuild it",
+                 "another node has other data than the majority, and has to rebuild it",
                  LOG_STR("peer", opponent->member.name),
                  LOG_U64("index", r->repair->compare.poll.index), LOG_END);
     r->repair->compare.won_index = r->repair->compare.poll.index;
@@ -135,9 +135,9 @@ static void win(struct replica *r)
 static void lose(struct replica *r)
 {
     log_error("storage", "digest.differs",
-              "this node has other content than the majority, and may have given wrong answers: "
-              "it answers no reads and does not vote until it has rebuilt its content.  Look for "
-              "errors of its memory and its storage",
+              "this node has other data than the majority, and may have given wrong answers: it "
+              "answers no reads and does not vote until it has rebuilt its data.  Look for errors "
+              "of its memory and its storage",
               LOG_U64("index", r->repair->compare.poll.index),
               LOG_U64("agreed_index", r->repair->compare.agreed_index), LOG_END);
     replica__content_differs(r);
@@ -167,8 +167,8 @@ static void end_without_majority(struct replica *r)
     }
     if (!r->repair->compare.is_undecided) {
         log_error("storage", "digest.undecided",
-                  "this node and another have different content, and no majority says which is "
-                  "right: start the nodes that are down, or see RECOVERY in dkvd(8)",
+                  "this node and another have different data, and no majority says which is right: "
+                  "start the nodes that are down, or see RECOVERY in dkvd(8)",
                   LOG_STR("peer", opponent->member.name),
                   LOG_U64("index", r->repair->compare.poll.index), LOG_END);
         replica__check_soon(r);

@@ -22,7 +22,7 @@ bool replica__has_nobody_to_ask(const struct replica *r)
 
 static void stop_at(struct replica *r, raft_index index, const char *what_to_do)
 {
-    replica__fail(r, EXIT_CODE_DAMAGE, "the log is damaged at entry %llu; %s",
+    replica__fail(r, EXIT_CODE_DAMAGE, "the log is corrupted at entry %llu; %s",
                   (unsigned long long)index, what_to_do);
 }
 
@@ -39,7 +39,7 @@ void replica__note_read(struct replica *r, const struct wal_read *read)
         r->repair->log.forget = r->state.index;
     else
         stop_at(r, read->first,
-                "very many others are damaged too. Look at the disk, then start dkvd again");
+                "very many others are corrupted too. Look at the disk, then start dkvd again");
 }
 
 static void note_count(struct replica *r, uint32_t count)
@@ -48,12 +48,12 @@ static void note_count(struct replica *r, uint32_t count)
 
     if (p->holes_count == 0)
         log_error("wal", "wal.damaged",
-                  "entries of the log are damaged, and are fetched from other nodes; look for "
+                  "entries of the log are corrupted, and are fetched from other nodes; look for "
                   "errors of the disk",
                   LOG_U64("first_index", wal_hole_from(r->wal, 0)), LOG_U64("entries", count),
                   LOG_END);
     else if (count == 0)
-        log_info("wal", "wal.repaired", "the log has no damaged entries any more", LOG_END);
+        log_info("wal", "wal.repaired", "the log has no corrupted entries any more", LOG_END);
     if (p->holes_count == 0 || count < p->holes_count)
         p->since_us = p->next_us = r->now_us;
     if (count == 0)
@@ -183,7 +183,7 @@ static void abandon_if_uncommitted(struct replica *r)
         replica__step(r, &event) != DKV_OK)
         return;
     log_warn("wal", "wal.abandoned",
-             "a damaged entry never was on a majority of the nodes: the log is cut there",
+             "a corrupted entry never was on a majority of the nodes: the log is cut there",
              LOG_U64("index", event.index), LOG_END);
 }
 
@@ -206,7 +206,7 @@ static void tell_that_it_waits(struct replica *r, raft_index index)
         return;
     r->repair->log.reported_us = r->now_us + TELL_US;
     log_error("wal", "wal.waits_for_copy",
-              "no node that runs has a copy of a damaged entry, which may be an acknowledged "
+              "no node that runs has a copy of a corrupted entry, which may be an acknowledged "
               "write: start the nodes that are down, or see RECOVERY in dkvd(8)",
               LOG_U64("index", index), LOG_END);
 }

@@ -34,7 +34,7 @@ static void verify_done(struct replica_job *job)
     if ((v->status != DKV_ECORRUPT && v->status != DKV_EIO && v->status != DKV_ENOENT) ||
         v->file.index != snapshot__startable(job->replica))
         return;
-    log_error("snapshot", "snapshot.damaged", "a snapshot file is damaged; another one is made",
+    log_error("snapshot", "snapshot.damaged", "a snapshot file is corrupted; another one is made",
               LOG_STR("err", v->err.text), LOG_END);
     snapshot__distrust(job->replica, &v->file);
 }

@@ -22,11 +22,11 @@ enum {
 
 void replica__lose_content(struct replica *r, raft_index storage_index, raft_index log_begins)
 {
-    log_warn(
-        "storage", "storage.lacks_content",
-        "the storage is empty or too old, and the log does not go back that far: the content is "
-        "fetched from another node, and this one answers no reads until then",
-        LOG_U64("storage_index", storage_index), LOG_U64("log_begins_after", log_begins), LOG_END);
+    log_warn("storage", "storage.lacks_content",
+             "the storage is empty or too old, and the log does not go back that far: the data is "
+             "fetched from another node, and this one answers no reads until then",
+             LOG_U64("storage_index", storage_index), LOG_U64("log_begins_after", log_begins),
+             LOG_END);
     apply__content_replaced(r, NULL);
 }
 
@@ -68,12 +68,11 @@ static void tell_that_nobody_has_it(struct replica *r)
             LOG_STR("err", r->trouble), LOG_END);
         return;
     }
-    log_error(
-        "storage", "storage.nobody_has_content",
-        "nothing can be read or written: the storage of this leader is damaged or gone, and no "
-        "other node that runs has both its storage and the newest log.  Start the nodes that are "
-        "down; if that does not help, see RECOVERY in dkvd(8)",
-        LOG_END);
+    log_error("storage", "storage.nobody_has_content",
+              "nothing can be read or written: the storage of this leader is corrupted or gone, "
+              "and no other node that runs has both its storage and the newest log.  Start the "
+              "nodes that are down; if that does not help, see RECOVERY in dkvd(8)",
+              LOG_END);
 }
 
 /* To who has it: two without content would hand over to each other for ever.  Who has none is glad of
@@ -93,7 +92,7 @@ static void give_way(struct replica *r)
         return;
     }
     r->repair->give_way_us = r->now_us + GIVE_WAY_US;
-    log_info("storage", "storage.gives_way", "a leader without content hands over",
+    log_info("storage", "storage.gives_way", "a leader without data transfers leadership",
              LOG_STR("to", to->member.name), LOG_END);
     (void)replica__transfer_leadership(r, to);
 }
@@ -144,12 +143,12 @@ static void restored(struct apply_job *job)
     s->is_rebuilding = false;
     (void)replica__now(r);
     if (job->status == KV_EDAMAGED) {
-        replica_storage_damaged(r, "the restore of a snapshot found a damaged page");
+        replica_storage_damaged(r, "the restore of a snapshot found a corrupted page");
         return;
     }
     if (job->status != DKV_OK) {
         log_error("storage", "storage.rebuild_failed",
-                  "the content cannot be brought back; it is tried again",
+                  "the data cannot be brought back; it is tried again",
                   LOG_STR("err", job->err.text), LOG_END);
         r->storage_is_full = job->status == DKV_ENOSPC;
         s->wanted_us = r->now_us + RETRY_US;
@@ -163,7 +162,7 @@ static void restored(struct apply_job *job)
         return; /* another snapshot is replacing the log, and brings all of it */
     apply__content_replaced(r, &job->state);
     s->content.index = 0;
-    log_info("storage", "storage.rebuilt", "the content is back; the log brings it up to date",
+    log_info("storage", "storage.rebuilt", "the data is back; the log brings it up to date",
              LOG_U64("index", event.index), LOG_U64("keys", r->state.keys), LOG_END);
     (void)replica__step(r, &event);
     replica__tell_followers(r);

@@ -223,7 +223,7 @@ void replica__on_chunk_ack(struct replica *r, const struct peer_frame *frame)
         return; /* of an earlier transfer: nothing was sent yet */
     s->progress_us = r->now_us;
     if (ack.refused == RELAY_DAMAGED) {
-        log_error("snapshot", "snapshot.damaged", "a follower finds the snapshot damaged",
+        log_error("snapshot", "snapshot.damaged", "a follower finds the snapshot corrupted",
                   LOG_STR("peer", peer->member.name), LOG_U64("index", ack.index), LOG_END);
         snapshot__distrust(r, &s->what);
     }

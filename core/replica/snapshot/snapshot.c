@@ -339,7 +339,7 @@ static void sync_done(struct apply_job *job)
     r->snapshots->making = MAKING_NOTHING;
     r->snapshots->retry_us = replica__now(r) + RETRY_US / 5;
     if (job->status == DKV_ECORRUPT)
-        replica_storage_damaged(r, "a commit found a damaged page");
+        replica_storage_damaged(r, "a commit found a corrupted page");
     r->snapshots->sync_wanted = false;
     if (job->status != DKV_OK) {
         (void)dkv_error_set(&r->snapshots->failure, job->status, "sync the storage: %s",
@@ -464,7 +464,7 @@ static void restore_done(struct apply_job *job)
     }
     if (job->status == KV_EDAMAGED) {
         /* The snapshot is complete on this disk, and the restart restores it. */
-        replica_storage_damaged(r, "the restore of a snapshot found a damaged page");
+        replica_storage_damaged(r, "the restore of a snapshot found a corrupted page");
         replica__begin_anew(r);
         return;
     }

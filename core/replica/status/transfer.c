@@ -117,7 +117,7 @@ static void give_way_for_snapshot(struct replica *r)
     r->status->snapshot_way_us = r->now_us + SNAPSHOT_INTERVAL_US;
     if (snapshot__lacks_space(r))
         log_warn("raft", "raft.disk_full",
-                 "the disk of this leader has no room for a snapshot that another node needs; "
+                 "the disk of this leader has no space for a snapshot that another node needs; "
                  "handing over to a node that may have",
                  LOG_STR("to", to->member.name), LOG_END);
     else

@@ -153,7 +153,7 @@ static int refuse_right(struct service_op *op, enum service_denial_reason reason
                        "no token or user is for its certificate, which names %.100s",
                        op->front_end->credentials(op).certificate);
     else
-        (void)snprintf(why, sizeof(why), "its token %s lacks the right %s", op->caller->name,
+        (void)snprintf(why, sizeof(why), "its token %s lacks the permission %s", op->caller->name,
                        access_right_text(right));
     refusals_tell(REFUSED_RIGHT, op->front_end->peer(op), why);
     op->denial = (struct service_denial){

@@ -34,7 +34,7 @@ int aside_put(const char *path, const struct dkv_host *host, struct dkv_error *e
     if ((is_smaller ? unlink(from) : rename(from, to)) != 0)
         return error_set(err, lmdb_status(errno), "set %s aside: %s", from, strerror(errno));
     host_log(host, LOG_LEVEL_WARNING,
-             "lmdb: the damaged file is kept as %s; keep it until this node is ready and has the "
+             "lmdb: the corrupted file is kept as %s; keep it until this node is ready and has the "
              "same digest as the others",
              to);
     return DKV_OK;
@@ -51,7 +51,7 @@ void aside_make_room(const char *path, const struct dkv_host *host)
         (uint64_t)file.st_blocks * 512 < (uint64_t)disk.f_bavail * disk.f_frsize)
         return;
     if (unlink(name) == 0)
-        host_log(host, LOG_LEVEL_WARNING, "lmdb: %s is removed, to make room for the new content",
+        host_log(host, LOG_LEVEL_WARNING, "lmdb: %s is removed, to free space for the new data",
                  name);
 }
 

@@ -259,7 +259,7 @@ int audit_file(const char *path, uint64_t *anchor_out, struct dkv_error *err)
     if (fd >= 0)
         (void)close(fd);
     if (code == MDB_CORRUPTED)
-        return error_set(err, DKV_ECORRUPT, "%s is damaged in %s%s", name, audit.fault,
+        return error_set(err, DKV_ECORRUPT, "%s is corrupted in %s%s", name, audit.fault,
                          audit.meta.last_page >= audit.map.pages ? ", or was cut short" : "");
     return code == 0 ? DKV_OK
                      : error_set(err, lmdb_status(code), "read %s: %s", name, strerror(code));

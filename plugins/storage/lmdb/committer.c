@@ -169,7 +169,7 @@ static void commit_done(struct lmdb_store *store)
     gate_open(store);
     store->committed = generation->index;
     if (store->failure != DKV_OK)
-        host_log(store->host, LOG_LEVEL_INFO, "lmdb: %s has room again", store->options.path);
+        host_log(store->host, LOG_LEVEL_INFO, "lmdb: %s has free space again", store->options.path);
     store->failure = DKV_OK;
     atomic_store(&store->is_stuck, false);
     store->pressed = false;

@@ -257,7 +257,7 @@ static int state_load(struct env *env, MDB_txn *txn, const char *path, struct en
                          path, record.format, ENV_FORMAT);
     if (value.mv_size != sizeof(record) || record.magic != STATE_MAGIC || record.active > 1 ||
         record.checksum != state_checksum(&record))
-        return error_set(err, DKV_ECORRUPT, "%s: the state record is damaged", path);
+        return error_set(err, DKV_ECORRUPT, "%s: the state record is corrupted", path);
     *state_out = (struct env_state){.index = record.index, .active = record.active};
     return DKV_OK;
 }

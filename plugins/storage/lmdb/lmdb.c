@@ -80,7 +80,7 @@ static const char *lmdb_full(struct dkv_store *base)
     if (atomic_load(&store->env.full))
         return store->full_text;
     return atomic_load(&store->env.disk_full) || atomic_load(&store->is_stuck)
-               ? "the storage is full: its disk has no room left but what dkv keeps for deletes; "
+               ? "the storage is full: its disk has no free space but what dkv keeps for deletes; "
                  "free space there, or delete keys"
                : NULL;
 }

@@ -234,7 +234,7 @@ int lmdb_restore_commit(struct dkv_restore *base, struct dkv_op *op)
     code = status == DKV_OK ? database_clear(store, 1 - restore->target) : 0;
     if (code != 0)
         host_log(store->host, LOG_LEVEL_WARNING,
-                 "lmdb: %s: replaced content could not be freed (%s); the next start does it",
+                 "lmdb: %s: replaced data could not be freed (%s); the next start does it",
                  store->options.path, mdb_strerror(code));
     if (status == DKV_OK)
         env_measure(&store->env);

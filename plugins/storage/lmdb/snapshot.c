@@ -86,7 +86,7 @@ static const char *harm_of(const struct lmdb_store *store, const struct lmdb_sna
     uint64_t before = snapshot->file_bytes, now = atomic_load(&store->env.file_bytes);
 
     if (store->failure == DKV_ENOSPC)
-        return "there is no room for a commit";
+        return "there is no space for a commit";
     return now > before + (before > GROWTH_MIN ? before : GROWTH_MIN)
                ? "the file has grown too much since it was taken"
                : NULL;
@@ -154,7 +154,7 @@ int lmdb_snapshot_read(struct dkv_snapshot *base, struct dkv_snapshot_read *read
     read->end = false;
     pthread_mutex_lock(&snapshot->lock);
     if (snapshot->view.txn != NULL && atomic_load(&snapshot->is_unwanted))
-        give_up(snapshot, "it takes room that is needed");
+        give_up(snapshot, "it takes space that is needed");
     status = snapshot->status;
     if (status == DKV_OK && !snapshot->started) {
         snapshot->started = true;

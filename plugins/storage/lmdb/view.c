@@ -45,7 +45,7 @@ void view_end(struct view *view)
 
 bool view_damaged(const struct view *view, uint64_t number, const char *what)
 {
-    host_log(view->env->host, LOG_LEVEL_ERROR, "lmdb: %s/data.mdb is damaged at page %llu: %s",
+    host_log(view->env->host, LOG_LEVEL_ERROR, "lmdb: %s/data.mdb is corrupted at page %llu: %s",
              view->env->path, (unsigned long long)number, what);
     return false;
 }

@@ -174,7 +174,7 @@ static int audit_map(const struct env *env, enum audit_scope scope, struct audit
         code = MDB_CORRUPTED;
     }
     if (code == MDB_CORRUPTED)
-        host_log(env->host, LOG_LEVEL_ERROR, "lmdb: %s/data.mdb is damaged in %s", env->path,
+        host_log(env->host, LOG_LEVEL_ERROR, "lmdb: %s/data.mdb is corrupted in %s", env->path,
                  audit_out->fault);
     return code;
 }
@@ -212,8 +212,8 @@ static int audit_compare(struct env *env)
     if (code != 0 || audit.digest == env->digest)
         return code;
     host_log(env->host, LOG_LEVEL_ERROR,
-             "lmdb: %s/data.mdb is damaged: a meta page, a root page or the free list has changed "
-             "since the last commit",
+             "lmdb: %s/data.mdb is corrupted: a meta page, a root page or the free list has "
+             "changed since the last commit",
              env->path);
     return MDB_CORRUPTED;
 }

@@ -124,7 +124,7 @@ static void drop(struct link *link, const struct fault *why)
 void link_distrust(struct link *link)
 {
     static const struct fault why = {FAULT_TRANSIENT,
-                                     "what answers is not Redis, or the answer is damaged"};
+                                     "what answers is not Redis, or the answer is corrupted"};
 
     if (!link->is_closing)
         drop(link, &why);

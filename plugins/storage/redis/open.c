@@ -111,11 +111,11 @@ static int look_at_content(struct redis_store *store, struct session *session, s
     else if (reply->type != REDIS_REPLY_NIL && kind == META_FOREIGN)
         status = somebody_else(store->keys[KEY_DATA], err);
     else if (kind == META_NEWER)
-        status = redis_error(err, DKV_ENOTSUP, "the content was stored by a newer version of dkv");
+        status = redis_error(err, DKV_ENOTSUP, "the data was stored by a newer version of dkv");
     else if (kind == META_OTHER_OWNER && found->len > 0)
         status = redis_error(err, DKV_EINVAL,
-                             "the content under this prefix in Redis belongs to another node "
-                             "(cluster and name: %.*s): set another \"prefix\"",
+                             "the data under this prefix in Redis belongs to another node (cluster "
+                             "and name: %.*s): set another \"prefix\"",
                              (int)meta_owner(reply_text(reply)).len,
                              (const char *)meta_owner(reply_text(reply)).data);
     freeReplyObject(reply);
@@ -183,7 +183,7 @@ static int take_content(struct redis_store *store, struct session *session,
     if (status == DKV_OK && reply->integer == SCRIPT_ANEW && found->len > 0 && !is_anew)
         store->host->log(store->host->ctx, DKV_LOG_WARNING,
                          "keys had been removed from Redis or added to it by somebody else: the "
-                         "content is rebuilt");
+                         "data is rebuilt");
     freeReplyObject(reply);
     return status;
 }
@@ -206,7 +206,7 @@ static int find_content(struct redis_store *store, struct session *session, bool
     return status != DKV_PENDING
                ? status
                : redis_error(err, DKV_EUNAVAIL,
-                             "another process of this node works on the content: stop it");
+                             "another process of this node works on the data: stop it");
 }
 
 /* --- opening --- */

@@ -182,7 +182,7 @@ static unsigned take_value(struct group *group, unsigned at, const redisReply *r
     if (!sum_check(group->gets[at]->key, reply_text(reply), &value)) {
         finish(group, at,
                store_fail(group->store, DKV_ECORRUPT,
-                          "somebody else has changed a value in Redis; the content is rebuilt"));
+                          "somebody else has changed a value in Redis; the data is rebuilt"));
         return 0;
     }
     shared = value.len >= SHARED_BYTES ? share(group, at, value) : 0;

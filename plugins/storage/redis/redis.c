@@ -99,6 +99,6 @@ static const struct dkv_storage_ops operations = {
 };
 
 DKV_PLUGIN_DECLARE(.name = "redis", .version = PACKAGE_VERSION, .kind = DKV_PLUGIN_STORAGE,
-                   .summary = "content in a Redis server, refilled from snapshots and the log",
+                   .summary = "data in a Redis server, refilled from snapshots and the log",
                    .options = option_table, .options_size = sizeof(struct redis_options),
                    .ops.storage = &operations);

@@ -131,7 +131,7 @@ static int take_page(struct scan_call *call, const redisReply *reply)
         key = reply_text(pairs->element[i]);
         if (!sum_check(key, reply_text(pairs->element[i + 1]), &value))
             return store_fail(call->store, DKV_ECORRUPT,
-                              "somebody else has changed a value in Redis; the content is rebuilt");
+                              "somebody else has changed a value in Redis; the data is rebuilt");
         call->emitted++;
         if (call->scan->read.emit(&call->scan->read, key, value) != 0)
             return DKV_OK;

@@ -80,8 +80,8 @@ static int check_info(const char *info, struct dkv_error *err)
     }
     if (info_evicts_content(info))
         return redis_error(err, DKV_EINVAL,
-                           "Redis may throw content away when its memory is full (maxmemory-policy "
-                           "is %s): set maxmemory-policy to noeviction or to a volatile-* policy",
+                           "Redis may throw data away when its memory is full (maxmemory-policy is "
+                           "%s): set maxmemory-policy to noeviction or to a volatile-* policy",
                            policy.text);
     return DKV_OK;
 }

@@ -166,7 +166,7 @@ static int emit_page(struct redis_snapshot *snapshot, struct dkv_snapshot_read *
             continue;
         if (!sum_check(key, stored, &value))
             return store_fail(store, DKV_ECORRUPT,
-                              "somebody else has changed a value in Redis; the content is rebuilt");
+                              "somebody else has changed a value in Redis; the data is rebuilt");
         *has_emitted = true;
         has_stopped = read->read.emit(&read->read, key, value) != 0;
     }

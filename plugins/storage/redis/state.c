@@ -94,15 +94,15 @@ int store_judge(struct redis_store *store, struct moment asked, struct dkv_slice
 
     if (meta.len == 0)
         return store_fail(store, DKV_ELOST,
-                          "the content is gone from Redis: it was flushed, removed, or Redis was "
+                          "the data is gone from Redis: it was flushed, removed, or Redis was "
                           "started without its data");
     switch (meta_read(meta, store->owner, &found)) {
     case META_OURS:
         break;
     case META_OTHER_OWNER:
-        return store_fail(store, DKV_ELOST, "the content in Redis belongs to another node now");
+        return store_fail(store, DKV_ELOST, "the data in Redis belongs to another node now");
     default:
-        return store_fail(store, DKV_ELOST, "somebody else has written over the content in Redis");
+        return store_fail(store, DKV_ELOST, "somebody else has written over the data in Redis");
     }
     if (found.epoch == asked.epoch && found.index >= asked.index)
         return DKV_OK;
@@ -112,7 +112,7 @@ int store_judge(struct redis_store *store, struct moment asked, struct dkv_slice
         return store_fail(store, DKV_EPERM,
                           "another process of this node has opened the store and works on it; this "
                           "one must stop");
-    return store_fail(store, DKV_ELOST, "Redis came back with older content than had been applied");
+    return store_fail(store, DKV_ELOST, "Redis came back with older data than had been applied");
 }
 
 /* The caller holds the lock. */
@@ -166,7 +166,7 @@ static int refuse(struct redis_store *store, const char *text, bool is_batch)
     struct fault fault = fault_of_reply(text);
 
     if (fault.kind == FAULT_WRONG_TYPE)
-        return store_fail(store, DKV_ELOST, "somebody else has written over the content in Redis");
+        return store_fail(store, DKV_ELOST, "somebody else has written over the data in Redis");
     store->stats.refusals++;
     if (fault.kind == FAULT_NO_MEMORY)
         return DKV_ENOSPC; /* redis_full() says it */

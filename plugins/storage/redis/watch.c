@@ -34,7 +34,7 @@ static void judge_policy(struct watch *watch, const char *info)
 
     if (may_evict && !watch->may_evict)
         store->host->log(store->host->ctx, DKV_LOG_WARNING,
-                         "Redis may throw the content away now (maxmemory-policy is %s): set "
+                         "Redis may throw the data away now (maxmemory-policy is %s): set "
                          "maxmemory-policy to noeviction or to a volatile-* policy",
                          info_get(info, "maxmemory_policy").text);
     watch->may_evict = may_evict;

@@ -271,7 +271,7 @@ int folder_set_aside(struct folder *folder, struct dkv_error *err)
     }
     folder->newest = 0;
     folder->host->log(folder->host->ctx, DKV_LOG_WARNING,
-                      "the damaged database is kept as %s; keep it until this node is ready and "
+                      "the corrupted database is kept as %s; keep it until this node is ready and "
                       "has the same digest as the others",
                       to);
     return DKV_OK;
@@ -288,7 +288,7 @@ void folder_make_room(const struct folder *folder)
         return;
     remove_directory(path);
     folder->host->log(folder->host->ctx, DKV_LOG_WARNING,
-                      "%s is removed, to make room for the new content", path);
+                      "%s is removed, to free space for the new data", path);
 }
 
 static int check_entry(const struct folder *folder, const char *name, struct dkv_error *err)

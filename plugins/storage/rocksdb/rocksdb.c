@@ -206,7 +206,7 @@ static const char *store_full(struct dkv_store *base)
 
     if (!atomic_load(&store->reserve.is_full) && !atomic_load(&store->is_out_of_space))
         return NULL;
-    return "the storage is full: its disk has no room left but what dkv keeps for deletes; free "
+    return "the storage is full: its disk has no free space but what dkv keeps for deletes; free "
            "space there, or delete keys";
 }
 

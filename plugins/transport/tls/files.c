@@ -261,8 +261,8 @@ static int read_objects(const char *option, const char *path, const struct kind 
         return status;
     count = (is_pem(&file) ? decode_pem : decode_der)(&file, kind, to, &is_whole);
     if (!is_whole)
-        status =
-            tls_fail(err, DKV_EUNAVAIL, "%s = %s: a %s in it is damaged", option, path, kind->name);
+        status = tls_fail(err, DKV_EUNAVAIL, "%s = %s: a %s in it is corrupted", option, path,
+                          kind->name);
     else if (count == 0)
         status = refuse_without(&file, kind->name, err);
     close_file(&file);
@@ -375,7 +375,7 @@ static int explain_key(const struct file *file, struct dkv_error *err)
         return refuse(file, "the key is in OpenSSH's format; PKCS#8, PKCS#1 or SEC1 is expected",
                       err);
     if (next_block(file, "PRIVATE KEY", &(struct block){0}))
-        return lacks_content(file, "no private key in it (its PEM block is damaged)", err);
+        return lacks_content(file, "no private key in it (its PEM block is corrupted)", err);
     return refuse_without(file, "private key", err);
 }
 

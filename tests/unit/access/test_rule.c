@@ -43,8 +43,8 @@ static void test_a_wrong_rule_is_refused_with_the_reason(void **state)
     static const char *const wrong[][2] = {
         {"", "allow or deny"},          {"alow read a", "allow or deny"},
         {"allow", "not whole"},         {"allow read", "not whole"},
-        {"allow read ", "no prefix"},   {"allow reed a", "unknown right"},
-        {"allow  read a", "unknown"},   {"allow read,list a", "unknown right"},
+        {"allow read ", "no prefix"},   {"allow reed a", "unknown permission"},
+        {"allow  read a", "unknown"},   {"allow read,list a", "unknown permission"},
         {"ALLOW read a", "allow or"},   {"allow read app/*", "star"},
         {"allow read a\nb", "control"}, {"allow write a\x7f", "control"}};
 

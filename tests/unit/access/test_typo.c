@@ -40,9 +40,9 @@ static void test_mistyped_prefixes_are_recognized(void **state)
                                            {"a/|b/", "second prefix"},
                                            {"a: b:", "second prefix"},
                                            {"secret;", "separator"},
-                                           {"write a/", "second right"},
-                                           {"and list a/", "second right"},
-                                           {"write", "second right"},
+                                           {"write a/", "second permission"},
+                                           {"and list a/", "second permission"},
+                                           {"write", "second permission"},
                                            {"*/pw", "wildcard"},
                                            {"a/*/b", "wildcard"},
                                            {"^a/", "pattern"},
@@ -60,7 +60,7 @@ static void test_mistyped_prefixes_are_recognized(void **state)
                                            {"a/+/b", "wildcard"},
                                            {"secret\\/", "backslash"},
                                            {"prefix=secret/", "prefix="},
-                                           {"and admin a/", "second right"},
+                                           {"and admin a/", "second permission"},
                                            {"a/，b/", "second prefix"}};
 
     (void)state;

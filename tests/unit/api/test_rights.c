@@ -170,7 +170,7 @@ static void test_rules_are_about_the_bytes_that_are_stored(void **state)
     assert_int_equal(ask(w, "GET /kv/%61", token, NULL), 200);
     assert_int_equal(ask(w, "HEAD /kv/a", token, NULL), 200);
     assert_int_equal(ask(w, "GET /kv/b", token, NULL), 403);
-    assert_says(w, "lacks the right read on b; it needs a rule such as \\\"allow read b\\\"");
+    assert_says(w, "lacks the permission read on b; it needs a rule such as \\\"allow read b\\\"");
     assert_int_equal(ask(w, "GET /kv/%62", token, NULL), 403);
     assert_int_equal(ask(w, "PUT /kv/a%2fb", token, "v"), 201);
     assert_int_equal(ask(w, "PUT /kv/a/b", token, "v"), 204);
@@ -178,7 +178,7 @@ static void test_rules_are_about_the_bytes_that_are_stored(void **state)
     assert_int_equal(ask(w, "DELETE /kv/a/no/x", token, NULL), 403);
     assert_int_equal(ask(w, "PUT /kv/a", token, "v"), 403);
     assert_int_equal(ask(w, "GET /kv/", token, NULL), 403);
-    assert_says(w, "has the right list on no key");
+    assert_says(w, "has the permission list on no key");
     free(token);
 }
 
@@ -190,7 +190,7 @@ static void test_a_list_with_values_needs_read_too(void **state)
     assert_int_equal(ask(w, "GET /kv/?keys=1", token, NULL), 200);
     assert_int_equal(ask(w, "GET /kv/?count=1", token, NULL), 200);
     assert_int_equal(ask(w, "GET /kv/", token, NULL), 403);
-    assert_says(w, "lacks the right read on all keys, *");
+    assert_says(w, "lacks the permission read on all keys, *");
     assert_int_equal(ask(w, "GET /kv/?prefix=a", token, NULL), 200);
     assert_int_equal(ask(w, "GET /kv/?prefix=%62", token, NULL), 403);
     free(token);

@@ -156,7 +156,8 @@ static void test_what_makes_no_sense_is_refused_with_the_reason(void **state)
 
     assert_int_equal(ask(w, "PUT /access/tokens/a", FIRST, "{\"rules\":[\"allow sing a\"]}"), 400);
     assert_says(w, "\"bad_body\"");
-    assert_says(w, "rules[0]: \\\"allow sing a\\\" has an unknown right; there are read, write,");
+    assert_says(w,
+                "rules[0]: \\\"allow sing a\\\" has an unknown permission; there are read, write,");
     assert_int_equal(ask(w, "PUT /access/tokens/a%20b", FIRST, "{}"), 400);
     assert_int_equal(ask(w, "GET /access/tokens/", FIRST, NULL), 400);
     snprintf(name, sizeof(name), "GET /access/tokens/%065d", 1);

@@ -229,11 +229,11 @@ static void test_a_path_does_not_depend_on_where_dkvd_was_started(void **state)
              "dkvd: 1 error, 0 warnings in 1 file\n");
     load_bad(f, "[node]\ndata_dir = ~me/dkv\n",
              "dkv.conf:2:12: error: node.data_dir: \"~me/dkv\" does not begin with /, and ~ is not "
-             "expanded; write the whole path\n"
+             "expanded; write the absolute path\n"
              "dkvd: 1 error, 0 warnings in 1 file\n");
     load_bad(
         f, "[access]\ntoken_file = dkv_secret\n",
-        "dkv.conf:2:14: error: access.token_file: write the whole path of a file, not the token "
+        "dkv.conf:2:14: error: access.token_file: write the absolute path of a file, not the token "
         "in it\n"
         "dkvd: 1 error, 0 warnings in 1 file\n");
 }

@@ -203,7 +203,7 @@ static void test_a_folder_is_a_whole_path(void **state)
     expect_errors(
         *state, "path = ./x\n",
         "dkv.conf:2:8: error: storage \"lmdb\": path: \"./x\" does not begin with /; write "
-        "the whole path\n"
+        "the absolute path\n"
         "dkvd: 1 error, 0 warnings in 1 file\n");
 }
 

@@ -85,7 +85,7 @@ static void test_an_error_is_no_empty_bucket(void **state)
     remove_object("/done");
     assert_waits("/done: it is missing");
     remove_object("/log/");
-    assert_waits("no base with its `done`; remove them if");
+    assert_waits("no base backup with its `done`; remove them if");
     bucket_mem_clear(&bucket);
     assert_true(run(10000, 0));
 }

@@ -460,7 +460,7 @@ static void test_a_coordinator_that_gets_a_snapshot_does_not_know_the_outcome(vo
     assert_false(c.is_over);
     replicas_cut(all, n, false);
     assert_int_equal(restores_await(all, &c), DKV_EUNCERTAIN);
-    assert_non_null(strstr(c.request.why, "gets its content from the leader"));
+    assert_non_null(strstr(c.request.why, "gets its data from the leader"));
     assert_content(all, 0, NEW_KEYS);
 }
 

@@ -296,8 +296,9 @@ static void begin_call(struct rpc *rpc)
         rpc_fail(rpc, GRPC_INTERNAL, "dkv: " RPC_BAD_TIMEOUT);
     } else if (headers->method == NULL) {
         rpc_fail(rpc, GRPC_UNIMPLEMENTED, "dkv: %s",
-                 headers->advice != NULL ? headers->advice
-                                         : "unknown service or method; docs/etcd.md lists them");
+                 headers->advice != NULL
+                     ? headers->advice
+                     : "unknown service or method; docs/reference/etcd-api.md lists them");
     } else {
         (void)rpc_begin(rpc, headers->method);
         rpc_meter(rpc, METER_STARTED, 1);
