@@ -80,20 +80,31 @@ static void read_uri(struct names *names, const ASN1_STRING *value)
         names->is_malformed = true;
 }
 
-static void read_dns(struct names *names, const ASN1_STRING *value, const char *wanted)
+static bool is_in_domain(const char *name, const char *label, const char *domain)
+{
+    size_t len = strlen(label);
+
+    return domain[0] != '\0' && strncmp(name, label, len) == 0 && name[len] == '.' &&
+           strcasecmp(name + len + 1, domain) == 0;
+}
+
+static void read_dns(struct names *names, const ASN1_STRING *value, const char *domain,
+                     const char *wanted)
 {
     char name[IDENTITY_NAME_SIZE];
 
     if (!copy_text(value, name, sizeof(name)))
         return;
-    /* A wildcard names many hosts, so it proves none. */
-    if (strchr(name, '*') != NULL) {
+    /* A wildcard names many hosts, so it proves none, unless all of them are nodes. */
+    if (strchr(name, '*') != NULL && !is_in_domain(name, "*", domain)) {
         names->has_wildcard = true;
         return;
     }
     if (names->first_dns[0] == '\0')
         memcpy(names->first_dns, name, sizeof(name));
-    if (wanted != NULL && strcmp(name, wanted) == 0)
+    if (wanted != NULL && wanted[0] != '\0' &&
+        (strcmp(name, wanted) == 0 || is_in_domain(name, wanted, domain) ||
+         is_in_domain(name, "*", domain)))
         names->has_wanted = true;
 }
 
@@ -122,7 +133,8 @@ void identity_common_name(const X509_NAME *subject, char name_out[IDENTITY_NAME_
     OPENSSL_free(text);
 }
 
-static void read_names(const X509 *cert, const char *wanted, struct names *names)
+static void read_names(const X509 *cert, const char *domain, const char *wanted,
+                       struct names *names)
 {
     GENERAL_NAMES *list = X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL);
 
@@ -134,7 +146,7 @@ static void read_names(const X509 *cert, const char *wanted, struct names *names
         if (one->type == GEN_URI)
             read_uri(names, one->d.uniformResourceIdentifier);
         else if (one->type == GEN_DNS)
-            read_dns(names, one->d.dNSName, wanted);
+            read_dns(names, one->d.dNSName, domain, wanted);
     }
     GENERAL_NAMES_free(list);
     identity_common_name(X509_get_subject_name(cert), names->common);
@@ -145,7 +157,7 @@ void identity_label(const X509 *cert, char name_out[IDENTITY_NAME_SIZE])
     struct names names;
     const char *name;
 
-    read_names(cert, NULL, &names);
+    read_names(cert, "", NULL, &names);
     /* Clients with different CNs often share a DNS name, such as localhost. */
     name = names.common[0] != '\0' ? names.common : names.first_dns;
     memcpy(name_out, names.name[0] != '\0' ? names.name : name, IDENTITY_NAME_SIZE);
@@ -168,7 +180,7 @@ static bool is_usable(const struct names *names, const char *cluster, struct ide
     return true;
 }
 
-bool identity_of_node(const X509 *cert, const char *cluster, const char *wanted,
+bool identity_of_node(const X509 *cert, const char *cluster, const char *domain, const char *wanted,
                       struct identity *identity_out)
 {
     bool is_asked = wanted != NULL && wanted[0] != '\0';
@@ -176,7 +188,7 @@ bool identity_of_node(const X509 *cert, const char *cluster, const char *wanted,
     const char *name;
 
     *identity_out = (struct identity){.name = ""};
-    read_names(cert, wanted, &names);
+    read_names(cert, domain, wanted, &names);
     if (!is_usable(&names, cluster, identity_out))
         return false;
     if (names.uris == 1 && strcmp(names.kind, "node") != 0)
@@ -191,11 +203,11 @@ bool identity_of_node(const X509 *cert, const char *cluster, const char *wanted,
                       "dkv://%.40s/node/NAME, or node.name as a DNS name",
                       names.has_wildcard ? "a wildcard" : "a CN or an IP address", cluster);
     if (is_asked && strcmp(name, wanted) != 0)
-        return refuse(identity_out, "the certificate is for \"%.64s\", not for \"%.64s\"%s", name,
-                      wanted,
-                      names.uris == 1      ? ""
-                      : names.has_wildcard ? "; a wildcard does not count for a node"
-                                           : "; a DNS name must equal node.name");
+        return refuse(
+            identity_out, "the certificate is for \"%.64s\", not for \"%.64s\"%s", name, wanted,
+            names.uris == 1      ? ""
+            : names.has_wildcard ? "; a wildcard does not count for a node outside node_domain"
+                                 : "; a DNS name must equal node.name, or see node_domain");
     (void)snprintf(identity_out->name, sizeof(identity_out->name), "%s", name);
     return true;
 }
@@ -206,7 +218,7 @@ bool identity_of_client(const X509 *cert, const char *cluster, struct identity *
     bool has_uri;
 
     *identity_out = (struct identity){.name = ""};
-    read_names(cert, NULL, &names);
+    read_names(cert, "", NULL, &names);
     if (!is_usable(&names, cluster, identity_out))
         return false;
     has_uri = names.uris == 1 && strcmp(names.kind, "client") == 0;

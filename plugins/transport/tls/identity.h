@@ -25,8 +25,8 @@ struct identity {
 };
 
 /* Is this the certificate of a node of the cluster, and, unless `wanted` is NULL or "", of this node?
- * Fills name: `wanted`, or the only name, or the first DNS name. */
-bool identity_of_node(const X509 *cert, const char *cluster, const char *wanted,
+ * Fills name: `wanted`, or the only name, or the first DNS name.  `domain` is node_domain, or "". */
+bool identity_of_node(const X509 *cert, const char *cluster, const char *domain, const char *wanted,
                       struct identity *identity_out);
 /* The same for somebody who uses the REST API; nodes do that too.  name may stay "". */
 bool identity_of_client(const X509 *cert, const char *cluster, struct identity *identity_out);

@@ -165,6 +165,23 @@ static int give(struct keyring *keyring, int status, struct keyring **keyring_ou
     return status;
 }
 
+static int take_node_domain(struct keyring *keyring, const char *domain, struct dkv_error *err)
+{
+    static const char allowed[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.";
+    size_t len = domain == NULL ? 0 : strlen(domain);
+
+    if (len == 0)
+        return DKV_OK;
+    if (len >= sizeof(keyring->node_domain) || strspn(domain, allowed) != len || domain[0] == '.' ||
+        domain[len - 1] == '.')
+        return tls_fail(err, DKV_EINVAL,
+                        "node_domain must be a DNS name such as dkv.example.org, without a "
+                        "wildcard or a dot at either end");
+    memcpy(keyring->node_domain, domain, len + 1);
+    return DKV_OK;
+}
+
 int keyring_open(const struct dkv_transport_args *args, struct keyring **keyring_out,
                  struct dkv_error *err)
 {
@@ -179,6 +196,8 @@ int keyring_open(const struct dkv_transport_args *args, struct keyring **keyring
     }
     keyring->socket = options->socket;
     keyring->client_certs = options->client_certs;
+    if (take_node_domain(keyring, options->node_domain, err) != DKV_OK)
+        return give(keyring, err->status, keyring_out);
     return give(keyring, read_all(keyring, options, err), keyring_out);
 }
 
@@ -217,6 +236,7 @@ int keyring_with_lists(const struct keyring *old, const struct tls_options *opti
     keyring->socket = old->socket;
     keyring->client_certs = old->client_certs;
     memcpy(keyring->ciphers, old->ciphers, sizeof(keyring->ciphers));
+    memcpy(keyring->node_domain, old->node_domain, sizeof(keyring->node_domain));
     keyring->expires = old->expires;
     keyring->is_signed_by_ca = old->is_signed_by_ca;
     keyring->own = X509_up_ref(old->own) == 1 ? old->own : NULL;

@@ -10,6 +10,7 @@
 struct keyring {
     atomic_uint references;
     char *cluster, *node;
+    char node_domain[254];        /* "": none */
     uint32_t uses;                /* DKV_USE_*, never 0 */
     struct socket_options socket; /* no file, but of the same moment */
     SSL_CTX *contexts[4];         /* by role: DKV_ROLE_* - 1; NULL if it is not served */

@@ -183,7 +183,8 @@ static int check_for_peers(struct keyring *keyring, const char *path, struct dkv
         if (!verify_chain(keyring->nodes, purposes[i], keyring->own, keyring->others,
                           &keyring->expires, &identity))
             return refuse_chain(path, &identity, err);
-    if (!identity_of_node(keyring->own, keyring->cluster, keyring->node, &identity))
+    if (!identity_of_node(keyring->own, keyring->cluster, keyring->node_domain, keyring->node,
+                          &identity))
         return tls_fail(err, DKV_EINVAL, "cert = %s: %s", path, identity.why);
     keyring->is_signed_by_ca = true;
     return DKV_OK;

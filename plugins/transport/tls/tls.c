@@ -106,6 +106,7 @@ static char *stamp_of(const struct tls_options *o)
     if (to == NULL)
         return NULL;
     fprintf(to, "%s ", o->ciphers == NULL ? "-" : o->ciphers);
+    fprintf(to, "%s ", o->node_domain == NULL ? "" : o->node_domain);
     fprintf(to, "%d %d %d %llu %llu", (int)o->client_certs, (int)o->socket.nodelay,
             (int)o->socket.keepalive, (unsigned long long)o->socket.keepalive_idle_ms,
             (unsigned long long)o->socket.user_timeout_ms);
@@ -396,6 +397,8 @@ static const struct dkv_option option_table[] = {
            .help = "file with the CA that signs clients of the REST API; default: ca"),
     OPTION(client_certs, DKV_OPTION_CHOICE, .choices = client_certs_choices, .fallback = "off",
            .help = "whether clients of the REST API show a certificate; nodes always do"),
+    OPTION(node_domain, DKV_OPTION_STRING,
+           .help = "the DNS names NAME.DOMAIN and *.DOMAIN also identify node NAME"),
     OPTION(ciphers, DKV_OPTION_STRING,
            .help = "cipher suites of TLS 1.2, separated by colons; default: all six"),
     SOCKET_OPTIONS(struct tls_options),

@@ -12,7 +12,7 @@
 enum client_certs { CLIENT_CERTS_OFF, CLIENT_CERTS_OPTIONAL, CLIENT_CERTS_REQUIRED };
 
 struct tls_options {
-    const char *cert, *key, *ca, *crl, *client_ca, *ciphers;
+    const char *cert, *key, *ca, *crl, *client_ca, *ciphers, *node_domain;
     int64_t client_certs; /* enum client_certs */
     struct socket_options socket;
 };

@@ -291,7 +291,8 @@ static bool verify_names(const struct keyring *keyring, int role, X509 *cert, co
                          struct identity *identity_out)
 {
     if (role == DKV_ROLE_PEER_CLIENT || role == DKV_ROLE_PEER_SERVER)
-        return identity_of_node(cert, keyring->cluster, wanted, identity_out) &&
+        return identity_of_node(cert, keyring->cluster, keyring->node_domain, wanted,
+                                identity_out) &&
                is_made_for_node(cert, identity_out);
     if (role == DKV_ROLE_HTTP_SERVER)
         return identity_of_client(cert, keyring->cluster, identity_out);
