@@ -481,15 +481,29 @@ void inbound_check_names(struct inbound *inbound)
     }
 }
 
-const struct dkv_certificate *inbound_certificate(const struct inbound *inbound, uint64_t id)
+static const struct connection *newest_from(const struct inbound *inbound, uint64_t id)
 {
-    const struct dkv_certificate *newest = NULL;
+    const struct connection *newest = NULL;
 
     FOR_EACH (connection, c, &inbound->connections, link) {
         if (c->is_greeted && c->from == id)
-            newest = &c->certificate;
+            newest = c;
     }
     return newest;
+}
+
+const struct dkv_certificate *inbound_certificate(const struct inbound *inbound, uint64_t id)
+{
+    const struct connection *c = newest_from(inbound, id);
+
+    return c == NULL ? NULL : &c->certificate;
+}
+
+const char *inbound_origin(const struct inbound *inbound, uint64_t id)
+{
+    const struct connection *c = newest_from(inbound, id);
+
+    return c == NULL ? NULL : c->origin;
 }
 
 void inbound_each_certificate(const struct inbound *inbound, proof_certificate_fn *each, void *ctx)

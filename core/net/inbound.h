@@ -40,6 +40,8 @@ void inbound_adopt(struct inbound *inbound, evutil_socket_t fd, const struct soc
 void inbound_check_names(struct inbound *inbound);
 /* Borrows the certificate of this node's newest connection; NULL if it has no connection. */
 const struct dkv_certificate *inbound_certificate(const struct inbound *inbound, uint64_t id);
+const char *inbound_origin(const struct inbound *inbound,
+                           uint64_t id); /* likewise its IP address */
 void inbound_each_certificate(const struct inbound *inbound, proof_certificate_fn *each, void *ctx);
 /* Closes those of this node, which is no member any more: it learns why when it calls again. */
 void inbound_close_from(struct inbound *inbound, uint64_t id);

@@ -1,5 +1,6 @@
 #include "net/link.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>
@@ -53,6 +54,7 @@ struct link {
     struct bufferevent *previous;
     struct evbuffer *waiting; /* frames, to be sent in parts when the output has room */
     struct resolve *resolve;
+    struct link *to_origin;            /* of link_try_origin */
     struct addrinfo *addresses;        /* of the attempt under way, or of the connection */
     const struct addrinfo *first, *at; /* where it began, and where it is */
     struct sockaddr_storage last_good; /* the peer was last met here; ss_family 0: never */
@@ -196,6 +198,19 @@ static void limit_unsent(struct link *link)
                      sizeof(bytes));
 }
 
+static void become_ready(struct link *link)
+{
+    (void)event_del(link->timer);
+    link->state = LINK_READY;
+    link->retry_ms = RETRY_FIRST_MS;
+    link->noted = (struct recent){0};
+    link->lost[0] = '\0';
+    link->tried[0] = '\0';
+    limit_unsent(link);
+    if (link->config.ready != NULL)
+        link->config.ready(link->config.ctx, link->config.peer_id);
+}
+
 static void on_answer(struct link *link, struct net_hello_answer *answer)
 {
     if (answer->verdict == NET_WELCOME && link->config.check_welcome != NULL)
@@ -209,16 +224,8 @@ static void on_answer(struct link *link, struct net_hello_answer *answer)
         drop(link, answer->why);
         return;
     }
-    (void)event_del(link->timer);
-    link->state = LINK_READY;
-    link->retry_ms = RETRY_FIRST_MS;
-    link->noted = (struct recent){0};
-    link->lost[0] = '\0';
-    link->tried[0] = '\0';
     memcpy(&link->last_good, link->at->ai_addr, link->at->ai_addrlen);
-    limit_unsent(link);
-    if (link->config.ready != NULL)
-        link->config.ready(link->config.ctx, link->config.peer_id);
+    become_ready(link);
 }
 
 /* The peer sends nothing on this connection but the answer to our hello. */
@@ -429,6 +436,7 @@ void link_free(struct link **link)
     if (l == NULL)
         return;
     *link = NULL;
+    link_free(&l->to_origin);
     if (l->resolve != NULL)
         resolve_disown(l->resolve);
     if (l->bev != NULL)
@@ -457,16 +465,22 @@ const struct dkv_certificate *link_certificate(const struct link *link)
     return &link->certificate;
 }
 
-struct link *link_new_successor(const struct link *link)
+static struct link *new_sibling(const struct link *link, const char *address,
+                                const char *other_address)
 {
     struct link_config config = link->config;
 
     config.peer_name = link->peer_name;
-    config.address = link->address;
-    config.other_address = link->other_address;
+    config.address = address;
+    config.other_address = other_address;
     config.ready = config.lost = NULL;
     config.refused = NULL;
     return link_new(&config);
+}
+
+struct link *link_new_successor(const struct link *link)
+{
+    return new_sibling(link, link->address, link->other_address);
 }
 
 static void on_previous_event(struct bufferevent *bev, short what, void *arg)
@@ -501,6 +515,53 @@ bool link_take_over(struct link *link, struct link **successor)
     link->time_left_us = link->config.connect_timeout_us;
     wait_for_peer(link);
     return true;
+}
+
+/* False if the configured address is no name, and so cannot be stale. */
+static bool format_origin(const struct link *link, const char *host, char text_out[NET_ADDRESS_MAX])
+{
+    struct address address;
+    struct in_addr v4;
+
+    if (address_parse(link->address, &address) != NULL || strchr(address.host, ':') != NULL ||
+        inet_pton(AF_INET, address.host, &v4) == 1)
+        return false;
+    snprintf(text_out, NET_ADDRESS_MAX, strchr(host, ':') == NULL ? "%s:%u" : "[%s]:%u", host,
+             (unsigned)address.port);
+    return true;
+}
+
+static void continue_at_origin(struct link *link)
+{
+    dkv_assert(link->state != LINK_READY && link->previous == NULL);
+    if (link->resolve != NULL)
+        resolve_disown(link->resolve);
+    link->resolve = NULL;
+    if (link->bev != NULL)
+        bufferevent_free(link->bev);
+    forget_addresses(link);
+    link->bev = link->to_origin->bev;
+    link->certificate = link->to_origin->certificate;
+    link->to_origin->bev = NULL;
+    link_free(&link->to_origin);
+    bufferevent_setcb(link->bev, on_read, NULL, on_event, link);
+    become_ready(link);
+}
+
+/* Behind NAT the origin leads elsewhere, so it delays no other attempt, and its refusals do not count. */
+void link_try_origin(struct link *link, const char *host)
+{
+    char address[NET_ADDRESS_MAX];
+
+    if (link->state == LINK_READY || host == NULL || !format_origin(link, host, address) ||
+        (link->to_origin != NULL && strcmp(link->to_origin->address, address) != 0)) {
+        link_free(&link->to_origin);
+    } else if (link->to_origin == NULL) {
+        link->to_origin = new_sibling(link, address, NULL);
+        link->to_origin->config.note = NULL;
+    } else if (link->to_origin->state == LINK_READY) {
+        continue_at_origin(link);
+    }
 }
 
 bool link_is_ready(const struct link *link)

@@ -68,6 +68,10 @@ struct link *link_new_successor(const struct link *link);
 /* Continues on the successor's connection, and frees the successor.  No frame is lost or overtaken.
  * False, and nothing has changed, unless both are ready and all output has left. */
 bool link_take_over(struct link *link, struct link **successor);
+/* DNS may still have the old address of a peer that is connected from the IP address `host`.  While
+ * the link is not ready, this dials there too, and continues on that connection once it is welcome.
+ * Call it regularly, with NULL if the peer is not connected.  It may call ready(). */
+void link_try_origin(struct link *link, const char *host);
 /* At the end of the loop's turn: sends what is there. */
 void link_flush(struct link *link);
 

@@ -14,6 +14,8 @@ enum { INBOUND_PER_PEER = 4, INBOUND_OTHERS = 8 };
 /* Certificates that expire end connections within a minute. */
 enum { CHECK_NAMES_S = 20 };
 
+enum { TRY_ORIGINS_US = 250 * 1000 };
+
 struct peer {
     uint64_t id;
     struct link *link;
@@ -27,7 +29,7 @@ struct peer {
 struct links {
     struct links_config config;
     struct inbound *inbound;
-    struct event *check_names;
+    struct event *check_names, *try_origins;
     struct peer peers[LINKS_MAX];
     uint32_t count;
     struct link *probe;              /* NULL: none runs */
@@ -51,6 +53,16 @@ static void on_check_names(evutil_socket_t fd, short what, void *arg)
     (void)fd;
     (void)what;
     links_check_names(links);
+}
+
+static void on_try_origins(evutil_socket_t fd, short what, void *arg)
+{
+    struct links *links = arg;
+
+    (void)fd;
+    (void)what;
+    for (uint32_t i = 0; i < links->count; i++)
+        link_try_origin(links->peers[i].link, inbound_origin(links->inbound, links->peers[i].id));
 }
 
 void links_check_names(struct links *links)
@@ -123,6 +135,9 @@ int links_open(const struct links_config *config, struct links **links_out, stru
     links->check_names = event_new(config->base, -1, EV_PERSIST, on_check_names, links);
     dkv_assert(links->check_names != NULL); /* libevent got xmalloc */
     (void)event_add(links->check_names, &(struct timeval){.tv_sec = CHECK_NAMES_S});
+    links->try_origins = event_new(config->base, -1, EV_PERSIST, on_try_origins, links);
+    dkv_assert(links->try_origins != NULL);
+    (void)event_add(links->try_origins, &(struct timeval){.tv_usec = TRY_ORIGINS_US});
     *links_out = links;
     return DKV_OK;
 }
@@ -141,6 +156,7 @@ void links_close(struct links **links)
     link_free(&c->probe);
     links_end_calls(c);
     event_free(c->check_names);
+    event_free(c->try_origins);
     inbound_close(&c->inbound);
     free(c);
 }
