@@ -2,6 +2,7 @@
  *
  *   FRAME_ARCHIVED: u8 is_known | u64 index | u64 revision | u64 base revision | u64 base time
  *                   | u16 len | error | u8 verdict | u64 base nonce | u64 index | u64 bytes
+ *                   | u8 may be a copy
  *   FRAME_FLUSH:    u64 index | u64 index at which the sender was found diverged, or 0 | u8 flags
  *
  * Release 0.4 neither sends nor reads what follows the error, nor the flags. */
@@ -11,7 +12,7 @@
 /* A cluster that has had no leader for longer may have been replaced on purpose. */
 #define FAILOVER_US SECONDS(30)
 
-enum { WANTS_VERDICT = 1, WANTS_TAKEOVER = 2 };
+enum { WANTS_VERDICT = 1, WANTS_TAKEOVER = 2, IS_ORIGINAL = 4 };
 
 static void send_to(struct replica *r, const struct replica_peer *peer, enum frame_type type)
 {
@@ -42,6 +43,7 @@ static void send_progress(struct replica *r)
     buf_add_u64(&r->frame, a->inquiry.verified.base_nonce);
     buf_add_u64(&r->frame, a->inquiry.verified.index);
     buf_add_u64(&r->frame, a->inquiry.verified.bytes);
+    buf_add_u8(&r->frame, r->config.archive.may_be_copy);
     note_leader_answer(r, a->writer.term == r->term, a->inquiry.answer);
     for (size_t i = 0; i < r->peers_count; i++)
         send_to(r, &r->peers[i], FRAME_ARCHIVED);
@@ -86,6 +88,17 @@ static void take_verified(struct archive_inquiry *q, struct decoder *d)
         q->verified = verified;
 }
 
+/* A leader that a node of the original cluster follows is no copy. This node would upload at once
+ * if it led, so the wait would protect nothing. */
+static void vouch_for_leader(struct replica *r)
+{
+    buf_reset(&r->frame);
+    buf_add_u64(&r->frame, 0);
+    buf_add_u64(&r->frame, 0);
+    buf_add_u8(&r->frame, IS_ORIGINAL);
+    send_to(r, replica__peer(r, r->leader), FRAME_FLUSH);
+}
+
 static void on_progress(struct replica *r, raft_id from, struct decoder *d)
 {
     struct archive_state *a = r->archive;
@@ -110,6 +123,8 @@ static void on_progress(struct replica *r, raft_id from, struct decoder *d)
     note_leader_answer(r, is_known, a->inquiry.leader_answer);
     if (decoder_left(d) > 0)
         take_verified(&a->inquiry, d);
+    if (decoder_left(d) > 0 && decoder_u8(d) != 0 && r->config.archive.is_original)
+        vouch_for_leader(r);
     memcpy(a->leader_error, error, sizeof(error));
     if (is_known)
         archive__set_progress(r, &progress);
@@ -125,6 +140,8 @@ static void on_flush(struct replica *r, struct decoder *d)
 
     if (d->failed || r->role != RAFT_LEADER)
         return;
+    if ((flags & IS_ORIGINAL) != 0)
+        r->config.archive.has_moved = r->config.archive.may_be_copy = false;
     if (index > w->flush_index && index <= r->commit_index)
         w->flush_index = index;
     w->flush_until_us = r->now_us + 2 * REPEAT_US;

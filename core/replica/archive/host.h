@@ -25,6 +25,7 @@ struct archive_host {
     /* Optional. Saves it durably, on ENV_QUEUE_BACKGROUND. */
     int (*save_position)(void *ctx, const struct archive_position *position);
     void *ctx;
+    bool is_original; /* The data directory was here when its cluster last uploaded. */
     bool has_moved;   /* The data directory comes from elsewhere. */
     bool may_be_copy; /* Its node had not stopped there. */
 

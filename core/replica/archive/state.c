@@ -119,8 +119,10 @@ void archive__set_progress(struct replica *r, const struct archive_progress *pro
 
     if (progress->base_revision != r->archive->progress.base_revision)
         r->archive->inquiry.due_us = 0;
-    if (progress->index != 0)
+    if (progress->index != 0) {
         r->config.archive.has_moved = r->config.archive.may_be_copy = false;
+        r->config.archive.is_original = true;
+    }
     r->archive->progress = *progress;
     backlog__follow_progress(r, before);
 }
