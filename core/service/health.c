@@ -87,6 +87,14 @@ void service_health_ready(const struct service *service, struct service_health *
     check_readiness(health_out, &view);
 }
 
+void service_health_add_voter(const struct service *service, struct service_health *health)
+{
+    struct node_view view;
+
+    service_node_view(service, &view);
+    add_check(health, "voter", !view.only_learns, "this node does not vote");
+}
+
 static const char *why_no_read(const struct node_view *view, int status)
 {
     if (status == REQUEST_EFENCED)

@@ -30,6 +30,8 @@ struct service_health {
  * answer alone. */
 void service_health_live(const struct service *service, struct service_health *health_out);
 void service_health_ready(const struct service *service, struct service_health *health_out);
+/* A rollout must not stop the next node while this one counts towards no quorum. */
+void service_health_add_voter(const struct service *service, struct service_health *health);
 /* Adds the last check of readiness, from the status of service_probe. */
 void service_health_add_probe(const struct service *service, struct service_health *health,
                               int status);

@@ -115,6 +115,14 @@ void route_readyz(struct call *call, struct dkv_slice rest)
     service_probe(&call->op, answer_ready);
 }
 
+void route_readyz_as_voter(struct call *call, struct dkv_slice rest)
+{
+    if (!is_good(call, of_checks))
+        return;
+    service_health_add_voter(call->op.service, &begin(call, rest, true)->results);
+    service_probe(&call->op, answer_ready);
+}
+
 /* etcd's /health, for probes that know it. */
 static void answer_health(struct call *call, bool is_healthy)
 {

@@ -37,7 +37,7 @@ uint64_t api_body_limit(void *ctx, struct http_request *request);
 bool api_is_probe(void *ctx, const struct http_request *request);
 void api_count(void *ctx, const struct http_request *request, int status, uint64_t elapsed_us);
 void api_count_connections(struct api *api, uint64_t connections);
-/* The handler of metrics.listen: /metrics without a token, and nothing else. */
+/* The handler of metrics.listen: /metrics without a token, and the probes. */
 void api_handle_metrics(void *ctx, struct http_request *request);
 /* The body of an error that the server answers by itself. */
 const char *api_error_body(void *ctx, const struct http_error *error, struct buf *body);

@@ -160,10 +160,16 @@ static int admit(struct call *call, const struct route *route)
 
 static void on_caught_up(struct service_op *op, int status);
 
-static void dispatch(struct call *call, const struct route *route)
+static struct dkv_slice rest_of_path(const struct call *call, const struct route *route)
 {
     struct dkv_slice path = call->request->path;
     size_t len = strlen(route->path);
+
+    return (struct dkv_slice){(const char *)path.data + len, path.len - len};
+}
+
+static void dispatch(struct call *call, const struct route *route)
+{
     int status = admit(call, route);
 
     /* The body was left unread when the caller was still refused. */
@@ -172,7 +178,7 @@ static void dispatch(struct call *call, const struct route *route)
     if (service_doubts_refusal(&call->op, status))
         service_confirm_refusal(&call->op, status, on_caught_up);
     else if (call_succeeded(call, status))
-        route->handle(call, (struct dkv_slice){(const char *)path.data + len, path.len - len});
+        route->handle(call, rest_of_path(call, route));
 }
 
 static void on_caught_up(struct service_op *op, int status)
@@ -318,10 +324,15 @@ void api_handle_metrics(void *ctx, struct http_request *request)
     const struct route *route = find_route(request->path);
 
     call->wants_etcd_metrics = call->api->has_etcd_metrics;
-    if (!api_allows_request(call->api, request))
+    if (route != NULL && route->handle == route_livez)
+        route_livez(call, rest_of_path(call, route));
+    else if (route != NULL && route->handle == route_readyz)
+        route_readyz_as_voter(call, rest_of_path(call, route));
+    else if (!api_allows_request(call->api, request))
         refuse_caller(call);
     else if (route == NULL || route->handle != route_metrics)
-        reply_problem(call, &problem_no_route, "this port serves only /metrics");
+        reply_problem(call, &problem_no_route,
+                      "this port serves only /metrics, /livez and /readyz");
     else
         route_metrics(call, (struct dkv_slice){NULL, 0});
 }

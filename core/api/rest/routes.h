@@ -52,8 +52,9 @@ void route_replace(struct call *call, struct dkv_slice rest); /* /cluster/replac
 void route_conflict(struct call *call, struct dkv_slice rest);
 void route_leader(struct call *call, struct dkv_slice rest); /* /cluster/leader */
 void route_snapshot(struct call *call, struct dkv_slice rest);
-void route_livez(struct call *call, struct dkv_slice rest);      /* /livez and /livez/NAME */
-void route_readyz(struct call *call, struct dkv_slice rest);     /* /readyz and /readyz/NAME */
+void route_livez(struct call *call, struct dkv_slice rest);  /* /livez and /livez/NAME */
+void route_readyz(struct call *call, struct dkv_slice rest); /* /readyz and /readyz/NAME */
+void route_readyz_as_voter(struct call *call, struct dkv_slice rest);
 void route_health(struct call *call, struct dkv_slice rest);     /* /health */
 void route_tokens(struct call *call, struct dkv_slice rest);     /* /access/tokens… */
 void route_self(struct call *call, struct dkv_slice rest);       /* /access/self */

@@ -457,7 +457,9 @@ void rest_drain(struct rest *rest)
 {
     bool has_etcd = rest->etcd_server != NULL;
 
-    rest->servers_draining = has_etcd ? 2 : 1;
+    rest->servers_draining = 1U + has_etcd + (rest->metrics_server != NULL);
+    if (rest->metrics_server != NULL)
+        http_server_drain(rest->metrics_server, on_server_drained, rest);
     http_server_drain(rest->server, on_server_drained, rest);
     if (has_etcd)
         http_server_drain(rest->etcd_server, on_server_drained, rest);
