@@ -1,5 +1,6 @@
 /* The warnings of a status report, and the steps that an operator should take next. */
 #include <stdarg.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cli/fields.h"
@@ -39,27 +40,105 @@ static size_t name_those(const json_t *rows, const char *field, const char *valu
 
 /* --- next steps --- */
 
+/* As in an election, the last term counts first, and then the length of the log. */
+static const json_t *find_survivor(const struct advice *advice)
+{
+    const json_t *best = NULL;
+
+    for (size_t i = 0; i < json_array_size(advice->rows); i++) {
+        const json_t *node =
+            field_find_named(advice->nodes, field_text(json_array_get(advice->rows, i), "name"));
+        const char *field = field_u64(node, "last_log_term") != field_u64(best, "last_log_term")
+                                ? "last_log_term"
+                                : "last_log_index";
+
+        if (field_exists(node, "identity") && field_u64(node, field) > field_u64(best, field))
+            best = node;
+    }
+    return best;
+}
+
+static void advise_recovery(struct advice *advice, const char *condition, const json_t *survivor)
+{
+    const char *name = field_text(survivor, "name"), *at = getenv("DKVCTL_RECOVER_COMMAND");
+    struct buf step = {0};
+
+    if (at == NULL || at[0] == '\0')
+        at = "stop it, run \"dkvd --recover-alone DATA_DIR --once {code}\" there as its user, and "
+             "start it.";
+    while (*at != '\0') {
+        if (strncmp(at, "{node}", strlen("{node}")) == 0) {
+            buf_add_text(&step, name);
+            at += strlen("{node}");
+        } else if (strncmp(at, "{code}", strlen("{code}")) == 0) {
+            buf_addf(&step, "%s:%.8s:%llu", name, field_text(survivor, "identity"),
+                     (unsigned long long)field_u64(survivor, "term"));
+            at += strlen("{code}");
+        } else {
+            buf_add_u8(&step, (uint8_t)*at++);
+        }
+    }
+    add(advice->steps,
+        "%s, let %s go on alone, which loses the writes that it lacks (\"A majority is lost\" in "
+        "recovery.md): %s",
+        condition, name, text_of_buf(&step));
+    buf_fini(&step);
+}
+
+static bool is_majority_empty(const struct advice *advice)
+{
+    uint64_t voters = field_u64(advice->report, "voters"), left = voters;
+
+    for (size_t i = 0; i < json_array_size(advice->rows); i++) {
+        const json_t *row = json_array_get(advice->rows, i);
+
+        left -= field_is(row, "role", "voter") && field_is(row, "state", "empty");
+    }
+    return left <= voters / 2;
+}
+
+static bool are_all_empty(const json_t *nodes)
+{
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        if (!report_is_empty_node(json_array_get(nodes, i)))
+            return false;
+    }
+    return true;
+}
+
 static void advise_without_leader(struct advice *advice)
 {
     uint64_t voters = field_u64(advice->report, "voters");
+    const json_t *survivor = find_survivor(advice);
     struct buf missing = {0};
 
     name_those(advice->rows, "state", "unreachable", &missing);
-    if (voters == 0) {
+    if (are_all_empty(advice->nodes)) {
+        add(advice->steps, "The nodes that answer have no data, and wait for the others. Start all "
+                           "nodes of cluster.peers, and give them all in --endpoints.");
+    } else if (voters == 0) {
         add(advice->steps, "These nodes do not name their members. Give all nodes in --endpoints, "
                            "and start those that do not answer.");
     } else if (field_u64(advice->report, "voting") > voters / 2) {
         add(advice->steps, "A quorum answers, so an election should end within seconds. If none "
                            "does, check that the nodes reach each other's peer ports; "
                            "\"dkvctl health\" says what each waits for.");
+    } else if (survivor != NULL && missing.len == 0 && is_majority_empty(advice)) {
+        advise_recovery(
+            advice, "Too many voters have lost their data. Unless their disks can be brought back",
+            survivor);
     } else if (missing.len > 0) {
         add(advice->steps,
             "Start dkvd on %s, or repair the network. Nothing is lost meanwhile, "
             "and stale reads still work. If only the nodes that answer are cut off, the others may "
             "still serve.",
             text_of_buf(&missing));
-        add(advice->steps, "Only if no majority can ever start again, see \"A majority is lost\" "
-                           "in recovery.md.");
+        if (survivor != NULL)
+            advise_recovery(advice, "Only if no majority can ever start again", survivor);
+        else
+            add(advice->steps,
+                "Only if no majority can ever start again, see \"A majority is lost\" "
+                "in recovery.md.");
     } else {
         add(advice->steps, "Too many voters are recovering; see \"The log is damaged\" in "
                            "recovery.md.");
@@ -111,6 +190,9 @@ static void advise_by_state(struct advice *advice)
     /* Without a leader, the missing nodes have their own advice. */
     for (size_t i = !field_exists(advice->report, "leader"); i < sizeof(steps) / sizeof(steps[0]);
          i++) {
+        /* A start ends only under a leader. */
+        if (strcmp(steps[i].state, "starting") == 0 && !field_exists(advice->report, "leader"))
+            continue;
         if (name_those(advice->rows, "state", steps[i].state, &names) > 0)
             add(advice->steps, "%s%s%s", steps[i].before, text_of_buf(&names), steps[i].after);
     }
@@ -197,7 +279,8 @@ static void warn_of_member(struct advice *advice, const json_t *row)
     if (field_is(row, "state", "ok") && field_u64(row, "lag") > FAR_BEHIND)
         add(advice->warnings, "%s is %s entries behind; check its disk and its network.", name,
             human_count(field_number(row, "lag")).text);
-    if (!field_is(row, "state", "unreachable") && !field_exists(row, "endpoint"))
+    if (!field_is(row, "state", "unreachable") && !field_is(row, "state", "empty") &&
+        !field_exists(row, "endpoint"))
         add(advice->warnings, "%s cannot be asked from here%s%s. Add its address to --endpoints.",
             name, failure != NULL ? ": " : "", field_text(failure, "error"));
 }
@@ -288,6 +371,8 @@ static void warn_of_endpoints(struct advice *advice)
     for (size_t i = 0; i < json_array_size(all); i++) {
         const json_t *node = json_array_get(all, i);
 
+        if (field_is(field_find_named(advice->rows, field_text(node, "name")), "state", "empty"))
+            continue;
         if (!contains(advice->nodes, node) ||
             field_find_named(advice->rows, field_text(node, "name")) == NULL)
             add(advice->warnings, "%s is the node %s, which is not a member of this cluster.",

@@ -36,6 +36,22 @@ static bool is_same_cluster(const json_t *node, const json_t *other)
             field_is(node, "identity", field_text(other, "identity")));
 }
 
+bool report_is_empty_node(const json_t *node)
+{
+    return field_exists(node, "last_log_index") && field_u64(node, "last_log_index") == 0 &&
+           !field_exists(node, "identity");
+}
+
+/* Without a leader, an emptied node must not hide the cluster of those that have data. */
+static const json_t *first_with_data(const json_t *nodes)
+{
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        if (!report_is_empty_node(json_array_get(nodes, i)))
+            return json_array_get(nodes, i);
+    }
+    return json_array_get(nodes, 0);
+}
+
 static void gather(struct facts *facts, const json_t *survey)
 {
     const json_t *all = json_object_get(survey, "nodes"),
@@ -45,7 +61,7 @@ static void gather(struct facts *facts, const json_t *survey)
     for (size_t i = 0; i < json_array_size(all); i++) {
         json_t *node = json_array_get(all, i);
 
-        if (!is_same_cluster(node, cluster != NULL ? cluster : json_array_get(all, 0)))
+        if (!is_same_cluster(node, cluster != NULL ? cluster : first_with_data(all)))
             continue;
         json_array_append(facts->nodes, node);
         if (facts->newest == NULL || knows_more(node, facts->newest))
@@ -61,6 +77,12 @@ static const char *state_of(const struct facts *facts, const json_t *member, con
         field_find_named(json_object_get(facts->survey, "failures"), field_text(member, "name"));
     const char *state = field_text(facts->cluster != NULL ? member : node, "state");
 
+    if (facts->cluster == NULL &&
+        report_is_empty_node(node != NULL
+                                 ? node
+                                 : field_find_named(json_object_get(facts->survey, "nodes"),
+                                                    field_text(member, "name"))))
+        return "empty";
     if (facts->cluster == NULL && node == NULL)
         return "unreachable";
     /* The advice for a full node would be wrong, because this one cannot delete keys. */
@@ -128,7 +150,7 @@ static json_t *describe_member(const struct facts *facts, const json_t *member)
                     facts->cluster == NULL && is_voter ? "voter" : field_text(member, "role"),
                     "state", state);
     json_object_set_new(row, "votes",
-                        json_boolean(is_voter && is_reachable &&
+                        json_boolean(is_voter && is_reachable && strcmp(state, "empty") != 0 &&
                                      !field_is_true(member, "only_learns") &&
                                      !field_is_true(node, "only_learns")));
     /* A new leader knows nothing of the log of a member that it has not reached. */

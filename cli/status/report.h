@@ -12,5 +12,7 @@ void report_print(const json_t *report, bool is_raw);
 
 /* For report.c: adds the warnings and the next steps. */
 void report_advise(json_t *report, const json_t *survey, const json_t *nodes);
+/* Whether this answer to GET /node comes from a node that has never had data. */
+bool report_is_empty_node(const json_t *node);
 
 #endif

@@ -241,6 +241,7 @@ struct node_view {
     struct conflict_view conflict;
     enum view_role role;
     uint64_t term, commit_index, applied_index, keys;
+    uint64_t last_log_index, last_log_term;
     uint64_t revision;         /* of the entry at applied_index */
     uint64_t version_5_since;  /* as in kv_state */
     uint64_t leases, receipts; /* that exist */

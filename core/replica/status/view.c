@@ -66,6 +66,7 @@ static bool only_learns(const struct replica *r)
 void replica_node_view(const struct replica *replica, struct node_view *view_out)
 {
     const struct replica *r = replica;
+    struct raft_status status;
 
     memset(view_out, 0, sizeof(*view_out));
     copy_text(view_out->name, sizeof(view_out->name), name_of(r, r->config.self));
@@ -78,6 +79,9 @@ void replica_node_view(const struct replica *replica, struct node_view *view_out
                                                     : VIEW_ROLE_FOLLOWER;
     view_out->term = r->term;
     view_out->commit_index = r->commit_index;
+    raft_status(r->raft, &status);
+    view_out->last_log_index = status.last;
+    view_out->last_log_term = raft_term_at(r->raft, status.last);
     view_out->applied_index = r->state.index;
     view_out->revision = r->state.base + r->state.index;
     view_out->leases = r->state.leases;
