@@ -139,7 +139,7 @@ static int take_shared(struct rebuild *r, bool may_lack_nodes)
             "name the bundles of all %zu nodes, at %s; if one is permanently lost, add --force",
             count, bundle->hosts);
     /* As after a replacement, only a single node may still bootstrap. */
-    if (count == 1 && setting_of(bundle, "cluster", "bootstrap").text[0] == '\0')
+    if (count == 1 && strcmp(setting_of(bundle, "cluster", "bootstrap").text, "no") != 0)
         json_object_set_new(plan_find(plan, "nodes", bundle->node), "bootstrap", json_true());
     json_object_set_new(plan, "cluster", json_string(bundle->cluster));
     json_object_set_new(plan, "storage", json_string(setting_of(bundle, "storage", "plugin").text));

@@ -22,7 +22,7 @@ static void add_cluster(struct buf *to, const json_t *plan, const json_t *node)
         plan_add_address(to, peer, "peer");
         separator = ", ";
     }
-    buf_add_text(to, bootstraps ? "\n" : "\nbootstrap = no\n");
+    buf_add_text(to, bootstraps ? "\nbootstrap = all\n" : "\nbootstrap = no\n");
 }
 
 /* A port alone also works behind NAT, and where /etc/hosts maps the machine's name to loopback. */

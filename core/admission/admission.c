@@ -10,11 +10,12 @@
 
 enum { HOLD_US = 2 * 1000 * 1000 };
 
-uint64_t admission_hold_us(const struct identity *identity, bool may_bootstrap)
+uint64_t admission_hold_us(const struct identity *identity, enum settings_bootstrap bootstrap)
 {
     if (!admission__is_bootstrap_node(identity))
         return 0;
-    if (!may_bootstrap)
+    if (bootstrap == SETTINGS_BOOTSTRAP_NO ||
+        (bootstrap == SETTINGS_BOOTSTRAP_ALL && identity->members_count > 1))
         return UINT64_MAX / 2;
     return identity->members_count > 1 ? HOLD_US : ADMISSION_LISTEN_US;
 }
@@ -52,8 +53,14 @@ void admission_stop(struct admission *a)
     a->is_stopping = true;
 }
 
+bool admission_has_had_leader(const struct admission *a)
+{
+    return a->has_had_leader;
+}
+
 void admission_turn(struct admission *a)
 {
+    a->has_had_leader |= replica_leader(a->replica) != 0;
     if (a->config.has_network && a->identity->is_joining)
         admission__ask_to_join(a);
     else if (a->config.has_network)

@@ -22,11 +22,12 @@ enum {
     ADMISSION_LISTEN_US = 700 * 1000
 };
 
-/* What the owner must do. The cause is already logged, and a node gets at most one action. */
+/* What the owner must do. Any cause but a removal is logged. A node gets at most one action. */
 enum admission_action {
     ADMISSION_CONTINUE,
-    ADMISSION_RESTART_AS_JOINER, /* This node is empty, and its cluster exists already. */
-    ADMISSION_RESTART_AS_MEMBER, /* First store the cluster that the answer describes. */
+    ADMISSION_RESTART_AS_JOINER,    /* This node is empty, and its cluster exists already. */
+    ADMISSION_RESTART_AS_MEMBER,    /* First store the cluster that the answer describes. */
+    ADMISSION_RESTART_TO_BOOTSTRAP, /* The cluster that this node wanted to join is gone. */
     ADMISSION_EXIT_REMOVED,
     ADMISSION_EXIT_REFUSED
 };
@@ -65,7 +66,7 @@ struct admission_config {
 struct admission;
 
 /* For replica_config.hold_us: how long an empty node with a peer port delays its first election. */
-uint64_t admission_hold_us(const struct identity *identity, bool may_bootstrap);
+uint64_t admission_hold_us(const struct identity *identity, enum settings_bootstrap bootstrap);
 
 /* Blocks to read PEERS, and fails if that is unreadable. The first turn dials the peers. */
 int admission_open(const struct admission_config *config, struct admission **admission_out,
@@ -84,8 +85,7 @@ enum admission_action admission_judge_hello(struct admission *a, const struct ne
 /* Adds this node's identity, limits and known peers to a hello that names its recipient. */
 void admission_complete_hello(const struct admission *a, struct net_hello *hello);
 /* Turns a welcome into a refusal if this node must not talk to the peer. */
-void admission_check_welcome(const struct admission *a, raft_id id,
-                             struct net_hello_answer *answer);
+void admission_check_welcome(struct admission *a, raft_id id, struct net_hello_answer *answer);
 /* Judges any answer but a welcome. */
 enum admission_action admission_judge_refusal(struct admission *a, raft_id id,
                                               const struct net_hello_answer *answer);
@@ -94,6 +94,12 @@ void admission_peer_lost(struct admission *a, raft_id id);
 
 /* For replica_ops.remember. Later hellos repeat it, so the member notices if it has lost entries. */
 void admission_remember(struct admission *a, const struct replica_acknowledged *acknowledged);
+
+/* After ADMISSION_RESTART_AS_JOINER: whether the owner must record that the cluster exists, because
+ * the next start might not find out again. */
+bool admission_must_record_cluster(const struct admission *a);
+/* After ADMISSION_EXIT_REMOVED: false if the removal came before this node's start. */
+bool admission_has_had_leader(const struct admission *a);
 
 /* The peers that are dialed; 0 after the last one. */
 raft_id admission_peer_at(const struct admission *a, uint32_t i);

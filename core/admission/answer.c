@@ -4,13 +4,21 @@
 #include "base/assert.h"
 #include "base/log.h"
 
-void admission_check_welcome(const struct admission *a, raft_id id, struct net_hello_answer *answer)
+static bool is_from_empty_node(const struct net_hello_answer *answer)
+{
+    return answer->claim.is_present && !answer->claim.has_data;
+}
+
+void admission_check_welcome(struct admission *a, raft_id id, struct net_hello_answer *answer)
 {
     const struct replica_member *member = replica_member(a->replica, id);
     const struct replica_contact callee = {.id = id, .claim = answer->claim};
     enum replica_verdict verdict = replica_judge_welcome(a->replica, &callee);
+    struct admission_peer *peer = admission__find_peer(a, id);
 
     dkv_assert(answer->verdict == NET_WELCOME);
+    if (peer != NULL)
+        peer->is_empty = is_from_empty_node(answer);
     if (verdict == VERDICT_TOO_OLD)
         (void)admission__refuse_too_old(a, member == NULL ? "" : member->name, answer);
     else if (verdict != VERDICT_COMPATIBLE)
@@ -26,14 +34,15 @@ static bool shows_existing_cluster(const struct net_hello_answer *answer)
 }
 
 /* An empty node whose members or limits most peers refuse is the one in error. A node with data
- * keeps running, because its configuration has worked before. */
+ * keeps running, because its configuration has worked before. One that needs all its peers waits
+ * until they have the same members, because no majority decides for it. */
 static bool is_misconfigured(const struct admission *a)
 {
     uint32_t refusals = 0;
 
     for (uint32_t i = 0; i < a->peers_count; i++)
-        refusals +=
-            a->peers[i].verdict == NET_WRONG_CLUSTER || a->peers[i].verdict == NET_OTHER_LIMITS;
+        refusals += (a->peers[i].verdict == NET_WRONG_CLUSTER && !admission__needs_all(a)) ||
+                    a->peers[i].verdict == NET_OTHER_LIMITS;
     return replica_is_new(a->replica) && 2 * refusals > a->peers_count;
 }
 
@@ -44,15 +53,8 @@ static enum admission_action judge_as_member(struct admission *a,
 
     if (shows_existing_cluster(answer) && admission__may_join_instead(a))
         return admission__join_instead(a, answer->why);
-    if (answer->verdict == NET_REMOVED && is_believed) {
-        log_warn(
-            "node", "node.removed",
-            "this node was removed from the cluster, and stops; to let it join again, move its "
-            "data directory aside, and start it with cluster.join = a member: without that it "
-            "may found a second cluster",
-            LOG_END);
+    if (answer->verdict == NET_REMOVED && is_believed)
         return admission__end_with(a, ADMISSION_EXIT_REMOVED);
-    }
     if ((answer->verdict == NET_OTHER_INCARNATION && is_believed) || is_misconfigured(a)) {
         log_fatal("net", "net.refused", "a peer does not let this node in; the node stops",
                   LOG_STR("err", answer->why), LOG_END);
@@ -73,6 +75,8 @@ enum admission_action admission_judge_refusal(struct admission *a, raft_id id,
         return ADMISSION_CONTINUE;
     dkv_assert(peer != NULL);
     peer->verdict = answer->verdict;
+    peer->is_empty =
+        answer->verdict == NET_ASKED && !answer->has_cluster && is_from_empty_node(answer);
     if (a->identity->is_joining)
         return admission__judge_join_answer(a, answer);
     return judge_as_member(a, answer);

@@ -105,8 +105,18 @@ static bool check_cluster(const struct admission *a, enum replica_verdict verdic
 
 /* --- the two nodes --- */
 
+static bool check_removal(const struct admission *a, const struct net_hello *hello,
+                          const struct replica_contact *caller, struct net_hello_answer *answer)
+{
+    if (replica_confirms_removal(a->replica, caller) &&
+        replica_was_removed(a->replica, hello->from, hello->members_index))
+        return admission__refuse(answer, NET_REMOVED, "node %s was removed from the cluster",
+                                 hello->name);
+    return true;
+}
+
 static bool check_recipient(const struct admission *a, const struct net_hello *hello,
-                            struct net_hello_answer *answer)
+                            const struct replica_contact *caller, struct net_hello_answer *answer)
 {
     const struct replica_member *wanted = replica_member(a->replica, hello->to);
     const struct replica_member *self = replica_member(a->replica, a->identity->self);
@@ -114,6 +124,9 @@ static bool check_recipient(const struct admission *a, const struct net_hello *h
 
     if (hello->to == a->identity->self)
         return true;
+    /* All members that a removed node knows may have been replaced since. */
+    if (cluster_identity_is_set(&hello->claim.identity) && !check_removal(a, hello, caller, answer))
+        return false;
     /* This node was wiped, and is about to replace the member that it was. */
     if (wanted != NULL && strcmp(wanted->name, name) == 0) {
         answer->verdict = NET_LATER;
@@ -166,10 +179,8 @@ static bool check_membership(struct admission *a, const struct net_hello *hello,
     if (hello->from == a->identity->self)
         return admission__refuse(answer, NET_UNKNOWN_NODE,
                                  "the caller says that it is node %s itself", name);
-    if (replica_confirms_removal(a->replica, caller) &&
-        replica_was_removed(a->replica, hello->from, hello->members_index))
-        return admission__refuse(answer, NET_REMOVED, "node %s was removed from the cluster",
-                                 hello->name);
+    if (!check_removal(a, hello, caller, answer))
+        return false;
     if (!admission__is_member(a, hello->from) && !verify_stranger(a, hello))
         return admission__refuse(answer, NET_UNKNOWN_NODE,
                                  "node %s is no member of the cluster that node %s knows",
@@ -183,6 +194,8 @@ static bool check_incarnations(const struct admission *a, const struct net_hello
     const struct replica_member *disputed = admission__disputed_member(a, hello);
     const char *name = a->identity->dir.node_name;
 
+    if (admission__both_await_bootstrap(a, hello))
+        return true;
     if (admission__knows_other_incarnation(a, hello->from, hello->incarnation))
         return admission__refuse(
             answer, NET_OTHER_INCARNATION,
@@ -236,12 +249,13 @@ static enum admission_action judge_as_member(struct admission *a, const struct n
     enum replica_verdict verdict = judge_identity(a, hello, &caller);
     char why[NET_WHY_MAX];
 
-    if (check_cluster(a, verdict, &caller, answer) && check_recipient(a, hello, answer) &&
+    if (check_cluster(a, verdict, &caller, answer) && check_recipient(a, hello, &caller, answer) &&
         check_membership(a, hello, &caller, answer) && check_incarnations(a, hello, answer) &&
         check_limits(a, hello, answer))
         welcome(a, hello);
     if (verdict != VERDICT_JOIN || !admission__may_join_instead(a))
         return ADMISSION_CONTINUE;
+    admission__note_member(a, hello->name);
     snprintf(why, sizeof(why), "node %s has called, and has data of this cluster", hello->name);
     return admission__join_instead(a, why);
 }

@@ -143,7 +143,7 @@ int identity_init(struct identity *identity, const struct settings *settings, ui
     add_addresses(identity, &settings->cluster.join);
     dir->is_joining = settings->cluster.join.count > 0 ||
                       settings->cluster.self == settings->cluster.peers.count ||
-                      (!settings->cluster.bootstrap && !settings->dev);
+                      (settings->cluster.bootstrap == SETTINGS_BOOTSTRAP_NO && !settings->dev);
     if (dir->is_joining)
         return DKV_OK; /* it learns later which cluster it is in */
     make_cluster_id(identity);

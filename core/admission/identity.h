@@ -9,7 +9,8 @@
 struct identity {
     struct datadir_identity dir; /* names, ids, incarnation; corrected by the data directory */
     raft_id self;
-    bool is_joining; /* no cluster has this node yet */
+    bool is_joining;           /* no cluster has this node yet */
+    bool may_resume_bootstrap; /* It stops joining once all of cluster.peers are empty. */
     struct replica_member members[MEMBERS_MAX];
     size_t members_count;
     struct replica_member addresses[2 * MEMBERS_MAX]; /* of cluster.peers, then cluster.join */

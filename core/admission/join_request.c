@@ -56,8 +56,9 @@ static bool check_self(const struct admission *a, struct net_hello_answer *answe
         return admission__refuse(
             answer, NET_ASKED, "node %s is in no cluster itself, or knows no leader now%s",
             self->dir.node_name,
-            self->is_joining && !a->config.cluster->bootstrap ? " (it has cluster.bootstrap = no)"
-                                                              : "");
+            self->is_joining && a->config.cluster->bootstrap == SETTINGS_BOOTSTRAP_NO
+                ? " (it has cluster.bootstrap = no)"
+                : "");
     return true;
 }
 

@@ -24,7 +24,7 @@ static void dial_configured(struct admission *a)
     }
     log_info(
         "node", "node.joining",
-        cluster->bootstrap
+        cluster->bootstrap != SETTINGS_BOOTSTRAP_NO
             ? "this node is in no cluster yet, and asks the nodes of the configuration to let it in"
             : "this node is in no cluster yet, and asks to join one: cluster.bootstrap = no "
               "forbids founding",
@@ -78,22 +78,57 @@ static bool can_sponsor(const struct admission *a, const struct net_hello *hello
            strcmp(hello->to_name, name) == 0;
 }
 
+void admission__note_member(struct admission *a, const char *name)
+{
+    const struct conf_peer_list *peers = &a->config.cluster->peers;
+
+    for (size_t i = 0; i < peers->count; i++) {
+        if (strcmp(peers->items[i].name, name) == 0)
+            return;
+    }
+    a->has_met_unlisted = true;
+}
+
+bool admission_must_record_cluster(const struct admission *a)
+{
+    return !admission__needs_all(a) || a->has_met_unlisted;
+}
+
 /* The configuration of a wiped node may name no node that is still a member. */
 void admission__note_sponsor(struct admission *a, const struct net_hello *hello)
 {
     raft_id number = MEMBERS_MAX + 1 + a->sponsors_count;
 
     dkv_assert(a->identity->is_joining);
-    if (a->sponsors_count < ADMISSION_SPONSORS_MAX && can_sponsor(a, hello) &&
-        !is_asked_already(a, hello))
+    if (!can_sponsor(a, hello))
+        return;
+    admission__note_member(a, hello->name);
+    if (a->sponsors_count < ADMISSION_SPONSORS_MAX && !is_asked_already(a, hello))
         a->sponsors[a->sponsors_count++] = admission__member(number, hello->name, hello->peer);
 }
 
 /* --- restarts --- */
 
+/* Disks may be lost one after another. An outdated answer does no harm, since the bootstrap asks
+ * every node again. */
+static bool is_cluster_gone(const struct admission *a)
+{
+    for (uint32_t i = 0; i < a->peers_count; i++) {
+        if (!a->peers[i].is_empty)
+            return false;
+    }
+    return !a->has_met_unlisted;
+}
+
 enum admission_action admission__judge_join_answer(struct admission *a,
                                                    const struct net_hello_answer *answer)
 {
+    if (a->identity->may_resume_bootstrap && is_cluster_gone(a)) {
+        log_warn("node", "node.cluster_gone",
+                 "all nodes of cluster.peers are empty now, so they bootstrap a new cluster",
+                 LOG_END);
+        return admission__end_with(a, ADMISSION_RESTART_TO_BOOTSTRAP);
+    }
     if (answer->verdict != NET_JOINED)
         return ADMISSION_CONTINUE;
     if (answer->members_index == 0 || !identity_is_among(a->identity, answer->members)) {

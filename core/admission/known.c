@@ -34,6 +34,14 @@ const struct replica_member *admission__disputed_member(const struct admission *
     return NULL;
 }
 
+/* A node may be emptied again during the wait for the last one. It has promised nothing yet, so
+ * only what it says of itself counts. */
+bool admission__both_await_bootstrap(const struct admission *a, const struct net_hello *hello)
+{
+    return admission__needs_all(a) && admission__is_bootstrap_node(a->identity) &&
+           replica_is_new(a->replica) && hello->claim.is_present && !hello->claim.has_data;
+}
+
 /* --- changes --- */
 
 static void forget(struct admission *a, raft_id id)
@@ -119,6 +127,10 @@ static void learn_caller(struct admission *a, const struct net_hello *hello)
 
 void admission__learn(struct admission *a, const struct net_hello *hello)
 {
+    bool awaits_bootstrap = admission__both_await_bootstrap(a, hello);
+
+    if (awaits_bootstrap && admission__knows_other_incarnation(a, hello->from, hello->incarnation))
+        known_peers_forget(&a->known, hello->from);
     if (admission__is_member(a, hello->from))
         learn_caller(a, hello);
     for (uint32_t i = 0; i < hello->known_count; i++) {
@@ -130,7 +142,7 @@ void admission__learn(struct admission *a, const struct net_hello *hello)
 
         if (known->id == a->identity->self)
             replica_remembered(a->replica, &acknowledged);
-        else if (admission__is_member(a, known->id))
+        else if (admission__is_member(a, known->id) && !awaits_bootstrap)
             (void)learn_incarnation(a, known->id, known->incarnation);
     }
     if (admission__is_member(a, hello->from))

@@ -54,13 +54,13 @@ static void disconnect(struct admission *a, struct admission_peer *peer, bool se
 
 /* --- the state of a connection --- */
 
-static bool are_all_ready(const struct admission *a)
+static bool may_bootstrap_now(const struct admission *a)
 {
     for (uint32_t i = 0; i < a->peers_count; i++) {
-        if (!a->peers[i].is_ready)
+        if (!a->peers[i].is_ready || (admission__needs_all(a) && !a->peers[i].is_empty))
             return false;
     }
-    return true;
+    return a->config.cluster->bootstrap != SETTINGS_BOOTSTRAP_NO;
 }
 
 void admission_peer_ready(struct admission *a, raft_id id)
@@ -74,7 +74,7 @@ void admission_peer_ready(struct admission *a, raft_id id)
     log_info("net", "net.connected", "connected to a peer",
              LOG_STR("peer", member == NULL ? "" : member->name), LOG_END);
     replica_peer_ready(a->replica, id);
-    if (a->is_held && a->config.cluster->bootstrap && are_all_ready(a)) {
+    if (a->is_held && may_bootstrap_now(a)) {
         a->is_held = false;
         replica_release(a->replica);
     }

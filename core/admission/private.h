@@ -11,6 +11,7 @@ struct admission_peer {
     uint32_t verdict; /* of its last answer; NET_WELCOME before the first */
     bool is_ready;
     bool is_stranger;
+    bool is_empty; /* by its last answer */
 };
 
 struct admission {
@@ -18,6 +19,7 @@ struct admission {
     struct replica *replica;
     const struct identity *identity;
     bool is_stopping;
+    bool has_had_leader;
 
     /* known.c */
     struct known_peers known;
@@ -41,6 +43,7 @@ struct admission {
     uint32_t sponsors_count, sponsors_dialed;
     bool has_dialed_configured;
     bool restarts_as_joiner;
+    bool has_met_unlisted; /* A member with data is not in cluster.peers. */
 };
 
 static inline bool admission__is_member(const struct admission *a, raft_id id)
@@ -52,6 +55,11 @@ static inline bool admission__is_member(const struct admission *a, raft_id id)
 static inline bool admission__is_bootstrap_node(const struct identity *identity)
 {
     return !identity->is_joining && identity->dir.joined_index == 0;
+}
+
+static inline bool admission__needs_all(const struct admission *a)
+{
+    return a->config.cluster->bootstrap == SETTINGS_BOOTSTRAP_ALL;
 }
 
 /* limits.c */
@@ -71,6 +79,7 @@ bool admission__knows_other_incarnation(const struct admission *a, raft_id id,
 /* The first member that the caller knows with another incarnation, or NULL. */
 const struct replica_member *admission__disputed_member(const struct admission *a,
                                                         const struct net_hello *hello);
+bool admission__both_await_bootstrap(const struct admission *a, const struct net_hello *hello);
 unsigned admission__version_of(const struct admission *a, const struct net_hello *hello);
 void admission__learn(struct admission *a, const struct net_hello *hello);
 /* Returns false if some must be kept for now. */
@@ -87,6 +96,7 @@ void admission__follow_members(struct admission *a);
 /* joiner.c */
 void admission__ask_to_join(struct admission *a);
 void admission__note_sponsor(struct admission *a, const struct net_hello *hello);
+void admission__note_member(struct admission *a, const char *name);
 bool admission__may_join_instead(const struct admission *a);
 enum admission_action admission__join_instead(struct admission *a, const char *why);
 enum admission_action admission__judge_join_answer(struct admission *a,

@@ -21,6 +21,7 @@
 /* clang-format on */
 
 /* In the order of the enum in conf/settings.h. */
+static const char *const BOOTSTRAP_MODES[] = {"no", "yes", "all", NULL};
 static const char *const ACCESS_MODES[] = {"off", "token", NULL};
 static const char *const RESTORE_MODES[] = {"no", "if-present", "required", NULL};
 /* In the order of the enum in base/log.h. */
@@ -71,12 +72,14 @@ const struct conf_key conf_schema[] = {
     {KEY("cluster", "join", PEER_LIST), .sample = "n1=10.0.0.1:8300, n2=10.0.0.2:8300",
      FIELD(cluster.join),
      .help = "Nodes to ask, by one that joins their cluster and never begins one. Default: none."},
-    {KEY("cluster", "bootstrap", BOOL), .fallback = "yes", FIELD(cluster.bootstrap),
-     .help = "May a node with an empty data directory found a cluster? Set no once it exists."},
+    {KEY("cluster", "bootstrap", CHOICE), .fallback = "yes", .choices = BOOTSTRAP_MODES,
+     FIELD(cluster.bootstrap),
+     .help = "Empty nodes bootstrap a cluster: all (if all of peers are empty), yes (a majority) "
+             "or no."},
     {KEY("cluster", "auto_join", BOOL), .fallback = "no", .flags = RELOADABLE,
      FIELD(cluster.auto_join),
      .help =
-         "Let in who asks to join, without an operator: for containers, where peers are trusted."},
+         "Admit nodes without an operator, and join again after a removal. Peers must be trusted."},
     {KEY("cluster", "key_max", SIZE), .fallback = "4KiB", .min = 1, .max = KIB(4),
      FIELD(cluster.key_max),
      .help = "Longest key. The default is 500B until every member can hold more."},
@@ -168,7 +171,7 @@ const struct conf_key conf_schema[] = {
          "allows."},
     {KEY("access", "token_file", TEXT), .fallback = "\"\"", .flags = RELOADABLE,
      FIELD(access.token_file),
-     .help = "A file with a token that has all rights here; dkvd --make-token FILE makes it."},
+     .help = "A file with the root token, or sha256:HASH; dkvd --make-token FILE makes it."},
     {KEY("access", "jwt_key_file", TEXT), .fallback = "\"\"", FIELD(access.jwt_key_file),
      .help = "A PEM public key or certificate; JWTs signed with its key stand for users."},
 
@@ -291,7 +294,8 @@ const struct conf_key conf_schema[] = {
      .help = "A thread of its own for the storage: for writes that block, and more cores."},
 
     {KEY("metrics", "listen", ADDRESS), .sample = "127.0.0.1:9500", FIELD(metrics.listen),
-     .help = "A port that serves only /metrics, in plain HTTP and without a token. Default: none."},
+     .help = "A port that serves /metrics, /livez and /readyz, in plain HTTP and without a token. "
+             "Default: none."},
     {KEY("metrics", "etcd", BOOL), .fallback = "off", FIELD(metrics.etcd),
      .help = "Adds etcd's series on metrics.listen; etcd.listen always has them."},
 

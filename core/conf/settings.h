@@ -48,6 +48,8 @@ struct settings_node {
     bool core_dumps;
 };
 
+enum settings_bootstrap { SETTINGS_BOOTSTRAP_NO, SETTINGS_BOOTSTRAP_YES, SETTINGS_BOOTSTRAP_ALL };
+
 struct settings_cluster {
     const char *name;
     /* In the order of the file.  Without cluster.peers: those of cluster.join, or this node alone, at
@@ -55,7 +57,7 @@ struct settings_cluster {
     struct conf_peer_list peers;
     struct conf_peer_list join; /* if any, this node never begins a cluster */
     size_t self; /* this node's index in peers; peers.count: it is not there, and joins */
-    bool bootstrap;
+    enum settings_bootstrap bootstrap;
     bool auto_join;
     uint64_t key_max, value_max;
     uint64_t base_key_max, base_value_max; /* the same if set; otherwise the defaults of 0.3 */

@@ -107,6 +107,18 @@ static bool convert_word(struct conf *conf, const struct conf_key *key,
     return position >= 0;
 }
 
+/* A choice that extends a boolean takes all spellings of one. */
+static bool convert_choice(struct conf *conf, const struct conf_key *key,
+                           const struct conf_item *item, unsigned *field)
+{
+    const char *word = item->text;
+    bool is_yes;
+
+    if (name_find(key->choices, "yes") >= 0 && units_parse_bool(word, &is_yes) == NULL)
+        word = is_yes ? "yes" : "no";
+    return convert_word(conf, key, item, word, key->choices, field);
+}
+
 /* LEVEL or COMPONENT=LEVEL */
 static bool convert_log_level(struct conf *conf, const struct conf_key *key,
                               const struct conf_item *item, struct conf_log_level *field)
@@ -286,7 +298,7 @@ static bool convert(struct conf *conf, const struct conf_key *key, const struct 
     case CONF_TYPE_DURATION:
         return convert_number(conf, key, item, field);
     case CONF_TYPE_CHOICE:
-        return convert_word(conf, key, item, item->text, key->choices, field);
+        return convert_choice(conf, key, item, field);
     case CONF_TYPE_ADDRESS:
         return accept_item(conf, key, item, parse_address(conf, item->text, field));
     case CONF_TYPE_ADDRESS_LIST:

@@ -8,5 +8,6 @@ libdkvcore_a_SOURCES += \
     core/datadir/fs_kind.h core/datadir/fs_kind.c \
     core/datadir/identity_file.h core/datadir/identity_file.c \
     core/datadir/known_peers.h core/datadir/known_peers.c \
+    core/datadir/removal.h core/datadir/removal.c \
     core/datadir/mount.h core/datadir/mount.c \
     core/datadir/ownership.h core/datadir/ownership.c

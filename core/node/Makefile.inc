@@ -18,6 +18,7 @@ libdkvcore_a_SOURCES += \
     core/node/node_serve.c \
     core/node/peers/node_cluster.c \
     core/node/peers/node_peers.c \
+    core/node/peers/node_rejoin.c \
     core/node/peers/node_trust.c \
     core/node/peers/plain_peers.c \
     core/node/peers/plain_peers.h \

@@ -126,17 +126,22 @@ static int adopt_members(struct node *n, const struct datadir_identity *configur
 {
     int status = DKV_OK;
 
-    if (n->life->forgets_cluster)
+    if (n->life->records_cluster)
         status = identity_file_note_existing(datadir_fs(n->datadir), configured->cluster_id);
     if (status == DKV_OK && (n->life->forgets_cluster || n->identity.dir.is_joining))
         status = datadir_forget_cluster(n->datadir, &n->identity.dir);
-    if (status == DKV_OK && n->life->is_first && n->identity.dir.is_joining &&
-        !configured->is_joining)
+    if (status == DKV_OK && (n->life->is_first || n->life->resumes_bootstrap) &&
+        n->identity.dir.is_joining && !configured->is_joining)
         status = stop_joining(n, configured);
     if (status != DKV_OK)
         return dkv_error_set(err, status, "data directory %s cannot be prepared: %s",
                              datadir_path(n->datadir), status_text(status));
-    n->life->forgets_cluster = false;
+    n->life->forgets_cluster = n->life->records_cluster = n->life->resumes_bootstrap = false;
+    n->identity.may_resume_bootstrap =
+        n->settings->cluster.bootstrap == SETTINGS_BOOTSTRAP_ALL && !configured->is_joining &&
+        !identity_file_says_existing(datadir_fs(n->datadir), configured->cluster_id);
+    n->has_other_peers = memcmp(configured->cluster_id, n->identity.dir.cluster_id,
+                                sizeof(configured->cluster_id)) != 0;
     status = identity_adopt_members(&n->identity, datadir_path(n->datadir), err);
     if (status != DKV_OK)
         return status;
@@ -160,6 +165,8 @@ static int open_data(struct node *n, struct dkv_error *err)
     status = datadir_open(n->settings->node.data_dir, n->settings->node.allow_any_filesystem,
                           &n->identity.dir, &n->datadir, err);
     if (status == DKV_OK)
+        status = node__set_data_aside(n, &configured, err);
+    if (status == DKV_OK)
         status = adopt_members(n, &configured, err);
     if (status != DKV_OK)
         return status;
@@ -176,7 +183,7 @@ static uint64_t hold_us(const struct node *n)
 
     if (s->peer.listen.host == NULL)
         return 0;
-    return admission_hold_us(&n->identity, s->cluster.bootstrap || s->dev);
+    return admission_hold_us(&n->identity, s->dev ? SETTINGS_BOOTSTRAP_YES : s->cluster.bootstrap);
 }
 
 void node__configure_replica(struct node *n, struct replica_config *c)
@@ -311,6 +318,8 @@ static int open_all(struct node *n)
     status = node__open_storage(n, &err);
     if ((status != DKV_OK && n->stop == NODE_STOPPED) || node__storage_is_gone(n, status, &err))
         return status;
+    if (status == DKV_OK)
+        status = node__finish_removal(n, &err);
     if (status != DKV_OK)
         return fail(n, status, &err);
     status = open_replica(n);
@@ -371,6 +380,7 @@ static void close_all(struct node *n)
         n->life->wants_reload = true;
     conf_free(&n->reload.conf);
     free(n->backup_dir);
+    free(n->token_file.path);
     datadir_close(&n->datadir);
     pthread_mutex_destroy(&n->published.lock);
     if (n->stop == NODE_STOPPED && n->exit_code == EXIT_CODE_OK && !n->life->begins_again)
@@ -390,6 +400,24 @@ static void say_address(void *ctx, int status, const char *text)
 static void look_at_addresses(struct node *n)
 {
     addresses_check(n->settings, say_address, NULL, &n->addresses_are_left);
+}
+
+/* A node of the first start's cluster.peers may never come, so an empty node takes the present line. */
+static void await_bootstrap(struct node *n)
+{
+    if (n->settings->cluster.bootstrap != SETTINGS_BOOTSTRAP_ALL || n->identity.is_joining ||
+        n->identity.dir.joined_index != 0 || n->identity.members_count < 2 ||
+        !replica_is_new(n->replica) || cluster_identity_is_set(replica_identity(n->replica)))
+        return;
+    if (n->has_other_peers) {
+        n->life->forgets_cluster = n->life->resumes_bootstrap = true;
+        node__begin_again(n);
+        return;
+    }
+    log_info("node", "node.awaits_peers",
+             "this node is empty, and bootstraps a cluster once all of cluster.peers have answered "
+             "and are empty too",
+             LOG_END);
 }
 
 static int live(struct conf *conf, struct life *life)
@@ -419,6 +447,7 @@ static int live(struct conf *conf, struct life *life)
         node__submit(n, ENV_QUEUE_NAMES, &n->addresses_job, look_at_addresses, NULL);
         if (life->wants_reload)
             node__reload(n);
+        await_bootstrap(n);
         node__run_loop(n);
         notify_extend_begin();
     }

@@ -1,9 +1,13 @@
 /* Who may use this node: the mode and the first token from the configuration, the others from the storage. */
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/address.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "base/mem.h"
+#include "base/refusals.h"
 #include "os/first_token.h"
 #include "os/jwt_file.h"
 #include "node/node_private.h"
@@ -70,6 +74,61 @@ void node__tell_access(const struct node *n)
     tell_closed(n);
 }
 
+void node__set_access(struct node *n, const struct access_hash *root_token)
+{
+    if (root_token != NULL)
+        n->life->root_token = *root_token;
+    access_board_set_mode(n->life->access, asks_for_tokens(n), root_token);
+}
+
+static void read_token(struct node *n)
+{
+    struct node_token_file *file = &n->token_file;
+
+    file->err = (struct dkv_error){0};
+    (void)first_token_read_file(file->path, &file->hash, &file->err);
+}
+
+/* The file may be half written, so an error is logged when it is seen for the second time. */
+static void log_token_error(struct node_keys_trouble *trouble, const struct dkv_error *err)
+{
+    bool is_repeated = strcmp(trouble->text, err->text) == 0;
+
+    if (err->status != DKV_OK && is_repeated && !trouble->is_reported) {
+        refusals_add(REFUSED_FILE);
+        log_error("access", "access.reload_failed",
+                  "access.token_file cannot be used; the old root token stays valid",
+                  LOG_STR("err", err->text), LOG_END);
+    }
+    trouble->is_reported = is_repeated;
+    (void)snprintf(trouble->text, sizeof(trouble->text), "%s", err->text);
+}
+
+static void on_token_read(struct node *n)
+{
+    const struct node_token_file *file = &n->token_file;
+
+    /* A SIGHUP may have named another file meanwhile. */
+    if (strcmp(file->path, conf_settings(n->life->conf)->access.token_file) != 0)
+        return;
+    log_token_error(&n->life->token_trouble, &file->err);
+    if (file->err.status != DKV_OK || access_hash_equal(&file->hash, &n->life->root_token))
+        return;
+    node__set_access(n, &file->hash);
+    log_info("access", "access.reloaded", "access.token_file has a new root token", LOG_END);
+}
+
+void node__reload_token(struct node *n)
+{
+    const char *path = conf_settings(n->life->conf)->access.token_file;
+
+    if (n->token_file.job.is_busy || path[0] == '\0')
+        return;
+    free(n->token_file.path);
+    n->token_file.path = xstrdup(path);
+    node__submit(n, ENV_QUEUE_NAMES, &n->token_file.job, read_token, on_token_read);
+}
+
 /* In a later life the board has what was read last. */
 int node__open_access(struct node *n, struct dkv_error *err)
 {
@@ -89,8 +148,7 @@ int node__open_access(struct node *n, struct dkv_error *err)
     if (conf_failed(n->conf))
         return dkv_error_set(err, DKV_EUNAVAIL,
                              "a file of [access] cannot be read any more; see dkvd --check-config");
-    access_board_set_mode(n->life->access, n->settings->access.mode == SETTINGS_ACCESS_TOKEN,
-                          has_first ? &hash : NULL);
+    node__set_access(n, has_first ? &hash : NULL);
     tell_open(n);
     return DKV_OK;
 }

@@ -143,15 +143,17 @@ static void on_time(evutil_socket_t fd, short what, void *arg)
 
     (void)fd;
     (void)what;
-    if (!n->keys_job.is_busy && n->stop == NODE_RUNNING)
+    if (n->stop != NODE_RUNNING)
+        return;
+    node__reload_token(n);
+    if (!n->keys_job.is_busy &&
+        (transport_reloads(n->life->plugins.http) || transport_reloads(n->life->plugins.peer) ||
+         transport_reloads(n->life->plugins.etcd)))
         node__submit(n, ENV_QUEUE_NAMES, &n->keys_job, look, NULL);
 }
 
 void node__watch_keys(struct node *n)
 {
-    if (!transport_reloads(n->life->plugins.http) && !transport_reloads(n->life->plugins.peer) &&
-        !transport_reloads(n->life->plugins.etcd))
-        return;
     (void)event_add(node__new_event(n, -1, EV_PERSIST, on_time),
                     &(struct timeval){.tv_sec = LOOK_EVERY_S});
     if (!n->life->is_first) /* each life may be shorter than that time */

@@ -17,6 +17,7 @@
 #include "datadir/auth_mark.h"
 #include "datadir/client_urls.h"
 #include "datadir/datadir.h"
+#include "datadir/removal.h"
 #include "node/node.h"
 #include "node/storage/opener.h"
 #include "node/plugins.h"
@@ -70,18 +71,22 @@ struct life {
     struct access_board *access;
     struct plugins plugins; /* the transports, with their reloaded options and files */
     struct node_keys_trouble keys_trouble[NODE_TRANSPORTS];
-    struct trust *trust; /* NULL if no transport has certificates */
+    struct node_keys_trouble token_trouble;
+    struct access_hash root_token; /* in force, if access.token_file is set */
+    struct trust *trust;           /* NULL if no transport has certificates */
     bool has_long_crl;
     struct opener *opener;           /* kept only if the storage has opened late */
     struct event_base *storage_base; /* the loop that the opener opens it for */
     uint64_t damaged_us;             /* when the storage was last corrupted; 0: never */
 
     bool is_first;
-    bool is_anew;         /* the stored data is set aside when the storage is opened */
-    bool was_gone;        /* the previous life lost its storage during the start */
-    bool begins_again;    /* another life follows this one */
-    bool forgets_cluster; /* the next life asks to join an existing cluster */
-    bool wants_reload;    /* a SIGHUP waits for the running reload, or for the next life */
+    bool is_anew;           /* the stored data is set aside when the storage is opened */
+    bool was_gone;          /* the previous life lost its storage during the start */
+    bool begins_again;      /* another life follows this one */
+    bool forgets_cluster;   /* the next life asks to join an existing cluster */
+    bool records_cluster;   /* it also notes that this cluster exists */
+    bool resumes_bootstrap; /* the next life stops joining if its configuration allows that */
+    bool wants_reload;      /* a SIGHUP waits for the running reload, or for the next life */
 };
 
 struct node {
@@ -90,7 +95,9 @@ struct node {
     const struct settings *settings;
     struct identity identity;
     struct node_cluster cluster;
-    char cluster_text[33]; /* its id, for plugins */
+    struct removal_mark removal; /* until the storage has been emptied too */
+    bool has_other_peers;        /* cluster.peers has changed since the first start */
+    char cluster_text[33];       /* its id, for plugins */
 
     struct datadir *datadir; /* NULL with --dev */
     char *backup_dir;
@@ -151,6 +158,12 @@ struct node {
         struct access_hash first; /* of access.token_file */
         bool has_first;
     } reload;
+    struct node_token_file {
+        struct node_job job; /* It owns the rest while it is busy. */
+        char *path;
+        struct access_hash hash;
+        struct dkv_error err;
+    } token_file;
     struct node_job keys_job; /* of the transports; see node_certificates.c */
     struct node_trust *trust; /* NULL if that of the life is */
     struct node_revoked *revoked;
@@ -238,8 +251,17 @@ void node__wake_followers(struct node *n); /* each turn of the loop */
 
 /* node_access.c */
 int node__open_access(struct node *n, struct dkv_error *err);
+void node__set_access(struct node *n, const struct access_hash *root_token); /* NULL: none */
+void node__reload_token(struct node *n);                                     /* beside the loop */
 void node__tell_access(const struct node *n); /* warns if everybody, or nobody, gets in */
 void node__watch_access(struct node *n);      /* before each turn of the replica */
+
+/* node_rejoin.c */
+void node__leave_cluster(struct node *n); /* It was removed. */
+/* At the start, before and after the storage is opened. They do nothing unless it was removed. */
+int node__set_data_aside(struct node *n, const struct datadir_identity *configured,
+                         struct dkv_error *err);
+int node__finish_removal(struct node *n, struct dkv_error *err);
 
 /* node_reload.c */
 void node__reload(struct node *n);            /* answers in the log, later */

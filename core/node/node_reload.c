@@ -133,6 +133,7 @@ static void adopt(struct node *n, struct conf *conf)
     conf_diff(old, conf, add_name, &applied);
     conf_diff(n->conf, conf, add_name, &waiting);
     n->life->conf = conf;
+    node__set_access(n, n->reload.has_first ? &n->reload.first : NULL);
     node__show_conf(conf);
     node__adopt_limits(n);
     core_dumps_allow(conf_settings(conf)->node.core_dumps);
@@ -170,9 +171,6 @@ static void reload_done(struct node *n)
         tell_errors(conf);
         conf_free(&conf);
     } else {
-        access_board_set_mode(n->life->access,
-                              conf_settings(conf)->access.mode == SETTINGS_ACCESS_TOKEN,
-                              n->reload.has_first ? &n->reload.first : NULL);
         adopt(n, conf);
         node__tell_access(n);
     }

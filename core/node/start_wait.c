@@ -44,11 +44,19 @@ bool start_must_wait(struct start_wait *wait, const struct conf *conf)
         return true;
     if (conf_failed(conf))
         return conf_may_recover(conf, has_data, &wait->cause);
-    if (has_dir && !has_data && !s->cluster.bootstrap && s->peer.listen.host == NULL) {
+    if (has_dir && !has_data && s->cluster.bootstrap == SETTINGS_BOOTSTRAP_NO &&
+        s->peer.listen.host == NULL) {
         (void)dkv_error_set(&wait->cause, DKV_EUNAVAIL,
                             "data directory %s has no data, and cluster.bootstrap = no forbids a "
                             "new cluster: mount it, set cluster.join, or allow the bootstrap",
                             s->node.data_dir);
+        return true;
+    }
+    if (has_data && removal_is_recent(s->node.data_dir, (uint64_t)clock_wall_s())) {
+        (void)dkv_error_set(
+            &wait->cause, DKV_EUNAVAIL,
+            "this node was just removed, and joins again %d s after that unless it is stopped",
+            REMOVAL_DELAY_S);
         return true;
     }
     return addresses_probe(conf, &wait->cause) == DKV_ENOENT;

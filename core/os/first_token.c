@@ -1,5 +1,6 @@
 #include "os/first_token.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -8,10 +9,13 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/hex.h"
 #include "base/mem.h"
 #include "base/typed.h"
 
-enum { FILE_BYTES_MAX = 4096 };
+#define HASH_PREFIX "sha256:"
+
+enum { FILE_BYTES_MAX = 4096, HASH_PREFIX_LEN = sizeof(HASH_PREFIX) - 1, HASH_DIGITS = 64 };
 
 /* Why the text is not a token.  It never quotes the text. */
 static const char *explain(struct dkv_slice text)
@@ -34,6 +38,25 @@ static const char *explain(struct dkv_slice text)
                                         : "it has characters that no token has, or too many";
 }
 
+static int take_hash(struct dkv_slice text, const char *path, struct access_hash *hash_out,
+                     struct dkv_error *err)
+{
+    char digits[HASH_DIGITS] = "";
+    struct access_hash of_nothing;
+
+    for (size_t i = 0; i < HASH_DIGITS && text.len == HASH_PREFIX_LEN + HASH_DIGITS; i++)
+        digits[i] = (char)tolower(((const uint8_t *)text.data)[HASH_PREFIX_LEN + i]);
+    if (!hex_parse(digits, sizeof(hash_out->bytes), hash_out->bytes))
+        return dkv_error_set(
+            err, DKV_EINVAL,
+            "%s: " HASH_PREFIX " must be followed by 64 hexadecimal digits and nothing else", path);
+    /* A script with an unset variable writes this one. */
+    access_hash_of((struct dkv_slice){NULL, 0}, &of_nothing);
+    if (access_hash_equal(hash_out, &of_nothing))
+        return dkv_error_set(err, DKV_EINVAL, "%s holds the hash of an empty token", path);
+    return DKV_OK;
+}
+
 static int take(const char *text, size_t len, const char *path, struct access_hash *hash_out,
                 struct dkv_error *err)
 {
@@ -43,6 +66,8 @@ static int take(const char *text, size_t len, const char *path, struct access_ha
 
     if (access_secret_is(token))
         access_hash_of(token, hash_out);
+    else if (token.len >= HASH_PREFIX_LEN && memcmp(token.data, HASH_PREFIX, HASH_PREFIX_LEN) == 0)
+        status = take_hash(token, path, hash_out, err);
     else
         status = dkv_error_set(err, DKV_EINVAL,
                                "%s holds no token: %s; dkvd --make-token FILE makes one", path,
@@ -74,7 +99,7 @@ static int read_open(int fd, const char *path, struct access_hash *hash_out, str
     return status;
 }
 
-static int read_file(const char *path, struct access_hash *hash_out, struct dkv_error *err)
+int first_token_read_file(const char *path, struct access_hash *hash_out, struct dkv_error *err)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK), status;
 
@@ -99,7 +124,7 @@ bool first_token_read(struct conf *conf, struct access_hash *hash_out)
 
     if (path == NULL || path[0] != '/')
         return false;
-    if (read_file(path, hash_out, &err) == DKV_OK)
+    if (first_token_read_file(path, hash_out, &err) == DKV_OK)
         return true;
     conf_file_error(conf, conf_origin(conf, "access.token_file"),
                     err.status == DKV_EPERM ? DKV_EPERM : DKV_EUNAVAIL, "access.token_file: %s",

@@ -55,7 +55,8 @@ static void check_bootstrap(struct conf *conf)
 {
     const struct settings *s = conf_settings(conf);
 
-    if (!s->cluster.bootstrap && s->peer.listen.host == NULL && !has_been_used(s))
+    if (s->cluster.bootstrap == SETTINGS_BOOTSTRAP_NO && s->peer.listen.host == NULL &&
+        !has_been_used(s))
         conf_error(conf, conf_origin(conf, "cluster.bootstrap"),
                    "cluster.bootstrap = no, but this node has no data and no peers to join; set "
                    "cluster.join, or allow it to found a cluster");

@@ -15,6 +15,7 @@ dist_check_SCRIPTS += tests/integration/watch.sh tests/integration/recipes.sh
 dist_check_SCRIPTS += tests/integration/locks.py tests/integration/dkvctl_writes.py
 dist_check_SCRIPTS += tests/integration/dkvctl_scripts.py tests/integration/listings.py
 dist_check_SCRIPTS += tests/integration/late_start.py
+dist_check_SCRIPTS += tests/integration/unattended.py
 EXTRA_DIST += tests/integration/dkvctl.py
 dist_check_SCRIPTS += tests/integration/undo.py tests/integration/writers.py
 dist_check_SCRIPTS += tests/integration/history_model.py

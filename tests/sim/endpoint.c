@@ -132,7 +132,7 @@ void endpoint_configure(struct node *n, const struct replica_config *config)
     e->cluster = (struct settings_cluster){.name = "sim",
                                            .peers = {e->peers, n->world->plan->settings.nodes},
                                            .self = n->number,
-                                           .bootstrap = true,
+                                           .bootstrap = SETTINGS_BOOTSTRAP_YES,
                                            .key_max = config->limits.key_max,
                                            .value_max = config->limits.value_max};
     e->identity.self = n->id;

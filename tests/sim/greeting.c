@@ -37,7 +37,7 @@ void greeting_configure(struct node *n, struct replica_config *config)
     config->alone_term = dir->alone_term;
     config->limits.auto_join = true;
     config->listen_us = ADMISSION_LISTEN_US;
-    config->hold_us = admission_hold_us(&n->endpoint->identity, true);
+    config->hold_us = admission_hold_us(&n->endpoint->identity, n->endpoint->cluster.bootstrap);
 }
 
 /* The daemon writes it in the background, so a crash may come first. */

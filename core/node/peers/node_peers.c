@@ -190,13 +190,18 @@ static void carry_out(struct node *n, enum admission_action action,
         break;
     case ADMISSION_RESTART_AS_JOINER:
         n->life->forgets_cluster = true;
+        n->life->records_cluster = admission_must_record_cluster(n->admission);
+        node__begin_again(n);
+        break;
+    case ADMISSION_RESTART_TO_BOOTSTRAP:
+        n->life->resumes_bootstrap = true;
         node__begin_again(n);
         break;
     case ADMISSION_RESTART_AS_MEMBER:
         restart_as_member(n, answer);
         break;
     case ADMISSION_EXIT_REMOVED:
-        node__stop(n, EXIT_CODE_OK);
+        node__leave_cluster(n);
         break;
     case ADMISSION_EXIT_REFUSED:
         node__stop(n, answer->verdict == NET_OTHER_LIMITS ? EXIT_CODE_CONFIG : EXIT_CODE_DATA);

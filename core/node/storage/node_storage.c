@@ -26,18 +26,21 @@ static int open_opener(struct node *n, struct dkv_error *err)
                                    .name = s->storage.plugin,
                                    .is_patient = !n->life->is_first,
                                    .begins_late = n->life->was_gone};
+    bool was_removed = n->removal.incarnation != 0;
 
-    (void)hex_format(n->identity.dir.cluster_id, sizeof(n->identity.dir.cluster_id),
-                     n->cluster_text);
+    /* Only its former owner may empty the storage of a removed member. */
+    (void)hex_format(was_removed && n->identity.is_joining ? n->removal.cluster_id
+                                                           : n->identity.dir.cluster_id,
+                     sizeof(n->identity.dir.cluster_id), n->cluster_text);
     n->life->storage_base = node__new_base();
-    config.storage =
-        (struct storage_config){.home = n->life->storage_base,
-                                .cluster = n->cluster_text,
-                                .node = s->node.name,
-                                /* With --dev nothing is kept, also not where the storage could. */
-                                .is_anew = n->life->is_anew || (s->dev && n->life->is_first),
-                                .key_max = limits.stored_key_bytes,
-                                .value_max = limits.stored_value_bytes};
+    config.storage = (struct storage_config){
+        .home = n->life->storage_base,
+        .cluster = n->cluster_text,
+        .node = s->node.name,
+        /* With --dev nothing is kept, also not where the storage could. */
+        .is_anew = n->life->is_anew || was_removed || (s->dev && n->life->is_first),
+        .key_max = limits.stored_key_bytes,
+        .value_max = limits.stored_value_bytes};
     return opener_open(&config, &n->life->opener, err);
 }
 

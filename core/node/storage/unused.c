@@ -1,9 +1,10 @@
 /* A former plugin's files stay in store/, and may be the last copy of something.  So a purge names
- * them, and leaves their removal to the operator. */
+ * them, and leaves their removal to the operator.  It deletes the copy that a removal has left. */
 #include <limits.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "base/error.h"
 #include "base/file.h"
 #include "node/node_private.h"
 
@@ -31,6 +32,10 @@ static enum file_fate fate_of(const void *ctx, const char *name)
 int node__check_unused_storages(void *ctx, struct dkv_error *err)
 {
     const struct node *n = ctx;
+    int status = removal_delete_copy(n->datadir);
 
+    if (status != DKV_OK)
+        return dkv_error_set(err, status, "delete " REMOVAL_FOLDER "/ in its data directory: %s",
+                             status_text(status));
     return file_sweep(n->env->fs, "store", fate_of, n, err);
 }

@@ -319,6 +319,59 @@ static void test_a_joiner_dials_each_sponsor_once(void **state)
     }
 }
 
+static enum admission_action asked_by(raft_id peer, bool has_data)
+{
+    f.answer = (struct net_hello_answer){.verdict = NET_ASKED,
+                                         .claim = {.is_present = true, .has_data = has_data}};
+    return admission_judge_refusal(f.admission, peer, &f.answer);
+}
+
+static void join_with_bootstrap_all(void)
+{
+    static struct conf_peer peers[] = {
+        {"n1", {.text = "host:1"}}, {"n2", {.text = "host:1"}}, {"n3", {.text = "host:1"}}};
+
+    f.cluster.peers = (struct conf_peer_list){peers, 3};
+    f.cluster.bootstrap = SETTINGS_BOOTSTRAP_ALL;
+    f.identity.is_joining = f.identity.may_resume_bootstrap = true;
+    restart();
+}
+
+static void test_a_joiner_bootstraps_once_all_peers_are_empty(void **state)
+{
+    (void)state;
+    join_with_bootstrap_all();
+    assert_int_equal(asked_by(1, false), ADMISSION_CONTINUE);
+    assert_int_equal(asked_by(2, true), ADMISSION_CONTINUE);
+    assert_false(admission_must_record_cluster(f.admission));
+    assert_int_equal(asked_by(2, false), ADMISSION_RESTART_TO_BOOTSTRAP);
+}
+
+static void test_a_member_outside_the_peers_forbids_the_bootstrap(void **state)
+{
+    (void)state;
+    join_with_bootstrap_all();
+    hello_of(4)->claim.has_data = true;
+    assert_int_equal(judge(&f.hello), NET_LATER);
+    for (uint32_t i = 0; i < 3; i++)
+        assert_int_equal(asked_by(admission_peer_at(f.admission, i), false), ADMISSION_CONTINUE);
+    assert_true(admission_must_record_cluster(f.admission));
+}
+
+static void test_a_wait_for_all_outlasts_other_lines_and_emptied_peers(void **state)
+{
+    (void)state;
+    f.cluster.bootstrap = SETTINGS_BOOTSTRAP_ALL;
+    assert_true(admission_hold_us(&f.identity, f.cluster.bootstrap) > UINT64_MAX / 4);
+    assert_int_equal(refused_by(2, NET_WRONG_CLUSTER, false), ADMISSION_CONTINUE);
+    assert_int_equal(refused_by(3, NET_WRONG_CLUSTER, false), ADMISSION_CONTINUE);
+    assert_int_equal(judge(hello_of(2)), NET_WELCOME);
+    hello_of(2)->incarnation++;
+    assert_int_equal(judge(&f.hello), NET_WELCOME);
+    (void)replicas_leader(f.all);
+    assert_int_equal(judge(hello_of(2)), NET_OTHER_INCARNATION);
+}
+
 #define TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void)
@@ -336,6 +389,9 @@ int main(void)
         TEST(test_a_node_with_data_neither_joins_nor_exits),
         TEST(test_a_join_request_is_checked_before_it_is_forwarded),
         TEST(test_a_joiner_dials_each_sponsor_once),
+        TEST(test_a_joiner_bootstraps_once_all_peers_are_empty),
+        TEST(test_a_member_outside_the_peers_forbids_the_bootstrap),
+        TEST(test_a_wait_for_all_outlasts_other_lines_and_emptied_peers),
     };
 
     return cmocka_run_group_tests_name("admission", tests, NULL, NULL);
