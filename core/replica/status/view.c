@@ -477,7 +477,7 @@ void replica__tell_no_leader(struct replica *r)
                  "no leader: this node has lost something, and those that are away may be the only "
                  "ones to have it: start them, or see RECOVERY in dkvd(8)",
                  LOG_U64("reachable", reachable), LOG_U64("members", r->voters_count), LOG_END);
-    else
+    else if (r->held_until_us == 0) /* A majority is not enough for every bootstrap. */
         log_warn("raft", "raft.no_leader",
                  "no leader, although a majority of the nodes can be reached",
                  LOG_U64("reachable", reachable), LOG_U64("members", r->voters_count), LOG_END);
