@@ -19,6 +19,7 @@ nobase_dist_doc_DATA += docs/migrate-from-etcd.md
 nobase_dist_doc_DATA += docs/monitoring.md
 nobase_dist_doc_DATA += docs/operations.md
 nobase_dist_doc_DATA += docs/page.png
+nobase_dist_doc_DATA += docs/page-keys.png
 nobase_dist_doc_DATA += docs/recipes.md
 nobase_dist_doc_DATA += docs/recovery.md
 nobase_dist_doc_DATA += docs/rest.md

@@ -8,7 +8,7 @@ tests_integration_routes_LDADD = $(CORE_LIBS)
 # Not part of `make check`, because it needs a browser. scripts/test --ci runs it.
 EXTRA_DIST += tests/page/main.py tests/page/browser.py tests/page/test_access.py tests/page/test_catching_up.py \
     tests/page/test_cluster.py tests/page/test_keys.py tests/page/test_layout.py tests/page/test_archive.py \
-    tests/page/test_history.py tests/page/test_leases.py tests/page/test_users.py
+    tests/page/test_history.py tests/page/test_leases.py tests/page/test_users.py tests/page/screenshots.py
 
 dist_check_SCRIPTS += tests/page/verdicts.py
 EXTRA_DIST += tests/page/verdicts.json
