@@ -76,7 +76,10 @@ function quorumText(voters, voting, learners) {
 /** @param {MemberRow[]} rows @param {boolean} hasQuorum */
 function stepsWithoutLeader(rows, hasQuorum) {
   const missing = rows.filter(row => row.state === 'unreachable');
-  if (rows.length === 0) return ['This node is not a member yet. Add it on the page of a member.'];
+  if (rows.length === 0) {
+    return ['This node is not a member yet. For a new cluster, start all nodes of cluster.peers. ' +
+      'Otherwise add it on the page of a member.'];
+  }
   if (hasQuorum) {
     return ['A quorum answers, so an election should end within seconds. If none does, check ' +
       'that the nodes reach each other\'s peer ports; "dkvctl health" says what each waits for.'];
@@ -175,7 +178,8 @@ export function judge(node, members) {
   }
   const steps = Object.entries(STEPS).flatMap(([state, step]) => {
     const those = rows.filter(row => row.state === state);
-    return those.length > 0 && (isLed || state !== 'unreachable') ? [step(names(those))] : [];
+    const applies = isLed || !['unreachable', 'starting'].includes(state);
+    return those.length > 0 && applies ? [step(names(those))] : [];
   });
   steps.unshift(...stepsOfRestore(node));
   if (!isLed) steps.unshift(...stepsWithoutLeader(rows, voting >= quorum));
