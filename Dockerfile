@@ -23,7 +23,7 @@ RUN apt-get update -q && \
     apt-get install -y -q --no-install-recommends libevent-core-2.1-7 libevent-openssl-2.1-7 \
         libzstd1 libexpat1 librocksdb7.8 ca-certificates \
         libjansson4 liblmdb0 libssl3 libxxhash0 libhiredis0.14 libcurl4 libnghttp2-14 libprotobuf-c1 zlib1g openssl && \
-    rm -rf /var/lib/apt/lists/* /var/cache/apt /var/log/* && \
+    rm -rf /var/lib/apt/lists/* /var/cache/apt /var/log/* /etc/machine-id && \
     groupadd --gid 10001 dkv && \
     useradd --uid 10001 --gid 10001 --no-create-home --home-dir /var/lib/dkv --shell /usr/sbin/nologin dkv && \
     install -d -m 700 -o 10001 -g 10001 /var/lib/dkv

@@ -13,6 +13,8 @@ x-dkv: &dkv
 
 x-environment: &environment
   DKV_CLUSTER_PEERS: "n1=n1-peer:8300, n2=n2-peer:8300, n3=n3-peer:8300, n4=n4-peer:8300"
+  # Nodes that lost their volumes wait for the others, and do not bootstrap an empty cluster.
+  DKV_CLUSTER_BOOTSTRAP: all
   DKV_STORAGE_PLUGIN: "${DKV_STORAGE_PLUGIN:-lmdb}"
   DKV_STORAGE_REDIS_SERVER: # passed through if set
   DKV_TRANSPORT_PLUGIN: # likewise

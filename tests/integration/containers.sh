@@ -198,6 +198,9 @@ check "one of them has all data" wait_for 60 has 5 first one
 is_removed() { [[ $(status_of -X DELETE "http://${http[1]}/cluster/members/$1") =~ 200|404 ]]; }
 for name in $(curl -s "http://${http[1]}/cluster/members" | jq -r '.members[].name' | grep -v '^n[1-4]$'); do
     check "$name is removed" wait_for 60 is_removed "$name"
+    # It would restart and join again. The copies are named after their containers.
+    [ "$name" != n5 ] || name=$(container 5)
+    docker stop "$name" >/dev/null
 done
 check "four are left" wait_for 60 votes 4
 
