@@ -131,7 +131,13 @@ const struct flag flags[FLAG_COUNT] = {
     [FLAG_TARGET] = {"target", TYPE_CHOICE, "machines|compose|kubernetes",
         "Write bundles, the files for Compose, or Secrets.", .fallback = "machines"},
     [FLAG_CLUSTER] = {"cluster", TYPE_TEXT, "NAME",
-        .help = "The cluster's name. The default is the last part of DIR, or dkv."},
+        .help = "The cluster's name. The default is the last part of DIR, or dkv. For Kubernetes "
+                "it is the Helm release's, by default dkv."},
+    [FLAG_NAMESPACE] = {"namespace", TYPE_TEXT, "NAME",
+        .help = "The Helm release's namespace. Clients in other namespaces need it in the "
+                "certificates."},
+    [FLAG_CLUSTER_DOMAIN] = {"cluster-domain", TYPE_TEXT, "DOMAIN",
+        .help = "The DNS domain of Kubernetes, unless it is cluster.local."},
     [FLAG_DAYS] = {"days", TYPE_NUMBER, "N",
         "How long certificates are valid; 0 for as long as the CA. The directory remembers it.",
         .fallback = "0", .max = PLAN_DAYS_MAX},
@@ -272,11 +278,13 @@ const struct command commands[] = {
      .name = "init", .operands = "[NAME=HOST...]", .run = run_init, .is_offline = true,
      .flags = FLAG(DIR) | FLAG(TARGET) | FLAG(CLUSTER) | FLAG(DAYS) | FLAG(HTTP_PORT) |
               FLAG(ETCD_PORT) | FLAG(PEER_PORT) | FLAG(STORAGE) | FLAG(ARCHIVE) |
-              FLAG(ARCHIVE_ENDPOINT) | FLAG(ARCHIVE_REGION) | FLAG(ARCHIVE_CREDENTIALS),
+              FLAG(ARCHIVE_ENDPOINT) | FLAG(ARCHIVE_REGION) | FLAG(ARCHIVE_CREDENTIALS) |
+              FLAG(NAMESPACE) | FLAG(CLUSTER_DOMAIN),
      .summary = "Make the files of a new cluster with TLS and tokens",
      .details = "It writes a CA, the root token, admin.conf, and for each node a bundle for "
                 "dkvd --setup. It contacts nobody. HOST is a name or an address; further ones "
-                "after commas go into the certificate too.",
+                "after commas go into the certificate too. With --target kubernetes, the operand - "
+                "makes the directory of an existing release from its Secrets on standard input.",
      .example = "dkvctl init --dir prod n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3"},
     {.name = "bundle add", .operands = "NAME=HOST", .run = run_bundle_add, .is_offline = true,
      .flags = FLAG(DIR),
@@ -294,7 +302,7 @@ const struct command commands[] = {
 "host before any node has run, repeat init in a new directory instead.",
      .example = "dkvctl bundle move --dir prod n3=10.0.0.13"},
     {.name = "bundle renew", .operands = "", .run = run_bundle_renew, .is_offline = true,
-     .flags = FLAG(DIR) | FLAG(DAYS),
+     .flags = FLAG(DIR) | FLAG(DAYS) | FLAG(NAMESPACE) | FLAG(CLUSTER_DOMAIN),
      .summary = "Renew the certificates of all nodes and clients",
      .details = "The old ones stay valid, and running nodes take the new ones without a restart."},
     {.name = "bundle revoke", .operands = "NAME", .run = run_bundle_revoke, .is_offline = true,

@@ -284,6 +284,8 @@ static int renew(struct ctl *ctl, struct directory *d)
 
     if (exit != CTL_OK)
         return exit;
+    if (directory_set_namespace(d, &ctl->args) != DKV_OK)
+        return say_error(CTL_USAGE, "%s", d->err.text);
     if (ctl->args.has[FLAG_DAYS])
         json_object_set_new(d->plan, "days", json_integer((json_int_t)ctl->args.number[FLAG_DAYS]));
     exit = directory_issue_all(d, true);

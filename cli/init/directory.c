@@ -1,5 +1,6 @@
 #include "cli/init/directory.h"
 
+#include <openssl/rand.h>
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>
@@ -8,6 +9,7 @@
 #include "base/address.h"
 #include "base/error.h"
 #include "base/mem.h"
+#include "cli/init/kubernetes.h"
 #include "cli/init/render.h"
 #include "setup/bundle.h"
 
@@ -148,13 +150,53 @@ int directory_run_keyless(struct ctl *ctl, directory_change_fn *change)
     return run(ctl, change, false);
 }
 
+char *directory_make_token(void)
+{
+    char secret[ACCESS_SECRET_LEN + 1];
+
+    return access_secret_make(secret) ? bundle_normalize(slice_of_text(secret)) : NULL;
+}
+
+char *directory_make_archive_key(void)
+{
+    enum { ARCHIVE_KEY_BYTES = 32 };
+    uint8_t key[ARCHIVE_KEY_BYTES];
+    struct buf text = {0};
+
+    if (RAND_priv_bytes(key, sizeof(key)) != 1)
+        return NULL;
+    for (size_t i = 0; i < sizeof(key); i++)
+        buf_addf(&text, "%02x", key[i]);
+    buf_add_u8(&text, '\n');
+    return buf_to_text(&text);
+}
+
+int directory_set_namespace(struct directory *d, const struct args *args)
+{
+    const char *space = args->text[FLAG_NAMESPACE], *domain = args->text[FLAG_CLUSTER_DOMAIN];
+
+    if (space == NULL && domain == NULL)
+        return plan_check_release(d->plan, &d->err);
+    if (!plan_is_for(d->plan, "kubernetes"))
+        return dkv_error_set(&d->err, DKV_EINVAL,
+                             "--namespace and --cluster-domain are for --target kubernetes");
+    if (space != NULL)
+        json_object_set_new(d->plan, "namespace", json_string_nocheck(space));
+    if (!field_exists(d->plan, "namespace"))
+        return dkv_error_set(&d->err, DKV_EINVAL, "--cluster-domain needs --namespace");
+    if (domain != NULL)
+        json_object_set_new(d->plan, "domain", json_string_nocheck(domain));
+    if (field_text(d->plan, "domain")[0] == '\0')
+        json_object_set_new(d->plan, "domain", json_string(KUBERNETES_DOMAIN));
+    return plan_check_release(d->plan, &d->err);
+}
+
 struct ca_order directory_ca_order(const struct directory *d)
 {
-    enum { CA_DAYS_MIN = 3650 };
     int days = 2 * (int)field_u64(d->plan, "days");
 
     return (struct ca_order){.cluster = field_text(d->plan, "cluster"),
-                             .days = days > CA_DAYS_MIN ? days : CA_DAYS_MIN};
+                             .days = days > DIRECTORY_CA_DAYS_MIN ? days : DIRECTORY_CA_DAYS_MIN};
 }
 
 static int issue(struct directory *d, const json_t *holder, bool renews)
@@ -168,8 +210,11 @@ static int issue(struct directory *d, const json_t *holder, bool renews)
     int status = DKV_OK;
 
     if (plan_find(d->plan, "nodes", order.name) == holder) {
-        buf_addf(&hosts, "%s,%s%s", field_text(holder, "host"), field_text(holder, "aliases"),
-                 plan_is_for(d->plan, "kubernetes") ? ",dkv" : "");
+        struct kubernetes_release release = kubernetes_release_of(d->plan);
+
+        buf_addf(&hosts, "%s,%s", field_text(holder, "host"), field_text(holder, "aliases"));
+        if (plan_is_for(d->plan, "kubernetes"))
+            kubernetes_add_hosts(&hosts, &release, order.name);
         order.role = X509_ROLE_NODE;
         order.hosts = text_of_buf(&hosts);
     }
@@ -270,7 +315,8 @@ void directory_print_install(const struct directory *d, const char *node, bool i
 void directory_print_command(const struct directory *d, const char *command, const char *operand)
 {
     if (plan_is_for(d->plan, "kubernetes"))
-        printf("  kubectl exec -it dkv-0 -- dkvctl");
+        printf("  kubectl%s exec -it %s-0 -- dkvctl", kubernetes_namespace_flag(d->plan).text,
+               field_text(d->plan, "cluster"));
     else
         printf("  dkvctl --config %s", shell_path(d, DIRECTORY_ADMIN).text);
     printf(" %s%s%s\n", command, operand[0] != '\0' ? " " : "", operand);

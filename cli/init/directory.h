@@ -18,6 +18,7 @@
 
 /* The nodes warn from then on too. */
 enum { DIRECTORY_CA_WARNING_DAYS = 180 };
+enum { DIRECTORY_CA_DAYS_MIN = 3650 };
 
 struct directory {
     struct path path;
@@ -49,6 +50,12 @@ char *directory_read(struct directory *d, const char *name);
 /* Takes the text. */
 void directory_stage(struct directory *d, const char *name, char *text, mode_t mode);
 void directory_stage_plan(struct directory *d);
+
+/* Each gives the text of its file, or NULL without random numbers. */
+char *directory_make_token(void);
+char *directory_make_archive_key(void);
+/* Puts --namespace and --cluster-domain into the plan.  It returns a status, with d->err. */
+int directory_set_namespace(struct directory *d, const struct args *args);
 
 struct ca_order directory_ca_order(const struct directory *d);
 /* Issues the certificate of one of the plan's nodes or clients. */

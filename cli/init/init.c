@@ -1,27 +1,26 @@
 /* `dkvctl init`: makes the directory of a new cluster.  It contacts nobody, and resolves no name. */
 #include <dirent.h>
-#include <openssl/rand.h>
 #include <string.h>
 
-#include "access/secret.h"
 #include "base/error.h"
 #include "base/mem.h"
 #include "cli/init/directory.h"
+#include "cli/init/kubernetes.h"
 #include "conf/conf.h"
 #include "setup/bundle.h"
 
-enum { ARCHIVE_KEY_BYTES = 32, FIRST_UNPRIVILEGED_PORT = 1024 };
+enum { FIRST_UNPRIVILEGED_PORT = 1024 };
 
 static int check_kubernetes_flags(const struct args *args)
 {
-    static const int in_manifest[] = {FLAG_CLUSTER,          FLAG_HTTP_PORT,     FLAG_ETCD_PORT,
-                                      FLAG_PEER_PORT,        FLAG_STORAGE,       FLAG_ARCHIVE,
-                                      FLAG_ARCHIVE_ENDPOINT, FLAG_ARCHIVE_REGION};
+    static const int in_chart[] = {FLAG_HTTP_PORT,     FLAG_ETCD_PORT, FLAG_PEER_PORT,
+                                   FLAG_STORAGE,       FLAG_ARCHIVE,   FLAG_ARCHIVE_ENDPOINT,
+                                   FLAG_ARCHIVE_REGION};
 
-    for (size_t i = 0; i < sizeof(in_manifest) / sizeof(in_manifest[0]); i++) {
-        if (args->has[in_manifest[i]])
-            return say_error(CTL_USAGE, "--%s: for Kubernetes the manifest sets that",
-                             flags[in_manifest[i]].name);
+    for (size_t i = 0; i < sizeof(in_chart) / sizeof(in_chart[0]); i++) {
+        if (args->has[in_chart[i]])
+            return say_error(CTL_USAGE, "--%s: for Kubernetes the chart sets that",
+                             flags[in_chart[i]].name);
     }
     return CTL_OK;
 }
@@ -83,26 +82,33 @@ static const char *cluster_name(const struct directory *d, const struct args *ar
     return name;
 }
 
+static int add_node(struct directory *d, const char *operand)
+{
+    json_t *node = plan_parse_node(d->plan, operand, &d->err);
+    int status;
+
+    if (node == NULL)
+        return d->err.status;
+    status = plan_add_node(d->plan, node, &d->err);
+    json_object_set_new(node, "bootstrap", json_true());
+    json_decref(node);
+    return status;
+}
+
 static int add_nodes(struct directory *d, const char *const *operands)
 {
     static const char *const services[] = {"n1", "n2", "n3", NULL};
-    /* Two more than the StatefulSet has, so that it can be scaled. */
-    static const char *const pods[] = {"dkv-0", "dkv-1", "dkv-2", "dkv-3", "dkv-4", NULL};
+    int pods = *operands == NULL && plan_is_for(d->plan, "kubernetes") ? KUBERNETES_PODS : 0;
     int status = DKV_OK;
 
     if (*operands == NULL && plan_is_for(d->plan, "machines"))
         return dkv_error_set(&d->err, DKV_EINVAL, "name the nodes: n1=HOST1 n2=HOST2 n3=HOST3");
-    if (*operands == NULL)
-        operands = plan_is_for(d->plan, "compose") ? services : pods;
-    for (; *operands != NULL && status == DKV_OK; operands++) {
-        json_t *node = plan_parse_node(d->plan, *operands, &d->err);
-
-        if (node == NULL)
-            return d->err.status;
-        status = plan_add_node(d->plan, node, &d->err);
-        json_object_set_new(node, "bootstrap", json_true());
-        json_decref(node);
-    }
+    if (*operands == NULL && plan_is_for(d->plan, "compose"))
+        operands = services;
+    for (int i = 0; i < pods && status == DKV_OK; i++)
+        status = add_node(d, path_format("%s-%d", field_text(d->plan, "cluster"), i).text);
+    for (; *operands != NULL && status == DKV_OK; operands++)
+        status = add_node(d, *operands);
     return status;
 }
 
@@ -122,7 +128,8 @@ static int make_plan(struct directory *d, const struct args *args)
         return say_error(CTL_USAGE, "the value of a flag is not UTF-8");
     if (!args->has[FLAG_ARCHIVE] && !args->has[FLAG_ARCHIVE_CREDENTIALS])
         json_object_del(d->plan, "archive");
-    if (add_nodes(d, args->operands) != DKV_OK || plan_check(d->plan, &d->err) != DKV_OK)
+    if (directory_set_namespace(d, args) != DKV_OK || add_nodes(d, args->operands) != DKV_OK ||
+        plan_check(d->plan, &d->err) != DKV_OK)
         return say_error(CTL_USAGE, "%s", d->err.text);
     return args->has[FLAG_ARCHIVE] ? check_archive(json_object_get(d->plan, "archive")) : CTL_OK;
 }
@@ -160,26 +167,6 @@ static int check_unused(const struct directory *d)
     return exit;
 }
 
-static char *make_token(void)
-{
-    char secret[ACCESS_SECRET_LEN + 1];
-
-    return access_secret_make(secret) ? bundle_normalize(slice_of_text(secret)) : NULL;
-}
-
-static char *make_archive_key(void)
-{
-    uint8_t key[ARCHIVE_KEY_BYTES];
-    struct buf text = {0};
-
-    if (RAND_priv_bytes(key, sizeof(key)) != 1)
-        return NULL;
-    for (size_t i = 0; i < sizeof(key); i++)
-        buf_addf(&text, "%02x", key[i]);
-    buf_add_u8(&text, '\n');
-    return buf_to_text(&text);
-}
-
 /* Takes the text. */
 static void stage_if_missing(struct directory *d, const char *name, char *text)
 {
@@ -211,9 +198,9 @@ static int write_secrets(struct directory *d, const struct args *args)
 
     directory_stage_plan(d);
     stage_if_missing(d, ".gitignore", xstrdup(DIRECTORY_GITIGNORE));
-    stage_if_missing(d, DIRECTORY_TOKEN, make_token());
+    stage_if_missing(d, DIRECTORY_TOKEN, directory_make_token());
     if (field_exists(d->plan, "archive"))
-        stage_if_missing(d, DIRECTORY_ARCHIVE_KEY, make_archive_key());
+        stage_if_missing(d, DIRECTORY_ARCHIVE_KEY, directory_make_archive_key());
     if (args->has[FLAG_ARCHIVE_CREDENTIALS])
         exit = stage_credentials(d, args->text[FLAG_ARCHIVE_CREDENTIALS]);
     return exit == CTL_OK ? directory_report(d, file_set_commit(&d->files)) : exit;
@@ -250,6 +237,16 @@ static void warn_of_plan(const struct directory *d, const struct args *args)
     }
 }
 
+static void print_helm(const json_t *plan)
+{
+    const char *name = field_text(plan, "cluster");
+
+    printf("  helm%s install %s contrib/helm/dkv", kubernetes_namespace_flag(plan).text, name);
+    if (field_exists(plan, "archive"))
+        printf(" --set archive.url=URL,archive.credentialsSecret=%s-archive", name);
+    putchar('\n');
+}
+
 static void print_next(const struct directory *d)
 {
     printf("Made the cluster %s in %s. Keep that directory secret, and back it up:\n"
@@ -260,13 +257,12 @@ static void print_next(const struct directory *d)
                                           : "Build the image, and start the nodes:");
     directory_print_install(d, NULL, false);
     if (plan_is_for(d->plan, "kubernetes"))
-        puts(field_exists(d->plan, "archive") ? "  kubectl apply -k contrib/kubernetes"
-                                              : "  kubectl apply -f contrib/kubernetes/dkv.yaml");
+        print_helm(d->plan);
     puts("Then:");
     directory_print_command(d, "status", "");
 }
 
-int run_init(struct ctl *ctl)
+static int init_new(const struct ctl *ctl)
 {
     struct directory *d = directory_new(ctl);
     int exit = check_flags(&ctl->args);
@@ -283,4 +279,35 @@ int run_init(struct ctl *ctl)
         print_next(d);
     directory_free(d);
     return exit;
+}
+
+static int complete_rebuilt(struct ctl *ctl, struct directory *d)
+{
+    int exit = directory_publish(d);
+
+    if (exit == CTL_OK && ctl->output == OUTPUT_JSON)
+        print_json(d->plan);
+    return exit;
+}
+
+static int init_from_secrets(struct ctl *ctl)
+{
+    int exit;
+
+    for (int flag = FLAG_FIRST_LOCAL; flag < FLAG_COUNT; flag++) {
+        if (ctl->args.has[flag] && flag != FLAG_DIR && flag != FLAG_TARGET)
+            return say_error(CTL_USAGE, "--%s is not for the Secrets of an existing release",
+                             flags[flag].name);
+    }
+    exit = directory_rebuild(ctl);
+    return exit == CTL_OK ? directory_run(ctl, complete_rebuilt) : exit;
+}
+
+int run_init(struct ctl *ctl)
+{
+    const struct args *args = &ctl->args;
+    bool reads_secrets = strcmp(args->text[FLAG_TARGET], "kubernetes") == 0 && args->count == 1 &&
+                         strcmp(args->operands[0], "-") == 0;
+
+    return reads_secrets ? init_from_secrets(ctl) : init_new(ctl);
 }

@@ -10,6 +10,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "cli/certs/names.h"
+#include "cli/init/kubernetes.h"
 
 enum { NAME_LEN_MAX = 63, PORT_KINDS = 3, VERSION_1_DEFAULT_DAYS = 365 };
 
@@ -65,9 +66,17 @@ int plan_check_name(const char *name, struct dkv_error *err)
     return names_check(name, err);
 }
 
+int plan_check_release(const json_t *plan, struct dkv_error *err)
+{
+    struct kubernetes_release release = kubernetes_release_of(plan);
+
+    return plan_is_for(plan, "kubernetes") ? kubernetes_check(&release, err) : DKV_OK;
+}
+
 static int check_node(const json_t *plan, const json_t *node, struct dkv_error *err)
 {
     const char *name = field_text(node, "name"), *host = field_text(node, "host");
+    const char *cluster = field_text(plan, "cluster");
     struct buf operand = {0};
     int status = plan_check_name(name, err);
 
@@ -81,10 +90,9 @@ static int check_node(const json_t *plan, const json_t *node, struct dkv_error *
         return dkv_error_set(err, DKV_EINVAL,
                              "%s needs the name or address at which the others reach it: %s=HOST",
                              name, name);
-    if (plan_is_for(plan, "kubernetes") && (strncmp(name, "dkv-", 4) != 0 || name[4] == '\0' ||
-                                            name[4 + strspn(name + 4, "0123456789")] != '\0'))
-        return dkv_error_set(err, DKV_EINVAL, "%s: the pods are named dkv-0, dkv-1 and so on",
-                             name);
+    if (plan_is_for(plan, "kubernetes") && kubernetes_ordinal(cluster, name) < 0)
+        return dkv_error_set(err, DKV_EINVAL, "%s: the pods are named %s-0, %s-1 and so on", name,
+                             cluster, cluster);
     return DKV_OK;
 }
 
@@ -116,6 +124,8 @@ int plan_check(const json_t *plan, struct dkv_error *err)
     if (has_control_character(json_object_get(plan, "archive")))
         return dkv_error_set(err, DKV_EINVAL, "a setting of the archive has a control character");
     status = plan_check_name(field_text(plan, "cluster"), err);
+    if (status == DKV_OK)
+        status = plan_check_release(plan, err);
     if (status == DKV_OK)
         status = plan_check_name(field_text(plan, "storage"), err);
     for (size_t i = 0; i < plan_node_count(plan) && status == DKV_OK; i++)
@@ -160,7 +170,7 @@ static json_t *make_node(const json_t *plan, char *operand)
     json_t *host;
 
     if (plan_is_for(plan, "kubernetes"))
-        host = json_sprintf("%s.dkv-peers", name);
+        host = json_sprintf("%s.%s-peers", name, field_text(plan, "cluster"));
     else if (plan_is_for(plan, "compose"))
         host = json_string(name);
     else

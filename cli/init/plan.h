@@ -22,6 +22,8 @@ extern const char *const plan_archive_keys[PLAN_ARCHIVE_KEYS];
 /* Converts a plan of an earlier version. */
 void plan_upgrade(json_t *plan);
 int plan_check(const json_t *plan, struct dkv_error *err);
+/* Checks the names that Kubernetes restricts, if that is the target. */
+int plan_check_release(const json_t *plan, struct dkv_error *err);
 int plan_check_name(const char *name, struct dkv_error *err);
 
 bool plan_is_for(const json_t *plan, const char *target);

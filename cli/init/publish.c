@@ -93,12 +93,14 @@ static void stage_compose(struct directory *d)
     directory_stage(d, "compose.yml", render_compose(d->plan), 0644);
 }
 
-static void begin_secret(struct buf *to, const char *name)
+static void begin_secret(const json_t *plan, struct buf *to, const char *suffix)
 {
-    buf_addf(to,
-             "---\napiVersion: v1\nkind: Secret\nmetadata:\n  name: %s\n"
-             "  labels: {app.kubernetes.io/name: dkv}\ndata:\n",
-             name);
+    const char *name = field_text(plan, "cluster");
+
+    buf_addf(to, "---\napiVersion: v1\nkind: Secret\nmetadata:\n  name: %s-%s\n", name, suffix);
+    if (field_exists(plan, "namespace"))
+        buf_addf(to, "  namespace: \"%s\"\n", field_text(plan, "namespace"));
+    buf_addf(to, "  labels: {app.kubernetes.io/name: \"%s\"}\ndata:\n", name);
 }
 
 /* Takes the text. */
@@ -115,22 +117,22 @@ static void add_issued(struct directory *d, struct buf *to, const char *name, co
     add_data(to, path_format("%s.%s", name, suffix).text, read_issued(d, name, suffix));
 }
 
-/* The names are those that contrib/kubernetes mounts. */
+/* The names are those that the Helm chart mounts. */
 static void stage_secrets(struct directory *d)
 {
     struct buf text = {0};
 
-    begin_secret(&text, "dkv-tls");
+    begin_secret(d->plan, &text, "tls");
     add_issued(d, &text, "ca", "pem");
     add_issued(d, &text, "crl", "pem");
     for (size_t i = 0; i < plan_node_count(d->plan); i++) {
         add_issued(d, &text, field_text(plan_node(d->plan, i), "name"), "pem");
         add_issued(d, &text, field_text(plan_node(d->plan, i), "name"), "key");
     }
-    begin_secret(&text, "dkv-token");
+    begin_secret(d->plan, &text, "token");
     add_data(&text, "root", directory_read(d, DIRECTORY_TOKEN));
     if (has_credentials(d->plan)) {
-        begin_secret(&text, "dkv-archive");
+        begin_secret(d->plan, &text, "archive");
         add_data(&text, "key", directory_read(d, DIRECTORY_ARCHIVE_KEY));
         add_data(&text, "credentials", directory_read(d, DIRECTORY_CREDENTIALS));
     }

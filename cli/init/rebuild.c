@@ -1,10 +1,12 @@
 /* Rebuilds a lost directory from what its nodes have: their bundles, or the Secrets of Kubernetes.
- * That is all but the CA's key and index, and the clients. */
+ * That is all but the CA's index, the clients, and the CA's key unless a Secret has it. */
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/slice.h"
 #include "base/text.h"
 #include "cli/init/directory.h"
+#include "cli/init/kubernetes.h"
 #include "setup/bundle.h"
 #include "setup/pem.h"
 
@@ -174,6 +176,32 @@ static void keep_issued(struct rebuild *r, const json_t *data, const char *name,
     keep_data(r, data, key.text, path_format("ca/%s", key.text).text);
 }
 
+/* The names that follow from the release come last in a certificate, and are no aliases. */
+static void split_off_release(json_t *plan, json_t *node)
+{
+    struct kubernetes_release release = kubernetes_release_of(plan);
+    struct path prefix =
+        path_format(",%s.%s.svc.", field_text(node, "host"), release.namespace_name);
+    struct buf names = {0}, implied = {0};
+    const char *domain;
+
+    buf_addf(&names, ",%s", field_text(node, "aliases"));
+    domain = strstr(buf_to_text(&names), prefix.text);
+    release.domain = domain != NULL ? domain + strlen(prefix.text) : "";
+    kubernetes_add_hosts(&implied, &release, field_text(node, "name"));
+    if (names.len >= implied.len &&
+        memcmp(names.data + names.len - implied.len, implied.data, implied.len) == 0) {
+        if (domain != NULL)
+            json_object_set_new(plan, "domain", json_string(release.domain));
+        names.len -= implied.len;
+        json_object_del(node, "aliases");
+        if (names.len > 0)
+            json_object_set_new(node, "aliases", json_string(buf_to_text(&names) + 1));
+    }
+    buf_fini(&names);
+    buf_fini(&implied);
+}
+
 static void read_tls_secret(struct rebuild *r, json_t *data)
 {
     keep_issued(r, data, "ca", "pem");
@@ -188,9 +216,21 @@ static void read_tls_secret(struct rebuild *r, json_t *data)
             keep_issued(r, data, name.text, "pem");
             keep_issued(r, data, name.text, "key");
             read_aliases(node, field_text(r->files, path_format("ca/%s.pem", name.text).text));
+            split_off_release(r->d->plan, node);
         }
         json_decref(node);
     }
+}
+
+/* The Secret NAME-tls gives the release its name. */
+static void read_release(json_t *plan, const json_t *metadata)
+{
+    const char *name = field_text(metadata, "name"), *suffix = strrchr(name, '-');
+
+    if (suffix != NULL)
+        json_object_set_new(plan, "cluster", json_stringn(name, (size_t)(suffix - name)));
+    if (field_exists(metadata, "namespace"))
+        json_object_set(plan, "namespace", json_object_get(metadata, "namespace"));
 }
 
 /* The archive's Secret is not needed, because `kubectl apply` leaves it alone. */
@@ -202,19 +242,24 @@ static int read_secrets(struct rebuild *r, struct dkv_slice bytes, const char *s
 
     for (size_t i = 0; i < json_array_size(items); i++) {
         const json_t *metadata = json_object_get(json_array_get(items, i), "metadata");
+        const char *suffix = strrchr(field_text(metadata, "name"), '-');
         json_t *data = json_object_get(json_array_get(items, i), "data");
 
-        if (field_is(metadata, "name", "dkv-tls"))
+        if (text_is(suffix, "-tls")) {
+            read_release(r->d->plan, metadata);
             read_tls_secret(r, data);
-        else if (field_is(metadata, "name", "dkv-token"))
+        } else if (text_is(suffix, "-token")) {
             keep_data(r, data, "root", DIRECTORY_TOKEN);
+        } else if (text_is(suffix, "-ca")) {
+            keep_issued(r, data, "ca", "key");
+        }
     }
     json_decref(list);
     free(text);
     if (field_exists(r->files, "ca/crl.pem") && field_exists(r->files, DIRECTORY_TOKEN))
         return CTL_OK;
     return say_error(CTL_FAILED,
-                     "%s is not the output of \"kubectl get secret dkv-tls dkv-token -o json\"",
+                     "%s is not the output of \"kubectl get secret NAME-tls NAME-token -o json\"",
                      source);
 }
 

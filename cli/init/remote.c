@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/slice.h"
 #include "base/text.h"
+#include "cli/init/kubernetes.h"
 
 /* Each pod needs a `kubectl port-forward` of its own. */
 static uint64_t local_port(const json_t *plan, size_t index)
@@ -141,7 +142,8 @@ static void add_failure(struct remote *remote, const struct call *call, size_t i
     if (call->status == 404)
         error = path_format("it runs a release before 0.5");
     else if (plan_is_for(remote->plan, "kubernetes") && (call->status == 0 || is_other))
-        error = path_format("it needs \"kubectl port-forward %s %" PRIu64 ":%" PRIu64 "\"", name,
+        error = path_format("it needs \"kubectl%s port-forward %s %" PRIu64 ":%" PRIu64 "\"",
+                            kubernetes_namespace_flag(remote->plan).text, name,
                             local_port(remote->plan, index), field_u64(node, "http"));
     else if (is_other)
         error = path_format("another node answers at its address");

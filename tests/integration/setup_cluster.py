@@ -267,10 +267,27 @@ def test_secrets_have_what_the_statefulset_mounts():
     run(DKVCTL, "init", "--dir=prod", "--target=kubernetes", "--archive-credentials=-",
         input="[default]\r\naws_access_key_id = a\r\naws_secret_access_key = b")
     data = dict(re.findall(r"^  (\S+): (\S{40,})$", Path("prod/secrets.yaml").read_text(), re.M))
-    pairs = {f"dkv-{i}.{kind}" for i in range(5) for kind in ("pem", "key")}
+    pairs = {f"dkv-{i}.{kind}" for i in range(9) for kind in ("pem", "key")}
     equal(set(data), pairs | {"ca.pem", "crl.pem", "root", "key", "credentials"})
     certificate = ssl.PEM_cert_to_DER_cert(base64.b64decode(data["dkv-4.pem"]).decode())
     assert b"dkv://dkv/node/dkv-4" in certificate and b"dkv-4.dkv-peers" in certificate
+
+
+def test_secrets_have_the_names_of_the_release():
+    def names():
+        return ssl.PEM_cert_to_DER_cert(Path("prod/ca/shop-1.pem").read_text())
+
+    command = DKVCTL, "init", "--dir=prod", "--target=kubernetes"
+    for flag, cause in (("--cluster=Shop", "release"), ("--namespace=a: b", "namespace"), ("--namespace=", "namespace"),
+                        ("--cluster-domain=a.test", "needs --namespace"), ("shop-0", "named dkv-0")):
+        refused(2, cause, *command, flag)
+    refused(2, "cluster domain", *command, "--namespace=a", "--cluster-domain=a,b")
+    refused(2, "for --target kubernetes", *command[:3], "--namespace=a", *THREE)
+    assert "helm -n eu install shop" in run(*command, "--cluster=shop", "--namespace=eu")
+    assert 'name: shop-token\n  namespace: "eu"' in Path("prod/secrets.yaml").read_text()
+    assert b"shop.eu.svc" in names() and b"shop-1.shop-peers.eu.svc.cluster.local" in names()
+    bundle("renew", "--namespace=us", "--cluster-domain=k.test")
+    assert b"shop.us.svc.k.test" in names() and b".eu.svc" not in names()
 
 
 def test_the_settings_of_the_statefulset_admit_clients_and_save_backups():

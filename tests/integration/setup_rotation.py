@@ -1,5 +1,6 @@
 """`dkvctl bundle rotate-ca` waits for everybody, and rebuilds a lost directory."""
 # needs: plugin:lmdb
+import base64
 import json
 import os
 import re
@@ -96,12 +97,27 @@ def test_so_do_those_of_compose():
     equal(Path("prod/compose.yml").read_text(), Path("lost/compose.yml").read_text())
 
 
+def secrets_as_items():
+    return [{"metadata": {"name": re.search(r"name: (\S+)", text)[1], "namespace": "eu"},
+             "data": dict(re.findall(r"^  (\S+): (\S{40,})$", text, re.M))}
+            for text in Path("prod/secrets.yaml").read_text().split("---\n")[1:]]
+
+
 def test_so_do_the_secrets_of_kubernetes():
     run(DKVCTL, "init", "--dir=prod", "--target=kubernetes")
-    items = [{"metadata": {"name": re.search(r"name: (\S+)", text)[1]},
-              "data": dict(re.findall(r"^  (\S+): (\S{40,})$", text, re.M))}
-             for text in Path("prod/secrets.yaml").read_text().split("---\n")[1:]]
-    check_rebuilt("--target=kubernetes", "-", input=json.dumps({"items": items}))
+    check_rebuilt("--target=kubernetes", "-", input=json.dumps({"items": secrets_as_items()}))
+
+
+def test_secrets_with_the_key_of_the_ca_need_no_rotation():
+    run(DKVCTL, "init", "--dir=prod", "--target=kubernetes", "--cluster=my-kv", "--namespace=eu",
+        "--cluster-domain=k.test", "my-kv-0=kv.test", "my-kv-1")
+    key = base64.b64encode(Path("prod/ca/ca.key").read_bytes()).decode()
+    items = secrets_as_items() + [{"metadata": {"name": "my-kv-ca"}, "data": {"ca.key": key}}]
+    os.rename("prod", "lost")
+    run(DKVCTL, "init", "--dir=prod", "--target=kubernetes", "-", input=json.dumps({"items": items}))
+    equal(Path("prod/secrets.yaml").read_text(), Path("lost/secrets.yaml").read_text())
+    equal([plan()["domain"]] + [node.get("aliases") for node in plan()["nodes"]], ["k.test", "kv.test", None])
+    bundle_exits(0, "Renewed", "renew")
 
 
 def test_wrong_files_rebuild_nothing():
