@@ -54,6 +54,7 @@ dkvctl_LDFLAGS = $(AM_LDFLAGS) $(DKV_PIE_LDFLAGS)
 dkvctl_LDADD = $(CLI_LIBS)
 
 include cli/init/Makefile.inc
+include cli/pod/Makefile.inc
 
 dist_man_MANS += docs/reference/man/dkvctl.1
 

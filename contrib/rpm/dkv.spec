@@ -76,6 +76,7 @@ systemd-sysusers dkv.conf && systemd-tmpfiles --create dkv.conf || :
 %dir %{_sysconfdir}/dkv/conf.d
 %config(noreplace) %{_sysconfdir}/dkv/dkv.conf
 %{_bindir}/dkv-make-certs
+%{_bindir}/dkv-pod
 %{_bindir}/dkvctl
 %{_sbindir}/dkvd
 %{_libdir}/dkv
@@ -89,6 +90,7 @@ systemd-sysusers dkv.conf && systemd-tmpfiles --create dkv.conf || :
 %{_datadir}/fish
 %{_datadir}/zsh
 %{_mandir}/man1/dkv-make-certs.1*
+%{_mandir}/man1/dkv-pod.1*
 %{_mandir}/man1/dkvctl.1*
 %{_mandir}/man5/dkv.conf.5*
 %{_mandir}/man8/dkvd.8*

@@ -1,0 +1,319 @@
+/* `dkv-pod run`: the first process of a pod.  It runs dkvd, and lets the members follow `replicas`.
+ *
+ * A member leaves only if its ordinal is beyond a `replicas` that has just been read, and that is
+ * not 0.  Neither a stop nor a time-out removes one.  A healthy pod asks Kubernetes only when it
+ * starts and when it stops. */
+#include <limits.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/wait.h>
+
+#include "base/assert.h"
+#include "base/clock.h"
+#include "cli/init/kubernetes.h"
+#include "cli/pod/api.h"
+#include "cli/pod/daemon.h"
+#include "cli/pod/endpoints.h"
+#include "cli/pod/members.h"
+
+enum {
+    POLL_S = 3,
+    DRAIN_S = 5,        /* The proxies of a Service learn late that a pod stops. */
+    API_PATIENCE_S = 30 /* A pod that stops waits so long to learn whether it must leave. */
+};
+
+struct supervisor {
+    struct pod pod;
+    sigset_t signals;
+    int pause_lock, running_lock;
+    pid_t child;      /* 0 while dkvd does not run */
+    int exit;         /* of the last dkvd */
+    int started_with; /* the replicas in its cluster.peers */
+    bool may_bootstrap, is_stopping;
+    bool is_api_away; /* The last request has failed, and may succeed later. */
+};
+
+/* --- dkvd --- */
+
+/* As the first process, it also inherits the orphans of `kubectl exec`. */
+static void reap(struct supervisor *s)
+{
+    int status;
+
+    for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG)) > 0;) {
+        if (pid != s->child)
+            continue;
+        s->child = 0;
+        s->exit = daemon_exit_code(status);
+        (void)flock(s->running_lock, LOCK_UN);
+    }
+}
+
+/* It returns early after a signal. */
+static void await_signal(struct supervisor *s, int seconds)
+{
+    int number = sigtimedwait(&s->signals, NULL, &(struct timespec){.tv_sec = seconds});
+
+    if (number == SIGTERM || number == SIGINT)
+        s->is_stopping = true;
+    else if (number == SIGHUP && s->child != 0)
+        (void)kill(s->child, SIGHUP);
+    reap(s);
+}
+
+static void stop_child(struct supervisor *s)
+{
+    dkv_assert(s->child >= 0);
+    if (s->child != 0)
+        (void)kill(s->child, SIGTERM);
+    while (s->child != 0)
+        await_signal(s, 1);
+}
+
+static bool is_paused(const struct supervisor *s)
+{
+    bool is_held = flock(s->pause_lock, LOCK_EX | LOCK_NB) != 0;
+
+    (void)flock(s->pause_lock, LOCK_UN);
+    return is_held;
+}
+
+/* --- members --- */
+
+static int read_replicas(struct supervisor *s)
+{
+    struct api_answer answer =
+        api_request("apis/apps/v1", path_format("statefulsets/%s/scale", s->pod.set).text, NULL);
+    uint64_t number = field_u64(json_object_get(answer.json, "spec"), "replicas");
+    bool is_known = field_is(answer.json, "kind", "Scale") && number <= INT_MAX;
+
+    s->is_api_away = api_is_transient(&answer);
+    if (!is_known)
+        pod_log("cannot read the replicas of the StatefulSet %s: %s", s->pod.set, answer.error);
+    json_decref(answer.json);
+    return is_known ? (int)number : POD_UNKNOWN;
+}
+
+static bool must_leave(int ordinal, int replicas)
+{
+    return replicas > 0 && ordinal >= replicas;
+}
+
+/* The one with the highest ordinal, or an empty name. */
+static const char *last_disconnected(const struct pod *pod, const json_t *node)
+{
+    const json_t *peers = json_object_get(node, "peers");
+    const char *last = "";
+
+    for (size_t i = 0; i < json_array_size(peers); i++) {
+        const char *name = field_text(json_array_get(peers, i), "name");
+
+        if (!field_is_true(json_array_get(peers, i), "connected") &&
+            kubernetes_ordinal(pod->set, name) > kubernetes_ordinal(pod->set, last))
+            last = name;
+    }
+    return last;
+}
+
+/* A pod that was down or was killed could not remove its own member. */
+static void remove_dead_member(struct supervisor *s, const json_t *node)
+{
+    const char *name = last_disconnected(&s->pod, node);
+    int ordinal = kubernetes_ordinal(s->pod.set, name);
+    bool leads = field_is(node, "role", "leader");
+
+    if (ordinal <= 0 || !field_exists(node, "identity") ||
+        (!leads && field_exists(node, "leader")) || !must_leave(ordinal, read_replicas(s)))
+        return;
+    if (leads)
+        (void)members_remove(name);
+    else
+        pod_log("%s is still a member, and its removal needs a quorum; if no leader is elected, "
+                "scale to %d replicas first",
+                name, ordinal + 1);
+}
+
+/* The ordinal of a bound claim beyond `replicas`, 0 if there is none, or POD_UNKNOWN.  Its node cannot
+ * be asked, and may have the only data, unless a new cluster starts from the archive. */
+static int find_blocking_claim(const struct pod *pod, int replicas)
+{
+    const char *restore = pod_variable("DKV_ARCHIVE_RESTORE");
+    int found = 0;
+
+    dkv_assert(replicas > 0);
+    if (strcmp(restore, "if-present") == 0 || strcmp(restore, "required") == 0)
+        return 0;
+    for (int i = KUBERNETES_PODS - 1; i >= replicas && found == 0; i--) {
+        struct path claim = path_format("persistentvolumeclaims/data-%s-%d", pod->set, i);
+        struct api_answer answer = api_request("api/v1", claim.text, NULL);
+
+        if (answer.json == NULL && answer.status != 404) {
+            pod_log("cannot read %s: %s", claim.text, answer.error);
+            found = POD_UNKNOWN;
+        } else if (field_is(json_object_get(answer.json, "status"), "phase", "Bound")) {
+            found = i;
+        }
+        json_decref(answer.json);
+    }
+    return found;
+}
+
+/* Empty nodes bootstrap only with the same cluster.peers, which dkvd reads at its start. */
+static bool has_outdated_settings(struct supervisor *s, const json_t *node)
+{
+    int replicas, claim;
+
+    if (node == NULL || field_exists(node, "identity") || field_exists(node, "leader") ||
+        field_u64(node, "last_log_index") > 0)
+        return false;
+    replicas = read_replicas(s);
+    if (replicas <= s->pod.ordinal || (replicas == s->started_with && s->may_bootstrap))
+        return false;
+    claim = find_blocking_claim(&s->pod, replicas);
+    if (claim > 0)
+        pod_log("this empty node may join, but bootstraps no cluster while the claim data-%s-%d "
+                "may have data; scale to "
+                "%d replicas, or delete the claims beyond the replicas",
+                s->pod.set, claim, claim + 1);
+    if (claim != 0 && replicas == s->started_with)
+        return false;
+    pod_log("restarting dkvd, which is in no cluster yet, for %d replicas", replicas);
+    return true;
+}
+
+/* Without a leader, a node may not know where `dkvctl status` can ask the others. */
+static void update_endpoints(const struct supervisor *s, const json_t *node)
+{
+    int members = (int)json_array_size(json_object_get(node, "members"));
+
+    if (field_exists(node, "leader"))
+        endpoints_publish(&s->pod, 0);
+    else
+        endpoints_publish(&s->pod, field_exists(node, "identity") ? members : s->started_with);
+}
+
+/* Returns whether dkvd must be restarted. */
+static bool reconcile(struct supervisor *s)
+{
+    json_t *node = members_ask_node();
+    bool is_outdated = has_outdated_settings(s, node);
+
+    update_endpoints(s, node);
+    if (!is_outdated)
+        remove_dead_member(s, node);
+    json_decref(node);
+    return is_outdated;
+}
+
+/* The node keeps voting until its removal is committed, or three could not become one.  If that
+ * never happens, the kubelet ends the pod after its grace period. */
+static void leave_if_scaled_down(struct supervisor *s)
+{
+    uint64_t until_us = clock_now_us() + API_PATIENCE_S * POD_SECOND_US;
+
+    for (; s->child != 0 && s->pod.ordinal > 0; await_signal(s, 1)) {
+        int replicas = read_replicas(s);
+
+        if (s->is_api_away && clock_now_us() < until_us)
+            continue;
+        if (!must_leave(s->pod.ordinal, replicas) || members_remove(s->pod.name))
+            return;
+        (void)reconcile(s);
+        until_us = clock_now_us() + API_PATIENCE_S * POD_SECOND_US;
+    }
+}
+
+/* --- the pod's life --- */
+
+static bool start_child(struct supervisor *s, int replicas)
+{
+    dkv_assert(s->child == 0);
+    (void)flock(s->running_lock, LOCK_EX);
+    endpoints_choose_names(&s->pod);
+    endpoints_publish(&s->pod, replicas);
+    s->started_with = replicas;
+    s->may_bootstrap = replicas != POD_UNKNOWN && find_blocking_claim(&s->pod, replicas) == 0;
+    s->child = daemon_start(&s->pod, replicas, s->may_bootstrap);
+    return s->child > 0;
+}
+
+/* A node beyond `replicas` would join again after its removal. */
+static int await_start(struct supervisor *s)
+{
+    for (; !s->is_stopping; await_signal(s, 1)) {
+        int replicas;
+
+        if (is_paused(s))
+            continue;
+        replicas = read_replicas(s);
+        if (replicas == POD_UNKNOWN || s->pod.ordinal < replicas)
+            return replicas;
+        pod_log("dkvd is not started, because the StatefulSet has %d replicas", replicas);
+    }
+    return POD_UNKNOWN;
+}
+
+/* Returns whether dkvd must be restarted. */
+static bool watch_child(struct supervisor *s)
+{
+    for (;;) {
+        await_signal(s, POLL_S);
+        if (s->child == 0 || s->is_stopping)
+            return false;
+        if (is_paused(s) || reconcile(s))
+            return true;
+    }
+}
+
+static int shut_down(struct supervisor *s)
+{
+    uint64_t until_us = clock_now_us() + DRAIN_S * POD_SECOND_US;
+
+    while (s->child != 0 && clock_now_us() < until_us)
+        await_signal(s, 1);
+    leave_if_scaled_down(s);
+    stop_child(s);
+    return s->exit;
+}
+
+static bool identify(struct pod *pod)
+{
+    const char *name = pod_variable("DKV_NODE_NAME"), *dash = strrchr(name, '-');
+
+    (void)snprintf(pod->set, sizeof(pod->set), "%.*s", dash != NULL ? (int)(dash - name) : 0, name);
+    pod->name = name;
+    pod->ordinal = kubernetes_ordinal(pod->set, name);
+    if (pod->ordinal < 0)
+        pod_log("DKV_NODE_NAME must be the pod's name, such as dkv-0, and is \"%s\"", name);
+    return pod->ordinal >= 0;
+}
+
+int pod_run(void)
+{
+    struct supervisor s = {0};
+
+    sigemptyset(&s.signals);
+    sigaddset(&s.signals, SIGTERM);
+    sigaddset(&s.signals, SIGINT);
+    sigaddset(&s.signals, SIGHUP);
+    sigaddset(&s.signals, SIGCHLD);
+    sigprocmask(SIG_BLOCK, &s.signals, NULL);
+    if (!api_is_configured() || !identify(&s.pod))
+        return CTL_USAGE;
+    s.pause_lock = daemon_open_lock(DAEMON_PAUSE_LOCK);
+    s.running_lock = daemon_open_lock(DAEMON_RUNNING_LOCK);
+    if (s.pause_lock < 0 || s.running_lock < 0)
+        return CTL_FAILED;
+    for (;;) {
+        int replicas = await_start(&s);
+
+        if (s.is_stopping)
+            return CTL_OK;
+        if (!start_child(&s, replicas))
+            return CTL_FAILED;
+        if (!watch_child(&s))
+            return shut_down(&s);
+        stop_child(&s);
+    }
+}
