@@ -5,3 +5,10 @@ nobase_dist_doc_DATA += contrib/compose/archive.yml contrib/kubernetes/archive.y
 EXTRA_DIST += contrib/rpm/dkv.spec \
     debian/changelog debian/control debian/copyright debian/dkv-dev.install debian/dkv.install debian/rules \
     debian/dkv-rocksdb.install debian/source/format
+EXTRA_DIST += scripts/render-manifest contrib/helm/dkv/Chart.yaml contrib/helm/dkv/templates/NOTES.txt \
+    contrib/helm/dkv/templates/_helpers.tpl contrib/helm/dkv/templates/_settings.tpl \
+    contrib/helm/dkv/templates/certificate.yaml contrib/helm/dkv/templates/configmap.yaml \
+    contrib/helm/dkv/templates/disruption-budget.yaml contrib/helm/dkv/templates/monitoring.yaml \
+    contrib/helm/dkv/templates/rbac.yaml contrib/helm/dkv/templates/secrets-job.yaml \
+    contrib/helm/dkv/templates/services.yaml contrib/helm/dkv/templates/statefulset.yaml \
+    contrib/helm/dkv/values.schema.json contrib/helm/dkv/values.yaml

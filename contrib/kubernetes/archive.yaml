@@ -1,4 +1,5 @@
-# A patch that gives the StatefulSet of dkv.yaml an archive. docs/archive.md says how to apply it.
+# A patch that gives the StatefulSet of dkv.yaml an archive. Fill in the URL, create the Secret
+# dkv-archive with `key` and `credentials`, and run: kubectl apply -k contrib/kubernetes
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:

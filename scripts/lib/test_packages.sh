@@ -22,7 +22,7 @@ package_of() {
     promtool) packages_of 'promtool=promtool|prometheus' ;;
 
     chromium | clang | debootstrap | eslint | flake8 | git | lintian | mandoc | node-css-tree) echo "$1" ;;
-    shellcheck | socat | strace | tidy | yq) echo "$1" ;;
+    shellcheck | socat | strace | tidy) echo "$1" ;;
     abidw) echo abigail-tools ;;
     chromedriver) echo chromium-driver ;;
     clang-format-14) echo 'clang-format-14|clang-format' ;;
@@ -45,6 +45,7 @@ package_of() {
     module:botocore) echo python3-botocore ;;
     module:dns) echo python3-dnspython ;;
     module:grpc) echo python3-grpcio ;;
+    module:yaml) echo python3-yaml ;;
     module:etcd3 | module:hpack | module:jsonschema | module:requests | module:selenium | module:swift)
         echo "python3-${1#*:}"
         ;;

@@ -4,7 +4,7 @@
 # is there. Where the base image is not, it is made with debootstrap, since a registry may be out of
 # reach. All that was made is removed, also after a failure.
 #
-# The StatefulSet and the files of `dkvctl init` run with the same image. If TEST_DEBS names a directory, its
+# The files of `dkvctl init` run with the same image. If TEST_DEBS names a directory, its
 # packages are installed too.
 # shellcheck disable=SC2317
 set -u
@@ -276,7 +276,6 @@ run_part() {
     is "$1 ends without an error" 0 "$rc"
 }
 
-run_part statefulset.sh "dkv:$DKV_IMAGE_TAG"
 run_part containers_init.sh "dkv:$DKV_IMAGE_TAG" "${compose[@]}"
 [ -z "${TEST_DEBS:-}" ] || run_part debian_install.sh "$base" "$TEST_DEBS"
 [ -z "${TEST_DEBS:-}" ] || run_part containers_readme.sh "$base" "$TEST_DEBS"

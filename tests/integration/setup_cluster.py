@@ -290,6 +290,12 @@ def test_secrets_have_the_names_of_the_release():
     assert b"shop.us.svc.k.test" in names() and b".eu.svc" not in names()
 
 
+def test_the_chart_and_its_manifest_have_this_version():
+    version = run(DKVCTL, "--version").split()[1]
+    assert f"version: {version}\nappVersion: {version}\n" in Path(SRCDIR, "contrib/helm/dkv/Chart.yaml").read_text()
+    assert f'image: "dkv:{version}"' in Path(SRCDIR, "contrib/kubernetes/dkv.yaml").read_text()
+
+
 def test_the_settings_of_the_statefulset_admit_clients_and_save_backups():
     init("dkv-0=127.0.0.1")
     manifest = Path(SRCDIR, "contrib/kubernetes/dkv.yaml").read_text().replace("$(DKV_NODE_NAME)", "dkv-0")

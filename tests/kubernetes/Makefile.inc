@@ -24,3 +24,9 @@ EXTRA_DIST += \
 	tests/kubernetes/storage/storage_test.go \
 	tests/kubernetes/workload/main.go \
 	tests/kubernetes/writer/main.go
+EXTRA_DIST += \
+	tests/kubernetes/chart.py \
+	tests/kubernetes/chart_commands.sh \
+	tests/kubernetes/chart_release.py \
+	tests/kubernetes/chart_render.py \
+	tests/kubernetes/manifest-0.4.yaml

@@ -38,7 +38,7 @@ lint node-typescript
 etcd etcd-client
 etcd python3-etcd3
 nemeses xfsprogs
-containers yq
+containers debootstrap
 mutants python3-grpcio
 EXAMPLES
 lint_result "the stages install what their tests demand"

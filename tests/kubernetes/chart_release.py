@@ -1,0 +1,101 @@
+"""A release of the Helm chart on the test cluster."""
+import contextlib
+import json
+import socket
+import subprocess
+import time
+from pathlib import Path
+
+from kube import ENVIRONMENT, run, wait_for
+from kube_client import Client
+from nodes import BUILDDIR, SRCDIR, equal
+
+CHART = f"{SRCDIR}/contrib/helm/dkv"
+TAG = "chart"
+
+
+def local_dkvctl(*words, **options):
+    return run(f"{BUILDDIR}/dkvctl", *map(str, words), **options)
+
+
+class Release:
+    def __init__(self, kube, ns, name="dkv"):
+        self.kube, self.ns, self.name = kube, ns, name
+
+    def helm(self, verb, *flags, **values):
+        return self.ns.helm(verb, self.name, CHART, "--timeout=20m", "--values=-", *flags,
+                            input=json.dumps({"image": {"tag": TAG}, **values}))
+
+    def install(self, *flags, **values):
+        return self.helm("install", "--wait", *flags, **values)
+
+    def dkvctl(self, *words, pod=0, **options):
+        return self.ns.exec(f"{self.name}-{pod}", "dkvctl", *words, **options)
+
+    def ask(self, *words, pod=0):
+        """Returns an empty answer if the command fails."""
+        try:
+            return json.loads(self.dkvctl(*words, "--output=json", pod=pod))
+        except AssertionError:
+            time.sleep(2)
+            return {}
+
+    def client(self, host=None, ca=None, token=None):
+        return Client(self.kube, f"https://{host or f'{self.name}.{self.ns.name}.svc'}:8500",
+                      ca or self.ns.secret(self.name + "-tls")["ca.pem"],
+                      token or self.ns.secret(self.name + "-token")["root"])
+
+    def pods(self):
+        return {pod["metadata"]["name"]: pod for pod in self.ns.list("pods", "app.kubernetes.io/name=" + self.name)}
+
+    def await_voters(self, count):
+        """Waits until exactly these pods are ready, and exactly they are the members."""
+        def members():
+            return sorted((member["name"], member["role"] in ("leader", "voter"), member["state"])
+                          for member in self.ask("members").get("members", []))
+        self.ns.await_rollout("statefulsets", self.name)
+        if count:
+            wait_for(lambda: members() == [(f"{self.name}-{i}", True, "ok") for i in range(count)], f"{count} voters")
+
+    def await_health(self):
+        wait_for(lambda: self.ask("status"), "a healthy cluster")
+
+    def await_log(self, pod, text):
+        name = f"{self.name}-{pod}"
+        wait_for(lambda: self.ns.get("pods", name) and text in self.ns.logs(name), f"{text} in the log of {name}")
+
+    def scale(self, count):
+        self.ns.kubectl("scale", "statefulset", self.name, f"--replicas={count}")
+
+    def assert_no_restarts(self):
+        equal({pod["status"]["containerStatuses"][0]["restartCount"] for pod in self.pods().values()}, {0})
+
+    def await_mounted(self, path, text):
+        """A change of a pod makes the kubelet refresh its Secrets, which otherwise takes a minute."""
+        def is_mounted(name):
+            self.ns.patch("pods", name, {"metadata": {"annotations": {"refreshed": str(time.time())}}})
+            time.sleep(1)
+            return self.ns.exec(name, "cat", path) == text
+        for name in self.pods():
+            wait_for(lambda: is_mounted(name), "the new " + path)
+
+    def apply_secrets(self, directory):
+        self.ns.kubectl("apply", "-f", f"{directory}/secrets.yaml")
+        for name in ("ca.pem", f"{self.name}-0.pem"):
+            self.await_mounted("/etc/dkv/tls/" + name, Path(directory, "ca", name).read_text())
+
+    @contextlib.contextmanager
+    def forwarded_ports(self):
+        with contextlib.ExitStack() as stack:
+            for i, name in enumerate(sorted(self.pods())):
+                forward = stack.enter_context(subprocess.Popen(
+                    ["kubectl", "-n", self.ns.name, "port-forward", name, f"{8500 + i}:8500"], env=ENVIRONMENT,
+                    stdout=subprocess.PIPE, text=True))
+                stack.callback(forward.kill)
+                assert "Forwarding" in forward.stdout.readline()
+            yield
+
+    def is_live(self, pod):
+        address = self.ns.get("pods", f"{self.name}-{pod}")["status"].get("podIP")
+        with contextlib.suppress(OSError):
+            return address and not socket.create_connection((address, 9500), timeout=5).close()

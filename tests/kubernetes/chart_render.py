@@ -1,0 +1,82 @@
+"""What helm makes of the chart, without a cluster."""
+# needs: module:yaml
+import json
+import re
+from pathlib import Path
+
+import yaml
+from chart_release import CHART
+from kube import run
+from nodes import BUILDDIR, SRCDIR, WORK, Tap, equal, tests_of
+
+ALERTS, DASHBOARD = (Path(SRCDIR, "contrib/monitoring", name) for name in ("alerts.yml", "dashboard.json"))
+MANY = ("--set=archive.url=s3://b/p,archive.credentialsSecret=s3,monitoring.podMonitor=true,antiAffinity=required",
+        "--set=tls.issuerRef.name=ca,tls.extraHosts={kv.test,::1},config.log.level=warn,podLabels.team=a",
+        "--set=nodeSelector.disk=ssd,priorityClassName=high,storage.className=fast,tolerations[0].key=a",
+        f"--set-file=monitoring.rules={ALERTS},monitoring.dashboard={DASHBOARD}")
+
+
+def render(*flags, name="dkv", code=0, **values):
+    return run("helm", "template", name, CHART, "--values=-", *flags, input=json.dumps(values), code=code)
+
+
+def objects(*flags, **values):
+    return {item["kind"]: item for item in yaml.safe_load_all(render(*flags, **values)) if item}
+
+
+def pod_of(found):
+    return found["StatefulSet"]["spec"]["template"]
+
+
+def test_it_passes_the_linter_and_renders_the_same_twice():
+    for flags in ((), MANY):
+        run("helm", "lint", "--strict", CHART, *flags)
+        equal(render(*flags), render("--is-upgrade", *flags))
+
+
+def test_the_manifest_is_current():
+    assert run(f"{SRCDIR}/scripts/render-manifest") == Path(SRCDIR, "contrib/kubernetes/dkv.yaml").read_text(), \
+        "run scripts/render-manifest >contrib/kubernetes/dkv.yaml"
+    assert "DKV_ARCHIVE_URL" in run("kubectl", "kustomize", f"{SRCDIR}/contrib/kubernetes")
+
+
+def test_the_pods_do_not_depend_on_the_replicas():
+    equal(pod_of(objects(replicas=0)), pod_of(objects(replicas=9)))
+
+
+def test_optional_objects_have_their_values():
+    found = objects(*MANY, name="no")
+    equal(found["PrometheusRule"]["spec"], yaml.safe_load(ALERTS.read_text()))
+    equal(found["ConfigMap"]["data"], {"no.json": DASHBOARD.read_text()})
+    equal(pod_of(found)["metadata"]["labels"][found["PodMonitor"]["spec"]["jobLabel"]], "dkv")
+    equal(found["Certificate"]["spec"]["ipAddresses"], ["127.0.0.1", "::1"])
+    equal(found["Job"]["spec"]["template"]["spec"]["containers"][0]["args"][:2], ["--token", "--archive"])
+    equal(pod_of(found)["spec"]["nodeSelector"], {"disk": "ssd"})
+    assert "Job" not in objects(tls={"existingSecret": "a"}, token={"existingSecret": "b"})
+    assert "10001" not in render("--api-versions=security.openshift.io/v1")
+
+
+def test_dkvd_reads_the_configuration_as_it_was_given():
+    config = {"backup": {"dir": '/a #b, "c" \\ é'}, "cluster": {"max_deadlines": 20000000}, "threads": {"apply": True},
+              "http": {"allowed_hosts": ["a.test", "b.test"]}, "log": {"level": "info, net=error"}}
+    Path(WORK, "dkv.conf").write_text(objects(config=config)["ConfigMap"]["data"]["dkv.conf"])
+    dump = run("env", f"DKV_PLUGIN_PATH={BUILDDIR}/tests/plugindir", f"{BUILDDIR}/dkvd", "--dump-config",
+               f"--config={WORK}/dkv.conf", f"--set=node.data_dir={WORK}/data")
+    for line in (r'dir = "/a #b, \"c\" \\ é"', "= 20000000", "apply = yes", "a.test, b.test", "net=error"):
+        assert line in re.sub(" +", " ", dump), (line, dump)
+
+
+def test_wrong_values_are_refused_by_name():
+    for setting, cause in (("replica=3", "replica"), ("replicas=10", "replicas"), ("storage.size=8GB", "size"),
+                           ("archive.url=bucket", "url"), ("archive.region=eu", "archive.url"),
+                           ("config.retain=1h", "retain"), ("config.http.listen=80", "config.http.listen"),
+                           ("config.access.mode=false", "quotes"), ("fullnameOverride=a.b", "cannot name"),
+                           ("tls.layout=cert-manager", "existingSecret"), ("monitoring.rules=a.yml", "--set-file"),
+                           ("tls.issuerRef.name=a,tls.existingSecret=b", "either")):
+        assert cause in render("--set", setting, code=1), setting
+
+
+tap = Tap()
+for test in tests_of(dict(globals())):
+    tap.run(test)
+tap.finish()
