@@ -1,4 +1,4 @@
-/* The size limits that all members hold (decisions/0019 and 0050).
+/* The size limits that all members hold (decisions/0019).
  *
  * A node has base limits: its settings, or the defaults of release 0.3.  Without a setting its
  * capacity is higher, if its storage allows.  The lowest capacity of all members is in force. */

@@ -1,5 +1,5 @@
 /* Leases: linearizable reads without a round of heartbeats (dissertation 6.4.1).  What they assume is in
- * docs/internals/decisions/0034-leases.md.
+ * docs/internals/decisions/0018-replication.md.
  *
  * With each receipt a follower promises to vote for nobody, not for itself either, and says for how long.
  * While the promises of a quorum last, no other leader can be elected, which is all that a round would

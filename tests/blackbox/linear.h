@@ -2,7 +2,7 @@
  *
  * The order must keep what is certain: an operation that ended before another began comes first.  The search
  * is that of Wing and Gong with the memory of Lowe: a configuration, which is the set of operations in the
- * order so far and the value they leave, is looked at once.  docs/internals/decisions/0031-own-checker.md says what is
+ * order so far and the value they leave, is looked at once.  docs/internals/testing.md says what is
  * added to it. */
 #ifndef BLACKBOX_LINEAR_H
 #define BLACKBOX_LINEAR_H

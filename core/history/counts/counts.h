@@ -1,4 +1,4 @@
-/* Counting keys without visiting them (docs/internals/decisions/0054-counts.md).
+/* Counting keys without visiting them (docs/internals/decisions/0048-history-on-disk.md).
  *
  * The history keeps blocks (blocks.h) at its visible revision, and drops them with each epoch.  The
  * count at an earlier revision is theirs, less the growth since then.  Any thread. */

@@ -1,5 +1,5 @@
 /* A caller may say that it has joined while this node was away.  Its certificate does not prove that, so the
- * members that this node knows are asked (decision 0035).  Only a member that knows the caller
+ * members that this node knows are asked (decision 0039).  Only a member that knows the caller
  * answers, and the caller is let in when it calls again. */
 #include "replica/members/state.h"
 

@@ -1,5 +1,5 @@
 /* This add-on frees a node's files of old values after a PURGE, one member at a time, and rewrites
- * the storage for etcd's Defragment (docs/internals/decisions/0059-purge.md). */
+ * the storage for etcd's Defragment (docs/internals/decisions/0048-history-on-disk.md). */
 #ifndef REPLICA_PURGE_API_H
 #define REPLICA_PURGE_API_H
 

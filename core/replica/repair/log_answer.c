@@ -114,7 +114,7 @@ static void look_up(struct replica *r, struct replica_peer *peer)
 }
 
 /* A node that is far behind does not know the newer members, and may have the only copy of what they need.
- * Frames come only from callers that were let in (docs/internals/decisions/0035-strangers.md).  One that gets no answer
+ * Frames come only from callers that were let in (docs/internals/decisions/0039-cluster-identity.md).  One that gets no answer
  * because of the limit asks again. */
 static void answer_stranger(struct replica *r, raft_id to, const struct raft_entry *wanted)
 {

@@ -1,4 +1,4 @@
-/* AWS Signature Version 4 for S3.  docs/internals/decisions/0052-s3-client.md says why libcurl does not sign. */
+/* AWS Signature Version 4 for S3.  docs/internals/decisions/0044-libraries.md says why libcurl does not sign. */
 #ifndef S3_SIGN_H
 #define S3_SIGN_H
 

@@ -8,7 +8,7 @@
  *
  * So a hit only counts in the entry itself, up to 3, and moves nothing.  Keys that are read once, such
  * as those of a client that reads everything, pass through the small queue and leave the rest alone.
- * docs/internals/decisions/0027-cache.md compares this with other policies.
+ * docs/internals/decisions/0025-plugins.md compares this with other policies.
  *
  * The policy does not lock and allocates only its ghosts.  It knows nothing of keys and values, so that
  * tests/bench/cache_policies.c can run it alone. */
