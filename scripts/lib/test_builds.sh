@@ -119,6 +119,10 @@ build_etcd37() (
         go build -mod=mod -buildvcs=false -o etcd go.etcd.io/etcd/server/v3
 )
 
+build_helm() {
+    tests/kubernetes/cluster.sh "$work/kubernetes" build
+}
+
 build_versitygw() (
     mkdir -p "$work/versitygw" && cd "$work/versitygw" &&
         printf 'module versitygw\ngo 1.26\nrequire github.com/versity/versitygw v1.7.0\n' >go.mod &&
@@ -142,6 +146,7 @@ build_for() {
     containers | distros) built_other debs ;;
     upgrade) built_other releases && built gcc ;;
     etcd37 | kubernetes) built_other etcd37 && built gcc ;;
+    helm) built_other etcd37 && built_other helm && built gcc ;;
     archive) built_other versitygw && built gcc ;;
     noetcd) built_other noetcd ;;
     trixie) ;;

@@ -14,6 +14,9 @@ package_of() {
     clientv3 | coredns | docker | docker-compose | etcdutl) ;;
     # These are often installed without a package.
     ab) packages_of ab=apache2-utils ;;
+    # Docker may have brought its own, which Debian's would replace.
+    containerd | ctr) packages_of "$1=containerd" ;;
+    runc) packages_of runc=runc ;;
     go | gofmt) packages_of "$1=golang-go" ;;
     haproxy | prometheus) packages_of "$1=$1" ;;
     javac) packages_of javac=default-jdk-headless ;;
@@ -24,6 +27,8 @@ package_of() {
     chromium | clang | debootstrap | eslint | flake8 | git | lintian | mandoc | node-css-tree) echo "$1" ;;
     shellcheck | socat | strace | tidy) echo "$1" ;;
     abidw) echo abigail-tools ;;
+    catatonit | iptables) echo "$1" ;;
+    /usr/lib/cni/*) echo containernetworking-plugins ;;
     chromedriver) echo chromium-driver ;;
     clang-format-14) echo 'clang-format-14|clang-format' ;;
     clang-tidy-14) echo 'clang-tidy-14|clang-tidy' ;;

@@ -115,6 +115,15 @@ stage_kubernetes() {
     run_script kubernetes tests/lint/check_go.sh --vet
 }
 
+stage_helm() {
+    export KUBE_BIN=$work/kubernetes
+    run_script helm tests/kubernetes/own_store.py
+    ETCD=$work/etcd37/etcd ETCDCTL=$work/etcd37/etcdctl run_script helm tests/kubernetes/move_from_etcd.py
+    run_script helm tests/kubernetes/chart_render.py
+    run_script helm tests/kubernetes/chart.py
+    KUBE_IPV6=1 run_script helm tests/kubernetes/cluster.sh "$KUBE_BIN" run tests/kubernetes/chart.py another_namespace
+}
+
 stage_monitoring() {
     run_script monitoring tests/integration/monitoring.sh
     run_script monitoring tests/integration/etcd_alerts.py

@@ -55,6 +55,7 @@ def settings_of(dockerfile):
     last = dict(lines)
     variables = [variable for word, text in lines if word == "ENV" for variable in shlex.split(text)]
     return {"Env": ["PATH=/usr/sbin:/usr/bin:/sbin:/bin", *variables], "User": last["USER"],
+            "Volumes": {last["VOLUME"]: {}},
             "Entrypoint": json.loads(last["ENTRYPOINT"]), "StopSignal": last["STOPSIGNAL"]}
 
 
