@@ -135,8 +135,10 @@ static void set_body(struct call *call)
 {
     CURL *curl = call->curl;
 
-    if (call->upload != NULL)
+    if (call->upload != NULL) {
         rewind(call->upload);
+        curl_easy_setopt(curl, CURLOPT_UPLOAD_BUFFERSIZE, (long)STREAM_BUFFER);
+    }
     curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, call->method);
     curl_easy_setopt(curl, CURLOPT_UPLOAD, 1L);
     curl_easy_setopt(curl, CURLOPT_INFILESIZE_LARGE, (curl_off_t)call->body.len);

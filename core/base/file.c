@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/error.h"
 
-enum { SYNC_BYTES = 512 << 10 };
+enum { SYNC_BYTES = 512 << 10, IDLE_SYNC_BYTES = 8 << 20 };
 
 int file_size(struct fs *fs, const char *path, uint64_t *size_out)
 {
@@ -79,8 +79,15 @@ int file_write(struct fs_file *file, const void *data, size_t len, uint64_t offs
 
 int file_sync_paced(struct fs_file *file, uint64_t old_size, uint64_t size)
 {
+    const struct fs_ops *ops = file->fs->ops;
+    int status = DKV_ENOTSUP;
+
     dkv_assert(old_size <= size);
-    return old_size / SYNC_BYTES == size / SYNC_BYTES ? DKV_OK : file->fs->ops->sync(file);
+    if (old_size / SYNC_BYTES == size / SYNC_BYTES)
+        return DKV_OK;
+    if (ops->write_behind != NULL && old_size / IDLE_SYNC_BYTES == size / IDLE_SYNC_BYTES)
+        status = ops->write_behind(file);
+    return status == DKV_ENOTSUP ? ops->sync(file) : status;
 }
 
 int file_write_paced(struct fs_file *file, const void *data, size_t len, uint64_t offset,

@@ -26,6 +26,8 @@ struct fs_file; /* one thread at a time */
 /* A large file that is read or written from end to end, and can wait: while others call write_sync, its
  * reads and writes make short pauses.  A hint. */
 #define FS_BULK (1u << 4)
+/* It is read from end to end to be copied, so what was read makes way in the page cache.  A hint. */
+#define FS_ONCE (1u << 5)
 
 struct fs_ops {
     /* Gives a file, closed by close(); a close error counts as an I/O error. */
@@ -41,6 +43,9 @@ struct fs_ops {
      * are quick afterwards.  Nobody else uses the file meanwhile. */
     int (*write_zeros)(struct fs_file *file, uint64_t len, uint64_t offset);
     int (*sync)(struct fs_file *file); /* fdatasync */
+    /* Optional.  Lets the disk write what the file has got, and waits only for the call before.  It
+     * makes nothing durable.  DKV_ENOTSUP: sync instead, as while others call write_sync. */
+    int (*write_behind)(struct fs_file *file);
     int (*size)(struct fs_file *file, uint64_t *size_out);
     int (*allocate)(struct fs_file *file, uint64_t size); /* reserves blocks; grows the file */
     int (*rename)(struct fs *fs, const char *from, const char *to); /* replaces `to` */

@@ -39,7 +39,7 @@ struct posix_fs {
 struct posix_file {
     struct fs_file base;
     int fd;
-    bool is_direct, is_bulk, writes_direct;
+    bool is_direct, is_bulk, is_read_once, writes_direct;
     bool refuses_direct; /* writes */
     size_t bulk_bytes;   /* since the last step */
     uint8_t *bounce;     /* DIRECT_CHUNK bytes, made at the first direct transfer */
@@ -117,6 +117,7 @@ static int posix_open(struct fs *fs, const char *path, unsigned flags, struct fs
     file->is_direct = is_direct;
     file->writes_direct = (flags & FS_DIRECT) != 0;
     file->is_bulk = (flags & FS_BULK) != 0;
+    file->is_read_once = (flags & FS_ONCE) != 0;
     *file_out = &file->base;
     return DKV_OK;
 }
@@ -132,19 +133,24 @@ static int posix_close_file(struct fs_file *base)
     return status;
 }
 
+static bool is_log_busy(const struct posix_file *file)
+{
+    struct posix_fs *fs = container_of(file->base.fs, struct posix_fs, base);
+
+    return clock_now_us() < atomic_load_explicit(&fs->busy_until_us, memory_order_relaxed);
+}
+
 /* Leaves the disk and the processor to the log for a moment.  The pause is fixed, so it costs at most four
  * seconds for a gigabyte however busy the node is; with a low priority a snapshot might never end. */
 static void pace(struct posix_file *file, size_t len)
 {
-    struct posix_fs *fs = container_of(file->base.fs, struct posix_fs, base);
-
     if (!file->is_bulk)
         return;
     file->bulk_bytes += len;
     if (file->bulk_bytes < BULK_STEP_BYTES)
         return;
     file->bulk_bytes = 0;
-    if (clock_now_us() < atomic_load_explicit(&fs->busy_until_us, memory_order_relaxed))
+    if (is_log_busy(file))
         clock_sleep_us(BULK_PAUSE_US);
 }
 
@@ -224,6 +230,15 @@ static int read_direct(struct posix_file *file, uint8_t *to, size_t len, uint64_
     return DKV_OK;
 }
 
+/* The steps are aligned, because the kernel drops only whole folios, of up to 2 MiB. */
+static void drop_behind(const struct posix_file *file, uint64_t offset, size_t len)
+{
+    enum { STEP = 2 << 20 };
+
+    if (file->is_read_once && offset >= STEP && offset / STEP != (offset + len) / STEP)
+        (void)posix_fadvise(file->fd, 0, (off_t)(offset / STEP * STEP), POSIX_FADV_DONTNEED);
+}
+
 static int posix_read(struct fs_file *base, void *to, size_t len, uint64_t offset, size_t *len_out)
 {
     struct posix_file *file = posix_file(base);
@@ -231,6 +246,7 @@ static int posix_read(struct fs_file *base, void *to, size_t len, uint64_t offse
     if (!fd_range_fits(offset, len))
         return DKV_EINVAL;
     pace(file, len);
+    drop_behind(file, offset, len);
     if (!file->is_direct)
         return read_buffered(file, to, len, offset, len_out);
     return has_bounce(file) ? read_direct(file, to, len, offset, len_out) : DKV_ENOMEM;
@@ -372,6 +388,20 @@ static int posix_write_zeros(struct fs_file *base, uint64_t len, uint64_t offset
     if (status == DKV_EINVAL) /* not on every file system */
         return write_zeros_buffered(base, len, offset);
     return status == DKV_OK ? write_zeros_buffered(base, len - whole, offset + whole) : status;
+}
+
+/* The wait consumes the error of a lost page, which a later sync would not report again. */
+static int posix_write_behind(struct fs_file *base)
+{
+    const struct posix_file *file = posix_file(base);
+
+    if (is_log_busy(file))
+        return DKV_ENOTSUP;
+    if (sync_file_range(file->fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE) == 0)
+        return DKV_OK;
+    /* Sandboxes lack or forbid the call. */
+    return errno == ENOSYS || errno == EPERM || errno == EINTR ? DKV_ENOTSUP
+                                                               : status_from_errno(errno);
 }
 
 static int posix_sync(struct fs_file *base)
@@ -526,6 +556,7 @@ static const struct fs_ops posix_ops = {
     .write_sync = posix_write_sync,
     .write_zeros = posix_write_zeros,
     .sync = posix_sync,
+    .write_behind = posix_write_behind,
     .size = posix_size,
     .allocate = posix_allocate,
     .rename = posix_rename,

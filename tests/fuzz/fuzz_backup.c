@@ -83,7 +83,7 @@ static void check_file(const struct buf *bytes, bool takes_tokens)
     dkv_assert(status == DKV_OK);
     (void)fs->ops->write(file, &(struct iovec){bytes->data, bytes->len}, 1, 0);
     (void)fs->ops->close(file);
-    status = kv_backup_read_file(fs, "b", NULL, NULL, NULL, &info, &err);
+    status = kv_backup_read_file(fs, "b", 0, NULL, NULL, NULL, &info, &err);
     if (status == DKV_OK)
         check_snapshot(fs, &info, takes_tokens);
     else

@@ -178,7 +178,8 @@ int bucket_mem_extract(const struct bucket_mem *bucket, struct archive_extractio
     dkv_assert(status == DKV_OK || (x->error[0] != '\0' && fs_mem_used(x->fs) == 0));
     if (status == DKV_OK && content_out != NULL) {
         *content_out = fake_store_new();
-        status = kv_backup_read_file(x->fs, x->path, add_record, *content_out, NULL, &info, &err);
+        status =
+            kv_backup_read_file(x->fs, x->path, 0, add_record, *content_out, NULL, &info, &err);
         dkv_assert(status == DKV_OK && info.revision == kv_state_revision(&x->state) &&
                    info.clock_ms == x->state.clock_ms);
     }

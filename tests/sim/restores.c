@@ -165,7 +165,7 @@ uint64_t restores_replaced_keys(const struct replicas *all, const struct client_
 
     assert_true(n < all->count);
     left = fs_mem_crash(all->nodes[n].fs, FS_MEM_LOSE_ALL, 1);
-    status = kv_backup_read_file(left, c->request.replaced_path, NULL, NULL, NULL, &info, &err);
+    status = kv_backup_read_file(left, c->request.replaced_path, 0, NULL, NULL, NULL, &info, &err);
     left->ops->free(left);
     if (status != DKV_OK)
         fail_msg("%s", err.text);

@@ -2,8 +2,7 @@
 #ifndef KV_FILES_BACKUP_FORMAT_H
 #define KV_FILES_BACKUP_FORMAT_H
 
-#include <xxhash.h>
-
+#include "base/xxh3.h"
 #include "kv/files/backup.h"
 
 #define BACKUP__MAGIC "DKVBACK\n"

@@ -111,13 +111,13 @@ static int read_all(struct fs_file *file, struct kv_backup_reader *reader,
     return status;
 }
 
-int kv_backup_read_file(struct fs *fs, const char *path, kv_backup_record_fn *each, void *ctx,
-                        const atomic_bool *is_cancelled, struct kv_backup_info *info_out,
+int kv_backup_read_file(struct fs *fs, const char *path, unsigned hints, kv_backup_record_fn *each,
+                        void *ctx, const atomic_bool *is_cancelled, struct kv_backup_info *info_out,
                         struct dkv_error *err)
 {
     struct kv_backup_reader *reader;
     struct fs_file *file;
-    int status = fs->ops->open(fs, path, FS_READ | FS_BULK, &file);
+    int status = fs->ops->open(fs, path, FS_READ | FS_BULK | hints, &file);
 
     if (status != DKV_OK)
         return dkv_error_set(err, status, "open %s: %s", path, status_text(status));

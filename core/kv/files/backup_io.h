@@ -32,9 +32,9 @@ int kv_export_step(struct kv_export *export, struct dkv_snapshot *view, size_t b
 void kv_export_fini(struct kv_export *export);
 
 /* Reads a whole file through a new reader. Errors are those of the reader and of the file system,
- * or DKV_ECANCELED after another thread has set *is_cancelled. */
-int kv_backup_read_file(struct fs *fs, const char *path, kv_backup_record_fn *each, void *ctx,
-                        const atomic_bool *is_cancelled, struct kv_backup_info *info_out,
+ * or DKV_ECANCELED after another thread has set *is_cancelled. `hints` is 0 or FS_ONCE. */
+int kv_backup_read_file(struct fs *fs, const char *path, unsigned hints, kv_backup_record_fn *each,
+                        void *ctx, const atomic_bool *is_cancelled, struct kv_backup_info *info_out,
                         struct dkv_error *err);
 
 /* Whether a key of the storage is that of the tokens. */

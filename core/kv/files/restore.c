@@ -281,7 +281,8 @@ static int put_all(struct conversion *c, struct dkv_error *err)
 {
     static const char tokens_key[] = "o" KV_KEY_TOKENS;
     struct kv_backup_info backup;
-    int status = kv_backup_read_file(c->fs, c->from, on_record, c, c->is_cancelled, &backup, err);
+    int status = kv_backup_read_file(c->fs, c->from, c->writer != NULL ? FS_ONCE : 0, on_record, c,
+                                     c->is_cancelled, &backup, err);
 
     _Static_assert(KV_SPACE_OWN == 'o', "the key of the tokens begins with its name space");
     if (status != DKV_OK)

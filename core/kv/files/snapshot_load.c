@@ -1,5 +1,3 @@
-#include <xxhash.h>
-
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,6 +8,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/site.h"
+#include "base/xxh3.h"
 #include "kv/files/snapshot_format.h"
 #include "kv/state.h"
 
@@ -285,7 +284,8 @@ static int restore_chunks(struct load *l, struct dkv_error *err)
 
 static int load_file(struct load *l, struct fs *fs, const char *path, struct dkv_error *err)
 {
-    int status = fs->ops->open(fs, path, FS_READ | FS_BULK, &l->file);
+    int status =
+        fs->ops->open(fs, path, FS_READ | FS_BULK | (l->store != NULL ? FS_ONCE : 0), &l->file);
 
     if (status != DKV_OK)
         return dkv_error_set(err, status, "open: %s", status_text(status));

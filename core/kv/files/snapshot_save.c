@@ -1,11 +1,10 @@
-#include <xxhash.h>
-
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/error.h"
 #include "base/file.h"
 #include "base/list.h"
 #include "base/site.h"
+#include "base/xxh3.h"
 #include "kv/files/snapshot_format.h"
 #include "kv/state.h"
 

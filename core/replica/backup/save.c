@@ -131,7 +131,8 @@ static int publish(struct backup_saver *s, const char *temporary)
     struct fs *fs = s->folder.fs;
     struct kv_backup_info info;
     char path[FOLDER_PATH_MAX];
-    int status = kv_backup_read_file(fs, temporary, NULL, NULL, &s->is_cancelled, &info, &s->err);
+    int status =
+        kv_backup_read_file(fs, temporary, 0, NULL, NULL, &s->is_cancelled, &info, &s->err);
 
     if (status != DKV_OK)
         return DKV_EIO;

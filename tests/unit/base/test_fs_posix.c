@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/file.h"
 #include "base/fs.h"
 
 struct dir {
@@ -444,6 +445,39 @@ static void a_root_that_is_missing_is_named_in_the_error(void **state)
     assert_non_null(strstr(err.text, "no/such/root"));
 }
 
+static int syncs, write_behind_status;
+
+static int count_sync(struct fs_file *file)
+{
+    (void)file;
+    syncs++;
+    return DKV_OK;
+}
+
+static int fake_write_behind(struct fs_file *file)
+{
+    (void)file;
+    return write_behind_status;
+}
+
+static void a_growing_file_is_synced_less_often_while_the_log_is_idle(void **state)
+{
+    const struct fs_ops ops = {.sync = count_sync, .write_behind = fake_write_behind};
+    struct fs_file file = {&(struct fs){&ops}};
+
+    (void)state;
+    for (int is_busy = 0; is_busy < 2; is_busy++) {
+        syncs = 0;
+        write_behind_status = is_busy ? DKV_ENOTSUP : DKV_OK;
+        for (uint64_t size = 0; size < 16 << 20; size += 4096)
+            assert_int_equal(file_sync_paced(&file, size, size + 4096), DKV_OK);
+        assert_int_equal(syncs, is_busy ? 32 : 2);
+    }
+    /* A later sync would not report it again. */
+    write_behind_status = DKV_ENOSPC;
+    assert_int_equal(file_sync_paced(&file, 0, 1 << 20), DKV_ENOSPC);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -464,6 +498,7 @@ int main(void)
         TEST(a_listing_stops_where_it_is_told),
         TEST(files_are_allocated_and_measured),
         TEST(a_bulk_file_pauses_while_another_is_synced),
+        TEST(a_growing_file_is_synced_less_often_while_the_log_is_idle),
         TEST(a_root_that_is_missing_is_named_in_the_error),
     };
 

@@ -132,7 +132,7 @@ static void test_the_schedule_keeps_the_newest_and_touches_no_other_file(void **
     assert_string_equal(replicas_view(all, 0).backup.file, view.file);
     assert_int_equal(replicas_view(all, 0).backup.success_s, view.success_s);
     assert_int_equal(
-        kv_backup_read_file(all->nodes[0].fs, view.file, NULL, NULL, NULL, &info, &err), DKV_OK);
+        kv_backup_read_file(all->nodes[0].fs, view.file, 0, NULL, NULL, NULL, &info, &err), DKV_OK);
     assert_int_equal(info.time_s, view.success_s);
 }
 
