@@ -4,6 +4,6 @@ libdkvcore_a_SOURCES += \
     core/net/frame.h core/net/frame.c \
     core/net/hello.h core/net/hello.c \
     core/net/inbound.h core/net/inbound.c \
-    core/net/link.h core/net/link.c \
+    core/net/link.h core/net/link.c core/net/link_origin.c core/net/link_private.h \
     core/net/proof.h core/net/proof.c \
     core/net/resolve.h core/net/resolve.c

@@ -1,6 +1,5 @@
-#include "net/link.h"
+#include "net/link_private.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>
@@ -15,7 +14,6 @@
 #include "base/address.h"
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/recent.h"
 #include "base/refusals.h"
 #include "net/frame.h"
 #include "net/proof.h"
@@ -32,40 +30,6 @@ enum {
 
 /* No node has this id, so none lets such a call in. */
 #define NOBODY UINT64_MAX
-
-enum link_state {
-    LINK_WAITING,
-    LINK_RESOLVING,
-    LINK_NEXT, /* one address did not do, the next one is about to be tried */
-    LINK_CONNECTING,
-    LINK_GREETING,
-    LINK_READY
-};
-
-struct link {
-    struct link_config config;
-    char *peer_name, *address,
-        *other_address; /* the other is tried when the first did not do; NULL: none */
-    enum link_state state;
-    struct event *timer;
-    struct bufferevent *bev;
-    struct dkv_certificate certificate;
-    /* The connection before a takeover.  Frames wait until the peer has read all of it and closed it. */
-    struct bufferevent *previous;
-    struct evbuffer *waiting; /* frames, to be sent in parts when the output has room */
-    struct resolve *resolve;
-    struct link *to_origin;            /* of link_try_origin */
-    struct addrinfo *addresses;        /* of the attempt under way, or of the connection */
-    const struct addrinfo *first, *at; /* where it began, and where it is */
-    struct sockaddr_storage last_good; /* the peer was last met here; ss_family 0: never */
-    char tried[300];                   /* what came of the addresses so far */
-    bool is_answered;
-    uint32_t verdict;
-    uint32_t retry_ms;
-    uint64_t time_left_us; /* of the attempt at this address, once the timer has expired */
-    struct recent noted;   /* why it was lost or did not come about; empty once it is ready */
-    char lost[300];        /* the same of the last attempt, for those who may not know addresses */
-};
 
 static void retry_later(struct link *link)
 {
@@ -465,8 +429,8 @@ const struct dkv_certificate *link_certificate(const struct link *link)
     return &link->certificate;
 }
 
-static struct link *new_sibling(const struct link *link, const char *address,
-                                const char *other_address)
+struct link *link__new_sibling(const struct link *link, const char *address,
+                               const char *other_address)
 {
     struct link_config config = link->config;
 
@@ -480,7 +444,7 @@ static struct link *new_sibling(const struct link *link, const char *address,
 
 struct link *link_new_successor(const struct link *link)
 {
-    return new_sibling(link, link->address, link->other_address);
+    return link__new_sibling(link, link->address, link->other_address);
 }
 
 static void on_previous_event(struct bufferevent *bev, short what, void *arg)
@@ -517,21 +481,7 @@ bool link_take_over(struct link *link, struct link **successor)
     return true;
 }
 
-/* False if the configured address is no name, and so cannot be stale. */
-static bool format_origin(const struct link *link, const char *host, char text_out[NET_ADDRESS_MAX])
-{
-    struct address address;
-    struct in_addr v4;
-
-    if (address_parse(link->address, &address) != NULL || strchr(address.host, ':') != NULL ||
-        inet_pton(AF_INET, address.host, &v4) == 1)
-        return false;
-    snprintf(text_out, NET_ADDRESS_MAX, strchr(host, ':') == NULL ? "%s:%u" : "[%s]:%u", host,
-             (unsigned)address.port);
-    return true;
-}
-
-static void continue_at_origin(struct link *link)
+void link__continue_at_origin(struct link *link)
 {
     dkv_assert(link->state != LINK_READY && link->previous == NULL);
     if (link->resolve != NULL)
@@ -546,22 +496,6 @@ static void continue_at_origin(struct link *link)
     link_free(&link->to_origin);
     bufferevent_setcb(link->bev, on_read, NULL, on_event, link);
     become_ready(link);
-}
-
-/* Behind NAT the origin leads elsewhere, so it delays no other attempt, and its refusals do not count. */
-void link_try_origin(struct link *link, const char *host)
-{
-    char address[NET_ADDRESS_MAX];
-
-    if (link->state == LINK_READY || host == NULL || !format_origin(link, host, address) ||
-        (link->to_origin != NULL && strcmp(link->to_origin->address, address) != 0)) {
-        link_free(&link->to_origin);
-    } else if (link->to_origin == NULL) {
-        link->to_origin = new_sibling(link, address, NULL);
-        link->to_origin->config.note = NULL;
-    } else if (link->to_origin->state == LINK_READY) {
-        continue_at_origin(link);
-    }
 }
 
 bool link_is_ready(const struct link *link)
