@@ -79,6 +79,13 @@ const struct dkv_certificate *inbound_certificate(const struct inbound *inbound,
     return NULL;
 }
 
+const char *inbound_origin(const struct inbound *inbound, uint64_t id)
+{
+    (void)inbound;
+    (void)id;
+    return NULL;
+}
+
 void inbound_each_certificate(const struct inbound *inbound, proof_certificate_fn *each, void *ctx)
 {
     (void)inbound;
@@ -174,6 +181,12 @@ struct evbuffer *link_output(struct link *link, size_t payload_len, bool is_urge
     (void)payload_len;
     (void)is_urgent;
     return link->is_ready ? net.sent : NULL;
+}
+
+void link_try_origin(struct link *link, const char *host)
+{
+    (void)link;
+    (void)host;
 }
 
 void link_check_name(struct link *link)
