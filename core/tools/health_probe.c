@@ -20,8 +20,13 @@ enum { TIMEOUT_S = 2 };
 /* A daemon that listens on all addresses is asked on loopback. */
 static const char *host_to_ask(const struct conf_address *address)
 {
+    const struct sockaddr_in v4 = {.sin_family = AF_INET,
+                                   .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+
     if (!address_is_any(address->host))
         return address->host;
+    if (address->host[0] == '\0' && !address_is_here((const struct sockaddr *)&v4))
+        return "::1";
     return strchr(address->host, ':') == NULL ? "127.0.0.1" : "::1";
 }
 
