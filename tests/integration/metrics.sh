@@ -65,7 +65,7 @@ node_stop 2
 printf '[access]\nmode = token\ntoken_file = %s\n' "$work/token" >>"$work/n2.conf"
 node_start 2
 check "metrics.listen needs no token" wait_for 60 has 4 'dkv_raft_is_leader 0'
-for path in /kv/secret-key /node /slowlog /readyz; do
+for path in /kv/secret-key /node /slowlog /health; do
     ask 4 GET "$path"
     check "it does not serve $path" answers 404
 done
