@@ -11,10 +11,12 @@ EXTRA_DIST += \
 	tests/kubernetes/kube_client.py \
 	tests/kubernetes/kube_deployment.py \
 	tests/kubernetes/kube_images.py \
+	tests/kubernetes/kube_move.py \
 	tests/kubernetes/kube_node.py \
 	tests/kubernetes/lib.sh \
 	tests/kubernetes/migration.sh \
-	tests/kubernetes/move_from_etcd.py \
+	tests/kubernetes/move_external_etcd.py \
+	tests/kubernetes/move_stacked_etcd.py \
 	tests/kubernetes/objects.yaml \
 	tests/kubernetes/own_store.py \
 	tests/kubernetes/run.sh \

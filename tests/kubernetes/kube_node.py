@@ -61,6 +61,7 @@ KUBELET = {
     "address": Kube.address, "healthzPort": 0, "tlsCertFile": CERT, "tlsPrivateKeyFile": KEY,
     "authentication": {"x509": {"clientCAFile": CERT}}, "authorization": {"mode": "AlwaysAllow"},
     "containerRuntimeEndpoint": "unix://" + kube_images.SOCKET, "volumePluginDir": f"{STATE}/plugins",
+    "staticPodPath": f"{STATE}/manifests",
     "clusterDomain": Kube.domain, "clusterDNS": [Kube.address], "resolvConf": "", "hairpinMode": "hairpin-veth",
     "protectKernelDefaults": True, "oomScoreAdj": 0, "cgroupDriver": "cgroupfs", "failCgroupV1": False,
     "failSwapOn": False, "imageGCHighThresholdPercent": 100, "evictionHard": {"memory.available": "0%"},
@@ -155,6 +156,9 @@ class KubeNode(Kube):
                    "--service-account-key-file", CERT, "--service-account-signing-key-file", KEY,
                    "--kubelet-client-certificate", CERT, "--kubelet-client-key", KEY,
                    "--kubelet-preferred-address-types=InternalIP", "--shutdown-watch-termination-grace-period=2s")
+        self.await_apiserver()
+
+    def await_apiserver(self):
         self.await_start(lambda: request("GET", "/readyz")[0] == 200, "kube-apiserver")
 
     def stop_apiserver(self):
@@ -181,13 +185,14 @@ class KubeNode(Kube):
         assert os.environ.get("KUBE_ISOLATED") and not os.access("/proc/sys/vm/swappiness", os.W_OK)
         make_network()
         make_credentials()
+        (STATE / "manifests").mkdir()
         self.spawn("containerd", "--config", write("containerd.toml", CONTAINERD))
-        self.start_apiserver(*store_flags)
         self.await_start(Path(kube_images.SOCKET).exists, "containerd")
         kube_images.load_program(PAUSE, "catatonit", "-P")
-        self.start_controllers()
         self.spawn("kubelet", "--kubeconfig", KUBECONFIG, "--config", write("kubelet.json", KUBELET),
                    "--node-ip", self.address, "--node-labels=topology.kubernetes.io/zone=test")
+        self.start_apiserver(*store_flags)
+        self.start_controllers()
         self.await_start(lambda: any(map(is_ready, self.list("nodes"))), "a ready node")
         self.spawn("kube-proxy", "--kubeconfig", KUBECONFIG, "--proxy-mode=iptables", "--conntrack-max-per-core=0",
                    "--oom-score-adj=0", f"--cluster-cidr={PODS.network}", "--healthz-bind-address=127.0.0.1:10256")
