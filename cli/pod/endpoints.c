@@ -42,18 +42,24 @@ struct path endpoints_host(const struct pod *pod, int ordinal)
     return pod->has_short_name ? host : path_format("%s.%s.svc", host.text, api_namespace());
 }
 
+struct path endpoints_url(const char *host)
+{
+    bool is_plain = strcmp(pod_variable("DKV_HTTP_TRANSPORT"), "tcp") == 0;
+
+    return path_format("%s://%s:8500", is_plain ? "http" : "https", host);
+}
+
 void endpoints_publish(const struct pod *pod, int count)
 {
-    const char *scheme = strcmp(pod_variable("DKV_HTTP_TRANSPORT"), "tcp") == 0 ? "http" : "https";
     const char *path = pod_variable("DKVCTL_CONFIG");
     struct buf text = {0}, old = {0};
     struct dkv_error err = {0};
     struct file_set files = {.err = &err};
 
-    buf_addf(&text, "endpoints = %s://localhost:8500", scheme);
+    buf_addf(&text, "endpoints = %s", endpoints_url("localhost").text);
     for (int i = 0; i < count && i < ENDPOINTS_MAX - 1; i++) {
         if (i != pod->ordinal)
-            buf_addf(&text, ",%s://%s:8500", scheme, endpoints_host(pod, i).text);
+            buf_addf(&text, ",%s", endpoints_url(endpoints_host(pod, i).text).text);
     }
     buf_add_u8(&text, '\n');
     (void)files_read(path, &old, NULL);

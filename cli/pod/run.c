@@ -19,8 +19,9 @@
 
 enum {
     POLL_S = 3,
-    DRAIN_S = 5,        /* The proxies of a Service learn late that a pod stops. */
-    API_PATIENCE_S = 30 /* A pod that stops waits so long to learn whether it must leave. */
+    DRAIN_S = 10,        /* The proxies of a Service learn late that a pod stops. */
+    DNS_PATIENCE_S = 40, /* DNS caches keep a pod's old address for 30 s. */
+    API_PATIENCE_S = 30  /* A pod that stops waits so long to learn whether it must leave. */
 };
 
 struct supervisor {
@@ -266,12 +267,25 @@ static bool watch_child(struct supervisor *s)
     }
 }
 
+/* Two pods that have just restarted may each still resolve the other's old address.  Both are ready,
+ * but they are no quorum without this node. */
+static void await_connections(struct supervisor *s)
+{
+    uint64_t until_us = clock_now_us() + DNS_PATIENCE_S * POD_SECOND_US;
+
+    while (s->child != 0 && clock_now_us() < until_us && members_lack_connection(&s->pod)) {
+        pod_log("dkvd keeps running until the other members are connected to each other");
+        await_signal(s, 1);
+    }
+}
+
 static int shut_down(struct supervisor *s)
 {
     uint64_t until_us = clock_now_us() + DRAIN_S * POD_SECOND_US;
 
     while (s->child != 0 && clock_now_us() < until_us)
         await_signal(s, 1);
+    await_connections(s);
     leave_if_scaled_down(s);
     stop_child(s);
     return s->exit;

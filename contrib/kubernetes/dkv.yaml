@@ -115,7 +115,7 @@ spec:
         app.kubernetes.io/part-of: dkv
     spec:
       serviceAccountName: "dkv"
-      # A pod that is scaled away runs until its member is removed. Any other stops within seconds.
+      # A pod that is scaled away runs until its member is removed.
       terminationGracePeriodSeconds: 120
       automountServiceAccountToken: true
       # dkvd reads variables that begin with DKV_ as configuration.

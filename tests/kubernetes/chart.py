@@ -60,6 +60,12 @@ def test_restarts_keep_the_members(kube, ns, dkv):
         dkv.await_voters(3)
         ns.kubectl("rollout", "restart", "statefulset/dkv")
         dkv.await_voters(3)
+
+        # A drain waits only for readiness, so DNS still has the old addresses of the first two pods.
+        wait_for(lambda: dkv.ask("leader", "transfer", "dkv-0"))
+        for name in ("dkv-2", "dkv-1", "dkv-0"):
+            wait_for(lambda: ns.evict(name), "the budget to allow an eviction")
+        dkv.await_voters(3)
         failures = client.take_failures()
 
         # Without the permission to ask Kubernetes, the pods must still stop, start and stay members.
@@ -78,7 +84,7 @@ def test_restarts_keep_the_members(kube, ns, dkv):
         client.await_writes()
         equal((ns.secret("dkv-tls"), ns.secret("dkv-token")), secrets)
         equal(node_files(), before, "no node has joined again")
-        equal(failures, [], "requests during an eviction and a rolling restart")
+        equal(failures, [], "requests during evictions and a rolling restart")
 
 
 def assert_nothing_serves(ns, dkv, *empty):
@@ -208,7 +214,7 @@ def test_upgrade_from_0_4_by_helm(kube, ns, dkv):
     with dkv.client():
         local_dkvctl("bundle", "renew", "--dir", directory, "--namespace", ns.name)
         ns.kubectl("apply", "-f", directory + "/secrets.yaml")
-        dkv.install("--take-ownership", "--force-conflicts")
+        dkv.install("--take-ownership", "--server-side=false")
         check_upgraded(ns, dkv)
         assert f"dkv-2.dkv-peers.{ns.name}.svc:8500" in dkv.dkvctl("members")
         dkv.helm("upgrade", replicas=1)

@@ -27,7 +27,7 @@ dkvctl role add shop
 dkvctl user grant shop shop
 dkvctl auth status
 dkvctl bench --duration 100ms --connections 1
-for command in certificates writers slowlog 'snapshot list' 'purge status'; do
+for command in certificates writers slowlog 'snapshot list'; do
     # shellcheck disable=SC2086
     dkvctl $command 2>errors
     if grep 'left out' errors; then exit 1; fi
@@ -37,6 +37,7 @@ dkvctl snapshot save dkv.backup
 dkvctl snapshot verify dkv.backup
 dkvctl compact --revision "$revision" --yes
 dkvctl purge --yes
+dkvctl purge status
 dkvctl snapshot save - | dkvctl snapshot restore - --yes
 dkvctl leader transfer shop-kv-0
 dkvctl members demote shop-kv-2

@@ -25,7 +25,7 @@ spec:
       {{- end }}
     spec:
       serviceAccountName: {{ quote $name }}
-      # A pod that is scaled away runs until its member is removed. Any other stops within seconds.
+      # A pod that is scaled away runs until its member is removed.
       terminationGracePeriodSeconds: 120
       {{- include "dkv.podSpec" . | nindent 6 }}
       affinity:
