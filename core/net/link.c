@@ -120,7 +120,8 @@ static void drop(struct link *link, const char *why)
     close_previous(link);
     (void)evbuffer_drain(link->waiting, evbuffer_get_length(link->waiting));
     remember(link, why);
-    snprintf(link->lost, sizeof(link->lost), "%s: %s", link->peer_name, why);
+    snprintf(link->lost, sizeof(link->lost), "%s: %s", link->peer_name,
+             why[0] != '\0' ? why : "it is starting, or asks to join");
     if (!was_ready && go_to_next_address(link))
         return;
     snprintf(text, sizeof(text), "connection to %s (%s): %s", link->peer_name, link->address,
