@@ -4,13 +4,24 @@
 #include "service/auth/rights.h"
 
 /* Clusters may share backup.dir, and the permission to back up one does not extend to another. */
+static enum needs needs_of(const struct request_backup *request, enum backup_step step)
+{
+    if (step == BACKUP_READ_FILE)
+        return request->file.has_other_identity ? NEEDS_ADMIN_OF_ALL : NEEDS_BACKUP;
+    return step == BACKUP_READ || step == BACKUP_LIST ? NEEDS_BACKUP : NEEDS_ADMIN_OF_ALL;
+}
+
+/* The first piece tells whose file it is.  ask() admits the others, because a client that leaves
+ * during their read takes its credentials along. */
 static int admit_to_file(struct service_backup *backup)
 {
     const struct request_backup *request = &backup->request;
-    int status = service_admit(backup->op, request->file.has_other_identity ? NEEDS_ADMIN_OF_ALL
-                                                                            : NEEDS_BACKUP);
+    int status;
 
-    if (status == DKV_OK && request->file.offset == request->data.len)
+    if (request->file.offset != request->data.len)
+        return DKV_OK;
+    status = service_admit(backup->op, needs_of(request, BACKUP_READ_FILE));
+    if (status == DKV_OK)
         service_audit(backup->op, "snapshot.save", request->file.name);
     return status;
 }
@@ -39,9 +50,7 @@ static bool is_stopping(const struct service *service)
 
 static void ask(struct service_op *op, struct service_backup *backup, enum backup_step step)
 {
-    enum needs needs = step == BACKUP_READ || step == BACKUP_LIST || step == BACKUP_READ_FILE
-                           ? NEEDS_BACKUP
-                           : NEEDS_ADMIN_OF_ALL;
+    enum needs needs = needs_of(&backup->request, step);
     int status = step == BACKUP_ABORT ? DKV_OK : service_admit(op, needs);
 
     backup->request.why[0] = '\0';

@@ -183,8 +183,10 @@ def test_a_saved_backup_is_downloaded_within_permissions():
         os.truncate(other, 1 << 30)
         request = urllib.request.Request(f"{node.url}/backups/{other.name}",
                                          headers={"Authorization": "Bearer " + cluster.token})
-        abandoned, stalled, cut = (urllib.request.urlopen(request, timeout=PATIENCE_S) for _ in range(3))
-        abandoned.close()
+        # Some of these clients leave while the node reads their next piece.
+        for _ in range(40):
+            urllib.request.urlopen(request, timeout=PATIENCE_S).close()
+        stalled, cut = (urllib.request.urlopen(request, timeout=PATIENCE_S) for _ in range(2))
         node.put("written", "meanwhile")
         other.unlink()
         try:
