@@ -24,12 +24,6 @@ static bool fill(struct conf *conf, const char *key, const char *variable)
 
     if (len == 0 || text_of(conf, key)[0] != '\0')
         return false;
-    /* The variables describe the account of the environment, and the file may be for another. */
-    if (text_of(conf, "credentials_file")[0] != '\0') {
-        conf_warning(conf, &origin, "it is ignored with archive.credentials_file; set archive.%s",
-                     key);
-        return false;
-    }
     *conf__value(conf, "archive", key) = (struct conf_entry){0};
     conf__put_text(conf, &scope, key, conf__strndup(conf, value, len), &origin);
     return true;

@@ -200,7 +200,7 @@ def test_the_precedence_of_variables(_):
     equal(settings(**general, AWS_REGION="r", AWS_ENDPOINT_URL_S3=two), [two, "r"])
     equal(settings(**general, AWS_IGNORE_CONFIGURED_ENDPOINT_URLS="true"), ["", "d"])
     equal(settings("endpoint = " + two, "region = us-east-1", **general), [two, "us-east-1"])
-    equal(settings(f"credentials_file = {new_file(credentials())}", **general), ["", "us-east-1"])
+    equal(settings(f"credentials_file = {new_file(credentials())}", **general), [one, "d"])
     expect(dkvd("--check-config", **KEYS, AWS_ENDPOINT_URL=f"http://u:{SECRET}@127.0.0.1"), CONFIG, "AWS_ENDPOINT_URL")
 
 
