@@ -25,7 +25,7 @@ struct node_monitor {
 
     struct system_stats system;
     struct node_job job;
-    const char *data_dir;
+    const char *data_dir, *storage_dir;
     struct system_stats fresh; /* the job's */
 };
 
@@ -106,7 +106,7 @@ void node__report_status(struct node *n)
 
 static void read_system(struct node *n)
 {
-    system_stats_read(n->monitor->data_dir, &n->monitor->fresh);
+    system_stats_read(n->monitor->data_dir, n->monitor->storage_dir, &n->monitor->fresh);
 }
 
 static void take_system(struct node *n)
@@ -152,7 +152,8 @@ void node__open_monitor(struct node *n)
     }
     storage_repairs += n->life->is_anew;
     m->data_dir = n->datadir == NULL ? NULL : datadir_path(n->datadir);
-    system_stats_read(m->data_dir, &m->system);
+    m->storage_dir = node__storage_dir(n);
+    system_stats_read(m->data_dir, m->storage_dir, &m->system);
     n->monitor = m;
     node__publish_stats(n);
 }

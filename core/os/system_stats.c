@@ -48,18 +48,25 @@ static uint64_t microseconds(struct timeval time)
     return (uint64_t)time.tv_sec * 1000000 + (uint64_t)time.tv_usec;
 }
 
-void system_stats_read(const char *data_dir, struct system_stats *stats_out)
+static void read_disk(const char *dir, uint64_t *bytes_out, uint64_t *available_bytes_out)
 {
-    struct disk_space disk = data_dir != NULL ? disk_space_of(data_dir) : (struct disk_space){0};
+    struct disk_space disk = dir != NULL ? disk_space_of(dir) : (struct disk_space){0};
+
+    *bytes_out = disk.total_bytes;
+    *available_bytes_out = disk.total_bytes != 0 ? disk.available_bytes : 0;
+}
+
+void system_stats_read(const char *data_dir, const char *storage_dir,
+                       struct system_stats *stats_out)
+{
     struct rusage usage;
     struct rlimit limit;
 
     *stats_out = (struct system_stats){.open_fds = count_descriptors()};
     read_memory(stats_out);
-    if (disk.total_bytes != 0) {
-        stats_out->disk_bytes = disk.total_bytes;
-        stats_out->disk_available_bytes = disk.available_bytes;
-    }
+    read_disk(data_dir, &stats_out->disk_bytes, &stats_out->disk_available_bytes);
+    read_disk(storage_dir, &stats_out->storage_disk_bytes,
+              &stats_out->storage_disk_available_bytes);
     if (getrusage(RUSAGE_SELF, &usage) == 0)
         stats_out->cpu_us = microseconds(usage.ru_utime) + microseconds(usage.ru_stime);
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0)

@@ -4,7 +4,8 @@
 
 #include "replica/stats.h"
 
-/* data_dir is NULL if there is none. */
-void system_stats_read(const char *data_dir, struct system_stats *stats_out);
+/* A directory is NULL if there is none. */
+void system_stats_read(const char *data_dir, const char *storage_dir,
+                       struct system_stats *stats_out);
 
 #endif

@@ -258,8 +258,8 @@ struct storage_size service_storage_size(const struct service *service)
         size.total_bytes = size.bytes;
     size.disk_bytes = stats.system.disk_bytes;
     size.quota_bytes = size.limit_bytes;
-    fitting_bytes = size.total_bytes + stats.system.disk_available_bytes;
-    if (size.has_files && size.disk_bytes != 0 &&
+    fitting_bytes = size.total_bytes + stats.system.storage_disk_available_bytes;
+    if (size.has_files && stats.system.storage_disk_bytes != 0 &&
         (size.limit_bytes == 0 || fitting_bytes < size.limit_bytes))
         size.quota_bytes = fitting_bytes;
     return size;

@@ -128,24 +128,33 @@ def test_a_store_near_its_limit():
         node.put("still", "writable")
 
 
-def test_a_store_whose_disk_is_smaller_than_its_limit():
-    cluster = EtcdCluster(1, "lmdb")
+def check_a_small_disk(cluster, path):
     node, = cluster.nodes
-    os.mkdir(node.path)
-    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=512m,mode=700", "tmpfs", node.path], check=True)
+    os.mkdir(path)
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=512m,mode=700", "tmpfs", path], check=True)
     try:
         with cluster, scraping(cluster) as prometheus:
             fill(node, range(64))
             wait_for(lambda: prometheus.query(f"etcd_mvcc_db_total_size_in_bytes > {64 * MIB}"), "a commit")
+            assert prometheus.query(f"etcd_server_quota_backend_bytes < {600 * MIB}"), "the quota exceeds the disk"
             prometheus.check_that_none_has_fired("NearlyFull")
-            disk = os.statvfs(node.path)
-            with open(node.path + "/ballast", "wb") as ballast:
+            disk = os.statvfs(path)
+            with open(path + "/ballast", "wb") as ballast:
                 os.posix_fallocate(ballast.fileno(), 0, disk.f_bavail * disk.f_frsize - 8 * MIB)
             wait_for(lambda: prometheus.firing("NearlyFull") == {node.etcd}, "NearlyFull")
-            os.remove(node.path + "/ballast")
+            os.remove(path + "/ballast")
             wait_for(lambda: not prometheus.firing("NearlyFull"), "the end of the alert")
     finally:
-        subprocess.run(["umount", node.path], check=True)
+        subprocess.run(["umount", path], check=True)
+
+
+def test_a_store_whose_disk_is_smaller_than_its_limit():
+    cluster = EtcdCluster(1, "lmdb")
+    check_a_small_disk(cluster, cluster.nodes[0].path)
+
+
+def test_a_store_on_a_disk_of_its_own():
+    check_a_small_disk(EtcdCluster(1, "lmdb", f'[storage "lmdb"]\npath = {WORK}/disk/lmdb'), WORK + "/disk")
 
 
 tap = Tap()

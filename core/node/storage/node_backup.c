@@ -67,7 +67,7 @@ static int open_dir(void *ctx, struct fs **fs_out, uint64_t *id_out, struct dkv_
 }
 
 /* The folder that the storage's options name, behind any decorator. */
-static const char *storage_dir(const struct node *n)
+const char *node__storage_dir(const struct node *n)
 {
     const struct conf_folder *folder;
 
@@ -86,7 +86,7 @@ static int check_room(void *ctx, const struct kv_footprint *content, uint64_t un
 
     if (n->is_storage_away)
         return DKV_OK;
-    room.storage_dir = storage_dir(n);
+    room.storage_dir = node__storage_dir(n);
     if (n->history_disk != NULL)
         room.history_bytes = history_get_reach(n->history).disk_bytes;
     /* The history must outlast a backup whose rest is cut or does not fit. */
@@ -107,7 +107,7 @@ static bool needs_disk_of(const struct node *n, const char *dir)
 
     (void)snprintf(log_dir, sizeof(log_dir), "%s/wal", n->settings->node.data_dir);
     return share_a_disk(dir, log_dir) || share_a_disk(dir, n->settings->node.data_dir) ||
-           share_a_disk(dir, storage_dir(n));
+           share_a_disk(dir, node__storage_dir(n));
 }
 
 /* Compacting the log may take a snapshot, which is about as large as the backup.  A base is soon
