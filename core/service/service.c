@@ -218,7 +218,15 @@ void service_node_stats(const struct service *service, struct node_stats *stats_
 
 void service_known_members(const struct service *service, struct cluster_view *view_out)
 {
+    uint32_t count = 0;
+
     service->backend->ops->members(service->backend, view_out);
+    /* A node that asks to join has a nameless voter in place of the members. */
+    for (uint32_t i = 0; i < view_out->members_count; i++) {
+        if (view_out->members[i].name[0] != '\0')
+            view_out->members[count++] = view_out->members[i];
+    }
+    view_out->members_count = count;
 }
 
 int64_t service_certificate_expires(const struct service *service)

@@ -38,7 +38,7 @@ void replica_stats(const struct replica *replica, struct replica_stats *stats_ou
                                         .wal_file_bytes = wal.file_bytes,
                                         .wal_entries_repaired = wal.holes_filled};
     for (size_t i = 0; i < r->peers_count; i++) {
-        if (r->peers[i].member.id != r->config.self)
+        if (r->peers[i].member.id != r->config.self && r->peers[i].member.name[0] != '\0')
             add_peer(r, &r->peers[i], &raft, &stats_out->peers[stats_out->peers_count++]);
     }
 }
