@@ -118,6 +118,7 @@ interface Peer {
 interface NodeStatus {
   name: string; cluster_name: string; state: string; version: string; access: string;
   leader: string | null; leader_for_s: number | null; term: number; revision: number;
+  identity: string | null; last_log_index: number; last_log_term: number;
   keys: number | null; digest_check: string; only_learns: boolean;
   storage: string; storage_bytes: number | null; storage_limit_bytes: number | null;
   certificate_expires: string | null; certificate_expires_soon: boolean;

@@ -1,7 +1,9 @@
 """Overview, slow log, backups and members, also while nodes fail."""
+import contextlib
 import glob
+import shutil
 
-from nodes import equal, wait_for
+from nodes import Cluster, equal, wait_for
 
 UNREACHABLE = "ERR_CONNECTION_|ERR_EMPTY_RESPONSE|ERR_INCOMPLETE_CHUNKED_ENCODING|ERR_SOCKET_NOT_CONNECTED"
 
@@ -95,6 +97,33 @@ def test_a_killed_leader_and_then_no_leader(browser, cluster):
     cluster.start()
     browser.expect("#health", "healthy")
     browser.expect_gone("#banner p")
+
+
+def is_learner(node):
+    with contextlib.suppress(OSError):
+        return node.ask("GET", "/node").json().get("only_learns")
+
+
+def test_a_majority_has_lost_its_data(browser, _):
+    with Cluster(3, "lmdb", "[cluster]\nbootstrap = all\n") as cluster:
+        survivor, *lost = cluster.nodes
+        survivor.put("key", "value")
+        wait_for(lambda: glob.glob(survivor.path + "/IDENTITY"), "the identity")
+        for node in cluster.nodes:
+            node.kill()
+        for node in lost:
+            shutil.rmtree(node.path)
+        for node in cluster.nodes:
+            node.start()
+        wait_for(lambda: is_learner(lost[0]), "the attempt to join")
+        status = lost[0].ask_settled("GET", "/node").json()
+        equal([member["name"] for member in status["members"] + status["peers"]], [lost[0].name])
+        browser.open(lost[0])
+        browser.expect("#verdict", "has no data")
+        browser.expect(row(lost[0]), "empty")
+        browser.open(survivor)
+        browser.expect("#advice", f"The log of {survivor.name} ends at entry")
+    return UNREACHABLE
 
 
 def test_a_node_that_stops_answering(browser, cluster):

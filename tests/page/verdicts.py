@@ -1,7 +1,7 @@
 """dkvctl and the page give the verdict and the advice of each example in verdicts.json.
 
 An example changes a healthy cluster of the voters a, b and c, which a leads: `node` has fields of GET /node on a,
-and `members` has fields of GET /cluster.
+and `members` has fields of GET /cluster. The page sees the log of only one node, and `page` has what it says instead.
 """
 # needs: node
 import json
@@ -59,7 +59,7 @@ def main():
     tap = Tap()
     for example, survey, of_page in zip(examples, surveys, judge_as_page(surveys)):
         tap.run(check, pipe(survey, BUILDDIR + "/tests/page/report"), example, name="dkvctl: " + example["name"])
-        tap.run(check, of_page, example, name="page: " + example["name"])
+        tap.run(check, of_page, example | example.get("page", {}), name="page: " + example["name"])
     tap.finish()
 
 

@@ -4,6 +4,9 @@ import { hasLeader } from './monitor.js';
 
 const FULL = 0.8;
 const FAR_BEHIND = 10000;
+// The page sees only one log, and the command depends on how the nodes are run.
+const FIND_SURVIVOR = 'With all nodes in --endpoints, "dkvctl status" names the survivor and the ' +
+  'command; see "A majority is lost" in recovery.md.';
 
 /** @type {Record<string, (names: string) => string>} */
 const STEPS = {
@@ -27,6 +30,9 @@ export const isVoter = member => member.role === 'voter' || member.role === 'lea
 
 /** @param {Member[]} members */
 const names = members => members.map(member => member.name).join(', ');
+
+/** @param {NodeStatus} node */
+const isEmpty = node => !hasLeader(node) && node.last_log_index === 0 && !node.identity;
 
 /** @param {Member} member @param {Peer | undefined} peer */
 function noteOn(member, peer) {
@@ -53,11 +59,12 @@ function describe(node, listed) {
   if (isUnheard && state === 'ok') state = isConnected ? 'connected' : 'unreachable';
   if (isSelf && node.state !== 'ok') state = node.state;
   if (isSelf && node.restore.error) state = 'stalled';
+  if (isSelf && isEmpty(node)) state = 'empty';
   const isUp = state !== 'unreachable';
   return {
     ...member,
     state: state === 'snapshot' ? 'syncing' : state,
-    votes: isVoter(member) && isUp && !member.only_learns,
+    votes: isVoter(member) && isUp && state !== 'empty' && !member.only_learns,
     lag: isUnheard && (!isUp || state === 'connected') ? null : member.lag,
     rttUs: isUp && peer ? peer.rtt_us : null,
     note: noteOn({ ...member, state }, peer),
@@ -73,12 +80,22 @@ function quorumText(voters, voting, learners) {
       `it stops if ${voting < voters ? 'another' : 'a'} voter fails.`);
 }
 
-/** @param {MemberRow[]} rows @param {boolean} hasQuorum */
-function stepsWithoutLeader(rows, hasQuorum) {
+/** @param {NodeStatus} node */
+const survivorStep = node => node.identity ?
+  'Only if a majority has lost its data for good, let the survivor with the newest log go on ' +
+    `alone, which loses the writes that it lacks. The log of ${node.name} ends at entry ` +
+    `${node.last_log_index}, term ${node.last_log_term}. ${FIND_SURVIVOR}` :
+  'Only if no majority can ever start again, see "A majority is lost" in recovery.md.';
+
+/** @param {NodeStatus} node @param {MemberRow[]} rows @param {boolean} hasQuorum */
+function stepsWithoutLeader(node, rows, hasQuorum) {
   const missing = rows.filter(row => row.state === 'unreachable');
-  if (rows.length === 0) {
-    return ['This node is not a member yet. For a new cluster, start all nodes of cluster.peers. ' +
-      'Otherwise add it on the page of a member.'];
+  if (isEmpty(node) || rows.length === 0) {
+    return [
+      'For a new cluster, start all nodes of cluster.peers. To join a running one, add this node ' +
+        'on the page of a member.',
+      `If a majority has lost its data, a survivor must go on alone. ${FIND_SURVIVOR}`,
+    ];
   }
   if (hasQuorum) {
     return ['A quorum answers, so an election should end within seconds. If none does, check ' +
@@ -91,7 +108,7 @@ function stepsWithoutLeader(rows, hasQuorum) {
     `Start dkvd on ${names(missing)}, or repair the network. Nothing is lost meanwhile, and ` +
       'stale reads still work. If only the nodes that answer are cut off, the others may still ' +
       'serve.',
-    'Only if no majority can ever start again, see "A majority is lost" in recovery.md.',
+    survivorStep(node),
   ];
 }
 
@@ -168,6 +185,9 @@ export function judge(node, members) {
   } else if (isLed && (node.restore.founding || (node.restore.error && node.role === 'leader'))) {
     health = 'unavailable';
     text = 'It waits for a restore, and refuses reads and writes.';
+  } else if (isEmpty(node)) {
+    health = 'unavailable';
+    text = `No leader: ${node.name} has no data, and waits for the other nodes.`;
   } else if (!isLed || voting < quorum) {
     health = 'unavailable';
     text = `No ${isLed ? 'quorum' : 'leader'}` + (voters === 0 ? '.' :
@@ -182,7 +202,7 @@ export function judge(node, members) {
     return those.length > 0 && applies ? [step(names(those))] : [];
   });
   steps.unshift(...stepsOfRestore(node));
-  if (!isLed) steps.unshift(...stepsWithoutLeader(rows, voting >= quorum));
+  if (!isLed) steps.unshift(...stepsWithoutLeader(node, rows, voting >= quorum));
   if (node.conflict) steps.push('See "Two clusters" in recovery.md.');
   return { health, text, rows, joining, voters, voting, steps, warnings: warningsOf(node, rows) };
 }
