@@ -25,7 +25,7 @@ libdkvcore_a_SOURCES += \
     core/api/native/long_poll.c \
     core/api/native/members.h core/api/native/members.c \
     core/api/native/metrics.c \
-    core/api/native/etcd_metrics.h core/api/native/etcd_metrics.c \
+    core/api/native/etcd_metrics.h core/api/native/etcd_metrics.c plugins/common/commit_times.h \
     core/api/native/openapi.c \
     core/api/native/page.c \
     core/api/native/purge.c \

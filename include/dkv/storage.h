@@ -297,8 +297,8 @@ struct dkv_storage_ops {
      * does. */
     int (*summary)(struct dkv_reader *reader, struct dkv_summary *summary);
     /* Optional; any thread.  Calls each() with numbers that help the operator: counters since open(),
-     * named in the plural (hits, evictions), and sizes, named *_bytes.  The names are a-z and _, at most
-     * 32 in all.  GET /node shows them. */
+     * named in the plural (hits, evictions), and sizes, named *_bytes.  The names are a-z, 0-9 and _,
+     * at most 32 in all.  GET /node shows them. */
     void (*stats)(struct dkv_store *store,
                   void (*each)(void *ctx, const char *name, uint64_t value), void *ctx);
 

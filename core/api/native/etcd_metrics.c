@@ -3,9 +3,11 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "api/meter.h"
 #include "base/mem.h"
+#include "common/commit_times.h"
 #include "service/read/revisions.h"
 
 enum { ID_SIZE = 17 };
@@ -53,6 +55,41 @@ static void add_wal(struct exposition *to, const struct replica_stats *stats)
                                         .sum_us = stats->wal_sync.sum_us});
     exposition_gauge(to, "etcd_disk_wal_write_bytes_total", "Bytes written to the log.",
                      stats->wal_written_bytes);
+}
+
+struct commits {
+    uint64_t counts[COMMIT_TIMES_BOUNDS + 1], total, sum_us;
+    unsigned buckets_count;
+};
+
+static void note_commits(void *ctx, const char *name, uint64_t value)
+{
+    struct commits *c = ctx;
+    char next[COMMIT_TIMES_NAME_SIZE];
+
+    if (strcmp(name, COMMIT_TIMES_SUM) == 0) {
+        c->sum_us = value;
+    } else if (c->buckets_count <= COMMIT_TIMES_BOUNDS && value >= c->total &&
+               strcmp(name, commit_times_name(next, c->buckets_count)) == 0) {
+        c->counts[c->buckets_count++] = value - c->total;
+        c->total = value;
+    }
+}
+
+static void add_commits(struct exposition *to, const struct service *service)
+{
+    struct commits commits = {0};
+
+    service_storage_stats(service, note_commits, &commits);
+    if (commits.buckets_count <= COMMIT_TIMES_BOUNDS)
+        return;
+    exposition_family(to, "etcd_disk_backend_commit_duration_seconds", "histogram",
+                      "Time to write and sync one commit of the storage.");
+    exposition_buckets(to, NULL,
+                       (struct buckets){.first_us = COMMIT_TIMES_FIRST_US,
+                                        .bounds_count = COMMIT_TIMES_BOUNDS,
+                                        .counts = commits.counts,
+                                        .sum_us = commits.sum_us});
 }
 
 static void add_storage(struct exposition *to, const struct service *service,
@@ -209,6 +246,7 @@ void etcd_metrics_add(struct exposition *to, const struct service *service,
 {
     add_raft(to, view, stats);
     add_wal(to, stats);
+    add_commits(to, service);
     add_storage(to, service, view);
     add_members(to, service_header(service).member_id, stats);
     add_calls(to);

@@ -105,7 +105,7 @@ static void note_stat(void *ctx, const char *name, uint64_t value)
     (void)value;
     CHECK(told->count < NAMES_MAX);
     CHECK(len > 0 && len < sizeof(told->names[0]));
-    CHECK_EQ(strspn(name, "abcdefghijklmnopqrstuvwxyz_"), len);
+    CHECK_EQ(strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789_"), len);
     for (unsigned i = 0; i < told->count; i++)
         if (strcmp(told->names[i], name) == 0)
             FAIL("%s is given twice", name);
