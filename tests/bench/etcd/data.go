@@ -17,15 +17,19 @@ const (
 	sizeMax   = 8 << 20
 )
 
-// The pool lies outside Go's heap, where it would change the pace of garbage collection.
-var randomPool = sync.OnceValue(func() string {
+// A pool lies outside Go's heap, where it would change the pace of garbage collection.
+func outsideHeap(fill func([]byte)) string {
 	pool, err := syscall.Mmap(-1, 0, poolBytes+sizeMax, syscall.PROT_READ|syscall.PROT_WRITE,
 		syscall.MAP_PRIVATE|syscall.MAP_ANON|syscall.MAP_POPULATE)
 	if err != nil {
 		panic(err)
 	}
-	rand.NewChaCha8([32]byte{}).Read(pool)
+	fill(pool)
 	return unsafe.String(&pool[0], len(pool))
+}
+
+var randomPool = sync.OnceValue(func() string {
+	return outsideHeap(func(pool []byte) { rand.NewChaCha8([32]byte{}).Read(pool) })
 })
 
 // A dataset has one random value for each key, which is the same in every process. Values do not

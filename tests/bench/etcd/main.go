@@ -39,6 +39,9 @@ const usage = `usage: client [OPTION...] COMMAND HOST:PORT
   count-ranges  counts random ranges in the same way
   first-page    writes a key, and then reads the first 500 with the count of all
 
+  overwrite   writes random keys, each time with another value
+  delete-all  deletes all keys by their prefix, after fill-batches
+
 The exit code is 1 after an error or a wrong answer, and 3 if a list is too large for the server.
 `
 
@@ -51,6 +54,7 @@ type options struct {
 	rate     float64
 	page     int64
 	stream   bool
+	text     bool
 	pid      int
 	watches  int
 	leases   int
@@ -70,7 +74,7 @@ var commands = map[string]command{
 	"leases": keepLeases, "lock": contend,
 	"churn": churn, "get-past": getPast, "page-past": pagePast, "resume": resume,
 	"fill-batches": fillBatches, "count": countAllKeys, "count-ranges": countRandomRanges,
-	"first-page": putThenFirstPage,
+	"first-page": putThenFirstPage, "overwrite": overwrite, "delete-all": deleteAll,
 }
 
 // A server that hangs must not hang the benchmark.
@@ -85,6 +89,7 @@ func parseOptions() (command, options) {
 	flag.Float64Var(&o.rate, "rate", 0, "calls a second in an open loop; 0 is a closed loop")
 	flag.Int64Var(&o.page, "page", 0, "list: keys in a page; 0 is one Range")
 	flag.BoolVar(&o.stream, "stream", false, "list: use RangeStream")
+	flag.BoolVar(&o.text, "text", false, "fill-batches, overwrite: JSON in place of random bytes")
 	flag.IntVar(&o.pid, "pid", 0, "list: the server process, whose memory is sampled; leases: the leader")
 	flag.IntVar(&o.watches, "watches", 100000, "watches: how many")
 	flag.IntVar(&o.leases, "leases", 50000, "leases: how many")
