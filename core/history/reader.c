@@ -99,8 +99,8 @@ void history_reader_free(struct history_reader **reader)
     history_reader_rest(r);
     forget_block(&r->changes);
     forget_block(&r->times);
-    buf_fini(&r->changes.buffer.bytes);
-    buf_fini(&r->times.buffer.bytes);
+    history_buffer_fini(&r->changes.buffer);
+    history_buffer_fini(&r->times.buffer);
     free(r);
 }
 
@@ -204,7 +204,7 @@ static const struct history_directory *directory_of(struct history_reader *r,
         if (known != loaded)
             free(loaded);
     }
-    buf_fini(&buffer.bytes);
+    history_buffer_fini(&buffer);
     return known;
 }
 
@@ -229,7 +229,7 @@ void history_cursor_free(struct history_cursor **cursor)
 {
     if (*cursor == NULL)
         return;
-    buf_fini(&(*cursor)->buffer.bytes);
+    history_buffer_fini(&(*cursor)->buffer);
     buf_fini(&(*cursor)->key);
     free(*cursor);
     *cursor = NULL;

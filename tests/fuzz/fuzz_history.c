@@ -20,6 +20,7 @@ static const struct history_head head = {.owner = 1};
 
 static struct fs *make_image(void)
 {
+    static const char text[6000] = "The first block is compressed.";
     struct fs *fs = fs_mem_new();
     struct history_builder *b;
     struct history_file *file = NULL;
@@ -35,7 +36,7 @@ static struct fs *make_image(void)
             .old_record = {.changes = 1,
                            .create_revision = 1,
                            .revision = 1,
-                           .value = {"value", 5},
+                           .value = {text, i == 4 || i == 8 ? sizeof(text) : 5},
                            .lease = i % 3},
             .writer = {(enum kv_writer_kind)(i % 4), {"app", i % 4 == KV_WRITER_NAMED ? 3 : 0}}};
 

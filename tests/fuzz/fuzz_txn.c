@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/blob.h"
 #include "fake_store.h"
+#include "kv/compressed.h"
 #include "kv/machine/machine.h"
 #include "kv/txn.h"
 
@@ -53,6 +54,15 @@ static void check_trailer(const uint8_t *data, size_t len, const struct kv_trail
     blob_unref(blob);
 }
 
+static bool is_compressed_command(const uint8_t *data, size_t len)
+{
+    static struct decompressor decompressor;
+    struct kv_command command;
+
+    return kv_entry_decode(&decompressor, data, len, &command) == DKV_OK &&
+           decompressor.content.len > 0;
+}
+
 static bool is_command(const uint8_t *data, size_t len)
 {
     struct kv_command_traits traits;
@@ -64,7 +74,7 @@ static bool is_command(const uint8_t *data, size_t len)
         check_encoding(command.payload);
     if (status == DKV_OK)
         check_trailer(data, len, &command.trailer);
-    return status == DKV_OK && command.op != KV_OP_RESTORE;
+    return status == DKV_OK ? command.op != KV_OP_RESTORE : is_compressed_command(data, len);
 }
 
 static void run_store(void *ctx)

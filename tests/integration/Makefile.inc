@@ -22,6 +22,8 @@ dist_check_SCRIPTS += tests/integration/history_model.py
 EXTRA_DIST += tests/integration/wrong_clock.c tests/integration/clocks.py
 dist_check_SCRIPTS += tests/integration/upgrade_purge.py
 EXTRA_DIST += tests/integration/data_purge_1.tar.xz
+dist_check_SCRIPTS += tests/integration/compressed_files.py
+EXTRA_DIST += tests/integration/data_compressed_1.tar.xz
 dist_check_SCRIPTS += tests/integration/purge.py tests/integration/purge_long.py \
     tests/integration/retention.py
 EXTRA_DIST += tests/integration/bundle_1.tar.xz

@@ -1,4 +1,5 @@
 """The files of the history on real nodes.  With --make-sample it writes the sample of their format."""
+import contextlib
 import datetime
 import glob
 import json
@@ -10,6 +11,7 @@ import time
 
 from mixed_cluster import back_up_and_restore, must
 from nodes import BUILDDIR, SRCDIR, Cluster, Tap, equal, tests_of, wait_for
+from purge import zstd_frames
 
 SMALL_WINDOW = "[history]\nmax_size = 64KiB\ndisk_size = 16MiB\n"
 SHORT_LOG = "[snapshot]\nlog_size = 16KiB\nkeep_size = 0\ncatch_up_size = 0\nchunk_size = 4KiB\n"
@@ -39,13 +41,18 @@ def files(node):
 
 
 def holds(path, text):
-    return subprocess.run(["grep", "-rqsF", text, path]).returncode != 1
+    for name in path, *glob.glob(path + "/**", recursive=True):
+        with contextlib.suppress(FileNotFoundError, IsADirectoryError, NotADirectoryError), open(name, "rb") as file:
+            data = file.read()
+            if any(text.encode() in content for content in (data, *zstd_frames(data))):
+                return True
+    return False
 
 
 def flip(path):
     with open(path, "r+b") as file:
-        file.seek(1000)
-        file.write(b"!")
+        file.seek(80)  # in the first block of changes
+        file.write(b"!!!!")
 
 
 def kill_after_commit(storage, conf=""):

@@ -116,6 +116,10 @@ def make_leader(leader, cluster):
 def serve_under(leader, cluster, load, sessions):
     make_leader(leader, cluster)
     load.await_progress()
+    # A leader compresses this value once all members can read that.
+    text = f"{next(serial)} {list(range(1000))}".encode()
+    leader.put("text", text)
+    equal({node.get("text") for node in cluster.nodes}, {text})
     sessions.extend(Session(node) for node in cluster.nodes)
     for session, node in itertools.product(sessions, cluster.nodes):
         session.check(node)

@@ -324,6 +324,9 @@ static void encode(struct operation *o)
     if (command.op == KV_OP_PUT) {
         o->put = ledger_new_put(o->world);
         put_u64(value, o->put);
+        /* Long values compress, but still span sectors. */
+        for (uint64_t i = PUT_BYTES; i < o->value_len; i++)
+            value[i] = (uint8_t)(((i * i + o->put) * i * UINT64_C(0x9e3779b97f4a7c15)) >> 59);
         command.value = (struct dkv_slice){value, (size_t)o->value_len};
     }
     o->write.command = kv_command_encode(&command);

@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/mem.h"
+#include "kv/compressed.h"
 #include "model.h"
 #include "service/changes.h"
 
@@ -45,6 +46,7 @@ struct ledger {
     uint64_t keys_count;
     uint64_t *puts; /* the entry of each; 0: there is none yet; REFUSED */
     uint64_t puts_count, puts_max;
+    struct decompressor decompressor;
 };
 
 void ledger_new(struct world *w)
@@ -66,6 +68,7 @@ void ledger_free(struct world *w)
     free(l->keys);
     free(l->records);
     free(l->puts);
+    decompressor_fini(&l->decompressor);
     free(l);
 }
 
@@ -189,6 +192,18 @@ uint64_t ledger_request_hash(const struct raft_entry *e)
            1;
 }
 
+static uint64_t request_hash_of(struct ledger *l, const struct raft_entry *e)
+{
+    const struct buf *content = &l->decompressor.content;
+    struct kv_command c;
+
+    if (e->type != RAFT_ENTRY_DATA ||
+        kv_entry_decode(&l->decompressor, e->data, e->len, &c) != DKV_OK || content->len == 0)
+        return ledger_request_hash(e);
+    return ledger_request_hash(&(struct raft_entry){
+        .type = RAFT_ENTRY_DATA, .data = content->data, .len = (uint32_t)content->len});
+}
+
 static struct key *find_key(struct world *w, struct dkv_slice name)
 {
     uint64_t number = 0;
@@ -240,7 +255,7 @@ static struct kv_result judge(struct world *w, uint32_t node, const struct raft_
         recorded = changes_apply(w, node, e);
     if (e->type != RAFT_ENTRY_DATA)
         return (struct kv_result){KV_OUTCOME_NONE, 0};
-    if (kv_command_decode(e->data, e->len, &c) != DKV_OK)
+    if (kv_entry_decode(&w->ledger->decompressor, e->data, e->len, &c) != DKV_OK)
         world_fail(w, node, "I-3: entry %llu is no command", (unsigned long long)e->index);
     if (w->key_changes != NULL && changes_is_from_service(&c))
         return recorded;
@@ -279,8 +294,8 @@ static uint64_t take_time(struct ledger *l, const struct raft_entry *e)
 {
     struct kv_command c;
 
-    if (e->type != RAFT_ENTRY_DATA || kv_command_decode(e->data, e->len, &c) != DKV_OK ||
-        !c.trailer.has_time)
+    if (e->type != RAFT_ENTRY_DATA ||
+        kv_entry_decode(&l->decompressor, e->data, e->len, &c) != DKV_OK || !c.trailer.has_time)
         return l->records[e->index - 1].time_ms;
     if (c.trailer.time_ms == 0)
         return 0;
@@ -318,7 +333,7 @@ void ledger_apply(struct world *w, struct node *n, const struct kv_batch *batch)
         r = record_at(l, e->index);
         if (e->index == l->applied + 1) {
             r->hash = ledger_hash(e);
-            r->request_hash = ledger_request_hash(e);
+            r->request_hash = request_hash_of(l, e);
             r->base = l->records[l->applied].base;
             r->time_ms = take_time(l, e);
             /* A unit test writes any keys and commands, so the first node sets the measure. */

@@ -13,11 +13,17 @@ enum {
     WRITE_BYTES = 256 << 10,
     SYNC_BYTES = 4 << 20, /* A sync of the log waits for whatever else the disk is doing. */
     LARGE_CHANGE_BYTES = 2048,
+    /* Smaller changes cost little disk beside their log entries and their rows. */
+    COMPRESSED_CHANGE_BYTES_MIN = 512,
+    /* A longer block compresses better and faster, but a read of one change decompresses all of it. */
+    COMPRESSED_BLOCK_BYTES = 12 << 10,
     DIRECT_ALIGN = 4096,
     LANDMARK_BYTES = 64 << 10,
     /* Readers keep one key of each page in memory, so long keys get longer pages. */
     PAGE_KEYS_MIN = 48
 };
+
+_Static_assert(COMPRESSED_BLOCK_BYTES <= 1 << 14, "a place has 14 bits for the offset of a change");
 
 /* --- blocks --- */
 
@@ -42,7 +48,7 @@ static void write_out(struct history_builder *b, size_t len)
  * end where FS_DIRECT applies. */
 static size_t bytes_to_write(const struct history_builder *b)
 {
-    bool has_large_values = end_offset(b) / LARGE_CHANGE_BYTES >= b->index.count;
+    bool has_large_values = (end_offset(b) + b->saved_bytes) / LARGE_CHANGE_BYTES >= b->index.count;
 
     return b->out.len - (has_large_values ? end_offset(b) % DIRECT_ALIGN : 0);
 }
@@ -105,6 +111,7 @@ void history_builder_free(struct history_builder **builder)
     *builder = NULL;
     file_close(b->file);
     buf_fini(&b->out);
+    compressor_fini(&b->compressor);
     free(b->periods.list.at);
     history_index_fini(&b->index);
     history_table_encoder_fini(&b->landmarks);
@@ -131,6 +138,43 @@ static void begin_changes(struct history_builder *b)
         b->landmark_offset = landmark.value;
     }
     (void)begin_block(b);
+    b->block_changes = 0;
+    b->is_block_compressible = false;
+}
+
+static struct dkv_slice open_payload(const struct history_builder *b)
+{
+    size_t begin = b->block + HISTORY_BLOCK_HEADER;
+
+    return (struct dkv_slice){b->out.data + begin, b->out.len - begin};
+}
+
+static bool is_compressible(const struct history_builder *b)
+{
+    struct dkv_slice payload = open_payload(b);
+
+    return !b->skips_compression && payload.len >= b->block_changes * COMPRESSED_CHANGE_BYTES_MIN &&
+           compress_may_pay(payload);
+}
+
+static size_t block_limit(const struct history_builder *b)
+{
+    return b->is_block_compressible ? COMPRESSED_BLOCK_BYTES : HISTORY_BLOCK_BYTES;
+}
+
+static void end_changes(struct history_builder *b)
+{
+    struct dkv_slice payload = open_payload(b);
+    const struct buf *frame = &b->compressor.frame;
+
+    if (!b->is_block_compressible || !compressor_run(&b->compressor, payload)) {
+        end_block(b, HISTORY_CHANGES);
+        return;
+    }
+    b->saved_bytes += payload.len - frame->len;
+    b->out.len -= payload.len;
+    buf_add(&b->out, frame->data, frame->len);
+    end_block(b, HISTORY_COMPRESSED);
 }
 
 void history_builder_add(struct history_builder *b, const struct kv_change *change)
@@ -139,8 +183,8 @@ void history_builder_add(struct history_builder *b, const struct kv_change *chan
 
     dkv_assert(change->revision > b->through && change->revision >= b->last_revision);
     /* Reading a small change should not cost as much as reading a large neighbour. */
-    if (b->has_open_block && change->has_old && change->old_record.value.len > HISTORY_BLOCK_BYTES)
-        end_block(b, HISTORY_CHANGES);
+    if (b->has_open_block && change->has_old && change->old_record.value.len > block_limit(b))
+        end_changes(b);
     if (!b->has_open_block)
         begin_changes(b);
     row.value =
@@ -148,8 +192,11 @@ void history_builder_add(struct history_builder *b, const struct kv_change *chan
     history_index_add(&b->index, &row);
     history_change_encode(&b->out, b->head.after, change);
     b->last_revision = change->revision;
-    if (b->out.len - b->block >= HISTORY_BLOCK_BYTES)
-        end_block(b, HISTORY_CHANGES);
+    b->block_changes++;
+    if (!b->is_block_compressible && b->out.len - b->block >= HISTORY_BLOCK_BYTES)
+        b->is_block_compressible = is_compressible(b);
+    if (b->out.len - b->block >= block_limit(b))
+        end_changes(b);
 }
 
 static void write_mark(struct history_builder *b)
@@ -158,7 +205,7 @@ static void write_mark(struct history_builder *b)
     if (b->marked == b->through)
         return;
     if (b->has_open_block)
-        end_block(b, HISTORY_CHANGES);
+        end_changes(b);
     buf_add_u64(begin_block(b), b->through);
     history_periods_encode(&b->out, &b->periods, b->periods.unchanged);
     end_block(b, HISTORY_MARK);

@@ -12,6 +12,7 @@ struct history_builder {
     uint64_t through;          /* The caller raises it once it has added all changes up to there. */
     uint64_t written;          /* bytes */
     struct kv_periods periods; /* The caller adds those of its changes. */
+    bool skips_compression;    /* The caller may set it between changes. */
 
     /* The rest is private. */
     struct fs *fs;
@@ -19,7 +20,10 @@ struct history_builder {
     struct fs_file *file;
     struct buf out; /* follows what is written */
     size_t block;   /* where the open block begins in `out` */
-    bool has_open_block, is_name_synced;
+    size_t block_changes;
+    bool has_open_block, is_block_compressible, is_name_synced;
+    uint64_t saved_bytes; /* by compression */
+    struct compressor compressor;
     uint64_t last_revision, marked, synced_bytes, landmark_offset;
     struct history_index index;
     struct history_table_encoder landmarks;

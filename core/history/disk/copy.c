@@ -34,7 +34,7 @@ static int open_source(struct source *s, struct fs *fs, const char *path)
 static void close_source(struct source *s)
 {
     file_close(s->file);
-    buf_fini(&s->buffer.bytes);
+    history_buffer_fini(&s->buffer);
 }
 
 static int take_changes(struct source *s, struct decoder *payload)

@@ -52,6 +52,25 @@ static int fill(struct history_buffer *buffer, struct fs_file *file, uint64_t of
     return status == DKV_OK && buffer->bytes.len < len ? DKV_ECORRUPT : status;
 }
 
+void history_buffer_fini(struct history_buffer *buffer)
+{
+    buf_fini(&buffer->bytes);
+    decompressor_fini(&buffer->decompressor);
+}
+
+static int decompress(struct decompressor *d, struct history_block *block)
+{
+    enum { PAYLOAD_BYTES_MAX = KV_VALUE_BYTES_MAX + (64 << 10) };
+    const struct dkv_slice frame = {block->payload.at, decoder_left(&block->payload)};
+    int status = decompressor_run(d, frame, PAYLOAD_BYTES_MAX);
+
+    if (status != DKV_OK)
+        return status;
+    block->type = HISTORY_CHANGES;
+    block->payload = decoder_of(d->content.data, d->content.len);
+    return DKV_OK;
+}
+
 int history_block_read(struct history_buffer *buffer, struct fs_file *file, uint64_t offset,
                        uint64_t limit, struct history_block *block_out)
 {
@@ -72,6 +91,8 @@ int history_block_read(struct history_buffer *buffer, struct fs_file *file, uint
     block_out->type = get_u32(block + 12);
     block_out->end = offset + len;
     block_out->payload = decoder_of(block + HISTORY_BLOCK_HEADER, len - HISTORY_BLOCK_HEADER);
+    if (block_out->type == HISTORY_COMPRESSED)
+        return decompress(&buffer->decompressor, block_out);
     return DKV_OK;
 }
 
@@ -110,7 +131,7 @@ int history_head_read(struct fs_file *file, struct history_head *head_out, uint3
 
     if (status == DKV_OK)
         status = decode_head(&block, head_out, version_out);
-    buf_fini(&buffer.bytes);
+    history_buffer_fini(&buffer);
     return status;
 }
 
@@ -169,7 +190,7 @@ static int read_ends(struct fs_file *handle, uint64_t owner, struct history_file
         history_block_read(&buffer, handle, file->bytes - HISTORY_FOOT_BYTES, file->bytes, &block);
     if (status == DKV_OK)
         status = decode_foot(&block, file);
-    buf_fini(&buffer.bytes);
+    history_buffer_fini(&buffer);
     return status;
 }
 

@@ -1,6 +1,6 @@
 /* The format of a history file, which docs/internals/formats.md describes.  It is a sequence of blocks:
  *
- *   HEAD | { CHANGES* MARK }* | PAGE* | TIMES | DIRECTORY | LANDMARKS | FOOT
+ *   HEAD | { { CHANGES | COMPRESSED }* MARK }* | PAGE* | TIMES | DIRECTORY | LANDMARKS | FOOT
  *
  * A file that is not sealed ends anywhere, and counts up to its last MARK.  Functions that read
  * return DKV_ECORRUPT for what is not in this format. */
@@ -9,6 +9,7 @@
 
 #include "base/buf.h"
 #include "base/codec.h"
+#include "base/compress.h"
 #include "base/fs.h"
 #include "history/files.h"
 #include "kv/log_time.h"
@@ -38,7 +39,8 @@ enum history_block_type {
     HISTORY_TIMES,     /* all of them again */
     HISTORY_DIRECTORY, /* a table of the last row of each page, with the page's offset */
     HISTORY_LANDMARKS, /* a table of offsets, each with the last revision before it */
-    HISTORY_FOOT
+    HISTORY_FOOT,
+    HISTORY_COMPRESSED /* a zstd frame with the payload of CHANGES */
 };
 
 struct history_block {
@@ -51,14 +53,18 @@ struct history_block {
 void history_block_finish(uint8_t *block, size_t len, enum history_block_type type,
                           uint64_t offset);
 
-/* The bytes of one file that were read last.  It starts zeroed; free it with buf_fini(&bytes). */
+/* The bytes of one file that were read last.  It starts zeroed. */
 struct history_buffer {
     struct buf bytes;
     uint64_t offset;
     size_t read_ahead; /* A read takes at least so many bytes. */
+    struct decompressor decompressor;
 };
 
-/* Reads and verifies the block at `offset`, which must end by `limit`.  It borrows from the buffer. */
+void history_buffer_fini(struct history_buffer *buffer);
+
+/* Reads and verifies the block at `offset`, which must end by `limit`.  It borrows from the buffer.
+ * COMPRESSED is given as CHANGES. */
 int history_block_read(struct history_buffer *buffer, struct fs_file *file, uint64_t offset,
                        uint64_t limit, struct history_block *block_out);
 

@@ -69,6 +69,7 @@ void kv_machine_seal(struct kv_machine *machine)
 static void forget_entry(struct kv_machine *m)
 {
     m->ending = (struct machine_ending){0};
+    m->command.op = 0;
     if (m->txn == NULL)
         return;
     machine__scan_free(m);
@@ -98,6 +99,8 @@ void kv_machine_close(struct kv_machine **machine)
     free(m->part.periods.at);
     free(m->emptied.at);
     buf_fini(&m->scratch);
+    decompressor_fini(&m->decompressor);
+    decompressor_fini(&m->ahead_decompressor);
     free(m);
 }
 

@@ -249,6 +249,18 @@ static void note_time(struct kv_machine *m, const struct kv_trailer *trailer)
                (struct kv_period){m->revision - 1, m->revision, kv_state_time_ms(&m->next_state)});
 }
 
+/* An entry that is resumed keeps its command, from which m->txn borrows. */
+static int decode_once(struct kv_machine *m, const struct raft_entry *entry)
+{
+    int status;
+
+    if (m->command.op != 0)
+        return DKV_OK;
+    status = kv_entry_decode(&m->decompressor, entry->data, entry->len, &m->command);
+    budget_spend(&m->budget, m->decompressor.content.len);
+    return status;
+}
+
 int machine__carry_out(struct kv_machine *m, const struct raft_entry *entry,
                        struct kv_result *result_out)
 {
@@ -258,8 +270,10 @@ int machine__carry_out(struct kv_machine *m, const struct raft_entry *entry,
 
     if (entry->type != RAFT_ENTRY_DATA)
         return DKV_OK;
-    if (kv_command_decode(entry->data, entry->len, &command) != DKV_OK)
-        return DKV_ECORRUPT;
+    status = decode_once(m, entry);
+    if (status != DKV_OK)
+        return status;
+    command = m->command;
     m->ending.keys_passed = 0;
     m->writer = writer_of(m, &command, version);
     if (command.op < KV_OP_TXN)

@@ -15,6 +15,7 @@
 #define KV_MACHINE_MACHINE_PRIVATE_H
 
 #include "base/buf.h"
+#include "kv/compressed.h"
 #include "kv/machine/lease_table.h"
 #include "kv/machine/machine.h"
 #include "kv/machine/overlay.h"
@@ -105,6 +106,8 @@ struct kv_machine {
 
     /* The entry at work. */
     uint64_t revision;
+    struct kv_command command; /* Its op is 0 until it is decoded. */
+    struct decompressor decompressor;
     struct kv_writer writer;
     struct kv_txn *txn; /* NULL until it is decoded */
     struct kv_source source;
@@ -116,6 +119,7 @@ struct kv_machine {
     ARRAY(uint64_t) emptied; /* leases that may have to end because a key has left them */
     struct buf scratch;      /* for one function at a time */
 
+    struct decompressor ahead_decompressor;
     size_t reads_pending, reads_max;
     size_t round_spent; /* the budget when the round of reads began */
     bool is_scanning, has_dropped;

@@ -206,8 +206,10 @@ static bool ask_for_entry(struct kv_machine *m, const struct raft_entry *entry)
     struct kv_timer timer;
 
     if (entry->type != RAFT_ENTRY_DATA ||
-        kv_command_decode(entry->data, entry->len, &command) != DKV_OK || command.is_old)
+        kv_entry_decode(&m->ahead_decompressor, entry->data, entry->len, &command) != DKV_OK ||
+        command.is_old)
         return false;
+    budget_spend(&m->budget, m->ahead_decompressor.content.len);
     if (command.op == KV_OP_TXN)
         return ask_for_txn(m, command.payload);
     for (size_t i = 0; command.op == KV_OP_EXPIRE && kv_expire_at(&command, i, &timer); i++) {

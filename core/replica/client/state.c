@@ -28,6 +28,7 @@ void client__close(struct replica *r)
     for (size_t i = 0; i < r->peers_count; i++)
         buf_fini(&r->peers[i].results);
     pending_fini(&c->pending);
+    compressor_fini(&c->compressor);
     free(c->payloads);
     free(c->proposed);
     free(c);

@@ -2,6 +2,7 @@
 #ifndef REPLICA_CLIENT_STATE_H
 #define REPLICA_CLIENT_STATE_H
 
+#include "base/compress.h"
 #include "replica/client/api.h"
 #include "replica/client/pending.h"
 #include "replica/client/phases.h"
@@ -38,8 +39,10 @@ struct client_state {
     uint64_t refused_until_us;
     uint64_t next_ticket;
     size_t writes_count;
-    uint64_t new_deadlines;        /* the sum over all writes */
-    struct phases phases;          /* of this leader's entries */
+    uint64_t new_deadlines; /* the sum over all writes */
+    struct phases phases;   /* of this leader's entries */
+    struct compressor compressor;
+    bool was_proposal_refused;
     struct raft_payload *payloads; /* scratch of a turn's proposal */
     struct request_write **proposed;
     struct empty_txn empty_txn;

@@ -8,7 +8,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/site.h"
-#include "kv/command.h"
+#include "kv/compressed.h"
 #include "kv/timer.h"
 #include "replica/identity/identity.h"
 #include "replica/lease/api.h"
@@ -106,19 +106,51 @@ static void reserve_proposal(struct replica *r)
     r->client->proposed = xreallocarray(NULL, PROPOSAL_MAX, sizeof(*r->client->proposed));
 }
 
+/* A turn compresses for about 2 ms at most.  A refused proposal is repeated in every turn, and would
+ * be compressed each time. */
+static size_t bytes_to_compress(const struct replica *r)
+{
+    if (r->client->was_proposal_refused || replica_common_version(r) < KV_COMMAND_VERSION_5)
+        return 0;
+    return KV_COMPRESSED_BYTES_MAX;
+}
+
+/* Each payload gets a reference. */
 static uint32_t collect(struct replica *r)
 {
+    size_t bytes_left = bytes_to_compress(r);
     uint32_t count = 0;
 
     for (struct list *at = r->client->writes_new.next;
          at != &r->client->writes_new && count < PROPOSAL_MAX; at = at->next) {
         struct request_write *write = container_of(at, struct request_write, head.link);
+        struct blob *entry =
+            kv_command_compress(&r->client->compressor, write->command, &bytes_left);
 
         r->client->proposed[count] = write;
-        r->client->payloads[count++] = (struct raft_payload){
-            .data = write->command->bytes, .len = write->command->len, .owner = write->command};
+        r->client->payloads[count++] =
+            (struct raft_payload){.data = entry->bytes, .len = entry->len, .owner = entry};
     }
     return count;
+}
+
+/* The first entry gets the time.  It is copied for that if it has a second reference. */
+static int propose_collected(struct replica *r, struct raft_event *event)
+{
+    struct raft_payload *payloads = r->client->payloads;
+    struct blob **command = &r->client->proposed[0]->command, *compressed = payloads[0].owner;
+    int status;
+
+    if (compressed == *command) {
+        blob_unref(compressed);
+        compressed = NULL;
+    }
+    status = time__propose(r, event, payloads, compressed != NULL ? &compressed : command);
+    blob_unref(compressed);
+    for (uint32_t i = 1; i < event->propose.count; i++)
+        blob_unref(payloads[i].owner);
+    r->client->was_proposal_refused = status != DKV_OK;
+    return status;
 }
 
 static void propose_as_leader(struct replica *r)
@@ -131,7 +163,7 @@ static void propose_as_leader(struct replica *r)
     event.propose.count = collect(r);
     event.propose.first_out = &first;
     event.propose.term_out = &term;
-    if (time__propose(r, &event, r->client->payloads, &r->client->proposed[0]->command) != DKV_OK)
+    if (propose_collected(r, &event) != DKV_OK)
         return; /* they stay, and are tried again in the next turn, until their time is up */
     for (uint32_t i = 0; i < event.propose.count; i++) {
         struct request_write *write = r->client->proposed[i];

@@ -2,6 +2,10 @@ check_PROGRAMS += tests/unit/kv/test_command
 tests_unit_kv_test_command_SOURCES = tests/unit/kv/test_command.c
 tests_unit_kv_test_command_LDADD = $(UNIT_LIBS)
 
+check_PROGRAMS += tests/unit/kv/test_compressed
+tests_unit_kv_test_compressed_SOURCES = tests/unit/kv/test_compressed.c
+tests_unit_kv_test_compressed_LDADD = $(UNIT_LIBS)
+
 check_PROGRAMS += tests/unit/kv/test_machine
 tests_unit_kv_test_machine_SOURCES = tests/unit/kv/test_machine.c
 tests_unit_kv_test_machine_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib

@@ -25,6 +25,7 @@ static struct history_disk *disk;
 static struct kv_history_hooks hooks;
 static struct kv_state applied;
 static uint64_t now_ms, capacity, owner;
+static bool is_all_text;
 
 static void pass_time(uint64_t elapsed_ms)
 {
@@ -78,6 +79,7 @@ static int setup(void **state)
     now_ms = START_MS;
     capacity = UINT32_MAX;
     owner = 1;
+    is_all_text = false;
     fs = fs_mem_new();
     start(0);
     return 0;
@@ -92,12 +94,23 @@ static int teardown(void **state)
     return 0;
 }
 
+/* Runs of values that compress take turns with runs that do not. */
+static struct dkv_slice value_of(uint64_t revision)
+{
+    static uint8_t value[VALUE];
+    struct rng rng;
+
+    rng_init(&rng, revision);
+    for (size_t i = 0; i < VALUE; i++)
+        value[i] = (uint8_t)rng_below(&rng, is_all_text || revision / 16 % 4 == 0 ? 16 : 256);
+    return (struct dkv_slice){value, VALUE};
+}
+
 /* Each revision overwrites the one key. */
 static void apply(void)
 {
-    static const char value[VALUE];
     uint64_t revision = applied.base + ++applied.index;
-    const struct kv_record record = {1, false, 1, revision, {value, VALUE}, 0};
+    const struct kv_record record = {1, false, 1, revision, value_of(revision), 0};
     const struct kv_change change = {revision, {"k", 1}, true, true, record, record, {0}};
     struct kv_changes_encoder encoder;
 
@@ -149,6 +162,7 @@ static void assert_whole_after(uint64_t revision)
             assert_int_equal(history_reader_change(reader, files.files[i], entry.place, &change),
                              DKV_OK);
             assert_int_equal(change.old_record.revision, entry.revision);
+            assert_memory_equal(change.old_record.value.data, value_of(entry.revision).data, VALUE);
             count++;
             sum += entry.revision - revision;
         }
@@ -433,6 +447,16 @@ static void test_changes_expire_while_the_log_has_no_times(void **state)
     assert_in_range(reach().floor, 15, 25);
 }
 
+static void test_text_reaches_further_back_in_the_same_space(void **state)
+{
+    (void)state;
+    is_all_text = true;
+    history_set_max_bytes(history, 4 * (size_t)WINDOW);
+    history_disk_maintain(disk, false);
+    write_changes(DISK / VALUE * 4 / 3);
+    assert_whole_after(0);
+}
+
 #define WITH(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void)
@@ -443,6 +467,7 @@ int main(void)
         WITH(test_the_window_waits_for_the_writer),
         WITH(test_a_failed_write_is_repeated),
         WITH(test_the_files_give_way_to_limit_and_disk),
+        WITH(test_text_reaches_further_back_in_the_same_space),
         WITH(test_old_changes_expire),
         WITH(test_a_part_of_a_file_expires),
         WITH(test_an_import_that_the_disk_fails_can_be_repeated),

@@ -133,6 +133,23 @@ static void test_version_4_waits_for_all_and_then_stays(void **state)
     write_version_4(all, DKV_OK);
 }
 
+static void test_no_entry_is_compressed_before_all_read_version_5(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all);
+    struct client_write w;
+    char text[3000] = "";
+
+    for (size_t i = 0; i + 1 < sizeof(text); i++)
+        text[i] = (char)('a' + i * i / 97 % 16);
+    announce(all, leader, leader + 1, KV_COMMAND_VERSION_5);
+    announce(all, leader, leader + 2, KV_COMMAND_VERSION_4);
+    replicas_write(all, leader, &w, "k", text);
+    replicas_run(all, T_US);
+    assert_answer(&w, DKV_OK);
+    assert_true(replica_admits_version(all->nodes[leader].replica, KV_COMMAND_VERSION_4));
+}
+
 #define WITH(test) cmocka_unit_test_setup_teardown(test, replicas_setup, replicas_teardown)
 
 int main(void)
@@ -140,6 +157,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         WITH(test_what_one_member_cannot_read_is_not_proposed),
         WITH(test_version_4_waits_for_all_and_then_stays),
+        WITH(test_no_entry_is_compressed_before_all_read_version_5),
         WITH(test_an_older_leader_refuses_what_it_cannot_read),
         WITH(test_who_cannot_read_an_entry_stops_before_it_has_it),
     };
