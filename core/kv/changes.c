@@ -4,6 +4,7 @@
 #include "base/blob.h"
 #include "base/codec.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "kv/changes_draft.h"
 #include "kv/txn.h"
 
@@ -180,14 +181,19 @@ bool kv_changes_encode(struct kv_changes_encoder *encoder, const struct kv_chang
 
 /* --- drafts --- */
 
-void kv_draft_open(struct kv_draft *draft, size_t earlier_bytes, size_t writer_len)
+/* The allocator reuses what the window has freed only below KV_CHANGE_BYTES_MAX.  A draft of that size
+ * gets new pages, which the kernel has to clear. */
+void kv_draft_open(struct kv_draft *draft, size_t earlier_bytes, size_t record_bytes,
+                   size_t writer_len)
 {
-    enum { ENTRY_BYTES = KV_CHANGE_BYTES_MAX + KV_CHANGE_KEYS_MAX * CHANGE_HEADER_BYTES };
+    uint64_t expected = (uint64_t)KV_CHANGE_KEYS_MAX * record_bytes;
+    size_t bytes = min_u64(expected + expected / 4, KV_CHANGE_BYTES_MAX);
 
     dkv_assert(draft->blob == NULL);
     draft->len = HEADER_BYTES + earlier_bytes;
     draft->writer_len = writer_len;
-    draft->blob = allocate(draft->len + ENTRY_BYTES + KV_CHANGE_KEYS_MAX * writer_len);
+    draft->blob =
+        allocate(draft->len + bytes + KV_CHANGE_KEYS_MAX * (CHANGE_HEADER_BYTES + writer_len));
     if (draft->blob != NULL)
         mem_advise_huge(draft->blob->bytes, draft->blob->len);
 }

@@ -16,9 +16,10 @@ struct kv_draft {
 /* What a change takes in a blob. */
 size_t kv_draft_change_bytes(const struct kv_change *change);
 
-/* Makes room for the deletes of one entry, behind earlier changes of so many bytes.  Without memory
- * the draft stays closed. */
-void kv_draft_open(struct kv_draft *draft, size_t earlier_bytes, size_t writer_len);
+/* Makes room for the deletes of one entry, behind earlier changes of so many bytes.  A key and its
+ * record are expected to average `record_bytes`.  Without memory the draft stays closed. */
+void kv_draft_open(struct kv_draft *draft, size_t earlier_bytes, size_t record_bytes,
+                   size_t writer_len);
 void kv_draft_close(struct kv_draft *draft);
 /* Copies the record of the key that is deleted next, and points *stored to the copy.  False: the
  * draft is closed or full. */

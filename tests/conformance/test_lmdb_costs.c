@@ -70,6 +70,26 @@ static void test_a_bulk_load_is_committed_late_within_limits(void **state)
     store.options.commit_ops++;
 }
 
+static void test_the_steps_of_a_range_delete_are_committed_together(void **state)
+{
+    enum { KEYS = 5000 };
+    static struct dkv_mutation all[KEYS];
+    const struct dkv_apply step = {.mutations = all, .count = KEYS};
+
+    (void)state;
+    for (size_t i = 0; i < KEYS; i++)
+        all[i] = (struct dkv_mutation){.kind = DKV_DELETE, .revision = i};
+    assert_int_equal(schedule_range_deletes(&step), 0);
+    for (size_t i = 0; i < KEYS; i++)
+        all[i].revision = 1;
+    assert_int_equal(delay_ms(100000, 10 * MIB, 300 * MIB, false), 0);
+    store.current->range_deletes = 20 * schedule_range_deletes(&step);
+    assert_int_equal(delay_ms(100000, 10 * MIB, 300 * MIB, false), INTERVAL_MS);
+    assert_int_equal(delay_ms(100000, 10 * MIB, 300 * MIB, true), 0);
+    assert_int_equal(delay_ms(110000, 10 * MIB, 300 * MIB, false), 0);
+    store.current->range_deletes = 0;
+}
+
 static void test_a_pool_gives_back_what_a_period_has_not_needed(void **state)
 {
     struct chunk_pool pool = {0};
@@ -357,6 +377,7 @@ int main(void)
         cmocka_unit_test(test_many_large_values_are_committed_early),
         cmocka_unit_test(test_large_values_that_replace_each_other_fast_are_committed_late),
         cmocka_unit_test(test_a_bulk_load_is_committed_late_within_limits),
+        cmocka_unit_test(test_the_steps_of_a_range_delete_are_committed_together),
         cmocka_unit_test(test_a_pool_gives_back_what_a_period_has_not_needed),
         cmocka_unit_test_setup_teardown(
             test_reused_memory_has_the_new_values_and_an_idle_store_frees_it, fixture_setup,

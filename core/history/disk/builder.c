@@ -44,13 +44,14 @@ static void write_out(struct history_builder *b, size_t len)
     memmove(b->out.data, b->out.data + len, b->out.len);
 }
 
-/* Large old values would fill the page cache within seconds, and few are ever read.  So their writes
- * end where FS_DIRECT applies. */
+/* Large old values and bulk deletes would fill the page cache within seconds, and few are ever read.
+ * So their writes end where FS_DIRECT applies. */
 static size_t bytes_to_write(const struct history_builder *b)
 {
-    bool has_large_values = (end_offset(b) + b->saved_bytes) / LARGE_CHANGE_BYTES >= b->index.count;
+    bool is_direct = b->is_bulk_delete ||
+                     (end_offset(b) + b->saved_bytes) / LARGE_CHANGE_BYTES >= b->index.count;
 
-    return b->out.len - (has_large_values ? end_offset(b) % DIRECT_ALIGN : 0);
+    return b->out.len - (is_direct ? end_offset(b) % DIRECT_ALIGN : 0);
 }
 
 static void sync_file(struct history_builder *b)
@@ -153,7 +154,7 @@ static bool is_compressible(const struct history_builder *b)
 {
     struct dkv_slice payload = open_payload(b);
 
-    return !b->skips_compression && payload.len >= b->block_changes * COMPRESSED_CHANGE_BYTES_MIN &&
+    return !b->is_bulk_delete && payload.len >= b->block_changes * COMPRESSED_CHANGE_BYTES_MIN &&
            compress_may_pay(payload);
 }
 

@@ -12,7 +12,8 @@ struct history_builder {
     uint64_t through;          /* The caller raises it once it has added all changes up to there. */
     uint64_t written;          /* bytes */
     struct kv_periods periods; /* The caller adds those of its changes. */
-    bool skips_compression;    /* The caller may set it between changes. */
+    bool
+        is_bulk_delete; /* The caller sets it for changes that are neither compressed nor cached. */
 
     /* The rest is private. */
     struct fs *fs;

@@ -86,7 +86,7 @@ static uint64_t add_changes(struct history_disk *d, const struct step *step)
             if (change.revision > step->span.through)
                 return step->span.through;
             /* A large delete fills the window faster than zstd empties it, and all writes would wait. */
-            d->open->skips_compression = is_bulk && !change.has_new;
+            d->open->is_bulk_delete = is_bulk && !change.has_new;
             if (change.revision > step->span.after)
                 history_builder_add(d->open, &change);
         }

@@ -246,12 +246,15 @@ static void open_draft(struct kv_machine *m)
         const struct kv_write *write = &m->effects.writes[i];
 
         bytes += kv_draft_change_bytes(&(struct kv_change){.key = write->key,
+                                                           .writer = m->writer,
                                                            .has_old = write->existed,
                                                            .has_new = write->exists,
                                                            .old_record = write->old_record,
                                                            .new_record = write->record});
     }
-    kv_draft_open(&m->overlay.draft, bytes, m->writer.name.len);
+    dkv_assert(m->effects.write_count > 0);
+    kv_draft_open(&m->overlay.draft, bytes, m->progress.run.old_bytes / m->effects.write_count,
+                  m->writer.name.len);
 }
 
 static int read_piece(struct machine_scan *s)

@@ -45,6 +45,7 @@ static int insert(struct lmdb_store *store, const struct dkv_apply *apply)
     if (status != DKV_OK)
         return status;
     store->sequence += apply->count;
+    current->range_deletes += schedule_range_deletes(apply);
     fault_point("staged");
     gate_close(store);
     generation_publish(current, apply->index);

@@ -41,12 +41,13 @@ struct generation {
     uint64_t index;      /* the newest applied index in it */
     uint64_t born_ms;    /* when the first mutation came; 0 = none yet */
     struct slot *slots;
-    size_t capacity;   /* a power of two, or 0 */
-    size_t used;       /* distinct keys */
-    size_t count;      /* published mutations */
-    size_t bytes;      /* of memory, roughly */
-    size_t live_puts;  /* keys whose newest entry has a value, which a commit writes */
-    size_t live_bytes; /* of their entries */
+    size_t capacity;      /* a power of two, or 0 */
+    size_t used;          /* distinct keys */
+    size_t count;         /* published mutations */
+    size_t bytes;         /* of memory, roughly */
+    size_t live_puts;     /* keys whose newest entry has a value, which a commit writes */
+    size_t live_bytes;    /* of their entries */
+    size_t range_deletes; /* of `count`: the mutations of entries that deleted many keys */
     const struct entry *newest;
     const struct entry *staged;           /* what generation_publish() will make visible */
     const struct run *runs, *staged_runs; /* order.h; they go with `newest` and `staged` */

@@ -58,6 +58,29 @@ static bool is_bulk_load(const struct lmdb_store *store)
            atomic_load(&current->scans) < BULK_SCANS;
 }
 
+/* Most of such a batch has one revision, so the mutation in its middle has that too. */
+size_t schedule_range_deletes(const struct dkv_apply *apply)
+{
+    size_t count = 0;
+
+    if (apply->count < BULK_KEYS)
+        return 0;
+    for (size_t i = 0; i < apply->count; i++)
+        count += apply->mutations[i].kind == DKV_DELETE &&
+                 apply->mutations[i].revision == apply->mutations[apply->count / 2].revision;
+    return count >= BULK_KEYS ? count : 0;
+}
+
+/* A range frees its pages and rewrites few, so its commit need not compete with its next steps. */
+static bool is_range_delete(const struct lmdb_store *store)
+{
+    const struct generation *current = store->current;
+
+    return current->range_deletes > 0 && current->count - current->range_deletes < BULK_KEYS &&
+           current->live_bytes < store->commit_limit && current->bytes < store->overlay_limit / 2 &&
+           atomic_load(&current->scans) < BULK_SCANS;
+}
+
 uint64_t schedule_due_ms(const struct lmdb_store *store)
 {
     const struct generation *current = store->current;
@@ -65,6 +88,8 @@ uint64_t schedule_due_ms(const struct lmdb_store *store)
 
     if (may_defer(store) && is_bulk_load(store))
         return current->born_ms + BULK_INTERVALS * interval_ms;
+    if (may_defer(store) && is_range_delete(store))
+        return current->born_ms + interval_ms;
     if (has_large_values(store))
         interval_ms /= LARGE_INTERVAL_SHARE;
     if (current->count >= (size_t)store->options.commit_ops ||

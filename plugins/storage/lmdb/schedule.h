@@ -7,4 +7,7 @@
 /* On the committer's clock; 0: at once. The generation must have a mutation. */
 uint64_t schedule_due_ms(const struct lmdb_store *store);
 
+/* The mutations of a batch that count as generation.range_deletes. */
+size_t schedule_range_deletes(const struct dkv_apply *apply);
+
 #endif

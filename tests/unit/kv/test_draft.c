@@ -74,6 +74,17 @@ static void test_a_large_delete_keeps_its_old_records_among_other_changes(void *
     }
 }
 
+static void test_records_may_outgrow_the_draft(void **state)
+{
+    struct kv_draft draft = {0};
+
+    (void)state;
+    kv_draft_open(&draft, 0, 150, 0);
+    assert_true(kv_draft_add(&draft, text("k"), &(struct dkv_slice){zeros, MIB}));
+    assert_false(kv_draft_add(&draft, text("l"), &(struct dkv_slice){zeros, MIB}));
+    kv_draft_close(&draft);
+}
+
 static void test_a_draft_takes_only_changes_that_fit(void **state)
 {
     const struct kv_record small = {.value = text("v")}, large = {.value = {zeros, MIB}};
@@ -84,7 +95,7 @@ static void test_a_draft_takes_only_changes_that_fit(void **state)
     struct kv_draft draft = {0};
 
     (void)state;
-    kv_draft_open(&draft, 0, 0);
+    kv_draft_open(&draft, 0, MIB, 0);
     assert_true(kv_draft_add(&draft, text("k"), &stored));
     assert_int_equal(kv_record_decode(stored, &changes[0].old_record), DKV_OK);
     assert_false(kv_draft_add(&draft, text("l"), &(struct dkv_slice){zeros, draft.blob->len}));
@@ -100,6 +111,7 @@ static void test_a_draft_takes_only_changes_that_fit(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_records_may_outgrow_the_draft),
         WITH(test_a_large_delete_keeps_its_old_records_among_other_changes),
         WITH(test_a_draft_takes_only_changes_that_fit),
     };
