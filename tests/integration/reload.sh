@@ -48,7 +48,7 @@ check "a node that is asked to read again while it starts goes on starting" hang
 rm -rf "$work"/n1*
 
 has_snapshot() {
-    ask 1 PUT /kv/again --data "$(head -c 3000 /dev/zero | tr '\0' x)"
+    ask 1 PUT /kv/again --data "$(head -c 3000 /dev/urandom | base64 -w 0)"
     grep -q event=snapshot.made "$work/n1.log"
 }
 
