@@ -322,7 +322,7 @@ const struct command commands[] = {
      .summary = "Issue a client's files, and print its settings",
      .details = "It gives the certificate its rights in the cluster of DIR, which must run. "
                 "Without rules, a new client may read, write and list all keys, or Patroni those "
-                "below /service/, and a known one keeps its rights.",
+                "below /service/. A known client keeps its rules, and a user its roles.",
      .example = "dkvctl bundle client --dir prod kube-apiserver"},
 
     {.group = "Cluster",

@@ -89,12 +89,29 @@ static json_t *make_rules(const struct args *args)
     return rules;
 }
 
-static void say_rules(const json_t *token)
+static void say_permissions(const char *kind, const json_t *holder, const char *field)
 {
-    char *rules = json_dumps(json_object_get(token, "rules"), 0);
+    char *list = json_dumps(json_object_get(holder, field), 0);
 
-    say("The token %s has the rules %s.", field_text(token, "name"), rules != NULL ? rules : "[]");
-    free(rules);
+    say("The %s %s has the %s %s.", kind, field_text(holder, "name"), field,
+        list != NULL ? list : "[]");
+    free(list);
+}
+
+/* A certificate without a token stands for the user of its name, whose roles a token would override. */
+static int find_user(struct ctl *ctl, const char *name)
+{
+    struct call call = {0};
+    int exit;
+
+    call_path(&call, "/access/users/", slice_of_text(name));
+    exit = client_try(&ctl->client, &call);
+    if (exit == CTL_OK)
+        say_permissions("user", call.json, "roles");
+    else if (exit != CTL_NOT_FOUND)
+        call_report(&call);
+    call_fini(&call);
+    return exit;
 }
 
 static bool has_expired(const json_t *token)
@@ -126,8 +143,10 @@ static int put_token(struct ctl *ctl, struct call *call, const char *name)
                          "nothing was issued: the token %s has expired; run \"dkvctl token revoke "
                          "%s\", and repeat this with its rules",
                          name, name);
-    if (exit == CTL_OK && ctl->args.count == 1)
-        return CTL_OK;
+    if (exit == CTL_NOT_FOUND && ctl->args.count == 1)
+        exit = find_user(ctl, name);
+    if (exit != CTL_NOT_FOUND && ctl->args.count == 1)
+        return exit;
     call->method = "PUT";
     return ctl_send_json(ctl, call,
                          json_pack("{s:o,s:s,s:O*,s:O*}", "rules", make_rules(&ctl->args),
@@ -145,8 +164,8 @@ static int grant(struct ctl *ctl, struct directory *d, const char *name)
     call_path(&call, "/access/tokens/", slice_of_text(name));
     if (exit == CTL_OK)
         exit = put_token(ctl, &call, name);
-    if (exit == CTL_OK)
-        say_rules(call.json);
+    if (exit == CTL_OK && field_exists(call.json, "rules"))
+        say_permissions("token", call.json, "rules");
     call_fini(&call);
     remote_close(&remote);
     return exit;

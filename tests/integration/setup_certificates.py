@@ -126,4 +126,22 @@ def test_a_client_whose_token_has_expired_gets_no_certificate():
     wait_for(lambda: "has expired" in attempt(DKVCTL, "bundle", "client", "--dir=prod", "app").stderr)
 
 
+def test_the_certificate_of_a_user_has_only_its_roles():
+    def put(key):
+        return attempt(DKVCTL, "--config=prod/clients/shop/dkvctl.conf", "--timeout=2m", "put", key, "x").returncode
+
+    init(THREE[0])
+    install("n1")
+    admin("user", "add", "--no-password", "shop")
+    admin("role", "add", "seller")
+    admin("role", "grant", "--prefix", "seller", "readwrite", "shop/")
+    admin("user", "grant", "shop", "seller")
+    bundle("client", "shop")
+    equal((put("shop/a"), put("other")), (0, 8))
+    bundle_exits(0, 'The user shop has the roles ["seller"]', "client", "shop")
+    bundle("client", "shop", "allow write other")
+    bundle("client", "shop")
+    equal((put("shop/a"), put("other")), (8, 0))
+
+
 run_tests(globals())
