@@ -247,13 +247,14 @@ int run_snapshot_save(struct ctl *ctl)
 
 int run_snapshot_from_etcd(struct ctl *ctl)
 {
-    struct stat source, target;
+    const char *path = ctl->args.operands[1];
 
-    if (stat(ctl->args.operands[0], &source) == 0 && stat(ctl->args.operands[1], &target) == 0 &&
-        source.st_dev == target.st_dev && source.st_ino == target.st_ino)
-        return say_error(CTL_USAGE, "the backup would replace %s; give it another name",
-                         ctl->args.operands[0]);
-    return save(ctl, ctl->args.operands[1], fetch_from_etcd);
+    if (convert_recognizes(path))
+        return say_error(CTL_USAGE,
+                         "the backup would replace %s, which looks like a snapshot of etcd; give "
+                         "it another name",
+                         path);
+    return save(ctl, path, fetch_from_etcd);
 }
 
 /* --- verify --- */
@@ -317,16 +318,34 @@ static void show_leases(const char *verb, const json_t *counts, const char *cons
             human_plural(leases), keys, human_plural(keys), human_plural(keys), consequence);
 }
 
+/* Whoever comes from etcd has users, and may not know that they share a table with the tokens. */
+static void show_tokens(const json_t *answer)
+{
+    const json_t *backup = json_object_get(answer, "backup");
+    bool is_from_etcd = field_is(backup, "cluster", "etcd");
+    bool are_restored = field_is(answer, "tokens", "restored");
+
+    if (!field_is_true(backup, "has_tokens"))
+        return;
+    if (are_restored && is_from_etcd)
+        say("The backup's users and roles have replaced the cluster's users and tokens, except the "
+            "root token. Repeat any \"dkvctl bundle client\".");
+    else if (are_restored)
+        say("Tokens that were created after the backup are gone, and those revoked since are "
+            "valid.");
+    else if (is_from_etcd)
+        say_warning("the backup's users, roles and passwords were left out, because the cluster "
+                    "has tokens or users; --with-tokens replaces those");
+    else
+        say("The backup's tokens were left out; --with-tokens restores them.");
+}
+
 static void show_changes(const json_t *answer)
 {
     show_leases("Dropped the cluster's", json_object_get(answer, "replaced"),
                 "their holders are not told");
     show_leases("Restored the backup's", answer, "each has the time that it had left");
-    if (field_is(answer, "tokens", "restored"))
-        say("Tokens that were created after the backup are gone, and those revoked since are "
-            "valid.");
-    else if (field_is_true(json_object_get(answer, "backup"), "has_tokens"))
-        say("The backup's tokens were left out; --with-tokens restores them.");
+    show_tokens(answer);
 }
 
 static void show_restored(const struct ctl *ctl, const json_t *answer)

@@ -168,6 +168,16 @@ def test_a_snapshot_gives_the_same_answers():
         compare(answers(cluster.gateway()), wanted)
 
 
+def test_a_restore_says_what_became_of_the_users():
+    with member() as etcd:
+        etcd.api.must("auth/user/add", name="shop", password="x")
+        convert(etcd.save())
+    with restored() as cluster:
+        restore = "--endpoints", cluster.nodes[0].url, "snapshot", "restore", "--yes", BACKUP
+        dkvctl(*restore, says="warning: the backup's users, roles and passwords were left out")
+        dkvctl(*restore, "--with-tokens", says="have replaced the cluster's users and tokens")
+
+
 def test_a_members_database_is_taken_only_when_it_is_complete():
     with member("--backend-batch-interval", "1h") as etcd:
         etcd.api.must("kv/put", key=b"only in the WAL", value=b"x")
@@ -285,6 +295,10 @@ def test_zip_files_and_pipes_are_read_and_bad_files_refused():
     refuse(snapshot, 9, "cannot write", preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (999, 999)))
     dkvctl("snapshot", "from-etcd", snapshot, snapshot, code=2, says="would replace")
     equal(snapshot.read_bytes(), good)
+    # A pattern such as *.db makes the second snapshot the target.
+    for data in good, zipped(good):
+        dkvctl("snapshot", "from-etcd", snapshot, other := file_of(data), code=2, says="would replace")
+        equal(other.read_bytes(), data)
 
 
 def memory_does_not_grow_with_the_values():

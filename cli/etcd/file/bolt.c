@@ -68,12 +68,17 @@ int bolt_read(const struct bolt *bolt, uint64_t offset, size_t len, struct buf *
 
 /* --- the meta pages --- */
 
+bool bolt_has_magic(struct dkv_slice start_of_file)
+{
+    return start_of_file.len >= HEADER_BYTES + sizeof(uint32_t) &&
+           get_u32((const uint8_t *)start_of_file.data + HEADER_BYTES) == BOLT_MAGIC;
+}
+
 static int check_magic(const struct bolt *bolt, struct dkv_slice start)
 {
     const char *hint = "";
 
-    if (start.len >= HEADER_BYTES + sizeof(uint32_t) &&
-        get_u32((const uint8_t *)start.data + HEADER_BYTES) == BOLT_MAGIC)
+    if (bolt_has_magic(start))
         return CTL_OK;
     if (start.len == 0)
         hint = ": it is empty";

@@ -35,6 +35,7 @@ struct bolt_item {
 /* Anything but CTL_OK ends the scan, and is returned. */
 typedef int bolt_item_fn(void *context, const struct bolt_item *item);
 
+bool bolt_has_magic(struct dkv_slice start_of_file);
 int bolt_open(struct bolt *bolt, int fd, const char *name);
 /* Gives the items of a bucket in the order of their keys.  Without the bucket, the file is foreign. */
 int bolt_scan(const struct bolt *bolt, const char *bucket, bolt_item_fn *each, void *context);

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/slice.h"
 #include "cli/commands/backup_file.h"
 #include "cli/commands/commands.h"
 #include "cli/etcd/file/hash.h"
@@ -152,4 +153,18 @@ int convert_etcd_file(FILE *file, const char *path, const struct etcd_backup_con
             CTL_CONDITION,
             "%s is in use by a running etcd; use \"etcdctl snapshot save\", or stop it", name);
     return convert_seekable(file, name, config);
+}
+
+bool convert_recognizes(const char *path)
+{
+    char bytes[64];
+    struct dkv_slice start = {bytes, 0};
+    struct stat facts;
+    FILE *file = stat(path, &facts) == 0 && S_ISREG(facts.st_mode) ? fopen(path, "re") : NULL;
+
+    if (file == NULL)
+        return false;
+    start.len = fread(bytes, 1, sizeof(bytes), file);
+    (void)fclose(file);
+    return bolt_has_magic(start) || slice_begins_with(start, UNZIP_MAGIC);
 }

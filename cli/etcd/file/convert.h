@@ -10,5 +10,7 @@
 /* Borrows the file, which was opened at `path` and may be a pipe.  Returns the exit code, and has said
  * why it failed.  Then the backup has no end. */
 int convert_etcd_file(FILE *file, const char *path, const struct etcd_backup_config *config);
+/* Whether a regular file at `path` begins like a database of bbolt or a zip file. */
+bool convert_recognizes(const char *path);
 
 #endif
