@@ -13,9 +13,7 @@ migration_step() (
     dkvctl() { "$client" "$@" || exit; }
     etcdctl() { command "$ETCDCTL" --command-timeout 2m --dial-timeout 2m "$@" || exit; }
     etcdutl() { command "$ETCDUTL" "$@" || exit; }
-    # etcdctl refuses to get its endpoints in both ways.
     export ETCDCTL_ENDPOINTS=$real_etcd
-    [[ $block != *--endpoints* ]] || unset ETCDCTL_ENDPOINTS
     [ -n "$block" ] && cd "$work" && ETCD_URL=http://$real_etcd eval "$block"
 ) >>"$work/way_back.log" 2>&1
 
