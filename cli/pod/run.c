@@ -19,6 +19,7 @@
 
 enum {
     POLL_S = 3,
+    REMOVAL_S = 20,      /* A node hears of its removal when it connects again. */
     DRAIN_S = 10,        /* The proxies of a Service learn late that a pod stops. */
     DNS_PATIENCE_S = 40, /* DNS caches keep a pod's old address for 30 s. */
     API_PATIENCE_S = 30  /* A pod that stops waits so long to learn whether it must leave. */
@@ -61,6 +62,15 @@ static void await_signal(struct supervisor *s, int seconds)
     else if (number == SIGHUP && s->child != 0)
         (void)kill(s->child, SIGHUP);
     reap(s);
+}
+
+/* It returns early if dkvd exits. */
+static void let_child_run(struct supervisor *s, unsigned seconds)
+{
+    uint64_t until_us = clock_now_us() + seconds * POD_SECOND_US;
+
+    while (s->child != 0 && clock_now_us() < until_us)
+        await_signal(s, 1);
 }
 
 static void stop_child(struct supervisor *s)
@@ -218,8 +228,14 @@ static void leave_if_scaled_down(struct supervisor *s)
 
         if (s->is_api_away && clock_now_us() < until_us)
             continue;
-        if (!must_leave(s->pod.ordinal, replicas) || members_remove(s->pod.name))
+        if (!must_leave(s->pod.ordinal, replicas))
             return;
+        if (members_remove(s->pod.name)) {
+            /* dkvd records its removal and exits.  Without that record, the claim could later join
+             * only this very cluster, and not one that has started from the archive. */
+            let_child_run(s, REMOVAL_S);
+            return;
+        }
         (void)reconcile(s);
         until_us = clock_now_us() + API_PATIENCE_S * POD_SECOND_US;
     }
@@ -281,10 +297,7 @@ static void await_connections(struct supervisor *s)
 
 static int shut_down(struct supervisor *s)
 {
-    uint64_t until_us = clock_now_us() + DRAIN_S * POD_SECOND_US;
-
-    while (s->child != 0 && clock_now_us() < until_us)
-        await_signal(s, 1);
+    let_child_run(s, DRAIN_S);
     await_connections(s);
     leave_if_scaled_down(s);
     stop_child(s);

@@ -128,6 +128,18 @@ def test_lost_volumes_with_an_archive(kube, ns, dkv):
             dkv.await_health()
             assert ns.exec("dkv-1", "dkvd", "--archive-list")
 
+            # The old claims are of a cluster that no longer exists when they return.
+            dkv.scale(1)
+            dkv.await_voters(1)
+            client.pause()
+            wait_for(lambda: dkv.ask("archive", "flush"))
+            ns.lose_volumes("dkv-0")
+            client.resume()
+            dkv.await_voters(1)
+            dkv.scale(3)
+            dkv.await_voters(3)
+            dkv.await_health()
+
 
 def test_empty_pods_wait_for_the_last_volume(kube, ns, dkv):
     dkv.install(replicas=1)
@@ -174,6 +186,7 @@ def test_another_namespace_release_name_and_domain(kube, ns, _):
         shop.scale(3)
         shop.await_voters(3)
     shop.await_health()
+    wait_for(lambda: "left out" not in ns.exec("shop-kv-1", "sh", "-c", "dkvctl slowlog 2>&1"), "DNS to catch up")
     ns.exec("shop-kv-1", "sh", "-ex", input=Path(SRCDIR, "tests/kubernetes/chart_commands.sh").read_text())
 
 
