@@ -35,11 +35,11 @@ const struct replica_member *admission__disputed_member(const struct admission *
 }
 
 /* A node may be emptied again during the wait for the last one. It has promised nothing yet, so
- * only what it says of itself counts. */
+ * only what it says of itself counts. After the wait, it may have acknowledged writes. */
 bool admission__both_await_bootstrap(const struct admission *a, const struct net_hello *hello)
 {
-    return admission__needs_all(a) && admission__is_bootstrap_node(a->identity) &&
-           replica_is_new(a->replica) && hello->claim.is_present && !hello->claim.has_data;
+    return admission__needs_all(a) && a->is_held && replica_is_new(a->replica) &&
+           hello->claim.is_present && !hello->claim.has_data;
 }
 
 /* --- changes --- */

@@ -372,6 +372,20 @@ static void test_a_wait_for_all_outlasts_other_lines_and_emptied_peers(void **st
     assert_int_equal(judge(hello_of(2)), NET_OTHER_INCARNATION);
 }
 
+/* Nodes 2 and 3 may have committed writes since, which this node has missed. */
+static void test_a_peer_that_is_emptied_after_the_wait_is_refused(void **state)
+{
+    (void)state;
+    f.cluster.bootstrap = SETTINGS_BOOTSTRAP_ALL;
+    for (unsigned peer = 2; peer <= 3; peer++) {
+        assert_int_equal(judge(hello_of(peer)), NET_WELCOME);
+        admission_check_welcome(f.admission, peer, &f.answer);
+        admission_peer_ready(f.admission, peer);
+    }
+    hello_of(2)->incarnation++;
+    assert_int_equal(judge(&f.hello), NET_OTHER_INCARNATION);
+}
+
 #define TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void)
@@ -392,6 +406,7 @@ int main(void)
         TEST(test_a_joiner_bootstraps_once_all_peers_are_empty),
         TEST(test_a_member_outside_the_peers_forbids_the_bootstrap),
         TEST(test_a_wait_for_all_outlasts_other_lines_and_emptied_peers),
+        TEST(test_a_peer_that_is_emptied_after_the_wait_is_refused),
     };
 
     return cmocka_run_group_tests_name("admission", tests, NULL, NULL);
