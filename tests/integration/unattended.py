@@ -288,7 +288,8 @@ def test_names_in_node_domain_identify_nodes():
     with Replicas(2, tls=True) as cluster:
         n1, n2 = cluster.nodes
         cluster.conf = "node_domain = peers.db.svc\n" + cluster.conf
-        for name in "n2.peers.db.svc", "n1.peers.other.svc", "*.db.svc", "n1.peers.db.svc.test", "n11.peers.db.svc":
+        for name in ("n1", "n2.peers.db.svc", "n1.peers.other.svc", "*.db.svc", "n1.peers.db.svc.test",
+                     "n11.peers.db.svc"):
             issue(cluster, n1, name)
             Path(n1.path + ".conf").write_text(cluster.configuration(n1))
             check = subprocess.run([DKVD, "-c", n1.path + ".conf", "--check-config"], capture_output=True)

@@ -88,6 +88,14 @@ static bool is_in_domain(const char *name, const char *label, const char *domain
            strcasecmp(name + len + 1, domain) == 0;
 }
 
+/* An issuer that is shared signs short names for others too, so with a domain they do not count. */
+static bool names_node(const char *name, const char *node, const char *domain)
+{
+    if (domain[0] == '\0')
+        return strcmp(name, node) == 0;
+    return is_in_domain(name, node, domain) || is_in_domain(name, "*", domain);
+}
+
 static void read_dns(struct names *names, const ASN1_STRING *value, const char *domain,
                      const char *wanted)
 {
@@ -102,9 +110,7 @@ static void read_dns(struct names *names, const ASN1_STRING *value, const char *
     }
     if (names->first_dns[0] == '\0')
         memcpy(names->first_dns, name, sizeof(name));
-    if (wanted != NULL && wanted[0] != '\0' &&
-        (strcmp(name, wanted) == 0 || is_in_domain(name, wanted, domain) ||
-         is_in_domain(name, "*", domain)))
+    if (wanted != NULL && wanted[0] != '\0' && names_node(name, wanted, domain))
         names->has_wanted = true;
 }
 
@@ -196,7 +202,11 @@ bool identity_of_node(const X509 *cert, const char *cluster, const char *domain,
             identity_out,
             "the certificate is for %s %.100s, not for a node; clients connect to http.listen",
             names.kind, names.name);
-    name = names.uris == 1 ? names.name : names.has_wanted ? wanted : names.first_dns;
+    if (is_asked && names.uris == 0 && domain[0] != '\0' && !names.has_wanted)
+        return refuse(identity_out,
+                      "the certificate lacks the DNS name %.64s.%.100s, which node_domain requires",
+                      wanted, domain);
+    name = names.uris == 1 ? names.name : is_asked && names.has_wanted ? wanted : names.first_dns;
     if (name[0] == '\0')
         return refuse(identity_out,
                       "the certificate names no node (%s does not count): it needs the URI "

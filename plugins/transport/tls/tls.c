@@ -398,7 +398,7 @@ static const struct dkv_option option_table[] = {
     OPTION(client_certs, DKV_OPTION_CHOICE, .choices = client_certs_choices, .fallback = "off",
            .help = "whether clients of the REST API show a certificate; nodes always do"),
     OPTION(node_domain, DKV_OPTION_STRING,
-           .help = "the DNS names NAME.DOMAIN and *.DOMAIN also identify node NAME"),
+           .help = "the DNS name of node NAME is NAME.DOMAIN or *.DOMAIN, and not NAME"),
     OPTION(ciphers, DKV_OPTION_STRING,
            .help = "cipher suites of TLS 1.2, separated by colons; default: all six"),
     SOCKET_OPTIONS(struct tls_options),
