@@ -52,6 +52,8 @@ void plan_upgrade(json_t *plan)
     if (field_u64(plan, "version") != 1)
         return;
     json_object_set_new(plan, "version", json_integer(PLAN_VERSION));
+    /* Its nodes may still run 0.4, which refuses a bundle with newer settings. */
+    json_object_set_new(plan, "legacy_settings", json_true());
     if (field_u64(plan, "days") == VERSION_1_DEFAULT_DAYS)
         json_object_set_new(plan, "days", json_integer(0));
 }

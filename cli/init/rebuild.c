@@ -143,6 +143,8 @@ static int take_shared(struct rebuild *r, bool may_lack_nodes)
     /* As after a replacement, only a single node may still bootstrap. */
     if (count == 1 && strcmp(setting_of(bundle, "cluster", "bootstrap").text, "no") != 0)
         json_object_set_new(plan_find(plan, "nodes", bundle->node), "bootstrap", json_true());
+    if (setting_of(bundle, "history", "undo").text[0] == '\0')
+        json_object_set_new(plan, "legacy_settings", json_true());
     json_object_set_new(plan, "cluster", json_string(bundle->cluster));
     json_object_set_new(plan, "storage", json_string(setting_of(bundle, "storage", "plugin").text));
     json_object_set_new(plan, "ports", ports_of(bundle));

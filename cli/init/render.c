@@ -22,7 +22,11 @@ static void add_cluster(struct buf *to, const json_t *plan, const json_t *node)
         plan_add_address(to, peer, "peer");
         separator = ", ";
     }
-    buf_add_text(to, bootstraps ? "\nbootstrap = all\n" : "\nbootstrap = no\n");
+    buf_add_u8(to, '\n');
+    if (!bootstraps)
+        buf_add_text(to, "bootstrap = no\n");
+    else if (!field_is_true(plan, "legacy_settings"))
+        buf_add_text(to, "bootstrap = all\n");
 }
 
 /* A port alone also works behind NAT, and where /etc/hosts maps the machine's name to loopback. */
@@ -80,7 +84,8 @@ char *render_dkv_conf(const json_t *plan, const json_t *node)
     add_file(&text, "crl", BUNDLE_CRL);
     buf_add_text(&text, "client_certs = optional\n");
     buf_addf(&text, "\n[storage]\nplugin = %s\n", field_text(plan, "storage"));
-    buf_add_text(&text, "\n[history]\nundo = 24h\n");
+    if (!field_is_true(plan, "legacy_settings"))
+        buf_add_text(&text, "\n[history]\nundo = 24h\n");
     buf_add_text(&text, "\n[backup]\ninterval = 6h\n");
     if (field_exists(plan, "archive"))
         add_archive(&text, json_object_get(plan, "archive"));

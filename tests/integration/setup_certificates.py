@@ -46,6 +46,22 @@ def test_a_directory_of_version_1_loses_only_the_default_of_a_year():
         equal(days_left("n1"), renewed)
 
 
+def test_a_directory_of_version_1_gets_no_settings_that_its_nodes_may_not_know():
+    def new_settings():
+        return [line in Path("prod/n1.bundle").read_text() for line in ("bootstrap = all", "undo = ")]
+
+    init(*THREE)
+    equal(new_settings(), [True, True])
+    plan = Path("prod/cluster.json")
+    plan.write_text(json.dumps(json.loads(plan.read_text()) | {"version": 1}))
+    for _ in range(2):
+        bundle("renew")
+        equal(new_settings(), [False, False])
+    os.rename("prod", "lost")
+    bundle_exits(0, "Step 1", "rotate-ca", *Path("lost").glob("*.bundle"))
+    equal(new_settings(), [False, False])
+
+
 def test_820_days_are_within_the_limit_of_apple():
     init("n1=127.0.0.1,kv.test", "--days=820")
     assert date_of("n1") - date_of("n1", field="-startdate") < 825 * DAY_S
