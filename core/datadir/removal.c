@@ -7,16 +7,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/file.h"
 #include "base/hex.h"
 #include "datadir/internal.h"
 
 #define FILE_NAME  "REJOIN"
 #define UNFINISHED REMOVAL_FOLDER ".tmp"
 
-enum { TEXT_SIZE = 80, ID_DIGITS = 32, OPEN_FOLDERS_MAX = 4 };
+enum { TEXT_SIZE = 80, ID_DIGITS = 32, OPEN_FOLDERS_MAX = 4, STAT_BLOCK_BYTES = 512 };
 
 /* --- the mark --- */
 
@@ -43,12 +45,21 @@ int removal_mark_read(struct fs *fs, struct removal_mark *mark_out)
     return strcmp(text, again) == 0 ? DKV_OK : DKV_ECORRUPT;
 }
 
+static enum file_fate fate_of_spare(const void *ctx, const char *name)
+{
+    (void)ctx;
+    return file_has_ending(name, ".spare") || file_has_ending(name, ".old") ? FILE_REMOVE
+                                                                            : FILE_KEEP;
+}
+
+/* The log will not grow again, so its spare segments give a full disk the space to join. */
 int removal_mark_write(struct fs *fs, const struct removal_mark *mark)
 {
     char text[TEXT_SIZE];
+    int status = file_sweep(fs, "wal", fate_of_spare, NULL, &(struct dkv_error){0});
 
     format(mark, text);
-    return datadir__write_text(fs, FILE_NAME, text);
+    return status == DKV_OK ? datadir__write_text(fs, FILE_NAME, text) : status;
 }
 
 int removal_mark_clear(struct fs *fs)
@@ -75,6 +86,28 @@ bool removal_is_recent(const char *data_dir, uint64_t now_s)
 
 /* --- the copy --- */
 
+/* nftw passes no context. */
+static _Thread_local uint64_t counted_bytes;
+
+static int count_entry(const char *path, const struct stat *st, int type, struct FTW *walk)
+{
+    (void)path;
+    (void)walk;
+    if (type == FTW_F)
+        counted_bytes += (uint64_t)st->st_blocks * STAT_BLOCK_BYTES;
+    return 0;
+}
+
+uint64_t removal_copy_bytes(const struct datadir *dir)
+{
+    char path[PATH_MAX];
+
+    counted_bytes = 0;
+    if (snprintf(path, sizeof(path), "%s/" REMOVAL_FOLDER, datadir_path(dir)) < PATH_MAX)
+        (void)nftw(path, count_entry, OPEN_FOLDERS_MAX, FTW_PHYS);
+    return counted_bytes;
+}
+
 static int delete_entry(const char *path, const struct stat *st, int type, struct FTW *walk)
 {
     (void)st;
@@ -89,6 +122,8 @@ int removal_delete_copy(struct datadir *dir)
 
     if (snprintf(path, sizeof(path), "%s/" REMOVAL_FOLDER, datadir_path(dir)) >= PATH_MAX)
         return DKV_ETOOBIG;
+    /* What a crash leaves of the copy must not pass for a data directory. */
+    (void)datadir_fs(dir)->ops->remove(datadir_fs(dir), REMOVAL_FOLDER "/FORMAT");
     if (nftw(path, delete_entry, OPEN_FOLDERS_MAX, FTW_DEPTH | FTW_PHYS) != 0)
         return errno == ENOENT ? DKV_OK : status_from_errno(errno);
     return datadir_fs(dir)->ops->sync_dir(datadir_fs(dir), ".");

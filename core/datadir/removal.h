@@ -18,6 +18,7 @@ struct removal_mark {
 
 /* A missing file gives an empty mark. DKV_ECORRUPT: it cannot be parsed. */
 int removal_mark_read(struct fs *fs, struct removal_mark *mark_out);
+/* The log must be closed. */
 int removal_mark_write(struct fs *fs, const struct removal_mark *mark);
 int removal_mark_clear(struct fs *fs);
 bool removal_is_recent(const char *data_dir, uint64_t now_s);
@@ -26,6 +27,7 @@ bool removal_is_recent(const char *data_dir, uint64_t now_s);
 int removal_set_aside(struct datadir *dir, const struct removal_mark *mark, uint64_t incarnation,
                       struct datadir_identity *identity);
 /* The copy need not exist. */
+uint64_t removal_copy_bytes(const struct datadir *dir);
 int removal_delete_copy(struct datadir *dir);
 
 #endif

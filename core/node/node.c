@@ -131,7 +131,7 @@ static int adopt_members(struct node *n, const struct datadir_identity *configur
     if (status == DKV_OK && (n->life->forgets_cluster || n->identity.dir.is_joining))
         status = datadir_forget_cluster(n->datadir, &n->identity.dir);
     if (status == DKV_OK && (n->life->is_first || n->life->resumes_bootstrap) &&
-        n->identity.dir.is_joining && !configured->is_joining)
+        n->identity.dir.is_joining && !configured->is_joining && n->removal.incarnation == 0)
         status = stop_joining(n, configured);
     if (status != DKV_OK)
         return dkv_error_set(err, status, "data directory %s cannot be prepared: %s",
@@ -168,6 +168,8 @@ static int open_data(struct node *n, struct dkv_error *err)
         status = node__set_data_aside(n, &configured, err);
     if (status == DKV_OK)
         status = adopt_members(n, &configured, err);
+    if (status == DKV_OK)
+        status = node__delete_large_copy(n, err);
     if (status != DKV_OK)
         return status;
     status = datadir_fs(n->datadir)->ops->mkdir(datadir_fs(n->datadir), "store");
@@ -381,6 +383,7 @@ static void close_all(struct node *n)
     conf_free(&n->reload.conf);
     free(n->backup_dir);
     free(n->token_file.path);
+    node__record_removal(n);
     datadir_close(&n->datadir);
     pthread_mutex_destroy(&n->published.lock);
     if (n->stop == NODE_STOPPED && n->exit_code == EXIT_CODE_OK && !n->life->begins_again)
@@ -451,8 +454,8 @@ static int live(struct conf *conf, struct life *life)
         node__run_loop(n);
         notify_extend_begin();
     }
-    exit_code = n->exit_code;
     close_all(n);
+    exit_code = n->exit_code;
     life->is_first = false;
     life->is_anew = n->begins_anew;
     life->was_gone = n->is_gone;

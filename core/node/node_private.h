@@ -96,6 +96,8 @@ struct node {
     struct identity identity;
     struct node_cluster cluster;
     struct removal_mark removal; /* until the storage has been emptied too */
+    bool is_removed;             /* `removal` is yet to be written */
+    bool lists_no_member;        /* at the removal, in cluster.peers */
     bool has_other_peers;        /* cluster.peers has changed since the first start */
     char cluster_text[33];       /* its id, for plugins */
 
@@ -258,7 +260,9 @@ void node__tell_access(const struct node *n); /* warns if everybody, or nobody, 
 void node__watch_access(struct node *n);      /* before each turn of the replica */
 
 /* node_rejoin.c */
-void node__leave_cluster(struct node *n); /* It was removed. */
+void node__leave_cluster(struct node *n);  /* It was removed. */
+void node__record_removal(struct node *n); /* once the log is closed */
+int node__delete_large_copy(struct node *n, struct dkv_error *err);
 /* At the start, before and after the storage is opened. They do nothing unless it was removed. */
 int node__set_data_aside(struct node *n, const struct datadir_identity *configured,
                          struct dkv_error *err);

@@ -10,8 +10,10 @@ import re
 import shutil
 import subprocess
 import time
+import unittest.mock
 from pathlib import Path
 
+from clocks import shifted_clock
 from nodes import BUILDDIR, PATIENCE_S, Cluster, Node, Tap, equal, free_port, tests_of, wait_for
 
 DKVD = os.environ["TEST_DKVD"]
@@ -246,6 +248,69 @@ def test_a_move_that_was_interrupted_is_finished():
         cluster.scale(3)
         equal(n3.get("key"), b"old")
         run(DKVD, "--check-recovery", n3.path + "/removed")
+
+
+def test_a_removed_node_joins_with_a_full_disk():
+    with Replicas(3) as cluster, contextlib.ExitStack() as stack:
+        n1, _, n3 = cluster.nodes
+        cluster.conf += "[node]\nallow_any_filesystem = yes\n"
+        os.mkdir(n3.path)
+        run("mount", "-t", "tmpfs", "-o", "size=400m,mode=700", "none", n3.path)
+        stack.callback(run, "umount", "--lazy", n3.path)
+        cluster.scale(3)
+        n3.put("key", "old")
+        n3.stop()
+        cluster.remove(n3)
+        # This stands for data that the cluster has deleted since.
+        subprocess.run(["cp", "/dev/zero", n3.path + "/store/filler"], capture_output=True)
+        equal(shutil.disk_usage(n3.path).free, 0)
+        n1.put("key", "new")
+        cluster.scale(3)
+        equal(n3.get("key"), b"new")
+        assert not Path(n3.path, "removed").exists()
+
+
+def lose_the_last_member(cluster):
+    n1, n2 = cluster.nodes
+    cluster.remove(n2)
+    n1.put("key", "new")
+    n1.ask_settled("POST", "/archive/flush")
+    n1.lose_disk()
+    n1.start()
+    # A clock that was set back does not prolong the wait after a removal.
+    with unittest.mock.patch.dict(os.environ, shifted_clock(-3600)):
+        n2.start()
+    n2.await_log("node.rejoins")
+
+
+def test_a_removed_node_lets_its_lost_cluster_start_from_the_archive():
+    with Replicas(2, archive=True) as cluster:
+        n1, _ = cluster.scale(2)
+        lose_the_last_member(cluster)
+        cluster.scale(2)
+        equal(n1.get("key"), b"new")
+
+
+def test_a_removed_node_starts_no_empty_cluster():
+    with Replicas(2) as cluster:
+        n1, n2 = cluster.scale(2)
+        lose_the_last_member(cluster)
+        check_that_they_wait(n1, n2)
+        run(DKVD, "--check-recovery", n2.path + "/removed")
+
+
+def test_removed_nodes_start_no_second_cluster_from_the_archive():
+    with Replicas(2, archive=True) as cluster:
+        first = cluster.scale(2)
+        n3 = cluster.start_joining()
+        wait_for(n3.is_ready)
+        cluster.nodes = [n3, *first]
+        for node in first:
+            cluster.remove(node)
+        with unittest.mock.patch.dict(os.environ, shifted_clock(3600)):
+            for node in first:
+                node.start()
+        check_that_they_wait(*first)
 
 
 def test_only_a_voter_is_ready_on_the_metrics_port():

@@ -7,6 +7,10 @@
 #include "base/log.h"
 #include "datadir/identity_file.h"
 #include "node/node_private.h"
+#include "os/disk_space.h"
+
+/* The new data will be about as large as the copy, and needs space for snapshots and to grow. */
+enum { FREE_SPACE_FACTOR = 4 };
 
 static bool may_rejoin(const struct node *n)
 {
@@ -16,30 +20,40 @@ static bool may_rejoin(const struct node *n)
     return n->datadir != NULL && names_others && conf_settings(n->life->conf)->cluster.auto_join;
 }
 
-static int write_mark(struct node *n, bool was_running)
+static bool lists_another_member(const struct node *n)
 {
-    struct removal_mark mark = {.incarnation = n->identity.dir.incarnation,
-                                .time_s = was_running ? (uint64_t)clock_wall_s() : 0};
+    const struct settings_cluster *cluster = &n->settings->cluster;
+    const struct replica_member *member;
 
-    memcpy(mark.cluster_id, n->identity.dir.cluster_id, sizeof(mark.cluster_id));
-    return removal_mark_write(datadir_fs(n->datadir), &mark);
+    for (size_t i = 0; (member = replica_member_at(n->replica, i)) != NULL; i++) {
+        for (size_t k = 0; k < cluster->peers.count; k++) {
+            if (k != cluster->self && strcmp(cluster->peers.items[k].name, member->name) == 0)
+                return true;
+        }
+    }
+    return false;
 }
 
-/* The write blocks a loop that has nobody left to serve. */
 void node__leave_cluster(struct node *n)
 {
     bool was_running = admission_has_had_leader(n->admission);
-    int status = may_rejoin(n) ? write_mark(n, was_running) : DKV_OK;
 
-    if (!may_rejoin(n) || status != DKV_OK) {
+    if (!may_rejoin(n)) {
         log_warn(
             "node", "node.removed",
             "this node was removed from the cluster, and stops; to let it join again, move its "
             "data directory aside, and start it with cluster.join = a member: without that it "
             "may bootstrap a second cluster",
-            LOG_STR("err", status == DKV_OK ? NULL : status_text(status)), LOG_END);
-        node__stop(n, status == DKV_OK ? EXIT_CODE_OK : exit_code_of(status));
-    } else if (was_running) {
+            LOG_END);
+        node__stop(n, EXIT_CODE_OK);
+        return;
+    }
+    n->removal = (struct removal_mark){.incarnation = n->identity.dir.incarnation,
+                                       .time_s = was_running ? (uint64_t)clock_wall_s() : 0};
+    memcpy(n->removal.cluster_id, n->identity.dir.cluster_id, sizeof(n->removal.cluster_id));
+    n->is_removed = true;
+    n->lists_no_member = !lists_another_member(n);
+    if (was_running) {
         log_warn("node", "node.removed",
                  "this node was removed from the cluster, and stops; if it is started again, it "
                  "sets its data aside and joins",
@@ -48,6 +62,23 @@ void node__leave_cluster(struct node *n)
     } else {
         node__begin_again(n);
     }
+}
+
+/* Without the mark, the next start hears of the removal again. */
+void node__record_removal(struct node *n)
+{
+    int status = n->is_removed ? removal_mark_write(datadir_fs(n->datadir), &n->removal) : DKV_OK;
+
+    /* The cluster lives on although all of cluster.peers will be empty. */
+    if (status == DKV_OK && n->lists_no_member)
+        status = identity_file_note_existing(datadir_fs(n->datadir), n->removal.cluster_id);
+    if (status == DKV_OK)
+        return;
+    log_warn("node", "node.removed",
+             "this node was removed, and cannot record that in its data directory, so it stops",
+             LOG_STR("err", status_text(status)), LOG_END);
+    n->life->begins_again = false;
+    n->exit_code = exit_code_of(status);
 }
 
 static int explain(const struct node *n, int status, const char *what, struct dkv_error *err)
@@ -87,12 +118,29 @@ int node__set_data_aside(struct node *n, const struct datadir_identity *configur
             event_base_free(n->life->storage_base);
         n->life->storage_base = NULL;
     }
-    /* The cluster may have no node of cluster.peers left, so this one must never bootstrap. */
-    status = identity_file_note_existing(fs, configured->cluster_id);
+    /* This node knows that there was data, so it bootstraps only with an archive to restore. */
+    if (n->settings->cluster.bootstrap != SETTINGS_BOOTSTRAP_ALL ||
+        n->settings->archive.restore == SETTINGS_RESTORE_NO)
+        status = identity_file_note_existing(fs, configured->cluster_id);
     if (status == DKV_OK)
         status =
             removal_set_aside(n->datadir, &n->removal, configured->incarnation, &n->identity.dir);
     return explain(n, status, "move its data to " REMOVAL_FOLDER "/", err);
+}
+
+/* Until a cluster has taken this node, the copy may be all that is left of the data. */
+int node__delete_large_copy(struct node *n, struct dkv_error *err)
+{
+    const char *path = datadir_path(n->datadir);
+    uint64_t bytes = n->identity.is_joining ? 0 : removal_copy_bytes(n->datadir);
+
+    if (bytes <= disk_space_of(path).available_bytes / FREE_SPACE_FACTOR)
+        return DKV_OK;
+    log_warn("node", "node.rejoins",
+             "the old data in the folder " REMOVAL_FOLDER
+             " is deleted, because its space is needed",
+             LOG_STR("path", path), LOG_U64("bytes", bytes), LOG_END);
+    return explain(n, removal_delete_copy(n->datadir), "delete " REMOVAL_FOLDER "/", err);
 }
 
 /* A storage outside the data directory is empty only once it has been opened anew. */
