@@ -212,7 +212,7 @@ static int act(struct cmdline *cmdline)
     case CMDLINE_CHECK_RECOVERY:
         return check_recovery(cmdline->argument, stdout);
     case CMDLINE_RECOVER_ALONE:
-        return recover_alone(cmdline->argument, cmdline->once, stdin, stdout);
+        return recover_alone(cmdline->argument, stdin, stdout);
     case CMDLINE_PLUGIN_HELP:
         return plugin_help(cmdline);
     case CMDLINE_SETUP:

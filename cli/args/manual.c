@@ -116,7 +116,7 @@ static void add_environment(struct buf *to)
     static const char *const variables[][2] = {
         {"DKVCTL_TOKEN", "The access token itself, if no file is named."},
         {"DKVCTL_RECOVER_COMMAND",
-         "What status advises after a lost majority, with {node} and {code} filled in."},
+         "What status advises after a lost majority, with {node} filled in."},
         {"DKVCTL_PASSWORD", "The password of --user, if no file is named."},
         {"XDG_CONFIG_HOME", "Replaces ~/.config."},
         {"NO_COLOR", "If it is not empty, nothing is colored."},

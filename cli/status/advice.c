@@ -64,16 +64,12 @@ static void advise_recovery(struct advice *advice, const char *condition, const 
     struct buf step = {0};
 
     if (at == NULL || at[0] == '\0')
-        at = "stop it, run \"dkvd --recover-alone DATA_DIR --once {code}\" there as its user, and "
+        at = "stop it, run \"dkvd --recover-alone DATA_DIR\" there as its user, and "
              "start it.";
     while (*at != '\0') {
         if (strncmp(at, "{node}", strlen("{node}")) == 0) {
             buf_add_text(&step, name);
             at += strlen("{node}");
-        } else if (strncmp(at, "{code}", strlen("{code}")) == 0) {
-            buf_addf(&step, "%s:%.8s:%llu", name, field_text(survivor, "identity"),
-                     (unsigned long long)field_u64(survivor, "term"));
-            at += strlen("{code}");
         } else {
             buf_add_u8(&step, (uint8_t)*at++);
         }

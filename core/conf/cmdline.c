@@ -58,9 +58,6 @@ static const struct flag FLAGS[] = {
      "when a majority is lost for good: let the node with data directory DIR go on alone, after a "
      "question",
      .action = CMDLINE_RECOVER_ALONE},
-    {"once", "CODE",
-     "with --recover-alone: ask nothing, and act only if CODE from \"dkvctl status\" fits DIR",
-     .field = FIELD(once)},
     {"plugin-help", "[NAME]",
      "print the options of plugin NAME; without NAME: which plugins there are",
      .action = CMDLINE_PLUGIN_HELP},
@@ -330,10 +327,6 @@ int cmdline_parse(int argc, char **argv, struct cmdline *cmdline_out, FILE *to)
         status = check_archive_flags(&cmdline, to);
     if (status == EXIT_CODE_OK)
         status = check_setup_flags(&cmdline, to);
-    if (status == EXIT_CODE_OK && cmdline.once != NULL && cmdline.action != CMDLINE_RECOVER_ALONE) {
-        fputs("dkvd: --once needs --recover-alone\n", to);
-        status = EXIT_CODE_USAGE;
-    }
     if (status == EXIT_CODE_OK)
         *cmdline_out = cmdline;
     else

@@ -33,7 +33,6 @@ struct cmdline {
     const char *config;                     /* NULL: not given */
     const char *revision, *time, *timeline; /* of the archive; NULL: not given */
     const char *root;                       /* of --setup; NULL: not given */
-    const char *once;                       /* of --recover-alone; NULL: not given */
     bool is_confirmed;                      /* of --archive-prune */
     bool any_host, keep_data;
     bool is_full; /* of --archive-check */

@@ -171,7 +171,7 @@ const struct conf_key conf_schema[] = {
          "allows."},
     {KEY("access", "token_file", TEXT), .fallback = "\"\"", .flags = RELOADABLE,
      FIELD(access.token_file),
-     .help = "A file with the root token, or sha256:HASH; dkvd --make-token FILE makes it."},
+     .help = "A file with the root token; dkvd --make-token FILE makes it."},
     {KEY("access", "jwt_key_file", TEXT), .fallback = "\"\"", FIELD(access.jwt_key_file),
      .help = "A PEM public key or certificate; JWTs signed with its key stand for users."},
 

@@ -1,6 +1,5 @@
 #include "os/first_token.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -9,13 +8,10 @@
 #include <unistd.h>
 
 #include "base/error.h"
-#include "base/hex.h"
 #include "base/mem.h"
 #include "base/typed.h"
 
-#define HASH_PREFIX "sha256:"
-
-enum { FILE_BYTES_MAX = 4096, HASH_PREFIX_LEN = sizeof(HASH_PREFIX) - 1, HASH_DIGITS = 64 };
+enum { FILE_BYTES_MAX = 4096 };
 
 /* Why the text is not a token.  It never quotes the text. */
 static const char *explain(struct dkv_slice text)
@@ -38,25 +34,6 @@ static const char *explain(struct dkv_slice text)
                                         : "it has characters that no token has, or too many";
 }
 
-static int take_hash(struct dkv_slice text, const char *path, struct access_hash *hash_out,
-                     struct dkv_error *err)
-{
-    char digits[HASH_DIGITS] = "";
-    struct access_hash of_nothing;
-
-    for (size_t i = 0; i < HASH_DIGITS && text.len == HASH_PREFIX_LEN + HASH_DIGITS; i++)
-        digits[i] = (char)tolower(((const uint8_t *)text.data)[HASH_PREFIX_LEN + i]);
-    if (!hex_parse(digits, sizeof(hash_out->bytes), hash_out->bytes))
-        return dkv_error_set(
-            err, DKV_EINVAL,
-            "%s: " HASH_PREFIX " must be followed by 64 hexadecimal digits and nothing else", path);
-    /* A script with an unset variable writes this one. */
-    access_hash_of((struct dkv_slice){NULL, 0}, &of_nothing);
-    if (access_hash_equal(hash_out, &of_nothing))
-        return dkv_error_set(err, DKV_EINVAL, "%s holds the hash of an empty token", path);
-    return DKV_OK;
-}
-
 static int take(const char *text, size_t len, const char *path, struct access_hash *hash_out,
                 struct dkv_error *err)
 {
@@ -66,8 +43,6 @@ static int take(const char *text, size_t len, const char *path, struct access_ha
 
     if (access_secret_is(token))
         access_hash_of(token, hash_out);
-    else if (token.len >= HASH_PREFIX_LEN && memcmp(token.data, HASH_PREFIX, HASH_PREFIX_LEN) == 0)
-        status = take_hash(token, path, hash_out, err);
     else
         status = dkv_error_set(err, DKV_EINVAL,
                                "%s holds no token: %s; dkvd --make-token FILE makes one", path,

@@ -10,7 +10,7 @@
 /* True if access.token_file is set and has a token.  What is wrong with it is added to the conf's errors, of which
  * there may be some already. */
 bool first_token_read(struct conf *conf, struct access_hash *hash_out);
-/* The file holds a token, or "sha256:" and its hash.  The error names the file and the cause. */
+/* The error names the file and the cause. */
 int first_token_read_file(const char *path, struct access_hash *hash_out, struct dkv_error *err);
 
 /* Makes a token: in a new file that only its owner may read, or, if path is NULL, on standard output.  DKV_OK, or err

@@ -19,11 +19,8 @@ int health_probe(struct conf *conf, struct dkv_error *err);
 
 /* --recover-alone: a majority is lost for good, and the node of this data directory, on which no dkvd
  * may run, goes on without it.  It says what that means, and only the line "yes" from `in` changes
- * anything.  Returns the exit code.
- *
- * A code, unless it is NULL, replaces the question: NAME:IDENTITY:TERM, with 8 digits of the cluster
- * identity.  One that does not fit the directory changes nothing, and is no error. */
-int recover_alone(const char *data_dir, const char *once, FILE *in, FILE *to);
+ * anything.  Returns the exit code. */
+int recover_alone(const char *data_dir, FILE *in, FILE *to);
 
 /* --archive-check, with a configuration that has an archive: tries each operation on it, and asks
  * whether a recovery would work.  Prints a line for each step, and returns the exit code. */

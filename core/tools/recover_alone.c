@@ -8,12 +8,10 @@
 #include "base/exit_codes.h"
 #include "base/mem.h"
 #include "datadir/datadir.h"
-#include "datadir/identity_file.h"
 #include "tools/check_recovery.h"
 
 struct survivor {
     const char *path;
-    const char *once; /* the code; NULL: ask */
     struct datadir *dir;
     struct found_data found;
     struct replica_member members[MEMBERS_MAX]; /* where its log ends */
@@ -27,41 +25,6 @@ static int refuse(FILE *to, int exit_code, const char *why)
 {
     fprintf(to, "%s\nNothing was changed.\n", why);
     return exit_code;
-}
-
-static int ignore_code(FILE *to)
-{
-    return refuse(to, EXIT_CODE_OK,
-                  "The code of --once is for another node, or the cluster has gone on since.");
-}
-
-/* Gives the rest of a code that names this node and cluster, or NULL.  A recovery changes the identity. */
-static const char *term_in_code(const struct survivor *s)
-{
-    char name[DATADIR_NAME_MAX], id[CLUSTER_IDENTITY_TEXT_SIZE], prefix[DATADIR_NAME_MAX + 16];
-    struct cluster_identity identity;
-    struct fs *fs;
-    size_t len;
-    int status;
-
-    if (!datadir_find_name(s->path, name, sizeof(name)) ||
-        fs_posix_open(s->path, &fs, &(struct dkv_error){0}) != DKV_OK)
-        return NULL;
-    status = identity_file_read(fs, &identity);
-    fs->ops->free(fs);
-    cluster_identity_format(&identity, id);
-    len = (size_t)snprintf(prefix, sizeof(prefix), "%s:%.8s:", name, id);
-    return status == DKV_OK && strncmp(s->once, prefix, len) == 0 ? s->once + len : NULL;
-}
-
-/* If the majority has come back after all, its election has raised the term. */
-static bool is_code_current(const struct survivor *s)
-{
-    const char *wanted = term_in_code(s);
-    char term[24];
-
-    (void)snprintf(term, sizeof(term), "%llu", (unsigned long long)s->found.log.hard.term);
-    return wanted != NULL && strcmp(wanted, term) == 0;
 }
 
 static int read_data(struct survivor *s, FILE *to)
@@ -224,16 +187,10 @@ static int decide(struct survivor *s, FILE *in, FILE *to)
             "No cluster has this node yet, so there is nothing to go on with.  Use another "
             "node that is left.");
     code = read_data(s, to);
-    if (code == EXIT_CODE_OK && s->once != NULL && !is_code_current(s))
-        return ignore_code(to);
     if (code == EXIT_CODE_OK)
         code = check_members(s, to);
     if (code != EXIT_CODE_OK || needs_nobody(s))
         return code;
-    if (s->once != NULL) {
-        explain_data(s, to);
-        return write_down(s, to);
-    }
     explain(s, to);
     if (!reads_yes(in))
         return refuse(to, EXIT_CODE_PERMISSION, "\nThe answer was not yes.");
@@ -254,18 +211,13 @@ static int open_data(struct survivor *s, struct dkv_error *err)
     return status == DKV_OK ? datadir_open(s->path, true, dir, &s->dir, err) : status;
 }
 
-int recover_alone(const char *data_dir, const char *once, FILE *in, FILE *to)
+int recover_alone(const char *data_dir, FILE *in, FILE *to)
 {
     struct survivor *s = xcalloc(1, sizeof(*s));
     struct dkv_error err = {0};
     int code, status;
 
     s->path = data_dir;
-    s->once = once;
-    if (once != NULL && term_in_code(s) == NULL) {
-        free(s);
-        return once[0] == '\0' ? EXIT_CODE_OK : ignore_code(to);
-    }
     status = open_data(s, &err);
     code = status == DKV_OK ? decide(s, in, to) : refuse(to, exit_code_of(status), err.text);
     wal_recovery_fini(&s->found.log);

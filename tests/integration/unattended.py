@@ -2,11 +2,9 @@
 # needs: plugin:lmdb plugin:tls plugin:redis openssl redis-server namespace:mount
 # stages: full:gcc full:asan
 import contextlib
-import hashlib
 import http.client
 import json
 import os
-import re
 import shutil
 import subprocess
 import time
@@ -117,17 +115,12 @@ def test_a_lost_majority_waits_and_status_names_the_step():
             node.await_log("node.joining")
         wait_for(lambda: [m["state"] for m in status(n1, n2, n3).get("members", ())][:2] == ["empty", "empty"])
         step, = status(n1, n2, n3)["next_steps"]
-        code = re.search(r'--once (\S+)"', step)[1]
-        assert any(s.endswith(f"do n3 {code}")
-                   for s in status(n3, DKVCTL_RECOVER_COMMAND="do {node} {code}")["next_steps"])
+        assert "let n3 go on alone" in step and "--recover-alone" in step
+        assert any(s.endswith("do n3") for s in status(n3, DKVCTL_RECOVER_COMMAND="do {node}")["next_steps"])
         n3.stop()
-        for path, wrong in (n1.path, code), (n3.path + "/none", code), (n3.path, code + "0"), (n3.path, "n3"):
-            assert "Nothing was changed" in run(DKVD, "--recover-alone", path, "--once", wrong)
-        assert "Written down" in run(DKVD, "--recover-alone", n3.path, "--once", code)
+        run(DKVD, "--recover-alone", n3.path, input="yes\n")
         cluster.scale(3)
         equal(n1.get("key"), b"old")
-        n3.stop()
-        assert "Nothing was changed" in run(DKVD, "--recover-alone", n3.path, "--once", code)
 
 
 def test_disks_that_are_lost_one_by_one_end_in_the_archive():
@@ -329,14 +322,10 @@ def test_the_root_token_follows_its_file():
     with Replicas(1, tokens=True) as cluster:
         node, = cluster.scale(1)
         file, token = Path(cluster.directory, "token"), run(DKVD, "--make-token").strip()
-        hashed = "sha256:" + hashlib.sha256(token.encode()).hexdigest()
-        file.write_text(hashed + "\r\n")
+        file.write_text(token + "\r\n")
         node.await_log("access.reloaded")
-        equal([node.ask("GET", "/node", token=t).status for t in (token, cluster.token, hashed)], [200, 401, 401])
-        for wrong in hashed[:-1], hashed + "  -", "sha256:" + hashlib.sha256().hexdigest():
-            file.write_text(wrong)
-            check = subprocess.run([DKVD, "-c", node.path + ".conf", "--check-config"], capture_output=True)
-            assert check.returncode != 0 and b"access.token_file" in check.stderr
+        equal([node.ask("GET", "/node", token=t).status for t in (token, cluster.token)], [200, 401])
+        file.write_text("")
         node.await_log("access.reload_failed")
         equal(node.ask("GET", "/node", token=token).status, 200)
 
