@@ -5,6 +5,7 @@ import functools
 import http.client
 import json
 import os
+import random
 import re
 import shutil
 import subprocess
@@ -118,8 +119,9 @@ def history_bytes(node):
 
 
 def make_history(node, mib):
-    for _ in range(2 * mib + 1):
-        node.put("overwritten", VALUE)
+    """The values are random, because the history compresses text."""
+    for seed in range(2 * mib + 1):
+        node.put("overwritten", random.Random(seed).randbytes(len(VALUE)))
     wait_for(lambda: history_bytes(node) >= mib * MIB)
 
 
