@@ -48,22 +48,31 @@ void compressor_fini(struct compressor *c)
     buf_fini(&c->frame);
 }
 
-int decompressor_run(struct decompressor *d, struct dkv_slice frame, size_t max)
+size_t compress_content_len(struct dkv_slice frame, size_t max)
 {
     /* An unknown size and an error are both near the largest number. */
     unsigned long long len = ZSTD_getFrameContentSize(frame.data, frame.len);
 
+    if (len > max)
+        return 0;
+    return (size_t)len;
+}
+
+int decompressor_run(struct decompressor *d, struct dkv_slice frame, size_t max)
+{
+    size_t len = compress_content_len(frame, max);
+
     buf_reset(&d->content);
-    if (len == 0 || len > max)
+    if (len == 0)
         return DKV_ECORRUPT;
     if (d->context == NULL)
         d->context = ZSTD_createDCtx();
     if (d->context == NULL)
         return DKV_ENOMEM;
-    if (ZSTD_decompressDCtx(d->context, buf_reserve(&d->content, (size_t)len), (size_t)len,
-                            frame.data, frame.len) != len)
+    if (ZSTD_decompressDCtx(d->context, buf_reserve(&d->content, len), len, frame.data,
+                            frame.len) != len)
         return DKV_ECORRUPT;
-    d->content.len = (size_t)len;
+    d->content.len = len;
     return DKV_OK;
 }
 

@@ -24,6 +24,9 @@ bool compress_may_pay(struct dkv_slice content);
 bool compressor_run(struct compressor *c, struct dkv_slice content);
 void compressor_fini(struct compressor *c);
 
+/* The length that a frame states for its content; 0 if it states none, or more than `max`. */
+size_t compress_content_len(struct dkv_slice frame, size_t max);
+
 /* Replaces d->content.  DKV_ENOMEM, or DKV_ECORRUPT unless the frame has 1 to `max` bytes. */
 int decompressor_run(struct decompressor *d, struct dkv_slice frame, size_t max);
 void decompressor_fini(struct decompressor *d);

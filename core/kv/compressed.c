@@ -34,11 +34,22 @@ struct blob *kv_command_compress(struct compressor *c, struct blob *command, siz
     return entry;
 }
 
+static struct dkv_slice payload_of(const void *data, size_t len)
+{
+    return (struct dkv_slice){(const uint8_t *)data + KV_PAYLOAD_OFFSET, len - KV_PAYLOAD_OFFSET};
+}
+
+size_t kv_entry_decompressed_len(const void *data, size_t len)
+{
+    if (kv_command_peek_op(data, len) != KV_OP_COMPRESSED)
+        return 0;
+    return compress_content_len(payload_of(data, len), KV_COMPRESSED_BYTES_MAX);
+}
+
 int kv_entry_decode(struct decompressor *d, const void *data, size_t len,
                     struct kv_command *command_out)
 {
     struct kv_trailer trailer;
-    struct dkv_slice frame;
     unsigned version;
     int status;
 
@@ -47,8 +58,7 @@ int kv_entry_decode(struct decompressor *d, const void *data, size_t len,
         return kv_command_decode(data, len, command_out) == DKV_OK ? DKV_OK : DKV_ECORRUPT;
     if (!kv_trailer_split(data, len, &trailer, &len, &version) || version != KV_COMMAND_VERSION_5)
         return DKV_ECORRUPT;
-    frame = (struct dkv_slice){(const uint8_t *)data + KV_PAYLOAD_OFFSET, len - KV_PAYLOAD_OFFSET};
-    status = decompressor_run(d, frame, KV_COMPRESSED_BYTES_MAX);
+    status = decompressor_run(d, payload_of(data, len), KV_COMPRESSED_BYTES_MAX);
     if (status != DKV_OK)
         return status;
     /* The replica finds TICK and RESTORE by their op, so no frame may hide one. */

@@ -18,6 +18,9 @@ enum {
  * itself where that does not pay.  What it tries to compress is taken from *bytes_left. */
 struct blob *kv_command_compress(struct compressor *c, struct blob *command, size_t *bytes_left);
 
+/* The length of the command in a compressed entry; 0 for any other entry. */
+size_t kv_entry_decompressed_len(const void *data, size_t len);
+
 /* Decodes a log entry of either form, and borrows from it and from `d`.  The content of `d` is empty
  * if the entry is not compressed.  DKV_ECORRUPT or DKV_ENOMEM. */
 int kv_entry_decode(struct decompressor *d, const void *data, size_t len,

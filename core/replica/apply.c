@@ -13,19 +13,19 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/site.h"
-#include "kv/command.h"
+#include "kv/compressed.h"
 #include "replica/addon.h"
 #include "replica/client/api.h"
 #include "replica/lease/api.h"
 #include "replica/repair/api.h"
 #include "replica/status/api.h"
 
-enum { LOOK_US = 1000 * 1000 };
+enum { LOOK_US = 1000 * 1000, DECOMPRESSED_BYTES_MAX = 4 << 20 };
 
 struct apply_state {
     struct apply_job entries_job;
     bool is_applying;
-    bool is_part; /* The run ends before a RESTORE, which Raft hands out again. */
+    bool is_part; /* The run ends early, and Raft hands out the rest again. */
     bool is_at_floor;
     uint64_t applying_since_us;
     struct raft_entry *entries; /* of the job, with a reference each */
@@ -222,15 +222,31 @@ bool replica__is_restore(const struct raft_entry *entry)
            kv_command_peek_op(entry->data, entry->len) == KV_OP_RESTORE;
 }
 
+/* Raft limits a run by its bytes in the log.  But the history window grows by the decompressed values,
+ * and can wait for its files only between runs. */
+static size_t run_length(const struct replica *r, raft_index first, raft_index last)
+{
+    size_t count = 0, bytes = 0;
+
+    for (; first + count <= last && bytes < DECOMPRESSED_BYTES_MAX; count++) {
+        const struct raft_entry *entry = raft_entry_at(r->raft, first + count);
+
+        if (replica__is_restore(entry))
+            break;
+        if (entry->type == RAFT_ENTRY_DATA)
+            bytes += kv_entry_decompressed_len(entry->data, entry->len);
+    }
+    return count;
+}
+
 void replica__apply(struct replica *r, raft_index first, raft_index last)
 {
-    size_t count = 0;
+    size_t count;
 
     if (r->is_damaged)
         return; /* results could be wrong; the next start applies them */
     dkv_assert(!r->apply->is_applying);
-    while (first + count <= last && !replica__is_restore(raft_entry_at(r->raft, first + count)))
-        count++;
+    count = run_length(r, first, last);
     if (count == 0) {
         NOTIFY_ADDONS(r, apply_restore, r, raft_entry_at(r->raft, first));
         return;

@@ -48,6 +48,8 @@ static void test_an_entry_keeps_value_writer_and_time(void **state)
     for (size_t len = 0; len < entry->len; len++)
         assert_int_equal(decode(entry, len, &back), DKV_ECORRUPT);
     kv_command_set_time(&entry, 77);
+    assert_int_equal(kv_entry_decompressed_len(entry->bytes, entry->len), command->len);
+    assert_int_equal(kv_entry_decompressed_len(command->bytes, command->len), 0);
     assert_int_equal(decode(entry, entry->len, &back), DKV_OK);
     assert_int_equal(back.value.len, 5000 - HEADER);
     assert_memory_equal(back.value.data, value, back.value.len);
