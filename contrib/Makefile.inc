@@ -7,7 +7,7 @@ EXTRA_DIST += contrib/rpm/dkv.spec \
     debian/dkv-rocksdb.install debian/source/format
 EXTRA_DIST += scripts/render-manifest contrib/helm/dkv/Chart.yaml contrib/helm/dkv/templates/NOTES.txt \
     contrib/helm/dkv/templates/_helpers.tpl contrib/helm/dkv/templates/_settings.tpl \
-    contrib/helm/dkv/templates/certificate.yaml contrib/helm/dkv/templates/configmap.yaml \
+    contrib/helm/dkv/templates/certificate.yaml \
     contrib/helm/dkv/templates/disruption-budget.yaml contrib/helm/dkv/templates/monitoring.yaml \
     contrib/helm/dkv/templates/rbac.yaml contrib/helm/dkv/templates/secrets-job.yaml \
     contrib/helm/dkv/templates/services.yaml contrib/helm/dkv/templates/statefulset.yaml \

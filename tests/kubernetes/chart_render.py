@@ -59,7 +59,7 @@ def test_optional_objects_have_their_values():
 def test_dkvd_reads_the_configuration_as_it_was_given():
     config = {"backup": {"dir": '/a #b, "c" \\ é'}, "cluster": {"max_deadlines": 20000000}, "threads": {"apply": True},
               "http": {"allowed_hosts": ["a.test", "b.test"]}, "log": {"level": "info, net=error"}}
-    Path(WORK, "dkv.conf").write_text(objects(config=config)["ConfigMap"]["data"]["dkv.conf"])
+    Path(WORK, "dkv.conf").write_text(pod_of(objects(config=config))["metadata"]["annotations"]["dkv.conf"])
     dump = run("env", f"DKV_PLUGIN_PATH={BUILDDIR}/tests/plugindir", f"{BUILDDIR}/dkvd", "--dump-config",
                f"--config={WORK}/dkv.conf", f"--set=node.data_dir={WORK}/data")
     for line in (r'dir = "/a #b, \"c\" \\ é"', "= 20000000", "apply = yes", "a.test, b.test", "net=error"):

@@ -3,7 +3,7 @@
 {{- $apart := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $selector }}
 {{- $annotations := .Values.podAnnotations | default dict | deepCopy }}
 {{- if .Values.config }}
-{{- $_ := set $annotations "checksum/config" (include "dkv.conf" . | sha256sum) }}
+{{- $_ := set $annotations "dkv.conf" (include "dkv.conf" . | trim | printf "%s\n") }}
 {{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -113,8 +113,13 @@ spec:
         - name: token
           secret: {secretName: {{ include "dkv.tokenSecret" . | quote }}, defaultMode: 288}
         {{- if .Values.config }}
+        # With a ConfigMap, a mistake would also reach the pods that a rollout has not replaced.
         - name: config
-          configMap: {name: {{ $name }}-config, defaultMode: 288}
+          downwardAPI:
+            defaultMode: 288
+            items:
+              - path: dkv.conf
+                fieldRef: {apiVersion: v1, fieldPath: "metadata.annotations['dkv.conf']"}
         {{- end }}
         {{- if .Values.archive.url }}
         - name: archive
