@@ -8,6 +8,7 @@
 #include "cli/pod/api.h"
 #include "cli/pod/daemon.h"
 #include "cli/pod/members.h"
+#include "cli/pod/statefulset.h"
 
 enum { START_PATIENCE_S = 600 };
 
@@ -28,6 +29,21 @@ static bool has_leader(void)
     return is_known;
 }
 
+/* Such a member is not lost, and would return as a second cluster. */
+static bool has_member_scaled_away(const struct pod *pod)
+{
+    json_t *node = members_ask_node();
+    int members = (int)json_array_size(json_object_get(node, "members"));
+    int replicas = statefulset_replicas(pod, &(bool){false});
+    bool has_one = replicas > 0 && statefulset_last_claim(pod, replicas, members) > 0;
+
+    json_decref(node);
+    if (has_one)
+        pod_log("members beyond the replicas still have their claims; scale to %d replicas first",
+                members);
+    return has_one;
+}
+
 static int recover_while_paused(void)
 {
     const char *argv[] = {"dkvd", "--recover-alone", pod_variable("DKV_NODE_DATA_DIR"), NULL};
@@ -35,7 +51,8 @@ static int recover_while_paused(void)
     int running = daemon_open_lock(DAEMON_RUNNING_LOCK);
     int exit = CTL_FAILED;
 
-    pod_log("stopping dkvd");
+    pod_log("stopping dkvd; answer within two minutes. \"dkvctl status\" has named the node with "
+            "the most data");
     if (flock(pause, LOCK_EX) == 0 && flock(running, LOCK_EX) == 0)
         exit = run(argv);
     if (running >= 0)
@@ -61,14 +78,17 @@ static int await_leader(void)
 
 int pod_recover(void)
 {
+    struct pod pod = {0};
     int exit;
 
-    if (!api_is_configured())
+    if (!api_is_configured() || !statefulset_identify(&pod))
         return CTL_USAGE;
     if (has_leader()) {
         pod_log("the cluster has a leader, and needs no recovery");
         return CTL_CONDITION;
     }
+    if (has_member_scaled_away(&pod))
+        return CTL_CONDITION;
     exit = recover_while_paused();
     if (exit == CTL_OK)
         exit = await_leader();

@@ -3,7 +3,6 @@
  * A member leaves only if its ordinal is beyond a `replicas` that has just been read, and that is
  * not 0.  Neither a stop nor a time-out removes one.  A healthy pod asks Kubernetes only when it
  * starts and when it stops. */
-#include <limits.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/file.h>
@@ -16,6 +15,7 @@
 #include "cli/pod/daemon.h"
 #include "cli/pod/endpoints.h"
 #include "cli/pod/members.h"
+#include "cli/pod/statefulset.h"
 
 enum {
     POLL_S = 3,
@@ -94,16 +94,7 @@ static bool is_paused(const struct supervisor *s)
 
 static int read_replicas(struct supervisor *s)
 {
-    struct api_answer answer =
-        api_request("apis/apps/v1", path_format("statefulsets/%s/scale", s->pod.set).text, NULL);
-    uint64_t number = field_u64(json_object_get(answer.json, "spec"), "replicas");
-    bool is_known = field_is(answer.json, "kind", "Scale") && number <= INT_MAX;
-
-    s->is_api_away = api_is_transient(&answer);
-    if (!is_known)
-        pod_log("cannot read the replicas of the StatefulSet %s: %s", s->pod.set, answer.error);
-    json_decref(answer.json);
-    return is_known ? (int)number : POD_UNKNOWN;
+    return statefulset_replicas(&s->pod, &s->is_api_away);
 }
 
 static bool must_leave(int ordinal, int replicas)
@@ -145,29 +136,15 @@ static void remove_dead_member(struct supervisor *s, const json_t *node)
                 name, ordinal + 1);
 }
 
-/* The ordinal of a bound claim beyond `replicas`, 0 if there is none, or POD_UNKNOWN.  Its node cannot
- * be asked, and may have the only data, unless a new cluster starts from the archive. */
+/* The ordinal of a claim that forbids a bootstrap, 0 if none does, or POD_UNKNOWN.  The nodes beyond
+ * `replicas` cannot be asked, and may have the only data.  With an archive they matter only if they
+ * may be a majority, which would fence the new cluster when it returns. */
 static int find_blocking_claim(const struct pod *pod, int replicas)
 {
     const char *restore = pod_variable("DKV_ARCHIVE_RESTORE");
-    int found = 0;
+    bool restores = strcmp(restore, "if-present") == 0 || strcmp(restore, "required") == 0;
 
-    dkv_assert(replicas > 0);
-    if (strcmp(restore, "if-present") == 0 || strcmp(restore, "required") == 0)
-        return 0;
-    for (int i = KUBERNETES_PODS - 1; i >= replicas && found == 0; i--) {
-        struct path claim = path_format("persistentvolumeclaims/data-%s-%d", pod->set, i);
-        struct api_answer answer = api_request("api/v1", claim.text, NULL);
-
-        if (answer.json == NULL && answer.status != 404) {
-            pod_log("cannot read %s: %s", claim.text, answer.error);
-            found = POD_UNKNOWN;
-        } else if (field_is(json_object_get(answer.json, "status"), "phase", "Bound")) {
-            found = i;
-        }
-        json_decref(answer.json);
-    }
-    return found;
+    return statefulset_last_claim(pod, restores ? 2 * replicas : replicas, KUBERNETES_PODS);
 }
 
 /* Empty nodes bootstrap only with the same cluster.peers, which dkvd reads at its start. */
@@ -304,18 +281,6 @@ static int shut_down(struct supervisor *s)
     return s->exit;
 }
 
-static bool identify(struct pod *pod)
-{
-    const char *name = pod_variable("DKV_NODE_NAME"), *dash = strrchr(name, '-');
-
-    (void)snprintf(pod->set, sizeof(pod->set), "%.*s", dash != NULL ? (int)(dash - name) : 0, name);
-    pod->name = name;
-    pod->ordinal = kubernetes_ordinal(pod->set, name);
-    if (pod->ordinal < 0)
-        pod_log("DKV_NODE_NAME must be the pod's name, such as dkv-0, and is \"%s\"", name);
-    return pod->ordinal >= 0;
-}
-
 int pod_run(void)
 {
     struct supervisor s = {0};
@@ -326,7 +291,7 @@ int pod_run(void)
     sigaddset(&s.signals, SIGHUP);
     sigaddset(&s.signals, SIGCHLD);
     sigprocmask(SIG_BLOCK, &s.signals, NULL);
-    if (!api_is_configured() || !identify(&s.pod))
+    if (!api_is_configured() || !statefulset_identify(&s.pod))
         return CTL_USAGE;
     s.pause_lock = daemon_open_lock(DAEMON_PAUSE_LOCK);
     s.running_lock = daemon_open_lock(DAEMON_RUNNING_LOCK);

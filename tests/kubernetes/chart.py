@@ -38,10 +38,14 @@ def test_members_follow_the_replicas(kube, ns, dkv):
             dkv.scale(count)
             follows(count)
 
-        # This pod is down when its ordinal is scaled away, so the leader's pod must remove its member.
-        for count in (0, 2):
-            dkv.scale(count)
-            follows(count)
+        # These pods are down when they are scaled away, so only a leader's pod can remove their members.
+        dkv.scale(0)
+        follows(0)
+        dkv.scale(1)
+        dkv.await_log(0, "scale to 3 replicas first")
+        assert "scale to 3 replicas first" in ns.exec("dkv-0", "dkv-pod", "recover", input="yes\n", code=4)
+        dkv.scale(2)
+        follows(2)
 
 
 def test_restarts_keep_the_members(kube, ns, dkv):
@@ -128,13 +132,15 @@ def test_lost_volumes_with_an_archive(kube, ns, dkv):
             dkv.await_health()
             assert ns.exec("dkv-1", "dkvd", "--archive-list")
 
-            # The old claims are of a cluster that no longer exists when they return.
+            # Two old claims might be a majority.  One cannot, and later joins the new cluster.
             dkv.scale(1)
             dkv.await_voters(1)
             client.pause()
             wait_for(lambda: dkv.ask("archive", "flush"))
             ns.lose_volumes("dkv-0")
             client.resume()
+            dkv.await_log(0, "the claim data-dkv-2 may have data")
+            ns.kubectl("delete", "pvc", "data-dkv-2")
             dkv.await_voters(1)
             dkv.scale(3)
             dkv.await_voters(3)
