@@ -19,6 +19,7 @@ struct lmdb_restore {
     struct dkv_restore base;
     uint64_t index;
     struct generation *batch;
+    struct chunk_pool pool; /* Each batch reuses the memory of the one before. */
     unsigned target;
     bool is_unordered; /* the keys of some chunk were */
 };
@@ -90,6 +91,7 @@ static int flush(struct lmdb_store *store, struct lmdb_restore *restore)
         generation_unref(fresh);
         return lmdb_status(code);
     }
+    chunk_pool_collect(&restore->pool, &restore->batch->chunks);
     generation_unref(restore->batch);
     restore->batch = fresh;
     return DKV_OK;
@@ -118,8 +120,8 @@ int lmdb_restore_write(struct dkv_restore *base, struct dkv_restore_write *write
         if (i > 0 && key_compare(write->puts[i - 1].key, write->puts[i].key) > 0)
             restore->is_unordered = true;
     }
-    status = generation_stage(restore->batch, NULL, store->hash_key, restore->batch->count,
-                              write->puts, write->count);
+    status = generation_stage(restore->batch, &restore->pool, store->hash_key,
+                              restore->batch->count, write->puts, write->count);
     if (status != DKV_OK)
         return status;
     generation_publish(restore->batch, restore->index);
@@ -184,6 +186,7 @@ static void restore_free(struct lmdb_restore *restore)
 {
     store_of(restore->base.store)->restoring = false;
     generation_unref(restore->batch);
+    chunk_pool_fini(&restore->pool);
     free(restore);
 }
 
