@@ -110,6 +110,9 @@ int kv_rewrite_run(struct kv_rewrite *rewrite, struct dkv_store *store,
     rewrite->call.keys = state->keys + state->leases + state->attachments + state->receipts;
     if (store->ops->rewrite != NULL)
         status = store->ops->rewrite(store, &rewrite->call, err);
+    if ((rewrite->call.flags & DKV_REWRITE_BACKGROUND) != 0)
+        atomic_store(&rewrite->copied,
+                     rewrite->call.step < state->keys ? rewrite->call.step : state->keys);
     rewrite->is_pending = status == DKV_PENDING;
     if (status == DKV_OK || status == DKV_PENDING)
         return DKV_OK;

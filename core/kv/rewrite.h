@@ -1,5 +1,5 @@
 /* The daemon's side of a storage's rewrite(): it copies the content from a view into a restore, and
- * commits only what has the machine's digest.  It blocks, and nothing may be applied meanwhile. */
+ * commits only what has the machine's digest.  Nothing may be applied during that copy. */
 #ifndef KV_REWRITE_H
 #define KV_REWRITE_H
 

@@ -329,4 +329,9 @@ struct dkv_storage_ops {
     int (*rewrite)(struct dkv_store *store, struct dkv_rewrite *rewrite, struct dkv_error *err);
 };
 
+/* rewrite() adds this flag if it goes on in the background, without copy().  The further calls then
+ * come on the home thread and must not block, and `step` counts the keys that are done.  A call
+ * without the flag begins anew, and a restore may cancel the work. */
+#define DKV_REWRITE_BACKGROUND (1u << 1)
+
 #endif

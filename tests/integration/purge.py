@@ -164,6 +164,24 @@ def test_short_lmdb_purges_one_node_at_a_time():
     purge_under_load("lmdb", "", {"wal", "store", "history"})
 
 
+def test_long_lmdb_serves_during_its_copy():
+    with Cluster(3, "lmdb", "[raft]\nelection_timeout = 10s\n") as cluster:
+        leader = cluster.leader()
+        fill(leader, 10000, 3000)
+        term = leader.ask("GET", "/node").json()["term"]
+        # The new file waits for this backup, which is not read meanwhile.
+        with urllib.request.urlopen(leader.url + "/snapshot", timeout=PATIENCE_S) as backup:
+            leader.ask_settled("POST", "/purge")
+            wait_for(lambda: backup.read(16384) and os.path.exists(leader.path + "/store/lmdb/rewrite"))
+            leader.put("during", "the copy")
+            equal(leader.get("during"), b"the copy")
+            assert os.path.exists(leader.path + "/store/lmdb/rewrite")
+            backup.read()
+        await_done(leader)
+        wait_for(lambda: "storage.checked" in log_of(leader).split("purge.begins")[1], "a scrub of the new file")
+        equal(leader.ask("GET", "/node").json()["term"], term)
+
+
 def test_long_memory():
     purge_under_load("memory", "[snapshot]\nlog_size = 4KiB\n", {"wal", "history"})
 

@@ -168,13 +168,19 @@ static void restore_done(struct env_job *env_job)
     run_jobs(a);
 }
 
+static bool may_block(const struct apply_job *job)
+{
+    return job->kind == APPLY_RESTORE ||
+           (job->kind == APPLY_REWRITE && (job->rewrite->call.flags & DKV_REWRITE_BACKGROUND) == 0);
+}
+
 static int run_restore(struct applier *a, struct apply_job *job)
 {
     int status;
 
     if (job->kind == APPLY_RESTORE)
         kv_machine_close_history(a->machine);
-    if (a->config.is_folded && !a->is_starting) {
+    if (a->config.is_folded && !a->is_starting && may_block(job)) {
         a->restore_job = (struct env_job){.work = restore_work, .done = restore_done};
         a->config.env->ops->submit(a->config.env, ENV_QUEUE_SNAPSHOTS, &a->restore_job);
         return DKV_PENDING;
@@ -210,8 +216,7 @@ static struct apply_job *next_job(struct applier *a)
     if (a->is_stopped || a->job != NULL || list_is_empty(&a->jobs))
         return NULL;
     job = container_of(a->jobs.next, struct apply_job, link);
-    if (a->sync != NULL &&
-        (job->kind == APPLY_SYNC || job->kind == APPLY_RESTORE || job->kind == APPLY_REWRITE))
+    if (a->sync != NULL && (job->kind == APPLY_SYNC || may_block(job)))
         return NULL;
     list_remove(&job->link);
     return job;

@@ -134,10 +134,11 @@ static void purge__view(const struct replica *r, struct node_view *view)
     (void)snprintf(view->purge_pending, sizeof(view->purge_pending), "%s", why_pending(r->purge));
 }
 
-/* A rewrite would cancel the view of a scrub, and verifies the content itself. */
+/* A rewrite would wait for the view of a scrub, or cancel it. */
 static bool purge__waits_for_view(const struct replica *r)
 {
-    return r->purge->is_active;
+    return r->purge->is_active || (r->purge->rewrite.phase != REWRITE_IDLE &&
+                                   atomic_load(&r->purge->rewrite.work.copied) > 0);
 }
 
 const struct replica_addon purge__addon = {

@@ -1,10 +1,11 @@
-/* Has the storage rewrite its files. Nothing is applied during a copy, and no write of the cluster
- * would be answered if this node led. So a leader first finds out whether a copy is needed, and then
- * transfers leadership. */
+/* Has the storage rewrite its files. One that cannot do so in the background asks for a copy, during
+ * which nothing is applied, so no write of the cluster would be answered if this node led. A leader
+ * therefore first finds out whether a copy is needed, and then transfers leadership. */
 #include "replica/purge/state.h"
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "replica/repair/api.h"
 #include "replica/snapshot/api.h"
 #include "replica/space.h"
 #include "replica/status/api.h"
@@ -69,7 +70,7 @@ int purge__rewrite(struct replica *r, uint32_t flags, struct dkv_error *err)
                                       .may_copy = r->role != RAFT_LEADER};
         w->phase = REWRITE_DUE;
     }
-    dkv_assert(w->work.call.flags == flags);
+    dkv_assert((w->work.call.flags & ~DKV_REWRITE_BACKGROUND) == flags);
     if (w->phase == REWRITE_OVER && w->work.needs_copy && !w->work.may_copy)
         transfer_leadership(r);
     /* Writes that this node has proposed are answered only once it has applied them. */
@@ -87,6 +88,9 @@ int purge__rewrite(struct replica *r, uint32_t flags, struct dkv_error *err)
     *err = w->job.err;
     if (w->job.status == DKV_ECORRUPT)
         replica_storage_damaged(r, err->text);
+    /* Only a copy by the daemon is compared with the digest as it is made. */
+    if (w->job.status == DKV_OK && !w->work.needs_copy && atomic_load(&w->work.copied) > 0)
+        replica__check_soon(r);
     return w->job.status;
 }
 

@@ -84,7 +84,6 @@ struct repair_state {
 };
 
 /* storage_scrub.c */
-void replica__check_soon(struct replica *r); /* there is a reason to suspect damage */
 
 /* damage.c */
 void repair__verify_snapshot(struct replica *r, struct verification *v, replica_job_fn *done);

@@ -4,6 +4,7 @@ lmdb_sources = plugins/storage/lmdb/lmdb.c plugins/storage/lmdb/store.h \
     plugins/storage/lmdb/merge.c plugins/storage/lmdb/merge.h plugins/storage/lmdb/overlay.c \
     plugins/storage/lmdb/overlay.h plugins/storage/lmdb/pending.c plugins/storage/lmdb/reader.c \
     plugins/storage/lmdb/restore.c plugins/storage/lmdb/rewrite.c \
+    plugins/storage/lmdb/successor.h plugins/storage/lmdb/successor.c \
     plugins/storage/lmdb/room.c plugins/storage/lmdb/snapshot.c plugins/storage/lmdb/status.c \
     plugins/storage/lmdb/audit.c plugins/storage/lmdb/audit.h \
     plugins/storage/lmdb/chunk.c plugins/storage/lmdb/chunk.h \
@@ -42,6 +43,9 @@ tests_conformance_test_lmdb_LDADD = $(lmdb_test_libs)
 check_PROGRAMS += tests/conformance/test_lmdb_snapshot
 tests_conformance_test_lmdb_snapshot_CPPFLAGS = $(liblmdbtest_a_CPPFLAGS)
 tests_conformance_test_lmdb_snapshot_LDADD = $(lmdb_test_libs)
+check_PROGRAMS += tests/conformance/test_lmdb_rewrite
+tests_conformance_test_lmdb_rewrite_CPPFLAGS = $(liblmdbtest_a_CPPFLAGS)
+tests_conformance_test_lmdb_rewrite_LDADD = $(lmdb_test_libs)
 check_PROGRAMS += tests/conformance/test_lmdb_full
 tests_conformance_test_lmdb_full_CPPFLAGS = $(liblmdbtest_a_CPPFLAGS)
 tests_conformance_test_lmdb_full_LDADD = $(lmdb_test_libs)

@@ -175,6 +175,7 @@ static void commit_done(struct lmdb_store *store)
     store->pressed = false;
     if (!atomic_load(&store->env.disk_full))
         committer_set_limits(store);
+    rewrite_follow(store, generation);
     generation_recycle(generation, &store->pool);
     pthread_mutex_unlock(&store->lock);
     generation_unref(generation);
@@ -344,7 +345,7 @@ static void *committer_main(void *context)
         look_at_disk(store);
         trim_pool(store);
         went = round_go(store);
-        if (went && store->failure == DKV_OK)
+        if (rewrite_step(store) || (went && store->failure == DKV_OK))
             continue;
         if (store->stop)
             break;

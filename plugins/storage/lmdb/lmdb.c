@@ -1,6 +1,7 @@
 /* The plugin's face: options, opening and closing, the table of operations. */
 #include "guard.h"
 #include "store.h"
+#include "successor.h"
 
 #include <event2/event.h>
 #include <stddef.h>
@@ -117,7 +118,7 @@ static int content_open(struct lmdb_store *store, bool is_anew, struct dkv_error
 
     if (status != DKV_OK)
         return status;
-    (void)rewrite_remove_folder(store);
+    (void)successor_remove_folder(store);
     full_text_make(store);
     committer_set_limits(store);
     store->active = state.active;

@@ -24,14 +24,9 @@ struct lmdb_restore {
     bool is_unordered; /* the keys of some chunk were */
 };
 
-static struct env *target_env(struct lmdb_store *store)
-{
-    return store->successor != NULL ? store->successor : &store->env;
-}
-
 static int database_clear(struct lmdb_store *store, unsigned which)
 {
-    return env_write(target_env(store), &(struct write){.content = which, .clears = true});
+    return env_write(&store->env, &(struct write){.content = which, .clears = true});
 }
 
 /* DKV_OK, or what stopped the store. */
@@ -49,8 +44,10 @@ int lmdb_restore_open(struct dkv_store *base, uint64_t index, struct dkv_restore
 {
     struct lmdb_store *store = store_of(base);
     struct lmdb_restore *restore;
-    int code, status = store_failure(store);
+    int code, status;
 
+    rewrite_cancel(store);
+    status = store_failure(store);
     if (store->restoring)
         return DKV_EUNAVAIL;
     if (status != DKV_OK)
@@ -85,7 +82,7 @@ static int flush(struct lmdb_store *store, struct lmdb_restore *restore)
     fresh = generation_new(restore->index);
     if (fresh == NULL)
         return DKV_ENOMEM;
-    code = env_write(target_env(store), &write);
+    code = env_write(&store->env, &write);
     fault_point("restore-flush");
     if (code != 0) {
         generation_unref(fresh);
@@ -131,9 +128,8 @@ int lmdb_restore_write(struct dkv_restore *base, struct dkv_restore_write *write
 static int state_turn(struct lmdb_store *store, const struct lmdb_restore *restore)
 {
     struct env_state state = {.index = restore->index, .active = restore->target};
-    int code = env_write(target_env(store), &(struct write){.state = &state});
 
-    return code == 0 && store->successor != NULL ? rewrite_publish(store) : code;
+    return env_write(&store->env, &(struct write){.state = &state});
 }
 
 static void pause_committer(struct lmdb_store *store)
@@ -164,8 +160,6 @@ static void content_turn(struct lmdb_store *store, const struct lmdb_restore *re
     old[0] = store->current;
     old[1] = store->committing;
     gate_close(store);
-    if (store->successor != NULL)
-        rewrite_switch(store);
     store->current = fresh;
     store->committing = NULL;
     store->active = restore->target;

@@ -1,25 +1,23 @@
 /* Free pages and the unused parts of live ones keep old values, and LMDB's file never shrinks.  So a
- * rewrite restores the content into a new file in rewrite/, which one rename makes the store's. */
+ * rewrite copies the rows into a new file, which one rename makes the store's.  The committer does
+ * that in steps between its commits, so the store serves as usual meanwhile. */
 #include "store.h"
 
 #include <assert.h>
-#include <errno.h>
-#include <limits.h>
-#include <stdio.h>
 #include <sys/statvfs.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "aside.h"
 #include "guard.h"
-
-#define FOLDER "/rewrite"
+#include "successor.h"
 
 enum {
     MIB = 1 << 20,
     WORTHWHILE_SHARE = 4,
     GAIN_BYTES_MIN = 256 << 10, /* A new file has some free pages too. */
     SPARE_BYTES = 16 * MIB,     /* for the new file's reserve, and for the log meanwhile */
+    LEFT_BYTES_MIN = 2 * MIB,   /* The copy gives up before it fills the disk. */
+    PAUSE_NS = 2000 * 1000,     /* between steps, which leaves the disk to the log */
     SAMPLED_LEAVES = 256
 };
 
@@ -79,56 +77,7 @@ static uint64_t estimate_new_bytes(struct lmdb_store *store)
     return slack < used ? used - slack : used;
 }
 
-/* --- the new file --- */
-
-int rewrite_remove_folder(const struct lmdb_store *store)
-{
-    static const char *const names[] = {"data.mdb", "data.mdb.new", "lock.mdb", "dkv.lock", ""};
-    char path[PATH_MAX];
-
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        (void)snprintf(path, sizeof(path), "%s" FOLDER "/%s", store->options.path, names[i]);
-        if (remove(path) != 0 && errno != ENOENT)
-            return errno;
-    }
-    return 0;
-}
-
-static int move_up(const struct lmdb_store *store, const char *name)
-{
-    char from[PATH_MAX], to[PATH_MAX];
-
-    (void)snprintf(from, sizeof(from), "%s" FOLDER "/%s", store->options.path, name);
-    (void)snprintf(to, sizeof(to), "%s/%s", store->options.path, name);
-    return rename(from, to) == 0 ? 0 : errno;
-}
-
-int rewrite_publish(const struct lmdb_store *store)
-{
-    int code = move_up(store, "data.mdb");
-
-    if (code != 0)
-        return code;
-    /* The old file has lost its name, so any failure has to stop the store, even lack of space. */
-    return move_up(store, "lock.mdb") == 0 && directory_sync(store->options.path, "") == 0 ? 0
-                                                                                           : EIO;
-}
-
-void rewrite_switch(struct lmdb_store *store)
-{
-    assert(store->paused && !store->busy);
-    snapshots_cancel(store);
-    for (struct lmdb_reader *reader = store->readers; reader != NULL; reader = reader->next) {
-        while (atomic_load_explicit(&reader->is_reading, memory_order_acquire))
-            (void)nanosleep(&(struct timespec){.tv_nsec = 100000}, NULL);
-        view_end(&reader->view);
-        /* The new file numbers its transactions from the start. */
-        reader->view.txn_id = reader->gap.txn_id = 0;
-    }
-    env_exchange(&store->env, store->successor);
-    store->successor = NULL;
-    committer_set_limits(store);
-}
+/* --- the committer's steps, without the lock; DKV_PENDING: there are more --- */
 
 static int check_space(const struct lmdb_store *store, uint64_t bytes, struct dkv_error *err)
 {
@@ -138,58 +87,174 @@ static int check_space(const struct lmdb_store *store, uint64_t bytes, struct dk
         (uint64_t)disk.f_bavail * disk.f_frsize >= bytes)
         return DKV_OK;
     return error_set(err, DKV_ENOSPC, "a copy of the data needs %llu MiB of free space in %s",
-                     (unsigned long long)bytes / MIB + 1, store->options.path);
+                     (unsigned long long)store->rewrite.needed_bytes / MIB + 1,
+                     store->options.path);
 }
 
-static int replace_file(struct lmdb_store *store, struct dkv_rewrite *rewrite,
-                        struct dkv_error *err)
+static int begin(struct lmdb_store *store)
 {
-    struct env_config config = store_env_config(store, false);
-    char path[PATH_MAX];
-    struct env_state empty;
-    struct env other;
-    int status, code = rewrite_remove_folder(store);
+    struct rewrite *w = &store->rewrite;
+    uint64_t old_bytes = atomic_load(&store->env.file_bytes), new_bytes = estimate_new_bytes(store);
+    int status;
 
-    (void)snprintf(path, sizeof(path), "%s" FOLDER, store->options.path);
-    if (code != 0)
-        return error_set(err, lmdb_status(code), "remove %s: %s", path, mdb_strerror(code));
-    config.path = path;
-    config.map_size = store->env.limit;
-    status = env_open(&other, &config, &empty, err);
-    if (status == DKV_OK) {
-        store->successor = &other;
-        status =
-            other.limit == config.map_size
-                ? rewrite->copy(rewrite, err)
-                : error_set(err, DKV_ENOMEM, "no address space for a second map; lower map_size");
-        store->successor = NULL;
-        env_close(&other);
+    if (!w->purges && (new_bytes + old_bytes / WORTHWHILE_SHARE > old_bytes ||
+                       new_bytes + GAIN_BYTES_MIN > old_bytes))
+        return DKV_OK;
+    w->needed_bytes = new_bytes + SPARE_BYTES;
+    status = check_space(store, w->needed_bytes, &w->err);
+    if (status == DKV_OK)
+        status = successor_open(store, &w->successor, &w->err);
+    w->phase = REWRITE_COPY;
+    return status == DKV_OK ? DKV_PENDING : status;
+}
+
+static int copy(struct lmdb_store *store)
+{
+    struct rewrite *w = &store->rewrite;
+    struct successor *successor = w->successor;
+    int status;
+
+    do {
+        status = check_space(store, LEFT_BYTES_MIN, &w->err);
+        if (status == DKV_OK)
+            status = successor_copy_piece(successor, store);
+    } while (status == DKV_OK && !successor->is_complete && successor->bytes < w->due_bytes);
+    atomic_store(&w->rows, successor->rows);
+    if (successor->is_complete) {
+        w->phase = REWRITE_INSTALL;
+        w->patience_ms = store__now_ms() + store->options.snapshot_max_ms;
     }
-    (void)rewrite_remove_folder(store);
-    return status;
+    return status == DKV_OK ? DKV_PENDING : status;
+}
+
+static int remove_old(struct lmdb_store *store)
+{
+    struct rewrite *w = &store->rewrite;
+    int code;
+
+    if (successor_shrink_old(w->successor))
+        return DKV_PENDING;
+    code = w->purges ? aside_remove(store->options.path) : 0;
+    return code == 0 ? DKV_OK
+                     : error_set(&w->err, lmdb_status(code), "remove %s/damaged.mdb: %s",
+                                 store->options.path, mdb_strerror(code));
+}
+
+static int run_phase(struct lmdb_store *store)
+{
+    struct rewrite *w = &store->rewrite;
+    int status;
+
+    switch (w->phase) {
+    case REWRITE_BEGIN:
+        return begin(store);
+    case REWRITE_COPY:
+        return copy(store);
+    case REWRITE_INSTALL:
+        w->phase = REWRITE_REMOVE;
+        status = successor_install(w->successor, store);
+        return status == DKV_OK ? DKV_PENDING : status;
+    default:
+        assert(w->phase == REWRITE_REMOVE);
+        return remove_old(store);
+    }
+}
+
+/* --- the committer's calls --- */
+
+void rewrite_follow(struct lmdb_store *store, const struct generation *committed)
+{
+    struct rewrite *w = &store->rewrite;
+    int status;
+
+    if (!w->is_running || w->status != DKV_OK ||
+        (w->phase != REWRITE_COPY && w->phase != REWRITE_INSTALL))
+        return;
+    /* A copy that is twice as fast as the writes ends, even if they all add keys ahead of it. */
+    w->due_bytes = w->successor->bytes + 2 * (uint64_t)committed->live_bytes;
+    pthread_mutex_unlock(&store->lock);
+    status = successor_follow(w->successor, store, committed);
+    pthread_mutex_lock(&store->lock);
+    if (status != DKV_OK)
+        w->status = status;
+}
+
+/* The copy must not see a value that was deleted before the rewrite, nor cancel a backup. */
+static bool has_to_wait(const struct lmdb_store *store)
+{
+    const struct rewrite *w = &store->rewrite;
+
+    return store->committed < w->index ||
+           (w->phase == REWRITE_INSTALL && store->snapshots != NULL &&
+            store__now_ms() < w->patience_ms);
+}
+
+bool rewrite_step(struct lmdb_store *store)
+{
+    struct rewrite *w = &store->rewrite;
+    bool has_writes = store->current->count > 0;
+    int status = w->status != DKV_OK ? w->status : store->stop ? DKV_ECANCELED : store->failure;
+
+    if (!w->is_running || (status == DKV_OK && has_to_wait(store)))
+        return false;
+    pthread_mutex_unlock(&store->lock);
+    if (status == DKV_OK)
+        status = run_phase(store);
+    if (status == DKV_PENDING && has_writes)
+        (void)nanosleep(&(struct timespec){.tv_nsec = PAUSE_NS}, NULL);
+    if (status != DKV_PENDING && w->successor != NULL) {
+        successor_close(w->successor, store);
+        env_measure(&store->env);
+    }
+    pthread_mutex_lock(&store->lock);
+    if (status != DKV_PENDING) {
+        w->successor = NULL;
+        w->status = status;
+        w->is_running = false;
+        pthread_cond_broadcast(&store->settled);
+    }
+    return true;
+}
+
+/* --- the daemon's calls --- */
+
+void rewrite_cancel(struct lmdb_store *store)
+{
+    pthread_mutex_lock(&store->lock);
+    while (store->rewrite.is_running) {
+        store->rewrite.status = DKV_ECANCELED;
+        pthread_cond_signal(&store->wake);
+        pthread_cond_wait(&store->settled, &store->lock);
+    }
+    pthread_mutex_unlock(&store->lock);
+}
+
+static void start(struct lmdb_store *store, bool purges)
+{
+    assert(!store->restoring);
+    rewrite_cancel(store);
+    pthread_mutex_lock(&store->lock);
+    store->rewrite =
+        (struct rewrite){.is_running = true, .purges = purges, .index = store->applied};
+    store->sync_wanted = store->applied;
+    pthread_cond_signal(&store->wake);
+    pthread_mutex_unlock(&store->lock);
 }
 
 int lmdb_rewrite(struct dkv_store *base, struct dkv_rewrite *rewrite, struct dkv_error *err)
 {
     struct lmdb_store *store = store_of(base);
-    bool purges = (rewrite->flags & DKV_REWRITE_PURGE) != 0;
-    uint64_t old_bytes, new_bytes;
-    int code, status = commit_wait(store, store->applied);
+    const struct rewrite *w = &store->rewrite;
+    int status;
 
-    if (status != DKV_OK)
-        return status;
-    old_bytes = atomic_load(&store->env.file_bytes);
-    new_bytes = estimate_new_bytes(store);
-    if (!purges && (new_bytes + old_bytes / WORTHWHILE_SHARE > old_bytes ||
-                    new_bytes + GAIN_BYTES_MIN > old_bytes))
-        return DKV_OK;
-    status = check_space(store, new_bytes + SPARE_BYTES, err);
-    if (status == DKV_OK)
-        status = replace_file(store, rewrite, err);
-    if (status != DKV_OK || !purges)
-        return status;
-    code = aside_remove(store->options.path);
-    return code == 0 ? DKV_OK
-                     : error_set(err, lmdb_status(code), "remove %s/damaged.mdb: %s",
-                                 store->options.path, mdb_strerror(code));
+    if ((rewrite->flags & DKV_REWRITE_BACKGROUND) == 0)
+        start(store, (rewrite->flags & DKV_REWRITE_PURGE) != 0);
+    rewrite->flags |= DKV_REWRITE_BACKGROUND;
+    pthread_mutex_lock(&store->lock);
+    rewrite->step = (uint32_t)atomic_load(&w->rows);
+    status = w->is_running ? DKV_PENDING : w->status;
+    if (!w->is_running && w->err.text[0] != '\0')
+        *err = w->err;
+    pthread_mutex_unlock(&store->lock);
+    return status;
 }

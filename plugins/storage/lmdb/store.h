@@ -61,6 +61,25 @@ struct op_queue {
     struct dkv_op *head, *tail;
 };
 
+enum rewrite_phase { REWRITE_BEGIN, REWRITE_COPY, REWRITE_INSTALL, REWRITE_REMOVE };
+
+struct rewrite {
+    /* store->lock */
+    bool is_running;
+    int status; /* An error ends it at its next step. */
+
+    /* The committer's while it runs. */
+    enum rewrite_phase phase;
+    bool purges;
+    uint64_t index;        /* that was applied at its start */
+    uint64_t needed_bytes; /* of free space */
+    uint64_t due_bytes;    /* So much has to be copied before the next commit. */
+    uint64_t patience_ms;  /* Until then the new file waits for open snapshots. */
+    _Atomic uint64_t rows; /* copied so far; any thread */
+    struct successor *successor;
+    struct dkv_error err;
+};
+
 struct lmdb_store {
     struct dkv_store base;
     struct lmdb_options options;
@@ -99,6 +118,7 @@ struct lmdb_store {
     struct chunk_pool pool;
     uint64_t trim_ms; /* when the pool is trimmed next */
     pthread_t committer;
+    struct rewrite rewrite;
 
     uint64_t sequence; /* of the next mutation */
 
@@ -109,7 +129,6 @@ struct lmdb_store {
     struct op_queue applies;     /* struct dkv_apply in order of arrival */
     struct op_queue syncs;       /* struct dkv_index, index = what it waits for */
     bool restoring;
-    struct env *successor; /* the new file that a restore fills during a rewrite; else NULL */
 };
 
 static inline struct lmdb_store *store_of(struct dkv_store *base)
@@ -181,10 +200,10 @@ void lmdb_restore_abort(struct dkv_restore *base);
 
 /* rewrite.c */
 int lmdb_rewrite(struct dkv_store *base, struct dkv_rewrite *rewrite, struct dkv_error *err);
-/* Both return an errno. */
-int rewrite_remove_folder(const struct lmdb_store *store);
-int rewrite_publish(const struct lmdb_store *store); /* The successor's file takes the old name. */
-/* With the gate closed and the committer paused: ends all views, and moves to the successor. */
-void rewrite_switch(struct lmdb_store *store);
+/* Ends a rewrite that runs, and waits for that. */
+void rewrite_cancel(struct lmdb_store *store);
+/* The committer calls both with store->lock, which they release for their work. */
+void rewrite_follow(struct lmdb_store *store, const struct generation *committed);
+bool rewrite_step(struct lmdb_store *store); /* False: there was nothing to do. */
 
 #endif

@@ -24,6 +24,8 @@ struct attempt {
 /* In key order, every page is touched once. */
 static int changes_collect(struct attempt *attempt, const struct generation *generation)
 {
+    const struct dkv_slice *last_key = attempt->write->last_key;
+
     attempt->changes = malloc((generation->used + 1) * sizeof(*attempt->changes));
     if (attempt->changes == NULL)
         return ENOMEM;
@@ -31,12 +33,15 @@ static int changes_collect(struct attempt *attempt, const struct generation *gen
         const struct entry *entry = generation->slots[i].entry;
         size_t at;
 
-        if (entry == NULL)
+        if (entry == NULL || (last_key != NULL && key_compare(entry_key(entry), *last_key) > 0))
             continue;
         at = key_is_long(entry_key(entry)) ? generation->used - ++attempt->long_count
                                            : attempt->count++;
         attempt->changes[at].entry = entry;
     }
+    memmove(attempt->changes + attempt->count,
+            attempt->changes + generation->used - attempt->long_count,
+            attempt->long_count * sizeof(*attempt->changes));
     if (!changes_sort(attempt->changes, attempt->count) ||
         !changes_sort(attempt->changes + attempt->count, attempt->long_count))
         return ENOMEM;

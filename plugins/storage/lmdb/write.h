@@ -10,6 +10,7 @@ struct write {
     unsigned content;
     bool clears;                         /* removes every row of the content */
     const struct generation *generation; /* its newest value of each key is written; or NULL */
+    const struct dkv_slice *last_key;    /* Greater keys are left out, unless it is NULL. */
     const struct env_state *state;       /* NULL leaves the state record as it is */
 };
 
