@@ -272,7 +272,10 @@ void replica__on_chunk(struct replica *r, const struct peer_frame *frame)
         return;
     }
     if (in->is_finishing) {
-        return; /* the answer comes with its end */
+        /* The check of a large file can take longer than the leader waits for a sign of life. */
+        if (in->what.index == chunk.index && in->from == frame->from && in->term == chunk.term)
+            acknowledge(r, in->from, in->term, chunk.index, in->chunk_offset, RELAY_NOT_REFUSED);
+        return;
     }
     if (in->what.index != chunk.index || in->from != frame->from || in->total != chunk.total) {
         if (in->is_restarted && in->job.is_busy)

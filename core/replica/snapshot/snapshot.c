@@ -420,6 +420,34 @@ static bool is_due(struct replica *r)
            r->now_us >= s->noted_us + r->config.limits.snapshot_interval_us;
 }
 
+static void sweep_work(struct replica_job *job)
+{
+    snapshot__remove_before(job->replica->env->fs,
+                            container_of(job, struct snapshots, sweep_job)->swept);
+}
+
+/* Beside a durable storage, a file that the log no longer continues is of no use, and as large as
+ * the data.  A start does not know of such files, so there is one sweep after each. */
+static void sweep_files(struct replica *r)
+{
+    struct snapshots *s = r->snapshots;
+    SCRATCH struct raft_status status;
+
+    if (s->swept > s->newest.index || s->synced <= s->newest.index ||
+        !r->config.storage_is_durable || r->config.limits.snapshot_interval_us != 0 ||
+        s->sweep_job.is_busy || replica__lacks_valid_state(r) || wal_is_cutting(r->wal))
+        return;
+    for (size_t i = 0; i < r->peers_count; i++) {
+        if (r->peers[i].sender != NULL)
+            return;
+    }
+    raft_status(r->raft, &status);
+    if (status.compacted <= s->newest.index)
+        return;
+    s->swept = status.compacted;
+    replica__submit(r, ENV_QUEUE_SNAPSHOTS, &s->sweep_job, sweep_work, NULL);
+}
+
 void replica__maybe_compact(struct replica *r)
 {
     struct snapshots *s = r->snapshots;
@@ -430,6 +458,7 @@ void replica__maybe_compact(struct replica *r)
     if (s->cut_later != 0 && !wal_is_cutting(r->wal))
         cut_log(r, s->cut_later);
     cut_what_can_go(r);
+    sweep_files(r);
     if (s->making != MAKING_NOTHING || s->retry_us > r->now_us || r->differs)
         return;
     is_long = log_is_long(r);

@@ -80,6 +80,9 @@ struct snapshots {
     struct dkv_error err;
     int status;
 
+    struct replica_job sweep_job;
+    raft_index swept; /* The files before this index are removed, or that job removes them. */
+
     struct snapshot_receiver receiver;
 
     struct raft_install install; /* index 0: none under way */

@@ -162,6 +162,61 @@ static void test_one_snapshot_and_then_the_log(void **state)
     assert_int_equal(all->sent[FRAME_SNAPSHOT_CHUNK], 0);
 }
 
+static void test_the_leader_waits_for_a_long_check(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t follower, leader = replicas_leave_one_behind(all, &follower);
+    uint64_t index;
+
+    allow_to_keep(all, 1 << 24);
+    replicas_start(all, follower);
+    all->nodes[follower].is_snapshot_slow = true;
+    for (int i = 0; list_is_empty(&all->nodes[follower].e.waiting[ENV_QUEUE_SNAPSHOTS]); i++) {
+        assert_true(i < 100000);
+        if (!replicas_step(all))
+            replicas_set_clock(all, all->now_us + T_US / 40);
+    }
+    all->nodes[follower].is_background_slow = true;
+    index = replicas_view(all, leader).snapshot_index;
+    for (int i = 0; i < 80; i++) {
+        replicas_fill(all, leader, "b", LOG_SIZE / 4);
+        replicas_run(all, 1000 * 1000);
+    }
+    all->nodes[follower].is_background_slow = false;
+    replicas_run(all, 20 * T_US);
+    assert_equal_states(all);
+    assert_int_equal(replicas_view(all, follower).snapshot_index, index);
+}
+
+static unsigned count_snapshots(const struct replicas *all)
+{
+    unsigned files = 0;
+
+    for (uint32_t n = 0; n < all->count; n++) {
+        struct fs *fs = all->nodes[n].fs;
+
+        assert_int_equal(fs->ops->list(fs, "snap", count_file, &files), DKV_OK);
+    }
+    return files;
+}
+
+static void test_a_file_goes_when_the_log_has_passed_it(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t follower, leader = replicas_leave_one_behind(all, &follower);
+
+    replicas_start(all, follower);
+    replicas_run(all, 5 * T_US);
+    assert_int_equal(count_snapshots(all), 2);
+    replicas_fill(all, leader, "b", 5 * LOG_SIZE);
+    replicas_run(all, 5 * T_US);
+    assert_int_equal(count_snapshots(all), 0);
+    replicas_power_cut(all, follower, FS_MEM_KEEP_ALL, 1);
+    replicas_start(all, follower);
+    replicas_run(all, 5 * T_US);
+    assert_equal_states(all);
+}
+
 static int add_segment(void *ctx, const char *name)
 {
     *(uint64_t *)ctx += strstr(name, ".seg") != NULL ? SEGMENT : 0;
@@ -213,6 +268,8 @@ int main(void)
         DURABLE(test_a_follower_that_restores_takes_entries),
         IN_MEMORY(test_a_follower_that_restores_takes_entries),
         DURABLE(test_a_write_that_a_snapshot_overtakes_is_answered_with_it),
+        DURABLE(test_the_leader_waits_for_a_long_check),
+        DURABLE(test_a_file_goes_when_the_log_has_passed_it),
         DURABLE(test_one_snapshot_and_then_the_log),
         IN_MEMORY(test_one_snapshot_and_then_the_log),
     };
