@@ -111,6 +111,7 @@ void base__prepare(struct replica *r)
 
     if (b->phase == BASE_NONE && is_due(r)) {
         b->phase = BASE_SAVING;
+        b->began_index = r->state.index;
         w->wants_base = false;
         backup__begin_copy(r, BASE_PATH);
     }

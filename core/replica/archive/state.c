@@ -163,12 +163,16 @@ static raft_index archive__harmless_cut(const struct replica *r)
 {
     const struct archive_writer *w = &r->archive->writer;
     raft_index cut = r->archive->progress.index;
+    uint64_t backlog_bytes_max = r->config.archive.backlog_bytes_max;
 
     if (r->config.archive.store == NULL || replica__is_full(r) || r->archive->is_short_of_space)
         return UINT64_MAX;
-    if (!w->is_chain_open && w->base.phase == BASE_UPLOADING)
-        cut = w->base.done.index;
-    return wal_bytes_after(r->wal, cut) > r->config.archive.backlog_bytes_max ? UINT64_MAX : cut;
+    if (!w->is_chain_open && (w->base.phase == BASE_SAVING || w->base.phase == BASE_UPLOADING))
+        cut = w->base.began_index;
+    /* The log waits for the first base. A gap would start another one, which takes as long. */
+    if (writer__is_advancing(r))
+        backlog_bytes_max = max_u64(backlog_bytes_max, r->config.limits.log_catch_up_bytes);
+    return wal_bytes_after(r->wal, cut) > backlog_bytes_max ? UINT64_MAX : cut;
 }
 
 /* --- the view --- */

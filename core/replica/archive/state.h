@@ -102,6 +102,7 @@ struct archive_upload {
 
 struct archive_new_base {
     enum { BASE_NONE, BASE_SAVING, BASE_UPLOADING, BASE_VERIFYING } phase;
+    raft_index began_index; /* The base has at least this entry. */
     struct archive_name done;
     struct archive_base record;
     uint64_t part; /* the next one */
@@ -219,6 +220,7 @@ bool backlog__oldest_write(const struct replica *r, raft_index last, uint64_t *s
 bool writer__is_active(const struct replica *r);
 void writer__turn(struct replica *r);
 void writer__run(struct replica *r, const struct archive_task *task);
+bool writer__is_advancing(const struct replica *r);
 void writer__fail(struct replica *r, const char *why);
 void writer__succeed(struct replica *r);
 /* The chain reaches this entry; 0: nothing can be extracted. */

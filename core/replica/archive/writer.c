@@ -101,6 +101,13 @@ void writer__run(struct replica *r, const struct archive_task *task)
     replica__submit(r, ENV_QUEUE_ARCHIVE, &w->job, work, on_worked);
 }
 
+bool writer__is_advancing(const struct replica *r)
+{
+    const struct archive_writer *w = &r->archive->writer;
+
+    return w->failures < OUTAGE_FAILURES && (w->is_chain_open || w->base.phase != BASE_NONE);
+}
+
 void writer__fail(struct replica *r, const char *why)
 {
     struct archive_writer *w = &r->archive->writer;

@@ -94,6 +94,33 @@ static void test_too_much_backlog_leaves_a_gap_and_a_new_base(void **state)
     (void)refused_at(ARCHIVE_AT_TIME, lost_us, "gap");
 }
 
+static void test_a_slow_base_after_a_gap_leaves_no_further_gap(void **state)
+{
+    struct host *leader;
+
+    (void)state;
+    settings.backlog_bytes_max = 4 * LOG_SIZE;
+    new_cluster();
+    all->catch_up_size = 1 << 24;
+    restart_all();
+    (void)write_and_flush(1);
+    leader = &all->nodes[replicas_leader(all)];
+    set_bucket_status(DKV_EUNAVAIL);
+    for (int i = 0; i < 10 && leader_view().gaps == 0; i++) {
+        (void)write_keys(30);
+        replicas_run(all, 2 * SECOND_US);
+    }
+    leader->is_snapshot_slow = true;
+    set_bucket_status(DKV_OK);
+    replicas_run(all, 20 * SECOND_US);
+    assert_non_null(leader->lasting);
+    (void)write_keys(60);
+    replicas_run(all, 2 * SECOND_US);
+    leader->is_snapshot_slow = false;
+    (void)write_and_flush(1);
+    assert_int_equal(leader_view().gaps, 1);
+}
+
 static void test_a_restore_ends_the_chain(void **state)
 {
     struct buf file = restores_make_file("restored", 7, 10, NULL);
@@ -487,6 +514,7 @@ int main(void)
         TEST(test_a_write_is_archived_after_the_interval),
         TEST(test_each_revision_and_time_can_be_extracted),
         TEST(test_the_next_leader_has_the_backlog_of_an_outage),
+        TEST(test_a_slow_base_after_a_gap_leaves_no_further_gap),
         TEST(test_too_much_backlog_leaves_a_gap_and_a_new_base),
         TEST(test_a_restore_ends_the_chain),
         TEST(test_a_bad_object_is_named_with_the_last_good_revision),
