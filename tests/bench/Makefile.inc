@@ -85,11 +85,10 @@ EXTRA_DIST += tests/bench/features.sh
 EXTRA_DIST += tests/bench/steps/main.py tests/bench/steps/meter.c tests/bench/steps/scenarios_shapes.py \
     tests/bench/steps/scenarios_keys.py tests/bench/steps/scenarios_watches.py tests/bench/steps/scenarios_wire.py
 
-EXTRA_DIST += tests/bench/security.sh tests/bench/reads.sh tests/bench/replace.sh
-EXTRA_DIST += tests/bench/security.sh tests/bench/reads.sh tests/bench/replace.sh tests/bench/dkvctl.sh
+EXTRA_DIST += tests/bench/security.sh tests/bench/reads.sh tests/bench/dkvctl.sh
 EXTRA_DIST += tests/bench/slow.sh tests/bench/commits.sh tests/bench/growth.sh
 EXTRA_DIST += tests/bench/from_etcd.py tests/bench/users.py tests/bench/limits.py
-EXTRA_DIST += tests/bench/backup.sh tests/bench/page.sh tests/bench/page.py
+EXTRA_DIST += tests/bench/restore.sh tests/bench/page.sh tests/bench/page.py
 EXTRA_DIST += tests/bench/figures.sh tests/bench/figures.jq tests/bench/peers_grpc.sh tests/bench/peers_native.sh
 EXTRA_DIST += tests/bench/peers.sh tests/bench/backends.sh tests/bench/large_store.sh tests/bench/lib.sh
 

@@ -7,6 +7,7 @@ store=''       # dkv or etcd
 endpoints=()   # HOST:PORT of each node, from 1
 endpoint=''    # that of the leader
 etcd_peers=()
+etcd_quota=$((8 << 30))
 certs='' # a folder of make-certs turns TLS on, for clients and between nodes
 
 # Builds the client and the etcd of go.mod. An older Go leaves Debian's etcd, and h2load as the only client.
@@ -60,7 +61,7 @@ etcd_start() {
         --peer-trusted-ca-file="$certs/ca.pem" --peer-client-cert-auth)
     "$ETCD" --name "n$1" --data-dir "$work/n$1" --listen-client-urls "$client" \
         --advertise-client-urls "$client" --listen-peer-urls "$url" --initial-advertise-peer-urls "$url" \
-        --initial-cluster "${etcd_peers[*]}" --quota-backend-bytes $((8 << 30)) "${tls[@]}" \
+        --initial-cluster "${etcd_peers[*]}" --quota-backend-bytes "$etcd_quota" "${tls[@]}" \
         >>"$work/n$1.log" 2>&1 </dev/null &
     pids[$1]=$!
 }

@@ -28,6 +28,7 @@ const usage = `usage: client [OPTION...] COMMAND HOST:PORT
   watches  opens idle watches, prints "ready", and holds them until SIGTERM
   lock     takes and releases one lock of v3lock
   leases   keeps leases of 10 s alive, and kills the process -pid meanwhile
+  steady   fills, and then writes and reads at -rate while it takes instructions (steady.go)
 
   churn      overwrites random keys in -revisions transactions of -batch keys
   get-past   reads random keys at -revision
@@ -71,7 +72,7 @@ type command func(context.Context, *clientv3.Client, options) (result, error)
 
 var commands = map[string]command{
 	"fill": fill, "put": put, "get": get, "mix": mix, "list": list, "watches": idleWatches,
-	"leases": keepLeases, "lock": contend,
+	"leases": keepLeases, "lock": contend, "steady": steady,
 	"churn": churn, "get-past": getPast, "page-past": pagePast, "resume": resume,
 	"fill-batches": fillBatches, "count": countAllKeys, "count-ranges": countRandomRanges,
 	"first-page": putThenFirstPage, "overwrite": overwrite, "delete-all": deleteAll,

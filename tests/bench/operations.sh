@@ -1,0 +1,264 @@
+#!/bin/bash
+# Operations on a large cluster under load, at two sizes and beside etcd. See --help.
+# shellcheck disable=SC2317
+set -u -o pipefail
+# shellcheck source=tests/bench/lib.sh
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/bench/figures.sh
+. "$bench_dir/figures.sh"
+# shellcheck source=tests/bench/etcd/lib.sh
+. "$bench_dir/etcd/lib.sh"
+
+usage() {
+    cat <<'TEXT'
+usage: tests/bench/operations.sh [OPTION...]
+
+Fills three nodes with random values of 5 kB, and keeps writes and linearizable reads of random keys
+going in an open loop, through etcd's API on all ready nodes. Meanwhile, one after another:
+
+  failover  kills the leader, and starts it after the election; until it answers reads
+  replace   wipes a follower, and lets it join again; until it votes and answers reads
+  backup    saves a backup from the leader
+  base      creates the archive's directory; until a base backup is uploaded and read back
+  purge     until all nodes have purged
+
+etcd runs the first three. All runs at a size and at its tenth, and gives a Markdown table. In the
+end each node must have every acknowledged write. The p99 of a failover has no target of its own,
+since nothing is written during an election, but it counts towards that of the whole run.
+
+  --mb N         megabytes of values: 10000, or what fits; the disk needs 9 times that and 10 GB
+  --only A,B     dkv,etcd
+  --rounds N     3; the order of the stores and of the sizes changes with each
+  --rate N       1000 writes a second, and as many reads
+  --seconds S    of the warm-up, and of the quiet cluster (20); a quarter follows each operation
+  --strict       a missed target is a failure; otherwise only a lost write or a failed operation is
+  --json FILE    gets the value of each round
+
+It needs a build (make bench), etcdctl, and the Go of tests/bench/etcd/go.mod. ETCD and ETCDCTL name
+other programs, and TEST_TMP another disk than that of /var/tmp.
+TEXT
+}
+
+only=dkv,etcd mb='' rounds=3 rate=1000 seconds=20 strict='' json=''
+take_options 'only= mb= rounds= rate= seconds= strict json=' "$@"
+check_options count rate seconds
+: "${ETCDCTL:=etcdctl}"
+patience=3600
+extra_elections=0
+
+# instruct WORD...: see serve() in etcd/steady.go. The answer is left in $measured.
+instruct() {
+    (echo "$*" >&"$to_client") && read -r -u "$from_client" measured
+}
+
+start_client() {
+    rm -f "$work"/client.{in,out} && mkfifo "$work"/client.{in,out}
+    env -C "$work" "$grpc_client" -duration 24h -keys $((size * 200)) -size 5000 -batch 100 -in-flight 4 \
+        -rate "$rate" steady "$endpoint" <"$work/client.in" >"$work/client.out" &
+    client=$!
+    exec {to_client}>"$work/client.in" {from_client}<"$work/client.out"
+    instruct pids "${pids[@]}" && instruct use "${endpoints[@]}"
+}
+
+stop_client() {
+    kill "$client" 2>/dev/null
+    wait "$client"
+    exec {to_client}>&- {from_client}<&-
+}
+
+# ctl ARGUMENT...: runs the store's own tool on the leader.
+ctl() {
+    if [ "$store" = etcd ]; then
+        "$ETCDCTL" --endpoints "$endpoint" --dial-timeout 1m --command-timeout "${patience}s" "$@"
+    else
+        "$DKVCTL" --endpoints "${http[leader]}" --timeout "${patience}s" "$@"
+    fi >>"$work/n0.log" 2>&1 </dev/null
+}
+
+# status NODE JQ-EXPRESSION
+status() {
+    store_curl "${endpoints[$1]}" /v3/maintenance/status -d '{}' | jq -er "$2"
+}
+
+find_leader() {
+    for leader in 1 2 3; do
+        endpoint=${endpoints[leader]}
+        [ -z "${pids[leader]}" ] || ! leads "$endpoint" || return 0
+    done
+    return 1
+}
+
+answers_reads() {
+    [ "$store" = etcd ] || is_ready "$1" 2>/dev/null || return 1
+    [[ $(store_curl "${endpoints[$1]}" /v3/kv/range -m 1 -d '{"key":"AA=="}') == *'"revision"'* ]]
+}
+
+kill_node() {
+    kill -9 "${pids[$1]}"
+    instruct use "${endpoints[$1 % 3 + 1]}" "${endpoints[($1 + 1) % 3 + 1]}" && node_kill "$1"
+} 2>/dev/null
+
+start_node() {
+    if [ "$store" = etcd ]; then ETCD_INITIAL_CLUSTER_STATE=existing etcd_start "$1"; else node_start "$1"; fi
+    instruct pids "${pids[@]}"
+}
+
+await_node() {
+    wait_for "$patience" answers_reads "$1" && instruct use "${endpoints[@]}"
+}
+
+run_quiet() {
+    nap "$seconds"
+}
+
+run_failover() {
+    local node=$leader
+    kill_node "$node" && wait_for 60 find_leader && start_node "$node" && await_node "$node"
+}
+
+# Freeing the files at once would stall the other nodes, which share the disk only here.
+wipe() {
+    local file
+    while read -r file; do
+        while [ -s "$file" ]; do truncate -s -16M "$file" && sync "$file" || return 1; done
+    done < <(find "$1" -type f -size +16M)
+    rm -rf "$1"
+}
+
+has_three_voters() {
+    look "$leader" /cluster/members && [[ $look_body != *'"role":"'@(learner|joining)* ]]
+}
+
+run_replace() {
+    local node=$((leader % 3 + 1)) id
+    id=$(status "$node" .header.member_id) && kill_node "$node" && wipe "$work/n$node" &&
+        mkdir -m 700 "$work/n$node" && instruct mark replace || return 1
+    if [ "$store" = etcd ]; then
+        wait_for 60 ctl member remove "$(printf %x "$id")" &&
+            wait_for 60 ctl member add "n$node" --peer-urls "${etcd_peers[node]#*=}" && start_node "$node"
+    else
+        start_node "$node" && wait_for 60 ctl members replace "n$node" --yes && wait_for "$patience" has_three_voters
+    fi && await_node "$node"
+}
+
+run_backup() {
+    ctl snapshot save "$work/backup"
+}
+
+is_recoverable() {
+    [ "$(field recoverable "$leader")" = true ]
+}
+
+run_base() {
+    mkdir "$work/archive" && wait_for "$patience" ctl archive flush && wait_for "$patience" is_recoverable
+}
+
+run_purge() {
+    ctl purge --yes
+}
+
+# record_period NAME
+record_period() {
+    local row="$1 at $size MB" peer_name=$peer_name who=dkv target='ratio <= 5'
+    record_measured "$row: p99 of writes, ms" "$store" .p99_ms
+    record_measured "$row: slowest write, ms" "$store" .max_ms
+    record_measured "$row: p99 of reads, ms" "$store" .read_p99_ms
+    record_measured "$row: anonymous memory of a node, MiB" "$store" .anon_mib
+    [[ $1 != @(quiet|all) ]] || record_measured "$row: disk space of a node, MB" "$store" .space_mb
+    [[ $1 == @(quiet|all) ]] || record_measured "$row, s" "$store" .seconds
+    [ "$1" != quiet ] || quiet_p99=$(jq .p99_ms <<<"$measured")
+    [[ $store = dkv && $1 != quiet ]] || return 0
+
+    peer_name='the quiet cluster'
+    [ "$1" != failover ] || target=''
+    record_measured "$row against quiet: p99 of writes, ms" dkv .p99_ms "$target"
+    record "$row against quiet: p99 of writes, ms" quiet "$quiet_p99" "$target"
+    [ "$1" != all ] || return 0
+
+    peer_name="dkv at $((mb / 10)) MB"
+    [ "$size" = "$mb" ] || who=tenth
+    record_measured "$1 at ten times the size, s" "$who" .seconds 'ratio <= 12'
+    record_measured "$1 at ten times the size: anonymous memory, MiB" "$who" .anon_mib 'ratio <= 2'
+} 2>/dev/null
+
+# The figures are recorded after the run, since so many processes would disturb it.
+end_period() {
+    instruct since "$1" && periods+=("$1 $measured") &&
+        say "round $round, $store at $size MB, $1: $(jq -c 'map_values(. * 10 | round / 10)' <<<"$measured")"
+}
+
+# operate NAME: counts elections by the term.
+operate() {
+    local before elections
+    wait_for 60 find_leader && before=$(status "$leader" .raftTerm) &&
+        instruct mark "$1" && "run_$1" && end_period "$1" || return 1
+    [ ! -e "$work/backup" ] || wipe "$work/backup"
+    nap $(((seconds + 3) / 4))
+    wait_for 60 find_leader && elections=$(($(status "$leader" .raftTerm) - before)) || return 1
+    [ "$1" != failover ] || elections=$((elections - 1))
+    ((elections == 0)) || footnote "$store had $elections more election(s) in $1 at $size MB in round $round."
+    [ "$store" = etcd ] || extra_elections=$((extra_elections + elections))
+}
+
+operate_all() {
+    local name
+    nap "$seconds"
+    operate quiet && instruct mark all || return 1
+    for name in "$@"; do operate "$name" || return 1; done
+    end_period all && instruct verify
+}
+
+# measure STORE OPERATION...: with its default, the log kept for the missing archive would spare a snapshot.
+measure() {
+    local period periods=()
+    store_new "$1" 3 '[archive]' "url = file://$work/archive" "key_file = $work/key" 'backlog_max = 64MiB' ||
+        give_up "$1 starts"
+    { start_client && operate_all "${@:2}"; } || trouble "$1 at $size MB"
+    stop_client
+    sed -En 's/.* (WARN|ERROR) .* event=([^ ]*).*/\2/p' "$work"/n[123].log | sort | uniq -c >&2
+    cluster_remove
+    rm -rf "$work"/{archive,backup}
+    sync -f "$work"
+    for period in "${periods[@]}"; do
+        measured=${period#* }
+        record_period "${period%% *}"
+    done
+}
+
+figure_dkv() {
+    measure dkv failover replace backup base purge
+}
+
+figure_etcd() {
+    measure etcd failover replace backup
+}
+
+choose_size() {
+    local fits=$((($(df -B 1MB --output=avail "$work" | tail -n 1) - 10000) / 9))
+    [ -n "$mb" ] || ((fits >= 100)) || refuse "the disk of $work needs 11 GB of free space"
+    : "${mb:=$((fits < 10000 ? fits - fits % 100 : 10000))}"
+    check_options count mb
+    ((mb >= 10)) || refuse '--mb needs at least 10'
+    ((mb <= fits)) || say "the disk may fill up beyond --mb $fits"
+}
+
+choose_figures "$only"
+need_tool jq curl openssl
+[[ $only != *etcd* ]] || need_tool "$ETCDCTL"
+make_work
+choose_size
+grpc_tools
+[ -n "$grpc_client" ] || refuse "${footnotes[0]}"
+etcd_quota=$((etcd_quota + mb * 4000000))
+openssl rand -hex 32 >"$work/key"
+for ((round = 1; round <= rounds; round++)); do
+    for size in $(in_turn $((mb / 10)) "$mb"); do
+        for figure in $(in_turn dkv etcd); do
+            [[ $only != *$figure* ]] || "figure_$figure"
+        done
+    done
+done
+[[ $only != *dkv* ]] || record 'elections without a kill, in all rounds' dkv "$extra_elections" 'dkv <= 0'
+[ -n "$missing" ] || footnote 'Each node had every acknowledged write.'
+footnote "The nodes share one disk and $(awk '$1 == "MemTotal:" { print int($2 / 2^20) }' /proc/meminfo) GiB of memory."
+report
