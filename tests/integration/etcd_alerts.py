@@ -19,6 +19,7 @@ ALERTS = {
     "NoLeader": "max_over_time(etcd_server_has_leader[10s]) < 1",
     "MemberDown": "sum by (To) (increase(etcd_network_peer_sent_failures_total[10s])) > 0",
     "SlowSyncs": "histogram_quantile(0.5, increase(etcd_disk_wal_fsync_duration_seconds_bucket[15s])) > 0.512",
+    "SlowCommits": "histogram_quantile(0.5, increase(etcd_disk_backend_commit_duration_seconds_bucket[15s])) > 0.512",
     "NearlyFull": "etcd_mvcc_db_total_size_in_bytes > 0.8 * etcd_server_quota_backend_bytes",
 }
 
@@ -107,6 +108,7 @@ def test_slow_syncs():
         pathlib.Path(slow.path + ".new").write_text("slow 700")
         os.rename(slow.path + ".new", slow.path + ".fault")
         wait_for(lambda: after_a_write(alert) == {slow.etcd}, "SlowSyncs")
+        wait_for(lambda: after_a_write(alert.replace("Syncs", "Commits")) == {slow.etcd}, "SlowCommits")
         os.remove(slow.path + ".fault")
         wait_for(lambda: not after_a_write(alert), "the end of the alert")
 

@@ -74,6 +74,16 @@ def test_calls_are_counted_once_by_all_threads():
         equal(set(re.findall(r"`((?:etcd|grpc_server)_\w+)", reference)) ^ set(scrape.types), set())
 
 
+def test_commits_of_the_backend_are_timed():
+    name = "etcd_disk_backend_commit_duration_seconds"
+    with EtcdCluster(1, "lmdb") as cluster:
+        node, = cluster.nodes
+        before = Scrape(node.etcd)
+        node.put("key", "value")
+        wait_for(lambda: Scrape(node.etcd).sum(name + "_count") > before.sum(name + "_count"), "a commit")
+        assert Scrape(node.etcd).sum(name + "_sum") > before.sum(name + "_sum")
+
+
 def test_peers_have_the_ids_of_the_member_list():
     with EtcdCluster(2) as cluster:
         address = cluster.nodes[0].etcd
@@ -85,6 +95,7 @@ def test_peers_have_the_ids_of_the_member_list():
         assert scrape.sum("etcd_network_peer_sent_bytes_total", To=ids["n2"]) > 0
         assert scrape.sum("etcd_network_peer_received_bytes_total", From=ids["n2"]) > 0
         assert "etcd_server_quota_backend_bytes" not in scrape.types, "a storage in memory has no quota"
+        assert "etcd_disk_backend_commit_duration_seconds" not in scrape.types, "and no commits"
 
 
 def test_which_ports_have_the_series_and_need_a_token():
@@ -118,7 +129,7 @@ def compare_with_etcd():
         for name, value in theirs.values.items():
             if re.match(r"grpc_server_(started|handled)|.*(mvcc_keys_total|s_leader$)", name):
                 equal(ours.values.get(name, 0), value, name)
-            if re.match(r'etcd_disk_wal_fsync|grpc_server_handling.*"Put"', name):
+            if re.match(r'etcd_disk_(wal_fsync|backend_commit)|grpc_server_handling.*"Put"', name):
                 assert name in ours.values, name
         # The gateways encode lengths differently, and the ids in headers differ.
         for name in "etcd_network_client_grpc_received_bytes_total", "etcd_network_client_grpc_sent_bytes_total":

@@ -310,6 +310,7 @@ int env_long_open(struct env *env, MDB_txn *txn, unsigned content, MDB_dbi *dbi_
 int env_commit(struct env *env, MDB_txn *txn, const struct env_state *state)
 {
     int code = state != NULL ? state_store(env, txn, state) : 0;
+    uint64_t began_us = commit_times_now_us();
 
     if (code != 0) {
         mdb_txn_abort(txn);
@@ -318,6 +319,7 @@ int env_commit(struct env *env, MDB_txn *txn, const struct env_state *state)
     fault_point("commit");
     errno = 0;
     code = env_written(mdb_txn_commit(txn));
+    commit_times_observe(&env->commit_times, commit_times_now_us() - began_us);
     fault_point("committed");
     return code;
 }

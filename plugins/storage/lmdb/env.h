@@ -15,6 +15,7 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 
+#include "common/commit_times.h"
 #include "dkv/storage.h"
 #include "page.h"
 
@@ -51,6 +52,7 @@ struct env {
     _Atomic uint64_t room; /* bytes that commits can still write, on the disk and in the map */
     _Atomic uint64_t file_bytes; /* of pages that were ever in use, as after the last commit */
     _Atomic uint64_t free_bytes; /* of those, on the free list */
+    struct commit_times commit_times;
 
     const uint8_t *base; /* of LMDB's map */
     uint64_t map_bytes;

@@ -95,6 +95,7 @@ static void lmdb_stats(struct dkv_store *base,
     each(ctx, "limit_bytes", env->limit);
     each(ctx, "file_bytes", atomic_load(&env->file_bytes));
     each(ctx, "reserve_bytes", atomic_load(&env->disk_reserve));
+    commit_times_report(&env->commit_times, each, ctx);
 }
 
 struct env_config store_env_config(const struct lmdb_store *store, bool is_anew)
