@@ -98,8 +98,13 @@ kill_node() {
     instruct use "${endpoints[$1 % 3 + 1]}" "${endpoints[($1 + 1) % 3 + 1]}" && node_kill "$1"
 } 2>/dev/null
 
+# A node that kept the pipe open would keep the client running after this script.
 start_node() {
-    if [ "$store" = etcd ]; then ETCD_INITIAL_CLUSTER_STATE=existing etcd_start "$1"; else node_start "$1"; fi
+    if [ "$store" = etcd ]; then
+        ETCD_INITIAL_CLUSTER_STATE=existing etcd_start "$1"
+    else
+        node_start "$1"
+    fi {to_client}>&-
     instruct pids "${pids[@]}"
 }
 
