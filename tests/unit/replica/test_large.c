@@ -1,4 +1,4 @@
-/* Large snapshots take minutes: what goes on meanwhile, and that who gets one needs no second. */
+/* Large snapshots and large runs of entries: what goes on meanwhile, and what bounds them. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -256,6 +256,40 @@ static void test_the_log_that_is_kept_for_others_has_a_limit(void **state)
     assert_equal_states(all);
 }
 
+static size_t longest_run;
+
+static void measure_run(void *ctx, struct apply_job *job)
+{
+    if (job->kind == APPLY_ENTRIES && job->batch.count > longest_run)
+        longest_run = job->batch.count;
+    host_apply(ctx, job);
+}
+
+static void test_a_run_is_limited_by_its_decompressed_size(void **state)
+{
+    enum { VALUE = 60000, FITTING = (4 << 20) / VALUE };
+    static char text[VALUE + 1];
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all);
+    struct host *slow = &all->nodes[(leader + 1) % 3];
+    struct client_write w;
+
+    rng_init(&all->rng, 1);
+    for (size_t i = 0; i < VALUE; i++)
+        text[i] = (char)('a' + (i < 3000 ? rng_below(&all->rng, 16) : 0));
+    all->ops.apply = measure_run;
+    slow->is_storage_slow = true;
+    for (int i = 0; i < 3 * FITTING / 2; i++) {
+        replicas_write(all, leader, &w, "k", text);
+        replicas_run(all, T_US / 100);
+        assert_answer(&w, DKV_OK);
+    }
+    slow->is_storage_slow = false;
+    replicas_run(all, T_US);
+    assert_equal_states(all);
+    assert_in_range(longest_run, FITTING, FITTING + 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -272,6 +306,7 @@ int main(void)
         DURABLE(test_a_file_goes_when_the_log_has_passed_it),
         DURABLE(test_one_snapshot_and_then_the_log),
         IN_MEMORY(test_one_snapshot_and_then_the_log),
+        DURABLE(test_a_run_is_limited_by_its_decompressed_size),
     };
 
     return cmocka_run_group_tests_name("large snapshots", tests, NULL, NULL);

@@ -546,44 +546,9 @@ static void test_frames_that_make_no_sense_are_dropped(void **state)
 
 #define WITH(test) cmocka_unit_test_setup_teardown(test, replicas_setup, replicas_teardown)
 
-static size_t longest_run;
-
-static void measure_run(void *ctx, struct apply_job *job)
-{
-    if (job->kind == APPLY_ENTRIES && job->batch.count > longest_run)
-        longest_run = job->batch.count;
-    host_apply(ctx, job);
-}
-
-static void test_a_run_is_limited_by_its_decompressed_size(void **state)
-{
-    enum { VALUE = 60000, FITTING = (4 << 20) / VALUE };
-    static char text[VALUE + 1];
-    struct replicas *all = *state;
-    uint32_t leader = replicas_leader(all);
-    struct host *slow = &all->nodes[(leader + 1) % 3];
-    struct client_write w;
-
-    rng_init(&all->rng, 1);
-    for (size_t i = 0; i < VALUE; i++)
-        text[i] = (char)('a' + (i < 3000 ? rng_below(&all->rng, 16) : 0));
-    all->ops.apply = measure_run;
-    slow->is_storage_slow = true;
-    for (int i = 0; i < 3 * FITTING / 2; i++) {
-        replicas_write(all, leader, &w, "k", text);
-        replicas_run(all, T_US / 100);
-        assert_answer(&w, DKV_OK);
-    }
-    slow->is_storage_slow = false;
-    replicas_run(all, T_US);
-    assert_equal_states(all);
-    assert_in_range(longest_run, FITTING, FITTING + 1);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        DURABLE(test_a_run_is_limited_by_its_decompressed_size),
         WITH(test_a_write_on_any_node_is_answered_once_and_applied_on_all),
         WITH(test_who_lost_proposals_can_lead_again),
         WITH(test_who_lost_proposals_of_two_terms_can_lead_again),
