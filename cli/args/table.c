@@ -143,7 +143,7 @@ const struct flag flags[FLAG_COUNT] = {
         .fallback = "0", .max = PLAN_DAYS_MAX},
     [FLAG_UNCHECKED] = {"force", TYPE_SWITCH,
         .help = "Go on without the nodes and clients that are behind. This can lock them out."},
-    [FLAG_HTTP_PORT] = {"http-port", TYPE_NUMBER, "PORT", "The port of the REST API and the page.",
+    [FLAG_HTTP_PORT] = {"http-port", TYPE_NUMBER, "PORT", "The port of the REST API and the web UI.",
         .fallback = "8500", .min = 1, .max = UINT16_MAX},
     [FLAG_ETCD_PORT] = {"etcd-port", TYPE_NUMBER, "PORT", "The port of etcd's API; 0 for none.",
         .fallback = "2379", .max = UINT16_MAX},
@@ -320,7 +320,7 @@ const struct command commands[] = {
     {.name = "bundle client", .operands = "NAME [RULE...]", .run = run_bundle_client,
      .is_offline = true, .flags = FLAG(DIR) | FLAG(FOR),
      .summary = "Issue a client's files, and print its settings",
-     .details = "It gives the certificate its rights in the cluster of DIR, which must run. "
+     .details = "It gives the certificate its permissions in the cluster of DIR, which must run. "
                 "Without rules, a new client may read, write and list all keys, or Patroni those "
                 "below /service/. A known client keeps its rules, and a user its roles.",
      .example = "dkvctl bundle client --dir prod kube-apiserver"},
@@ -384,7 +384,7 @@ const struct command commands[] = {
      .flags = FLAG(WITH_TOKENS),
      .summary = "Replace all keys and leases with those of a backup",
      .details = "The cluster keeps running, and keeps its members. It keeps its tokens too, "
-                "unless it never had any. The leader first saves the content that is replaced. "
+                "unless it never had any. The leader first saves the data that is replaced. "
                 "With - it reads standard input, and needs --yes."},
     {.name = "snapshot from-etcd", .operands = "FILE|URL FILE", .run = run_snapshot_from_etcd,
      .is_offline = true,
@@ -442,7 +442,7 @@ const struct command commands[] = {
      .summary = "List users and their roles"},
     {.name = "user grant", .operands = "NAME ROLE", .run = run_user_grant,
      .summary = "Give a role to a user",
-     .details = "The role root has all rights, and need not be added."},
+     .details = "The role root has all permissions, and need not be added."},
     {.name = "user revoke", .operands = "NAME ROLE", .run = run_user_revoke,
      .summary = "Take a role from a user"},
     {.name = "user limit", .operands = "NAME N", .run = run_user_limit,

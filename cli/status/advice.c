@@ -136,7 +136,7 @@ static void advise_without_leader(struct advice *advice)
                 "Only if no majority can ever start again, see \"A majority is lost\" "
                 "in recovery.md.");
     } else {
-        add(advice->steps, "Too many voters are recovering; see \"The log is damaged\" in "
+        add(advice->steps, "Too many voters are recovering; see \"The log is corrupted\" in "
                            "recovery.md.");
     }
     buf_fini(&missing);

@@ -27,7 +27,7 @@ static void dial_configured(struct admission *a)
         cluster->bootstrap != SETTINGS_BOOTSTRAP_NO
             ? "this node is in no cluster yet, and asks the nodes of the configuration to let it in"
             : "this node is in no cluster yet, and asks to join one: cluster.bootstrap = no "
-              "forbids founding",
+              "forbids a bootstrap",
         LOG_U64("asked", a->peers_count), LOG_STR("address", a->config.address), LOG_END);
 }
 

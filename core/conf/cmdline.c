@@ -65,7 +65,7 @@ static const struct flag FLAGS[] = {
      "ask the dkvd that runs with this configuration whether it is ready; 0 if it is",
      .action = CMDLINE_HEALTH},
     {"make-token", "[FILE]",
-     "make a token with all rights, in a new FILE for access.token_file; without FILE: print it",
+     "make a root token, in a new FILE for access.token_file; without FILE: print it",
      .action = CMDLINE_MAKE_TOKEN},
     {"archive-check", NULL,
      "try each kind of request on the archive, and say whether a recovery would work",

@@ -246,7 +246,7 @@ const struct conf_key conf_schema[] = {
     {KEY("backup", "keep", INT), .fallback = "7", .min = 1, .max = 10000, .flags = RELOADABLE,
      FIELD(backup.keep), .help = "Scheduled backups of this node that are kept."},
     {KEY("backup", "restore_from", TEXT), .fallback = "\"\"", FIELD(backup.restore_from),
-     .help = "A new cluster is founded from this backup file. Ignored once the cluster exists."},
+     .help = "A new cluster bootstraps from this backup file. Ignored once the cluster exists."},
 
     {KEY("archive", "url", TEXT), .fallback = "\"\"", FIELD(archive.url),
      .help = "s3://BUCKET/PREFIX, or file:///DIRECTORY that all nodes share; empty = no archive."},

@@ -161,7 +161,7 @@ static bool take_part(struct connection *c, struct stream *s)
     const uint8_t *bytes = evbuffer_pullup(s->bytes, (ev_ssize_t)len);
 
     if (bytes == NULL || !frame_payload_is_intact(&s->header, bytes)) {
-        close_because(c, "part of a frame was damaged on the way");
+        close_because(c, "part of a frame was corrupted in transit");
         return false;
     }
     (void)evbuffer_remove_buffer(s->bytes, c->parts.bytes, len);
@@ -189,7 +189,7 @@ static bool take_payload(struct connection *c, struct stream *s)
     }
     (void)evbuffer_remove(s->bytes, payload->bytes, len);
     if (!frame_payload_is_intact(&s->header, payload->bytes)) {
-        close_because(c, "a frame was damaged on the way");
+        close_because(c, "a frame was corrupted in transit");
         goes_on = false;
     } else if (!c->is_greeted) {
         goes_on = on_hello(c, payload->bytes, len);
@@ -214,7 +214,7 @@ static bool take_header(struct connection *c, struct stream *s)
         return false;
     }
     if (s == &c->whole && s->header.payload_len > WHOLE_BYTES_MAX) {
-        close_because(c, "a frame is too long: its length was damaged on the way");
+        close_because(c, "a frame is too long: its length was corrupted in transit");
         return false;
     }
     s->is_reading_payload = true;

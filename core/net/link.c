@@ -218,7 +218,7 @@ static void on_read(struct bufferevent *bev, void *arg)
     bytes = evbuffer_pullup(input, (ev_ssize_t)len) + FRAME_HEADER_BYTES;
     if (!frame_payload_is_intact(&header, bytes) ||
         net_hello_answer_decode(bytes, header.payload_len, &answer) != DKV_OK) {
-        drop(link, "the answer to our hello is damaged");
+        drop(link, "the answer to our hello is corrupted");
         return;
     }
     (void)evbuffer_drain(input, len);

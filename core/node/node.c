@@ -111,7 +111,7 @@ static int stop_joining(struct node *n, const struct datadir_identity *configure
 
     if (identity_file_says_existing(datadir_fs(n->datadir), configured->cluster_id)) {
         log_warn("node", "node.joins_instead",
-                 "this node has met the cluster that cluster.peers describes, so it founds none. "
+                 "this node has connected to the cluster of cluster.peers, so it bootstraps none. "
                  "If that cluster is gone, move this node's data directory aside; it has no data",
                  LOG_END);
         return DKV_OK;
@@ -260,7 +260,7 @@ static int open_replica(struct node *n)
         return fail(n, status, &err);
     node__configure_replica(n, &config);
     config.archive = n->archive;
-    notify_status("recovering the log and restoring the content");
+    notify_status("recovering the log and restoring the data");
     status = replica_open(&config, node__restore, &n->replica, &err);
     if (node__storage_is_gone(n, status, &err))
         return status;

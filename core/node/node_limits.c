@@ -128,7 +128,7 @@ int node__reserve_descriptors(struct node *n, struct dkv_error *err)
         return status;
     if (got < wanted)
         log_warn("node", "node.few_descriptors",
-                 "the limit of open files leaves room for fewer client connections than "
+                 "the limit of open files allows fewer client connections than "
                  "http.max_connections; raise it (ulimit -n, LimitNOFILE=)",
                  LOG_U64("connections", got), LOG_END);
     n->connections_max = (uint32_t)(got / servers);

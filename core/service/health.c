@@ -18,8 +18,8 @@ static void check_digest(struct service_health *h, enum view_digest digest)
     add_check(
         h, "digest_agrees", digest == VIEW_DIGEST_NONE || digest == VIEW_DIGEST_OK,
         digest == VIEW_DIGEST_DIFFERS
-            ? "the content differs from that of the majority, and is fetched from the leader"
-            : "the content differs from that of another node, and no majority says which is right");
+            ? "the data differs from that of the majority, and is fetched from the leader"
+            : "the data differs from that of another node, and no majority says which is right");
 }
 
 static void check_restore(struct service_health *h, const struct node_view *view)
@@ -30,11 +30,11 @@ static void check_restore(struct service_health *h, const struct node_view *view
     if (view->restore.error[0] != '\0')
         why = "the restore of a backup is stalled; dkvctl status says why";
     else if (view->restore.is_founding)
-        why = "the cluster is founded from a backup, and does not have its content yet";
+        why = "the cluster bootstraps from a backup, and does not have its data yet";
     else if (view->is_restoring)
         why = "a snapshot is being restored";
     else if (view->content == VIEW_CONTENT_LOST && view->storage_trouble[0] == '\0')
-        why = "the storage was damaged or lost, and its content is fetched from another node";
+        why = "the storage was corrupted or lost, and its data is fetched from another node";
     add_check(h, "not_restoring", why == NULL, why);
 }
 
@@ -52,7 +52,7 @@ static void check_readiness(struct service_health *h, const struct node_view *vi
     add_check(
         h, "not_recovering", !view->is_recovering,
         view->damaged_entries > 0
-            ? "entries of the log are damaged, until another node has sent them"
+            ? "entries of the log are corrupted, until another node has sent them"
             : "the node lacks something that it had acknowledged, until a leader has sent it");
     check_digest(h, view->digest_check);
     (void)snprintf(h->trouble, sizeof(h->trouble), "storage %s does not answer: %s", view->storage,
@@ -64,7 +64,7 @@ static void check_readiness(struct service_health *h, const struct node_view *vi
               h->full[0] != '\0' ? h->full
               : view->is_disk_full
                   ? "the disk is full: free space in node.data_dir; writes are refused until then"
-                  : "the disk has no room for a snapshot that another node needs: free space in "
+                  : "the disk has no space for a snapshot that another node needs: free space in "
                     "node.data_dir");
     /* A full node still reads, deletes and renews. One that cannot apply its log fails the probe. */
     h->checks[h->count - 1].is_advisory = true;

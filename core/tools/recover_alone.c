@@ -101,7 +101,7 @@ static void explain_data(const struct survivor *s, FILE *to)
         fprintf(to, "            CAREFUL: %s\n", log->cut);
     if (log->holes_count > 0)
         fprintf(to,
-                "            CAREFUL: entry %llu is damaged.  If neither the storage nor a "
+                "            CAREFUL: entry %llu is corrupted.  If neither the storage nor a "
                 "snapshot has it,\n            it is lost with all entries behind it.\n",
                 (unsigned long long)log->first_hole);
     if (s->found.snapshots.damaged[0] != '\0')
@@ -134,7 +134,7 @@ static void explain(const struct survivor *s, FILE *to)
         "term, the\n            highest entry.\n"
         "lost        Writes that were acknowledged are lost if this node does not have them.  "
         "Writes that\n            got no answer may be done.\n"
-        "revisions   Before it serves, the node restores its own content, so that they do not "
+        "revisions   Before it serves, the node restores its own data, so that they do not "
         "fall.\n"
         "never       Never start one of the others again with the data that it has now: %s.\n"
         "            With a majority they are the older cluster, and this one stops serving when "

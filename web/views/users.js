@@ -83,7 +83,7 @@ function grantRole(user, all) {
   role.required = true;
   ask({
     title: `Grant a role to ${escapeKey(user.name)}`, confirm: 'Grant',
-    body: [field('Role', role, 'root has all rights. Add others under Roles.')],
+    body: [field('Role', role, 'root has all permissions. Add others under Roles.')],
     action: () => send('PUT', ['users', user.name, 'roles', atob(role.value)]),
   });
 }
@@ -238,7 +238,7 @@ export function roles(signal) {
     idOf: role => role.name,
     columns: [
       ['Name', role => keyText(role.name), 'title'],
-      ['Permissions', role => role.name === ROOT ? badge('all rights', 'warn') :
+      ['Permissions', role => role.name === ROOT ? badge('all', 'warn') :
         h('div', { class: 'rules' }, role.permissions.map(one => permissionChip(role, one)),
           role.permissions.length === 0 && 'none'), 'full'],
       ['Users', role => usersOf(role, role.allUsers), 'full'],

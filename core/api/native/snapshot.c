@@ -14,7 +14,7 @@ static const struct {
 } problems[] = {
     {KV_BACKUP_EFOREIGN, {400, "not_a_backup", "The file is not a backup", OUTCOME_NONE}},
     {KV_BACKUP_ETRUNCATED, {400, "backup_truncated", "The backup is truncated", OUTCOME_NONE}},
-    {KV_BACKUP_EDAMAGED, {400, "backup_damaged", "The backup is damaged", OUTCOME_NONE}},
+    {KV_BACKUP_EDAMAGED, {400, "backup_damaged", "The backup is corrupted", OUTCOME_NONE}},
     {KV_BACKUP_ENEWER, {400, "backup_too_new", "The backup has a newer format", OUTCOME_NONE}},
     {BACKUP_EREFUSED, {409, "restore_refused", "The restore is not possible now", OUTCOME_NONE}},
     {BACKUP_ELIMITS,
@@ -46,7 +46,7 @@ void snapshot_reply_status(struct call *call, int status, const char *why)
 
     if (status == DKV_EUNCERTAIN && call->op.is_write)
         reply_problem(call, &problem_timeout,
-                      "the restore may or may not take effect (%s); look at the content before "
+                      "the restore may or may not take effect (%s); look at the data before "
                       "you repeat it",
                       why);
     else if (problem != NULL && why[0] != '\0')

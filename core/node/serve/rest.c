@@ -160,8 +160,7 @@ struct request_origin *rest_origin(struct service_backend *backend)
 static void warn(void *ctx, const char *text)
 {
     (void)ctx;
-    log_warn("http", "http.warning", "the HTTP server has something to say", LOG_STR("err", text),
-             LOG_END);
+    log_warn("http", "http.warning", "HTTP connection error", LOG_STR("err", text), LOG_END);
 }
 
 static void keep_slow(const struct http_request *req, int status, uint64_t elapsed_us)

@@ -78,7 +78,7 @@ int node__find_storage(struct node *n, struct dkv_error *err)
 static int begin_without(struct node *n, const struct dkv_error *err)
 {
     log_error("storage", "storage.damaged",
-              "the storage is damaged; it is set aside, and the content is rebuilt",
+              "the storage is corrupted; it is set aside, and the data is rebuilt",
               LOG_STR("err", err->text), LOG_END);
     node__hear_signals(n);
     n->life->begins_again = n->begins_anew = n->stop == NODE_RUNNING;
@@ -129,7 +129,7 @@ int node__open_storage(struct node *n, struct dkv_error *err)
         n->state.index != 0)
         return dkv_error_set(
             err, DKV_ECORRUPT,
-            "the storage is damaged, and its plugin cannot set the content aside.  It may be the "
+            "the storage is corrupted, and its plugin cannot set the data aside.  It may be the "
             "only "
             "copy: move it to another place, and start the node again; see RECOVERY in dkvd(8)");
     return status;
@@ -174,7 +174,7 @@ static void look_whether_it_is_there(struct node *n)
         return;
     }
     log_info("storage", "storage.opened",
-             "the storage is open at last; the node begins again with its content", LOG_END);
+             "the storage is open at last; the node restarts with its data", LOG_END);
     node__begin_again(n);
 }
 
@@ -190,12 +190,12 @@ void node__watch_storage(struct node *n)
         if (clock_now_us() < n->begun_us + OPEN_AGAIN_US)
             return;
         log_warn("storage", "storage.lost",
-                 "the storage has lost content that was applied; it is opened again and brought up "
+                 "the storage has lost data that was applied; it is opened again and brought up "
                  "to date",
                  LOG_STR("storage", n->settings->storage.plugin), LOG_END);
         node__begin_again(n);
     } else if (verdict != DKV_OK) {
-        replica_storage_damaged(n->replica, "a record that was read is damaged");
+        replica_storage_damaged(n->replica, "a record that was read is corrupted");
     }
 }
 

@@ -154,7 +154,7 @@ static const char *explain(const struct cause *cause, const struct s3_error *e,
     if (cause->code != NULL)
         return cause->text;
     if (e->is_about_encryption)
-        return "encryption: check server_side_encryption, kms_key_id and the rights to that key";
+        return "encryption: check server_side_encryption, kms_key_id and the policy of that key";
     if (r->status == 403 && e->code[0] == '\0' && r->proxy[0] != '\0' && r->tunnel_status == 0)
         return "proxy: it refuses the request";
     if (r->status == 403 && r->is_put)
