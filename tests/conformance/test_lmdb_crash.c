@@ -115,6 +115,40 @@ static void test_r_p12_killed_at_each_named_point_the_store_is_a_prefix(void **s
     (void)munmap(shared, sizeof(*shared));
 }
 
+static void work_rewrite(struct fixture *f, struct shared *shared)
+{
+    struct dkv_rewrite rewrite = {.flags = DKV_REWRITE_PURGE};
+    struct model model = {.seed = SEED};
+
+    store_reopen(f);
+    model_run_to(&model, applied_now(f));
+    do {
+        shared->applied = model.index + 1;
+        if (model_apply(f, &model) != DKV_OK)
+            _exit(2);
+        shared->durable = sync_now(f);
+    } while (f->store->ops->rewrite(f->store, &rewrite, &(struct dkv_error){0}) == DKV_PENDING);
+}
+
+static void test_killed_in_a_rewrite_the_store_is_a_prefix(void **state)
+{
+    struct fixture *f = *state;
+    static const char *const sites[] = {"committed:2",       "committed:3",
+                                        "committed:4",       "rewrite-install:1",
+                                        "rewrite-install:2", "rewrite-install:3"};
+    struct shared *shared = shared_new();
+    char copy[100];
+
+    (void)snprintf(copy, sizeof(copy), "%s/rewrite", f->path);
+    verify(f, shared);
+    for (size_t i = 0; i < sizeof(sites) / sizeof(sites[0]); i++) {
+        assert_true(run_child(f, shared, sites[i], work_rewrite, 0));
+        verify(f, shared);
+        assert_int_equal(access(copy, F_OK), -1);
+    }
+    (void)munmap(shared, sizeof(*shared));
+}
+
 static void test_killed_at_random_moments_the_store_is_a_prefix(void **state)
 {
     struct fixture *f = *state;
@@ -275,6 +309,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(test_r_p12_killed_at_each_named_point_the_store_is_a_prefix),
         T(test_killed_at_random_moments_the_store_is_a_prefix),
+        T(test_killed_in_a_rewrite_the_store_is_a_prefix),
         T(test_killed_in_a_restore_the_store_is_old_or_new),
         T(test_a_killed_process_does_not_keep_the_lock),
         T(test_opening_writes_nothing_where_nothing_is_to_do),

@@ -1,11 +1,14 @@
 /* A rewrite of the lmdb plugin beside writes, snapshots, restores and a close. */
 #include "lmdb_fixture.h"
 
+#include <fcntl.h>
 #include <stdio.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
-enum { KEYS = 1200, VALUE_BYTES = 5000, KEY_BYTES = 700, POLL_US = 1000 };
+enum { KEYS = 1200, VALUE_BYTES = 5000, KEY_BYTES = 700, POLL_US = 1000, PATIENCE_MS = 10000 };
 
 /* The index of each key's last put, with which its value begins; 0: it is absent. */
 static uint64_t written[KEYS];
@@ -156,6 +159,144 @@ static void test_a_close_leaves_no_copy(void **state)
     assert_all_written(f);
 }
 
+static atomic_bool is_disk_full;
+
+/* The plugin measures its reserve with this. */
+int fstatvfs(int fd, struct statvfs *disk)
+{
+    (void)fd;
+    *disk = (struct statvfs){.f_frsize = 4096, .f_bavail = is_disk_full ? 0 : 1 << 20};
+    return 0;
+}
+
+static void test_a_full_disk_ends_the_wait_for_a_snapshot(void **state)
+{
+    static const char large[2 << 20];
+    struct fixture *f = *state;
+    struct dkv_rewrite rewrite = {.flags = DKV_REWRITE_PURGE};
+    struct dkv_snapshot *snapshot = copy_and_hold(f, &rewrite);
+    uint64_t deadline_ms = store__now_ms() + PATIENCE_MS;
+    int status;
+
+    is_disk_full = true;
+    assert_int_equal(put(f, applied_now(f) + 1, "large", large, sizeof(large)), DKV_OK);
+    do
+        status = poll_rewrite(f, &rewrite);
+    while (status == DKV_PENDING && store__now_ms() < deadline_ms);
+    is_disk_full = false;
+    f->store->ops->snapshot_close(snapshot);
+    assert_int_equal(status, DKV_OK);
+    assert_all_written(f);
+}
+
+static atomic_uint commits_beside_old_file;
+
+static void note_commit(void *ctx, uint64_t index)
+{
+    (void)index;
+    commits_beside_old_file +=
+        inode_of(ctx, "rewrite") != 0 && inode_of(ctx, "rewrite/data.mdb") == 0;
+}
+
+/* A commit takes the new file's reserve, and the disk may have no space for two. */
+static void test_the_old_reserve_is_freed_before_the_next_commit(void **state)
+{
+    struct fixture *f = *state;
+    struct dkv_rewrite rewrite = {.flags = DKV_REWRITE_PURGE};
+
+    f->options.commit_ops = 1;
+    f->host.before_commit = note_commit;
+    store_reopen(f);
+    while (f->store->ops->rewrite(f->store, &rewrite, &(struct dkv_error){0}) == DKV_PENDING)
+        change(f, 1, false);
+    finish(f, &rewrite);
+    assert_int_equal(commits_beside_old_file, 0);
+}
+
+/* Changes the number of rows in each version of a database's record, which follows its name. */
+static void miscount(const struct fixture *f, const char *name)
+{
+    enum { ROWS_OFFSET = 32 };
+    char path[200], *map;
+    size_t size, len = strlen(name);
+    int fd;
+
+    (void)snprintf(path, sizeof(path), "%s/data.mdb", f->options.path);
+    fd = open(path, O_RDWR);
+    assert_true(fd >= 0);
+    size = (size_t)lseek(fd, 0, SEEK_END);
+    map = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+    assert_true(map != MAP_FAILED);
+    for (size_t at = 0; at + len + ROWS_OFFSET < size; at++) {
+        if (map[at] == name[0] && memcmp(map + at, name, len) == 0)
+            map[at + len + ROWS_OFFSET] ^= 2;
+    }
+    (void)munmap(map, size);
+    (void)close(fd);
+}
+
+static void test_a_copy_that_lacks_rows_replaces_nothing(void **state)
+{
+    struct fixture *f = *state;
+
+    store_reopen(f);
+    change(f, 0, false);
+    change(f, 1, false);
+    store_shut(f);
+    for (unsigned tree = 0; tree < ENV_TREES; tree += ENV_LONG) {
+        struct dkv_rewrite rewrite = {.flags = DKV_REWRITE_PURGE};
+        ino_t old = inode_of(f, "data.mdb");
+
+        miscount(f, env_content_names[tree]);
+        store_reopen(f);
+        while (poll_rewrite(f, &rewrite) == DKV_PENDING)
+            continue;
+        assert_int_equal(poll_rewrite(f, &rewrite), DKV_ECORRUPT);
+        assert_int_equal(inode_of(f, "data.mdb"), old);
+        store_shut(f);
+        miscount(f, env_content_names[tree]);
+    }
+}
+
+struct reading {
+    struct dkv_reader *reader;
+    atomic_bool stop;
+    unsigned failures;
+};
+
+static void *read_until_stopped(void *ctx)
+{
+    struct reading *r = ctx;
+    struct collected found = {0};
+    char value;
+    size_t len;
+
+    while (!r->stop) {
+        r->failures += get_from(r->reader, "kept", &value, 1, &len) != DKV_OK || value != 'v';
+        r->failures += scan_into(r->reader, "k", "", 0, &found) != DKV_OK || found.count != 1;
+    }
+    return NULL;
+}
+
+static void test_another_thread_reads_across_the_switch(void **state)
+{
+    struct fixture *f = *state;
+    struct reading reading = {0};
+    pthread_t thread;
+
+    store_reopen(f);
+    assert_int_equal(put(f, 1, "kept", "v", 1), DKV_OK);
+    reading.reader = f->reader;
+    assert_int_equal(pthread_create(&thread, NULL, read_until_stopped, &reading), 0);
+    for (unsigned round = 0; round < 5; round++) {
+        change(f, round, false);
+        finish(f, &(struct dkv_rewrite){.flags = DKV_REWRITE_PURGE});
+    }
+    reading.stop = true;
+    assert_int_equal(pthread_join(thread, NULL), 0);
+    assert_int_equal(reading.failures, 0);
+}
+
 #define T(name) cmocka_unit_test_setup_teardown(name, fixture_setup, fixture_teardown)
 
 int main(void)
@@ -165,6 +306,10 @@ int main(void)
         T(test_a_complete_copy_follows_commits_while_it_waits),
         T(test_a_restore_cancels_it),
         T(test_a_close_leaves_no_copy),
+        T(test_a_full_disk_ends_the_wait_for_a_snapshot),
+        T(test_the_old_reserve_is_freed_before_the_next_commit),
+        T(test_a_copy_that_lacks_rows_replaces_nothing),
+        T(test_another_thread_reads_across_the_switch),
     };
 
     return cmocka_run_group_tests_name("lmdb rewrites", tests, NULL, NULL);

@@ -153,7 +153,8 @@ static int run_phase(struct lmdb_store *store)
     case REWRITE_INSTALL:
         w->phase = REWRITE_REMOVE;
         status = successor_install(w->successor, store);
-        return status == DKV_OK ? DKV_PENDING : status;
+        /* The old file gives up its reserve before the next commit takes one for the new file. */
+        return status == DKV_OK ? remove_old(store) : status;
     default:
         assert(w->phase == REWRITE_REMOVE);
         return remove_old(store);
@@ -179,14 +180,15 @@ void rewrite_follow(struct lmdb_store *store, const struct generation *committed
         w->status = status;
 }
 
-/* The copy must not see a value that was deleted before the rewrite, nor cancel a backup. */
+/* The copy must not see a value that was deleted before the rewrite, nor cancel a backup.  On a full
+ * disk, though, writes would be refused for as long as both files stay. */
 static bool has_to_wait(const struct lmdb_store *store)
 {
     const struct rewrite *w = &store->rewrite;
 
     return store->committed < w->index ||
            (w->phase == REWRITE_INSTALL && store->snapshots != NULL &&
-            store__now_ms() < w->patience_ms);
+            store__now_ms() < w->patience_ms && !atomic_load(&store->env.disk_full));
 }
 
 bool rewrite_step(struct lmdb_store *store)

@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "fault.h"
 #include "guard.h"
 #include "merge.h"
 #include "write.h"
@@ -141,25 +142,27 @@ int successor_follow(struct successor *successor, const struct lmdb_store *store
 
 /* --- the exchange --- */
 
-static int stat_guarded(const struct view *view, unsigned content, MDB_stat *stat_out)
+static bool load_guarded(struct view *view)
 {
     struct guard guard;
-    int code;
+    bool is_loaded;
 
     if (!GUARD_ENTERED(&guard))
-        return MDB_CORRUPTED;
-    code = mdb_stat(view->txn, view->env->content[content], stat_out);
+        return false;
+    is_loaded = view_load(view);
     guard_leave(&guard);
-    return code;
+    return is_loaded;
 }
 
-static int stat_content(const struct env *env, unsigned content, MDB_stat *stat_out)
+/* The trie of long keys has no empty node, so the same keys give it the same number of rows. */
+static int count_rows(const struct env *env, unsigned content, uint64_t *rows_out)
 {
     struct view view = {0};
     int code = view_begin(&view, env);
 
-    if (code == 0)
-        code = stat_guarded(&view, content, stat_out);
+    if (code == 0 && !load_guarded(&view))
+        code = MDB_CORRUPTED;
+    *rows_out = view.content[content].entries + view.content[ENV_LONG + content].entries;
     view_end(&view);
     return code;
 }
@@ -167,12 +170,12 @@ static int stat_content(const struct env *env, unsigned content, MDB_stat *stat_
 /* A corrupted page can hide rows without breaking any checksum. */
 static int compare_rows(const struct successor *successor, const struct lmdb_store *store)
 {
-    MDB_stat original = {0}, copy = {0};
-    int code = stat_content(&store->env, store->active, &original);
+    uint64_t original = 0, copy = 0;
+    int code = count_rows(&store->env, store->active, &original);
 
     if (code == 0)
-        code = stat_content(&successor->env, store->active, &copy);
-    return code == 0 && original.ms_entries != copy.ms_entries ? DKV_ECORRUPT : lmdb_status(code);
+        code = count_rows(&successor->env, store->active, &copy);
+    return code == 0 && original != copy ? DKV_ECORRUPT : lmdb_status(code);
 }
 
 static int move_up(const struct lmdb_store *store, const char *name)
@@ -181,6 +184,7 @@ static int move_up(const struct lmdb_store *store, const char *name)
 
     (void)snprintf(from, sizeof(from), "%s" FOLDER "/%s", store->options.path, name);
     (void)snprintf(to, sizeof(to), "%s/%s", store->options.path, name);
+    fault_point("rewrite-install");
     return rename(from, to) == 0 ? 0 : errno;
 }
 
@@ -220,6 +224,7 @@ int successor_install(struct successor *successor, struct lmdb_store *store)
         code = move_up(store, "lock.mdb");
     if (code == 0)
         code = directory_sync(store->options.path, "");
+    fault_point("rewrite-install");
     pthread_mutex_lock(&store->lock);
     if (code == 0)
         switch_readers(successor, store);
