@@ -24,7 +24,7 @@ raft_index repair__agreed_index(const struct replica *r);
 
 /* storage_scrub.c */
 void replica__check_storage(struct replica *r); /* the next step, if one is due */
-void replica__check_soon(struct replica *r); /* there is a reason to suspect damage */
+void replica__check_soon(struct replica *r);    /* there is a reason to suspect damage */
 void replica__check_leave(struct replica *r);   /* the storage is about to be closed */
 void replica__check_view(const struct replica *r, struct storage_check_view *view_out);
 

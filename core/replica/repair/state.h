@@ -83,8 +83,6 @@ struct repair_state {
     struct replica_job purge_job;
 };
 
-/* storage_scrub.c */
-
 /* damage.c */
 void repair__verify_snapshot(struct replica *r, struct verification *v, replica_job_fn *done);
 void replica__content_differs(struct replica *r); /* from that of the majority */
