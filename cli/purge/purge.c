@@ -156,7 +156,7 @@ int run_purge(struct ctl *ctl)
     int exit = confirm(ctl->args.has[FLAG_YES],
                        "This removes every overwritten or deleted value from all members, so no "
                        "earlier change can be reverted.\n"
-                       "One node at a time rewrites its storage, and its clients wait meanwhile.");
+                       "One node at a time rewrites its storage, and on rocksdb its clients wait.");
 
     if (exit == CTL_OK)
         exit = ask(ctl, &call);
