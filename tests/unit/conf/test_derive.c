@@ -220,8 +220,8 @@ static void test_a_path_does_not_depend_on_where_dkvd_was_started(void **state)
 
     f->input.environment = environment;
     load_bad(f, "[node]\ndata_dir = data\n",
-             "dkv.conf:2:12: error: node.data_dir: \"data\" does not begin with /; write the whole "
-             "path, such as /var/lib/dkv\n"
+             "dkv.conf:2:12: error: node.data_dir: \"data\" does not begin with /; write the "
+             "absolute path, such as /var/lib/dkv\n"
              "dkvd: 1 error, 0 warnings in 1 file\n");
     load_bad(f, "[node]\ndata_dir = ~/dkv\n",
              "dkv.conf:2:12: error: node.data_dir: \"~/dkv\" does not begin with /, and ~ is not "
