@@ -92,13 +92,10 @@ go_back() {
 
 test_migration() {
     fill_etcd
-    quietly "$DKVCTL" snapshot from-etcd "http://$real_etcd" \
-        "$work/etcd.backup" || give_up "dkvctl snapshot from-etcd makes a backup"
-    sed 's/^/# /' "$work/output"
+    secure_cluster_start
+    migration_step copy admin || give_up "etcd's snapshot is restored into dkv"
     kill "$real_etcd_pid"
     wait "$real_etcd_pid"
-    secure_cluster_start
-    quietly admin snapshot restore --yes "$work/etcd.backup" || give_up "dkv restores the backup"
     apiserver_start
     check "kubectl get shows the same objects, with the same resourceVersions" same_objects
     check "a Secret of 1 MiB is intact" secret_is_intact test
