@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -162,6 +163,7 @@ static void test_a_close_leaves_no_copy(void **state)
 static atomic_bool is_disk_full;
 
 /* The plugin measures its reserve with this. */
+/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): libc reserves its names. */
 int fstatvfs(int fd, struct statvfs *disk)
 {
     (void)fd;
@@ -226,7 +228,8 @@ static void miscount(const struct fixture *f, const char *name)
     assert_true(fd >= 0);
     size = (size_t)lseek(fd, 0, SEEK_END);
     map = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-    assert_true(map != MAP_FAILED);
+    if (map == MAP_FAILED || map == NULL)
+        abort();
     for (size_t at = 0; at + len + ROWS_OFFSET < size; at++) {
         if (map[at] == name[0] && memcmp(map + at, name, len) == 0)
             map[at + len + ROWS_OFFSET] ^= 2;
