@@ -143,7 +143,7 @@ int node__delete_large_copy(struct node *n, struct dkv_error *err)
     return explain(n, removal_delete_copy(n->datadir), "delete " REMOVAL_FOLDER "/", err);
 }
 
-/* A storage outside the data directory is empty only once it has been opened anew. */
+/* A storage outside the data directory is empty only once it has been reopened. */
 int node__finish_removal(struct node *n, struct dkv_error *err)
 {
     return n->removal.incarnation == 0 || n->is_storage_away ? DKV_OK : clear_mark(n, err);
