@@ -53,7 +53,7 @@ function unmount() {
 }
 
 const notAllowed = () =>
-  ({ element: empty('Not allowed', 'Your token lacks the right for this view.') });
+  ({ element: empty('Not allowed', 'Your token lacks the permission for this view.') });
 
 // Not every browser repeats a failed import.
 const notLoaded = () => ({ element: empty('Cannot load this view',

@@ -18,7 +18,7 @@ const char *const exit_meanings[CTL_EXIT_COUNT] = {
     [CTL_UNHEALTHY] = "The cluster is unhealthy.",
     [CTL_UNREACHABLE] = "No endpoint can be reached, or TLS failed.",
     [CTL_UNKNOWN] = "The write may or may not have taken effect.",
-    [CTL_DENIED] = "The token is missing or wrong, or lacks a right.",
+    [CTL_DENIED] = "The token is missing or wrong, or lacks a permission.",
     [CTL_LIMIT] = "A limit is exceeded, or a disk is full.",
 };
 
@@ -281,14 +281,11 @@ const struct command commands[] = {
               FLAG(ARCHIVE_ENDPOINT) | FLAG(ARCHIVE_REGION) | FLAG(ARCHIVE_CREDENTIALS) |
               FLAG(NAMESPACE) | FLAG(CLUSTER_DOMAIN),
      .summary = "Make the files of a new cluster with TLS and tokens",
-     .details = "It writes a CA, the root token, admin.conf, and for each node a bundle for "
-                "dkvd --setup. It contacts nobody. HOST is a name or an address; further ones "
-                "after commas go into the certificate too. With --target kubernetes, the operand - "
-                "makes the directory of an existing release from its Secrets on standard input.",
+     .details = "It writes a CA, the root token, admin.conf, and for each node a bundle for dkvd --setup. It contacts nobody. HOST is a name or an address; extra ones after commas go into the certificate too. With --target kubernetes, the operand - makes the directory of an existing release from its Secrets on standard input.",
      .example = "dkvctl init --dir prod n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3"},
     {.name = "bundle add", .operands = "NAME=HOST", .run = run_bundle_add, .is_offline = true,
      .flags = FLAG(DIR),
-     .summary = "Make the bundle of a further node",
+     .summary = "Make the bundle of an additional node",
      .example = "dkvctl bundle add --dir prod n4=10.0.0.4"},
     {.name = "bundle replace", .operands = "NAME[=HOST]", .run = run_bundle_replace,
      .is_offline = true, .flags = FLAG(DIR) | FLAG(FORCE),

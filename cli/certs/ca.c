@@ -360,10 +360,11 @@ static int load(struct ca *ca, struct dkv_error *err)
     if (!path_exists(key.text))
         return dkv_error_set(err, DKV_ENOENT,
                              "%s has ca.pem without ca.key, so nothing can be signed; put the key "
-                             "back, or take another folder",
+                             "back, or choose another directory",
                              ca->directory.text);
     if (!path_exists(certificate.text))
-        return dkv_error_set(err, DKV_ENOENT, "%s has ca.key without ca.pem; take another folder",
+        return dkv_error_set(err, DKV_ENOENT,
+                             "%s has ca.key without ca.pem; choose another directory",
                              ca->directory.text);
     status = load_keyless(ca, err);
     if (status == DKV_OK && ca->roots[0].key == NULL)
@@ -410,7 +411,7 @@ int ca_open(struct ca *ca, const char *directory, const struct ca_order *order,
         !path_exists(file_of(ca, "ca", "pem" FILES_STAGED).text))
         return load(ca, err);
     if (order == NULL)
-        return dkv_error_set(err, DKV_ENOENT, "there is no CA in the folder \"%s\"", directory);
+        return dkv_error_set(err, DKV_ENOENT, "there is no CA in the directory \"%s\"", directory);
     return ca_add_root(ca, order, err);
 }
 

@@ -122,7 +122,7 @@ static int check_options(const struct options *o, struct dkv_error *err)
     }
     if (strchr(o->directory, '=') != NULL)
         return dkv_error_set(err, DKV_EINVAL,
-                             "\"%s\" stands where the folder DIR has to be; see --help",
+                             "\"%s\" stands where the directory DIR has to be; see --help",
                              o->directory);
     return DKV_OK;
 }
@@ -246,7 +246,7 @@ int main(int argc, char **argv)
         fputs(usage, stdout);
     } else if (status == DKV_OK && (o.directory[0] == '\0' || o.count == 0)) {
         fprintf(stderr, "%s%s", usage,
-                o.directory[0] == '\0' ? "make-certs: the folder DIR is missing\n" : "");
+                o.directory[0] == '\0' ? "make-certs: the directory DIR is missing\n" : "");
         code = EXIT_CODE_USAGE;
     } else if (status != DKV_OK || check_options(&o, &err) != DKV_OK || run(&o, &err) != DKV_OK) {
         fprintf(stderr, "make-certs: %s\n", err.text);

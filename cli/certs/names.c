@@ -20,7 +20,7 @@ int names_check(const char *name, struct dkv_error *err)
                              strlen(name) > NAME_LEN_MAX ? "it is too long"
                                                          : "letters, digits, . _ -");
     if (strcmp(name, "ca") == 0 || strcmp(name, "crl") == 0)
-        return dkv_error_set(err, DKV_EINVAL, "\"%s\" is the name of another file in the folder",
+        return dkv_error_set(err, DKV_EINVAL, "\"%s\" is the name of another file in the directory",
                              name);
     return DKV_OK;
 }

@@ -36,11 +36,11 @@ static void warn_of_losses(const struct load_result *result)
         say_warning(
             "etcd lets everyone in until you set the passwords and run \"etcdctl auth enable\"");
     if (!do_revisions_rise(result))
-        say_warning(
-            "revisions have fallen: etcd began at %" PRId64 ", and the backup is at %" PRIu64
-            ". If clients keep revisions or fencing tokens, as Kubernetes does, begin again "
-            "with \"etcdutl snapshot restore --bump-revision\" (docs/migrate-from-etcd.md)",
-            result->first_revision, result->backup.revision);
+        say_warning("revisions have fallen: etcd began at %" PRId64
+                    ", and the backup is at %" PRIu64
+                    ". If clients keep revisions or fencing tokens, as Kubernetes does, start over "
+                    "with \"etcdutl snapshot restore --bump-revision\" (docs/migrate-from-etcd.md)",
+                    result->first_revision, result->backup.revision);
 }
 
 static void show(const struct ctl *ctl, const struct load_result *result)

@@ -448,7 +448,7 @@ static int write_all(struct load *load, FILE *file, const char *path)
     if (exit == CTL_OK)
         exit = check_count(load);
     if (exit != CTL_OK)
-        say("etcd is no complete copy of the backup. Begin again with a new data directory.");
+        say("etcd has only a part of the backup. Start over with a new data directory.");
     return exit;
 }
 

@@ -26,7 +26,7 @@ Requires(post): systemd
 dkv keeps keys on several machines and replicates every write with Raft. It
 offers linearizable reads, transactions, leases, locks and watches over HTTP,
 and stores its data in LMDB, in memory or in Redis. It also serves the v3 API
-of etcd, and a web page.
+of etcd, and a web UI.
 
 %package devel
 Summary:        Files for the development of dkv plugins

@@ -139,8 +139,8 @@ static bool check_recipient(const struct admission *a, const struct net_hello *h
     /* A replacement gets the calls for its predecessor, whose id it may never have seen. */
     return admission__refuse(
         answer, NET_WRONG_NODE,
-        "node %s at this address is not the member that node %s calls. That is normal "
-        "while a node is replaced; otherwise check the addresses in GET /cluster",
+        "node %s at this address is not the member that node %s expects. That is normal while a "
+        "node is replaced; otherwise check the addresses in GET /cluster",
         name, hello->name);
 }
 
@@ -178,7 +178,7 @@ static bool check_membership(struct admission *a, const struct net_hello *hello,
 
     if (hello->from == a->identity->self)
         return admission__refuse(answer, NET_UNKNOWN_NODE,
-                                 "the caller says that it is node %s itself", name);
+                                 "the peer says that it is node %s itself", name);
     if (!check_removal(a, hello, caller, answer))
         return false;
     if (!admission__is_member(a, hello->from) && !verify_stranger(a, hello))
@@ -206,7 +206,7 @@ static bool check_incarnations(const struct admission *a, const struct net_hello
     if (disputed != NULL)
         return admission__refuse(
             answer, NET_OTHER_INCARNATION,
-            "node %s and node %s have met different data directories of node %s, which was "
+            "node %s and node %s have seen different data directories of node %s, which was "
             "emptied in between: they may have acknowledged different writes. Keep all data "
             "directories, and see \"Two clusters\" in docs/recovery.md",
             hello->name, name, disputed->name);
@@ -256,7 +256,7 @@ static enum admission_action judge_as_member(struct admission *a, const struct n
     if (verdict != VERDICT_JOIN || !admission__may_join_instead(a))
         return ADMISSION_CONTINUE;
     admission__note_member(a, hello->name);
-    snprintf(why, sizeof(why), "node %s has called, and has data of this cluster", hello->name);
+    snprintf(why, sizeof(why), "node %s has connected, and has data of this cluster", hello->name);
     return admission__join_instead(a, why);
 }
 

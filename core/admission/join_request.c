@@ -28,14 +28,14 @@ static bool check_joiner(const struct admission *a, const struct net_hello *hell
         !replica_admits_version(a->replica, KV_COMMAND_VERSION_TXN))
         return admission__refuse(
             answer, NET_UNKNOWN_NODE,
-            "the cluster has data that node %s cannot read: it needs dkvd %s "
-            "or newer, and a storage that can hold leases",
+            "the cluster has data that node %s cannot read: it needs dkvd %s or newer, and a "
+            "storage backend that can hold leases",
             hello->name, replica_admits_version(a->replica, KV_COMMAND_VERSION_4) ? "0.4" : "0.5");
     if (!replica_admits_version(a->replica, 1 + hello->features))
         return admission__refuse(
             answer, NET_UNKNOWN_NODE,
-            "the cluster uses transactions or leases, which node %s cannot apply: it needs "
-            "dkvd 0.3 or newer, and a storage that can hold leases",
+            "the cluster uses transactions or leases, which node %s cannot apply: it needs dkvd "
+            "0.3 or newer, and a storage backend that can hold leases",
             hello->name);
     return true;
 }

@@ -109,7 +109,8 @@ void admission__dial_stranger(struct admission *a, const struct net_hello *hello
 
     if (admission__find_peer(a, hello->from) != NULL)
         return;
-    log_info("net", "net.stranger", "a node that may have joined while this one was away is let in",
+    log_info("net", "net.stranger",
+             "a node that may have joined while this one was down is admitted",
              LOG_STR("peer", hello->name), LOG_STR("address", hello->peer), LOG_END);
     admission__connect(a, &stranger)->is_stranger = true;
     a->needs_review = true;

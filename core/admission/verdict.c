@@ -26,8 +26,8 @@ bool admission__refuse_too_small(const struct admission *a, const char *name,
 
     return admission__refuse(
         answer, NET_OTHER_LIMITS,
-        "node %s holds shorter keys or values than the cluster has: it needs "
-        "cluster.key_max = %u and cluster.value_max = %u, and a storage that holds them",
+        "node %s holds shorter keys or values than the cluster has: it needs cluster.key_max = %u "
+        "and cluster.value_max = %u, and a storage backend that holds them",
         name, needed.key, needed.value);
 }
 

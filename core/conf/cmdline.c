@@ -55,8 +55,8 @@ static const struct flag FLAGS[] = {
      "say how a start with data directory DIR would end, without changing anything",
      .action = CMDLINE_CHECK_RECOVERY},
     {"recover-alone", "DIR",
-     "when a majority is lost for good: let the node with data directory DIR go on alone, after a "
-     "question",
+     "when a majority is lost permanently: let the node with data directory DIR go on alone, after "
+     "a confirmation",
      .action = CMDLINE_RECOVER_ALONE},
     {"plugin-help", "[NAME]",
      "print the options of plugin NAME; without NAME: which plugins there are",

@@ -123,7 +123,8 @@ typedef void conf_diff_fn(void *ctx, const char *key, bool is_reloadable);
 void conf_diff(const struct conf *now, const struct conf *then, conf_diff_fn *changed, void *ctx);
 
 /* What to do about a plugin folder that is not there. */
-#define CONF_PLUGIN_DIR_HINT "; set DKV_PLUGIN_PATH to another folder (a build has tests/plugindir)"
+#define CONF_PLUGIN_DIR_HINT                                                                       \
+    "; set DKV_PLUGIN_PATH to another directory (a build has tests/plugindir)"
 /* The folder plugins are loaded from: DKV_PLUGIN_PATH if set, else the installed one. */
 const char *conf_plugin_dir(const struct conf *conf);
 /* Calls each() with the name of every plugin in a folder, in alphabetical order.  0, or the errno if

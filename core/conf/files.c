@@ -174,7 +174,7 @@ void conf__read_files(struct conf *conf, const char *path, bool may_be_absent)
         conf->main_file = conf->files[0];
     }
     if (access(drop_ins, R_OK | X_OK) != 0 && errno != ENOENT)
-        conf_error(conf, &origin, "cannot read the folder: %s", strerror(errno));
+        conf_error(conf, &origin, "cannot read the directory: %s", strerror(errno));
     else
         read_all(conf, drop_ins, "/*.conf", NULL, &scope, NULL);
 }

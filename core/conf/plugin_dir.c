@@ -130,7 +130,7 @@ void conf_check_plugins(struct conf *conf, conf_plugin_kind_fn *kind_of)
 
     conf->lacks_plugins = c.names[0] == NULL;
     if (error != 0) {
-        conf_file_error(conf, &nowhere, DKV_ENOENT, "cannot read the plugin folder %s: %s%s",
+        conf_file_error(conf, &nowhere, DKV_ENOENT, "cannot read the plugin directory %s: %s%s",
                         conf->plugin_dir, strerror(error),
                         error == ENOENT ? CONF_PLUGIN_DIR_HINT : "");
         free(c.names);

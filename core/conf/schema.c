@@ -230,7 +230,7 @@ const struct conf_key conf_schema[] = {
      .help = "Log kept behind a snapshot, so that a slow node need not load all of it."},
     {KEY("snapshot", "catch_up_size", SIZE), .fallback = "4GiB", .max = GIB(256),
      .flags = RELOADABLE, FIELD(snapshot.catch_up_size),
-     .help = "Log kept, at most, while a node that was away catches up; less on a full disk."},
+     .help = "Log kept, at most, while a node that was down catches up; less on a full disk."},
     {KEY("snapshot", "schedule", DURATION), .fallback = "0s", .max = MIN(60 * 24 * 365),
      .flags = RELOADABLE, FIELD(snapshot.schedule_us),
      .help =
@@ -277,8 +277,8 @@ const struct conf_key conf_schema[] = {
      .help = "Log that each node keeps while uploads fail. Beyond it, the archive gets a gap."},
     {KEY("archive", "restore", CHOICE), .fallback = "no", .choices = RESTORE_MODES,
      FIELD(archive.restore),
-     .help =
-         "Whether empty nodes found their cluster from the archive: no, if-present or required."},
+     .help = "Whether empty nodes bootstrap their cluster from the archive: no, if-present or "
+             "required."},
     {KEY("archive", "restore_from", TEXT), .fallback = "\"\"", FIELD(archive.restore_from),
      .help = "The archive that they read, optionally with /TIMELINE at its end; empty = url."},
 

@@ -120,7 +120,7 @@ static bool is_who_it_says(struct connection *c, const struct net_hello *hello,
 
     answer->verdict = NET_UNKNOWN_NODE;
     if (name != NULL && strcmp(name, hello->name) != 0)
-        snprintf(answer->why, sizeof(answer->why), "node %s calls with the id of node %s",
+        snprintf(answer->why, sizeof(answer->why), "node %s connects with the id of node %s",
                  hello->name, name);
     else if (proof_holds(config->transport, c->bev, hello->name, &c->certificate, answer->why,
                          sizeof(answer->why)))

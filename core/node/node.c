@@ -174,7 +174,7 @@ static int open_data(struct node *n, struct dkv_error *err)
         return status;
     status = datadir_fs(n->datadir)->ops->mkdir(datadir_fs(n->datadir), "store");
     if (status != DKV_OK)
-        return dkv_error_set(err, status, "create the folder store: %s", status_text(status));
+        return dkv_error_set(err, status, "create the directory store: %s", status_text(status));
     return DKV_OK;
 }
 

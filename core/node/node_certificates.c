@@ -104,8 +104,7 @@ static void tell(struct node_keys_trouble *trouble, const struct dkv_error *err,
         if (!is_asked) /* else the whole configuration is refused, and counted */
             refusals_add(REFUSED_FILE);
         log_error("net", "net.reload_failed",
-                  "what a transport was to take over is wrong; the old certificate and options "
-                  "stay in use",
+                  "the TLS reload failed; the old certificate and options stay in use",
                   LOG_STR("err", err->text), LOG_END);
         trouble->is_reported = true;
     }

@@ -50,7 +50,7 @@ static int check_owner(const char *path, const struct stat *st, struct dkv_error
 
 static int folder_error(const char *folder, int error, struct dkv_error *err)
 {
-    return dkv_error_set(err, DKV_ENOENT, "plugin folder %s: %s%s", folder, strerror(error),
+    return dkv_error_set(err, DKV_ENOENT, "plugin directory %s: %s%s", folder, strerror(error),
                          error == ENOENT ? CONF_PLUGIN_DIR_HINT : "");
 }
 

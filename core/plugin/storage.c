@@ -55,7 +55,7 @@ static int check_limits(const struct storage_config *config, const struct dkv_st
     if (store->key_max != 0 && store->key_max < config->key_max)
         return dkv_error_set(err, DKV_ETOOBIG,
                              "holds keys of up to %" PRIu32
-                             " bytes, but the cluster allows %" PRIu32 "; take another storage",
+                             " bytes, but the cluster allows %" PRIu32 "; use another backend",
                              store->key_max, config->key_max);
     if (store->value_max != 0 && store->value_max < config->value_max)
         return dkv_error_set(err, DKV_ETOOBIG,

@@ -8,7 +8,7 @@ const char *raft_why_text(uint32_t why)
         [RAFT_WHY_TIMEOUT] = "election timeout without a leader",
         [RAFT_WHY_LEADER_GONE] = "connection to the leader broke",
         [RAFT_WHY_ASKED] = "asked to",
-        [RAFT_WHY_TIMEOUT_NOW] = "the leader handed over",
+        [RAFT_WHY_TIMEOUT_NOW] = "the leadership was transferred",
         [RAFT_WHY_ELECTED] = "elected",
         [RAFT_WHY_HIGHER_TERM] = "a higher term exists",
         [RAFT_WHY_LEADER_FOUND] = "heard from the leader",

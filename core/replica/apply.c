@@ -58,10 +58,11 @@ static void on_failed(struct replica *r, int status)
             "entries %llu to %llu cannot be applied: one is corrupted or of a newer version",
             (unsigned long long)first, (unsigned long long)last);
     else if (status == DKV_ETOOBIG)
-        replica__fail(r, EXIT_CODE_IO,
-                      "entries %llu to %llu have a key or value from before cluster.key_max or "
-                      "cluster.value_max was lowered; give this node a storage that holds it",
-                      (unsigned long long)first, (unsigned long long)last);
+        replica__fail(
+            r, EXIT_CODE_IO,
+            "entries %llu to %llu have a key or value from before cluster.key_max or "
+            "cluster.value_max was lowered; give this node a storage backend that holds it",
+            (unsigned long long)first, (unsigned long long)last);
     else
         replica__fail(r, EXIT_CODE_IO, "storage failed at entries %llu to %llu: %s",
                       (unsigned long long)first, (unsigned long long)last, status_text(status));

@@ -61,7 +61,7 @@ static void tell_losses(const struct wal_recovery *found)
                  LOG_U64("cut_off_index", found->torn_index), LOG_END);
     if (found->has_lost_vote)
         log_error("wal", "wal.vote_lost",
-                  "the vote file is missing, corrupted or old: this node only learns until a "
+                  "the vote file is missing, corrupted or old: this node acts as a learner until a "
                   "leader has brought it up to date; look for errors of the disk",
                   LOG_END);
 }

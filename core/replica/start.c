@@ -410,8 +410,8 @@ static int open_folder(struct fs *fs, struct dkv_error *err)
     if (status == DKV_OK)
         status = fs->ops->sync_dir(fs, SNAPSHOT_DIR);
     return status == DKV_OK ? DKV_OK
-                            : dkv_error_set(err, status, "create the folder %s: %s", SNAPSHOT_DIR,
-                                            status_text(status));
+                            : dkv_error_set(err, status, "create the directory %s: %s",
+                                            SNAPSHOT_DIR, status_text(status));
 }
 
 int replica_open(const struct replica_config *config, replica_restore_fn *restore,

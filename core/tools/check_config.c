@@ -59,7 +59,7 @@ static void check_bootstrap(struct conf *conf)
         !has_been_used(s))
         conf_error(conf, conf_origin(conf, "cluster.bootstrap"),
                    "cluster.bootstrap = no, but this node has no data and no peers to join; set "
-                   "cluster.join, or allow it to found a cluster");
+                   "cluster.join, or allow it to bootstrap a cluster");
 }
 
 /* 0 if the path is of the wanted kind and writable, or can be created; else an errno. */

@@ -79,13 +79,13 @@ static int judge(struct fs *fs, const struct wal_recovery *log, const struct sna
     if (newest > 0)
         buf_addf(report, "snapshot    %llu, intact\n", newest);
     if (base == 0 || newest >= base) {
-        buf_addf(report, "verdict     a start would succeed; a storage that keeps its data must be "
-                         "the one of this log\n");
+        buf_addf(report, "verdict     a start would succeed; persistent storage must belong to "
+                         "this log\n");
         return EXIT_CODE_OK;
     }
     if (!is_alone) {
         buf_addf(report,
-                 "verdict     a start would succeed; a storage that does not have everything up to "
+                 "verdict     a start would succeed; a storage backend that has not reached "
                  "entry %llu\n            gets its data from the leader\n",
                  base);
         return EXIT_CODE_OK;

@@ -120,8 +120,8 @@ static void explain(const struct survivor *s, FILE *to)
 
     fprintf(to,
             "Node %s of cluster %s can go on without the other members: %s.\n\n"
-            "when        Only if so many of them are lost for good that no majority can be started "
-            "any more.\n"
+            "when        Only if so many of them are lost permanently that no majority can be "
+            "started.\n"
             "            Else start them: nothing is lost then.\n",
             name, s->found.who.dir.cluster_name, others);
     explain_data(s, to);

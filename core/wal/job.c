@@ -170,7 +170,7 @@ int wal__run_job(struct wal__job *job)
         status = write_records(job);
     /* Before the segment has its name: with the old base it would begin behind a gap. */
     if (status == DKV_OK && job->is_reset) {
-        job->what = "begin anew after a snapshot";
+        job->what = "reset after a snapshot";
         status = write_base(job);
         site_pass("install.base_written");
     }

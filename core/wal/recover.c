@@ -216,7 +216,7 @@ static int open_vote(struct scan *s, bool may_write, struct dkv_error *err)
     return dkv_error_set(err, DKV_ECORRUPT,
                          WAL__VOTE_PATH
                          ": missing, but this node has run before; without it, it could vote twice "
-                         "and forget what it has acknowledged. Put the folder " WAL__DIR
+                         "and forget what it has acknowledged. Put the directory " WAL__DIR
                          " back as it was, or keep the data directory and see RECOVERY in dkvd(8)");
 }
 

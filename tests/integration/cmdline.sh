@@ -184,7 +184,7 @@ ok "--plugin-help without a name says which plugins there are" $?
 
 no_folder() { # COMMAND...: the message has the next step
     DKV_PLUGIN_PATH=$dir/none run 78 "$@" &&
-        has err "$dir/none: No such file or directory; set DKV_PLUGIN_PATH to another folder (a build has tests/plugindir)"
+        has err "$dir/none: No such file or directory; set DKV_PLUGIN_PATH to another directory (a build has tests/plugindir)"
 }
 no_folder --plugin-help && no_folder --plugin-help lmdb && no_folder --dev --check-config && no_folder --dev
 ok "a plugin folder that is not there: what to do" $?

@@ -106,7 +106,7 @@ def test_plugins_that_are_missing_or_half_written():
         start(node, "--check-config", DKV_PLUGIN_PATH=str(folder))
         equal(node.process.wait(PATIENCE_S), 78)
         start(node, DKV_PLUGIN_PATH=str(folder))
-        await_waiting(node, "cannot read the plugin folder")
+        await_waiting(node, "cannot read the plugin directory")
         node.stop()
         folder.mkdir(0o755)
         start(node, DKV_PLUGIN_PATH=str(folder))

@@ -110,7 +110,7 @@ def test_a_joiner_whose_storage_cannot_hold_an_old_key_says_so():
         cluster.restart()
         joiner = cluster.start_joining()
         wait_for(joiner.process.poll, "the joiner's exit")
-        assert "give this node a storage that holds it" in log_of(joiner)
+        assert "give this node a storage backend that holds it" in log_of(joiner)
         first.put("k", "v")
         joiner.kill()
         cluster.own["n2"] = cluster.own["n1"]

@@ -213,7 +213,7 @@ says() { # says ANSWER CERTIFICATE NAME ID-OF
 node=1
 check "node 2 is welcome" says welcome n2 n2 n2
 refuses peers 1 "node 2 under the name of node 3" 'it does not prove that it is node n3' says 'does not prove' n2 n3 n3
-refuses peers 1 "node 2 with the id of node 3" 'node n2 calls with the id of node n3' says 'with the id of node n3' n2 n2 n3
+refuses peers 1 "node 2 with the id of node 3" 'node n2 connects with the id of node n3' says 'with the id of node n3' n2 n2 n3
 
 # --- the port for clients ---
 

@@ -68,7 +68,7 @@ def test_a_backup_is_downloaded_and_restored(browser, cluster):
             (path, "Restored", (b"before", None)):
         browser.type("#restore-file", file)
         browser.click("#restore")
-        browser.confirm("Replace all content")
+        browser.confirm("Replace all data")
         browser.expect("#restore-status", result)
         equal((node.get("saved"), node.get("unsaved")), values)
     saver, = (other for other in cluster.nodes if f" from {other.name}." in browser.expect("#restore-status"))

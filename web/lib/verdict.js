@@ -82,7 +82,7 @@ function quorumText(voters, voting, learners) {
 
 /** @param {NodeStatus} node */
 const survivorStep = node => node.identity ?
-  'Only if a majority has lost its data for good, let the survivor with the newest log go on ' +
+  'Only if a majority has lost its data permanently, let the survivor with the newest log go on ' +
     `alone, which loses the writes that it lacks. The log of ${node.name} ends at entry ` +
     `${node.last_log_index}, term ${node.last_log_term}. ${FIND_SURVIVOR}` :
   'Only if no majority can ever start again, see "A majority is lost" in recovery.md.';
@@ -93,7 +93,7 @@ function stepsWithoutLeader(node, rows, hasQuorum) {
   if (isEmpty(node) || rows.length === 0) {
     return [
       'For a new cluster, start all nodes of cluster.peers. To join a running one, add this node ' +
-        'on the page of a member.',
+        'in the web UI of a member.',
       `If a majority has lost its data, a survivor must go on alone. ${FIND_SURVIVOR}`,
     ];
   }

@@ -124,12 +124,12 @@ function restoreCard() {
     const [file] = picker.files || [];
     const keys = monitor.node && monitor.node.keys;
     if (await ask({
-      title: 'Replace all content of the cluster?', confirm: 'Restore', isDangerous: true,
+      title: 'Replace all data of the cluster?', confirm: 'Restore', isDangerous: true,
       body: [
         h('p', {}, `${keys ? `The ${plural(keys, 'key')}` : 'All keys'}, all leases and all locks `,
           'are replaced by those of ', h('code', {}, file.name), ` (${size(file.size)}). `,
           'Writes are refused for a moment, and watches end.'),
-        h('p', {}, 'The leader first saves the present content, so that you can undo this.'),
+        h('p', {}, 'The leader first saves the current data, so that you can undo this.'),
         tokens.value === 'backup' &&
           notice('warn', 'The tokens are replaced too. Revoked ones may return, and yours may go.'),
       ],
@@ -141,7 +141,7 @@ function restoreCard() {
   }
 
   return h('form', { class: 'card padded', onsubmit: submit }, h('h2', {}, 'Restore'),
-    h('p', {}, 'All members switch to the backup at once. A damaged file changes nothing.'),
+    h('p', {}, 'All members switch to the backup at once. A corrupted file changes nothing.'),
     field('Backup file', picker), field('Tokens, users and roles', tokens),
     h('div', { class: 'actions' }, start), status);
 }

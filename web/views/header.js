@@ -37,7 +37,7 @@ function banner(view) {
       .flatMap(pageLink);
     return h('p', {}, h('strong', {}, problem),
       ` What you see is old: ${node.name} last answered at ${clock(nodeTime)}.`,
-      links.length > 0 && ' Try the page of another member:', links);
+      links.length > 0 && ' Try the web UI of another member:', links);
   }
   if (problem) return h('p', {}, h('strong', {}, problem), ' Trying again…');
   return node && !hasLeader(node) && view !== 'overview' && h('p', {},

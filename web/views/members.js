@@ -74,7 +74,7 @@ const demote = ({ name, role, votes }, report) => change({
 
 /** @param {MemberRow} row @param {Report} report */
 const servesPage = (row, report) => row.name === report.self &&
-  notice('warn', `${row.name} serves this page, so continue on the page of another member.`);
+  notice('warn', `${row.name} serves this page, so continue in the web UI of another member.`);
 
 /** @param {MemberRow} row @param {Report} report */
 const remove = (row, report) => change({

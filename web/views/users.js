@@ -156,7 +156,7 @@ export function users(signal) {
     ],
   });
   return { element: h('div', { class: 'stack' },
-    heading('Users', 'A user has a password or a certificate, and the rights of its roles.',
+    heading('Users', 'A user has a password or a certificate, and the permissions of its roles.',
       button('Add user', addUser, { id: 'add-user', class: 'primary' })),
     state, list, signInHint()) };
 }
@@ -187,7 +187,7 @@ function grantPermission({ name }) {
   adapt();
   ask({
     title: `Grant a permission to ${escapeKey(name)}`, confirm: 'Grant',
-    body: [field('Right', type, 'It replaces a permission on the same keys.'), field('On', kind),
+    body: [field('Access', type, 'It replaces a permission on the same keys.'), field('On', kind),
       keyField, endField],
     action() {
       const first = btoa(unescapeBytes(key.value));

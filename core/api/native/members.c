@@ -148,7 +148,7 @@ static void refuse_change(struct call *call, const struct request_members *reque
     case DKV_EPERM:
         reply_problem(call, &problem_majority, "%s; start the nodes that are down first%s",
                       reason(request, "too few voters that can be reached would be left"),
-                      can_be_forced ? ", or remove them first if they are lost for good. With "
+                      can_be_forced ? ", or remove them first if they are lost permanently. With "
                                       "?force=yes the cluster stops until they are back"
                                     : "");
         break;

@@ -52,9 +52,9 @@ static void reply_unauthenticated(struct call *call)
         [CREDENTIALS_NONE] = "send the header Authorization: Bearer TOKEN; docs/security.md says "
                              "how to make a token",
         [CREDENTIALS_MALFORMED] = "the header Authorization is not of the form: Bearer TOKEN",
-        [CREDENTIALS_TOKEN] = "this token is not valid: it is mistyped, has expired or was taken "
-                              "back, or it is the access.token_file of another node; an admin can "
-                              "make another (docs/security.md)",
+        [CREDENTIALS_TOKEN] =
+            "this token is not valid: it is mistyped, has expired or was revoked, or it is the "
+            "access.token_file of another node; an admin can make another (docs/security.md)",
         [CREDENTIALS_CERTIFICATE] = "no valid token is for the name in this certificate; an admin "
                                     "can make one, or send the header Authorization: Bearer TOKEN",
     };

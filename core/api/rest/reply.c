@@ -404,7 +404,7 @@ static const struct reply_row rows[] = {
     {DKV_EUNCERTAIN, .reply = reply_behind},
     {DKV_ENOSPC, .reply = reply_full},
     {DKV_ENOTSUP, &problem_upgrade, .is_for_writes = true,
-     .detail = "a member runs an older dkvd, has not met the leader yet, or logs "
+     .detail = "a member runs an older dkvd, has not connected to the leader yet, or logs "
                "storage.no_leases; start and upgrade all nodes"},
     {DKV_ENOTSUP, &problem_not_supported, .detail = "ask a node with another storage plugin"},
     {SERVICE_EUNORDERED, &problem_not_supported,

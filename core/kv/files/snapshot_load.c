@@ -207,8 +207,8 @@ static int load_chunk(struct load *l, const uint8_t *header, struct dkv_error *e
     if (status == DKV_ETOOBIG)
         return dkv_error_set(
             err, status,
-            "it has a key or value from before cluster.key_max or "
-            "cluster.value_max was lowered; give this node a storage that holds it");
+            "it has a key or value from before cluster.key_max or cluster.value_max was lowered; "
+            "give this node a storage backend that holds it");
     if (status != DKV_OK)
         return dkv_error_set(err, status, "chunk %llu: %s", (unsigned long long)l->chunks,
                              status_text(status));

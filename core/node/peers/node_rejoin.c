@@ -109,7 +109,7 @@ int node__set_data_aside(struct node *n, const struct datadir_identity *configur
     if (n->identity.dir.incarnation == n->removal.incarnation) {
         log_warn("node", "node.rejoins",
                  "this node was removed, and joins again; its old data moves to the "
-                 "folder " REMOVAL_FOLDER ", which may be deleted",
+                 "directory " REMOVAL_FOLDER ", which may be deleted",
                  LOG_STR("path", datadir_path(n->datadir)), LOG_END);
         /* A storage that has opened late still has the old files open. */
         if (!opener_close(&n->life->opener))
@@ -137,7 +137,7 @@ int node__delete_large_copy(struct node *n, struct dkv_error *err)
     if (bytes <= disk_space_of(path).available_bytes / FREE_SPACE_FACTOR)
         return DKV_OK;
     log_warn("node", "node.rejoins",
-             "the old data in the folder " REMOVAL_FOLDER
+             "the old data in the directory " REMOVAL_FOLDER
              " is deleted, because its space is needed",
              LOG_STR("path", path), LOG_U64("bytes", bytes), LOG_END);
     return explain(n, removal_delete_copy(n->datadir), "delete " REMOVAL_FOLDER "/", err);

@@ -92,10 +92,9 @@ bool node__storage_is_gone(struct node *n, int status, const struct dkv_error *e
     if (n->is_storage_away ||
         (status != DKV_EUNAVAIL && status != DKV_EUNCERTAIN && status != DKV_ELOST))
         return false;
-    log_warn(
-        "storage", "storage.gone",
-        "the storage was there and is away again before the node could begin; it is tried again",
-        LOG_STR("storage", n->settings->storage.plugin), LOG_STR("err", err->text), LOG_END);
+    log_warn("storage", "storage.gone",
+             "the storage became unavailable again before the node could start; retrying",
+             LOG_STR("storage", n->settings->storage.plugin), LOG_STR("err", err->text), LOG_END);
     node__hear_signals(n);
     n->life->begins_again = n->is_gone = n->stop == NODE_RUNNING;
     n->stop = NODE_STOPPED;

@@ -95,7 +95,7 @@ static void give_up_if_impossible(struct replica *r)
     if (status != DKV_OK)
         give_up(r, status, "");
     else if (r->is_stopping || replica__lacks_valid_state(r))
-        give_up(r, BACKUP_EREFUSED, "the leader is handing over; try again");
+        give_up(r, BACKUP_EREFUSED, "the leader is transferring leadership; try again");
     else if (p->order.is_founding && !backup__awaits_restore(r))
         give_up(r, BACKUP_EREFUSED, "the cluster has its data already");
     else if (p->order.is_founding && identity__origin(r)->awaits_base && p->from != r->config.self)

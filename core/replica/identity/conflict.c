@@ -128,7 +128,7 @@ static void remember(struct replica *r, const struct rival *news)
         cluster_identity_format(&news->claim.identity, other);
         log_error(
             "raft", "cluster.conflict",
-            "a second cluster of this name was met, and they exchange no entries. If both "
+            "a second cluster of this name was detected, and they exchange no entries. If both "
             "have a quorum, only the older one serves. " KEEP_BOTH,
             LOG_STR("peer", news->node), LOG_STR("identity", own), LOG_STR("other_identity", other),
             LOG_STR("older", is_other_older(r, &news->claim.identity) ? "other" : "this"), LOG_END);

@@ -146,7 +146,7 @@ bool replica__can_read(struct replica *r, const struct raft_message *m)
         if (version_of(&m->entries[i]) <= KV_COMMAND_VERSION) {
             replica__fail(
                 r, EXIT_CODE_DATA,
-                "the cluster needs a storage that can hold leases, and this node's cannot: "
+                "the cluster needs a storage backend that can hold leases, and this node's cannot: "
                 "see storage.no_leases in this log; the node's data is intact");
             return false;
         }

@@ -160,7 +160,7 @@ int snapshot__find(struct fs *fs, const struct wal_recovery *log, struct snapsho
 
     *found_out = (struct snapshot_found){.older = 0};
     if (status != DKV_OK)
-        return dkv_error_set(err, status, "read the folder %s: %s", SNAPSHOT_DIR,
+        return dkv_error_set(err, status, "read the directory %s: %s", SNAPSHOT_DIR,
                              status_text(status));
     for (size_t i = 0; i < folder.count && found_out->older == 0; i++) {
         if (!is_in_log(&folder.files[i], log))

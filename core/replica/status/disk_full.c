@@ -30,8 +30,8 @@ static void report_others(struct replica *r)
 
     if (are_full && !r->status->reported_others_full)
         log_warn("raft", "raft.majority_full",
-                 "writes are refused: so many other nodes have a full disk, or are away, that no "
-                 "majority could store them",
+                 "writes are refused: so many other nodes have a full disk, or are unavailable, "
+                 "that no majority could store them",
                  LOG_U64("full", replica__full_voters(r)), LOG_U64("members", r->voters_count),
                  LOG_END);
     r->status->reported_others_full = are_full;

@@ -118,12 +118,12 @@ static void give_way_for_snapshot(struct replica *r)
     if (snapshot__lacks_space(r))
         log_warn("raft", "raft.disk_full",
                  "the disk of this leader has no space for a snapshot that another node needs; "
-                 "handing over to a node that may have",
+                 "transferring leadership to a node that may have",
                  LOG_STR("to", to->member.name), LOG_END);
     else
         log_warn("raft", "raft.gives_way",
                  "the storage plugin of this leader cannot make the snapshot that another node "
-                 "needs; handing over to a node whose plugin may",
+                 "needs; transferring leadership to a node whose plugin may",
                  LOG_STR("to", to->member.name), LOG_END);
     hand_over(r, to);
 }
@@ -147,14 +147,14 @@ void replica__give_way(struct replica *r)
     if (to == NULL)
         return;
     if (is_full)
-        log_warn(
-            "raft", "raft.disk_full",
-            "the disk or the storage of this leader is full; handing over to a node that has space",
-            LOG_STR("to", to->member.name), LOG_END);
+        log_warn("raft", "raft.disk_full",
+                 "the disk or the storage of this leader is full; transferring leadership to a "
+                 "node that has space",
+                 LOG_STR("to", to->member.name), LOG_END);
     else
         log_warn("raft", "raft.gives_way",
-                 "the storage of this leader does not answer; handing over to a node whose storage "
-                 "does",
+                 "the storage of this leader does not answer; transferring leadership to a node "
+                 "whose storage does",
                  LOG_STR("to", to->member.name), LOG_END);
     hand_over(r, to);
 }

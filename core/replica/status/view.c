@@ -474,8 +474,8 @@ void replica__tell_no_leader(struct replica *r)
             LOG_U64("reachable", reachable), LOG_U64("members", r->voters_count), LOG_END);
     else if (r->is_recovering)
         log_warn("raft", "raft.waits_for_all",
-                 "no leader: this node has lost something, and those that are away may be the only "
-                 "ones to have it: start them, or see RECOVERY in dkvd(8)",
+                 "no leader: this node has lost data, and those that are unavailable may be the "
+                 "only ones to have it: start them, or see RECOVERY in dkvd(8)",
                  LOG_U64("reachable", reachable), LOG_U64("members", r->voters_count), LOG_END);
     else if (r->held_until_us == 0) /* A majority is not enough for every bootstrap. */
         log_warn("raft", "raft.no_leader",

@@ -113,7 +113,7 @@ static void tell_unknown(const struct service_op *op, const struct service_crede
     if (expired != NULL)
         snprintf(why, sizeof(why), "its token %s has expired", expired->name);
     else if (shown->kind == CREDENTIALS_TOKEN)
-        snprintf(why, sizeof(why), "there is no such token: it is mistyped, or was taken back");
+        snprintf(why, sizeof(why), "there is no such token: it is mistyped, or was revoked");
     else if (shown->kind == CREDENTIALS_MALFORMED)
         snprintf(why, sizeof(why), "its header Authorization is not of the form: Bearer TOKEN");
     else if (shown->kind == CREDENTIALS_CERTIFICATE)

@@ -251,7 +251,8 @@ static const struct dkv_option option_table[] = {
      .type = DKV_OPTION_STRING,
      .flags = DKV_OPTION_REQUIRED | DKV_OPTION_FOLDER,
      FIELD(path),
-     .help = "folder of the database, made if its parent is there; not on a network file system"},
+     .help =
+         "directory of the database, created if its parent exists; not on a network file system"},
     {.name = "cache_size",
      .type = DKV_OPTION_SIZE,
      FIELD(cache_size),

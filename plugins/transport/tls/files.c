@@ -94,10 +94,10 @@ static int open_file(struct file *file, struct dkv_error *err)
                         file->option);
     fd = open(file->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0 && errno == EACCES)
-        return tls_fail(err, DKV_EPERM,
-                        "%s = %s: %s; the user that runs dkvd must be able to read it, and its "
-                        "folders",
-                        file->option, file->path, strerror(EACCES));
+        return tls_fail(
+            err, DKV_EPERM,
+            "%s = %s: %s; the user that runs dkvd must be able to read it, and its directories",
+            file->option, file->path, strerror(EACCES));
     if (fd < 0)
         return lacks_content(file, strerror(errno), err);
     status = read_content(file, fd, err);

@@ -134,7 +134,7 @@ static void test_a_401_says_what_to_do(void **state)
     assert_int_equal(ask(w, "GET /kv/a", NULL, NULL), 401);
     assert_says(w, "send the header Authorization: Bearer TOKEN;");
     assert_int_equal(ask(w, "GET /kv/a", FIRST "x", NULL), 401);
-    assert_says(w, "this token is not valid: it is mistyped, has expired or was taken back");
+    assert_says(w, "this token is not valid: it is mistyped, has expired or was revoked");
     for (size_t i = 0; i < sizeof(crooked) / sizeof(crooked[0]); i++) {
         snprintf(request, sizeof(request),
                  "GET /kv/a HTTP/1.1\r\nHost: a\r\nAuthorization: %s\r\n\r\n", crooked[i]);

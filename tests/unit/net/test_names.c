@@ -94,10 +94,10 @@ static void test_an_id_belongs_to_one_name_also_without_certificates(void **stat
 
     (void)state;
     log_capture(keep_line, line);
-    expect_refusal("n3", 1, "node n3 calls with the id of node n1");
+    expect_refusal("n3", 1, "node n3 connects with the id of node n1");
     log_capture(NULL, NULL);
     assert_non_null(strstr(line, "n3 at 127.0.0.1"));
-    assert_non_null(strstr(line, "node n3 calls with the id of node n1"));
+    assert_non_null(strstr(line, "node n3 connects with the id of node n1"));
     assert_int_equal(refusals_sum(REFUSED_PEER), before + 1);
 }
 
@@ -107,7 +107,7 @@ static void test_who_calls_has_to_prove_the_name_in_its_hello(void **state)
     the->transport.caps = DKV_CAP_PEER_NAME;
     the->caller = "n3";
     expect_refusal("n1", 1, "its certificate names n3, not node n1");
-    expect_refusal("n3", 1, "node n3 calls with the id of node n1");
+    expect_refusal("n3", 1, "node n3 connects with the id of node n1");
     the->caller = "";
     expect_refusal("n1", 1, "it does not prove that it is node n1");
 }
