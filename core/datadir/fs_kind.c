@@ -2,8 +2,8 @@
 
 #include <linux/magic.h>
 #include <stdio.h>
-#include <sys/stat.h>
-#include <sys/sysmacros.h>
+#include <string.h>
+#include <sys/statvfs.h>
 #include <sys/vfs.h>
 
 #ifndef CIFS_SUPER_MAGIC
@@ -33,29 +33,28 @@ static const struct {
     {ZFS_SUPER_MAGIC, "zfs", false},
 };
 
-/* The last line of this device is what is on top; "36 35 98:0 / /data rw,noatime shared:1 - ext4 ..."
- * is what proc(5) says of each. */
-static void find_mount(dev_t device, char *to, size_t size)
+static void describe_mount(unsigned long flags, char *to, size_t size)
 {
-    FILE *file = fopen("/proc/self/mountinfo", "re");
-    char line[1024], options[96];
-    unsigned major_number, minor_number;
+    static const struct {
+        unsigned long flag;
+        const char *name;
+    } options[] = {
+        {ST_NOSUID, "nosuid"},   {ST_NODEV, "nodev"},           {ST_NOEXEC, "noexec"},
+        {ST_NOATIME, "noatime"}, {ST_NODIRATIME, "nodiratime"}, {ST_RELATIME, "relatime"},
+    };
 
-    if (file == NULL)
-        return;
-    while (fgets(line, sizeof(line), file) != NULL) {
-        if (sscanf(line, "%*d %*d %u:%u %*s %*s %95s", &major_number, &minor_number, options) ==
-                3 &&
-            makedev(major_number, minor_number) == device)
-            snprintf(to, size, "%s", options);
+    snprintf(to, size, "%s", (flags & ST_RDONLY) != 0 ? "ro" : "rw");
+    for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++) {
+        size_t used = strlen(to);
+
+        if ((flags & options[i].flag) != 0)
+            snprintf(to + used, size - used, ",%s", options[i].name);
     }
-    (void)fclose(file);
 }
 
 bool fs_kind_of(const char *path, struct fs_kind *kind_out)
 {
     struct statfs fs;
-    struct stat folder;
     unsigned long magic;
 
     if (statfs(path, &fs) != 0)
@@ -69,7 +68,6 @@ bool fs_kind_of(const char *path, struct fs_kind *kind_out)
         snprintf(kind_out->name, sizeof(kind_out->name), "%s", kinds[i].name);
         kind_out->is_unsafe = kinds[i].is_unsafe;
     }
-    if (stat(path, &folder) == 0)
-        find_mount(folder.st_dev, kind_out->mount, sizeof(kind_out->mount));
+    describe_mount((unsigned long)fs.f_flags, kind_out->mount, sizeof(kind_out->mount));
     return true;
 }

@@ -485,6 +485,20 @@ def test_a_full_node_stays_ready():
         wait_for_status(node, "n1 refuses new values")
 
 
+def test_the_start_logs_the_options_of_its_own_mount():
+    """In a pod, the volume shares its device with later mounts, such as /etc/hosts."""
+    cluster, other = Cluster(1), WORK + "/other"
+    node, = cluster.nodes
+    os.mkdir(other)
+    with small_disk(node.path), contextlib.ExitStack() as stack:
+        subprocess.run(["mount", "-o", "remount,bind,nodev,noatime", node.path], check=True)
+        subprocess.run(["mount", "-o", "bind,ro", node.path, other], check=True)
+        stack.callback(subprocess.run, ["umount", other], check=True)
+        with cluster:
+            node.stop()
+    equal(re.findall(r" mount=(\S+)", Path(node.path + ".log").read_text()), ["rw,nodev,noatime"])
+
+
 tap = Tap()
 for test in tests_of(globals()):
     tap.run(test)
