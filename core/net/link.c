@@ -14,6 +14,7 @@
 #include "base/address.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/error.h"
 #include "base/refusals.h"
 #include "net/frame.h"
 #include "net/proof.h"
@@ -110,6 +111,8 @@ static void close_previous(struct link *link)
 
 static void drop(struct link *link, const char *why)
 {
+    /* A peer gives no reason for a refusal that will pass, and that is not worth a log line. */
+    const char *cause = why[0] != '\0' ? why : "it is starting, or asks to join";
     bool was_ready = link->state == LINK_READY;
     char text[400];
 
@@ -119,9 +122,8 @@ static void drop(struct link *link, const char *why)
     }
     close_previous(link);
     (void)evbuffer_drain(link->waiting, evbuffer_get_length(link->waiting));
-    remember(link, why);
-    snprintf(link->lost, sizeof(link->lost), "%s: %s", link->peer_name,
-             why[0] != '\0' ? why : "it is starting, or asks to join");
+    remember(link, cause);
+    snprintf(link->lost, sizeof(link->lost), "%s: %s", link->peer_name, cause);
     if (!was_ready && go_to_next_address(link))
         return;
     snprintf(text, sizeof(text), "connection to %s (%s): %s", link->peer_name, link->address,
@@ -261,7 +263,7 @@ static void on_event(struct bufferevent *bev, short what, void *arg)
                  link->state == LINK_GREETING ? " in place of an answer; its log says why" : "");
     else if (transport->ops->explain != NULL)
         transport->ops->explain(transport, bev, &why);
-    else
+    if (why.text[0] == '\0')
         snprintf(why.text, sizeof(why.text), "failed");
     if (why.status == DKV_EPERM)
         refusals_add(REFUSED_PEER);
@@ -289,7 +291,7 @@ static void dial(struct link *link)
                                           DKV_ROLE_PEER_CLIENT, link->peer_name, &link->bev, &err);
     if (status != DKV_OK && status != DKV_PENDING) {
         link->bev = NULL;
-        drop(link, err.text);
+        drop(link, err.text[0] != '\0' ? err.text : status_text(status));
         return;
     }
     link->state = LINK_CONNECTING;

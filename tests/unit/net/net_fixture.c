@@ -39,12 +39,11 @@ static const char *name_of(void *ctx, uint64_t id)
     return id == 1 ? "n1" : NULL;
 }
 
-/* Whoever calls is welcome. */
 static void on_greet(void *ctx, const struct net_hello *hello, struct net_hello_answer *answer_out)
 {
     (void)ctx;
     (void)hello;
-    (void)answer_out;
+    answer_out->verdict = the->verdict;
 }
 
 static void on_frame(void *ctx, uint64_t from, uint8_t type, struct blob *payload)

@@ -155,6 +155,58 @@ static void test_why_peers_are_lost_is_told_without_addresses(void **state)
     links_close(&links);
 }
 
+static void expect_cause(struct links *links, unsigned port, const char *expected)
+{
+    char address[32], lost[100];
+
+    snprintf(address, sizeof(address), "127.0.0.1:%u", port);
+    links_add(links, 3, "n3", address, NULL);
+    do
+        links_tell_lost(links, lost, sizeof(lost));
+    while (lost[0] == '\0' && turn());
+    assert_string_equal(lost, expected);
+    links_remove(links, 3);
+}
+
+static void explain_nothing(struct dkv_transport *transport, struct bufferevent *bev,
+                            struct dkv_error *why_out)
+{
+    (void)transport;
+    (void)bev;
+    (void)why_out;
+}
+
+static int fail_silently(struct dkv_transport *transport, struct event_base *base,
+                         evutil_socket_t fd, int role, const char *peer_name,
+                         struct bufferevent **bev_out, struct dkv_error *err)
+{
+    (void)transport;
+    (void)base;
+    (void)fd;
+    (void)role;
+    (void)peer_name;
+    (void)bev_out;
+    (void)err;
+    return DKV_EPERM;
+}
+
+static void test_a_lost_peer_has_a_cause_even_if_none_was_given(void **state)
+{
+    static struct dkv_transport_ops ops;
+    struct links *links = connect_all();
+
+    (void)state;
+    the->verdict = NET_LATER;
+    expect_cause(links, inbound_port(the->inbound), "n3: it is starting, or asks to join");
+    ops = *the->transport.ops;
+    the->transport.ops = &ops;
+    ops.explain = explain_nothing;
+    expect_cause(links, 1, "n3: failed");
+    ops.wrap = fail_silently;
+    expect_cause(links, 1, "n3: permission denied");
+    links_close(&links);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -164,6 +216,8 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(test_who_left_is_forgotten, setup, teardown),
         cmocka_unit_test_setup_teardown(test_why_peers_are_lost_is_told_without_addresses, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_lost_peer_has_a_cause_even_if_none_was_given, setup,
                                         teardown),
     };
 
