@@ -2,6 +2,8 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
@@ -56,6 +58,34 @@ static void read_disk(const char *dir, uint64_t *bytes_out, uint64_t *available_
     *available_bytes_out = disk.total_bytes != 0 ? disk.available_bytes : 0;
 }
 
+static void keep_if_fuller(struct system_stats *stats, uint64_t bytes, uint64_t available_bytes)
+{
+    if (bytes == 0 || (double)available_bytes / (double)bytes >=
+                          (double)stats->disk_available_bytes / (double)stats->disk_bytes)
+        return;
+    stats->disk_bytes = bytes;
+    stats->disk_available_bytes = available_bytes;
+}
+
+/* The log and the storage may have disks of their own, and writes stop when any is full. */
+static void read_fullest_disk(const char *data_dir, struct system_stats *stats)
+{
+    static const char *const parts[] = {"wal", "store"};
+
+    read_disk(data_dir, &stats->disk_bytes, &stats->disk_available_bytes);
+    if (data_dir == NULL || stats->disk_bytes == 0)
+        return;
+    keep_if_fuller(stats, stats->storage_disk_bytes, stats->storage_disk_available_bytes);
+    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
+        struct disk_space disk;
+        char path[PATH_MAX];
+
+        (void)snprintf(path, sizeof(path), "%s/%s", data_dir, parts[i]);
+        disk = disk_space_of(path);
+        keep_if_fuller(stats, disk.total_bytes, disk.available_bytes);
+    }
+}
+
 void system_stats_read(const char *data_dir, const char *storage_dir,
                        struct system_stats *stats_out)
 {
@@ -64,9 +94,9 @@ void system_stats_read(const char *data_dir, const char *storage_dir,
 
     *stats_out = (struct system_stats){.open_fds = count_descriptors()};
     read_memory(stats_out);
-    read_disk(data_dir, &stats_out->disk_bytes, &stats_out->disk_available_bytes);
     read_disk(storage_dir, &stats_out->storage_disk_bytes,
               &stats_out->storage_disk_available_bytes);
+    read_fullest_disk(data_dir, stats_out);
     if (getrusage(RUSAGE_SELF, &usage) == 0)
         stats_out->cpu_us = microseconds(usage.ru_utime) + microseconds(usage.ru_stime);
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0)

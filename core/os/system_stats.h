@@ -4,7 +4,8 @@
 
 #include "replica/stats.h"
 
-/* A directory is NULL if there is none. */
+/* A directory is NULL if there is none.  disk_bytes and disk_available_bytes describe the fullest
+ * of the file systems that hold the data directory, the log and the storage. */
 void system_stats_read(const char *data_dir, const char *storage_dir,
                        struct system_stats *stats_out);
 

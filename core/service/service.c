@@ -264,7 +264,7 @@ struct storage_size service_storage_size(const struct service *service)
     service_node_stats(service, &stats);
     if (size.total_bytes < size.bytes)
         size.total_bytes = size.bytes;
-    size.disk_bytes = stats.system.disk_bytes;
+    size.disk_bytes = stats.system.storage_disk_bytes;
     size.quota_bytes = size.limit_bytes;
     fitting_bytes = size.total_bytes + stats.system.storage_disk_available_bytes;
     if (size.has_files && stats.system.storage_disk_bytes != 0 &&

@@ -485,6 +485,26 @@ def test_a_full_node_stays_ready():
         wait_for_status(node, "n1 refuses new values")
 
 
+def check_that_the_disk_is_reported(node, path):
+    size = shutil.disk_usage(path).total
+    leave_free(path, size // 8)
+    wait_for(lambda: node.ask("GET", "/node").json()["disk"]["size_bytes"] == size, f"the disk of {path}")
+    wait_for_status(node, "The disk of n1 is")
+    metrics = dict(re.findall(r"^dkv_disk_(\w+)_bytes (\d+)$", node.ask("GET", "/metrics").body.decode(), re.M))
+    equal(int(metrics["size"]), size)
+    assert int(metrics["available"]) < size // 5, metrics
+    os.remove(path + "/filler")
+
+
+def test_the_fullest_disk_of_a_node_is_reported():
+    path = WORK + "/apart"
+    cluster = Cluster(1, "lmdb", f'[storage "lmdb"]\npath = {path}/db\n')
+    node, = cluster.nodes
+    with small_disk(path, 96), small_disk(node.path, 160), cluster, log_apart(node):
+        for directory in path, node.path, node.path + "/wal":
+            check_that_the_disk_is_reported(node, directory)
+
+
 def test_the_start_logs_the_options_of_its_own_mount():
     """In a pod, the volume shares its device with later mounts, such as /etc/hosts."""
     cluster, other = Cluster(1), WORK + "/other"

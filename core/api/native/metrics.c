@@ -93,7 +93,8 @@ static void add_disk(struct exposition *to, const struct node_stats *stats)
                      stats->replica.wal_file_bytes);
     if (stats->system.disk_bytes == 0)
         return;
-    exposition_gauge(to, "dkv_disk_size_bytes", "Size of the data directory's file system.",
+    exposition_gauge(to, "dkv_disk_size_bytes",
+                     "Size of the fullest file system with the node's data.",
                      stats->system.disk_bytes);
     exposition_gauge(to, "dkv_disk_available_bytes", "Free space of that file system.",
                      stats->system.disk_available_bytes);
