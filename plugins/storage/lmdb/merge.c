@@ -271,7 +271,7 @@ static int next(struct merge *merge, struct dkv_slice *key_out, struct dkv_slice
     }
     if (merge->file_row == NULL)
         return DKV_ENOENT;
-    if (!merge->is_keys_only && !row_verify_value(merge->cursor.view, merge->file_row))
+    if (merge->output == MERGE_VALUES && !row_verify_value(merge->cursor.view, merge->file_row))
         return DKV_ECORRUPT;
     merge->is_row_taken = true;
     *key_out = merge->file_key;
@@ -295,7 +295,11 @@ int merge_next(struct merge *merge, struct dkv_slice *key_out, struct dkv_slice 
         return DKV_ECORRUPT;
     status = next(merge, key_out, value_out);
     guard_leave(&guard);
-    if (status == DKV_OK && merge->is_keys_only && value_out->len > DKV_VALUE_HEAD_BYTES &&
+    if (status == DKV_OK && merge->output == MERGE_SIZES) {
+        merge->size = value_out->len;
+        *value_out = (struct dkv_slice){&merge->size, sizeof(merge->size)};
+    }
+    if (status == DKV_OK && merge->output == MERGE_HEADS && value_out->len > DKV_VALUE_HEAD_BYTES &&
         !has_read_whole_value(merge))
         value_out->len = DKV_VALUE_HEAD_BYTES;
     return status;

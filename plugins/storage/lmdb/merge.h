@@ -15,6 +15,9 @@ struct merge_item {
     const struct entry *const *next, *const *end; /* the rest of its run */
 };
 
+/* What merge_next() gives of each value. */
+enum merge_output { MERGE_VALUES, MERGE_HEADS, MERGE_SIZES };
+
 struct merge {
     struct generation *generations[2]; /* references */
     const struct entry *newest[2];
@@ -30,7 +33,8 @@ struct merge {
     struct dkv_slice file_key;
     bool is_row_taken; /* the cursor has to move before the next step */
     struct dkv_slice prefix;
-    bool is_keys_only; /* set after merge_note(): values are cut to their heads */
+    enum merge_output output; /* set after merge_note() */
+    uint64_t size;            /* of the last value, with MERGE_SIZES */
 };
 
 void merge_note(struct merge *merge, const struct lmdb_store *store);

@@ -217,7 +217,7 @@ static int walk(struct merge *merge, struct dkv_scan *scan)
     return DKV_OK;
 }
 
-static int scan_run(struct dkv_reader *base, struct dkv_scan *scan, bool is_keys_only)
+static int scan_run(struct dkv_reader *base, struct dkv_scan *scan, enum merge_output output)
 {
     struct lmdb_reader *reader = (struct lmdb_reader *)base;
     struct lmdb_store *store = store_of(base->store);
@@ -227,7 +227,7 @@ static int scan_run(struct dkv_reader *base, struct dkv_scan *scan, bool is_keys
 
     pthread_mutex_lock(&reader->lock);
     merge_note(&merge, store);
-    merge.is_keys_only = is_keys_only;
+    merge.output = output;
     atomic_fetch_add_explicit(&store->current->scans, 1, memory_order_relaxed);
     fault_point("pairing");
     content = store->active;
@@ -247,10 +247,15 @@ static int scan_run(struct dkv_reader *base, struct dkv_scan *scan, bool is_keys
 
 int lmdb_scan(struct dkv_reader *base, struct dkv_scan *scan)
 {
-    return scan_run(base, scan, false);
+    return scan_run(base, scan, MERGE_VALUES);
 }
 
 int lmdb_scan_keys(struct dkv_reader *base, struct dkv_scan *scan)
 {
-    return scan_run(base, scan, true);
+    return scan_run(base, scan, MERGE_HEADS);
+}
+
+int lmdb_scan_sizes(struct dkv_reader *base, struct dkv_scan *scan)
+{
+    return scan_run(base, scan, MERGE_SIZES);
 }

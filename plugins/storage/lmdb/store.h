@@ -183,6 +183,7 @@ void lmdb_reader_close(struct dkv_reader *base);
 int lmdb_get(struct dkv_reader *base, struct dkv_get *get);
 int lmdb_scan(struct dkv_reader *base, struct dkv_scan *scan);
 int lmdb_scan_keys(struct dkv_reader *base, struct dkv_scan *scan);
+int lmdb_scan_sizes(struct dkv_reader *base, struct dkv_scan *scan);
 
 /* snapshot.c */
 int lmdb_snapshot_open(struct dkv_store *base, struct dkv_snapshot **snapshot_out);

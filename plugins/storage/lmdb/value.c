@@ -21,7 +21,8 @@ static _Atomic uint64_t *known_set(const struct env *env, uint64_t digest)
 
 static uint64_t known_entry(uint64_t digest, struct dkv_slice stored)
 {
-    uint64_t hash = XXH3_64bits_withSeed(stored.data, VALUE_HEADER + DKV_VALUE_HEAD_BYTES, digest);
+    uint64_t hash =
+        XXH3_64bits_withSeed(stored.data, VALUE_HEADER + DKV_VALUE_HEAD_BYTES, digest + stored.len);
 
     return digest ^ (hash >> (64 - TAG_SHIFT));
 }

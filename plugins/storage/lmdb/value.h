@@ -10,8 +10,8 @@ void value_seal(const struct env *env, void *stored, struct dkv_slice key, struc
 
 bool value_is_intact(const struct env *env, struct dkv_slice key, struct dkv_slice stored);
 
-/* True if this process has sealed or verified a large value with this key, checksum and head
- * (DKV_VALUE_HEAD_BYTES).  That proves key and head without hashing up to 16 MiB, but not the rest. */
+/* True if this process has sealed or verified a large value with this key, checksum, length and head
+ * (DKV_VALUE_HEAD_BYTES).  That proves them without hashing up to 16 MiB, but not the rest. */
 bool value_key_is_known(const struct env *env, struct dkv_slice key, struct dkv_slice stored);
 
 static inline struct dkv_slice value_of(struct dkv_slice stored)
