@@ -217,7 +217,7 @@ printf 'PUT /kv/early HTTP/1.1\r\nHost: %s\r\nContent-Length: 1\r\n\r\nx' "${htt
 lives
 for i in 1 2 3; do [ "$i" = "$down" ] || kill -CONT "${pids[i]}"; done
 check "a node that lost its disk is not the member that it was: it asks to join" wait_for 30 asks_to_join "$down"
-check "and says why" grep -q "node.joins_instead.*\(comes back with another data directory\|has called\)" \
+check "and says why" grep -q "node.joins_instead.*\(comes back with another data directory\|has connected\)" \
     "$work/n$down.log"
 is "its client heard at once that it begins anew" '"code":"stopping"' \
     "$(timeout "$lib_patience" cat <&"$client" | grep -o '"code":"[a-z_]*"')"
@@ -235,7 +235,7 @@ done
 : >"$work/n$down.log"
 node_start "$down"
 check "an empty node with other peers is told that there is a cluster" \
-    wait_for 30 grep -q "node.joins_instead.*\(with another list of first members\|has called\)" "$work/n$down.log"
+    wait_for 30 grep -q "node.joins_instead.*\(with another list of first members\|has connected\)" "$work/n$down.log"
 check "and forms no second one: it asks to join" wait_for 30 asks_to_join "$down"
 for i in 1 2 3; do
     [ "$i" = "$down" ] || check "n$i lives" kill -0 "${pids[i]}"
