@@ -26,18 +26,35 @@ static int admit_to_file(struct service_backup *backup)
     return status;
 }
 
+static void ask(struct service_op *op, struct service_backup *backup, enum backup_step step);
+
+/* The replica chooses the backup's revision with the first piece, so it may follow a revocation. */
+static void admit_to_content(struct service_backup *backup)
+{
+    struct service_op *op = backup->op;
+
+    backup->refusal = service_admit(op, NEEDS_BACKUP);
+    if (backup->refusal != DKV_OK && backup->is_open)
+        ask(op, backup, BACKUP_ABORT);
+    else
+        service__finish(op, backup->refusal);
+}
+
 static void on_answered(struct request *head)
 {
     struct service_backup *backup = container_of(head, struct service_backup, request.head);
     const struct request_backup *request = &backup->request;
+    bool was_open = backup->is_open;
 
     backup->is_open =
         head->status == DKV_OK &&
         (request->step == BACKUP_WRITE || (request->step == BACKUP_READ && !request->is_last));
     if (head->status == DKV_OK && request->step == BACKUP_READ_FILE)
         service__finish(backup->op, admit_to_file(backup));
+    else if (head->status == DKV_OK && request->step == BACKUP_READ && !was_open)
+        admit_to_content(backup);
     else
-        service__finish(backup->op, head->status);
+        service__finish(backup->op, backup->refusal != DKV_OK ? backup->refusal : head->status);
 }
 
 static bool is_stopping(const struct service *service)

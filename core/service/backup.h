@@ -13,6 +13,7 @@
 struct service_backup {
     struct request_backup request;
     struct service_op *op;
+    int refusal; /* of the first piece, while its session is aborted */
     bool
         is_open; /* The replica has a session, which ends by an error, the last piece or an abort. */
 };

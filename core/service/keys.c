@@ -29,7 +29,7 @@ static void on_found(struct kv_get *get, const struct kv_record *record)
 
 static void end_without_record(struct service_op *op, int status)
 {
-    int refusal = status == DKV_OK || status == DKV_ENOENT ? service__reauthorize(op) : DKV_OK;
+    int refusal = status == DKV_ENOENT ? service__reauthorize(op) : DKV_OK;
 
     if (refusal != DKV_OK)
         status = refusal;

@@ -113,12 +113,14 @@ static void count_again(struct service_campaign *c)
 }
 
 /* A count has no watch, which would have noticed a revocation. */
-static void win(struct service_campaign *c)
+static void answer(struct service_campaign *c, int outcome)
 {
     const struct kv_range keys = candidates(c);
     int status = has_client(c) ? service_watch_authorize(&c->watch, &keys) : SERVICE_EGONE;
 
     service_watch_cancel(&c->watch);
+    if (status == DKV_OK)
+        status = outcome;
     if (status == DKV_OK)
         finish(c, DKV_OK);
     else
@@ -151,7 +153,7 @@ static enum service_delivery on_changes(struct service_watch *watch,
     c->revision = changes->revision;
     if (c->ahead == 0 &&
         service__now_us(c->watch.op->service) - c->verified_us <= UNVERIFIED_MAX_US)
-        win(c);
+        answer(c, DKV_OK);
     else if (c->ahead == 0)
         count_again(c);
     return SERVICE_TAKEN;
@@ -212,7 +214,7 @@ static void on_counted(struct service_op *op, int status)
     }
     service_range_fini(&c->range);
     if (c->ahead == 0) {
-        win(c);
+        answer(c, DKV_OK);
         return;
     }
     c->may_withdraw = true;
@@ -223,8 +225,11 @@ static void on_key(struct service_op *op, int status)
 {
     struct service_campaign *c = campaign_of(op);
 
-    if (status == DKV_ENOENT || (status == DKV_OK && op->record->create_revision > c->put_revision))
-        status = SERVICE_ECANDIDATE_GONE;
+    if (status == DKV_ENOENT ||
+        (status == DKV_OK && op->record->create_revision > c->put_revision)) {
+        answer(c, SERVICE_ECANDIDATE_GONE);
+        return;
+    }
     if (status != DKV_OK) {
         on_read_failed(c, status);
         return;

@@ -99,10 +99,18 @@ static void on_ended(struct service_watch *watch, int status)
 
 /* --- reading --- */
 
+/* A read has no watch, which would have noticed a revocation. */
+static void answer(struct service_observer *o, int outcome)
+{
+    int status = authorize(o);
+
+    finish(o, status == DKV_OK ? outcome : status);
+}
+
 static void on_key(struct service_op *op, int status)
 {
     if (status == DKV_OK)
-        finish(op->compound, authorize(op->compound));
+        answer(op->compound, DKV_OK);
     else
         on_failed(op->compound, status);
 }
@@ -118,7 +126,7 @@ static void on_searched(struct service_op *op, int status)
     else if (o->is_following)
         await_change(o);
     else
-        finish(o, SERVICE_ENO_CANDIDATE);
+        answer(o, SERVICE_ENO_CANDIDATE);
 }
 
 static bool keep_oldest(struct service_range *range, struct dkv_slice key,

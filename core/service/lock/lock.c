@@ -189,10 +189,21 @@ static void on_turn(struct service_op *op, int status)
 
 /* --- after an attempt that found the key, with a lease or a ticket of the client --- */
 
+/* These reads show the present, which may follow a revocation.  The attempt wrote nothing. */
+static int authorize_read(struct service_op *op, int read_status)
+{
+    int status = service_refresh_caller(op);
+
+    if (status == DKV_OK)
+        status = service_check_range(op, ACCESS_WRITE, &lock_of(op)->scope.keys);
+    return status == DKV_OK ? read_status : status;
+}
+
 static void on_key(struct service_op *op, int status)
 {
     struct service_lock *lock = lock_of(op);
 
+    status = authorize_read(op, status);
     if (status == DKV_OK && op->record->lease == lock->lease) {
         lock->fence = op->record->create_revision;
         finish(lock, DKV_OK);
@@ -211,6 +222,7 @@ static void on_lease(struct service_op *op, int status)
     struct service_lock *lock = lock_of(op);
     struct kv_lease lease;
 
+    status = authorize_read(op, status);
     if (status == DKV_OK)
         status = lease_share_judge(op, op->key, op->record, &lease);
     /* The transaction has checked the keys of a lease that users share. */

@@ -290,6 +290,9 @@ static void read_next(struct service_op *op, int status)
 
     if (list->is_corrupt)
         status = DKV_ECORRUPT;
+    /* The reads show the present, which may follow a revocation. */
+    if (status == DKV_OK)
+        status = service__reauthorize(op);
     if (status != DKV_OK || list->next == list->count)
         list->done(op, status);
     else

@@ -127,7 +127,14 @@ static void begin_get(struct service_op *op)
 
 void reads_get_visible(struct service_op *op)
 {
+    int status;
+
     service_pin(op);
+    status = service__reauthorize(op);
+    if (status != DKV_OK) {
+        service__finish(op, status);
+        return;
+    }
     op->revision = op->past.revision = op->past.pin.revision;
     op->past.is_own = false;
     service__note_shown(op, op->revision);

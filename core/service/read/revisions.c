@@ -224,6 +224,9 @@ static void on_readable(struct service_op *op)
 {
     int status = choose(op);
 
+    /* A revocation is published before its revision, so only a check after the choice sees it. */
+    if (status == DKV_OK)
+        status = service__reauthorize(op);
     if (status == DKV_OK) {
         op->past.proceed(op);
         return;

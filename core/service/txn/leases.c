@@ -92,9 +92,11 @@ static void read_record(struct service_lease *lease, service_done_fn *done)
 /* For the done() of read_record. */
 static int take_read(struct service_lease *lease, int status)
 {
-    if (status != DKV_OK)
-        return status == DKV_ENOENT ? SERVICE_ENO_LEASE : status;
-    return take_record(lease, lease->op->key, lease->op->record);
+    if (status == DKV_OK)
+        return take_record(lease, lease->op->key, lease->op->record);
+    if (status == DKV_ENOENT)
+        status = authorize(lease->op, lease);
+    return status == DKV_OK ? SERVICE_ENO_LEASE : status;
 }
 
 /* For the done() of a barrier.  False: the operation has failed. */
@@ -111,7 +113,9 @@ static void on_range(struct service_op *op, int status)
 {
     struct service_lease *lease = op->compound;
 
-    finish(lease, status == DKV_OK ? lease->status : status);
+    if (status == DKV_OK)
+        status = lease->status;
+    finish(lease, status == DKV_OK ? authorize(op, lease) : status);
 }
 
 /* --- renew --- */

@@ -118,7 +118,7 @@ static void check_timers(struct watchers *w, uint64_t now_us)
 
         w->spent += WATCH_LOOK_COST;
         list_push(&w->timed, &timer->link);
-        if (timer->deadline_us <= now_us)
+        if (timer->deadline_us <= now_us && watch__keeps_rights(w, timer->watch))
             watch__end(w, timer->watch, SERVICE_EWAIT_OVER);
     }
 }
@@ -128,6 +128,8 @@ static void drain_some(struct watchers *w)
     while (w->count > 0 && watch__has_budget(w)) {
         struct service_watch *watch = container_of(w->all.next, struct service_watch, in_all);
 
+        if (!watch__keeps_rights(w, watch))
+            continue;
         w->current = watch;
         tell_progress(w, watch);
         if (w->current != NULL)
@@ -144,13 +146,14 @@ void watch__visit(struct watchers *w)
 
     if (w->service->is_draining) {
         w->spent = 0;
+        watch__refresh_rights(w);
         drain_some(w);
         return;
     }
-    check_timers(w, now_us);
     if (w->visits_due == 0 && list_is_empty(&w->timers_due))
         return;
     watch__refresh_rights(w);
+    check_timers(w, now_us);
     for (; w->visits_due > 0 && w->count > 0 && watch__has_budget(w); w->visits_due--) {
         struct list *first = list_pop(&w->all);
 

@@ -51,3 +51,8 @@ check_PROGRAMS += tests/unit/service/test_solo
 tests_unit_service_test_solo_SOURCES = tests/unit/service/test_solo.c
 tests_unit_service_test_solo_CPPFLAGS = $(service_cppflags)
 tests_unit_service_test_solo_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/service/test_revocation
+tests_unit_service_test_revocation_SOURCES = tests/unit/service/test_revocation.c $(service_fixture)
+tests_unit_service_test_revocation_CPPFLAGS = $(service_cppflags)
+tests_unit_service_test_revocation_LDADD = $(UNIT_LIBS)

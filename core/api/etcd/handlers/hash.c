@@ -5,6 +5,7 @@
 #include "api/etcd/methods.h"
 #include "base/codec.h"
 #include "base/xxh3.h"
+#include "service/auth/rights.h"
 #include "service/read/revisions.h"
 
 struct hash {
@@ -51,7 +52,9 @@ static void on_readable(struct service_op *op, int status)
 {
     struct hash *hash = rpc_of(op)->state;
 
-    if (!rpc_goes_on(hash->rpc, status))
+    /* The barrier lets an admin of some keys pass, and the hash covers all. */
+    if (!rpc_goes_on(hash->rpc, status) ||
+        !rpc_goes_on(hash->rpc, service_admit(op, NEEDS_ADMIN_OF_ALL)))
         return;
     if (hash->range.revision == 0)
         hash->range.revision = op->revision;
