@@ -258,14 +258,15 @@ bool call_reach(struct call *call)
     return true;
 }
 
-void call_race_revocation(struct call *call, uint64_t one_in)
+void call_race_revocation(struct call *call, enum delay delay, uint64_t one_in)
 {
     struct world *w = call->actor->world;
 
     if (w->plan->settings.service_delays == 0 || !actor_dares(call->actor, one_in))
         return;
-    w->actors->held_until_us[call->node->number][DELAY_READS] = w->now_us + RACE_US;
-    call->node->host->serving.hooks.holds_reads = true;
+    w->actors->held_until_us[call->node->number][delay] = w->now_us + RACE_US;
+    call->node->host->serving.hooks.holds_reads |= delay == DELAY_READS;
+    call->node->host->serving.hooks.holds_requests |= delay == DELAY_REQUESTS;
     w->actors->to_revoke = call->actor;
     actor_wake(w->actors->all[0], 1 + world_chance(w, RACE_US / 8));
 }
@@ -286,10 +287,10 @@ int call_answer(struct call *call, const char *what, int status)
 
 void actors_new(struct world *w)
 {
-    static const struct role *const roles[] = {&watcher_role,   &locker_role,   &locker_role,
-                                               &candidate_role, &reader_role,   &candidate_role,
-                                               &watcher_role,   &observer_role, &locker_role,
-                                               &reader_role,    &watcher_role,  &locker_role};
+    static const struct role *const roles[] = {&observer_role,  &watcher_role, &locker_role,
+                                               &candidate_role, &reader_role,  &candidate_role,
+                                               &watcher_role,   &locker_role,  &locker_role,
+                                               &reader_role,    &watcher_role, &locker_role};
     struct actors *actors;
 
     if (w->plan->settings.service_clients == 0)

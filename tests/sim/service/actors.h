@@ -86,8 +86,8 @@ void *call_open(struct actor *a, size_t size, enum needs needs, void (*fini)(str
 bool call_reach(struct call *call);
 /* Notes the answer, and gives the status that the client sees: a dying node sends none. */
 int call_answer(struct call *call, const char *what, int status);
-/* Now and then the reads of its node stall, and its client loses its rights meanwhile. */
-void call_race_revocation(struct call *call, uint64_t one_in);
+/* Now and then the reads or requests of its node stall, and its client loses its rights meanwhile. */
+void call_race_revocation(struct call *call, enum delay delay, uint64_t one_in);
 /* S-6: the client has had its rights at this revision or a later one. */
 void call_check_rights(const struct call *call, uint64_t revision, const char *what);
 /* The same for a write with this revision, by the revocations that bind the leader. */

@@ -262,7 +262,7 @@ static void start_campaign(struct holder_call *c)
                                             .key = slice_of(c->claim.key),
                                             .value = slice_of(c->call.actor->name),
                                             .lease = c->claim.lease};
-    call_race_revocation(&c->call, 16);
+    call_race_revocation(&c->call, DELAY_READS, 4);
     service_campaign(&c->call.op, &c->campaign, on_acquired);
 }
 

@@ -144,7 +144,7 @@ static void on_got(struct service_op *op, int status)
 static void race_revocation(struct read_call *c)
 {
     if (c->revision == 0)
-        call_race_revocation(&c->call, 4);
+        call_race_revocation(&c->call, DELAY_READS, 4);
 }
 
 static void start_get(struct read_call *c)

@@ -108,8 +108,7 @@ static void on_progress(struct service_watch *watch, uint64_t revision)
         return;
     advance(watch, revision);
     call->actor->world->judged[JUDGED_PROGRESS]++;
-    if (!call->node->host->serving.is_stopping)
-        call_check_rights(call, service_newest_revision(watch->op->service), "a progress notice");
+    call_check_rights(call, service_newest_revision(watch->op->service), "a progress notice");
 }
 
 static void check_compaction(struct call *call, uint64_t position)
@@ -288,7 +287,7 @@ static void check_observed(struct observe_call *c, bool has_leader)
                    got.name, U(o->revision), U(c->revision), leader.name);
     if (c->revision != 0)
         check_none_missed(c, &keys);
-    call_check_rights(&c->call, has_leader ? o->revision : c->call.since, "a leader's name");
+    call_check_rights(&c->call, o->revision, has_leader ? "a leader's name" : "an empty election");
     c->revision = o->revision;
     c->leader = got;
     w->judged[JUDGED_OBSERVATIONS]++;
@@ -336,6 +335,7 @@ static void act_as_observer(struct actor *a)
         return;
     n = c->call.node;
     c->observer = (struct service_observer){.prefix = slice_of("e/")};
+    call_race_revocation(&c->call, DELAY_REQUESTS, 4);
     service_observe(&c->call.op, &c->observer, on_observed);
     node_touched(n);
 }
