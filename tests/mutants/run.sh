@@ -93,7 +93,7 @@ program_of() {
 passes() {
     local -x DKV_BUILDDIR=$3 DKV_PLUGIN_PATH=$3/tests/plugindir
     case $1 in
-    plans) set -- "$2" --plan "$DKV_SRCDIR"/tests/sim/regress/*.plan ;;
+    plans) set -- "$2" --stop --plan "$DKV_SRCDIR"/tests/sim/regress/*.plan ;;
     sim:*) set -- "$2" --profile "${1#sim:}" --minutes 3 --seeds 1..60 --stop ;;
     *.py) set -- "$DKV_SRCDIR/tests/python.sh" "$2" ;;
     *) set -- "$2" ;;

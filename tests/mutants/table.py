@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Reads tests/mutants/table, whose first lines describe its format.
 
-    table.py check                 prints each edit that does not fit the sources
+    table.py check                 prints each edit that does not fit the sources, and each missing test
     table.py apply NUMBER FOLDER   writes the mutant's files below FOLDER, and prints their paths
 """
 import dataclasses
@@ -54,7 +54,16 @@ def mutated(edits):
     return files
 
 
+def test_exists(name: str) -> bool:
+    if name.startswith("sim:"):
+        return f'"{name[4:]}"' in (ROOT / "tests/sim/make_plan.c").read_text()
+    return name == "plans" or (ROOT / "tests" / name).is_file() or (ROOT / f"tests/unit/{name}.c").is_file()
+
+
 def check():
+    for number, test in re.findall(r"^(\d+) +(\S+)", (ROOT / "tests/mutants/table").read_text(), re.M):
+        if not test_exists(test):
+            print(f"tests/mutants/table: mutant {number}: there is no test {test}")
     for number, edits in read_table().items():
         try:
             mutated(edits)
