@@ -237,12 +237,13 @@ static void turn(struct node *n)
 {
     uint64_t deadline_us;
     bool can_block;
+    int turns = 0;
 
     (void)take_mail(n);
     node__watch_storage(n);
     turn_replica(n);
     /* Storage on this thread, or a cluster of one, often has the answer at once. */
-    for (int i = 0; i < TURNS_MAX && (take_mail(n) || replica_deadline_us(n->replica) == 0); i++)
+    for (; turns < TURNS_MAX && (take_mail(n) || replica_deadline_us(n->replica) == 0); turns++)
         turn_replica(n);
     node__record_revoked(n);
     node__follow_members(n);
@@ -255,7 +256,8 @@ static void turn(struct node *n)
     if (n->stop != NODE_RUNNING)
         go_on_stopping(n);
     deadline_us = replica_deadline_us(n->replica);
-    can_block = sleep_on_mail(n) && deadline_us != 0;
+    /* The last turn may have left a job for the storage on this thread, which no event announces. */
+    can_block = sleep_on_mail(n) && deadline_us != 0 && turns < TURNS_MAX;
     if (can_block)
         arm_timer(n, deadline_us);
     (void)event_base_loop(n->base, EVLOOP_ONCE | (can_block ? 0 : EVLOOP_NONBLOCK));
