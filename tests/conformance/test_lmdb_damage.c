@@ -224,6 +224,32 @@ static void test_a_scan_of_keys_verifies_only_the_head_of_a_known_value(void **s
     free(file.bytes);
 }
 
+static void test_a_scan_of_sizes_verifies_key_and_length(void **state)
+{
+    static const char value[5000], key[] = "a sized key";
+    struct dkv_scan scan = {.read = {.emit = note_len}, .prefix = {"", 0}, .after = {"", 0}};
+    struct fixture *f = *state;
+    unsigned char *found;
+    struct file file;
+
+    store_reopen(f);
+    assert_int_equal(put(f, 1, key, value, sizeof(value)), DKV_OK);
+    assert_int_equal(sync_now(f), 1);
+    store_reopen(f);
+    assert_int_equal(lmdb_scan_sizes(f->reader, &scan), DKV_OK);
+    file = read_file(f);
+    found = memmem(file.bytes, file.len, key, strlen(key));
+    assert_non_null(found);
+    scan.prefix = (struct dkv_slice){key, strlen(key)};
+    for (unsigned char *at = found - NODE_HEADER; at < found + strlen(key); at++) {
+        *at ^= 1;
+        write_file(f, &file);
+        assert_int_equal(lmdb_scan_sizes(f->reader, &scan), DKV_ECORRUPT);
+        *at ^= 1;
+    }
+    free(file.bytes);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -233,6 +259,8 @@ int main(void)
                                         fixture_teardown),
         cmocka_unit_test_setup_teardown(test_a_scan_of_keys_verifies_only_the_head_of_a_known_value,
                                         fixture_setup, fixture_teardown),
+        cmocka_unit_test_setup_teardown(test_a_scan_of_sizes_verifies_key_and_length, fixture_setup,
+                                        fixture_teardown),
     };
 
     return cmocka_run_group_tests_name("lmdb_damage", tests, NULL, NULL);

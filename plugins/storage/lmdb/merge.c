@@ -116,19 +116,39 @@ static int heap_fill(struct merge *merge, struct dkv_slice after)
     return status;
 }
 
+/* Touching the page of each large value would take most of a scan of sizes.  After true, only the key
+ * and the length of the row may be used. */
+static bool row_load_size(struct merge *merge)
+{
+    const struct level *leaf;
+    struct node node;
+
+    if (merge->output != MERGE_SIZES || merge->cursor.tree->depth == 0)
+        return false;
+    leaf = cursor_leaf(&merge->cursor);
+    if (leaf->index >= leaf->page.count || !page_node(&leaf->page, leaf->index, &node) ||
+        node.flags != NODE_OVERFLOW ||
+        !value_size_is_known(merge->cursor.view->env, node.key, node.data_size))
+        return false;
+    merge->row = (struct row){
+        .key = node.key, .stored = {node.data, node.data_size}, .page = leaf->page.number};
+    return true;
+}
+
 /* Also a row that ends the walk, or that the overlay hides, must have the key that it shows. */
 static int row_load(struct merge *merge)
 {
     struct dkv_slice previous = merge->row.key;
     const struct view *view = merge->cursor.view;
     struct row *row = &merge->row;
+    bool is_verified = row_load_size(merge);
 
     merge->has_row = false;
-    if (!cursor_row(&merge->cursor, row))
+    if (!is_verified && !cursor_row(&merge->cursor, row))
         return DKV_ECORRUPT;
     if (row->key.len == 0)
         return DKV_OK;
-    if (!row_verify_key(view, row))
+    if (!is_verified && !row_verify_key(view, row))
         return DKV_ECORRUPT;
     if (key_compare(previous, row->key) >= 0) {
         (void)view_damaged(view, row->page, "its keys are out of order");

@@ -11,12 +11,23 @@ static uint64_t key_digest(struct dkv_slice key)
 }
 
 /* The table of verified heads is set-associative.  The top bits of an entry depend on the key alone,
- * so that a new value takes the place of the old one.  A race loses an entry, which is harmless. */
-enum { WAYS = 8, TAG_SHIFT = 52 };
+ * so that a new value takes the place of the old one.  A race loses an entry, which is harmless.
+ * The middle bits add the length, so that key and length can be verified without the value's page. */
+enum {
+    WAYS = 8,
+    TAG_SHIFT = 52,
+    SIZE_SHIFT = 32,
+    SIZE_MODULUS = (1 << (TAG_SHIFT - SIZE_SHIFT)) - 1
+};
 
 static _Atomic uint64_t *known_set(const struct env *env, uint64_t digest)
 {
     return &env->known_keys[digest % (ENV_KNOWN_KEYS / WAYS) * WAYS];
+}
+
+static uint64_t known_size(uint64_t digest, size_t len)
+{
+    return digest >> SIZE_SHIFT ^ len % SIZE_MODULUS;
 }
 
 static uint64_t known_entry(uint64_t digest, struct dkv_slice stored)
@@ -24,7 +35,7 @@ static uint64_t known_entry(uint64_t digest, struct dkv_slice stored)
     uint64_t hash =
         XXH3_64bits_withSeed(stored.data, VALUE_HEADER + DKV_VALUE_HEAD_BYTES, digest + stored.len);
 
-    return digest ^ (hash >> (64 - TAG_SHIFT));
+    return known_size(digest, stored.len) << SIZE_SHIFT | (uint32_t)hash;
 }
 
 static void remember(const struct env *env, uint64_t digest, struct dkv_slice stored)
@@ -86,6 +97,19 @@ bool value_key_is_known(const struct env *env, struct dkv_slice key, struct dkv_
     entry = known_entry(digest, stored);
     for (unsigned way = 0; way < WAYS; way++) {
         if (atomic_load_explicit(&known_set(env, digest)[way], memory_order_relaxed) == entry)
+            return true;
+    }
+    return false;
+}
+
+bool value_size_is_known(const struct env *env, struct dkv_slice key, size_t stored_len)
+{
+    uint64_t digest = key_digest(key), wanted = known_size(digest, stored_len);
+
+    for (unsigned way = 0; way < WAYS; way++) {
+        uint64_t found = atomic_load_explicit(&known_set(env, digest)[way], memory_order_relaxed);
+
+        if (found != 0 && found >> SIZE_SHIFT == wanted)
             return true;
     }
     return false;

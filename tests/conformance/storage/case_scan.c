@@ -5,10 +5,13 @@
 #include "base/rng.h"
 #include "db.h"
 
+enum scan_kind { SCAN_VALUES, SCAN_KEYS, SCAN_SIZES };
+
 struct walk {
     const struct model *model;
     size_t next, end; /* the pair that must come, and the one after the last */
-    bool is_ordered, is_keys_only;
+    bool is_ordered;
+    enum scan_kind kind;
     unsigned char *seen;
     uint64_t stop_after, count;
 };
@@ -22,7 +25,10 @@ static int step(void *ctx, struct dkv_slice key, struct dkv_slice value)
     if (pair == NULL)
         suite_fail(__FILE__, __LINE__, "the scan gave a key that is not there");
     at = (size_t)(pair - walk->model->pairs);
-    if (walk->is_keys_only)
+    if (walk->kind == SCAN_SIZES)
+        CHECK(slice_compare(
+                  value, (struct dkv_slice){&(uint64_t){pair->value.len}, sizeof(uint64_t)}) == 0);
+    else if (walk->kind == SCAN_KEYS)
         CHECK(slice_is_head_of(value, pair->value));
     else
         CHECK(slice_compare(pair->value, value) == 0);
@@ -42,11 +48,12 @@ static bool has_prefix(struct dkv_slice key, struct dkv_slice prefix)
 }
 
 static void expect_range(struct db *db, const struct model *model, const struct scan_range *range,
-                         uint64_t stop, bool is_keys_only)
+                         uint64_t stop, enum scan_kind kind)
 {
+    static const char *const names[] = {"scan", "scan_keys", "scan_sizes"};
     struct walk walk = {.model = model,
                         .is_ordered = (db->store->caps & DKV_CAP_ORDERED) != 0,
-                        .is_keys_only = is_keys_only,
+                        .kind = kind,
                         .stop_after = stop};
     uint64_t count = 0, most = range->limit;
 
@@ -63,8 +70,10 @@ static void expect_range(struct db *db, const struct model *model, const struct 
         most = stop;
     if (most != 0 && most < count)
         count = most;
-    suite_trail(is_keys_only ? "scan_keys" : "scan");
-    if (is_keys_only)
+    suite_trail(names[kind]);
+    if (kind == SCAN_SIZES)
+        CHECK_STATUS(read_scan_sizes(db->reader, db->home, range, step, &walk), DKV_OK);
+    else if (kind == SCAN_KEYS)
         CHECK_STATUS(read_scan_keys(db->reader, db->home, range, step, &walk), DKV_OK);
     else
         CHECK_STATUS(read_scan(db->reader, db->home, range, step, &walk), DKV_OK);
@@ -75,9 +84,11 @@ static void expect_range(struct db *db, const struct model *model, const struct 
 void db_expect_range(struct db *db, const struct model *model, const struct scan_range *range,
                      uint64_t stop)
 {
-    expect_range(db, model, range, stop, false);
+    expect_range(db, model, range, stop, SCAN_VALUES);
     if (db->store->ops->scan_keys != NULL)
-        expect_range(db, model, range, stop, true);
+        expect_range(db, model, range, stop, SCAN_KEYS);
+    if (db->store->ops->scan_sizes != NULL)
+        expect_range(db, model, range, stop, SCAN_SIZES);
 }
 
 static void full_scan(void)
@@ -157,18 +168,18 @@ static void keys_only(void)
         suite_skip("the plugin has no scan_keys()");
     for (uint64_t index = 60; index <= 180; index += 60) {
         db_run(&db, &model, suite.seed, index);
-        expect_range(&db, &model, &all, 0, true);
+        expect_range(&db, &model, &all, 0, SCAN_KEYS);
         if ((suite.caps & DKV_CAP_DURABLE) == 0)
             continue;
         CHECK_STATUS(db_sync(&db, &durable), DKV_OK);
-        expect_range(&db, &model, &all, 0, true);
+        expect_range(&db, &model, &all, 0, SCAN_KEYS);
         db_reopen(&db);
-        expect_range(&db, &model, &all, 0, true);
+        expect_range(&db, &model, &all, 0, SCAN_KEYS);
     }
     model_clear(&model);
     workload_advance(&model, suite.seed + 1, 60);
     db_restore(&db, &model);
-    expect_range(&db, &model, &all, 0, true);
+    expect_range(&db, &model, &all, 0, SCAN_KEYS);
     model_clear(&model);
     db_close(&db);
 }
