@@ -143,7 +143,8 @@ int kv_delete_count_scan(struct kv_delete_count *count, struct dkv_reader *reade
                                 .prefix = {c->prefix.data, c->prefix.len},
                                 .after = {c->after.data, c->after.len},
                                 .limit = SCAN_KEYS};
-    status = (c->has_sizes ? store->ops->scan_sizes : store->ops->scan)(reader, &c->scan);
+    status = store->ops->scan_sizes != NULL ? store->ops->scan_sizes(reader, &c->scan)
+                                            : store->ops->scan(reader, &c->scan);
     return status == DKV_PENDING ? status : end_scan(c, status);
 }
 

@@ -9,6 +9,7 @@ dist_check_SCRIPTS += tests/integration/cmdline.sh tests/integration/rest.sh tes
 dist_check_SCRIPTS += tests/integration/plain_peers.sh tests/integration/typed.sh
 
 dist_check_SCRIPTS += tests/integration/history_files.py
+dist_check_SCRIPTS += tests/integration/large_deletes.py
 EXTRA_DIST += tests/integration/data_history_1.tar.xz tests/integration/data_history_2.tar.xz
 dist_check_SCRIPTS += tests/integration/moves.sh tests/integration/dkvctl_cluster.sh tests/integration/footprint.sh
 dist_check_SCRIPTS += tests/integration/watch.sh tests/integration/recipes.sh

@@ -3,6 +3,7 @@
 #define REPLICA_CLIENT_STATE_H
 
 #include "base/compress.h"
+#include "kv/delete_count.h"
 #include "replica/client/api.h"
 #include "replica/client/pending.h"
 #include "replica/client/phases.h"
@@ -30,6 +31,17 @@ struct empty_txn {
     uint64_t retry_us; /* none is proposed before */
 };
 
+struct range_delete {
+    bool is_counting; /* The first of the new writes waits for that. */
+    bool is_scanning; /* The applier has `job` and `count`, even if the count was given up. */
+    struct apply_job job;
+    struct kv_delete_count count;
+    struct blob *command; /* a reference */
+    raft_term term;
+    raft_index index; /* No entry up to here changes what is counted. */
+    uint32_t steps_to_skip;
+};
+
 struct client_state {
     /* Writes, on their way from left to right. */
     struct list writes_new;     /* not proposed yet, or held until there is a leader */
@@ -46,6 +58,8 @@ struct client_state {
     struct raft_payload *payloads; /* scratch of a turn's proposal */
     struct request_write **proposed;
     struct empty_txn empty_txn;
+    struct range_delete range_delete;
+    uint64_t acknowledged; /* as in struct node_header */
 
     /* For the metrics. */
     raft_term leader_term;     /* the last in which a leader was seen */
@@ -72,6 +86,14 @@ struct client_state {
 /* Refuses new writes, and gives renewals to the lease module.  True if the rest is to be proposed. */
 bool client__admit_writes(struct replica *r, bool *sets_deadlines_out);
 int client__hold_status(const struct replica *r); /* of a write that was held until its deadline */
+
+/* range_delete.c */
+/* After admission.  True: the only new write is a range delete, and is being counted or was proposed. */
+bool client__propose_range_delete(struct replica *r);
+void client__forget_count(struct replica *r);
+/* Lets the service answer a counted delete before this node has applied it, if it will do so soon. */
+void client__acknowledge(struct replica *r, uint64_t revision);
+bool client__lacks_acknowledged(const struct replica *r);
 
 /* slow.c */
 bool replica__tell_if_slow(struct replica *r, const struct request_write *write, raft_index index);

@@ -95,6 +95,12 @@ static void on_applied(struct service_op *op, int status)
         show_result(op, DKV_OK);
 }
 
+/* After a large delete the node's reads wait instead of its answer. */
+static bool awaits_apply(const struct service_txn *t)
+{
+    return t->awaits_apply && t->result.revision != t->op->service->backend->header->acknowledged;
+}
+
 static void on_written(struct service_op *op, int status)
 {
     struct service_txn *t = op->compound;
@@ -105,7 +111,7 @@ static void on_written(struct service_op *op, int status)
     }
     if (status != DKV_OK)
         finish(t, status);
-    else if (t->awaits_apply || wants_records(t))
+    else if (awaits_apply(t) || wants_records(t))
         service_await_applied(op, t->result.revision, on_applied);
     else
         on_applied(op, DKV_OK);
