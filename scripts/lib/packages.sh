@@ -12,6 +12,9 @@ packages_missing() {
             if dpkg-query -W -f '${Status}' "$packages__name" 2>/dev/null | grep -q ' installed$'; then
                 packages__found=1
                 break
+            elif [ "$packages__name" = "$packages__entry" ]; then
+                # apt-cache takes most of a second, so it is asked only where there is a choice.
+                break
             elif [ -z "$packages__first" ] && apt-cache show "$packages__name" >/dev/null 2>&1; then
                 packages__first=$packages__name
             fi
