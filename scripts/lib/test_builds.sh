@@ -57,8 +57,11 @@ configure_if_stale() (
 compile() (
     # Huge pages save the compilers a tenth of their time.
     export GLIBC_TUNABLES=glibc.malloc.hugetlb=1
-    # Optimizing the code of a unit test takes longer than running it.
-    unoptimized=(--eval 'tests/unit/%.o: CFLAGS += -O0 -U_FORTIFY_SOURCE')
+    # Optimizing this code takes longer than running it. gcc still compiles the product as for a release.
+    folders=(tests/unit)
+    [ "$1" != asan ] ||
+        folders+=(cli core/{conf,setup,tools} plugins/storage/rocksdb tests/fuzz tests/conformance/{storage,transport})
+    unoptimized=(--eval "${folders[*]/%//%.o}: CFLAGS += -O0 -U_FORTIFY_SOURCE")
     [ "$mode" != full ] || unoptimized=()
     if [ "$1" = fuzz ]; then
         # shellcheck disable=SC2046

@@ -13,9 +13,9 @@ default_stages() {
     tests/conformance/*.sh) test_stages='main gcc full:asan tsan' ;;
     tests/integration/*.sh | tests/integration/*.py) test_stages='full:gcc asan tsan' ;;
     *.sh | *.py) test_stages='full:gcc asan' ;;
-    tests/fuzz/*) test_stages='main gcc asan distcheck' ;;
-    */conformance/* | */integration/* | */base/* | */plugin/* | */node/*) test_stages='main gcc asan tsan' ;;
-    *) test_stages='main gcc asan' ;;
+    tests/fuzz/*) test_stages='main full:gcc asan distcheck' ;;
+    */conformance/* | */integration/* | */base/* | */plugin/* | */node/*) test_stages='main full:gcc asan tsan' ;;
+    *) test_stages='main full:gcc asan' ;;
     esac
 }
 

@@ -3,7 +3,7 @@
 /*
  * On corrupted pages liblmdb follows wild pointers, from which ThreadSanitizer does not recover.
  */
-/* stages: main gcc asan */
+/* stages: main full:gcc asan */
 #include "lmdb_fixture.h"
 
 #include <fcntl.h>

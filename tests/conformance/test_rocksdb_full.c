@@ -1,5 +1,5 @@
 /* rocksdb on a disk that stays full for long, or fills again. */
-/* stages: main gcc asan */
+/* stages: main full:gcc asan */
 #include "rocksdb_fixture.h"
 
 static void expect_keys(unsigned first, unsigned end)

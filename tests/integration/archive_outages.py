@@ -1,5 +1,7 @@
 """Nodes whose archive is slow, full, gone, refusing or damaged."""
 # needs: curl module:swift
+# stages: gcc full:asan tsan
+# order: first
 import itertools
 import os
 import re

@@ -1,4 +1,5 @@
 """dkvctl in scripts: its configuration file, pipes, and the command of a watch."""
+# stages: gcc full:asan tsan
 import base64
 import json
 import os

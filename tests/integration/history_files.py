@@ -1,4 +1,5 @@
 """The files of the history on real nodes.  With --make-sample it writes the sample of their format."""
+# stages: gcc full:asan tsan
 import contextlib
 import datetime
 import glob

@@ -2,6 +2,8 @@
 # A node comes back without something that it had acknowledged: with an older copy of its data
 # directory, with one flipped bit, or without a file of its log. It finds out, gets everything again, and
 # until then no leader is elected that lacks a write.
+#
+# stages: gcc full:asan tsan
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh

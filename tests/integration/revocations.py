@@ -1,5 +1,7 @@
 """Revocations reach every node and stay, and the cluster warns of certificates that expire."""
 # needs: openssl plugin:lmdb
+# stages: gcc full:asan tsan
+# order: first
 import contextlib
 import http.client
 import json

@@ -1,5 +1,7 @@
 """The procedures and refusals of docs/setup.md."""
 # needs: etcdctl plugin:lmdb
+# stages: gcc full:asan tsan
+# order: first
 import base64
 import json
 import os

@@ -2,6 +2,8 @@
 # Certificates as CAs issue them, with openssl and curl: roles, key types, file formats and chains.
 # Each works with every allowed protocol version, or --check-config names the cause.
 # TLS_LARGE_KEYS=1 adds RSA with 3072 and 4096 bits, which take seconds to generate.
+#
+# stages: gcc full:asan tsan
 # shellcheck disable=SC2016,SC2119,SC2120,SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh

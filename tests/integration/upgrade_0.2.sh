@@ -4,7 +4,7 @@
 # An argument selects the sample of another release. From 0.3 on it has leases and receipts.
 #
 # It varies the files that a node finds, and shows ThreadSanitizer no more than upgrade.sh does.
-# stages: full:gcc asan
+# stages: gcc full:asan
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh

@@ -76,7 +76,7 @@ if [ "${1:-}" = --print ]; then
     exit
 fi
 
-find core include -name '*.[ch]' -type f -exec grep -n '^[[:space:]]*#[[:space:]]*include' {} /dev/null \; |
+find core include -name '*.[ch]' -type f -exec grep -n '^[[:space:]]*#[[:space:]]*include' /dev/null {} + |
     awk -v tablefile="$scratch/table" '
     BEGIN {
         while ((getline line < tablefile) > 0) {
@@ -224,7 +224,7 @@ find core/replica -name '*.[ch]' -type f 2>"$scratch/err" | sort |
 lint_result "the floors of core/replica call only downwards"
 
 # This holds whatever the table says. A header that included a state.h would pass it on to others.
-find core -name '*.[ch]' -type f -exec grep -n '^[[:space:]]*#[[:space:]]*include[[:space:]]*"replica/' {} /dev/null \; |
+find core -name '*.[ch]' -type f -exec grep -n '^[[:space:]]*#[[:space:]]*include[[:space:]]*"replica/' /dev/null {} + |
     awk -F '[:"]' '
     $4 ~ /\/state\.h$/ {
         module = "core/" $4
@@ -255,7 +255,7 @@ xargs grep -n -E '^[[:space:]]*#[[:space:]]*include[[:space:]]*[<"](http/|api/|j
 lint_result "core/service depends on neither HTTP nor JSON"
 
 # A plugin is built as a stranger would build it.
-find plugins -name '*.[ch]' -type f -exec grep -n '^[[:space:]]*#[[:space:]]*include[[:space:]]*"' {} /dev/null \; 2>"$scratch/err" |
+find plugins -name '*.[ch]' -type f -exec grep -n '^[[:space:]]*#[[:space:]]*include[[:space:]]*"' /dev/null {} + 2>"$scratch/err" |
     while IFS= read -r line; do
         file=${line%%:*}
         name=${line#*\"}
@@ -263,7 +263,7 @@ find plugins -name '*.[ch]' -type f -exec grep -n '^[[:space:]]*#[[:space:]]*inc
         case $name in
         dkv/* | common/*) ;;
         *)
-            [ -f "$(dirname "$file")/$name" ] || [ -f "plugins/$name" ] ||
+            [ -f "${file%/*}/$name" ] || [ -f "plugins/$name" ] ||
                 echo "${line%%#*} a plugin may include dkv/, common/ and its own folder, not $name"
             case $name in
             *../*) echo "${line%%#*} a plugin may not look into other folders: $name" ;;

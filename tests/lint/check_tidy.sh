@@ -3,6 +3,7 @@
 #
 # usage: tests/lint/check_tidy.sh [--changed | FILE...]
 # --changed leaves out a file that has passed in this build directory, unless it, any header or a setting is newer.
+# TIDY_NODES overrides the analyzer's budget for a function.
 # Paths are relative to the root of the tree. The compiler flags come from the Makefile in DKV_BUILDDIR or build/.
 . "$(dirname "$0")/lib.sh"
 
@@ -10,35 +11,64 @@
 tidy=$(command -v clang-tidy-14 || command -v clang-tidy) || lint_skip "clang-tidy is not installed"
 [ -f "$builddir/config.h" ] || lint_skip "missing: a configured build directory; run make, or set DKV_BUILDDIR"
 
-# target_flags FILE: automake names an object after the target whose CPPFLAGS compile it, with or without the
-# directory of that target.
-target_flags()
+sed "${TIDY_NODES:+s/max-nodes=[0-9]*/max-nodes=$TIDY_NODES/}" .clang-tidy >"$scratch/config"
+
+# with_targets: appends to each path the target whose CPPFLAGS compile it. automake names an object after that target,
+# with or without its directory, so both names are given.
+with_targets()
 {
-    sed -n "s|^\([^ ]*\)/\([A-Za-z0-9_]*\)-[^ /]*\.o: ${1%.?}\.c\$|\$(\2_CPPFLAGS) \$(\1_\2_CPPFLAGS)|p" \
-        "$builddir/Makefile" | head -n 1 | tr / _
+    awk 'NR == FNR {
+            if (NF == 2 && !($2 in targets) && match($1, /\/[A-Za-z0-9_]*-[^\/]*\.o:$/)) {
+                name = substr($1, RSTART + 1)
+                sub(/-.*/, "", name)
+                targets[$2] = name " " substr($1, 1, RSTART) name
+                gsub("/", "_", targets[$2])
+            }
+            next
+        }
+        { source = $1; sub(/.$/, "c", source); print $1, (source in targets ? targets[source] : "no no") }' \
+        "$builddir/Makefile" -
 }
 
-# Writes a rule for each file. The last flags serve headers and files that the Makefile does not compile.
+# in_batches: prints lines of `TARGET TARGET FILE...`, because clang-tidy takes as long to start as to parse a file.
+# Its checks of va_list work only on the first file of a process, so a file that uses one stays alone.
+in_batches()
+{
+    awk '{
+            key = $2 " " $3
+            is_alone = 0
+            while ((getline line <$1) > 0)
+                is_alone += line ~ /va_(list|start)/
+            close($1)
+            id = key SUBSEP (is_alone ? $1 : int((count[key]++) / 16))
+            batch[id] = batch[id] " " $1
+        }
+        END { for (id in batch) print substr(id, 1, index(id, SUBSEP) - 1) batch[id] }' | sort
+}
+
+# Writes a rule for each batch. The last flags serve headers and files that the Makefile does not compile.
 # shellcheck disable=SC2016
 write_rules()
 {
-    while IFS= read -r file; do
-        printf 'dkv-tidy: tidy/%s\ntidy/%s:\n' "$file" "$file"
-        printf '\t@"%s" --quiet "%s" -- -x c -std=c11 $(DEFS) %s $(AM_CPPFLAGS) ' \
-            "$tidy" "$srcdir/$file" "$(target_flags "$file")"
-        printf '%s\n' '$(JANSSON_CFLAGS) $(HIREDIS_CFLAGS) $(OPENSSL_CFLAGS) $(CMOCKA_CFLAGS) -I$(top_srcdir) \
-            -I$(top_srcdir)/tests -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim -I$(top_builddir) \
-            -isystem core'
-        printf '\t@mkdir -p $(@D) && touch $@.ok\n'
+    while read -r target long_target first others; do
+        printf 'dkv-tidy: tidy/%s\ntidy/%s: files = %s\ntidy/%s:\n' "$first" "$first" "$first $others" "$first"
+        printf '\t@"%s" --quiet --config-file="%s" %s $(files:%%="%s/%%") ' \
+            "$tidy" "$scratch/config" "${others:+--checks=-clang-analyzer-valist.\\*}" "$srcdir"
+        printf ' -- -x c -std=c11 $(DEFS) $(%s_CPPFLAGS) $(%s_CPPFLAGS) ' "$target" "$long_target"
+        printf '%s\n' '$(AM_CPPFLAGS) $(JANSSON_CFLAGS) $(HIREDIS_CFLAGS) $(OPENSSL_CFLAGS) $(CMOCKA_CFLAGS) \
+            -I$(top_srcdir) -I$(top_srcdir)/tests -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim \
+            -I$(top_builddir) -isystem core'
+        printf '\t@mkdir -p $(dir $(files:%%=tidy/%%)) && touch $(files:%%=tidy/%%.ok)\n'
     done
 }
 
-# Each file that passes leaves a stamp below tidy/ in the build directory.
+# Each batch that passes leaves a stamp for each file below tidy/ in the build directory.
 only_changed()
 {
     newest=$(c_files | grep '\.h$' | xargs ls -t .clang-tidy "$builddir/config.h" | sed -n 1p)
     while IFS= read -r file; do
-        find "$builddir/tidy/$file.ok" -newer "$file" -newer "$newest" 2>/dev/null | grep -q . || echo "$file"
+        stamp=$builddir/tidy/$file.ok
+        [ -e "$stamp" ] && [ -n "$(find "$stamp" -newer "$file" -newer "$newest")" ] || echo "$file"
     done
 }
 
@@ -47,7 +77,12 @@ case ${1:-} in
 --changed) shift && c_files | without_legacy_files | only_changed ;;
 *) printf '%s\n' "$@" ;;
 esac >"$scratch/files"
-{ echo 'dkv-tidy:' && write_rules <"$scratch/files"; } >"$scratch/rules"
+with_targets <"$scratch/files" | in_batches >"$scratch/batches"
+if [ "$(cut -d ' ' -f 3- "$scratch/batches" | wc -w)" != "$(wc -l <"$scratch/files")" ]; then
+    echo "Bail out! the batches do not hold every file"
+    exit 1
+fi
+{ echo 'dkv-tidy:' && write_rules <"$scratch/batches"; } >"$scratch/rules"
 status=0
 if ! MAKEFLAGS='' make -s -k -O -j"$(nproc)" -C "$builddir" -o Makefile -f Makefile -f "$scratch/rules" dkv-tidy \
     >"$scratch/said" 2>&1; then
@@ -59,7 +94,7 @@ lint_result "clang-tidy finds nothing in $(wc -l <"$scratch/files") files"
 # A mistake in .clang-tidy can make clang-tidy pass everything.
 if [ $# = 0 ]; then
     printf '#include <stdlib.h>\nint main(void) { return malloc(1) == 0; }\n' >"$scratch/leak.c"
-    if "$tidy" --quiet --config-file=.clang-tidy "$scratch/leak.c" -- >"$scratch/said" 2>&1 ||
+    if "$tidy" --quiet --config-file="$scratch/config" "$scratch/leak.c" -- >"$scratch/said" 2>&1 ||
         ! grep -q 'error: .*unix.Malloc' "$scratch/said"; then
         status=1
         { echo "a memory leak goes unnoticed" && cat "$scratch/said"; } >>"$findings"

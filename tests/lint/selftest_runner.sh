@@ -27,6 +27,7 @@ build_debs() { compile debs; }
 build_releases() { compile releases; }
 build_versitygw() { compile versitygw; }
 build_etcd37() { compile etcd37; }
+build_helm() { compile helm; }
 build_noetcd() { compile noetcd; }
 variable() {
     echo tests/unit/test_{new,slow} tests/conformance/test_new tests/lint/check_new.sh tests/integration/{new,rest}.sh \
@@ -61,7 +62,7 @@ is "after all builds" 'build-asan build-gcc build-releases' "$(head -n 3 "$work/
 is "--full passes" 0 "$(run --full | cut -d ' ' -f 1)"
 is "and runs each stage of --help once, with main as part of gcc" \
     "$("$work/scripts/test" --help | awk '/^  [a-z]/ && $1 != "main" { print $1 }' | sort | xargs)" "$(stages_run)"
-is "each build is made once, before any stage" '1 2 3 4 5 6 7 8 9' "$(sed -n '/^build-/=' "$work/ran" | xargs)"
+is "each build is made once, before any stage" '1 2 3 4 5 6 7 8 9 10' "$(sed -n '/^build-/=' "$work/ran" | xargs)"
 run --quick --distcheck >/dev/null
 is "--quick with --distcheck" 'distcheck gcc lint' "$(stages_run)"
 run --only long,tsan,kubernetes >/dev/null
@@ -88,8 +89,9 @@ is "also one in Python" asan "$(stages_of integration/scenario.py)"
 is "a program in the stages that its source names" gcc "$(stages_of unit/test_slow)"
 is "a main script with gcc" gcc "$(stages_of integration/rest.sh)"
 is "a new lint once" lint "$(stages_of lint/check_new.sh)"
-is "programs on both builds" 'gcc asan, gcc asan' "$(stages_of unit/test_new), $(stages_of conformance/test_new)"
+is "a new program under ASan" 'asan, asan' "$(stages_of unit/test_new), $(stages_of conformance/test_new)"
 is "and no stacked storage" '' "$(stages_of conformance/storage_delay_lmdb.sh)"
 run --full --list >/dev/null
 is "--full has that too" 'asan gcc tsan' "$(stages_of conformance/storage_delay_lmdb.sh)"
+is "and a program on both builds" 'asan gcc' "$(stages_of unit/test_new)"
 finish

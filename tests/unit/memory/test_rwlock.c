@@ -1,5 +1,5 @@
 /* The lock of the in-memory storages: a waiting writer goes before readers that come later. */
-/* stages: main gcc asan tsan */
+/* stages: main full:gcc asan tsan */
 #include <sched.h>
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,5 @@
 /* What the cache keeps, for how long, and what it passes on. */
+/* stages: main gcc asan tsan */
 #include <malloc.h>
 #include <setjmp.h>
 #include <stdarg.h>

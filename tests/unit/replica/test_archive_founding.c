@@ -1,4 +1,5 @@
 /* Part of test_archive: clusters that are founded from the archive. */
+/* stages: main gcc full:asan */
 #include "archive_world.h"
 
 static void assert_waits(const char *why)
