@@ -89,12 +89,12 @@ program_of() {
     esac
 }
 
-# passes TEST PROGRAM BUILD-DIRECTORY. A test that does not end has not found anything.
+# passes TEST PROGRAM BUILD-DIRECTORY [SEED]. A test that does not end has not found anything.
 passes() {
     local -x DKV_BUILDDIR=$3 DKV_PLUGIN_PATH=$3/tests/plugindir
     case $1 in
     plans) set -- "$2" --stop --plan "$DKV_SRCDIR"/tests/sim/regress/*.plan ;;
-    sim:*) set -- "$2" --profile "${1#sim:}" --minutes 3 --seeds 1..60 --stop ;;
+    sim:*) set -- "$2" --profile "${1#sim:}" --minutes 3 --seeds "${4:-1..60}" --stop ;;
     *.py) set -- "$DKV_SRCDIR/tests/python.sh" "$2" ;;
     *) set -- "$2" ;;
     esac
@@ -103,7 +103,7 @@ passes() {
 
 # kills TEST: it fails with the mutant, and passes without.
 kills() {
-    local program with_mutant=$own/program
+    local program seed='' with_mutant=$own/program
     program=$(program_of "$1")
     if [[ $1 = *.sh || $1 = *.py ]]; then
         build all
@@ -117,8 +117,10 @@ kills() {
         relink "$program" "$with_mutant"
     fi
     ! passes "$1" "$with_mutant" "$own/build" || return 1
-    grep -qsxF "$1" "$work/good" || passes "$1" "$program" "$PWD" || die "$1 fails without a mutant"
-    echo "$1" >>"$work/good"
+    # Only the seed that has failed must pass without the mutant.
+    [[ $1 != sim:* ]] || seed=$(sed -n 's/^FAILED: [a-z]* seed \([0-9]*\):.*/\1/p' "$own/output")
+    grep -qsxF "$1 $seed" "$work/good" || passes "$1" "$program" "$PWD" "$seed" || die "$1 fails without a mutant"
+    echo "$1 $seed" >>"$work/good"
 }
 
 # The test of the table. Unless that is a script, also those of the same folder, the simulator, and the others.
