@@ -443,7 +443,7 @@
         <var-decl name='end' type-id='type-id-1' visibility='default'/>
       </data-member>
     </class-decl>
-    <class-decl name='dkv_storage_ops' size-in-bits='1664' is-struct='yes' visibility='default' id='type-id-77'>
+    <class-decl name='dkv_storage_ops' size-in-bits='1728' is-struct='yes' visibility='default' id='type-id-77'>
       <data-member access='public' layout-offset-in-bits='0'>
         <var-decl name='size' type-id='type-id-30' visibility='default'/>
       </data-member>
@@ -524,6 +524,9 @@
       </data-member>
       <data-member access='public' layout-offset-in-bits='1600'>
         <var-decl name='rewrite' type-id='type-id-100' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='1664'>
+        <var-decl name='scan_sizes' type-id='type-id-83' visibility='default'/>
       </data-member>
     </class-decl>
     <class-decl name='dkv_store' size-in-bits='512' is-struct='yes' visibility='default' id='type-id-101'>
