@@ -16,7 +16,7 @@
 #define FOLDER "/rewrite"
 
 /* Larger steps would hold up the log on the same disk. */
-enum { PIECE_BYTES = 512 << 10, SHRINK_BYTES = 8 << 20 };
+enum { PIECE_BYTES_MIN = 512 << 10, PIECE_BYTES_MAX = 2 << 20, SHRINK_BYTES = 8 << 20 };
 
 int successor_remove_folder(const struct lmdb_store *store)
 {
@@ -81,6 +81,13 @@ static int write_to(struct successor *successor, const struct write *write)
     return lmdb_status(code) == DKV_ECORRUPT ? DKV_EIO : lmdb_status(code);
 }
 
+/* Each piece costs two syncs. One as large as the store's own commits delays the log no more. */
+static bool is_piece_full(const struct successor *successor, const struct generation *piece)
+{
+    return piece->bytes >= PIECE_BYTES_MAX ||
+           (piece->bytes >= PIECE_BYTES_MIN && piece->bytes >= successor->commit_bytes);
+}
+
 /* A merge without generations walks the file alone, and verifies each row. */
 static int read_piece(struct successor *successor, struct lmdb_store *store,
                       struct generation *piece)
@@ -93,7 +100,7 @@ static int read_piece(struct successor *successor, struct lmdb_store *store,
     if (status == DKV_OK)
         status = merge_start(&merge, &view, store->active, (struct dkv_slice){"", 0},
                              last_key(successor));
-    while (status == DKV_OK && piece->bytes < PIECE_BYTES) {
+    while (status == DKV_OK && !is_piece_full(successor, piece)) {
         status = merge_next(&merge, &put.key, &put.value);
         successor->is_complete = status == DKV_ENOENT;
         if (status == DKV_OK)
@@ -135,6 +142,7 @@ int successor_follow(struct successor *successor, const struct lmdb_store *store
 {
     struct dkv_slice last = last_key(successor);
 
+    successor->commit_bytes = generation->live_bytes;
     return write_to(successor, &(struct write){.content = store->active,
                                                .generation = generation,
                                                .last_key = successor->is_complete ? NULL : &last});

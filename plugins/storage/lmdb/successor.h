@@ -16,6 +16,7 @@ struct successor {
     size_t last_key_len;
     bool is_complete;
     uint64_t rows, bytes; /* that were copied */
+    size_t commit_bytes;  /* of the last commit that it has followed */
     struct chunk_pool pool;
 };
 
