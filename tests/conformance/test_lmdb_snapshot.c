@@ -1,6 +1,13 @@
 /* Snapshots and restores of the lmdb plugin, on one thread; test_lmdb_threads has the others. */
 #include "lmdb_fixture.h"
 
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/mman.h>
+#include <sys/resource.h>
+
+#include "readahead.h"
+
 struct copy {
     struct dkv_snapshot_read read;
     struct fixture *target;
@@ -284,6 +291,77 @@ static void test_an_aborted_restore_leaves_the_old_content(void **state)
     assert_value(f, "more", "z");
 }
 
+enum { COLD_KEYS = 1000, COLD_PAGES_MAX = 8192 };
+
+static size_t cached_pages(const struct env *env)
+{
+    unsigned char pages[COLD_PAGES_MAX];
+    size_t count = 0;
+
+    assert_true(env->pages <= COLD_PAGES_MAX);
+    assert_int_equal(mincore((void *)(uintptr_t)env->base, env->file_bytes, pages), 0);
+    for (size_t i = 0; i < env->pages; i++)
+        count += pages[i] & 1;
+    return count;
+}
+
+/* The file only counts as large. One of its values has a megabyte. */
+static const struct env *open_large_and_cold(struct fixture *f)
+{
+    static char value[1 << 20];
+    struct env *env;
+    uint64_t file_bytes;
+    char key[16];
+    int fd;
+
+    store_reopen(f);
+    for (unsigned i = 1; i <= COLD_KEYS; i++) {
+        (void)snprintf(key, sizeof(key), "%04u", i);
+        assert_int_equal(put(f, i, key, value, i == 1 ? sizeof(value) : 5000), DKV_OK);
+    }
+    store_reopen(f);
+    env = &store_of(f->store)->env;
+    assert_false(readahead_is_manual(env));
+    file_bytes = atomic_exchange(&env->file_bytes, (uint64_t)1 << 30);
+    readahead_update(env);
+    env->file_bytes = file_bytes;
+    assert_int_equal(mdb_env_get_fd(env->mdb, &fd), 0);
+    assert_int_equal(madvise((void *)(uintptr_t)env->base, file_bytes, MADV_DONTNEED), 0);
+    assert_int_equal(posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED), 0);
+    if (cached_pages(env) > env->pages / 2)
+        skip(); /* This file system has nothing but the page cache. */
+    return env;
+}
+
+static void test_a_get_in_a_large_file_reads_only_its_pages(void **state)
+{
+    struct fixture *f = *state;
+    const struct env *env = open_large_and_cold(f);
+    size_t before = cached_pages(env), len;
+    char byte;
+
+    assert_int_equal(get_from(f->reader, "0500", &byte, 1, &len), DKV_OK);
+    assert_in_range(cached_pages(env), 0, before + 16);
+}
+
+/* A fault on a page that was announced is a minor one, unless it has to wait for the disk. */
+static void test_a_snapshot_of_a_large_file_reads_ahead(void **state)
+{
+    struct fixture *f = *state;
+    struct count rows = {.read = {.read.emit = count_one, .bytes_max = SIZE_MAX}};
+    struct dkv_snapshot *snapshot;
+    struct rusage before, after;
+
+    (void)open_large_and_cold(f);
+    assert_int_equal(f->store->ops->snapshot_open(f->store, &snapshot), DKV_OK);
+    assert_int_equal(getrusage(RUSAGE_THREAD, &before), 0);
+    assert_int_equal(f->store->ops->snapshot_read(snapshot, &rows.read), DKV_OK);
+    assert_int_equal(getrusage(RUSAGE_THREAD, &after), 0);
+    f->store->ops->snapshot_close(snapshot);
+    assert_int_equal(rows.count, COLD_KEYS);
+    assert_in_range(after.ru_majflt - before.ru_majflt, 0, COLD_KEYS / 5);
+}
+
 #define T(name) cmocka_unit_test_setup_teardown(name, fixture_setup, fixture_teardown)
 
 int main(void)
@@ -296,6 +374,8 @@ int main(void)
         T(test_a_snapshot_that_is_read_may_take_long),
         T(test_a_snapshot_that_does_harm_is_given_up),
         T(test_a_snapshot_is_given_up_while_it_is_read),
+        T(test_a_get_in_a_large_file_reads_only_its_pages),
+        T(test_a_snapshot_of_a_large_file_reads_ahead),
         T(test_an_aborted_restore_leaves_the_old_content),
     };
 

@@ -9,6 +9,7 @@ lmdb_sources = plugins/storage/lmdb/lmdb.c plugins/storage/lmdb/store.h \
     plugins/storage/lmdb/audit.c plugins/storage/lmdb/audit.h \
     plugins/storage/lmdb/chunk.c plugins/storage/lmdb/chunk.h \
     plugins/storage/lmdb/schedule.c plugins/storage/lmdb/schedule.h \
+    plugins/storage/lmdb/readahead.c plugins/storage/lmdb/readahead.h \
     plugins/storage/lmdb/cursor.c plugins/storage/lmdb/cursor.h \
     plugins/storage/lmdb/long_key.h plugins/storage/lmdb/long_read.c plugins/storage/lmdb/long_write.c \
     plugins/storage/lmdb/order.c plugins/storage/lmdb/order.h \

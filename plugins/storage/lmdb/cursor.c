@@ -1,7 +1,10 @@
 #include "cursor.h"
 
 #include "overlay.h"
+#include "readahead.h"
 #include "value.h"
+
+enum { WINDOW_MAX = 128 };
 
 static bool bad_layout(const struct cursor *cursor, const struct level *level)
 {
@@ -16,6 +19,7 @@ static bool bad_order(const struct cursor *cursor, uint64_t number)
 void cursor_init(struct cursor *cursor, const struct view *view, unsigned content)
 {
     cursor->view = view;
+    cursor->announced_leaf = 0;
     cursor->tree = &view->content[content];
 }
 
@@ -23,6 +27,7 @@ void cursor_copy(struct cursor *to, const struct cursor *from)
 {
     to->view = from->view;
     to->tree = from->tree;
+    to->announced_leaf = from->announced_leaf;
     memcpy(to->levels, from->levels, from->tree->depth * sizeof(from->levels[0]));
 }
 
@@ -38,7 +43,7 @@ static bool level_open(struct cursor *cursor, unsigned depth)
             return bad_layout(cursor, level - 1);
         number = node_child(&node);
     }
-    level->index = 0;
+    level->index = level->announced = 0;
     level->is_verified = false;
     if (!page_open(&cursor->view->map, number, depth + 1 == cursor->tree->depth, &level->page))
         return view_damaged(cursor->view, number, "its header, or the pointer to it, is invalid");
@@ -54,6 +59,7 @@ static bool level_search(const struct cursor *cursor, struct level *level, struc
     const struct page page = level->page;
     uint32_t low = page.is_leaf ? 0 : 1, high = page.count;
 
+    level->window = 1;
     while (low < high) {
         uint32_t middle = (low + high) / 2;
         struct node node;
@@ -181,6 +187,36 @@ bool cursor_enter(struct cursor *cursor, unsigned depth, uint32_t index)
     return enter(cursor, depth, index, false);
 }
 
+/* The window doubles from each seek on, so a short walk reads little in vain. */
+static void read_ahead(const struct cursor *cursor, struct level *level, uint32_t index)
+{
+    if (!readahead_is_manual(cursor->view->env) || index < level->announced)
+        return;
+    level->announced = index + level->window;
+    readahead_nodes(cursor->view->env, &level->page, index, level->announced);
+    if (level->window < WINDOW_MAX)
+        level->window *= 2;
+}
+
+/* In a long walk, the disk reads the values of the next leaf while those of this one are used. */
+static void read_values_ahead(struct cursor *cursor, struct level *leaf)
+{
+    bool is_new = leaf->announced == 0;
+    struct node node;
+    struct page next;
+
+    if (leaf->page.number == cursor->announced_leaf)
+        leaf->announced = leaf->page.count;
+    read_ahead(cursor, leaf, leaf->index);
+    if (!is_new || leaf->window < WINDOW_MAX || leaf == cursor->levels ||
+        leaf[-1].index + 1 >= leaf[-1].page.count ||
+        !page_node(&leaf[-1].page, leaf[-1].index + 1, &node) ||
+        !page_open(&cursor->view->map, node_child(&node), true, &next))
+        return;
+    readahead_nodes(cursor->view->env, &next, 0, next.count);
+    cursor->announced_leaf = next.number;
+}
+
 /* The path is verified first: a branch with a wrong count would hide its last children. */
 static bool step_leaf(struct cursor *cursor, bool is_backward, bool *has_moved_out)
 {
@@ -188,11 +224,13 @@ static bool step_leaf(struct cursor *cursor, bool is_backward, bool *has_moved_o
     if (!cursor_verify(cursor))
         return false;
     for (unsigned depth = cursor->tree->depth - 1u; depth-- > 0;) {
-        const struct level *level = &cursor->levels[depth];
+        struct level *level = &cursor->levels[depth];
 
         if (level->index == (is_backward ? 0 : level->page.count - 1))
             continue;
         *has_moved_out = true;
+        if (!is_backward)
+            read_ahead(cursor, level, level->index + 1);
         return enter(cursor, depth, is_backward ? level->index - 1 : level->index + 1, is_backward);
     }
     return true;
@@ -223,7 +261,7 @@ static bool row_read(const struct cursor *cursor, const struct level *leaf, uint
 
 bool cursor_row(struct cursor *cursor, struct row *row_out)
 {
-    const struct level *leaf;
+    struct level *leaf;
     bool has_row = true;
 
     row_out->key = (struct dkv_slice){"", 0};
@@ -232,12 +270,18 @@ bool cursor_row(struct cursor *cursor, struct row *row_out)
     leaf = cursor_leaf(cursor);
     if (leaf->index >= leaf->page.count && !step_leaf(cursor, false, &has_row))
         return false;
+    if (has_row && cursor->tree->overflow_pages > 0)
+        read_values_ahead(cursor, leaf);
     return !has_row || row_read(cursor, leaf, leaf->index, row_out);
 }
 
 bool row_verify_value(const struct view *view, struct row *row)
 {
-    if (!row->is_value_verified && !value_is_intact(view->env, row->key, row->stored))
+    if (row->is_value_verified)
+        return true;
+    if (row->stored.len > READAHEAD_HEAD_BYTES && readahead_is_manual(view->env))
+        readahead_extent(view->env, row->extent);
+    if (!value_is_intact(view->env, row->key, row->stored))
         return view_damaged(view, row->page, "the checksum of a key and its value does not match");
     row->is_value_verified = true;
     return true;

@@ -12,7 +12,9 @@
 
 struct level {
     struct page page;
-    uint32_t index; /* in a leaf, page.count means behind its last row */
+    uint32_t index;     /* in a leaf, page.count means behind its last row */
+    uint32_t announced; /* The nodes before this one need no more read-ahead. */
+    uint32_t window;    /* So many are announced next. */
     bool is_verified;
     struct dkv_slice low, high; /* once verified: low <= key < high; empty is unbounded */
 };
@@ -20,6 +22,7 @@ struct level {
 struct cursor {
     const struct view *view;
     const struct tree *tree;
+    uint64_t announced_leaf;             /* Its values are being read already. */
     struct level levels[TREE_DEPTH_MAX]; /* the root first */
 };
 

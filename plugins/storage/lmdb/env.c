@@ -102,21 +102,6 @@ static int directory_lock(const char *path, int *fd_out, struct dkv_error *err)
 
 /* Environment. */
 
-static unsigned env_flags(const struct env_config *config)
-{
-    unsigned flags = MDB_NOTLS;
-    char name[PATH_MAX];
-    struct stat info;
-    long pages = sysconf(_SC_PHYS_PAGES), page_size = sysconf(_SC_PAGESIZE);
-
-    /* Read-ahead evicts what is used as soon as the file is bigger than memory. */
-    (void)snprintf(name, sizeof(name), "%s/data.mdb", config->path);
-    if (stat(name, &info) == 0 && pages > 0 && page_size > 0 &&
-        (uint64_t)info.st_size > (uint64_t)pages * (uint64_t)page_size)
-        flags |= MDB_NORDAHEAD;
-    return flags;
-}
-
 /* LMDB does not sync the meta pages of a new file, and a file that has lost them in a power cut looks
  * damaged.  So the file gets its name once they are on disk. */
 static int file_create(const char *name)
@@ -181,7 +166,7 @@ static int mdb_open_once(struct env *env, const struct env_config *config, uint6
     if (code == 0)
         code = mdb_env_set_maxdbs(env->mdb, ENV_TREES + 1);
     if (code == 0)
-        code = mdb_env_open(env->mdb, config->path, env_flags(config), 0600);
+        code = mdb_env_open(env->mdb, config->path, MDB_NOTLS, 0600);
     if (code != 0) {
         mdb_env_close(env->mdb);
         env->mdb = NULL;
@@ -538,6 +523,7 @@ static void take_file(struct env *to, const struct env *from)
     to->base = from->base;
     to->map_bytes = from->map_bytes;
     to->page_size = from->page_size;
+    to->is_large = from->is_large;
     to->pages = from->pages;
     to->free_bits = from->free_bits;
     to->known_keys = from->known_keys;

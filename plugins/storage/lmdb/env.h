@@ -60,6 +60,7 @@ struct env {
     _Atomic uint64_t pages;       /* no view has a page with this number or a higher one */
     _Atomic uint64_t *free_bits;  /* a bit for each page of the map, as of the last audit */
     _Atomic uint64_t *known_keys; /* see value_key_is_known() */
+    atomic_bool is_large;         /* see readahead.h */
     atomic_bool is_damaged;       /* a writer found damage, so nothing is read or written */
 
     pthread_mutex_t write_lock; /* held from the check before a write to the audit after it */

@@ -9,6 +9,7 @@
 #include "guard.h"
 #include "long_key.h"
 #include "preflight.h"
+#include "readahead.h"
 #include "value.h"
 
 /* What has to be released also after a fault, so it lives outside the guarded function. */
@@ -198,6 +199,7 @@ int env_audit(struct env *env)
         atomic_store(&env->pages, audit.meta.last_page + 1);
         atomic_store(&env->file_bytes, (audit.meta.last_page + 1) * env->page_size);
         atomic_store(&env->free_bytes, audit.free_count * env->page_size);
+        readahead_update(env);
     }
     env->is_audited = code == 0;
     audit_free(&audit);

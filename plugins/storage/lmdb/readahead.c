@@ -1,0 +1,66 @@
+#include "readahead.h"
+
+#include <assert.h>
+#include <fcntl.h>
+#include <sys/mman.h>
+
+enum {
+    LARGE_FILE_BYTES = 512 << 20,
+    CALL_BYTES = 128 << 10, /* Linux may read no more for one call. */
+    GAP_PAGES = 2           /* A leaf between two values is not worth a second request. */
+};
+
+void readahead_update(struct env *env)
+{
+    if (!readahead_is_manual(env) && atomic_load(&env->file_bytes) >= LARGE_FILE_BYTES &&
+        madvise((void *)(uintptr_t)env->base, env->map_bytes, MADV_RANDOM) == 0)
+        atomic_store(&env->is_large, true);
+}
+
+void readahead_extent(const struct env *env, struct extent extent)
+{
+    uint64_t offset = extent.first * env->page_size;
+    uint64_t bytes = (uint64_t)extent.count * env->page_size;
+    mdb_filehandle_t fd;
+
+    if (mdb_env_get_fd(env->mdb, &fd) != 0)
+        return;
+    for (uint64_t at = 0; at < bytes; at += CALL_BYTES)
+        (void)posix_fadvise(fd, (off_t)(offset + at),
+                            (off_t)(bytes - at < CALL_BYTES ? bytes - at : CALL_BYTES),
+                            POSIX_FADV_WILLNEED);
+}
+
+static bool extent_of(const struct page *page, uint32_t index, struct extent *extent_out)
+{
+    struct node node;
+    uint32_t bytes;
+
+    if (!page_node(page, index, &node) || (page->is_leaf && node.flags != NODE_OVERFLOW))
+        return false;
+    bytes = node.data_size < READAHEAD_HEAD_BYTES ? node.data_size : READAHEAD_HEAD_BYTES;
+    if (page->is_leaf)
+        *extent_out =
+            (struct extent){load_u64(node.data), (bytes + PAGE_HEADER - 1) / page->size + 1};
+    else
+        *extent_out = (struct extent){node_child(&node), 1};
+    return true;
+}
+
+void readahead_nodes(const struct env *env, const struct page *page, uint32_t from, uint32_t to)
+{
+    struct extent run = {0}, next;
+
+    assert(from <= to);
+    for (uint32_t i = from; i < to && i < page->count; i++) {
+        if (!extent_of(page, i, &next))
+            continue;
+        if (run.count > 0 && next.first - (run.first + run.count) <= GAP_PAGES) {
+            run.count = (uint32_t)(next.first - run.first) + next.count;
+        } else {
+            readahead_extent(env, run);
+            run = next;
+        }
+    }
+    readahead_extent(env, run);
+}

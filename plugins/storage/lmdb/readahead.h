@@ -1,0 +1,27 @@
+/* Decides what is read from the disk beside a page that is not in the page cache.
+ *
+ * The kernel reads up to megabytes around each fault. That soon has a small file in memory, but in a
+ * large one it saturates the disk and evicts what is in use. There it is turned off, and cursors
+ * announce the pages that they are about to read. These are only hints, so nothing is verified. */
+#ifndef LMDB_READAHEAD_H
+#define LMDB_READAHEAD_H
+
+#include "env.h"
+
+/* A cursor announces so much of each value, since a scan of keys does not need the rest. */
+enum { READAHEAD_HEAD_BYTES = 16 << 10 };
+
+/* Follows the size of the file. Only the writer calls it. */
+void readahead_update(struct env *env);
+
+static inline bool readahead_is_manual(const struct env *env)
+{
+    return atomic_load_explicit(&env->is_large, memory_order_relaxed);
+}
+
+void readahead_extent(const struct env *env, struct extent extent);
+
+/* Announces the children of a branch, or the values of a leaf, for the nodes in [from, to). */
+void readahead_nodes(const struct env *env, const struct page *page, uint32_t from, uint32_t to);
+
+#endif
