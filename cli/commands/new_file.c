@@ -69,6 +69,8 @@ bool new_file_write(struct new_file *file, struct dkv_slice bytes)
     /* The disk works while more arrives, which leaves little for the fsync. */
     if (file->size - file->flushed >= FLUSH_BYTES) {
         sync_file_range(file->fd, (off_t)file->flushed, 0, SYNC_FILE_RANGE_WRITE);
+        /* On a node's machine, a large backup would evict the storage from the page cache. */
+        (void)posix_fadvise(file->fd, 0, 0, POSIX_FADV_DONTNEED);
         file->flushed = file->size;
     }
     return file->error == 0;

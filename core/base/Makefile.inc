@@ -7,6 +7,7 @@ libdkvcore_a_SOURCES += \
     core/base/cluster_identity.h core/base/cluster_identity.c \
     core/base/codec.h \
     core/base/env.h core/base/fs.h core/base/fs_posix.c core/base/fd_write.h core/base/fd_write.c \
+    core/base/fd_remove.h core/base/fd_remove.c \
     core/base/compress.c core/base/compress.h \
     core/base/error.h core/base/error.c \
     core/base/exit_codes.h core/base/exit_codes.c \

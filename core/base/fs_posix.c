@@ -15,6 +15,7 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/fd_remove.h"
 #include "base/fd_write.h"
 #include "base/list.h"
 #include "base/mem.h"
@@ -25,7 +26,7 @@
 /* Without a sync, a shorter write is not worth waiting for the disk. */
 #define DIRECT_WRITE_MIN ((size_t)128 << 10)
 
-enum { BULK_STEP_BYTES = 256 << 10, BULK_PAUSE_US = 1000, BUSY_US = 100 * 1000 };
+enum { BULK_STEP_BYTES = 256 << 10, BULK_STEP_US = 1250, BUSY_US = 100 * 1000 };
 
 /* Direct I/O makes these pages resident, so a write names a small buffer many times. */
 static uint8_t zeros[64 << 10] __attribute__((aligned(DIRECT_ALIGN)));
@@ -42,6 +43,7 @@ struct posix_file {
     bool is_direct, is_bulk, is_read_once, writes_direct;
     bool refuses_direct; /* writes */
     size_t bulk_bytes;   /* since the last step */
+    uint64_t step_us;    /* when that ended */
     uint8_t *bounce;     /* DIRECT_CHUNK bytes, made at the first direct transfer */
 };
 
@@ -117,6 +119,7 @@ static int posix_open(struct fs *fs, const char *path, unsigned flags, struct fs
     file->is_direct = is_direct;
     file->writes_direct = (flags & FS_DIRECT) != 0;
     file->is_bulk = (flags & FS_BULK) != 0;
+    file->step_us = clock_now_us();
     file->is_read_once = (flags & FS_ONCE) != 0;
     *file_out = &file->base;
     return DKV_OK;
@@ -133,25 +136,29 @@ static int posix_close_file(struct fs_file *base)
     return status;
 }
 
-static bool is_log_busy(const struct posix_file *file)
+static bool is_log_busy(struct fs *base)
 {
-    struct posix_fs *fs = container_of(file->base.fs, struct posix_fs, base);
+    struct posix_fs *fs = container_of(base, struct posix_fs, base);
 
     return clock_now_us() < atomic_load_explicit(&fs->busy_until_us, memory_order_relaxed);
 }
 
-/* Leaves the disk and the processor to the log for a moment.  The pause is fixed, so it costs at most four
- * seconds for a gigabyte however busy the node is; with a low priority a snapshot might never end. */
+/* Leaves the disk and the processor to the log for a moment.  It only limits the rate, so a copy that
+ * is slow already loses nothing; with a low priority a snapshot might never end. */
 static void pace(struct posix_file *file, size_t len)
 {
+    uint64_t spent_us;
+
     if (!file->is_bulk)
         return;
     file->bulk_bytes += len;
     if (file->bulk_bytes < BULK_STEP_BYTES)
         return;
     file->bulk_bytes = 0;
-    if (is_log_busy(file))
-        clock_sleep_us(BULK_PAUSE_US);
+    spent_us = clock_now_us() - file->step_us;
+    if (spent_us < BULK_STEP_US && is_log_busy(file->base.fs))
+        clock_sleep_us(BULK_STEP_US - spent_us);
+    file->step_us = clock_now_us();
 }
 
 static int read_buffered(struct posix_file *file, uint8_t *to, size_t len, uint64_t offset,
@@ -235,7 +242,8 @@ static void drop_behind(const struct posix_file *file, uint64_t offset, size_t l
 {
     enum { STEP = 2 << 20 };
 
-    if (file->is_read_once && offset >= STEP && offset / STEP != (offset + len) / STEP)
+    if (offset >= STEP && offset / STEP != (offset + len) / STEP &&
+        (file->is_read_once || (file->is_bulk && is_log_busy(file->base.fs))))
         (void)posix_fadvise(file->fd, 0, (off_t)(offset / STEP * STEP), POSIX_FADV_DONTNEED);
 }
 
@@ -307,6 +315,8 @@ static int posix_write(struct fs_file *base, const struct iovec *iov, int iov_co
 
     for (int i = 0; i < iov_count; i++)
         pace(file, iov[i].iov_len);
+    if (iov_count == 1)
+        drop_behind(file, offset, iov->iov_len);
     if (file->writes_direct && iov_count == 1 && iov->iov_len >= DIRECT_WRITE_MIN &&
         (offset + iov->iov_len) % DIRECT_ALIGN == 0)
         status = write_blocks(file, *iov, offset);
@@ -395,7 +405,7 @@ static int posix_write_behind(struct fs_file *base)
 {
     const struct posix_file *file = posix_file(base);
 
-    if (is_log_busy(file))
+    if (is_log_busy(base->fs))
         return DKV_ENOTSUP;
     if (sync_file_range(file->fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE) == 0)
         return DKV_OK;
@@ -462,7 +472,7 @@ static int posix_remove(struct fs *fs, const char *path)
 
     if (!path_is_inside(path))
         return DKV_EINVAL;
-    if (unlinkat(root, path, 0) == 0)
+    if ((is_log_busy(fs) ? fd_remove_gradually(root, path) : unlinkat(root, path, 0)) == 0)
         return DKV_OK;
     if (errno == EISDIR && unlinkat(root, path, AT_REMOVEDIR) == 0)
         return DKV_OK;

@@ -89,6 +89,12 @@ static int write_synced(int fd, struct dkv_slice content)
     return fsync(fd) == 0 ? 0 : errno;
 }
 
+/* A base backup is as large as the storage, and would evict it. */
+static void drop_from_cache(int fd)
+{
+    (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+}
+
 static int create_file(int root, const char *name, struct dkv_slice content)
 {
     int fd = openat(root, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
@@ -97,6 +103,7 @@ static int create_file(int root, const char *name, struct dkv_slice content)
     if (fd < 0)
         return errno;
     error = write_synced(fd, content);
+    drop_from_cache(fd);
     return close(fd) != 0 && error == 0 ? errno : error;
 }
 
@@ -186,6 +193,7 @@ static int read_object(int root, const char *name, dkv_archive_data_fn *data, vo
         else if (len == 0 || !data(ctx, (struct dkv_slice){piece, (size_t)len}))
             break;
     }
+    drop_from_cache(fd);
     close(fd);
     return error;
 }

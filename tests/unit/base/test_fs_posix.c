@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/fd_remove.h"
 #include "base/file.h"
 #include "base/fs.h"
 
@@ -435,6 +436,39 @@ static void a_bulk_file_pauses_while_another_is_synced(void **state)
     assert_int_equal(fs->ops->close(log), DKV_OK);
 }
 
+/* A descriptor with O_PATH shows the size without being a user of the file. */
+static off_t size_after_removal(int root, const char *name, int flags)
+{
+    int fd = openat(root, name, flags);
+    struct stat st;
+
+    assert_int_equal(fd_remove_gradually(root, name), 0);
+    assert_int_equal(fd_remove_gradually(root, name), -1);
+    assert_int_equal(fstat(fd, &st), 0);
+    close(fd);
+    return st.st_size;
+}
+
+static void a_large_file_is_shrunk_only_if_nobody_else_has_it(void **state)
+{
+    enum { SIZE = 260 << 20 };
+    int root = open(((struct dir *)*state)->path, O_RDONLY | O_DIRECTORY);
+    bool has_leases = false;
+
+    for (int i = 0; i < 2; i++) {
+        int fd = openat(root, i == 0 ? "read" : "linked", O_WRONLY | O_CREAT, 0600);
+
+        assert_int_equal(ftruncate(fd, SIZE), 0);
+        has_leases = fcntl(fd, F_SETLEASE, F_WRLCK) == 0;
+        close(fd);
+    }
+    assert_int_equal(linkat(root, "linked", root, "last", 0), 0);
+    assert_int_equal(size_after_removal(root, "read", O_RDONLY), SIZE);
+    assert_int_equal(size_after_removal(root, "linked", O_PATH), SIZE);
+    assert_int_equal(size_after_removal(root, "last", O_PATH) < SIZE / 16, has_leases);
+    close(root);
+}
+
 static void a_root_that_is_missing_is_named_in_the_error(void **state)
 {
     struct dkv_error err;
@@ -499,6 +533,7 @@ int main(void)
         TEST(files_are_allocated_and_measured),
         TEST(a_bulk_file_pauses_while_another_is_synced),
         TEST(a_growing_file_is_synced_less_often_while_the_log_is_idle),
+        TEST(a_large_file_is_shrunk_only_if_nobody_else_has_it),
         TEST(a_root_that_is_missing_is_named_in_the_error),
     };
 
