@@ -1,4 +1,4 @@
-/* Backups that are streamed to clients. Each piece is read from the view when it is asked for. */
+/* Backups that are streamed to clients. One piece is read while the one before is sent. */
 #include "replica/backup/state.h"
 
 #include "base/assert.h"
@@ -90,12 +90,24 @@ static void hand_over(struct backup_download *d)
 
     request->data = d->piece;
     d->piece = spare;
+    d->has_piece = false;
     d->bytes += request->data.len;
     d->asked_us = d->replica->now_us;
     d->request = NULL;
     d->is_over = request->is_last = d->status == DKV_OK;
     request->info = d->source.export.info;
     backup__answer(request, DKV_OK, "");
+}
+
+/* An error waits for the request too, so that the client learns its cause. */
+static void answer_if_asked(struct backup_download *d)
+{
+    if (!d->has_piece || d->request == NULL)
+        return;
+    if (d->status == DKV_OK || d->status == DKV_PENDING)
+        hand_over(d);
+    else
+        fail(d, d->status, d->err.text);
 }
 
 static void on_worked(struct replica_job *job)
@@ -105,11 +117,8 @@ static void on_worked(struct replica_job *job)
 
     if (d->is_over)
         return;
-    if (d->status == DKV_OK || d->status == DKV_PENDING) {
-        hand_over(d);
-        return;
-    }
-    fail(d, d->status, d->err.text);
+    d->has_piece = true;
+    answer_if_asked(d);
     if (d->status == DKV_ECORRUPT)
         replica_storage_damaged(r, d->err.text);
 }
@@ -131,7 +140,8 @@ static void advance(struct replica *r, struct backup_download *d)
 {
     if (!d->is_over && d->request == NULL && is_too_slow(r, d))
         fail(d, BACKUP_EFAILED, "the client reads too slowly, or has vanished");
-    if (d->request != NULL) {
+    answer_if_asked(d);
+    if (!d->is_over && !d->has_piece) {
         int status = source__pin(r, &d->source, &d->err);
 
         if (status == DKV_OK)

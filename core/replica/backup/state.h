@@ -45,6 +45,7 @@ struct backup_download {
     struct buf piece;
     int status;
     struct dkv_error err;
+    bool has_piece; /* The job has run, and its piece or error waits for a request. */
 };
 
 /* Writes a backup into the backup directory. */
