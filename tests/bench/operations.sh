@@ -32,7 +32,7 @@ since nothing is written during an election, but it counts towards that of the w
   --rate N       1000 writes a second, and as many reads
   --seconds S    of the warm-up, and of the quiet cluster (20); a quarter follows each operation
   --strict       a missed target is a failure; otherwise only a lost write or a failed operation is
-  --json FILE    gets the value of each round
+  --json FILE    gets the values of each round, as soon as that has ended
 
 It needs a build (make bench), etcdctl, and the Go of tests/bench/etcd/go.mod. ETCD and ETCDCTL name
 other programs, and TEST_TMP another disk than that of /var/tmp.
@@ -207,6 +207,7 @@ operate() {
 
 operate_all() {
     local name
+    say "round $round, $store at $size MB is filled"
     nap "$seconds"
     operate quiet && instruct mark all || return 1
     for name in "$@"; do operate "$name" || return 1; done
@@ -247,9 +248,21 @@ choose_size() {
     ((mb <= fits)) || say "the disk may fill up beyond --mb $fits"
 }
 
+conclude() {
+    local row='elections without a kill, in all rounds' memory
+    memory=$(awk '$1 == "MemTotal:" { print int($2 / 2^20) }' /proc/meminfo)
+    [ ! -f "$work/results" ] || sed -i "/$row/d" "$work/results"
+    [[ $only != *dkv* ]] || round=$rounds record "$row" dkv "$extra_elections" 'dkv <= 0'
+    [ -n "$missing" ] || footnote 'Each node had every acknowledged write.'
+    footnote "The nodes share one disk and $memory GiB of memory."
+    report
+}
+
 choose_figures "$only"
 need_tool jq curl openssl
 [[ $only != *etcd* ]] || need_tool "$ETCDCTL"
+# A reader of the output that is interrupted too must not prevent the clean-up.
+trap : PIPE
 make_work
 choose_size
 grpc_tools
@@ -262,8 +275,7 @@ for ((round = 1; round <= rounds; round++)); do
             [[ $only != *$figure* ]] || "figure_$figure"
         done
     done
+    # An interrupted run leaves the table and the JSON of its finished rounds.
+    ((round == rounds)) || (rounds=$round conclude) >&2
 done
-[[ $only != *dkv* ]] || record 'elections without a kill, in all rounds' dkv "$extra_elections" 'dkv <= 0'
-[ -n "$missing" ] || footnote 'Each node had every acknowledged write.'
-footnote "The nodes share one disk and $(awk '$1 == "MemTotal:" { print int($2 / 2^20) }' /proc/meminfo) GiB of memory."
-report
+conclude

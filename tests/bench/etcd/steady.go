@@ -210,6 +210,19 @@ func (s *steadyLoad) serve(ctx context.Context) (err error) {
 	return err
 }
 
+func (s *steadyLoad) verify(ctx context.Context) error {
+	group, ctx := errgroup.WithContext(ctx)
+	for _, client := range s.clients {
+		group.Go(func() error {
+			if err := s.ledger.verify(ctx, pb.NewKVClient(client)); err != nil {
+				return fmt.Errorf("%s: %w", client.Target(), err)
+			}
+			return nil
+		})
+	}
+	return group.Wait()
+}
+
 func steady(ctx context.Context, _ *clientv3.Client, o options) (result, error) {
 	if o.rate == 0 || o.size < serialBytes {
 		return nil, fmt.Errorf("steady needs -rate, and a -size of at least %d", serialBytes)
@@ -232,10 +245,5 @@ func steady(ctx context.Context, _ *clientv3.Client, o options) (result, error) 
 	if err := group.Wait(); err != nil {
 		return nil, err
 	}
-	for _, client := range s.clients {
-		if err := s.ledger.verify(ctx, pb.NewKVClient(client)); err != nil {
-			return nil, fmt.Errorf("%s: %w", client.Target(), err)
-		}
-	}
-	return result{"requests": float64(len(s.writes))}, nil
+	return result{"requests": float64(len(s.writes))}, s.verify(ctx)
 }
