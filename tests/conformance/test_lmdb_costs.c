@@ -49,7 +49,11 @@ static void test_large_values_that_replace_each_other_fast_are_committed_late(vo
     assert_int_equal(schedule_due_ms(&store), BORN_MS + 8 * INTERVAL_MS);
     store.current->bytes = 3 * MIB;
     assert_int_equal(schedule_due_ms(&store), BORN_MS + INTERVAL_MS / 5);
-    store.current->bytes = 64 * MIB;
+    store.current->bytes = 112 * MIB;
+    assert_int_equal(schedule_due_ms(&store), 0);
+    store.current->bytes = 111 * MIB;
+    assert_int_equal(schedule_due_ms(&store), BORN_MS + 8 * INTERVAL_MS);
+    store.current->live_bytes = 64 * MIB;
     assert_int_equal(schedule_due_ms(&store), 0);
 }
 

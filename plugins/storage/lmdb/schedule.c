@@ -47,6 +47,16 @@ static bool gains_by_waiting(const struct lmdb_store *store)
            current->bytes - current->live_bytes >= current->bytes / HOT_REPLACED_SHARE;
 }
 
+/* Replaced large values add nothing to a commit, so they may exceed half of the overlay. The last
+ * eighth is for the writes during the commit. */
+static size_t bulk_limit(const struct lmdb_store *store)
+{
+    size_t half = store->overlay_limit / 2;
+
+    return has_large_values(store) && store->current->live_bytes < half ? half + half * 3 / 4
+                                                                        : half;
+}
+
 /* A scan merges all runs of the overlay, so many scans end the wait. */
 static bool is_bulk_load(const struct lmdb_store *store)
 {
@@ -54,7 +64,7 @@ static bool is_bulk_load(const struct lmdb_store *store)
     uint64_t tree = env_used_bytes(&store->env);
 
     return gains_by_waiting(store) && current->bytes < BULK_GROWTH * tree &&
-           tree <= BULK_TREE_MAX && current->bytes < store->overlay_limit / 2 &&
+           tree <= BULK_TREE_MAX && current->bytes < bulk_limit(store) &&
            atomic_load(&current->scans) < BULK_SCANS;
 }
 
