@@ -2,29 +2,30 @@
 
 #include "base/blob.h"
 
-enum {
-    /* A shorter command has few repetitions, and the log pads each batch to 4 KiB. */
-    COMMAND_BYTES_MIN = 2048,
-    /* The log's limits count bytes, and must still bound the work of replaying it. */
-    RATIO_MAX = 64
-};
+/* The log's limits count bytes, and must still bound the work of replaying it. */
+enum { RATIO_MAX = 64 };
 
 static bool may_be_compressed(enum kv_op op)
 {
     return op == KV_OP_PUT || op == KV_OP_TXN;
 }
 
-struct blob *kv_command_compress(struct compressor *c, struct blob *command, size_t *bytes_left)
+bool kv_command_may_shrink(const struct blob *command)
+{
+    const struct dkv_slice bytes = {command->bytes, command->len};
+
+    if (bytes.len < KV_COMPRESSED_BYTES_MIN || bytes.len > KV_COMPRESSED_BYTES_MAX)
+        return false;
+    return may_be_compressed(command->bytes[1] & ~KV_HAS_TRAILER) && compress_may_pay(bytes);
+}
+
+struct blob *kv_command_compress(struct compressor *c, struct blob *command)
 {
     const struct dkv_slice bytes = {command->bytes, command->len};
     struct blob *entry;
 
-    if (bytes.len < COMMAND_BYTES_MIN || bytes.len > KV_COMPRESSED_BYTES_MAX ||
-        bytes.len > *bytes_left || !may_be_compressed(command->bytes[1] & ~KV_HAS_TRAILER) ||
-        !compress_may_pay(bytes))
-        return blob_ref(command);
-    *bytes_left -= bytes.len;
-    if (!compressor_run(c, bytes) || c->frame.len < bytes.len / RATIO_MAX)
+    if (!kv_command_may_shrink(command) || !compressor_run(c, bytes) ||
+        c->frame.len < bytes.len / RATIO_MAX)
         return blob_ref(command);
     entry = kv_command_encode_payload((enum kv_op)KV_OP_COMPRESSED,
                                       (struct dkv_slice){c->frame.data, c->frame.len});

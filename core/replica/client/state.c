@@ -29,7 +29,8 @@ void client__close(struct replica *r)
         buf_fini(&r->peers[i].results);
     client__forget_count(r);
     pending_fini(&c->pending);
-    compressor_fini(&c->compressor);
+    client__drop_compressed(&c->compression);
+    compressor_fini(&c->compression.compressor);
     free(c->payloads);
     free(c->proposed);
     free(c);

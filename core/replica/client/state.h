@@ -2,7 +2,7 @@
 #ifndef REPLICA_CLIENT_STATE_H
 #define REPLICA_CLIENT_STATE_H
 
-#include "base/compress.h"
+#include "kv/compressed.h"
 #include "kv/delete_count.h"
 #include "replica/client/api.h"
 #include "replica/client/pending.h"
@@ -42,6 +42,20 @@ struct range_delete {
     uint32_t steps_to_skip;
 };
 
+enum { COMPRESSION_ITEMS_MAX = KV_COMPRESSED_BYTES_MAX / KV_COMPRESSED_BYTES_MIN };
+
+struct compression_item {
+    struct blob *command, *entry; /* a reference each */
+};
+
+/* While the job is busy, the other fields are its own, and no command may be changed in place. */
+struct compression {
+    struct replica_job job;
+    struct compressor compressor;
+    struct compression_item items[COMPRESSION_ITEMS_MAX];
+    size_t count;
+};
+
 struct client_state {
     /* Writes, on their way from left to right. */
     struct list writes_new;     /* not proposed yet, or held until there is a leader */
@@ -53,8 +67,7 @@ struct client_state {
     size_t writes_count;
     uint64_t new_deadlines; /* the sum over all writes */
     struct phases phases;   /* of this leader's entries */
-    struct compressor compressor;
-    bool was_proposal_refused;
+    struct compression compression;
     struct raft_payload *payloads; /* scratch of a turn's proposal */
     struct request_write **proposed;
     struct empty_txn empty_txn;
@@ -94,6 +107,13 @@ void client__forget_count(struct replica *r);
 /* Lets the service answer a counted delete before this node has applied it, if it will do so soon. */
 void client__acknowledge(struct replica *r, uint64_t revision);
 bool client__lacks_acknowledged(const struct replica *r);
+
+/* compression.c */
+/* Drops the last results, and starts a job for the first new writes that need one. */
+void client__compress_next(struct replica *r);
+/* Lends what is to be logged for a command.  NULL: it has to be compressed first. */
+struct blob *client__entry_of(const struct replica *r, struct blob *command);
+void client__drop_compressed(struct compression *c);
 
 /* slow.c */
 bool replica__tell_if_slow(struct replica *r, const struct request_write *write, raft_index index);

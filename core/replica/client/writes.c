@@ -8,7 +8,6 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/site.h"
-#include "kv/compressed.h"
 #include "kv/timer.h"
 #include "replica/identity/identity.h"
 #include "replica/lease/api.h"
@@ -112,27 +111,24 @@ static void reserve_proposal(struct replica *r)
     r->client->proposed = xreallocarray(NULL, PROPOSAL_MAX, sizeof(*r->client->proposed));
 }
 
-/* A turn compresses for about 2 ms at most.  A refused proposal is repeated in every turn, and would
- * be compressed each time. */
-static size_t bytes_to_compress(const struct replica *r)
+static bool has_old_member(const struct replica *r)
 {
-    if (r->client->was_proposal_refused || replica_common_version(r) < KV_COMMAND_VERSION_5)
-        return 0;
-    return KV_COMPRESSED_BYTES_MAX;
+    return replica_common_version(r) < KV_COMMAND_VERSION_5;
 }
 
-/* Each payload gets a reference. */
+/* Takes the writes before the first that waits for compression. */
 static uint32_t collect(struct replica *r)
 {
-    size_t bytes_left = bytes_to_compress(r);
+    bool is_plain = has_old_member(r);
     uint32_t count = 0;
 
     for (struct list *at = r->client->writes_new.next;
          at != &r->client->writes_new && count < PROPOSAL_MAX; at = at->next) {
         struct request_write *write = container_of(at, struct request_write, head.link);
-        struct blob *entry =
-            kv_command_compress(&r->client->compressor, write->command, &bytes_left);
+        struct blob *entry = is_plain ? write->command : client__entry_of(r, write->command);
 
+        if (entry == NULL)
+            break;
         r->client->proposed[count] = write;
         r->client->payloads[count++] =
             (struct raft_payload){.data = entry->bytes, .len = entry->len, .owner = entry};
@@ -144,18 +140,15 @@ static uint32_t collect(struct replica *r)
 static int propose_collected(struct replica *r, struct raft_event *event)
 {
     struct raft_payload *payloads = r->client->payloads;
-    struct blob **command = &r->client->proposed[0]->command, *compressed = payloads[0].owner;
+    struct blob **command = &r->client->proposed[0]->command, *compressed;
     int status;
 
-    if (compressed == *command) {
-        blob_unref(compressed);
-        compressed = NULL;
-    }
-    status = time__propose(r, event, payloads, compressed != NULL ? &compressed : command);
+    /* A command that the job has seen keeps its address, or each refusal would start a new job. */
+    if (!kv_command_may_shrink(*command))
+        return time__propose(r, event, payloads, command);
+    compressed = blob_ref(payloads[0].owner);
+    status = time__propose(r, event, payloads, &compressed);
     blob_unref(compressed);
-    for (uint32_t i = 1; i < event->propose.count; i++)
-        blob_unref(payloads[i].owner);
-    r->client->was_proposal_refused = status != DKV_OK;
     return status;
 }
 
@@ -169,6 +162,10 @@ static void propose_as_leader(struct replica *r)
         return;
     reserve_proposal(r);
     event.propose.count = collect(r);
+    if (event.propose.count == 0) {
+        client__compress_next(r);
+        return;
+    }
     event.propose.first_out = &first;
     event.propose.term_out = &term;
     if (propose_collected(r, &event) != DKV_OK)
@@ -181,7 +178,9 @@ static void propose_as_leader(struct replica *r)
     }
     phases_note(&r->client->phases, PHASE_PROPOSED, first + event.propose.count - 1, r->now_us);
     site_pass("leader.proposed");
-    r->needs_turn = r->needs_turn || !list_is_empty(&r->client->writes_new);
+    if (!has_old_member(r))
+        client__compress_next(r);
+    r->needs_turn = r->needs_turn || event.propose.count == PROPOSAL_MAX;
 }
 
 /* http.request_timeout can become shorter while the node runs: a later write may have an earlier deadline. */
@@ -203,7 +202,7 @@ void replica__propose(struct replica *r)
         return;
     if (r->role != RAFT_LEADER)
         replica__forward(r);
-    else if (client__admit_writes(r, &sets_deadlines) &&
+    else if (!r->client->compression.job.is_busy && client__admit_writes(r, &sets_deadlines) &&
              lease__tick_before_writes(r, sets_deadlines))
         propose_as_leader(r);
 }

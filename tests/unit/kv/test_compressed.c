@@ -36,13 +36,11 @@ static void test_an_entry_keeps_value_writer_and_time(void **state)
 {
     struct blob *command = put(5000, TEXT), *entry;
     struct kv_command back;
-    size_t left = 6000;
 
     (void)state;
     kv_command_set_writer(&command, (struct dkv_slice){"app", 3});
-    entry = kv_command_compress(&compressor, command, &left);
+    entry = kv_command_compress(&compressor, command);
     assert_in_range(entry->len, 2000, 3000);
-    assert_int_equal(left, 6000 - command->len);
     assert_int_equal(kv_command_version(entry->bytes, entry->len), KV_COMMAND_VERSION_5);
     assert_int_equal(kv_command_decode(entry->bytes, entry->len, &back), DKV_EINVAL);
     for (size_t len = 0; len < entry->len; len++)
@@ -59,9 +57,9 @@ static void test_an_entry_keeps_value_writer_and_time(void **state)
     blob_unref(command);
 }
 
-static bool is_compressed(struct blob *command, size_t left)
+static bool is_compressed(struct blob *command)
 {
-    struct blob *entry = kv_command_compress(&compressor, command, &left);
+    struct blob *entry = kv_command_compress(&compressor, command);
     bool differs = entry != command;
 
     assert_int_equal(decode(entry, entry->len, &(struct kv_command){0}), DKV_OK);
@@ -73,14 +71,13 @@ static bool is_compressed(struct blob *command, size_t left)
 static void test_it_is_skipped_where_it_does_not_pay(void **state)
 {
     (void)state;
-    assert_true(is_compressed(put(2048, TEXT), 2048));
-    assert_false(is_compressed(put(2048, TEXT), 2047));
-    assert_false(is_compressed(put(2047, TEXT), SIZE_MAX));
-    assert_true(is_compressed(put(KV_COMPRESSED_BYTES_MAX, TEXT), SIZE_MAX));
-    assert_false(is_compressed(put(KV_COMPRESSED_BYTES_MAX + 1, TEXT), SIZE_MAX));
-    assert_false(is_compressed(put(5000, RANDOM), SIZE_MAX));
-    assert_false(is_compressed(put(5000, 135), SIZE_MAX));
-    assert_false(is_compressed(put(50000, 1), SIZE_MAX));
+    assert_true(is_compressed(put(2048, TEXT)));
+    assert_false(is_compressed(put(2047, TEXT)));
+    assert_true(is_compressed(put(KV_COMPRESSED_BYTES_MAX, TEXT)));
+    assert_false(is_compressed(put(KV_COMPRESSED_BYTES_MAX + 1, TEXT)));
+    assert_false(is_compressed(put(5000, RANDOM)));
+    assert_false(is_compressed(put(5000, 135)));
+    assert_false(is_compressed(put(50000, 1)));
 }
 
 static int decode_in_frame(struct blob *command)

@@ -290,6 +290,31 @@ static void test_a_run_is_limited_by_its_decompressed_size(void **state)
     assert_in_range(longest_run, FITTING, FITTING + 1);
 }
 
+static void test_writes_keep_their_order_while_one_is_compressed(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all);
+    struct host *node = &all->nodes[leader];
+    struct client_write writes[4];
+    char text[3000] = "";
+
+    for (size_t i = 0; i + 1 < sizeof(text); i++)
+        text[i] = (char)('a' + i * i / 97 % 16);
+    node->is_background_slow = true;
+    for (int i = 0; i < 4; i++) {
+        replicas_write(all, leader, &writes[i], "k", i % 2 == 0 ? text : "small");
+        replicas_run(all, T_US / 100);
+    }
+    assert_false(list_is_empty(&node->e.waiting[ENV_QUEUE_COMPRESS]));
+    node->is_background_slow = false;
+    replicas_run(all, T_US);
+    for (int i = 0; i < 4; i++)
+        assert_answer(&writes[i], DKV_OK);
+    for (int i = 1; i < 4; i++)
+        assert_true(writes[i].write.result.revision > writes[i - 1].write.result.revision);
+    assert_equal_states(all);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -307,6 +332,7 @@ int main(void)
         DURABLE(test_one_snapshot_and_then_the_log),
         IN_MEMORY(test_one_snapshot_and_then_the_log),
         DURABLE(test_a_run_is_limited_by_its_decompressed_size),
+        DURABLE(test_writes_keep_their_order_while_one_is_compressed),
     };
 
     return cmocka_run_group_tests_name("large snapshots", tests, NULL, NULL);
