@@ -281,7 +281,10 @@ const struct command commands[] = {
               FLAG(ARCHIVE_ENDPOINT) | FLAG(ARCHIVE_REGION) | FLAG(ARCHIVE_CREDENTIALS) |
               FLAG(NAMESPACE) | FLAG(CLUSTER_DOMAIN),
      .summary = "Make the files of a new cluster with TLS and tokens",
-     .details = "It writes a CA, the root token, admin.conf, and for each node a bundle for dkvd --setup. It contacts nobody. HOST is a name or an address; extra ones after commas go into the certificate too. With --target kubernetes, the operand - makes the directory of an existing release from its Secrets on standard input.",
+     .details = "It writes a CA, the root token, admin.conf, and for each node a bundle for dkvd "
+                "--setup. It contacts nobody. HOST is a name or an address; extra ones after "
+                "commas go into the certificate too. With --target kubernetes, the operand - "
+                "makes the directory of an existing release from its Secrets on standard input.",
      .example = "dkvctl init --dir prod n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3"},
     {.name = "bundle add", .operands = "NAME=HOST", .run = run_bundle_add, .is_offline = true,
      .flags = FLAG(DIR),
