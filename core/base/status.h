@@ -56,7 +56,6 @@ enum status_reach {
     /* A pass in core/kv ends early. */                                                            \
     X(KV_EYIELD, TO_CALLER)      /* The budget is spent. */                                        \
     X(KV_EREFUSED, TO_CALLER)    /* The transaction has a refusal as its outcome. */               \
-    X(KV_EFOUND, TO_CALLER)      /* The record was found. */                                       \
     X(MACHINE__EFULL, TO_CALLER) /* The overlay is full, so this entry begins the next part. */    \
                                                                                                    \
     /* This node does not serve the operation. */                                                  \

@@ -33,7 +33,7 @@
  * 1.2  dkv 0.4.0: dkv_host.before_commit, dkv_storage_ops.scan_keys and .descriptors,
  *      DKV_PLUGIN_ARCHIVE and dkv/archive.h
  * 1.3  dkv 0.5.0: dkv/certificate.h, dkv_transport_ops.certificates, dkv_transport_args.is_revoked,
- *      dkv_peer.certificate, dkv_storage_ops.rewrite
+ *      dkv_peer.certificate, dkv_storage_ops.rewrite and .scan_sizes
  */
 #define DKV_ABI_MAJOR    1u
 #define DKV_ABI_MINOR    3u

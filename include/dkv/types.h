@@ -49,7 +49,7 @@ struct dkv_slice {
     X(DKV_EUNCERTAIN, -10, "outcome unknown, connection lost")                                     \
     X(DKV_ECANCELED, -11, "canceled")                                                              \
     X(DKV_EPERM, -12, "permission denied")                                                         \
-    X(DKV_ELOST, -13, "content that was applied is gone")
+    X(DKV_ELOST, -13, "data that was applied is gone")
 
 enum dkv_status_code {
 #define DKV_STATUS_ENUM(name, number, text) name = number,

@@ -287,7 +287,7 @@ static void test_a_value_that_came_before_a_failure_is_not_kept(void **state)
 static void lose_by_get(struct cache *c)
 {
     c->inner->get_status = DKV_ELOST;
-    assert_string_equal(cache_read(c, "unknown"), "content that was applied is gone");
+    assert_string_equal(cache_read(c, "unknown"), "data that was applied is gone");
     c->inner->get_status = DKV_OK;
 }
 
