@@ -5,7 +5,7 @@
 %bcond_without rocksdb
 
 Name:           dkv
-Version:        0.4.0
+Version:        0.5.0
 Release:        1%{?dist}
 Summary:        Replicated key-value store with Raft and a REST API
 License:        Apache-2.0
@@ -107,5 +107,8 @@ systemd-sysusers dkv.conf && systemd-tmpfiles --create dkv.conf || :
 %endif
 
 %changelog
+* Tue Dec 29 2026 dkv maintainers <dkv@example.org> - 0.5.0-1
+- See NEWS.md for the changes of this release.
+
 * Mon Dec 28 2026 dkv maintainers <dkv@example.org> - 0.4.0-1
 - See NEWS.md for the changes of this release.
