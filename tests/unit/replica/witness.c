@@ -29,7 +29,7 @@ struct promised {
     bool has_identity, has_log;
     struct raft_hard_state hard;
     raft_index durable;
-    raft_term terms[ENTRIES_MAX]; /* of entries up to durable */
+    raft_term terms[ENTRIES_MAX]; /* Only those up to durable are promised. */
     raft_index replaced_by; /* a snapshot that is about to take the place of the log; 0: none */
 };
 
@@ -120,7 +120,8 @@ static void note_promised(struct witness *w)
         /* While a snapshot takes the place of the log, the old one is there, or all of the new one. */
         if (!raft->installing) {
             p->durable = raft->durable;
-            for (raft_index i = p->durable; i > 0 && i >= raft->tail.base; i--)
+            /* An entry can become durable and be compacted before the disk changes again. */
+            for (raft_index i = raft->tail.last; i > 0 && i >= raft->tail.base; i--)
                 p->terms[i] = raft_term_at(raft, i);
         }
     }
