@@ -204,7 +204,9 @@ static bool chance(struct replicas *all, uint32_t of)
 
 static bool stands_still(const struct host *n, int queue)
 {
-    return n->is_disk_slow || (n->is_background_slow && queue != ENV_QUEUE_LOG) ||
+    bool is_background = queue != ENV_QUEUE_LOG && queue != ENV_QUEUE_COMPRESS;
+
+    return n->is_disk_slow || (n->is_background_slow && is_background) ||
            (n->lasting != NULL && n->lasting_queue == queue);
 }
 

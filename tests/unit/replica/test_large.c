@@ -300,13 +300,13 @@ static void test_writes_keep_their_order_while_one_is_compressed(void **state)
 
     for (size_t i = 0; i + 1 < sizeof(text); i++)
         text[i] = (char)('a' + i * i / 97 % 16);
-    node->is_background_slow = true;
+    node->is_disk_slow = true;
     for (int i = 0; i < 4; i++) {
         replicas_write(all, leader, &writes[i], "k", i % 2 == 0 ? text : "small");
         replicas_run(all, T_US / 100);
     }
     assert_false(list_is_empty(&node->e.waiting[ENV_QUEUE_COMPRESS]));
-    node->is_background_slow = false;
+    node->is_disk_slow = false;
     replicas_run(all, T_US);
     for (int i = 0; i < 4; i++)
         assert_answer(&writes[i], DKV_OK);
