@@ -14,7 +14,8 @@ import subprocess
 import threading
 import urllib.request
 
-from nodes import BUILDDIR, Cluster, PATIENCE_S, Tap, equal, free_port, tests_of, wait_for
+from etcd_cluster import EtcdCluster
+from nodes import BUILDDIR, Cluster, PATIENCE_S, Tap, equal, tests_of, wait_for
 
 # Nothing in it repeats, so LZ4 and LZF leave its first occurrence in each block as it is.
 SECRET = b"Zq7#xW2!pL9$vK4%mB6&tR1*yH8(dN3)"
@@ -440,12 +441,6 @@ def test_short_only_an_admin_may_purge():
         for request in ("POST", "/purge"), ("GET", "/purge"), ("GET", "/purge/archive"):
             equal(node.ask(*request, token=token).status, 403)
         equal(node.ask("GET", "/purge").json(), {"revision": 0, "done": False, "members": []})
-
-
-class EtcdCluster(Cluster):
-    def configuration(self, node):
-        node.etcd_port = getattr(node, "etcd_port", None) or free_port()
-        return super().configuration(node) + f"[etcd]\nlisten = 127.0.0.1:{node.etcd_port}\n"
 
 
 def etcd(node, path, lines=0, **fields):

@@ -3,8 +3,9 @@
 import base64
 import signal
 
+from etcd_cluster import EtcdCluster
 from nodes import Cluster, equal, wait_for
-from purge import EtcdCluster, FAST, SECRET, ctl, etcd, holders, join, log_of, main, restart, serves
+from purge import FAST, SECRET, ctl, etcd, holders, join, log_of, main, restart, serves
 
 KEY = base64.b64encode(b"key").decode()
 

@@ -5,8 +5,9 @@ import shutil
 import subprocess
 import sys
 
+from etcd_cluster import EtcdCluster
 from nodes import SRCDIR, Cluster, equal
-from purge import EtcdCluster, SECRET, await_done, etcd, holders, main, serves
+from purge import SECRET, await_done, etcd, holders, main, serves
 
 SAMPLE = SRCDIR + "/tests/integration/data_purge_1.tar.xz"
 UNDO = "[history]\nundo = 1h\n"
