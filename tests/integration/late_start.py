@@ -1,5 +1,6 @@
 """A node waits for files, mounts and the clock, and goes on by itself."""
 # needs: plugin:lmdb plugin:tls openssl
+# stages: gcc full:asan tsan
 import contextlib
 import os
 import select
