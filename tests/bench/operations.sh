@@ -51,9 +51,10 @@ instruct() {
     (echo "$*" >&"$to_client") && read -r -u "$from_client" measured
 }
 
+# Large transactions would cost etcd gigabytes, since it keeps thousands of entries in memory.
 start_client() {
     rm -f "$work"/client.{in,out} && mkfifo "$work"/client.{in,out}
-    env -C "$work" "$grpc_client" -duration 24h -keys $((size * 200)) -size 5000 -batch 100 -in-flight 4 \
+    env -C "$work" "$grpc_client" -duration 24h -keys $((size * 200)) -size 5000 -batch 10 -in-flight 40 \
         -rate "$rate" steady "$endpoint" <"$work/client.in" >"$work/client.out" &
     client=$!
     exec {to_client}>"$work/client.in" {from_client}<"$work/client.out"
