@@ -12,6 +12,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "plugins/storage/lmdb/value.h"
+
 enum { KEYS = 3000, FLIPS = 150, PAGE = 4096 };
 
 static void fill(struct fixture *f)
@@ -250,6 +252,19 @@ static void test_a_scan_of_sizes_verifies_key_and_length(void **state)
     free(file.bytes);
 }
 
+static void test_a_known_value_vouches_for_no_other_length(void **state)
+{
+    static _Atomic uint64_t table[ENV_KNOWN_WORDS];
+    static char value[5000], stored[VALUE_HEADER + sizeof(value)];
+    const struct env env = {.known_keys = table};
+    const struct dkv_slice key = {"key", 3};
+
+    (void)state;
+    value_seal(&env, stored, key, (struct dkv_slice){value, sizeof(value)});
+    for (size_t len = 0; len < 2 << 20; len++)
+        assert_int_equal(value_size_is_known(&env, key, len), len == sizeof(stored));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -261,6 +276,7 @@ int main(void)
                                         fixture_setup, fixture_teardown),
         cmocka_unit_test_setup_teardown(test_a_scan_of_sizes_verifies_key_and_length, fixture_setup,
                                         fixture_teardown),
+        cmocka_unit_test(test_a_known_value_vouches_for_no_other_length),
     };
 
     return cmocka_run_group_tests_name("lmdb_damage", tests, NULL, NULL);

@@ -345,7 +345,7 @@ static int databases_create(struct env *env, struct dkv_error *err)
 /* A mapping aligns each set with a cache line, and takes no memory until there are large values. */
 static void *known_keys_map(void)
 {
-    void *table = mmap(NULL, ENV_KNOWN_KEYS * sizeof(uint64_t), PROT_READ | PROT_WRITE,
+    void *table = mmap(NULL, ENV_KNOWN_WORDS * sizeof(uint64_t), PROT_READ | PROT_WRITE,
                        MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 
     return table == MAP_FAILED ? NULL : table;
@@ -504,7 +504,7 @@ void env_close(struct env *env)
         (void)close(env->lock_fd);
     free(env->free_bits);
     if (env->known_keys != NULL)
-        (void)munmap((void *)env->known_keys, ENV_KNOWN_KEYS * sizeof(uint64_t));
+        (void)munmap((void *)env->known_keys, ENV_KNOWN_WORDS * sizeof(uint64_t));
     env->free_bits = env->known_keys = NULL;
     env->mdb = NULL;
     env->lock_fd = -1;

@@ -23,8 +23,8 @@
 #define ENV_KEY_MAX   5000u
 #define ENV_VALUE_MAX ((uint64_t)16 * 1024 * 1024)
 
-#define ENV_META_NAME  "meta"
-#define ENV_KNOWN_KEYS ((size_t)1 << 19)
+#define ENV_META_NAME   "meta"
+#define ENV_KNOWN_WORDS ((size_t)1 << 20)
 
 /* The long keys of content i are in database ENV_LONG + i. */
 enum { ENV_LONG = 2, ENV_TREES = 4 };
