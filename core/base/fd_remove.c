@@ -15,6 +15,13 @@
 
 enum { LARGE_BYTES = 256 << 20, STEP_BYTES = 8 << 20, PAUSE_US = 2000 };
 
+static _Thread_local bool may_pause;
+
+void fd_remove_allow_pauses(void)
+{
+    may_pause = true;
+}
+
 /* Only the sole user of a file gets a write lease. Should it be broken, SIGIO would end the process,
  * while SIGURG is ignored. */
 static bool is_sole_user(int fd)
@@ -54,7 +61,9 @@ int fd_remove_gradually(int root, const char *path)
 {
     struct stat st;
     bool is_large = fstatat(root, path, &st, AT_SYMLINK_NOFOLLOW) == 0 && st.st_size > LARGE_BYTES;
-    int fd = is_large ? openat(root, path, O_WRONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK) : -1;
+    int fd = is_large && may_pause
+                 ? openat(root, path, O_WRONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK)
+                 : -1;
     int result = unlinkat(root, path, 0), error = errno;
 
     if (fd < 0)

@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/fd_remove.h"
 #include "base/job_thread.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -17,6 +18,7 @@ struct daemon_env {
     struct env base;
     struct mailbox finished;
     struct job_thread queues[ENV_QUEUE_COUNT];
+    struct env_job setup;
     struct rng rng; /* raft thread */
 };
 
@@ -63,6 +65,17 @@ static void fail_stop(struct env *env, int exit_code, const char *why)
 static const struct env_ops daemon_ops = {
     .now_us = now_us, .random = next_random, .submit = submit, .fail_stop = fail_stop};
 
+static void allow_pauses(struct env_job *job)
+{
+    (void)job;
+    fd_remove_allow_pauses();
+}
+
+static void do_nothing(struct env_job *job)
+{
+    (void)job;
+}
+
 int daemon_env_open(struct fs *fs, struct env **env_out, struct dkv_error *err)
 {
     struct daemon_env *env = xcalloc(1, sizeof(*env));
@@ -83,6 +96,9 @@ int daemon_env_open(struct fs *fs, struct env **env_out, struct dkv_error *err)
         if (status != DKV_OK)
             goto fail_queues;
     }
+    /* Other threads remove large files too, but writes or heartbeats wait for them. */
+    env->setup = (struct env_job){.work = allow_pauses, .done = do_nothing};
+    submit(&env->base, ENV_QUEUE_SNAPSHOTS, &env->setup);
     *env_out = &env->base;
     return DKV_OK;
 

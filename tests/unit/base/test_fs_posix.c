@@ -455,6 +455,7 @@ static void a_large_file_is_shrunk_only_if_nobody_else_has_it(void **state)
     int root = open(((struct dir *)*state)->path, O_RDONLY | O_DIRECTORY);
     bool has_leases = false;
 
+    fd_remove_allow_pauses();
     for (int i = 0; i < 2; i++) {
         int fd = openat(root, i == 0 ? "read" : "linked", O_WRONLY | O_CREAT, 0600);
 
