@@ -4,6 +4,7 @@
 #define NODE_NODE_PRIVATE_H
 
 #include <event2/event.h>
+#include <limits.h>
 #include <pthread.h>
 #include <stdatomic.h>
 
@@ -109,6 +110,7 @@ struct node {
     /* The storage, or what stands in for it until the opener has it. */
     struct dkv_store *store;
     bool is_storage_away, is_storage_stuck; /* stuck: its plugin does not even return from open() */
+    char store_dir[PATH_MAX]; /* the folder in store/ that the storage uses, or empty */
     struct env *env;
     struct event_base *base; /* storage_base, if the storage lives on this thread */
     struct event *events[NODE_EVENTS_MAX], *timer; /* The timer is one of them. */
@@ -215,6 +217,7 @@ struct replica_limits node__replica_limits(const struct node *n);
 struct size_limits node__size_limits(const struct node *n);
 uint64_t node__free_disk_bytes(void *ctx);                         /* as in struct replica_ops */
 int node__check_unused_storages(void *ctx, struct dkv_error *err); /* likewise */
+void node__find_store_dir(struct node *n);
 int node__reserve_descriptors(struct node *n, struct dkv_error *err);
 void node__adopt_limits(struct node *n); /* after a change of the settings */
 void node__set_size_limits(void *ctx, uint32_t key_max, uint32_t value_max); /* ctx is the node */

@@ -507,6 +507,19 @@ def test_the_fullest_disk_of_a_node_is_reported():
             check_that_the_disk_is_reported(node, directory)
 
 
+def test_a_disk_on_the_default_path_of_the_storage_is_reported():
+    cluster = Cluster(1, "lmdb")
+    node, = cluster.nodes
+    path = node.path + "/store/lmdb"
+    with small_disk(node.path, 160), cluster:
+        node.stop()
+        shutil.move(path, node.path + ".moved")
+        with small_disk(path, 96):
+            shutil.copytree(node.path + ".moved", path, dirs_exist_ok=True)
+            cluster.start()
+            check_that_the_disk_is_reported(node, path)
+
+
 def test_the_start_logs_the_options_of_its_own_mount():
     """In a pod, the volume shares its device with later mounts, such as /etc/hosts."""
     cluster, other = Cluster(1), WORK + "/other"

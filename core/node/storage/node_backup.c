@@ -75,7 +75,7 @@ const char *node__storage_dir(const struct node *n)
         if (strcmp(folder->section->kind, "storage") == 0)
             return folder->entry->items[0].text;
     }
-    return n->settings->node.data_dir;
+    return n->store_dir[0] != '\0' ? n->store_dir : n->settings->node.data_dir;
 }
 
 static int check_room(void *ctx, const struct kv_footprint *content, uint64_t unwritten_bytes,

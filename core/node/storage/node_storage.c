@@ -119,6 +119,7 @@ int node__open_storage(struct node *n, struct dkv_error *err)
     config.machine.reports_deadlines = true;
     config.machine.tokens = token_sync_take;
     config.machine.tokens_ctx = n->life->access;
+    node__find_store_dir(n);
     node__open_history(n, &config.machine.history);
     status = applier_open(&config, &n->applier, &n->state, err);
     warn_if_without_leases(n);

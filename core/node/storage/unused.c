@@ -24,6 +24,22 @@ static bool is_in_use(const struct node *n, const char *name)
     return storage_has_folder(opener_storage(n->life->opener), is_same_file, path);
 }
 
+static int note_if_in_use(void *ctx, const char *name)
+{
+    struct node *n = ctx;
+
+    if (is_in_use(n, name))
+        (void)snprintf(n->store_dir, sizeof(n->store_dir), "%s/store/%s",
+                       n->settings->node.data_dir, name);
+    return 0;
+}
+
+void node__find_store_dir(struct node *n)
+{
+    if (n->datadir != NULL && !n->is_storage_away)
+        (void)n->env->fs->ops->list(n->env->fs, "store", note_if_in_use, n);
+}
+
 static enum file_fate fate_of(const void *ctx, const char *name)
 {
     return is_in_use(ctx, name) || is_in_use(ctx, ".") ? FILE_KEEP : FILE_REPORT;
