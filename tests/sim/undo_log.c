@@ -29,13 +29,21 @@ static uint32_t number_of(struct dkv_slice key)
     return (uint32_t)(((const char *)key.data)[1] - '0');
 }
 
+/* The files outlast the floor for reads that have begun, and so do their gaps.  It is the service
+ * that refuses new reads there, and these reads bypass it. */
+static bool is_behind_gap(const struct history *h, uint64_t revision)
+{
+    return h->fills_gaps && revision >= h->unwanted && revision < history__files_begin(h, h->floor);
+}
+
 /* Only damage that the request itself has found excuses a refusal within the reach. */
 static void check_refusal(struct node *n, uint64_t revision, int status)
 {
     struct history_reach reach = history_get_reach(n->host->history);
 
     if (fs_mem_is_off(n->host->fs) || (status == HISTORY_ECOMPACTED && revision < reach.floor) ||
-        (status == HISTORY_EFETCHING && revision >= reach.floor && revision < reach.oldest))
+        (status == HISTORY_EFETCHING && revision < reach.oldest &&
+         is_behind_gap(n->host->history, revision)))
         return;
     world_fail(n->world, n->number,
                "L-8: revision %llu gets status %d; the floor is %llu and the oldest revision %llu",
