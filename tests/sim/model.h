@@ -100,7 +100,7 @@ struct txn_request {
     uint64_t number; /* 0: the request is of another kind */
     uint64_t seed;
     uint64_t lease, revision; /* that the client knows */
-    bool is_renewal;
+    bool is_renewal, is_range_delete;
     bool seldom_compacts; /* so that the files of the history grow old */
 };
 struct txn_request txn_choose(struct world *w);

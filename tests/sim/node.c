@@ -265,6 +265,8 @@ struct replica_config node_config(const struct node *n, uint64_t log_bytes)
         c.limits.deadlines_max = 6 + s->service_clients;
     if (s->txn_percent != 0 && s->seed % 2 == 1)
         c.first_segment_bytes = c.segment_bytes / 2;
+    if (s->early_deletes != 0)
+        c.large_delete_bytes = 1;
     c.file_chunk_bytes = (uint32_t)s->file_chunk_bytes;
     return c;
 }

@@ -124,6 +124,7 @@ static const struct setting settings[] = {
     SETTING(archive, 0),
     SETTING(service_clients, 0),
     SETTING(service_delays, 0),
+    SETTING(early_deletes, 0),
 };
 enum { SETTINGS_COUNT = sizeof(settings) / sizeof(settings[0]) };
 

@@ -40,6 +40,7 @@ struct plan_settings {
     uint64_t service_clients; /* besides their admin; they need txn_percent */
     uint64_t service_delays;  /* its requests, answers, reads and jobs wait by chance */
     uint64_t whole_history;   /* in the end each node must have all that is not compacted */
+    uint64_t early_deletes;   /* a range delete of any size may be answered at its commit */
 };
 
 /* What can happen, in groups that faults.c tells apart by their first and last. */

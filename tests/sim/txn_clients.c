@@ -31,6 +31,7 @@ struct txn_request txn_choose(struct world *w)
     request.lease = choose_lease(w);
     request.revision = model_version_at(w, NEVER)->keys[world_chance(w, MODEL_KEYS)].revision;
     request.is_renewal = world_chance(w, 3) == 0;
+    request.is_range_delete = w->plan->settings.early_deletes != 0 && world_chance(w, 8) == 0;
     request.seldom_compacts = w->plan->settings.history_bytes != 0;
     return request;
 }
@@ -207,15 +208,35 @@ static void fill_plain(struct builder *b, struct kv_plain_txn *plain)
         kv_txn_from_command(&command, dice == 1 ? b->request->lease : 0, 0, plain);
 }
 
+static struct blob *encode(const struct kv_txn *txn)
+{
+    struct blob *command = NULL;
+    int status = kv_txn_encode(txn, &command);
+
+    dkv_assert(status == DKV_OK);
+    return command;
+}
+
+/* Only a delete that stands alone can be answered at its commit. */
+static struct blob *encode_range_delete(struct builder *b)
+{
+    struct kv_txn_op op = {.kind = KV_TXN_DELETE, .flags = below(b, 2) == 0 ? KV_DELETE_STEP : 0};
+
+    do
+        op.range = any_range(b);
+    while (op.range.kind == KV_RANGE_KEY);
+    return encode(&(struct kv_txn){.block = {.then_ops = &op, .then_count = 1}});
+}
+
 struct blob *txn_encode(const struct txn_request *request)
 {
     struct builder b = {.request = request};
     struct kv_plain_txn plain = {0};
-    struct blob *command = NULL;
     uint32_t dice;
-    int status;
 
     rng_init(&b.rng, request->seed);
+    if (request->is_range_delete)
+        return encode_range_delete(&b);
     dice = below(&b, 20);
     if (dice == 0 && (!request->seldom_compacts || below(&b, 100) == 0))
         return kv_command_encode_compact(below(&b, 4) == 0 ? NEVER / 2 : request->revision + 1);
@@ -229,9 +250,7 @@ struct blob *txn_encode(const struct txn_request *request)
     else
         fill_block(&b, &plain.txn.block);
     add_caller(&b, &plain.txn);
-    status = kv_txn_encode(&plain.txn, &command);
-    dkv_assert(status == DKV_OK);
-    return command;
+    return encode(&plain.txn);
 }
 
 /* --- answers --- */
