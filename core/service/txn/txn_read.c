@@ -92,10 +92,13 @@ static int account_memory(struct txn_reader *r)
                                                                                   : DKV_OK;
 }
 
-static int conclude(struct service_txn *t, const struct kv_result *result)
+/* An error such as "too large" depends on the keys too, so it needs the same rights as results. */
+static int conclude(struct service_txn *t, int run_status, const struct kv_result *result)
 {
     int status = txn__authorize(t);
 
+    if (status == DKV_OK)
+        status = run_status;
     if (status != DKV_OK)
         return status;
     if (!t->op->is_write)
@@ -121,8 +124,8 @@ static int step(struct txn_reader *r)
     if (r->status == DKV_OK)
         r->status = account_memory(r);
     if (r->status != DKV_OK)
-        return r->status;
-    return status == DKV_OK ? conclude(r->t, &result) : status;
+        status = r->status;
+    return status == DKV_PENDING || status == KV_EYIELD ? status : conclude(r->t, status, &result);
 }
 
 /* --- pauses --- */

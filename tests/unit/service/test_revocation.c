@@ -15,6 +15,7 @@ static struct client {
     struct caller caller;
     struct service_list list;
     struct service_count count;
+    struct service_txn txn;
     struct service_lease lease;
     struct service_lock lock;
     struct service_lock_list locks;
@@ -119,6 +120,29 @@ static void a_count(void **state)
     service_count(op, &client.count, SERVICE_LINEARIZABLE, on_done);
     answer_requests();
     lose_rights();
+    expect_refusal();
+}
+
+/* The error would tell that the key has become large, or which branch a condition has chosen. */
+static void a_transaction_whose_answer_is_too_large(void **state)
+{
+    enum { GETS = 64 };
+    static const struct kv_txn_visitor visitor;
+    static struct kv_txn_op gets[GETS];
+    static char value[400000];
+
+    (void)state;
+    memset(value, 'v', sizeof(value) - 1);
+    for (size_t i = 0; i < GETS; i++)
+        gets[i] = (struct kv_txn_op){.kind = KV_TXN_GET, .range.key = slice_of("k")};
+    client.txn = (struct service_txn){.txn.block = {.then_ops = gets, .then_count = GETS},
+                                      .consistency = SERVICE_LINEARIZABLE,
+                                      .visitor = &visitor};
+    world.hooks->holds_requests = true;
+    service_txn(op, &client.txn, on_done);
+    lose_rights();
+    (void)put("k", value);
+    world.hooks->holds_requests = false;
     expect_refusal();
 }
 
@@ -314,6 +338,7 @@ static int end_test(void **state)
     service_op_close(op);
     service_list_fini(&client.list);
     service_count_fini(&client.count);
+    service_txn_fini(&client.txn);
     service_lease_fini(&client.lease);
     service_lock_fini(&client.lock);
     service_lock_list_fini(&client.locks);
@@ -332,6 +357,7 @@ int main(void)
         RUN(a_stale_get_at_a_later_revision),
         RUN(a_list_that_starts_again),
         RUN(a_count),
+        RUN(a_transaction_whose_answer_is_too_large),
         RUN(a_read_of_a_missing_lease),
         RUN(a_renewal_of_a_missing_lease),
         RUN(an_empty_list_of_leases),
