@@ -266,6 +266,28 @@ def test_tokens_revocation(node):
     equal([end_of(stream) for stream in busy + idle + losing], [INVALID.text] * 4 + [DENIED.text] * 2)
 
 
+def test_tokens_progress_after_revocation(node):
+    """a progress request does not tell a revoked watch that its key is unchanged"""
+    progress = pb.WatchRequest(progress_request={})
+    # The periodic check of all watches may come first, so each case is repeated.
+    for number, wanted in enumerate([INVALID, DENIED] * 3):
+        name = f"progress{number}"
+        with node.client(Grpc, node.token(name, APP)) as client:
+            stream = created(client.watch(key=b"app/idle"))
+            node.token(name, ["allow read app/"], keep_secret=True)
+            stream.send(progress)
+            equal(stream.receive().watch_id, -1)
+            if wanted is INVALID:
+                node.as_root("DELETE", "/access/tokens/" + name)
+            else:
+                node.token(name, ["allow read elsewhere/"], keep_secret=True)
+            stream.send(progress)
+            answer = stream.receive()
+            reason = answer.text if isinstance(answer, Status) else answer.cancel_reason
+            assert reason.endswith(wanted.text), answer
+            stream.close()
+
+
 def test_tokens_secrets_in_log(node):
     """the log has no secret"""
     assert "dkv_" not in pathlib.Path(node.path + ".log").read_text(errors="replace")

@@ -57,6 +57,17 @@ bool watch__keeps_rights(struct watchers *w, struct service_watch *watch)
     return status == DKV_OK;
 }
 
+uint64_t service_refresh_watch_rights(struct service *service)
+{
+    watch__refresh_rights(service->watchers);
+    return access_guard_version(service->backend->guard);
+}
+
+bool service_watch_keeps_rights(struct service_watch *watch)
+{
+    return watch__keeps_rights(watch->op->service->watchers, watch);
+}
+
 /* --- the watches of a thread --- */
 
 static void on_moved(struct service_listener *listener)

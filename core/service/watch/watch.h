@@ -96,6 +96,10 @@ struct service_watch {
 
 /* Admits the op again, by the newest tokens, and checks the rights of the watch. */
 int service_watch_authorize(struct service_watch *watch, const struct kv_range *keys);
+/* For a front end that reports progress by itself.  The first gives the version of the newest
+ * tokens, and the thread must have a watch.  The second ends a watch that they do not allow. */
+uint64_t service_refresh_watch_rights(struct service *service);
+bool service_watch_keeps_rights(struct service_watch *watch);
 
 /* Begins with the changes after a revision, which may be in the future.  Fails as
  * service_watch_authorize does, or with SERVICE_ECOMPACTED or DKV_ECANCELED. */

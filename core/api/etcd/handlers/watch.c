@@ -47,6 +47,7 @@ struct stream {
     int64_t next_id;
     /* Each watch is in one of these.  A progress request moves the unchecked ones that are synced. */
     struct list synced, unchecked, paused;
+    uint64_t tokens_version;  /* that allows the synced ones */
     uint64_t barrier_input;   /* A barrier has followed the requests in so many bytes of input. */
     uint64_t asked_input;     /* the same for the barrier that is under way */
     uint64_t notice_revision; /* of the newest progress notice */
@@ -175,12 +176,22 @@ static void on_fell_behind(struct service_watch *base)
 static size_t answer_progress(struct stream *s)
 {
     uint64_t revision = service_synced_revision(s->rpc->op.service);
+    uint64_t tokens_version = service_refresh_watch_rights(s->rpc->op.service);
     size_t steps = 0;
 
+    /* The answer tells that no watched key has changed, which a revoked client must not learn. */
+    if (tokens_version != s->tokens_version)
+        list_splice(&s->unchecked, &s->synced);
+    s->tokens_version = tokens_version;
     for (; !list_is_empty(&s->unchecked); steps++) {
-        if (steps == STEP_WATCHES || !service_watch_is_synced(&first_of(&s->unchecked)->base))
+        struct watch *watch = first_of(&s->unchecked);
+
+        if (steps == STEP_WATCHES || !service_watch_is_synced(&watch->base))
             return steps;
-        move_to(&s->synced, first_of(&s->unchecked));
+        if (service_watch_keeps_rights(&watch->base))
+            move_to(&s->synced, watch);
+        else if (s->rpc->has_ended || s->watches.count == 0)
+            return steps;
     }
     if (!list_is_empty(&s->paused) || revision == 0 || revision < s->progress_revision ||
         revision < s->notice_revision)
