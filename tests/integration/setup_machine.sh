@@ -33,9 +33,10 @@ check "behind NAT it is taken" quietly "$DKVD" --setup prod/n1.bundle --root n1 
 check "and later without the flag" quietly "$DKVD" --setup prod/n1.bundle --root n1
 check "that node listens on all addresses" grep -qx 'listen = 8500' n1/etc/dkv/dkv.conf
 nodes=3
+# A bundle waits for all nodes to bootstrap, and n1 cannot be reached.
 for i in 2 3; do
     quietly "$DKVD" --setup "prod/n$i.bundle" --root "n$i"
-    "$DKVD" --config "n$i/etc/dkv/dkv.conf" >"n$i.log" 2>&1 &
+    DKV_CLUSTER_BOOTSTRAP=yes "$DKVD" --config "n$i/etc/dkv/dkv.conf" >"n$i.log" 2>&1 &
     pids[i]=$!
 done
 check "two names of this machine form a quorum" wait_for 60 quietly "$DKVCTL" --config n2/etc/dkv/dkvctl.conf put a b
