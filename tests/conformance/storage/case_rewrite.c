@@ -58,8 +58,10 @@ bool db_try_rewrite(struct db *db, const struct model *model, uint32_t flags)
 
 void db_rewrite(struct db *db, const struct model *model, uint32_t flags)
 {
-    if (!db_try_rewrite(db, model, flags))
-        suite_skip("it has no rewrite()");
+    if (db_try_rewrite(db, model, flags))
+        return;
+    db_close(db);
+    suite_skip("it has no rewrite()");
 }
 
 static void content_stays(void)
