@@ -24,5 +24,6 @@ figure_wide() {
         fi
         on_both 3 wide_group "$group"
     done
-    footnote "A row's name ends with its number of concurrent callers. The mean leaves out reads far in the past."
+    footnote "A row's name ends with its number of concurrent callers."
+    footnote 'The mean leaves out logins, and reads far in the past.'
 }

@@ -69,6 +69,14 @@ func getUser(t *trial) func(operation) {
 	return func(o operation) { expect("roles", len(must(o.UserGet(t.ctx, user)).Roles), 1) }
 }
 
+// outsideMean is for repeated logins, in which dkv's cache of passwords avoids bcrypt.
+func outsideMean(prepare workload) workload {
+	return func(t *trial) func(operation) {
+		t.target = ""
+		return prepare(t)
+	}
+}
+
 // onNewConnection includes the handshake and the login, if the cluster has them.
 func onNewConnection(prepare workload) workload {
 	return func(t *trial) func(operation) {

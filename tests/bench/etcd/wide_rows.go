@@ -149,8 +149,8 @@ var groups = []struct {
 		{"compact", "a put and a `Compact`", one, putAndCompact},
 	}},
 	{"tls", []row{
-		{"login", "`Authenticate`", oneAndSome, authenticate},
-		{"connect", "a new client, its login and a get", one, onNewConnection(getKey(small))},
+		{"login", "`Authenticate`", oneAndSome, outsideMean(authenticate)},
+		{"connect", "a new client, its login and a get", one, outsideMean(onNewConnection(getKey(small)))},
 		{"user", "`UserGet`", one, getUser},
 		{"get", "a get, with TLS and a user", oneAndCrowd, getKey(small)},
 		{"range-5k", "a range of 100 keys of 5 kB", some, getRange(medium, 100)},
