@@ -191,6 +191,69 @@ static void test_a_full_disk_ends_the_wait_for_a_snapshot(void **state)
     assert_all_written(f);
 }
 
+/* Once the copy has copy_bytes, the disk has only free_bytes, and `fd` is opened on the copy. */
+static struct {
+    bool is_planned;
+    off_t copy_bytes;
+    unsigned long free_bytes;
+    int fd;
+} shortage;
+
+/* The rewrite looks for free space with this. */
+/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): libc reserves its names. */
+int statvfs(const char *folder, struct statvfs *disk)
+{
+    struct stat file;
+    char path[300];
+
+    *disk = (struct statvfs){.f_frsize = 1, .f_blocks = 1ul << 40, .f_bavail = 1ul << 40};
+    (void)snprintf(path, sizeof(path), "%s/rewrite/data.mdb", folder);
+    if (shortage.is_planned && stat(path, &file) == 0 && file.st_size >= shortage.copy_bytes) {
+        disk->f_bavail = shortage.free_bytes;
+        if (shortage.fd < 0)
+            shortage.fd = open(path, O_RDONLY);
+    }
+    return 0;
+}
+
+/* Rewrites 40 MiB beside writes, and gives the size at which the failed copy was closed. */
+static off_t run_out_of_space(struct fixture *f, off_t copy_bytes, unsigned long free_bytes)
+{
+    static const char large[1 << 20];
+    struct dkv_rewrite rewrite = {.flags = DKV_REWRITE_PURGE};
+    off_t size;
+
+    f->options.commit_ops = 4;
+    fill(f);
+    for (unsigned i = 0; i < 32; i++)
+        assert_int_equal(put(f, applied_now(f) + 1, key_of(KEYS + i), large, sizeof(large)),
+                         DKV_OK);
+    shortage.copy_bytes = copy_bytes;
+    shortage.free_bytes = free_bytes;
+    shortage.fd = -1;
+    shortage.is_planned = true;
+    while (poll_rewrite(f, &rewrite) == DKV_PENDING)
+        change(f, 1, false);
+    shortage.is_planned = false;
+    assert_int_equal(poll_rewrite(f, &rewrite), DKV_ENOSPC);
+    assert_int_equal(inode_of(f, "rewrite"), 0);
+    store_reopen(f);
+    assert_all_written(f);
+    size = lseek(shortage.fd, 0, SEEK_END);
+    (void)close(shortage.fd);
+    return size;
+}
+
+static void test_a_copy_ends_once_its_rest_cannot_fit(void **state)
+{
+    assert_in_range(run_out_of_space(*state, 0, 8 << 20), 1, 16 << 20);
+}
+
+static void test_a_failed_copy_is_freed_in_steps(void **state)
+{
+    assert_in_range(run_out_of_space(*state, 26 << 20, 0), 8 << 20, 16 << 20);
+}
+
 static atomic_uint commits_beside_old_file;
 
 static void note_commit(void *ctx, uint64_t index)
@@ -310,6 +373,8 @@ int main(void)
         T(test_a_restore_cancels_it),
         T(test_a_close_leaves_no_copy),
         T(test_a_full_disk_ends_the_wait_for_a_snapshot),
+        T(test_a_copy_ends_once_its_rest_cannot_fit),
+        T(test_a_failed_copy_is_freed_in_steps),
         T(test_the_old_reserve_is_freed_before_the_next_commit),
         T(test_a_copy_that_lacks_rows_replaces_nothing),
         T(test_another_thread_reads_across_the_switch),

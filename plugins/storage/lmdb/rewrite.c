@@ -108,6 +108,15 @@ static int begin(struct lmdb_store *store)
     return status == DKV_OK ? DKV_PENDING : status;
 }
 
+/* If others take the space meanwhile, the copy ends before it takes the rest from the log. */
+static uint64_t bytes_still_needed(const struct rewrite *w)
+{
+    const struct env *env = &w->successor->env;
+    uint64_t taken = atomic_load(&env->file_bytes) + atomic_load(&env->disk_reserve) + SPARE_BYTES;
+
+    return LEFT_BYTES_MIN + (w->needed_bytes > taken ? w->needed_bytes - taken : 0);
+}
+
 static int copy(struct lmdb_store *store)
 {
     struct rewrite *w = &store->rewrite;
@@ -115,7 +124,7 @@ static int copy(struct lmdb_store *store)
     int status;
 
     do {
-        status = check_space(store, LEFT_BYTES_MIN, &w->err);
+        status = check_space(store, bytes_still_needed(w), &w->err);
         if (status == DKV_OK)
             status = successor_copy_piece(successor, store);
     } while (status == DKV_OK && !successor->is_complete && successor->bytes < w->due_bytes);
@@ -132,7 +141,7 @@ static int remove_old(struct lmdb_store *store)
     struct rewrite *w = &store->rewrite;
     int code;
 
-    if (successor_shrink_old(w->successor))
+    if (successor_shrink(w->successor))
         return DKV_PENDING;
     code = w->purges ? aside_remove(store->options.path) : 0;
     return code == 0 ? DKV_OK
@@ -159,6 +168,14 @@ static int run_phase(struct lmdb_store *store)
         assert(w->phase == REWRITE_REMOVE);
         return remove_old(store);
     }
+}
+
+/* Frees a part of a failed copy.  False: the rest is left to successor_close(). */
+static bool shrink_failed(struct lmdb_store *store)
+{
+    struct successor *successor = store->rewrite.successor;
+
+    return successor != NULL && successor_remove_folder(store) == 0 && successor_shrink(successor);
 }
 
 /* --- the committer's calls --- */
@@ -195,6 +212,7 @@ bool rewrite_step(struct lmdb_store *store)
 {
     struct rewrite *w = &store->rewrite;
     bool has_writes = store->current->count > 0;
+    bool is_awaited = store->stop || w->status == DKV_ECANCELED, goes_on;
     int status = w->status != DKV_OK ? w->status : store->stop ? DKV_ECANCELED : store->failure;
 
     if (!w->is_running || (status == DKV_OK && has_to_wait(store)))
@@ -202,18 +220,21 @@ bool rewrite_step(struct lmdb_store *store)
     pthread_mutex_unlock(&store->lock);
     if (status == DKV_OK)
         status = run_phase(store);
-    if (status == DKV_PENDING && has_writes)
+    goes_on = status == DKV_PENDING || (status != DKV_OK && !is_awaited && shrink_failed(store));
+    if (goes_on && has_writes)
         (void)nanosleep(&(struct timespec){.tv_nsec = PAUSE_NS}, NULL);
-    if (status != DKV_PENDING && w->successor != NULL) {
+    if (!goes_on && w->successor != NULL) {
         successor_close(w->successor, store);
         env_measure(&store->env);
     }
     pthread_mutex_lock(&store->lock);
-    if (status != DKV_PENDING) {
+    if (!goes_on) {
         w->successor = NULL;
         w->status = status;
         w->is_running = false;
         pthread_cond_broadcast(&store->settled);
+    } else if (status != DKV_PENDING && w->status == DKV_OK) {
+        w->status = status;
     }
     return true;
 }

@@ -66,7 +66,7 @@ enum rewrite_phase { REWRITE_BEGIN, REWRITE_COPY, REWRITE_INSTALL, REWRITE_REMOV
 struct rewrite {
     /* store->lock */
     bool is_running;
-    int status; /* An error ends it at its next step. */
+    int status; /* After an error, its steps only free the copy. */
 
     /* The committer's while it runs. */
     enum rewrite_phase phase;

@@ -243,7 +243,7 @@ int successor_install(struct successor *successor, struct lmdb_store *store)
 }
 
 /* Unmapping and freeing gigabytes at once would stall the other threads and the disk. */
-bool successor_shrink_old(struct successor *successor)
+bool successor_shrink(struct successor *successor)
 {
     mdb_filehandle_t fd;
     struct stat file;

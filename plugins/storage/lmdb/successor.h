@@ -28,8 +28,8 @@ int successor_follow(struct successor *successor, const struct lmdb_store *store
                      const struct generation *generation);
 /* Makes the complete copy the store's file, and cancels open snapshots. */
 int successor_install(struct successor *successor, struct lmdb_store *store);
-/* Frees a part of the old file.  False: the rest is left to successor_close(). */
-bool successor_shrink_old(struct successor *successor);
+/* Frees a part of its file, if that has no name.  False: the rest is left to successor_close(). */
+bool successor_shrink(struct successor *successor);
 void successor_close(struct successor *successor, const struct lmdb_store *store);
 
 int successor_remove_folder(const struct lmdb_store *store); /* It returns an errno. */
