@@ -26,21 +26,22 @@ etcd runs the first three. All runs at a size and at its tenth, and gives a Mark
 end each node must have every acknowledged write. The p99 of a failover has no target of its own,
 since nothing is written during an election, but it counts towards that of the whole run.
 
-  --mb N         megabytes of values: 10000, or what fits; the disk needs 9 times that and 10 GB
+  --mb N         megabytes of values: 10000, or what fits; the disk needs 13 times that and 10 GB
   --only A,B     dkv,etcd
   --rounds N     3; the order of the stores and of the sizes changes with each
   --rate N       1000 writes a second, and as many reads
   --seconds S    of the warm-up, and of the quiet cluster (20); a quarter follows each operation
   --strict       a missed target is a failure; otherwise only a lost write or a failed operation is
   --json FILE    gets the values of each round, as soon as that has ended
+  --logs DIR     gets the logs of each cluster
 
 It needs a build (make bench), etcdctl, and the Go of tests/bench/etcd/go.mod. ETCD and ETCDCTL name
 other programs, and TEST_TMP another disk than that of /var/tmp.
 TEXT
 }
 
-only=dkv,etcd mb='' rounds=3 rate=1000 seconds=20 strict='' json=''
-take_options 'only= mb= rounds= rate= seconds= strict json=' "$@"
+only=dkv,etcd mb='' rounds=3 rate=1000 seconds=20 strict='' json='' logs=''
+take_options 'only= mb= rounds= rate= seconds= strict json= logs=' "$@"
 check_options count rate seconds
 : "${ETCDCTL:=etcdctl}"
 patience=3600
@@ -215,6 +216,12 @@ operate_all() {
     end_period all && instruct verify
 }
 
+# keep_logs STORE
+keep_logs() {
+    local to=$logs/$1-$size-$round
+    [ -z "$logs" ] || { mkdir -p "$to" && cp "$work"/n?.log "$to"; }
+}
+
 # measure STORE OPERATION...: with its default, the log kept for the missing archive would spare a snapshot.
 measure() {
     local period periods=()
@@ -223,6 +230,7 @@ measure() {
     { start_client && operate_all "${@:2}"; } || trouble "$1 at $size MB"
     stop_client
     sed -En 's/.* (WARN|ERROR) .* event=([^ ]*).*/\2/p' "$work"/n[123].log | sort | uniq -c >&2
+    keep_logs "$1"
     cluster_remove
     rm -rf "$work"/{archive,backup}
     sync -f "$work"
@@ -240,9 +248,10 @@ figure_etcd() {
     measure etcd failover replace backup
 }
 
+# All nodes copy their files in the purge, after long snapshots have made those grow.
 choose_size() {
-    local fits=$((($(df -B 1MB --output=avail "$work" | tail -n 1) - 10000) / 9))
-    [ -n "$mb" ] || ((fits >= 100)) || refuse "the disk of $work needs 11 GB of free space"
+    local fits=$((($(df -B 1MB --output=avail "$work" | tail -n 1) - 10000) / 13))
+    [ -n "$mb" ] || ((fits >= 100)) || refuse "the disk of $work needs 12 GB of free space"
     : "${mb:=$((fits < 10000 ? fits - fits % 100 : 10000))}"
     check_options count mb
     ((mb >= 10)) || refuse '--mb needs at least 10'
