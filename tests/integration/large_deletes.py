@@ -25,8 +25,8 @@ def test_a_follower_shows_the_delete_that_it_has_answered():
 
 
 def test_watches_and_the_history_get_every_step():
-    """The steps end at their limit in bytes."""
-    with EtcdCluster(1, "lmdb", "[threads]\nworkers = 2\napply = on\n") as cluster:
+    """The steps end at their limit in bytes. The put waits for them, which takes seconds under a sanitizer."""
+    with EtcdCluster(1, "lmdb", "[threads]\nworkers = 2\napply = on\n[http]\nrequest_timeout = 2m\n") as cluster:
         with client.Grpc(cluster.leader().etcd) as grpc:
             fill(grpc, 68, 500_000, 2)
             before, earlier = grpc.revision(), grpc.watch(**KEYS)
