@@ -248,7 +248,7 @@ figure_etcd() {
     measure etcd failover replace backup
 }
 
-# All nodes copy their files in the purge, after long snapshots have made those grow.
+# Long snapshots make the files grow, and the purge then needs space for a copy and a new base.
 choose_size() {
     local fits=$((($(df -B 1MB --output=avail "$work" | tail -n 1) - 10000) / 13))
     [ -n "$mb" ] || ((fits >= 100)) || refuse "the disk of $work needs 12 GB of free space"
