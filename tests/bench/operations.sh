@@ -22,9 +22,12 @@ going in an open loop, through etcd's API on all ready nodes. Meanwhile, one aft
   base      creates the archive's directory; until a base backup is uploaded and read back
   purge     until all nodes have purged
 
-etcd runs the first three. All runs at a size and at its tenth, and gives a Markdown table. In the
-end each node must have every acknowledged write. The p99 of a failover has no target of its own,
-since nothing is written during an election, but it counts towards that of the whole run.
+All runs at a size and at its tenth, and gives a Markdown table. In the end each node of dkv must have
+every acknowledged write. The p99 of a failover has no target of its own, since nothing is written
+during an election, but it counts towards that of the whole run.
+
+etcd runs the first three. Its node may never catch up under this load, so the wait for it ends after
+two minutes and 40 s for each GB. A footnote then says that the time is a lower bound.
 
   --mb N         megabytes of values: 10000, or what fits; the disk needs 13 times that and 10 GB
   --only A,B     dkv,etcd
@@ -110,8 +113,18 @@ start_node() {
     instruct pids "${pids[@]}"
 }
 
+# await_node NODE OPERATION: a node of etcd that stays behind is killed, and left in $straggler.
 await_node() {
-    wait_for "$patience" answers_reads "$1" && instruct use "${endpoints[@]}"
+    local limit=$patience
+    [ "$store" != etcd ] || limit=$((120 + size / 25))
+    if wait_for "$limit" answers_reads "$1"; then
+        instruct use "${endpoints[@]}"
+        return
+    fi
+    [ "$store" = etcd ] || return 1
+    footnote "etcd's node did not serve within $limit s in $2 at $size MB in round $round; its time is a lower bound."
+    straggler=$1
+    kill_node "$1"
 }
 
 run_quiet() {
@@ -120,7 +133,7 @@ run_quiet() {
 
 run_failover() {
     local node=$leader
-    kill_node "$node" && wait_for 60 find_leader && start_node "$node" && await_node "$node"
+    kill_node "$node" && wait_for 60 find_leader && start_node "$node" && await_node "$node" failover
 }
 
 # Freeing the files at once would stall the other nodes, which share the disk only here.
@@ -136,16 +149,22 @@ has_three_voters() {
     look "$leader" /cluster/members && [[ $look_body != *'"role":"'@(learner|joining)* ]]
 }
 
+etcd_remove() {
+    local id
+    id=$(store_curl "$endpoint" /v3/cluster/member/list -d '{}' | jq -er ".members[] | select(.name == \"$1\").ID") &&
+        ctl member remove "$(printf %x "$id")"
+}
+
 run_replace() {
-    local node=$((leader % 3 + 1)) id
-    id=$(status "$node" .header.member_id) && kill_node "$node" && wipe "$work/n$node" &&
-        mkdir -m 700 "$work/n$node" && instruct mark replace || return 1
+    local node=${straggler:-$((leader % 3 + 1))}
+    [ -n "$straggler" ] || kill_node "$node" || return 1
+    wipe "$work/n$node" && mkdir -m 700 "$work/n$node" && instruct mark replace || return 1
     if [ "$store" = etcd ]; then
-        wait_for 60 ctl member remove "$(printf %x "$id")" &&
+        wait_for 60 etcd_remove "n$node" &&
             wait_for 60 ctl member add "n$node" --peer-urls "${etcd_peers[node]#*=}" && start_node "$node"
     else
         start_node "$node" && wait_for 60 ctl members replace "n$node" --yes && wait_for "$patience" has_three_voters
-    fi && await_node "$node"
+    fi && await_node "$node" replace
 }
 
 run_backup() {
@@ -213,7 +232,7 @@ operate_all() {
     nap "$seconds"
     operate quiet && instruct mark all || return 1
     for name in "$@"; do operate "$name" || return 1; done
-    end_period all && instruct verify
+    end_period all && { [ "$store" = etcd ] || instruct verify; }
 }
 
 # keep_logs STORE
@@ -224,7 +243,7 @@ keep_logs() {
 
 # measure STORE OPERATION...: with its default, the log kept for the missing archive would spare a snapshot.
 measure() {
-    local period periods=()
+    local period periods=() straggler=''
     store_new "$1" 3 '[archive]' "url = file://$work/archive" "key_file = $work/key" 'backlog_max = 64MiB' ||
         give_up "$1 starts"
     { start_client && operate_all "${@:2}"; } || trouble "$1 at $size MB"
@@ -263,7 +282,7 @@ conclude() {
     memory=$(awk '$1 == "MemTotal:" { print int($2 / 2^20) }' /proc/meminfo)
     [ ! -f "$work/results" ] || sed -i "/$row/d" "$work/results"
     [[ $only != *dkv* ]] || round=$rounds record "$row" dkv "$extra_elections" 'dkv <= 0'
-    [ -n "$missing" ] || footnote 'Each node had every acknowledged write.'
+    [[ -n $missing || $only != *dkv* ]] || footnote 'Each node of dkv had every acknowledged write.'
     footnote "The nodes share one disk and $memory GiB of memory."
     report
 }
