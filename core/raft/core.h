@@ -110,6 +110,7 @@ struct raft {
 
     /* elections */
     uint64_t election_at_us;
+    uint64_t grace_until_us; /* after RAFT_PAUSED */
     uint64_t leader_contact_us;
     bool leader_gone;                   /* its connection broke since */
     uint64_t round;                     /* of pre-votes */
@@ -220,6 +221,7 @@ void raft__on_vote_reply(struct raft *r, const struct raft_message *m);
 void raft__election_persisted(struct raft *r);
 void raft__election_tick(struct raft *r);
 void raft__leader_tick(struct raft *r);
+uint64_t raft__election_deadline(const struct raft *r);
 uint64_t raft__leader_deadline(const struct raft *r);
 bool raft__is_promotable(const struct raft *r);
 

@@ -9,6 +9,10 @@
  * depose it. */
 #include "raft/core.h"
 
+#include "base/minmax.h"
+
+enum { GRACE_TIMEOUTS_MAX = 3 };
+
 static uint64_t random_between(struct raft *r, uint64_t low, uint64_t high)
 {
     return low + rng_below(&r->rng, high > low ? high - low : 1);
@@ -399,9 +403,23 @@ void raft__on_vote_reply(struct raft *r, const struct raft_message *m)
     count_votes(r);
 }
 
+/* Silence during a local pause says nothing about the peers, so they get another timeout to be heard.
+ * The limit lets a node that keeps pausing still detect a failure. */
+static uint64_t with_grace(const struct raft *r, uint64_t due_us)
+{
+    uint64_t limit_us = due_us + GRACE_TIMEOUTS_MAX * r->config.election_timeout_us;
+
+    return max_u64(due_us, min_u64(r->grace_until_us, limit_us));
+}
+
+uint64_t raft__election_deadline(const struct raft *r)
+{
+    return r->leader != 0 && !r->leader_gone ? with_grace(r, r->election_at_us) : r->election_at_us;
+}
+
 void raft__election_tick(struct raft *r)
 {
-    if (r->role == RAFT_LEADER || r->now_us < r->election_at_us)
+    if (r->role == RAFT_LEADER || r->now_us < raft__election_deadline(r))
         return;
     if (r->role == RAFT_CANDIDATE && !r->vote_requested)
         timer_candidate(r); /* still waits for the own disk; another term would not help */
@@ -411,8 +429,7 @@ void raft__election_tick(struct raft *r)
         raft__campaign(r, RAFT_WHY_TIMEOUT);
 }
 
-/* The latest time by which a quorum, with ourselves, had been heard (check-quorum). */
-static uint64_t quorum_contact_us(const struct raft *r)
+uint64_t raft_quorum_contact_us(const struct raft *r)
 {
     SCRATCH uint64_t contact[MEMBERS_MAX];
 
@@ -421,15 +438,18 @@ static uint64_t quorum_contact_us(const struct raft *r)
     return raft__agreed_value(r, contact);
 }
 
+static uint64_t quorum_deadline(const struct raft *r)
+{
+    return with_grace(r, raft_quorum_contact_us(r) + r->config.election_timeout_us);
+}
+
 void raft__leader_tick(struct raft *r)
 {
-    uint64_t t = r->config.election_timeout_us;
-
     if (raft__disk_is_stalled(r)) {
         raft__become_follower(r, r->hard.term, 0, RAFT_WHY_DISK_STALL);
         return;
     }
-    if (quorum_contact_us(r) + t <= r->now_us) {
+    if (quorum_deadline(r) <= r->now_us) {
         raft__become_follower(r, r->hard.term, 0, RAFT_WHY_QUORUM_LOST);
         return;
     }
@@ -444,12 +464,9 @@ void raft__leader_tick(struct raft *r)
 
 uint64_t raft__leader_deadline(const struct raft *r)
 {
-    uint64_t at = r->heartbeat_at_us;
-    uint64_t quorum_us = quorum_contact_us(r);
+    uint64_t at = min_u64(r->heartbeat_at_us, quorum_deadline(r));
     uint64_t disk_us = raft__disk_deadline(r);
 
-    if (quorum_us + r->config.election_timeout_us < at)
-        at = quorum_us + r->config.election_timeout_us;
     if (disk_us < at)
         at = disk_us;
     if (r->transfer_target != 0 && r->transfer_at_us < at)

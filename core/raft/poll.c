@@ -117,7 +117,7 @@ void raft_poll(struct raft *r, struct raft_output *output_out)
 
 uint64_t raft_deadline_us(const struct raft *r)
 {
-    uint64_t at = r->election_at_us;
+    uint64_t at = raft__election_deadline(r);
 
     if (!r->started || r->fatal)
         return RAFT_NEVER;

@@ -99,6 +99,7 @@ enum raft_event_type {
     RAFT_DAMAGED,    /* which entries of the own log cannot be read now */
     RAFT_ABANDON,    /* no voter has a copy of the damaged entry index: the log is cut there */
     RAFT_APPLIED_PART, /* as RAFT_APPLIED, and what was handed out after index is handed out again */
+    RAFT_PAUSED,       /* this node has not run for a while */
 };
 
 /* Start from what recovery found.  The configuration is the one in force at snapshot_index; config
@@ -377,6 +378,8 @@ raft_index raft_retain_from(const struct raft *r);
 
 /* When a follower last heard its leader; 0 if it never did. */
 uint64_t raft_leader_contact_us(const struct raft *r);
+/* The latest time by which this leader had heard a quorum, itself included (check-quorum). */
+uint64_t raft_quorum_contact_us(const struct raft *r);
 
 /* Term of an entry from `compacted` to `last`; 0 outside. */
 raft_term raft_term_at(const struct raft *r, raft_index index);

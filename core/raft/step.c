@@ -340,6 +340,9 @@ static int dispatch(struct raft *r, const struct raft_event *event)
     case RAFT_TICK:
         tick(r);
         return DKV_OK;
+    case RAFT_PAUSED:
+        r->grace_until_us = r->now_us + r->config.election_timeout_us;
+        return DKV_OK;
     case RAFT_RECEIVE:
         return receive(r, event->message);
     case RAFT_PROPOSE:

@@ -192,8 +192,16 @@ static void carry_out(struct replica *r, const struct raft_output *out)
 
 /* --- the loop --- */
 
+/* The periodic work is overdue if the machine has stalled, or a turn has taken long. */
+static bool has_paused(const struct replica *r)
+{
+    return r->expiry_us != 0 && r->now_us >= r->expiry_us + r->config.election_us / 5;
+}
+
 static void tick(struct replica *r)
 {
+    if (has_paused(r))
+        (void)replica__step(r, &(struct raft_event){.type = RAFT_PAUSED});
     if (r->held_until_us != 0 && r->now_us >= r->held_until_us)
         r->held_until_us = 0;
     if (r->held_until_us == 0 && raft_deadline_us(r->raft) <= r->now_us)

@@ -267,7 +267,8 @@ struct node_view {
     char lost_peers[400]; /* "n1: why; n3: why": to whom it has no connection; core/node says it */
     char full_members[200]; /* "n1, n3": names, where this node leads and refuses writes for them */
     uint64_t turn_age_us;   /* since the raft loop last turned */
-    /* Since this node last heard the leader; 0 if it leads, UINT64_MAX if it never did. */
+    /* Since this node last heard the leader; UINT64_MAX if it never did. A leader has 0, unless its
+     * quorum is overdue. */
     uint64_t contact_age_us;
 };
 

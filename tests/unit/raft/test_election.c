@@ -364,6 +364,45 @@ static void test_r_e17_a_leader_steps_down_t_after_its_quorum_was_heard(void **s
     assert_int_equal(l->out.why, RAFT_WHY_QUORUM_LOST);
 }
 
+static void pause_for(struct lone *l, uint64_t us)
+{
+    l->now_us += us;
+    lone_step(l, (struct raft_event){.type = RAFT_PAUSED});
+    lone_wait(l, 0);
+}
+
+static void test_a_paused_leader_gives_its_quorum_another_timeout(void **state)
+{
+    struct lone *l = *state;
+
+    lone_new(l, 3);
+    lone_leader_settled(l);
+    pause_for(l, 2 * T_US);
+    assert_non_null(lone_sent(l, RAFT_MSG_HEARTBEAT, 2));
+    assert_true(raft_deadline_us(l->r) > l->now_us);
+    lone_wait(l, T_US - 1);
+    assert_int_equal(l->out.role, RAFT_LEADER);
+    lone_wait(l, 1);
+    assert_int_equal(l->out.role, RAFT_FOLLOWER);
+}
+
+static void test_a_paused_follower_waits_unless_the_leader_is_gone(void **state)
+{
+    struct lone *l = *state;
+
+    lone_prepare(l, 3);
+    l->config.fast_failover = true;
+    lone_start(l);
+    lone_heartbeat(l, 2, 1, 0, 0);
+    lone_persist(l);
+    pause_for(l, 2 * T_US);
+    assert_int_equal(l->out.role, RAFT_FOLLOWER);
+    assert_int_equal(raft_deadline_us(l->r), l->now_us + T_US);
+    lone_do(l, (struct raft_event){.type = RAFT_UNREACHABLE, .peer = 2});
+    lone_wait(l, 0);
+    assert_int_equal(l->out.role, RAFT_PRECANDIDATE);
+}
+
 static void test_r_e19_a_single_voter_leads_after_its_own_vote_is_durable(void **state)
 {
     struct lone *l = *state;
@@ -465,6 +504,8 @@ int main(void)
         LONE(test_r_e15_a_learner_does_not_campaign_but_votes),
         LONE(test_r_e16_a_stranger_or_a_stalled_disk_does_not_campaign),
         LONE(test_r_e17_a_leader_steps_down_t_after_its_quorum_was_heard),
+        LONE(test_a_paused_leader_gives_its_quorum_another_timeout),
+        LONE(test_a_paused_follower_waits_unless_the_leader_is_gone),
         LONE(test_r_e19_a_single_voter_leads_after_its_own_vote_is_durable),
         LONE(test_r_e20_nonsense_is_ignored),
         LONE(test_r_e21_every_refusal_carries_the_term),

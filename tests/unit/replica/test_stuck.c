@@ -233,6 +233,46 @@ static void test_a_leader_whose_plugin_has_no_snapshots_hands_over(void **state)
     assert_equal_states(all);
 }
 
+static void pause_all(struct replicas *all, uint64_t us)
+{
+    replicas_set_clock(all, all->now_us + us);
+    replicas_settle(all);
+}
+
+static void test_a_pause_of_all_nodes_causes_no_election(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all);
+    uint64_t term = replicas_view(all, leader).term;
+
+    for (uint64_t us = T_US; us <= 3 * T_US; us += T_US / 2) {
+        pause_all(all, us);
+        assert_int_equal(put(all, leader, "k"), DKV_OK);
+        assert_int_equal(replicas_view(all, leader).term, term);
+    }
+}
+
+static void test_nodes_that_keep_pausing_still_replace_a_leader(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t old = replicas_leader(all);
+    uint64_t term = replicas_view(all, old).term;
+    struct client_read r;
+
+    replicas_cut(all, old, true);
+    pause_all(all, 2 * T_US);
+    assert_true(replicas_view(all, old).contact_age_us >= 2 * T_US);
+    replicas_read(all, old, &r);
+    pause_all(all, T_US);
+    pause_all(all, T_US);
+    assert_int_not_equal(all->nodes[old].replica->role, RAFT_LEADER);
+    pause_all(all, T_US);
+    replicas_run(all, T_US / 2);
+    assert_true(replicas_view(all, (old + 1) % 3).term > term);
+    replicas_run(all, 2 * TIMEOUT_US);
+    assert_true(r.done == 1 && r.barrier.head.status != DKV_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -243,6 +283,8 @@ int main(void)
         WITH(test_an_answer_does_not_wait_for_the_leaders_own_log_disk),
         WITH(test_who_starts_with_more_in_storage_than_in_the_log_goes_on),
         WITH(test_a_log_that_begins_anew_is_confirmed_when_it_is_on_the_disk),
+        WITH(test_a_pause_of_all_nodes_causes_no_election),
+        WITH(test_nodes_that_keep_pausing_still_replace_a_leader),
         BOTH(test_a_log_is_not_given_up_for_a_storage_that_may_forget),
         IN_MEMORY(test_a_storage_that_may_forget_is_not_left_without_a_snapshot),
     };
