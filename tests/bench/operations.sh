@@ -121,8 +121,9 @@ await_node() {
         instruct use "${endpoints[@]}"
         return
     fi
-    [ "$store" = etcd ] || return 1
+    [ "$store" = etcd ] && kill -0 "${pids[$1]}" || return 1
     footnote "etcd's node did not serve within $limit s in $2 at $size MB in round $round; its time is a lower bound."
+    footnote "The other two went on with files of $(status "$leader" '.dbSize | tonumber / 1e6 | round') MB."
     straggler=$1
     kill_node "$1"
 }
