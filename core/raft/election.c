@@ -11,8 +11,6 @@
 
 #include "base/minmax.h"
 
-enum { GRACE_TIMEOUTS_MAX = 3 };
-
 static uint64_t random_between(struct raft *r, uint64_t low, uint64_t high)
 {
     return low + rng_below(&r->rng, high > low ? high - low : 1);
@@ -407,7 +405,7 @@ void raft__on_vote_reply(struct raft *r, const struct raft_message *m)
  * The limit lets a node that keeps pausing still detect a failure. */
 static uint64_t with_grace(const struct raft *r, uint64_t due_us)
 {
-    uint64_t limit_us = due_us + GRACE_TIMEOUTS_MAX * r->config.election_timeout_us;
+    uint64_t limit_us = due_us + RAFT_GRACE_TIMEOUTS_MAX * r->config.election_timeout_us;
 
     return max_u64(due_us, min_u64(r->grace_until_us, limit_us));
 }

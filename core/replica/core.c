@@ -143,6 +143,11 @@ uint64_t replica__leader_contact_us(const struct replica *r)
     return heard_us > r->led_until_us ? heard_us : r->led_until_us;
 }
 
+bool replica__is_quorum_overdue(const struct replica *r)
+{
+    return r->role == RAFT_LEADER && r->now_us > r->led_until_us + r->config.election_us;
+}
+
 int replica__transfer_leadership(struct replica *r, const struct replica_peer *to)
 {
     struct raft_event event = {.type = RAFT_TRANSFER};

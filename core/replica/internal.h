@@ -79,7 +79,7 @@ struct replica {
     raft_id leader;
     uint64_t roles; /* how often role, term or leader changed */
     uint64_t leader_since_us;
-    uint64_t led_until_us; /* it led, and does no more; 0 = never */
+    uint64_t led_until_us; /* when it last heard its quorum as the leader; 0 = never */
     raft_index commit_index;
     bool is_recovering;  /* it lacks something that it had acknowledged (core/raft/recovery.c) */
     bool has_lost_votes; /* and may have forgotten how it voted */
@@ -162,6 +162,8 @@ const struct raft_peer_status *replica__progress(const struct raft_status *statu
 bool replica__is_in_contact(const struct replica *r, const struct raft_peer_status *progress);
 /* When this node last heard a leader, or was one; 0: never. */
 uint64_t replica__leader_contact_us(const struct replica *r);
+/* This node still leads only because it has paused itself. */
+bool replica__is_quorum_overdue(const struct replica *r);
 int replica__transfer_leadership(struct replica *r, const struct replica_peer *to); /* NULL: any */
 
 /* The content is missing, corrupted or being replaced, so no decision may depend on r->state. */

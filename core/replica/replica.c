@@ -9,6 +9,7 @@
 #include "base/exit_codes.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "base/site.h"
 #include "replica/apply.h"
 #include "replica/client/api.h"
@@ -81,10 +82,8 @@ static void take_role(struct replica *r, const struct raft_output *out)
         return;
     log_role(r, out);
     r->roles++;
-    if (r->role == RAFT_LEADER) {
-        r->led_until_us = r->now_us;
+    if (r->role == RAFT_LEADER)
         replica__remember_all(r);
-    }
     r->role = out->role;
     r->term = out->term;
     r->leader = out->leader;
@@ -92,6 +91,7 @@ static void take_role(struct replica *r, const struct raft_output *out)
     lease__role_changed(r);
     if (r->role == RAFT_LEADER) {
         site_pass("election.won");
+        r->led_until_us = r->now_us;
         replica__begin_judging(r);
     }
     r->members_changed = true;
@@ -202,6 +202,8 @@ static void tick(struct replica *r)
 {
     if (has_paused(r))
         (void)replica__step(r, &(struct raft_event){.type = RAFT_PAUSED});
+    if (r->role == RAFT_LEADER)
+        r->led_until_us = max_u64(r->led_until_us, raft_quorum_contact_us(r->raft));
     if (r->held_until_us != 0 && r->now_us >= r->held_until_us)
         r->held_until_us = 0;
     if (r->held_until_us == 0 && raft_deadline_us(r->raft) <= r->now_us)

@@ -314,7 +314,11 @@ static void change_members(struct life *l)
 
 static void tick(struct life *l)
 {
-    l->now_us += next(l) * (uint64_t)T_US / 32;
+    uint64_t steps = next(l);
+
+    l->now_us += steps * T_US / 32;
+    if (steps % 8 == 5)
+        (void)step(l, (struct raft_event){.type = RAFT_PAUSED});
     if (raft_deadline_us(l->raft) <= l->now_us)
         (void)step(l, (struct raft_event){.type = RAFT_TICK});
 }

@@ -12,7 +12,8 @@
 enum {
     CONTACT_US = 1200000, /* a refused node calls again within a second */
     LIFT_US = 2 * TIMEOUT_US,
-    QUORUM_US = 5 * T_US, /* until a leader has stepped down, and its followers have noticed */
+    /* until a leader has stepped down, and its followers have noticed */
+    QUORUM_US = (5 + RAFT_GRACE_TIMEOUTS_MAX) * T_US,
     HISTORIES_MAX = 256
 };
 

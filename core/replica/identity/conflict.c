@@ -16,6 +16,7 @@ enum {
     RECENT_US = 3 * 1000 * 1000,  /* nodes call each other at least once a second */
     FORGET_US = 30 * 1000 * 1000, /* so long a rival is shown after the last contact */
     STALL_US = 500 * 1000,        /* an idle loop turns more often */
+    DOUBT_TIMEOUTS = 3 + RAFT_GRACE_TIMEOUTS_MAX,
     FLAG_RESOLVED = 1,
     FLAG_FENCES = 2
 };
@@ -33,11 +34,12 @@ static bool has_stood_still(const struct replica *r, uint64_t now_us)
 }
 
 /* A process that was suspended reads frames that have waited in its sockets, and takes their senders
- * for alive until an election timeout has passed.  They may have been lost long ago. */
+ * for alive until the leader has stepped down and its followers have noticed.  They may have been
+ * lost long ago. */
 void identity__note_turn(struct replica *r)
 {
     if (has_stood_still(r, r->now_us))
-        r->identity->doubts_until_us = r->now_us + 2 * r->config.election_us;
+        r->identity->doubts_until_us = r->now_us + DOUBT_TIMEOUTS * r->config.election_us;
     r->identity->turned_us = r->now_us;
 }
 

@@ -24,6 +24,8 @@ static bool has_unapplied_tick(const struct replica *r)
 
 static bool is_stalled(const struct replica *r)
 {
+    if (replica__is_quorum_overdue(r))
+        return true;
     return has_unapplied_tick(r) && r->now_us >= r->lease->clock.waiting_us + r->config.election_us;
 }
 

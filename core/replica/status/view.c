@@ -38,20 +38,12 @@ static const char *name_of(const struct replica *r, raft_id id)
     return "";
 }
 
-/* After a pause, a leader may outlast its quorum's silence, and must not claim to be up to date. */
-static uint64_t leader_age_us(const struct replica *r)
-{
-    uint64_t heard_us = raft_quorum_contact_us(r->raft);
-
-    return r->now_us > heard_us + r->config.election_us ? r->now_us - heard_us : 0;
-}
-
 static uint64_t contact_age_us(const struct replica *r)
 {
     uint64_t heard_us = replica__leader_contact_us(r);
 
-    if (r->role == RAFT_LEADER)
-        return leader_age_us(r);
+    if (r->role == RAFT_LEADER && !replica__is_quorum_overdue(r))
+        return 0;
     return heard_us == 0 ? UINT64_MAX : r->now_us - heard_us;
 }
 

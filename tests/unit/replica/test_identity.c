@@ -492,8 +492,25 @@ static void test_a_node_that_was_suspended_claims_no_quorum(void **state)
         replicas_settle(all);
     }
     assert_int_equal(put(all, replicas_leader(all)), DKV_OK);
-    replicas_run(all, 2 * T_US);
+    replicas_run(all, 6 * T_US);
     assert_int_equal(claim_of(all, 0).state, CLAIM_SERVING);
+}
+
+static void test_a_suspended_leader_claims_no_quorum_while_it_keeps_pausing(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader;
+
+    (void)found(all);
+    leader = replicas_leader(all);
+    replicas_set_clock(all, all->now_us + 3 * T_US);
+    replicas_settle(all); /* These answers stand for frames that have waited in the sockets. */
+    replicas_cut(all, leader, true);
+    for (int pauses = 0; pauses < 8; pauses++) {
+        replicas_set_clock(all, all->now_us + T_US);
+        replicas_settle(all);
+        assert_int_equal(claim_of(all, leader).state, CLAIM_NO_QUORUM);
+    }
 }
 
 /* The younger cluster has heard that it has no quorum, and may serve. */
@@ -504,7 +521,7 @@ static void test_a_node_that_claims_no_quorum_does_not_serve(void **state)
 
     (void)found(all);
     replicas_set_clock(all, all->now_us + 20 * T_US);
-    replicas_settle(all);
+    replicas_run(all, 4 * T_US);
     (void)call(all, 0, rival(&younger, CLAIM_NO_QUORUM));
     replicas_write(all, 0, &w, "key", "value");
     replicas_run(all, 3 * T_US);
@@ -536,6 +553,7 @@ int main(void)
         ONE_DURABLE(test_a_member_that_was_never_admitted_proves_an_old_copy),
         ONE_DURABLE(test_a_node_that_claims_no_quorum_does_not_serve),
         DURABLE(test_a_node_that_was_suspended_claims_no_quorum),
+        DURABLE(test_a_suspended_leader_claims_no_quorum_while_it_keeps_pausing),
     };
 
     return cmocka_run_group_tests_name("cluster identity", tests, NULL, NULL);

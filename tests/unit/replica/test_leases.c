@@ -231,6 +231,22 @@ static void test_a_leader_that_was_paused_reads_the_renewals_first(void **state)
     assert_int_equal(renew(all, 0, 1), 1000);
 }
 
+static void test_no_time_counts_while_the_quorum_is_overdue(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all);
+
+    grant(all, leader, 1, 1000);
+    replicas_cut(all, leader, true);
+    for (int pauses = 0; pauses < 7; pauses++) {
+        replicas_set_clock(all, all->now_us + T_US / 2);
+        replicas_settle(all);
+    }
+    replicas_cut(all, leader, false);
+    replicas_run(all, T_US / 2);
+    assert_int_equal(renew(all, leader, 1), 1000);
+}
+
 static void test_no_time_counts_while_the_storage_stands_still(void **state)
 {
     struct replicas *all = *state;
@@ -545,6 +561,7 @@ int main(void)
         DURABLE(test_a_handover_takes_no_time_from_a_lease),
         DURABLE(test_an_election_adds_its_length_and_a_second_at_most),
         BOTH(test_a_restart_of_all_nodes_does_not_reset_a_lease),
+        DURABLE(test_no_time_counts_while_the_quorum_is_overdue),
         ONE_DURABLE(test_a_leader_that_was_paused_reads_the_renewals_first),
         ONE_DURABLE(test_no_time_counts_while_the_storage_stands_still),
         ONE_DURABLE(test_no_time_counts_while_the_storage_is_full),

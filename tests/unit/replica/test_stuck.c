@@ -266,6 +266,7 @@ static void test_nodes_that_keep_pausing_still_replace_a_leader(void **state)
     pause_all(all, T_US);
     pause_all(all, T_US);
     assert_int_not_equal(all->nodes[old].replica->role, RAFT_LEADER);
+    assert_true(replicas_view(all, old).contact_age_us >= 4 * T_US);
     pause_all(all, T_US);
     replicas_run(all, T_US / 2);
     assert_true(replicas_view(all, (old + 1) % 3).term > term);
