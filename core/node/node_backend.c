@@ -70,14 +70,19 @@ static void worker_ask(struct service_backend *backend, struct request *request)
 
 static void worker_node_view(struct service_backend *backend, struct node_view *view_out)
 {
-    struct node_published *p = &((struct node *)rest_ctx(backend))->published;
+    struct node *n = rest_ctx(backend);
+    struct node_published *p = &n->published;
     uint64_t now_us = clock_now_us();
 
     pthread_mutex_lock(&p->lock);
     *view_out = p->view;
     view_out->turn_age_us = now_us > p->turned_us ? now_us - p->turned_us : 0;
     pthread_mutex_unlock(&p->lock);
-    if (view_out->role != VIEW_ROLE_LEADER && view_out->contact_age_us != UINT64_MAX)
+    /* A leader whose loop has stalled for an election timeout may have been replaced. */
+    if (view_out->role == VIEW_ROLE_LEADER && view_out->contact_age_us == 0 &&
+        view_out->turn_age_us < n->settings->raft.election_timeout_us)
+        return;
+    if (view_out->contact_age_us != UINT64_MAX)
         view_out->contact_age_us += view_out->turn_age_us;
 }
 
