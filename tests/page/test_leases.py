@@ -74,6 +74,8 @@ def test_thousands_of_leases_are_paged_by_keyboard(browser, _):
         browser.expect("#view", "Nothing matches")
         equal(node.ask_settled("GET", "/leases/" + ids[900]).status, 404)
 
+        for i in range(60):
+            assert "fence" in node.ask_settled("POST", f"/lock/job/{i:02}?ttl=1h").json()
         browser.click("#nav-locks")
         browser.expect("#locks")
         browser.click_button("Next")
