@@ -63,6 +63,8 @@ AS_IF([test "x$with_systemdsystemunitdir" != xno], [AC_SUBST([systemdsystemunitd
 AM_CONDITIONAL([HAVE_SYSTEMD], [test "x$with_systemdsystemunitdir" != xno])
 
 AC_SUBST([pluginsdir], ['${pkglibdir}/plugins'])
+AC_SUBST([DKV_ABI], [$(awk '/^.define DKV_ABI_M(AJ|IN)OR / { printf "%s%d", dot, $NF; dot = "." }' \
+    "$srcdir/include/dkv/plugin.h")])
 AC_CONFIG_FILES([Makefile dkv-plugin.pc])
 AC_OUTPUT
 
