@@ -188,9 +188,13 @@ is "a store that holds less than the cluster allows ends the start" 78 "$?"
 check "and the message says what it holds" grep -qF \
     'holds values of up to 1024 bytes, but the cluster allows' "$work/small.log"
 chmod go+w "$plugins/sorted.so"
+node_start 1
+check "a node with data waits while others can write its plugin, and says how to mend that" \
+    wait_for 10 grep -q 'node\.waiting.*chmod go-w' "$work/n1.log"
+node_stop 1
+mv "$work/n1" "$work/n1.old"
 timeout "$lib_patience" "$DKVD" --config "$work/n1.conf" >"$work/writable.log" 2>&1 </dev/null
-is "a plugin that others can write is not loaded" 77 "$?"
-check "and the message says how to mend it" grep -qF 'chmod go-w' "$work/writable.log"
+is "a new node exits instead" 77 "$?"
 
 rm "$plugins/tiny.so" "$plugins/tally.so" "$plugins/sorted.so" "$plugins/plain.so" "$plugins/checkpoint.so"
 make -s -C "$lib_builddir" uninstall "DESTDIR=$work/root" >"$work/uninstall.log" 2>&1
