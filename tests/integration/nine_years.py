@@ -54,10 +54,12 @@ def status():
 
 def usage_of(name):
     process = Path(f"/proc/{running[name].pid}")
+    # A fixed pool of these threads starts on demand, and each keeps three descriptors.
+    bucket_threads = attempt("ps", "-Lo", "comm", "-p", process.name).stdout.count("dkv-bucket")
     return {"disk": int(attempt("du", "-sB1", name + "/var/lib/dkv").stdout.split()[0]),
             "files": sum(len(files) for _, _, files in os.walk(name + "/var/lib/dkv")),
             "memory": int((process / "status").read_text().split("RssAnon:")[1].split()[0]) * 1024,
-            "descriptors": len(os.listdir(process / "fd"))}
+            "descriptors": len(os.listdir(process / "fd")) - 3 * bucket_threads}
 
 
 class Life:
