@@ -472,13 +472,20 @@ static void test_each_new_leader_reads_all_of_a_long_chain(void **state)
     assert_int_equal(keys_at(ARCHIVE_LATEST, 0), 20);
 }
 
+/* A whole day takes over ten minutes under a sanitizer. */
+#ifdef DKV_SANITIZED
+#define FULL_HOURS 3
+#else
+#define FULL_HOURS 23
+#endif
+
 /* The rest of the 400 is for the daily base, and for the verdicts of the followers. */
 static void test_an_idle_cluster_with_a_lease_makes_under_400_requests_a_day(void **state)
 {
     struct kv_txn_op grant = {.kind = KV_TXN_GRANT, .lease = 1, .ttl_ms = 100000000};
     struct request_write write = {.head = {.kind = REQUEST_WRITE, .done = on_answered}};
     struct request_flush request;
-    uint64_t requests, hours = getenv("TEST_FULL") != NULL ? 23 : 2;
+    uint64_t requests, hours = getenv("TEST_FULL") != NULL ? FULL_HOURS : 2;
     size_t segments;
 
     (void)state;
