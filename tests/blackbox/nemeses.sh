@@ -263,22 +263,21 @@ other_leads() { # other_leads NODE
 }
 
 nemesis_full_disk() { # the disk of the leader, then that of most nodes, is full for a while
-    local node other
+    local node other rc=0
     needs_disks || return 2
     why="btrfs needs free space even to overwrite, so a node may end (docs/operations.md)"
     [ "$file_system" != btrfs ] || return 2
     node=$(leader)
     other=$((node % nodes + 1))
-    fill_disk "$node"
-    wait_for 60 lacks_room "$node" || return 1
-    fill_disk "$other"
-    wait_for 60 lacks_room "$other" || return 1
-    nap "$hold"
-    rm "$work/disk$node/fill" "$work/disk$other/fill"
-    bitten="n$node and n$other said so"
+    bitten="n$node or n$other does not say so"
+    wait_for 60 lacks_room "$node" && wait_for 60 lacks_room "$other" && nap "$hold" || rc=1
+    rm -f "$work/disk$node/fill" "$work/disk$other/fill"
+    [ "$rc" = 0 ] && bitten="n$node and n$other said so"
 }
 
+# Fills the disk each time, because a node makes space by removing its history.
 lacks_room() {
+    fill_disk "$1"
     look "$1" /readyz/disk_writable && [ "$look_status" = 503 ]
 }
 
