@@ -139,12 +139,22 @@ static bool is_dkv(const ASN1_STRING *uri)
            strncasecmp((const char *)ASN1_STRING_get0_data(uri), "dkv://", 6) == 0;
 }
 
+/* The last CN counts, as UTF-8.  A BMPString may end with a NUL. */
 static bool has_common(const X509 *cert, const char *name)
 {
     const X509_NAME *subject = X509_get_subject_name(cert);
-    int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+    const ASN1_STRING *last = NULL;
+    unsigned char *text = NULL;
+    int len;
+    bool is_same;
 
-    return at >= 0 && is_text(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)), name);
+    for (int at = -1; (at = X509_NAME_get_index_by_NID(subject, NID_commonName, at)) >= 0;)
+        last = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at));
+    len = last == NULL ? 0 : ASN1_STRING_to_UTF8(&text, last);
+    is_same = len > 0 && strcmp((const char *)text, name) == 0 &&
+              (size_t)len <= strlen(name) + (ASN1_STRING_type(last) == V_ASN1_BMPSTRING);
+    OPENSSL_free(text);
+    return is_same;
 }
 
 /* By its only dkv:// URI; without one by a DNS name, and who is no node also by the common name. */
@@ -193,7 +203,9 @@ static void check_role(X509 *cert, int role, const char *wanted)
     } else {
         dkv_assert(identity.name[0] == '\0' && identity.why[0] != '\0');
     }
-    check_words(identity.name);
+    /* As in etcd, a client's CN may have any characters. */
+    if (role != DKV_ROLE_HTTP_SERVER || !has_common(cert, identity.name))
+        check_words(identity.name);
     check_words(identity.why);
 }
 
