@@ -271,6 +271,22 @@ def test_all_nodes_warn_of_a_client_until_it_has_renewed():
                ("client", "app", "renewed"), ("client", "app", "ok")])
 
 
+def test_the_name_of_a_client_stays_text():
+    names = ["a\x1b[2J\r\nforged", "b\x9b2J", "c" + "\U0001f511" * 63]
+    with Secure(1) as cluster:
+        node, certs = cluster.nodes[0], cluster.certs
+        for name in names:
+            subprocess.run(["openssl", "req", "-x509", "-utf8", "-newkey", "ed25519", "-nodes", "-days", "1",
+                            "-subj", "/CN=" + name, "-addext", "basicConstraints=CA:FALSE", "-CA", "ca.pem",
+                            "-CAkey", "ca.key", "-keyout", "odd.key", "-out", "odd.pem"],
+                           cwd=certs, env=shifted_clock(-20 * HOUR_S), capture_output=True, check=True)
+            assert accepts(node, cluster.context("odd"))
+            await_log(node, "certificate.expiring", 'client \\"' + name[0])
+        wait_for(lambda: len(warnings(node)) == len(names), "a warning for each")
+        for text in cluster.dkvctl("status"), cluster.dkvctl("certificates"), Path(node.path + ".log").read_text():
+            assert "forged" in text and "\nforged" not in text and not set(text) & set("\x1b\x9b"), ascii(text)
+
+
 def test_links_change_to_new_certificates_without_a_failed_write():
     def write(node):
         with contextlib.closing(connect(node.port, context)) as connection:
