@@ -7,7 +7,7 @@ enum { SOURCE_WIDTH = 72 };
 
 static const char head[] =
     ".\\\" Generated from cli/args/table.c by: dkvctl __manual > docs/reference/man/dkvctl.1\n"
-    ".TH DKVCTL 1 2026-12-28 dkv \"dkv manual\"\n"
+    ".TH DKVCTL 1 2026-12-30 dkv \"dkv manual\"\n"
     ".SH NAME\n"
     "dkvctl \\- use and operate a dkv cluster\n"
     ".SH SYNOPSIS\n"

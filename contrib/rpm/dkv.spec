@@ -107,7 +107,7 @@ systemd-sysusers dkv.conf && systemd-tmpfiles --create dkv.conf || :
 %endif
 
 %changelog
-* Tue Dec 29 2026 dkv maintainers <dkv@example.org> - 0.5.0-1
+* Wed Dec 30 2026 dkv maintainers <dkv@example.org> - 0.5.0-1
 - See NEWS.md for the changes of this release.
 
 * Mon Dec 28 2026 dkv maintainers <dkv@example.org> - 0.4.0-1
