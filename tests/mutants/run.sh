@@ -119,7 +119,8 @@ kills() {
     ! passes "$1" "$with_mutant" "$own/build" || return 1
     # Only the seed that has failed must pass without the mutant.
     [[ $1 != sim:* ]] || seed=$(sed -n 's/^FAILED: [a-z]* seed \([0-9]*\):.*/\1/p' "$own/output")
-    grep -qsxF "$1 $seed" "$work/good" || passes "$1" "$program" "$PWD" "$seed" || die "$1 fails without a mutant"
+    grep -qsxF "$1 $seed" "$work/good" || passes "$1" "$program" "$PWD" "$seed" ||
+        die "$1 fails without a mutant:"$'\n'"$(tail -n 200 "$own/output" | sed 's/^/# /')"
     echo "$1 $seed" >>"$work/good"
 }
 
