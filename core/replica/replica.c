@@ -365,8 +365,9 @@ static void on_raft(struct replica *r, const struct peer_frame *frame)
         r->frames_refused++;
         return;
     }
-    if (message.type == RAFT_MSG_APPEND)
-        r->held_until_us = 0; /* there is a leader */
+    /* A leader ends the hold.  It may send no entries until a heartbeat is answered. */
+    if (message.type == RAFT_MSG_APPEND || message.type == RAFT_MSG_HEARTBEAT)
+        r->held_until_us = 0;
     if (r->held_until_us != 0 || replica__abstains(r, &message) || !replica__can_read(r, &message))
         return;
     event.message = &message;

@@ -148,6 +148,19 @@ def test_waiting_nodes_take_a_shorter_line():
             cluster.scale(count)[0].put("key", "value")
 
 
+def test_a_node_that_is_down_for_the_first_election_follows():
+    with Replicas(3) as cluster:
+        n1, n2, n3 = cluster.nodes
+        for node in cluster.nodes:
+            node.start()
+        wait_for(lambda: all(node.log().count("net.connected") >= 2 for node in cluster.nodes), "all links")
+        n1.kill()
+        wait_for(lambda: n2.is_ready() and n3.is_ready(), "the bootstrap")
+        n2.put("key", "value")
+        cluster.scale(3)
+        equal(n1.get("key"), b"value")
+
+
 def test_the_first_of_a_grown_cluster_asks_all_replicas():
     with Replicas(5) as cluster:
         n1, *others = cluster.nodes

@@ -398,6 +398,33 @@ static void test_a_storage_that_is_behind_the_log_is_refused(void **state)
     replicas_start(all, 0);
 }
 
+static void hold_for_good(struct replicas *all, uint32_t n, struct replica_config *config)
+{
+    (void)all;
+    (void)n;
+    config->hold_us = UINT64_MAX / 2;
+}
+
+static void miss_the_bootstrap(struct replicas *all, uint64_t written_bytes)
+{
+    replicas_kill(all, 2);
+    fill(all, written_bytes);
+    all->adapt = hold_for_good;
+    replicas_start(all, 2);
+    replicas_run(all, 10 * T_US);
+    assert_equal_states(all);
+}
+
+static void test_a_node_that_missed_the_bootstrap_gets_the_log(void **state)
+{
+    miss_the_bootstrap(*state, VALUE);
+}
+
+static void test_a_node_that_missed_the_bootstrap_gets_a_snapshot(void **state)
+{
+    miss_the_bootstrap(*state, 8 * LOG_SIZE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -414,6 +441,8 @@ int main(void)
         ONE_DURABLE(test_a_storage_whose_last_entry_is_not_in_the_log_is_refused),
         ONE_DURABLE(test_a_storage_that_is_ahead_of_the_log_is_refused),
         ONE_DURABLE(test_a_storage_that_is_behind_the_log_is_refused),
+        DURABLE(test_a_node_that_missed_the_bootstrap_gets_the_log),
+        DURABLE(test_a_node_that_missed_the_bootstrap_gets_a_snapshot),
     };
 
     return cmocka_run_group_tests_name("start", tests, NULL, NULL);
