@@ -6,6 +6,9 @@
  *
  *   set FROM TO FAULT N   FROM and TO are numbers or `*`.  Faults: loss, twice, late, damage, reset (percent
  *                         of the frames), delay, jitter (ms), rate (kbit/s; what would wait longer than 400 ms is lost)
+ *   set FROM TO forget 1  as a firewall that has restarted: only connections made from now on pass
+ *   line PORT KBIT MS     all traffic of that station shares this rate in each direction, and a queue of MS
+ *   received PORT         how many bytes have been delivered to that station
  *   heal                  no faults any more
  *   count                 how many frames were passed, lost, twice, late, damaged, reset, delayed, since
  *                         the last `count`
@@ -37,17 +40,27 @@
 #define ROUND_FRAMES 64
 
 enum { PORTS_MAX = 10, FRAME_MAX = 2048, WAITING_MAX = 20000, HEADERS = 14 + 20 + 20 };
+enum { CONNECTIONS_MAX = 256 };
 
-enum fault { LOSS, TWICE, LATE, DAMAGE, RESET, DELAY, JITTER, RATE, FAULTS };
+enum fault { LOSS, TWICE, LATE, DAMAGE, RESET, DELAY, JITTER, RATE, FORGET, FAULTS };
 enum count { PASSED, LOST, SENT_TWICE, SENT_LATE, DAMAGED, WERE_RESET, DELAYED, COUNTS };
 
-static const char *const fault_names[FAULTS] = {"loss",  "twice", "late",   "damage",
-                                                "reset", "delay", "jitter", "rate"};
+static const char *const fault_names[FAULTS] = {"loss",  "twice",  "late", "damage", "reset",
+                                                "delay", "jitter", "rate", "forget"};
 
 struct link {
     uint32_t faults[FAULTS];
     uint64_t free_ns; /* when all before has been sent, at the rate */
     uint64_t last_ns; /* when the newest frame leaves: the order stays */
+    /* This ring has the pairs of TCP ports that have connected since `forget`. */
+    uint32_t connections[CONNECTIONS_MAX];
+    size_t connections_count;
+};
+
+/* One direction of a station's line. */
+struct line {
+    uint32_t kbit, queue_ms;
+    uint64_t free_ns;
 };
 
 /* A heap by time. */
@@ -59,6 +72,8 @@ struct frame {
 };
 
 static struct link links[PORTS_MAX][PORTS_MAX];
+static struct line uplinks[PORTS_MAX], downlinks[PORTS_MAX];
+static uint64_t received_bytes[PORTS_MAX];
 static int sockets[PORTS_MAX];
 static unsigned ports;
 static struct frame waiting[WAITING_MAX + 1];
@@ -84,6 +99,8 @@ static void send_frame(unsigned to, const uint8_t *data, size_t size)
     /* A station that is not there loses what is sent to it, as on any network. */
     if (send(sockets[to], data, size, MSG_DONTWAIT) < 0)
         counts[LOST]++;
+    else
+        received_bytes[to] += size;
 }
 
 static void keep(unsigned to, const uint8_t *data, size_t size, uint64_t due_ns)
@@ -169,6 +186,40 @@ static bool reset(uint8_t *data, size_t size)
     return true;
 }
 
+static bool passes_firewall(struct link *link, const uint8_t *data, size_t size)
+{
+    enum { FLAGS = 13, SYN = 2 };
+    size_t tcp = find_tcp(data, size);
+    uint32_t pair;
+
+    if (link->faults[FORGET] == 0 || tcp == 0)
+        return true;
+    memcpy(&pair, data + tcp, sizeof(pair));
+    for (size_t i = 0; i < link->connections_count && i < CONNECTIONS_MAX; i++) {
+        if (link->connections[i] == pair)
+            return true;
+    }
+    if ((data[tcp + FLAGS] & SYN) == 0)
+        return false;
+    link->connections[link->connections_count++ % CONNECTIONS_MAX] = pair;
+    return true;
+}
+
+/* Raises *sent_ns to the time at which the line has sent the frame.  False if its queue is full. */
+static bool enqueue(struct line *line, size_t size, uint64_t now, uint64_t *sent_ns)
+{
+    if (line->kbit == 0)
+        return true;
+    if (line->free_ns < now)
+        line->free_ns = now;
+    if (line->free_ns - now > line->queue_ms * NS_PER_MS)
+        return false;
+    line->free_ns += size * 8 * NS_PER_MS / line->kbit;
+    if (*sent_ns < line->free_ns)
+        *sent_ns = line->free_ns;
+    return true;
+}
+
 /* When the frame is to leave; 0: it is lost. */
 static uint64_t due_time(struct link *link, size_t size, uint64_t now)
 {
@@ -193,8 +244,11 @@ static uint64_t due_time(struct link *link, size_t size, uint64_t now)
 static void carry(unsigned from, unsigned to, uint8_t *data, size_t size, uint64_t now)
 {
     struct link *link = &links[from][to];
-    uint64_t due = due_time(link, size, now);
+    uint64_t due = 0, sent_ns = now;
 
+    if (passes_firewall(link, data, size) && enqueue(&uplinks[from], size, now, &sent_ns) &&
+        enqueue(&downlinks[to], size, now, &sent_ns))
+        due = due_time(link, size, sent_ns);
     if (due == 0 || waiting_count + 2 > WAITING_MAX) {
         counts[LOST]++;
         return;
@@ -257,8 +311,11 @@ static bool set(const char *from, const char *to, const char *name, uint32_t val
         fault++;
     for (unsigned i = 0; fault < FAULTS && i < ports; i++) {
         for (unsigned j = 0; j < ports; j++) {
-            if (matches(from, i) && matches(to, j))
-                links[i][j].faults[fault] = value;
+            if (!matches(from, i) || !matches(to, j))
+                continue;
+            links[i][j].faults[fault] = value;
+            if (fault == FORGET)
+                links[i][j].connections_count = 0;
         }
     }
     return fault < FAULTS;
@@ -268,13 +325,20 @@ static bool set(const char *from, const char *to, const char *name, uint32_t val
 static bool obey(void)
 {
     char line[128], from[8], to[8], name[16];
-    unsigned value;
+    unsigned value, port, queue_ms;
 
     if (fgets(line, sizeof(line), stdin) == NULL)
         return false;
     if (strcmp(line, "heal\n") == 0) {
         memset(links, 0, sizeof(links));
+        memset(uplinks, 0, sizeof(uplinks));
+        memset(downlinks, 0, sizeof(downlinks));
         puts("ok");
+    } else if (sscanf(line, "line %u %u %u", &port, &value, &queue_ms) == 3 && port < ports) {
+        uplinks[port] = downlinks[port] = (struct line){.kbit = value, .queue_ms = queue_ms};
+        puts("ok");
+    } else if (sscanf(line, "received %u", &port) == 1 && port < ports) {
+        printf("%llu\n", (unsigned long long)received_bytes[port]);
     } else if (strcmp(line, "count\n") == 0) {
         for (int i = 0; i < COUNTS; i++)
             printf("%llu%c", (unsigned long long)counts[i], i == COUNTS - 1 ? '\n' : ' ');
@@ -309,7 +373,7 @@ int main(int argc, char **argv)
 {
     struct pollfd polls[PORTS_MAX + 1] = {{.fd = STDIN_FILENO, .events = POLLIN}};
 
-    if (argc < 3 || argc > PORTS_MAX + 1) {
+    if (argc < 2 || argc > PORTS_MAX + 1) {
         fputs("usage: switch INTERFACE...\n", stderr);
         return 64;
     }
