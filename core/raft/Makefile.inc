@@ -6,5 +6,5 @@ RAFT_SOURCES = \
     core/raft/members.c core/raft/membership.c core/raft/change.c \
     core/raft/read_index.c core/raft/lease.c core/raft/recovery.c core/raft/transfer.c \
     core/raft/tail.h core/raft/tail.c core/raft/quorum.h core/raft/quorum.c \
-    core/raft/trace.c core/raft/damage.c
+    core/raft/trace.c core/raft/damage.c core/raft/timing.c core/raft/contact.c
 libdkvcore_a_SOURCES += $(RAFT_SOURCES)

@@ -68,7 +68,6 @@ struct raft_ticket {
     uint64_t number;
     raft_index claim; /* the log is durable up to here with it; lowered by truncation */
     struct raft_hard_state hard;
-    uint64_t issued_us;
 };
 
 /* A read that waits at the leader: its own (peer 0) or of another node's turn. */
@@ -92,6 +91,17 @@ struct raft_lease_round {
 };
 enum { RAFT_LEASE_ROUNDS = 8 };
 
+/* The answers to a request for votes, with a bit for each slot. */
+struct raft_tally {
+    uint64_t granted, refused, partial; /* partial: granted, but counts only if all grant */
+    uint64_t were_cut;                  /* of those: RAFT_WAS_CUT */
+};
+
+/* The largest samples of the last two periods. */
+struct raft_peak {
+    uint64_t current_us, previous_us, since_us;
+};
+
 struct raft {
     struct raft_config config;
     struct rng rng;
@@ -112,14 +122,27 @@ struct raft {
     uint64_t election_at_us;
     uint64_t grace_until_us; /* after RAFT_PAUSED */
     uint64_t leader_contact_us;
-    bool leader_gone;                   /* its connection broke since */
-    uint64_t round;                     /* of pre-votes */
-    uint64_t granted, refused, partial; /* partial: granted, but counts only if all grant */
-    uint64_t were_cut;                  /* of those: RAFT_WAS_CUT */
-    bool campaign_forced, vote_requested;
-    raft_id vote_reply_to; /* granted, not yet durable */
+    bool leader_gone;       /* its connection broke since */
+    raft_term contact_term; /* of leader_contact_us */
+    /* A round of pre-votes is numbered round_base plus its time, so an answer shows its delay. */
+    uint64_t round, round_base;
+    uint64_t backoff_us; /* The present round was prolonged by this. */
+    uint32_t yields;     /* So many rounds of this term were given up for those of other nodes. */
+    struct raft_tally prevotes, votes;
+    bool campaign_forced;
+    bool vote_requested; /* Votes of this term count, also during later pre-votes. */
+    uint64_t
+        voting_since_us; /* The term or vote has been on its way to disk since; 0: it is not. */
+    uint64_t vote_protected_until_us; /* Other candidates get no pre-vote before. */
+    raft_id vote_reply_to;            /* granted, not yet durable */
     uint32_t vote_reply_flags;
     uint64_t vote_reply_seq;
+
+    /* timing.c */
+    struct raft_peak timeouts, latencies;
+    uint64_t disk_progress_us; /* The oldest ticket has been the oldest since. */
+    raft_index timed_index;    /* Its commit is being timed; 0: none is. */
+    uint64_t timed_since_us, commit_latency_us;
 
     /* log */
     struct raft_tail tail;
@@ -166,7 +189,7 @@ struct raft {
     struct raft_read *reads; /* circular */
     uint32_t reads_head, reads_count, reads_max, reads_assigned;
     raft_id transfer_target;
-    uint64_t transfer_at_us;
+    uint64_t transfer_begun_us, transfer_at_us;
     bool transfer_sent;
     uint32_t transfer_failed;
 
@@ -213,17 +236,32 @@ void raft__timer_reset(struct raft *r);
 uint64_t raft__courtesy_us(const struct raft *r);
 void raft__campaign(struct raft *r, uint32_t why);        /* pre-vote */
 void raft__campaign_forced(struct raft *r, uint32_t why); /* at once */
-void raft__hear_leader(struct raft *r, raft_id leader);
 void raft__on_prevote(struct raft *r, const struct raft_message *m);
 void raft__on_prevote_reply(struct raft *r, const struct raft_message *m);
 void raft__on_vote(struct raft *r, const struct raft_message *m);
 void raft__on_vote_reply(struct raft *r, const struct raft_message *m);
 void raft__election_persisted(struct raft *r);
 void raft__election_tick(struct raft *r);
+bool raft__is_promotable(const struct raft *r);
+bool raft__vote_is_durable(const struct raft *r); /* and the term */
+
+/* contact.c */
+void raft__hear_leader(struct raft *r, raft_id leader);
+void raft__lose_leader(struct raft *r);
+bool raft__has_live_leader(const struct raft *r);
+void raft__on_receiving(struct raft *r, raft_id from);
 void raft__leader_tick(struct raft *r);
 uint64_t raft__election_deadline(const struct raft *r);
 uint64_t raft__leader_deadline(const struct raft *r);
-bool raft__is_promotable(const struct raft *r);
+
+/* timing.c */
+void raft__note_gap(struct raft *r, uint64_t since_us); /* A peer's silence ends now. */
+void raft__note_round_trip(struct raft *r, uint64_t sent_us);
+void raft__note_latency(struct raft *r, uint64_t latency_us); /* of a sync or commit */
+void raft__time_commits(struct raft *r);                      /* in each poll of a leader */
+bool raft__disk_is_stalled(const struct raft *r);
+bool raft__disk_is_outrun(
+    const struct raft *r); /* It is stalled, and the others are much faster. */
 
 /* replication.c: the leader */
 int raft__propose(struct raft *r, const struct raft_event *event);
@@ -276,8 +314,6 @@ void raft__truncate(struct raft *r, raft_index from);
 void raft__issue_ticket(struct raft *r, struct raft_output *out);
 void raft__on_persisted(struct raft *r, uint64_t ticket);
 void raft__on_vote_persisted(struct raft *r, uint64_t ticket);
-bool raft__disk_is_stalled(const struct raft *r);
-uint64_t raft__disk_deadline(const struct raft *r);
 void raft__drop_range(struct raft *r, raft_index first, raft_index last, uint32_t why);
 
 /* apply.c */
@@ -338,7 +374,7 @@ void raft__recovery_ends_alone(struct raft *r); /* a follower's */
 bool raft__peer_speaks(struct raft *r, struct raft_peer *p, const struct raft_message *m);
 bool raft__peer_is_whole_again(const struct raft *r, const struct raft_peer *p);
 uint64_t raft__agreed_value(const struct raft *r, const uint64_t *value);
-enum raft_vote_result raft__agreed_vote(const struct raft *r);
+enum raft_vote_result raft__agreed_vote(const struct raft *r, const struct raft_tally *tally);
 
 /* damage.c: entries that the log has by index and term only */
 int raft__on_damaged(struct raft *r, raft_index first, raft_index last);

@@ -1,15 +1,22 @@
 /* Terms, timers and votes (dissertation 3.4, 4.2.3, 6.2, 9.6).
  *
- * A follower that hears no leader for a random time in [T, 2T) asks first whether it could win
+ * A follower that hears no leader for its timeout and up to T more asks first whether it could win
  * (pre-vote); that changes nobody's state.  With a quorum it raises its term, votes for itself, and
  * only when that is on disk asks for votes: else a crash could make it campaign twice in one term
  * and, being re-granted by a voter that knows only the id, lead it twice with different entries.
  *
  * Whoever hears from a live leader refuses both kinds of votes, so a node behind a bad link cannot
- * depose it. */
+ * depose it.
+ *
+ * An election ends however slow the disks are.  A node whose vote is being synced neither times out
+ * nor answers pre-votes, so no later term begins while a vote that is needed is on its way.  And a
+ * candidate still counts the votes of its term while it asks for pre-votes again. */
 #include "raft/core.h"
 
 #include "base/minmax.h"
+
+/* A node that cannot win may keep asking, so others yield to it only so often in a term. */
+enum { YIELDS_MAX = 4 };
 
 static uint64_t random_between(struct raft *r, uint64_t low, uint64_t high)
 {
@@ -26,7 +33,8 @@ void raft__timer_reset(struct raft *r)
 {
     uint64_t t = r->config.election_timeout_us;
 
-    r->election_at_us = r->now_us + raft__courtesy_us(r) + random_between(r, t, 2 * t);
+    r->election_at_us =
+        r->now_us + raft__courtesy_us(r) + raft_timeout_us(r) + random_between(r, 0, t);
 }
 
 /* A candidate protects no leader, so it tries again sooner: this is what a split vote costs. */
@@ -34,7 +42,7 @@ static void timer_candidate(struct raft *r)
 {
     uint64_t t = r->config.election_timeout_us;
 
-    r->election_at_us = r->now_us + random_between(r, t / 2, t);
+    r->election_at_us = r->now_us + r->backoff_us + random_between(r, t / 2, t);
 }
 
 static void stop_leading(struct raft *r, uint32_t why)
@@ -55,8 +63,12 @@ void raft__become_follower(struct raft *r, raft_term term, raft_id leader, uint3
     bool was_follower = r->role == RAFT_FOLLOWER;
 
     dkv_assert(term >= r->hard.term);
-    if (r->role == RAFT_LEADER)
+    if (r->role == RAFT_LEADER) {
         stop_leading(r, why);
+        if (why == RAFT_WHY_HIGHER_TERM && raft__disk_is_outrun(r))
+            why = RAFT_WHY_DISK_STALL;
+    }
+    r->vote_requested = false;
     if (r->leader != leader) {
         raft__reads_fail_remote(r, why);
         r->leader_is_careful = false;
@@ -64,6 +76,7 @@ void raft__become_follower(struct raft *r, raft_term term, raft_id leader, uint3
     if (term > r->hard.term) {
         r->hard.term = term;
         r->hard.vote = 0;
+        r->yields = 0;
         r->vote_reply_to = 0;
         r->matched = r->commit;
         r->acked = 0;
@@ -78,15 +91,6 @@ void raft__become_follower(struct raft *r, raft_term term, raft_id leader, uint3
     r->leader = leader;
     if (!was_follower)
         raft__timer_reset(r);
-}
-
-void raft__hear_leader(struct raft *r, raft_id leader)
-{
-    if (r->role != RAFT_FOLLOWER || r->leader != leader)
-        raft__become_follower(r, r->hard.term, leader, RAFT_WHY_LEADER_FOUND);
-    r->leader_contact_us = r->now_us;
-    r->leader_gone = false;
-    raft__timer_reset(r);
 }
 
 static bool votes_in(const struct raft *r, const struct raft_conf *conf)
@@ -125,18 +129,19 @@ static uint32_t vote_flags(const struct raft *r, raft_term log_term, raft_index 
 }
 
 /* The first answer to a request counts; another one is a copy. */
-static void note_grant(struct raft *r, uint64_t bit, uint32_t flags)
+static void note_grant(struct raft_tally *tally, uint64_t bit, uint32_t flags)
 {
-    if ((r->granted & bit) != 0)
+    if ((tally->granted & bit) != 0)
         return;
-    r->granted |= bit;
-    r->partial |= (flags & RAFT_PARTIAL) != 0 ? bit : 0;
-    r->were_cut |= (flags & RAFT_WAS_CUT) != 0 ? bit : 0;
+    tally->granted |= bit;
+    tally->partial |= (flags & RAFT_PARTIAL) != 0 ? bit : 0;
+    tally->were_cut |= (flags & RAFT_WAS_CUT) != 0 ? bit : 0;
 }
 
-static void vote_for_self(struct raft *r)
+static void vote_for_self(const struct raft *r, struct raft_tally *tally)
 {
-    note_grant(r, self_bit(r), vote_flags(r, raft__tail_last_term(&r->tail), r->tail.last));
+    *tally = (struct raft_tally){0};
+    note_grant(tally, self_bit(r), vote_flags(r, raft__tail_last_term(&r->tail), r->tail.last));
 }
 
 static void ask_for_votes(struct raft *r, uint32_t type, raft_term term)
@@ -169,12 +174,15 @@ static void ask_for_votes(struct raft *r, uint32_t type, raft_term term)
 
 static void become_leader(struct raft *r)
 {
-    dkv_assert(r->role == RAFT_CANDIDATE);
+    dkv_assert(r->role == RAFT_CANDIDATE || r->role == RAFT_PRECANDIDATE);
     dkv_assert(r->hard_durable.term == r->hard.term &&
                r->hard_durable.vote == r->config.self); /* I-14 */
     r->role = RAFT_LEADER;
     r->leader = r->config.self;
     r->why = RAFT_WHY_ELECTED;
+    r->vote_requested = false;
+    r->vote_protected_until_us = r->backoff_us = 0;
+    r->timed_index = 0;
     r->leader_gone = false;
     for (uint32_t i = 0; i < r->peers_count; i++) {
         raft__peer_reset(r, &r->peers[i]);
@@ -193,41 +201,73 @@ static void campaign_for_real(struct raft *r)
     raft__become_follower(r, r->hard.term + 1, 0, r->why);
     r->hard.vote = r->config.self;
     r->role = RAFT_CANDIDATE;
-    r->granted = r->refused = r->partial = r->were_cut = 0;
-    r->vote_requested = false;
     timer_candidate(r);
     raft__election_persisted(r);
 }
 
+static void withdraw(struct raft *r)
+{
+    uint64_t again_us = r->election_at_us;
+
+    raft__become_follower(r, r->hard.term, 0, RAFT_WHY_LOST);
+    r->election_at_us = again_us;
+}
+
+static void end_prevote(struct raft *r)
+{
+    dkv_assert(r->role == RAFT_PRECANDIDATE);
+    if (r->vote_requested)
+        r->role = RAFT_CANDIDATE;
+    else
+        withdraw(r);
+}
+
+static void count_prevotes(struct raft *r)
+{
+    enum raft_vote_result result = raft__agreed_vote(r, &r->prevotes);
+
+    if (result == RAFT_VOTE_WON)
+        campaign_for_real(r);
+    else if (result == RAFT_VOTE_LOST)
+        end_prevote(r);
+}
+
 static void count_votes(struct raft *r)
 {
-    switch (raft__agreed_vote(r)) {
-    case RAFT_VOTE_WON:
-        if (r->role == RAFT_PRECANDIDATE)
-            campaign_for_real(r);
-        else
-            become_leader(r);
-        break;
-    case RAFT_VOTE_LOST: {
-        uint64_t again_us = r->election_at_us;
+    enum raft_vote_result result = raft__agreed_vote(r, &r->votes);
 
-        raft__become_follower(r, r->hard.term, 0, RAFT_WHY_LOST);
-        r->election_at_us = again_us;
-        break;
+    if (result == RAFT_VOTE_WON)
+        become_leader(r);
+    else if (result == RAFT_VOTE_LOST)
+        withdraw(r);
+}
+
+bool raft__vote_is_durable(const struct raft *r)
+{
+    return r->hard_durable.term == r->hard.term && r->hard_durable.vote == r->hard.vote;
+}
+
+/* The timer did not run during the sync, and the vote now needs time to take effect. */
+static void resume_timer(struct raft *r)
+{
+    if (r->leader == 0) {
+        r->election_at_us = min_u64(r->election_at_us + (r->now_us - r->voting_since_us),
+                                    r->now_us + raft__courtesy_us(r) + 2 * raft_timeout_us(r));
+        r->vote_protected_until_us = r->now_us + r->config.election_timeout_us / 2;
     }
-    case RAFT_VOTE_PENDING:
-        break;
-    }
+    r->voting_since_us = 0;
 }
 
 /* The moment a candidate's own vote is on disk it may ask for others, and a voter may tell. */
 void raft__election_persisted(struct raft *r)
 {
-    bool is_durable = r->hard_durable.term == r->hard.term && r->hard_durable.vote == r->hard.vote;
+    bool is_durable = raft__vote_is_durable(r);
 
+    if (is_durable && r->voting_since_us != 0)
+        resume_timer(r);
     if (r->role == RAFT_CANDIDATE && !r->vote_requested && is_durable) {
         r->vote_requested = true;
-        vote_for_self(r);
+        vote_for_self(r, &r->votes);
         ask_for_votes(r, RAFT_MSG_VOTE, r->hard.term);
         count_votes(r);
         return;
@@ -252,16 +292,17 @@ void raft__campaign(struct raft *r, uint32_t why)
             r->promised_until_us + random_between(r, 0, r->config.election_timeout_us / 4);
         return;
     }
-    raft__become_follower(r, r->hard.term, 0, why);
+    if (!r->vote_requested)
+        raft__become_follower(r, r->hard.term, 0, why);
     r->role = RAFT_PRECANDIDATE;
     r->why = why;
-    r->round++;
-    r->granted = r->refused = r->partial = r->were_cut = 0;
-    vote_for_self(r);
+    r->round = max_u64(r->round + 1, r->round_base + r->now_us);
+    vote_for_self(r, &r->prevotes);
     r->campaign_forced = false;
+    r->backoff_us /= 2;
     timer_candidate(r);
     ask_for_votes(r, RAFT_MSG_PREVOTE, r->hard.term + 1);
-    count_votes(r);
+    count_prevotes(r);
 }
 
 void raft__campaign_forced(struct raft *r, uint32_t why)
@@ -271,14 +312,6 @@ void raft__campaign_forced(struct raft *r, uint32_t why)
     r->campaign_forced = true;
     r->why = why;
     campaign_for_real(r);
-}
-
-static bool has_live_leader(const struct raft *r)
-{
-    if (r->role == RAFT_LEADER)
-        return true;
-    return r->leader != 0 && !r->leader_gone &&
-           r->now_us < r->leader_contact_us + r->config.election_timeout_us;
 }
 
 static bool log_is_good_enough(const struct raft *r, const struct raft_message *m)
@@ -304,15 +337,36 @@ static void refuse_vote(struct raft *r, const struct raft_message *m, uint32_t t
                                         .seq = m->seq});
 }
 
+static bool protects_vote(const struct raft *r, const struct raft_message *m)
+{
+    return r->hard.vote != 0 && r->hard.vote != m->from && r->now_us < r->vote_protected_until_us;
+}
+
+/* Of two nodes whose pre-votes cross only one goes on, because a split vote costs four syncs. */
+static bool has_precedence(const struct raft *r, const struct raft_message *m)
+{
+    return m->from < r->config.self || m->index != r->tail.last ||
+           m->log_term != raft__tail_last_term(&r->tail);
+}
+
 void raft__on_prevote(struct raft *r, const struct raft_message *m)
 {
     uint64_t soon = r->now_us + r->config.election_timeout_us / 4;
     uint32_t flags;
 
-    if (m->term <= r->hard.term || has_live_leader(r) || raft__has_promised(r) ||
-        !may_grant(r, m, &flags)) {
+    if (m->from == r->leader && m->term > r->hard.term)
+        raft__lose_leader(r); /* It has stepped down. */
+    /* A refusal would make the sender sync this term first, and its vote after that. */
+    if (r->leader == 0 && !raft__vote_is_durable(r))
+        return;
+    if (m->term <= r->hard.term || raft__has_live_leader(r) || raft__has_promised(r) ||
+        protects_vote(r, m) || !may_grant(r, m, &flags)) {
         refuse_vote(r, m, RAFT_MSG_PREVOTE_REPLY);
         return;
+    }
+    if (r->role == RAFT_PRECANDIDATE && has_precedence(r, m) && r->yields < YIELDS_MAX) {
+        r->yields++;
+        end_prevote(r);
     }
     raft__send(r, (struct raft_message){.type = RAFT_MSG_PREVOTE_REPLY,
                                         .flags = flags,
@@ -326,6 +380,17 @@ void raft__on_prevote(struct raft *r, const struct raft_message *m)
         r->election_at_us = soon;
 }
 
+/* Only a late answer prolongs a round, so a partition leaves no back-off behind.  It grows step by
+ * step, because the sender may have been paused. */
+static void back_off(struct raft *r, uint64_t round)
+{
+    if (round < r->round_base || round - r->round_base > r->now_us)
+        return;
+    r->backoff_us = min_u64(r->now_us - (round - r->round_base),
+                            4 * r->backoff_us + r->config.election_timeout_us);
+    timer_candidate(r);
+}
+
 void raft__on_prevote_reply(struct raft *r, const struct raft_message *m)
 {
     uint32_t slot = raft__slot(r, m->from);
@@ -334,13 +399,18 @@ void raft__on_prevote_reply(struct raft *r, const struct raft_message *m)
         raft__become_follower(r, m->term, 0, RAFT_WHY_HIGHER_TERM);
         return;
     }
-    if (r->role != RAFT_PRECANDIDATE || m->seq != r->round || slot == MEMBERS_MAX)
+    if (r->role != RAFT_PRECANDIDATE || slot == MEMBERS_MAX)
         return;
+    if (m->seq != r->round) {
+        back_off(r, m->seq);
+        return;
+    }
     if ((m->flags & RAFT_REJECT) != 0)
-        r->refused |= (uint64_t)1 << slot;
+        r->prevotes.refused |= (uint64_t)1 << slot;
     else if (m->term == r->hard.term + 1)
-        note_grant(r, (uint64_t)1 << slot, m->flags);
-    count_votes(r);
+        note_grant(&r->prevotes, (uint64_t)1 << slot, m->flags);
+    raft__note_round_trip(r, r->round - r->round_base);
+    count_prevotes(r);
 }
 
 /* A candidate that asks again gets its vote again.  One that has forgotten what it did may have led in
@@ -356,7 +426,7 @@ static bool protects_leader(const struct raft *r, const struct raft_message *m)
 {
     if ((m->flags & RAFT_FORCED) != 0)
         return false;
-    return raft__has_promised(r) || (m->term > r->hard.term && has_live_leader(r));
+    return raft__has_promised(r) || (m->term > r->hard.term && raft__has_live_leader(r));
 }
 
 /* Judged by term and log alone, never by our own view of who is a member: the candidate may
@@ -389,85 +459,24 @@ void raft__on_vote_reply(struct raft *r, const struct raft_message *m)
 {
     uint32_t slot = raft__slot(r, m->from);
 
-    if (r->role != RAFT_CANDIDATE || slot == MEMBERS_MAX ||
+    if (!r->vote_requested || slot == MEMBERS_MAX ||
         (raft__has_lost_votes(r) && m->seq != r->recovery)) /* to a candidacy that is forgotten */
         return;
     if ((m->flags & RAFT_REJECT) != 0) {
-        if ((r->granted >> slot & 1) == 0)
-            r->refused |= (uint64_t)1 << slot;
+        if ((r->votes.granted >> slot & 1) == 0)
+            r->votes.refused |= (uint64_t)1 << slot;
     } else {
-        note_grant(r, (uint64_t)1 << slot, m->flags);
+        note_grant(&r->votes, (uint64_t)1 << slot, m->flags);
     }
     count_votes(r);
-}
-
-/* Silence during a local pause says nothing about the peers, so they get another timeout to be heard.
- * The limit lets a node that keeps pausing still detect a failure. */
-static uint64_t with_grace(const struct raft *r, uint64_t due_us)
-{
-    uint64_t limit_us = due_us + RAFT_GRACE_TIMEOUTS_MAX * r->config.election_timeout_us;
-
-    return max_u64(due_us, min_u64(r->grace_until_us, limit_us));
-}
-
-uint64_t raft__election_deadline(const struct raft *r)
-{
-    return r->leader != 0 && !r->leader_gone ? with_grace(r, r->election_at_us) : r->election_at_us;
 }
 
 void raft__election_tick(struct raft *r)
 {
     if (r->role == RAFT_LEADER || r->now_us < raft__election_deadline(r))
         return;
-    if (r->role == RAFT_CANDIDATE && !r->vote_requested)
-        timer_candidate(r); /* still waits for the own disk; another term would not help */
-    else if (r->role == RAFT_FOLLOWER && r->leader_gone)
+    if (r->role == RAFT_FOLLOWER && r->leader_gone)
         raft__campaign(r, RAFT_WHY_LEADER_GONE);
     else
         raft__campaign(r, RAFT_WHY_TIMEOUT);
-}
-
-uint64_t raft_quorum_contact_us(const struct raft *r)
-{
-    SCRATCH uint64_t contact[MEMBERS_MAX];
-
-    for (uint32_t i = 0; i < r->peers_count; i++)
-        contact[i] = i == r->self_slot ? r->now_us : r->peers[i].contact_us;
-    return raft__agreed_value(r, contact);
-}
-
-static uint64_t quorum_deadline(const struct raft *r)
-{
-    return with_grace(r, raft_quorum_contact_us(r) + r->config.election_timeout_us);
-}
-
-void raft__leader_tick(struct raft *r)
-{
-    if (raft__disk_is_stalled(r)) {
-        raft__become_follower(r, r->hard.term, 0, RAFT_WHY_DISK_STALL);
-        return;
-    }
-    if (quorum_deadline(r) <= r->now_us) {
-        raft__become_follower(r, r->hard.term, 0, RAFT_WHY_QUORUM_LOST);
-        return;
-    }
-    if (r->transfer_target != 0 && r->now_us >= r->transfer_at_us)
-        raft__transfer_abort(r, RAFT_WHY_TIMEOUT);
-    if (r->now_us >= r->heartbeat_at_us) {
-        r->heartbeat_at_us = r->now_us + r->config.heartbeat_us;
-        for (uint32_t i = 0; i < r->peers_count; i++)
-            r->peers[i].heartbeat_due = true;
-    }
-}
-
-uint64_t raft__leader_deadline(const struct raft *r)
-{
-    uint64_t at = min_u64(r->heartbeat_at_us, quorum_deadline(r));
-    uint64_t disk_us = raft__disk_deadline(r);
-
-    if (disk_us < at)
-        at = disk_us;
-    if (r->transfer_target != 0 && r->transfer_at_us < at)
-        at = r->transfer_at_us;
-    return r->wake_at_us < at ? r->wake_at_us : at;
 }

@@ -25,7 +25,8 @@ static void push_ticket(struct raft *r, struct raft_ticket t)
         r->tickets_max = max;
         r->tickets_head = 0;
     }
-    r->tickets_count++;
+    if (r->tickets_count++ == 0)
+        r->disk_progress_us = r->now_us;
     *ticket_at(r, r->tickets_count - 1) = t;
 }
 
@@ -86,13 +87,14 @@ void raft__issue_ticket(struct raft *r, struct raft_output *out)
     }
     if (!out->hard_changed && out->truncate_from == 0 && out->append_count == 0)
         return;
+    if (r->voting_since_us == 0 && !raft__vote_is_durable(r))
+        r->voting_since_us = r->now_us;
     r->hard_handed = r->hard;
     out->ticket = ++r->ticket_last;
     push_ticket(r, (struct raft_ticket){
                        .number = out->ticket,
                        .claim = r->installing ? 0 : r->tail.last,
                        .hard = r->hard,
-                       .issued_us = r->now_us,
                    });
 }
 
@@ -106,6 +108,8 @@ void raft__on_persisted(struct raft *r, uint64_t ticket)
         r->hard_durable = t->hard;
         r->tickets_head = (r->tickets_head + 1) % r->tickets_max;
         r->tickets_count--;
+        raft__note_latency(r, r->now_us - r->disk_progress_us);
+        r->disk_progress_us = r->now_us;
     }
     raft__election_persisted(r);
 }
@@ -123,16 +127,4 @@ void raft__on_vote_persisted(struct raft *r, uint64_t ticket)
     for (uint32_t i = 0; i < count; i++)
         ticket_at(r, i)->hard = r->hard_durable;
     raft__election_persisted(r);
-}
-
-uint64_t raft__disk_deadline(const struct raft *r)
-{
-    if (r->tickets_count == 0)
-        return RAFT_NEVER;
-    return ticket_at(r, 0)->issued_us + r->config.disk_stall_us;
-}
-
-bool raft__disk_is_stalled(const struct raft *r)
-{
-    return raft__disk_deadline(r) <= r->now_us;
 }

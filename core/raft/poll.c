@@ -58,6 +58,7 @@ static void lead(struct raft *r)
 {
     r->wake_at_us = RAFT_NEVER;
     raft__leader_commit(r);
+    raft__time_commits(r);
     raft__change_poll(r);
     raft__recovery_ends_leading(r);
     raft__reads_confirm(r);

@@ -32,9 +32,9 @@ struct raft_config {
     raft_id self;
     uint64_t seed; /* of timeouts and request numbers: must differ per node AND per start, or a
                       late answer to an earlier life's read could pass for one to this life's */
-    uint64_t election_timeout_us;   /* T [400000]: followers wait a random time in [T, 2T) */
+    uint64_t election_timeout_us;   /* T [400000]: the least raft_timeout_us() */
     uint64_t heartbeat_us;          /* [T / 5] */
-    uint64_t disk_stall_us;         /* a leader whose disk is stuck for longer gives up [5 T] */
+    uint64_t disk_stall_us;         /* a leader whose disk alone is stuck so long yields [5 T] */
     uint32_t msg_bytes_max;         /* payload of one APPEND [512 KiB]; one entry is always sent */
     uint32_t inflight_msgs_max;     /* APPENDs without reply per peer [4] */
     uint32_t inflight_bytes_max;    /* [4 MiB] */
@@ -103,6 +103,7 @@ enum raft_event_type {
     RAFT_ABANDON,    /* no voter has a copy of the damaged entry index: the log is cut there */
     RAFT_APPLIED_PART, /* as RAFT_APPLIED, and what was handed out after index is handed out again */
     RAFT_PAUSED,       /* this node has not run for a while */
+    RAFT_RECEIVING,    /* bytes of a long message have come from a peer */
 };
 
 /* Start from what recovery found.  The configuration is the one in force at snapshot_index; config
@@ -171,7 +172,7 @@ struct raft_event {
         uint64_t ticket;           /* PERSISTED, VOTE_PERSISTED */
         /* APPLIED, SNAPSHOT_STORED, SNAPSHOT_INSTALLED; RESTORED: committed and durable here */
         raft_index index;
-        raft_id peer; /* UNREACHABLE */
+        raft_id peer; /* UNREACHABLE, RECEIVING */
         struct {
             raft_index first, last; /* 0, 0: none any more */
         } damaged;
@@ -216,7 +217,7 @@ enum raft_why {
     RAFT_WHY_HIGHER_TERM,     /* somebody is ahead */
     RAFT_WHY_LEADER_FOUND,    /* heard from the leader of this term */
     RAFT_WHY_LOST,            /* the election was refused by a quorum */
-    RAFT_WHY_QUORUM_LOST,     /* leader: no quorum heard for T */
+    RAFT_WHY_QUORUM_LOST,     /* leader: no quorum heard for two timeouts */
     RAFT_WHY_DISK_STALL,      /* leader: own disk stuck */
     RAFT_WHY_NO_LEADER,       /* read: nobody to ask */
     RAFT_WHY_REFUSED,         /* read: the leader refused */
@@ -378,6 +379,11 @@ const struct raft_entry *raft_message_entry(const struct raft *r, const struct r
 
 /* Compact only entries below this, if memory and disk allow: others need them, or this node does. */
 raft_index raft_retain_from(const struct raft *r);
+
+/* The election timeout in force.  It exceeds the configured one after gaps and long round trips. */
+uint64_t raft_timeout_us(const struct raft *r);
+/* That, and the time that the disks have lately needed for an election or several commits. */
+uint64_t raft_patience_us(const struct raft *r);
 
 /* When a follower last heard its leader; 0 if it never did. */
 uint64_t raft_leader_contact_us(const struct raft *r);

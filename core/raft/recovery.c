@@ -209,20 +209,20 @@ uint64_t raft__agreed_value(const struct raft *r, const uint64_t *value)
 
 /* If a majority has lost entries for certain that the candidate lacks, they may have been committed.  Only an
  * operator decides to go on without them. */
-static bool may_all_copies_be_cut(const struct raft *r)
+static bool may_all_copies_be_cut(const struct raft *r, const struct raft_tally *tally)
 {
-    return raft__quorum_vote(r->quorum, r->were_cut, 0) == RAFT_VOTE_WON;
+    return raft__quorum_vote(r->quorum, tally->were_cut, 0) == RAFT_VOTE_WON;
 }
 
-enum raft_vote_result raft__agreed_vote(const struct raft *r)
+enum raft_vote_result raft__agreed_vote(const struct raft *r, const struct raft_tally *tally)
 {
-    uint64_t partial = r->partial;
+    uint64_t partial = tally->partial;
     enum raft_vote_result result =
-        raft__quorum_vote(r->quorum, r->granted & ~partial, r->refused | partial);
+        raft__quorum_vote(r->quorum, tally->granted & ~partial, tally->refused | partial);
 
     if (partial == 0 || result == RAFT_VOTE_WON)
         return result;
-    if ((raft__voters(r) & ~r->granted) == 0)
-        return may_all_copies_be_cut(r) ? RAFT_VOTE_LOST : RAFT_VOTE_WON;
-    return r->refused == 0 ? RAFT_VOTE_PENDING : result;
+    if ((raft__voters(r) & ~tally->granted) == 0)
+        return may_all_copies_be_cut(r, tally) ? RAFT_VOTE_LOST : RAFT_VOTE_WON;
+    return tally->refused == 0 ? RAFT_VOTE_PENDING : result;
 }

@@ -62,7 +62,7 @@ struct raft *raft_new(const struct raft_config *config)
     /* Answers to an earlier life's requests must not pass for answers to ours. */
     r->remote_base = rng_next(&r->rng) >> 2;
     r->remote_seq = r->remote_base;
-    r->round = rng_next(&r->rng) >> 2;
+    r->round = r->round_base = rng_next(&r->rng) >> 2;
     r->recovery = r->round + 1;
     r->wake_at_us = RAFT_NEVER;
     raft__tail_init(&r->tail);
@@ -209,6 +209,14 @@ static bool raises_term(const struct raft_message *m)
            m->type != RAFT_MSG_VOTE;
 }
 
+static void note_reply(struct raft *r, const struct raft_message *m)
+{
+    const struct raft_peer *p = raft__peer(r, m->from);
+
+    if (p != NULL)
+        raft__note_gap(r, p->contact_us);
+}
+
 static int dispatch_message(struct raft *r, const struct raft_message *m)
 {
     switch (m->type) {
@@ -233,9 +241,11 @@ static int dispatch_message(struct raft *r, const struct raft_message *m)
         raft__on_heartbeat(r, m);
         return DKV_OK;
     case RAFT_MSG_APPEND_REPLY:
+        note_reply(r, m);
         raft__on_append_reply(r, m);
         return DKV_OK;
     case RAFT_MSG_HEARTBEAT_REPLY:
+        note_reply(r, m);
         raft__on_heartbeat_reply(r, m);
         return DKV_OK;
     case RAFT_MSG_READ_REQUEST:
@@ -268,23 +278,17 @@ static int receive(struct raft *r, const struct raft_message *m)
     return dispatch_message(r, m);
 }
 
-static void unreachable(struct raft *r, raft_id id)
+static void on_unreachable(struct raft *r, raft_id id)
 {
     struct raft_peer *p = raft__peer(r, id);
-    uint64_t soon;
 
     if (r->role == RAFT_LEADER) {
         if (p != NULL && p->state == RAFT_PEER_REPLICATE)
             raft__peer_probe(p, p->match + 1);
         return;
     }
-    if (!r->config.fast_failover || id != r->leader || id == 0)
-        return;
-    r->leader_gone = true;
-    soon = r->now_us + raft__courtesy_us(r) +
-           rng_below(&r->rng, r->config.election_timeout_us / 4 + 1);
-    if (soon < r->election_at_us)
-        r->election_at_us = soon;
+    if (r->config.fast_failover && id == r->leader && id != 0)
+        raft__lose_leader(r);
 }
 
 static void tick(struct raft *r)
@@ -379,7 +383,10 @@ static int dispatch(struct raft *r, const struct raft_event *event)
     case RAFT_FETCHED:
         return raft__on_fetched(r, event);
     case RAFT_UNREACHABLE:
-        unreachable(r, event->peer);
+        on_unreachable(r, event->peer);
+        return DKV_OK;
+    case RAFT_RECEIVING:
+        raft__on_receiving(r, event->peer);
         return DKV_OK;
     case RAFT_REMEMBERED:
         return raft__on_remembered(r, event);

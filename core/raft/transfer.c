@@ -1,5 +1,5 @@
 /* Handing leadership over (dissertation 3.10): hold proposals, wait until the target has the whole
- * log, tell it to start an election at once.  It is over, either way, after one election timeout. */
+ * log, tell it to start an election at once.  Each of the two steps has a deadline. */
 #include "raft/core.h"
 
 /* Somebody else, a voter of the members to come, and whole. */
@@ -17,7 +17,7 @@ static raft_id best_target(const struct raft *r)
     for (uint32_t i = 0; i < r->peers_count; i++) {
         const struct raft_peer *p = &r->peers[i];
 
-        if (!may_lead(r, i) || p->contact_us + r->config.election_timeout_us <= r->now_us)
+        if (!may_lead(r, i) || p->contact_us + raft_timeout_us(r) <= r->now_us)
             continue;
         if (best == NULL || p->match > best->match)
             best = p;
@@ -39,7 +39,8 @@ int raft__transfer(struct raft *r, raft_id target)
         return DKV_OK;
     r->transfer_target = target;
     r->transfer_sent = false;
-    r->transfer_at_us = r->now_us + r->config.election_timeout_us;
+    r->transfer_begun_us = r->now_us;
+    r->transfer_at_us = r->now_us + raft_timeout_us(r) + raft_patience_us(r);
     return DKV_OK;
 }
 
@@ -58,9 +59,10 @@ void raft__transfer_poll(struct raft *r)
         return;
     /* Who waits for an entry that is committed hears of it from this leader; for the others the outcome would be
      * unknown.  But a leader that hands over because nothing gets committed may not wait for long. */
-    if (r->commit != r->tail.last &&
-        r->now_us < r->transfer_at_us - r->config.election_timeout_us / 2)
+    if (r->commit != r->tail.last && r->now_us < r->transfer_begun_us + raft_patience_us(r) / 2)
         return;
+    /* The target refuses heartbeats before its vote is synced, so this step needs no disk. */
+    r->transfer_at_us = r->now_us + 2 * raft_timeout_us(r);
     r->transfer_sent = true;
     raft__lease_give_up(r);
     raft__send(r, (struct raft_message){.type = RAFT_MSG_TIMEOUT_NOW, .to = p->id});

@@ -133,7 +133,7 @@ const struct raft_peer_status *replica__progress(const struct raft_status *statu
 bool replica__is_in_contact(const struct replica *r, const struct raft_peer_status *progress)
 {
     return replica__can_reach(r, progress->id) &&
-           r->now_us < progress->contact_us + 2 * r->config.election_us;
+           r->now_us < progress->contact_us + 2 * raft_timeout_us(r->raft);
 }
 
 uint64_t replica__leader_contact_us(const struct replica *r)
@@ -145,7 +145,7 @@ uint64_t replica__leader_contact_us(const struct replica *r)
 
 bool replica__is_quorum_overdue(const struct replica *r)
 {
-    return r->role == RAFT_LEADER && r->now_us > r->led_until_us + r->config.election_us;
+    return r->role == RAFT_LEADER && r->now_us > r->led_until_us + raft_timeout_us(r->raft);
 }
 
 int replica__transfer_leadership(struct replica *r, const struct replica_peer *to)

@@ -162,7 +162,7 @@ const struct raft_peer_status *replica__progress(const struct raft_status *statu
 bool replica__is_in_contact(const struct replica *r, const struct raft_peer_status *progress);
 /* When this node last heard a leader, or was one; 0: never. */
 uint64_t replica__leader_contact_us(const struct replica *r);
-/* This node still leads only because it has paused itself. */
+/* This leader has heard no quorum for a timeout, so it may have been replaced. */
 bool replica__is_quorum_overdue(const struct replica *r);
 int replica__transfer_leadership(struct replica *r, const struct replica_peer *to); /* NULL: any */
 

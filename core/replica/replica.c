@@ -193,15 +193,15 @@ static void carry_out(struct replica *r, const struct raft_output *out)
 /* --- the loop --- */
 
 /* The periodic work is overdue if the machine has stalled, or a turn has taken long. */
-static bool has_paused(const struct replica *r)
+static void notice_pause(struct replica *r)
 {
-    return r->expiry_us != 0 && r->now_us >= r->expiry_us + r->config.election_us / 5;
+    if (r->expiry_us != 0 && r->now_us >= r->expiry_us + r->config.election_us / 5)
+        (void)replica__step(r, &(struct raft_event){.type = RAFT_PAUSED});
 }
 
 static void tick(struct replica *r)
 {
-    if (has_paused(r))
-        (void)replica__step(r, &(struct raft_event){.type = RAFT_PAUSED});
+    notice_pause(r);
     if (r->role == RAFT_LEADER)
         r->led_until_us = max_u64(r->led_until_us, raft_quorum_contact_us(r->raft));
     if (r->held_until_us != 0 && r->now_us >= r->held_until_us)
@@ -370,6 +370,7 @@ static void on_raft(struct replica *r, const struct peer_frame *frame)
         r->held_until_us = 0;
     if (r->held_until_us != 0 || replica__abstains(r, &message) || !replica__can_read(r, &message))
         return;
+    notice_pause(r);
     event.message = &message;
     if (replica__step(r, &event) == DKV_EINVAL)
         r->frames_refused++;
@@ -415,6 +416,15 @@ void replica_frame(struct replica *replica, raft_id from, uint8_t type, struct b
         FRAME_HANDLERS[type](replica, &(struct peer_frame){from, type, payload});
     else
         addons__on_frame(replica, from, type, payload);
+}
+
+void replica_peer_sending(struct replica *replica, raft_id peer)
+{
+    (void)replica__now(replica);
+    if (identity__is_foreign(replica, peer))
+        return;
+    notice_pause(replica);
+    (void)replica__step(replica, &(struct raft_event){.type = RAFT_RECEIVING, .peer = peer});
 }
 
 void replica_peer_ready(struct replica *replica, raft_id peer)

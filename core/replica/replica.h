@@ -215,6 +215,8 @@ void replica_wants_to_join(struct replica *replica, const struct replica_member 
 /* --- from peers --- */
 /* A frame that makes no sense is dropped and counted. */
 void replica_frame(struct replica *replica, raft_id from, uint8_t type, struct blob *payload);
+/* Bytes of an unfinished frame have arrived, behind which heartbeats may wait. */
+void replica_peer_sending(struct replica *replica, raft_id peer);
 void replica_peer_ready(struct replica *replica, raft_id peer);
 void replica_peer_lost(struct replica *replica, raft_id peer);
 /* What a peer remembers of this node: does it still have all that? */

@@ -120,9 +120,17 @@ void wire_encode(struct buf *to, const struct raft_message *m, wire_entry_fn *en
         encode_entry(to, entry(ctx, m, i));
 }
 
-bool wire_is_urgent(const struct buf *encoded)
+bool wire_is_urgent(enum frame_type type, const struct buf *payload)
 {
-    return encoded->data[0] != RAFT_MSG_APPEND;
+    switch (type) {
+    case FRAME_RAFT:
+        return payload->data[0] != RAFT_MSG_APPEND;
+    case FRAME_CLOCK_WANTED:
+    case FRAME_CLOCK:
+        return true;
+    default:
+        return false;
+    }
 }
 
 void wire_entries_fini(struct wire_entries *entries)

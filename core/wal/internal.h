@@ -69,6 +69,8 @@ struct wal__job {
     const char *what;       /* failed, for the message */
     int status;
     uint64_t took_us;
+    uint64_t started_us;
+    uint32_t syncs; /* that it makes, one after the other */
 };
 
 struct wal__spare {
@@ -127,6 +129,7 @@ struct wal {
     raft_index base_index, last_index, durable_index;
     raft_index marked_index;
     uint64_t idle_since_us;
+    uint64_t sync_us;      /* of one sync in the last job */
     bool has_segment;      /* the last one is this start's own */
     bool has_loose_mark;   /* written, and not synced yet */
     bool current_is_blank; /* as in struct wal__spare */
@@ -192,6 +195,7 @@ uint64_t wal__awaited_bytes(const struct wal *w);
 
 /* job.c */
 void wal__encode_job(struct wal__job *job, raft_index durable, uint32_t batch_seq, uint64_t salt);
+uint32_t wal__count_syncs(const struct wal__job *job);
 int wal__run_job(struct wal__job *job); /* on the log queue, or with no job under way */
 
 /* open.c */

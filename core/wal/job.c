@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/minmax.h"
 #include "base/site.h"
 #include "wal/internal.h"
 
@@ -145,6 +146,31 @@ static int write_base(struct wal__job *job)
                              .data_len = (uint32_t)job->base_data.len};
 
     return wal__base_write(job->file->fs, &job->wal->config.identity, &base);
+}
+
+uint32_t wal__count_syncs(const struct wal__job *job)
+{
+    enum { COPIES = 2 }; /* of the vote and of the base */
+    uint32_t count = job->has_hard ? COPIES : 0;
+
+    count += job->closes != NULL;
+    count += job->extends_reach;
+    count += job->clears_first;
+    count += job->syncs_file || (job->records_count > 0 && !job->is_mark);
+    count += job->is_reset ? COPIES : 0;
+    return count + (job->opens_segment ? 1 + COPIES : 0);
+}
+
+uint64_t wal_sync_us(const struct wal *wal, uint64_t now_us)
+{
+    const struct wal__job *job;
+
+    if (!wal->job_is_busy)
+        return wal->sync_us;
+    job = container_of(wal->jobs.next, struct wal__job, link);
+    if (now_us <= job->started_us)
+        return wal->sync_us;
+    return max_u64(wal->sync_us, (now_us - job->started_us) / max_u64(job->syncs, 1));
 }
 
 int wal__run_job(struct wal__job *job)

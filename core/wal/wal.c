@@ -361,6 +361,10 @@ static void done(struct env_job *base)
         w->batch_bytes = (15 * w->batch_bytes + job->data.len) / 16;
     }
     w->idle_since_us = w->config.env->ops->now_us(w->config.env);
+    /* A simulated job takes its time before it runs. */
+    if (job->syncs > 0)
+        w->sync_us =
+            (job->took_us != 0 ? job->took_us : w->idle_since_us - job->started_us) / job->syncs;
     if (job->is_reset) {
         w->base_index = job->base_index;
         w->resets--;
@@ -501,6 +505,8 @@ void wal__start_jobs(struct wal *w)
     if (job == NULL)
         return;
     w->job_is_busy = true;
+    job->started_us = w->config.env->ops->now_us(w->config.env);
+    job->syncs = wal__count_syncs(job);
     job->job = (struct env_job){.work = work, .done = done};
     w->config.env->ops->submit(w->config.env, ENV_QUEUE_LOG, &job->job);
 }

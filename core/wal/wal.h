@@ -202,6 +202,8 @@ struct wal_stats {
     uint64_t file_bytes; /* of segments, spares and recycled files */
 };
 void wal_stats(const struct wal *wal, struct wal_stats *stats_out);
+/* How long one sync took in the last job, or takes at least in the one that is under way. */
+uint64_t wal_sync_us(const struct wal *wal, uint64_t now_us);
 
 /* Starts no further job.  True once none is under way. */
 bool wal_quiesce(struct wal *wal);

@@ -88,7 +88,7 @@ static bool send_frame(void *ctx, raft_id peer, enum frame_type type, const stru
     struct world *w = n->world;
     /* Nothing but the connection keeps a write that is passed on from being done twice. */
     uint64_t twice = type == FRAME_FORWARD ? 0 : w->plan->settings.duplicate_ppm;
-    bool is_urgent = type == FRAME_RAFT && wire_is_urgent(payload);
+    bool is_urgent = wire_is_urgent(type, payload);
     uint32_t to = place_of(peer);
     struct link *links = w->links[n->number];
 

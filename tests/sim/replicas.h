@@ -8,7 +8,7 @@
 #include "host.h"
 #include "plan.h"
 
-enum { REPLICAS_MAX = 3, FRAME_TYPES = 64 };
+enum { REPLICAS_MAX = 3, FRAME_TYPES = 256 };
 #define LOG_SIZE ((uint64_t)16 << 10) /* a longer log is cut */
 
 struct replicas {

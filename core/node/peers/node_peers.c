@@ -19,7 +19,7 @@ static bool send_frame(void *ctx, raft_id to, enum frame_type type, const struct
     struct node *n = ctx;
 
     return n->links != NULL &&
-           links_send(n->links, to, type, payload, type == FRAME_RAFT && wire_is_urgent(payload));
+           links_send(n->links, to, type, payload, wire_is_urgent(type, payload));
 }
 
 static bool is_reachable(void *ctx, raft_id peer)

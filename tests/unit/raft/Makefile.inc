@@ -3,6 +3,7 @@ RAFT_LONE_SOURCES = tests/unit/raft/lone.h
 RAFT_TEST_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)
 
 check_PROGRAMS += tests/unit/raft/test_quorum tests/unit/raft/test_election \
+    tests/unit/raft/test_timing \
     tests/unit/raft/test_append tests/unit/raft/test_replication tests/unit/raft/test_install \
     tests/unit/raft/test_read_index tests/unit/raft/test_transfer tests/unit/raft/test_recovery \
     tests/unit/raft/test_cluster \
@@ -38,6 +39,10 @@ check_PROGRAMS += tests/unit/raft/test_change
 tests_unit_raft_test_change_SOURCES = tests/unit/raft/test_change.c $(RAFT_LONE_SOURCES)
 tests_unit_raft_test_change_CPPFLAGS = $(RAFT_TEST_CPPFLAGS)
 tests_unit_raft_test_change_LDADD = $(UNIT_LIBS)
+tests_unit_raft_test_timing_SOURCES = tests/unit/raft/test_timing.c $(RAFT_LONE_SOURCES)
+tests_unit_raft_test_timing_CPPFLAGS = $(RAFT_TEST_CPPFLAGS)
+tests_unit_raft_test_timing_LDADD = $(UNIT_LIBS)
+
 tests_unit_raft_test_install_SOURCES = tests/unit/raft/test_install.c $(RAFT_LONE_SOURCES)
 tests_unit_raft_test_install_CPPFLAGS = $(RAFT_TEST_CPPFLAGS)
 tests_unit_raft_test_install_LDADD = $(UNIT_LIBS)

@@ -106,6 +106,16 @@ void lone_timeout(struct lone *l)
     lone_wait(l, at > l->now_us ? at - l->now_us : 0);
 }
 
+void lone_lead_for(struct lone *l, uint64_t us)
+{
+    for (uint64_t end_us = l->now_us + us; l->now_us < end_us;) {
+        for (raft_id id = 2; id <= l->members.count; id++)
+            lone_receive(l, (struct raft_message){
+                                .type = RAFT_MSG_HEARTBEAT_REPLY, .from = id, .term = l->out.term});
+        lone_wait(l, T_US / 10);
+    }
+}
+
 void lone_apply(struct lone *l)
 {
     lone_do(l, (struct raft_event){.type = RAFT_APPLIED, .index = l->applying});

@@ -46,6 +46,7 @@ void lone_receive(struct lone *l, struct raft_message m); /* to is filled in */
 void lone_persist(struct lone *l);                        /* everything handed out so far */
 void lone_wait(struct lone *l, uint64_t us);              /* then a tick */
 void lone_timeout(struct lone *l);                        /* to the election deadline */
+void lone_lead_for(struct lone *l, uint64_t us);          /* All peers answer the heartbeats. */
 void lone_apply(struct lone *l);                          /* the range handed out last */
 void lone_apply_all(struct lone *l);
 

@@ -297,10 +297,7 @@ static void test_r_m8_r_m9_a_leader_that_leaves_leads_until_another_can(void **s
     lone_ack(l, 3, 3);
     assert_non_null(lone_sent(l, RAFT_MSG_TIMEOUT_NOW, 2));
     /* It was not heard: there is another try. */
-    l->now_us += T_US / 2;
-    lone_ack(l, 2, 2);
-    lone_ack(l, 3, 3);
-    lone_wait(l, T_US / 2); /* and not forgotten at once */
+    lone_lead_for(l, 2 * T_US);
     assert_int_equal(l->out.role, RAFT_LEADER);
     assert_non_null(lone_sent(l, RAFT_MSG_TIMEOUT_NOW, 0));
 }
@@ -330,7 +327,7 @@ static void test_r_m14_a_new_member_gets_time_to_answer(void **state)
     l->now_us += T_US / 2;
     lone_ack(l, 2, 1);
     assert_int_equal(change(l, two, 2), 2);
-    lone_wait(l, T_US * 3 / 4);
+    lone_wait(l, 2 * raft_timeout_us(l->r) - T_US / 4);
     assert_int_equal(l->out.role, RAFT_LEADER);
     lone_wait(l, T_US / 2);
     assert_int_equal(l->out.role, RAFT_FOLLOWER);
@@ -400,6 +397,7 @@ static void test_members_that_are_forced_are_in_force_at_once(void **state)
         lone_start(l);
         assert_int_equal(l->rc, DKV_OK);
         assert_int_equal(l->out.members->count, is_forced ? 1 : 3);
+        lone_persist(l);
         lone_timeout(l);
         lone_persist(l);
         lone_persist(l);

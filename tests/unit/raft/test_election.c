@@ -96,7 +96,7 @@ static void test_r_e4_stepping_down_keeps_the_vote(void **state)
     assert_int_equal(l->out.hard.vote, 1);
     lone_new(l, 3);
     lone_leader(l);
-    lone_wait(l, T_US); /* nobody answers */
+    lone_wait(l, 2 * T_US); /* nobody answers */
     assert_int_equal(l->out.role, RAFT_FOLLOWER);
     assert_int_equal(l->out.hard.vote, 1);
 }
@@ -184,6 +184,7 @@ static void test_r_e8_a_pre_vote_changes_nothing_in_the_voter(void **state)
     lone_new(l, 3);
     vote_request(l, 3, 4, 0, 0, 0);
     lone_persist(l);
+    l->now_us += T_US / 2;
     prevote_request(l, 2, 9, 0, 0);
     assert_false(REJECTED(lone_sent(l, RAFT_MSG_PREVOTE_REPLY, 2)));
     assert_int_equal(lone_sent(l, RAFT_MSG_PREVOTE_REPLY, 2)->term, 9);
@@ -273,6 +274,7 @@ static void test_r_e12_who_campaigns_grants_although_the_leader_was_just_heard(v
     lone_heartbeat(l, 2, 1, 0, 0);
     prevote_request(l, 3, 2, 9, 9);
     assert_true(REJECTED(lone_sent(l, RAFT_MSG_PREVOTE_REPLY, 3)));
+    lone_persist(l);
     lone_do(l, (struct raft_event){.type = RAFT_CAMPAIGN});
     prevote_request(l, 3, 2, 9, 9);
     assert_false(REJECTED(lone_sent(l, RAFT_MSG_PREVOTE_REPLY, 3)));
@@ -348,16 +350,16 @@ static void test_r_e16_a_stranger_or_a_stalled_disk_does_not_campaign(void **sta
     assert_int_equal(l->out.role, RAFT_FOLLOWER);
 }
 
-static void test_r_e17_a_leader_steps_down_t_after_its_quorum_was_heard(void **state)
+static void test_r_e17_a_leader_steps_down_2t_after_its_quorum_was_heard(void **state)
 {
     struct lone *l = *state;
 
     lone_new(l, 5);
     lone_leader_settled(l);
-    lone_wait(l, T_US / 2);
+    lone_wait(l, T_US / 4);
     lone_ack(l, 2, 1);
     lone_ack(l, 3, 1);
-    lone_wait(l, T_US - 1);
+    lone_wait(l, 2 * T_US - 1);
     assert_int_equal(l->out.role, RAFT_LEADER);
     lone_wait(l, 1);
     assert_int_equal(l->out.role, RAFT_FOLLOWER);
@@ -464,23 +466,6 @@ static void test_fast_failover_asks_early_and_only_when_enabled(void **state)
     }
 }
 
-static void test_d14_a_leader_with_a_stalled_disk_steps_down(void **state)
-{
-    struct lone *l = *state;
-
-    lone_prepare(l, 3);
-    l->config.disk_stall_us = T_US;
-    lone_start(l);
-    lone_leader_settled(l);
-    lone_propose(l, 1, 10);
-    l->now_us += T_US / 2;
-    lone_ack(l, 2, 2); /* the others are fine */
-    lone_wait(l, T_US / 2);
-    assert_int_equal(l->out.role, RAFT_FOLLOWER);
-    assert_int_equal(l->out.why, RAFT_WHY_DISK_STALL);
-    assert_null(lone_sent(l, RAFT_MSG_HEARTBEAT, 0));
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -503,14 +488,13 @@ int main(void)
         LONE(test_r_e14_a_candidate_follows_a_leader_of_its_term),
         LONE(test_r_e15_a_learner_does_not_campaign_but_votes),
         LONE(test_r_e16_a_stranger_or_a_stalled_disk_does_not_campaign),
-        LONE(test_r_e17_a_leader_steps_down_t_after_its_quorum_was_heard),
+        LONE(test_r_e17_a_leader_steps_down_2t_after_its_quorum_was_heard),
         LONE(test_a_paused_leader_gives_its_quorum_another_timeout),
         LONE(test_a_paused_follower_waits_unless_the_leader_is_gone),
         LONE(test_r_e19_a_single_voter_leads_after_its_own_vote_is_durable),
         LONE(test_r_e20_nonsense_is_ignored),
         LONE(test_r_e21_every_refusal_carries_the_term),
         LONE(test_fast_failover_asks_early_and_only_when_enabled),
-        LONE(test_d14_a_leader_with_a_stalled_disk_steps_down),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -29,6 +29,7 @@ static bool votes(struct lone *l, uint32_t flags)
 
 static bool would_vote(struct lone *l)
 {
+    lone_persist(l);
     lone_receive(l, (struct raft_message){.type = RAFT_MSG_PREVOTE, .from = 3, .term = 3});
     return (lone_sent(l, RAFT_MSG_PREVOTE_REPLY, 3)->flags & RAFT_REJECT) == 0;
 }

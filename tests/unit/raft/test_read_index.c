@@ -50,7 +50,7 @@ static void test_r_l2_a_lost_leadership_fails_its_reads(void **state)
     lone_new(l, 3);
     lone_leader_settled(l);
     lone_read(l, 8);
-    lone_wait(l, T_US);
+    lone_wait(l, 2 * T_US);
     assert_int_equal(l->out.reads_failed_count, 1);
     assert_int_equal(l->out.reads_failed[0].why, RAFT_WHY_QUORUM_LOST);
 }

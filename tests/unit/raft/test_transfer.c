@@ -50,21 +50,35 @@ static void test_a_leader_that_cannot_commit_hands_over_all_the_same(void **stat
     transfer(l, 2);
     lone_ack(l, 2, 2);
     assert_null(lone_sent(l, RAFT_MSG_TIMEOUT_NOW, 0));
-    l->now_us += T_US / 2;
+    lone_lead_for(l, T_US / 2);
+    assert_non_null(lone_sent(l, RAFT_MSG_TIMEOUT_NOW, 2));
+}
+
+static void test_a_transfer_waits_for_disks_that_are_known_to_be_slow(void **state)
+{
+    struct lone *l = *state;
+
+    lone_new(l, 3);
+    lone_leader(l);
+    lone_lead_for(l, 6 * T_US);
+    lone_persist(l);
+    lone_ack(l, 2, 1);
+    lone_propose(l, 1, 10);
+    transfer(l, 2);
+    lone_lead_for(l, 12 * T_US);
+    lone_persist(l);
     lone_ack(l, 2, 2);
     assert_non_null(lone_sent(l, RAFT_MSG_TIMEOUT_NOW, 2));
 }
 
-static void test_r_t2_a_hand_over_gives_up_after_one_timeout(void **state)
+static void test_r_t2_a_hand_over_gives_up_after_two_timeouts(void **state)
 {
     struct lone *l = *state;
 
     lone_new(l, 3);
     lone_leader_settled(l);
     transfer(l, 2);
-    l->now_us += T_US / 2;
-    lone_ack(l, 2, 1);
-    lone_wait(l, T_US / 2);
+    lone_lead_for(l, 2 * T_US);
     assert_int_equal(l->out.transfer_failed, RAFT_WHY_TIMEOUT);
     assert_int_equal(l->s.transfer_target, 0);
     assert_int_equal(lone_propose(l, 1, 1), DKV_OK);
@@ -180,7 +194,8 @@ int main(void)
         LONE(test_r_t1_the_target_is_told_when_it_has_everything),
         LONE(test_r_t1_it_is_not_enough_that_others_have_everything),
         LONE(test_a_leader_that_cannot_commit_hands_over_all_the_same),
-        LONE(test_r_t2_a_hand_over_gives_up_after_one_timeout),
+        LONE(test_a_transfer_waits_for_disks_that_are_known_to_be_slow),
+        LONE(test_r_t2_a_hand_over_gives_up_after_two_timeouts),
         LONE(test_r_t3_another_target_replaces_the_same_changes_nothing),
         LONE(test_r_t4_who_cannot_lead_is_refused),
         LONE(test_r_t6_the_forced_election_skips_the_pre_vote_but_not_the_disk),

@@ -263,11 +263,10 @@ static void test_nodes_that_keep_pausing_still_replace_a_leader(void **state)
     pause_all(all, 2 * T_US);
     assert_true(replicas_view(all, old).contact_age_us >= 2 * T_US);
     replicas_read(all, old, &r);
-    pause_all(all, T_US);
-    pause_all(all, T_US);
+    for (int i = 0; i < 3; i++)
+        pause_all(all, T_US);
     assert_int_not_equal(all->nodes[old].replica->role, RAFT_LEADER);
-    assert_true(replicas_view(all, old).contact_age_us >= 4 * T_US);
-    pause_all(all, T_US);
+    assert_true(replicas_view(all, old).contact_age_us >= 5 * T_US);
     replicas_run(all, T_US / 2);
     assert_true(replicas_view(all, (old + 1) % 3).term > term);
     replicas_run(all, 2 * TIMEOUT_US);

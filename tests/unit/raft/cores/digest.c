@@ -126,7 +126,7 @@ static void mix_tickets(uint64_t *h, const struct raft *r)
         mix(h, t->claim);
         mix(h, t->hard.term);
         mix(h, t->hard.vote);
-        mix(h, t->issued_us);
+        mix(h, r->disk_progress_us);
     }
     mix(h, r->ticket_last);
     mix(h, r->batch_sent_us);
@@ -143,7 +143,7 @@ static void mix_election(uint64_t *h, const struct raft *r)
     mix(h, r->damaged_last);
     mix(h, r->hard_durable.lost_term);
     mix(h, r->recovery);
-    mix(h, r->partial);
+    mix(h, r->votes.partial);
     mix(h, r->hard_durable.term);
     mix(h, r->hard_durable.vote);
     mix(h, r->role);
@@ -152,8 +152,11 @@ static void mix_election(uint64_t *h, const struct raft *r)
     mix(h, r->leader_contact_us);
     mix(h, r->leader_gone);
     mix(h, r->round);
-    mix(h, r->granted);
-    mix(h, r->refused);
+    mix(h, r->votes.granted);
+    mix(h, r->votes.refused);
+    mix(h, r->prevotes.granted);
+    mix(h, r->prevotes.refused);
+    mix(h, raft_patience_us(r));
     mix(h, r->campaign_forced);
     mix(h, r->vote_requested);
     mix(h, r->vote_reply_to);
