@@ -170,6 +170,7 @@ static int count_op(struct fs_mem *m, enum fs_mem_op op)
     if (m->watch != NULL)
         m->watch(m->watch_ctx, &m->base, op);
     m->done++;
+    m->syncs += op == FS_MEM_SYNC || op == FS_MEM_SYNC_RANGE || op == FS_MEM_SYNC_DIR;
     if (m->off_at != 0 && m->done >= m->off_at)
         return DKV_EIO;
     return m->fail_at != 0 && m->done == m->fail_at ? m->fail_status : DKV_OK;

@@ -48,6 +48,7 @@ void fs_mem_watch(struct fs *fs, fs_mem_watch_fn *watch, void *ctx); /* NULL: no
 void fs_mem_forget(struct fs *fs, enum fs_mem_op op);
 
 uint64_t fs_mem_ops(const struct fs *fs); /* changing ops so far */
+uint64_t fs_mem_syncs(const struct fs *fs);
 unsigned fs_mem_open_files(const struct fs *fs);
 uint64_t fs_mem_bytes_read(const struct fs *fs);
 /* Op number nth (from 1, counted from now) fails with this status and changes nothing; 0 = none. */

@@ -176,6 +176,11 @@ void fs_mem_forget(struct fs *fs, enum fs_mem_op op)
     mem_of(fs)->forgotten = op;
 }
 
+uint64_t fs_mem_syncs(const struct fs *fs)
+{
+    return mem_of(fs)->syncs;
+}
+
 uint64_t fs_mem_ops(const struct fs *fs)
 {
     return mem_of(fs)->done;

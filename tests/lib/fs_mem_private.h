@@ -52,6 +52,7 @@ struct fs_mem {
     struct names now, disk;
     struct op *ops; /* pending, in order */
     size_t ops_count, ops_cap;
+    uint64_t syncs;
     uint64_t done, fail_at, off_at, capacity, bytes_read;
     unsigned opens;
     int fail_status;

@@ -46,6 +46,7 @@ run light 25 10
 run long 1780 60
 run history 10 2
 run service 10 3
+run slow 100 6
 # shellcheck disable=SC2046
 set -- $(add_up all "$work"/*)
 row "$@"

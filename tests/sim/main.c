@@ -16,7 +16,7 @@ static const char usage[] =
     "Runs clusters of replicas in virtual time and checks what dkv promises after every event.\n"
     "\n"
     "  --profile NAME  what the plans of seeds are like: light, swarm, heavy, members, long,\n"
-    "                  archive, history, service, clusters [swarm]\n"
+    "                  archive, history, service, clusters, slow [swarm]\n"
     "  --minutes N     simulated, before everything heals [10]\n"
     "  --jobs N        runs at a time [1]\n"
     "  --stop          begins no more runs when one has failed\n"

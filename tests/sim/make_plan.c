@@ -77,6 +77,7 @@ static const struct profile profiles[] = {
     {"archive", 0, 0, 0, 0, true, false, 0, false},
     {"history", 0, 0, 0, 0, true, true, 0, false},
     {"service", 0, 0, 0, 0, true, false, 0, false},
+    {"slow", 0, 6, 300000, 0, false, false, 0, false},
     {"clusters", 0, 0, 0, 0, true, false, 0, true},
 };
 
@@ -449,6 +450,32 @@ static void add_archive(struct plan *plan, bool *is_on)
     }
 }
 
+/* One node at a time is away, for longer than the others may take to go on without it. */
+static void make_slow(struct rng *rng, struct plan *plan)
+{
+    static const enum plan_verb verbs[] = {PLAN_KILL,    PLAN_KILL, PLAN_PAUSE,
+                                           PLAN_ISOLATE, PLAN_DEAF, PLAN_LEAD};
+    struct plan_settings *s = &plan->settings;
+    uint64_t away_us;
+
+    s->nodes = 3 + 2 * rng_below(rng, 2);
+    s->value_max = 3000;
+    s->log_bytes = 64 << 20;
+    s->drift_ppm = 1000;
+    s->sync_max_us = 3000000 >> rng_below(rng, 6);
+    s->rtt_max_us = 500000 >> rng_below(rng, 4);
+    s->kbit_min = 1000 << rng_below(rng, 4);
+    s->leases = s->seed % 5 == 0 ? (1ULL << HOSTS_MAX) - 1 : 0;
+    away_us = 30000000 + 24 * s->sync_max_us;
+    for (uint64_t at_us = away_us / 2; at_us < s->seconds * 1000000; at_us += 2 * away_us) {
+        struct plan_item item = {.at_us = at_us + rng_below(rng, 1000000), .for_us = away_us};
+
+        item.verb = verbs[rng_below(rng, sizeof(verbs) / sizeof(verbs[0]))];
+        item.node = item.verb == PLAN_LEAD ? (uint32_t)between(rng, 1, s->nodes) : PLAN_LEADER;
+        plan_add(plan, &item);
+    }
+}
+
 bool plan_make(struct plan *plan_out, const char *name, uint64_t seed, uint64_t seconds)
 {
     const struct profile *p = NULL;
@@ -480,6 +507,10 @@ bool plan_make(struct plan *plan_out, const char *name, uint64_t seed, uint64_t 
         add_early_crashes(&rng, plan_out, 100000);
     if (p->has_clusters) {
         make_clusters(&rng, plan_out);
+        return true;
+    }
+    if (strcmp(name, "slow") == 0) {
+        make_slow(&rng, plan_out);
         return true;
     }
     if (strcmp(name, "history") == 0)

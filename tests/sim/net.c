@@ -48,10 +48,10 @@ static bool is_full(const struct world *w, const struct link *link)
     return most != 0 && link->frames >= most && !w->is_healed;
 }
 
-static uint64_t arrival(struct world *w, struct link *link, bool is_urgent)
+static uint64_t arrival(struct world *w, struct link *link, uint64_t line_us, bool is_urgent)
 {
     const struct plan_settings *s = &w->plan->settings;
-    uint64_t at_us = w->now_us + s->delay_us + world_chance(w, s->jitter_us);
+    uint64_t at_us = w->now_us + line_us + s->delay_us + world_chance(w, s->jitter_us);
 
     if (w->now_us < link->slow_until_us)
         at_us += link->slow_us;
@@ -91,6 +91,7 @@ static bool send_frame(void *ctx, raft_id peer, enum frame_type type, const stru
     bool is_urgent = wire_is_urgent(type, payload);
     uint32_t to = place_of(peer);
     struct link *links = w->links[n->number];
+    uint64_t line_us;
 
     if (!is_reachable(ctx, peer) || n->is_dying || is_full(w, &links[to]))
         return false;
@@ -98,9 +99,10 @@ static bool send_frame(void *ctx, raft_id peer, enum frame_type type, const stru
     check_frame(n, to, type, payload);
     if (is_lost(w, &links[to]))
         return true;
-    (void)net_post(n, to, type, payload, arrival(w, &links[to], is_urgent));
+    line_us = slowness_send(w, n->number, to, payload->len, is_urgent);
+    (void)net_post(n, to, type, payload, arrival(w, &links[to], line_us, is_urgent));
     if (twice != 0 && !w->is_healed && world_chance(w, 1000000) < twice)
-        (void)net_post(n, to, type, payload, arrival(w, &links[to], is_urgent));
+        (void)net_post(n, to, type, payload, arrival(w, &links[to], line_us, is_urgent));
     return true;
 }
 
@@ -216,7 +218,7 @@ void net_connect(struct world *w, uint32_t from, uint32_t to)
     link->is_up = true;
     link->peer = b->id;
     link->appends = 0;
-    link->last_us[0] = link->last_us[1] = 0;
+    link->last_us[0] = link->last_us[1] = link->busy_until_us = 0;
     node_touch(b);
     if (w->hand != NULL)
         introduce(a, b);

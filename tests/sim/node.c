@@ -68,6 +68,7 @@ static uint64_t job_us(struct node *n, int lane)
         us *= 20; /* now and then a disk does something else first */
     if (w->now_us < n->slow_until_us)
         us += n->slow_us;
+    us += slowness_job_us(n, lane);
     if (lane != ENV_QUEUE_LOG)
         us += latest(w->now_us, n->rest_until_us) - w->now_us;
     return latest(w->now_us, n->disk_until_us) + us;
@@ -203,10 +204,11 @@ static void apply(struct node *n)
 
 bool node_work(struct node *n, enum env_queue queue)
 {
-    uint64_t ops = fs_mem_ops(n->host->fs);
+    uint64_t ops = fs_mem_ops(n->host->fs), syncs = fs_mem_syncs(n->host->fs);
     bool had_failed = fs_mem_has_failed(n->host->fs);
     bool any = env_test_work(&n->host->e, queue);
 
+    n->synced_us[queue] = n->world->now_us + (fs_mem_syncs(n->host->fs) - syncs) * n->speed.sync_us;
     if (queue != ENV_QUEUE_LOG)
         return any;
     if (n->log_has_failed && fs_mem_ops(n->host->fs) != ops)
@@ -265,6 +267,8 @@ struct replica_config node_config(const struct node *n, uint64_t log_bytes)
         c.limits.deadlines_max = 6 + s->service_clients;
     if (s->txn_percent != 0 && s->seed % 2 == 1)
         c.first_segment_bytes = c.segment_bytes / 2;
+    if (s->kbit_min != 0)
+        c.segment_bytes = 1 << 20;
     if (s->early_deletes != 0)
         c.large_delete_bytes = 1;
     c.file_chunk_bytes = (uint32_t)s->file_chunk_bytes;
@@ -395,6 +399,7 @@ struct node *node_new(struct world *w, uint32_t number)
     n->is_old = w->plan->settings.old_nodes != 0 && number < w->plan->settings.nodes;
     n->is_there = true;
     n->turn_us = n->next_us = NEVER;
+    slowness_draw(n);
     list_init(&n->applied);
     n->host = &w->hosts[number];
     host_create(n->host, w->plan->settings.in_memory != 0);

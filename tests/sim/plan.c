@@ -125,6 +125,9 @@ static const struct setting settings[] = {
     SETTING(service_clients, 0),
     SETTING(service_delays, 0),
     SETTING(early_deletes, 0),
+    SETTING(sync_max_us, 0),
+    SETTING(rtt_max_us, 0),
+    SETTING(kbit_min, 0),
 };
 enum { SETTINGS_COUNT = sizeof(settings) / sizeof(settings[0]) };
 

@@ -41,6 +41,9 @@ struct plan_settings {
     uint64_t service_delays;  /* its requests, answers, reads and jobs wait by chance */
     uint64_t whole_history;   /* in the end each node must have all that is not compacted */
     uint64_t early_deletes;   /* a range delete of any size may be answered at its commit */
+
+    /* Unless kbit_min is 0, each node draws its speed within these, and progress is judged. */
+    uint64_t sync_max_us, rtt_max_us, kbit_min;
 };
 
 /* What can happen, in groups that faults.c tells apart by their first and last. */

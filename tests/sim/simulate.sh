@@ -67,6 +67,8 @@ check "each revision that is extracted from the archive equals the model's" \
     "$sim" --jobs "$jobs" --profile archive --minutes 2 --seeds "1..$(((runs + 9) / 10))"
 check "the files of the history answer as the model does" \
     "$sim" --jobs "$jobs" --profile history --minutes 1 --seeds "1..$(((runs + 9) / 10))"
+check "a majority elects and commits while its disks and lines are slow" \
+    "$sim" --jobs "$jobs" --profile slow --minutes 6 --seeds "1..$(((runs + 3) / 4))"
 check "I-17: a seed gives the same run each time" is_the_same_twice
 for bug in 1 2 3; do
     check "planted bug $bug is found" fails "$sim" --jobs "$jobs" --stop --minutes 2 --bug "$bug" --seeds 1..20

@@ -179,6 +179,7 @@ static void run_until(struct world *w, uint64_t end_us, bool (*is_over)(struct w
         } else {
             node_step(n);
         }
+        slowness_check(w);
         if (is_over != NULL && w->events % 256 == 0 && is_over(w))
             return;
     }

@@ -36,6 +36,11 @@ struct link {
     uint32_t epoch;      /* frames of an older one are lost */
     uint64_t last_us[2]; /* when the newest frame arrives: an ordinary one, an urgent one */
     uint64_t cut_until_us, clog_until_us, slow_until_us, slow_us;
+    uint64_t busy_until_us; /* A thin line has sent all frames then. */
+};
+
+struct speed {
+    uint64_t sync_us, rtt_us, kbit;
 };
 
 /* What check.c has seen of a node.  What survives a crash is in `kept`. */
@@ -102,6 +107,8 @@ struct node {
     struct host_copy copy;       /* of its disk, as it was */
     bool has_lost; /* something that it had promised, and was not seen to be whole since */
     bool has_rot;  /* its disk was damaged at some time */
+    struct speed speed;
+    uint64_t synced_us[LANES]; /* On a slow disk, the syncs of the last job end then. */
     struct seen seen;
     struct window_clients *window; /* NULL until they first look */
     struct undo_log *undo_log;
@@ -153,7 +160,9 @@ struct world {
     struct replica_member members[NODES_MAX]; /* of the first start */
     struct link links[NODES_MAX][NODES_MAX];  /* from, to */
     uint64_t loss_until_us, loss_ppm;
-    uint64_t jumped_us; /* what leaders may have counted of all jumps of clocks */
+    uint64_t jumped_us;        /* what leaders may have counted of all jumps of clocks */
+    raft_index progress_index; /* The commit index has been this since progress_us. */
+    uint64_t progress_us;
     bool is_healed;
     struct node *loser;    /* has just lost something that it had promised to keep */
     raft_index lost_until; /* entries up to here may have one copy less because of such a loss */
@@ -254,6 +263,13 @@ void net_look_later(struct world *w, uint32_t from, uint32_t to, uint64_t in_us)
 void net_node_changed(struct world *w, uint32_t n); /* it came or went */
 void net_cut(struct world *w, uint32_t from, uint32_t to, uint64_t for_us);
 void net_reset(struct world *w, uint32_t from, uint32_t to);
+
+/* slowness.c; these do nothing, and take no time, unless the plan has kbit_min */
+void slowness_draw(struct node *n);
+uint64_t slowness_job_us(const struct node *n, int lane); /* of the first that waits there */
+/* Occupies the line, and returns how long the frame takes. */
+uint64_t slowness_send(struct world *w, uint32_t from, uint32_t to, size_t len, bool is_urgent);
+void slowness_check(struct world *w);
 
 /* partitions.c */
 void partitions_carry_out(struct world *w, const struct plan_item *item);
