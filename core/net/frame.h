@@ -30,6 +30,8 @@ enum frame_type { /* append-only: on the wire */
                   FRAME_SNAPSHOT_CHUNK = 9,
                   FRAME_SNAPSHOT_ACK = 10,
                   FRAME_PART = 11,            /* the next bytes of a stream of frames */
+                  FRAME_PING = 61,            /* empty; asks for pongs on this connection */
+                  FRAME_PONG = 62,            /* empty, to the caller: bytes have arrived */
                   FRAME_SNAPSHOT_WANTED = 12, /* u64 least index; the rest is ignored */
                   FRAME_ACKNOWLEDGED = 13,    /* what members have acknowledged to the leader */
                   FRAME_MEMBERS = 14,         /* a change of members, asked of the leader */

@@ -1,4 +1,4 @@
-#include "net/inbound.h"
+#include "net/inbound_private.h"
 
 #include <errno.h>
 #include <event2/buffer.h>
@@ -16,9 +16,10 @@
 #include "base/list.h"
 #include "base/mem.h"
 #include "base/refusals.h"
+#include "net/tcp_state.h"
 
 enum {
-    HELLO_TIMEOUT_S = 3,
+    HELLO_TIMEOUT_US = 3 * 1000 * 1000, /* and what the round trips take */
     HELLO_BYTES_MAX = 4096,
     PAUSE_S = 1,
     BACKLOG = 128,
@@ -26,37 +27,8 @@ enum {
     /* A frame that comes in one piece is no longer than what a link keeps ahead, which is half of this. */
     WHOLE_BYTES_MAX = 256 << 10,
     FRAME_TIMEOUT_S = 2, /* and the time that its length takes on the slowest line: */
-    SLOWEST_BYTES_PER_S = 8000
-};
-
-struct inbound {
-    struct inbound_config config;
-    struct evconnlistener *listeners[ADDRESS_SOCKETS_MAX];
-    size_t listeners_count;
-    struct event *pause;    /* until connections are accepted again */
-    uint32_t accepted_now;  /* since the last pause */
-    bool is_accept_failing; /* as the last attempt said */
-    struct list connections;
-    uint32_t count;
-};
-
-struct stream {
-    struct evbuffer *bytes;
-    struct frame_header header;
-    bool is_reading_payload;
-};
-
-struct connection {
-    struct list link;
-    struct inbound *inbound;
-    struct bufferevent *bev;
-    struct event *deadline; /* until the hello was welcome; then, until a frame ends */
-    bool is_greeted, is_refused, is_frame_timed;
-    uint64_t from;
-    char name[NET_NAME_MAX];
-    struct dkv_certificate certificate;
-    char origin[ADDRESS_TEXT_SIZE]; /* for the log */
-    struct stream whole, parts;     /* the input; and what came in parts, put together */
+    SLOWEST_BYTES_PER_S = 8000,
+    FRAME_STALL_S = 30 /* on top, for a sender that pauses within a frame */
 };
 
 static void connection_free(struct connection *c)
@@ -84,7 +56,7 @@ static void refuse(struct connection *c, const char *why)
 }
 
 /* Who was not let in yet is refused. */
-static void close_because(struct connection *c, const char *why)
+void inbound__close_because(struct connection *c, const char *why)
 {
     char text[400];
 
@@ -98,16 +70,30 @@ static void close_because(struct connection *c, const char *why)
     connection_free(c);
 }
 
+void inbound__send(struct connection *c, enum frame_type type, const struct buf *payload)
+{
+    struct dkv_transport *transport = c->inbound->config.transport;
+
+    frame_add(bufferevent_get_output(c->bev), type, payload);
+    if (transport->ops->flush != NULL)
+        (void)transport->ops->flush(transport, c->bev);
+}
+
+void inbound__report_sending(const struct connection *c)
+{
+    const struct inbound_config *config = &c->inbound->config;
+
+    if (c->is_greeted && config->sending != NULL)
+        config->sending(config->ctx, c->from);
+}
+
 static void answer_hello(struct connection *c, const struct net_hello_answer *answer)
 {
     struct buf payload = {0};
-    struct dkv_transport *transport = c->inbound->config.transport;
 
     net_hello_answer_encode(&payload, answer);
-    frame_add(bufferevent_get_output(c->bev), FRAME_HELLO_ANSWER, &payload);
+    inbound__send(c, FRAME_HELLO_ANSWER, &payload);
     buf_fini(&payload);
-    if (transport->ops->flush != NULL)
-        (void)transport->ops->flush(transport, c->bev);
 }
 
 /* Frames are taken as from the member whose id is in the hello, so that member has to be the caller: by the
@@ -135,7 +121,7 @@ static bool on_hello(struct connection *c, const uint8_t *data, size_t len)
     struct net_hello_answer answer = {.verdict = NET_WELCOME};
 
     if (net_hello_decode(data, len, &hello) != DKV_OK) {
-        close_because(c, "its hello makes no sense");
+        inbound__close_because(c, "its hello makes no sense");
         return false;
     }
     memcpy(c->name, hello.name, sizeof(c->name));
@@ -152,6 +138,7 @@ static bool on_hello(struct connection *c, const uint8_t *data, size_t len)
     c->from = hello.from;
     c->is_greeted = true;
     (void)event_del(c->deadline);
+    inbound__start_keepalive(c);
     return true;
 }
 
@@ -161,7 +148,7 @@ static bool take_part(struct connection *c, struct stream *s)
     const uint8_t *bytes = evbuffer_pullup(s->bytes, (ev_ssize_t)len);
 
     if (bytes == NULL || !frame_payload_is_intact(&s->header, bytes)) {
-        close_because(c, "part of a frame was corrupted in transit");
+        inbound__close_because(c, "part of a frame was corrupted in transit");
         return false;
     }
     (void)evbuffer_remove_buffer(s->bytes, c->parts.bytes, len);
@@ -184,15 +171,17 @@ static bool take_payload(struct connection *c, struct stream *s)
         return take_part(c, s);
     payload = blob_try((uint32_t)len);
     if (payload == NULL) {
-        close_because(c, "no memory for a frame");
+        inbound__close_because(c, "no memory for a frame");
         return false;
     }
     (void)evbuffer_remove(s->bytes, payload->bytes, len);
     if (!frame_payload_is_intact(&s->header, payload->bytes)) {
-        close_because(c, "a frame was corrupted in transit");
+        inbound__close_because(c, "a frame was corrupted in transit");
         goes_on = false;
     } else if (!c->is_greeted) {
         goes_on = on_hello(c, payload->bytes, len);
+    } else if (s->header.type == FRAME_PING) {
+        c->wants_pongs = true;
     } else {
         c->inbound->config.frame(c->inbound->config.ctx, c->from, s->header.type, payload);
     }
@@ -210,11 +199,11 @@ static bool take_header(struct connection *c, struct stream *s)
         (s->header.type == FRAME_HELLO) == c->is_greeted ||
         (s->header.type == FRAME_PART && s == &c->parts) ||
         (!c->is_greeted && s->header.payload_len > HELLO_BYTES_MAX)) {
-        close_because(c, why);
+        inbound__close_because(c, why);
         return false;
     }
     if (s == &c->whole && s->header.payload_len > WHOLE_BYTES_MAX) {
-        close_because(c, "a frame is too long: its length was corrupted in transit");
+        inbound__close_because(c, "a frame is too long: its length was corrupted in transit");
         return false;
     }
     s->is_reading_payload = true;
@@ -238,6 +227,8 @@ static void limit_time_of_frame(struct connection *c)
     if (!c->is_greeted || !c->whole.is_reading_payload || c->is_frame_timed)
         return;
     c->is_frame_timed = true;
+    c->frame_left_us = (uint64_t)limit.tv_sec * 1000000;
+    limit.tv_sec += FRAME_STALL_S;
     (void)event_add(c->deadline, &limit);
 }
 
@@ -250,6 +241,7 @@ static void on_read(struct bufferevent *bev, void *arg)
         (void)evbuffer_drain(bufferevent_get_input(bev), SIZE_MAX);
         return;
     }
+    c->was_read = true;
     for (;;) {
         s = has_next(&c->parts) ? &c->parts : &c->whole;
         if (!has_next(s))
@@ -258,6 +250,8 @@ static void on_read(struct bufferevent *bev, void *arg)
             return; /* the connection may be gone */
     }
     limit_time_of_frame(c);
+    if (c->whole.is_reading_payload || c->parts.is_reading_payload)
+        inbound__report_sending(c);
 }
 
 /* Whoever has a connection break, or only looks whether somebody listens, is not worth a line. */
@@ -287,7 +281,8 @@ static void on_deadline(evutil_socket_t fd, short what, void *arg)
     if (c->is_refused)
         connection_free(c);
     else
-        close_because(c, c->is_greeted ? "a frame did not end in time" : "no hello in time");
+        inbound__close_because(c,
+                               c->is_greeted ? "a frame did not end in time" : "no hello in time");
 }
 
 /* Those that were not let in and have its address, from this one on. */
@@ -322,7 +317,7 @@ static bool make_room(struct inbound *inbound)
         }
     }
     if (chosen != NULL)
-        close_because(chosen, "it has said nothing that is known, and others wait");
+        inbound__close_because(chosen, "it has said nothing that is known, and others wait");
     return chosen != NULL;
 }
 
@@ -344,7 +339,9 @@ static void pace_accepting(struct inbound *inbound)
 void inbound_adopt(struct inbound *inbound, evutil_socket_t fd, const struct sockaddr *from)
 {
     struct dkv_transport *transport = inbound->config.transport;
-    struct timeval limit = {.tv_sec = HELLO_TIMEOUT_S};
+    uint64_t limit_us = HELLO_TIMEOUT_US + tcp_state_handshake_us(fd);
+    struct timeval limit = {.tv_sec = (time_t)(limit_us / 1000000),
+                            .tv_usec = (suseconds_t)(limit_us % 1000000)};
     struct connection *c;
     struct dkv_error err = {0};
     int status;
@@ -433,7 +430,8 @@ int inbound_open(const struct inbound_config *config, const char *listen_address
     inbound->config = *config;
     list_init(&inbound->connections);
     inbound->pause = evtimer_new(config->base, on_pause_over, inbound);
-    dkv_assert(inbound->pause != NULL);
+    inbound->tick = event_new(config->base, -1, EV_PERSIST, inbound__on_tick, inbound);
+    dkv_assert(inbound->pause != NULL && inbound->tick != NULL);
     for (size_t i = 0; i < sockets.count; i++) {
         struct evconnlistener *listener = evconnlistener_new(
             config->base, on_accept, inbound, LEV_OPT_CLOSE_ON_FREE | LEV_OPT_CLOSE_ON_EXEC,
@@ -457,6 +455,7 @@ void inbound_close(struct inbound **inbound)
     for (size_t k = 0; k < i->listeners_count; k++)
         evconnlistener_free(i->listeners[k]);
     event_free(i->pause);
+    event_free(i->tick);
     while (!list_is_empty(&i->connections))
         connection_free(container_of(i->connections.next, struct connection, link));
     free(i);

@@ -16,6 +16,9 @@ struct event_base;
 struct inbound;
 struct sockaddr;
 
+/* Beyond so many connections of one peer, each new one closes a silent one. */
+enum { INBOUND_PER_PEER = 4 };
+
 struct inbound_config {
     struct event_base *base;
     struct dkv_transport *transport;
@@ -27,6 +30,8 @@ struct inbound_config {
     void (*greet)(void *ctx, const struct net_hello *hello, struct net_hello_answer *answer_out);
     /* The payload is blob->bytes; the callee refs what it keeps. */
     void (*frame)(void *ctx, uint64_t from, uint8_t type, struct blob *payload);
+    /* Bytes of an unfinished frame have arrived.  It may be NULL. */
+    void (*sending)(void *ctx, uint64_t from);
     void (*note)(void *ctx, const char *text);
 };
 

@@ -1,12 +1,9 @@
 #include "net/link_private.h"
 
-#include <errno.h>
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>
 #include <event2/event.h>
 #include <netdb.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,11 +18,8 @@
 #include "net/resolve.h"
 
 enum {
-    RETRY_FIRST_MS = 20,
     RETRY_JOIN_MS = 400, /* a request that lets a node in waits until it asks again */
     RETRY_REFUSED_MS = 1000,
-    AHEAD_BYTES = 128 << 10, /* on their way to the socket, before more is added */
-    PART_BYTES = 64 << 10,
     ANSWER_BYTES_MAX = 16 << 10
 };
 
@@ -109,18 +103,27 @@ static void close_previous(struct link *link)
     link->previous = NULL;
 }
 
-static void drop(struct link *link, const char *why)
+static void close_connection(struct link *link)
+{
+    link__stop_pacing(link);
+    link__stop_keepalive(link);
+    link__keep_dial(link, link->bev);
+    if (link->bev != NULL)
+        bufferevent_free(link->bev);
+    link->bev = NULL;
+    close_previous(link);
+}
+
+void link__drop(struct link *link, const char *why)
 {
     /* A peer gives no reason for a refusal that will pass, and that is not worth a log line. */
     const char *cause = why[0] != '\0' ? why : "it is starting, or asks to join";
     bool was_ready = link->state == LINK_READY;
     char text[400];
 
-    if (link->bev != NULL) {
-        bufferevent_free(link->bev);
-        link->bev = NULL;
-    }
-    close_previous(link);
+    close_connection(link);
+    if (was_ready)
+        link->segment_bytes = 0;
     (void)evbuffer_drain(link->waiting, evbuffer_get_length(link->waiting));
     remember(link, cause);
     snprintf(link->lost, sizeof(link->lost), "%s: %s", link->peer_name, cause);
@@ -155,25 +158,17 @@ static void say_hello(struct link *link)
     link_flush(link);
 }
 
-/* What the kernel has taken is out of reach for the order here, so on a slow line it should not take
- * more than it can send soon.  A transport without this option works without. */
-static void limit_unsent(struct link *link)
-{
-    int bytes = AHEAD_BYTES;
-
-    (void)setsockopt(bufferevent_getfd(link->bev), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes,
-                     sizeof(bytes));
-}
-
 static void become_ready(struct link *link)
 {
     (void)event_del(link->timer);
     link->state = LINK_READY;
-    link->retry_ms = RETRY_FIRST_MS;
+    link->retry_ms = LINK_RETRY_FIRST_MS;
     link->noted = (struct recent){0};
     link->lost[0] = '\0';
     link->tried[0] = '\0';
-    limit_unsent(link);
+    link->handshake_timeouts = 0;
+    link__start_pacing(link);
+    link__start_keepalive(link);
     if (link->config.ready != NULL)
         link->config.ready(link->config.ctx, link->config.peer_id);
 }
@@ -188,18 +183,15 @@ static void on_answer(struct link *link, struct net_hello_answer *answer)
         link->retry_ms = link->config.is_joining ? RETRY_JOIN_MS : RETRY_REFUSED_MS;
         if (link->config.refused != NULL)
             link->config.refused(link->config.ctx, link->config.peer_id, answer);
-        drop(link, answer->why);
+        link__drop(link, answer->why);
         return;
     }
     memcpy(&link->last_good, link->at->ai_addr, link->at->ai_addrlen);
     become_ready(link);
 }
 
-/* The peer sends nothing on this connection but the answer to our hello. */
-static void on_read(struct bufferevent *bev, void *arg)
+static void read_answer(struct link *link, struct evbuffer *input)
 {
-    struct link *link = arg;
-    struct evbuffer *input = bufferevent_get_input(bev);
     struct frame_header header;
     struct net_hello_answer answer;
     const char *why = "the peer sent what nobody asked for";
@@ -211,7 +203,7 @@ static void on_read(struct bufferevent *bev, void *arg)
     bytes = evbuffer_pullup(input, FRAME_HEADER_BYTES);
     if (link->state != LINK_GREETING || frame_decode_header(bytes, &header, &why) != DKV_OK ||
         header.type != FRAME_HELLO_ANSWER || header.payload_len > ANSWER_BYTES_MAX) {
-        drop(link, why);
+        link__drop(link, why);
         return;
     }
     len = FRAME_HEADER_BYTES + header.payload_len;
@@ -220,11 +212,35 @@ static void on_read(struct bufferevent *bev, void *arg)
     bytes = evbuffer_pullup(input, (ev_ssize_t)len) + FRAME_HEADER_BYTES;
     if (!frame_payload_is_intact(&header, bytes) ||
         net_hello_answer_decode(bytes, header.payload_len, &answer) != DKV_OK) {
-        drop(link, "the answer to our hello is corrupted");
+        link__drop(link, "the answer to our hello is corrupted");
         return;
     }
     (void)evbuffer_drain(input, len);
     on_answer(link, &answer);
+}
+
+static bool take_pong(struct evbuffer *input)
+{
+    const uint8_t *bytes = evbuffer_pullup(input, FRAME_HEADER_BYTES);
+    struct frame_header header;
+    const char *why;
+
+    if (bytes == NULL || frame_decode_header(bytes, &header, &why) != DKV_OK ||
+        header.type != FRAME_PONG || header.payload_len != 0)
+        return false;
+    (void)evbuffer_drain(input, FRAME_HEADER_BYTES);
+    return true;
+}
+
+/* The peer sends nothing on this connection but the answer to our hello, and then pongs. */
+static void on_read(struct bufferevent *bev, void *arg)
+{
+    struct link *link = arg;
+    struct evbuffer *input = bufferevent_get_input(bev);
+
+    while (link->state == LINK_READY && take_pong(input))
+        link->keepalive.is_supported = link->keepalive.has_new_pong = true;
+    read_answer(link, input);
 }
 
 /* A hello tells whom it reaches what the cluster is called and who has which data: it is for the peer only.
@@ -237,14 +253,14 @@ static bool is_expected(struct link *link)
                     sizeof(why)))
         return true;
     refusals_add(REFUSED_PEER);
-    drop(link, why);
+    link__drop(link, why);
     return false;
 }
 
 void link_check_name(struct link *link)
 {
-    if (link->state == LINK_READY)
-        (void)is_expected(link);
+    if (link->state == LINK_READY && is_expected(link) && link->keepalive.standby != NULL)
+        link_check_name(link->keepalive.standby);
 }
 
 static void on_event(struct bufferevent *bev, short what, void *arg)
@@ -254,6 +270,7 @@ static void on_event(struct bufferevent *bev, short what, void *arg)
     struct dkv_error why = {0};
 
     if (what & BEV_EVENT_CONNECTED) {
+        link__keep_dial(link, bev);
         if (link->state == LINK_CONNECTING && is_expected(link))
             say_hello(link);
         return;
@@ -267,75 +284,12 @@ static void on_event(struct bufferevent *bev, short what, void *arg)
         snprintf(why.text, sizeof(why.text), "failed");
     if (why.status == DKV_EPERM)
         refusals_add(REFUSED_PEER);
-    drop(link, why.text);
+    link__drop(link, why.text);
 }
 
-static void wait_for_peer(struct link *link)
+void link__set_callbacks(struct link *link)
 {
-    uint64_t us = link->config.redial_us;
-
-    if (us == 0 || us > link->time_left_us)
-        us = link->time_left_us;
-    link->time_left_us -= us;
-    (void)event_add(link->timer, &(struct timeval){.tv_sec = (time_t)(us / 1000000),
-                                                   .tv_usec = (suseconds_t)(us % 1000000)});
-}
-
-static void dial(struct link *link)
-{
-    struct dkv_error err = {0};
-    int status;
-
-    status =
-        link->config.transport->ops->wrap(link->config.transport, link->config.base, -1,
-                                          DKV_ROLE_PEER_CLIENT, link->peer_name, &link->bev, &err);
-    if (status != DKV_OK && status != DKV_PENDING) {
-        link->bev = NULL;
-        drop(link, err.text[0] != '\0' ? err.text : status_text(status));
-        return;
-    }
-    link->state = LINK_CONNECTING;
     bufferevent_setcb(link->bev, on_read, NULL, on_event, link);
-    (void)bufferevent_enable(link->bev, EV_READ);
-    wait_for_peer(link);
-    if (bufferevent_socket_connect(link->bev, link->at->ai_addr, (int)link->at->ai_addrlen) != 0 &&
-        link->bev != NULL)
-        drop(link, strerror(errno));
-}
-
-static void connect_to(struct link *link)
-{
-    link->time_left_us = link->config.connect_timeout_us;
-    dial(link);
-}
-
-static bool is_unanswered(const struct link *link)
-{
-    struct sockaddr_storage peer;
-    socklen_t len = sizeof(peer);
-
-    return link->state == LINK_CONNECTING &&
-           getpeername(bufferevent_getfd(link->bev), (struct sockaddr *)&peer, &len) != 0 &&
-           errno == ENOTCONN;
-}
-
-/* The kernel repeats a lost SYN only after a second or more.  By then an emptied peer that has just
- * come up would have founded a cluster of its own. */
-static void on_silence(struct link *link)
-{
-    bool redials = link->config.redial_us != 0 && is_unanswered(link);
-
-    if (link->time_left_us == 0) {
-        if (redials)
-            link->retry_ms = RETRY_FIRST_MS;
-        drop(link, "no answer in time");
-    } else if (redials) {
-        bufferevent_free(link->bev);
-        link->bev = NULL;
-        dial(link);
-    } else {
-        wait_for_peer(link);
-    }
 }
 
 /* The address that led to the peer last time comes first: one that leads nowhere costs a time-out. */
@@ -354,12 +308,12 @@ static void on_resolved(void *ctx, struct addrinfo *addresses, const char *why)
 
     link->resolve = NULL;
     if (addresses == NULL) {
-        drop(link, why);
+        link__drop(link, why);
         return;
     }
     link->addresses = addresses;
     link->first = link->at = choose_first(link);
-    connect_to(link);
+    link__connect(link);
 }
 
 static void on_timer(evutil_socket_t fd, short what, void *arg)
@@ -372,9 +326,9 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
         link->state = LINK_RESOLVING;
         link->resolve = resolve_start(link->config.env, link->address, on_resolved, link);
     } else if (link->state == LINK_NEXT) {
-        connect_to(link);
+        link__connect(link);
     } else {
-        on_silence(link);
+        link__on_timeout(link);
     }
 }
 
@@ -388,7 +342,7 @@ struct link *link_new(const struct link_config *config)
     link->address = xstrdup(config->address);
     if (config->other_address != NULL && config->other_address[0] != '\0')
         link->other_address = xstrdup(config->other_address);
-    link->retry_ms = RETRY_FIRST_MS;
+    link->retry_ms = LINK_RETRY_FIRST_MS;
     link->timer = evtimer_new(config->base, on_timer, link);
     link->waiting = evbuffer_new();
     dkv_assert(link->timer != NULL && link->waiting != NULL);
@@ -406,9 +360,7 @@ void link_free(struct link **link)
     link_free(&l->to_origin);
     if (l->resolve != NULL)
         resolve_disown(l->resolve);
-    if (l->bev != NULL)
-        bufferevent_free(l->bev);
-    close_previous(l);
+    close_connection(l);
     forget_addresses(l);
     event_free(l->timer);
     evbuffer_free(l->waiting);
@@ -459,7 +411,19 @@ static void on_previous_event(struct bufferevent *bev, short what, void *arg)
     if (what & BEV_EVENT_EOF)
         close_previous(link);
     else
-        drop(link, "it broke while a new one took over");
+        link__drop(link, "it broke while a new one took over");
+}
+
+/* Frees the other link. */
+static void take_connection(struct link *link, struct link **other)
+{
+    dkv_assert((*other)->state == LINK_READY);
+    link->bev = (*other)->bev;
+    link->certificate = (*other)->certificate;
+    link->segment_bytes = (*other)->segment_bytes;
+    (*other)->bev = NULL;
+    link_free(other);
+    link__set_callbacks(link);
 }
 
 bool link_take_over(struct link *link, struct link **successor)
@@ -471,16 +435,13 @@ bool link_take_over(struct link *link, struct link **successor)
         evbuffer_get_length(bufferevent_get_output(link->bev)) > 0)
         return false;
     link->previous = link->bev;
-    link->bev = (*successor)->bev;
-    link->certificate = (*successor)->certificate;
-    (*successor)->bev = NULL;
-    link_free(successor);
-    bufferevent_setcb(link->bev, on_read, NULL, on_event, link);
+    link__stop_pacing(link);
+    take_connection(link, successor);
+    link__start_pacing(link);
     bufferevent_setcb(link->previous, NULL, NULL, on_previous_event, link);
     if (transport->ops->end == NULL || transport->ops->end(transport, link->previous) != DKV_OK)
         (void)shutdown(bufferevent_getfd(link->previous), SHUT_WR);
-    link->time_left_us = link->config.connect_timeout_us;
-    wait_for_peer(link);
+    link__start_timeout(link);
     return true;
 }
 
@@ -490,14 +451,28 @@ void link__continue_at_origin(struct link *link)
     if (link->resolve != NULL)
         resolve_disown(link->resolve);
     link->resolve = NULL;
-    if (link->bev != NULL)
-        bufferevent_free(link->bev);
+    close_connection(link);
     forget_addresses(link);
-    link->bev = link->to_origin->bev;
-    link->certificate = link->to_origin->certificate;
-    link->to_origin->bev = NULL;
-    link_free(&link->to_origin);
-    bufferevent_setcb(link->bev, on_read, NULL, on_event, link);
+    take_connection(link, &link->to_origin);
+    become_ready(link);
+}
+
+void link__continue_on_standby(struct link *link)
+{
+    struct link *standby = link->keepalive.standby;
+    struct linger reset = {.l_onoff = 1};
+
+    /* After an orderly close, the kernel might still deliver old frames behind the new ones. */
+    (void)setsockopt(bufferevent_getfd(link->bev), SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
+    link->keepalive.standby = NULL;
+    link__drop(link,
+               standby->segment_bytes == 0
+                   ? "it went silent, and a new one replaces it"
+                   : "it went silent, and one with smaller packets replaces it: check the MTU");
+    if (strcmp(link->address, standby->address) != 0)
+        change_address(link);
+    link->last_good = standby->last_good;
+    take_connection(link, &standby);
     become_ready(link);
 }
 
@@ -514,63 +489,10 @@ bool link_verdict(const struct link *link, uint32_t *verdict_out)
 
 uint64_t link_rtt_us(const struct link *link)
 {
-    struct tcp_info info = {0};
-    socklen_t len = sizeof(info);
-
-    if (link->state != LINK_READY ||
-        getsockopt(bufferevent_getfd(link->bev), IPPROTO_TCP, TCP_INFO, &info, &len) != 0)
-        return 0;
-    return info.tcpi_rtt;
+    return link->state == LINK_READY ? tcp_state_read(bufferevent_getfd(link->bev)).rtt_us : 0;
 }
 
 const char *link_lost(const struct link *link)
 {
     return link->lost;
-}
-
-struct evbuffer *link_output(struct link *link, size_t payload_len, bool is_urgent)
-{
-    size_t ahead, waiting = evbuffer_get_length(link->waiting);
-    struct evbuffer *output;
-
-    if (link->state != LINK_READY)
-        return NULL;
-    output = bufferevent_get_output(link->bev);
-    ahead = evbuffer_get_length(output);
-    if (ahead + (is_urgent ? 0 : waiting) > link->config.queue_bytes_max)
-        return NULL;
-    if (link->previous != NULL)
-        return link->waiting;
-    return is_urgent || (waiting == 0 && ahead + payload_len <= AHEAD_BYTES) ? output
-                                                                             : link->waiting;
-}
-
-static void add_parts(struct link *link, struct evbuffer *output)
-{
-    size_t waiting;
-
-    while ((waiting = evbuffer_get_length(link->waiting)) > 0 &&
-           evbuffer_get_length(output) < AHEAD_BYTES) {
-        struct buf part = {.len = waiting < PART_BYTES ? waiting : PART_BYTES};
-
-        part.data = evbuffer_pullup(link->waiting, (ev_ssize_t)part.len);
-        dkv_assert(part.data != NULL);
-        frame_add(output, FRAME_PART, &part);
-        (void)evbuffer_drain(link->waiting, part.len);
-    }
-}
-
-/* The loop calls this after every pass, so what waits follows as soon as the output gets shorter. */
-void link_flush(struct link *link)
-{
-    struct dkv_transport *transport = link->config.transport;
-    struct evbuffer *output = link->bev == NULL ? NULL : bufferevent_get_output(link->bev);
-    int status = DKV_OK;
-
-    while (output != NULL && link->previous == NULL && status == DKV_OK) {
-        add_parts(link, output);
-        if (evbuffer_get_length(output) == 0 || transport->ops->flush == NULL)
-            return;
-        status = transport->ops->flush(transport, link->bev);
-    }
 }

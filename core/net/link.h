@@ -30,7 +30,7 @@ struct link_config {
     const char *other_address; /* copied; tried in turn with the first; NULL or "": there is none */
     bool is_joining;           /* calls whoever is there, to become a member */
     size_t queue_bytes_max;
-    uint64_t connect_timeout_us; /* for each address, until the peer has answered our hello */
+    uint64_t connect_timeout_us; /* for each address; one that accepts gets more for the hello */
     uint64_t redial_us; /* an address that has not answered at all is dialed again then; 0: never */
     void *ctx;          /* for the callbacks, each of which may be NULL */
                         /* Adds to a hello what holds only at this moment, or for this peer.  */
@@ -57,7 +57,8 @@ uint64_t link_rtt_us(const struct link *link); /* as TCP estimates it; 0: unknow
 /* "NAME: why", if the last attempt has failed or the connection was lost; "" if it is ready. */
 const char *link_lost(const struct link *link);
 /* Where to put a frame with this payload, or NULL when the link is not ready or its queue is full.
- * An urgent one has no more than 192 KiB in front of it; the others keep their order. */
+ * An urgent one overtakes all but what the line carries in about 50 ms, which is taken to be between
+ * 8 and 256 KiB.  The others keep their order, as does any above 128 KiB. */
 struct evbuffer *link_output(struct link *link, size_t payload_len, bool is_urgent);
 /* Closes the connection if the peer no longer proves who it is; the link tries again. */
 void link_check_name(struct link *link);

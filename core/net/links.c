@@ -8,8 +8,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
-/* Restarted peers leave half-open connections behind for a while. */
-enum { INBOUND_PER_PEER = 4, INBOUND_OTHERS = 8 };
+enum { INBOUND_OTHERS = 8 };
 
 /* Certificates that expire end connections within a minute. */
 enum { CHECK_NAMES_S = 20 };
@@ -123,6 +122,7 @@ int links_open(const struct links_config *config, struct links **links_out, stru
                                      .name_of = config->name_of,
                                      .greet = config->greet,
                                      .frame = config->frame,
+                                     .sending = config->sending,
                                      .note = config->note};
     int status;
 

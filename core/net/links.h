@@ -37,6 +37,7 @@ struct links_config {
     const char *(*name_of)(void *ctx, uint64_t peer_id); /* as in net/inbound.h */
     void (*greet)(void *ctx, const struct net_hello *hello, struct net_hello_answer *answer_out);
     void (*frame)(void *ctx, uint64_t from, uint8_t type, struct blob *payload);
+    void (*sending)(void *ctx, uint64_t from);
     void (*note)(void *ctx, const char *text);
 };
 

@@ -273,6 +273,13 @@ static void on_frame(void *ctx, uint64_t from, uint8_t type, struct blob *payloa
         replica_frame(n->replica, from, type, payload);
 }
 
+static void on_sending(void *ctx, uint64_t from)
+{
+    struct node *n = ctx;
+
+    replica_peer_sending(n->replica, from);
+}
+
 static void on_note(void *ctx, const char *text)
 {
     (void)ctx;
@@ -288,14 +295,6 @@ void node__follow_members(struct node *n)
     admission_turn(n->admission);
 }
 
-/* Where a round trip takes longer than an election timeout, no cluster works. */
-static uint64_t redial_us(const struct settings *s)
-{
-    uint64_t least_us = (uint64_t)LINK_RETRY_MAX_MS * 1000;
-
-    return s->raft.election_timeout_us > least_us ? s->raft.election_timeout_us : least_us;
-}
-
 static int open_links(struct node *n, struct dkv_error *err)
 {
     const struct settings *s = n->settings;
@@ -309,7 +308,7 @@ static int open_links(struct node *n, struct dkv_error *err)
                                       (uint32_t)n->identity.members_count + NODE_MORE_MEMBERS,
                                   .is_joining = n->identity.is_joining,
                                   .ctx = n,
-                                  .redial_us = redial_us(s),
+                                  .redial_us = (uint64_t)LINK_RETRY_MAX_MS * 1000,
                                   .complete = complete_hello,
                                   .check_welcome = check_welcome,
                                   .ready = on_ready,
@@ -318,6 +317,7 @@ static int open_links(struct node *n, struct dkv_error *err)
                                   .name_of = name_of,
                                   .greet = on_greet,
                                   .frame = on_frame,
+                                  .sending = on_sending,
                                   .note = on_note};
 
     config.hello.features = node__size_limits(n).entry_version - 1;

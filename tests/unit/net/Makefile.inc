@@ -20,3 +20,8 @@ check_PROGRAMS += tests/unit/net/test_names
 tests_unit_net_test_names_SOURCES = tests/unit/net/test_names.c tests/unit/net/net_fixture.c tests/unit/net/net_fixture.h
 tests_unit_net_test_names_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
 tests_unit_net_test_names_LDADD = $(UNIT_LIBS) $(LIBEVENT_LIBS)
+
+check_PROGRAMS += tests/unit/net/test_lines
+tests_unit_net_test_lines_SOURCES = tests/unit/net/test_lines.c tests/unit/net/net_fixture.c tests/unit/net/net_fixture.h
+tests_unit_net_test_lines_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_net_test_lines_LDADD = $(UNIT_LIBS) $(LIBEVENT_LIBS)

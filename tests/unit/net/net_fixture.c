@@ -57,6 +57,14 @@ static void on_frame(void *ctx, uint64_t from, uint8_t type, struct blob *payloa
     f->received[count] = (char)get_u64(payload->bytes + 2);
 }
 
+static void on_sending(void *ctx, uint64_t from)
+{
+    struct fixture *f = ctx;
+
+    (void)from;
+    f->contacts++;
+}
+
 static void on_note(void *ctx, const char *text)
 {
     struct fixture *f = ctx;
@@ -72,6 +80,7 @@ int setup(void **state)
                                     .name_of = name_of,
                                     .greet = on_greet,
                                     .frame = on_frame,
+                                    .sending = on_sending,
                                     .note = on_note};
 
     signal(SIGPIPE, SIG_IGN);

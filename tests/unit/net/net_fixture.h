@@ -22,7 +22,7 @@ struct fixture {
     /* What the transport proves, once it has DKV_CAP_PEER_NAME: who has called, and who was reached. */
     const char *caller, *callee;
     uint8_t verdict; /* The listener answers each hello with it, and gives no reason. */
-    unsigned wrapped, notes;
+    unsigned wrapped, notes, contacts;
     char noted[400];   /* by the listener */
     char received[64]; /* for each Raft message its term, as a letter */
 };

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/codec.h"
+#include "net/inbound_private.h"
 
 static unsigned warnings; /* of libevent */
 
@@ -143,17 +144,41 @@ static void test_a_damaged_length_does_not_silence_a_member(void **state)
 
         send_damaged_length(fd, lengths[i]);
         start_clock(120000);
-        while (the->notes == i && turn())
-            ;
+        while (the->notes == i && turn()) {
+            (void)send(fd, "", 1, 0);
+            usleep(20 * 1000);
+        }
         assert_int_equal(the->notes, i + 1);
         close(fd);
     }
     assert_non_null(strstr(the->noted, "a frame did not end in time"));
 }
 
+static void test_stale_connections_of_a_member_do_not_pile_up(void **state)
+{
+    enum { CALLS = 20 };
+    int fds[CALLS];
+    char byte;
+
+    (void)state;
+    start_clock(120000);
+    for (int i = 0; i < CALLS; i++) {
+        fds[i] = call_as_member();
+        while (recv(fds[i], &byte, 1, MSG_DONTWAIT) != 1)
+            assert_true(turn());
+        assert_in_range(the->inbound->count, 1, INBOUND_PER_PEER);
+        for (int ticks = 0; ticks < 20; ticks++)
+            inbound__on_tick(-1, EV_TIMEOUT, the->inbound);
+    }
+    for (int i = 0; i < CALLS; i++)
+        close(fds[i]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_stale_connections_of_a_member_do_not_pile_up, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(
             test_without_descriptors_the_loop_rests_and_peers_get_in_later, setup, teardown),
         cmocka_unit_test_setup_teardown(test_not_all_are_accepted_at_once, setup, teardown),
