@@ -51,6 +51,8 @@ enum frame_type { /* append-only: on the wire */
                   FRAME_HISTORY = 36,
                   FRAME_CLOCK_WANTED = 37,
                   FRAME_CLOCK = 38,
+                  FRAME_TIMING = 80,   /* how fast the sender is */
+                  FRAME_CHOSEN = 81,   /* u64 term, whose leader an operator has chosen */
                   FRAME_ARCHIVED = 40, /* how far the archive reaches, from the leader */
                   FRAME_FLUSH = 41,    /* u64 index, up to which the leader shall archive now */
                   FRAME_RESTORE_CHUNK = 45, /* of the backup file of a restore */

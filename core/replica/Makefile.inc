@@ -142,15 +142,21 @@ libdkvcore_a_SOURCES += \
     core/replica/stats.h \
     core/replica/status/api.h \
     core/replica/status/disk_full.c \
+    core/replica/status/measure.c \
     core/replica/status/node_info.c \
+    core/replica/status/placement.c \
+    core/replica/status/slowness.c \
     core/replica/status/state.c \
     core/replica/status/state.h \
     core/replica/status/stats.c \
+    core/replica/status/timing.c \
+    core/replica/status/timing.h \
     core/replica/status/transfer.c \
     core/replica/status/view.c \
     core/replica/time/api.h \
     core/replica/time/clocks.c \
     core/replica/time/propose.c \
     core/replica/time/state.h \
+    core/replica/timing.h \
     core/replica/wire.c \
     core/replica/wire.h

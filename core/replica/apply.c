@@ -28,7 +28,10 @@ struct apply_state {
     bool is_applying;
     bool is_part; /* The run ends early, and Raft hands out the rest again. */
     bool is_at_floor;
-    uint64_t applying_since_us;
+    bool was_refused; /* The storage has failed this batch before. */
+    uint64_t applying_since_us, last_batch_us;
+    uint32_t steps;             /* of the batch, as last seen */
+    uint64_t progress_us;       /* when they last changed */
     struct raft_entry *entries; /* of the job, with a reference each */
     struct kv_result *entry_results;
     uint64_t *entry_marks;
@@ -157,10 +160,13 @@ void apply__content_replaced(struct replica *r, const struct kv_state *state)
 static void batch_applied(struct replica *r, struct apply_job *job)
 {
     struct raft_event event = {.type = r->apply->is_part ? RAFT_APPLIED_PART : RAFT_APPLIED};
+    uint64_t took_us = r->env->ops->now_us(r->env) - r->apply->applying_since_us;
 
     r->storage_is_full = false;
-    histogram_observe(&r->counters.apply,
-                      r->env->ops->now_us(r->env) - r->apply->applying_since_us);
+    histogram_observe(&r->counters.apply, took_us);
+    status__sample_batch(r, took_us);
+    if (!r->apply->was_refused)
+        r->apply->last_batch_us = took_us;
     replica__note_marks(r, &job->batch);
     r->state = job->state;
     r->apply->is_at_floor = job->batch.has_reset_history;
@@ -189,6 +195,8 @@ static void on_applied(struct apply_job *job)
         /* Once more: the storage answers a batch that it has already with DKV_OK. */
         r->apply->retry_apply_us = replica__now(r) + 100000;
         r->storage_is_full = job->status == DKV_ENOSPC;
+        r->apply->was_refused = true;
+        r->apply->last_batch_us = 0;
         return;
     }
     if (job->status == KV_EDAMAGED) {
@@ -285,7 +293,9 @@ void replica__apply(struct replica *r, raft_index first, raft_index last)
                                                     .marks = r->apply->entry_marks};
     site_pass("apply.committed");
     r->apply->is_applying = true;
-    r->apply->applying_since_us = r->now_us;
+    r->apply->was_refused = false;
+    r->apply->steps = 0;
+    r->apply->applying_since_us = r->apply->progress_us = r->now_us;
     if (hooks__ask(r, ADDON_HOLDS_APPLIES))
         r->apply->retry_apply_us = r->now_us;
     else
@@ -315,6 +325,27 @@ bool apply__is_busy(const struct replica *r)
 uint64_t apply__busy_since_us(const struct replica *r)
 {
     return r->apply->applying_since_us;
+}
+
+/* A batch that is tried again repeats its steps, which is no progress. */
+void apply__watch_progress(struct replica *r)
+{
+    struct apply_state *a = r->apply;
+    uint32_t steps = atomic_load_explicit(&a->entries_job.batch.steps, memory_order_relaxed);
+
+    if (steps != a->steps && !a->was_refused)
+        a->progress_us = r->now_us;
+    a->steps = steps;
+}
+
+uint64_t apply__stalled_us(const struct replica *r)
+{
+    return r->apply->is_applying ? r->now_us - r->apply->progress_us : 0;
+}
+
+uint64_t apply__last_batch_us(const struct replica *r)
+{
+    return r->apply->last_batch_us;
 }
 
 void apply__open(struct replica *r)

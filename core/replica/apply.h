@@ -23,5 +23,10 @@ void apply__content_replaced(struct replica *r, const struct kv_state *state);
 bool apply__is_at_floor(const struct replica *r);
 bool apply__is_busy(const struct replica *r); /* with a batch of entries */
 uint64_t apply__busy_since_us(const struct replica *r);
+void apply__watch_progress(struct replica *r); /* in each tick */
+/* For how long the batch has made no progress; 0 without one. */
+uint64_t apply__stalled_us(const struct replica *r);
+/* What the batch before took; 0 if the storage has refused that one or the present one. */
+uint64_t apply__last_batch_us(const struct replica *r);
 
 #endif

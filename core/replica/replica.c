@@ -209,6 +209,7 @@ static void tick(struct replica *r)
     if (r->held_until_us == 0 && raft_deadline_us(r->raft) <= r->now_us)
         (void)replica__step(r, &(struct raft_event){.type = RAFT_TICK});
     wal_tick(r->wal, r->now_us);
+    status__sample_loop(r);
     if (r->now_us < r->expiry_us)
         return;
     r->expiry_us = r->now_us + EXPIRY_INTERVAL_US;
@@ -223,6 +224,7 @@ static void tick(struct replica *r)
     replica__scrub(r);
     replica__look_at_storage(r);
     replica__report_full_disks(r);
+    status__timing_tick(r);
     replica__give_way(r);
     snapshot__tick(r);
     replica__maybe_compact(r);
@@ -279,7 +281,7 @@ uint64_t replica_deadline_us(const struct replica *replica)
     const struct replica *r = replica;
     uint64_t raft_us = r->held_until_us != 0 ? r->held_until_us : raft_deadline_us(r->raft);
     uint64_t wal_us = wal_deadline_us(r->wal);
-    uint64_t first_us = raft_us < wal_us ? raft_us : wal_us;
+    uint64_t first_us = min_u64(min_u64(raft_us, wal_us), status__deadline_us(r));
 
     if (r->needs_turn || r->needs_poll)
         return 0;
@@ -403,6 +405,8 @@ static frame_handler_fn *const FRAME_HANDLERS[UINT8_MAX + 1] = {
     [FRAME_VOUCH] = replica__on_vouch,
     [FRAME_PROBE] = replica__on_probe,
     [FRAME_PROBE_ANSWER] = replica__on_probe,
+    [FRAME_TIMING] = status__on_timing,
+    [FRAME_CHOSEN] = members__on_chosen,
     [FRAME_CLOCK_WANTED] = time__on_question,
     [FRAME_CLOCK] = time__on_answer,
 };

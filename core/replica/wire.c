@@ -126,6 +126,8 @@ bool wire_is_urgent(enum frame_type type, const struct buf *payload)
     case FRAME_RAFT:
         return payload->data[0] != RAFT_MSG_APPEND;
     case FRAME_CLOCK_WANTED:
+    case FRAME_TIMING:
+    case FRAME_CHOSEN:
     case FRAME_CLOCK:
         return true;
     default:

@@ -223,6 +223,14 @@ static int carry_out_entry(struct kv_machine *m)
     return DKV_OK;
 }
 
+/* Only this thread writes the counter, so it needs no locked instruction. */
+static void count_step(struct kv_batch *batch)
+{
+    uint32_t steps = atomic_load_explicit(&batch->steps, memory_order_relaxed);
+
+    atomic_store_explicit(&batch->steps, steps + 1, memory_order_relaxed);
+}
+
 static int carry_out_part(struct kv_machine *m)
 {
     struct machine_part *part = &m->part;
@@ -230,6 +238,7 @@ static int carry_out_part(struct kv_machine *m)
     while (!part->is_complete) {
         int status = carry_out_entry(m);
 
+        count_step(m->batch);
         if (status != DKV_OK && status != MACHINE__EFULL)
             return status;
         part->is_complete = status == MACHINE__EFULL || m->cursor == m->batch->count ||
@@ -388,6 +397,7 @@ void machine__read_done(struct kv_machine *m)
     int status = m->read_error;
 
     dkv_assert(m->reads_pending > 0);
+    count_step(m->batch);
     if (--m->reads_pending > 0)
         return;
     m->read_error = DKV_OK;

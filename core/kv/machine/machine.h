@@ -8,6 +8,8 @@
 #ifndef KV_MACHINE_MACHINE_H
 #define KV_MACHINE_MACHINE_H
 
+#include <stdatomic.h>
+
 #include "base/status.h"
 #include "dkv/storage.h"
 #include "kv/changes.h"
@@ -26,6 +28,7 @@ struct kv_batch {
     uint64_t *marks;           /* out, or NULL: kv_state_mark() after each; 0 if it was skipped */
     struct kv_state state;     /* out */
     bool has_reset_history;    /* out */
+    _Atomic uint32_t steps; /* It grows while the batch makes progress; any thread may read it. */
     void (*done)(struct kv_batch *batch, int status); /* on the home thread */
 };
 

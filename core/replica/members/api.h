@@ -45,6 +45,9 @@ const struct replica_peer *replica__named(const struct replica *r, const char *n
 void members__note_failed_transfer(struct replica *r, uint32_t why); /* enum raft_why */
 
 /* change_forward.c */
+void members__on_chosen(struct replica *r, const struct peer_frame *frame);
+/* Whether an operator has chosen this node as the leader since the last call. */
+bool members__take_choice(struct replica *r);
 void replica__ask_members(struct replica *r, struct request_members *request);
 void replica__answer_changes(struct replica *r);
 void replica__cancel_changes(struct replica *r);

@@ -443,6 +443,28 @@ void members__note_failed_transfer(struct replica *r, uint32_t why)
     r->members->transfer_failed = why;
 }
 
+/* The target of a transfer without a name. NULL leaves the choice to Raft. */
+static const struct replica_peer *fast_voter(const struct replica *r)
+{
+    const struct replica_peer *best = NULL;
+    raft_index best_match = 0;
+    struct raft_status status;
+    bool has_slower = false;
+
+    raft_status(r->raft, &status);
+    for (const struct replica_peer *peer = r->peers; peer < r->peers + r->peers_count; peer++) {
+        const struct raft_peer_status *p = replica__progress(&status, peer->member.id);
+
+        has_slower = has_slower || peer->is_slower;
+        if (p == NULL || peer->is_slower || peer->member.is_learner || p->is_recovering ||
+            p->match <= best_match || !replica__is_in_contact(r, p))
+            continue;
+        best = peer;
+        best_match = p->match;
+    }
+    return has_slower ? best : NULL;
+}
+
 static int lead(struct replica *r, struct request_members *q)
 {
     const struct replica_peer *peer = replica__named(r, q->name);
@@ -464,7 +486,7 @@ static int lead(struct replica *r, struct request_members *q)
         !replica__can_reach(r, peer->member.id)) /* writes would wait for it in vain */
         return refuse(q, DKV_EINVAL, "node %s cannot lead: it cannot be reached", q->name);
     r->members->transfer_failed = 0;
-    status = replica__transfer_leadership(r, peer);
+    status = replica__transfer_leadership(r, peer != NULL ? peer : fast_voter(r));
     if (status == DKV_OK) {
         q->has_begun = true;
         q->transfer_term = q->step_term = r->term;

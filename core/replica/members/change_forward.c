@@ -169,6 +169,38 @@ static bool has_moved(const struct replica *r, const struct request_members *q)
     return q->has_begun && r->leader != (q->asked == 0 ? r->config.self : q->asked);
 }
 
+/* The leader learns that it was chosen, so that it does not pass leadership on to a faster node. */
+static int announce_choice(struct replica *r)
+{
+    if (r->role == RAFT_LEADER) {
+        r->members->chosen_term = r->term;
+        return DKV_OK;
+    }
+    buf_reset(&r->frame);
+    buf_add_u64(&r->frame, r->term);
+    (void)replica__send(r, r->leader, FRAME_CHOSEN, &r->frame);
+    return DKV_OK;
+}
+
+void members__on_chosen(struct replica *r, const struct peer_frame *frame)
+{
+    struct decoder d = frame_decoder(frame);
+    raft_term term = decoder_u64(&d);
+
+    if (d.failed)
+        r->frames_refused++;
+    else if (term == r->term)
+        r->members->chosen_term = term;
+}
+
+bool members__take_choice(struct replica *r)
+{
+    bool is_chosen = r->role == RAFT_LEADER && r->members->chosen_term == r->term;
+
+    r->members->chosen_term = 0;
+    return is_chosen;
+}
+
 static int answer_late(const struct request_members *q)
 {
     if (q->if_late != DKV_PENDING)
@@ -236,7 +268,7 @@ void replica__answer_changes(struct replica *r)
         if (r->config.is_joining)
             status = refuse_as_joiner(q);
         else if (has_moved(r, q))
-            status = DKV_OK;
+            status = announce_choice(r);
         else if (r->role == RAFT_LEADER)
             status = change_as_leader(r, q);
         else if (is_leader_too_old(r))

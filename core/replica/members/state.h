@@ -56,6 +56,7 @@ struct members_state {
     struct list changes; /* requests to change members, asked of the leader */
     size_t changes_count;
     uint32_t transfer_failed; /* enum raft_why, of the last leadership transfer; 0: it did not */
+    raft_term chosen_term;    /* in which an operator has chosen this leader; 0 once it is taken */
     uint64_t remember_us;     /* when the others hear next what they have acknowledged */
 };
 

@@ -4,6 +4,7 @@
 #define REPLICA_STATUS_API_H
 
 #include "replica/internal.h"
+#include "replica/timing.h"
 
 /* A peer to which leadership could be transferred. */
 struct heir_candidate {
@@ -23,10 +24,26 @@ void status__check(const struct replica *r);
 /* disk_full.c */
 void replica__report_full_disks(struct replica *r);
 
+/* measure.c */
+void status__sample_loop(struct replica *r); /* in each turn; one is due at status__deadline_us */
+uint64_t status__deadline_us(const struct replica *r);
+void status__sample_batch(struct replica *r, uint64_t took_us);
+
+/* timing.c */
+void status__timing_tick(struct replica *r);
+void status__on_timing(struct replica *r, const struct peer_frame *frame);
+/* False if the member is down, has just started, or runs release 0.5. */
+bool status__timing(const struct replica *r, raft_id member, struct member_timing *timing_out);
+
+/* slowness.c */
+/* Why this node is slow. The text has the figures, and is empty with SLOW_NONE. */
+enum slow_cause status__slowness(const struct replica *r, char *text_out, size_t size);
+
 /* transfer.c */
 void replica__give_way(struct replica *r); /* if this leader cannot do its work */
 /* Returns the peer with the most of the log among those that are not recovering and pass the
- * filter, or NULL. Of equal ones the last wins, unless the filter refuses it. */
+ * filter, or NULL. Of equal ones the last wins, unless the filter refuses it. A slow peer is taken
+ * only if no other is in contact and up to date. */
 const struct replica_peer *replica__find_heir(struct replica *r, heir_filter_fn *may_lead);
 /* Part of a filter: a connected voter that needs no snapshot. */
 bool status__can_take_over(const struct heir_candidate *c);

@@ -3,6 +3,7 @@
 #define REPLICA_STATUS_STATE_H
 
 #include "replica/status/api.h"
+#include "replica/status/timing.h"
 
 struct status_state {
     struct list queries; /* GET /cluster, asked of the leader */
@@ -12,7 +13,10 @@ struct status_state {
     uint64_t info_sent_us;
     struct relay_node_info info_sent;
 
+    struct timing_state timing;
+
     /* Leadership transfer. */
+    uint64_t overtaken_us;    /* since when a voter is ahead of this leader's storage; 0: none is */
     uint64_t full_since_us;   /* this leader; 0: it is not */
     uint64_t hand_over_us;    /* not again before */
     uint64_t snapshot_way_us; /* the same, for lack of space for a snapshot */

@@ -13,10 +13,29 @@ enum { HAND_OVER_INTERVAL_US = 15 * 1000 * 1000 };
 /* Nor often for a snapshot, for which perhaps nobody has room. */
 enum { SNAPSHOT_INTERVAL_US = 600 * 1000 * 1000 };
 
+/* A batch may wait for two commits of the storage, each with its history. */
+enum { SYNCS_PER_BATCH = 8 };
+/* A sync that hangs grows without end, and must not excuse the storage for ever. */
+enum { ALLOWANCE_MAX_US = 30 * 1000 * 1000 };
+
+static uint64_t stalled_us(const struct replica *r)
+{
+    return r->is_restoring || r->is_damaged ? 0 : apply__stalled_us(r);
+}
+
+/* For how long a storage may show no progress, where syncs and batches take so long. */
+static uint64_t stall_limit_us(const struct replica *r, uint64_t sync_us, uint64_t batch_us)
+{
+    return r->config.disk_stall_us +
+           min_u64(SYNCS_PER_BATCH * sync_us + 2 * batch_us, ALLOWANCE_MAX_US);
+}
+
 bool replica__is_stuck(const struct replica *r)
 {
-    return apply__is_busy(r) && !r->is_restoring && !r->is_damaged &&
-           r->now_us >= apply__busy_since_us(r) + r->config.disk_stall_us;
+    uint64_t us = stalled_us(r);
+
+    return us >= r->config.disk_stall_us &&
+           us >= stall_limit_us(r, wal_sync_us(r->wal, r->now_us), apply__last_batch_us(r));
 }
 
 static void tell_if_stuck(struct replica *r)
@@ -35,7 +54,15 @@ static void tell_if_stuck(struct replica *r)
     r->status->reported_stuck = is_stuck;
 }
 
-const struct replica_peer *replica__find_heir(struct replica *r, heir_filter_fn *may_lead)
+static bool is_fast(const struct heir_candidate *c)
+{
+    return !c->peer->is_slower && replica__is_in_contact(c->replica, c->progress) &&
+           c->progress->match >= c->replica->status->timing.placement.applied_before;
+}
+
+/* `is_preferred` may be NULL. */
+static const struct replica_peer *find_heir(heir_filter_fn *is_preferred, struct replica *r,
+                                            heir_filter_fn *may_lead)
 {
     const struct replica_peer *best = NULL;
     struct heir_candidate c = {.replica = r};
@@ -47,12 +74,19 @@ const struct replica_peer *replica__find_heir(struct replica *r, heir_filter_fn 
         c.progress = &status.peers[i];
         c.peer = replica__peer(r, c.progress->id);
         if (c.peer == NULL || c.progress->is_recovering || c.progress->match < c.best_match ||
-            !may_lead(&c))
+            !may_lead(&c) || (is_preferred != NULL && !is_preferred(&c)))
             continue;
         best = c.peer;
         c.best_match = c.progress->match;
     }
     return best;
+}
+
+const struct replica_peer *replica__find_heir(struct replica *r, heir_filter_fn *may_lead)
+{
+    const struct replica_peer *fast = find_heir(is_fast, r, may_lead);
+
+    return fast != NULL ? fast : find_heir(NULL, r, may_lead);
 }
 
 bool status__can_take_over(const struct heir_candidate *c)
@@ -72,7 +106,7 @@ bool status__can_succeed_at_stop(const struct heir_candidate *c)
 
     return (p->flags & RAFT_MEMBER_VOTER) != 0 && p->match > c->best_match &&
            c->peer->applied_index >= c->compacted &&
-           r->now_us < p->contact_us + r->config.election_us;
+           r->now_us < p->contact_us + raft_timeout_us(r->raft);
 }
 
 static bool has_been_full(struct replica *r)
@@ -91,7 +125,34 @@ static bool can_take_writes(const struct heir_candidate *c)
     return replica__can_store_and_apply(c->peer) && status__can_take_over(c);
 }
 
-/* And is not the one that waits for it. */
+static bool has_applied_more(const struct heir_candidate *c)
+{
+    return can_take_writes(c) && c->peer->applied_index > c->replica->state.index;
+}
+
+/* Equally slow storages finish a batch at about the same time, or stall in turns. So a voter must
+ * have been ahead for a while, and its own timing must not explain a stall of this length. */
+static const struct replica_peer *find_better_storage(struct replica *r)
+{
+    uint64_t us = stalled_us(r), while_us = r->config.disk_stall_us / 2;
+    const struct replica_peer *to = us >= while_us ? replica__find_heir(r, has_applied_more) : NULL;
+    struct member_timing timing;
+
+    if (to == NULL) {
+        r->status->overtaken_us = 0;
+        return NULL;
+    }
+    if (r->status->overtaken_us == 0)
+        r->status->overtaken_us = r->now_us;
+    if (r->now_us < r->status->overtaken_us + while_us)
+        return NULL;
+    if (status__timing(r, to->member.id, &timing) &&
+        us >= stall_limit_us(r, timing.sync_us, timing.apply_us))
+        return to;
+    return replica__is_stuck(r) ? to : NULL;
+}
+
+/* It takes writes, and is not the one that waits for the snapshot. */
 static bool can_make_a_snapshot(const struct heir_candidate *c)
 {
     return can_take_writes(c) && c->peer->sender == NULL;
@@ -133,18 +194,17 @@ void replica__give_way(struct replica *r)
     const struct replica_peer *to;
     bool is_full;
 
+    apply__watch_progress(r);
     tell_if_stuck(r);
     if (r->role != RAFT_LEADER) {
-        r->status->full_since_us = 0;
+        r->status->full_since_us = r->status->overtaken_us = 0;
         return;
     }
     is_full = has_been_full(r) && replica__majority_has_space(r);
     if (!is_full && !replica__is_stuck(r))
         give_way_for_snapshot(r);
-    if ((!is_full && !replica__is_stuck(r)) || r->now_us < r->status->hand_over_us)
-        return;
-    to = replica__find_heir(r, can_take_writes);
-    if (to == NULL)
+    to = is_full ? replica__find_heir(r, can_take_writes) : find_better_storage(r);
+    if (to == NULL || r->now_us < r->status->hand_over_us)
         return;
     if (is_full)
         log_warn("raft", "raft.disk_full",

@@ -5,6 +5,11 @@
 
 #include "replica/internal.h"
 
+struct round_trip {
+    uint64_t took_us;
+    uint64_t ended_us; /* 0: there was none */
+};
+
 /* clocks.c */
 void time__open(struct replica *r);
 void time__close(struct replica *r);
@@ -12,6 +17,8 @@ void time__tick(struct replica *r);
 void time__peer_ready(struct replica *r, raft_id peer);
 void time__on_question(struct replica *r, const struct peer_frame *frame);
 void time__on_answer(struct replica *r, const struct peer_frame *frame);
+/* Of the last question for its clock that the peer has answered. */
+struct round_trip time__round_trip(const struct replica *r, raft_id peer);
 /* The median of the members' clocks, since 1970; 0: none of them is set. */
 uint64_t time__now_ms(const struct replica *r);
 /* The same, but 0 while a node that has just started knows only its own clock. */

@@ -203,11 +203,23 @@ void time__on_answer(struct replica *r, const struct peer_frame *frame)
         r->frames_refused++;
         return;
     }
-    if (!tells_time(r, frame->from) || !kv_time_is_plausible(sample.wall_us / 1000) ||
-        sample.asked_us < r->time->opened_us || sample.asked_us > r->now_us)
+    if (!tells_time(r, frame->from) || sample.asked_us < r->time->opened_us ||
+        sample.asked_us > r->now_us)
         return;
     if (slot == NULL)
         slot = find_sample(r, 0);
-    if (slot != NULL && is_better(&sample, slot))
+    if (slot == NULL)
+        return;
+    slot->member = frame->from;
+    r->time->trips[slot - r->time->peers] =
+        (struct round_trip){.took_us = r->now_us - sample.asked_us, .ended_us = r->now_us};
+    if (kv_time_is_plausible(sample.wall_us / 1000) && is_better(&sample, slot))
         *slot = sample;
+}
+
+struct round_trip time__round_trip(const struct replica *r, raft_id peer)
+{
+    const struct clock_sample *slot = find_sample(r, peer);
+
+    return slot != NULL ? r->time->trips[slot - r->time->peers] : (struct round_trip){0};
 }

@@ -18,6 +18,7 @@ struct time_state {
     uint64_t opened_us, ask_us;
     bool is_settled;
     struct clock_sample own, peers[MEMBERS_MAX];
+    struct round_trip trips[MEMBERS_MAX]; /* to those peers */
 
     /* As leader. */
     raft_term logged_term; /* of the last entry that this node has given a time */

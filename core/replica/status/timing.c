@@ -1,0 +1,189 @@
+/* Each member sends its timing to all others once a second. Release 0.5 sends none.
+ *
+ *   FRAME_TIMING  u32 microseconds each: sync | loop delay | round trip to a majority | batch |
+ *                 round trip to the receiver | cost at which it gave up leadership;
+ *                 u8 1 if a majority answers it */
+#include "replica/status/state.h"
+
+#include "base/assert.h"
+#include "replica/time/api.h"
+
+enum { CURRENT_US = TIMING_SAMPLES * TIMING_INTERVAL_US };
+
+static struct timed_member *find_slot(const struct replica *r, raft_id id)
+{
+    for (size_t i = 0; i < MEMBERS_MAX; i++) {
+        if (r->status->timing.members[i].id == id)
+            return &r->status->timing.members[i];
+    }
+    return NULL;
+}
+
+/* A new member takes a slot that is free, or that of a removed one. */
+static struct timed_member *claim_slot(struct replica *r, raft_id id)
+{
+    struct timed_member *slot = find_slot(r, id);
+
+    for (size_t i = 0; i < MEMBERS_MAX && slot == NULL; i++) {
+        if (replica_member(r, r->status->timing.members[i].id) == NULL) {
+            slot = &r->status->timing.members[i];
+            *slot = (struct timed_member){.id = id};
+        }
+    }
+    dkv_assert(slot != NULL);
+    return slot;
+}
+
+struct timed_member *status__timed(const struct replica *r, raft_id id)
+{
+    struct timed_member *member = find_slot(r, id);
+
+    if (member == NULL || member->heard_us == 0 || r->now_us >= member->heard_us + CURRENT_US)
+        return NULL;
+    return replica_member(r, id) != NULL && replica__can_reach(r, id) ? member : NULL;
+}
+
+bool status__timing(const struct replica *r, raft_id member, struct member_timing *timing_out)
+{
+    const struct timed_member *timed = status__timed(r, member);
+
+    *timing_out = timed != NULL ? timed->timing : (struct member_timing){0};
+    return timed != NULL;
+}
+
+/* A peer without CPU time answers late, which is not the network's fault. Its own questions leave
+ * while it runs, so the shorter of both directions counts, less its loop delay. */
+static uint64_t network_trip_us(const struct replica *r, const struct timed_member *peer)
+{
+    uint64_t trip_us = status__window_median(&peer->round_trips);
+
+    if (status__timed(r, peer->id) == NULL)
+        return trip_us;
+    trip_us = min_u64(trip_us, peer->reverse_trip_us);
+    return trip_us - min_u64(trip_us, peer->timing.loop_delay_us);
+}
+
+static uint64_t newest_trip_us(const struct replica *r, const struct timed_member *peer)
+{
+    (void)r;
+    return peer->round_trips.us[0];
+}
+
+typedef uint64_t trip_fn(const struct replica *r, const struct timed_member *peer);
+
+static bool find_majority_trip(const struct replica *r, trip_fn *trip, uint64_t *trip_us_out)
+{
+    uint64_t trips[MEMBERS_MAX];
+    size_t count = 0, rank = r->voters_count / 2;
+
+    for (size_t i = 0; i < r->peers_count; i++) {
+        const struct timed_member *peer = find_slot(r, r->peers[i].member.id);
+
+        if (r->peers[i].member.is_learner || peer == NULL)
+            continue;
+        if (peer->id == r->config.self)
+            trips[count++] = 0;
+        else if (peer->round_trips.count > 0)
+            trips[count++] = trip(r, peer);
+    }
+    *trip_us_out = rank < count ? status__ranked(trips, count, rank) : 0;
+    return rank < count;
+}
+
+struct member_timing status__newest_timing(const struct replica *r)
+{
+    const struct measure_state *m = &r->status->timing.measure;
+    struct member_timing timing = {.sync_us = m->syncs.us[0],
+                                   .loop_delay_us = m->loop_delays.us[0],
+                                   .apply_us = m->applies.us[0]};
+
+    (void)find_majority_trip(r, newest_trip_us, &timing.round_trip_us);
+    return timing;
+}
+
+static void sample_round_trips(struct replica *r)
+{
+    for (size_t i = 0; i < r->peers_count; i++) {
+        struct timed_member *peer = claim_slot(r, r->peers[i].member.id);
+        struct round_trip trip = time__round_trip(r, peer->id);
+
+        if (trip.ended_us == 0 || r->now_us >= trip.ended_us + CURRENT_US)
+            peer->round_trips = (struct sample_window){0};
+        else
+            status__window_add(&peer->round_trips, trip.took_us);
+    }
+}
+
+static void update_own_timing(struct replica *r, struct timed_member *self)
+{
+    const struct measure_state *m = &r->status->timing.measure;
+
+    self->heard_us = r->now_us;
+    self->timing.sync_us = status__window_median(&m->syncs);
+    self->timing.loop_delay_us = status__window_median(&m->loop_delays);
+    self->timing.apply_us = status__window_median(&m->applies);
+    self->hears_majority = find_majority_trip(r, network_trip_us, &self->timing.round_trip_us);
+}
+
+static void add_duration(struct buf *frame, uint64_t us)
+{
+    buf_add_u32(frame, (uint32_t)min_u64(us, UINT32_MAX));
+}
+
+static void send_timing(struct replica *r, const struct timed_member *self, raft_id to)
+{
+    const struct sample_window *trips = &claim_slot(r, to)->round_trips;
+
+    buf_reset(&r->frame);
+    add_duration(&r->frame, self->timing.sync_us);
+    add_duration(&r->frame, self->timing.loop_delay_us);
+    add_duration(&r->frame, self->timing.round_trip_us);
+    add_duration(&r->frame, self->timing.apply_us);
+    add_duration(&r->frame, trips->count > 0 ? status__window_median(trips) : UINT64_MAX);
+    add_duration(&r->frame, r->status->timing.placement.yielded_cost_us);
+    buf_add_u8(&r->frame, self->hears_majority);
+    (void)replica__send(r, to, FRAME_TIMING, &r->frame);
+}
+
+void status__on_timing(struct replica *r, const struct peer_frame *frame)
+{
+    struct decoder d = frame_decoder(frame);
+    struct timed_member *slot, peer;
+
+    if (replica_member(r, frame->from) == NULL || frame->from == r->config.self)
+        return;
+    slot = claim_slot(r, frame->from);
+    peer = *slot;
+    peer.heard_us = r->now_us;
+    peer.timing.sync_us = decoder_u32(&d);
+    peer.timing.loop_delay_us = decoder_u32(&d);
+    peer.timing.round_trip_us = decoder_u32(&d);
+    peer.timing.apply_us = decoder_u32(&d);
+    peer.reverse_trip_us = decoder_u32(&d);
+    peer.yielded_cost_us = decoder_u32(&d);
+    peer.hears_majority = decoder_u8(&d) != 0;
+    if (d.failed)
+        r->frames_refused++;
+    else
+        *slot = peer;
+}
+
+void status__timing_tick(struct replica *r)
+{
+    struct timed_member *self;
+
+    status__follow_leadership(r);
+    if (r->now_us < r->status->timing.due_us || replica_member(r, r->config.self) == NULL)
+        return;
+    r->status->timing.due_us = r->now_us + TIMING_INTERVAL_US;
+    self = claim_slot(r, r->config.self);
+    status__end_interval(r);
+    sample_round_trips(r);
+    update_own_timing(r, self);
+    status__judge_slowness(r, self);
+    status__place_leader(r, self);
+    for (size_t i = 0; i < r->peers_count; i++) {
+        if (r->peers[i].member.id != self->id)
+            send_timing(r, self, r->peers[i].member.id);
+    }
+}
