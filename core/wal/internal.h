@@ -42,7 +42,9 @@ struct wal__job {
     /* A new segment first. */
     bool opens_segment, needs_spare;
     bool extends_reach;
-    bool is_mark; /* only a durable mark: written, not synced */
+    bool extends_ahead; /* The records are within the old reach, so one sync serves both. */
+    bool syncs_closed;  /* The segment that it ends has writes that are not synced. */
+    bool is_mark;       /* only a durable mark: written, not synced */
     bool syncs_file;
     bool clears_first;       /* The blank block is synced before the records are written. */
     uint32_t blank_bytes;    /* zeros that follow the records, where the file may have old ones */
@@ -129,10 +131,11 @@ struct wal {
     raft_index base_index, last_index, durable_index;
     raft_index marked_index;
     uint64_t idle_since_us;
-    uint64_t sync_us;      /* of one sync in the last job */
-    bool has_segment;      /* the last one is this start's own */
-    bool has_loose_mark;   /* written, and not synced yet */
-    bool current_is_blank; /* as in struct wal__spare */
+    uint64_t sync_us;       /* of one sync in the last job */
+    bool has_segment;       /* the last one is this start's own */
+    bool has_loose_mark;    /* written, and not synced yet */
+    bool current_is_synced; /* all of it, once the last prepared job is done */
+    bool current_is_blank;  /* as in struct wal__spare */
 
     struct list jobs; /* the first may be under way */
     bool job_is_busy, has_failed;
@@ -167,6 +170,12 @@ struct wal {
     bool base_is_lost;            /* at this start */
     bool keeps_cut_files;         /* until the node has all again that was in them */
 };
+
+/* On such a disk the log saves syncs, at the price of more bytes in each and a longer start. */
+static inline bool wal__is_slow(const struct wal *w)
+{
+    return w->sync_us >= 50000;
+}
 
 /* wal.c */
 struct wal__segment *wal__last_segment(struct wal *w);

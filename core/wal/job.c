@@ -66,6 +66,8 @@ static int extend_reach(struct wal__job *job)
 
     job->super.vote_gen = job->wal->vote.gen;
     wal__super_encode(block, &job->super);
+    if (job->extends_ahead)
+        return job->file->fs->ops->write(job->file, &iov, 1, WAL__BLOCK);
     return job->file->fs->ops->write_sync(job->file, &iov, 1, WAL__BLOCK);
 }
 
@@ -131,7 +133,7 @@ static int end_segment(struct wal__job *job)
         return DKV_OK;
     job->closes = NULL;
     site_pass("segment.full");
-    status = file->fs->ops->sync(file);
+    status = job->syncs_closed ? file->fs->ops->sync(file) : DKV_OK;
     status = file_finish(file, status);
     site_pass("segment.closed");
     return status;
@@ -153,8 +155,8 @@ uint32_t wal__count_syncs(const struct wal__job *job)
     enum { COPIES = 2 }; /* of the vote and of the base */
     uint32_t count = job->has_hard ? COPIES : 0;
 
-    count += job->closes != NULL;
-    count += job->extends_reach;
+    count += job->closes != NULL && job->syncs_closed;
+    count += job->extends_reach && !job->extends_ahead;
     count += job->clears_first;
     count += job->syncs_file || (job->records_count > 0 && !job->is_mark);
     count += job->is_reset ? COPIES : 0;

@@ -197,11 +197,12 @@ static void spare_done(struct env_job *job)
 static struct wal__spare plan_new(const struct wal *w, uint64_t id, uint64_t bytes)
 {
     uint64_t reach = wal__reach_first(bytes);
+    bool needs_zeros = w->batch_bytes < LARGE_BATCH_BYTES && !wal__is_slow(w);
 
     return (struct wal__spare){.id = id,
                                .bytes = bytes,
                                .slots_end = wal__slots_end(bytes, reach),
-                               .data_reach = w->batch_bytes >= LARGE_BATCH_BYTES ? reach : 0,
+                               .data_reach = needs_zeros ? 0 : reach,
                                .is_blank = true};
 }
 

@@ -389,6 +389,7 @@ static bool give_file(struct wal *w, struct wal__job *job)
             return false;
         }
         job->closes = w->current;
+        job->syncs_closed = !w->current_is_synced;
         w->current = spare.file;
         w->current_is_blank = spare.is_blank;
         job->spare_id = spare.id;
@@ -399,7 +400,8 @@ static bool give_file(struct wal *w, struct wal__job *job)
     return true;
 }
 
-/* Twice as far as is needed, and at most a sixteenth of the file further. */
+/* Twice as far as is needed, and at most a sixteenth of the file further.  On a slow disk it
+ * goes to the end of the file at once. */
 static void extend_reach(struct wal *w, struct wal__job *job)
 {
     struct wal__super *super = &w->current_super;
@@ -409,10 +411,17 @@ static void extend_reach(struct wal *w, struct wal__job *job)
     uint64_t needed = (data + WAL__ZONE_SHARE - 2) / (WAL__ZONE_SHARE - 1);
 
     needed = wal__pad_block(slots > needed ? slots : needed);
-    if (needed <= super->reach || super->reach >= wal__reach_max(super->file_bytes))
+    if (super->reach >= wal__reach_max(super->file_bytes))
         return;
-    dkv_assert(!job->opens_segment);
-    super->reach = wal__pad_block(needed + (needed < step ? needed : step));
+    if (wal__is_slow(w) && job->syncs_file && !job->opens_segment) {
+        job->extends_ahead = needed <= super->reach;
+        super->reach = wal__reach_max(super->file_bytes);
+    } else if (needed > super->reach) {
+        dkv_assert(!job->opens_segment);
+        super->reach = wal__pad_block(needed + (needed < step ? needed : step));
+    } else {
+        return;
+    }
     job->extends_reach = true;
     job->super = *super;
 }
@@ -460,6 +469,7 @@ bool wal__prepare_job(struct wal *w, struct wal__job *job)
     }
     if (job->records_count > 0) {
         wal__encode_job(job, w->durable_index, ++w->batch_seq, w->current_super.salt);
+        job->syncs_file = job->syncs_file || (wal__is_slow(w) && !job->is_mark);
         extend_reach(w, job);
         plan_blank(w, job);
         /* What is on disk behind a mark that is not would look like a log with a hole. */
@@ -467,6 +477,7 @@ bool wal__prepare_job(struct wal *w, struct wal__job *job)
         /* A start must find a change of members even if its block is lost, so both headers are synced. */
         job->syncs_file = job->syncs_file || has_config(job);
         w->has_loose_mark = job->is_mark;
+        w->current_is_synced = job->syncs_file;
     }
     return true;
 }

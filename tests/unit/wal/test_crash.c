@@ -207,6 +207,8 @@ static void play(struct history *h, struct fs *fs, uint64_t seed, uint64_t off_a
             submit_batch(h, w, &rng);
         if (rng_below(&rng, 3) == 0)
             cut_front(h, w, &rng);
+        if (seed % 3 == 0)
+            e.now_us += 1000 * 1000; /* A slow disk gets fewer syncs. */
         run_some(&e, w, &rng);
     }
     if (seed % 2 == 0) { /* it is stopped in order */
