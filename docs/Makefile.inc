@@ -71,6 +71,7 @@ nobase_dist_doc_DATA += docs/internals/decisions/0049-users.md
 nobase_dist_doc_DATA += docs/internals/decisions/0051-archive.md
 nobase_dist_doc_DATA += docs/internals/decisions/0056-bundles.md
 nobase_dist_doc_DATA += docs/internals/decisions/0057-time-in-the-log.md
+nobase_dist_doc_DATA += docs/internals/decisions/0060-timing.md
 nobase_dist_doc_DATA += docs/internals/decisions/0068-compression.md
 nobase_dist_doc_DATA += docs/internals/decisions/0069-large-deletes.md
 nobase_dist_doc_DATA += docs/internals/decisions/README.md

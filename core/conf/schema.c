@@ -202,10 +202,10 @@ const struct conf_key conf_schema[] = {
      FIELD(raft.heartbeat_interval_us), .help = "Time between the heartbeats of the leader."},
     {KEY("raft", "election_timeout", DURATION), .fallback = "500ms", .min = MS(5), .max = MIN(1),
      FIELD(raft.election_timeout_us),
-     .help = "Time without a heartbeat before an election: 1 to 2 times this, more after a stall."},
+     .help = "Time without a heartbeat before an election: 1 to 2 times this, more after delays."},
     {KEY("raft", "disk_stall_timeout", DURATION), .fallback = "2s", .min = MS(100), .max = MIN(10),
      FIELD(raft.disk_stall_timeout_us),
-     .help = "A leader whose disk has not answered, or was full, for so long gives leadership up."},
+     .help = "A leader whose disk was stalled or full for so long yields to a better node."},
     {KEY("raft", "lease_reads", BOOL), .fallback = "no", FIELD(raft.lease_reads),
      .help = "Faster linearizable reads that rely on clocks; a dead leader is replaced later."},
 

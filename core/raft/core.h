@@ -257,6 +257,7 @@ uint64_t raft__leader_deadline(const struct raft *r);
 /* timing.c */
 void raft__note_gap(struct raft *r, uint64_t since_us); /* A peer's silence ends now. */
 void raft__note_round_trip(struct raft *r, uint64_t sent_us);
+uint64_t raft__expected_latency_us(const struct raft *r, uint64_t measured_us);
 void raft__note_latency(struct raft *r, uint64_t latency_us); /* of a sync or commit */
 void raft__time_commits(struct raft *r);                      /* in each poll of a leader */
 bool raft__disk_is_stalled(const struct raft *r);
@@ -385,6 +386,8 @@ raft_index raft__intact_durable(const struct raft *r);
 /* transfer.c */
 int raft__transfer(struct raft *r, raft_id target);
 void raft__transfer_poll(struct raft *r);
+/* True: this message of a higher term is to be ignored, because its sender is still taking over. */
+bool raft__transfer_awaits(struct raft *r, const struct raft_message *m);
 void raft__transfer_abort(struct raft *r, uint32_t why);
 void raft__on_timeout_now(struct raft *r, const struct raft_message *m);
 

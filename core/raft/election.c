@@ -250,12 +250,17 @@ bool raft__vote_is_durable(const struct raft *r)
 /* The timer did not run during the sync, and the vote now needs time to take effect. */
 static void resume_timer(struct raft *r)
 {
-    if (r->leader == 0) {
-        r->election_at_us = min_u64(r->election_at_us + (r->now_us - r->voting_since_us),
-                                    r->now_us + raft__courtesy_us(r) + 2 * raft_timeout_us(r));
-        r->vote_protected_until_us = r->now_us + r->config.election_timeout_us / 2;
-    }
+    uint64_t sync_us = r->now_us - r->voting_since_us, timeout_us = raft_timeout_us(r);
+
     r->voting_since_us = 0;
+    if (r->leader != 0)
+        return;
+    r->election_at_us =
+        min_u64(r->election_at_us + sync_us, r->now_us + raft__courtesy_us(r) + 2 * timeout_us);
+    r->vote_protected_until_us = r->now_us + timeout_us / 2;
+    /* Rival candidates may be a quorum, and must not outrun voters that are as slow as they. */
+    if (r->role == RAFT_CANDIDATE)
+        r->vote_protected_until_us += raft__expected_latency_us(r, sync_us + sync_us / 2);
 }
 
 /* The moment a candidate's own vote is on disk it may ask for others, and a voter may tell. */

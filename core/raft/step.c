@@ -273,6 +273,8 @@ static int receive(struct raft *r, const struct raft_message *m)
         answer_older_term(r, m);
         return DKV_OK;
     }
+    if (m->term > r->hard.term && raft__transfer_awaits(r, m))
+        return DKV_OK;
     if (m->term > r->hard.term && raises_term(m))
         raft__become_follower(r, m->term, 0, RAFT_WHY_HIGHER_TERM);
     return dispatch_message(r, m);

@@ -51,9 +51,14 @@ void raft__note_round_trip(struct raft *r, uint64_t sent_us)
         peak_add(r, &r->timeouts, 2 * (r->now_us - sent_us));
 }
 
+uint64_t raft__expected_latency_us(const struct raft *r, uint64_t measured_us)
+{
+    return min_u64(measured_us, LATENCY_MAX * r->config.election_timeout_us);
+}
+
 void raft__note_latency(struct raft *r, uint64_t latency_us)
 {
-    peak_add(r, &r->latencies, min_u64(latency_us, LATENCY_MAX * r->config.election_timeout_us));
+    peak_add(r, &r->latencies, raft__expected_latency_us(r, latency_us));
 }
 
 void raft__time_commits(struct raft *r)

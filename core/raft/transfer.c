@@ -2,6 +2,9 @@
  * log, tell it to start an election at once.  Each of the two steps has a deadline. */
 #include "raft/core.h"
 
+/* A target whose vote takes so many times disk_stall_us longer than usual has a hung disk. */
+enum { STALLS_MAX = 4 };
+
 /* Somebody else, a voter of the members to come, and whole. */
 static bool may_lead(const struct raft *r, uint32_t slot)
 {
@@ -61,11 +64,27 @@ void raft__transfer_poll(struct raft *r)
      * unknown.  But a leader that hands over because nothing gets committed may not wait for long. */
     if (r->commit != r->tail.last && r->now_us < r->transfer_begun_us + raft_patience_us(r) / 2)
         return;
-    /* The target refuses heartbeats before its vote is synced, so this step needs no disk. */
+    r->transfer_begun_us = r->now_us;
     r->transfer_at_us = r->now_us + 2 * raft_timeout_us(r);
     r->transfer_sent = true;
     raft__lease_give_up(r);
     raft__send(r, (struct raft_message){.type = RAFT_MSG_TIMEOUT_NOW, .to = p->id});
+}
+
+/* The target refuses heartbeats while it syncs its vote.  If the leader stepped down for that, the
+ * other followers would time out and campaign against the target. */
+bool raft__transfer_awaits(struct raft *r, const struct raft_message *m)
+{
+    struct raft_peer *p = raft__peer(r, m->from);
+
+    if (!r->transfer_sent || m->from != r->transfer_target || p == NULL ||
+        m->type != RAFT_MSG_APPEND_REPLY ||
+        r->now_us >=
+            r->transfer_begun_us + raft_patience_us(r) + STALLS_MAX * r->config.disk_stall_us)
+        return false;
+    p->contact_us = r->now_us;
+    r->transfer_at_us = r->now_us + 2 * raft_timeout_us(r);
+    return true;
 }
 
 void raft__transfer_abort(struct raft *r, uint32_t why)

@@ -11,7 +11,7 @@ enum {
     SUDDEN_US = 10 * 1000 * 1000, /* With an odd seed all is fast until then. */
     PART_BYTES = 4096,            /* An urgent frame waits for so much of an ordinary one. */
     MESSAGE_BYTES = 64 << 10,
-    STEPS_MAX = 20
+    STEPS_MAX = 16
 };
 
 static bool is_slow(const struct world *w)

@@ -69,6 +69,15 @@ static void test_a_transfer_waits_for_disks_that_are_known_to_be_slow(void **sta
     lone_persist(l);
     lone_ack(l, 2, 2);
     assert_non_null(lone_sent(l, RAFT_MSG_TIMEOUT_NOW, 2));
+    for (int i = 0; i < 100; i++) {
+        lone_receive(
+            l, (struct raft_message){
+                   .type = RAFT_MSG_APPEND_REPLY, .flags = RAFT_REJECT, .from = 2, .term = 2});
+        if (i <= 12)
+            assert_int_equal(l->s.transfer_target, 2);
+        lone_wait(l, T_US);
+    }
+    assert_int_equal(l->out.term, 2);
 }
 
 static void test_r_t2_a_hand_over_gives_up_after_two_timeouts(void **state)
