@@ -10,6 +10,7 @@ static uint64_t with_grace(const struct raft *r, uint64_t due_us)
 {
     uint64_t limit_us = due_us + RAFT_GRACE_TIMEOUTS_MAX * r->config.election_timeout_us;
 
+    limit_us = max_u64(limit_us, r->overdue_since_us + r->config.election_timeout_us);
     return max_u64(due_us, min_u64(r->grace_until_us, limit_us));
 }
 
@@ -79,9 +80,24 @@ uint64_t raft_quorum_contact_us(const struct raft *r)
 }
 
 /* An answer can be delayed in both directions. */
+static uint64_t quorum_due_us(const struct raft *r)
+{
+    return raft_quorum_contact_us(r) + 2 * raft_timeout_us(r);
+}
+
 static uint64_t quorum_deadline(const struct raft *r)
 {
-    return with_grace(r, raft_quorum_contact_us(r) + 2 * raft_timeout_us(r));
+    return with_grace(r, quorum_due_us(r));
+}
+
+/* The first pause that passes the deadline gets its grace however long it was. */
+void raft__on_paused(struct raft *r)
+{
+    uint64_t due_us = r->role == RAFT_LEADER ? quorum_due_us(r) : r->election_at_us;
+
+    r->grace_until_us = r->now_us + r->config.election_timeout_us;
+    if (r->overdue_since_us < due_us && due_us <= r->now_us)
+        r->overdue_since_us = r->now_us;
 }
 
 void raft__leader_tick(struct raft *r)

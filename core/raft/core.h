@@ -120,7 +120,7 @@ struct raft {
 
     /* elections */
     uint64_t election_at_us;
-    uint64_t grace_until_us; /* after RAFT_PAUSED */
+    uint64_t grace_until_us, overdue_since_us; /* after RAFT_PAUSED */
     uint64_t leader_contact_us;
     bool leader_gone;       /* its connection broke since */
     raft_term contact_term; /* of leader_contact_us */
@@ -249,6 +249,7 @@ bool raft__vote_is_durable(const struct raft *r); /* and the term */
 void raft__hear_leader(struct raft *r, raft_id leader);
 void raft__lose_leader(struct raft *r);
 bool raft__has_live_leader(const struct raft *r);
+void raft__on_paused(struct raft *r);
 void raft__on_receiving(struct raft *r, raft_id from);
 void raft__leader_tick(struct raft *r);
 uint64_t raft__election_deadline(const struct raft *r);

@@ -387,18 +387,23 @@ void raft__on_prevote(struct raft *r, const struct raft_message *m)
 
 /* Only a late answer prolongs a round, so a partition leaves no back-off behind.  It grows step by
  * step, because the sender may have been paused. */
-static void back_off(struct raft *r, uint64_t round)
+static void back_off(struct raft *r, uint64_t delay_us)
 {
-    if (round < r->round_base || round - r->round_base > r->now_us)
-        return;
-    r->backoff_us = min_u64(r->now_us - (round - r->round_base),
-                            4 * r->backoff_us + r->config.election_timeout_us);
+    r->backoff_us = min_u64(delay_us, 4 * r->backoff_us + r->config.election_timeout_us);
     timer_candidate(r);
+}
+
+/* A pre-vote promises nothing, so a late one counts unless a leader may have come up since. */
+static bool counts_late(const struct raft *r, const struct raft_message *m, uint64_t sent_us)
+{
+    return (m->flags & RAFT_REJECT) == 0 && sent_us > r->leader_contact_us &&
+           r->now_us < sent_us + 2 * r->config.election_timeout_us;
 }
 
 void raft__on_prevote_reply(struct raft *r, const struct raft_message *m)
 {
     uint32_t slot = raft__slot(r, m->from);
+    uint64_t sent_us = m->seq - r->round_base;
 
     if ((m->flags & RAFT_REJECT) != 0 && m->term > r->hard.term) {
         raft__become_follower(r, m->term, 0, RAFT_WHY_HIGHER_TERM);
@@ -407,14 +412,17 @@ void raft__on_prevote_reply(struct raft *r, const struct raft_message *m)
     if (r->role != RAFT_PRECANDIDATE || slot == MEMBERS_MAX)
         return;
     if (m->seq != r->round) {
-        back_off(r, m->seq);
-        return;
+        if (sent_us > r->now_us)
+            return; /* It answers a request from before this start. */
+        back_off(r, r->now_us - sent_us);
+        if (!counts_late(r, m, sent_us))
+            return;
     }
     if ((m->flags & RAFT_REJECT) != 0)
         r->prevotes.refused |= (uint64_t)1 << slot;
     else if (m->term == r->hard.term + 1)
         note_grant(&r->prevotes, (uint64_t)1 << slot, m->flags);
-    raft__note_round_trip(r, r->round - r->round_base);
+    raft__note_round_trip(r, sent_us);
     count_prevotes(r);
 }
 

@@ -63,7 +63,7 @@ struct raft_config {
 enum { RAFT_PROMISE_MAX_US = 1000 * 1000 };
 uint64_t raft_promise_us(uint64_t election_timeout_us);
 
-/* RAFT_PAUSED delays an election or a step-down by at most so many election timeouts. */
+/* Repeated pauses delay an election or a step-down by at most so many election timeouts. */
 enum { RAFT_GRACE_TIMEOUTS_MAX = 3 };
 
 enum raft_role {

@@ -347,7 +347,7 @@ static int dispatch(struct raft *r, const struct raft_event *event)
         tick(r);
         return DKV_OK;
     case RAFT_PAUSED:
-        r->grace_until_us = r->now_us + r->config.election_timeout_us;
+        raft__on_paused(r);
         return DKV_OK;
     case RAFT_RECEIVE:
         return receive(r, event->message);

@@ -9,6 +9,7 @@
 /* All in election timeouts. */
 enum {
     PEAK_PERIOD = 20,
+    TIMEOUT_MAX = 2, /* Gaps raise the timeout no further, because that delays a failover. */
     GAP_MAX = 3,     /* A longer silence was an outage. */
     LATENCY_MAX = 30 /* So was a longer sync or commit. */
 };
@@ -38,11 +39,11 @@ static uint64_t peak_us(const struct raft_peak *peak)
 
 void raft__note_gap(struct raft *r, uint64_t since_us)
 {
-    uint64_t gap_us = r->now_us - since_us, limit_us = GAP_MAX * r->config.election_timeout_us;
+    uint64_t gap_us = r->now_us - since_us, least_us = r->config.election_timeout_us;
 
     dkv_assert(since_us <= r->now_us);
-    if (since_us != 0 && gap_us < limit_us && r->now_us >= r->grace_until_us)
-        peak_add(r, &r->timeouts, min_u64(GAP_FACTOR * gap_us, limit_us));
+    if (since_us != 0 && gap_us < GAP_MAX * least_us && r->now_us >= r->grace_until_us)
+        peak_add(r, &r->timeouts, min_u64(GAP_FACTOR * gap_us, TIMEOUT_MAX * least_us));
 }
 
 void raft__note_round_trip(struct raft *r, uint64_t sent_us)

@@ -122,7 +122,7 @@ static void test_r_e5_votes_of_an_older_round_or_term_do_not_count(void **state)
     lone_new(l, 3);
     lone_precandidate(l);
     seq = lone_sent(l, RAFT_MSG_PREVOTE, 2)->seq;
-    lone_timeout(l); /* another round */
+    lone_wait(l, 2 * T_US); /* another round */
     assert_int_not_equal(lone_sent(l, RAFT_MSG_PREVOTE, 2)->seq, seq);
     lone_receive(
         l, (struct raft_message){.type = RAFT_MSG_PREVOTE_REPLY, .from = 2, .term = 1, .seq = seq});
@@ -379,7 +379,7 @@ static void test_a_paused_leader_gives_its_quorum_another_timeout(void **state)
 
     lone_new(l, 3);
     lone_leader_settled(l);
-    pause_for(l, 2 * T_US);
+    pause_for(l, 20 * T_US);
     assert_non_null(lone_sent(l, RAFT_MSG_HEARTBEAT, 2));
     assert_true(raft_deadline_us(l->r) > l->now_us);
     lone_wait(l, T_US - 1);
@@ -397,7 +397,7 @@ static void test_a_paused_follower_waits_unless_the_leader_is_gone(void **state)
     lone_start(l);
     lone_heartbeat(l, 2, 1, 0, 0);
     lone_persist(l);
-    pause_for(l, 2 * T_US);
+    pause_for(l, 20 * T_US);
     assert_int_equal(l->out.role, RAFT_FOLLOWER);
     assert_int_equal(raft_deadline_us(l->r), l->now_us + T_US);
     lone_do(l, (struct raft_event){.type = RAFT_UNREACHABLE, .peer = 2});

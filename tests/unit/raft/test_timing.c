@@ -83,6 +83,18 @@ static void test_a_voter_helps_no_later_term_while_its_vote_is_under_way(void **
     assert_true(grants_prevote(l, 3, 2));
 }
 
+static void test_a_pre_vote_of_the_last_round_counts(void **state)
+{
+    struct lone *l = *state;
+    uint64_t first;
+
+    lone_new(l, 3);
+    first = next_round(l);
+    (void)next_round(l);
+    receive(l, RAFT_MSG_PREVOTE_REPLY, 2, 1, first);
+    assert_int_equal(l->out.role, RAFT_CANDIDATE);
+}
+
 static void test_only_late_answers_prolong_a_round(void **state)
 {
     struct lone *l = *state;
@@ -124,7 +136,7 @@ static void test_a_gap_raises_the_timeout_for_a_while(void **state)
     follow(l);
     l->now_us += T * 4 / 5;
     lone_heartbeat(l, 2, 1, 0, 0);
-    lone_wait(l, 2 * T);
+    lone_wait(l, 2 * T - 1);
     assert_int_equal(l->out.role, RAFT_FOLLOWER);
     assert_false(grants_prevote(l, 3, 2));
     for (int i = 0; i < 41 * 5; i++) {
@@ -216,6 +228,7 @@ int main(void)
         LONE(test_a_late_vote_still_elects),
         LONE(test_a_pre_vote_is_not_counted_as_a_late_vote),
         LONE(test_a_voter_helps_no_later_term_while_its_vote_is_under_way),
+        LONE(test_a_pre_vote_of_the_last_round_counts),
         LONE(test_only_late_answers_prolong_a_round),
         LONE(test_a_node_yields_to_a_crossing_pre_vote_but_not_for_ever),
         LONE(test_a_gap_raises_the_timeout_for_a_while),
