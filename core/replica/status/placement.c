@@ -107,7 +107,7 @@ static void age_yielded_cost(struct replica *r, const struct timed_member *self)
         p->yielded_cost_us = 0;
 }
 
-/* The highest cost at which at least so many other members have yielded, or 0. */
+/* The highest cost at which at least so many members have yielded, or 0. */
 static uint64_t cost_yielded_by(const struct replica *r, size_t members)
 {
     uint64_t costs[MEMBERS_MAX];

@@ -193,6 +193,21 @@ static void test_members_know_the_timing_of_those_that_run(void **state)
     assert_calm();
 }
 
+static void test_a_truncated_frame_changes_no_timing(void **state)
+{
+    struct blob *payload = blob_try(7);
+    struct member_timing timing;
+
+    (void)state;
+    memset(payload->bytes, 0xff, payload->len);
+    replica_frame(replica(a), REPLICA_ID(c), FRAME_TIMING, payload);
+    replica_frame(replica(a), REPLICA_ID(c), FRAME_CHOSEN, payload);
+    blob_unref(payload);
+    assert_int_equal(replica(a)->frames_refused, 2);
+    assert_true(status__timing(replica(a), REPLICA_ID(c), &timing));
+    assert_int_equal(timing.sync_us, 0);
+}
+
 /* --- who leads --- */
 
 static void test_a_slow_leader_yields_once_and_loses_no_request(void **state)
@@ -377,6 +392,7 @@ int main(void)
         WITH(test_hiccups_change_nothing),
         WITH(test_an_even_wan_and_a_busy_machine_change_nothing),
         WITH(test_members_know_the_timing_of_those_that_run),
+        WITH(test_a_truncated_frame_changes_no_timing),
         WITH(test_a_slow_leader_yields_once_and_loses_no_request),
         WITH(test_leadership_goes_to_the_best_voter),
         WITH(test_load_that_follows_the_leader_ends_the_moves),
