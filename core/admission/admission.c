@@ -90,6 +90,7 @@ void admission_complete_hello(const struct admission *a, struct net_hello *hello
     hello->value_max = a->config.value_max;
     hello->capacity = admission__own_capacity(a);
     hello->limits = a->limits;
+    hello->remembers_renewals = true;
     hello->is_capacity_unsure = a->config.is_capacity_unsure;
     memcpy(hello->cluster_id, dir->cluster_id, sizeof(hello->cluster_id));
     snprintf(hello->name, sizeof(hello->name), "%s", dir->node_name);

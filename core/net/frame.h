@@ -60,6 +60,10 @@ enum frame_type { /* append-only: on the wire */
                   FRAME_RESTORE_DROP = 47,
                   FRAME_RESTORE_ORDER = 48, /* the leader is asked to propose it */
                   FRAME_RESTORE_OUTCOME = 49,
+                  FRAME_RENEWED = 70, /* the receiver is to remember these renewals */
+                  FRAME_RENEWED_ACK = 71,
+                  FRAME_RENEWALS_WANTED = 72, /* those that the receiver remembers */
+                  FRAME_RENEWALS = 73,
                   FRAME_PURGE = 55,       /* how far the sender has come, and whose turn it is */
                   FRAME_CERTIFICATES = 60 /* revocations and clients, as in trust/lines.h */
 };

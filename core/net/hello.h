@@ -55,6 +55,8 @@ struct net_hello {
     /* Since 0.4. */
     struct net_sizes capacity, limits; /* what the sender can hold, and what it has in force */
     bool is_capacity_unsure;           /* its storage is not open yet */
+    /* Since 0.6. */
+    bool remembers_renewals;
 };
 
 enum net_verdict { /* append-only: on the wire */

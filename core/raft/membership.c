@@ -87,6 +87,17 @@ static void take_effect(struct raft *r)
     r->members_changed = true;
 }
 
+bool raft_is_quorum(const struct raft *r, const raft_id *ids, size_t count)
+{
+    uint64_t slots = 0;
+
+    for (uint32_t slot = 0; slot < r->peers_count; slot++) {
+        for (size_t i = 0; i < count; i++)
+            slots |= (uint64_t)(r->peers[slot].id == ids[i]) << slot;
+    }
+    return raft__quorum_vote(r->quorum, slots, 0) == RAFT_VOTE_WON;
+}
+
 static void decode(struct raft_conf *conf)
 {
     int rc;

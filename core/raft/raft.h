@@ -390,6 +390,9 @@ uint64_t raft_leader_contact_us(const struct raft *r);
 /* The latest time by which this leader had heard a quorum, itself included (check-quorum). */
 uint64_t raft_quorum_contact_us(const struct raft *r);
 
+/* Whether these nodes include a quorum of the latest configuration. */
+bool raft_is_quorum(const struct raft *r, const raft_id *ids, size_t count);
+
 /* Term of an entry from `compacted` to `last`; 0 outside. */
 raft_term raft_term_at(const struct raft *r, raft_index index);
 

@@ -78,8 +78,11 @@ libdkvcore_a_SOURCES += \
     core/replica/invariants.c \
     core/replica/lease/api.h \
     core/replica/lease/clock.c \
+    core/replica/lease/collect.c \
+    core/replica/lease/confirm.c \
     core/replica/lease/deadlines.c \
     core/replica/lease/expiry.c \
+    core/replica/lease/memory.c \
     core/replica/lease/renewals.c \
     core/replica/lease/state.c \
     core/replica/lease/state.h \

@@ -169,6 +169,7 @@ static void carry_out(struct replica *r, const struct raft_output *out)
     if (out->members_changed) {
         snapshot__stop_for_removed(r, out->members);
         replica__follow_members(r, out->members);
+        lease__members_changed(r, out->term);
     }
     if (out->transfer_failed != 0)
         members__note_failed_transfer(r, out->transfer_failed);
@@ -395,6 +396,10 @@ static frame_handler_fn *const FRAME_HANDLERS[UINT8_MAX + 1] = {
     [FRAME_MEMBERS] = replica__on_change,
     [FRAME_MEMBERS_ANSWER] = replica__on_change_answer,
     [FRAME_JOINER] = replica__on_joiner,
+    [FRAME_RENEWED] = lease__on_renewed,
+    [FRAME_RENEWED_ACK] = lease__on_renewed_ack,
+    [FRAME_RENEWALS_WANTED] = lease__on_renewals_wanted,
+    [FRAME_RENEWALS] = lease__on_renewals,
     [FRAME_ENTRY_WANTED] = replica__on_entry_wanted,
     [FRAME_ENTRY] = replica__on_entry,
     [FRAME_IDENTITY] = identity__on_announcement,

@@ -107,6 +107,9 @@ struct request_barrier {
     uint64_t index;       /* out */
     uint64_t revision;    /* out: of this node's state when the barrier completed */
     uint64_t clock_ms;    /* out: the lease clock then, with the time since its last TICK */
+
+    uint64_t lease;              /* in; 0: none */
+    uint64_t lease_remaining_ms; /* out: by a renewal that may not be stored yet, or 0 */
 };
 
 /* Completes when a recovery would give every write that was acknowledged before it. It fails as a

@@ -125,6 +125,10 @@ bool wire_is_urgent(enum frame_type type, const struct buf *payload)
     switch (type) {
     case FRAME_RAFT:
         return payload->data[0] != RAFT_MSG_APPEND;
+    case FRAME_RENEWED:
+    case FRAME_RENEWED_ACK:
+    case FRAME_RENEWALS_WANTED:
+    case FRAME_RENEWALS:
     case FRAME_CLOCK_WANTED:
     case FRAME_TIMING:
     case FRAME_CHOSEN:

@@ -262,7 +262,7 @@ void txn_check_renewal(struct node *n, const struct request_renew *renewal, uint
     const struct model_timer *lease = &of->lease;
 
     /* A grant that was sent again has made a new lease, and the answer may be about either. */
-    if (lease->lives > 1)
+    if (lease->lives > 1 && lease->begun > since)
         return;
     if (renewal->write.head.status == DKV_ENOENT) {
         if (lease->exists && lease->begun <= since)

@@ -31,6 +31,7 @@ static void pass(const struct replica *r, struct request_barrier *barrier)
     }
     barrier->revision = r->state.base + r->state.index;
     barrier->clock_ms = lease__clock_ms(r);
+    barrier->lease_remaining_ms = barrier->lease != 0 ? lease__remembered_ms(r, barrier->lease) : 0;
     complete(barrier, is_fenced_off(r, barrier) ? REQUEST_EFENCED : DKV_OK);
 }
 

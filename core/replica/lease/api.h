@@ -37,4 +37,17 @@ void lease__renew(struct replica *r, struct request_renew *renewal);
 /* Fails the renewals whose deadline is not after now_us; `status` is for those without an entry. */
 void lease__time_out_renewals(struct replica *r, uint64_t now_us, int status);
 
+/* memory.c */
+/* How long the lease lasts by a renewal that may not be applied yet; 0 if none is known. */
+uint64_t lease__remembered_ms(const struct replica *r, uint64_t lease);
+
+/* confirm.c */
+void lease__on_renewed(struct replica *r, const struct peer_frame *frame);
+void lease__on_renewed_ack(struct replica *r, const struct peer_frame *frame);
+
+/* collect.c */
+void lease__members_changed(struct replica *r, raft_term term); /* Raft's, which may be new */
+void lease__on_renewals_wanted(struct replica *r, const struct peer_frame *frame);
+void lease__on_renewals(struct replica *r, const struct peer_frame *frame);
+
 #endif

@@ -10,8 +10,6 @@
 #include "replica/time/api.h"
 
 enum {
-    /* A leader that was paused reads the renewals in its sockets before much time has passed. */
-    TURN_MAX_US = 250 * 1000,
     /* This much counted time is lost at most when a leader fails. */
     TICK_INTERVAL_US = 1000 * 1000,
     RETENTION_TICK_US = 60 * 1000 * 1000
@@ -22,11 +20,19 @@ static bool has_unapplied_tick(const struct replica *r)
     return r->lease->clock.tick_index > r->state.index;
 }
 
+/* Renewals from memory get past a slow commit, but not past a storage that stands still. */
+static uint64_t tick_wait_us(const struct replica *r)
+{
+    if (r->state.index < r->commit_index || !lease__all_have_memory(r))
+        return r->config.election_us;
+    return raft_patience_us(r->raft);
+}
+
 static bool is_stalled(const struct replica *r)
 {
     if (replica__is_quorum_overdue(r))
         return true;
-    return has_unapplied_tick(r) && r->now_us >= r->lease->clock.waiting_us + r->config.election_us;
+    return has_unapplied_tick(r) && r->now_us >= r->lease->clock.waiting_us + tick_wait_us(r);
 }
 
 void lease__count_time(struct replica *r)
@@ -36,9 +42,12 @@ void lease__count_time(struct replica *r)
 
     dkv_assert(r->role == RAFT_LEADER && r->now_us >= c->turn_us);
     c->turn_us = r->now_us;
+    if (r->state.term != r->term)
+        return;
     if (is_stalled(r) || !lease__can_write(r))
         return;
     c->counted_us += passed_us < TURN_MAX_US ? passed_us : TURN_MAX_US;
+    c->projected_ms = lease__projected_ms(r);
 }
 
 uint64_t lease__projected_ms(const struct replica *r)
@@ -119,6 +128,7 @@ void lease__batch_applied(struct replica *r, const struct kv_batch *batch)
             kv_command_peek_op(entry->data, entry->len) == KV_OP_TICK)
             tick_applied(r, entry);
     }
+    lease__forget_applied_expiry(r);
     lease__end_entry_rounds(r);
 }
 

@@ -24,16 +24,29 @@ void lease__content_replaced(struct replica *r)
     r->lease->awaits_report = true;
     /* The leases of a restored backup must not pay for the time before the restore. */
     r->lease->clock.counted_us = 0;
+    r->lease->clock.projected_ms = 0;
 }
 
 /* Clients may choose the ids of leases, so the hash has a secret key. */
-static void choose_hash_key(struct replica *r)
+void lease__prepare_table(struct replica *r, struct timers *t)
 {
-    struct timers *t = &r->lease->timers;
-
-    dkv_assert(t->count == 0);
+    if (t->hash_key[0] != 0 || t->count > 0)
+        return;
     t->hash_key[0] = r->env->ops->random(r->env);
     t->hash_key[1] = r->env->ops->random(r->env);
+}
+
+/* A client cannot renew before its grant is answered, so a slow commit must not use up the TTL. */
+static void set_deadline(struct replica *r, const struct kv_deadline *deadline)
+{
+    struct lease_state *s = r->lease;
+    uint64_t due_ms = s->clock.projected_ms + deadline->ttl_ms;
+    uint32_t count = s->timers.count;
+
+    lease__prepare_table(r, &s->timers);
+    timers_set(&s->timers, &deadline->timer, deadline->deadline_ms, deadline->ttl_ms);
+    if (s->timers.count > count && due_ms > deadline->deadline_ms && lease__is_current(r))
+        timers_postpone(&s->timers, timers_find(&s->timers, &deadline->timer), due_ms);
 }
 
 static void note(struct replica *r, const struct kv_deadline *deadline)
@@ -42,9 +55,7 @@ static void note(struct replica *r, const struct kv_deadline *deadline)
     struct timer_node *node;
 
     if (deadline->deadline_ms != 0) {
-        if (t->cap == 0)
-            choose_hash_key(r);
-        timers_set(t, &deadline->timer, deadline->deadline_ms, deadline->ttl_ms);
+        set_deadline(r, deadline);
         return;
     }
     node = timers_find(t, &deadline->timer);

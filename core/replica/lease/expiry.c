@@ -1,7 +1,7 @@
 /* The leader proposes EXPIRE for the timers that are due.
  *
- * A timer stays in the table until the machine reports its end, and the next round begins when the
- * last one is applied.  So nothing has to be undone when a round is lost with its leader. */
+ * A timer stays in the table until the machine reports its end, so nothing has to be undone when a
+ * round is lost with its leader. */
 #include "replica/lease/state.h"
 
 #include <stdlib.h>
@@ -14,8 +14,44 @@ enum {
     /* Writes of clients wait behind no more than this many timers. */
     ROUND_MAX = 8 * KV_EXPIRE_MAX,
     /* Timers that become due one after another share an entry. */
-    ROUND_INTERVAL_US = 50 * 1000
+    ROUND_INTERVAL_US = 50 * 1000,
+    /* A round waits this much longer for the last one to be applied. */
+    APPLY_WAIT_US = 200 * 1000
 };
+
+/* It goes by the id, because the entry may also meet a later lease of that id. */
+bool lease__is_expiring(const struct replica *r, const struct kv_timer *timer)
+{
+    return timers_find(&r->lease->expiring, timer) != NULL;
+}
+
+void lease__forget_applied_expiry(struct replica *r)
+{
+    struct timers *expiring = &r->lease->expiring;
+
+    if (expiring->count > 0 && r->lease->expire_index <= r->state.index)
+        timers_clear(expiring);
+    while (timers_has_due(expiring, r->state.index + 1))
+        timers_remove(expiring, timers_first(expiring));
+}
+
+/* Keeps in `due` those that are to end now, and returns their number. */
+static size_t select_ending(struct replica *r, struct kv_timer *due, size_t count)
+{
+    struct lease_state *s = r->lease;
+    size_t ending = 0;
+
+    for (size_t i = 0; i < count && s->expiring.count + ending < ROUND_MAX; i++) {
+        struct timer_node *node = timers_find(&s->timers, &due[i]);
+        uint64_t promised_ms = lease__promised_ms(r, node);
+
+        if (promised_ms > 0)
+            timers_postpone(&s->timers, node, lease__projected_ms(r) + promised_ms);
+        else if (!lease__is_expiring(r, &due[i]))
+            due[ending++] = due[i];
+    }
+    return ending;
+}
 
 static void propose_round(struct replica *r, const struct kv_timer *due, size_t count)
 {
@@ -26,6 +62,9 @@ static void propose_round(struct replica *r, const struct kv_timer *due, size_t 
         if (index == 0)
             return;
         r->lease->expire_index = index;
+        lease__prepare_table(r, &r->lease->expiring);
+        for (size_t i = at; i < at + part; i++)
+            timers_set(&r->lease->expiring, &due[i], index, 0);
     }
 }
 
@@ -35,15 +74,21 @@ void lease__expire_due(struct replica *r)
     uint64_t clock_ms = lease__projected_ms(r);
     size_t count = s->timers.count < ROUND_MAX ? s->timers.count : ROUND_MAX;
     struct kv_timer *due;
+    size_t ending;
 
     dkv_assert(lease__is_current(r));
-    if (s->expire_index > r->state.index || r->now_us < s->expire_us ||
-        !timers_has_due(&s->timers, clock_ms) || !lease__flush_clock(r))
+    if (r->state.leases > 0 && !lease__has_collected(r))
+        return;
+    if (r->now_us < s->expire_us + (s->expire_index > r->state.index ? APPLY_WAIT_US : 0) ||
+        !timers_has_due(&s->timers, clock_ms))
         return;
     due = xreallocarray(NULL, count, sizeof(*due));
     count = timers_due(&s->timers, clock_ms, due, count);
     dkv_assert(count > 0);
-    propose_round(r, due, count);
+    ending = select_ending(r, due, count);
+    if (ending > 0 && lease__flush_clock(r))
+        propose_round(r, due, ending);
     free(due);
-    s->expire_us = count == ROUND_MAX ? 0 : r->now_us + ROUND_INTERVAL_US;
+    r->needs_turn = r->needs_turn || (count == ROUND_MAX && ending == 0);
+    s->expire_us = r->now_us + (count == ROUND_MAX ? 0 : ROUND_INTERVAL_US);
 }

@@ -2,7 +2,8 @@
  *
  * Those of a turn that must move a deadline share one RENEW entry.  The others share one barrier:
  * their lease is unknown, or its stored deadline is a whole TTL away already.  Both are answered
- * from the table once the entry is applied or the barrier has passed. */
+ * from the table once the entry is applied or the barrier has passed.  If the entry is slow,
+ * confirm.c takes over. */
 #include "replica/lease/state.h"
 
 #include <stdlib.h>
@@ -34,7 +35,7 @@ void lease__renew(struct replica *r, struct request_renew *renewal)
     move(&r->lease->renewals, renewal);
 }
 
-static struct timer_node *find_lease(const struct replica *r, const struct request_renew *renewal)
+struct timer_node *lease__find(const struct replica *r, const struct request_renew *renewal)
 {
     struct kv_timer timer = kv_timer_of_lease(renewal->lease);
 
@@ -73,7 +74,7 @@ static void answer(struct replica *r, struct request_renew *renewal, struct time
 /* --- the end of a round --- */
 
 /* What the round has not answered goes into the next one. */
-static void end_round(struct replica *r, struct renewal_round *round)
+void lease__end_round(struct replica *r, struct renewal_round *round)
 {
     r->needs_turn = r->needs_turn || !list_is_empty(&round->renewals);
     list_splice(&r->lease->renewals, &round->renewals);
@@ -81,10 +82,8 @@ static void end_round(struct replica *r, struct renewal_round *round)
     free(round);
 }
 
-void lease__end_entry_rounds(struct replica *r)
+static void end_applied_rounds(struct replica *r, struct list *rounds)
 {
-    struct list *rounds = &r->lease->entry_rounds;
-
     for (struct list *at = rounds->next; at != rounds && round_at(at)->index <= r->state.index;) {
         struct renewal_round *round = round_at(at);
 
@@ -92,10 +91,23 @@ void lease__end_entry_rounds(struct replica *r)
         while (lease__is_current(r) && !list_is_empty(&round->renewals)) {
             struct request_renew *renewal = renewal_at(round->renewals.next);
 
-            answer(r, renewal, find_lease(r, renewal));
+            answer(r, renewal, lease__find(r, renewal));
         }
-        end_round(r, round);
+        lease__end_round(r, round);
     }
+}
+
+void lease__end_entry_rounds(struct replica *r)
+{
+    FOR_EACH (renewal_batch, batch, &r->lease->batches, link)
+        end_applied_rounds(r, &batch->rounds);
+    end_applied_rounds(r, &r->lease->entry_rounds);
+}
+
+static bool is_covered(const struct renewal_round *round, const struct timer_node *lease)
+{
+    return !needs_entry(round->replica, lease) ||
+           (round->is_confirmed && lease__may_answer_from_memory(round->replica, lease));
 }
 
 /* The round is empty if the role has changed.  A lease may have been granted, or the clock may have
@@ -110,33 +122,43 @@ static void barrier_done(struct request *request)
         if (status != DKV_OK)
             client__answer_renewal(r, renewal, status, 0);
         else if (lease__is_current(r) && r->state.term == r->term &&
-                 !needs_entry(r, find_lease(r, renewal)))
-            answer(r, renewal, find_lease(r, renewal));
+                 is_covered(round, lease__find(r, renewal)))
+            answer(r, renewal, lease__find(r, renewal));
     }
-    end_round(r, round);
+    lease__end_round(r, round);
 }
 
 /* --- the beginning --- */
 
-static struct renewal_round *new_round(struct replica *r, struct list *rounds,
+struct renewal_round *lease__new_round(struct replica *r, struct list *rounds,
                                        struct list *renewals)
 {
     struct renewal_round *round = xcalloc(1, sizeof(*round));
 
     dkv_assert(!list_is_empty(renewals));
     round->replica = r;
+    round->index = NO_ENTRY;
     list_init(&round->renewals);
     list_splice(&round->renewals, renewals);
     list_push(rounds, &round->link);
     return round;
 }
 
-static void begin_barrier_round(struct replica *r, struct list *renewals)
+struct renewal_round *lease__begin_barrier_round(struct replica *r, struct list *renewals)
 {
-    struct renewal_round *round = new_round(r, &r->lease->barrier_rounds, renewals);
+    struct renewal_round *round = lease__new_round(r, &r->lease->barrier_rounds, renewals);
 
     round->barrier.head = (struct request){.kind = REQUEST_BARRIER, .done = barrier_done};
     replica__ask_barrier(r, &round->barrier);
+    return round;
+}
+
+/* No EXPIRE follows the entry, for it would bar an answer from memory.  If the renewal times out, its
+ * repetition gets the reserve, and so a later one is answered however slow the log is. */
+static void note_proposed(struct replica *r, struct timer_node *lease)
+{
+    timers_postpone(&r->lease->timers, lease, lease__projected_ms(r) + lease->ttl_ms);
+    lease->renewed_ms = now_ms(r);
 }
 
 /* If Raft takes no entry now, the renewals stay in the list. */
@@ -150,12 +172,15 @@ static void begin_entry_round(struct replica *r, struct list *renewals, size_t c
         return;
     members = xreallocarray(NULL, count, sizeof(*members));
     FOR_EACH (request_renew, renewal, renewals, write.head.link)
-        members[i++] = (struct kv_renewal){renewal->lease, extra_ms(r, find_lease(r, renewal))};
+        members[i++] = (struct kv_renewal){renewal->lease, extra_ms(r, lease__find(r, renewal))};
     dkv_assert(i == count);
     index = replica__propose_command(r, kv_renew_encode(members, count));
     free(members);
-    if (index != 0)
-        new_round(r, &r->lease->entry_rounds, renewals)->index = index;
+    if (index == 0)
+        return;
+    FOR_EACH (request_renew, renewal, renewals, write.head.link)
+        note_proposed(r, lease__find(r, renewal));
+    lease__new_round(r, &r->lease->entry_rounds, renewals)->index = index;
 }
 
 void lease__begin_rounds(struct replica *r)
@@ -168,15 +193,16 @@ void lease__begin_rounds(struct replica *r)
     list_init(&for_barrier);
     while (!list_is_empty(waiting) && count < KV_RENEW_MAX) {
         struct request_renew *renewal = renewal_at(waiting->next);
-        bool is_written = needs_entry(r, find_lease(r, renewal));
+        bool is_written = needs_entry(r, lease__find(r, renewal));
 
         move(is_written ? &for_entry : &for_barrier, renewal);
         count += is_written;
     }
     if (!list_is_empty(&for_barrier))
-        begin_barrier_round(r, &for_barrier);
+        (void)lease__begin_barrier_round(r, &for_barrier);
     if (count > 0)
         begin_entry_round(r, &for_entry, count);
+    r->lease->is_log_refusing = !list_is_empty(&for_entry);
     if (list_is_empty(&for_entry) && !list_is_empty(waiting))
         r->needs_turn = true;
     list_splice(&for_entry, waiting);
@@ -190,8 +216,14 @@ void lease__hand_back_renewals(struct replica *r)
 {
     struct lease_state *s = r->lease;
 
+    FOR_EACH (renewal_batch, batch, &s->batches, link) {
+        FOR_EACH (renewal_round, round, &batch->rounds, link)
+            lease__end_round(r, round);
+        free(batch);
+    }
+    list_init(&s->batches);
     FOR_EACH (renewal_round, round, &s->entry_rounds, link)
-        end_round(r, round);
+        lease__end_round(r, round);
     FOR_EACH (renewal_round, round, &s->barrier_rounds, link)
         list_splice(&s->renewals, &round->renewals);
     if (!list_is_empty(&s->renewals))
@@ -206,13 +238,23 @@ static void time_out(struct replica *r, struct list *renewals, uint64_t now_us, 
     }
 }
 
+static void time_out_rounds(struct replica *r, struct list *rounds, uint64_t now_us)
+{
+    FOR_EACH (renewal_round, round, rounds, link) {
+        time_out(r, &round->renewals, now_us, DKV_EUNCERTAIN);
+        if (list_is_empty(&round->renewals))
+            lease__end_round(r, round);
+    }
+}
+
 void lease__time_out_renewals(struct replica *r, uint64_t now_us, int status)
 {
     struct lease_state *s = r->lease;
 
     time_out(r, &s->renewals, now_us, status);
     FOR_EACH (renewal_round, round, &s->barrier_rounds, link)
-        time_out(r, &round->renewals, now_us, status);
-    FOR_EACH (renewal_round, round, &s->entry_rounds, link)
-        time_out(r, &round->renewals, now_us, DKV_EUNCERTAIN);
+        time_out(r, &round->renewals, now_us, round->is_confirmed ? DKV_EUNCERTAIN : status);
+    FOR_EACH (renewal_batch, batch, &s->batches, link)
+        time_out_rounds(r, &batch->rounds, now_us);
+    time_out_rounds(r, &s->entry_rounds, now_us);
 }

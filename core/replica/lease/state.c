@@ -15,7 +15,9 @@ void lease__open(struct replica *r)
     list_init(&s->renewals);
     list_init(&s->entry_rounds);
     list_init(&s->barrier_rounds);
+    list_init(&s->batches);
     r->lease = s;
+    lease__open_memory(r);
 }
 
 void lease__close(struct replica *r)
@@ -23,8 +25,11 @@ void lease__close(struct replica *r)
     struct lease_state *s = r->lease;
 
     dkv_assert(list_is_empty(&s->renewals) && list_is_empty(&s->barrier_rounds));
-    FOR_EACH (renewal_round, round, &s->entry_rounds, link)
-        free(round);
+    dkv_assert(list_is_empty(&s->entry_rounds));
+    FOR_EACH (renewal_batch, batch, &s->batches, link)
+        free(batch);
+    timers_clear(&s->memory.renewed);
+    timers_clear(&s->expiring);
     timers_clear(&s->timers);
     kv_deadlines_fini(&s->backlog);
     free(s);
@@ -36,7 +41,8 @@ void lease__check(const struct replica *r)
     const struct lease_state *s = r->lease;
 
     dkv_assert(r->role == RAFT_LEADER ||
-               (list_is_empty(&s->renewals) && list_is_empty(&s->entry_rounds)));
+               (list_is_empty(&s->renewals) && list_is_empty(&s->entry_rounds) &&
+                list_is_empty(&s->batches)));
     dkv_assert(s->backlog_at <= s->backlog.bytes.len);
 }
 
@@ -45,12 +51,14 @@ void lease__role_changed(struct replica *r)
     struct lease_state *s = r->lease;
     raft_term term = r->role == RAFT_LEADER ? r->term : 0;
 
+    lease__restart_collection(r);
     if (term == s->clock.term)
         return;
     /* Time before the election may be in the TICKs of an earlier leader. */
     s->clock = (struct lease_clock){.term = term, .turn_us = r->now_us};
     s->expire_index = 0;
     s->expire_us = 0;
+    timers_clear(&s->expiring);
     lease__hand_back_renewals(r);
 }
 
@@ -63,6 +71,8 @@ bool lease__can_write(const struct replica *r)
 void lease__begin_turn(struct replica *r)
 {
     lease__read_backlog(r);
+    lease__age_memory(r);
+    lease__collect(r);
     if (r->role == RAFT_LEADER)
         lease__count_time(r);
 }
@@ -71,12 +81,14 @@ void lease__end_turn(struct replica *r)
 {
     const struct lease_state *s = r->lease;
 
-    if (r->role != RAFT_LEADER || (s->timers.count == 0 && list_is_empty(&s->renewals)))
+    if (r->role != RAFT_LEADER ||
+        (s->timers.count == 0 && list_is_empty(&s->renewals) && list_is_empty(&s->batches)))
         return;
     /* Entries of earlier leaders may hold TICKs and renewals until one of this term is applied. */
     if (r->state.term != r->term || !lease__is_current(r) || !lease__can_write(r))
         return;
     lease__begin_rounds(r);
+    lease__confirm_late_renewals(r);
     /* A renewal that could not be proposed must not be overtaken by the EXPIRE of its lease. */
     if (list_is_empty(&s->renewals))
         lease__expire_due(r);

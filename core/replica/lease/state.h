@@ -5,6 +5,15 @@
 #include "replica/lease/api.h"
 #include "replica/lease/timers.h"
 
+enum {
+    /* A leader that was paused reads the renewals in its sockets before much time has passed. */
+    TURN_MAX_US = 250 * 1000,
+    /* Longer leases can wait for the log, and so no restart extends them. */
+    MEMORY_TTL_MAX_MS = 5 * 60 * 1000
+};
+
+#define NO_ENTRY UINT64_MAX
+
 /* The time that this leader has counted in its term.  It is in the state, in a TICK that is not
  * applied yet, or still to be proposed. */
 struct lease_clock {
@@ -15,6 +24,7 @@ struct lease_clock {
     raft_index tick_index;    /* of its last TICK */
     raft_index applied_index; /* of its last TICK that was applied */
     uint64_t waiting_us;      /* since when a TICK has waited, and none was applied */
+    uint64_t projected_ms;    /* in its last turn; 0: not known */
 };
 
 /* The renewals of one turn that wait for the same RENEW entry or the same barrier. */
@@ -22,8 +32,51 @@ struct renewal_round {
     struct list link;
     struct list renewals;
     struct replica *replica;
-    raft_index index; /* of the entry; 0: the round waits for the barrier */
+    raft_index index; /* of the entry, or NO_ENTRY */
     struct request_barrier barrier;
+    bool is_confirmed; /* A quorum remembered its renewals before the barrier began. */
+};
+
+/* Rounds whose entries are slow, and which the members are asked to remember. */
+struct renewal_batch {
+    struct list link;
+    struct list rounds; /* ordered by index */
+    uint64_t id;
+    uint64_t confirmed_by; /* a bit for each of r->peers */
+    uint64_t resend_us;
+    bool is_finished;
+};
+
+/* Its times are those of a local clock, which never runs faster than real time. */
+struct renewal_memory {
+    uint64_t clock_us, read_us;
+    struct timers renewed; /* The deadline of each is the time of its last renewal. */
+    uint64_t forgotten_ms; /* No leader may count on this node for renewals up to then. */
+    uint64_t dropped_ms;   /* The newest time that has left the table. */
+};
+
+/* A member whose memory this node reads. */
+struct renewal_source {
+    bool is_read;
+    uint32_t position; /* below which the next page lies; 0: it is the first */
+    uint64_t run_id;
+    uint64_t missing_ms;                     /* It may lack renewals up to then. */
+    uint64_t request_id, attempts, retry_us; /* for the next page */
+};
+
+struct collection {
+    struct renewal_source sources[MEMBERS_MAX]; /* in the order of r->peers */
+    bool is_caught_up;                          /* since the start and the last change of members */
+
+    /* On the leader. */
+    uint64_t begun_us;
+    raft_term term;      /* in which it has read a quorum */
+    uint64_t unknown_ms; /* Any lease may have been renewed up to then. */
+
+    /* On a follower, once after its start. */
+    struct request_barrier barrier;
+    enum { BARRIER_DUE, BARRIER_ASKED, BARRIER_PASSED } barrier_state;
+    uint64_t barrier_retry_us;
 };
 
 struct lease_state {
@@ -34,19 +87,27 @@ struct lease_state {
     size_t backlog_at;
     uint64_t expired;
     uint64_t ticked_us; /* when this node last applied a TICK */
+    struct renewal_memory memory;
+    struct collection collection;
+    uint64_t run_id, ids_used;
 
     /* On the leader. */
     struct lease_clock clock;
     raft_index expire_index;  /* of its last EXPIRE */
     uint64_t expire_us;       /* no EXPIRE is proposed before */
+    struct timers expiring;   /* The deadline of each is the index of an EXPIRE that names it. */
     struct list renewals;     /* that are in no round yet */
+    bool is_log_refusing;     /* Raft took no entry for them in this turn. */
     struct list entry_rounds; /* ordered by index */
     struct list barrier_rounds;
+    struct list batches;
+    uint64_t batch_us; /* no batch begins before */
 };
 
 /* deadlines.c */
 bool lease__is_current(const struct replica *r); /* the table shows r->state */
 void lease__read_backlog(struct replica *r);
+void lease__prepare_table(struct replica *r, struct timers *t); /* before anything is added */
 
 /* clock.c */
 void lease__count_time(struct replica *r);
@@ -58,11 +119,46 @@ void lease__tick_if_due(struct replica *r);
 uint64_t lease__projected_ms(const struct replica *r);
 
 /* expiry.c */
+/* An EXPIRE of this leader names the timer, and is not applied yet. */
+bool lease__is_expiring(const struct replica *r, const struct kv_timer *timer);
+void lease__forget_applied_expiry(struct replica *r);
 void lease__expire_due(struct replica *r);
 
 /* renewals.c */
+struct timer_node *lease__find(const struct replica *r, const struct request_renew *renewal);
+/* These two take the renewals. */
+struct renewal_round *lease__new_round(struct replica *r, struct list *rounds,
+                                       struct list *renewals);
+struct renewal_round *lease__begin_barrier_round(struct replica *r, struct list *renewals);
+void lease__end_round(struct replica *r, struct renewal_round *round);
 void lease__begin_rounds(struct replica *r);
 void lease__end_entry_rounds(struct replica *r);
 void lease__hand_back_renewals(struct replica *r);
+
+/* memory.c */
+void lease__open_memory(struct replica *r);
+void lease__age_memory(struct replica *r);
+/* Both round towards the present. */
+uint64_t lease__time_of_age(const struct replica *r, uint32_t age_ms);
+uint32_t lease__age_of_time(const struct replica *r, uint64_t time_ms);
+void lease__remember(struct replica *r, struct kv_timer lease, uint64_t time_ms);
+bool lease__fits_memory(const struct timer_node *node);
+/* How long a client may still rely on the timer by an answer from memory. */
+uint64_t lease__promised_ms(const struct replica *r, const struct timer_node *node);
+/* Whether every node that could lead next would collect the remembered renewals. */
+bool lease__all_have_memory(const struct replica *r);
+bool lease__is_quorum(const struct replica *r, uint64_t peers); /* a bit for each of r->peers */
+/* These differ from those of every other start. */
+uint64_t lease__run_id(struct replica *r);
+uint64_t lease__new_id(struct replica *r);
+
+/* confirm.c */
+bool lease__may_answer_from_memory(const struct replica *r, const struct timer_node *lease);
+void lease__confirm_late_renewals(struct replica *r);
+
+/* collect.c */
+bool lease__has_collected(const struct replica *r); /* as the leader of this term */
+void lease__restart_collection(struct replica *r);
+void lease__collect(struct replica *r);
 
 #endif

@@ -117,7 +117,13 @@ static void sift(struct timers *t, uint32_t at, struct timer_slot slot)
 uint64_t timers_deadline_ms(const struct timers *t, const struct timer_node *node)
 {
     dkv_assert(node->slot < t->count && &t->nodes[t->heap[node->slot].node] == node);
-    return t->heap[node->slot].deadline_ms;
+    return node->deadline_ms;
+}
+
+struct timer_node *timers_first(const struct timers *t)
+{
+    dkv_assert(t->count > 0);
+    return &t->nodes[t->heap[0].node];
 }
 
 bool timers_has_due(const struct timers *t, uint64_t clock_ms)
@@ -172,7 +178,14 @@ void timers_set(struct timers *t, const struct kv_timer *timer, uint64_t deadlin
     if (node == NULL)
         node = add(t, timer);
     node->ttl_ms = ttl_ms;
+    node->deadline_ms = deadline_ms;
     sift(t, node->slot, (struct timer_slot){deadline_ms, (uint32_t)(node - t->nodes)});
+}
+
+void timers_postpone(struct timers *t, struct timer_node *node, uint64_t due_ms)
+{
+    if (due_ms > t->heap[node->slot].deadline_ms)
+        sift(t, node->slot, (struct timer_slot){due_ms, (uint32_t)(node - t->nodes)});
 }
 
 /* The last node and the last slot fill the holes, and the last bucket is merged into its buddy. */

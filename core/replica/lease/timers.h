@@ -13,10 +13,11 @@ struct timer_node {
     uint32_t slot;       /* its position in the heap */
     uint32_t renewed_ms; /* when this leader last renewed it, modulo 2^32; 0: it has not */
     uint64_t ttl_ms;
+    uint64_t deadline_ms;
 };
 
 struct timer_slot {
-    uint64_t deadline_ms;
+    uint64_t deadline_ms; /* that of the node, or later if it was postponed */
     uint32_t node;
 };
 
@@ -36,8 +37,11 @@ struct timer_node *timers_find(const struct timers *t, const struct kv_timer *ti
 uint64_t timers_deadline_ms(const struct timers *t, const struct timer_node *node);
 void timers_set(struct timers *t, const struct kv_timer *timer, uint64_t deadline_ms,
                 uint64_t ttl_ms);
+/* It is not due until after due_ms, unless it is set again.  Its deadline stays. */
+void timers_postpone(struct timers *t, struct timer_node *node, uint64_t due_ms);
 void timers_remove(struct timers *t, struct timer_node *node);
 
+struct timer_node *timers_first(const struct timers *t); /* to be due; the table is not empty */
 bool timers_has_due(const struct timers *t, uint64_t clock_ms);
 /* Gives up to `max` timers whose deadline is before clock_ms, and their number.  The first has the
  * earliest deadline. */

@@ -43,6 +43,7 @@ struct hello {
     char etcd[MEMBER_URL_MAX];
     char storage[MEMBER_STORAGE_MAX];
     unsigned entry_version;
+    bool lacks_renewal_memory;
 };
 
 struct members_state {

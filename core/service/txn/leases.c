@@ -79,6 +79,9 @@ static int take_record(struct service_lease *lease, struct dkv_slice key,
     lease->ttl_ms = stored.ttl_ms;
     lease->remaining_ms =
         stored.deadline_ms > lease->clock_ms ? stored.deadline_ms - lease->clock_ms : 0;
+    /* A renewal is answered before it is stored if the log is slow. */
+    if (op->barrier.lease == stored.id)
+        lease->remaining_ms = max_u64(lease->remaining_ms, op->barrier.lease_remaining_ms);
     /* The stored deadline of a lease that is renewed often is further away than was promised. */
     lease->remaining_ms = min_u64(lease->remaining_ms, stored.ttl_ms);
     return DKV_OK;
@@ -313,6 +316,7 @@ static void on_lease_readable(struct service_op *op, int status)
 void service_lease_read(struct service_op *op, struct service_lease *lease, service_done_fn *done)
 {
     dkv_assert(lease->range.item == NULL);
+    op->barrier.lease = lease->id;
     if (begin(op, lease, false, done))
         service_await_readable(op, SERVICE_LINEARIZABLE, on_lease_readable);
 }

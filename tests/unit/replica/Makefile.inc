@@ -63,9 +63,16 @@ tests_unit_replica_test_change_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/l
 tests_unit_replica_test_change_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_leases
-tests_unit_replica_test_leases_SOURCES = tests/unit/replica/test_leases.c $(replica_world)
+tests_unit_replica_test_leases_SOURCES = tests/unit/replica/test_leases.c \
+    tests/unit/replica/lease_clients.h $(replica_world)
 tests_unit_replica_test_leases_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_leases_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/replica/test_renewal_memory
+tests_unit_replica_test_renewal_memory_SOURCES = tests/unit/replica/test_renewal_memory.c \
+    tests/unit/replica/asking.h tests/unit/replica/lease_clients.h $(replica_world)
+tests_unit_replica_test_renewal_memory_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
+tests_unit_replica_test_renewal_memory_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_timers
 tests_unit_replica_test_timers_SOURCES = tests/unit/replica/test_timers.c

@@ -6,129 +6,8 @@
 
 #include <cmocka.h>
 
-#include "kv/txn.h"
+#include "lease_clients.h"
 #include "replica/relay.h"
-#include "replicas.h"
-
-#define MS(n) ((uint64_t)(n)*1000)
-
-/* A due lease waits for the leader's next periodic turn. */
-enum { LATE_MS = 150 };
-
-struct client_renewal {
-    struct request_renew renew;
-    unsigned done;
-};
-
-static void write_done(struct request *request)
-{
-    container_of(request, struct client_write, write.head)->done++;
-}
-
-static void ask(struct replicas *all, uint32_t n, struct client_write *w, const struct kv_txn *txn)
-{
-    *w = (struct client_write){.write.head = {.kind = REQUEST_WRITE, .done = write_done}};
-    assert_int_equal(kv_txn_encode(txn, &w->write.command), DKV_OK);
-    replica_ask(all->nodes[n].replica, &w->write.head);
-}
-
-static void ask_op(struct replicas *all, uint32_t n, struct client_write *w, struct kv_txn_op op)
-{
-    ask(all, n, w, &(struct kv_txn){.block = {.then_ops = &op, .then_count = 1}});
-}
-
-/* No time passes in this and in renew(). */
-static int run_op(struct replicas *all, uint32_t n, struct kv_txn_op op)
-{
-    struct client_write w;
-
-    ask_op(all, n, &w, op);
-    replicas_settle(all);
-    assert_int_equal(w.done, 1);
-    if (w.write.head.status == DKV_OK)
-        assert_int_equal(kv_result_outcome(&w.write.result), KV_OUTCOME_SUCCEEDED);
-    return w.write.head.status;
-}
-
-static struct kv_txn_op grant_of(uint64_t lease, uint64_t ttl_ms)
-{
-    return (struct kv_txn_op){.kind = KV_TXN_GRANT, .lease = lease, .ttl_ms = ttl_ms};
-}
-
-static struct kv_txn_op revoke_of(uint64_t lease)
-{
-    return (struct kv_txn_op){.kind = KV_TXN_REVOKE, .lease = lease};
-}
-
-static struct kv_txn_op put_of(uint64_t lease)
-{
-    return (struct kv_txn_op){
-        .kind = KV_TXN_PUT, .range.key = {"a", 1}, .value = {"v", 1}, .lease = lease};
-}
-
-static void grant(struct replicas *all, uint32_t n, uint64_t lease, uint64_t ttl_ms)
-{
-    assert_int_equal(run_op(all, n, grant_of(lease, ttl_ms)), DKV_OK);
-}
-
-static void renewal_done(struct request *request)
-{
-    container_of(request, struct client_renewal, renew.write.head)->done++;
-}
-
-static void ask_renewal(struct replicas *all, uint32_t n, struct client_renewal *r, uint64_t lease)
-{
-    *r = (struct client_renewal){
-        .renew = {.write.head = {.kind = REQUEST_RENEW, .done = renewal_done}, .lease = lease}};
-    replica_ask(all->nodes[n].replica, &r->renew.write.head);
-}
-
-static int status_of(const struct client_renewal *r)
-{
-    assert_int_equal(r->done, 1);
-    return r->renew.write.head.status;
-}
-
-/* Returns the TTL, or a status. */
-static int64_t renew(struct replicas *all, uint32_t n, uint64_t lease)
-{
-    struct client_renewal r;
-
-    ask_renewal(all, n, &r, lease);
-    replicas_settle(all);
-    return status_of(&r) == DKV_OK ? (int64_t)r.renew.ttl_ms : status_of(&r);
-}
-
-static bool exists(const struct replicas *all, uint32_t n, uint64_t lease)
-{
-    uint8_t key[1 + KV_LEASE_KEY_BYTES] = {KV_SPACE_OWN};
-
-    (void)kv_lease_key(key + 1, lease);
-    return fake_store_find(all->nodes[n].store, key, sizeof(key)) != NULL;
-}
-
-/* It ends at the earliest at `from_us`, and at the latest `late_ms` after that. */
-static void assert_ends(struct replicas *all, uint32_t n, uint64_t lease, uint64_t from_us,
-                        uint64_t late_ms)
-{
-    assert_true(exists(all, n, lease));
-    while (exists(all, n, lease)) {
-        assert_true(all->now_us < from_us + MS(late_ms));
-        replicas_run(all, MS(10));
-    }
-    assert_true(all->now_us >= from_us);
-}
-
-static uint64_t commit_of(const struct replicas *all, uint32_t n)
-{
-    return replicas_view(all, n).commit_index;
-}
-
-static void restart(struct replicas *all, uint32_t n)
-{
-    replicas_kill(all, n);
-    replicas_start(all, n);
-}
 
 /* --- the clock --- */
 
@@ -206,13 +85,13 @@ static void test_an_election_adds_its_length_and_a_second_at_most(void **state)
     assert_ends(all, leader, 1, end_us, (all->now_us - lost_us) / 1000 + 1000);
 }
 
-static void test_a_restart_of_all_nodes_does_not_reset_a_lease(void **state)
+static void test_a_restart_of_all_nodes_does_not_reset_a_long_lease(void **state)
 {
     struct replicas *all = *state;
     uint32_t leader = replicas_leader(all);
-    uint64_t end_us = all->now_us + MS(6000), lost_us;
+    uint64_t end_us = all->now_us + MS(301000), lost_us;
 
-    grant(all, leader, 1, 6000);
+    grant(all, leader, 1, 301000);
     replicas_run(all, MS(4100));
     lost_us = all->now_us;
     for (uint32_t n = 0; n < 3; n++)
@@ -391,7 +270,7 @@ static void test_many_leases_are_loaded_and_end_together(void **state)
     for (uint64_t i = 0; i < TXNS; i++) {
         for (uint64_t k = 0; k < GRANTS; k++)
             ops[k] = grant_of(1 + i * GRANTS + k, TTL_MS);
-        ask(all, 0, &w, &(struct kv_txn){.block = {.then_ops = ops, .then_count = GRANTS}});
+        ask_txn(all, 0, &w, &(struct kv_txn){.block = {.then_ops = ops, .then_count = GRANTS}});
         replicas_settle(all);
         assert_answer(&w, DKV_OK);
     }
@@ -402,7 +281,9 @@ static void test_many_leases_are_loaded_and_end_together(void **state)
     all->nodes[0].is_storage_slow = false;
     replicas_settle(all);
     assert_int_equal(status_of(&last), DKV_OK);
-    for (int i = 0; i < TTL_MS / 10 && replicas_view(all, 0).leases == (uint64_t)TXNS * GRANTS; i++)
+    for (int i = 0;
+         i < (TTL_MS + LATE_MS) / 10 && replicas_view(all, 0).leases == (uint64_t)TXNS * GRANTS;
+         i++)
         replicas_run(all, MS(10));
     assert_in_range(replicas_view(all, 0).leases, 0, 1);
 }
@@ -428,7 +309,7 @@ static void test_max_deadlines_counts_receipts_and_what_is_not_applied(void **st
     for (uint32_t n = 0; n < 3; n++)
         restart(all, n);
     follower = (replicas_leader(all) + 1) % 3;
-    ask(all, follower, &w[0], &with_receipt);
+    ask_txn(all, follower, &w[0], &with_receipt);
     for (uint64_t i = 1; i < 4; i++)
         ask_op(all, follower, &w[i], grant_of(i, 60000));
     replicas_run(all, MS(500));
@@ -560,7 +441,7 @@ int main(void)
         DURABLE(test_a_deadline_counts_from_the_request_not_from_the_last_tick),
         DURABLE(test_a_handover_takes_no_time_from_a_lease),
         DURABLE(test_an_election_adds_its_length_and_a_second_at_most),
-        BOTH(test_a_restart_of_all_nodes_does_not_reset_a_lease),
+        DURABLE(test_a_restart_of_all_nodes_does_not_reset_a_long_lease),
         DURABLE(test_no_time_counts_while_the_quorum_is_overdue),
         ONE_DURABLE(test_a_leader_that_was_paused_reads_the_renewals_first),
         ONE_DURABLE(test_no_time_counts_while_the_storage_stands_still),
