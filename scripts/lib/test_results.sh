@@ -35,12 +35,19 @@ forbidden_skips() {
     fi
 }
 
+# skips_in LOG: cmocka gives no reason for a skip, so a test without its vectors names them in the line before.
+skips_in() {
+    grep -a -s -i -E '^(ok|1\.\.0).*# *skip|^# outside vectors' "$1" |
+        awk '/^#/ { why = ":" substr($0, 2); next } { print $0 why; why = "" }'
+}
+
 # note_skips STAGE TEST LOG: but for the numbered cases of dkv-plugin-check, which do not apply to every plugin.
 note_skips() {
     local skips line
-    skips=$(grep -a -s -i -E '^(ok|1\.\.0).*# *skip' "$3" | grep -a -v -E '^ok [0-9]+ - [0-9]+: ') || return 0
+    skips=$(skips_in "$3" | grep -a -v -E '^ok [0-9]+ - [0-9]+: ') || return 0
     while IFS= read -r line; do
-        if [ -n "$(forbidden_skips "$1" <<<"$line")" ]; then
+        # A clone has no outside vectors. They are required only where DKV_SHARED_DATA names them.
+        if [[ ($line != *'outside vectors'* || -n ${DKV_SHARED_DATA:-}) && -n $(forbidden_skips "$1" <<<"$line") ]]; then
             note_failure "$1 $2 cannot run: $line"
             note_failed_test "$1" "$2"
         else
@@ -98,7 +105,7 @@ run_script() {
 print_skips() {
     [ -s "$state/skips" ] || return 0
     echo "skipped:"
-    sort -u "$state/skips" | sed 's/^/  /'
+    sort "$state/skips" | sed 's/^/  /'
 }
 
 sum_of() {
@@ -120,6 +127,6 @@ print_summary() {
     say "logs are in $logs"
     passed=$(sum_of passed)
     failed=$(sum_of failed)
-    echo "$passed passed, $failed failed"
+    echo "$passed passed, $failed failed, $(wc -l <"$state/skips") skipped"
     [ "$failed" = 0 ] && [ "$passed" -gt 0 ]
 }

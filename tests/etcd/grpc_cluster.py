@@ -37,7 +37,6 @@ class GrpcNode(EtcdNode):
 
 
 class GrpcCluster(EtcdCluster):
-    """At its end each node must exit with 0, which a sanitizer prevents if memory has leaked."""
     node_class = GrpcNode
 
     def __init__(self, tap, count, storage, conf, **options):
@@ -48,11 +47,6 @@ class GrpcCluster(EtcdCluster):
 
     def configuration(self, node):
         return super().configuration(node) + node.conf
-
-    def __exit__(self, failure, *details):
-        if not failure:
-            self.tap.run(self.stop, title="the nodes exit with 0")
-        super().__exit__(failure, *details)
 
     def run(self, tests):
         """Each test gets the first node, and its docstring names the result. They share new clients `node.grpc`."""

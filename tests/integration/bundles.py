@@ -13,7 +13,8 @@ import tempfile
 import threading
 from pathlib import Path
 
-from nodes import PATIENCE_S, WORK, Tap, equal, free_port, note, tests_of, wait_for
+from daemons import Daemon
+from nodes import PATIENCE_S, WORK, Tap, end_strictly, equal, free_port, note, tests_of, wait_for
 
 DKVD, DKVCTL = os.environ["TEST_DKVD"], os.environ["TEST_DKVCTL"]
 HTTP, ETCD, PEER = [free_port() for _ in range(15)][::5]
@@ -72,9 +73,7 @@ def setup_command(name, source=None):
 
 
 def start(name, **options):
-    with open(name + ".log", "a") as log:
-        running[name] = subprocess.Popen([DKVD, "--config", name + "/etc/dkv/dkv.conf"], stdout=log, stderr=log,
-                                         **options)
+    running[name] = Daemon([DKVD, "--config", name + "/etc/dkv/dkv.conf"], name + ".log", **options)
 
 
 def stop(name):
@@ -217,7 +216,9 @@ def in_own_directory(test):
     os.chdir(tempfile.mkdtemp(dir=WORK))
     try:
         test()
+        end_strictly()
     except Exception:
+        end_strictly(has_failed=True)
         for log in Path().glob("*.log"):
             note(f"{log}:\n{log.read_text()[-1500:]}")
         raise

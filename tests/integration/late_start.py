@@ -20,9 +20,8 @@ def start(node, *arguments, prefix=(), **environment):
     Path(node.path + ".conf").write_text(node.cluster.configuration(node))
     if "--config" not in arguments:
         arguments = "--config", node.path + ".conf", *arguments
-    with open(node.path + ".log", "w") as log:
-        node.process = subprocess.Popen([*prefix, os.environ["TEST_DKVD"], *arguments],
-                                        env=os.environ | environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+    Path(node.path + ".log").write_text("")
+    node.spawn([*prefix, os.environ["TEST_DKVD"], *arguments], env=os.environ | environment)
 
 
 def await_waiting(node, cause):

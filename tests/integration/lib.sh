@@ -42,6 +42,8 @@ lib_tests_pids=()
 work=/nonexistent/dkv-test
 nodes=0
 pids=()
+# shellcheck source=tests/integration/daemons.sh
+. "$(dirname "${BASH_SOURCE[0]}")/daemons.sh"
 
 ok() {
     lib_tests=$((lib_tests + 1))
@@ -86,6 +88,7 @@ give_up() {
 }
 
 finish() {
+    lib_end_strictly
     echo "1..$lib_tests"
     exit "$((lib_failed > 0))"
 }
@@ -93,24 +96,25 @@ finish() {
 lib_shell=$BASHPID
 lib_work=
 lib_cleanup() {
-    local pid folder killed=()
+    local pid folder killed=() rc=0
     # A subshell that ends is not the end of the test.
     [ "$BASHPID" = "$lib_shell" ] || return 0
+    # Benchmarks and tests/python.sh do not call finish.
+    lib_end_strictly >&2 || rc=1
     for pid in "${pids[@]}" "${lib_tests_pids[@]}" $(jobs -p); do
-        # The id of a process that has ended may be another test's by now.
-        grep -q -s -x "PPid:.$lib_shell" "/proc/$pid/status" || continue
+        lib_is_child "$pid" || continue
         kill -9 "$pid"
         killed+=("$pid")
     done 2>/dev/null
     [ "${#killed[@]}" = 0 ] || wait "${killed[@]}" 2>/dev/null
-    [ "${KEEP_WORK:-0}" != 1 ] || return 0
     # A script with several clusters points $work at a subfolder.
     for folder in "$work" "$lib_work"; do
-        [ ! -d "$folder" ] || rm -rf "$folder"
+        [[ ${KEEP_WORK:-0} = 1 || ! -d $folder ]] || rm -rf "$folder"
     done
+    [ "$rc" = 0 ] || exit 1
 }
 trap lib_cleanup EXIT
-trap 'trap "" INT TERM; exit 130' INT TERM
+trap 'trap "" INT TERM; lib_has_ended=1; exit 130' INT TERM
 
 # A machine that is busy with other things may take long for anything. Waiting for it costs nothing where
 # a test passes, so no deadline is shorter than this.
@@ -184,6 +188,7 @@ lib_take_ports || echo "# no ports for this test alone" >&2
 make_work() {
     work=$(mktemp -d "${TEST_TMP:-/var/tmp}/dkv-test.XXXXXX") || exit 1
     lib_work=$work
+    lib_collect_reports
     # A data directory may be opened up by nobody but its owner.
     chmod 700 "$work"
     case $(stat -f -c %T "$work") in
@@ -206,7 +211,7 @@ cluster_new() {
         http[i]=127.0.0.1:$((base + i - 1))
         peer[i]=127.0.0.1:$((base + nodes + i - 1))
         peers="$peers${peers:+, }n$i=${peer[i]}"
-        pids[i]=
+        lib_release "$i"
     done
     for ((i = 1; i <= nodes; i++)); do
         [ -d "$work/n$i" ] || mkdir -m 700 "$work/n$i"
@@ -229,23 +234,27 @@ http=()
 peer=()
 
 node_start() {
+    lib_release "$1"
     "$DKVD" --config "$work/n$1.conf" >>"$work/n$1.log" 2>&1 </dev/null &
     pids[$1]=$!
 }
 
-# node_stop I: as an init system would; the exit code of the daemon, and why if it is not 0.
+# node_stop I: as an init system would; returns the exit code. Any but 0 also fails the test.
 node_stop() {
     local pid=${pids[$1]} rc=0
     kill -TERM "$pid" 2>/dev/null
     wait "$pid" || rc=$?
     pids[$1]=
-    [ "$rc" = 0 ] || tail -n 40 "$work/n$1.log" | sed "s|^|# n$1: |"
+    [ -z "$pid" ] || lib_check_exit "$work/n$1.log" "$rc" 0
     return "$rc"
 }
 
 node_kill() {
+    local rc=0
+    [ -n "${pids[$1]}" ] || return 0
     kill -9 "${pids[$1]}" 2>/dev/null
-    wait "${pids[$1]}" 2>/dev/null
+    wait "${pids[$1]}" 2>/dev/null || rc=$?
+    lib_check_exit "$work/n$1.log" "$rc" 137
     pids[$1]=
 }
 

@@ -119,6 +119,8 @@ lose_newest() {
     has_told_more "$other" raft.recovering "$before" && return 0
     if ! kill -0 "${pids[$other]}" 2>/dev/null; then
         wait "${pids[$other]}"
+        is "a node that refuses its log says so by its exit code" 70 $?
+        pids[other]=
         printf 'n' | dd of="$file" bs=1 seek="$offset" conv=notrunc status=none
         node_start "$other"
     fi

@@ -7,7 +7,7 @@ import subprocess
 import tarfile
 
 from mixed_cluster import MixedCluster, back_up_and_restore, grant, log_of, must, once
-from nodes import SRCDIR, Tap, equal, tests_of, wait_for
+from nodes import PATIENCE_S, SRCDIR, Tap, equal, tests_of, wait_for
 
 SMALL = {"cluster.value_max": "1KiB", "wal.segment_size": "128KiB"}
 MIB = 1 << 20
@@ -110,7 +110,7 @@ def test_a_joiner_whose_storage_cannot_hold_an_old_key_says_so():
         cluster.common["cluster.key_max"] = "500B"
         cluster.restart()
         joiner = cluster.start_joining()
-        wait_for(joiner.process.poll, "the joiner's exit")
+        assert joiner.process.wait(PATIENCE_S) > 0
         assert "give this node a storage backend that holds it" in log_of(joiner)
         first.put("k", "v")
         joiner.kill()

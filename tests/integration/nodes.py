@@ -16,6 +16,8 @@ import time
 import traceback
 import urllib.parse
 
+from daemons import Daemon, end_daemons
+
 PATIENCE_S = 120
 WORK = os.environ["TEST_WORK"]
 SRCDIR = os.environ["TEST_SRCDIR"]
@@ -49,6 +51,13 @@ def is_sanitized():
         return "\n#define DKV_SANITIZED" in config.read()
 
 
+def end_strictly(owner=None, has_failed=False):
+    """Stops the daemons, and fails on an exit that the test did not ask for."""
+    faults = "\n".join(end_daemons(1 if has_failed else PATIENCE_S, owner))
+    assert has_failed or not faults, faults
+    note(faults)
+
+
 class Answer:
     def __init__(self, response, body):
         self.status, self.headers, self.body = response.status, response.headers, body
@@ -73,9 +82,10 @@ class Node:
         os.makedirs(self.path, mode=0o700, exist_ok=True)
         with open(self.path + ".conf", "w") as conf:
             conf.write(self.cluster.configuration(self))
-        with open(self.path + ".log", "a") as log:
-            self.process = subprocess.Popen([program, "--config", self.path + ".conf"], env=environment,
-                                            stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        self.spawn([program, "--config", self.path + ".conf"], env=environment)
+
+    def spawn(self, command, **options):
+        self.process = Daemon(command, self.path + ".log", self.cluster, **options)
 
     def stop(self):
         self.process.terminate()
@@ -175,6 +185,7 @@ class Cluster:
         return self
 
     def __exit__(self, failure, *_):
+        end_strictly(self, bool(failure))
         for node in self.nodes:
             node.kill()
             if failure and os.path.exists(node.path + ".log"):
@@ -223,30 +234,44 @@ class Tap:
 
     def __init__(self):
         self.count = self.failed = 0
+        self.unmatched = set(sys.argv[1:])
         signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
 
     def selects(self, name):
+        self.unmatched = {word for word in self.unmatched if word not in name}
         return not sys.argv[1:] or any(word in name for word in sys.argv[1:])
 
     def run(self, test, *args, name=None, title=None):
         name = name or test.__name__
         if not self.selects(name):
             return
-        self.count += 1
         name = title or name.removeprefix("test_").replace("_", " ")
         try:
             test(*args)
-            print(f"ok {self.count} - {name}", flush=True)
         except Exception:
-            self.failed += 1
-            print(f"not ok {self.count} - {name}", flush=True)
-            note(traceback.format_exc())
+            self.fail(name, traceback.format_exc())
+        else:
+            self.count += 1
+            print(f"ok {self.count} - {name}", flush=True)
+
+    def fail(self, title, details=""):
+        self.count += 1
+        self.failed += 1
+        print(f"not ok {self.count} - {title}", flush=True)
+        note(details)
 
     def skip(self, title, why):
-        self.count += 1
-        print(f"ok {self.count} - {title} # SKIP {why}", flush=True)
+        if self.selects(title):
+            self.count += 1
+            print(f"ok {self.count} - {title} # SKIP {why}", flush=True)
 
     def finish(self):
+        for fault in end_daemons(PATIENCE_S):
+            self.fail(*fault.split("\n", 1))
+        for word in sorted(self.unmatched):
+            self.fail(f"no test has {word!r} in its name")
+        if self.count == 0:
+            self.fail("no test has run")
         print(f"1..{self.count}")
         exit_without_destructors(int(self.failed > 0))
 

@@ -188,6 +188,7 @@ for i in 1 2; do
     wait_for 60 has_ended "$i" || give_up "0.2.0 does not run on n$i's data"
     wait "${pids[i]}"
     is "0.2.0 refuses the data of n$i" 65 $?
+    pids[i]=
     is "and leaves it as it was" "$before" "$(files_of "$i")"
     node_start "$i"
     wait_for 60 is_ready "$i" || give_up "n$i is ready again"

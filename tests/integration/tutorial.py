@@ -2,6 +2,7 @@
 # needs: curl plugin:lmdb
 import os
 import re
+import signal
 import subprocess
 
 from nodes import BUILDDIR, PATIENCE_S, SRCDIR, WORK, Cluster, Tap, equal
@@ -10,10 +11,15 @@ from nodes import BUILDDIR, PATIENCE_S, SRCDIR, WORK, Cluster, Tap, equal
 COMMAND = re.compile(r"^\$ (.*\n(?: .*\n)*)", re.M)
 
 
+def pid_to_kill(node):
+    node.process.expected.add(-signal.SIGKILL)
+    return str(node.process.pid)
+
+
 def for_cluster(script, cluster):
     script = re.sub(r"localhost:850(\d)", lambda match: cluster.nodes[int(match[1])].url, script)
     assert "localhost" not in script, "the block names an address that the test cannot replace"
-    return re.sub(r"\bPID\b", lambda _: str(cluster.leader().process.pid), script)
+    return re.sub(r"\bPID\b", lambda _: pid_to_kill(cluster.leader()), script)
 
 
 def run_block(block, cluster):

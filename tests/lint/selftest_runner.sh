@@ -54,9 +54,9 @@ stages_run() { grep -v '^build-' "$work/ran" | sort | xargs; }
 stages_of() { awk -v test="tests/$1" '$2 == test { print $1 }' "$work/output" | xargs; }
 
 is "--failed needs an earlier run" 64 "$(run --failed | cut -d ' ' -f 1)"
-is "the default passes" '0 1 passed, 0 failed' "$(run)"
+is "the default passes" '0 1 passed, 0 failed, 0 skipped' "$(run)"
 is "and is one build and one stage" 'build-gcc main' "$(xargs <"$work/ran")"
-is "--ci adds up its stages" '0 8 passed, 0 failed' "$(run --ci)"
+is "--ci adds up its stages" '0 8 passed, 0 failed, 0 skipped' "$(run --ci)"
 is "and runs each once" 'asan clients etcd gcc lint page tidy upgrade' "$(stages_run)"
 is "after all builds" 'build-asan build-gcc build-releases' "$(head -n 3 "$work/ran" | sort | xargs)"
 is "--full passes" 0 "$(run --full | cut -d ' ' -f 1)"
@@ -68,20 +68,27 @@ is "--quick with --distcheck" 'distcheck gcc lint' "$(stages_run)"
 run --only long,tsan,kubernetes >/dev/null
 is "--only" 'kubernetes long tsan' "$(stages_run)"
 is "an unknown stage is refused" '64 there is no stage gc; see scripts/test --help' "$(run --only gc)"
-is "a failed test fails the run" '1 2 passed, 1 failed' "$(FAILING=tidy run --only asan,tidy)"
-is "so does a stage that fails without a word" '1 1 passed, 1 failed' "$(SILENT=tidy run --only asan,tidy)"
-is "a failed build counts once" '1 1 passed, 1 failed' "$(BROKEN_BUILD=gcc run --only asan,clients,tidy)"
-is "in CI a missing tool is a failure" '1 0 passed, 1 failed' "$(AS_CI=true SKIP='# SKIP missing: jq' run)"
-is "--failed repeats the stage of that skip" '0 1 passed, 0 failed' "$(run --failed)"
-is "--ci allows other skips" '0 1 passed, 0 failed' "$(FIXED=gcc SKIP='# SKIP needs root' run --ci --only gcc)"
-is "--full does not" '1 1 passed, 1 failed' "$(FIXED=gcc SKIP='# SKIP needs root' run --full --only gcc)"
+is "a failed test fails the run" '1 2 passed, 1 failed, 0 skipped' "$(FAILING=tidy run --only asan,tidy)"
+is "so does a stage that fails without a word" '1 1 passed, 1 failed, 0 skipped' "$(SILENT=tidy run --only asan,tidy)"
+is "a failed build counts once" '1 1 passed, 1 failed, 0 skipped' "$(BROKEN_BUILD=gcc run --only asan,clients,tidy)"
+is "in CI a missing tool is a failure" '1 0 passed, 1 failed, 0 skipped' "$(AS_CI=true SKIP='# SKIP missing: jq' run)"
+is "--failed repeats the stage of that skip" '0 1 passed, 0 failed, 0 skipped' "$(run --failed)"
+is "--ci allows other skips" '0 1 passed, 0 failed, 1 skipped' \
+    "$(FIXED=gcc SKIP='# SKIP needs root' run --ci --only gcc)"
+is "--full does not" '1 1 passed, 1 failed, 0 skipped' "$(FIXED=gcc SKIP='# SKIP needs root' run --full --only gcc)"
+without_vectors() { DKV_SHARED_DATA=$1 FIXED=gcc SKIP=$2 run --full --only gcc; }
+is "but for outside vectors" '0 1 passed, 0 failed, 1 skipped' "$(without_vectors '' '# SKIP outside vectors a')"
+is "also of a unit test" '0 2 passed, 0 failed, 1 skipped' \
+    "$(without_vectors '' $'\n# outside vectors b\nok 2 # SKIP test_b')"
+check "which are named" grep -q 'SKIP test_b: outside vectors b' "$work/output"
+is "unless they were given" '1 1 passed, 1 failed, 0 skipped' "$(without_vectors /data '# SKIP outside vectors a')"
 
 FAILING=page SILENT=tidy run --ci >/dev/null
-is "--failed repeats a failed test, and a silent stage" '1 1 passed, 1 failed' "$(FAILING=page run --failed)"
+is "--failed repeats a failed test, and a silent stage" '1 1 passed, 1 failed, 0 skipped' "$(FAILING=page run --failed)"
 is "and no other stage" 'page tidy' "$(stages_run)"
 check "in the same mode" grep -q 'not ok 1 in ci' "$work/output"
-is "until the test passes" '0 1 passed, 0 failed' "$(FIXED=page run --failed)"
-is "and nothing is left" '0 0 passed, 0 failed' "$(run --failed)"
+is "until the test passes" '0 1 passed, 0 failed, 0 skipped' "$(FIXED=page run --failed)"
+is "and nothing is left" '0 0 passed, 0 failed, 0 skipped' "$(run --failed)"
 
 run --ci --list >/dev/null
 is "--ci runs a new script under ASan" asan "$(stages_of integration/new.sh)"

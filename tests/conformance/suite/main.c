@@ -140,6 +140,10 @@ static int run_all(void)
         for (const struct suite_case *c = kind->groups[g]; c->sentence != NULL; c++)
             if (is_wanted(c->number))
                 failed += !run_case(c, ++count);
+    if (count == 0) {
+        puts("Bail out! --only and --skip select no case");
+        return 1;
+    }
     printf("1..%u\n", count);
     return failed != 0;
 }

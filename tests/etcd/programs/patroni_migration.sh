@@ -30,8 +30,7 @@ start_dkv() {
         --peer-port $((port + 2)) n1=127.0.0.1 || give_up "dkvctl init works"
     quietly "$DKVD" --setup "$work/prod/n1.bundle" --root "$work/n1" || give_up "dkvd --setup works"
     "$DKVD" --config "$work/n1/etc/dkv/dkv.conf" >"$work/n1.log" 2>&1 </dev/null &
-    dkv_pid=$!
-    lib_tests_pids+=("$dkv_pid")
+    pids[1]=$!
     export DKVCTL_CONFIG=$work/prod/admin.conf
     patiently quietly "$DKVCTL" count || give_up "dkv serves"
 }
@@ -46,7 +45,7 @@ copy_to_dkv() {
 
 copy_to_etcd() {
     way_back "$DKVCTL"
-    kill "$dkv_pid"
+    node_stop 1
     use_store "etcd3: {hosts: '$real_etcd'}"
 }
 

@@ -23,7 +23,7 @@ FILE *vectors_open(const char *folder, const char *name)
                  SIBLING, folder, name);
     f = fopen(path, "r");
     if (f == NULL) {
-        print_message("# no vectors at %s: set DKV_SHARED_DATA\n", path);
+        print_message("# outside vectors %s: set DKV_SHARED_DATA\n", folder);
         skip();
     }
     return f;

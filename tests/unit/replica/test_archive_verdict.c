@@ -540,7 +540,7 @@ static void test_a_recovery_is_right_or_the_verdict_has_said_no(void **state)
 
 #define VERDICT_TEST(test) cmocka_unit_test_setup_teardown(test, archive_setup, copies_teardown)
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         VERDICT_TEST(test_a_flush_repairs_the_loss_or_damage_of_any_object),
@@ -566,7 +566,5 @@ int main(int argc, char **argv)
         VERDICT_TEST(test_a_recovery_is_right_or_the_verdict_has_said_no),
     };
 
-    if (argc > 1)
-        cmocka_set_test_filter(argv[1]);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
