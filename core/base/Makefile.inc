@@ -37,4 +37,5 @@ libdkvcore_a_SOURCES += \
     core/base/thread.h core/base/thread.c \
     core/base/typed.h core/base/typed.c \
     core/base/utf8.h core/base/utf8.c \
+    core/base/varint.h \
     core/base/xxh3.h plugins/common/xxh3.h

@@ -1,21 +1,8 @@
 #include "cli/etcd/file/protobuf.h"
 
+#include "base/varint.h"
+
 enum { WIRE_VARINT = 0, WIRE_BYTES = 2, WIRE_TYPE_BITS = 3 };
-
-static uint64_t take_varint(struct decoder *message)
-{
-    uint64_t number = 0;
-
-    for (unsigned shift = 0; shift < 64; shift += 7) {
-        uint8_t byte = decoder_u8(message);
-
-        number |= (uint64_t)(byte & 0x7f) << shift;
-        if (byte < 0x80)
-            return number;
-    }
-    message->failed = true;
-    return 0;
-}
 
 bool protobuf_next(struct decoder *message, struct protobuf_field *field_out)
 {
@@ -23,9 +10,9 @@ bool protobuf_next(struct decoder *message, struct protobuf_field *field_out)
 
     if (decoder_left(message) == 0)
         return false;
-    tag = take_varint(message);
+    tag = decoder_varint(message);
     type = tag % (1 << WIRE_TYPE_BITS);
-    number = take_varint(message);
+    number = decoder_varint(message);
     *field_out = (struct protobuf_field){.id = tag >> WIRE_TYPE_BITS, .bytes = {"", 0}};
     /* etcd stores no numbers of a fixed width. */
     if (field_out->id == 0 || (type != WIRE_VARINT && type != WIRE_BYTES))

@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/xxh3.h"
+#include "base/varint.h"
 #include "kv/txn.h"
 
 enum { MAGIC = 0x48564b44 /* "DKVH" */, ROW_BYTES = 22 };
@@ -214,33 +215,6 @@ int history_file_load(struct fs *fs, const char *path, uint64_t owner,
     return status;
 }
 
-/* --- varints: seven bits to a byte, the lowest first --- */
-
-static void add_varint(struct buf *to, uint64_t value)
-{
-    uint8_t *at = buf_reserve(to, 10);
-
-    for (; value >= 0x80; value >>= 7)
-        *at++ = (uint8_t)(value | 0x80);
-    *at++ = (uint8_t)value;
-    to->len = (size_t)(at - to->data);
-}
-
-static uint64_t take_varint(struct decoder *from)
-{
-    uint64_t value = 0;
-
-    for (unsigned shift = 0; shift < 64; shift += 7) {
-        uint8_t byte = decoder_u8(from);
-
-        value |= (uint64_t)(byte & 0x7f) << shift;
-        if (byte < 0x80)
-            return value;
-    }
-    from->failed = true;
-    return 0;
-}
-
 /* --- changes --- */
 
 void history_change_encode(struct buf *to, uint64_t after, const struct kv_change *change)
@@ -250,10 +224,10 @@ void history_change_encode(struct buf *to, uint64_t after, const struct kv_chang
 
     dkv_assert(change->key.len > 0 && change->key.len <= UINT16_MAX && change->revision > after);
     dkv_assert((writer->kind == KV_WRITER_NAMED) == (writer->name.len > 0));
-    add_varint(to, change->revision - after);
-    add_varint(to, old_len);
-    add_varint(to, change->key.len);
-    add_varint(to, writer->name.len << 3 | (unsigned)writer->kind << 1 | change->has_new);
+    buf_add_varint(to, change->revision - after);
+    buf_add_varint(to, old_len);
+    buf_add_varint(to, change->key.len);
+    buf_add_varint(to, writer->name.len << 3 | (unsigned)writer->kind << 1 | change->has_new);
     buf_add(to, writer->name.data, writer->name.len);
     buf_add(to, change->key.data, change->key.len);
     if (change->has_old)
@@ -264,10 +238,10 @@ void history_change_encode(struct buf *to, uint64_t after, const struct kv_chang
 int history_change_decode(struct decoder *from, uint32_t version, uint64_t after,
                           struct kv_change *change_out)
 {
-    uint64_t revision = version == 1 ? decoder_u64(from) : after + take_varint(from);
-    uint64_t old_len = version == 1 ? decoder_u32(from) : take_varint(from);
-    uint64_t key_len = version == 1 ? decoder_u16(from) : take_varint(from);
-    uint64_t flags = version == 1 ? decoder_u8(from) != 0 : take_varint(from);
+    uint64_t revision = version == 1 ? decoder_u64(from) : after + decoder_varint(from);
+    uint64_t old_len = version == 1 ? decoder_u32(from) : decoder_varint(from);
+    uint64_t key_len = version == 1 ? decoder_u16(from) : decoder_varint(from);
+    uint64_t flags = version == 1 ? decoder_u8(from) != 0 : decoder_varint(from);
     uint64_t name_len = flags >> 3;
     struct dkv_slice old = {.len = (size_t)old_len};
 
@@ -297,9 +271,9 @@ void history_periods_encode(struct buf *to, const struct kv_periods *periods, si
     for (size_t i = first; i < periods->list.count; i++) {
         struct kv_period period = periods->list.at[i];
 
-        add_varint(to, period.after - last.through);
-        add_varint(to, period.through - period.after);
-        add_varint(to, period.time_ms - last.time_ms);
+        buf_add_varint(to, period.after - last.through);
+        buf_add_varint(to, period.through - period.after);
+        buf_add_varint(to, period.time_ms - last.time_ms);
         last = period;
     }
 }
@@ -332,9 +306,9 @@ int history_periods_decode(struct decoder from, uint32_t version, uint64_t throu
         if (version == 1) {
             reached_ms = take_old_period(&from, &period);
         } else {
-            period.after = period.through + take_varint(&from);
-            period.through = period.after + take_varint(&from);
-            period.time_ms += take_varint(&from);
+            period.after = period.through + decoder_varint(&from);
+            period.through = period.after + decoder_varint(&from);
+            period.time_ms += decoder_varint(&from);
         }
         if (from.failed || period.through < period.after ||
             (period.time_ms != 0 && !kv_time_is_plausible(period.time_ms)))

@@ -190,7 +190,7 @@ static size_t put_head(uint8_t *to, unsigned field, unsigned wire_type, uint64_t
     if (number == 0)
         return 0;
     to[0] = (uint8_t)(field << WIRE_TYPE_BITS | wire_type);
-    return 1 + message_put_varint(to + 1, number);
+    return 1 + put_varint(to + 1, number);
 }
 
 static void pack(const struct selection *s, const struct candidate *candidate, struct evbuffer *to)

@@ -106,11 +106,6 @@ static struct dkv_slice take_number(struct reader *r)
 
 /* --- numbers, strings and bytes --- */
 
-static void add_varint(struct buf *to, uint64_t value)
-{
-    to->len += message_put_varint(buf_reserve(to, VARINT_BYTES_MAX), value);
-}
-
 static bool parse_enum(const ProtobufCEnumDescriptor *type, struct dkv_slice text, bool is_name,
                        uint64_t *value_out)
 {
@@ -225,7 +220,7 @@ static bool read_delimited(struct reader *r, const ProtobufCFieldDescriptor *fie
 
     if (is_message && !take(r, "{"))
         return refuse_field(r, field, "takes an object");
-    add_varint(r->to, (uint64_t)field->id << WIRE_TYPE_BITS | WIRE_BYTES);
+    buf_add_varint(r->to, (uint64_t)field->id << WIRE_TYPE_BITS | WIRE_BYTES);
     at = r->to->len;
     buf_add(r->to, "\0\0\0\0", LENGTH_BYTES);
     if (!(is_message ? read_object(r, field->descriptor) : read_text(r, field)))
@@ -248,8 +243,8 @@ static bool read_value(struct reader *r, const ProtobufCFieldDescriptor *field)
         return read_delimited(r, field);
     if (!read_number(r, field, &number))
         return false;
-    add_varint(r->to, (uint64_t)field->id << WIRE_TYPE_BITS | WIRE_VARINT);
-    add_varint(r->to, number);
+    buf_add_varint(r->to, (uint64_t)field->id << WIRE_TYPE_BITS | WIRE_VARINT);
+    buf_add_varint(r->to, number);
     return true;
 }
 

@@ -16,14 +16,13 @@ static void drop(struct json_writer *w, struct evbuffer *from, size_t len)
 static uint64_t take_varint(struct json_writer *w, struct evbuffer *from)
 {
     uint8_t bytes[VARINT_BYTES_MAX] = {0};
-    const uint8_t *at = bytes;
+    struct decoder copy = decoder_of(bytes, sizeof(bytes));
     uint64_t value;
-    bool is_valid;
 
     (void)evbuffer_copyout(from, bytes, sizeof(bytes));
-    is_valid = message_take_varint(&at, bytes + sizeof(bytes), &value);
-    dkv_assert(is_valid);
-    drop(w, from, (size_t)(at - bytes));
+    value = decoder_varint(&copy);
+    dkv_assert(!copy.failed);
+    drop(w, from, (size_t)(copy.at - bytes));
     return value;
 }
 

@@ -97,68 +97,57 @@ static void keep(void *arena, void *memory)
     (void)memory;
 }
 
-bool message_take_varint(const uint8_t **at, const uint8_t *end, uint64_t *value_out)
-{
-    *value_out = 0;
-    for (unsigned i = 0; i < VARINT_BYTES_MAX && *at < end; i++) {
-        uint8_t byte = *(*at)++;
-
-        *value_out |= (uint64_t)(byte & 0x7f) << (7 * i);
-        if (byte < 0x80)
-            return true;
-    }
-    return false;
-}
-
 /* Gives the number of a field, and the length of what is left of it. */
-static bool take_field_head(const uint8_t **at, const uint8_t *end, unsigned *number_out,
-                            uint64_t *len_out)
+static bool take_field_head(struct decoder *from, unsigned *number_out, uint64_t *len_out)
 {
-    uint64_t tag, ignored;
+    uint64_t tag = decoder_varint(from);
 
-    if (!message_take_varint(at, end, &tag) || tag > UINT32_MAX)
-        return false;
     *number_out = (unsigned)(tag >> WIRE_TYPE_BITS);
     switch (tag % (1 << WIRE_TYPE_BITS)) {
     case WIRE_VARINT:
         *len_out = 0;
-        return message_take_varint(at, end, &ignored);
+        (void)decoder_varint(from);
+        break;
     case WIRE_FIXED64:
         *len_out = sizeof(uint64_t);
-        return true;
+        break;
     case WIRE_FIXED32:
         *len_out = sizeof(uint32_t);
-        return true;
+        break;
     case WIRE_BYTES:
-        return message_take_varint(at, end, len_out);
+        *len_out = decoder_varint(from);
+        break;
     default:
         return false;
     }
+    return !from->failed && tag <= UINT32_MAX;
 }
 
 /* protobuf-c limits neither its recursion nor the number of fields, and so not its time. */
 static int check_shape(const ProtobufCMessageDescriptor *type, struct dkv_slice bytes,
                        unsigned depth, size_t *fields)
 {
-    const uint8_t *at = bytes.data, *end = at + bytes.len;
+    struct decoder rest = decoder_of(bytes.data, bytes.len);
     int status = depth < DEPTH_MAX ? DKV_OK : SERVICE_ETOO_DEEP;
 
-    while (at < end && status == DKV_OK) {
+    while (decoder_left(&rest) > 0 && status == DKV_OK) {
         const ProtobufCFieldDescriptor *field;
         unsigned number;
         uint64_t len;
 
-        if (!take_field_head(&at, end, &number, &len) || len > (size_t)(end - at))
+        if (!take_field_head(&rest, &number, &len) || len > decoder_left(&rest))
             return ETCD_EMALFORMED;
         if (++*fields > MESSAGE_FIELDS_MAX)
             return DKV_ETOOBIG;
         field = protobuf_c_message_descriptor_get_field(type, number);
         /* protobuf-c would end the string there, and so turn one name into another. */
-        if (field != NULL && field->type == PROTOBUF_C_TYPE_STRING && memchr(at, 0, len) != NULL)
+        if (field != NULL && field->type == PROTOBUF_C_TYPE_STRING &&
+            memchr(rest.at, 0, len) != NULL)
             return ACCESS_ENAME;
         if (field != NULL && field->type == PROTOBUF_C_TYPE_MESSAGE)
-            status = check_shape(field->descriptor, (struct dkv_slice){at, len}, depth + 1, fields);
-        at += len;
+            status =
+                check_shape(field->descriptor, (struct dkv_slice){rest.at, len}, depth + 1, fields);
+        (void)decoder_bytes(&rest, len);
     }
     return status;
 }
@@ -235,21 +224,11 @@ void message_add_to_buf(struct buf *to, const void *message)
     to->len += protobuf_c_message_pack(message, at);
 }
 
-size_t message_put_varint(uint8_t to[VARINT_BYTES_MAX], uint64_t value)
-{
-    size_t len = 0;
-
-    for (; value >= 0x80; value >>= 7)
-        to[len++] = (uint8_t)(value | 0x80);
-    to[len] = (uint8_t)value;
-    return len + 1;
-}
-
 static size_t put_field_head(uint8_t to[2 * VARINT_BYTES_MAX], unsigned number, size_t len)
 {
-    size_t used = message_put_varint(to, (uint64_t)number << WIRE_TYPE_BITS | WIRE_BYTES);
+    size_t used = put_varint(to, (uint64_t)number << WIRE_TYPE_BITS | WIRE_BYTES);
 
-    return used + message_put_varint(to + used, len);
+    return used + put_varint(to + used, len);
 }
 
 void message_begin_field(struct evbuffer *to, unsigned number, size_t len)

@@ -11,13 +11,13 @@
 #include "api/etcd/etcd.pb-c.h"
 #include "base/buf.h"
 #include "base/slice.h"
+#include "base/varint.h"
 
 struct evbuffer;
 
 enum { WIRE_VARINT = 0, WIRE_FIXED64 = 1, WIRE_BYTES = 2, WIRE_FIXED32 = 5 };
 enum {
     WIRE_TYPE_BITS = 3,
-    VARINT_BYTES_MAX = 10,
     /* Of a request, at all levels: 16 for each member of the largest transaction. */
     MESSAGE_FIELDS_MAX = 1 << 18
 };
@@ -49,11 +49,6 @@ void message_add_to_buf(struct buf *to, const void *message);
 /* Begins a field whose `len` bytes the caller appends, and says how long such a field is in all. */
 void message_begin_field(struct evbuffer *to, unsigned number, size_t len);
 size_t message_field_size(unsigned number, size_t len);
-
-/* Returns the number of bytes. */
-size_t message_put_varint(uint8_t to[VARINT_BYTES_MAX], uint64_t value);
-/* Moves *at behind it.  False: it is too long, or incomplete. */
-bool message_take_varint(const uint8_t **at, const uint8_t *end, uint64_t *value_out);
 
 /* These two end the process when memory is out, as xmalloc does. */
 struct evbuffer *message_buffer_new(void);
