@@ -64,6 +64,7 @@ struct admission_config {
 };
 
 struct admission;
+struct state_file;
 
 /* For replica_config.hold_us: how long an empty node with a peer port delays its first election. */
 uint64_t admission_hold_us(const struct identity *identity, enum settings_bootstrap bootstrap);
@@ -105,5 +106,7 @@ bool admission_has_had_leader(const struct admission *a);
 raft_id admission_peer_at(const struct admission *a, uint32_t i);
 /* Borrows the record of a node in PEERS until the next call; NULL if it has none. */
 const struct datadir_peer *admission_known_peer(const struct admission *a, raft_id id);
+/* The writer of PEERS. */
+const struct state_file *admission_file(const struct admission *a);
 
 #endif

@@ -196,6 +196,12 @@ static bool check_incarnations(const struct admission *a, const struct net_hello
 
     if (admission__both_await_bootstrap(a, hello))
         return true;
+    /* A corrupted line may have been the caller's, and a wiped node must not vouch for itself. */
+    if (a->known.is_partial && admission__is_member(a, hello->from) &&
+        admission_known_peer(a, hello->from) == NULL) {
+        answer->verdict = NET_LATER;
+        return false;
+    }
     if (admission__knows_other_incarnation(a, hello->from, hello->incarnation))
         return admission__refuse(
             answer, NET_OTHER_INCARNATION,

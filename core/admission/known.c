@@ -12,6 +12,11 @@ const struct datadir_peer *admission_known_peer(const struct admission *a, raft_
     return known_peers_find(&a->known, id);
 }
 
+const struct state_file *admission_file(const struct admission *a)
+{
+    return &a->known.file;
+}
+
 /* --- incarnations --- */
 
 bool admission__knows_other_incarnation(const struct admission *a, raft_id id, uint64_t incarnation)
@@ -42,6 +47,30 @@ bool admission__both_await_bootstrap(const struct admission *a, const struct net
            hello->claim.is_present && !hello->claim.has_data;
 }
 
+/* --- corrupted lines --- */
+
+/* They are relearned once each member has a record, or all that have one have sent their own. */
+static void finish_relearning(struct admission *a)
+{
+    const struct replica_member *member;
+    uint32_t unknown = 0, greeted = 0, silent = 0;
+
+    if (!a->known.is_partial || replica_has_old_members(a->replica, a->identity->dir.joined_index))
+        return;
+    for (size_t i = 0; (member = replica_member_at(a->replica, i)) != NULL; i++) {
+        const struct admission_peer *peer = admission__find_peer(a, member->id);
+
+        if (known_peers_find(&a->known, member->id) == NULL)
+            unknown += member->id != a->identity->self;
+        else if (peer != NULL && peer->has_greeted)
+            greeted++;
+        else
+            silent++;
+    }
+    if (unknown == 0 || (greeted > 0 && silent == 0))
+        known_peers_complete(&a->known);
+}
+
 /* --- changes --- */
 
 static void forget(struct admission *a, raft_id id)
@@ -67,6 +96,7 @@ bool admission__forget_former_members(struct admission *a)
         else
             forget(a, id);
     }
+    finish_relearning(a);
     return is_done;
 }
 
@@ -128,6 +158,7 @@ static void learn_caller(struct admission *a, const struct net_hello *hello)
 void admission__learn(struct admission *a, const struct net_hello *hello)
 {
     bool awaits_bootstrap = admission__both_await_bootstrap(a, hello);
+    struct admission_peer *caller = admission__find_peer(a, hello->from);
 
     if (awaits_bootstrap && admission__knows_other_incarnation(a, hello->from, hello->incarnation))
         known_peers_forget(&a->known, hello->from);
@@ -147,6 +178,9 @@ void admission__learn(struct admission *a, const struct net_hello *hello)
     }
     if (admission__is_member(a, hello->from))
         admission__learn_limits(a, hello);
+    if (caller != NULL)
+        caller->has_greeted = true;
+    finish_relearning(a);
 }
 
 void admission_remember(struct admission *a, const struct replica_acknowledged *acknowledged)

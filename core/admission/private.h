@@ -11,7 +11,8 @@ struct admission_peer {
     uint32_t verdict; /* of its last answer; NET_WELCOME before the first */
     bool is_ready;
     bool is_stranger;
-    bool is_empty; /* by its last answer */
+    bool has_greeted; /* It has said which members it knows. */
+    bool is_empty;    /* by its last answer */
 };
 
 struct admission {

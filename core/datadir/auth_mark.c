@@ -2,45 +2,30 @@
 
 #include "datadir/internal.h"
 
-#define FILE_NAME "AUTH"
+static int write_mark(struct state_file *file, struct fs *fs)
+{
+    int status;
 
-enum { RETRY_US = 1000 * 1000 };
+    if (container_of(file, struct auth_mark, file)->is_set)
+        return datadir__write_text(fs, STATE_AUTH.name, "");
+    status = fs->ops->remove(fs, STATE_AUTH.name);
+    return status == DKV_ENOENT ? DKV_OK : status;
+}
 
 void auth_mark_read(struct auth_mark *mark, struct fs *fs)
 {
     char text[2];
 
+    mark->file = (struct state_file){.kind = &STATE_AUTH, .write = write_mark};
     mark->is_set =
-        fs != NULL && datadir__read_text(fs, FILE_NAME, text, sizeof(text)) != DKV_ENOENT;
-}
-
-static void toggle(struct env_job *job)
-{
-    struct auth_mark *mark = container_of(job, struct auth_mark, job);
-    struct fs *fs = mark->env->fs;
-
-    mark->status =
-        mark->is_set ? fs->ops->remove(fs, FILE_NAME) : datadir__write_text(fs, FILE_NAME, "");
-}
-
-static void on_toggled(struct env_job *job)
-{
-    struct auth_mark *mark = container_of(job, struct auth_mark, job);
-
-    mark->is_busy = false;
-    if (mark->status == DKV_OK || (mark->is_set && mark->status == DKV_ENOENT))
-        mark->is_set = !mark->is_set;
-    else
-        mark->retry_us = mark->env->ops->now_us(mark->env) + RETRY_US;
+        fs != NULL && datadir__read_text(fs, STATE_AUTH.name, text, sizeof(text)) != DKV_ENOENT;
 }
 
 void auth_mark_store(struct auth_mark *mark, struct env *env, bool is_set)
 {
-    if (mark->is_busy || mark->is_set == is_set || env->fs == NULL ||
-        env->ops->now_us(env) < mark->retry_us)
+    mark->file.is_dirty |= mark->is_set != is_set;
+    if (!state_file_is_due(&mark->file, env))
         return;
-    mark->env = env;
-    mark->is_busy = true;
-    mark->job = (struct env_job){.work = toggle, .done = on_toggled};
-    env->ops->submit(env, ENV_QUEUE_BACKGROUND, &mark->job);
+    mark->is_set = is_set;
+    state_file_submit(&mark->file, env);
 }

@@ -5,15 +5,11 @@
 #ifndef DATADIR_AUTH_MARK_H
 #define DATADIR_AUTH_MARK_H
 
-#include "base/env.h"
+#include "datadir/state_file.h"
 
 struct auth_mark {
-    bool is_set;
-    struct env *env;
-    struct env_job job;
-    bool is_busy;
-    int status;
-    uint64_t retry_us;
+    bool is_set; /* As it was read, or last submitted. */
+    struct state_file file;
 };
 
 /* Blocks.  `fs` is NULL for a node without a data directory. */

@@ -7,15 +7,13 @@
 #define DATADIR_CLIENT_URLS_H
 
 #include "base/buf.h"
-#include "base/env.h"
+#include "datadir/state_file.h"
 
 struct client_urls {
     struct env *env;
-    /* The content of the file, with a NUL.  The job borrows it while is_busy. */
+    /* The content of the file, with a NUL.  The job borrows it while the file is busy. */
     struct buf text;
-    struct env_job job;
-    bool is_busy;
-    int status; /* of the last write */
+    struct state_file file;
 };
 
 struct client_url {

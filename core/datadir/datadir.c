@@ -259,12 +259,14 @@ int datadir_identify(struct fs *fs, const char *path, struct datadir_identity *i
         return check_identity(fs, path, identity, err);
     if (status == DKV_OK) {
         format[strcspn(format, "\n")] = '\0';
-        return dkv_error_set(
-            err, DKV_ENOTSUP,
-            "data directory %s has format \"%.40s\", this dkvd reads " FORMATS_KNOWN "; "
-            "use the dkvd that wrote it, or a newer one",
-            path, format);
+        return dkv_error_set(err, DKV_ENOTSUP,
+                             "data directory %s has format \"%.40s\" in its file FORMAT, this dkvd "
+                             "reads " FORMATS_KNOWN "; "
+                             "use the dkvd that wrote it, or a newer one",
+                             path, format);
     }
+    if (status == DKV_ECORRUPT || status == DKV_ETOOBIG)
+        return unreadable(path, "FORMAT", status, err);
     if (status == DKV_ENOENT) {
         status = fs->ops->list(fs, ".", is_other_file, NULL);
         if (status == 1)
@@ -305,13 +307,12 @@ int datadir_inspect(const char *path, struct fs *fs, struct datadir_identity *id
         return dkv_error_set(err, DKV_ENOTSUP,
                              "data directory %s has %s%.40s%s, this dkvd reads " FORMATS_KNOWN,
                              path, status == DKV_OK ? "format \"" : "no file FORMAT", format,
-                             status == DKV_OK ? "\"" : "");
+                             status == DKV_OK ? "\" in its file FORMAT" : "");
     }
-    if (status == DKV_OK)
-        status = datadir_read_identity(fs, identity_out);
-    if (status == DKV_OK)
-        return DKV_OK;
-    return unreadable(path, format[0] == '\0' ? "FORMAT" : "NODE", status, err);
+    if (status != DKV_OK)
+        return unreadable(path, "FORMAT", status, err);
+    status = datadir_read_identity(fs, identity_out);
+    return status == DKV_OK ? DKV_OK : unreadable(path, "NODE", status, err);
 }
 
 static int open_files(struct datadir *dir, struct datadir_identity *identity, struct dkv_error *err)

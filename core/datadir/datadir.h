@@ -85,9 +85,10 @@ int datadir_forget_cluster(struct datadir *dir, struct datadir_identity *identit
 struct fs *datadir_fs(struct datadir *dir); /* borrowed; its root is the directory */
 const char *datadir_path(const struct datadir *dir);
 
-/* Peers as far as known; count_out <= MEMBERS_MAX. */
+/* Peers as far as known; count_out <= MEMBERS_MAX.  The list is partial if corrupted lines were
+ * left out.  DKV_ECORRUPT: no line is intact. */
 int datadir_read_peers(struct fs *fs, struct datadir_peer *peers_out, uint32_t *count_out,
-                       struct dkv_error *err);
+                       bool *is_partial_out, struct dkv_error *err);
 /* Replaces PEERS durably. */
 int datadir_write_peers(struct fs *fs, const struct datadir_peer *peers, uint32_t count);
 

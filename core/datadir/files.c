@@ -8,50 +8,8 @@
 #include "base/assert.h"
 #include "base/buf_text.h"
 #include "base/error.h"
-#include "base/file.h"
 #include "base/hex.h"
-#include "base/site.h"
-
-int datadir__read_text(struct fs *fs, const char *name, char *to, size_t size)
-{
-    struct fs_file *file;
-    size_t len = 0;
-    int status = fs->ops->open(fs, name, FS_READ, &file);
-
-    if (status != DKV_OK)
-        return status;
-    status = fs->ops->read(file, to, size - 1, 0, &len);
-    file_close(file);
-    to[len] = '\0';
-    if (status == DKV_OK && len == size - 1)
-        return DKV_ETOOBIG;
-    /* What a disk has lost often comes back as zeros, and would end the text early. */
-    return status == DKV_OK && strlen(to) != len ? DKV_ECORRUPT : status;
-}
-
-int datadir__write_text(struct fs *fs, const char *name, const char *text)
-{
-    char temporary[64];
-    struct fs_file *file;
-    int status;
-
-    snprintf(temporary, sizeof(temporary), "%s.tmp", name);
-    status = fs->ops->remove(fs, temporary);
-    if (status != DKV_OK && status != DKV_ENOENT)
-        return status;
-    status = fs->ops->open(fs, temporary, FS_WRITE | FS_CREATE, &file);
-    if (status != DKV_OK)
-        return status;
-    status = file_write(file, text, strlen(text), 0);
-    site_pass("identity.written");
-    if (status == DKV_OK)
-        status = fs->ops->sync(file);
-    status = file_finish(file, status);
-    if (status == DKV_OK)
-        status = fs->ops->rename(fs, temporary, name);
-    site_pass("identity.renamed");
-    return status == DKV_OK ? fs->ops->sync_dir(fs, ".") : status;
-}
+#include "datadir/state_file.h"
 
 /* --- identity --- */
 
@@ -81,7 +39,7 @@ int datadir_write_identity(struct fs *fs, const struct datadir_identity *identit
     /* What joins has no data that is worth anything, so this has to be said, and by the last line. */
     if (identity->is_joining)
         buf_addf(&text, "joining = yes\n");
-    status = datadir__write_text(fs, "NODE", buf_to_text(&text));
+    status = state_file_write(fs, &STATE_NODE, buf_to_text(&text));
     buf_fini(&text);
     return status;
 }
@@ -134,10 +92,14 @@ static bool take_line(const char *line, struct datadir_identity *identity)
 
 int datadir_read_identity(struct fs *fs, struct datadir_identity *identity_out)
 {
-    char text[DATADIR_MEMBERS_TEXT_MAX + 1024], *at = text;
     struct datadir_identity identity = {0};
-    int status = datadir__read_text(fs, "NODE", text, sizeof(text));
+    struct buf text = {0};
+    enum checksum_result result;
+    int status = state_file_read(fs, &STATE_NODE, &text, &result);
+    char *at = buf_to_text(&text);
 
+    if (result == CHECKSUM_CORRUPTED)
+        status = DKV_ECORRUPT;
     while (status == DKV_OK && at != NULL) {
         char *line = strsep(&at, "\n");
 
@@ -149,21 +111,25 @@ int datadir_read_identity(struct fs *fs, struct datadir_identity *identity_out)
         status = DKV_ECORRUPT;
     if (status == DKV_OK)
         *identity_out = identity;
+    buf_fini(&text);
     return status;
 }
 
 /* --- peers --- */
 
 int datadir_read_peers(struct fs *fs, struct datadir_peer *peers_out, uint32_t *count_out,
-                       struct dkv_error *err)
+                       bool *is_partial_out, struct dkv_error *err)
 {
-    char text[MEMBERS_MAX * 136 + 1], *at = text;
+    struct buf text = {0};
+    enum checksum_result result;
     uint32_t count = 0;
-    int status = datadir__read_text(fs, "PEERS", text, sizeof(text));
+    int status = state_file_read(fs, &STATE_PEERS, &text, &result);
+    char *at = buf_to_text(&text);
 
     *count_out = 0;
-    if (status == DKV_ENOENT)
-        return DKV_OK;
+    *is_partial_out = result == CHECKSUM_CORRUPTED;
+    if (*is_partial_out && text.len == 0)
+        status = DKV_ECORRUPT;
     while (status == DKV_OK && at != NULL && *at != '\0') {
         unsigned long long id, incarnation, term = 0, log_term = 0, index = 0;
         unsigned key_max = 0, value_max = 0,
@@ -184,8 +150,10 @@ int datadir_read_peers(struct fs *fs, struct datadir_peer *peers_out, uint32_t *
                                                        .acked_index = index,
                                                        .entry_version = version};
     }
-    if (status != DKV_OK)
-        return dkv_error_set(err, status, "file PEERS: %s", status_text(status));
+    buf_fini(&text);
+    if (status != DKV_OK && status != DKV_ENOENT)
+        return dkv_error_set(err, status, "file PEERS: %s; see docs/recovery.md",
+                             status_text(status));
     *count_out = count;
     return DKV_OK;
 }
@@ -202,7 +170,7 @@ int datadir_write_peers(struct fs *fs, const struct datadir_peer *peers, uint32_
                  peers[i].key_max, peers[i].value_max, (unsigned long long)peers[i].acked_term,
                  (unsigned long long)peers[i].acked_log_term,
                  (unsigned long long)peers[i].acked_index, peers[i].entry_version);
-    status = datadir__write_text(fs, "PEERS", buf_to_text(&text));
+    status = state_file_write(fs, &STATE_PEERS, buf_to_text(&text));
     buf_fini(&text);
     return status;
 }

@@ -91,5 +91,8 @@ bool identity_file_says_existing(struct fs *fs, const uint8_t cluster_id[16])
     int status = datadir__read_text(fs, "EXISTS", found, sizeof(found));
 
     format_cluster_id(cluster_id, wanted);
-    return status == DKV_OK ? strcmp(found, wanted) == 0 : status != DKV_ENOENT;
+    if (status != DKV_OK)
+        return status != DKV_ENOENT;
+    return strlen(found) != strlen(wanted) || strcmp(found, wanted) == 0 ||
+           datadir__is_corrupted_copy(found, wanted, strlen(wanted));
 }

@@ -3,40 +3,20 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/error.h"
-#include "base/log.h"
 
-enum { RETRY_US = 5 * 1000 * 1000 };
-
-static void work(struct env_job *job)
+static int write_copy(struct state_file *file, struct fs *fs)
 {
-    struct known_peers *k = container_of(job, struct known_peers, job);
+    struct known_peers *known = container_of(file, struct known_peers, file);
 
-    k->status = datadir_write_peers(k->env->fs, k->copy, k->copy_count);
-}
-
-static void done(struct env_job *job)
-{
-    struct known_peers *k = container_of(job, struct known_peers, job);
-    bool was_failing = k->is_failing;
-
-    k->is_busy = false;
-    k->is_failing = k->status != DKV_OK;
-    if (!k->is_failing)
-        return;
-    k->is_dirty = true;
-    k->retry_us = k->env->ops->now_us(k->env) + RETRY_US;
-    if (!was_failing)
-        log_warn("node", "node.peers_not_written",
-                 "the file PEERS in the data directory cannot be written; it is tried again every "
-                 "few seconds",
-                 LOG_STR("err", status_text(k->status)), LOG_END);
+    return datadir_write_peers(fs, known->copy, known->copy_count);
 }
 
 int known_peers_open(struct known_peers *known, struct env *env, struct dkv_error *err)
 {
-    *known = (struct known_peers){.env = env};
-    return env->fs == NULL ? DKV_OK : datadir_read_peers(env->fs, known->items, &known->count, err);
+    *known = (struct known_peers){.env = env, .file = {.kind = &STATE_PEERS, .write = write_copy}};
+    if (env->fs == NULL)
+        return DKV_OK;
+    return datadir_read_peers(env->fs, known->items, &known->count, &known->is_partial, err);
 }
 
 const struct datadir_peer *known_peers_find(const struct known_peers *known, uint64_t id)
@@ -55,7 +35,7 @@ void known_peers_put(struct known_peers *known, const struct datadir_peer *peer)
 
     dkv_assert(at < MEMBERS_MAX);
     known->items[at] = *peer;
-    known->is_dirty = known->env->fs != NULL;
+    known->file.is_dirty = true;
 }
 
 void known_peers_forget(struct known_peers *known, uint64_t id)
@@ -65,19 +45,21 @@ void known_peers_forget(struct known_peers *known, uint64_t id)
     if (old == NULL)
         return;
     known->items[old - known->items] = known->items[--known->count];
-    known->is_dirty = known->env->fs != NULL;
+    known->file.is_dirty = true;
+}
+
+void known_peers_complete(struct known_peers *known)
+{
+    dkv_assert(known->is_partial);
+    known->is_partial = false;
+    known->file.is_dirty = true;
 }
 
 void known_peers_tick(struct known_peers *known)
 {
-    struct known_peers *k = known;
-
-    if (!k->is_dirty || k->is_busy || (k->is_failing && k->env->ops->now_us(k->env) < k->retry_us))
+    if (known->is_partial || !state_file_is_due(&known->file, known->env))
         return;
-    k->is_dirty = false;
-    k->is_busy = true;
-    memcpy(k->copy, k->items, sizeof(k->items));
-    k->copy_count = k->count;
-    k->job = (struct env_job){.work = work, .done = done};
-    k->env->ops->submit(k->env, ENV_QUEUE_BACKGROUND, &k->job);
+    memcpy(known->copy, known->items, sizeof(known->items));
+    known->copy_count = known->count;
+    state_file_submit(&known->file, known->env);
 }

@@ -8,20 +8,18 @@
 
 #include "base/env.h"
 #include "datadir/datadir.h"
+#include "datadir/state_file.h"
 
 struct known_peers {
     struct datadir_peer items[MEMBERS_MAX];
     uint32_t count;
+    /* The file has corrupted lines. It is not written meanwhile, so that a restart sees them too. */
+    bool is_partial;
 
     struct env *env;
-    struct env_job job; /* writes the copy; all below it is the job's while is_busy */
-    bool is_busy;
-    struct datadir_peer copy[MEMBERS_MAX];
+    struct state_file file;
+    struct datadir_peer copy[MEMBERS_MAX]; /* The job owns it while the file is busy. */
     uint32_t copy_count;
-    int status;
-
-    bool is_dirty, is_failing;
-    uint64_t retry_us; /* not before, if is_failing */
 };
 
 /* Reads the file, if env has files; blocking, at start only. */
@@ -31,6 +29,8 @@ const struct datadir_peer *known_peers_find(const struct known_peers *known, uin
 /* Adds a member, or replaces what is known of it; there must be room. */
 void known_peers_put(struct known_peers *known, const struct datadir_peer *peer);
 void known_peers_forget(struct known_peers *known, uint64_t id);
+/* The corrupted lines have been relearned. */
+void known_peers_complete(struct known_peers *known);
 /* Every turn of the loop. */
 void known_peers_tick(struct known_peers *known);
 

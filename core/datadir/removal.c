@@ -29,6 +29,15 @@ static void format(const struct removal_mark *mark, char text_out[TEXT_SIZE])
                    mark->incarnation, mark->time_s);
 }
 
+static bool contradicts_node(struct fs *fs, const struct removal_mark *mark)
+{
+    struct datadir_identity node;
+
+    return datadir_read_identity(fs, &node) == DKV_OK &&
+           (datadir__is_corrupted_copy(&mark->incarnation, &node.incarnation, sizeof(uint64_t)) ||
+            datadir__is_corrupted_copy(mark->cluster_id, node.cluster_id, sizeof(node.cluster_id)));
+}
+
 int removal_mark_read(struct fs *fs, struct removal_mark *mark_out)
 {
     char text[TEXT_SIZE], again[TEXT_SIZE], *rest;
@@ -42,7 +51,7 @@ int removal_mark_read(struct fs *fs, struct removal_mark *mark_out)
     mark_out->incarnation = strtoull(text + ID_DIGITS, &rest, 16);
     mark_out->time_s = strtoull(rest, NULL, 10);
     format(mark_out, again);
-    return strcmp(text, again) == 0 ? DKV_OK : DKV_ECORRUPT;
+    return strcmp(text, again) == 0 && !contradicts_node(fs, mark_out) ? DKV_OK : DKV_ECORRUPT;
 }
 
 static enum file_fate fate_of_spare(const void *ctx, const char *name)

@@ -19,6 +19,7 @@
 #include "os/core_dumps.h"
 #include "datadir/fs_kind.h"
 #include "datadir/identity_file.h"
+#include "datadir/state_check.h"
 #include "node/node_private.h"
 #include "node/peers/plain_peers.h"
 #include "datadir/ownership.h"
@@ -164,8 +165,10 @@ static int open_data(struct node *n, struct dkv_error *err)
     n->backup_dir = node__backup_dir(n->settings);
     status = datadir_open(n->settings->node.data_dir, n->settings->node.allow_any_filesystem,
                           &n->identity.dir, &n->datadir, err);
-    if (status == DKV_OK)
-        status = node__set_data_aside(n, &configured, err);
+    if (status != DKV_OK)
+        return status;
+    n->corrupted_file = state_check_repair(datadir_fs(n->datadir));
+    status = node__set_data_aside(n, &configured, err);
     if (status == DKV_OK)
         status = adopt_members(n, &configured, err);
     if (status == DKV_OK)

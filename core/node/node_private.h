@@ -53,10 +53,10 @@ struct node_job {
 
 /* Of node_cluster.c. */
 struct node_cluster {
-    struct cluster_identity stored, writing; /* in the file IDENTITY; on its way there */
-    struct node_job job;
-    int status;
-    uint64_t write_again_us;
+    /* Both are what was read or last submitted, and a job borrows them while their file is busy. */
+    struct cluster_identity stored;
+    struct datadir_identity dir;
+    struct state_file identity_file, node_file;
 };
 
 struct node_keys_trouble {
@@ -102,11 +102,13 @@ struct node {
     bool has_other_peers;        /* cluster.peers has changed since the first start */
     char cluster_text[33];       /* its id, for plugins */
 
-    struct datadir *datadir; /* NULL with --dev */
+    struct datadir *datadir;    /* NULL with --dev */
+    const char *corrupted_file; /* A state file that the start found corrupted, or NULL. */
     char *backup_dir;
     bool had_backup_dir;
     struct archive_host archive;
     uint64_t archive_bucket, archive_location; /* for the file ARCHIVE */
+    struct state_file archive_file;            /* The replica schedules its writes. */
     /* The storage, or what stands in for it until the opener has it. */
     struct dkv_store *store;
     bool is_storage_away, is_storage_stuck; /* stuck: its plugin does not even return from open() */
@@ -172,10 +174,9 @@ struct node {
     struct node_trust *trust; /* NULL if that of the life is */
     struct node_revoked *revoked;
 
-    atomic_int verdict;           /* as kv_reader_open's; on any thread */
-    struct node_job identity_job; /* writes what has changed in identity.dir */
-    bool begins_anew;             /* is_anew of the next life */
-    bool is_gone;                 /* was_gone of the next life */
+    atomic_int verdict; /* as kv_reader_open's; on any thread */
+    bool begins_anew;   /* is_anew of the next life */
+    bool is_gone;       /* was_gone of the next life */
     uint64_t begun_us;
 
     enum node_stop stop;
@@ -285,8 +286,9 @@ void node__watch_keys(struct node *n);
 void node__read_keys(struct node *n, struct conf *conf);
 
 /* node_trust.c */
-int node__open_trust(struct node *n, struct dkv_error *err); /* before the first connection */
-void node__close_trust(struct node *n);                      /* after the env and the replica */
+int node__open_trust(struct node *n, struct dkv_error *err);     /* before the first connection */
+void node__close_trust(struct node *n);                          /* after the env and the replica */
+const struct state_file *node__trust_file(const struct node *n); /* NULL without TLS */
 /* Sends each peer what is new, and all to the one that has reconnected, unless that is 0. */
 void node__send_trust(struct node *n, uint64_t reconnected);
 void node__receive_trust(struct node *n, uint64_t from, const struct blob *lines);
@@ -307,6 +309,8 @@ int node__read_cluster_identity(struct node *n, struct dkv_error *err); /* at th
 void node__open_urls(struct node *n);                                   /* before the first hello */
 void node__store_urls(struct node *n);                                  /* each turn of the loop */
 void node__store_cluster(struct node *n);                               /* each turn of the loop */
+/* A file whose last write has failed, or NULL. */
+const struct state_file *node__failing_state_file(const struct node *n);
 /* Writes what a NET_JOINED answer says, and blocks for that. */
 int node__store_joined_cluster(struct node *n, const struct net_hello_answer *answer);
 

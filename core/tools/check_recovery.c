@@ -6,6 +6,7 @@
 #include "base/buf.h"
 #include "base/exit_codes.h"
 #include "base/mem.h"
+#include "datadir/state_check.h"
 
 static bool is_alone(const struct identity *who)
 {
@@ -97,8 +98,12 @@ static int check_files(struct fs *fs, const char *data_dir, const struct datadir
                        struct buf *report)
 {
     struct found_data *found;
-    int code, status;
+    int code, status = state_check_report(fs, report);
 
+    if (status != DKV_OK) {
+        buf_add_text(report, "verdict     a start would fail\n");
+        return exit_code_of(status);
+    }
     if (dir->members[0] == '\0') {
         buf_add_text(report,
                      "verdict     a start would succeed: no cluster has this node yet, and it "
@@ -131,7 +136,7 @@ int check_recovery(const char *data_dir, FILE *to)
         code = check_files(fs, data_dir, &dir, &report);
         fprintf(to,
                 "node        %s of cluster %s\n"
-                "looked at   the vote file, the log and the snapshots; not the storage\n",
+                "looked at   state files, the vote, the log and the snapshots; not the storage\n",
                 dir.node_name, dir.cluster_name);
         fwrite(report.data, 1, report.len, to);
     } else {

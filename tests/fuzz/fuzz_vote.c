@@ -174,12 +174,13 @@ static void check_peers(const uint8_t *data, size_t size)
     struct fs *fs = make_file("PEERS", data, size);
     struct dkv_error err = {0};
     uint32_t count, count_again;
+    bool is_partial;
 
-    if (datadir_read_peers(fs, found, &count, &err) == DKV_OK) {
+    if (datadir_read_peers(fs, found, &count, &is_partial, &err) == DKV_OK) {
         dkv_assert(count <= MEMBERS_MAX);
         dkv_assert(datadir_write_peers(fs, found, count) == DKV_OK);
-        dkv_assert(datadir_read_peers(fs, again, &count_again, &err) == DKV_OK);
-        dkv_assert(count_again == count);
+        dkv_assert(datadir_read_peers(fs, again, &count_again, &is_partial, &err) == DKV_OK);
+        dkv_assert(count_again == count && !is_partial);
         for (uint32_t i = 0; i < count; i++)
             dkv_assert(is_same_peer(&found[i], &again[i]));
     } else {

@@ -67,7 +67,7 @@ def test_two_of_three_have_all_features():
 def restart_without_third(cluster):
     def have_met_all(node):
         with open(node.path + "/PEERS") as peers:
-            return [line.split()[-1] != "0" for line in peers] == [True, True]
+            return [line.split()[7] != "0" for line in peers] == [True, True]
     cluster.nodes[0].put("plain", "v")
     wait_for(lambda: all(have_met_all(node) for node in cluster.nodes), "all hellos")
     cluster.absent.add("n3")

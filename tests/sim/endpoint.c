@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "clusters.h"
+#include "datadir/state_file.h"
 
 enum { DIAL_US = 20000 };
 
@@ -104,6 +105,7 @@ raft_id endpoint_peer_at(const struct node *n, uint32_t place)
 
 void endpoint_turn(struct node *n)
 {
+    n->endpoint->env.now_us = n->world->now_us;
     admission_turn(admission_of(n));
     env_test_run(&n->endpoint->env);
 }
@@ -114,7 +116,7 @@ static struct endpoint *endpoint_new(void)
 {
     struct endpoint *e = xcalloc(1, sizeof(*e));
 
-    env_test_init(&e->env, fs_mem_new(), 1);
+    env_test_init(&e->env, NULL, 1);
     for (uint32_t i = 0; i < NODES_MAX; i++) {
         e->places[i] = host_member(i);
         e->peers[i] = (struct conf_peer){e->places[i].name, {.text = e->places[i].address}};
@@ -147,6 +149,19 @@ void endpoint_configure(struct node *n, const struct replica_config *config)
     end_calls(n);
 }
 
+/* A second flip could keep the node from starting, which only an operator can repair. */
+static void rot_peers(struct fs *fs, uint64_t chance)
+{
+    struct buf text = {0};
+    enum checksum_result result;
+    size_t len;
+
+    if (state_file_read(fs, &STATE_PEERS, &text, &result) == DKV_OK && result == CHECKSUM_INTACT &&
+        fs_mem_bytes(fs, "PEERS", &len) != NULL && len > 0)
+        fs_mem_rot(fs, "PEERS", chance / 8 % len, (uint8_t)(1U << chance % 8));
+    buf_fini(&text);
+}
+
 void endpoint_open(struct node *n)
 {
     struct endpoint *e = n->endpoint;
@@ -164,6 +179,9 @@ void endpoint_open(struct node *n)
         .ctx = n};
     struct dkv_error err = {0};
 
+    e->env.env.fs = n->host->fs;
+    if (n->has_rot)
+        rot_peers(n->host->fs, n->clock_us);
     if (admission_open(&config, &e->admission, &err) != DKV_OK)
         world_fail(n->world, n->number, "the file PEERS cannot be read: %s", err.text);
 }
@@ -210,7 +228,6 @@ void endpoint_free(struct node *n)
     if (n->endpoint == NULL)
         return;
     endpoint_close(n);
-    n->endpoint->env.env.fs->ops->free(n->endpoint->env.env.fs);
     free(n->endpoint);
     n->endpoint = NULL;
 }

@@ -1,5 +1,5 @@
 /* A node's core/admission under a plan, with the configuration and the connections that core/node
- * gives it in the daemon. The file PEERS is on a disk of its own, which has no faults. */
+ * gives it in the daemon. The file PEERS is on the node's disk, and shares its faults. */
 #ifndef SIM_ENDPOINT_H
 #define SIM_ENDPOINT_H
 
@@ -24,7 +24,7 @@ void endpoint_open(struct node *n);
 /* For a node that is down, and has the first `places` nodes in cluster.join. */
 void endpoint_open_joiner(struct node *n, uint32_t places);
 void endpoint_close(struct node *n);
-void endpoint_free(struct node *n); /* also discards PEERS */
+void endpoint_free(struct node *n);
 void endpoint_turn(struct node *n);
 /* The peer that the node dials at this place, or 0. Of two, it is the one that runs there. */
 raft_id endpoint_peer_at(const struct node *n, uint32_t place);

@@ -3,69 +3,48 @@
 
 #include "base/clock.h"
 #include "base/error.h"
-#include "base/log.h"
 #include "datadir/identity_file.h"
 #include "node/node_private.h"
 
-enum { WRITE_AGAIN_US = 5 * 1000 * 1000, URLS_INTERVAL_US = 250 * 1000 };
+enum { URLS_INTERVAL_US = 250 * 1000 };
 
-/* --- the file IDENTITY --- */
+/* --- the files IDENTITY and NODE --- */
+
+static int write_identity(struct state_file *file, struct fs *fs)
+{
+    return identity_file_write(fs, &container_of(file, struct node_cluster, identity_file)->stored);
+}
+
+static int write_node(struct state_file *file, struct fs *fs)
+{
+    return datadir_write_identity(fs, &container_of(file, struct node_cluster, node_file)->dir);
+}
 
 int node__read_cluster_identity(struct node *n, struct dkv_error *err)
 {
+    struct node_cluster *c = &n->cluster;
     int status;
 
     if (n->datadir == NULL || n->identity.is_joining)
         return DKV_OK;
-    status = identity_file_read(datadir_fs(n->datadir), &n->cluster.stored);
-    if (status == DKV_ECORRUPT)
-        log_warn("node", "node.identity_file",
-                 "the file IDENTITY in the data directory is corrupted; it is written again from "
-                 "the log",
-                 LOG_END);
-    else if (status != DKV_OK)
+    c->identity_file = (struct state_file){.kind = &STATE_IDENTITY, .write = write_identity};
+    c->node_file = (struct state_file){.kind = &STATE_NODE, .write = write_node};
+    status = identity_file_read(datadir_fs(n->datadir), &c->stored);
+    if (status != DKV_OK && status != DKV_ECORRUPT)
         return dkv_error_set(err, status, "file IDENTITY in the data directory: %s",
                              status_text(status));
     return DKV_OK;
-}
-
-static void write_identity(struct node *n)
-{
-    n->cluster.status = identity_file_write(datadir_fs(n->datadir), &n->cluster.writing);
-}
-
-static void identity_written(struct node *n)
-{
-    struct node_cluster *c = &n->cluster;
-
-    if (c->status == DKV_OK) {
-        c->stored = c->writing;
-        return;
-    }
-    if (c->write_again_us == 0)
-        log_warn("node", "node.identity_file",
-                 "the file IDENTITY in the data directory cannot be written; it is tried again",
-                 LOG_STR("err", status_text(c->status)), LOG_END);
-    c->write_again_us = n->env->ops->now_us(n->env) + WRITE_AGAIN_US;
 }
 
 static void store_identity(struct node *n)
 {
     struct node_cluster *c = &n->cluster;
 
-    if (n->datadir == NULL || c->job.is_busy ||
-        cluster_identity_equal(&c->stored, replica_identity(n->replica)) ||
-        n->env->ops->now_us(n->env) < c->write_again_us)
+    c->identity_file.is_dirty |= !cluster_identity_equal(&c->stored, replica_identity(n->replica));
+    if (!state_file_is_due(&c->identity_file, n->env))
         return;
-    c->writing = *replica_identity(n->replica);
-    node__submit(n, ENV_QUEUE_BACKGROUND, &c->job, write_identity, identity_written);
-}
-
-/* --- the file NODE --- */
-
-static void write_node_file(struct node *n)
-{
-    (void)datadir_write_identity(datadir_fs(n->datadir), &n->identity.dir);
+    c->stored = *replica_identity(n->replica);
+    state_file_submit(&c->identity_file, n->env);
 }
 
 /* A node that is alone has nobody to ask for what is damaged, and treats the end of its log accordingly.  And one
@@ -78,16 +57,20 @@ static void note_members(struct node *n)
     raft_index index;
     bool is_alone = dir->alone_term != 0 && replica_members_are_settled(n->replica, &index);
 
-    if (n->datadir == NULL || n->identity_job.is_busy || (!is_joined && !is_alone))
+    if (is_joined || is_alone) {
+        dir->has_company = dir->has_company || is_joined;
+        dir->alone_term = is_alone ? 0 : dir->alone_term;
+        n->cluster.node_file.is_dirty = true;
+    }
+    if (!state_file_is_due(&n->cluster.node_file, n->env))
         return;
-    dir->has_company = dir->has_company || is_joined;
-    dir->alone_term = is_alone ? 0 : dir->alone_term;
-    node__submit(n, ENV_QUEUE_BACKGROUND, &n->identity_job, write_node_file, NULL);
+    n->cluster.dir = *dir;
+    state_file_submit(&n->cluster.node_file, n->env);
 }
 
 void node__store_cluster(struct node *n)
 {
-    if (n->identity.is_joining)
+    if (n->datadir == NULL || n->identity.is_joining)
         return;
     note_members(n);
     store_identity(n);
@@ -104,6 +87,20 @@ int node__store_joined_cluster(struct node *n, const struct net_hello_answer *an
     dir->is_joining = false;
     status = identity_file_write(datadir_fs(n->datadir), &answer->claim.identity);
     return status == DKV_OK ? datadir_write_identity(datadir_fs(n->datadir), dir) : status;
+}
+
+const struct state_file *node__failing_state_file(const struct node *n)
+{
+    const struct state_file *peers = n->admission == NULL ? NULL : admission_file(n->admission);
+    const struct state_file *const files[] = {
+        &n->cluster.node_file, &n->cluster.identity_file, peers,        node__trust_file(n),
+        &n->auth_mark.file,    &n->archive_file,          &n->urls.file};
+
+    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+        if (files[i] != NULL && files[i]->failure != DKV_OK)
+            return files[i];
+    }
+    return NULL;
 }
 
 /* --- the other members' URLs of etcd's API --- */

@@ -10,13 +10,12 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "datadir/certificates_file.h"
 #include "node/node_private.h"
 #include "trust/lines.h"
 
 /* Times are counted in ticks. */
 enum { TICK_US = 200 * 1000, SECOND = 5, MINUTE = 60 * SECOND, HOUR = 60 * MINUTE };
-enum { RETRY = 5 * SECOND, RESEND_MAX = 10 * MINUTE, WARN_AGAIN = 24 * HOUR };
+enum { RESEND_MAX = 10 * MINUTE, WARN_AGAIN = 24 * HOUR };
 
 struct peer_copy {
     uint64_t id;
@@ -33,10 +32,8 @@ struct node_trust {
 
     struct trust_position stored;
     uint64_t stored_at;
-    bool is_store_failing;
-    struct node_job job;
-    struct trust_position written; /* the job's, as is its status */
-    int write_status;
+    struct state_file file;
+    struct trust_position written; /* The job owns it while the file is busy. */
 
     struct buf warned; /* the sentences that were logged last, each with its NUL */
     uint64_t warned_at;
@@ -47,7 +44,8 @@ struct node_trust {
 static int read_file(struct node *n, struct dkv_error *err)
 {
     struct buf text = {0};
-    int status = certificates_file_read(datadir_fs(n->datadir), LINES_BYTES_MAX, &text, err);
+    enum checksum_result result;
+    int status = state_file_read(datadir_fs(n->datadir), &STATE_CERTIFICATES, &text, &result);
     size_t skipped =
         trust_import(n->life->trust, (struct dkv_slice){text.data, text.len}, clock_wall_s());
 
@@ -57,41 +55,42 @@ static int read_file(struct node *n, struct dkv_error *err)
             "net", "certificate.file_damaged",
             "lines of the file CERTIFICATES are unreadable; peers and the storage restore them",
             LOG_U64("lines", skipped), LOG_END);
+    if (status != DKV_OK && status != DKV_ENOENT)
+        return dkv_error_set(err, status, "file CERTIFICATES in the data directory: %s",
+                             status_text(status));
+    return DKV_OK;
+}
+
+static int write_file(struct state_file *file, struct fs *fs)
+{
+    struct node_trust *t = container_of(file, struct node_trust, file);
+    struct buf text = {0};
+    int status;
+
+    t->written = trust_export(t->trust, (struct trust_position){0}, &text);
+    status = state_file_write(fs, file->kind, buf_to_text(&text));
+    buf_fini(&text);
     return status;
 }
 
-static void write_file(struct node *n)
+static void on_written(struct state_file *file)
 {
-    struct node_trust *t = n->trust;
-    struct buf text = {0};
+    struct node_trust *t = container_of(file, struct node_trust, file);
 
-    t->written = trust_export(t->trust, (struct trust_position){0}, &text);
-    t->write_status = certificates_file_write(datadir_fs(n->datadir), buf_to_text(&text));
-    buf_fini(&text);
-}
-
-static void on_written(struct node *n)
-{
-    struct node_trust *t = n->trust;
-
-    if (t->write_status == DKV_OK) {
-        t->stored = t->written;
-        trust_set_stored(t->trust, t->stored.revoked);
-    } else if (!t->is_store_failing) {
-        log_error("net", "certificate.not_stored",
-                  "the file CERTIFICATES cannot be written; the node keeps trying",
-                  LOG_STR("err", status_text(t->write_status)), LOG_END);
-    }
-    t->is_store_failing = t->write_status != DKV_OK;
+    t->stored = t->written;
     t->stored_at = t->now;
+    trust_set_stored(t->trust, t->stored.revoked);
 }
 
-static bool is_store_due(const struct node_trust *t, struct trust_position position)
+const struct state_file *node__trust_file(const struct node *n)
+{
+    return n->trust == NULL ? NULL : &n->trust->file;
+}
+
+static bool is_file_stale(const struct node_trust *t, struct trust_position position)
 {
     uint64_t age = t->now - t->stored_at;
 
-    if (t->job.is_busy || (t->is_store_failing && age < RETRY))
-        return false;
     return position.revoked > t->stored.revoked ||
            (position.events > t->stored.events && age >= SECOND) ||
            (position.sequence > t->stored.sequence && age >= HOUR);
@@ -236,8 +235,9 @@ static void on_tick(evutil_socket_t fd, short what, void *arg)
         follow_links(n);
     if (n->stop != NODE_RUNNING)
         return;
-    if (n->datadir != NULL && is_store_due(t, status.position))
-        node__submit(n, ENV_QUEUE_BACKGROUND, &t->job, write_file, on_written);
+    t->file.is_dirty |= !t->file.is_busy && is_file_stale(t, status.position);
+    if (state_file_is_due(&t->file, n->env))
+        state_file_submit(&t->file, n->env);
     if (t->now++ % SECOND == 0)
         warn(n);
 }
@@ -254,6 +254,8 @@ int node__open_trust(struct node *n, struct dkv_error *err)
     node__list_certificates(n);
     n->trust = xcalloc(1, sizeof(*n->trust));
     n->trust->trust = n->life->trust;
+    n->trust->file = (struct state_file){
+        .kind = &STATE_CERTIFICATES, .write = write_file, .written = on_written};
     n->trust->own = trust_peer_id(n->life->trust);
     (void)event_add(node__new_event(n, -1, EV_PERSIST, on_tick),
                     &(struct timeval){.tv_usec = TICK_US});
@@ -270,8 +272,8 @@ void node__close_trust(struct node *n)
     position = trust_get_status(t->trust).position;
     if (n->datadir != NULL &&
         (position.revoked > t->stored.revoked || position.sequence > t->stored.sequence)) {
-        write_file(n);
-        on_written(n);
+        if (state_file_report(&t->file, write_file(&t->file, datadir_fs(n->datadir))) == DKV_OK)
+            on_written(&t->file);
     }
     buf_fini(&t->warned);
     free(t);

@@ -14,7 +14,7 @@ static const enum archive_restore RESTORE_MODES[] = {
 
 static int save_position(void *ctx, const struct archive_position *position)
 {
-    const struct node *n = ctx;
+    struct node *n = ctx;
     struct archive_file file = {.claim = position->claim,
                                 .nonce = position->nonce,
                                 .index = position->index,
@@ -22,7 +22,7 @@ static int save_position(void *ctx, const struct archive_position *position)
                                 .location = n->archive_location};
 
     memcpy(file.timeline, position->timeline, sizeof(file.timeline));
-    return archive_file_write(datadir_fs(n->datadir), &file);
+    return state_file_report(&n->archive_file, archive_file_write(datadir_fs(n->datadir), &file));
 }
 
 /* The file of a possible copy stays as it is, so that a restart does not end the doubt. */
@@ -49,6 +49,7 @@ static void open_file(struct node *n)
     n->archive_bucket =
         archive_file_bucket(n->settings->archive.url, n->settings->archive.endpoint);
     n->archive_location = archive_file_location(n->settings->node.data_dir);
+    n->archive_file.kind = &STATE_ARCHIVE;
     note_start_or_stop(n, false);
     n->archive.save_position = save_position;
     n->archive.ctx = n;

@@ -172,6 +172,41 @@ static void test_incarnations_are_enforced_after_a_restart(void **state)
     assert_non_null(strstr(f.answer.why, "directories of node n2"));
 }
 
+static void corrupt_line_of_n2(void)
+{
+    assert_int_equal(judge(hello_of(2)), NET_WELCOME);
+    assert_int_equal(judge(hello_of(3)), NET_WELCOME);
+    fs_mem_rot(f.env.env.fs, "PEERS", 20, 3);
+    restart();
+    assert_int_equal(judge(hello_of(2)), NET_LATER);
+}
+
+static void test_a_corrupted_line_is_relearned_from_another_member(void **state)
+{
+    (void)state;
+    corrupt_line_of_n2();
+    admission_remember(f.admission, &(struct replica_acknowledged){.member = 3, .term = 1});
+    turn();
+    restart();
+    hello_of(2)->incarnation++;
+    assert_int_equal(judge(&f.hello), NET_LATER);
+    hello_of(3)->known_count = 1;
+    f.hello.known[0] = (struct net_known){.id = 2, .incarnation = INCARNATION};
+    assert_int_equal(judge(&f.hello), NET_WELCOME);
+    restart();
+    hello_of(2)->incarnation++;
+    assert_int_equal(judge(&f.hello), NET_OTHER_INCARNATION);
+    assert_int_equal(judge(hello_of(2)), NET_WELCOME);
+}
+
+static void test_a_member_that_no_other_has_met_counts_as_new(void **state)
+{
+    (void)state;
+    corrupt_line_of_n2();
+    assert_int_equal(judge(hello_of(3)), NET_WELCOME);
+    assert_int_equal(judge(hello_of(2)), NET_WELCOME);
+}
+
 static void test_limits_rise_with_the_last_member(void **state)
 {
     (void)state;
@@ -392,6 +427,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_a_hello_must_name_this_cluster_and_node),
+        TEST(test_a_corrupted_line_is_relearned_from_another_member),
+        TEST(test_a_member_that_no_other_has_met_counts_as_new),
         TEST(test_incarnations_are_enforced_after_a_restart),
         TEST(test_limits_rise_with_the_last_member),
         TEST(test_a_storage_that_is_away_changes_no_limit),

@@ -85,7 +85,7 @@ static void test_who_was_met_is_known_after_a_restart(void **state)
     assert_null(known_peers_find(&after, 9));
 }
 
-static void test_a_file_that_cannot_be_written_is_tried_every_few_seconds(void **state)
+static void test_a_file_that_cannot_be_written_is_tried_every_second(void **state)
 {
     struct fixture *f = *state;
     size_t len;
@@ -93,7 +93,7 @@ static void test_a_file_that_cannot_be_written_is_tried_every_few_seconds(void *
     fs_mem_set_capacity(f->fs, 1);
     known_peers_put(&f->known, &(struct datadir_peer){
                                    .id = 7, .incarnation = 70, .key_max = 500, .value_max = 1000});
-    assert_int_equal(run(f, 20), 4);
+    assert_int_equal(run(f, 20), 20);
     assert_int_equal(f->lines, 1);
     assert_non_null(known_peers_find(&f->known, 7));
 
@@ -123,8 +123,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_who_was_met_is_known_after_a_restart, setup, teardown),
-        cmocka_unit_test_setup_teardown(
-            test_a_file_that_cannot_be_written_is_tried_every_few_seconds, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_file_that_cannot_be_written_is_tried_every_second,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(test_nobody_is_forgotten_while_it_is_written, setup,
                                         teardown),
     };
