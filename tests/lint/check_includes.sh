@@ -50,10 +50,11 @@ core/os base/ os/ access/jwt.h access/secret.h conf/conf.h dkv/types.h replica/s
 core/node base/ trust/trust.h archive/store/bucket.h admission/admission.h conf/ raft/ wal/ plugin/ kv/ replica/ datadir/ net/ api/ access/ node/ dkv/ event2/ history/history.h os/addresses.h os/core_dumps.h os/descriptors.h os/disk_space.h os/first_token.h os/jwt_file.h os/notify.h os/system_stats.h
 core/node/storage base/ datadir/archive_file.h datadir/mount.h conf/ kv/ plugin/ replica/apply_job.h node/storage/ dkv/ event2/ archive/extract.h archive/store/bucket.h history/disk/disk.h history/files.h node/node_private.h os/disk_space.h os/free_memory.h replica/backup/folder.h replica/request_backup.h
 core/node/serve base/ trust/trust.h conf/ http/ api/ service/backend.h service/service.h node/serve/ dkv/ event2/ plugin/
-core/node/peers base/ trust/lines.h datadir/certificates_file.h node/ conf/conf.h datadir/datadir.h datadir/exposure.h datadir/identity_file.h dkv/transport.h os/disk_space.h replica/wire.h wal/inspect.h
+core/node/peers base/ trust/lines.h node/ conf/conf.h datadir/datadir.h datadir/exposure.h datadir/identity_file.h dkv/transport.h os/disk_space.h replica/wire.h wal/inspect.h
 core/tools   base/ access/timestamp.h node/storage/archive_scratch.h archive/catalogue.h archive/verdict.h archive/store/bucket.h conf/ wal/ plugin/ datadir/ replica/snapshot/folder.h admission/identity.h os/addresses.h os/descriptors.h os/first_token.h node/plugins.h tools/ dkv/ event2/ jansson.h
 core/setup   archive/store/bucket.h base/ setup/ conf/ admission/identity.h datadir/ kv/command.h kv/txn.h os/first_token.h node/plugins.h wal/inspect.h openssl/
 core/main.c  os/notify.h setup/setup.h tools/ archive/store/bucket.h base/ conf/ datadir/ node/ dkv/ event2/ os/core_dumps.h os/first_token.h os/jwt_file.h
+cli          base/ cli/ access/edit.h access/secret.h access/timestamp.h access/users.h conf/conf.h conf/suggest.h conf/units.h kv/files/backup.h kv/files/footprint.h kv/files/restore.h kv/lease.h kv/record.h kv/txn.h setup/bundle.h setup/files.h setup/pem.h dkv/types.h curl/ jansson.h openssl/ xxhash.h
 include/dkv  dkv/ event2/
 TABLE
 
@@ -76,7 +77,7 @@ if [ "${1:-}" = --print ]; then
     exit
 fi
 
-find core include -name '*.[ch]' -type f -exec grep -n '^[[:space:]]*#[[:space:]]*include' /dev/null {} + |
+find cli core include -name '*.[ch]' -type f -exec grep -n '^[[:space:]]*#[[:space:]]*include' /dev/null {} + 2>"$scratch/err" |
     awk -v tablefile="$scratch/table" '
     BEGIN {
         while ((getline line < tablefile) > 0) {
@@ -89,6 +90,8 @@ find core include -name '*.[ch]' -type f -exec grep -n '^[[:space:]]*#[[:space:]
         file = part[1]
         folder = file
         sub(/\/[^\/]*$/, "", folder)
+        if (file ~ /^cli\//)
+            folder = "cli"
         if (file in allowed)
             folder = file
         if (folder ~ /^core\/replica\// && !inherits[folder]++)
@@ -115,7 +118,7 @@ find core include -name '*.[ch]' -type f -exec grep -n '^[[:space:]]*#[[:space:]
         if (!ok)
             print file ":" part[2] ": " folder " may not include " name
     }' >>"$findings"
-lint_result "core includes only what the table allows"
+lint_result "core and cli include only what the table allows"
 
 # No file includes a header of a higher floor, or names a function or variable that is defined on
 # one.  Includes alone would not do, because replica.h declares functions of every floor.
