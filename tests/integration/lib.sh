@@ -42,8 +42,8 @@ lib_tests_pids=()
 work=/nonexistent/dkv-test
 nodes=0
 pids=()
-# shellcheck source=tests/integration/daemons.sh
-. "$(dirname "${BASH_SOURCE[0]}")/daemons.sh"
+# shellcheck source=tests/integration/daemons_lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/daemons_lib.sh"
 
 ok() {
     lib_tests=$((lib_tests + 1))

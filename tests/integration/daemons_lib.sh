@@ -10,10 +10,8 @@ lib_has_ended=0
 
 # The id of a process that has ended may be another test's by now.
 lib_is_child() {
-    local key value
-    while read -r key value; do
-        [ "$key" != PPid: ] || break
-    done 2>/dev/null <"/proc/$1/status" && [ "$value" = "$lib_shell" ]
+    local stat
+    read -r stat 2>/dev/null <"/proc/$1/stat" && [[ ${stat##*) } = ?" $lib_shell "* ]]
 }
 
 # lib_note_fault LOG TEXT
@@ -30,7 +28,8 @@ lib_check_exit() {
 
 # lib_release I: empties pids[I], and leaves its process to the end of the test.
 lib_release() {
-    [[ ${pids[$1]:-} != [1-9]* ]] || lib_daemons[pids[$1]]=$work/n$1.log
+    local pid=${pids[$1]:-}
+    [[ $pid != [1-9]* ]] || lib_daemons[pid]=$work/n$1.log
     pids[$1]=
 }
 
