@@ -476,6 +476,14 @@ void link__continue_on_standby(struct link *link)
     become_ready(link);
 }
 
+uint64_t link_unsent_bytes(const struct link *link)
+{
+    if (link->state != LINK_READY)
+        return 0;
+    return evbuffer_get_length(link->waiting) +
+           evbuffer_get_length(bufferevent_get_output(link->bev));
+}
+
 bool link_is_ready(const struct link *link)
 {
     return link->state == LINK_READY;

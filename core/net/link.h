@@ -51,6 +51,7 @@ void link_free(struct link **link); /* waits for nothing; a name look-up under w
 /* From now on this address is tried too, in turn with the present one.  A connection that is open stays. */
 void link_move(struct link *link, const char *address);
 bool link_is_ready(const struct link *link);
+uint64_t link_unsent_bytes(const struct link *link); /* that the kernel has not taken yet */
 /* The newest answer to a hello.  False: none has come yet. */
 bool link_verdict(const struct link *link, uint32_t *verdict_out);
 uint64_t link_rtt_us(const struct link *link); /* as TCP estimates it; 0: unknown */

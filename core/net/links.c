@@ -260,6 +260,13 @@ void links_tell_lost(const struct links *links, char *text_out, size_t size)
     }
 }
 
+uint64_t links_unsent_bytes(const struct links *links, uint64_t peer_id)
+{
+    const struct peer *peer = find(links, peer_id);
+
+    return peer != NULL ? link_unsent_bytes(peer->link) : 0;
+}
+
 bool links_is_ready(const struct links *links, uint64_t peer_id)
 {
     const struct peer *peer = find(links, peer_id);

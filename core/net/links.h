@@ -62,6 +62,7 @@ void links_end_calls(struct links *links); /* not from inside a callback */
 void links_tell_lost(const struct links *links, char *text_out, size_t size);
 
 bool links_is_ready(const struct links *links, uint64_t peer_id);
+uint64_t links_unsent_bytes(const struct links *links, uint64_t peer_id);
 /* Both are 0 for an unknown peer. */
 void links_measure(const struct links *links, uint64_t peer_id, uint64_t *rtt_us_out,
                    struct links_traffic *traffic_out);

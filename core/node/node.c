@@ -28,7 +28,7 @@
 /* What nobody has a reason to set.  Simulations use smaller ones, to meet the limits. */
 enum {
     LOG_LINES_MAX = 65536,            /* that wait to be written; more are counted and dropped */
-    MESSAGES_IN_FLIGHT = 4,           /* to one node, ahead of its acknowledgement */
+    MESSAGES_IN_FLIGHT = 4096,        /* to one node: the batches of two syncs of 4 s */
     BATCH_DELAY_US = 2000,            /* new entries wait at most so long for the batch before */
     READ_HEDGE_US = 2000,             /* then a ReadIndex round goes to all voters */
     REQUESTS_PENDING_MAX = 65536,     /* reads that wait for the quorum, writes of other nodes */

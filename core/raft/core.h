@@ -34,6 +34,8 @@ struct raft_peer {
     uint64_t inflight_bytes;
     uint64_t progress_us;    /* of the last reply that freed something, or of the first in flight */
     uint64_t append_sent_us; /* of the last in flight */
+    uint64_t window_bytes;   /* as in raft_set_send_window(); 0 = unlimited */
+    uint64_t unsent_bytes;
 
     raft_index commit_sent;
     uint64_t contact_us, heartbeat_seq; /* heartbeat_seq: read_seq last sent to it */

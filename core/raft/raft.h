@@ -37,7 +37,7 @@ struct raft_config {
     uint64_t disk_stall_us;         /* a leader whose disk alone is stuck so long yields [5 T] */
     uint32_t msg_bytes_max;         /* payload of one APPEND [512 KiB]; one entry is always sent */
     uint32_t inflight_msgs_max;     /* APPENDs without reply per peer [4] */
-    uint32_t inflight_bytes_max;    /* [4 MiB] */
+    uint32_t inflight_bytes_max;    /* [32 MiB] */
     uint32_t apply_bytes_max;       /* one apply range [4 MiB] */
     uint32_t reads_max;             /* reads waiting, and of other nodes' requests [65536] */
     uint64_t uncommitted_bytes_max; /* own proposals not yet committed [64 MiB] */
@@ -376,6 +376,14 @@ const struct raft_entry *raft_entry_at(const struct raft *r, raft_index index);
 /* Entry i (0 .. count-1) of an APPEND in the last output. */
 const struct raft_entry *raft_message_entry(const struct raft *r, const struct raft_message *m,
                                             uint32_t i);
+
+/* Optional flow control.  `unsent` bytes wait for the peer's connection, and entries are added until
+ * they reach `window_bytes` or RAFT_UNSENT_BYTES_MAX.  True: a poll would now send more. */
+enum { RAFT_UNSENT_BYTES_MAX = 512 << 10 };
+bool raft_set_send_window(struct raft *r, raft_id peer, uint64_t window_bytes, uint64_t unsent);
+bool raft_awaits_send_window(const struct raft *r); /* Entries wait for a connection to drain. */
+/* How many bytes of new entries fit into the windows of a quorum. */
+uint64_t raft_proposal_credit(const struct raft *r);
 
 /* Compact only entries below this, if memory and disk allow: others need them, or this node does. */
 raft_index raft_retain_from(const struct raft *r);

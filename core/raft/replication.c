@@ -2,6 +2,9 @@
  * rule, and what each peer is sent at the end of a loop turn. */
 #include "raft/core.h"
 
+/* A probe may be refused, or bring what the peer has, so it takes only a few entries along. */
+enum { PROBE_BYTES_MAX = 4 << 10 };
+
 void raft__append_own(struct raft *r, uint32_t type, const struct raft_payload *p)
 {
     struct raft_entry e = {.index = r->tail.last + 1, .term = r->hard.term, .type = type};
@@ -65,12 +68,13 @@ static void on_append_refused(struct raft *r, struct raft_peer *p, const struct 
 }
 
 /* A follower says at first how much it knows to be committed.  It may have more, and where the log begins
- * after that, only a probe there tells whether it needs a snapshot. */
+ * after that, only a probe there tells whether it needs a snapshot.  Otherwise the probe that is on its
+ * way tells, and nothing is sent twice. */
 static void probe_answered(struct raft *r, struct raft_peer *p)
 {
     if (p->match < r->tail.base)
         raft__peer_probe(p, r->tail.base + 1);
-    else
+    else if (!p->probe_sent || p->match == p->next - 1)
         raft__peer_replicate(p);
 }
 
@@ -219,20 +223,24 @@ int raft__on_fetched(struct raft *r, const struct raft_event *event)
 }
 
 /* How many entries from p->next on, read back or in memory, go into one message, and their bytes;
- * at least one. */
+ * at least one, except in a probe. */
 static uint32_t count_for_message(const struct raft *r, const struct raft_peer *p,
                                   uint32_t *bytes_out)
 {
     const struct raft_stash *s = &p->fetched;
     uint64_t max = s->count > 0 ? s->count : r->tail.last + 1 - p->next;
-    uint64_t bytes = 0;
+    uint64_t bytes = 0, bytes_max = r->config.msg_bytes_max;
     uint32_t count = 0;
 
+    if (p->window_bytes != 0 && p->window_bytes < bytes_max)
+        bytes_max = p->window_bytes;
     while (count < max && count < UINT32_MAX) {
         uint64_t size = raft__entry_bytes(s->count > 0 ? &s->entries[count]
                                                        : raft__tail_at(&r->tail, p->next + count));
 
-        if (count > 0 && bytes + size > r->config.msg_bytes_max)
+        if (p->state == RAFT_PEER_PROBE && bytes + size > PROBE_BYTES_MAX)
+            break;
+        if (count > 0 && bytes + size > bytes_max)
             break;
         bytes += size;
         count++;

@@ -52,7 +52,7 @@ struct raft *raft_new(const struct raft_config *config)
     c->disk_stall_us = or_default(c->disk_stall_us, 5 * c->election_timeout_us);
     c->msg_bytes_max = (uint32_t)or_default(c->msg_bytes_max, 512 << 10);
     c->inflight_msgs_max = (uint32_t)or_default(c->inflight_msgs_max, 4);
-    c->inflight_bytes_max = (uint32_t)or_default(c->inflight_bytes_max, 4 << 20);
+    c->inflight_bytes_max = (uint32_t)or_default(c->inflight_bytes_max, 32 << 20);
     c->apply_bytes_max = (uint32_t)or_default(c->apply_bytes_max, 4 << 20);
     c->reads_max = (uint32_t)or_default(c->reads_max, 65536);
     c->uncommitted_bytes_max = or_default(c->uncommitted_bytes_max, 64 << 20);

@@ -45,7 +45,12 @@ libdkvcore_a_SOURCES += \
     core/replica/client/api.h \
     core/replica/client/compression.c \
     core/replica/client/empty_txn.c \
+    core/replica/client/fair_queue.c \
+    core/replica/client/fair_queue.h \
+    core/replica/client/flow.c \
     core/replica/client/forward.c \
+    core/replica/client/grace.c \
+    core/replica/client/peer.h \
     core/replica/client/pending.c \
     core/replica/client/pending.h \
     core/replica/client/phases.c \

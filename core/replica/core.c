@@ -25,7 +25,12 @@ void replica__fail(struct replica *r, int exit_code, const char *fmt, ...)
 
 bool replica__send(struct replica *r, raft_id to, enum frame_type type, const struct buf *payload)
 {
-    return r->config.ops->send(r->config.ctx, to, type, payload);
+    struct replica_peer *peer = replica__peer(r, to);
+    bool is_queued = r->config.ops->send(r->config.ctx, to, type, payload);
+
+    if (is_queued && peer != NULL)
+        peer->client.unsent_bytes += payload->len;
+    return is_queued;
 }
 
 static void run_job(struct env_job *queued)

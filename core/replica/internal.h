@@ -8,6 +8,7 @@
 #include "base/minmax.h"
 #include "base/scratch.h"
 #include "raft/raft.h"
+#include "replica/client/peer.h"
 #include "replica/relay.h"
 #include "replica/repair/peer.h"
 #include "replica/replica.h"
@@ -35,6 +36,7 @@ struct replica_peer {
     raft_index round_index; /* for promotion: what the log had at round_us; 0: no round has begun */
     uint64_t round_us;
     struct replica_acknowledged acknowledged, acknowledged_reported; /* to this node, when it led */
+    struct client_peer client;
     struct compare_peer compare;
     struct snapshot_sender *sender; /* a snapshot is on its way there */
     struct buf results;             /* of relayed writes, sent at the end of a turn */

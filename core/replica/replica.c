@@ -214,6 +214,7 @@ static void tick(struct replica *r)
     if (r->now_us < r->expiry_us)
         return;
     r->expiry_us = r->now_us + EXPIRY_INTERVAL_US;
+    client__update_grace(r);
     replica__expire_writes(r);
     replica__expire_reads(r);
     replica__retry_apply(r);
@@ -258,6 +259,7 @@ void replica_turn(struct replica *replica)
     replica__watch_tokens(r);
     lease__begin_turn(r);
     client__propose_empty_txn(r, apply__is_at_floor(r));
+    client__measure_connections(r);
     replica__propose(r);
     lease__end_turn(r);
     time__correct_log(r);
@@ -284,7 +286,7 @@ uint64_t replica_deadline_us(const struct replica *replica)
     uint64_t wal_us = wal_deadline_us(r->wal);
     uint64_t first_us = min_u64(min_u64(raft_us, wal_us), status__deadline_us(r));
 
-    if (r->needs_turn || r->needs_poll)
+    if (r->needs_turn || r->needs_poll || client__may_send_more(r))
         return 0;
     return first_us < r->expiry_us ? first_us : r->expiry_us;
 }
@@ -385,6 +387,8 @@ typedef void frame_handler_fn(struct replica *r, const struct peer_frame *frame)
 static frame_handler_fn *const FRAME_HANDLERS[UINT8_MAX + 1] = {
     [FRAME_RAFT] = on_raft,
     [FRAME_FORWARD] = replica__on_forward,
+    [FRAME_FORWARD_IN_TERM] = replica__on_forward,
+    [FRAME_CHECKS_TERM] = client__on_checks_term,
     [FRAME_FORWARD_RESULT] = replica__on_forward_result,
     [FRAME_NODE_INFO] = replica__on_node_info,
     [FRAME_CLUSTER_QUERY] = replica__on_query,
@@ -433,6 +437,7 @@ void replica_peer_sending(struct replica *replica, raft_id peer)
     if (identity__is_foreign(replica, peer))
         return;
     notice_pause(replica);
+    client__note_transfer(replica, peer);
     (void)replica__step(replica, &(struct raft_event){.type = RAFT_RECEIVING, .peer = peer});
 }
 

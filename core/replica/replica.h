@@ -34,6 +34,8 @@ struct replica_acknowledged {
 struct replica_ops {
     /* False if the frame was dropped.  Borrows the payload. */
     bool (*send)(void *ctx, raft_id to, enum frame_type type, const struct buf *payload);
+    /* The bytes that wait for the peer's connection; optional, and needed for flow control. */
+    uint64_t (*unsent_bytes)(void *ctx, raft_id peer);
     bool (*is_reachable)(void *ctx, raft_id peer);
     /* Calls a member at its address on a connection of its own, and never waits.  It is asked again as long as it
      * answers DKV_PENDING; DKV_OK: that member has answered; DKV_EINVAL: it is not there.  Unless DKV_OK, `why`

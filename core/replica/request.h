@@ -79,11 +79,15 @@ static inline void request_answer(struct request *request, int status)
 struct request_write {
     struct request head;
     struct blob *command;    /* kv/command.h; the replica takes the reference */
+    uint32_t client_hash;    /* in: clients take turns when writes have to wait */
     struct kv_result result; /* out */
     /* The replica's own. */
     uint64_t accepted_us;
     uint64_t ticket;
     uint64_t relayed_to;    /* the node that was asked to do it; 0: none */
+    uint64_t relayed_term;  /* in which it was forwarded; 0: its follower did not say */
+    uint64_t after_index;   /* It can be logged only in that term, behind this entry; 0: unknown. */
+    uint64_t give_up_us;    /* It ends then at the latest, because its result may be lost. */
     uint32_t new_deadlines; /* that the leader has admitted */
     bool is_relayed;        /* another node asked this one: it goes no further */
 };
@@ -282,6 +286,7 @@ struct node_header {
     _Atomic uint64_t leader_lost_us; /* written before leader_id becomes 0 */
     _Atomic uint64_t term;           /* Raft's, plus what restores have added to the revision */
     _Atomic uint64_t acknowledged;   /* the last delete that was answered before it was applied */
+    _Atomic uint64_t grace_us;       /* by which a slow cluster extends the request timeout */
     atomic_bool is_behind;           /* The node may have shown a later revision than it has now. */
     atomic_bool leaves_floor; /* An empty transaction will follow a reset of the history window. */
 };

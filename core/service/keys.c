@@ -1,6 +1,7 @@
 /* Reads and writes of one key. */
 #include "service/keys.h"
 
+#include "base/xxh3.h"
 #include "service/read/reads.h"
 #include "service/read/revisions.h"
 #include "service/auth/limits.h"
@@ -109,12 +110,26 @@ static void on_written(struct request *request)
     service__finish(container_of(request, struct service_op, write.head), request->status);
 }
 
+/* HTTP/1.1 needs a connection for each concurrent write, so there the host is the client. */
+static uint32_t client_hash(const struct service_op *op)
+{
+    const struct service_front_end *front_end = op->front_end;
+    uintptr_t connection = front_end->connection != NULL ? (uintptr_t)front_end->connection(op) : 0;
+    const char *host;
+
+    if (connection != 0)
+        return (uint32_t)XXH3_64bits(&connection, sizeof(connection));
+    host = front_end->peer != NULL ? front_end->peer(op) : "";
+    return (uint32_t)XXH3_64bits(host, strlen(host));
+}
+
 void service__propose(struct service_op *op, struct blob *command, struct service_cost cost)
 {
     dkv_assert(op->is_write);
     op->write = (struct request_write){
         .head = {.kind = REQUEST_WRITE, .tokens_revision = op->tokens_revision, .done = on_written},
-        .command = command};
+        .command = command,
+        .client_hash = client_hash(op)};
     if (command != NULL)
         service_writer_attach(op, &op->write.command);
     if (command == NULL)

@@ -46,6 +46,8 @@ struct service_credentials {
 struct service_front_end {
     struct service_credentials (*credentials)(const struct service_op *op);
     const char *(*peer)(const struct service_op *op); /* the client's address, for the log */
+    /* Optional: identifies a connection that carries many requests at once; NULL for any other. */
+    const void *(*connection)(const struct service_op *op);
     bool (*is_connected)(const struct service_op *op);
     uint64_t (*age_us)(const struct service_op *op);
     /* Gives back the op and all that its operations borrowed. */
@@ -161,7 +163,7 @@ void service_op_init(struct service_op *op, struct service *service,
                      const struct service_front_end *front_end);
 /* No operation may be running.  release() follows, usually before this returns. */
 void service_op_close(struct service_op *op);
-/* Whether the request timeout has passed. */
+/* Whether the request timeout has passed, and the grace that a slow cluster adds. */
 bool service_op_is_overdue(const struct service_op *op);
 
 /* Ends with DKV_OK in a later turn of the loop, for a front end that has expensive work to do.

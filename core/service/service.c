@@ -76,7 +76,9 @@ void service_op_close(struct service_op *op)
 
 bool service_op_is_overdue(const struct service_op *op)
 {
-    return op->front_end->age_us(op) >= op->service->backend->request_timeout_us;
+    const struct service_backend *backend = op->service->backend;
+
+    return op->front_end->age_us(op) >= backend->request_timeout_us + backend->header->grace_us;
 }
 
 void service__succeed(struct service_op *op)

@@ -33,6 +33,18 @@ static bool is_reachable(void *ctx, raft_id peer)
     return link->is_up && link->peer == peer;
 }
 
+static uint64_t unsent_bytes(void *ctx, raft_id peer)
+{
+    const struct node *n = node_of(ctx);
+    const struct world *w = n->world;
+    uint64_t until_us = w->links[n->number][place_of(peer)].busy_until_us;
+
+    if (until_us <= w->now_us || !is_reachable(ctx, peer))
+        return 0;
+    return (until_us - w->now_us) * min_u64(n->speed.kbit, w->nodes[place_of(peer)]->speed.kbit) /
+           8000;
+}
+
 static bool is_lost(struct world *w, const struct link *link)
 {
     uint64_t ppm = w->plan->settings.loss_ppm + (w->now_us < w->loss_until_us ? w->loss_ppm : 0);
@@ -87,7 +99,8 @@ static bool send_frame(void *ctx, raft_id peer, enum frame_type type, const stru
     struct node *n = node_of(ctx);
     struct world *w = n->world;
     /* Nothing but the connection keeps a write that is passed on from being done twice. */
-    uint64_t twice = type == FRAME_FORWARD ? 0 : w->plan->settings.duplicate_ppm;
+    bool is_write = type == FRAME_FORWARD || type == FRAME_FORWARD_IN_TERM;
+    uint64_t twice = is_write ? 0 : w->plan->settings.duplicate_ppm;
     bool is_urgent = wire_is_urgent(type, payload);
     uint32_t to = place_of(peer);
     struct link *links = w->links[n->number];
@@ -164,6 +177,7 @@ static void remember(void *ctx, const struct replica_acknowledged *acknowledged)
 }
 
 const struct replica_ops net_ops = {.send = send_frame,
+                                    .unsent_bytes = unsent_bytes,
                                     .is_reachable = is_reachable,
                                     .probe = probe,
                                     .end_probe = end_probe,

@@ -22,6 +22,13 @@ static bool send_frame(void *ctx, raft_id to, enum frame_type type, const struct
            links_send(n->links, to, type, payload, wire_is_urgent(type, payload));
 }
 
+static uint64_t unsent_bytes(void *ctx, raft_id peer)
+{
+    struct node *n = ctx;
+
+    return n->links != NULL ? links_unsent_bytes(n->links, peer) : 0;
+}
+
 static bool is_reachable(void *ctx, raft_id peer)
 {
     struct node *n = ctx;
@@ -108,6 +115,7 @@ static bool recall_version(void *ctx, raft_id member, unsigned *version_out)
 }
 
 const struct replica_ops node__replica_ops = {.send = send_frame,
+                                              .unsent_bytes = unsent_bytes,
                                               .is_reachable = is_reachable,
                                               .probe = probe,
                                               .end_probe = end_probe,

@@ -128,10 +128,11 @@ static bool waits_for_releases(const struct replica *r)
     return false;
 }
 
+/* A leader that may have been replaced keeps writes out of its log, so that they can go to the next. */
 static bool must_wait(const struct replica *r)
 {
     return client__holds_all_writes(r) || replica__writes_wait_for_tokens(r) ||
-           waits_for_state(r) || waits_for_releases(r);
+           waits_for_state(r) || waits_for_releases(r) || replica__is_quorum_overdue(r);
 }
 
 int client__hold_status(const struct replica *r)
@@ -140,7 +141,7 @@ int client__hold_status(const struct replica *r)
         return DKV_EUNAVAIL;
     if (r->storage_is_full)
         return DKV_ENOSPC;
-    /* DKV_ENOMEM: too much is not committed yet. */
+    /* DKV_ENOMEM: too much is not sent or not committed yet. */
     return must_wait(r) ? DKV_EUNAVAIL : DKV_ENOMEM;
 }
 
@@ -202,6 +203,12 @@ static void mark_if_large(const struct replica *r, struct blob *command)
         kv_command_require_version_4(command);
 }
 
+/* Its follower may have sent it to another leader meanwhile. */
+static bool is_of_other_term(const struct replica *r, const struct request_write *write)
+{
+    return write->is_relayed && write->relayed_term != 0 && write->relayed_term != r->term;
+}
+
 static void admit_each(struct replica *r, bool *sets_deadlines)
 {
     unsigned readable = replica_common_version(r);
@@ -214,7 +221,9 @@ static void admit_each(struct replica *r, bool *sets_deadlines)
             kv_command_set_writer(&write->command, (struct dkv_slice){0});
         if (readable >= KV_COMMAND_VERSION_4 && !r->state.needs_version_4)
             mark_if_large(r, write->command);
-        if (needs_upgrade(r, write, readable))
+        if (is_of_other_term(r, write))
+            status = DKV_EUNAVAIL;
+        else if (needs_upgrade(r, write, readable))
             status = DKV_ENOTSUP;
         else if (!claim_log_space(r, write, &claimed_bytes))
             status = DKV_ENOSPC;

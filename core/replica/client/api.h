@@ -26,6 +26,16 @@ void replica__drop_pending(struct replica *r, raft_index from, raft_term term);
 void replica__expire_writes(struct replica *r);
 void replica__cancel_writes(struct replica *r);
 
+/* flow.c */
+void client__measure_connections(struct replica *r); /* in each turn, before it proposes */
+/* Something waits for a connection, and one has drained since the last turn. */
+bool client__may_send_more(const struct replica *r);
+
+/* grace.c */
+uint64_t client__write_deadline_us(const struct replica *r, const struct request_write *write);
+void client__note_transfer(struct replica *r, raft_id peer); /* A long frame has advanced. */
+void client__update_grace(struct replica *r);                /* before requests expire */
+
 /* admission.c */
 bool client__holds_all_writes(const struct replica *r); /* if it leads */
 
@@ -42,6 +52,7 @@ bool client__awaits_first_barrier(const struct replica *r);
 /* forward.c */
 void replica__on_forward(struct replica *r, const struct peer_frame *frame);
 void replica__on_forward_result(struct replica *r, const struct peer_frame *frame);
+void client__on_checks_term(struct replica *r, const struct peer_frame *frame);
 void replica__send_results(struct replica *r);
 bool client__awaits_results(const struct replica *r, raft_id peer);
 void replica__leader_changed(struct replica *r);

@@ -22,6 +22,19 @@ static void compress_items(struct replica_job *job)
         c->items[i].entry = kv_command_compress(&c->compressor, c->items[i].command);
 }
 
+static void note_ratio(struct replica_job *job)
+{
+    struct compression *c = container_of(job, struct compression, job);
+    uint32_t command_bytes = 0, entry_bytes = 0;
+
+    for (size_t i = 0; i < c->count; i++) {
+        command_bytes += c->items[i].command->len;
+        entry_bytes += c->items[i].entry->len;
+    }
+    dkv_assert(entry_bytes > 0);
+    c->ratio = command_bytes / entry_bytes;
+}
+
 void client__compress_next(struct replica *r)
 {
     struct compression *c = &r->client->compression;
@@ -39,7 +52,7 @@ void client__compress_next(struct replica *r)
         c->items[c->count++] = (struct compression_item){.command = blob_ref(write->command)};
     }
     if (c->count > 0)
-        replica__submit(r, ENV_QUEUE_COMPRESS, &c->job, compress_items, NULL);
+        replica__submit(r, ENV_QUEUE_COMPRESS, &c->job, compress_items, note_ratio);
 }
 
 struct blob *client__entry_of(const struct replica *r, struct blob *command)

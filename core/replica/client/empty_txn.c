@@ -122,9 +122,9 @@ static void ask_first_barrier(struct replica *r)
         return;
     e->barrier_retry_us = r->now_us + r->config.heartbeat_us;
     e->first_barrier_state = FIRST_BARRIER_ASKED;
-    e->first_barrier =
-        (struct request_barrier){.head = {.kind = REQUEST_BARRIER, .done = on_first_barrier},
-                                 .wait_max_us = FIRST_BARRIER_ELECTIONS * r->config.election_us};
+    e->first_barrier = (struct request_barrier){
+        .head = {.kind = REQUEST_BARRIER, .done = on_first_barrier},
+        .wait_max_us = FIRST_BARRIER_ELECTIONS * raft_patience_us(r->raft)};
     replica__ask_barrier(r, &e->first_barrier);
 }
 

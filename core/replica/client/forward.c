@@ -10,7 +10,12 @@
 #include "kv/command.h"
 #include "kv/timer.h"
 
-enum { FORWARD_BYTES_MAX = 1 << 20 };
+enum {
+    FORWARD_BYTES_MAX = 1 << 20,
+    /* Sent results are kept for longer than it takes to notice a dead connection. */
+    RESULTS_KEPT_US = 3 * 1000 * 1000,
+    RESULTS_KEPT_BYTES = 2048 * RELAY_RESULT_BYTES
+};
 
 /* --- as leader: what peers sent here --- */
 
@@ -42,34 +47,58 @@ static void on_remote_done(struct request *request)
     free(remote);
 }
 
+static void drop_results(struct replica_peer *peer, size_t bytes)
+{
+    dkv_assert(bytes <= peer->results.len && bytes % RELAY_RESULT_BYTES == 0);
+    if (bytes == 0)
+        return;
+    peer->results.len -= bytes;
+    memmove(peer->results.data, peer->results.data + bytes, peer->results.len);
+    peer->client.results_sent_bytes -= min_u64(peer->client.results_sent_bytes, bytes);
+    peer->client.results_old_bytes -= min_u64(peer->client.results_old_bytes, bytes);
+}
+
 /* A turn may give more results than one frame can hold, because a result has more bytes than the
  * shortest write.  Results that cannot be sent wait until the node is connected again.  When too many
  * wait, the oldest are dropped, because the clients that asked for them stop waiting first. */
-static void send_results(struct replica *r, raft_id to, struct buf *results)
+static void send_results(struct replica *r, struct replica_peer *peer)
 {
     const size_t most = FORWARD_BYTES_MAX - FORWARD_BYTES_MAX % RELAY_RESULT_BYTES;
-    size_t at = 0;
+    const struct buf *results = &peer->results;
+    size_t at = peer->client.results_sent_bytes;
 
     while (at < results->len) {
         size_t left = results->len - at;
         struct buf part = {.data = results->data + at, .len = left < most ? left : most};
 
-        if (!replica__send(r, to, FRAME_FORWARD_RESULT, &part))
+        if (!replica__send(r, peer->member.id, FRAME_FORWARD_RESULT, &part))
             break;
         at += part.len;
     }
+    peer->client.results_sent_bytes = at;
     if (results->len - at > most)
-        at = results->len - most;
-    if (at == 0)
-        return;
-    results->len -= at;
-    memmove(results->data, results->data + at, results->len);
+        drop_results(peer, results->len - most);
+    else if (at / 2 > RESULTS_KEPT_BYTES)
+        drop_results(peer, at - RESULTS_KEPT_BYTES);
+}
+
+static void trim_results(struct replica *r)
+{
+    for (size_t i = 0; i < r->peers_count; i++) {
+        struct replica_peer *peer = &r->peers[i];
+
+        drop_results(peer, peer->client.results_old_bytes);
+        peer->client.results_old_bytes = peer->client.results_sent_bytes;
+    }
+    r->client->results_trim_us = r->now_us + RESULTS_KEPT_US;
 }
 
 void replica__send_results(struct replica *r)
 {
+    if (r->now_us >= r->client->results_trim_us)
+        trim_results(r);
     for (size_t i = 0; i < r->peers_count; i++)
-        send_results(r, r->peers[i].member.id, &r->peers[i].results);
+        send_results(r, &r->peers[i]);
 }
 
 /* The key of the tokens may exceed cluster.key_max, and after a revocation their table may still
@@ -124,11 +153,22 @@ static int judge(const struct replica *r, const struct relay_write *write,
     return fits(r, write, &traits) ? DKV_OK : DKV_ETOOBIG;
 }
 
+/* Release 0.5 does not read FORWARD_IN_TERM, so a follower sends it only after this. */
+static void offer_term_check(struct replica *r, raft_id to)
+{
+    buf_reset(&r->frame);
+    buf_add_u64(&r->frame, r->term);
+    (void)replica__send(r, to, FRAME_CHECKS_TERM, &r->frame);
+}
+
 void replica__on_forward(struct replica *r, const struct peer_frame *frame)
 {
     struct relay_write relayed;
     struct decoder d = frame_decoder(frame);
+    raft_term term = frame->type == FRAME_FORWARD_IN_TERM ? decoder_u64(&d) : 0;
 
+    if (term == 0 && r->role == RAFT_LEADER)
+        offer_term_check(r, frame->from);
     while (relay_write_next(&d, &relayed)) {
         struct remote_write *remote = xcalloc(1, sizeof(*remote));
         int status = judge(r, &relayed, remote);
@@ -140,6 +180,8 @@ void replica__on_forward(struct replica *r, const struct peer_frame *frame)
         list_init(&remote->write.head.link);
         remote->write.head.done = on_remote_done;
         remote->write.head.tokens_revision = relayed.tokens_revision;
+        remote->write.client_hash = (uint32_t)(relayed.ticket + frame->from);
+        remote->write.relayed_term = term;
         remote->write.is_relayed = true;
         remote->write.command = command;
         if (command == NULL) {
@@ -157,32 +199,67 @@ void replica__on_forward(struct replica *r, const struct peer_frame *frame)
 
 /* --- as follower --- */
 
-static void relay(struct replica *r)
+void client__on_checks_term(struct replica *r, const struct peer_frame *frame)
+{
+    struct decoder d = frame_decoder(frame);
+    raft_term term = decoder_u64(&d);
+
+    if (d.failed)
+        r->frames_refused++;
+    else if (term == r->term && frame->from == r->leader)
+        r->client->checked_term = term;
+}
+
+/* An entry that the leader has made already, so that it can log a new write only behind; 0: none. */
+static raft_index last_of_leader(const struct replica *r)
+{
+    SCRATCH struct raft_status status;
+
+    raft_status(r->raft, &status);
+    return raft_term_at(r->raft, status.last) == r->term ? status.last : 0;
+}
+
+static void encode_write(struct replica *r, struct request_write *write, raft_index after_index)
+{
+    /* By the low bits the leader tells this node's clients apart. */
+    write->ticket = r->client->next_ticket + write->client_hash % FAIR_QUEUE_BUCKETS;
+    r->client->next_ticket += FAIR_QUEUE_BUCKETS;
+    write->relayed_to = r->leader;
+    write->relayed_term = r->term;
+    write->after_index = after_index;
+    relay_write_encode(
+        &r->frame, &(struct relay_write){write->ticket, write->command->bytes, write->command->len,
+                                         replica__tokens_revision_to_forward(r, &write->head)});
+}
+
+/* Renewals have a frame of their own, which overtakes values. */
+static void relay(struct replica *r, enum request_kind kind)
 {
     const struct replica_peer *leader = replica__peer(r, r->leader);
     unsigned readable = leader != NULL && leader->entry_version != 0 ? leader->entry_version
                                                                      : replica_common_version(r);
+    bool has_term = kind == REQUEST_WRITE && r->client->checked_term == r->term;
+    raft_index after_index = has_term ? last_of_leader(r) : 0;
     struct list sent;
 
     list_init(&sent);
     buf_reset(&r->frame);
-    while (!list_is_empty(&r->client->writes_new)) {
-        struct request_write *write =
-            container_of(r->client->writes_new.next, struct request_write, head.link);
-
-        if (r->frame.len > 0 && r->frame.len + write->command->len > FORWARD_BYTES_MAX)
+    if (has_term)
+        buf_add_u64(&r->frame, r->term);
+    FOR_EACH (request_write, write, &r->client->writes_new, head.link) {
+        if (write->head.kind != kind)
+            continue;
+        if (!list_is_empty(&sent) && r->frame.len + write->command->len > FORWARD_BYTES_MAX)
             break;
         list_remove(&write->head.link);
         if (readable < KV_COMMAND_VERSION_5)
             kv_command_set_writer(&write->command, (struct dkv_slice){0});
-        write->ticket = r->client->next_ticket++;
-        write->relayed_to = r->leader;
-        relay_write_encode(&r->frame, &(struct relay_write){
-                                          write->ticket, write->command->bytes, write->command->len,
-                                          replica__tokens_revision_to_forward(r, &write->head)});
+        encode_write(r, write, after_index);
         list_push(&sent, &write->head.link);
     }
-    if (replica__send(r, r->leader, FRAME_FORWARD, &r->frame)) {
+    if (list_is_empty(&sent))
+        return;
+    if (replica__send(r, r->leader, has_term ? FRAME_FORWARD_IN_TERM : FRAME_FORWARD, &r->frame)) {
         list_splice(&r->client->writes_relayed, &sent);
         r->needs_turn = r->needs_turn || !list_is_empty(&r->client->writes_new);
         return;
@@ -211,8 +288,10 @@ static bool has_refused(const struct replica *r, raft_id peer)
 void replica__forward(struct replica *r)
 {
     return_remote(r);
-    if (r->leader != 0 && !list_is_empty(&r->client->writes_new) && !has_refused(r, r->leader))
-        relay(r);
+    if (r->leader == 0 || has_refused(r, r->leader))
+        return;
+    relay(r, REQUEST_RENEW);
+    relay(r, REQUEST_WRITE);
 }
 
 /* Tickets rise, and so do most results of a frame, but thousands of renewals may overtake others.  So
@@ -238,8 +317,13 @@ static struct request_write *find_relayed(struct replica *r, uint64_t ticket, st
  * back are.  The time that a change of leader took from them is theirs again. */
 static void take_back(struct replica *r, struct list *returned)
 {
-    struct list *at = r->client->writes_new.next, *link;
+    struct list *at, *link;
 
+    if (list_is_empty(returned))
+        return;
+    client__release_writes(r);
+    r->needs_turn = true;
+    at = r->client->writes_new.next;
     while ((link = list_pop(returned)) != NULL) {
         struct request_write *write = container_of(link, struct request_write, head.link);
 
@@ -247,7 +331,7 @@ static void take_back(struct replica *r, struct list *returned)
                container_of(at, struct request_write, head.link)->accepted_us <= write->accepted_us)
             at = at->next;
         list_insert_before(at, link);
-        write->head.deadline_us = write->accepted_us + r->config.limits.request_timeout_us;
+        write->give_up_us = UINT64_MAX;
     }
 }
 
@@ -262,7 +346,7 @@ void replica__on_forward_result(struct replica *r, const struct peer_frame *fram
         struct request_write *write = find_relayed(r, result.ticket, hint);
 
         if (write == NULL || write->relayed_to != frame->from)
-            continue; /* answered already: its time was up */
+            continue; /* Its time was up, or the result is a repetition. */
         hint = write->head.link.next;
         if (result.status == DKV_EUNAVAIL || result.status == DKV_ECANCELED) {
             /* Certainly not done there; somebody else may lead now. */
@@ -294,28 +378,81 @@ bool client__awaits_results(const struct replica *r, raft_id peer)
 
 /* --- ends --- */
 
+/* Its leader logs it only in that term and behind that entry, where a later term is committed. */
+static bool can_never_commit(const struct replica *r, const struct request_write *write)
+{
+    return write->after_index != 0 && write->after_index < r->commit_index &&
+           raft_term_at(r->raft, write->after_index + 1) > write->relayed_term;
+}
+
+/* A write that went to a leader which had already stopped goes to the new one.  For any other, its
+ * client should not wait for a node that has crashed. */
+void client__review_relayed(struct replica *r)
+{
+    struct list returned;
+
+    if (r->client->reviewed_term == r->term || raft_term_at(r->raft, r->commit_index) != r->term)
+        return;
+    r->client->reviewed_term = r->term;
+    list_init(&returned);
+    FOR_EACH (request_write, write, &r->client->writes_relayed, head.link) {
+        if (write->relayed_term == r->term)
+            break;
+        if (can_never_commit(r, write)) {
+            list_remove(&write->head.link);
+            list_push(&returned, &write->head.link);
+        } else if (!replica__can_reach(r, write->relayed_to)) {
+            replica__fail_write(r, write, DKV_EUNCERTAIN);
+        }
+    }
+    take_back(r, &returned);
+}
+
+/* A renewal may be done twice, so it need not wait for its result. */
+static void doubt(struct request_write *write, uint64_t give_up_us, struct list *returned)
+{
+    write->give_up_us = min_u64(write->give_up_us, give_up_us);
+    if (write->head.kind != REQUEST_RENEW)
+        return;
+    list_remove(&write->head.link);
+    list_push(returned, &write->head.link);
+}
+
 /* Whoever led until now can still tell what became of the writes it was sent, most of all one that
  * hands over to stop; but if it is cut off, nobody should wait for it longer than for an election. */
 void replica__leader_changed(struct replica *r)
 {
-    uint64_t patience_us = r->now_us + r->config.election_us;
+    uint64_t patience_us = r->now_us + raft_patience_us(r->raft);
     struct replica_peer *leader = replica__peer(r, r->leader);
+    struct list returned;
 
+    list_init(&returned);
     if (leader != NULL)
         leader->lacks_content = leader->has_damage = false; /* it says so if it does */
     r->client->refused_by = 0;
     r->client->reads_pause_us = 0;
+    client__release_writes(r);
     FOR_EACH (request_write, write, &r->client->writes_relayed, head.link) {
-        if (write->relayed_to != r->leader && write->head.deadline_us > patience_us)
-            write->head.deadline_us = patience_us;
+        if (r->leader != 0 && write->relayed_to != r->leader)
+            doubt(write, patience_us, &returned);
     }
+    take_back(r, &returned);
 }
 
-/* What was on its way may have arrived and been done, or not. */
+/* What was on its way may have arrived and been done, or not, so no write is sent again.  The results
+ * of those that have arrived come with the next connection. */
 void replica__relay_lost(struct replica *r, raft_id peer)
 {
+    uint64_t patience_us = r->now_us + 2 * raft_timeout_us(r->raft) + raft_patience_us(r->raft);
+    struct replica_peer *lost = replica__peer(r, peer);
+    struct list returned;
+
+    list_init(&returned);
+    if (lost != NULL)
+        lost->client = (struct client_peer){0};
     FOR_EACH (request_write, write, &r->client->writes_relayed, head.link) {
         if (write->relayed_to == peer)
-            replica__fail_write(r, write, DKV_EUNCERTAIN);
+            doubt(write, patience_us, &returned);
     }
+    take_back(r, &returned);
 }

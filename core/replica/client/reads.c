@@ -54,10 +54,12 @@ void replica__ask_barrier(struct replica *r, struct request_barrier *barrier)
     r->needs_turn = true;
 }
 
-static void expire(struct list *barriers, uint64_t now_us, int status)
+static void expire(const struct replica *r, struct list *barriers, uint64_t now_us, int status)
 {
     FOR_EACH (request_barrier, barrier, barriers, head.link) {
-        if (barrier->head.deadline_us <= now_us)
+        uint64_t grace_us = barrier->wait_max_us == 0 ? r->client->grace.us : 0;
+
+        if (barrier->head.deadline_us + grace_us <= now_us)
             complete(barrier, status);
     }
 }
@@ -70,7 +72,7 @@ void replica__ask_reads(struct replica *r)
     if (replica_is_fenced(r))
         refuse_fenced(r);
     if (r->lacks_content || r->is_damaged) { /* another node has it */
-        expire(&r->client->barriers_new, UINT64_MAX, DKV_EUNAVAIL);
+        expire(r, &r->client->barriers_new, UINT64_MAX, DKV_EUNAVAIL);
         return;
     }
     if (list_is_empty(&r->client->barriers_new) || r->leader == 0 ||
@@ -162,10 +164,11 @@ void replica__release_barriers(struct replica *r)
 
 static void expire_all(struct replica *r, uint64_t now_us, int status)
 {
-    expire(&r->client->barriers_new, now_us, status);
-    expire(&r->client->barriers_waiting, now_us, status == DKV_EUNAVAIL ? DKV_EUNCERTAIN : status);
+    expire(r, &r->client->barriers_new, now_us, status);
+    expire(r, &r->client->barriers_waiting, now_us,
+           status == DKV_EUNAVAIL ? DKV_EUNCERTAIN : status);
     FOR_EACH (read_batch, batch, &r->client->batches, link) {
-        expire(&batch->barriers, now_us, status);
+        expire(r, &batch->barriers, now_us, status);
         if (list_is_empty(&batch->barriers)) {
             list_remove(&batch->link);
             free(batch);
@@ -180,7 +183,7 @@ void replica__expire_reads(struct replica *r)
 
 void replica__refuse_reads(struct replica *r)
 {
-    expire(&r->client->barriers_waiting, UINT64_MAX, DKV_EUNAVAIL);
+    expire(r, &r->client->barriers_waiting, UINT64_MAX, DKV_EUNAVAIL);
     expire_all(r, UINT64_MAX, DKV_EUNAVAIL);
 }
 

@@ -10,6 +10,7 @@ void client__open(struct replica *r)
 {
     struct client_state *c = xcalloc(1, sizeof(*c));
 
+    fair_queue_init(&c->writes_held);
     list_init(&c->writes_new);
     list_init(&c->writes_relayed);
     list_init(&c->barriers_new);
@@ -18,6 +19,7 @@ void client__open(struct replica *r)
     c->next_batch = 1;
     /* A late answer to an earlier run of this node must not match a ticket of this run. */
     c->next_ticket = r->env->ops->random(r->env) >> 1;
+    c->next_ticket -= c->next_ticket % FAIR_QUEUE_BUCKETS;
     r->client = c;
 }
 
@@ -59,6 +61,7 @@ static void check_writes(struct replica *r)
     dkv_assert(last == NULL || r->is_restoring || last->term == raft_term_at(r->raft, last->index));
     dkv_assert(relayed == NULL ||
                container_of(relayed, struct request_write, head)->ticket < r->client->next_ticket);
+    dkv_assert(r->client->writes_count >= r->client->writes_held.count);
     dkv_assert(r->client->writes_count > 0 || r->client->new_deadlines == 0);
     dkv_assert(r->client->writes_count > 0 ||
                (relayed == NULL && list_is_empty(&r->client->writes_new)));

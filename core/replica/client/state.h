@@ -5,6 +5,7 @@
 #include "kv/compressed.h"
 #include "kv/delete_count.h"
 #include "replica/client/api.h"
+#include "replica/client/fair_queue.h"
 #include "replica/client/pending.h"
 #include "replica/client/phases.h"
 
@@ -54,16 +55,33 @@ struct compression {
     struct compressor compressor;
     struct compression_item items[COMPRESSION_ITEMS_MAX];
     size_t count;
+    uint32_t ratio; /* of the last results; the job does not use it */
+};
+
+struct grace {
+    uint64_t us; /* is added to the deadlines of requests */
+    bool is_transferring;
+    uint64_t transfer_until_us, slow_apply_until_us; /* So long the last such progress counts. */
+    raft_index applied_index;
+    uint64_t storage_ok_us; /* when it last applied entries, or had none to apply */
+    raft_index timed_index; /* whose way to the storage is being timed; 0: none */
+    uint64_t timed_since_us;
 };
 
 struct client_state {
     /* Writes, on their way from left to right. */
-    struct list writes_new;     /* not proposed yet, or held until there is a leader */
-    struct pending pending;     /* appended to our log */
-    struct list writes_relayed; /* sent to the leader; ordered by ticket */
-    raft_id refused_by;         /* said that it does not lead; not asked again before ... */
+    struct fair_queue writes_held; /* The connections cannot take them yet. */
+    struct list writes_new;        /* not proposed yet, or held until there is a leader */
+    struct pending pending;        /* appended to our log */
+    struct list writes_relayed;    /* sent to the leader; ordered by ticket */
+    raft_id refused_by;            /* said that it does not lead; not asked again before ... */
     uint64_t refused_until_us;
-    uint64_t next_ticket;
+    uint64_t next_ticket;    /* a multiple of FAIR_QUEUE_BUCKETS */
+    raft_term checked_term;  /* Its leader reads FORWARD_IN_TERM. */
+    raft_term reviewed_term; /* The writes that were relayed in earlier ones have been reviewed. */
+    uint64_t results_trim_us;
+    uint64_t period_end_us; /* of the peers' drained_bytes */
+    struct grace grace;
     size_t writes_count;
     uint64_t new_deadlines; /* the sum over all writes */
     struct phases phases;   /* of this leader's entries */
@@ -100,6 +118,12 @@ struct client_state {
 bool client__admit_writes(struct replica *r, bool *sets_deadlines_out);
 int client__hold_status(const struct replica *r); /* of a write that was held until its deadline */
 
+/* flow.c */
+void client__queue_write(struct replica *r, struct request_write *write);
+/* Leaves as many new writes as the connections take now, and holds the others. */
+void client__pace_writes(struct replica *r);
+void client__release_writes(struct replica *r); /* All held writes become new ones. */
+
 /* range_delete.c */
 /* After admission.  True: the only new write is a range delete, and is being counted or was proposed. */
 bool client__propose_range_delete(struct replica *r);
@@ -124,7 +148,8 @@ void replica__complete_write(struct replica *r, struct request_write *write, int
 void replica__fail_write(struct replica *r, struct request_write *write, int status);
 
 /* forward.c */
-void replica__forward(struct replica *r); /* to the leader, if there is one */
+void client__review_relayed(struct replica *r); /* in each turn; it acts once in a term */
+void replica__forward(struct replica *r);       /* to the leader, if there is one */
 
 /* revocation.c */
 bool replica__writes_wait_for_tokens(

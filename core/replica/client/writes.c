@@ -65,8 +65,9 @@ void replica__ask_write(struct replica *r, struct request_write *write)
     write->new_deadlines = 0;
     write->accepted_us = r->now_us;
     write->head.deadline_us = write->accepted_us + r->config.limits.request_timeout_us;
+    write->give_up_us = UINT64_MAX;
     r->client->writes_count++;
-    list_push(&r->client->writes_new, &write->head.link);
+    client__queue_write(r, write);
     r->needs_turn = true;
 }
 
@@ -187,7 +188,7 @@ static void propose_as_leader(struct replica *r)
 static void expire_list(struct replica *r, struct list *writes, uint64_t now_us, int status)
 {
     FOR_EACH (request_write, write, writes, head.link) {
-        if (write->head.deadline_us <= now_us)
+        if (client__write_deadline_us(r, write) <= now_us)
             replica__fail_write(r, write, status);
     }
 }
@@ -196,13 +197,19 @@ void replica__propose(struct replica *r)
 {
     bool sets_deadlines = false;
 
-    if (replica_is_fenced(r))
+    client__review_relayed(r);
+    if (replica_is_fenced(r)) {
+        client__release_writes(r);
         expire_list(r, &r->client->writes_new, UINT64_MAX, REQUEST_EFENCED);
+    }
+    if (r->role == RAFT_LEADER && r->client->compression.job.is_busy)
+        return;
+    client__pace_writes(r);
     if (list_is_empty(&r->client->writes_new))
         return;
     if (r->role != RAFT_LEADER)
         replica__forward(r);
-    else if (!r->client->compression.job.is_busy && client__admit_writes(r, &sets_deadlines) &&
+    else if (client__admit_writes(r, &sets_deadlines) &&
              lease__tick_before_writes(r, sets_deadlines))
         propose_as_leader(r);
 }
@@ -289,7 +296,7 @@ static void expire_pending(struct replica *r, uint64_t now_us, int status)
         struct pending_slot *slot = pending_at(&r->client->pending, i);
         struct request_write *write = slot->write;
 
-        if (write == NULL || write->head.deadline_us > now_us)
+        if (write == NULL || client__write_deadline_us(r, write) > now_us)
             continue;
         is_reported = is_reported || replica__tell_if_slow(r, write, slot->index);
         slot->write = NULL;
@@ -297,10 +304,23 @@ static void expire_pending(struct replica *r, uint64_t now_us, int status)
     }
 }
 
+/* Half the grace is left for the way through the log, or for the refusal to reach a follower. */
+static void expire_held(struct replica *r, int status)
+{
+    struct list expired;
+
+    list_init(&expired);
+    fair_queue_take_expired(&r->client->writes_held,
+                            r->now_us - min_u64(r->now_us, r->client->grace.us / 2), &expired);
+    expire_list(r, &expired, UINT64_MAX, status);
+}
+
 void replica__expire_writes(struct replica *r)
 {
     int status = client__hold_status(r);
 
+    expire_held(r,
+                r->role != RAFT_LEADER && replica__can_reach(r, r->leader) ? DKV_ENOMEM : status);
     expire_list(r, &r->client->writes_new, r->now_us, status);
     lease__time_out_renewals(r, r->now_us, status);
     expire_list(r, &r->client->writes_relayed, r->now_us, DKV_EUNCERTAIN);
@@ -309,6 +329,7 @@ void replica__expire_writes(struct replica *r)
 
 void replica__cancel_writes(struct replica *r)
 {
+    client__release_writes(r);
     expire_list(r, &r->client->writes_new, UINT64_MAX, DKV_ECANCELED);
     lease__time_out_renewals(r, UINT64_MAX, DKV_ECANCELED);
     expire_list(r, &r->client->writes_relayed, UINT64_MAX, DKV_EUNCERTAIN);

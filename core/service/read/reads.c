@@ -1,5 +1,6 @@
 #include "service/read/reads.h"
 
+#include "base/minmax.h"
 #include "service/auth/limits.h"
 #include "service/auth/passwords.h"
 #include "service/read/history_jobs.h"
@@ -45,6 +46,7 @@ uint64_t reads_deadline_ms(const struct service_op *op)
     uint64_t age_us = op->front_end->age_us(op);
     uint64_t most_us = op->service->backend->request_timeout_us;
 
+    age_us -= min_u64(age_us, op->service->backend->header->grace_us);
     return (service__now_us(op->service) + (age_us < most_us ? most_us - age_us : 0)) / 1000 + 1;
 }
 

@@ -216,8 +216,12 @@ static struct node *choose_node(struct world *w)
 
 void *call_open(struct actor *a, size_t size, enum needs needs, void (*fini)(struct call *call))
 {
-    static const struct service_front_end front_end = {credentials, peer,    is_connected,
-                                                       age_us,      release, park};
+    static const struct service_front_end front_end = {.credentials = credentials,
+                                                       .peer = peer,
+                                                       .is_connected = is_connected,
+                                                       .age_us = age_us,
+                                                       .release = release,
+                                                       .park = park};
     struct world *w = a->world;
     struct node *n = choose_node(w);
     struct call *call;

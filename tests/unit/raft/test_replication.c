@@ -311,6 +311,31 @@ static void test_r_r21_an_unreachable_peer_is_probed_once(void **state)
     assert_null(lone_sent(l, RAFT_MSG_APPEND, 2));
 }
 
+static void test_a_probe_carries_no_large_entry(void **state)
+{
+    struct lone *l = *state;
+
+    lone_new(l, 3);
+    lone_leader_settled(l);
+    lone_propose(l, 2, 100000);
+    lone_do(l, (struct raft_event){.type = RAFT_UNREACHABLE, .peer = 2});
+    assert_int_equal(lone_sent(l, RAFT_MSG_APPEND, 2)->count, 0);
+    lone_ack(l, 2, 2);
+    assert_int_equal(lone_sent(l, RAFT_MSG_APPEND, 2)->index, 2);
+    assert_int_equal(lone_sent(l, RAFT_MSG_APPEND, 2)->count, 1);
+}
+
+static void test_an_acknowledgement_below_the_probe_sends_nothing_again(void **state)
+{
+    struct lone *l = *state;
+
+    leader_of_old_log(l);
+    lone_ack(l, 2, 1); /* Its disk is still writing the others. */
+    assert_int_equal(l->out.want_fetch_count, 0);
+    lone_ack(l, 2, 4);
+    assert_int_equal(peer(l, 2)->state, RAFT_PEER_REPLICATE);
+}
+
 static void test_r_r22_idle_followers_hear_of_a_commit_at_once(void **state)
 {
     struct lone *l = *state;
@@ -498,6 +523,8 @@ int main(void)
         LONE(test_r_r20_acks_of_strangers_do_not_count),
         LONE(test_r_m20_learners_do_not_count),
         LONE(test_r_r21_an_unreachable_peer_is_probed_once),
+        LONE(test_a_probe_carries_no_large_entry),
+        LONE(test_an_acknowledgement_below_the_probe_sends_nothing_again),
         LONE(test_r_r22_idle_followers_hear_of_a_commit_at_once),
         LONE(test_an_entry_leaves_the_ring_once_all_followers_have_it),
         LONE(test_r_r23_a_stale_leader_steps_down),

@@ -183,6 +183,11 @@ tests_unit_replica_test_old_copy_SOURCES = tests/unit/replica/test_old_copy.c $(
 tests_unit_replica_test_old_copy_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_old_copy_LDADD = $(UNIT_LIBS)
 
+check_PROGRAMS += tests/unit/replica/test_flow
+tests_unit_replica_test_flow_SOURCES = tests/unit/replica/test_flow.c $(replica_world)
+tests_unit_replica_test_flow_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
+tests_unit_replica_test_flow_LDADD = $(UNIT_LIBS)
+
 check_PROGRAMS += tests/unit/replica/test_forward
 tests_unit_replica_test_forward_SOURCES = tests/unit/replica/test_forward.c $(replica_world)
 tests_unit_replica_test_forward_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim

@@ -8,7 +8,14 @@
 
 #include <cmocka.h>
 
+#include "base/blob.h"
+#include "replica/relay.h"
 #include "replicas.h"
+
+static unsigned forwards(const struct replicas *all)
+{
+    return all->sent[FRAME_FORWARD] + all->sent[FRAME_FORWARD_IN_TERM];
+}
 
 static void test_a_turn_relays_all_its_writes_in_one_frame(void **state)
 {
@@ -21,7 +28,7 @@ static void test_a_turn_relays_all_its_writes_in_one_frame(void **state)
     replicas_run(all, T_US / 4);
     for (int i = 0; i < 50; i++)
         assert_answer(&w[i], DKV_OK);
-    assert_int_equal(all->sent[FRAME_FORWARD], 1);
+    assert_int_equal(forwards(all), 1);
     assert_int_equal(all->sent[FRAME_FORWARD_RESULT], 1);
 }
 
@@ -43,7 +50,7 @@ static void test_a_write_relayed_to_a_node_that_leads_no_more_finds_the_leader(v
     replicas_write(all, follower, &w, "k", "v");
     replicas_settle(all);
     assert_int_equal(w.done, 0);
-    assert_int_equal(all->sent[FRAME_FORWARD], 1); /* not again at once, and again */
+    assert_int_equal(forwards(all), 1); /* not again at once, and again */
     replicas_cut(all, follower, false);
     replicas_run(all, 3 * T_US);
     assert_answer(&w, DKV_OK);
@@ -51,7 +58,7 @@ static void test_a_write_relayed_to_a_node_that_leads_no_more_finds_the_leader(v
     assert_equal_states(all);
 }
 
-static void test_a_lost_connection_makes_a_relayed_write_uncertain_at_once(void **state)
+static void test_a_lost_connection_makes_a_relayed_write_uncertain_soon(void **state)
 {
     struct replicas *all = *state;
     struct client_write w;
@@ -62,11 +69,115 @@ static void test_a_lost_connection_makes_a_relayed_write_uncertain_at_once(void 
     replicas_settle(all);
     assert_int_equal(w.done, 0);
     replica_peer_lost(all->nodes[follower].replica, REPLICA_ID((leader + 2) % 3));
-    replicas_settle(all);
+    replicas_run(all, T_US);
     assert_int_equal(w.done, 0); /* that was another one */
     replica_peer_lost(all->nodes[follower].replica, REPLICA_ID(leader));
-    replicas_settle(all);
+    replicas_run(all, 3 * T_US - T_US / 4);
+    assert_int_equal(w.done, 0);
+    replicas_run(all, T_US);
     assert_answer(&w, DKV_EUNCERTAIN);
+}
+
+static void test_a_result_that_a_connection_has_lost_is_sent_again(void **state)
+{
+    struct replicas *all = *state;
+    struct client_write w;
+    uint32_t leader = replicas_leader(all), follower = (leader + 1) % 3;
+
+    all->drops[FRAME_FORWARD_RESULT] = true;
+    replicas_write(all, follower, &w, "k", "v");
+    replicas_run(all, T_US);
+    all->drops[FRAME_FORWARD_RESULT] = false;
+    replica_peer_lost(all->nodes[follower].replica, REPLICA_ID(leader));
+    replica_peer_lost(all->nodes[leader].replica, REPLICA_ID(follower));
+    replicas_settle(all);
+    assert_answer(&w, DKV_OK);
+    assert_int_equal(forwards(all), 1);
+}
+
+/* A write through a follower, whose leader crashes before it answers. */
+static void write_before_crash(struct replicas *all, struct client_write *w, bool arrives)
+{
+    uint32_t old, follower;
+
+    all->log_size = 1 << 20;
+    for (uint32_t n = 0; n < all->count; n++) {
+        replicas_kill(all, n);
+        replicas_start(all, n);
+    }
+    old = replicas_leader(all);
+    follower = (old + 1) % 3;
+    replicas_write(all, follower, w, "first", "v");
+    replicas_run(all, T_US);
+    assert_answer(w, DKV_OK);
+    all->cut[old][follower] = true;
+    all->cut[follower][old] = !arrives;
+    replicas_write(all, follower, w, "k", "v");
+    replicas_settle(all);
+    replicas_kill(all, old);
+    (void)replicas_leader(all);
+    replicas_run(all, T_US / 4);
+}
+
+static void test_a_write_that_a_crashed_leader_never_logged_goes_to_the_next(void **state)
+{
+    struct client_write w;
+
+    write_before_crash(*state, &w, false);
+    assert_answer(&w, DKV_OK);
+    assert_int_equal(w.write.result.outcome, KV_OUTCOME_CREATED);
+}
+
+static void test_a_write_that_a_crashed_leader_may_have_logged_is_uncertain(void **state)
+{
+    struct client_write w;
+
+    write_before_crash(*state, &w, true);
+    assert_answer(&w, DKV_EUNCERTAIN);
+}
+
+static void test_a_write_to_a_leader_that_checks_no_term_is_never_repeated(void **state)
+{
+    struct replicas *all = *state;
+    struct client_write w;
+
+    all->drops[FRAME_CHECKS_TERM] = true;
+    write_before_crash(all, &w, false);
+    assert_answer(&w, DKV_EUNCERTAIN);
+    assert_int_equal(all->sent[FRAME_FORWARD_IN_TERM], 0);
+}
+
+static void forward_in_term(struct replicas *all, uint32_t leader, raft_term term)
+{
+    struct blob *payload, *command = kv_command_encode(&(struct kv_command){
+                              .op = KV_OP_PUT, .key = {"k", 1}, .value = {"v", 1}});
+    struct buf frame = {0};
+
+    buf_add_u64(&frame, term);
+    relay_write_encode(&frame, &(struct relay_write){1, command->bytes, command->len, 0});
+    payload = blob_try((uint32_t)frame.len);
+    memcpy(payload->bytes, frame.data, frame.len);
+    replica_frame(all->nodes[leader].replica, REPLICA_ID((leader + 1) % 3), FRAME_FORWARD_IN_TERM,
+                  payload);
+    blob_unref(payload);
+    blob_unref(command);
+    buf_fini(&frame);
+    replicas_run(all, T_US);
+}
+
+static void test_a_leader_logs_no_write_that_was_sent_in_an_earlier_term(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all);
+    raft_term earlier = replicas_view(all, leader).term;
+
+    (void)replica_resign(all->nodes[leader].replica);
+    replicas_run(all, T_US);
+    leader = replicas_leader(all);
+    forward_in_term(all, leader, earlier);
+    assert_int_equal(replicas_view(all, leader).keys, 0);
+    forward_in_term(all, leader, replicas_view(all, leader).term);
+    assert_int_equal(replicas_view(all, leader).keys, 1);
 }
 
 static void test_a_write_that_the_leader_calls_uncertain_is_not_sent_again(void **state)
@@ -81,7 +192,7 @@ static void test_a_write_that_the_leader_calls_uncertain_is_not_sent_again(void 
     replica_cancel(all->nodes[leader].replica);
     replicas_run(all, T_US);
     assert_answer(&w, DKV_EUNCERTAIN);
-    assert_int_equal(all->sent[FRAME_FORWARD], 1);
+    assert_int_equal(forwards(all), 1);
 }
 
 /* Whoever led knows what became of it; but it may be cut off for ever. */
@@ -146,8 +257,10 @@ static void test_relayed_writes_of_any_size_fit_into_frames(void **state)
     struct replicas *all = *state;
     static char big[60000];
     struct client_write w[40];
-    uint32_t leader = replicas_leader(all), follower = (leader + 1) % 3;
+    uint32_t follower;
 
+    all->ops.unsent_bytes = NULL;
+    follower = (replicas_leader(all) + 1) % 3;
     memset(big, 'x', sizeof(big) - 1);
     for (int i = 0; i < 40; i++)
         replicas_write(all, follower, &w[i], "k", i % 2 == 0 ? "small" : big);
@@ -156,7 +269,7 @@ static void test_relayed_writes_of_any_size_fit_into_frames(void **state)
     replicas_run(all, T_US / 4);
     for (int i = 0; i < 40; i++)
         assert_answer(&w[i], DKV_OK);
-    assert_int_equal(all->sent[FRAME_FORWARD], 2);
+    assert_int_equal(forwards(all), 2);
     assert_true(all->longest[FRAME_FORWARD] <= 1 << 20);
 }
 
@@ -181,7 +294,7 @@ static void test_writes_that_come_back_keep_their_order(void **state)
             replica_turn(all->nodes[follower].replica); /* two in a frame */
     }
     replicas_run(all, 3 * T_US);
-    assert_int_equal(all->sent[FRAME_FORWARD], 4);
+    assert_int_equal(forwards(all), 4);
     for (int i = 0; i < 6; i++) {
         assert_answer(&w[i], DKV_OK);
         assert_true(w[i].write.result.revision > revision);
@@ -287,7 +400,7 @@ static void test_a_write_that_the_leader_cancels_is_sent_again(void **state)
     replica_cancel(all->nodes[leader].replica);
     replicas_run(all, T_US);
     assert_answer(&w, DKV_OK);
-    assert_int_equal(all->sent[FRAME_FORWARD], 2);
+    assert_int_equal(forwards(all), 2);
 }
 
 static void ignore(struct request *request)
@@ -323,7 +436,12 @@ int main(void)
         DURABLE(test_key_max_does_not_limit_the_own_keys),
         WITH(test_a_turn_relays_all_its_writes_in_one_frame),
         WITH(test_a_write_relayed_to_a_node_that_leads_no_more_finds_the_leader),
-        WITH(test_a_lost_connection_makes_a_relayed_write_uncertain_at_once),
+        WITH(test_a_lost_connection_makes_a_relayed_write_uncertain_soon),
+        WITH(test_a_result_that_a_connection_has_lost_is_sent_again),
+        WITH(test_a_write_that_a_crashed_leader_never_logged_goes_to_the_next),
+        WITH(test_a_write_that_a_crashed_leader_may_have_logged_is_uncertain),
+        WITH(test_a_write_to_a_leader_that_checks_no_term_is_never_repeated),
+        WITH(test_a_leader_logs_no_write_that_was_sent_in_an_earlier_term),
         WITH(test_a_write_that_the_leader_calls_uncertain_is_not_sent_again),
         WITH(test_after_a_change_of_leader_the_old_one_has_an_election_timeout_to_answer),
         WITH(test_a_restarted_node_ignores_answers_to_its_earlier_life),

@@ -533,7 +533,9 @@ static void test_frames_that_make_no_sense_are_dropped(void **state)
             payload->bytes[at] = (uint8_t)(rng_below(&rng, 3) == 0 ? rng_next(&rng) : 0);
         /* Raft messages may say anything about terms: fuzz_raft looks at those. */
         replica_frame(all->nodes[rng_below(&rng, 3)].replica, REPLICA_ID(follower),
-                      (uint8_t)(FRAME_FORWARD + rng_below(&rng, 10)), payload);
+                      (uint8_t)(i % 6 == 0 ? FRAME_FORWARD_IN_TERM + rng_below(&rng, 2)
+                                           : FRAME_FORWARD + rng_below(&rng, 10)),
+                      payload);
         blob_unref(payload);
         if (i % 100 == 0)
             replicas_run(all, T_US / 40);

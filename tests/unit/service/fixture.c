@@ -165,8 +165,12 @@ static bool park(struct service_op *op)
 
 void caller_open(struct caller *caller, struct service_credentials credentials)
 {
-    static const struct service_front_end front_end = {credentials_of, peer,    is_connected,
-                                                       age_us,         release, park};
+    static const struct service_front_end front_end = {.credentials = credentials_of,
+                                                       .peer = peer,
+                                                       .is_connected = is_connected,
+                                                       .age_us = age_us,
+                                                       .release = release,
+                                                       .park = park};
 
     *caller = (struct caller){.credentials = credentials};
     service_op_init(&caller->op, world.service, &front_end);

@@ -49,8 +49,11 @@ static void on_done(struct service_op *op, int status)
 
 static struct service_op *begin(struct caller *caller, struct client *client)
 {
-    static const struct service_front_end front_end = {credentials, peer,    is_connected,
-                                                       age_us,      release, NULL};
+    static const struct service_front_end front_end = {.credentials = credentials,
+                                                       .peer = peer,
+                                                       .is_connected = is_connected,
+                                                       .age_us = age_us,
+                                                       .release = release};
 
     *caller = (struct caller){.client = client, .status = DKV_PENDING};
     service_op_init(&caller->op, client->world->ask.service, &front_end);

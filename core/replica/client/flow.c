@@ -1,0 +1,163 @@
+/* Flow control: entries and forwarded writes leave as fast as their connections drain.
+ *
+ * TCP knows the round trip and the bandwidth, so only the queue in front of it is limited, to what
+ * has drained in the last two periods.  Slow disks and long round trips leave that queue empty.
+ * Writes beyond the limit wait outside the log, where others can still overtake them. */
+#include "replica/client/state.h"
+
+enum {
+    PERIOD_US = 50 * 1000,
+    WINDOW_BYTES_MIN = 32 << 10,
+    /* This limits the harm if the next commands compress worse than the last. */
+    COMPRESSION_RATIO_MAX = 64
+};
+
+static bool is_paced(const struct replica *r)
+{
+    return r->config.ops->unsent_bytes != NULL;
+}
+
+static uint64_t unsent_bytes(const struct replica *r, const struct replica_peer *peer)
+{
+    if (peer->client.unsent_bytes == 0)
+        return 0;
+    return r->config.ops->unsent_bytes(r->config.ctx, peer->member.id);
+}
+
+static uint64_t window_bytes(const struct client_peer *peer)
+{
+    return max_u64(WINDOW_BYTES_MIN, peer->drained_bytes[0] + peer->drained_bytes[1]);
+}
+
+static void begin_period(struct replica *r)
+{
+    bool is_adjacent = r->now_us < r->client->period_end_us + PERIOD_US;
+
+    for (size_t i = 0; i < r->peers_count; i++) {
+        uint64_t *drained = r->peers[i].client.drained_bytes;
+
+        drained[1] = is_adjacent ? drained[0] : 0;
+        drained[0] = 0;
+    }
+    r->client->period_end_us = r->now_us + PERIOD_US;
+}
+
+static void measure_connection(struct replica *r, struct replica_peer *peer)
+{
+    uint64_t unsent = unsent_bytes(r, peer);
+
+    if (unsent < peer->client.unsent_bytes) {
+        peer->client.drained_bytes[0] += peer->client.unsent_bytes - unsent;
+        if (unsent > 0)
+            client__note_transfer(r, peer->member.id);
+    }
+    peer->client.unsent_bytes = unsent;
+    if (r->role == RAFT_LEADER &&
+        raft_set_send_window(r->raft, peer->member.id, window_bytes(&peer->client), unsent))
+        r->needs_poll = true;
+}
+
+void client__measure_connections(struct replica *r)
+{
+    if (!is_paced(r))
+        return;
+    if (r->now_us >= r->client->period_end_us)
+        begin_period(r);
+    for (size_t i = 0; i < r->peers_count; i++)
+        measure_connection(r, &r->peers[i]);
+}
+
+bool client__may_send_more(const struct replica *r)
+{
+    if (r->is_failed || (r->client->writes_held.count == 0 && !raft_awaits_send_window(r->raft)))
+        return false;
+    for (size_t i = 0; i < r->peers_count; i++) {
+        if (unsent_bytes(r, &r->peers[i]) < r->peers[i].client.unsent_bytes)
+            return true;
+    }
+    return false;
+}
+
+/* --- which writes go on --- */
+
+static uint64_t credit_bytes(struct replica *r)
+{
+    const struct replica_peer *leader = replica__peer(r, r->leader);
+    uint64_t window;
+
+    if (r->role == RAFT_LEADER)
+        return raft_proposal_credit(r->raft);
+    if (leader == NULL)
+        return UINT64_MAX;
+    window = min_u64(window_bytes(&leader->client), RAFT_UNSENT_BYTES_MAX);
+    /* A file on its way to the leader must not shut out the writes. */
+    if (list_is_empty(&r->client->writes_relayed))
+        return window;
+    return window - min_u64(window, leader->client.unsent_bytes);
+}
+
+/* A leader sends a command compressed, and expects that to work as well as it last did. */
+static uint64_t credit_after(const struct replica *r, uint64_t credit,
+                             const struct request_write *write)
+{
+    uint64_t bytes = write->command->len, ratio = r->client->compression.ratio;
+
+    if (ratio > 1 && r->role == RAFT_LEADER && kv_command_may_shrink(write->command))
+        bytes /= min_u64(ratio, COMPRESSION_RATIO_MAX);
+    return credit - min_u64(credit, bytes);
+}
+
+/* A node that does not lead returns a peer's write at once. */
+static bool may_be_held(const struct replica *r, const struct request_write *write)
+{
+    return write->head.kind != REQUEST_RENEW && (!write->is_relayed || r->role == RAFT_LEADER);
+}
+
+void client__queue_write(struct replica *r, struct request_write *write)
+{
+    if (r->client->writes_held.count > 0 && may_be_held(r, write))
+        fair_queue_push(&r->client->writes_held, write);
+    else
+        list_push(&r->client->writes_new, &write->head.link);
+}
+
+static struct request_write *release_next(struct replica *r)
+{
+    struct request_write *write = fair_queue_pop(&r->client->writes_held);
+
+    list_push(&r->client->writes_new, &write->head.link);
+    r->needs_turn = true;
+    return write;
+}
+
+/* Any credit lets a whole write pass, so the largest ones get their turn too. */
+void client__pace_writes(struct replica *r)
+{
+    struct client_state *c = r->client;
+    /* Otherwise the new writes have had their turn, and must not line up again. */
+    bool may_hold = c->writes_held.count == 0;
+    uint64_t credit;
+
+    if (!is_paced(r) || (may_hold && list_is_empty(&c->writes_new)))
+        return;
+    credit = credit_bytes(r);
+    if (may_hold && credit == UINT64_MAX)
+        return;
+    FOR_EACH (request_write, write, &c->writes_new, head.link) {
+        if (credit > 0) {
+            credit = credit_after(r, credit, write);
+        } else if (may_hold && may_be_held(r, write)) {
+            list_remove(&write->head.link);
+            fair_queue_push(&c->writes_held, write);
+            r->needs_turn = true;
+        }
+    }
+    while (credit > 0 && c->writes_held.count > 0)
+        credit = credit_after(r, credit, release_next(r));
+}
+
+void client__release_writes(struct replica *r)
+{
+    while (r->client->writes_held.count > 0)
+        (void)release_next(r);
+}

@@ -1,0 +1,84 @@
+/* How long requests may outlast http.request_timeout: only while the cluster is slow but advances.
+ * Without a leader, or with a storage that hangs, nothing advances, and they end on time. */
+#include "replica/client/state.h"
+
+enum {
+    GRACE_TIMEOUTS_MAX = 2,
+    SLOW_APPLY_SHARE = 5, /* An entry is slow if it takes this share of the timeout. */
+    /* A value may cross a line of 1 Mbit/s to the leader, and then once for each of four followers. */
+    TRANSFER_US_PER_BYTE = 40
+};
+
+void client__note_transfer(struct replica *r, raft_id peer)
+{
+    if (r->role == RAFT_LEADER || peer == r->leader)
+        r->client->grace.transfer_until_us = r->now_us + r->config.limits.request_timeout_us;
+}
+
+/* The newest entry that a request on this node may wait for. */
+static raft_index newest_index(const struct replica *r)
+{
+    const struct list *barriers = &r->client->barriers_waiting;
+    SCRATCH struct raft_status status;
+
+    raft_status(r->raft, &status);
+    if (list_is_empty(barriers))
+        return status.last;
+    return max_u64(status.last,
+                   container_of(barriers->prev, struct request_barrier, head.link)->index);
+}
+
+static void observe_apply(struct replica *r)
+{
+    uint64_t timeout_us = r->config.limits.request_timeout_us;
+    struct grace *g = &r->client->grace;
+    bool has_advanced = r->state.index > g->applied_index;
+
+    g->applied_index = r->state.index;
+    if (has_advanced || r->state.index >= r->commit_index)
+        g->storage_ok_us = r->now_us;
+    if (has_advanced && g->timed_index != 0 &&
+        r->now_us >= g->timed_since_us + timeout_us / SLOW_APPLY_SHARE)
+        g->slow_apply_until_us = r->now_us + timeout_us;
+    if (r->state.index >= g->timed_index) {
+        raft_index newest = newest_index(r);
+
+        g->timed_index = newest > r->state.index ? newest : 0;
+        g->timed_since_us = r->now_us;
+    }
+}
+
+/* This needs no leader, because slow disks also make an election slow. */
+static uint64_t grace_for_disks_us(const struct replica *r)
+{
+    uint64_t disks_us = raft_patience_us(r->raft) - raft_timeout_us(r->raft);
+    uint64_t timeout_us = r->config.limits.request_timeout_us;
+
+    return min_u64(disks_us - min_u64(disks_us, timeout_us / 2), GRACE_TIMEOUTS_MAX * timeout_us);
+}
+
+void client__update_grace(struct replica *r)
+{
+    uint64_t timeout_us = r->config.limits.request_timeout_us;
+    struct grace *g = &r->client->grace;
+
+    observe_apply(r);
+    g->is_transferring = r->leader != 0 && r->now_us < g->transfer_until_us &&
+                         r->now_us < g->storage_ok_us + timeout_us / 2;
+    if (g->is_transferring || (r->leader != 0 && r->now_us < g->slow_apply_until_us))
+        g->us = GRACE_TIMEOUTS_MAX * timeout_us;
+    else
+        g->us = grace_for_disks_us(r);
+    if (r->config.header != NULL)
+        r->config.header->grace_us = g->us;
+}
+
+uint64_t client__write_deadline_us(const struct replica *r, const struct request_write *write)
+{
+    const struct grace *g = &r->client->grace;
+    uint64_t deadline_us = write->head.deadline_us + g->us;
+
+    if (g->is_transferring)
+        deadline_us += (uint64_t)write->command->len * TRANSFER_US_PER_BYTE;
+    return min_u64(deadline_us, write->give_up_us);
+}
