@@ -99,10 +99,15 @@ static bool awaits_connection(const struct raft *r, const struct raft_peer *p)
     return p->next <= r->tail.last && is_connection_full(p);
 }
 
-bool raft__peer_window_is_full(const struct raft *r, const struct raft_peer *p)
+static bool awaits_replies(const struct raft *r, const struct raft_peer *p)
 {
     return p->inflight_count >= r->config.inflight_msgs_max ||
-           p->inflight_bytes >= r->config.inflight_bytes_max || is_connection_full(p);
+           p->inflight_bytes >= r->config.inflight_bytes_max;
+}
+
+bool raft__peer_window_is_full(const struct raft *r, const struct raft_peer *p)
+{
+    return awaits_replies(r, p) || is_connection_full(p);
 }
 
 bool raft_set_send_window(struct raft *r, raft_id peer, uint64_t window_bytes, uint64_t unsent)
@@ -126,6 +131,15 @@ bool raft_awaits_send_window(const struct raft *r)
             return true;
     }
     return false;
+}
+
+bool raft_peer_is_backlogged(struct raft *r, raft_id peer)
+{
+    const struct raft_peer *p = raft__peer(r, peer);
+
+    if (p == NULL || p->state != RAFT_PEER_REPLICATE || awaits_replies(r, p))
+        return false;
+    return is_connection_full(p) || p->next <= (unsent_bytes(p) > 0 ? r->tail.last : r->commit);
 }
 
 /* What is left of the peer's window after all entries that have not left this node. */

@@ -8,6 +8,9 @@
 enum {
     PERIOD_US = 50 * 1000,
     WINDOW_BYTES_MIN = 32 << 10,
+    /* Writes do not wait for a follower with a faster line, or with an older backlog. */
+    THIN_WINDOW_BYTES = 2 << 20,
+    BACKLOG_US_MAX = 10 * 1000 * 1000,
     /* This limits the harm if the next commands compress worse than the last. */
     COMPRESSION_RATIO_MAX = 64
 };
@@ -31,7 +34,7 @@ static uint64_t window_bytes(const struct client_peer *peer)
 
 static void begin_period(struct replica *r)
 {
-    bool is_adjacent = r->now_us < r->client->period_end_us + PERIOD_US;
+    bool is_adjacent = r->now_us < r->client->flow.period_end_us + PERIOD_US;
 
     for (size_t i = 0; i < r->peers_count; i++) {
         uint64_t *drained = r->peers[i].client.drained_bytes;
@@ -39,7 +42,7 @@ static void begin_period(struct replica *r)
         drained[1] = is_adjacent ? drained[0] : 0;
         drained[0] = 0;
     }
-    r->client->period_end_us = r->now_us + PERIOD_US;
+    r->client->flow.period_end_us = r->now_us + PERIOD_US;
 }
 
 static void measure_connection(struct replica *r, struct replica_peer *peer)
@@ -57,14 +60,57 @@ static void measure_connection(struct replica *r, struct replica_peer *peer)
         r->needs_poll = true;
 }
 
+static bool deserves_waiting(struct replica *r, struct replica_peer *peer, uint64_t elapsed_us)
+{
+    struct client_peer *c = &peer->client;
+
+    if (r->role != RAFT_LEADER || !raft_peer_is_backlogged(r->raft, peer->member.id)) {
+        c->backlogged_us = 0;
+        return false;
+    }
+    c->backlogged_us += elapsed_us;
+    return c->backlogged_us < BACKLOG_US_MAX && window_bytes(c) < THIN_WINDOW_BYTES;
+}
+
+static bool has_idle_quorum(const struct replica *r)
+{
+    size_t idle = 0;
+
+    for (size_t i = 0; i < r->peers_count; i++)
+        idle += !r->peers[i].member.is_learner && r->peers[i].client.unsent_bytes == 0 &&
+                replica__can_reach(r, r->peers[i].member.id);
+    return idle > r->voters_count / 2;
+}
+
+/* TCP divides the leader's line unevenly, so one follower may fall behind with all its clients.  With
+ * the line to itself, it needs at most the time that the quorum has needed.  If only its own line is
+ * thin, the quorum has needed none. */
+static void update_catch_up(struct replica *r)
+{
+    struct flow *f = &r->client->flow;
+    uint64_t elapsed_us = r->now_us - min_u64(r->now_us, f->measured_us);
+    bool has_laggard = false;
+
+    f->measured_us = r->now_us;
+    for (size_t i = 0; i < r->peers_count; i++)
+        has_laggard = deserves_waiting(r, &r->peers[i], elapsed_us) || has_laggard;
+    if (!has_laggard)
+        f->catch_up_us = 0;
+    else if (!has_idle_quorum(r))
+        f->catch_up_us += elapsed_us;
+    else
+        f->catch_up_us -= min_u64(f->catch_up_us, elapsed_us);
+}
+
 void client__measure_connections(struct replica *r)
 {
     if (!is_paced(r))
         return;
-    if (r->now_us >= r->client->period_end_us)
+    if (r->now_us >= r->client->flow.period_end_us)
         begin_period(r);
     for (size_t i = 0; i < r->peers_count; i++)
         measure_connection(r, &r->peers[i]);
+    update_catch_up(r);
 }
 
 bool client__may_send_more(const struct replica *r)
@@ -85,8 +131,9 @@ static uint64_t credit_bytes(struct replica *r)
     const struct replica_peer *leader = replica__peer(r, r->leader);
     uint64_t window;
 
+    /* Shorter backlogs are usual even on a fast line. */
     if (r->role == RAFT_LEADER)
-        return raft_proposal_credit(r->raft);
+        return r->client->flow.catch_up_us > PERIOD_US ? 0 : raft_proposal_credit(r->raft);
     if (leader == NULL)
         return UINT64_MAX;
     window = min_u64(window_bytes(&leader->client), RAFT_UNSENT_BYTES_MAX);

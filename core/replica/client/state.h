@@ -58,6 +58,12 @@ struct compression {
     uint32_t ratio; /* of the last results; the job does not use it */
 };
 
+struct flow {
+    uint64_t measured_us;
+    uint64_t period_end_us; /* of the peers' drained_bytes */
+    uint64_t catch_up_us;   /* So long writes may still wait for a follower beyond the quorum. */
+};
+
 struct grace {
     uint64_t us; /* is added to the deadlines of requests */
     bool is_transferring;
@@ -80,7 +86,7 @@ struct client_state {
     raft_term checked_term;  /* Its leader reads FORWARD_IN_TERM. */
     raft_term reviewed_term; /* The writes that were relayed in earlier ones have been reviewed. */
     uint64_t results_trim_us;
-    uint64_t period_end_us; /* of the peers' drained_bytes */
+    struct flow flow;
     struct grace grace;
     size_t writes_count;
     uint64_t new_deadlines; /* the sum over all writes */

@@ -249,6 +249,18 @@ static void test_a_flood_of_smaller_writes_lets_a_large_one_pass(void **state)
     assert_int_equal(net.bulk[50].done, 0);
 }
 
+static void test_a_follower_with_a_smaller_share_of_the_line_keeps_up(void **state)
+{
+    static struct client_read read;
+
+    set_lines(2 * THIN_US_PER_BYTE);
+    net.us_per_byte[net.follower] = 3 * THIN_US_PER_BYTE;
+    put_bulk(net.leader, BULK_COUNT, LARGE_BYTES);
+    (void)await_bulk();
+    replicas_read(*state, net.follower, &read);
+    assert_in_range(await(&read.done), 0, 4 * LARGE_US);
+}
+
 static void ignore(struct request *request)
 {
     (void)request;
@@ -407,6 +419,7 @@ int main(void)
         WITH(test_small_writes_overtake_a_bulk_write_that_fills_the_line),
         WITH(test_clients_of_one_follower_take_turns_at_the_leader),
         WITH(test_a_flood_of_smaller_writes_lets_a_large_one_pass),
+        WITH(test_a_follower_with_a_smaller_share_of_the_line_keeps_up),
         WITH(test_a_renewal_waits_behind_no_value),
         WITH(test_what_the_line_cannot_carry_is_refused_before_the_log),
         WITH(test_held_writes_go_to_the_next_leader),
