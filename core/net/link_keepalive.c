@@ -39,12 +39,19 @@ void link__shrink_segments(struct link *link)
     link->segment_bytes = link->segment_bytes == 0 ? TUNNEL_SEGMENT_BYTES : SEGMENT_BYTES_MIN;
 }
 
-/* Where large packets vanish, each new connection works until it has to send one. */
+static bool is_lossy(const struct link_keepalive *k)
+{
+    return k->loss_us > LOSS_MEMORY_US;
+}
+
+/* Where large packets vanish, small ones pass them, and a new connection soon stalls too. */
 static bool suspects_mtu(const struct link *link, const struct tcp_state *tcp)
 {
+    bool is_overtaken = tcp->segments_sacked > 0 && link->segment_bytes == 0;
+    bool stalls_again = link->keepalive.is_replacement && tcp->acked_bytes < LITTLE_USED_BYTES;
     int queued = 0;
 
-    return link->keepalive.is_replacement && tcp->acked_bytes < LITTLE_USED_BYTES &&
+    return (is_overtaken || stalls_again) && !is_lossy(&link->keepalive) &&
            ioctl(bufferevent_getfd(link->bev), TIOCOUTQ, &queued) == 0 &&
            queued > TUNNEL_SEGMENT_BYTES;
 }
@@ -61,12 +68,20 @@ static void dial_standby(struct link *link, const struct tcp_state *tcp)
         link__shrink_segments(standby);
     }
     link->keepalive.standby = standby;
+    link->keepalive.acked_bytes = tcp->acked_bytes;
 }
 
 /* On a lossy line, TCP may need several retransmissions, each after twice the time. */
-static bool is_overdue(const struct link_keepalive *k, uint64_t rtt_us)
+static uint64_t silence_max_us(uint64_t rtt_us, bool may_be_loss)
 {
-    return k->silent_us >= (SILENCE_US + 4 * rtt_us) * (k->loss_us > LOSS_MEMORY_US ? 4 : 1);
+    return may_be_loss ? SILENCE_US * 3 / 2 + 24 * rtt_us : SILENCE_US + 4 * rtt_us;
+}
+
+/* If TCP still gets acknowledgements, either a proxy hangs or only the pongs were lost. */
+static bool is_overdue(const struct link_keepalive *k, const struct tcp_state *tcp)
+{
+    return k->silent_us >= silence_max_us(max_u64(tcp->rtt_us, link_rtt_us(k->standby)),
+                                          is_lossy(k) || tcp->acked_bytes != k->acked_bytes);
 }
 
 static void judge_silence(struct link *link, const struct tcp_state *tcp)
@@ -76,9 +91,9 @@ static void judge_silence(struct link *link, const struct tcp_state *tcp)
     if (k->standby == NULL) {
         if (k->silent_us + TICK_US > SILENCE_US + min_u64(2 * tcp->rtt_us, SILENCE_US))
             dial_standby(link, tcp);
-    } else if (is_overdue(&k->standby->keepalive, link_rtt_us(k->standby))) {
+    } else if (k->standby->keepalive.silent_us >= silence_max_us(link_rtt_us(k->standby), false)) {
         link_free(&k->standby);
-    } else if (k->standby->keepalive.is_supported && is_overdue(k, tcp->rtt_us)) {
+    } else if (k->standby->keepalive.is_supported && is_overdue(k, tcp)) {
         link__continue_on_standby(link);
         k->is_supported = k->is_replacement = true;
     }

@@ -36,6 +36,7 @@ struct link_keepalive {
     uint64_t silent_us;
     uint64_t loss_us; /* It rises with each loss, and falls with time. */
     uint32_t retransmissions;
+    uint64_t acked_bytes; /* when the standby was dialed */
 };
 
 struct link {

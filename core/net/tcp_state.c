@@ -22,6 +22,7 @@ struct tcp_state tcp_state_read(int fd)
                               .unsent_bytes = info.tcpi_notsent_bytes,
                               .acked_bytes = info.tcpi_bytes_acked,
                               .retransmissions = info.tcpi_total_retrans,
+                              .segments_sacked = info.tcpi_sacked,
                               .segments_received = info.tcpi_data_segs_in};
 }
 

@@ -9,6 +9,7 @@ struct tcp_state {
     uint64_t window_bytes; /* the congestion window */
     uint64_t unsent_bytes, acked_bytes;
     uint32_t retransmissions;
+    uint32_t segments_sacked;   /* They have arrived behind one that is still missing. */
     uint32_t segments_received; /* with data, including those behind a lost one */
 };
 
