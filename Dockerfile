@@ -34,5 +34,5 @@ USER 10001:10001
 VOLUME /var/lib/dkv
 EXPOSE 8500 2379 8300
 STOPSIGNAL SIGTERM
-HEALTHCHECK --interval=2s --timeout=2s --start-period=5s --retries=15 CMD ["dkvd", "--health"]
+HEALTHCHECK --interval=2s --timeout=2s --start-period=5m --retries=15 CMD ["dkvd", "--health"]
 ENTRYPOINT ["dkvd"]

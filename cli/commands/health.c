@@ -6,7 +6,7 @@
 #include "cli/commands/commands.h"
 
 /* /readyz itself gives up after 1.5 s. */
-enum { DEFAULT_TIMEOUT_US = 3000000 };
+enum { DEFAULT_TIMEOUT_US = 5000000 };
 
 /* The body of a 503 has a line for each check, and those that fail begin with [-]. */
 static void add_failed_checks(struct buf *to, const char *body)

@@ -48,7 +48,7 @@ static json_t *ask_peers(const struct pod *pod, const json_t *peers)
     for (size_t i = 0; i < json_array_size(peers); i++) {
         const char *name = field_text(json_array_get(peers, i), "name");
         int ordinal = kubernetes_ordinal(pod->set, name);
-        struct call call = {.timeout_us = 2 * POD_SECOND_US};
+        struct call call = {.timeout_us = 5 * POD_SECOND_US};
 
         if (ordinal < 0 || !field_is_true(json_array_get(peers, i), "connected"))
             continue;

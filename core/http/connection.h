@@ -109,6 +109,7 @@ struct http_conn {
     uint64_t proved_us; /* when its certificate was looked at last */
     unsigned proved_epoch;
     struct dkv_certificate_id certificate;
+    uint64_t unread_us; /* when bytes of its handshake last waited for this server */
     uint64_t head_since_us, body_since_us, body_last_us, idle_since_us, linger_since_us;
     uint64_t write_since_us, written, discarded;
     size_t buffered;               /* counted in the server's buffered_bytes */

@@ -2,7 +2,10 @@
 #include "http/connection.h"
 
 #include <event2/buffer.h>
+#include <event2/bufferevent.h>
+#include <poll.h>
 
+#include "base/minmax.h"
 #include "base/refusals.h"
 #include "http/server.h"
 
@@ -118,13 +121,27 @@ static bool is_proof_outdated(const struct http_conn *conn, uint64_t now_us)
             (transport->epoch != NULL && *transport->epoch != conn->proved_epoch));
 }
 
+/* A starved server would end handshakes just as it gets to them, so its own delay does not count. */
+static bool is_handshake_late(struct http_conn *conn, uint64_t now_us)
+{
+    enum { TIMEOUTS_MAX = 6 };
+    uint32_t timeout_ms = conn->server->config.header_timeout_ms;
+    struct pollfd client = {.fd = bufferevent_getfd(conn->bev), .events = POLLIN | POLLRDHUP};
+
+    if (!is_over(conn->since_us, timeout_ms / 2, now_us))
+        return false;
+    if (poll(&client, 1, 0) == 1)
+        conn->unread_us = client.revents == POLLIN ? now_us : 0;
+    return is_over(max_u64(conn->since_us, conn->unread_us), timeout_ms, now_us) ||
+           is_over(conn->since_us, TIMEOUTS_MAX * timeout_ms, now_us);
+}
+
 static void sweep_one(struct http_conn *conn, uint64_t now_us)
 {
     const struct http_server *server = conn->server;
-    const struct http_config *config = &server->config;
 
     if (conn->is_greeting) {
-        if (is_over(conn->since_us, config->header_timeout_ms, now_us)) {
+        if (is_handshake_late(conn, now_us)) {
             refusals_tell(REFUSED_CLIENT, conn->peer,
                           "its handshake did not end in time (http.header_timeout)");
             conn->server->stats.timeouts++;

@@ -55,6 +55,8 @@ uint64_t link_unsent_bytes(const struct link *link); /* that the kernel has not 
 /* The newest answer to a hello.  False: none has come yet. */
 bool link_verdict(const struct link *link, uint32_t *verdict_out);
 uint64_t link_rtt_us(const struct link *link); /* as TCP estimates it; 0: unknown */
+/* What the line adds to a handshake that is under way; 0 if no peer has accepted a dial. */
+uint64_t link_handshake_us(const struct link *link);
 /* "NAME: why", if the last attempt has failed or the connection was lost; "" if it is ready. */
 const char *link_lost(const struct link *link);
 /* Where to put a frame with this payload, or NULL when the link is not ready or its queue is full.

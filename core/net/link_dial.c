@@ -141,3 +141,14 @@ void link__on_timeout(struct link *link)
         wait_for_handshake(link);
     }
 }
+
+uint64_t link_handshake_us(const struct link *link)
+{
+    struct bufferevent *bev = link->bev;
+
+    if (link->state != LINK_CONNECTING && link->state != LINK_GREETING)
+        return 0;
+    if (link->first_dial != NULL && !is_unanswered(link->first_dial))
+        bev = link->first_dial;
+    return tcp_state_handshake_us(bufferevent_getfd(bev));
+}

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 
 enum { INBOUND_OTHERS = 8 };
 
@@ -246,6 +247,15 @@ bool links_has(const struct links *links, uint64_t peer_id)
 uint64_t links_peer_at(const struct links *links, uint32_t i)
 {
     return i < links->count ? links->peers[i].id : 0;
+}
+
+uint64_t links_handshake_us(const struct links *links)
+{
+    uint64_t us = 0;
+
+    for (uint32_t i = 0; i < links->count; i++)
+        us = max_u64(us, link_handshake_us(links->peers[i].link));
+    return us;
 }
 
 void links_tell_lost(const struct links *links, char *text_out, size_t size)

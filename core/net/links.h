@@ -58,6 +58,7 @@ uint64_t links_peer_at(const struct links *links, uint32_t i); /* 0 behind the l
 void links_call(struct links *links, const char *name, const char *address);
 void links_end_calls(struct links *links); /* not from inside a callback */
 
+uint64_t links_handshake_us(const struct links *links); /* the longest link_handshake_us() */
 /* "n1: why; n3: why", of the peers that cannot be reached, as far as there is room. */
 void links_tell_lost(const struct links *links, char *text_out, size_t size);
 

@@ -8,6 +8,7 @@
 #include "base/exit_codes.h"
 #include "base/job_thread.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "os/notify.h"
 #include "node/node_private.h"
 #include "plugin/host.h"
@@ -16,6 +17,7 @@
 enum {
     RESIGN_US = 2 * 1000 * 1000,
     DRAIN_US = 8 * 1000 * 1000,
+    EXTRA_WAIT_MAX_US = 15 * 1000 * 1000, /* for each of the two, on slow disks and lines */
     DAMAGED_TWICE_US = 600 * 1000 * 1000,
     TURNS_MAX = 8
 };
@@ -46,14 +48,17 @@ static bool is_drained(const struct node *n)
 /* The raft loop goes on meanwhile: what is under way needs it. */
 static void go_on_stopping(struct node *n)
 {
-    bool is_late = clock_now_us() >= n->stop_deadline_us;
+    uint64_t extra_us = min_u64(replica_extra_wait_us(n->replica), EXTRA_WAIT_MAX_US);
+    bool is_late = clock_now_us() >= n->stop_deadline_us + extra_us;
 
-    if (n->stop == NODE_RESIGNING && (is_late || replica_resign(n->replica)))
+    if (n->stop == NODE_RESIGNING && (replica_resign(n->replica) || is_late)) {
         drain(n);
+        is_late = false;
+    }
     if (n->stop == NODE_DRAINING && (is_late || is_drained(n))) {
         if (!is_drained(n))
             log_warn("node", "node.stopped_late", "stopping before everything was answered",
-                     LOG_U64("waited_ms", DRAIN_US / 1000), LOG_END);
+                     LOG_U64("waited_ms", (DRAIN_US + extra_us) / 1000), LOG_END);
         n->stop = NODE_QUIESCING;
     }
     /* A log that is being written gets no seal, and the next start would take that for a crash. */
@@ -295,6 +300,7 @@ static bool is_asked_to_stop_instead(struct node *n)
 
 void node__run_loop(struct node *n)
 {
+    replica_restart_hold(n->replica);
     do {
         while (n->stop != NODE_STOPPED)
             turn(n);

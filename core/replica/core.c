@@ -141,6 +141,21 @@ bool replica__is_in_contact(const struct replica *r, const struct raft_peer_stat
            r->now_us < progress->contact_us + 2 * raft_timeout_us(r->raft);
 }
 
+bool replica__may_be_answering(const struct replica *r, const struct replica_peer *peer,
+                               uint64_t due_us)
+{
+    /* A busy peer is always sending, although the question may be lost. */
+    enum { OVERDUE_MAX_US = 30 * 1000 * 1000 };
+
+    return peer != NULL && peer->sending_us != 0 && r->now_us < due_us + OVERDUE_MAX_US &&
+           r->now_us < peer->sending_us + 2 * raft_timeout_us(r->raft);
+}
+
+uint64_t replica_extra_wait_us(const struct replica *replica)
+{
+    return raft_patience_us(replica->raft) - replica->config.election_us;
+}
+
 uint64_t replica__leader_contact_us(const struct replica *r)
 {
     uint64_t heard_us = raft_leader_contact_us(r->raft);

@@ -35,6 +35,8 @@ struct replica_peer {
     bool has_damage;        /* lacks_content, because what it has is damaged */
     raft_index round_index; /* for promotion: what the log had at round_us; 0: no round has begun */
     uint64_t round_us;
+    uint32_t steady_rounds; /* in a row, each within the time of a request */
+    uint64_t sending_us;    /* when a part of a frame last came from it */
     struct replica_acknowledged acknowledged, acknowledged_reported; /* to this node, when it led */
     struct client_peer client;
     struct compare_peer compare;
@@ -165,6 +167,9 @@ bool replica__can_reach(const struct replica *r,
 const struct raft_peer_status *replica__progress(const struct raft_status *status, raft_id id);
 /* The follower is connected, and has answered lately. */
 bool replica__is_in_contact(const struct replica *r, const struct raft_peer_status *progress);
+/* Whether an answer that was due then may be in, or behind, a long frame that is arriving. */
+bool replica__may_be_answering(const struct replica *r, const struct replica_peer *peer,
+                               uint64_t due_us);
 /* When this node last heard a leader, or was one; 0: never. */
 uint64_t replica__leader_contact_us(const struct replica *r);
 /* This leader has heard no quorum for a timeout, so it may have been replaced. */

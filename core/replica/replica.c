@@ -313,6 +313,23 @@ bool replica_resign(struct replica *replica)
            replica->now_us >= replica->leader_since_us + replica->config.heartbeat_us;
 }
 
+void replica_restart_hold(struct replica *replica)
+{
+    if (replica->held_until_us == 0)
+        return;
+    replica->held_until_us = replica__now(replica) + replica->config.hold_us;
+    replica->listens_until_us = replica->now_us + replica->config.listen_us;
+}
+
+void replica_extend_hold(struct replica *replica, uint64_t extra_us)
+{
+    uint64_t began_us = replica->listens_until_us - replica->config.listen_us;
+
+    if (replica->held_until_us > replica->listens_until_us)
+        replica->held_until_us =
+            max_u64(replica->held_until_us, began_us + replica->config.hold_us + extra_us);
+}
+
 void replica_release(struct replica *replica)
 {
     if (replica->held_until_us == 0)
@@ -433,7 +450,11 @@ void replica_frame(struct replica *replica, raft_id from, uint8_t type, struct b
 
 void replica_peer_sending(struct replica *replica, raft_id peer)
 {
+    struct replica_peer *sender = replica__peer(replica, peer);
+
     (void)replica__now(replica);
+    if (sender != NULL)
+        sender->sending_us = replica->now_us;
     if (identity__is_foreign(replica, peer))
         return;
     notice_pause(replica);

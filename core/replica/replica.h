@@ -263,6 +263,13 @@ void replica_was_refused(struct replica *replica);
 /* Writes under way, of clients and of peers. */
 bool replica_has_writes(const struct replica *replica);
 
+/* What slow disks and lines add to a fixed timeout.  It is near 0 where they are fast. */
+uint64_t replica_extra_wait_us(const struct replica *replica);
+
+/* Counts hold_us and listen_us from now, since no peer is heard before the loop runs. */
+void replica_restart_hold(struct replica *replica);
+/* Unless it has ended, the hold lasts so much longer than hold_us. */
+void replica_extend_hold(struct replica *replica, uint64_t extra_us);
 bool replica_is_new(const struct replica *replica); /* its log never had an entry */
 void replica_release(struct replica *replica); /* all others are there, and as new as this node */
 void replica_node_view(const struct replica *replica, struct node_view *view_out);

@@ -16,6 +16,7 @@ dist_check_SCRIPTS += tests/integration/watch.sh tests/integration/recipes.sh
 dist_check_SCRIPTS += tests/integration/locks.py tests/integration/dkvctl_writes.py
 dist_check_SCRIPTS += tests/integration/dkvctl_scripts.py tests/integration/listings.py
 dist_check_SCRIPTS += tests/integration/late_start.py tests/integration/stalled_loop.py
+dist_check_SCRIPTS += tests/integration/slow_operations.py
 dist_check_SCRIPTS += tests/integration/unattended.py
 EXTRA_DIST += tests/integration/dkvctl.py
 EXTRA_DIST += tests/integration/daemons.py tests/integration/daemons_lib.sh

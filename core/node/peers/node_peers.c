@@ -301,6 +301,9 @@ void node__follow_members(struct node *n)
 {
     node__store_cluster(n);
     admission_turn(n->admission);
+    /* A distant peer that has accepted a dial may be about to say that there is a cluster. */
+    if (n->links != NULL && !admission_has_had_leader(n->admission))
+        replica_extend_hold(n->replica, links_handshake_us(n->links));
 }
 
 static int open_links(struct node *n, struct dkv_error *err)

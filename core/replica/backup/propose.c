@@ -79,7 +79,7 @@ void propose__on_order(struct replica *r, raft_id from, const struct backup_orde
         p->phase = PROPOSAL_DRAINING;
         p->from = from;
         p->saver.incoming = staged->footprint;
-        p->deadline_us = r->now_us + r->config.limits.request_timeout_us;
+        p->deadline_us = r->now_us + r->config.limits.request_timeout_us + replica_extra_wait_us(r);
     }
     p->order = *order;
     p->heard_us = r->now_us;
@@ -104,7 +104,8 @@ static void give_up_if_impossible(struct replica *r)
         give_up(r, REQUEST_EOUTDATED, "");
     else if (replica__lacks_space(r))
         give_up(r, DKV_ENOSPC, "");
-    else if (r->now_us > p->heard_us + SILENCE_US || !propose__has_majority(r, &p->order))
+    else if (r->now_us > p->heard_us + backup__silence_us(r) ||
+             !propose__has_majority(r, &p->order))
         give_up(r, BACKUP_EREFUSED, "a majority of the voters no longer confirms the file");
     else if (p->phase != PROPOSAL_SAVING && r->now_us > p->deadline_us)
         give_up(r, BACKUP_EREFUSED,
@@ -202,7 +203,7 @@ static void await_saver(struct replica *r)
         log_info("snapshot", "restore.saved", "the data that a restore will replace is saved",
                  LOG_STR("file", path), LOG_END);
         p->phase = PROPOSAL_SAVED;
-        p->deadline_us = r->now_us + r->config.limits.request_timeout_us;
+        p->deadline_us = r->now_us + r->config.limits.request_timeout_us + replica_extra_wait_us(r);
         return;
     }
     (void)snprintf(why, sizeof(why),

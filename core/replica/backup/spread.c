@@ -5,13 +5,18 @@
  *   FRAME_RESTORE_DROP   u64 id
  *
  * A member acknowledges the whole size only when the file is verified and synced. From then on it
- * gets empty chunks at the end, which keep the file from expiring. */
+ * gets empty chunks at the end, which keep the file from expiring.
+ *
+ * A late chunk may still be on a thin line, so an empty one follows it.  Only if the answer to that
+ * shows a loss is it sent again.  Chunks grow while they are acknowledged in time. */
 #include "replica/backup/state.h"
 
 #include <stdio.h>
 
 #include "base/assert.h"
 #include "base/file.h"
+
+enum { CHUNK_BYTES_MIN = 64 << 10 };
 
 /* --- the coordinator --- */
 
@@ -31,8 +36,10 @@ void spread__begin(struct replica *r)
     dkv_assert(c->targets_count == 0 && c->info.bytes > 0);
     for (size_t i = 0; i < r->peers_count; i++) {
         if (r->peers[i].member.id != r->config.self)
-            c->targets[c->targets_count++] = (struct backup_target){
-                .id = r->peers[i].member.id, .progress_us = r->now_us, .is_due = true};
+            c->targets[c->targets_count++] = (struct backup_target){.id = r->peers[i].member.id,
+                                                                    .progress_us = r->now_us,
+                                                                    .chunk_bytes = CHUNK_BYTES_MIN,
+                                                                    .is_due = true};
     }
 }
 
@@ -48,6 +55,7 @@ static void send_chunk(struct replica *r, struct backup_target *target, uint64_t
     buf_add(&r->frame, bytes.data, bytes.len);
     (void)replica__send(r, target->id, FRAME_RESTORE_CHUNK, &r->frame);
     target->sent_us = r->now_us;
+    target->is_polled = bytes.len == 0;
 }
 
 static void read_chunk(struct replica_job *job)
@@ -58,7 +66,7 @@ static void read_chunk(struct replica_job *job)
 
     folder__staged_path(c->id, path);
     buf_reset(&c->chunk);
-    c->status = file_read_path(r->env->fs, path, c->offset, r->config.chunk_bytes, &c->chunk, NULL);
+    c->status = file_read_path(r->env->fs, path, c->offset, c->len, &c->chunk, NULL);
 }
 
 static void on_chunk_read(struct replica_job *job)
@@ -84,16 +92,19 @@ static void serve(struct replica *r, struct backup_target *target)
     if (target->refusal.status != DKV_OK ||
         (!target->is_due && r->now_us < target->sent_us + REPEAT_US))
         return;
-    if (target->acked == c->info.bytes) {
+    if (target->acked == c->info.bytes || !target->is_due) {
         target->is_due = false;
+        target->chunk_bytes = CHUNK_BYTES_MIN;
         send_chunk(r, target, target->acked, (struct dkv_slice){NULL, 0});
     } else if (c->phase == RESTORE_SPREAD && !reader->job.is_busy) {
-        target->is_due = false;
+        target->is_due = target->is_polled = false;
         target->sent_us = r->now_us;
         c->next_target = (size_t)(target - c->targets) + 1;
         reader->id = c->id;
         reader->to = target->id;
         reader->offset = target->acked;
+        reader->len = (size_t)min_u64(target->chunk_bytes, r->config.chunk_bytes);
+        target->chunk_bytes = 2 * reader->len;
         replica__submit(r, ENV_QUEUE_BACKGROUND, &reader->job, read_chunk, on_chunk_read);
     }
 }
@@ -118,7 +129,7 @@ bool spread__is_over(struct replica *r)
         const struct backup_target *t = &c->targets[i];
 
         if (t->acked < c->info.bytes && t->refusal.status == DKV_OK &&
-            r->now_us < t->progress_us + SILENCE_US && replica__can_reach(r, t->id))
+            r->now_us < t->progress_us + backup__silence_us(r) && replica__can_reach(r, t->id))
             return false;
     }
     return true;
@@ -133,7 +144,7 @@ void spread__list_holders(struct replica *r, struct backup_order *order)
     for (size_t i = 0; i < c->targets_count && order->holders_count < MEMBERS_MAX; i++) {
         const struct backup_target *t = &c->targets[i];
 
-        if (t->acked == c->info.bytes && r->now_us < t->progress_us + SILENCE_US)
+        if (t->acked == c->info.bytes && r->now_us < t->progress_us + backup__silence_us(r))
             order->holders[order->holders_count++] = t->id;
     }
 }
@@ -173,7 +184,8 @@ void spread__on_ack(struct replica *r, raft_id from, const struct blob *payload)
     }
     if (stored > target->acked || stored == c->info.bytes)
         target->progress_us = r->now_us;
-    target->is_due = target->is_due || (stored != target->acked && stored < c->info.bytes);
+    target->is_due = target->is_due ||
+                     ((stored != target->acked || target->is_polled) && stored < c->info.bytes);
     target->acked = stored;
 }
 

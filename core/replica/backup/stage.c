@@ -274,7 +274,8 @@ void stage__turn(struct replica *r)
 
     if (s->id == 0 || s->job.is_busy)
         return;
-    if (!s->is_unwanted && r->now_us < s->active_us + (s->from == 0 ? CLIENT_US : SILENCE_US))
+    if (!s->is_unwanted &&
+        r->now_us < s->active_us + (s->from == 0 ? CLIENT_US : backup__silence_us(r)))
         return;
     upload__abort(r, s->id);
     s->is_unwanted = true;

@@ -18,9 +18,14 @@
 
 #define SECONDS(n) ((uint64_t)(n)*1000 * 1000)
 /* The coordinator repeats its frames so often, and the others forget it after a longer silence. */
-#define REPEAT_US  SECONDS(1)
-#define SILENCE_US SECONDS(10)
-#define CLIENT_US  SECONDS(60) /* A client that asks for no piece for so long has vanished. */
+#define REPEAT_US SECONDS(1)
+#define CLIENT_US SECONDS(60) /* A client that asks for no piece for so long has vanished. */
+
+/* A member that makes no progress for so long is given up.  A file ends with several syncs. */
+static inline uint64_t backup__silence_us(const struct replica *r)
+{
+    return SECONDS(10) + 2 * replica_extra_wait_us(r);
+}
 
 enum { DOWNLOADS_MAX = 4, STAGED_MAX = 8, ENDED_MAX = 4, BACKUP_WHY_MAX = 300 };
 
@@ -164,7 +169,9 @@ struct backup_order {
 struct backup_target {
     raft_id id;
     uint64_t acked, sent_us, progress_us;
+    size_t chunk_bytes;
     bool is_due;
+    bool is_polled;                /* An empty chunk has followed the last one. */
     struct backup_outcome refusal; /* Its status is DKV_OK unless the member has refused. */
 };
 
@@ -184,6 +191,7 @@ struct backup_coordinator {
 struct backup_chunk_reader {
     uint64_t id, offset;
     raft_id to;
+    size_t len;
     struct buf chunk;
     struct replica_job job;
     int status;

@@ -226,7 +226,7 @@ static void await_entry(struct replica *r)
         upload__end(r, DKV_EUNCERTAIN, "this node gets its data from the leader");
     } else if (r->state.term > c->term) {
         upload__end(r, BACKUP_EREFUSED, "the leader has changed; try again");
-    } else if (r->now_us > c->heard_us + SILENCE_US) {
+    } else if (r->now_us > c->heard_us + backup__silence_us(r)) {
         upload__end(r, DKV_EUNCERTAIN, "the leader does not answer, or this node is behind");
     } else if (c->ordered_us == 0 || r->now_us >= c->ordered_us + REPEAT_US) {
         c->ordered_us = r->now_us;

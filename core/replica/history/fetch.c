@@ -34,10 +34,11 @@ static bool is_hopeless(const struct replica *r)
     struct history_reach reach;
     bool awaits_absent;
 
-    if (r->now_us >= f->progress_us + PATIENCE_US)
+    if (r->now_us >= f->progress_us + PATIENCE_US + replica_extra_wait_us(r))
         return true;
     reach = history_get_reach(r->config.history);
-    awaits_absent = f->gap.after > reach.floor || r->now_us < f->progress_us + CONNECT_US;
+    awaits_absent = f->gap.after > reach.floor ||
+                    r->now_us < f->progress_us + CONNECT_US + replica_extra_wait_us(r);
     for (size_t i = 0; i < r->peers_count; i++) {
         if (may_supply(r, &r->peers[i]) &&
             (awaits_absent || r->config.ops->is_reachable(r->config.ctx, r->peers[i].member.id)))
@@ -100,7 +101,7 @@ static void ask(struct replica *r)
     buf_add_u64(&r->frame, f->gap.through);
     buf_add_u64(&r->frame, f->chunk.offset);
     f->phase = FETCH_ASKED;
-    f->due_us = r->now_us + answer_us(f);
+    f->due_us = r->now_us + answer_us(f) + replica_extra_wait_us(r);
     if (f->peer == 0 || !replica__send(r, f->peer, FRAME_HISTORY_WANTED, &r->frame))
         start_over(r, r->config.heartbeat_us);
 }
@@ -119,6 +120,8 @@ void undo__fetch(struct replica *r)
     if (r->now_us < f->due_us)
         return;
     if (f->phase == FETCH_ASKED) {
+        if (replica__may_be_answering(r, replica__peer(r, f->peer), f->due_us))
+            return;
         f->timeouts++;
         start_over(r, 0);
     }

@@ -39,7 +39,7 @@ static bool has_stood_still(const struct replica *r, uint64_t now_us)
 void identity__note_turn(struct replica *r)
 {
     if (has_stood_still(r, r->now_us))
-        r->identity->doubts_until_us = r->now_us + DOUBT_TIMEOUTS * r->config.election_us;
+        r->identity->doubts_until_us = r->now_us + DOUBT_TIMEOUTS * raft_timeout_us(r->raft);
     r->identity->turned_us = r->now_us;
 }
 
@@ -51,7 +51,7 @@ static bool has_quorum(const struct replica *r)
         return false;
     return r->role == RAFT_LEADER ||
            (r->leader != 0 &&
-            r->now_us < raft_leader_contact_us(r->raft) + 2 * r->config.election_us);
+            r->now_us < raft_leader_contact_us(r->raft) + 2 * raft_timeout_us(r->raft));
 }
 
 static const struct fence *find_fence(const struct identity_state *s)

@@ -39,12 +39,18 @@ static void complete(struct replica *r, struct request_members *q, int status)
     request_answer(&q->head, status);
 }
 
+/* A change takes two commits, and a transfer an election. */
+static uint64_t timeout_us(const struct replica *r)
+{
+    return max_u64(r->config.limits.request_timeout_us, 2 * replica_extra_wait_us(r));
+}
+
 void replica__ask_members(struct replica *r, struct request_members *request)
 {
     struct request_members *q = request;
 
     if (q->head.deadline_us == 0)
-        q->head.deadline_us = r->now_us + r->config.limits.request_timeout_us;
+        q->head.deadline_us = r->now_us + timeout_us(r);
     q->ticket = r->next_request_id++;
     q->since_us = r->now_us;
     q->asked = q->transfer_term = q->step_term = 0;
@@ -120,7 +126,7 @@ void replica__on_change(struct replica *r, const struct peer_frame *frame)
         free(f);
         return; /* the asker has a deadline */
     }
-    time_us = min_u64(time_us, r->config.limits.request_timeout_us);
+    time_us = min_u64(time_us, timeout_us(r));
     q->head.deadline_us = r->now_us + time_us;
     replica__ask_members(r, q);
     q->has_begun = (flags & HAS_BEGUN) != 0; /* an earlier leader may have done it */

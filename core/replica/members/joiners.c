@@ -12,7 +12,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 
-/* A joiner asks at least once a second. */
+/* A joiner asks at least once a second, plus the round trips of a new connection. */
 enum { SILENT_US = 2 * 1000 * 1000, FORGET_US = 10 * 1000 * 1000 };
 
 static struct joiner *find(struct replica *r, raft_id id)
@@ -26,7 +26,8 @@ static struct joiner *find(struct replica *r, raft_id id)
 
 static bool is_asking(const struct replica *r, const struct joiner *joiner)
 {
-    return r->now_us < joiner->seen_us + SILENT_US;
+    return r->now_us <
+           joiner->seen_us + SILENT_US + 2 * (raft_timeout_us(r->raft) - r->config.election_us);
 }
 
 const struct replica_member *members__next_joiner(const struct replica *r, size_t *cursor)

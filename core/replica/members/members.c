@@ -168,7 +168,7 @@ bool replica_was_removed(const struct replica *replica, raft_id id, raft_index m
 static bool misses_leader(const struct replica *r)
 {
     return r->role != RAFT_LEADER &&
-           r->now_us >= replica__leader_contact_us(r) + 4 * r->config.election_us;
+           r->now_us >= replica__leader_contact_us(r) + 4 * raft_timeout_us(r->raft);
 }
 
 /* Only the leader can tell this node of new members, and it may be one of them.  A node that hears its leader

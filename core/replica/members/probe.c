@@ -32,7 +32,7 @@ static void begin(struct replica *r, const struct replica_member *member)
     replica__end_probe(r);
     r->members->probe = (struct probe){.member = *member,
                                        .is_calling = true,
-                                       .until_us = r->now_us + CALL_US,
+                                       .until_us = r->now_us + CALL_US + replica_extra_wait_us(r),
                                        .status = DKV_PENDING,
                                        .why = "no answer in time"};
     r->needs_turn = true;
@@ -53,7 +53,7 @@ static void ask_followers(struct replica *r)
     if (p->awaited_count == 0)
         return;
     p->is_calling = false;
-    p->until_us += r->config.election_us;
+    p->until_us += raft_timeout_us(r->raft);
 }
 
 int replica__probe(struct replica *r, const struct request_members *owner,

@@ -2,15 +2,19 @@
  *
  * While writes go on nobody ever has all of the log.  So it is caught up when it got, within an election
  * time-out, what the log had at the beginning of that time (dissertation 4.2.1): with its vote the cluster
- * would wait for it no longer than that. */
+ * would wait for it no longer than that.  Where commits are slow, that time grows with them.  A learner
+ * that is slower than the voters is caught up once it has kept pace for several such rounds. */
 #include "replica/members/state.h"
 
 #include "base/log.h"
 
+enum { STEADY_ROUNDS = 3 };
+
 static bool has_caught_up(struct replica *r, struct replica_peer *peer,
                           const struct raft_status *status, const struct raft_peer_status *progress)
 {
-    bool is_in_time = r->now_us <= peer->round_us + r->config.election_us;
+    bool is_in_time = r->now_us <= peer->round_us + raft_patience_us(r->raft);
+    bool is_steady = r->now_us <= peer->round_us + r->config.limits.request_timeout_us;
 
     if (progress->state != RAFT_PEER_REPLICATE || progress->is_recovering || peer->is_stuck ||
         peer->is_full || peer->lacks_content || !replica__can_reach(r, progress->id)) {
@@ -19,7 +23,8 @@ static bool has_caught_up(struct replica *r, struct replica_peer *peer,
     }
     if (peer->round_index != 0 && progress->match < peer->round_index)
         return false;
-    if (peer->round_index != 0 && is_in_time)
+    peer->steady_rounds = peer->round_index != 0 && is_steady ? peer->steady_rounds + 1 : 0;
+    if (peer->round_index != 0 && (is_in_time || peer->steady_rounds >= STEADY_ROUNDS))
         return true;
     peer->round_index = status->last;
     peer->round_us = r->now_us;

@@ -23,7 +23,7 @@ static void transfer_leadership(struct replica *r)
 
     w->work.may_copy = true;
     w->work.call.step = 0;
-    w->transfer_until_us = r->now_us + 2 * r->config.election_us;
+    w->transfer_until_us = r->now_us + 2 * raft_patience_us(r->raft);
     w->phase = to != NULL && replica__transfer_leadership(r, to) == DKV_OK ? REWRITE_TRANSFER
                                                                            : REWRITE_DUE;
 }

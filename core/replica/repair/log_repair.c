@@ -86,13 +86,28 @@ static bool have_all_answered(const struct replica *r)
     return true;
 }
 
+/* Asking again would put one more copy of a large entry on a thin line. */
+static bool may_copy_be_arriving(const struct replica *r)
+{
+    const struct repair *p = &r->repair->log;
+
+    if (p->asked == 0 || wal_hole_from(r->wal, p->asked) != p->asked)
+        return false;
+    for (const struct replica_peer *peer = r->peers; peer < r->peers + r->peers_count; peer++) {
+        if (peer->is_asked_for_entry && peer->repair_answer == REPAIR_NO_ANSWER &&
+            replica__may_be_answering(r, peer, p->since_us))
+            return true;
+    }
+    return false;
+}
+
 /* After the last hole comes a pause, and then the first one again. */
 static void ask_for_next(struct replica *r)
 {
     struct repair *p = &r->repair->log;
 
     p->asked = wal_hole_from(r->wal, p->asked + 1);
-    p->next_us = r->now_us + r->config.election_us;
+    p->next_us = r->now_us + raft_patience_us(r->raft);
     if (p->asked == 0)
         return;
     buf_reset(&r->frame);
@@ -176,7 +191,7 @@ static void abandon_if_uncommitted(struct replica *r)
 {
     struct raft_event event = {.type = RAFT_ABANDON, .index = r->repair->log.asked};
     bool hears_leader =
-        raft_leader_contact_us(r->raft) + PATIENCE_ELECTIONS * r->config.election_us > r->now_us;
+        raft_leader_contact_us(r->raft) + PATIENCE_ELECTIONS * raft_timeout_us(r->raft) > r->now_us;
 
     if (hears_leader || event.index <= r->repair->log.settled || event.index < r->members_index ||
         wal_hole_from(r->wal, event.index) != event.index || !was_never_committed(r) ||
@@ -239,9 +254,9 @@ void replica__repair(struct replica *r)
         return;
     note_count(r, count);
     tell_raft(r);
-    if (count == 0 || r->is_stopping || wal_is_filling(r->wal))
+    if (count == 0 || r->is_stopping || wal_is_filling(r->wal) || may_copy_be_arriving(r))
         return;
-    is_overdue = r->now_us >= p->since_us + PATIENCE_ELECTIONS * r->config.election_us;
+    is_overdue = r->now_us >= p->since_us + PATIENCE_ELECTIONS * raft_patience_us(r->raft);
     if (is_overdue)
         go_on_without(r);
     if (r->now_us < p->next_us && (p->asked == 0 || !have_all_answered(r)))

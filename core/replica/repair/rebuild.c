@@ -56,7 +56,7 @@ static bool has_damaged_content(const struct heir_candidate *c)
 /* Others may just not have said yet what they have. */
 static void tell_that_nobody_has_it(struct replica *r)
 {
-    if (r->now_us < r->leader_since_us + 10 * r->config.election_us ||
+    if (r->now_us < r->leader_since_us + 10 * raft_timeout_us(r->raft) ||
         r->now_us < r->repair->reported_nobody_us)
         return;
     r->repair->reported_nobody_us = r->now_us + TELL_US;

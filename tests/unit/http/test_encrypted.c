@@ -500,9 +500,28 @@ static void test_a_certificate_without_a_name_ends_its_connection_too(void **sta
     expect_end_with_certificate("", "", true);
 }
 
+static void test_a_handshake_that_waits_for_the_server_gets_more_time(void **state)
+{
+    uint64_t timeout_us = the->config.header_timeout_ms * UINT64_C(1000);
+    int fd = client_new();
+
+    (void)state;
+    client_send(fd, "x");
+    await(tls.wrapped == 1);
+    assert_int_equal(bufferevent_disable(tls.bevs[0], EV_READ), 0);
+    client_send(fd, "y");
+    pass_time(2 * timeout_us);
+    assert_int_equal(http_server_stats(the->server)->timeouts, 0);
+    pass_time(5 * timeout_us);
+    await(http_server_stats(the->server)->timeouts == 1);
+    close(fd);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_a_handshake_that_waits_for_the_server_gets_more_time,
+                                        encrypted_setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_handshake_begins_with_the_first_bytes,
                                         encrypted_setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_turn_has_few_handshakes, encrypted_setup, teardown),

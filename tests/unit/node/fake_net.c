@@ -183,6 +183,12 @@ struct evbuffer *link_output(struct link *link, size_t payload_len, bool is_urge
     return link->is_ready ? net.sent : NULL;
 }
 
+uint64_t link_handshake_us(const struct link *link)
+{
+    (void)link;
+    return 0;
+}
+
 void link_try_origin(struct link *link, const char *host)
 {
     (void)link;

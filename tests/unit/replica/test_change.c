@@ -488,9 +488,33 @@ static void test_a_member_of_0_1_is_named_before_any_other_obstacle(void **state
     assert_upgrade_comes_first(all, other, old, MEMBER_DEMOTE, name);
 }
 
+static void test_a_slow_learner_that_keeps_pace_is_promoted(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all), slow = (leader + 1) % 3;
+    const char *name = all->members[slow].name;
+    static struct client_write writes[8];
+    struct asking a = {0};
+
+    assert_int_equal(answer(all, leader, &a, MEMBER_DEMOTE, name), DKV_OK);
+    all->nodes[slow].is_disk_slow = true;
+    ask(all, leader, &a, MEMBER_PROMOTE, name);
+    /* Each sync takes two election timeouts, and the leader has another entry by then. */
+    for (size_t i = 0; i < sizeof(writes) / sizeof(writes[0]); i++) {
+        replicas_run(all, T_US);
+        replicas_write(all, leader, &writes[i], "k", "v");
+        replicas_run(all, T_US);
+        assert_true(i > 2 || named(all, leader, name)->is_learner);
+        assert_true(env_test_work(&all->nodes[slow].e, ENV_QUEUE_LOG));
+        (void)env_test_finish(&all->nodes[slow].e);
+    }
+    assert_false(named(all, leader, name)->is_learner);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        IN_MEMORY(test_a_slow_learner_that_keeps_pace_is_promoted),
         REPLICAS_TEST(test_who_did_not_ask_to_join_is_not_added, "", replicas_setup),
         IN_MEMORY(test_a_member_needs_a_name_and_an_address),
         IN_MEMORY(test_members_with_long_addresses_are_refused_before_they_fill_a_snapshot),

@@ -167,6 +167,13 @@ static void test_a_lost_answer_delays_the_history_only_briefly(void **state)
     for (int i = 0; i < 1000 && all->sent[FRAME_HISTORY_WANTED] == 0; i++)
         replicas_run(all, T_US / 10);
     assert_int_equal(history_files_check(all->nodes[n].history, 10), HISTORY_EFETCHING);
+    /* While a long frame arrives, the answer is not taken for lost. */
+    for (int i = 0; i < 20; i++) {
+        for (uint32_t other = 1; other < 3; other++)
+            replica_peer_sending(all->nodes[n].replica, all->members[(n + other) % 3].id);
+        replicas_run(all, T_US);
+    }
+    assert_int_equal(all->sent[FRAME_HISTORY_WANTED], 1);
     all->drops[FRAME_HISTORY] = false;
     replicas_run(all, 1000 * 1000);
     assert_int_equal(history_files_check(all->nodes[n].history, 10), DKV_OK);

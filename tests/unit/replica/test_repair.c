@@ -392,9 +392,32 @@ static void test_the_only_copy_is_on_a_node_that_does_not_know_who_asks(void **s
     assert_int_equal(replicas_view(all, t.a).keys, 21);
 }
 
+static void test_an_entry_that_is_arriving_is_not_asked_for_again(void **state)
+{
+    struct replicas *all = *state;
+    struct trio t = harm_begin(all);
+
+    harm_write(all, t.leader, 1, 30);
+    replicas_kill(all, t.a);
+    harm_payload(all, t.a, 2);
+    all->drops[FRAME_ENTRY] = true;
+    replicas_start(all, t.a);
+    for (int i = 0; i < 20; i++) {
+        for (uint32_t other = 1; other < 3; other++)
+            replica_peer_sending(all->nodes[t.a].replica, all->members[(t.a + other) % 3].id);
+        replicas_run(all, T_US);
+    }
+    assert_int_equal(all->sent[FRAME_ENTRY_WANTED], 2);
+    assert_int_equal(all->sent[FRAME_SNAPSHOT_CHUNK], 0);
+    all->drops[FRAME_ENTRY] = false;
+    replicas_run(all, 20 * T_US);
+    assert_repaired(all, 30);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        IN_MEMORY(test_an_entry_that_is_arriving_is_not_asked_for_again),
         BOTH(test_r_d1_damaged_entries_are_fetched_one_by_one),
         IN_MEMORY(test_the_power_may_fail_at_any_point_of_a_repair),
         BOTH(test_all_nodes_are_damaged_at_other_places),

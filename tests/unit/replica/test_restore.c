@@ -548,9 +548,28 @@ static int free_file(void **state)
     return 0;
 }
 
+static void test_a_late_chunk_is_sent_again_only_if_it_was_lost(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = prepare(all, NULL);
+    struct client_backup c;
+
+    all->drops[FRAME_RESTORE_CHUNK] = true;
+    restores_begin(all, leader, &c, &file, BACKUP_TOKENS_DEFAULT);
+    replicas_run(all, T_US);
+    assert_true(all->longest[FRAME_RESTORE_CHUNK] > CHUNK);
+    all->longest[FRAME_RESTORE_CHUNK] = 0;
+    replicas_run(all, 5 * SECOND_US);
+    assert_int_equal(all->longest[FRAME_RESTORE_CHUNK], 3 * sizeof(uint64_t));
+    all->drops[FRAME_RESTORE_CHUNK] = false;
+    assert_int_equal(restores_await(all, &c), DKV_OK);
+    assert_content(all, 0, NEW_KEYS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        DURABLE(test_a_late_chunk_is_sent_again_only_if_it_was_lost),
         BOTH(test_a_restore_replaces_the_content_and_raises_the_revision),
         ONE_BOTH(test_a_restore_replaces_the_content_and_raises_the_revision),
         DURABLE(test_every_acknowledged_write_is_in_the_saved_file),
