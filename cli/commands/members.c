@@ -70,12 +70,20 @@ int run_leader(struct ctl *ctl)
 }
 
 /* Sends the call and frees it.  It takes the body, which is json_null() if there is none. */
+/* These requests are never repeated, and on slow disks the node needs many syncs for them. */
+static void allow_for_slow_disks(const struct ctl *ctl, struct call *call)
+{
+    if (!ctl->args.has[FLAG_TIMEOUT])
+        call->wait_us = 2 * ctl->args.number[FLAG_TIMEOUT];
+}
+
 static int change(struct ctl *ctl, struct call *call, json_t *body)
 {
     int exit;
 
     if (ctl->args.has[FLAG_FORCE])
         call_query(call, "force", slice_of_text("yes"));
+    allow_for_slow_disks(ctl, call);
     exit = json_is_null(body) ? client_do(&ctl->client, call) : ctl_send_json(ctl, call, body);
     if (exit == CTL_OK)
         print_members(ctl, call->json);
@@ -175,6 +183,7 @@ int run_leader_transfer(struct ctl *ctl)
     int exit;
 
     call_path(&call, "/cluster/leader", slice_of_text(""));
+    allow_for_slow_disks(ctl, &call);
     exit = name == NULL ? client_do(&ctl->client, &call)
                         : ctl_send_json(ctl, &call, json_pack("{s:s}", "name", name));
     if (exit == CTL_OK)

@@ -56,6 +56,10 @@ def await_event(node: Server, event: str) -> None:
     note(f"{event}: {time.monotonic() - began:.1f} s")
 
 
+def await_reads(bed: Testbed) -> None:
+    wait_for(lambda: all(node.call("Range", key=b"read") for node in bed.nodes), "reads on all nodes")
+
+
 def operate(bed: Testbed, sync_ms: int) -> None:
     # A first start takes dozens of syncs, which would outlast the waits of a test.
     bed.delay_syncs(sync_ms // 10)
@@ -74,10 +78,10 @@ def operate(bed: Testbed, sync_ms: int) -> None:
         await_event(lost, "net.connected")
         lost.delay_syncs(sync_ms)
         await_event(leader, "members.promoted")
-        bed.await_writes()
+        await_reads(bed)
         equal([dkvctl(follower, "health") for _ in range(5)], [True] * 5)
         assert dkvctl(leader, "leader", "transfer", follower.name)
-        bed.await_writes()
+        await_reads(bed)
         began = time.monotonic()
         follower.stop()
         note(f"the stop of the leader: {time.monotonic() - began:.1f} s")
