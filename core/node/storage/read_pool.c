@@ -1,6 +1,8 @@
 #include "node/storage/read_pool.h"
 
 #include <event2/event.h>
+#include <semaphore.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 
 #include "base/assert.h"
@@ -20,8 +22,10 @@ struct read_thread {
 
 struct read_pool {
     struct dkv_store *store;
-    pthread_mutex_t lock; /* guards all below */
-    pthread_cond_t has_work, job_ended;
+    sem_t has_work;        /* Unlike a condition, it never blocks the thread that posts it. */
+    atomic_bool is_posted; /* One post serves all jobs that come before a thread has woken. */
+    pthread_mutex_t lock;  /* guards all below; a loop takes it only to open and close its queue */
+    pthread_cond_t job_ended;
     struct list queues; /* The one that was served last is at the end. */
     bool is_stopping;
     struct read_thread threads[THREADS];
@@ -32,19 +36,52 @@ struct read_queue {
     struct read_pool *pool;
     struct mailbox finished;
     struct event *finished_event;
+    _Atomic(struct list *) submitted; /* a stack through ->next, which the threads take whole */
+    atomic_size_t untaken_bytes;
 
     /* Under the pool's lock. */
     struct list link;
     struct list waiting;
-    size_t running, untaken_bytes;
+    size_t running;
 };
 
 /* --- the threads --- */
 
+static void wake_thread(struct read_pool *pool)
+{
+    if (!atomic_exchange(&pool->is_posted, true))
+        (void)sem_post(&pool->has_work);
+}
+
+static void wait_for_work(struct read_pool *pool)
+{
+    pthread_mutex_unlock(&pool->lock);
+    if (sem_wait(&pool->has_work) == 0)
+        atomic_store(&pool->is_posted, false);
+    pthread_mutex_lock(&pool->lock);
+}
+
+static void take_submitted(struct read_queue *queue)
+{
+    struct list *node = atomic_exchange(&queue->submitted, NULL);
+    struct list jobs;
+
+    list_init(&jobs);
+    while (node != NULL) {
+        struct list *older = node->next;
+
+        list_push_front(&jobs, node);
+        node = older;
+    }
+    list_splice(&queue->waiting, &jobs);
+}
+
 static struct read_queue *next_queue(const struct read_pool *pool)
 {
     FOR_EACH (read_queue, queue, &pool->queues, link) {
-        if (!list_is_empty(&queue->waiting) && queue->untaken_bytes < UNTAKEN_BYTES_MAX)
+        take_submitted(queue);
+        if (!list_is_empty(&queue->waiting) &&
+            atomic_load(&queue->untaken_bytes) < UNTAKEN_BYTES_MAX)
             return queue;
     }
     return NULL;
@@ -54,16 +91,19 @@ static void serve(const struct read_thread *t, struct read_queue *queue)
 {
     struct read_pool *pool = t->pool;
     struct read_job *job = container_of(list_pop(&queue->waiting), struct read_job, link);
+    bool has_more = next_queue(pool) != NULL;
 
     list_remove(&queue->link);
     list_push(&pool->queues, &queue->link);
     queue->running++;
     pthread_mutex_unlock(&pool->lock);
+    if (has_more)
+        wake_thread(pool);
     job->work(job, t->reader, t->base);
+    atomic_fetch_add(&queue->untaken_bytes, job->bytes);
+    mailbox_post(&queue->finished, &job->link);
     pthread_mutex_lock(&pool->lock);
     queue->running--;
-    queue->untaken_bytes += job->bytes;
-    mailbox_post(&queue->finished, &job->link);
     pthread_cond_broadcast(&pool->job_ended);
 }
 
@@ -94,9 +134,10 @@ static void run_thread(void *ctx)
         if (queue != NULL)
             serve(t, queue);
         else
-            pthread_cond_wait(&pool->has_work, &pool->lock);
+            wait_for_work(pool);
     }
     pthread_mutex_unlock(&pool->lock);
+    wake_thread(pool); /* The next one has to stop too. */
     pool->store->ops->reader_close(t->reader);
     event_base_free(t->base);
 }
@@ -122,7 +163,7 @@ struct read_pool *read_pool_new(struct dkv_store *store)
 
     pool->store = store;
     (void)pthread_mutex_init(&pool->lock, NULL);
-    (void)pthread_cond_init(&pool->has_work, NULL);
+    (void)sem_init(&pool->has_work, 0, 0);
     (void)pthread_cond_init(&pool->job_ended, NULL);
     list_init(&pool->queues);
     return pool;
@@ -133,12 +174,12 @@ void read_pool_free(struct read_pool *pool)
     pthread_mutex_lock(&pool->lock);
     dkv_assert(list_is_empty(&pool->queues));
     pool->is_stopping = true;
-    pthread_cond_broadcast(&pool->has_work);
     pthread_mutex_unlock(&pool->lock);
+    wake_thread(pool);
     for (size_t i = 0; i < pool->thread_count; i++)
         thread_join(&pool->threads[i].thread);
     (void)pthread_cond_destroy(&pool->job_ended);
-    (void)pthread_cond_destroy(&pool->has_work);
+    (void)sem_destroy(&pool->has_work);
     (void)pthread_mutex_destroy(&pool->lock);
     free(pool);
 }
@@ -159,18 +200,14 @@ static void end_jobs(struct list *jobs, bool is_canceled)
 static void on_finished(evutil_socket_t fd, short what, void *arg)
 {
     struct read_queue *queue = arg;
-    struct read_pool *pool = queue->pool;
     struct list jobs;
 
     (void)fd;
     (void)what;
     list_init(&jobs);
-    pthread_mutex_lock(&pool->lock);
     (void)mailbox_drain(&queue->finished, &jobs);
-    if (queue->untaken_bytes >= UNTAKEN_BYTES_MAX)
-        pthread_cond_broadcast(&pool->has_work);
-    queue->untaken_bytes = 0;
-    pthread_mutex_unlock(&pool->lock);
+    if (atomic_exchange(&queue->untaken_bytes, 0) >= UNTAKEN_BYTES_MAX)
+        wake_thread(queue->pool);
     end_jobs(&jobs, false);
     mailbox_rearm(&queue->finished);
 }
@@ -204,10 +241,12 @@ int read_queue_open(struct read_pool *pool, struct event_base *base, struct read
 
 void read_queue_submit(struct read_queue *queue, struct read_job *job)
 {
-    pthread_mutex_lock(&queue->pool->lock);
-    list_push(&queue->waiting, &job->link);
-    pthread_mutex_unlock(&queue->pool->lock);
-    pthread_cond_signal(&queue->pool->has_work);
+    struct list *newest = atomic_load(&queue->submitted);
+
+    do
+        job->link.next = newest;
+    while (!atomic_compare_exchange_weak(&queue->submitted, &newest, &job->link));
+    wake_thread(queue->pool);
 }
 
 void read_queue_close(struct read_queue *queue)
@@ -219,6 +258,7 @@ void read_queue_close(struct read_queue *queue)
     while (queue->running > 0)
         pthread_cond_wait(&pool->job_ended, &pool->lock);
     pthread_mutex_unlock(&pool->lock);
+    take_submitted(queue);
     (void)mailbox_drain(&queue->finished, &queue->waiting);
     end_jobs(&queue->waiting, true);
     event_free(queue->finished_event);

@@ -30,6 +30,7 @@ void read_pool_free(struct read_pool *pool);
 /* Fails if there is no descriptor, thread or reader to be had. */
 int read_queue_open(struct read_pool *pool, struct event_base *base, struct read_queue **queue_out,
                     struct dkv_error *err);
+/* Neither this nor the end of a job makes the loop wait for a thread of the pool. */
 void read_queue_submit(struct read_queue *queue, struct read_job *job);
 /* Waits for the jobs that are running, and cancels all.  Not from a job's done(). */
 void read_queue_close(struct read_queue *queue);
