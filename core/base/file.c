@@ -85,7 +85,8 @@ int file_sync_paced(struct fs_file *file, uint64_t old_size, uint64_t size)
     dkv_assert(old_size <= size);
     if (old_size / SYNC_BYTES == size / SYNC_BYTES)
         return DKV_OK;
-    if (ops->write_behind != NULL && old_size / IDLE_SYNC_BYTES == size / IDLE_SYNC_BYTES)
+    if (ops->write_behind != NULL && (old_size / IDLE_SYNC_BYTES == size / IDLE_SYNC_BYTES ||
+                                      (ops->defers_sync != NULL && ops->defers_sync(file))))
         status = ops->write_behind(file);
     return status == DKV_ENOTSUP ? ops->sync(file) : status;
 }

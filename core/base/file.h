@@ -23,7 +23,8 @@ int file_write(struct fs_file *file, const void *data, size_t len, uint64_t offs
 
 /* One sync of a large file would hold up those of the log, so such a file is synced as it grows.
  * This syncs if the growth from one size to the other has passed a multiple of 512 KiB. While the
- * log is idle it only starts the writing there, and syncs every 8 MiB. */
+ * log is idle it only starts the writing there, and syncs every 8 MiB. Slow syncs are spaced out,
+ * so that they take a tenth of the time. */
 int file_sync_paced(struct fs_file *file, uint64_t old_size, uint64_t size);
 /* Appends at `offset`, which is the file's size, and syncs likewise. The last chunk always syncs. */
 int file_write_paced(struct fs_file *file, const void *data, size_t len, uint64_t offset,

@@ -46,6 +46,8 @@ struct fs_ops {
     /* Optional.  Lets the disk write what the file has got, and waits only for the call before.  It
      * makes nothing durable.  DKV_ENOTSUP: sync instead, as while others call write_sync. */
     int (*write_behind)(struct fs_file *file);
+    /* Optional.  The file's last sync was so slow that one which is not needed should wait. */
+    bool (*defers_sync)(struct fs_file *file);
     int (*size)(struct fs_file *file, uint64_t *size_out);
     int (*allocate)(struct fs_file *file, uint64_t size); /* reserves blocks; grows the file */
     int (*rename)(struct fs *fs, const char *from, const char *to); /* replaces `to` */

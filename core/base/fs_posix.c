@@ -27,6 +27,7 @@
 #define DIRECT_WRITE_MIN ((size_t)128 << 10)
 
 enum { BULK_STEP_BYTES = 256 << 10, BULK_STEP_US = 1250, BUSY_US = 100 * 1000 };
+enum { SLOW_SYNC_US = 50 * 1000, SLOW_SYNC_PAUSES = 10 };
 
 /* Direct I/O makes these pages resident, so a write names a small buffer many times. */
 static uint8_t zeros[64 << 10] __attribute__((aligned(DIRECT_ALIGN)));
@@ -45,6 +46,7 @@ struct posix_file {
     size_t bulk_bytes;   /* since the last step */
     uint64_t step_us;    /* when that ended */
     uint8_t *bounce;     /* DIRECT_CHUNK bytes, made at the first direct transfer */
+    uint64_t defers_sync_until_us;
 };
 
 static int root_of(struct fs *fs)
@@ -401,11 +403,16 @@ static int posix_write_zeros(struct fs_file *base, uint64_t len, uint64_t offset
 }
 
 /* The wait consumes the error of a lost page, which a later sync would not report again. */
+static bool posix_defers_sync(struct fs_file *base)
+{
+    return clock_now_us() < posix_file(base)->defers_sync_until_us;
+}
+
 static int posix_write_behind(struct fs_file *base)
 {
     const struct posix_file *file = posix_file(base);
 
-    if (is_log_busy(base->fs))
+    if (is_log_busy(base->fs) && !posix_defers_sync(base))
         return DKV_ENOTSUP;
     if (sync_file_range(file->fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE) == 0)
         return DKV_OK;
@@ -416,12 +423,19 @@ static int posix_write_behind(struct fs_file *base)
 
 static int posix_sync(struct fs_file *base)
 {
+    uint64_t began_us = clock_now_us(), ended_us;
     int rc;
 
     do
         rc = fdatasync(posix_file(base)->fd);
     while (rc != 0 && errno == EINTR);
-    return rc == 0 ? DKV_OK : status_from_errno(errno);
+    if (rc != 0)
+        return status_from_errno(errno);
+    ended_us = clock_now_us();
+    if (ended_us - began_us >= SLOW_SYNC_US)
+        posix_file(base)->defers_sync_until_us =
+            ended_us + SLOW_SYNC_PAUSES * (ended_us - began_us);
+    return DKV_OK;
 }
 
 static int posix_size(struct fs_file *base, uint64_t *size_out)
@@ -567,6 +581,7 @@ static const struct fs_ops posix_ops = {
     .write_zeros = posix_write_zeros,
     .sync = posix_sync,
     .write_behind = posix_write_behind,
+    .defers_sync = posix_defers_sync,
     .size = posix_size,
     .allocate = posix_allocate,
     .rename = posix_rename,

@@ -513,6 +513,29 @@ static void a_growing_file_is_synced_less_often_while_the_log_is_idle(void **sta
     assert_int_equal(file_sync_paced(&file, 0, 1 << 20), DKV_ENOSPC);
 }
 
+static bool defers_after_first_sync(struct fs_file *file)
+{
+    (void)file;
+    return syncs > 0;
+}
+
+static void a_growing_file_does_not_wait_for_one_slow_sync_after_another(void **state)
+{
+    const struct fs_ops ops = {.sync = count_sync,
+                               .write_behind = fake_write_behind,
+                               .defers_sync = defers_after_first_sync};
+    struct fs_file file = {&(struct fs){&ops}};
+
+    (void)state;
+    syncs = 0;
+    write_behind_status = DKV_OK;
+    for (uint64_t size = 0; size < 64 << 20; size += 4096)
+        assert_int_equal(file_sync_paced(&file, size, size + 4096), DKV_OK);
+    assert_int_equal(syncs, 1);
+    assert_int_equal(file_write_paced(&file, "", 0, 64 << 20, true), DKV_OK);
+    assert_int_equal(syncs, 2);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -534,6 +557,7 @@ int main(void)
         TEST(files_are_allocated_and_measured),
         TEST(a_bulk_file_pauses_while_another_is_synced),
         TEST(a_growing_file_is_synced_less_often_while_the_log_is_idle),
+        cmocka_unit_test(a_growing_file_does_not_wait_for_one_slow_sync_after_another),
         TEST(a_large_file_is_shrunk_only_if_nobody_else_has_it),
         TEST(a_root_that_is_missing_is_named_in_the_error),
     };
