@@ -35,6 +35,7 @@ enum frame_type { /* append-only: on the wire */
                   FRAME_PING = 61,            /* empty; asks for pongs on this connection */
                   FRAME_PONG = 62,            /* empty, to the caller: bytes have arrived */
                   FRAME_SNAPSHOT_WANTED = 12, /* u64 least index; the rest is ignored */
+                  FRAME_RETAIN = 75,          /* the log that a member needs to catch up */
                   FRAME_ACKNOWLEDGED = 13,    /* what members have acknowledged to the leader */
                   FRAME_MEMBERS = 14,         /* a change of members, asked of the leader */
                   FRAME_MEMBERS_ANSWER = 15,

@@ -27,6 +27,7 @@ struct node_monitor {
     struct node_job job;
     const char *data_dir, *storage_dir;
     struct system_stats fresh; /* the job's */
+    uint64_t storage_bytes, fresh_storage_bytes;
 };
 
 /* These outlast a restart within the process. Only the Raft thread uses them. */
@@ -104,14 +105,30 @@ void node__report_status(struct node *n)
     notify_status("%s", status);
 }
 
+static void note_storage_size(void *ctx, const char *name, uint64_t value)
+{
+    if (strcmp(name, "size_bytes") == 0 || strcmp(name, "server_used_bytes") == 0)
+        *(uint64_t *)ctx = value;
+}
+
+uint64_t node__storage_bytes(void *ctx)
+{
+    const struct node *n = ctx;
+
+    return n->monitor == NULL ? 0 : n->monitor->storage_bytes;
+}
+
 static void read_system(struct node *n)
 {
+    if (n->store->ops->stats != NULL)
+        n->store->ops->stats(n->store, note_storage_size, &n->monitor->fresh_storage_bytes);
     system_stats_read(n->monitor->data_dir, n->monitor->storage_dir, &n->monitor->fresh);
 }
 
 static void take_system(struct node *n)
 {
     n->monitor->system = n->monitor->fresh;
+    n->monitor->storage_bytes = n->monitor->fresh_storage_bytes;
 }
 
 static void sample(struct node *n, uint64_t now_us)

@@ -20,10 +20,19 @@ static int check_sender(struct raft *r, const struct raft_event *event)
     return r->role == RAFT_LEADER ? DKV_EINVAL : DKV_OK;
 }
 
+/* It may have stepped down within this term, and then its bytes must not delay an election. */
+static int on_former_leader(struct raft *r, const struct raft_event *event)
+{
+    if (r->role == RAFT_FOLLOWER && r->leader == event->snapshot.from &&
+        r->hard.term == event->snapshot.term)
+        raft__become_follower(r, r->hard.term, 0, RAFT_WHY_QUORUM_LOST);
+    return RAFT_ESTALE;
+}
+
 /* Every offer and chunk also counts as hearing from the leader. */
 int raft__on_snapshot_chunk(struct raft *r, const struct raft_event *event)
 {
-    int rc = check_sender(r, event);
+    int rc = event->snapshot.has_stepped_down ? on_former_leader(r, event) : check_sender(r, event);
 
     if (rc != DKV_OK)
         return rc;
@@ -61,7 +70,6 @@ int raft__on_snapshot_received(struct raft *r, const struct raft_event *event)
 {
     raft_index index = event->snapshot.snapshot_index;
     raft_term term = event->snapshot.snapshot_term;
-    int rc;
 
     if (event->snapshot.members == NULL || index == 0 || index > RAFT_SNAPSHOT_INDEX_MAX ||
         term == 0 || term > event->snapshot.term ||
@@ -71,9 +79,9 @@ int raft__on_snapshot_received(struct raft *r, const struct raft_event *event)
         return DKV_EINVAL; /* terms never fall along a log */
     if (r->restoring)
         return RAFT_EBUSY;
-    rc = check_sender(r, event);
-    if (rc != DKV_OK)
-        return rc;
+    /* A snapshot holds only what is committed, so that of an earlier leader is as good. */
+    if (check_sender(r, event) == DKV_EINVAL || r->role == RAFT_LEADER)
+        return DKV_EINVAL;
     r->ack_due = true;
     if (index <= r->commit) { /* nothing new; the leader learns how far we are */
         if (r->matched < r->commit)
@@ -156,21 +164,27 @@ static raft_index needs_from(const struct raft *r, const struct raft_peer *p)
     }
 }
 
-/* What peers that live still need.  One that has been silent for long gets a snapshot instead, and so does
- * one that needs more than there is. */
+/* A peer that has been silent for long gets a snapshot instead, and so does one that needs more than
+ * there is. */
+raft_index raft_retain_for(const struct raft *r, raft_id member)
+{
+    uint32_t slot = raft__slot(r, member);
+    raft_index own = r->applied + 1, needs;
+
+    if (r->role != RAFT_LEADER || slot == MEMBERS_MAX || member == r->config.self ||
+        r->peers[slot].contact_us + 10 * raft_timeout_us(r) < r->now_us)
+        return own;
+    needs = needs_from(r, &r->peers[slot]);
+    return needs > r->tail.base && needs < own ? needs : own;
+}
+
 raft_index raft_retain_from(const struct raft *r)
 {
     raft_index from = r->applied + 1;
 
-    if (r->role != RAFT_LEADER)
-        return from;
     for (uint32_t i = 0; i < r->peers_count; i++) {
-        const struct raft_peer *p = &r->peers[i];
-        raft_index needs = needs_from(r, p);
+        raft_index needs = raft_retain_for(r, r->peers[i].id);
 
-        if (p->id == r->config.self || needs <= r->tail.base ||
-            p->contact_us + 10 * r->config.election_timeout_us < r->now_us)
-            continue;
         if (needs < from)
             from = needs;
     }

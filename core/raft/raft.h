@@ -92,7 +92,7 @@ enum raft_event_type {
     RAFT_REMEMBERED,         /* a peer knows what this node had acknowledged to a leader */
     RAFT_SNAPSHOT_STARTED,   /* leader: answer to want_snapshot, says which one is sent */
     RAFT_SNAPSHOT_SENT,      /* leader: answer to want_snapshot, the transfer is over */
-    RAFT_SNAPSHOT_CHUNK,     /* follower: an offer or a chunk came; RAFT_ESTALE = refuse it */
+    RAFT_SNAPSHOT_CHUNK,     /* follower: an offer or a chunk came; RAFT_ESTALE = of no leader */
     RAFT_SNAPSHOT_RECEIVED,  /* follower: completely received, verified and stored; DKV_OK: install
                                 follows in the output; RAFT_ESTALE: not needed, throw it away */
     RAFT_SNAPSHOT_STORED,    /* follower: the log's part of output.install is durable; optional */
@@ -202,6 +202,7 @@ struct raft_event {
             raft_index snapshot_index;
             raft_term snapshot_term;
             const struct raft_members *members; /* RECEIVED: in force at snapshot_index */
+            bool has_stepped_down;              /* CHUNK: the sender no longer leads */
         } snapshot;
     };
 };
@@ -389,6 +390,8 @@ uint64_t raft_proposal_credit(const struct raft *r);
 
 /* Compact only entries below this, if memory and disk allow: others need them, or this node does. */
 raft_index raft_retain_from(const struct raft *r);
+/* The same for this node and one member. */
+raft_index raft_retain_for(const struct raft *r, raft_id member);
 
 /* The election timeout in force.  It exceeds the configured one after gaps and long round trips. */
 uint64_t raft_timeout_us(const struct raft *r);

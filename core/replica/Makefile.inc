@@ -140,10 +140,13 @@ libdkvcore_a_SOURCES += \
     core/replica/snapshot/folder.h \
     core/replica/snapshot/purge.c \
     core/replica/snapshot/receive.c \
+    core/replica/snapshot/retention.c \
     core/replica/snapshot/send.c \
     core/replica/snapshot/snapshot.c \
     core/replica/snapshot/state.c \
     core/replica/snapshot/state.h \
+    core/replica/snapshot/window.c \
+    core/replica/snapshot/window.h \
     core/replica/space.c \
     core/replica/space.h \
     core/replica/start.c \

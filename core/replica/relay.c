@@ -156,6 +156,11 @@ void relay_chunk_encode(struct buf *to, const struct relay_chunk *chunk)
     buf_add_u64(to, chunk->total);
     buf_add_u32(to, chunk->len);
     buf_add(to, chunk->data, chunk->len);
+    if (chunk->round == 0)
+        return;
+    buf_add_u32(to, chunk->round);
+    buf_add_u64(to, chunk->sent_us);
+    buf_add_u8(to, chunk->has_stepped_down);
 }
 
 int relay_chunk_decode(const uint8_t *data, size_t len, struct relay_chunk *chunk_out)
@@ -167,6 +172,9 @@ int relay_chunk_decode(const uint8_t *data, size_t len, struct relay_chunk *chun
     chunk_out->total = decoder_u64(&d);
     chunk_out->len = decoder_u32(&d);
     chunk_out->data = decoder_bytes(&d, chunk_out->len);
+    chunk_out->round = decoder_left(&d) >= 4 + 8 + 1 ? decoder_u32(&d) : 0;
+    chunk_out->sent_us = chunk_out->round != 0 ? decoder_u64(&d) : 0;
+    chunk_out->has_stepped_down = chunk_out->round != 0 && decoder_u8(&d) != 0;
     if (d.failed || chunk_out->offset > chunk_out->total ||
         chunk_out->len > chunk_out->total - chunk_out->offset)
         return DKV_EINVAL;
@@ -177,6 +185,12 @@ void relay_chunk_ack_encode(struct buf *to, const struct relay_chunk_ack *ack)
 {
     encode_head(to, ack->term, ack->index, ack->offset);
     buf_add_u32(to, ack->refused);
+    if (ack->round == 0)
+        return;
+    buf_add_u32(to, ack->round);
+    buf_add_u64(to, ack->received);
+    buf_add_u64(to, ack->sent_us);
+    buf_add_u8(to, ack->has_gap);
 }
 
 int relay_chunk_ack_decode(const uint8_t *data, size_t len, struct relay_chunk_ack *ack_out)
@@ -184,5 +198,9 @@ int relay_chunk_ack_decode(const uint8_t *data, size_t len, struct relay_chunk_a
     struct decoder d = decode_head(data, len, &ack_out->term, &ack_out->index, &ack_out->offset);
 
     ack_out->refused = decoder_u32(&d);
-    return d.failed ? DKV_EINVAL : DKV_OK;
+    ack_out->round = decoder_left(&d) >= 4 + 8 + 8 + 1 ? decoder_u32(&d) : 0;
+    ack_out->received = ack_out->round != 0 ? decoder_u64(&d) : ack_out->offset;
+    ack_out->sent_us = ack_out->round != 0 ? decoder_u64(&d) : 0;
+    ack_out->has_gap = ack_out->round != 0 && decoder_u8(&d) != 0;
+    return d.failed || ack_out->received < ack_out->offset ? DKV_EINVAL : DKV_OK;
 }

@@ -64,6 +64,9 @@ struct relay_chunk {
     uint64_t offset, total; /* bytes of the file */
     const uint8_t *data;
     uint32_t len;
+    uint32_t round;        /* 0: the sender is older than 0.6, and the rest is absent */
+    uint64_t sent_us;      /* by the sender's clock */
+    bool has_stepped_down; /* The sender led in `term`, and only completes the transfer. */
 };
 
 struct relay_chunk_ack {
@@ -71,6 +74,11 @@ struct relay_chunk_ack {
     uint64_t index;
     uint64_t offset;  /* all bytes below are written; total = complete and verified */
     uint32_t refused; /* enum relay_refusal */
+
+    uint32_t round;    /* of the last chunk; 0: the rest is absent */
+    uint64_t received; /* all bytes below have arrived */
+    uint64_t sent_us;  /* of the chunk that this answers; 0: it reports a write */
+    bool has_gap;      /* That chunk could not be used. */
 };
 
 /* On the wire: append, never renumber. */

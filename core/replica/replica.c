@@ -412,6 +412,7 @@ static frame_handler_fn *const FRAME_HANDLERS[UINT8_MAX + 1] = {
     [FRAME_CLUSTER_ANSWER] = replica__on_query_answer,
     [FRAME_SNAPSHOT_CHUNK] = replica__on_chunk,
     [FRAME_SNAPSHOT_ACK] = replica__on_chunk_ack,
+    [FRAME_RETAIN] = snapshot__on_retain,
     [FRAME_SNAPSHOT_WANTED] = replica__on_snapshot_wanted,
     [FRAME_ACKNOWLEDGED] = replica__on_acknowledged,
     [FRAME_MEMBERS] = replica__on_change,

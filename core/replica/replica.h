@@ -59,6 +59,8 @@ struct replica_ops {
     bool (*recall_version)(void *ctx, raft_id member, unsigned *version_out);
     /* The free bytes on the log's disk, or UINT64_MAX if they are not known; optional. */
     uint64_t (*free_disk_bytes)(void *ctx);
+    /* The recent size of the storage, or 0 if it is not known; optional. */
+    uint64_t (*storage_bytes)(void *ctx);
     /* Fails if the data directory has files of a storage that is not in use; in a job; optional. */
     int (*check_unused_storages)(void *ctx, struct dkv_error *err);
     void (*slow_write)(const struct slow_entry *entry); /* for the slow log; optional */

@@ -145,6 +145,8 @@ bool wire_is_urgent(enum frame_type type, const struct buf *payload)
     case FRAME_RENEWED_ACK:
     case FRAME_RENEWALS_WANTED:
     case FRAME_RENEWALS:
+    case FRAME_SNAPSHOT_ACK:
+    case FRAME_RETAIN:
     case FRAME_CLOCK_WANTED:
     case FRAME_TIMING:
     case FRAME_CHOSEN:

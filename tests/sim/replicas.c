@@ -10,11 +10,22 @@
 #include "base/error.h"
 #include "base/exit_codes.h"
 #include "base/mem.h"
+#include "replica/relay.h"
 #include "world.h"
 
 static struct replicas *all_of(const struct host *n)
 {
     return node_of(n)->world->hand;
+}
+
+static size_t last_data_byte(enum frame_type type, const struct buf *payload)
+{
+    struct relay_chunk chunk;
+
+    if (type != FRAME_SNAPSHOT_CHUNK ||
+        relay_chunk_decode(payload->data, payload->len, &chunk) != DKV_OK)
+        return payload->len - 1;
+    return (size_t)(chunk.data - payload->data) + chunk.len - 1;
 }
 
 /* The switches of the test decide what becomes of a frame, where under a plan chance does. */
@@ -38,7 +49,7 @@ static bool send_frame(void *ctx, raft_id peer, enum frame_type type, const stru
         struct blob *posted = net_post(n, to, type, payload, all->now_us + is_late);
 
         if (all->damages[type])
-            posted->bytes[payload->len - 1] ^= 1;
+            posted->bytes[last_data_byte(type, payload)] ^= 1;
     }
     return true;
 }

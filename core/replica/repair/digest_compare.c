@@ -291,7 +291,8 @@ bool replica__may_share(const struct replica *r, raft_index index, uint64_t aske
 {
     if (r->differs || r->repair->compare.poll.index != 0)
         return false;
-    if (index <= r->repair->compare.agreed_index || r->now_us >= asked_us + WITNESS_US)
+    if (index <= r->repair->compare.agreed_index ||
+        r->now_us >= asked_us + max_u64(WITNESS_US, 2 * raft_timeout_us(r->raft)))
         return true;
     for (size_t i = 0; i < r->peers_count; i++) {
         if (is_witness(r, &r->peers[i]))

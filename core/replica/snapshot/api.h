@@ -10,6 +10,7 @@
 void snapshots__open(struct replica *r);
 void snapshots__close(struct replica *r);
 void snapshots__check(const struct replica *r);
+void snapshot__tick(struct replica *r);
 /* The result is borrowed. Its index is 0 if there is no file. */
 const struct snapshot_file *snapshot__newest(const struct replica *r);
 /* Sets the newest file that a start has found. */
@@ -24,7 +25,7 @@ void snapshot__want_file(struct replica *r);
 bool snapshot__lacks_space(const struct replica *r);
 /* A file is needed, and the storage plugin cannot make one. */
 bool snapshot__lacks_support(const struct replica *r);
-/* A job is writing or verifying the leader's file. */
+/* Another node's file is arriving, or is being verified. */
 bool snapshot__is_receiving(const struct replica *r);
 /* The flag cancels jobs that read a file when the node stops. Any thread may call this. */
 const atomic_bool *snapshot__stop_flag(const struct replica *r);
@@ -56,12 +57,15 @@ void snapshot__force_cut(struct replica *r, raft_index cut);
 /* True once no older snapshot is in use or on its way, so that their files can be removed. */
 bool snapshot__release_before(struct replica *r, raft_index index);
 
+/* retention.c */
+void snapshot__on_retain(struct replica *r, const struct peer_frame *frame);
+
 /* send.c */
-void snapshot__tick(struct replica *r);
 /* False unless a snapshot is being sent to the peer. */
 bool snapshot__progress(const struct replica_peer *peer, uint64_t *sent_out, uint64_t *total_out,
                         uint64_t *started_us_out);
 void replica__send_snapshot(struct replica *r, raft_id to, raft_index least);
+/* A transfer that has begun continues if the reason is that this node no longer leads. */
 void replica__stop_snapshot(struct replica *r, raft_id to);
 /* Call it before r->peers follows these members. */
 void snapshot__stop_for_removed(struct replica *r, const struct raft_members *members);

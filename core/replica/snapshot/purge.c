@@ -46,6 +46,7 @@ bool snapshot__release_before(struct replica *r, raft_index index)
     dkv_assert(is_covered(r, index));
     if ((s->making != MAKING_NOTHING && s->pinned < index) || !snapshot__drop_transfer(r, index))
         return false;
+    snapshot__stop_older(r, index);
     if (s->newest.index < index) {
         s->newest = (struct snapshot_file){0};
         s->newest_is_bad = false;

@@ -1,10 +1,12 @@
-/* The follower's side of a snapshot's transfer: writes the chunks in order and acknowledges what is
- * written.  The last acknowledgement comes when the whole file is verified and in place. */
+/* The follower's side of a snapshot's transfer: writes the chunks in order, and acknowledges their
+ * arrival and their write.  The last acknowledgement comes when the whole file is verified and in
+ * place.  Only the leader can begin a transfer, but it need not lead to the end. */
 #include "replica/snapshot/state.h"
 
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/error.h"
 #include "base/file.h"
 #include "base/log.h"
@@ -14,29 +16,60 @@
 #include "replica/addon.h"
 #include "replica/repair/api.h"
 
+enum { TICK_MAX_US = 200 * 1000, SILENCE_MIN_US = 1000 * 1000 };
+
+static void send_ack(struct replica *r, raft_id to, const struct relay_chunk_ack *ack)
+{
+    buf_reset(&r->frame);
+    relay_chunk_ack_encode(&r->frame, ack);
+    (void)replica__send(r, to, FRAME_SNAPSHOT_ACK, &r->frame);
+}
+
 static void acknowledge(struct replica *r, raft_id to, uint64_t term, raft_index index,
                         uint64_t offset, enum relay_refusal refused)
 {
     struct relay_chunk_ack ack = {
         .term = term, .index = index, .offset = offset, .refused = refused};
 
-    buf_reset(&r->frame);
-    relay_chunk_ack_encode(&r->frame, &ack);
-    (void)replica__send(r, to, FRAME_SNAPSHOT_ACK, &r->frame);
+    send_ack(r, to, &ack);
 }
 
-static void chunk_free(struct snapshot_chunk *chunk)
+/* `chunk` has just arrived, or is NULL after a write. */
+static void report_progress(struct replica *r, const struct relay_chunk *chunk)
 {
-    blob_unref(chunk->payload);
-    free(chunk);
+    const struct snapshot_receiver *in = &r->snapshots->receiver;
+    struct relay_chunk_ack ack = {.term = in->term,
+                                  .index = in->what.index,
+                                  .offset = min_u64(in->written, in->total - 1),
+                                  .round = in->round,
+                                  .received = in->queued};
+
+    if (chunk != NULL) {
+        ack.sent_us = chunk->sent_us;
+        ack.has_gap = chunk->offset + chunk->len > in->queued;
+    }
+    send_ack(r, in->from, &ack);
+}
+
+/* Gives the number of their bytes. */
+static uint64_t free_chunks(struct list *chunks)
+{
+    struct list *node;
+    uint64_t bytes = 0;
+
+    while ((node = list_pop(chunks)) != NULL) {
+        struct snapshot_chunk *chunk = container_of(node, struct snapshot_chunk, link);
+
+        bytes += chunk->len;
+        blob_unref(chunk->payload);
+        free(chunk);
+    }
+    return bytes;
 }
 
 static void drop_chunks(struct snapshot_receiver *in)
 {
-    struct list *node;
-
-    while ((node = list_pop(&in->chunks)) != NULL)
-        chunk_free(container_of(node, struct snapshot_chunk, link));
+    (void)free_chunks(&in->chunks);
 }
 
 static void write_next(struct replica *r);
@@ -55,15 +88,19 @@ static void write_work(struct replica_job *job)
 {
     struct snapshot_receiver *in = container_of(job, struct snapshot_receiver, job);
     struct fs *fs = in->job.replica->env->fs;
+    uint64_t offset = in->batch_offset;
 
     in->status = DKV_OK;
-    if (in->chunk_offset == 0) {
+    if (offset == 0) {
         discard(in);
-        in->status = fs->ops->open(fs, SNAPSHOT_RECV_TMP, FS_WRITE | FS_CREATE, &in->file);
-    }
-    if (in->status == DKV_OK)
         in->status =
-            file_write_paced(in->file, in->chunk->data, in->chunk->len, in->chunk_offset, false);
+            fs->ops->open(fs, SNAPSHOT_RECV_TMP, FS_WRITE | FS_CREATE | FS_BULK, &in->file);
+    }
+    FOR_EACH (snapshot_chunk, chunk, &in->batch, link) {
+        if (in->status == DKV_OK)
+            in->status = file_write_paced(in->file, chunk->data, chunk->len, offset, false);
+        offset += chunk->len;
+    }
     if (in->status != DKV_OK)
         discard(in);
 }
@@ -140,6 +177,7 @@ static void tell_raft(struct replica *r)
     if (in->what.index <= status.durable && raft_term_at(r->raft, in->what.index) == in->what.term)
         snapshot__note_startable(r, in->what.index);
     acknowledge(r, in->from, in->term, in->what.index, in->total, RELAY_NOT_REFUSED);
+    in->completed = in->what.index;
     in->what.index = 0;
     free(members);
 }
@@ -165,12 +203,10 @@ static void write_done(struct replica_job *job)
 {
     struct snapshot_receiver *in = container_of(job, struct snapshot_receiver, job);
     struct replica *r = job->replica;
-    uint32_t len = in->chunk->len;
+    uint64_t len = free_chunks(&in->batch);
 
-    chunk_free(in->chunk);
-    in->chunk = NULL;
     if (in->is_restarted) {
-        in->is_restarted = false; /* the chunk was of a transfer that is over */
+        in->is_restarted = false; /* the batch was of a transfer that is over */
         write_next(r);
         return;
     }
@@ -181,16 +217,15 @@ static void write_done(struct replica_job *job)
         return;
     }
     in->written += len;
+    dkv_assert(in->written <= in->queued);
     site_pass("receive.chunk_written");
-    if (in->written < in->total)
-        acknowledge(r, in->from, in->term, in->what.index, in->written, RELAY_NOT_REFUSED);
+    report_progress(r, NULL);
     write_next(r);
 }
 
 static void write_next(struct replica *r)
 {
     struct snapshot_receiver *in = &r->snapshots->receiver;
-    struct list *node;
 
     if (in->job.is_busy || in->what.index == 0)
         return;
@@ -203,11 +238,11 @@ static void write_next(struct replica *r)
         replica__submit(r, ENV_QUEUE_SNAPSHOTS, &in->job, finish_work, finish_done);
         return;
     }
-    node = list_pop(&in->chunks);
-    if (node == NULL)
+    if (list_is_empty(&in->chunks))
         return;
-    in->chunk = container_of(node, struct snapshot_chunk, link);
-    in->chunk_offset = in->written;
+    /* The job may wait behind slow syncs of others, so it takes all that has arrived. */
+    list_splice(&in->batch, &in->chunks);
+    in->batch_offset = in->written;
     replica__submit(r, ENV_QUEUE_BACKGROUND, &in->job, write_work, write_done);
 }
 
@@ -222,10 +257,10 @@ static void begin(struct replica *r, raft_id from, const struct relay_chunk *chu
     in->from = from;
     in->what = (struct snapshot_file){chunk->index, chunk->snapshot_term};
     in->total = chunk->total;
-    in->queued = in->written = 0;
+    in->queued = in->written = in->age_us = in->completed = 0;
 }
 
-static bool raft_wants(struct replica *r, raft_id from, const struct relay_chunk *chunk)
+static bool is_from_leader(struct replica *r, raft_id from, const struct relay_chunk *chunk)
 {
     struct raft_event event = {.type = RAFT_SNAPSHOT_CHUNK};
 
@@ -233,18 +268,26 @@ static bool raft_wants(struct replica *r, raft_id from, const struct relay_chunk
     event.snapshot.term = chunk->term;
     event.snapshot.snapshot_index = chunk->index;
     event.snapshot.snapshot_term = chunk->snapshot_term;
+    event.snapshot.has_stepped_down = chunk->has_stepped_down;
     return replica__step(r, &event) == DKV_OK;
 }
 
+/* Chunks vary in size, so one that is sent again may overlap the end of what has arrived. */
 static void queue_chunk(struct snapshot_receiver *in, struct blob *payload,
                         const struct relay_chunk *chunk)
 {
-    struct snapshot_chunk *c = xmalloc(sizeof(*c));
+    uint64_t end = chunk->offset + chunk->len;
+    struct snapshot_chunk *c;
 
-    *c = (struct snapshot_chunk){
-        .payload = blob_ref(payload), .data = chunk->data, .len = chunk->len};
+    if (chunk->offset > in->queued || end <= in->queued ||
+        in->queued - in->written >= SNAPSHOT_UNWRITTEN_MAX)
+        return;
+    c = xmalloc(sizeof(*c));
+    *c = (struct snapshot_chunk){.payload = blob_ref(payload),
+                                 .data = chunk->data + (in->queued - chunk->offset),
+                                 .len = (uint32_t)(end - in->queued)};
     list_push(&in->chunks, &c->link);
-    in->queued += chunk->len;
+    in->queued = end;
 }
 
 /* Else a file would be received that Raft can only refuse, and that is newer than any other. */
@@ -255,38 +298,50 @@ static bool is_possible(const struct relay_chunk *chunk)
            chunk->snapshot_term <= chunk->term;
 }
 
+/* False if the chunk neither continues the transfer nor begins another. */
+static bool admit_chunk(struct replica *r, raft_id from, const struct relay_chunk *chunk)
+{
+    struct snapshot_receiver *in = &r->snapshots->receiver;
+    bool is_able = !r->config.is_volatile && !r->is_stopping && r->snapshots->install.index == 0;
+    bool is_leader = is_able && is_from_leader(r, from, chunk);
+    bool is_same_source = in->from == from && in->total == chunk->total;
+    bool continues = is_same_source && in->what.index == chunk->index;
+
+    /* The last acknowledgement is still on its way, or was lost. */
+    if (is_same_source && in->completed == chunk->index && chunk->offset > 0) {
+        acknowledge(r, from, chunk->term, chunk->index, chunk->total, RELAY_NOT_REFUSED);
+        return false;
+    }
+    if (!is_able || (!is_leader && !continues)) {
+        acknowledge(r, from, chunk->term, chunk->index, 0, RELAY_REFUSED);
+        return false;
+    }
+    if (!continues) {
+        if (in->is_finishing || (in->is_restarted && in->job.is_busy))
+            return false; /* A job of an older transfer is under way, and the chunk comes again. */
+        begin(r, from, chunk);
+    }
+    if (is_leader)
+        in->term = chunk->term;
+    return true;
+}
+
 void replica__on_chunk(struct replica *r, const struct peer_frame *frame)
 {
     struct snapshot_receiver *in = &r->snapshots->receiver;
     struct relay_chunk chunk;
-    uint64_t window = (uint64_t)SNAPSHOT_WINDOW_CHUNKS * 2 * r->config.chunk_bytes;
 
     if (relay_chunk_decode(frame->payload->bytes, frame->payload->len, &chunk) != DKV_OK ||
         !is_possible(&chunk)) {
         r->frames_refused++;
         return;
     }
-    if (r->config.is_volatile || r->is_stopping || r->snapshots->install.index != 0 ||
-        !raft_wants(r, frame->from, &chunk)) {
-        acknowledge(r, frame->from, chunk.term, chunk.index, 0, RELAY_REFUSED);
+    if (!admit_chunk(r, frame->from, &chunk))
         return;
-    }
-    if (in->is_finishing) {
-        /* The check of a large file can take longer than the leader waits for a sign of life. */
-        if (in->what.index == chunk.index && in->from == frame->from && in->term == chunk.term)
-            acknowledge(r, in->from, in->term, chunk.index, in->chunk_offset, RELAY_NOT_REFUSED);
-        return;
-    }
-    if (in->what.index != chunk.index || in->from != frame->from || in->total != chunk.total) {
-        if (in->is_restarted && in->job.is_busy)
-            return; /* one write of an older transfer is still under way; the chunk comes again */
-        begin(r, frame->from, &chunk);
-    }
-    in->term = chunk.term;
-    if (chunk.offset == in->queued && in->queued - in->written < window)
-        queue_chunk(in, frame->payload, &chunk);
-    else
-        acknowledge(r, frame->from, chunk.term, chunk.index, in->written, RELAY_NOT_REFUSED);
+    in->round = chunk.round;
+    in->silence_us = 0;
+    queue_chunk(in, frame->payload, &chunk);
+    report_progress(r, &chunk);
     write_next(r);
 }
 
@@ -317,12 +372,37 @@ bool snapshot__drop_transfer(struct replica *r, raft_index least)
     return false;
 }
 
+/* Another node would begin at zero, so the patience grows with what would be lost. */
+bool snapshot__has_live_source(const struct replica *r)
+{
+    const struct snapshot_receiver *in = &r->snapshots->receiver;
+    uint64_t patience_us = SILENCE_MIN_US + 2 * raft_timeout_us(r->raft) + in->age_us / 4;
+
+    return in->what.index != 0 &&
+           (in->queued == in->total || in->silence_us < min_u64(patience_us, SNAPSHOT_GIVE_UP_US));
+}
+
+void snapshot__receiver_tick(struct replica *r)
+{
+    struct snapshot_receiver *in = &r->snapshots->receiver;
+    uint64_t passed_us = min_u64(r->now_us - in->ticked_us, TICK_MAX_US);
+
+    in->ticked_us = r->now_us;
+    if (in->what.index == 0)
+        return;
+    in->age_us += passed_us;
+    in->silence_us += passed_us;
+    /* A leader with a longer log has made the file needless. */
+    if (r->state.index >= in->what.index && !replica__lacks_valid_state(r) &&
+        (in->from != r->leader || !snapshot__has_live_source(r)))
+        (void)snapshot__drop_transfer(r, UINT64_MAX);
+}
+
 void snapshot__receiver_fini(struct replica *r)
 {
     struct snapshot_receiver *in = &r->snapshots->receiver;
 
     drop_chunks(in);
-    if (in->chunk != NULL)
-        chunk_free(in->chunk);
+    (void)free_chunks(&in->batch);
     file_close(in->file);
 }

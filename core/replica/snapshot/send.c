@@ -1,16 +1,25 @@
-/* The leader's side of a snapshot's transfer: reads a file and keeps a few chunks in flight.  Lost
- * chunks are sent again from the last acknowledgement. */
+/* The sending side of a snapshot's transfer: reads a file and keeps a window of it in flight.
+ *
+ * No time-out can tell a lost chunk from a slow line.  So a sender that has to wait only repeats its
+ * last byte, and goes back when the receiver reports a gap.
+ *
+ * The files of two nodes differ, so a leader that steps down completes its transfers, and the next
+ * one waits for them. */
 #include "replica/snapshot/state.h"
 
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "base/error.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "replica/repair/api.h"
 
-enum { RESEND_US = 1000 * 1000, GIVE_UP_US = 60 * 1000 * 1000 };
+enum { PROBE_US = 250 * 1000, RESEND_MIN_US = 1000 * 1000, RESEND_MAX_US = 16 * 1000 * 1000 };
+enum { BLOCK_CHUNKS = 16, BLOCK_BYTES_MAX = 4 << 20 };
+
+enum send_end { SEND_DONE, SEND_FAILED, SEND_CANCELED };
 
 static void report(struct replica *r, raft_id peer, raft_index index, bool ok)
 {
@@ -29,17 +38,20 @@ static void sender_free(struct snapshot_sender *s)
     if (peer != NULL && peer->sender == s)
         peer->sender = NULL;
     file_close(s->file);
-    buf_fini(&s->chunk);
+    buf_fini(&s->block);
     free(s);
 }
 
 /* Raft hears of the end, unless it asked for it. */
-static void sender_end(struct snapshot_sender *s, bool ok, bool tell)
+static void sender_end(struct snapshot_sender *s, enum send_end end)
 {
     struct replica_peer *peer = replica__peer(s->replica, s->peer);
+    raft_index index = s->what.index != 0 ? s->what.index : s->awaited;
 
-    if (tell)
-        report(s->replica, s->peer, s->what.index, ok);
+    if (end == SEND_DONE)
+        snapshot__retain_after(s->replica, s->peer, index);
+    if (end != SEND_CANCELED)
+        report(s->replica, s->peer, index, end == SEND_DONE);
     if (peer != NULL && peer->sender == s)
         peer->sender = NULL;
     s->is_over = true;
@@ -47,6 +59,7 @@ static void sender_end(struct snapshot_sender *s, bool ok, bool tell)
         sender_free(s);
 }
 
+/* The job may wait behind slow syncs of others, so it reads many chunks. */
 static void read_work(struct replica_job *job)
 {
     struct snapshot_sender *s = container_of(job, struct snapshot_sender, job);
@@ -60,31 +73,57 @@ static void read_work(struct replica_job *job)
     }
     if (s->status == DKV_OK && s->file_bytes == 0)
         s->status = fs->ops->size(s->file, &s->file_bytes);
-    buf_reset(&s->chunk);
-    if (s->status == DKV_OK)
-        s->status = file_read(s->file, s->sent, s->replica->config.chunk_bytes, &s->chunk);
-    if (s->status == DKV_OK && s->chunk.len == 0)
+    buf_reset(&s->block);
+    for (int i = 0; i < BLOCK_CHUNKS && s->block.len < BLOCK_BYTES_MAX && s->status == DKV_OK; i++)
+        s->status = file_read(s->file, s->block_offset + s->block.len,
+                              s->replica->config.chunk_bytes, &s->block);
+    if (s->status == DKV_OK &&
+        (s->block.len == 0 || s->block_offset + s->block.len > s->file_bytes))
         s->status = DKV_EIO;
 }
 
-static void read_next(struct snapshot_sender *s);
+static void send_more(struct snapshot_sender *s);
 
-static bool send_chunk(struct snapshot_sender *s)
+static bool has_stepped_down(const struct snapshot_sender *s)
+{
+    return s->replica->role != RAFT_LEADER || s->replica->term != s->term;
+}
+
+/* Release 0.5 takes every chunk for a sign that its sender leads. */
+static bool outlasts_leadership(const struct snapshot_sender *s)
+{
+    return s->has_rounds && !s->replica->differs;
+}
+
+static bool may_send(const struct snapshot_sender *s)
+{
+    return (!has_stepped_down(s) || outlasts_leadership(s)) &&
+           replica__may_share(s->replica, s->what.index, s->started_us);
+}
+
+static bool send_chunk(struct snapshot_sender *s, uint64_t offset, const uint8_t *data,
+                       uint32_t len)
 {
     struct replica *r = s->replica;
-    struct relay_chunk chunk = {.term = r->term,
+    struct relay_chunk chunk = {.term = s->term,
                                 .index = s->what.index,
                                 .snapshot_term = s->what.term,
-                                .offset = s->sent,
+                                .offset = offset,
                                 .total = s->total,
-                                .data = s->chunk.data,
-                                .len = (uint32_t)s->chunk.len};
+                                .data = data,
+                                .len = len,
+                                .round = s->round,
+                                .sent_us = r->now_us,
+                                .has_stepped_down = has_stepped_down(s)};
 
+    dkv_assert(len > 0 && offset + len <= s->total);
     buf_reset(&r->frame);
     relay_chunk_encode(&r->frame, &chunk);
-    if (r->role != RAFT_LEADER || !replica__send(r, s->peer, FRAME_SNAPSHOT_CHUNK, &r->frame))
+    if (!replica__send(r, s->peer, FRAME_SNAPSHOT_CHUNK, &r->frame))
         return false;
-    s->sent += s->chunk.len;
+    s->sent_us = r->now_us;
+    s->probe_offset = offset + len - 1;
+    s->probe_byte = data[len - 1];
     return true;
 }
 
@@ -99,7 +138,7 @@ static void give_up_file(struct snapshot_sender *s)
               LOG_STR("err", status_text(s->status)), LOG_END);
     if (s->status != DKV_EUNAVAIL) /* descriptors that are short pass */
         snapshot__distrust(s->replica, &s->what);
-    sender_end(s, false, true);
+    sender_end(s, SEND_FAILED);
 }
 
 static void read_done(struct replica_job *job)
@@ -115,43 +154,72 @@ static void read_done(struct replica_job *job)
         return;
     }
     s->total = s->file_bytes;
-    if (send_chunk(s))
-        read_next(s); /* else a tick tries again: the peer is away, or its queue full */
+    send_more(s);
 }
 
-static void read_next(struct snapshot_sender *s)
+static bool has_room(const struct snapshot_sender *s)
 {
-    uint64_t window = (uint64_t)SNAPSHOT_WINDOW_CHUNKS * s->replica->config.chunk_bytes;
+    dkv_assert(s->written <= s->received && s->received <= s->sent);
+    return s->sent - s->received < s->window.bytes && s->sent - s->written < SNAPSHOT_UNWRITTEN_MAX;
+}
 
-    if (s->job.is_busy || s->what.index == 0 || (s->total > 0 && s->sent == s->total) ||
-        s->sent - s->acked >= window ||
-        !replica__may_share(s->replica, s->what.index, s->started_us))
-        return;
-    replica__submit(s->replica, ENV_QUEUE_BACKGROUND, &s->job, read_work, read_done);
+static void send_more(struct snapshot_sender *s)
+{
+    while (!s->job.is_busy && (s->total == 0 || s->sent < s->total) && may_send(s)) {
+        uint64_t block_end = s->block_offset + s->block.len;
+        uint32_t len;
+
+        if (s->sent < s->block_offset || s->sent >= block_end) {
+            s->block_offset = s->sent;
+            replica__submit(s->replica, ENV_QUEUE_BACKGROUND, &s->job, read_work, read_done);
+            return;
+        }
+        len = (uint32_t)min_u64(snapshot_window_chunk_bytes(&s->window), block_end - s->sent);
+        if (!has_room(s) ||
+            !send_chunk(s, s->sent, s->block.data + (s->sent - s->block_offset), len))
+            return; /* An acknowledgement or a tick continues. */
+        s->sent += len;
+    }
+}
+
+static void report_start(const struct snapshot_sender *s)
+{
+    struct raft_event event = {.type = RAFT_SNAPSHOT_STARTED};
+
+    event.sent.peer = s->peer;
+    event.sent.index = s->what.index;
+    (void)replica__step(s->replica, &event);
 }
 
 static void start(struct snapshot_sender *s, const struct snapshot_file *file)
 {
-    struct raft_event event = {.type = RAFT_SNAPSHOT_STARTED};
     struct replica *r = s->replica;
 
     s->what = *file;
-    s->started_us = s->progress_us = r->now_us;
-    event.sent.peer = s->peer;
-    event.sent.index = file->index;
+    s->started_us = s->answered_us = r->now_us;
+    s->round = 1;
+    s->resend_after_us = RESEND_MIN_US;
+    snapshot_window_init(&s->window, r->config.chunk_bytes);
     log_info("snapshot", "snapshot.sending", "sending a snapshot to a follower",
              LOG_STR("peer", replica__peer(r, s->peer)->member.name), LOG_U64("index", file->index),
              LOG_END);
-    (void)replica__step(r, &event);
+    report_start(s);
     replica__ask_witnesses(r);
-    read_next(s);
+    send_more(s);
 }
 
 static void start_or_wait(struct replica *r, struct snapshot_sender *s)
 {
     struct snapshots *all = r->snapshots;
+    raft_index other = snapshot__sent_by_other(r, s->peer);
 
-    if (all->newest.index > 0 && all->newest.index >= s->least && !all->newest_is_bad)
+    if (snapshot__awaits_request(r, s->peer))
+        return;
+    if (other != 0 && other >= s->least)
+        s->awaited = other;
+    else if (s->awaited != 0)
+        sender_end(s, SEND_DONE); /* Raft's next probe finds out whether it has arrived. */
+    else if (all->newest.index > 0 && all->newest.index >= s->least && !all->newest_is_bad)
         start(s, &all->newest);
     else
         all->file_wanted = true;
@@ -167,15 +235,23 @@ void replica__send_snapshot(struct replica *r, raft_id to, raft_index least)
         report(r, to, 0, false);
         return;
     }
-    replica__stop_snapshot(r, to); /* Raft has forgotten the one before */
+    raft_status(r->raft, &status);
+    least = max_u64(least, status.compacted);
+    s = peer->sender;
+    if (s != NULL && s->what.index != 0 && s->what.index >= least) {
+        s->term = r->term;
+        report_start(s);
+        return;
+    }
+    if (s != NULL)
+        sender_end(s, SEND_CANCELED);
     s = xcalloc(1, sizeof(*s));
     s->replica = r;
     s->peer = to;
-    s->started_us = r->now_us;
+    s->least = least;
+    s->first_term = s->term = r->term;
     s->job.queued.drop = read_dropped;
     peer->sender = s;
-    raft_status(r->raft, &status);
-    s->least = least > status.compacted ? least : status.compacted;
     start_or_wait(r, s);
 }
 
@@ -193,16 +269,65 @@ void replica__stop_snapshot(struct replica *r, raft_id to)
 {
     struct replica_peer *peer = replica__peer(r, to);
 
-    if (peer != NULL && peer->sender != NULL)
-        sender_end(peer->sender, false, false);
+    if (peer != NULL && peer->sender != NULL &&
+        !(has_stepped_down(peer->sender) && outlasts_leadership(peer->sender)))
+        sender_end(peer->sender, SEND_CANCELED);
 }
 
 void snapshot__stop_for_removed(struct replica *r, const struct raft_members *members)
 {
     for (size_t i = 0; i < r->peers_count; i++) {
-        if (raft_members_find(members, r->peers[i].member.id) == NULL)
-            replica__stop_snapshot(r, r->peers[i].member.id);
+        if (r->peers[i].sender != NULL && raft_members_find(members, r->peers[i].member.id) == NULL)
+            sender_end(r->peers[i].sender, SEND_CANCELED);
     }
+}
+
+void snapshot__stop_older(struct replica *r, raft_index least)
+{
+    for (size_t i = 0; i < r->peers_count; i++) {
+        struct snapshot_sender *s = r->peers[i].sender;
+
+        if (s != NULL && s->what.index != 0 && s->what.index < least)
+            sender_end(s, SEND_FAILED);
+    }
+}
+
+static void take_progress(struct snapshot_sender *s, const struct relay_chunk_ack *ack)
+{
+    uint64_t now_us = s->replica->now_us;
+
+    s->has_rounds = true;
+    if (ack->round != s->round)
+        return;
+    if (ack->has_gap || ack->received < s->received || ack->received > s->sent) {
+        s->sent = ack->received;
+        s->round++;
+    } else if (ack->sent_us != 0 && ack->sent_us <= now_us) {
+        snapshot_window_update(&s->window, ack->received - s->received, now_us - ack->sent_us);
+    }
+    s->written = ack->offset;
+    s->received = ack->received;
+}
+
+/* Release 0.5 only says what it has written.  If probes arrive and that stays the same, a chunk is
+ * lost or its disk is slow. */
+static void take_old_progress(struct snapshot_sender *s, uint64_t written)
+{
+    uint64_t now_us = s->replica->now_us;
+
+    s->has_rounds = false;
+    snapshot_window_fix(&s->window);
+    if (written != s->written) {
+        s->sent = written < s->written ? written : max_u64(s->sent, written);
+        s->stalled_us = 0;
+    } else if (s->stalled_us == 0) {
+        s->stalled_us = now_us;
+    } else if (now_us >= s->stalled_us + s->resend_after_us) {
+        s->sent = written;
+        s->stalled_us = 0;
+        s->resend_after_us = min_u64(2 * s->resend_after_us, RESEND_MAX_US);
+    }
+    s->written = s->received = written;
 }
 
 void replica__on_chunk_ack(struct replica *r, const struct peer_frame *frame)
@@ -217,60 +342,49 @@ void replica__on_chunk_ack(struct replica *r, const struct peer_frame *frame)
         return;
     }
     s = peer->sender;
-    if (s == NULL || ack.index != s->what.index || ack.term != r->term || ack.offset > s->total)
+    if (s == NULL || ack.index != s->what.index || ack.term < s->first_term || ack.term > s->term ||
+        ack.offset > s->total || ack.received > s->total)
         return;
-    if (s->total == 0)
+    if (s->sent_us == 0)
         return; /* of an earlier transfer: nothing was sent yet */
-    s->progress_us = r->now_us;
+    s->answered_us = r->now_us;
     if (ack.refused == RELAY_DAMAGED) {
         log_error("snapshot", "snapshot.damaged", "a follower finds the snapshot corrupted",
                   LOG_STR("peer", peer->member.name), LOG_U64("index", ack.index), LOG_END);
         snapshot__distrust(r, &s->what);
     }
     if (ack.refused != RELAY_NOT_REFUSED) {
-        sender_end(s, false, true);
+        sender_end(s, SEND_FAILED);
         return;
     }
     if (ack.offset == s->total) {
-        sender_end(s, true, true);
+        sender_end(s, SEND_DONE);
         return;
     }
-    if (ack.offset < s->acked && !s->job.is_busy)
-        s->sent = ack.offset; /* the receiver began again */
-    s->acked = ack.offset;
-    if (s->sent < s->acked && !s->job.is_busy)
-        s->sent = s->acked;
-    read_next(s);
-}
-
-/* When all was sent, the follower may need a while to check the file. */
-static bool is_time_to_resend(const struct replica *r, const struct snapshot_sender *s)
-{
-    if (s->sent != s->total)
-        return r->now_us > s->progress_us + RESEND_US;
-    return r->now_us > s->progress_us + 5 * RESEND_US && r->now_us > s->resent_us + 2 * RESEND_US;
+    if (ack.round != 0)
+        take_progress(s, &ack);
+    else
+        take_old_progress(s, ack.offset);
+    send_more(s);
 }
 
 static void sender_tick(struct replica *r, struct snapshot_sender *s)
 {
-    if (r->role != RAFT_LEADER) { /* Raft does not know of those that a peer has asked for */
-        sender_end(s, false, false);
-        return;
+    /* Raft does not know of the transfers that a peer has asked for. */
+    if (has_stepped_down(s) && !outlasts_leadership(s)) {
+        sender_end(s, SEND_CANCELED);
+    } else if (s->what.index == 0) {
+        start_or_wait(r, s);
+    } else if (r->now_us > s->answered_us + SNAPSHOT_GIVE_UP_US && !s->job.is_busy) {
+        sender_end(s, SEND_FAILED);
+    } else {
+        send_more(s);
+        if (s->sent_us != 0 && r->now_us >= s->sent_us + PROBE_US && may_send(s))
+            (void)send_chunk(s, s->probe_offset, &s->probe_byte, 1);
     }
-    if (s->what.index == 0 || s->job.is_busy)
-        return;
-    if (r->now_us > s->progress_us + GIVE_UP_US) {
-        sender_end(s, false, true);
-        return;
-    }
-    if (is_time_to_resend(r, s)) {
-        s->sent = s->acked;
-        s->resent_us = r->now_us;
-    }
-    read_next(s);
 }
 
-void snapshot__tick(struct replica *r)
+void snapshot__senders_tick(struct replica *r)
 {
     for (size_t i = 0; i < r->peers_count; i++) {
         if (r->peers[i].sender != NULL)
@@ -285,7 +399,7 @@ bool snapshot__progress(const struct replica_peer *peer, uint64_t *sent_out, uin
 
     if (s == NULL || s->total == 0)
         return false;
-    *sent_out = s->acked;
+    *sent_out = s->written;
     *total_out = s->total;
     *started_us_out = s->started_us;
     return true;

@@ -91,21 +91,10 @@ static uint32_t encode_members(const struct raft_members *members, uint8_t **to)
     return (uint32_t)raft_members_encode(members, *to);
 }
 
-/* The first entry that a peer that lives still needs, or will when it has the snapshot that is made for
- * it. */
-static raft_index first_wanted(const struct replica *r)
-{
-    const struct snapshots *s = r->snapshots;
-    bool is_made = s->making == MAKING_PIN || s->making == MAKING_FILE;
-    raft_index first = raft_retain_from(r->raft);
-
-    return s->file_wanted && is_made && s->pinned < first ? s->pinned + 1 : first;
-}
-
 /* Up to where the log can be cut without harm to others, as long as that is within limits. */
 static raft_index harmless_cut(const struct replica *r)
 {
-    raft_index wanted = first_wanted(r), forget = repair__compact_through(r);
+    raft_index wanted = snapshot__first_wanted(r), forget = repair__compact_through(r);
     raft_index cut = hooks__compaction_limit(r);
 
     if (!replica__is_full(r) &&
@@ -174,7 +163,8 @@ static raft_index cut_point(const struct replica *r, raft_index safe)
  * why. */
 static void tell_if_harmful(const struct replica *r, raft_index cut)
 {
-    if (r->role != RAFT_LEADER || cut < first_wanted(r) || cut <= repair__compact_through(r))
+    if (r->role != RAFT_LEADER || cut < snapshot__first_wanted(r) ||
+        cut <= repair__compact_through(r))
         return;
     log_warn(
         "snapshot", "snapshot.log_given_up",

@@ -11,6 +11,7 @@ void snapshots__open(struct replica *r)
 {
     r->snapshots = xcalloc(1, sizeof(*r->snapshots));
     list_init(&r->snapshots->receiver.chunks);
+    list_init(&r->snapshots->receiver.batch);
 }
 
 void snapshots__close(struct replica *r)
@@ -33,6 +34,13 @@ void snapshots__check(const struct replica *r)
     dkv_assert(s->older == 0 || s->older < s->startable);
     dkv_assert(r->is_restoring == (s->install.index != 0));
     dkv_assert(s->restore_again_us == 0 || r->is_restoring);
+}
+
+void snapshot__tick(struct replica *r)
+{
+    snapshot__senders_tick(r);
+    snapshot__receiver_tick(r);
+    snapshot__retention_tick(r);
 }
 
 const struct snapshot_file *snapshot__newest(const struct replica *r)
@@ -95,7 +103,7 @@ bool snapshot__lacks_support(const struct replica *r)
 
 bool snapshot__is_receiving(const struct replica *r)
 {
-    return r->snapshots->receiver.job.is_busy;
+    return r->snapshots->receiver.job.is_busy || snapshot__has_live_source(r);
 }
 
 const atomic_bool *snapshot__stop_flag(const struct replica *r)

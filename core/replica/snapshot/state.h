@@ -4,24 +4,40 @@
 #define REPLICA_SNAPSHOT_STATE_H
 
 #include "replica/snapshot/api.h"
+#include "replica/snapshot/window.h"
 
 #define SNAPSHOT_BYTES_MAX (1ull << 46) /* a peer that says more is not to be believed */
-enum { SNAPSHOT_WINDOW_CHUNKS = 4 };
+enum {
+    SNAPSHOT_UNWRITTEN_MAX = 32 << 20,     /* bytes that a receiver holds while its disk syncs */
+    SNAPSHOT_GIVE_UP_US = 60 * 1000 * 1000 /* so long the other side of a transfer may be silent */
+};
 
 enum snapshot_making { MAKING_NOTHING, MAKING_SYNC, MAKING_PIN, MAKING_FILE };
 
-/* The leader's side of one transfer. */
+/* The side of a transfer that has the file.  It began as the leader. */
 struct snapshot_sender {
     struct replica *replica;
     raft_id peer;
-    struct snapshot_file what; /* index 0: waits for a file to be made */
-    raft_index least;          /* an older file is of no use to the peer */
-    struct replica_job job;
-    bool is_over; /* It is freed when the job comes back. */
+    struct snapshot_file what;  /* index 0: waits for a file to be made, or for `awaited` */
+    raft_index least;           /* an older file is of no use to the peer */
+    raft_index awaited;         /* The peer gets this snapshot from an earlier leader; 0: none. */
+    raft_term first_term, term; /* in which this node led and was asked for the transfer */
+    bool is_over;               /* It is freed when the job comes back. */
+
+    uint64_t total; /* 0: not known yet */
+    uint64_t written, received, sent;
+    struct snapshot_window window;
+    uint32_t round; /* It rises when `sent` jumps, which outdates the answers that are under way. */
+    bool has_rounds; /* The peer's answers have them, so it is of release 0.6 or later. */
+    uint64_t started_us, answered_us, sent_us;
+    uint64_t stalled_us, resend_after_us; /* only without rounds; stalled_us 0: it is not */
+    uint64_t probe_offset;                /* of the last byte that was sent */
+    uint8_t probe_byte;
+
+    struct replica_job job; /* While it is busy, it owns the rest. */
     struct fs_file *file;
-    uint64_t total, acked, sent; /* total 0: not known yet */
-    uint64_t started_us, progress_us, resent_us;
-    struct buf chunk;
+    struct buf block; /* the part of the file that was read last */
+    uint64_t block_offset;
     uint64_t file_bytes; /* as the job found it; its done() makes it the total */
     int status;
 };
@@ -41,16 +57,34 @@ struct snapshot_receiver {
     struct snapshot_file what; /* index 0: nothing is received */
     uint64_t total, queued, written;
     struct list chunks;
+    uint32_t round; /* of the last chunk */
+    /* How long the transfer has run, and its sender been silent, without this node's own pauses. */
+    uint64_t age_us, silence_us, ticked_us;
+    raft_index completed; /* of the last transfer, until another begins; 0: none */
     struct replica_job job;
     raft_index keep_from; /* startable when the finishing job was submitted */
     bool is_finishing;
     bool is_restarted; /* the write under way belongs to a transfer that is over */
     struct fs_file *file;
-    struct snapshot_chunk *chunk; /* being written, */
-    uint64_t chunk_offset;        /* at this place; `written` may be another transfer's by then */
+    struct list batch;     /* the chunks that are being written, */
+    uint64_t batch_offset; /* at this place; `written` may be another transfer's by then */
     struct kv_snapshot_info *info;
     struct dkv_error err;
     int status;
+};
+
+/* FRAME_RETAIN: the log that a node needs, for itself or for a member that it brings up to date. */
+struct retention_request {
+    raft_index first; /* 0: none */
+    raft_id source;   /* It sends the node the snapshot that ends before `first`; 0: nobody does. */
+    uint64_t at_us;   /* when it was sent or received */
+};
+
+struct retention_peer {
+    raft_id id;
+    struct retention_request request;
+    /* It has got a snapshot of the first index, and catches up until it has the second; 0: no. */
+    raft_index snapshot_index, caught_up_index;
 };
 
 struct snapshots {
@@ -84,6 +118,8 @@ struct snapshots {
     raft_index swept; /* The files before this index are removed, or that job removes them. */
 
     struct snapshot_receiver receiver;
+    struct retention_request requested;           /* by this node */
+    struct retention_peer retention[MEMBERS_MAX]; /* in no order */
 
     struct raft_install install; /* index 0: none under way */
     uint8_t *install_members;
@@ -96,11 +132,26 @@ struct snapshots {
 void snapshot__compact_log(struct replica *r, raft_index cut);
 void snapshot__note_newest(struct replica *r, const struct snapshot_file *file);
 
+/* retention.c */
+/* The first entry that this node or a member that catches up still needs. */
+raft_index snapshot__first_wanted(const struct replica *r);
+/* The index of the snapshot that the peer is getting from another node, or 0. */
+raft_index snapshot__sent_by_other(struct replica *r, raft_id peer);
+/* The peer may be getting one, and has had no time to tell this new leader. */
+bool snapshot__awaits_request(struct replica *r, raft_id peer);
+void snapshot__retain_after(struct replica *r, raft_id peer, raft_index snapshot_index);
+void snapshot__retention_tick(struct replica *r);
+
 /* send.c */
+void snapshot__senders_tick(struct replica *r);
+void snapshot__stop_older(struct replica *r, raft_index least);
 void snapshot__start_waiting(struct replica *r); /* a file is there for those that wait */
 void snapshot__senders_fini(struct replica *r);
 
 /* receive.c */
+/* A transfer is under way, and its sender is worth waiting for. */
+bool snapshot__has_live_source(const struct replica *r);
+void snapshot__receiver_tick(struct replica *r);
 /* Gives up a transfer of an older snapshot. True once its file is gone. */
 bool snapshot__drop_transfer(struct replica *r, raft_index least);
 void snapshot__receiver_fini(struct replica *r);

@@ -136,9 +136,32 @@ static void test_r_s8_chunks_of_an_older_term_are_refused(void **state)
     lone_do(l, event);
     assert_int_equal(l->rc, RAFT_ESTALE);
     assert_int_equal(reply(l)->term, 5);
+}
+
+static void test_r_s19_a_snapshot_of_an_earlier_leader_is_installed(void **state)
+{
+    struct lone *l = *state;
+
+    with_entries(l, 1);
+    lone_heartbeat(l, 3, 5, 0, 0);
+    lone_persist(l);
     lone_snapshot(l, 2, 1, 10, 1);
+    assert_non_null(l->out.install);
+    installed(l, 10);
+    assert_int_equal(l->s.leader, 3);
+    assert_int_equal(lone_sent(l, RAFT_MSG_APPEND_REPLY, 3)->index, 10);
+}
+
+static void test_r_s19_a_sender_that_has_stepped_down_is_no_leader(void **state)
+{
+    struct lone *l = *state;
+
+    with_entries(l, 1);
+    assert_int_equal(l->s.leader, 2);
+    lone_do(l, (struct raft_event){.type = RAFT_SNAPSHOT_CHUNK,
+                                   .snapshot = {.from = 2, .term = 1, .has_stepped_down = true}});
     assert_int_equal(l->rc, RAFT_ESTALE);
-    assert_null(l->out.install);
+    assert_int_equal(l->s.leader, 0);
 }
 
 static void test_r_s10_a_second_snapshot_waits_for_the_first(void **state)
@@ -542,6 +565,8 @@ int main(void)
         LONE(test_r_s9_appends_during_an_install_wait_for_it),
         LONE(test_r_s5_compaction_never_goes_back),
         LONE(test_r_s8_chunks_of_an_older_term_are_refused),
+        LONE(test_r_s19_a_snapshot_of_an_earlier_leader_is_installed),
+        LONE(test_r_s19_a_sender_that_has_stepped_down_is_no_leader),
         LONE(test_r_s10_a_second_snapshot_waits_for_the_first),
         LONE(test_r_s15_chunks_keep_the_election_timer_alive),
         LONE(test_without_state_entries_are_acknowledged_and_not_applied),

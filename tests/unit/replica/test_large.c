@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "base/log.h"
+#include "replica/snapshot/api.h"
 #include "replicas.h"
 
 enum { BLOCK = 4096, SEGMENT = 256 << 10 }; /* a write that comes alone takes a block of the log */
@@ -166,7 +167,7 @@ static void test_the_leader_waits_for_a_long_check(void **state)
 {
     struct replicas *all = *state;
     uint32_t follower, leader = replicas_leave_one_behind(all, &follower);
-    uint64_t index;
+    uint64_t index, sent, total, started_us;
 
     allow_to_keep(all, 1 << 24);
     replicas_start(all, follower);
@@ -182,6 +183,9 @@ static void test_the_leader_waits_for_a_long_check(void **state)
         replicas_fill(all, leader, "b", LOG_SIZE / 4);
         replicas_run(all, 1000 * 1000);
     }
+    assert_true(snapshot__progress(replica__peer(all->nodes[leader].replica, REPLICA_ID(follower)),
+                                   &sent, &total, &started_us));
+    assert_true(all->now_us - started_us >= UINT64_C(80) * 1000 * 1000);
     all->nodes[follower].is_background_slow = false;
     replicas_run(all, 20 * T_US);
     assert_equal_states(all);

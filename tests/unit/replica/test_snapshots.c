@@ -123,8 +123,12 @@ static void test_r_s8_a_window_of_chunks_is_under_way(void **state)
     (void)replicas_leave_one_behind(all, &follower);
     all->drops[FRAME_SNAPSHOT_ACK] = true;
     replicas_start(all, follower);
-    replicas_run(all, 2 * T_US);
+    for (int i = 0; i < 200 && all->sent[FRAME_SNAPSHOT_CHUNK] == 0; i++)
+        replicas_run(all, T_US / 40);
     assert_int_equal(all->sent[FRAME_SNAPSHOT_CHUNK], 4);
+    all->longest[FRAME_SNAPSHOT_CHUNK] = 0;
+    replicas_run(all, 20 * T_US);
+    assert_in_range(all->longest[FRAME_SNAPSHOT_CHUNK], 1, 64); /* Only probes follow. */
     all->drops[FRAME_SNAPSHOT_ACK] = false;
     replicas_run(all, 40 * T_US);
     assert_equal_states(all);

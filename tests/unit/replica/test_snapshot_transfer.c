@@ -1,0 +1,315 @@
+/* A snapshot crosses a slow line once, whatever happens to the line and to the leader. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "replica/snapshot/api.h"
+#include "replica/snapshot/window.h"
+#include "replicas.h"
+
+#define SECOND_US UINT64_C(1000000)
+enum { QUEUE_MAX = 4096, CHUNK_TAIL_BYTES = 13 };
+
+struct queued_chunk {
+    void *sender;
+    struct buf payload;
+};
+
+/* Chunks wait here until the test lets them pass.  All other frames arrive at once. */
+static struct {
+    struct replica_ops ops;
+    struct queued_chunk queue[QUEUE_MAX];
+    size_t first, end;
+    uint32_t leader, follower, other;
+    uint64_t sent_bytes, file_bytes; /* without probes */
+    bool is_old;                     /* Chunks lose what release 0.5 does not know. */
+} line;
+
+static bool send_by_line(void *ctx, raft_id to, enum frame_type type, const struct buf *payload)
+{
+    struct relay_chunk chunk;
+
+    if (type != FRAME_SNAPSHOT_CHUNK)
+        return line.ops.send(ctx, to, type, payload);
+    assert_int_equal(to, REPLICA_ID(line.follower));
+    assert_int_equal(relay_chunk_decode(payload->data, payload->len, &chunk), DKV_OK);
+    assert_false(line.is_old && chunk.has_stepped_down);
+    assert_true(line.end < QUEUE_MAX);
+    line.sent_bytes += chunk.len > 1 ? chunk.len : 0;
+    line.file_bytes = chunk.total;
+    line.queue[line.end].sender = ctx;
+    buf_add(&line.queue[line.end++].payload, payload->data,
+            payload->len - (line.is_old ? CHUNK_TAIL_BYTES : 0));
+    return true;
+}
+
+static void lose_chunks(void)
+{
+    while (line.first < line.end)
+        buf_fini(&line.queue[line.first++].payload);
+}
+
+static void pass_chunk(void)
+{
+    for (bool has_data = false; !has_data && line.first < line.end;) {
+        struct queued_chunk *chunk = &line.queue[line.first++];
+
+        (void)line.ops.send(chunk->sender, REPLICA_ID(line.follower), FRAME_SNAPSHOT_CHUNK,
+                            &chunk->payload);
+        has_data = chunk->payload.len > 100;
+        buf_fini(&chunk->payload);
+    }
+}
+
+static void pass_chunks(struct replicas *all, int count, uint64_t each_us)
+{
+    for (int i = 0; i < count; i++) {
+        pass_chunk();
+        replicas_run(all, each_us);
+    }
+}
+
+static void allow_long_logs(struct replicas *all)
+{
+    all->catch_up_size = 1 << 24;
+    for (uint32_t n = 0; n < all->count; n++) {
+        if (all->nodes[n].replica != NULL)
+            all->nodes[n].replica->config.limits.log_catch_up_bytes = all->catch_up_size;
+    }
+}
+
+static void begin_transfer(struct replicas *all, bool is_old)
+{
+    memset(&line, 0, sizeof(line));
+    line.is_old = is_old;
+    line.leader = replicas_leave_one_behind(all, &line.follower);
+    line.other = 3 - line.leader - line.follower;
+    replicas_fill(all, line.leader, "more", 5 * LOG_SIZE);
+    allow_long_logs(all);
+    line.ops = all->ops;
+    all->ops.send = send_by_line;
+    replicas_start(all, line.follower);
+    for (int i = 0; i < 100 && line.sent_bytes == 0; i++)
+        replicas_run(all, T_US / 4);
+    pass_chunks(all, 2, T_US / 4);
+    assert_in_range(line.sent_bytes, 1, line.file_bytes / 2);
+}
+
+/* Enough for every node to compact its log, unless it retains it. */
+static void write_meanwhile(struct replicas *all, uint32_t leader)
+{
+    for (int i = 0; i < 6; i++) {
+        replicas_fill(all, leader, "meanwhile", LOG_SIZE / 2);
+        pass_chunks(all, 1, T_US);
+    }
+}
+
+static void complete_transfer(struct replicas *all)
+{
+    pass_chunks(all, 200, T_US / 4);
+    assert_equal_states(all);
+    assert_int_equal(line.first, line.end);
+}
+
+static void hand_over(struct replicas *all, uint32_t from, uint32_t to)
+{
+    struct replica *r = all->nodes[from].replica;
+
+    assert_int_equal(replica__transfer_leadership(r, replica__peer(r, REPLICA_ID(to))), DKV_OK);
+    pass_chunks(all, 1, T_US);
+    assert_int_equal(replicas_view(all, to).role, VIEW_ROLE_LEADER);
+}
+
+static raft_index compacted(const struct replicas *all, uint32_t n)
+{
+    struct raft_status status;
+
+    raft_status(all->nodes[n].replica->raft, &status);
+    return status.compacted;
+}
+
+static void test_a_thin_line_carries_each_byte_once(void **state)
+{
+    begin_transfer(*state, false);
+    pass_chunks(*state, 10, 3 * SECOND_US);
+    complete_transfer(*state);
+    assert_int_equal(line.sent_bytes, line.file_bytes);
+}
+
+static void test_chunks_flow_while_the_receiver_syncs(void **state)
+{
+    struct replicas *all = *state;
+
+    begin_transfer(all, false);
+    all->nodes[line.follower].is_background_slow = true;
+    pass_chunks(all, 100, T_US / 4);
+    assert_int_equal(line.sent_bytes, line.file_bytes);
+    all->nodes[line.follower].is_background_slow = false;
+    complete_transfer(all);
+    assert_int_equal(line.sent_bytes, line.file_bytes);
+}
+
+static void lose_the_window(struct replicas *all, bool is_old)
+{
+    uint64_t in_flight;
+
+    begin_transfer(all, is_old);
+    in_flight = line.sent_bytes - 2 * (uint64_t)CHUNK;
+    lose_chunks();
+    complete_transfer(all);
+    assert_int_equal(line.sent_bytes, line.file_bytes + in_flight);
+}
+
+static void test_only_what_was_lost_is_sent_again(void **state)
+{
+    lose_the_window(*state, false);
+}
+
+static void test_an_old_receiver_gets_what_was_lost(void **state)
+{
+    lose_the_window(*state, true);
+}
+
+static void test_a_pause_of_the_receiver_wastes_nothing(void **state)
+{
+    struct replicas *all = *state;
+
+    begin_transfer(all, false);
+    replicas_cut(all, line.follower, true);
+    replicas_fill(all, line.leader, "meanwhile", 3 * LOG_SIZE);
+    replicas_run(all, 30 * SECOND_US);
+    replicas_cut(all, line.follower, false);
+    complete_transfer(all);
+    assert_int_equal(line.sent_bytes, line.file_bytes);
+}
+
+static void test_a_transfer_outlasts_a_change_of_leader(void **state)
+{
+    struct replicas *all = *state;
+    raft_index retained;
+
+    begin_transfer(all, false);
+    write_meanwhile(all, line.leader);
+    hand_over(all, line.leader, line.other);
+    write_meanwhile(all, line.other);
+    retained = replicas_view(all, line.other).applied_index;
+    complete_transfer(all);
+    assert_int_equal(line.sent_bytes, line.file_bytes);
+    if (!all->is_in_memory)
+        assert_int_equal(all->nodes[line.other].store->snapshots, 0);
+    write_meanwhile(all, line.other);
+    for (uint32_t n = 0; n < all->count; n++)
+        assert_true(compacted(all, n) > retained);
+}
+
+static void test_a_transfer_outlasts_the_return_of_its_leader(void **state)
+{
+    begin_transfer(*state, false);
+    hand_over(*state, line.leader, line.other);
+    write_meanwhile(*state, line.other);
+    hand_over(*state, line.other, line.leader);
+    write_meanwhile(*state, line.leader);
+    complete_transfer(*state);
+    assert_int_equal(line.sent_bytes, line.file_bytes);
+}
+
+static void test_an_old_receiver_hears_only_from_the_leader(void **state)
+{
+    begin_transfer(*state, true);
+    hand_over(*state, line.leader, line.other);
+    complete_transfer(*state);
+}
+
+static void test_the_next_leader_replaces_a_sender_that_is_gone(void **state)
+{
+    struct replicas *all = *state;
+
+    begin_transfer(all, false);
+    hand_over(all, line.leader, line.other);
+    lose_chunks();
+    replicas_kill(all, line.leader);
+    pass_chunks(all, 200, T_US / 10);
+    assert_int_equal(replicas_view(all, line.follower).keys, replicas_view(all, line.other).keys);
+    lose_chunks();
+}
+
+static void test_a_receiver_that_restarts_gets_the_snapshot_of_the_new_leader(void **state)
+{
+    begin_transfer(*state, false);
+    hand_over(*state, line.leader, line.other);
+    replicas_kill(*state, line.follower);
+    replicas_start(*state, line.follower);
+    complete_transfer(*state);
+}
+
+static uint64_t storage_bytes;
+
+static uint64_t report_storage_bytes(void *ctx)
+{
+    (void)ctx;
+    return storage_bytes;
+}
+
+static void test_an_absent_member_gets_the_smaller_of_log_and_snapshot(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all), follower = (leader + 1) % 3;
+
+    allow_long_logs(all);
+    all->ops.storage_bytes = report_storage_bytes;
+    for (int is_small = 0; is_small < 2; is_small++) {
+        storage_bytes = is_small ? LOG_SIZE : 100 * LOG_SIZE;
+        replicas_kill(all, follower);
+        replicas_fill(all, leader, "k", LOG_SIZE);
+        replicas_run(all, 3 * T_US);
+        replicas_start(all, follower);
+        replicas_run(all, 10 * T_US);
+        assert_equal_states(all);
+        assert_int_equal(all->sent[FRAME_SNAPSHOT_CHUNK] > 0, is_small);
+    }
+}
+
+/* What exceeds the line's capacity waits in a queue, and so adds to the round trip. */
+static void assert_window_fits(struct snapshot_window *w, uint64_t mbit, uint64_t rtt_us)
+{
+    for (int i = 0; i < 1000; i++)
+        snapshot_window_update(w, snapshot_window_chunk_bytes(w),
+                               max_u64(rtt_us, w->bytes * 8 / mbit));
+    assert_in_range(w->bytes * 8 / mbit, rtt_us, 2 * rtt_us + SECOND_US / 3);
+}
+
+static void test_the_window_follows_a_line_that_changes(void **state)
+{
+    struct snapshot_window w;
+
+    (void)state;
+    snapshot_window_init(&w, 256 << 10);
+    assert_window_fits(&w, 1000, 200);
+    assert_window_fits(&w, 300, SECOND_US / 4);
+    assert_window_fits(&w, 1, SECOND_US / 2);
+    assert_window_fits(&w, 30, SECOND_US / 50);
+    assert_window_fits(&w, 1, SECOND_US / 50);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        DURABLE(test_a_thin_line_carries_each_byte_once),
+        DURABLE(test_chunks_flow_while_the_receiver_syncs),
+        DURABLE(test_only_what_was_lost_is_sent_again),
+        DURABLE(test_an_old_receiver_gets_what_was_lost),
+        BOTH(test_a_pause_of_the_receiver_wastes_nothing),
+        BOTH(test_a_transfer_outlasts_a_change_of_leader),
+        BOTH(test_a_transfer_outlasts_the_return_of_its_leader),
+        DURABLE(test_an_old_receiver_hears_only_from_the_leader),
+        DURABLE(test_the_next_leader_replaces_a_sender_that_is_gone),
+        DURABLE(test_a_receiver_that_restarts_gets_the_snapshot_of_the_new_leader),
+        DURABLE(test_an_absent_member_gets_the_smaller_of_log_and_snapshot),
+        cmocka_unit_test(test_the_window_follows_a_line_that_changes),
+    };
+
+    return cmocka_run_group_tests_name("snapshot transfer", tests, NULL, NULL);
+}
