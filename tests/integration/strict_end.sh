@@ -2,6 +2,7 @@
 # A test in shell or Python fails on an exit or a sanitizer's report that it did not ask for.
 #
 # stages: gcc full:asan
+# shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh
 . "$(dirname "$0")/lib.sh"
