@@ -133,6 +133,7 @@ stage_monitoring() {
 stage_upgrade() {
     run_script upgrade tests/integration/rolling_upgrade.py 0.3.0 "$work/release-0.3.0"
     [ "$mode" = ci ] || run_script upgrade tests/integration/rolling_upgrade.py 0.4.0 "$work/release-0.4.0"
+    [ "$mode" = ci ] || run_script upgrade tests/integration/rolling_upgrade.py 0.5.0 "$work/release-0.5.0"
     [ "$mode" = ci ] || run_script upgrade tests/integration/history_model.py "$work/release-0.4.0"
     [ "$mode" = ci ] || run_script upgrade tests/integration/rolling_upgrade_0.2.sh "$work/release-0.2.0"
 }

@@ -1,6 +1,6 @@
 """A cluster of an earlier release upgrades node by node, and each version leads the other on the way.
 
-The arguments are 0.3.0 or 0.4.0, and the prefix where it is installed. If it is not there, it is built from git.
+The arguments are a release since 0.3.0, and the prefix where it is installed. If it is not there, it is built from git.
 The clients of tests/blackbox run transactions, contend for a lock and watch on all nodes meanwhile.
 """
 import itertools
