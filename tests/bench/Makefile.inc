@@ -110,3 +110,7 @@ noinst_PROGRAMS += tests/bench/degraded/slow_sync
 tests_bench_degraded_slow_sync_SOURCES = tests/bench/degraded/slow_sync.c
 EXTRA_DIST += tests/bench/degraded/main.py tests/bench/degraded/network.py tests/bench/degraded/rows.py \
     tests/bench/degraded/testbed.py tests/bench/degraded/workload.py
+if ETCD_MODULE
+dist_check_SCRIPTS += tests/bench/degraded/scenarios.py
+check_DATA += tests/bench/degraded/slow_sync$(EXEEXT)
+endif
