@@ -131,8 +131,13 @@ start_filled() {
 
 put_away() {
     [ -n "${pids[1]}" ] || return 1
-    # etcd ends by the signal, so its exit code says nothing.
-    node_stop 1 >/dev/null 2>&1
+    if [ "$store" = etcd ]; then
+        # etcd ends by the signal, so its exit code says nothing.
+        kill "${pids[1]}" && wait "${pids[1]}"
+        pids[1]=
+    else
+        node_stop 1
+    fi >/dev/null 2>&1
     mv "$work/n1" "$work/filled.$store"
 }
 

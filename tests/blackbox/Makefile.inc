@@ -41,5 +41,5 @@ dist_check_SCRIPTS += tests/blackbox/quick.sh
 EXTRA_DIST += tests/blackbox/all.sh
 EXTRA_DIST += tests/blackbox/run tests/blackbox/cluster.sh tests/blackbox/disks.sh tests/blackbox/nemeses.sh \
     tests/blackbox/nemeses_files.sh tests/blackbox/nemeses_members.sh tests/blackbox/nemeses_sites.sh \
-    tests/blackbox/nemeses_memory.sh tests/blackbox/bad_memory.c \
+    tests/blackbox/nemeses_memory.sh tests/blackbox/nemeses_slow.sh tests/blackbox/bad_memory.c \
     tests/blackbox/txn_check.py tests/blackbox/txn_clients.py tests/blackbox/grpc_clients.py

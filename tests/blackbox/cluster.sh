@@ -115,6 +115,7 @@ cluster_up() {
 # In place of that of lib.sh.
 node_start() {
     local preload=()
+    lib_release "$1"
     [ "$has_bad_disk" = 0 ] || preload=(env LD_PRELOAD="$work/bad_disk.so" BAD_DISK="$faults/$1")
     run_in "$1" "${start_with[@]}" "${preload[@]}" "$DKVD" --config "$work/n$1.conf" \
         >>"${stderr_of[$1]:-$work/n$1.log}" 2>&1 </dev/null &
@@ -122,6 +123,22 @@ node_start() {
 }
 stderr_of=()
 start_with=() # a command that starts it
+
+# reap NODE: waits for its exit, and returns the code, which the caller must judge.
+reap() {
+    local pid=${pids[$1]}
+    pids[$1]=
+    wait "$pid" 2>/dev/null
+}
+
+# Unlike that of lib.sh, it accepts the exit codes that a nemesis has put into $expected_exits.
+node_kill() {
+    [ -n "${pids[$1]}" ] || return 0
+    kill -9 "${pids[$1]}" 2>/dev/null
+    reap "$1"
+    lib_check_exit "$work/n$1.log" $? 137 "${expected_exits[@]}"
+}
+expected_exits=()
 
 told() { # told NODE EVENT: how often its log has it
     grep -c "event=$2" "$work/n$1.log"

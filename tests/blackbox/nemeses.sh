@@ -51,8 +51,7 @@ kill_at_once() { # kill_at_once NODE...
     local i some=()
     for i in "$@"; do some+=("${pids[i]}"); done
     kill -9 "${some[@]}" 2>/dev/null # one may have ended by itself
-    wait "${some[@]}" 2>/dev/null
-    for i in "$@"; do pids[i]=; done
+    for i in "$@"; do node_kill "$i"; done
 }
 
 # count_frames NAME: of those that the switch has passed, lost, ... since the last time
@@ -120,7 +119,8 @@ has_no_new_damage() { # has_no_new_damage COUNT
 
 # cut_power NODE...: what they had not synced is lost.
 cut_power() {
-    local i damage
+    # A node may notice that its disk is gone before it is killed.
+    local i damage expected_exits=("${expected_exits[@]}" 74)
     damage=$(count_damage)
     for i in "$@"; do disk_off "$i" || return 1; done
     kill_at_once "$@"
@@ -174,7 +174,7 @@ end_by_itself() {
     local rc=0 node=$1
     spoil_disk "$@"
     wait_for 30 has_ended "$node" || return 1
-    wait "${pids[$node]}" || rc=$?
+    reap "$node" || rc=$?
     rm "$faults/$node"
     add_bite "n$node ended with $rc"
     [ "$rc" = 74 ] && restart "$node"
@@ -218,7 +218,7 @@ nemesis_unreadable_disk() { # a node starts on a disk that cannot be read: it mu
     wait_for 60 is_ready_or_ended "$node"
     bitten="n$node serves"
     has_ended "$node" || return 1
-    wait "${pids[$node]}" || rc=$?
+    reap "$node" || rc=$?
     bitten="n$node ended with $rc"
     rm "$faults/$node"
     restart "$node" && was_hit "$node" && [ "$rc" != 0 ]

@@ -309,7 +309,7 @@ nemesis_foreign_file() { # a node finds the vote file of another node in its fol
     cp "$vote" "$work/vote" && cp "$work/n$((node % nodes + 1))/wal/vote" "$vote" || return 1
     node_start "$node"
     wait_for 60 is_ready_or_ended "$node" && has_ended "$node" || return 1
-    wait "${pids[node]}" || rc=$?
+    reap "$node" || rc=$?
     bitten="n$node ended with $rc"
     cp "$work/vote" "$vote" && restart "$node" && [ "$rc" = 65 ]
 }

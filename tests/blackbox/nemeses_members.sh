@@ -48,7 +48,7 @@ is_let_in() {
 }
 
 ends_in_order() {
-    wait_for 60 has_ended "$1" && wait "${pids[$1]}" && pids[$1]=
+    wait_for 60 has_ended "$1" && reap "$1"
 }
 
 empty_disk() {

@@ -18,7 +18,8 @@ nemesis_no_memory() { # allocations of the leader fail now and then: it goes on,
     nap "$hold"
     bitten="$(stat -c %s "$work/no_memory") allocations failed"
     rm "$work/no_memory"
-    node_stop "$node" >/dev/null || rc=$?
+    kill -TERM "${pids[node]}" 2>/dev/null
+    reap "$node" || rc=$?
     add_bite "n$node ended with $rc"
     [ "$rc" = 0 ] || [ "$rc" = 74 ] || [ "$(grep -ac 'out of memory' "$work/n$node.log")" -gt "$before" ] || return 1
     restart "$node"

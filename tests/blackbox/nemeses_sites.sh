@@ -158,14 +158,15 @@ come_back() {
 }
 
 crash_at_site() {
-    local node before rc=0
+    # A node may reach its site just before it is killed for another attempt.
+    local node before rc=0 expected_exits=(99)
     node=$(any_node)
     # Other storages make snapshots only for nodes that need one.
     [[ $site != snapshot.* ]] || node=$(node_with 'memory|trie')
     before=$(count_damage)
     bitten="n$node does not reach $site"
     reach_site "$node" || return 1
-    wait "${pids[node]}" || rc=$?
+    reap "$node" || rc=$?
     bitten="n$node ended with $rc, and not at $site"
     [ "$rc" = 99 ] || return 1
     echo "$site" >>"$work/sites"

@@ -7,7 +7,7 @@ set -u
 # shellcheck source=tests/integration/lib.sh
 . "$(dirname "$0")/../integration/lib.sh"
 data=${DKV_SHARED_DATA:-$(cd "$lib_srcdir/.." && pwd)/shared/data}/linearizability
-[ -f "$data/verdicts.tsv" ] || skip_all "the recorded histories are not part of the repository: no $data"
+[ -f "$data/verdicts.tsv" ] || skip_all "outside vectors linearizability: set DKV_SHARED_DATA"
 
 while IFS=$'\t' read -r file wanted; do
     got=$("$lib_builddir/tests/blackbox/lincheck" --time 100 "$data/$file" | tail -n 1)
