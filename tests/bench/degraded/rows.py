@@ -92,6 +92,7 @@ ROWS = {
     "follower400-crash": Row("a follower's syncs 400 ms; crash", crash, sync_ms=400, only=FOLLOWER),
     "rtt150-crash": Row("RTT 150 ms, syncs 100 ms; crash", crash, rtt_ms=150, sync_ms=100),
     "sync700": Row("syncs 700 ms", sync_ms=700),
+    "sync700-off": Row("syncs 700 ms; power cut", power_off, sync_ms=700),
     "sync1000-off": Row("syncs 1 s; power cut", power_off, sync_ms=1000),
     "sync3000": Row("syncs 3 s, deadline 15 s", sync_ms=3000, deadline_s=15, seconds=30),
     "leader1500": Row("the leader's syncs 1.5 s", sync_ms=1500, only=LEADER),
