@@ -42,7 +42,8 @@ const struct flag flags[FLAG_COUNT] = {
         "A file with that user's password; - is standard input.",
         .variable = "DKVCTL_PASSWORD_FILE"},
     [FLAG_TIMEOUT] = {"timeout", TYPE_DURATION, "DURATION",
-        "How long a request may go without progress, retries included.",
+        "How long a request may go without progress, retries included. "
+        "Unless it is set, a change of members or of the leader gets 45s.",
         .fallback = "15s", .variable = "DKVCTL_TIMEOUT", .min = MS(1), .max = DAYS(1)},
     [FLAG_OUTPUT] = {"output", TYPE_CHOICE, "table|json|raw",
         "For people, for programs, or bare values.",

@@ -106,7 +106,8 @@ tests_bench_cache_policies_LDADD = $(CORE_LIBS) -lm
 dist_check_SCRIPTS += tests/bench/cache_policies.sh
 EXTRA_DIST += tests/bench/archive.sh tests/bench/archive_latency.py
 
-noinst_PROGRAMS += tests/bench/degraded/slow_sync
+check_DATA += tests/bench/degraded/slow_sync$(EXEEXT)
+bench_programs += tests/bench/degraded/slow_sync
 tests_bench_degraded_slow_sync_SOURCES = tests/bench/degraded/slow_sync.c
 EXTRA_DIST += tests/bench/degraded/main.py tests/bench/degraded/network.py tests/bench/degraded/rows.py \
     tests/bench/degraded/testbed.py tests/bench/degraded/workload.py

@@ -86,7 +86,7 @@ def operate(bed: Testbed, sync_ms: int) -> None:
         follower.stop()
         note(f"the stop of the leader: {time.monotonic() - began:.1f} s")
         assert "node.stopped_late" not in follower.log()
-        assert bed.find_leader()
+        assert "raft.stepped_down" in follower.log().partition("event=node.stopping")[2]
 
 
 def test_syncs_of_three_seconds() -> None:
