@@ -189,6 +189,12 @@ uint64_t link_handshake_us(const struct link *link)
     return 0;
 }
 
+uint64_t link_unsent_bytes(const struct link *link)
+{
+    (void)link;
+    return 0;
+}
+
 void link_try_origin(struct link *link, const char *host)
 {
     (void)link;
