@@ -121,15 +121,13 @@ interface NodeStatus {
   identity: string | null; last_log_index: number; last_log_term: number;
   keys: number | null; digest_check: string; only_learns: boolean;
   storage: string; storage_bytes: number | null; storage_limit_bytes: number | null;
-  certificate_expires: string | null; certificate_expires_soon: boolean;
-  certificate_warnings?: string[];
+  /** A page that was left open may be answered by a release that lacks them. */
+  warnings?: { member: string, kind: string, text: string, stale: boolean }[];
   members: Member[]; peers: Peer[];
   conflict: { fenced: boolean, detail: string } | null;
   disk: { size_bytes: number, available_bytes: number } | null;
   rates: { reads: number, writes: number };
   role: string;
-  storage_full: string | null;
-  purge_pending: string | null;
   restore: { founding: boolean, error: string | null };
   archive: {
     revision: number | null, lag_ms: number, behind: boolean, error: string | null,

@@ -330,7 +330,8 @@ const struct command commands[] = {
      .name = "status", .operands = "", .run = run_status, .flags = FLAG(WATCH),
      .summary = "Show who leads, who is behind, and what to do",
      .details = "It asks every member, and needs no leader. After the first answer it waits one "
-                "second for the others. The exit code is 5 unless the cluster is healthy."},
+                "second and a few round trips for the others. The exit code is 5 unless the "
+                "cluster is healthy."},
     {.name = "health", .operands = "", .run = run_health,
      .summary = "Check that each endpoint is ready",
      .details = "It needs no token. The exit code is 5 if one is not ready, and 6 if none "

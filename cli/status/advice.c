@@ -7,7 +7,7 @@
 #include "cli/status/report.h"
 #include "cli/term/human.h"
 
-enum { FULL_PERCENT = 80, FAR_BEHIND = 10000 };
+enum { FAR_BEHIND = 10000 };
 
 struct advice {
     const json_t *report, *survey, *nodes, *rows;
@@ -203,7 +203,6 @@ static void advise_on_strangers(struct advice *advice)
         const json_t *conflict = json_object_get(json_array_get(advice->nodes, i), "conflict");
 
         if (json_is_object(conflict)) {
-            add(advice->warnings, "There are two clusters: %s", field_text(conflict, "detail"));
             add(advice->steps, "See \"Two clusters\" in recovery.md.");
             break;
         }
@@ -235,7 +234,7 @@ static void advise_on_lifetimes(struct advice *advice)
     }
 }
 
-/* --- warnings --- */
+/* --- warnings that compare members, which no node can give of itself --- */
 
 static void warn_if_mixed(struct advice *advice, const char *field, const char *what,
                           const char *remedy)
@@ -263,15 +262,7 @@ static void warn_of_member(struct advice *advice, const json_t *row)
 {
     const char *name = field_text(row, "name");
     const json_t *failure = field_find_named(json_object_get(advice->survey, "failures"), name);
-    double limit = field_number(row, "storage_limit_bytes");
 
-    if (field_u64(row, "disk_used_percent") > FULL_PERCENT)
-        add(advice->warnings, "The disk of %s is %.0f%% full; %s are left.", name,
-            field_number(row, "disk_used_percent"),
-            human_size(field_number(row, "disk_available_bytes")).text);
-    if (limit > 0 && field_number(row, "storage_bytes") * 100 > limit * FULL_PERCENT)
-        add(advice->warnings, "The storage of %s has %s of at most %s.", name,
-            human_size(field_number(row, "storage_bytes")).text, human_size(limit).text);
     if (field_is(row, "state", "ok") && field_u64(row, "lag") > FAR_BEHIND)
         add(advice->warnings, "%s is %s entries behind; check its disk and its network.", name,
             human_count(field_number(row, "lag")).text);
@@ -281,48 +272,13 @@ static void warn_of_member(struct advice *advice, const json_t *row)
             name, failure != NULL ? ": " : "", field_text(failure, "error"));
 }
 
-static void add_once(json_t *list, json_t *sentence)
+/* Without a leader, the nodes may not have compared their digests. */
+static void compare_digests(struct advice *advice, const json_t *node, size_t index)
 {
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        if (json_equal(json_array_get(list, i), sentence))
-            return;
-    }
-    if (json_is_string(sentence))
-        json_array_append(list, sentence);
-}
-
-/* All nodes warn of the same CA and clients.  One of 0.4 sends only a date. */
-static void warn_of_certificates(struct advice *advice, const json_t *node)
-{
-    const json_t *warnings = json_object_get(node, "certificate_warnings");
-
-    for (size_t i = 0; i < json_array_size(warnings); i++)
-        add_once(advice->warnings, json_array_get(warnings, i));
-    if (json_array_size(warnings) == 0 && field_is_true(node, "certificate_expires_soon"))
-        add(advice->warnings, "The certificate of %s, or its CA, expires at %s; renew it.",
-            field_text(node, "name"), field_text(node, "certificate_expires"));
-}
-
-static void warn_of_node(struct advice *advice, const json_t *node, size_t index)
-{
-    const json_t *backup = json_object_get(node, "backup");
     const char *name = field_text(node, "name");
 
-    warn_of_certificates(advice, node);
-    if (field_exists(node, "storage_full"))
-        add(advice->warnings, "%s refuses new values: %s", name, field_text(node, "storage_full"));
-    if (field_exists(node, "purge_pending"))
-        add(advice->warnings, "%s has not finished the purge: %s", name,
-            field_text(node, "purge_pending"));
-    if (field_is_true(backup, "dir_missing"))
-        add(advice->warnings, "%s cannot save backups: %s", name, field_text(backup, "error"));
-    else if (field_is(backup, "result", "failed"))
-        add(advice->warnings, "The last backup on %s has failed: %s", name,
-            field_text(backup, "error"));
-    if (field_is(node, "digest_check", "differs") || field_is(node, "digest_check", "undecided")) {
-        add(advice->warnings, "The digest of %s differs from that of another node.", name);
+    if (field_is(node, "digest_check", "differs") || field_is(node, "digest_check", "undecided"))
         return;
-    }
     for (size_t i = 0; i < index && field_is(node, "content", "ok"); i++) {
         const json_t *other = json_array_get(advice->nodes, i);
 
@@ -334,20 +290,6 @@ static void warn_of_node(struct advice *advice, const json_t *node, size_t index
             break;
         }
     }
-}
-
-static void warn_of_archive(struct advice *advice)
-{
-    const json_t *archive = json_object_get(advice->report, "archive");
-
-    if (field_exists(archive, "error"))
-        add(advice->warnings, "The archive is failing: %s", field_text(archive, "error"));
-    else if (field_is_true(archive, "behind"))
-        add(advice->warnings,
-            "The archive is over a minute late, so the loss of all nodes would lose more writes.");
-    if (field_exists(archive, "next_step"))
-        add(advice->warnings, "A recovery from the archive would not give this cluster. %s",
-            field_text(archive, "next_step"));
 }
 
 static bool contains(const json_t *array, const json_t *element)
@@ -385,8 +327,12 @@ static void warn_of_endpoints(struct advice *advice)
 
 void report_advise(json_t *report, const json_t *survey, const json_t *nodes)
 {
-    struct advice advice = {report,       survey,      nodes, json_object_get(report, "members"),
-                            json_array(), json_array()};
+    struct advice advice = {report,
+                            survey,
+                            nodes,
+                            json_object_get(report, "members"),
+                            json_object_get(report, "warnings"),
+                            json_array()};
 
     if (!field_exists(report, "leader"))
         advise_without_leader(&advice);
@@ -400,9 +346,7 @@ void report_advise(json_t *report, const json_t *survey, const json_t *nodes)
     for (size_t i = 0; i < json_array_size(advice.rows); i++)
         warn_of_member(&advice, json_array_get(advice.rows, i));
     for (size_t i = 0; i < json_array_size(nodes); i++)
-        warn_of_node(&advice, json_array_get(nodes, i), i);
-    warn_of_archive(&advice);
+        compare_digests(&advice, json_array_get(nodes, i), i);
     warn_of_endpoints(&advice);
-    json_object_set_new(report, "warnings", advice.warnings);
     json_object_set_new(report, "next_steps", advice.steps);
 }

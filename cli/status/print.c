@@ -17,20 +17,35 @@ static void print_escaped(enum color color, const char *text)
     buf_fini(&escaped);
 }
 
+static void print_slow_members(const json_t *names, const char *conjunction)
+{
+    size_t count = json_array_size(names);
+
+    for (size_t i = 0; i < count; i++) {
+        fputs(i == 0 ? conjunction : ", ", stdout);
+        print_escaped(COLOR_BOLD, json_string_value(json_array_get(names, i)));
+    }
+    if (count > 0)
+        fputs(count == 1 ? " is slow" : " are slow", stdout);
+}
+
 static void print_verdict(const json_t *report)
 {
     bool is_healthy = field_is(report, "health", "healthy");
     bool is_degraded = field_is(report, "health", "degraded");
+    const json_t *slow = json_object_get(report, "slow_members");
+    enum color healthy_color = json_array_size(slow) == 0 ? COLOR_GREEN : COLOR_YELLOW;
 
     fputs(field_exists(report, "cluster") ? "Cluster " : "Cluster", stdout);
     print_escaped(COLOR_BOLD, field_text(report, "cluster"));
     fputs(": ", stdout);
-    print_escaped(is_healthy    ? COLOR_GREEN
+    print_escaped(is_healthy    ? healthy_color
                   : is_degraded ? COLOR_YELLOW
                                 : COLOR_RED,
                   is_healthy    ? "HEALTHY"
                   : is_degraded ? "DEGRADED"
                                 : "UNAVAILABLE");
+    print_slow_members(slow, is_healthy ? ", but " : ", and ");
     printf(". %s\n", field_text(report, "summary"));
 }
 

@@ -162,6 +162,7 @@ static json_t *describe_member(const struct facts *facts, const json_t *member)
         copy(row, *field, node, *field);
     }
     add_sizes(row, node);
+    copy(row, "timing", member, "timing");
     copy(row, "history", node, "history");
     copy(row, "endpoint", node, "endpoint");
     json_object_set_new(row, "note", note_on(facts, member, node, peer));
@@ -332,6 +333,7 @@ json_t *report_make(const json_t *survey)
     copy(report, "leader_for_s", field_find_named(facts.nodes, facts.leader), "leader_for_s");
     add_totals(report, &facts);
     json_object_set_new(report, "members", rows);
+    report_add_warnings(report, facts.nodes);
     report_advise(report, survey, facts.nodes);
     json_decref(facts.nodes);
     return report;

@@ -5,10 +5,13 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "cli/fields.h"
 #include "cli/term/term.h"
 
 enum { PATIENCE_US = 1000000, PROBES_MAX = 3 * ENDPOINTS_MAX };
+/* Connecting, TLS, the request and the node's query to the leader each take a round trip. */
+enum { PATIENCE_ROUND_TRIPS = 6, ROUND_TRIP_MAX_US = 2000000 };
 enum question { ASK_NODE, ASK_CLUSTER, ASK_JOINING };
 
 struct probe {
@@ -140,10 +143,21 @@ static void finish_probe(struct survey *survey, struct probe *probe)
     free(probe);
 }
 
+/* The first answer shows how far away the nodes are, from here and from each other. */
+static uint64_t patience_us(const json_t *node, uint64_t answer_us)
+{
+    const json_t *peers = json_object_get(node, "peers");
+    uint64_t round_trip_us = answer_us / 2;
+
+    for (size_t i = 0; i < json_array_size(peers); i++)
+        round_trip_us = max_u64(round_trip_us, field_u64(json_array_get(peers, i), "rtt_us"));
+    return PATIENCE_US + PATIENCE_ROUND_TRIPS * min_u64(round_trip_us, ROUND_TRIP_MAX_US);
+}
+
 json_t *survey_take(struct client *client)
 {
     struct survey survey = {.client = client, .nodes = json_array(), .failures = json_array()};
-    uint64_t until_us = CLIENT_FOREVER;
+    uint64_t started_us = clock_now_us(), until_us = CLIENT_FOREVER;
 
     survey.result =
         json_pack("{s:o,s:o,s:[]}", "nodes", survey.nodes, "failures", survey.failures, "joining");
@@ -159,7 +173,7 @@ json_t *survey_take(struct client *client)
         } else if (call->verdict.exit == CTL_OK) {
             /* --timeout gives distant nodes more time. */
             if (json_array_size(survey.nodes) == 0 && !client->args->has[FLAG_TIMEOUT])
-                until_us = clock_now_us() + PATIENCE_US;
+                until_us = clock_now_us() + patience_us(call->json, clock_now_us() - started_us);
             take_answer(&survey, call->context);
         }
     }

@@ -1,5 +1,6 @@
 # Alert rules for dkv. docs/monitoring.md says what to do about each.
 # Those on up and on file descriptors expect the job to be named dkv.
+# A node judges itself in dkv_warnings. The thresholds beside it are for nodes before 0.6.
 groups:
   - name: dkv
     rules:
@@ -85,13 +86,19 @@ groups:
         annotations:
           summary: dkv commits slowly.
       - alert: DkvDiskAlmostFull
-        expr: dkv_disk_available_bytes / dkv_disk_size_bytes < 0.2
+        expr: >-
+          max without (member, kind, source) (dkv_warnings{source="self",kind="disk_almost_full"}) > 0
+          or (dkv_disk_available_bytes / dkv_disk_size_bytes < 0.2
+          unless ignoring (member, kind, source) dkv_warnings)
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: The disk of a dkv node is over 80 % full.
       - alert: DkvStorageAlmostFull
-        expr: dkv_storage_size_bytes / dkv_storage_limit_bytes > 0.8
+        expr: >-
+          max without (member, kind, source) (dkv_warnings{source="self",kind="storage_almost_full"}) > 0
+          or (dkv_storage_size_bytes / dkv_storage_limit_bytes > 0.8
+          unless ignoring (member, kind, source) dkv_warnings)
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -126,13 +133,19 @@ groups:
         annotations:
           summary: The last scheduled backup of a dkv node failed.
       - alert: DkvBackupTooOld
-        expr: time() - dkv_backup_last_success_timestamp_seconds > 2 * dkv_backup_interval_seconds
+        expr: >-
+          max without (member, kind, source) (dkv_warnings{source="self",kind="backup_too_old"}) > 0
+          or (time() - dkv_backup_last_success_timestamp_seconds > 2 * dkv_backup_interval_seconds
+          unless ignoring (member, kind, source) dkv_warnings)
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: A dkv node has missed two scheduled backups.
       - alert: DkvArchiveBehind
-        expr: dkv_archive_lag_seconds > dkv_archive_interval_seconds + 60
+        expr: >-
+          max without (member, kind, source) (dkv_warnings{source="self",kind="archive_behind"}) > 0
+          or (dkv_archive_lag_seconds > dkv_archive_interval_seconds + 60
+          unless ignoring (member, kind, source) dkv_warnings)
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -158,8 +171,27 @@ groups:
         annotations:
           summary: A certificate in a dkv cluster must be replaced.
       - alert: DkvFileDescriptorsLow
-        expr: process_open_fds{job="dkv"} / process_max_fds > 0.8
+        expr: >-
+          max without (member, kind, source) (dkv_warnings{source="self",kind="descriptors_low"}) > 0
+          or (process_open_fds{job="dkv"} / process_max_fds > 0.8
+          unless ignoring (member, kind, source) dkv_warnings)
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: A dkv node uses over 80 % of its file descriptors.
+      - alert: DkvMemberSlow
+        expr: dkv_warnings{source="self",kind=~"slow_.*"} > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: The dkv member {{ $labels.member }} is slow ({{ $labels.kind }}).
+      - alert: DkvWarning
+        # These are all kinds that no rule above covers, including those of later versions.
+        expr: >-
+          dkv_warnings{source="self",
+          kind!~"slow_.*|(disk|storage)_almost_full|storage_full|digest_differs|descriptors_low|purge_pending",
+          kind!~"backup_(dir_missing|failing|too_old)|archive_(behind|unrecoverable)|certificate_expiring"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The dkv member {{ $labels.member }} warns of {{ $labels.kind }}.

@@ -350,3 +350,78 @@ tests:
           - exp_labels: {job: dkv, instance: n1, severity: warning}
             exp_annotations:
               summary: A dkv node keeps denying calls of etcd's API.
+  - interval: 1m
+    input_series:
+      - series: 'dkv_warnings{job="dkv",instance="n3",member="n3",kind="disk_almost_full",source="self"}'
+        values: 0 1x200
+      - series: 'dkv_warnings{job="dkv",instance="n3",member="n3",kind="storage_almost_full",source="self"}'
+        values: 0 1x200
+      - series: 'dkv_warnings{job="dkv",instance="n3",member="n3",kind="backup_too_old",source="self"}'
+        values: 0 1x200
+      - series: 'dkv_warnings{job="dkv",instance="n3",member="n3",kind="archive_behind",source="self"}'
+        values: 0 1x200
+      - series: 'dkv_warnings{job="dkv",instance="n3",member="n3",kind="descriptors_low",source="self"}'
+        values: 0 1x200
+      - series: 'dkv_warnings{job="dkv",instance="n3",member="n3",kind="slow_disk",source="self"}'
+        values: 0 1x200
+      - series: 'dkv_warnings{job="dkv",instance="n3",member="n3",kind="state_file_failing",source="self"}'
+        values: 0 1x200
+      # Neither what n1 has heard nor the threshold for older nodes raises an alert on n1.
+      - series: 'dkv_warnings{job="dkv",instance="n1",member="n3",kind="slow_disk",source="peer"}'
+        values: 1x200
+      - series: 'dkv_warnings{job="dkv",instance="n1",member="n1",kind="descriptors_low",source="self"}'
+        values: 0x200
+      - series: 'process_open_fds{job="dkv",instance="n1"}'
+        values: 100x200
+      - series: 'process_max_fds{job="dkv",instance="n1"}'
+        values: 100x200
+    alert_rule_test:
+      - {eval_time: 1m, alertname: DkvDiskAlmostFull}
+      - eval_time: 40m
+        alertname: DkvDiskAlmostFull
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n3, severity: warning}
+            exp_annotations:
+              summary: The disk of a dkv node is over 80 % full.
+      - {eval_time: 1m, alertname: DkvStorageAlmostFull}
+      - eval_time: 40m
+        alertname: DkvStorageAlmostFull
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n3, severity: warning}
+            exp_annotations:
+              summary: The storage of a dkv node is over 80 % of its limit.
+      - {eval_time: 1m, alertname: DkvBackupTooOld}
+      - eval_time: 40m
+        alertname: DkvBackupTooOld
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n3, severity: warning}
+            exp_annotations:
+              summary: A dkv node has missed two scheduled backups.
+      - {eval_time: 1m, alertname: DkvArchiveBehind}
+      - eval_time: 40m
+        alertname: DkvArchiveBehind
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n3, severity: critical}
+            exp_annotations:
+              summary: The archive of a dkv cluster lacks writes that are minutes old.
+      - {eval_time: 1m, alertname: DkvFileDescriptorsLow}
+      - eval_time: 40m
+        alertname: DkvFileDescriptorsLow
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n3, severity: warning}
+            exp_annotations:
+              summary: A dkv node uses over 80 % of its file descriptors.
+      - {eval_time: 1m, alertname: DkvMemberSlow}
+      - eval_time: 40m
+        alertname: DkvMemberSlow
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n3, member: n3, kind: slow_disk, source: self, severity: warning}
+            exp_annotations:
+              summary: The dkv member n3 is slow (slow_disk).
+      - {eval_time: 1m, alertname: DkvWarning}
+      - eval_time: 40m
+        alertname: DkvWarning
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n3, member: n3, kind: state_file_failing, source: self, severity: warning}
+            exp_annotations:
+              summary: The dkv member n3 warns of state_file_failing.

@@ -34,6 +34,7 @@ libdkvcore_a_SOURCES += \
     core/api/native/snapshot.h core/api/native/snapshot.c \
     core/api/native/stats.h core/api/native/stats.c \
     core/api/native/tokens.c core/api/native/users.c \
+    core/api/native/warnings.c core/api/native/warnings.h \
     core/api/native/writers.c core/api/native/writers.h \
     core/api/native/txn.c \
     core/api/native/txn_body.h core/api/native/txn_body.c \

@@ -38,4 +38,11 @@ struct archive_view {
     char error[ARCHIVE_ERROR_MAX]; /* why the archive does not advance; "" if it does */
 };
 
+static inline bool archive_is_behind(const struct archive_view *view)
+{
+    enum { UPLOAD_GRACE_US = 60 * 1000 * 1000 };
+
+    return view->lag_us > view->interval_us + UPLOAD_GRACE_US;
+}
+
 #endif

@@ -13,6 +13,7 @@ libdkvcore_a_SOURCES += \
     core/base/exit_codes.h core/base/exit_codes.c \
     core/base/file.h core/base/file.c \
     core/base/histogram.h \
+    core/base/human.h core/base/human.c \
     core/base/exposure.h \
     core/base/job_thread.h core/base/job_thread.c \
     core/base/list.h core/base/name.h core/base/scratch.h \

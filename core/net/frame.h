@@ -29,6 +29,7 @@ enum frame_type { /* append-only: on the wire */
                   FRAME_NODE_INFO = 6, /* what a member tells about itself */
                   FRAME_CLUSTER_QUERY = 7,
                   FRAME_CLUSTER_ANSWER = 8,
+                  FRAME_WARNINGS = 85, /* of the sender, as in replica/warnings.h */
                   FRAME_SNAPSHOT_CHUNK = 9,
                   FRAME_SNAPSHOT_ACK = 10,
                   FRAME_PART = 11,            /* the next bytes of a stream of frames */

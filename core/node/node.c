@@ -357,6 +357,7 @@ static void outlast_promise(const struct node *n)
 static void close_all(struct node *n)
 {
     node__close_rest(n);
+    warning_list_fini(&n->published.peer_warnings);
     node__close_revoked(n);
     links_close(&n->links);
     if (n->replica != NULL)

@@ -42,8 +42,18 @@ static void local_stats(struct service_backend *backend, struct node_stats *stat
     node__measure(rest_ctx(backend), stats_out);
 }
 
-const struct service_backend_ops node__local_ops = {
-    .ask = local_ask, .node_view = local_node_view, .members = local_members, .stats = local_stats};
+static void local_add_peer_warnings(struct service_backend *backend, struct warning_list *list)
+{
+    const struct node *n = rest_ctx(backend);
+
+    replica_add_peer_warnings(n->replica, list);
+}
+
+const struct service_backend_ops node__local_ops = {.ask = local_ask,
+                                                    .node_view = local_node_view,
+                                                    .members = local_members,
+                                                    .stats = local_stats,
+                                                    .add_peer_warnings = local_add_peer_warnings};
 
 /* --- workers --- */
 
@@ -104,10 +114,20 @@ static void worker_stats(struct service_backend *backend, struct node_stats *sta
     pthread_mutex_unlock(&p->lock);
 }
 
+static void worker_add_peer_warnings(struct service_backend *backend, struct warning_list *list)
+{
+    struct node_published *p = &((struct node *)rest_ctx(backend))->published;
+
+    pthread_mutex_lock(&p->lock);
+    warning_list_append(list, &p->peer_warnings);
+    pthread_mutex_unlock(&p->lock);
+}
+
 const struct service_backend_ops node__worker_ops = {.ask = worker_ask,
                                                      .node_view = worker_node_view,
                                                      .members = worker_members,
-                                                     .stats = worker_stats};
+                                                     .stats = worker_stats,
+                                                     .add_peer_warnings = worker_add_peer_warnings};
 
 /* A failed assertion may be any thread's: nothing but a text is looked at. */
 static void say_role(void *ctx)
@@ -163,10 +183,14 @@ void node__publish(struct node *n)
 
 void node__publish_stats(struct node *n)
 {
+    struct warning_list warnings = {0};
     struct node_stats stats;
 
     node__measure(n, &stats);
+    replica_add_peer_warnings(n->replica, &warnings);
     pthread_mutex_lock(&n->published.lock);
     n->published.stats = stats;
+    warning_list_fini(&n->published.peer_warnings);
+    n->published.peer_warnings = warnings;
     pthread_mutex_unlock(&n->published.lock);
 }

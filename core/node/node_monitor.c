@@ -1,14 +1,17 @@
-/* What the node measures beside its work, and what it tells the service manager. */
+/* What the node measures beside its work, and what it tells its peers and the service manager. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "api/meter.h"
 #include "base/clock.h"
+#include "base/error.h"
 #include "base/mem.h"
 #include "os/notify.h"
 #include "node/node_private.h"
 #include "os/system_stats.h"
 #include "history/history.h"
+#include "service/warnings.h"
 
 enum { PUBLISH_US = 100 * 1000, SAMPLE_US = 1000 * 1000, RATE_SAMPLES = 11 };
 
@@ -24,10 +27,11 @@ struct node_monitor {
     char status[256]; /* as the service manager has it */
 
     struct system_stats system;
+    struct storage_size storage;
     struct node_job job;
     const char *data_dir, *storage_dir;
-    struct system_stats fresh; /* the job's */
-    uint64_t storage_bytes, fresh_storage_bytes;
+    struct system_stats fresh;         /* the job's */
+    struct storage_size fresh_storage; /* the job's */
 };
 
 /* These outlast a restart within the process. Only the Raft thread uses them. */
@@ -51,6 +55,7 @@ void node__measure(const struct node *n, struct node_stats *stats_out)
 {
     struct replica_stats *replica = &stats_out->replica;
     struct history_status history = history_get_status(n->history);
+    const struct state_file *failing = node__failing_state_file(n);
 
     *stats_out = (struct node_stats){.system = n->monitor->system,
                                      .start_time_s = start_time_s,
@@ -60,6 +65,11 @@ void node__measure(const struct node *n, struct node_stats *stats_out)
                                      .slow_request_us = node__rest_limits(n).slow_request_us};
     (void)snprintf(stats_out->cluster_name, sizeof(stats_out->cluster_name), "%s",
                    n->settings->cluster.name);
+    stats_out->corrupted_file = n->corrupted_file;
+    if (failing != NULL) {
+        stats_out->unwritable_file = failing->kind->name;
+        stats_out->unwritable_why = status_text(failing->failure);
+    }
     add_rates(n->monitor, stats_out);
     replica_stats(n->replica, replica);
     for (uint32_t i = 0; n->links != NULL && i < replica->peers_count; i++) {
@@ -105,30 +115,49 @@ void node__report_status(struct node *n)
     notify_status("%s", status);
 }
 
-static void note_storage_size(void *ctx, const char *name, uint64_t value)
-{
-    if (strcmp(name, "size_bytes") == 0 || strcmp(name, "server_used_bytes") == 0)
-        *(uint64_t *)ctx = value;
-}
-
 uint64_t node__storage_bytes(void *ctx)
 {
     const struct node *n = ctx;
 
-    return n->monitor == NULL ? 0 : n->monitor->storage_bytes;
+    return n->monitor == NULL ? 0 : n->monitor->storage.bytes;
 }
 
 static void read_system(struct node *n)
 {
-    if (n->store->ops->stats != NULL)
-        n->store->ops->stats(n->store, note_storage_size, &n->monitor->fresh_storage_bytes);
     system_stats_read(n->monitor->data_dir, n->monitor->storage_dir, &n->monitor->fresh);
+    /* A plugin may wait for a lock here, so the Raft thread does not ask. */
+    if (n->store->ops->stats != NULL)
+        n->store->ops->stats(n->store, service_note_storage_size, &n->monitor->fresh_storage);
 }
 
 static void take_system(struct node *n)
 {
     n->monitor->system = n->monitor->fresh;
-    n->monitor->storage_bytes = n->monitor->fresh_storage_bytes;
+    n->monitor->storage = n->monitor->fresh_storage;
+}
+
+static void send_warnings(struct node *n)
+{
+    const struct plugins *p = &n->life->plugins;
+    struct node_view view;
+    struct node_stats stats;
+    struct warning_list list;
+    struct warning_facts facts = {.view = &view,
+                                  .stats = &stats,
+                                  .storage = n->monitor->storage,
+                                  .certificate_expires_s = rest_first_expiry(
+                                      p->http_transport, p->peer_transport, p->etcd_transport),
+                                  .now_s = clock_wall_s()};
+
+    replica_node_view(n->replica, &view);
+    replica_view_identity(n->replica, &view);
+    node__measure(n, &stats);
+    if (n->life->trust != NULL)
+        facts.certificates = trust_report(n->life->trust, facts.now_s);
+    list = service_list_warnings(&facts);
+    replica_send_warnings(n->replica, &list);
+    warning_list_fini(&list);
+    free(facts.certificates.rows);
 }
 
 static void sample(struct node *n, uint64_t now_us)
@@ -137,8 +166,10 @@ static void sample(struct node *n, uint64_t now_us)
 
     m->sample_us = now_us + SAMPLE_US;
     m->rates[m->rates_count++ % RATE_SAMPLES] = (struct rate_sample){now_us, meter_sum_totals()};
-    if (n->links != NULL)
+    if (n->links != NULL) {
         links_sample_rtt(n->links);
+        send_warnings(n);
+    }
     notify_watchdog();
     node__report_status(n);
     if (!m->job.is_busy)

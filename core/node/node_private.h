@@ -25,6 +25,7 @@
 #include "replica/identity/identity.h"
 #include "replica/replica.h"
 #include "replica/stats.h"
+#include "replica/warnings.h"
 #include "node/serve/rest.h"
 #include "node/serve/worker.h"
 #include "trust/trust.h"
@@ -134,6 +135,7 @@ struct node {
         uint64_t turned_us;
         struct cluster_view members;
         struct node_stats stats;
+        struct warning_list peer_warnings;
     } published;
     struct node_header header; /* the replica writes it, and any thread reads it */
     struct token_sync tokens;

@@ -120,6 +120,8 @@ libdkvcore_a_SOURCES += \
     core/replica/request_purge.h \
     core/replica/relay.c \
     core/replica/relay.h \
+    core/replica/warnings.c \
+    core/replica/warnings.h \
     core/replica/repair/api.h \
     core/replica/repair/damage.c \
     core/replica/repair/digest_compare.c \
@@ -155,6 +157,8 @@ libdkvcore_a_SOURCES += \
     core/replica/status/disk_full.c \
     core/replica/status/measure.c \
     core/replica/status/node_info.c \
+    core/replica/status/peer_warnings.c \
+    core/replica/status/peer_warnings.h \
     core/replica/status/placement.c \
     core/replica/status/slowness.c \
     core/replica/status/state.c \

@@ -408,6 +408,7 @@ static frame_handler_fn *const FRAME_HANDLERS[UINT8_MAX + 1] = {
     [FRAME_CHECKS_TERM] = client__on_checks_term,
     [FRAME_FORWARD_RESULT] = replica__on_forward_result,
     [FRAME_NODE_INFO] = replica__on_node_info,
+    [FRAME_WARNINGS] = status__on_warnings,
     [FRAME_CLUSTER_QUERY] = replica__on_query,
     [FRAME_CLUSTER_ANSWER] = replica__on_query_answer,
     [FRAME_SNAPSHOT_CHUNK] = replica__on_chunk,

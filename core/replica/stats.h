@@ -4,6 +4,7 @@
 
 #include "base/histogram.h"
 #include "replica/request.h"
+#include "replica/timing.h"
 
 enum proposal_failure {
     FAILURE_NO_LEADER,
@@ -35,6 +36,11 @@ struct peer_stats {
     struct histogram rtt;
 };
 
+struct timing_stats {
+    char name[MEMBER_NAME_MAX];
+    struct member_timing timing;
+};
+
 struct replica_stats {
     struct replica_counters counters;
     uint64_t proposals_pending, frames_refused;
@@ -43,6 +49,10 @@ struct replica_stats {
     uint64_t wal_written_bytes, wal_file_bytes, wal_entries_repaired;
     uint32_t peers_count;
     struct peer_stats peers[MEMBERS_MAX]; /* without this node */
+    uint32_t timings_count;
+    struct timing_stats timings[MEMBERS_MAX]; /* of the members that have reported lately */
+    enum slow_cause slow_cause;               /* of this node */
+    char slow_why[160];
 };
 
 /* What the operating system says. 0 stands for unknown. */
@@ -61,6 +71,8 @@ struct node_stats {
     uint64_t storage_repairs;
     uint64_t slow_request_us;
     double reads_per_s, writes_per_s;
+    /* These are static texts on the state files, or NULL. */
+    const char *unwritable_file, *unwritable_why, *corrupted_file;
 };
 
 /* Fills in all but what core/node knows of the peers. */

@@ -19,6 +19,10 @@ libdkvcore_a_SOURCES += \
     core/service/barrier.h \
     core/service/health.c \
     core/service/health.h \
+    core/service/conflict.c \
+    core/service/conflict.h \
+    core/service/warnings.c \
+    core/service/warnings.h \
     core/service/keys.c \
     core/service/keys.h \
     core/service/lock/election.h \

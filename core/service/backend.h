@@ -15,6 +15,7 @@
 struct node_stats;
 struct history;
 struct service_backend;
+struct warning_list;
 
 /* One call of access_password_derive, which is the work of its job. */
 struct service_hash {
@@ -34,6 +35,8 @@ struct service_backend_ops {
     void (*members)(struct service_backend *backend, struct cluster_view *view_out);
     /* At once; on a worker they may be a few tenths of a second old. */
     void (*stats)(struct service_backend *backend, struct node_stats *stats_out);
+    /* Appends those of the other members, which are as old as the stats.  May be NULL. */
+    void (*add_peer_warnings)(struct service_backend *backend, struct warning_list *list);
 };
 
 struct service_backend {

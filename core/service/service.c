@@ -219,6 +219,12 @@ void service_node_stats(const struct service *service, struct node_stats *stats_
     service->backend->ops->stats(service->backend, stats_out);
 }
 
+void service_add_peer_warnings(const struct service *service, struct warning_list *list)
+{
+    if (service->backend->ops->add_peer_warnings != NULL)
+        service->backend->ops->add_peer_warnings(service->backend, list);
+}
+
 void service_known_members(const struct service *service, struct cluster_view *view_out)
 {
     uint32_t count = 0;
@@ -243,7 +249,7 @@ void service_storage_stats(const struct service *service,
     kv_reader_stats(service->backend->reader, each, ctx);
 }
 
-static void note_size(void *ctx, const char *name, uint64_t value)
+void service_note_storage_size(void *ctx, const char *name, uint64_t value)
 {
     struct storage_size *size = ctx;
 
@@ -263,7 +269,7 @@ struct storage_size service_storage_size(const struct service *service)
     struct node_stats stats;
     uint64_t fitting_bytes;
 
-    service_storage_stats(service, note_size, &size);
+    service_storage_stats(service, service_note_storage_size, &size);
     service_node_stats(service, &stats);
     if (size.total_bytes < size.bytes)
         size.total_bytes = size.bytes;

@@ -58,6 +58,8 @@ struct service_header service_header(const struct service *service);
 
 void service_node_view(const struct service *service, struct node_view *view_out);
 void service_node_stats(const struct service *service, struct node_stats *stats_out);
+struct warning_list;
+void service_add_peer_warnings(const struct service *service, struct warning_list *list);
 /* The members that this node knows, without their indexes. */
 void service_known_members(const struct service *service, struct cluster_view *view_out);
 /* In seconds since 1970; 0 if the node has no certificate. */
@@ -75,6 +77,8 @@ struct storage_size {
     bool has_files;
 };
 struct storage_size service_storage_size(const struct service *service);
+/* Takes one of a plugin's statistics into `ctx`, which is a struct storage_size.  Any thread. */
+void service_note_storage_size(void *ctx, const char *name, uint64_t value);
 /* The bytes in use, or without them a guess; never 0. */
 uint64_t service_storage_estimate(const struct service *service);
 

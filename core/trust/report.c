@@ -9,6 +9,8 @@
 
 enum { DAY_S = 86400, NOTICE_MAX_S = 180 * DAY_S, EXPIRED_NOTICE_MAX_S = 7 * DAY_S };
 enum { SENTENCE_SIZE = 512 };
+/* A plugin before ABI 1.3 tells only the date, and not the lifetime. */
+enum { OLD_PLUGIN_NOTICE_S = 14 * 24 * 3600 };
 
 void trust_rows_add(struct trust_rows *list, enum trust_kind kind,
                     const struct dkv_certificate *certificate, unsigned uses)
@@ -114,6 +116,22 @@ void trust_rows_judge(struct trust_rows *list, const struct revoked *revoked, in
 }
 
 /* --- warnings --- */
+
+bool trust_rows_expire_soon(const struct trust_rows *list, int64_t expires_s, int64_t now_s)
+{
+    bool is_listed = false;
+
+    for (size_t i = 0; i < list->count; i++) {
+        const struct trust_row *row = &list->rows[i];
+
+        if (row->kind != TRUST_OWN && row->kind != TRUST_ISSUER)
+            continue;
+        if (row->state == TRUST_EXPIRES_SOON || row->state == TRUST_EXPIRED)
+            return true;
+        is_listed |= row->certificate.not_after == expires_s;
+    }
+    return !is_listed && expires_s != 0 && expires_s - now_s < OLD_PLUGIN_NOTICE_S;
+}
 
 static void format_warning(const struct trust_row *row, const char *node,
                            char sentence_out[SENTENCE_SIZE])

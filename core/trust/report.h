@@ -45,6 +45,8 @@ void trust_rows_add(struct trust_rows *list, enum trust_kind kind,
                     const struct dkv_certificate *certificate, unsigned uses);
 /* Sorts by kind and expiry, and sets `state`, unless that is TRUST_RENEWED, and `needs_action`. */
 void trust_rows_judge(struct trust_rows *list, const struct revoked *revoked, int64_t now_s);
+/* Whether this node's certificate or an issuer does.  `expires_s` is what the transports say. */
+bool trust_rows_expire_soon(const struct trust_rows *list, int64_t expires_s, int64_t now_s);
 /* Gives a sentence for each of the first TRUST_WARNINGS_MAX rows that need action, and one for the rest. */
 void trust_rows_warn(const struct trust_rows *list, const char *node,
                      void (*each)(void *ctx, const char *sentence), void *ctx);

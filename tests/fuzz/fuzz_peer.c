@@ -6,9 +6,11 @@
 #include "base/assert.h"
 #include "base/blob.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "net/frame.h"
 #include "net/hello.h"
 #include "replica/relay.h"
+#include "replica/warnings.h"
 #include "replica/wire.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -91,6 +93,27 @@ static void read_writes(const uint8_t *data, size_t size)
         continue;
 }
 
+static void read_warnings(const uint8_t *data, size_t size)
+{
+    struct warning_list list, same;
+    struct buf again = {0};
+
+    if (warning_list_decode(data, size, "n2", &list) != DKV_OK)
+        return;
+    warning_list_encode(&again, &list);
+    dkv_assert(warning_list_decode(again.data, again.len, "n2", &same) == DKV_OK);
+    dkv_assert(same.count == list.count);
+    for (size_t i = 0; i < list.count; i++) {
+        const char *text = list.items[i].text;
+
+        dkv_assert(text_is_utf8(text, strlen(text)) && strpbrk(text, "\n\033") == NULL);
+        dkv_assert(strcmp(text, same.items[i].text) == 0);
+    }
+    warning_list_fini(&list);
+    warning_list_fini(&same);
+    buf_fini(&again);
+}
+
 static void read_chunk(const uint8_t *data, size_t size)
 {
     struct relay_chunk chunk;
@@ -102,6 +125,7 @@ static void read_chunk(const uint8_t *data, size_t size)
     (void)relay_chunk_ack_decode(data, size, &ack);
     if (relay_node_info_decode(data, size, &info) == DKV_OK)
         dkv_assert(strlen(info.http) < sizeof(info.http));
+    read_warnings(data, size);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

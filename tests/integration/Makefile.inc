@@ -25,6 +25,7 @@ dist_check_SCRIPTS += tests/integration/undo.py tests/integration/writers.py
 dist_check_SCRIPTS += tests/integration/history_model.py
 EXTRA_DIST += tests/integration/wrong_clock.c tests/integration/clocks.py
 dist_check_SCRIPTS += tests/integration/upgrade_purge.py
+dist_check_SCRIPTS += tests/integration/member_warnings.py
 EXTRA_DIST += tests/integration/data_purge_1.tar.xz
 dist_check_SCRIPTS += tests/integration/compressed_files.py
 EXTRA_DIST += tests/integration/data_compressed_1.tar.xz

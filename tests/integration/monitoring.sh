@@ -21,7 +21,7 @@ check "the configuration for compose is valid" quietly promtool check config "$c
 check "the rules pass their unit tests" quietly promtool test rules "$contrib/alerts_test.yml"
 while read -r _ _ alert; do
     grep -q "alertname: $alert\$" "$contrib/alerts_test.yml" &&
-        grep -q "^| .$alert. |" "$lib_srcdir/docs/monitoring.md" || echo "$alert"
+        grep -q "| .$alert. |" "$lib_srcdir/docs/monitoring.md" || echo "$alert"
 done < <(grep -e '- alert:' "$contrib/alerts.yml") >"$work/lacking"
 is "every alert has a test and a row in the manual" "" "$(<"$work/lacking")"
 
@@ -49,6 +49,10 @@ for i in 1 2 3; do
     get "${http[i]}" /metrics >"$work/metrics"
     check "n$i is clean under promtool check metrics" quietly promtool check metrics <"$work/metrics"
 done
+while read -r kind; do
+    grep -q "^| .$kind. |" "$lib_srcdir/docs/monitoring.md" || echo "$kind"
+done < <(sed -n 's/^dkv_warnings.*kind="\([^"]*\)".*/\1/p' "$work/metrics") >"$work/lacking"
+is "every kind of warning has a row in the manual" "" "$(<"$work/lacking")"
 
 server=127.0.0.1:$(free_ports 1)
 cat >"$work/prometheus.yml" <<TEXT

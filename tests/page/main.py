@@ -32,6 +32,7 @@ FULL_ONLY = {*tests_of(vars(test_users)), test_access.test_a_token_is_edited,
              test_keys.test_invalid_json_is_pointed_at_also_in_a_later_part,
              test_access.test_a_search_stays_within_permissions,
              test_cluster.test_a_majority_has_lost_its_data,
+             test_cluster.test_a_slow_member_is_in_the_headline,
              test_layout.test_a_view_that_cannot_be_loaded_says_so,
              test_leases.test_thousands_of_leases_are_paged_by_keyboard,
              test_leases.test_a_restricted_token_sees_only_its_leases_and_locks}

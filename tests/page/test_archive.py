@@ -47,6 +47,26 @@ def test_the_lag_and_the_error_of_an_archive(browser, without_archive):
         browser.reset()
 
 
+def test_a_backup_that_fails_on_n3_shows_on_n1(browser, cluster):
+    n1, _, n3 = cluster.nodes
+    directory, conf = cluster.directory + "/<b>backups", cluster.conf
+    os.mkdir(directory, 0o700)
+    n3.stop()
+    try:
+        cluster.conf += f"[backup]\ninterval = 1h\ndir = {directory}\n"
+        cluster.start()
+        os.rename(directory, directory + ".away")
+        browser.open(n1)
+        assert "<b>backups" in browser.expect("#advice .warning", "n3 cannot save backups")
+        check_layout(browser, "warning")
+    finally:
+        cluster.conf = conf
+        n3.stop()
+    browser.expect("#advice .warning", "Last heard from n3")
+    cluster.start()
+    wait_for(lambda: "backups" not in "".join(browser.texts("#advice")), "the end of the warning")
+
+
 def test_backup_files_and_an_upload_to_the_archive(browser, _):
     archive = Archive(interval="1h")
     directory = archive.directory.with_suffix(".<b>backups")

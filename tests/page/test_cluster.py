@@ -2,8 +2,11 @@
 import contextlib
 import glob
 import shutil
+import threading
 
+from buckets import dkvctl
 from nodes import Cluster, equal, wait_for
+from test_layout import check_layout
 
 UNREACHABLE = "ERR_CONNECTION_|ERR_EMPTY_RESPONSE|ERR_INCOMPLETE_CHUNKED_ENCODING|ERR_SOCKET_NOT_CONNECTED"
 
@@ -102,6 +105,41 @@ def test_a_killed_leader_and_then_no_leader(browser, cluster):
 def is_learner(node):
     with contextlib.suppress(OSError):
         return node.ask("GET", "/node").json().get("only_learns")
+
+
+@contextlib.contextmanager
+def starved(node):
+    def throttle():
+        while not done.wait(0.05):
+            node.pause()
+            done.wait(0.4)
+            node.resume()
+    done, thread = threading.Event(), threading.Thread(target=throttle)
+    thread.start()
+    try:
+        yield
+    finally:
+        done.set()
+        thread.join()
+
+
+def test_a_slow_member_is_in_the_headline(browser, _):
+    with Cluster(3, conf="[raft]\nelection_timeout = 1s\n") as cluster:
+        leader, slow = cluster.leader(), cluster.follower()
+
+        def is_named_by_dkvctl():
+            code, text = dkvctl(leader, "status")
+            return code == 0 and f"HEALTHY, but {slow.name} is slow." in text and "slow cpu" in text
+        browser.open(leader)
+        with starved(slow):
+            browser.expect('[data-health="degraded"] #verdict', f"is healthy, but {slow.name} is slow.")
+            browser.expect("#health", "slow")
+            browser.expect(row(slow), "slow cpu")
+            browser.expect("#advice", f"{slow.name} is slow: ")
+            check_layout(browser, "slow-member")
+            wait_for(is_named_by_dkvctl, "the headline of dkvctl")
+        browser.expect("#verdict", "is healthy.")
+        browser.reset()
 
 
 def test_a_majority_has_lost_its_data(browser, _):

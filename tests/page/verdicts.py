@@ -2,6 +2,8 @@
 
 An example changes a healthy cluster of the voters a, b and c, which a leads: `node` has fields of GET /node on a,
 and `members` has fields of GET /cluster. The page sees the log of only one node, and `page` has what it says instead.
+`listed` has the warnings in GET /node of all nodes.
+Only dkvctl derives the warnings of a node that lists none, because such a release serves its own page.
 """
 # needs: node
 import json
@@ -11,13 +13,13 @@ import subprocess
 
 from nodes import BUILDDIR, SRCDIR, WORK, Tap, equal
 
-FIELDS = "health", "summary", "next_steps", "warnings"
+FIELDS = "health", "summary", "next_steps", "warnings", "slow_members"
 JUDGE = """
 import { readFileSync } from 'node:fs';
 import { judge } from './verdict.js';
 console.log(JSON.stringify(JSON.parse(readFileSync(0)).map(({ nodes, cluster }) => {
-  const { health, text, steps, warnings } = judge(nodes[0], cluster ? cluster.members : null);
-  return { health, summary: text, next_steps: steps, warnings };
+  const { health, text, steps, slow, warnings } = judge(nodes[0], cluster ? cluster.members : null);
+  return { health, summary: text, next_steps: steps, slow_members: slow, warnings };
 })));
 """
 
@@ -29,6 +31,9 @@ def survey_of(example):
     nodes = [{"name": peer["name"], "endpoint": peer["name"], "state": "ok", "leader": "a", "members": members,
               "peers": peers, "backup": {}, "restore": {}} for peer in peers if peer["connected"]]
     nodes[0].update(example.get("node", {}))
+    if "listed" in example:
+        for node in nodes:
+            node["warnings"] = example["listed"]
     if nodes[0]["leader"] is None:
         return {"nodes": nodes}
     nodes[0]["role"] = members[0]["role"] = "leader"

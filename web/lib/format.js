@@ -35,9 +35,6 @@ function rough(n, base, units) {
 /** @param {number} n */
 export const roughCount = n => rough(n, 1000, ['', 'k', 'M', 'G', 'T']);
 
-/** @param {number} bytes */
-export const roughSize = bytes => rough(bytes, 1024, [' B', ' KiB', ' MiB', ' GiB', ' TiB']);
-
 /** @param {number} seconds */
 export const latency = seconds => scale(seconds * 1e6, 1000, [' µs', ' ms', ' s']);
 

@@ -1,8 +1,7 @@
 // Judges the cluster from one node's view, as dkvctl does: see tests/page/verdicts.json.
-import { duration, plural, roughCount, roughSize } from './format.js';
+import { duration, plural, roughCount } from './format.js';
 import { hasLeader } from './monitor.js';
 
-const FULL = 0.8;
 const FAR_BEHIND = 10000;
 // The page sees only one log, and the command depends on how the nodes are run.
 const FIND_SURVIVOR = 'With all nodes in --endpoints, "dkvctl status" names the survivor and the ' +
@@ -33,6 +32,13 @@ const names = members => members.map(member => member.name).join(', ');
 
 /** @param {NodeStatus} node */
 const isEmpty = node => !hasLeader(node) && node.last_log_index === 0 && !node.identity;
+
+/** @param {NodeStatus} node @param {Member} member @returns {string} such as "slow disk", or "" */
+function slownessOf(node, member) {
+  const found = (node.warnings || []).find(warning =>
+    warning.member === member.name && !warning.stale && warning.kind.startsWith('slow_'));
+  return found ? found.kind.replace('_', ' ') : '';
+}
 
 /** @param {Member} member @param {Peer | undefined} peer */
 function noteOn(member, peer) {
@@ -67,7 +73,7 @@ function describe(node, listed) {
     votes: isVoter(member) && isUp && state !== 'empty' && !member.only_learns,
     lag: isUnheard && (!isUp || state === 'connected') ? null : member.lag,
     rttUs: isUp && peer ? peer.rtt_us : null,
-    note: noteOn({ ...member, state }, peer),
+    note: noteOn({ ...member, state }, peer) || slownessOf(node, member),
   };
 }
 
@@ -125,38 +131,20 @@ function mixed(rows, field) {
     values.map(value => `${value} on ${names(rows.filter(r => r[field] === value))}`).join('; ');
 }
 
-/** @param {NodeStatus} node @param {MemberRow[]} rows */
+/**
+ * The nodes list their own warnings. Only those that compare members are made here.
+ * @param {NodeStatus} node @param {MemberRow[]} rows
+ */
 function warningsOf(node, rows) {
-  const { name, backup, disk, conflict, storage_bytes: used, storage_limit_bytes: limit } = node;
-  const diskUsed = disk ? 1 - disk.available_bytes / disk.size_bytes : 0;
   const versions = mixed(rows, 'version');
   const modes = mixed(rows, 'access');
-  const certificates = node.certificate_warnings || [];
   return [
-    conflict && `There are two clusters: ${conflict.detail}`,
+    ...new Set((node.warnings || []).map(warning => warning.text)),
     versions && `The versions differ: ${versions}. Finish the rolling upgrade.`,
     modes && `access.mode differs: ${modes}. A node with off gives everybody access to all keys.`,
-    disk && diskUsed > FULL && `The disk of ${name} is ${Math.round(diskUsed * 100)}% full; ` +
-      `${roughSize(disk.available_bytes)} are left.`,
-    used && limit && used > limit * FULL &&
-      `The storage of ${name} has ${roughSize(used)} of at most ${roughSize(limit)}.`,
     ...rows.map(row => row.state === 'ok' && Number(row.lag) > FAR_BEHIND &&
       `${row.name} is ${roughCount(Number(row.lag))} entries behind; ` +
       'check its disk and its network.'),
-    ...certificates,
-    node.certificate_expires_soon && certificates.length === 0 &&
-      `The certificate of ${name}, or its CA, expires at ${node.certificate_expires}; renew it.`,
-    node.storage_full && `${name} refuses new values: ${node.storage_full}`,
-    node.purge_pending && `${name} has not finished the purge: ${node.purge_pending}`,
-    backup.dir_missing ? `${name} cannot save backups: ${backup.error}` :
-      backup.result === 'failed' && `The last backup on ${name} has failed: ${backup.error}`,
-    ['differs', 'undecided'].includes(node.digest_check) &&
-      `The digest of ${name} differs from that of another node.`,
-    node.archive && (node.archive.error ? `The archive is failing: ${node.archive.error}` :
-      node.archive.behind &&
-        'The archive is over a minute late, so the loss of all nodes would lose more writes.'),
-    node.archive && node.archive.next_step &&
-      `A recovery from the archive would not give this cluster. ${node.archive.next_step}`,
   ].flatMap(text => text ? [text] : []);
 }
 
@@ -204,5 +192,16 @@ export function judge(node, members) {
   steps.unshift(...stepsOfRestore(node));
   if (!isLed) steps.unshift(...stepsWithoutLeader(node, rows, voting >= quorum));
   if (node.conflict) steps.push('See "Two clusters" in recovery.md.');
-  return { health, text, rows, joining, voters, voting, steps, warnings: warningsOf(node, rows) };
+  const slow = rows.filter(row => slownessOf(node, row)).map(row => row.name);
+  const warnings = warningsOf(node, rows);
+  return { health, text, rows, joining, voters, voting, steps, slow, warnings };
 }
+
+/** @param {Health} health @param {string[]} slow @returns {Health} whose colour and icon to show */
+export const severity = (health, slow) =>
+  health === 'healthy' && slow.length > 0 ? 'degraded' : health;
+
+/** @param {Health} health @param {string[]} slow */
+export const headline = (health, slow) => health === 'unknown' || slow.length === 0 ? health :
+  `${health}, ${health === 'healthy' ? 'but' : 'and'} ${slow.join(', ')} ` +
+    `${slow.length === 1 ? 'is' : 'are'} slow`;

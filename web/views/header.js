@@ -5,7 +5,7 @@ import { badge, button, byId, h, patch } from '../lib/dom.js';
 import { clock, duration } from '../lib/format.js';
 import { hasLeader, monitor } from '../lib/monitor.js';
 import { session } from '../lib/session.js';
-import { judge } from '../lib/verdict.js';
+import { judge, severity } from '../lib/verdict.js';
 
 const EXPIRES_SOON_S = 3600;
 const TONES = { healthy: 'good', degraded: 'warn', unavailable: 'bad', unknown: '' };
@@ -48,9 +48,11 @@ function banner(view) {
 /** @param {string} view the name of the one that is shown, or "" */
 export function drawHeader(view) {
   const node = session.isOpen ? monitor.node : null;
-  const health = node && !monitor.problem ? judge(node, monitor.members).health : 'unknown';
+  const report = node && !monitor.problem ? judge(node, monitor.members) : null;
+  const level = report ? severity(report.health, report.slow) : 'unknown';
+  const health = report && level !== report.health ? 'slow' : level;
   patch(byId('where'), node && [node.cluster_name, h('small', {}, `via ${node.name}`)]);
-  patch(byId('health'), node && badge(health, `dot ${TONES[health]}`));
+  patch(byId('health'), node && badge(health, `dot ${TONES[level]}`));
   byId('health').hidden = !node;
   patch(byId('account'), session.isOpen && account());
   patch(byId('banner'), session.isOpen && banner(view));

@@ -4,7 +4,7 @@ import { NONE, count, duration, exact, latency, size } from '../lib/format.js';
 import { SAMPLE_MS } from '../lib/metrics.js';
 import { hasLeader, monitor, observe } from '../lib/monitor.js';
 import { plot } from '../lib/plot.js';
-import { judge } from '../lib/verdict.js';
+import { headline, judge, severity } from '../lib/verdict.js';
 import { memberTable } from './member_table.js';
 
 const makePlots = () => [
@@ -68,15 +68,15 @@ export function overview(signal) {
     const report = judge(node, monitor.members);
     const health = problem ? 'unknown' : report.health;
     // A change of state shows at once. Figures wait for the next sample, which saves repaints.
-    const state = JSON.stringify([health, report.text, node.leader,
+    const state = JSON.stringify([health, report.text, report.slow, node.leader,
       report.rows.map(row => [row.role, row.state]), Math.floor(Date.now() / SAMPLE_MS)]);
     if (state === drawn) return undefined;
     drawn = state;
     plots.forEach(({ draw }) => draw());
-    summary.dataset.health = health;
-    patch(verdict, icon(health), h('div', {},
+    summary.dataset.health = severity(health, report.slow);
+    patch(verdict, icon(severity(health, report.slow)), h('div', {},
       h('h1', {}, health === 'unknown' ? 'The state of ' : 'Cluster ',
-        h('bdi', {}, node.cluster_name), ` is ${health}.`),
+        h('bdi', {}, node.cluster_name), ` is ${headline(health, report.slow)}.`),
       h('p', {}, problem ? `${node.name} serves this page, and gives no status.` : report.text)));
     patch(advice, !problem && [
       ...report.warnings.map(text => h('li', { class: 'warning' }, text)),

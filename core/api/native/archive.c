@@ -7,9 +7,6 @@
 #include "api/rest/routes.h"
 #include "service/backup.h"
 
-/* An upload may take so long after its interval before the archive counts as behind. */
-enum { UPLOAD_GRACE_US = 60 * 1000 * 1000 };
-
 static const struct problem problem_off = {409, "no_archive", "There is no archive", OUTCOME_NONE};
 static const struct problem problem_behind = {503, "archive_behind", "The archive is behind",
                                               OUTCOME_NONE};
@@ -30,7 +27,7 @@ json_t *archive_describe(const struct archive_view *view)
         return json_null();
     return json_pack("{sb so sI sb sI so so so so ss?}", "writer", view->is_writer, "revision",
                      revision_or_null(view->revision), "lag_ms", (json_int_t)(view->lag_us / 1000),
-                     "behind", view->lag_us > view->interval_us + UPLOAD_GRACE_US, "backlog_bytes",
+                     "behind", archive_is_behind(view), "backlog_bytes",
                      (json_int_t)view->backlog_bytes, "base_revision",
                      revision_or_null(view->base_revision), "base_time",
                      view->base_time_s == 0 ? json_null() : snapshot_time(view->base_time_s),

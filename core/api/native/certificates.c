@@ -17,9 +17,6 @@
 
 #define EXAMPLE "{\"revoked\": [{\"issuer_key\": \"9c0e...\", \"serial\": \"7F3A\"}]}"
 
-/* A plugin before ABI 1.3 tells only the date, and not the lifetime. */
-enum { OLD_PLUGIN_NOTICE_S = 14 * 24 * 3600 };
-
 static const struct problem problem_full = {409, "too_many_revocations",
                                             "The list of revocations is full", OUTCOME_NONE};
 
@@ -252,22 +249,6 @@ static void add_warning(void *array, const char *sentence)
     json_array_append_new(array, json_string(sentence));
 }
 
-static bool expires_soon(const struct trust_rows *list, int64_t expires_s)
-{
-    bool is_listed = false;
-
-    for (size_t i = 0; i < list->count; i++) {
-        const struct trust_row *row = &list->rows[i];
-
-        if (row->kind != TRUST_OWN && row->kind != TRUST_ISSUER)
-            continue;
-        if (row->state == TRUST_EXPIRES_SOON || row->state == TRUST_EXPIRED)
-            return true;
-        is_listed |= row->certificate.not_after == expires_s;
-    }
-    return !is_listed && expires_s != 0 && expires_s - clock_wall_s() < OLD_PLUGIN_NOTICE_S;
-}
-
 static json_t *describe_own(const struct trust_rows *list)
 {
     for (size_t i = 0; i < list->count; i++) {
@@ -291,7 +272,7 @@ void certificates_describe(const struct call *call, const char *node, json_t *bo
     json_object_set_new(body, "certificate", describe_own(&list));
     json_object_set_new(body, "certificate_expires", cluster_time_or_null((time_t)expires_s));
     json_object_set_new(body, "certificate_expires_soon",
-                        json_boolean(expires_soon(&list, expires_s)));
+                        json_boolean(trust_rows_expire_soon(&list, expires_s, clock_wall_s())));
     json_object_set_new(body, "certificate_warnings", warnings);
     free(list.rows);
 }

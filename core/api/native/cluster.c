@@ -9,11 +9,13 @@
 #include "api/native/certificates.h"
 #include "api/native/snapshot.h"
 #include "api/native/stats.h"
+#include "api/native/warnings.h"
 #include "api/rest/reply.h"
 #include "api/rest/routes.h"
 #include "base/hex.h"
 #include "base/clock.h"
 #include "base/refusals.h"
+#include "replica/stats.h"
 #include "service/members.h"
 
 static const char *const role_names[] = {
@@ -173,6 +175,7 @@ void route_node(struct call *call, struct dkv_slice rest)
     stats_add_to_node(body, call->op.service, &view);
     certificates_describe(call, view.name, body);
     json_object_set_new(body, "refused", refused());
+    json_object_set_new(body, "warnings", warnings_describe(call, &view));
     reply_json(call, body);
 }
 
@@ -252,6 +255,34 @@ void cluster_ask(struct call *call, cluster_done_fn *done)
     service_describe_cluster(&call->op, &asking->query, asked);
 }
 
+static json_t *timing_or_null(const struct replica_stats *stats, const char *name)
+{
+    for (uint32_t i = 0; name != NULL && i < stats->timings_count; i++) {
+        const struct member_timing *t = &stats->timings[i].timing;
+
+        if (strcmp(stats->timings[i].name, name) == 0)
+            return json_pack("{so so so so}", "sync_us", json_u64(t->sync_us), "loop_delay_us",
+                             json_u64(t->loop_delay_us), "round_trip_us",
+                             json_u64(t->round_trip_us), "apply_us", json_u64(t->apply_us));
+    }
+    return json_null();
+}
+
+static json_t *members_with_timing(const struct service *service, const struct cluster_view *view)
+{
+    json_t *members = cluster_members(view, false);
+    struct node_stats stats;
+
+    service_node_stats(service, &stats);
+    for (size_t i = 0; i < json_array_size(members); i++) {
+        json_t *object = json_array_get(members, i);
+        const char *name = json_string_value(json_object_get(object, "name"));
+
+        json_object_set_new(object, "timing", timing_or_null(&stats.replica, name));
+    }
+    return members;
+}
+
 static void show_cluster(struct call *call, int status, const struct cluster_view *view)
 {
     struct node_view node;
@@ -266,7 +297,8 @@ static void show_cluster(struct call *call, int status, const struct cluster_vie
     json_object_set_new(body, "leader", cluster_name_or_null(view->leader));
     json_object_set_new(body, "term", json_u64(view->term));
     json_object_set_new(body, "commit_index", json_u64(view->commit_index));
-    json_object_set_new(body, "members", cluster_members(view, false));
+    json_object_set_new(body, "members", members_with_timing(call->op.service, view));
+    json_object_set_new(body, "warnings", warnings_describe(call, &node));
     reply_json(call, body);
 }
 

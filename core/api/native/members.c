@@ -342,7 +342,7 @@ static void route_all(struct call *call)
     /* The rest of what GET shows of a member, so that a client can send it back. */
     static const char *const shown[] = {"http",          "state", "only_learns", "match_index",
                                         "applied_index", "lag",   "storage",     "version",
-                                        "access",        "etcd",  NULL};
+                                        "access",        "etcd",  "timing",      NULL};
     struct request_members wish = {.action = MEMBER_ADD};
     enum http_method method = call->request->method;
 

@@ -6,6 +6,7 @@
 #include "api/native/archive.h"
 #include "api/native/certificates.h"
 #include "api/native/etcd_metrics.h"
+#include "api/native/warnings.h"
 #include "api/rest/reply.h"
 #include "api/rest/routes.h"
 #include "api/exposition.h"
@@ -81,6 +82,28 @@ static void add_peers(struct exposition *to, const struct replica_stats *stats)
                       "Bytes of frames sent to a peer.");
     for (p = stats->peers; p < end; p++)
         exposition_count(to, LABEL("peer", p->name), p->sent_bytes);
+}
+
+static void add_timings(struct exposition *to, const struct replica_stats *stats)
+{
+    const struct timing_stats *m, *end = stats->timings + stats->timings_count;
+
+    exposition_family(to, "dkv_member_sync_seconds", "gauge",
+                      "Recent time of a sync of a member's log.");
+    for (m = stats->timings; m < end; m++)
+        exposition_seconds(to, LABEL("member", m->name), m->timing.sync_us);
+    exposition_family(to, "dkv_member_loop_delay_seconds", "gauge",
+                      "Recent delay of a member's Raft loop.");
+    for (m = stats->timings; m < end; m++)
+        exposition_seconds(to, LABEL("member", m->name), m->timing.loop_delay_us);
+    exposition_family(to, "dkv_member_round_trip_seconds", "gauge",
+                      "Recent round trip from a member to its nearest majority.");
+    for (m = stats->timings; m < end; m++)
+        exposition_seconds(to, LABEL("member", m->name), m->timing.round_trip_us);
+    exposition_family(to, "dkv_member_apply_seconds", "gauge",
+                      "Recent time that a member's storage takes to apply.");
+    for (m = stats->timings; m < end; m++)
+        exposition_seconds(to, LABEL("member", m->name), m->timing.apply_us);
 }
 
 static void add_disk(struct exposition *to, const struct node_stats *stats)
@@ -300,6 +323,7 @@ void route_metrics(struct call *call, struct dkv_slice rest)
     service_node_stats(service, &stats);
     add_raft(&out, &view, &stats.replica);
     add_peers(&out, &stats.replica);
+    add_timings(&out, &stats.replica);
     add_disk(&out, &stats);
     add_storage(&out, service, &view, &stats.replica);
     add_clients(&out, &stats.replica);
@@ -311,6 +335,7 @@ void route_metrics(struct call *call, struct dkv_slice rest)
                      view.purge_pending[0] != '\0');
     archive_add_metrics(&out, &view.archive);
     add_health(&out, call, &stats);
+    warnings_add_metrics(call, &view, &out);
     add_process(&out, &stats);
     if (call->wants_etcd_metrics)
         etcd_metrics_add(&out, service, &view, &stats.replica);

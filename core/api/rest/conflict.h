@@ -4,12 +4,8 @@
 
 #include <jansson.h>
 
-#include "replica/request.h"
+#include "service/conflict.h"
 
-enum { CONFLICT_TEXT_SIZE = 700 };
-
-/* What has happened and what to do, for people.  The view has a conflict. */
-void conflict_explain(const struct node_view *view, char text_out[CONFLICT_TEXT_SIZE]);
 /* Sets "identity" and "conflict", each null if there is none. */
 void conflict_add_fields(json_t *body, const struct node_view *view);
 

@@ -249,12 +249,17 @@ static int64_t earlier(int64_t one, int64_t other)
 }
 
 /* Clients and nodes may see different certificates: the first that ends. */
+int64_t rest_first_expiry(struct dkv_transport *http, struct dkv_transport *peer,
+                          struct dkv_transport *etcd)
+{
+    return earlier(earlier(expires(http), expires(peer)), expires(etcd));
+}
+
 static int64_t certificate_expires(struct service_backend *backend)
 {
     const struct rest_config *config = &container_of(backend, struct rest, backend)->config;
 
-    return earlier(earlier(expires(config->transport), expires(config->peer_transport)),
-                   expires(config->etcd_transport));
+    return rest_first_expiry(config->transport, config->peer_transport, config->etcd_transport);
 }
 
 static void add_listen_hosts(struct api_access *access, const struct conf_address_list *listen)

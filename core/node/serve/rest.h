@@ -55,5 +55,8 @@ bool rest_is_drained(const struct rest *rest);
 void rest_close(struct rest **rest); /* nothing may be pending in the backend */
 void *rest_ctx(struct service_backend *backend);
 struct request_origin *rest_origin(struct service_backend *backend);
+/* Of the transports' certificates, in seconds since 1970; 0: there is none.  Each may be NULL. */
+int64_t rest_first_expiry(struct dkv_transport *http, struct dkv_transport *peer,
+                          struct dkv_transport *etcd);
 
 #endif

@@ -65,6 +65,9 @@ void status__publish_readiness(const struct replica *r);
 /* The leader has changed, or a connection was lost. */
 void status__repeat_queries(struct replica *r);
 
+/* peer_warnings.c */
+void status__on_warnings(struct replica *r, const struct peer_frame *frame);
+
 /* node_info.c */
 enum view_content replica__content(const struct replica *r);
 void replica__on_node_info(struct replica *r, const struct peer_frame *frame);

@@ -103,6 +103,7 @@ void replica__repeat_info(struct replica *r, raft_id peer)
         known->tokens_revision_sent = 0;
     if (r->status->info_sent_to == peer)
         r->status->info_sent_to = 0;
+    status__repeat_warnings(r, peer);
 }
 
 static bool cannot_apply(const struct replica *r)

@@ -14,6 +14,7 @@ void status__open(struct replica *r)
 
 void status__close(struct replica *r)
 {
+    status__close_warnings(r);
     free(r->status);
     r->status = NULL;
 }

@@ -3,10 +3,12 @@
 #define REPLICA_STATUS_STATE_H
 
 #include "replica/status/api.h"
+#include "replica/status/peer_warnings.h"
 #include "replica/status/timing.h"
 
 struct status_state {
     struct list queries; /* GET /cluster, asked of the leader */
+    struct warning_exchange warnings;
 
     /* The node info that the leader got last. */
     raft_id info_sent_to; /* 0: it has to be sent again */

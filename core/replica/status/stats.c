@@ -4,6 +4,7 @@
 
 #include "replica/client/api.h"
 #include "replica/snapshot/api.h"
+#include "replica/status/api.h"
 
 static void add_peer(const struct replica *r, const struct replica_peer *peer,
                      const struct raft_status *raft, struct peer_stats *to)
@@ -19,6 +20,20 @@ static void add_peer(const struct replica *r, const struct replica_peer *peer,
         to->lag = raft->commit - progress->match;
     if (snapshot__progress(peer, &to->snapshot_sent_bytes, &to->snapshot_bytes, &started_us))
         to->snapshot_us = r->now_us - started_us;
+}
+
+static void add_timings(const struct replica *r, struct replica_stats *stats)
+{
+    stats->slow_cause = status__slowness(r, stats->slow_why, sizeof(stats->slow_why));
+    for (size_t i = 0; i < r->peers_count; i++) {
+        const struct replica_member *member = &r->peers[i].member;
+        struct timing_stats *to = &stats->timings[stats->timings_count];
+
+        if (status__timing(r, member->id, &to->timing)) {
+            (void)snprintf(to->name, sizeof(to->name), "%s", member->name);
+            stats->timings_count++;
+        }
+    }
 }
 
 void replica_stats(const struct replica *replica, struct replica_stats *stats_out)
@@ -37,6 +52,7 @@ void replica_stats(const struct replica *replica, struct replica_stats *stats_ou
                                         .wal_written_bytes = wal.written_bytes,
                                         .wal_file_bytes = wal.file_bytes,
                                         .wal_entries_repaired = wal.holes_filled};
+    add_timings(r, stats_out);
     for (size_t i = 0; i < r->peers_count; i++) {
         if (r->peers[i].member.id != r->config.self && r->peers[i].member.name[0] != '\0')
             add_peer(r, &r->peers[i], &raft, &stats_out->peers[stats_out->peers_count++]);

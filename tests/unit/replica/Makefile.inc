@@ -84,6 +84,11 @@ tests_unit_replica_test_view_SOURCES = tests/unit/replica/test_view.c $(replica_
 tests_unit_replica_test_view_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_view_LDADD = $(UNIT_LIBS)
 
+check_PROGRAMS += tests/unit/replica/test_warnings
+tests_unit_replica_test_warnings_SOURCES = tests/unit/replica/test_warnings.c $(replica_world)
+tests_unit_replica_test_warnings_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
+tests_unit_replica_test_warnings_LDADD = $(UNIT_LIBS)
+
 check_PROGRAMS += tests/unit/replica/test_addresses
 tests_unit_replica_test_addresses_SOURCES = tests/unit/replica/test_addresses.c $(replica_world)
 tests_unit_replica_test_addresses_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim

@@ -47,6 +47,10 @@ tests_unit_service_test_counts_SOURCES = tests/unit/service/test_counts.c $(serv
 tests_unit_service_test_counts_CPPFLAGS = $(service_cppflags)
 tests_unit_service_test_counts_LDADD = $(UNIT_LIBS)
 
+check_PROGRAMS += tests/unit/service/test_warnings
+tests_unit_service_test_warnings_SOURCES = tests/unit/service/test_warnings.c
+tests_unit_service_test_warnings_LDADD = $(UNIT_LIBS)
+
 check_PROGRAMS += tests/unit/service/test_solo
 tests_unit_service_test_solo_SOURCES = tests/unit/service/test_solo.c
 tests_unit_service_test_solo_CPPFLAGS = $(service_cppflags)

@@ -1,4 +1,4 @@
-#include "cli/term/human.h"
+#include "base/human.h"
 
 #include <stdio.h>
 
@@ -54,9 +54,4 @@ struct human human_duration(double seconds)
     else
         snprintf(human.text, sizeof(human.text), "%.*fms", ms < 1 ? 2 : ms < 10 ? 1 : 0, ms);
     return human;
-}
-
-const char *human_plural(uint64_t count)
-{
-    return count == 1 ? "" : "s";
 }

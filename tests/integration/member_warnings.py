@@ -1,0 +1,73 @@
+"""The warnings of one member show on all nodes, in the metric and in dkvctl."""
+import json
+import os
+import pathlib
+import subprocess
+
+from nodes import PATIENCE_S, Cluster, Tap, equal, tests_of, wait_for
+
+
+class BackupCluster(Cluster):
+    """Only n3 has a backup directory, whose name is no plain text.  Only n1 has workers."""
+
+    def backups(self):
+        return pathlib.Path(self.directory, "<b>\u202ebackups")
+
+    def configuration(self, node):
+        own = {"n1": "[threads]\nworkers = 2\n", "n2": "[threads]\nworkers = 0\n",
+               "n3": f"[backup]\ninterval = 1h\ndir = {self.backups()}\n"}
+        return super().configuration(node) + own[node.name]
+
+
+def backup_warnings(owner):
+    """A busy or full machine may cause warnings of other kinds."""
+    return [(w["member"], w["kind"], w["stale"]) for w in owner["warnings"] if w["kind"].startswith("backup")]
+
+
+def wait_for_warnings(node, path, wanted):
+    wait_for(lambda: backup_warnings(node.ask_settled("GET", path).json()) == wanted, f"{wanted} in {path}")
+
+
+def check_metric(node, source, value):
+    line = f'dkv_warnings{{member="n3",kind="backup_dir_missing",source="{source}"}} {value}\n'
+    wait_for(lambda: line.encode() in node.ask("GET", "/metrics").body, line)
+
+
+def status(node, *words):
+    command = [os.environ["TEST_DKVCTL"], "--endpoints", node.url, "--timeout", f"{PATIENCE_S}s", "status", *words]
+    return subprocess.run(command, capture_output=True, text=True).stdout
+
+
+def test_a_warning_spreads_turns_stale_and_ends():
+    fresh, stale = [("n3", "backup_dir_missing", False)], [("n3", "backup_dir_missing", True)]
+    cluster = BackupCluster(3)
+    cluster.backups().mkdir(0o700)
+    with cluster:
+        n1, n2, n3 = cluster.nodes
+        check_metric(n3, "self", 0)
+        away = cluster.backups().rename(cluster.directory + "/away")
+        for node in cluster.nodes:
+            wait_for_warnings(node, "/node", fresh)
+            wait_for_warnings(node, "/cluster", fresh)
+            check_metric(node, "self" if node is n3 else "peer", 1)
+        wait_for(lambda: all(m["timing"] for m in n1.ask_settled("GET", "/cluster").json()["members"]), "timings")
+        wait_for(lambda: b'dkv_member_sync_seconds{member="n3"}' in n1.ask("GET", "/metrics").body, "their metric")
+        equal([backup_warnings(row) for row in json.loads(status(n1, "-o", "json"))["members"]], [[], [], fresh])
+        text = status(n1)
+        equal((text.count("Warning: n3 cannot save backups"), "\u202e" in text), (1, False), text)
+
+        n3.stop()
+        wait_for_warnings(n1, "/node", stale)
+        wait_for_warnings(n2, "/node", stale)
+        check_metric(n1, "stale", 1)
+        assert "Warning: Last heard from n3 " in status(n1)
+
+        away.rename(cluster.backups())
+        n3.start()
+        wait_for_warnings(n1, "/node", [])
+
+
+tap = Tap()
+for test in tests_of(dict(globals())):
+    tap.run(test)
+tap.finish()
