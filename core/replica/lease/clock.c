@@ -25,7 +25,8 @@ static uint64_t tick_wait_us(const struct replica *r)
 {
     if (r->state.index < r->commit_index || !lease__all_have_memory(r))
         return r->config.election_us;
-    return raft_patience_us(r->raft);
+    /* Raft learns of a slow sync only at its end. */
+    return raft_patience_us(r->raft) + wal_sync_us(r->wal, r->now_us);
 }
 
 static bool is_stalled(const struct replica *r)

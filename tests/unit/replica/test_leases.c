@@ -104,6 +104,7 @@ static void test_a_leader_that_was_paused_reads_the_renewals_first(void **state)
 {
     struct replicas *all = *state;
 
+    replicas_run(all, MS(2000)); /* Within its TTL of a start no lease ends. */
     grant(all, replicas_leader(all), 1, 1000);
     replicas_set_clock(all, all->now_us + MS(60000));
     replicas_settle(all);

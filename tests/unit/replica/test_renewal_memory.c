@@ -123,6 +123,18 @@ static void test_a_lease_outlasts_syncs_of_3_s_and_an_abandoned_one_ends(void **
     }
 }
 
+static void test_the_first_slow_sync_does_not_stop_the_clock(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = prepare(all);
+
+    stop_disks(all, true);
+    replicas_run(all, MS(TTL_MS / 2 + LATE_MS));
+    stop_disks(all, false);
+    replicas_settle(all);
+    assert_false(exists(all, leader, 2));
+}
+
 static void test_a_follower_that_cannot_apply_gets_answers(void **state)
 {
     struct replicas *all = *state;
@@ -383,6 +395,7 @@ int main(void)
         DURABLE(test_a_healthy_log_needs_no_memory),
         DURABLE(test_a_lease_outlasts_syncs_of_3_s_and_an_abandoned_one_ends),
         ONE_DURABLE(test_a_lease_outlasts_syncs_of_3_s_and_an_abandoned_one_ends),
+        DURABLE(test_the_first_slow_sync_does_not_stop_the_clock),
         DURABLE(test_a_follower_that_cannot_apply_gets_answers),
         DURABLE(test_a_slow_handover_answers_renewals),
         DURABLE(test_a_slow_grant_leaves_time_to_renew),
