@@ -6,13 +6,13 @@
 
 #define U(x) ((unsigned long long)(x))
 
-enum { RECENT = 40, LIST_MAX = 3, POOL = 64 };
+enum { RECENT = 40, RECENT_IN_STALL = 1000, LIST_MAX = 3, POOL = 64 };
 
 /* Mostly one that exists, and often the same as before, so that some renewals need no entry. */
-static uint64_t choose_lease(struct world *w)
+static uint64_t choose_lease(struct world *w, uint64_t recent)
 {
     const struct model *m = w->model;
-    uint64_t newest = m->requests_count - 1, oldest = newest > RECENT ? newest - RECENT : 1;
+    uint64_t newest = m->requests_count - 1, oldest = newest > recent ? newest - recent : 1;
 
     if (world_chance(w, 8) != 0) {
         for (uint64_t id = oldest; id < newest; id++) {
@@ -23,14 +23,25 @@ static uint64_t choose_lease(struct world *w)
     return oldest + world_chance(w, newest - oldest + 1);
 }
 
+static bool are_all_disks_stalled(const struct world *w)
+{
+    for (uint32_t i = 0; i < w->count; i++) {
+        if (node_is_up(w->nodes[i]) && w->nodes[i]->disk_until_us <= w->now_us)
+            return false;
+    }
+    return true;
+}
+
 struct txn_request txn_choose(struct world *w)
 {
     struct txn_request request = {.number = model_new_request(w)};
+    bool is_stalled = are_all_disks_stalled(w);
 
     request.seed = rng_next(&w->rng);
-    request.lease = choose_lease(w);
+    request.lease = choose_lease(w, is_stalled ? RECENT_IN_STALL : RECENT);
     request.revision = model_version_at(w, NEVER)->keys[world_chance(w, MODEL_KEYS)].revision;
-    request.is_renewal = world_chance(w, 3) == 0;
+    /* Otherwise every client would soon wait for a write, and none renew from memory. */
+    request.is_renewal = world_chance(w, 3) == 0 || is_stalled;
     request.is_range_delete = w->plan->settings.early_deletes != 0 && world_chance(w, 8) == 0;
     request.seldom_compacts = w->plan->settings.history_bytes != 0;
     return request;

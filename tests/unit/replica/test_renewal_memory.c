@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "asking.h"
+#include "base/assert.h"
 #include "lease_clients.h"
 #include "raft/message.h"
 
@@ -353,6 +354,7 @@ static void inform(struct replicas *all, uint32_t n, uint64_t first, uint32_t co
 {
     struct blob *payload = blob_try(8 * (1 + count));
 
+    dkv_assert(payload != NULL);
     for (uint64_t i = 0; i <= count; i++)
         put_u64(payload->bytes + 8 * i, first + i - 1);
     replica_frame(all->nodes[n].replica, REPLICA_ID((n + 1) % 3), FRAME_RENEWED, payload);
