@@ -26,7 +26,7 @@ enum frame_type { /* append-only: on the wire */
                   FRAME_FORWARD_RESULT = 5,
                   FRAME_FORWARD_IN_TERM = 64, /* writes that only this term's leader may log */
                   FRAME_CHECKS_TERM = 65,     /* u64 term, whose leader reads that frame */
-                  FRAME_NODE_INFO = 6, /* what a member tells about itself */
+                  FRAME_NODE_INFO = 6,        /* what a member tells about itself */
                   FRAME_CLUSTER_QUERY = 7,
                   FRAME_CLUSTER_ANSWER = 8,
                   FRAME_WARNINGS = 85, /* of the sender, as in replica/warnings.h */

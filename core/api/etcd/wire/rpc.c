@@ -78,14 +78,9 @@ static bool park(struct service_op *op)
     return rpc_park(rpc_of(op));
 }
 
-static const void *connection(const struct service_op *op)
-{
-    return owner_of(op)->share;
-}
-
 static const struct service_front_end front_end = {.credentials = rpc__credentials,
                                                    .peer = peer,
-                                                   .connection = connection,
+                                                   .connection = rpc__connection,
                                                    .is_connected = is_connected,
                                                    .age_us = age_us,
                                                    .release = release,

@@ -251,6 +251,7 @@ void rpc_close_all(struct etcd_server *server);
 /* --- between the files rpc*.c --- */
 
 struct service_credentials rpc__credentials(const struct service_op *op);
+const void *rpc__connection(const struct service_op *op);
 void rpc__keep_certificate(struct rpc *rpc);
 
 /* Brings the sums of memory up to date. */

@@ -5,6 +5,11 @@
 #include "base/mem.h"
 #include "http/http.h"
 
+const void *rpc__connection(const struct service_op *op)
+{
+    return container_of(op, const struct rpc, op)->share;
+}
+
 struct service_credentials rpc__credentials(const struct service_op *op)
 {
     const struct rpc *rpc = container_of(op, const struct rpc, op);
