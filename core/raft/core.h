@@ -130,6 +130,7 @@ struct raft {
     uint64_t round, round_base;
     uint64_t backoff_us; /* The present round was prolonged by this. */
     uint32_t yields;     /* So many rounds of this term were given up for those of other nodes. */
+    uint64_t yielded_us; /* The last one was given up then. */
     struct raft_tally prevotes, votes;
     bool campaign_forced;
     bool vote_requested; /* Votes of this term count, also during later pre-votes. */
@@ -144,7 +145,8 @@ struct raft {
     struct raft_peak timeouts, latencies;
     uint64_t disk_progress_us; /* The oldest ticket has been the oldest since. */
     raft_index timed_index;    /* Its commit is being timed; 0: none is. */
-    uint64_t timed_since_us, commit_latency_us;
+    uint64_t timed_since_us;
+    uint64_t commit_latency_us, sync_latency_us; /* of the last ones */
 
     /* log */
     struct raft_tail tail;

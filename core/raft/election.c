@@ -371,6 +371,7 @@ void raft__on_prevote(struct raft *r, const struct raft_message *m)
     }
     if (r->role == RAFT_PRECANDIDATE && has_precedence(r, m) && r->yields < YIELDS_MAX) {
         r->yields++;
+        r->yielded_us = r->now_us;
         end_prevote(r);
     }
     raft__send(r, (struct raft_message){.type = RAFT_MSG_PREVOTE_REPLY,
@@ -396,7 +397,8 @@ static void back_off(struct raft *r, uint64_t delay_us)
 /* A pre-vote promises nothing, so a late one counts unless a leader may have come up since. */
 static bool counts_late(const struct raft *r, const struct raft_message *m, uint64_t sent_us)
 {
-    return (m->flags & RAFT_REJECT) == 0 && sent_us > r->leader_contact_us &&
+    return (m->flags & RAFT_REJECT) == 0 &&
+           sent_us > max_u64(r->leader_contact_us, r->yielded_us) &&
            r->now_us < sent_us + 2 * r->config.election_timeout_us;
 }
 

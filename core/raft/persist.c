@@ -100,6 +100,11 @@ void raft__issue_ticket(struct raft *r, struct raft_output *out)
 
 void raft__on_persisted(struct raft *r, uint64_t ticket)
 {
+    if (r->tickets_count > 0 && ticket_at(r, 0)->number <= ticket) {
+        r->sync_latency_us = r->now_us - r->disk_progress_us;
+        r->disk_progress_us = r->now_us;
+        raft__note_latency(r, r->sync_latency_us);
+    }
     while (r->tickets_count > 0 && ticket_at(r, 0)->number <= ticket) {
         const struct raft_ticket *t = ticket_at(r, 0);
 
@@ -108,8 +113,6 @@ void raft__on_persisted(struct raft *r, uint64_t ticket)
         r->hard_durable = t->hard;
         r->tickets_head = (r->tickets_head + 1) % r->tickets_max;
         r->tickets_count--;
-        raft__note_latency(r, r->now_us - r->disk_progress_us);
-        r->disk_progress_us = r->now_us;
     }
     raft__election_persisted(r);
 }

@@ -32,8 +32,10 @@ static void peak_add(const struct raft *r, struct raft_peak *peak, uint64_t us)
     peak->current_us = max_u64(peak->current_us, us);
 }
 
-static uint64_t peak_us(const struct raft_peak *peak)
+static uint64_t peak_us(const struct raft *r, const struct raft_peak *peak)
 {
+    if (r->now_us >= peak->since_us + r->config.election_timeout_us * 2 * PEAK_PERIOD)
+        return 0;
     return max_u64(peak->current_us, peak->previous_us);
 }
 
@@ -77,12 +79,15 @@ void raft__time_commits(struct raft *r)
 
 uint64_t raft_timeout_us(const struct raft *r)
 {
-    return max_u64(r->config.election_timeout_us, peak_us(&r->timeouts));
+    return max_u64(r->config.election_timeout_us, peak_us(r, &r->timeouts));
 }
 
+/* An idle node goes by its last sync. */
 uint64_t raft_patience_us(const struct raft *r)
 {
-    return raft_timeout_us(r) + ELECTION_SYNCS * peak_us(&r->latencies);
+    uint64_t sync_us = raft__expected_latency_us(r, r->sync_latency_us);
+
+    return raft_timeout_us(r) + ELECTION_SYNCS * max_u64(peak_us(r, &r->latencies), sync_us);
 }
 
 bool raft__disk_is_stalled(const struct raft *r)

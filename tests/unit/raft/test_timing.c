@@ -118,10 +118,14 @@ static void test_a_node_yields_to_a_crossing_pre_vote_but_not_for_ever(void **st
     const struct raft_message better = {
         .type = RAFT_MSG_PREVOTE, .from = 3, .term = 1, .index = 1, .log_term = 1};
     struct lone *l = *state;
+    uint64_t round = 0;
 
     lone_new(l, 3);
     for (int i = 0; i < 5; i++) {
-        (void)next_round(l);
+        uint64_t given_up = round;
+
+        round = next_round(l);
+        receive(l, RAFT_MSG_PREVOTE_REPLY, 3, 1, given_up);
         assert_true(grants_prevote(l, 2, 1));
         assert_int_equal(l->out.role, RAFT_PRECANDIDATE);
         lone_receive(l, better);
@@ -144,6 +148,20 @@ static void test_a_gap_raises_the_timeout_for_a_while(void **state)
         l->now_us += T / 5;
     }
     assert_int_equal(raft_timeout_us(l->r), T);
+}
+
+static void test_an_idle_leader_forgets_a_slow_commit(void **state)
+{
+    struct lone *l = *state;
+
+    lone_new(l, 3);
+    lone_leader(l);
+    lone_persist(l);
+    lone_lead_for(l, 5 * T);
+    lone_ack(l, 2, 1);
+    assert_int_equal(raft_patience_us(l->r), 21 * T);
+    lone_lead_for(l, 40 * T);
+    assert_int_equal(raft_patience_us(l->r), T);
 }
 
 static void test_neither_an_outage_nor_an_own_pause_raises_it(void **state)
@@ -232,6 +250,7 @@ int main(void)
         LONE(test_only_late_answers_prolong_a_round),
         LONE(test_a_node_yields_to_a_crossing_pre_vote_but_not_for_ever),
         LONE(test_a_gap_raises_the_timeout_for_a_while),
+        LONE(test_an_idle_leader_forgets_a_slow_commit),
         LONE(test_neither_an_outage_nor_an_own_pause_raises_it),
         LONE(test_bytes_of_the_leader_are_contact_until_it_campaigns),
         LONE(test_d14_a_leader_whose_disk_alone_is_stalled_yields),
