@@ -64,6 +64,8 @@ void snapshot__on_retain(struct replica *r, const struct peer_frame *frame);
 /* False unless a snapshot is being sent to the peer. */
 bool snapshot__progress(const struct replica_peer *peer, uint64_t *sent_out, uint64_t *total_out,
                         uint64_t *started_us_out);
+/* A snapshot that is being made or sent for a member would be wasted if this node stepped down. */
+bool snapshot__needs_leadership(const struct replica *r);
 void replica__send_snapshot(struct replica *r, raft_id to, raft_index least);
 /* A transfer that has begun continues if the reason is that this node no longer leads. */
 void replica__stop_snapshot(struct replica *r, raft_id to);

@@ -95,6 +95,16 @@ static bool outlasts_leadership(const struct snapshot_sender *s)
     return s->has_rounds && !s->replica->differs;
 }
 
+bool snapshot__needs_leadership(const struct replica *r)
+{
+    for (size_t i = 0; i < r->peers_count; i++) {
+        if (r->peers[i].sender != NULL && !outlasts_leadership(r->peers[i].sender) &&
+            replica__can_reach(r, r->peers[i].member.id))
+            return true;
+    }
+    return false;
+}
+
 static bool may_send(const struct snapshot_sender *s)
 {
     return (!has_stepped_down(s) || outlasts_leadership(s)) &&

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "replica/members/api.h"
+#include "replica/snapshot/api.h"
 #include "replica/space.h"
 
 #define SECOND_US ((uint64_t)1000 * 1000)
@@ -86,7 +87,8 @@ static bool is_kept_by_choice(const struct replica *r, const struct timed_member
     const struct placement_state *p = &r->status->timing.placement;
 
     return (p->is_chosen || has_untimed_voter(r)) &&
-           !is_clearly_less(r, cost_us(&p->best), cost_us(&self->timing));
+           !(status__is_slow_now(r, self) &&
+             is_clearly_less(r, cost_us(&p->best), cost_us(&self->timing)));
 }
 
 /* --- earlier moves --- */
@@ -126,7 +128,8 @@ static bool may_move(const struct replica *r)
 {
     const struct placement_state *p = &r->status->timing.placement;
 
-    if (r->is_stopping || r->members_are_joint || r->members_index > r->commit_index)
+    if (r->is_stopping || r->members_are_joint || r->members_index > r->commit_index ||
+        snapshot__needs_leadership(r))
         return false;
     if (cost_yielded_by(r, 1) != 0 && r->now_us < r->leader_since_us + HOLD_US)
         return false;

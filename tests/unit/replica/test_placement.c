@@ -302,6 +302,17 @@ static void test_a_chosen_leader_stays_until_it_gets_worse(void **state)
     }
 }
 
+static void test_a_chosen_leader_stays_when_all_get_slower(void **state)
+{
+    (void)state;
+    w->nodes[c].round_trip_ms = 80;
+    slow_world_run(3);
+    transfer(w->all->members[c].name);
+    w->nodes[a].sync_ms = w->nodes[b].sync_ms = w->nodes[c].sync_ms = 80;
+    slow_world_run(60);
+    assert_int_equal(leader(), c);
+}
+
 static void test_other_transfers_avoid_a_slow_member(void **state)
 {
     (void)state;
@@ -399,6 +410,7 @@ int main(void)
         WITH(test_a_node_that_has_recovered_may_lead_again_later),
         WITH(test_a_member_without_timing_gets_no_leadership),
         WITH(test_a_chosen_leader_stays_until_it_gets_worse),
+        WITH(test_a_chosen_leader_stays_when_all_get_slower),
         WITH(test_other_transfers_avoid_a_slow_member),
         WITH(test_storages_on_equally_slow_disks_stay_ready),
         WITH(test_equally_slow_storages_keep_their_leader),
