@@ -240,10 +240,10 @@ static void write_next(struct replica *r)
     }
     if (list_is_empty(&in->chunks))
         return;
-    /* The job may wait behind slow syncs of others, so it takes all that has arrived. */
+    /* A batch may be large and may sync, so it must not hold up the short jobs. */
     list_splice(&in->batch, &in->chunks);
     in->batch_offset = in->written;
-    replica__submit(r, ENV_QUEUE_BACKGROUND, &in->job, write_work, write_done);
+    replica__submit(r, ENV_QUEUE_SNAPSHOTS, &in->job, write_work, write_done);
 }
 
 static void begin(struct replica *r, raft_id from, const struct relay_chunk *chunk)
@@ -252,6 +252,7 @@ static void begin(struct replica *r, raft_id from, const struct relay_chunk *chu
 
     log_info("snapshot", "snapshot.receiving", "receiving a snapshot from the leader",
              LOG_U64("index", chunk->index), LOG_U64("bytes", chunk->total), LOG_END);
+    snapshot__abandon_file(r);
     drop_chunks(in);
     in->is_restarted = in->job.is_busy;
     in->from = from;

@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "base/log.h"
-#include "replica/snapshot/api.h"
+#include "replica/snapshot/state.h"
 #include "replicas.h"
 
 enum { BLOCK = 4096, SEGMENT = 256 << 10 }; /* a write that comes alone takes a block of the log */
@@ -172,7 +172,7 @@ static void test_the_leader_waits_for_a_long_check(void **state)
     allow_to_keep(all, 1 << 24);
     replicas_start(all, follower);
     all->nodes[follower].is_snapshot_slow = true;
-    for (int i = 0; list_is_empty(&all->nodes[follower].e.waiting[ENV_QUEUE_SNAPSHOTS]); i++) {
+    for (int i = 0; !all->nodes[follower].replica->snapshots->receiver.is_finishing; i++) {
         assert_true(i < 100000);
         if (!replicas_step(all))
             replicas_set_clock(all, all->now_us + T_US / 40);
