@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <string.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -86,4 +87,18 @@ int fd_write_direct(int fd, const struct iovec *iov, int iov_count, uint64_t off
     status = fd_write_all(fd, iov, iov_count, offset, flags);
     (void)fcntl(fd, F_SETFL, 0);
     return status;
+}
+
+void fd_write_gather(uint8_t *to, const struct iovec *iov, size_t skip, size_t len)
+{
+    for (; len > 0; iov++) {
+        size_t from = skip < iov->iov_len ? skip : iov->iov_len;
+        size_t part = iov->iov_len - from < len ? iov->iov_len - from : len;
+
+        if (part > 0)
+            memcpy(to, (const uint8_t *)iov->iov_base + from, part);
+        to += part;
+        len -= part;
+        skip -= from;
+    }
 }

@@ -262,21 +262,6 @@ static int posix_read(struct fs_file *base, void *to, size_t len, uint64_t offse
     return has_bounce(file) ? read_direct(file, to, len, offset, len_out) : DKV_ENOMEM;
 }
 
-/* Copies `len` bytes of the vector, from `skip` on. */
-static void gather(uint8_t *to, const struct iovec *iov, size_t skip, size_t len)
-{
-    for (; len > 0; iov++) {
-        size_t from = skip < iov->iov_len ? skip : iov->iov_len;
-        size_t part = iov->iov_len - from < len ? iov->iov_len - from : len;
-
-        if (part > 0)
-            memcpy(to, (const uint8_t *)iov->iov_base + from, part);
-        to += part;
-        len -= part;
-        skip -= from;
-    }
-}
-
 /* For what is seldom read: new pages of the page cache cost more than this copy. DKV_EINVAL: these
  * bytes have to go through the page cache. */
 static int write_bounced(struct posix_file *file, const struct iovec *iov, size_t len,
@@ -290,7 +275,7 @@ static int write_bounced(struct posix_file *file, const struct iovec *iov, size_
     for (size_t at = 0; at < len && status == DKV_OK; at += DIRECT_CHUNK) {
         struct iovec chunk = {file->bounce, len - at < DIRECT_CHUNK ? len - at : DIRECT_CHUNK};
 
-        gather(file->bounce, iov, at, chunk.iov_len);
+        fd_write_gather(file->bounce, iov, at, chunk.iov_len);
         status = fd_write_direct(file->fd, &chunk, 1, offset + at, flags);
     }
     file->refuses_direct = status == DKV_EINVAL;
