@@ -67,6 +67,24 @@ def test_a_warning_spreads_turns_stale_and_ends():
         wait_for_warnings(n1, "/node", [])
 
 
+def text_of(node, kind):
+    return "".join(w["text"] for w in node.ask("GET", "/node").json()["warnings"] if w["kind"] == kind)
+
+
+def test_unwritable_and_corrupted_state_files_are_named():
+    with Cluster(1, conf="[cluster]\nauto_join = yes") as cluster:
+        n1 = cluster.nodes[0]
+        obstacle, path = pathlib.Path(n1.path, "NODE.tmp", "obstacle"), pathlib.Path(n1.path, "NODE")
+        n1.stop()
+        path.write_text(path.read_text().replace("n1", "n3", 1))
+        cluster.start()
+        assert "state file NODE corrupted" in text_of(n1, "state_file_corrupted")
+        obstacle.mkdir(parents=True)
+        n2 = cluster.start_joining()
+        wait_for(n2.is_ready, "the new member")
+        wait_for(lambda: "n1 cannot write its state file NODE" in text_of(n2, "state_file_failing"), "the warning")
+
+
 tap = Tap()
 for test in tests_of(dict(globals())):
     tap.run(test)
