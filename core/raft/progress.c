@@ -73,6 +73,18 @@ void raft__peer_replicate(struct raft_peer *p)
     p->paused_until_us = 0;
 }
 
+/* The logs are known to match up to there, so a probe would only cost round trips. */
+bool raft_resume_peer(struct raft *r, raft_id peer)
+{
+    struct raft_peer *p = raft__peer(r, peer);
+
+    if (r->role != RAFT_LEADER || p == NULL || p->state != RAFT_PEER_PROBE || p->match == 0 ||
+        p->next != p->match + 1 || p->match < r->tail.base)
+        return false;
+    raft__peer_replicate(p);
+    return true;
+}
+
 void raft__peer_snapshot(struct raft_peer *p)
 {
     forget_inflight(p);
@@ -137,7 +149,8 @@ bool raft_peer_is_backlogged(struct raft *r, raft_id peer)
 {
     const struct raft_peer *p = raft__peer(r, peer);
 
-    if (p == NULL || p->state != RAFT_PEER_REPLICATE || awaits_replies(r, p))
+    if (p == NULL || p->state != RAFT_PEER_REPLICATE || awaits_replies(r, p) ||
+        r->now_us >= p->contact_us + raft_timeout_us(r))
         return false;
     return is_connection_full(p) || p->next <= (unsent_bytes(p) > 0 ? r->tail.last : r->commit);
 }

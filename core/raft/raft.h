@@ -383,7 +383,9 @@ const struct raft_entry *raft_message_entry(const struct raft *r, const struct r
 enum { RAFT_UNSENT_BYTES_MAX = 512 << 10 };
 bool raft_set_send_window(struct raft *r, raft_id peer, uint64_t window_bytes, uint64_t unsent);
 bool raft_awaits_send_window(const struct raft *r); /* Entries wait for a connection to drain. */
-/* The peer lacks entries, and not because its acknowledgements are late. */
+/* A new connection to the peer is ready.  True: a poll would now send it entries. */
+bool raft_resume_peer(struct raft *r, raft_id peer);
+/* The peer answers and lacks entries, not because its acknowledgements are late. */
 bool raft_peer_is_backlogged(struct raft *r, raft_id peer);
 /* How many bytes of new entries fit into the windows of a quorum. */
 uint64_t raft_proposal_credit(const struct raft *r);

@@ -468,6 +468,8 @@ void replica_peer_ready(struct replica *replica, raft_id peer)
 {
     (void)replica__now(replica);
     identity__peer_ready(replica, peer);
+    if (raft_resume_peer(replica->raft, peer))
+        replica->needs_poll = true;
     time__peer_ready(replica, peer);
     replica__repeat_info(replica, peer);
     replica->needs_turn = true;

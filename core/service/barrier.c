@@ -23,7 +23,7 @@ static void ask_barrier(struct service_op *op, void (*done)(struct request *requ
 {
     op->barrier.head = (struct request){.kind = REQUEST_BARRIER, .done = done};
     op->barrier.wait_max_us = wait_max_us;
-    op->barrier.ignores_fence = false;
+    op->barrier.ignores_fence = op->barrier.is_only_slow = false;
     service__ask(op->service, &op->barrier.head);
 }
 
@@ -136,9 +136,9 @@ static void on_probe_barrier(struct request *request)
 
     dkv_assert(service->probes_waiting > 0);
     service->probes_waiting--;
-    service->probe_status = request->status;
+    service->probe_status = op_of(request)->barrier.is_only_slow ? DKV_OK : request->status;
     service->probe_us = service__now_us(service);
-    on_barrier(request);
+    service__finish(op_of(request), service->probe_status);
 }
 
 void service_probe(struct service_op *op, service_done_fn *done)
@@ -176,7 +176,7 @@ bool service_doubts_refusal(const struct service_op *op, int status)
 
 static void on_caught_up(struct service_op *op, int status)
 {
-    if (status != DKV_OK)
+    if (status != DKV_OK || op->barrier.is_only_slow)
         status = SERVICE_ETOKENS_BEHIND;
     else if (access_guard_refresh(op->service->backend->guard) == op->caller_version)
         status = op->refusal;

@@ -64,7 +64,8 @@ static bool deserves_waiting(struct replica *r, struct replica_peer *peer, uint6
 {
     struct client_peer *c = &peer->client;
 
-    if (r->role != RAFT_LEADER || !raft_peer_is_backlogged(r->raft, peer->member.id)) {
+    if (r->role != RAFT_LEADER || peer->member.is_learner ||
+        !raft_peer_is_backlogged(r->raft, peer->member.id)) {
         c->backlogged_us = 0;
         return false;
     }

@@ -65,12 +65,23 @@ void client__update_grace(struct replica *r)
     observe_apply(r);
     g->is_transferring = r->leader != 0 && r->now_us < g->transfer_until_us &&
                          r->now_us < g->storage_ok_us + timeout_us / 2;
-    if (g->is_transferring || (r->leader != 0 && r->now_us < g->slow_apply_until_us))
-        g->us = GRACE_TIMEOUTS_MAX * timeout_us;
-    else
-        g->us = grace_for_disks_us(r);
+    g->is_advancing = g->is_transferring || (r->leader != 0 && r->now_us < g->slow_apply_until_us);
+    g->us = g->is_advancing ? GRACE_TIMEOUTS_MAX * timeout_us : grace_for_disks_us(r);
     if (r->config.header != NULL)
         r->config.header->grace_us = g->us;
+}
+
+bool client__note_late_barrier(struct replica *r, raft_index index)
+{
+    struct grace *g = &r->client->grace;
+
+    if (r->state.index >= g->late_index) {
+        g->late_index = index;
+        g->late_since_us = r->now_us;
+    }
+    if (r->now_us >= g->late_since_us + r->config.limits.request_timeout_us + g->us)
+        g->keeps_up = false;
+    return g->keeps_up && g->is_advancing && !replica__lacks_valid_state(r);
 }
 
 uint64_t client__write_deadline_us(const struct replica *r, const struct request_write *write)

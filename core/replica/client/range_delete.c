@@ -190,7 +190,8 @@ void client__acknowledge(struct replica *r, uint64_t revision)
 {
     SCRATCH struct raft_status status;
 
-    /* A follower gets the commit index with the result, and has not polled Raft since. */
+    /* A follower gets the commit index with the result, and has not polled Raft since.  On a full
+     * line the result may come first, and then the answer waits for the apply. */
     raft_status(r->raft, &status);
     /* Reads on this node will wait for the revision, so it must be near. */
     if (!can_apply(r) || revision > r->state.base + status.commit ||

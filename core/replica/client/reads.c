@@ -23,12 +23,13 @@ static bool is_fenced_off(const struct replica *r, const struct request_barrier 
 }
 
 /* A follower may learn of a fence only from the entries that the barrier waits for. */
-static void pass(const struct replica *r, struct request_barrier *barrier)
+static void pass(struct replica *r, struct request_barrier *barrier)
 {
     if (hooks__ask(r, ADDON_AWAITS_CONTENT)) {
         complete(barrier, REQUEST_ERESTORING);
         return;
     }
+    r->client->grace.keeps_up = true;
     barrier->revision = r->state.base + r->state.index;
     barrier->clock_ms = lease__clock_ms(r);
     barrier->lease_remaining_ms = barrier->lease != 0 ? lease__remembered_ms(r, barrier->lease) : 0;
@@ -178,6 +179,10 @@ static void expire_all(struct replica *r, uint64_t now_us, int status)
 
 void replica__expire_reads(struct replica *r)
 {
+    FOR_EACH (request_barrier, barrier, &r->client->barriers_waiting, head.link) {
+        if (barrier->wait_max_us != 0 && barrier->head.deadline_us <= r->now_us)
+            barrier->is_only_slow = client__note_late_barrier(r, barrier->index);
+    }
     expire_all(r, r->now_us, DKV_EUNAVAIL);
 }
 

@@ -65,8 +65,11 @@ struct flow {
 };
 
 struct grace {
-    uint64_t us; /* is added to the deadlines of requests */
-    bool is_transferring;
+    uint64_t us;                        /* is added to the deadlines of requests */
+    bool is_transferring, is_advancing; /* The former implies the latter. */
+    bool keeps_up;         /* A barrier has passed, and no later one was too late for a client. */
+    raft_index late_index; /* for which a short barrier has waited in vain */
+    uint64_t late_since_us;
     uint64_t transfer_until_us, slow_apply_until_us; /* So long the last such progress counts. */
     raft_index applied_index;
     uint64_t storage_ok_us; /* when it last applied entries, or had none to apply */
@@ -129,6 +132,10 @@ void client__queue_write(struct replica *r, struct request_write *write);
 /* Leaves as many new writes as the connections take now, and holds the others. */
 void client__pace_writes(struct replica *r);
 void client__release_writes(struct replica *r); /* All held writes become new ones. */
+
+/* grace.c */
+/* A short barrier has timed out before `index` was applied.  True if clients' reads still succeed. */
+bool client__note_late_barrier(struct replica *r, raft_index index);
 
 /* range_delete.c */
 /* After admission.  True: the only new write is a range delete, and is being counted or was proposed. */

@@ -86,7 +86,7 @@ static void step(void)
             net.received_bytes[f->to] += f->payload.len;
             (void)net.direct.send(&nodes[f->from], REPLICA_ID(f->to), f->type, &f->payload);
             free_frame(f);
-        } else if (f->begins_us < net.all->now_us) {
+        } else if (f->begins_us < net.all->now_us && !net.all->cut[f->from][f->to]) {
             replica_peer_sending(nodes[f->to].replica, REPLICA_ID(f->from));
         }
     }
@@ -261,6 +261,15 @@ static void test_a_follower_with_a_smaller_share_of_the_line_keeps_up(void **sta
     assert_in_range(await(&read.done), 0, 4 * LARGE_US);
 }
 
+static void test_no_write_waits_for_a_silent_follower(void **state)
+{
+    set_lines(10 * THIN_US_PER_BYTE);
+    net.us_per_byte[net.follower] = 1000 * THIN_US_PER_BYTE;
+    replicas_cut(*state, net.follower, true);
+    (void)time_put(net.leader, LARGE_BYTES, 0);
+    assert_in_range(time_put(net.leader, 8, 0), 0, 5 * STEP_US);
+}
+
 static void ignore(struct request *request)
 {
     (void)request;
@@ -348,7 +357,39 @@ static void test_one_thin_line_slows_no_write_and_gets_each_entry_once(void **st
     assert_in_range(net.longest_queue_bytes, 0, 2 * LARGE_BYTES);
 }
 
+static void test_a_new_connection_carries_entries_at_once(void **state)
+{
+    struct replicas *all = *state;
+
+    net_disconnect(all->world, net.leader, net.follower);
+    (void)time_put(net.leader, LARGE_BYTES, 0);
+    net.delay_us = 100 * MS;
+    net_connect(all->world, net.leader, net.follower);
+    run(net.delay_us + 2 * STEP_US);
+    assert_int_equal(last_index(net.follower), last_index(net.leader));
+}
+
 /* --- the request timeout --- */
+
+static bool is_follower_ready(void)
+{
+    static struct client_read probe;
+
+    replicas_read_within(net.all, net.follower, &probe, T_US);
+    (void)await(&probe.done);
+    return probe.barrier.head.status == DKV_OK || probe.barrier.is_only_slow;
+}
+
+static void test_a_slow_follower_is_ready_until_its_reads_would_fail(void **state)
+{
+    (void)state;
+    assert_true(is_follower_ready());
+    net.us_per_byte[net.follower] = 5 * TIMEOUT_US / LARGE_BYTES;
+    (void)time_put(net.leader, LARGE_BYTES, 0);
+    assert_true(is_follower_ready());
+    run(3 * TIMEOUT_US);
+    assert_false(is_follower_ready());
+}
 
 static void test_a_write_in_transfer_outlasts_the_timeout(void **state)
 {
@@ -420,6 +461,9 @@ int main(void)
         WITH(test_clients_of_one_follower_take_turns_at_the_leader),
         WITH(test_a_flood_of_smaller_writes_lets_a_large_one_pass),
         WITH(test_a_follower_with_a_smaller_share_of_the_line_keeps_up),
+        WITH(test_no_write_waits_for_a_silent_follower),
+        WITH(test_a_new_connection_carries_entries_at_once),
+        WITH(test_a_slow_follower_is_ready_until_its_reads_would_fail),
         WITH(test_a_renewal_waits_behind_no_value),
         WITH(test_what_the_line_cannot_carry_is_refused_before_the_log),
         WITH(test_held_writes_go_to_the_next_leader),
