@@ -16,19 +16,19 @@ void fair_queue_init(struct fair_queue *q)
     }
 }
 
-static struct fair_queue_class *class_of(struct fair_queue *q, const struct request_write *write)
+static unsigned class_of(uint32_t bytes)
 {
     uint32_t bytes_max = FIRST_CLASS_BYTES;
     unsigned i = 0;
 
-    for (; i + 1 < FAIR_QUEUE_CLASSES && write->command->len > bytes_max; i++)
+    for (; i + 1 < FAIR_QUEUE_CLASSES && bytes > bytes_max; i++)
         bytes_max *= CLASS_FACTOR;
-    return &q->classes[i];
+    return i;
 }
 
 void fair_queue_push(struct fair_queue *q, struct request_write *write)
 {
-    struct fair_queue_class *c = class_of(q, write);
+    struct fair_queue_class *c = &q->classes[class_of(write->command->len)];
     unsigned bucket = write->client_hash % FAIR_QUEUE_BUCKETS;
 
     /* A class saves up no share while it is idle. */
@@ -50,24 +50,26 @@ static void remove_write(struct fair_queue *q, struct fair_queue_class *c,
     q->count--;
 }
 
-static struct fair_queue_class *next_class(struct fair_queue *q)
+static struct fair_queue_class *next_class(struct fair_queue *q, unsigned last)
 {
     struct fair_queue_class *next = NULL;
 
-    for (unsigned i = 0; i < FAIR_QUEUE_CLASSES; i++) {
+    for (unsigned i = 0; i <= last; i++) {
         if (q->classes[i].used_buckets != 0 && (next == NULL || q->classes[i].start < next->start))
             next = &q->classes[i];
     }
-    dkv_assert(next != NULL);
     return next;
 }
 
-struct request_write *fair_queue_pop(struct fair_queue *q)
+struct request_write *fair_queue_pop(struct fair_queue *q, uint32_t bytes_max)
 {
-    struct fair_queue_class *c = next_class(q);
-    uint64_t later_buckets = c->used_buckets & ~UINT64_C(1) << c->last_bucket;
+    struct fair_queue_class *c = next_class(q, class_of(bytes_max));
     struct request_write *write;
+    uint64_t later_buckets;
 
+    if (c == NULL)
+        return NULL;
+    later_buckets = c->used_buckets & ~UINT64_C(1) << c->last_bucket;
     c->last_bucket =
         (unsigned)__builtin_ctzll(later_buckets != 0 ? later_buckets : c->used_buckets);
     write = container_of(c->buckets[c->last_bucket].next, struct request_write, head.link);

@@ -27,7 +27,8 @@ struct fair_queue {
 
 void fair_queue_init(struct fair_queue *q);
 void fair_queue_push(struct fair_queue *q, struct request_write *write);
-struct request_write *fair_queue_pop(struct fair_queue *q); /* The queue is not empty. */
+/* The next write of the classes up to that of `bytes_max`; NULL if they are empty. */
+struct request_write *fair_queue_pop(struct fair_queue *q, uint32_t bytes_max);
 /* Appends to `expired` the writes whose deadline is not after `now_us`. */
 void fair_queue_take_expired(struct fair_queue *q, uint64_t now_us, struct list *expired);
 

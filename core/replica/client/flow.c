@@ -11,6 +11,7 @@ enum {
     /* Writes do not wait for a follower with a faster line, or with an older backlog. */
     THIN_WINDOW_BYTES = 2 << 20,
     BACKLOG_US_MAX = 10 * 1000 * 1000,
+    SMALL_WRITE_BYTES = 4 << 10, /* These wait only for the quorum. */
     /* This limits the harm if the next commands compress worse than the last. */
     COMPRESSION_RATIO_MAX = 64
 };
@@ -132,9 +133,8 @@ static uint64_t credit_bytes(struct replica *r)
     const struct replica_peer *leader = replica__peer(r, r->leader);
     uint64_t window;
 
-    /* Shorter backlogs are usual even on a fast line. */
     if (r->role == RAFT_LEADER)
-        return r->client->flow.catch_up_us > PERIOD_US ? 0 : raft_proposal_credit(r->raft);
+        return raft_proposal_credit(r->raft);
     if (leader == NULL)
         return UINT64_MAX;
     window = min_u64(window_bytes(&leader->client), RAFT_UNSENT_BYTES_MAX);
@@ -169,13 +169,10 @@ void client__queue_write(struct replica *r, struct request_write *write)
         list_push(&r->client->writes_new, &write->head.link);
 }
 
-static struct request_write *release_next(struct replica *r)
+static void release(struct replica *r, struct request_write *write)
 {
-    struct request_write *write = fair_queue_pop(&r->client->writes_held);
-
     list_push(&r->client->writes_new, &write->head.link);
     r->needs_turn = true;
-    return write;
 }
 
 /* Any credit lets a whole write pass, so the largest ones get their turn too. */
@@ -184,6 +181,9 @@ void client__pace_writes(struct replica *r)
     struct client_state *c = r->client;
     /* Otherwise the new writes have had their turn, and must not line up again. */
     bool may_hold = c->writes_held.count == 0;
+    /* Shorter backlogs are usual even on a fast line. */
+    uint32_t bytes_max = c->flow.catch_up_us > PERIOD_US ? SMALL_WRITE_BYTES : UINT32_MAX;
+    struct request_write *next;
     uint64_t credit;
 
     if (!is_paced(r) || (may_hold && list_is_empty(&c->writes_new)))
@@ -192,7 +192,7 @@ void client__pace_writes(struct replica *r)
     if (may_hold && credit == UINT64_MAX)
         return;
     FOR_EACH (request_write, write, &c->writes_new, head.link) {
-        if (credit > 0) {
+        if (credit > 0 && write->command->len <= bytes_max) {
             credit = credit_after(r, credit, write);
         } else if (may_hold && may_be_held(r, write)) {
             list_remove(&write->head.link);
@@ -200,12 +200,14 @@ void client__pace_writes(struct replica *r)
             r->needs_turn = true;
         }
     }
-    while (credit > 0 && c->writes_held.count > 0)
-        credit = credit_after(r, credit, release_next(r));
+    while (credit > 0 && (next = fair_queue_pop(&c->writes_held, bytes_max)) != NULL) {
+        credit = credit_after(r, credit, next);
+        release(r, next);
+    }
 }
 
 void client__release_writes(struct replica *r)
 {
     while (r->client->writes_held.count > 0)
-        (void)release_next(r);
+        release(r, fair_queue_pop(&r->client->writes_held, UINT32_MAX));
 }

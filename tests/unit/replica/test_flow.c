@@ -267,6 +267,15 @@ static void test_no_write_waits_for_a_silent_follower(void **state)
     net.us_per_byte[net.follower] = 1000 * THIN_US_PER_BYTE;
     replicas_cut(*state, net.follower, true);
     (void)time_put(net.leader, LARGE_BYTES, 0);
+    assert_in_range(time_put(net.leader, 8000, 0), 0, 2 * LARGE_US);
+}
+
+static void test_a_small_write_waits_only_for_the_quorum(void **state)
+{
+    (void)state;
+    set_lines(10 * THIN_US_PER_BYTE);
+    net.us_per_byte[net.follower] *= 10;
+    (void)time_put(net.leader, LARGE_BYTES, 0);
     assert_in_range(time_put(net.leader, 8, 0), 0, 5 * STEP_US);
 }
 
@@ -464,6 +473,7 @@ int main(void)
         WITH(test_no_write_waits_for_a_silent_follower),
         WITH(test_a_new_connection_carries_entries_at_once),
         WITH(test_a_slow_follower_is_ready_until_its_reads_would_fail),
+        WITH(test_a_small_write_waits_only_for_the_quorum),
         WITH(test_a_renewal_waits_behind_no_value),
         WITH(test_what_the_line_cannot_carry_is_refused_before_the_log),
         WITH(test_held_writes_go_to_the_next_leader),
