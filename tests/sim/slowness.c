@@ -87,12 +87,14 @@ uint64_t slowness_send(struct world *w, uint32_t from, uint32_t to, size_t len, 
     return wait_us + own_us + max_u64(w->nodes[from]->speed.rtt_us, w->nodes[to]->speed.rtt_us) / 2;
 }
 
-/* An election timeout, and the slowest sync, round trip and full message of any node. */
+/* An election timeout, and the slowest sync, round trip and full message of any running node. */
 static uint64_t step_us(const struct world *w)
 {
     uint64_t sync_us = 0, rtt_us = 0, message_us = 0;
 
     for (uint32_t i = 0; i < w->count; i++) {
+        if (!node_is_up(w->nodes[i]) || w->now_us < w->nodes[i]->paused_until_us)
+            continue;
         sync_us = max_u64(sync_us, w->nodes[i]->speed.sync_us);
         rtt_us = max_u64(rtt_us, w->nodes[i]->speed.rtt_us);
         message_us = max_u64(message_us, line_us(w->nodes[i], MESSAGE_BYTES));
@@ -113,6 +115,13 @@ void slowness_check(struct world *w)
         world_fail(w, 0, "P-1: nothing was committed in %d times %" PRIu64 " ms", STEPS_MAX,
                    step_us(w) / 1000);
     }
+    if (w->totals.writes > w->progress_writes) {
+        w->progress_writes = w->totals.writes;
+        w->acknowledged_us = w->now_us;
+    }
+    if (w->now_us > w->acknowledged_us + step_us(w) * 2 * STEPS_MAX)
+        world_fail(w, 0, "P-3: no write was acknowledged in %d times %" PRIu64 " ms", 2 * STEPS_MAX,
+                   step_us(w) / 1000);
     /* The start and each fault may cost an election, and a move to a better leader after it. */
     if (w->totals.elections > 3 * (w->totals.faults + 1))
         world_fail(w, 0, "P-2: %" PRIu64 " leaders were elected for %" PRIu64 " faults",

@@ -163,6 +163,7 @@ struct world {
     uint64_t jumped_us;        /* what leaders may have counted of all jumps of clocks */
     raft_index progress_index; /* The commit index has been this since progress_us. */
     uint64_t progress_us;
+    uint64_t progress_writes, acknowledged_us; /* likewise for totals.writes */
     bool is_healed;
     struct node *loser;    /* has just lost something that it had promised to keep */
     raft_index lost_until; /* entries up to here may have one copy less because of such a loss */
