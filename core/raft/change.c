@@ -91,6 +91,6 @@ void raft__change_poll(struct raft *r)
         raft_members_leave(raft__members(r), &next);
         (void)append_members(r, &next); /* without memory, the next turn tries again */
     } else if (!is_voter && r->transfer_target == 0) {
-        (void)raft__transfer(r, 0); /* again and again, until somebody has taken over */
+        (void)raft__transfer(r, 0, 0); /* again and again, until somebody has taken over */
     }
 }

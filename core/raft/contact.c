@@ -102,7 +102,7 @@ void raft__on_paused(struct raft *r)
 
 void raft__leader_tick(struct raft *r)
 {
-    bool is_transfer_late = r->transfer_target != 0 && r->now_us >= r->transfer_at_us;
+    bool is_transfer_late = raft__transfer_is_late(r);
 
     if (quorum_deadline(r) <= r->now_us) {
         raft__become_follower(r, r->hard.term, 0, RAFT_WHY_QUORUM_LOST);
@@ -110,7 +110,7 @@ void raft__leader_tick(struct raft *r)
         r->election_at_us = r->now_us + raft__courtesy_us(r) + 1;
         return;
     }
-    if (raft__disk_is_outrun(r) && (is_transfer_late || raft__transfer(r, 0) != DKV_OK)) {
+    if (raft__disk_is_outrun(r) && (is_transfer_late || raft__transfer(r, 0, 0) != DKV_OK)) {
         raft__become_follower(r, r->hard.term, 0, RAFT_WHY_DISK_STALL);
         return;
     }

@@ -194,6 +194,7 @@ struct raft {
     uint32_t reads_head, reads_count, reads_max, reads_assigned;
     raft_id transfer_target;
     uint64_t transfer_begun_us, transfer_at_us;
+    uint64_t transfer_step_us; /* Each of the two steps may take so long. */
     bool transfer_sent;
     uint32_t transfer_failed;
 
@@ -389,7 +390,8 @@ bool raft__has_open_damage(const struct raft *r); /* not known to be committed *
 raft_index raft__intact_durable(const struct raft *r);
 
 /* transfer.c */
-int raft__transfer(struct raft *r, raft_id target);
+int raft__transfer(struct raft *r, raft_id target, uint64_t sync_us);
+bool raft__transfer_is_late(struct raft *r);
 void raft__transfer_poll(struct raft *r);
 /* True: this message of a higher term is to be ignored, because its sender is still taking over. */
 bool raft__transfer_awaits(struct raft *r, const struct raft_message *m);

@@ -160,7 +160,8 @@ struct raft_event {
             uint64_t context; /* comes back in reads_ok or reads_failed, once */
         } read;
         struct {
-            raft_id target; /* 0 = the voter with the longest log.  DKV_EINVAL: cannot lead */
+            raft_id target;   /* 0 = the voter with the longest log.  DKV_EINVAL: cannot lead */
+            uint64_t sync_us; /* of the target's disk, if that is known */
         } transfer;
         struct {
             const struct raft_change *changes; /* together, or not at all */

@@ -356,7 +356,7 @@ static int dispatch(struct raft *r, const struct raft_event *event)
     case RAFT_READ:
         return raft__read(r, event->read.context);
     case RAFT_TRANSFER:
-        return raft__transfer(r, event->transfer.target);
+        return raft__transfer(r, event->transfer.target, event->transfer.sync_us);
     case RAFT_CHANGE:
         return raft__change(r, event);
     case RAFT_CAMPAIGN:

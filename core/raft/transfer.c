@@ -2,8 +2,10 @@
  * log, tell it to start an election at once.  Each of the two steps has a deadline. */
 #include "raft/core.h"
 
-/* A target whose vote takes so many times disk_stall_us longer than usual has a hung disk. */
-enum { STALLS_MAX = 4 };
+#include "base/minmax.h"
+
+/* The target needs two syncs to catch up, and two for its vote.  Each step gets one to spare. */
+enum { STEP_SYNCS = 3 };
 
 /* Somebody else, a voter of the members to come, and whole. */
 static bool may_lead(const struct raft *r, uint32_t slot)
@@ -28,7 +30,7 @@ static raft_id best_target(const struct raft *r)
     return best == NULL ? 0 : best->id;
 }
 
-int raft__transfer(struct raft *r, raft_id target)
+int raft__transfer(struct raft *r, raft_id target, uint64_t sync_us)
 {
     if (r->role != RAFT_LEADER)
         return RAFT_ENOTLEADER;
@@ -43,8 +45,20 @@ int raft__transfer(struct raft *r, raft_id target)
     r->transfer_target = target;
     r->transfer_sent = false;
     r->transfer_begun_us = r->now_us;
-    r->transfer_at_us = r->now_us + raft_timeout_us(r) + raft_patience_us(r);
+    r->transfer_step_us = raft_timeout_us(r) + raft_patience_us(r) +
+                          STEP_SYNCS * raft__expected_latency_us(r, sync_us);
+    r->transfer_at_us = r->now_us + r->transfer_step_us;
     return DKV_OK;
+}
+
+/* Writes wait meanwhile, and a slow disk is no reason for silence. */
+bool raft__transfer_is_late(struct raft *r)
+{
+    const struct raft_peer *p = raft__peer(r, r->transfer_target);
+    uint64_t heard_us = max_u64(r->transfer_begun_us, p != NULL ? p->contact_us : 0);
+
+    return r->transfer_target != 0 &&
+           r->now_us >= min_u64(r->transfer_at_us, heard_us + 2 * raft_timeout_us(r));
 }
 
 void raft__transfer_poll(struct raft *r)
@@ -78,9 +92,7 @@ bool raft__transfer_awaits(struct raft *r, const struct raft_message *m)
     struct raft_peer *p = raft__peer(r, m->from);
 
     if (!r->transfer_sent || m->from != r->transfer_target || p == NULL ||
-        m->type != RAFT_MSG_APPEND_REPLY ||
-        r->now_us >=
-            r->transfer_begun_us + raft_patience_us(r) + STALLS_MAX * r->config.disk_stall_us)
+        m->type != RAFT_MSG_APPEND_REPLY || r->now_us >= r->transfer_begun_us + r->transfer_step_us)
         return false;
     p->contact_us = r->now_us;
     r->transfer_at_us = r->now_us + 2 * raft_timeout_us(r);

@@ -173,5 +173,6 @@ int replica__transfer_leadership(struct replica *r, const struct replica_peer *t
     struct raft_event event = {.type = RAFT_TRANSFER};
 
     event.transfer.target = to == NULL ? 0 : to->member.id;
+    event.transfer.sync_us = to == NULL ? 0 : to->sync_us;
     return replica__step(r, &event);
 }

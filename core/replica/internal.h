@@ -29,6 +29,7 @@ struct replica_peer {
     bool has_space, is_full;                        /* as it said last; neither: it has not yet */
     bool is_exhausted;                              /* so full that it does not even take deletes */
     bool is_stuck;                                  /* its storage does not answer */
+    uint64_t sync_us;                               /* of its log; 0: it has not said */
     bool is_slower;         /* than another voter, which a transfer of leadership prefers */
     unsigned entry_version; /* the newest that it reads; 0: it has not said yet */
     bool lacks_content;

@@ -169,6 +169,7 @@ static void mark_slower(struct replica *r, const struct raft_status *status)
     for (size_t i = 0; i < r->peers_count; i++) {
         const struct timed_member *member = status__timed(r, r->peers[i].member.id);
 
+        r->peers[i].sync_us = member != NULL ? member->timing.sync_us : 0;
         r->peers[i].is_slower = member != NULL && is_other_voter(r, &r->peers[i]) &&
                                 (is_clearly_less(r, least_us, cost_us(&member->timing)) ||
                                  (has_untimed && status__is_slow_now(r, member)));

@@ -80,6 +80,23 @@ static void test_a_transfer_waits_for_disks_that_are_known_to_be_slow(void **sta
     assert_int_equal(l->out.term, 2);
 }
 
+static void test_a_slow_disk_does_not_excuse_a_silent_target(void **state)
+{
+    struct lone *l = *state;
+
+    lone_new(l, 3);
+    lone_leader_settled(l);
+    lone_propose(l, 1, 10);
+    lone_do(l, (struct raft_event){.type = RAFT_TRANSFER, .transfer = {2, 10 * T_US}});
+    lone_lead_for(l, 10 * T_US);
+    assert_int_equal(l->s.transfer_target, 2);
+    for (int i = 0; i < 10; i++) {
+        lone_ack(l, 3, 1);
+        lone_wait(l, T_US / 5);
+    }
+    assert_int_equal(lone_propose(l, 1, 1), DKV_OK);
+}
+
 static void test_r_t2_a_hand_over_gives_up_after_two_timeouts(void **state)
 {
     struct lone *l = *state;
@@ -204,6 +221,7 @@ int main(void)
         LONE(test_r_t1_it_is_not_enough_that_others_have_everything),
         LONE(test_a_leader_that_cannot_commit_hands_over_all_the_same),
         LONE(test_a_transfer_waits_for_disks_that_are_known_to_be_slow),
+        LONE(test_a_slow_disk_does_not_excuse_a_silent_target),
         LONE(test_r_t2_a_hand_over_gives_up_after_two_timeouts),
         LONE(test_r_t3_another_target_replaces_the_same_changes_nothing),
         LONE(test_r_t4_who_cannot_lead_is_refused),
