@@ -163,16 +163,19 @@ uint32_t wal__count_syncs(const struct wal__job *job)
     return count + (job->opens_segment ? 1 + COPIES : 0);
 }
 
-uint64_t wal_sync_us(const struct wal *wal, uint64_t now_us)
+uint64_t wal_pending_sync_us(const struct wal *wal, uint64_t now_us)
 {
     const struct wal__job *job;
 
     if (!wal->job_is_busy)
-        return wal->sync_us;
+        return 0;
     job = container_of(wal->jobs.next, struct wal__job, link);
-    if (now_us <= job->started_us)
-        return wal->sync_us;
-    return max_u64(wal->sync_us, (now_us - job->started_us) / max_u64(job->syncs, 1));
+    return now_us <= job->started_us ? 0 : (now_us - job->started_us) / max_u64(job->syncs, 1);
+}
+
+uint64_t wal_sync_us(const struct wal *wal, uint64_t now_us)
+{
+    return max_u64(wal->sync_us, wal_pending_sync_us(wal, now_us));
 }
 
 int wal__run_job(struct wal__job *job)

@@ -204,6 +204,7 @@ struct wal_stats {
 void wal_stats(const struct wal *wal, struct wal_stats *stats_out);
 /* How long one sync took in the last job, or takes at least in the one that is under way. */
 uint64_t wal_sync_us(const struct wal *wal, uint64_t now_us);
+uint64_t wal_pending_sync_us(const struct wal *wal, uint64_t now_us); /* the latter alone, or 0 */
 
 /* Starts no further job.  True once none is under way. */
 bool wal_quiesce(struct wal *wal);

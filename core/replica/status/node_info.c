@@ -38,7 +38,8 @@ enum view_content replica__content(const struct replica *r)
 /* A cause comes before its effects: a node whose storage is away has no content either. */
 enum view_health replica__health(const struct replica *r)
 {
-    if (r->trouble[0] != '\0' || (replica__is_stuck(r) && !r->storage_is_full))
+    if (r->trouble[0] != '\0' || status__log_hangs(r) ||
+        (replica__is_stuck(r) && !r->storage_is_full))
         return VIEW_HEALTH_STORAGE_AWAY;
     if (r->differs || repair__is_undecided(r))
         return VIEW_HEALTH_DIVERGED;

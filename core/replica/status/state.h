@@ -35,6 +35,7 @@ struct status_state {
 void replica__name_the_full(const struct replica *r, char *names, size_t size);
 
 /* transfer.c */
+bool status__log_hangs(const struct replica *r);
 bool replica__is_stuck(const struct replica *r); /* the storage has not answered for long */
 
 /* node_info.c */

@@ -18,6 +18,9 @@ enum { SYNCS_PER_BATCH = 8 };
 /* A sync that hangs grows without end, and must not excuse the storage for ever. */
 enum { ALLOWANCE_MAX_US = 30 * 1000 * 1000 };
 
+/* A sync that takes so many times raft.disk_stall_timeout is not merely slow. */
+enum { HUNG_STALLS = 5 };
+
 static uint64_t stalled_us(const struct replica *r)
 {
     return r->is_restoring || r->is_damaged ? 0 : apply__stalled_us(r);
@@ -36,6 +39,11 @@ bool replica__is_stuck(const struct replica *r)
 
     return us >= r->config.disk_stall_us &&
            us >= stall_limit_us(r, wal_sync_us(r->wal, r->now_us), apply__last_batch_us(r));
+}
+
+bool status__log_hangs(const struct replica *r)
+{
+    return wal_pending_sync_us(r->wal, r->now_us) >= HUNG_STALLS * r->config.disk_stall_us;
 }
 
 static void tell_if_stuck(struct replica *r)

@@ -51,6 +51,8 @@ static void name_trouble(const struct replica *r, char *to, size_t size)
 {
     if (r->trouble[0] != '\0')
         (void)snprintf(to, size, "%s", r->trouble);
+    else if (status__log_hangs(r))
+        (void)snprintf(to, size, "a sync of the log hangs; check the disk of node.data_dir");
     else if (replica__is_stuck(r) && !r->storage_is_full)
         (void)snprintf(to, size, "it has not answered for %u s",
                        (unsigned)((r->now_us - apply__busy_since_us(r)) / 1000000));

@@ -313,6 +313,19 @@ static void test_a_chosen_leader_stays_when_all_get_slower(void **state)
     assert_int_equal(leader(), c);
 }
 
+static void test_a_hung_log_is_not_healthy_although_its_node_leads(void **state)
+{
+    (void)state;
+    set_all((struct slow_node){.sync_ms = 3000});
+    slow_world_run(20);
+    assert_string_equal(replicas_view(w->all, a).storage_trouble, "");
+    set_all((struct slow_node){.sync_ms = 600000});
+    slow_world_run(60);
+    assert_non_null(strstr(replicas_view(w->all, a).storage_trouble, "log hangs"));
+    assert_int_equal(replica(a)->peers[b].report.health, VIEW_HEALTH_STORAGE_AWAY);
+    assert_int_equal(elections(), 0);
+}
+
 static void test_other_transfers_avoid_a_slow_member(void **state)
 {
     (void)state;
@@ -411,6 +424,7 @@ int main(void)
         WITH(test_a_member_without_timing_gets_no_leadership),
         WITH(test_a_chosen_leader_stays_until_it_gets_worse),
         WITH(test_a_chosen_leader_stays_when_all_get_slower),
+        WITH(test_a_hung_log_is_not_healthy_although_its_node_leads),
         WITH(test_other_transfers_avoid_a_slow_member),
         WITH(test_storages_on_equally_slow_disks_stay_ready),
         WITH(test_equally_slow_storages_keep_their_leader),
