@@ -80,6 +80,7 @@ tests_integration_test_notify_LDADD = $(UNIT_LIBS)
 endif
 EXTRA_DIST += tests/integration/manual.sh tests/integration/dkvctl_lib.sh
 EXTRA_DIST += tests/integration/debian_install.sh tests/integration/distribution.sh
+EXTRA_DIST += tests/integration/containers_lib.sh
 EXTRA_DIST += tests/integration/containers_init.sh tests/integration/containers_readme.sh
 EXTRA_DIST += tests/integration/lib.sh tests/integration/data_0.1.tar.xz tests/integration/packages.sh tests/integration/containers.sh \
     tests/integration/bad_disk.c tests/integration/clients/clients.sh tests/integration/clients/client.go \

@@ -11,6 +11,8 @@ set -u
 here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=tests/integration/lib.sh
 . "$here/lib.sh"
+# shellcheck source=tests/integration/containers_lib.sh
+. "$here/containers_lib.sh"
 base=debian:bookworm-slim
 project=dkvtest$$
 export DKV_IMAGE_TAG=test$$
@@ -86,6 +88,7 @@ docker run -d --name "$project-alone" --network none --read-only --sysctl net.ip
 alone() { docker exec "$project-alone" dkvctl --endpoints "$@" 2>>"$work/compose.log"; }
 check "a node with rocksdb takes a write over IPv4" wait_for 60 alone 127.0.0.1:8500 put key value
 is "and gives it over IPv6" value "$(alone '[::1]:8500' get key)"
+check "it stops cleanly" stop_cleanly "$project-alone"
 docker rm -f -v "$project-alone" >/dev/null
 
 for port in 8501 8502 8503 8504 8505 8371 8372 8373 8374 8375; do
@@ -148,6 +151,7 @@ lists_published_ports() {
 check "whose member list has the published ports" wait_for 60 lists_published_ports
 is "the image serves the web page" 200 "$(status_of "http://${http[1]}/ui/")"
 old=$(leader) || give_up "a node leads"
+check "no node has ended so far" on_nodes ran_cleanly
 docker kill "$(container "$old")" >/dev/null || give_up "the leader's container is killed"
 pids[old]=
 other=$((old % 4 + 1))
@@ -170,6 +174,7 @@ check "the others go on" wait_for 20 put "$old" third three
 docker network connect --alias "n$off-peer" "${project}_peers" "$id"
 check "back on the network it catches up" wait_for 60 has "$off" third three
 
+check "the nodes stop cleanly" on_nodes stop_cleanly
 run_compose restart --timeout 20 || give_up "everything is restarted"
 wait_for 60 all_ready || give_up "everything is ready after the restart"
 for key in first=one second=two third=three; do
@@ -195,14 +200,17 @@ id=$(docker ps -q --filter "label=com.docker.compose.project=$project" \
     --filter "label=com.docker.compose.service=more" | head -n 1)
 http[5]=$(docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' "$id"):8500
 check "one of them has all data" wait_for 60 has 5 first one
+check "none of the seven has ended" on_nodes ran_cleanly
 is_removed() { [[ $(status_of -X DELETE "http://${http[1]}/cluster/members/$1") =~ 200|404 ]]; }
 for name in $(curl -s "http://${http[1]}/cluster/members" | jq -r '.members[].name' | grep -v '^n[1-4]$'); do
     check "$name is removed" wait_for 60 is_removed "$name"
     # It would restart and join again. The copies are named after their containers.
     [ "$name" != n5 ] || name=$(container 5)
     docker stop "$name" >/dev/null
+    docker rm -v "$name" >/dev/null
 done
 check "four are left" wait_for 60 votes 4
+check "and stop cleanly" on_nodes stop_cleanly
 
 # --- the profile with Redis ---
 
@@ -222,6 +230,7 @@ is "n4 runs on it" redis "$(field storage 4)"
 redis=$(docker ps -q --filter "label=com.docker.compose.project=$project" --filter label=com.docker.compose.service=redis)
 docker restart "$redis" >/dev/null || give_up "Redis is started again, without content"
 check "an empty Redis is filled again" wait_for 60 has 4 kept "in Redis"
+check "the nodes with Redis stop cleanly" on_nodes stop_cleanly
 
 # --- the profile with TLS ---
 
@@ -246,6 +255,7 @@ check "plain HTTP is refused" test "$(status_of "http://${http[1]}/kv/sealed")" 
 is "a node has its own key, and no other" "ca.pem dkv.conf n2.key n2.pem" \
     "$(docker exec "$(container 2)" ls /etc/dkv | xargs)"
 
+check "no node with TLS has ended" on_nodes ran_cleanly
 unset DKV_TRANSPORT_PLUGIN # later starts need no variable
 run_compose --profile tls --profile n5 up -d || give_up "a fifth node starts with TLS"
 http[5]=127.0.0.1:8505
@@ -256,6 +266,7 @@ fifth_votes() {
 fifth_has_data() { [ "$(https 5 sealed)" = letter ]; }
 check "a fifth node joins with TLS" wait_for 60 fifth_votes
 check "and gives the data over HTTPS" wait_for 60 fifth_has_data
+check "the nodes with TLS stop cleanly" on_nodes stop_cleanly
 run_compose --profile tls --profile n5 down -v --timeout 20 || give_up "the cluster with TLS is removed"
 
 # --- other tests that need the images ---

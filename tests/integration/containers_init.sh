@@ -6,6 +6,8 @@
 set -u
 # shellcheck source=tests/integration/lib.sh
 . "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/integration/containers_lib.sh
+. "$(dirname "$0")/containers_lib.sh"
 [ $# -ge 2 ] || give_up "usage: containers_init.sh IMAGE COMPOSE-COMMAND..."
 export DKV_IMAGE=$1 COMPOSE_PROJECT_NAME=dkvinit$$
 compose=("${@:2}")
@@ -72,7 +74,9 @@ check "dkvctl in a container needs no flag" run_compose exec -T n2 dkvctl get he
 must "n4 is added" follow bundle add n4
 must "and votes" wait_for 60 has_four_voters
 
-run_compose rm --stop --force n3
+run_compose stop n3
+check "n3 stops cleanly, and no other node has ended" on_nodes ran_cleanly
+run_compose rm --force n3
 must "n3 loses its volume" quietly docker volume rm "dkv-test$$-n3"
 must "it is replaced" follow bundle replace n3
 must "and votes again" wait_for 60 has_four_voters
@@ -80,7 +84,9 @@ must "and votes again" wait_for 60 has_four_voters
 must "the certificates are renewed" follow bundle renew
 for i in 1 2 3 4; do check "n$i serves its new one" wait_for 60 serves_issued_certificate "$i"; done
 
+check "the nodes stop cleanly" on_nodes stop_cleanly
 must "all containers are made anew" run_compose up -d --force-recreate
 must "the cluster comes back" wait_for 60 has_four_voters
 is "with its data" world "$(admin get hello)"
+check "and stops cleanly again" on_nodes stop_cleanly
 finish

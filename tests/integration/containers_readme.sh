@@ -66,6 +66,12 @@ new_machine() {
         quietly "$1" 'sudo sh -c "apt install -y /packages/dkv_*.deb"' && wait_for 60 quietly "$1" 'dkvctl status'
 }
 
+# The container outlives dkvd, so only systemd knows how that has ended.
+check_unit() {
+    is "dkvd on host$1 has neither failed nor restarted by itself" 'ExecMainStatus=0 NRestarts=0 Result=success' \
+        "$(on "$1" 'sudo systemctl show -p ExecMainStatus -p NRestarts -p Result dkvd' | sort | xargs)"
+}
+
 for i in 1 2 3; do must "the package starts a single node on host$i" new_machine "$i"; done
 
 # --- the README ---
@@ -162,6 +168,7 @@ must "n4 is added" bundle 'add n4=host4'
 must "and becomes the fourth voter" wait_for 120 sees_four_voters 4
 must "writes go on" writes_go_on
 
+check_unit 3
 docker rm -f -v "$site-3" >/dev/null
 must "writes go on without host3" writes_go_on
 must "host3 comes back with empty disks" new_machine 3
@@ -177,6 +184,7 @@ must "writes go on" writes_go_on
 is "no node has restarted" "$old_processes" "$(processes)"
 is "and no write of dkvctl has failed" "$old_failures" "$(on 1 'cat dkvctl.failed')"
 
+for i in 2 4; do check_unit "$i"; done
 docker restart -t 0 "$site-2" >/dev/null
 must "n2 starts by itself after a crash of its machine" wait_for 120 sees_four_voters 2
 
@@ -191,4 +199,8 @@ wait "${lib_tests_pids[@]}"
 lib_tests_pids=()
 note "$(on 1 'cat ./*.acked | wc -l') writes were acknowledged, and $(on 1 'cat ./*.failed | wc -l') were not"
 for i in 1 2 3 4; do must "n$i has every acknowledged write" wait_for 60 has_all_writes "$i"; done
+for i in 1 2 3 4; do
+    must "n$i stops" quietly "$i" 'sudo systemctl stop dkvd'
+    check_unit "$i"
+done
 finish

@@ -324,7 +324,7 @@ def test_revocation_and_rotation_of_the_ca(kube, ns, dkv):
 
 
 def in_namespace(kube, test):
-    with kube.namespace(test.__name__.removeprefix("test_").replace("_", "-")) as ns:
+    with kube.namespace(test.__name__.removeprefix("test_").replace("_", "-")) as ns, ns.clean_exits():
         test(kube, ns, Release(kube, ns))
 
 

@@ -4,8 +4,10 @@ import contextlib
 import http.client
 import json
 import os
+import signal
 import ssl
 import subprocess
+import tempfile
 import time
 from pathlib import Path
 
@@ -46,6 +48,15 @@ def host_port(host, port):
 def is_ready(item):
     conditions = {condition["type"]: condition["status"] for condition in item["status"].get("conditions", [])}
     return conditions.get("Ready") == "True" and "deletionTimestamp" not in item["metadata"]
+
+
+def exit_codes(pod):
+    """The kubelet makes up a code for a container that it cannot find, such as one that never ran."""
+    for container in pod["status"].get("initContainerStatuses", []) + pod["status"].get("containerStatuses", []):
+        for state in ("state", "lastState"):
+            end = container.get(state, {}).get("terminated")
+            if end and end.get("reason") != "ContainerStatusUnknown":
+                yield end["exitCode"]
 
 
 def pod_spec(image, **container):
@@ -101,6 +112,24 @@ class Objects:
 class Namespace(Objects):
     def __init__(self, name):
         self.name, self.scope = name, "/namespaces/" + name
+        self.killed = set()
+
+    @contextlib.contextmanager
+    def clean_exits(self):
+        """Fails if a container ends with an error meanwhile, also in a pod that is gone afterwards."""
+        command = ["kubectl", "get", "--raw", self.path("pods") + "?watch=true&timeoutSeconds=86400"]
+        with tempfile.TemporaryFile() as events:
+            with subprocess.Popen(command, stdout=events, env=ENVIRONMENT) as watch:
+                try:
+                    yield
+                    assert watch.poll() is None, "the watch of the pods has ended early"
+                finally:
+                    watch.kill()
+            events.seek(0)
+            pods = [json.loads(line)["object"] for line in events if line.endswith(b"\n")] + self.list("pods")
+        failures = {(pod["metadata"]["name"], code) for pod in pods for code in exit_codes(pod)
+                    if code != 0 and not (code == 128 + signal.SIGKILL and pod["metadata"]["uid"] in self.killed)}
+        assert not failures, f"containers have ended with these codes: {sorted(failures)}"
 
     def kubectl(self, *arguments, **options):
         return run("kubectl", "--namespace", self.name, *arguments, **options)
@@ -147,6 +176,7 @@ class Namespace(Objects):
         """Deletes these pods of a StatefulSet with their claims, and waits until new pods exist."""
         pods = [self.get("pods", name) for name in names]
         for pod in pods:
+            self.killed.add(pod["metadata"]["uid"])
             for volume in pod["spec"]["volumes"]:
                 if claim := volume.get("persistentVolumeClaim"):
                     self.delete("persistentvolumeclaims", claim["claimName"])

@@ -68,6 +68,9 @@ test_storage() {
     for name in $(go_results | awk '$2 ~ /\/Run[A-Za-z]*$/ { print $2 }'); do
         judge_test "$name"
     done
+    # An excuse, or a failed case of the same test, would hide this failure.
+    is "each cluster has started, and has stopped cleanly" "" \
+        "$(grep -aE 'the cluster did not (start|stop cleanly)' "$work/storage.out")"
     check "the storage tests have run to their end" ran_to_end
     note "$(go_results | grep -c '^PASS .*/Run') tests and cases have passed"
     note "excused:"
