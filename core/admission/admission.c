@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/error.h"
 #include "base/mem.h"
 
 enum { HOLD_US = 2 * 1000 * 1000 };
@@ -20,6 +21,17 @@ uint64_t admission_hold_us(const struct identity *identity, enum settings_bootst
     return identity->members_count > 1 ? HOLD_US : ADMISSION_LISTEN_US;
 }
 
+static bool has_other_voters(const struct admission_config *config)
+{
+    const struct replica_member *member;
+
+    for (size_t i = 0; (member = replica_member_at(config->replica, i)) != NULL; i++) {
+        if (!member->is_learner && member->id != config->identity->self)
+            return true;
+    }
+    return false;
+}
+
 int admission_open(const struct admission_config *config, struct admission **admission_out,
                    struct dkv_error *err)
 {
@@ -27,6 +39,8 @@ int admission_open(const struct admission_config *config, struct admission **adm
     int status = known_peers_open(&a->known, config->env, err);
 
     dkv_assert(config->replica != NULL && config->identity->self != 0);
+    if (status == DKV_OK && a->known.was_empty && has_other_voters(config))
+        status = dkv_error_set(err, DKV_ECORRUPT, "file PEERS: it is empty; see docs/recovery.md");
     if (status != DKV_OK) {
         free(a);
         return status;

@@ -106,6 +106,8 @@ bool admission_has_had_leader(const struct admission *a);
 raft_id admission_peer_at(const struct admission *a, uint32_t i);
 /* Borrows the record of a node in PEERS until the next call; NULL if it has none. */
 const struct datadir_peer *admission_known_peer(const struct admission *a, raft_id id);
+/* Whether members are refused because PEERS has lost their lines. */
+bool admission_has_lost_peers(const struct admission *a);
 /* The writer of PEERS. */
 const struct state_file *admission_file(const struct admission *a);
 

@@ -49,6 +49,11 @@ bool admission__both_await_bootstrap(const struct admission *a, const struct net
 
 /* --- corrupted lines --- */
 
+bool admission_has_lost_peers(const struct admission *a)
+{
+    return a->known.is_partial;
+}
+
 /* They are relearned once each member has a record, or all that have one have sent their own. */
 static void finish_relearning(struct admission *a)
 {

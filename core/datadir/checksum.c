@@ -1,5 +1,6 @@
 #include "datadir/checksum.h"
 
+#include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
 
@@ -123,18 +124,32 @@ static bool correct_first_bad_line(uint8_t *bytes, size_t len)
     return correct(bytes + at, end - at, begins_with_intact_line);
 }
 
-static enum checksum_result verify_line(const uint8_t *line, size_t len, bool needs_checksum,
-                                        struct buf *to)
+static size_t count_lines(const uint8_t *bytes, size_t len)
 {
+    size_t count = 0;
+
+    for (size_t at = 0; at < len; at += line_len(bytes + at, len - at))
+        count++;
+    return count;
+}
+
+static enum checksum_result verify_line(const uint8_t *line, size_t len, bool needs_checksum,
+                                        size_t lines, struct buf *to)
+{
+    const uint8_t *count;
+
     if (!begins_with_intact_line(line, len)) {
         if (needs_checksum || has_trailer(line, len) || line[len - 1] != '\n')
             return CHECKSUM_CORRUPTED;
         return take_text(CHECKSUM_ABSENT, line, len, to);
     }
-    if (take_text(CHECKSUM_INTACT, line, len - TRAILER_BYTES, to) != CHECKSUM_INTACT)
+    count = memrchr(line, '\t', len - TRAILER_BYTES);
+    if (count == NULL ||
+        take_text(CHECKSUM_INTACT, line, (size_t)(count - line), to) != CHECKSUM_INTACT)
         return CHECKSUM_CORRUPTED;
     buf_add_u8(to, '\n');
-    return CHECKSUM_INTACT;
+    /* The marker ends the number. */
+    return strtoull((const char *)count, NULL, 10) == lines ? CHECKSUM_INTACT : CHECKSUM_CORRUPTED;
 }
 
 static enum checksum_result verify_lines(uint8_t *bytes, size_t len, struct buf *to)
@@ -142,12 +157,13 @@ static enum checksum_result verify_lines(uint8_t *bytes, size_t len, struct buf 
     enum checksum_result worst =
         correct_first_bad_line(bytes, len) ? CHECKSUM_CORRECTED : CHECKSUM_INTACT;
     bool has_checksums = find_line(bytes, len, true) < len;
+    size_t lines = count_lines(bytes, len);
 
     for (size_t at = 0, size; at < len; at += size) {
         enum checksum_result result;
 
         size = line_len(bytes + at, len - at);
-        result = verify_line(bytes + at, size, has_checksums, to);
+        result = verify_line(bytes + at, size, has_checksums, lines, to);
         worst = result > worst ? result : worst;
     }
     return worst;
@@ -157,6 +173,7 @@ static enum checksum_result verify_lines(uint8_t *bytes, size_t len, struct buf 
 
 void checksum_add(enum checksum_layout layout, const char *text, struct buf *to)
 {
+    size_t lines = count_lines((const uint8_t *)text, strlen(text));
     char digits[DIGITS + 1];
 
     if (layout == CHECKSUM_OF_FILE) {
@@ -164,9 +181,10 @@ void checksum_add(enum checksum_layout layout, const char *text, struct buf *to)
         return;
     }
     for (const char *end; (end = strchr(text, '\n')) != NULL; text = end + 1) {
-        size_t len = (size_t)(end - text);
+        size_t start = to->len;
 
-        buf_addf(to, "%.*s" LINE_MARKER "%s\n", (int)len, text, format(text, len, digits));
+        buf_addf(to, "%.*s\t%zu", (int)(end - text), text, lines);
+        buf_addf(to, LINE_MARKER "%s\n", format(to->data + start, to->len - start, digits));
     }
 }
 
@@ -174,7 +192,7 @@ enum checksum_result checksum_verify(enum checksum_layout layout, struct buf *st
                                      struct buf *to)
 {
     if (stored->len == 0)
-        return CHECKSUM_INTACT;
+        return CHECKSUM_EMPTY;
     return layout == CHECKSUM_OF_FILE ? verify_file(stored->data, stored->len, to)
                                       : verify_lines(stored->data, stored->len, to);
 }

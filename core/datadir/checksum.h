@@ -9,11 +9,17 @@
 
 enum checksum_layout {
     CHECKSUM_OF_FILE, /* The first line is a comment that covers the rest. */
-    CHECKSUM_OF_LINES /* The last field of each line covers that line. */
+    CHECKSUM_OF_LINES /* Each line ends with the count of lines and its own checksum. */
 };
 
 /* From the best to the worst. */
-enum checksum_result { CHECKSUM_INTACT, CHECKSUM_ABSENT, CHECKSUM_CORRECTED, CHECKSUM_CORRUPTED };
+enum checksum_result {
+    CHECKSUM_INTACT,
+    CHECKSUM_ABSENT,
+    CHECKSUM_EMPTY,
+    CHECKSUM_CORRECTED,
+    CHECKSUM_CORRUPTED /* This includes missing lines. */
+};
 
 /* Appends the text with its checksums. */
 void checksum_add(enum checksum_layout layout, const char *text, struct buf *to);

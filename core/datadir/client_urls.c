@@ -35,7 +35,7 @@ void client_urls_open(struct client_urls *urls, struct env *env,
     *urls = (struct client_urls){.env = env, .file = {.kind = &STATE_URLS, .write = write_urls}};
     if (env->fs != NULL)
         (void)state_file_read(env->fs, &STATE_URLS, &text, &result);
-    urls->file.is_dirty = result == CHECKSUM_CORRUPTED;
+    urls->file.is_dirty = result != CHECKSUM_INTACT;
     rest = buf_to_text(&text);
     buf_add(&urls->text, rest, text.len + 1);
     while ((line = strsep(&rest, "\n")) != NULL && rest != NULL) {

@@ -13,9 +13,14 @@ static int write_copy(struct state_file *file, struct fs *fs)
 
 int known_peers_open(struct known_peers *known, struct env *env, struct dkv_error *err)
 {
+    enum checksum_result result;
+
     *known = (struct known_peers){.env = env, .file = {.kind = &STATE_PEERS, .write = write_copy}};
     if (env->fs == NULL)
         return DKV_OK;
+    result = state_file_verify(env->fs, &STATE_PEERS);
+    known->was_empty = result == CHECKSUM_EMPTY;
+    known->file.is_dirty = result != CHECKSUM_INTACT;
     return datadir_read_peers(env->fs, known->items, &known->count, &known->is_partial, err);
 }
 

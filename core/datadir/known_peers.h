@@ -13,8 +13,9 @@
 struct known_peers {
     struct datadir_peer items[MEMBERS_MAX];
     uint32_t count;
-    /* The file has corrupted lines. It is not written meanwhile, so that a restart sees them too. */
+    /* The file has lost lines. It is not written meanwhile, so that a restart sees that too. */
     bool is_partial;
+    bool was_empty; /* Releases up to 0.5 leave an empty file on a cluster's last voter. */
 
     struct env *env;
     struct state_file file;

@@ -50,9 +50,10 @@ static int verify(struct check *c, const struct state_file_kind *kind, const cha
         tell(c, kind->name, "a start corrects its flipped bit");
     if (result == CHECKSUM_CORRUPTED)
         tell(c, kind->name, consequence);
-    /* After a failure the old file still gives the same text, and the next start tries again. */
+    /* After a failure the file's owner finds it not intact, and keeps trying. */
     if (c->report == NULL && (result == CHECKSUM_CORRECTED || result == CHECKSUM_ABSENT))
-        (void)state_file_write(c->fs, kind, buf_to_text(&text));
+        (void)state_file_report(&(struct state_file){.kind = kind},
+                                state_file_write(c->fs, kind, buf_to_text(&text)));
     buf_fini(&text);
     return status;
 }

@@ -14,19 +14,48 @@ enum { RETRY_US = 1000 * 1000, SMALL_BYTES = 32 << 10, LARGE_BYTES = 4 << 20 };
 
 _Static_assert(DATADIR_MEMBERS_TEXT_MAX + 1024 <= SMALL_BYTES, "NODE holds all members");
 
+#define HEX_DIGITS "0123456789abcdef"
+
+static bool is_legacy_node(const char *text)
+{
+    return strncmp(text, "# Who", strlen("# Who")) == 0;
+}
+
+static bool is_legacy_peers(const char *text)
+{
+    return text[strspn(text, HEX_DIGITS " \n")] == '\0';
+}
+
+static bool is_legacy_urls(const char *text)
+{
+    return text[0] == '\0' || strspn(text, HEX_DIGITS) == 2 * sizeof(uint64_t);
+}
+
+/* The parser reports the lines that it cannot read. */
+static bool is_legacy_certificates(const char *text)
+{
+    return text[0] != '\0';
+}
+
 const struct state_file_kind STATE_NODE = {
-    "NODE", LOG_WARN, "node", "node.file_not_written", CHECKSUM_OF_FILE, SMALL_BYTES};
+    "NODE",           LOG_WARN,    "node",        "node.file_not_written",
+    CHECKSUM_OF_FILE, SMALL_BYTES, is_legacy_node};
 const struct state_file_kind STATE_PEERS = {
-    "PEERS", LOG_WARN, "node", "node.peers_not_written", CHECKSUM_OF_LINES, SMALL_BYTES};
+    "PEERS",           LOG_WARN,    "node",         "node.peers_not_written",
+    CHECKSUM_OF_LINES, SMALL_BYTES, is_legacy_peers};
 const struct state_file_kind STATE_URLS = {
-    "URLS", LOG_WARN, "node", "node.file_not_written", CHECKSUM_OF_FILE, SMALL_BYTES};
+    "URLS",           LOG_WARN,    "node",        "node.file_not_written",
+    CHECKSUM_OF_FILE, SMALL_BYTES, is_legacy_urls};
 const struct state_file_kind STATE_CERTIFICATES = {
-    "CERTIFICATES", LOG_ERROR, "net", "certificate.not_stored", CHECKSUM_OF_LINES, LARGE_BYTES};
-const struct state_file_kind STATE_IDENTITY = {"IDENTITY",           LOG_WARN, "node",
-                                               "node.identity_file", 0,        0};
-const struct state_file_kind STATE_ARCHIVE = {"ARCHIVE", LOG_WARN, "node", "node.file_not_written",
-                                              0,         0};
-const struct state_file_kind STATE_AUTH = {"AUTH", LOG_WARN, "node", "node.file_not_written", 0, 0};
+    "CERTIFICATES",           LOG_ERROR,         "net",
+    "certificate.not_stored", CHECKSUM_OF_LINES, LARGE_BYTES,
+    is_legacy_certificates};
+const struct state_file_kind STATE_IDENTITY = {
+    .name = "IDENTITY", .level = LOG_WARN, .component = "node", .event = "node.identity_file"};
+const struct state_file_kind STATE_ARCHIVE = {
+    .name = "ARCHIVE", .level = LOG_WARN, .component = "node", .event = "node.file_not_written"};
+const struct state_file_kind STATE_AUTH = {
+    .name = "AUTH", .level = LOG_WARN, .component = "node", .event = "node.file_not_written"};
 
 /* --- plain text --- */
 
@@ -77,6 +106,7 @@ int state_file_read(struct fs *fs, const struct state_file_kind *kind, struct bu
                     enum checksum_result *result_out)
 {
     struct buf stored = {0};
+    size_t start = to->len;
     uint64_t size = 0;
     int status = file_size(fs, kind->name, &size);
 
@@ -86,8 +116,30 @@ int state_file_read(struct fs *fs, const struct state_file_kind *kind, struct bu
     if (status == DKV_OK && size > 0)
         status = file_read_path(fs, kind->name, 0, (size_t)size, &stored, &(struct dkv_error){0});
     *result_out = status == DKV_OK ? checksum_verify(kind->layout, &stored, to) : CHECKSUM_INTACT;
+    if ((*result_out == CHECKSUM_ABSENT || *result_out == CHECKSUM_EMPTY) &&
+        !kind->is_legacy(buf_to_text(&stored))) {
+        *result_out = CHECKSUM_CORRUPTED;
+        to->len = start;
+    }
     buf_fini(&stored);
     return status;
+}
+
+enum checksum_result state_file_verify(struct fs *fs, const struct state_file_kind *kind)
+{
+    struct buf text = {0};
+    enum checksum_result result;
+
+    (void)state_file_read(fs, kind, &text, &result);
+    buf_fini(&text);
+    return result;
+}
+
+static int remove_durably(struct fs *fs, const char *name)
+{
+    int status = fs->ops->remove(fs, name);
+
+    return status == DKV_OK || status == DKV_ENOENT ? fs->ops->sync_dir(fs, ".") : status;
 }
 
 int state_file_write(struct fs *fs, const struct state_file_kind *kind, const char *text)
@@ -97,7 +149,8 @@ int state_file_write(struct fs *fs, const struct state_file_kind *kind, const ch
 
     dkv_assert(kind->bytes_max > 0);
     checksum_add(kind->layout, text, &stored);
-    status = datadir__write_text(fs, kind->name, buf_to_text(&stored));
+    status = stored.len == 0 ? remove_durably(fs, kind->name)
+                             : datadir__write_text(fs, kind->name, buf_to_text(&stored));
     buf_fini(&stored);
     return status;
 }

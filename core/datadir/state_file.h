@@ -17,6 +17,8 @@ struct state_file_kind {
     /* Both are 0 if releases accept no addition to the file. Its parser then verifies it. */
     enum checksum_layout layout;
     size_t bytes_max;
+    /* Whether a release up to 0.5, which had no checksums, can have written this text. */
+    bool (*is_legacy)(const char *text);
 };
 
 extern const struct state_file_kind STATE_NODE, STATE_PEERS, STATE_URLS, STATE_CERTIFICATES,
@@ -27,7 +29,9 @@ extern const struct state_file_kind STATE_NODE, STATE_PEERS, STATE_URLS, STATE_C
 /* Appends what is not corrupted. DKV_ETOOBIG, or a status of files. */
 int state_file_read(struct fs *fs, const struct state_file_kind *kind, struct buf *to,
                     enum checksum_result *result_out);
-/* Replaces the file durably, or not at all. */
+/* A file that is missing or cannot be read counts as intact. */
+enum checksum_result state_file_verify(struct fs *fs, const struct state_file_kind *kind);
+/* Replaces the file durably, or not at all. A file that would be empty is removed. */
 int state_file_write(struct fs *fs, const struct state_file_kind *kind, const char *text);
 
 /* --- in the background; Raft thread --- */

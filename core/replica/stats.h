@@ -73,6 +73,7 @@ struct node_stats {
     double reads_per_s, writes_per_s;
     /* These are static texts on the state files, or NULL. */
     const char *unwritable_file, *unwritable_why, *corrupted_file;
+    bool has_lost_peers;
 };
 
 /* Fills in all but what core/node knows of the peers. */

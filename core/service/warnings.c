@@ -123,7 +123,13 @@ static void check_unwritable_file(struct listing *l)
 
 static void check_corrupted_file(struct listing *l)
 {
-    if (l->stats->corrupted_file != NULL)
+    if (l->stats->has_lost_peers)
+        add(l,
+            "%s has lost lines of its state file PEERS, and refuses those members until another "
+            "describes them. Start the members that are down. If you cannot, and none was wiped "
+            "or put back from a copy, delete that file and restart %s. Test its disk.",
+            l->name, l->name);
+    else if (l->stats->corrupted_file != NULL)
         add(l, "%s found its state file %s corrupted at the start; test its disk.", l->name,
             l->stats->corrupted_file);
 }

@@ -7,6 +7,7 @@
 #include "base/exit_codes.h"
 #include "base/mem.h"
 #include "datadir/state_check.h"
+#include "datadir/state_file.h"
 
 static bool is_alone(const struct identity *who)
 {
@@ -94,6 +95,23 @@ static int judge(struct fs *fs, const struct wal_recovery *log, const struct sna
     return judge_without_snapshot(fs, base, found->damaged[0] != '\0', report);
 }
 
+/* As in admission_open(), only a cluster's last voter may have an empty PEERS. */
+static int check_empty_peers(const struct found_data *found, struct buf *report)
+{
+    struct replica_member members[MEMBERS_MAX];
+    size_t count;
+    int status = replica_members_in_log(found->who.members, found->who.members_count, &found->log,
+                                        members, &count, &(struct dkv_error){0});
+
+    for (size_t i = 0; status == DKV_OK && i < count; i++) {
+        if (!members[i].is_learner && members[i].id != found->who.self)
+            status = DKV_ECORRUPT;
+    }
+    if (status != DKV_OK)
+        buf_add_text(report, "corrupted   file PEERS: it is empty; see docs/recovery.md\n");
+    return status;
+}
+
 static int check_files(struct fs *fs, const char *data_dir, const struct datadir_identity *dir,
                        struct buf *report)
 {
@@ -112,6 +130,9 @@ static int check_files(struct fs *fs, const char *data_dir, const struct datadir
     }
     found = xcalloc(1, sizeof(*found));
     status = found_data_read(fs, data_dir, dir, found, report);
+    if (status == DKV_OK && dir->alone_term == 0 &&
+        state_file_verify(fs, &STATE_PEERS) == CHECKSUM_EMPTY)
+        status = check_empty_peers(found, report);
     code = status == DKV_OK
                ? judge(fs, &found->log, &found->snapshots, is_alone(&found->who), report)
                : exit_code_of(status);

@@ -11,7 +11,7 @@ import subprocess
 from pathlib import Path
 
 from etcd_cluster import EtcdCluster
-from nodes import WORK, Cluster, Tap, equal, tests_of, wait_for
+from nodes import PATIENCE_S, WORK, Cluster, Tap, equal, tests_of, wait_for
 
 FLIPS = int(os.environ.get("FLIPS", 5 if os.environ.get("TEST_FULL") else 1))
 # The unit test datadir/test_state_file has EXISTS and REJOIN, which only a joining node has.
@@ -128,6 +128,61 @@ def test_a_failed_write_of_the_file_node_is_logged_and_repeated():
         wait_for(lambda: re.search("node.file_not_written.*NODE", log_of(node)), "the log line")
         obstacle.rmdir()
         wait_for(lambda: "company = yes" in Path(node.path, "NODE").read_text(), "the next write")
+
+
+def warnings_of(node):
+    try:
+        return " ".join(warning["text"] for warning in node.ask("GET", "/node").json()["warnings"])
+    except OSError:
+        return ""
+
+
+def test_a_failed_repair_is_logged_warned_of_and_repeated():
+    with Cluster(1) as cluster:
+        node = cluster.nodes[0]
+        path, obstacle = Path(node.path, "NODE"), Path(node.path, "NODE.tmp", "obstacle")
+        node.stop()
+        intact = path.read_bytes()
+        flip(path, 800)
+        obstacle.mkdir(parents=True)
+        cluster.start()
+        wait_for(lambda: "cannot write its state file NODE" in warnings_of(node), "the warning")
+        wait_for(lambda: re.search("node.file_not_written.*NODE", log_of(node)), "the log line")
+        obstacle.rmdir()
+        wait_for(lambda: path.read_bytes() == intact and "cannot write" not in warnings_of(node), "the repair")
+
+
+def test_lost_lines_of_peers_are_reported():
+    with Cluster(3) as cluster:
+        node = cluster.nodes[0]
+        path = Path(node.path, "PEERS")
+        wait_for(lambda: path.exists() and path.read_text().count("\n") == 2, "both lines")
+        for each in cluster.nodes:
+            each.stop()
+        first = path.read_text().splitlines(keepends=True)[0]
+        path.write_text("")
+        check = run("TEST_DKVD", "--check-recovery", node.path)
+        node.start()
+        equal((check.returncode, node.process.wait(PATIENCE_S)), (70, 70))
+        assert "PEERS: it is empty" in check.stdout and "PEERS: it is empty" in log_of(node)
+
+        path.write_text(first)
+        node.start()
+        wait_for(lambda: "refuses those members" in warnings_of(node), "the warning")
+        cluster.start()
+        wait_for(lambda: path.read_text().count("\n") == 2 and "refuses" not in warnings_of(node), "the repair")
+
+
+def test_the_last_voter_may_have_an_empty_file_peers():
+    with Cluster(1) as cluster:
+        node = cluster.nodes[0]
+        path = Path(node.path, "PEERS")
+        node.stop()
+        path.write_text("")
+        equal(run("TEST_DKVD", "--check-recovery", node.path).returncode, 0)
+        cluster.start()
+        wait_for(lambda: not path.exists(), "its removal")
+        assert "PEERS" not in warnings_of(node)
 
 
 tap = Tap()

@@ -37,7 +37,7 @@ is "peer.insecure keeps its default, all addresses" "$port" "$(listen_of 1 --set
 # Release 0.1 opened no peer port on a single node.
 cp -a "$work/n1" "$work/single"
 sed -i '/^# checksum/d; /^members/s/,.*//' "$work/single/NODE"
-: >"$work/single/PEERS"
+rm "$work/single/PEERS"
 cp "$work/n1.conf" "$work/three.conf"
 sed -i -e '/^peers/s/,.*//' -e "s|^data_dir.*|data_dir = $work/single|" "$work/n1.conf"
 for start in first second; do

@@ -29,6 +29,8 @@ int node__read_cluster_identity(struct node *n, struct dkv_error *err)
         return DKV_OK;
     c->identity_file = (struct state_file){.kind = &STATE_IDENTITY, .write = write_identity};
     c->node_file = (struct state_file){.kind = &STATE_NODE, .write = write_node};
+    c->node_file.is_dirty =
+        state_file_verify(datadir_fs(n->datadir), &STATE_NODE) != CHECKSUM_INTACT;
     status = identity_file_read(datadir_fs(n->datadir), &c->stored);
     if (status != DKV_OK && status != DKV_ECORRUPT)
         return dkv_error_set(err, status, "file IDENTITY in the data directory: %s",

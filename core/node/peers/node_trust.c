@@ -256,6 +256,9 @@ int node__open_trust(struct node *n, struct dkv_error *err)
     n->trust->trust = n->life->trust;
     n->trust->file = (struct state_file){
         .kind = &STATE_CERTIFICATES, .write = write_file, .written = on_written};
+    n->trust->file.is_dirty =
+        n->datadir != NULL &&
+        state_file_verify(datadir_fs(n->datadir), &STATE_CERTIFICATES) != CHECKSUM_INTACT;
     n->trust->own = trust_peer_id(n->life->trust);
     (void)event_add(node__new_event(n, -1, EV_PERSIST, on_tick),
                     &(struct timeval){.tv_usec = TICK_US});

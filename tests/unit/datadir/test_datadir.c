@@ -69,7 +69,7 @@ static void write_node(struct fs *fs, const char *text, size_t len)
 /* What is left of it could be another node's. */
 static void test_a_damaged_identity_is_refused(void **state)
 {
-    static const char good[] = "node = n1\nincarnation = a7\ncluster = c\n"
+    static const char good[] = "# Who\nnode = n1\nincarnation = a7\ncluster = c\n"
                                "cluster_id = 00112233445566778899aabbccddeeff\nmembers = n1=a:1\n";
     static const char *const bad[] = {
         "cluster_id = 0011\n", "cluster_id = 00112233445566778899aabbccddeeffee\n",

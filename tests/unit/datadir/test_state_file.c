@@ -21,11 +21,12 @@
 static const struct sample {
     const struct state_file_kind *kind;
     const char *text;
-} SAMPLES[] = {{&STATE_NODE, "node = n1\nincarnation = 7\nmembers = n1=a:1\ncompany = yes\n"},
-               {&STATE_PEERS, "2 20 500 1000 3 2 44 5\n"},
-               {&STATE_PEERS, "2 20 500 1000 3 2 44 5\n3 30 0 0 0 0 0 0\n"},
-               {&STATE_URLS, "0000000000000002 http://a:1\n"},
-               {&STATE_CERTIFICATES, "client\t#J *\nrevoked\tab\t01\n"}};
+} SAMPLES[] = {
+    {&STATE_NODE, "# Who\nnode = n1\nincarnation = 7\nmembers = n1=a:1\ncompany = yes\n"},
+    {&STATE_PEERS, "2 20 500 1000 3 2 44 5\n"},
+    {&STATE_PEERS, "2 20 500 1000 3 2 44 5\n3 30 0 0 0 0 0 0\n"},
+    {&STATE_URLS, "0000000000000002 http://a:1\n"},
+    {&STATE_CERTIFICATES, "client\t#J *\nrevoked\tab\t01\n"}};
 enum { SAMPLES_COUNT = sizeof(SAMPLES) / sizeof(SAMPLES[0]) };
 
 static struct datadir_identity node = {
@@ -128,7 +129,7 @@ static void test_a_file_without_a_checksum_gets_one(void **state)
 static void test_samples_of_both_layouts_stay_readable(void **state)
 {
     (void)state;
-    assert_int_equal(datadir__write_text(fs, "PEERS", STORED_PEER "\t#6bc57688e350\n"), DKV_OK);
+    assert_int_equal(datadir__write_text(fs, "PEERS", STORED_PEER "\t1\t#1b4500629986\n"), DKV_OK);
     assert_reads(&(struct sample){&STATE_PEERS, STORED_PEER "\n"}, CHECKSUM_INTACT);
     assert_int_equal(datadir__write_text(fs, "URLS", "# checksum 0c6715a74fd7\n" STORED_URLS),
                      DKV_OK);
@@ -147,6 +148,42 @@ static void test_more_flips_cost_the_line_or_the_file(void **state)
     assert_int_equal(state_check_report(fs, &said), DKV_ECORRUPT);
     fs_mem_rot(fs, "NODE", bits_of("NODE") / 8 - 2, 3);
     assert_int_equal(datadir_read_identity(fs, &(struct datadir_identity){0}), DKV_ECORRUPT);
+}
+
+static void test_missing_lines_are_noticed(void **state)
+{
+    struct buf stored = {0};
+    char *second;
+
+    (void)state;
+    checksum_add(CHECKSUM_OF_LINES, "2 20\n3 30\n", &stored);
+    second = strchr(buf_to_text(&stored), '\n') + 1;
+    assert_int_equal(datadir__write_text(fs, "PEERS", second), DKV_OK);
+    assert_reads(&(struct sample){&STATE_PEERS, "3 30\n"}, CHECKSUM_CORRUPTED);
+    *second = '\0';
+    assert_int_equal(datadir__write_text(fs, "CERTIFICATES", (char *)stored.data), DKV_OK);
+    assert_reads(&(struct sample){&STATE_CERTIFICATES, "2 20\n"}, CHECKSUM_CORRUPTED);
+    buf_fini(&stored);
+
+    assert_int_equal(datadir__write_text(fs, "CERTIFICATES", ""), DKV_OK);
+    assert_true(is_reported("CERTIFICATES"));
+    assert_int_equal(state_file_write(fs, &STATE_CERTIFICATES, ""), DKV_OK);
+    assert_false(is_reported("CERTIFICATES"));
+    assert_int_equal(datadir__write_text(fs, "URLS", ""), DKV_OK);
+    assert_false(is_reported("URLS"));
+}
+
+static void test_a_corrupted_marker_does_not_turn_the_checksum_off(void **state)
+{
+    (void)state;
+    fs_mem_rot(fs, "NODE", 2, 3);
+    assert_reads(&(struct sample){&STATE_NODE, ""}, CHECKSUM_CORRUPTED);
+    assert_int_equal(state_file_write(fs, &STATE_URLS, STORED_URLS), DKV_OK);
+    fs_mem_rot(fs, "URLS", 2, 3);
+    assert_reads(&(struct sample){&STATE_URLS, ""}, CHECKSUM_CORRUPTED);
+    assert_int_equal(state_file_write(fs, &STATE_PEERS, "2 20\n"), DKV_OK);
+    fs_mem_rot(fs, "PEERS", strlen("2 20\t1\t"), 3);
+    assert_reads(&(struct sample){&STATE_PEERS, ""}, CHECKSUM_CORRUPTED);
 }
 
 /* The time in REJOIN only delays a start, by half a minute at most. */
@@ -224,6 +261,8 @@ int main(void)
         TEST(test_a_file_without_a_checksum_gets_one),
         TEST(test_samples_of_both_layouts_stay_readable),
         TEST(test_more_flips_cost_the_line_or_the_file),
+        TEST(test_missing_lines_are_noticed),
+        TEST(test_a_corrupted_marker_does_not_turn_the_checksum_off),
         TEST(test_a_flip_in_another_file_is_harmless_or_reported),
         TEST(test_a_failed_write_is_repeated_with_the_newest_state),
     };
