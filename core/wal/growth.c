@@ -80,6 +80,10 @@ static uint64_t spare_bytes_for(const struct wal *w, uint32_t len)
     uint64_t sizes[WAL__SPARES_MAX + 1];
     uint32_t count = list_unclaimed(w, sizes);
 
+    for (uint32_t i = 0; i < count && wal__is_slow(w); i++) {
+        if (sizes[i] == w->config.segment_bytes && fits(sizes[i], len))
+            return sizes[i];
+    }
     for (uint32_t i = 0; i < count; i++) {
         if (sizes[i] != 0 && fits(sizes[i], len))
             return sizes[i];
@@ -102,6 +106,9 @@ uint64_t wal__next_segment_bytes(struct wal *w, uint32_t len)
 
     if (w->segments_count > 0)
         grow(w, used_bytes(wal__last_segment(w)));
+    /* Each new segment costs three more syncs, so a slow disk gets large ones at once. */
+    if (w->has_segment && wal__is_slow(w))
+        w->spare_bytes = w->config.segment_bytes;
     return bytes != 0 ? bytes : new_bytes_for(w, len);
 }
 

@@ -43,8 +43,9 @@ struct wal__job {
     bool opens_segment, needs_spare;
     bool extends_reach;
     bool extends_ahead; /* The records are within the old reach, so one sync serves both. */
-    bool syncs_closed;  /* The segment that it ends has writes that are not synced. */
-    bool is_mark;       /* only a durable mark: written, not synced */
+    bool saves_syncs;
+    bool syncs_closed; /* The segment that it ends has writes that are not synced. */
+    bool is_mark;      /* only a durable mark: written, not synced */
     bool syncs_file;
     bool clears_first;       /* The blank block is synced before the records are written. */
     uint32_t blank_bytes;    /* zeros that follow the records, where the file may have old ones */

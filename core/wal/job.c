@@ -87,12 +87,14 @@ static int name_segment(struct wal__job *job)
 
 /* No segment shows that another one came after it.  Without this note, a log that has lost its newest file would
  * look whole. */
-static int note_newest(struct wal *w, uint64_t seq)
+static int note_newest(struct wal *w, uint64_t seq, bool saves_syncs)
 {
     if (seq == w->vote.newest_seq)
         return DKV_OK;
     site_pass("segment.name_synced");
     w->vote.newest_seq = seq;
+    if (saves_syncs)
+        return wal__vote_note_newest(&w->vote, &w->config.identity);
     return wal__vote_write(&w->vote, &w->config.identity, &w->vote.hard);
 }
 
@@ -160,7 +162,9 @@ uint32_t wal__count_syncs(const struct wal__job *job)
     count += job->clears_first;
     count += job->syncs_file || (job->records_count > 0 && !job->is_mark);
     count += job->is_reset ? COPIES : 0;
-    return count + (job->opens_segment ? 1 + COPIES : 0);
+    if (job->opens_segment)
+        count += job->saves_syncs ? 2 : 1 + COPIES;
+    return count;
 }
 
 uint64_t wal_pending_sync_us(const struct wal *wal, uint64_t now_us)
@@ -209,7 +213,7 @@ int wal__run_job(struct wal__job *job)
         job->what = "open a segment";
         status = name_segment(job);
         if (status == DKV_OK)
-            status = note_newest(job->wal, job->super.seq);
+            status = note_newest(job->wal, job->super.seq, job->saves_syncs);
     }
     return status;
 }

@@ -118,6 +118,17 @@ int wal__vote_write(struct wal__vote *vote, const struct wal_identity *identity,
     return DKV_OK;
 }
 
+/* Of two copies with the same generation, a start takes the first. */
+int wal__vote_note_newest(struct wal__vote *vote, const struct wal_identity *identity)
+{
+    uint8_t block[WAL__BLOCK];
+
+    encode(block, identity, vote->gen, &vote->hard, 0);
+    encode_newest(block, vote->newest_seq, 0);
+    vote->older = 1;
+    return write_copy(vote, block, 0);
+}
+
 int wal__vote_create(struct fs *fs, const struct wal_identity *identity, struct wal__vote *vote)
 {
     int status;

@@ -26,6 +26,9 @@ int wal__vote_open(struct fs *fs, const struct wal_identity *identity, bool may_
 int wal__vote_create(struct fs *fs, const struct wal_identity *identity, struct wal__vote *vote);
 int wal__vote_write(struct wal__vote *vote, const struct wal_identity *identity,
                     const struct raft_hard_state *hard);
+/* Writes a changed newest_seq with one sync.  It is lost only if that copy is corrupted as well as
+ * the segment.  Both copies must have the present vote. */
+int wal__vote_note_newest(struct wal__vote *vote, const struct wal_identity *identity);
 void wal__vote_close(struct wal__vote *vote);
 
 #endif

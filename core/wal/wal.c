@@ -413,7 +413,7 @@ static void extend_reach(struct wal *w, struct wal__job *job)
     needed = wal__pad_block(slots > needed ? slots : needed);
     if (super->reach >= wal__reach_max(super->file_bytes))
         return;
-    if (wal__is_slow(w) && job->syncs_file && !job->opens_segment) {
+    if (wal__is_slow(w) && job->syncs_file) {
         job->extends_ahead = needed <= super->reach;
         super->reach = wal__reach_max(super->file_bytes);
     } else if (needed > super->reach) {
@@ -459,6 +459,9 @@ bool wal__prepare_job(struct wal *w, struct wal__job *job)
     if (!give_file(w, job))
         return false;
     if (job->opens_segment) {
+        job->saves_syncs = wal__is_slow(w);
+        if (job->saves_syncs)
+            job->super.reach = wal__reach_max(job->super.file_bytes);
         w->current_super = job->super;
         w->batch_seq = 0;
         w->has_loose_mark = false;

@@ -34,6 +34,31 @@ static void write_until_size(struct fixture *f, uint64_t bytes)
     } while (last_bytes(f) < bytes);
 }
 
+static void test_a_slow_disk_gets_large_segments_and_few_syncs(void **state)
+{
+    struct fixture *f = *state;
+
+    log_write(f, 1);
+    for (int batch = 0; f->wal->segments_count < 3; batch++) {
+        uint32_t segments = f->wal->segments_count;
+        uint64_t syncs = fs_mem_syncs(f->fs);
+
+        log_submit(f, 20, 0);
+        while (f->durable < f->ticket) {
+            f->e.now_us += 1000000;
+            assert_true(env_test_work(&f->e, ENV_QUEUE_LOG));
+            (void)env_test_finish(&f->e);
+        }
+        if (batch > 1)
+            assert_in_range(fs_mem_syncs(f->fs) - syncs, 1,
+                            f->wal->segments_count == segments ? 1 : 5);
+        env_test_run(&f->e);
+    }
+    assert_int_equal(last_bytes(f), LARGEST);
+    log_open_again(f);
+    log_assert_readable(f, 1, f->last);
+}
+
 static void test_restarts_do_not_grow_segments(void **state)
 {
     struct fixture *f = *state;
@@ -185,6 +210,7 @@ static void test_a_fixed_size_opens_a_grown_log(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        WITH_GROWING_LOG(test_a_slow_disk_gets_large_segments_and_few_syncs),
         WITH_GROWING_LOG(test_restarts_do_not_grow_segments),
         WITH_GROWING_LOG(test_segments_grow_to_the_limit_and_stay_there),
         WITH_GROWING_LOG(test_spares_are_filled_with_zeros_only_for_small_batches),
