@@ -136,7 +136,7 @@ struct raft {
     bool vote_requested; /* Votes of this term count, also during later pre-votes. */
     uint64_t
         voting_since_us; /* The term or vote has been on its way to disk since; 0: it is not. */
-    uint64_t vote_protected_until_us; /* Other candidates get no pre-vote before. */
+    uint64_t vote_protected_until_us; /* No pre-vote is granted before. */
     raft_id vote_reply_to;            /* granted, not yet durable */
     uint32_t vote_reply_flags;
     uint64_t vote_reply_seq;

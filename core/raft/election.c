@@ -257,10 +257,10 @@ static void resume_timer(struct raft *r)
         return;
     r->election_at_us =
         min_u64(r->election_at_us + sync_us, r->now_us + raft__courtesy_us(r) + 2 * timeout_us);
-    r->vote_protected_until_us = r->now_us + timeout_us / 2;
-    /* Rival candidates may be a quorum, and must not outrun voters that are as slow as they. */
-    if (r->role == RAFT_CANDIDATE)
-        r->vote_protected_until_us += raft__expected_latency_us(r, sync_us + sync_us / 2);
+    /* Other voters may be as slow.  And a candidate of release 0.5 has given up by now, and would do
+     * so in each term, so this node's turn must come first. */
+    r->vote_protected_until_us =
+        r->now_us + timeout_us / 2 + raft__expected_latency_us(r, sync_us + sync_us / 2);
 }
 
 /* The moment a candidate's own vote is on disk it may ask for others, and a voter may tell. */
@@ -342,9 +342,9 @@ static void refuse_vote(struct raft *r, const struct raft_message *m, uint32_t t
                                         .seq = m->seq});
 }
 
-static bool protects_vote(const struct raft *r, const struct raft_message *m)
+static bool protects_vote(const struct raft *r)
 {
-    return r->hard.vote != 0 && r->hard.vote != m->from && r->now_us < r->vote_protected_until_us;
+    return r->hard.vote != 0 && r->now_us < r->vote_protected_until_us;
 }
 
 /* Of two nodes whose pre-votes cross only one goes on, because a split vote costs four syncs. */
@@ -365,7 +365,7 @@ void raft__on_prevote(struct raft *r, const struct raft_message *m)
     if (r->leader == 0 && !raft__vote_is_durable(r))
         return;
     if (m->term <= r->hard.term || raft__has_live_leader(r) || raft__has_promised(r) ||
-        protects_vote(r, m) || !may_grant(r, m, &flags)) {
+        protects_vote(r) || !may_grant(r, m, &flags)) {
         refuse_vote(r, m, RAFT_MSG_PREVOTE_REPLY);
         return;
     }

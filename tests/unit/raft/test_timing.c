@@ -80,6 +80,9 @@ static void test_a_voter_helps_no_later_term_while_its_vote_is_under_way(void **
     assert_false(grants_prevote(l, 3, 2));
     lone_wait(l, T / 2);
     assert_int_equal(l->out.role, RAFT_FOLLOWER);
+    (void)next_round(l);
+    assert_false(grants_prevote(l, 2, 2));
+    l->now_us += 30 * T;
     assert_true(grants_prevote(l, 3, 2));
 }
 
