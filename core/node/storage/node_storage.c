@@ -58,12 +58,25 @@ static void warn_if_without_leases(const struct node *n)
              LOG_STR("err", limits.storage_shortfall), LOG_END);
 }
 
+/* A start without the storage is repeated with it, which on a slow disk takes longer than to wait. */
+static uint64_t time_for_syncs_us(struct node *n)
+{
+    enum { OPEN_SYNCS = 16 };
+    struct fs *fs = datadir_fs(n->datadir);
+    uint64_t began_us = clock_now_us();
+
+    (void)fs->ops->sync_dir(fs, ".");
+    return OPEN_SYNCS * (clock_now_us() - began_us);
+}
+
 int node__find_storage(struct node *n, struct dkv_error *err)
 {
     int status = n->life->opener == NULL ? open_opener(n, err) : DKV_OK;
 
     if (status == DKV_OK)
         status = opener_wait(n->life->opener, OPEN_WAIT_US, err);
+    if (status == DKV_PENDING && n->datadir != NULL)
+        status = opener_wait(n->life->opener, time_for_syncs_us(n), err);
     if (status != DKV_OK && status != DKV_PENDING)
         return status;
     n->is_storage_away = status == DKV_PENDING;
