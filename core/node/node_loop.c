@@ -82,6 +82,9 @@ void node__stop(struct node *n, int exit_code)
     n->life->begins_again = n->begins_anew = false;
     host_say_stopping();
     if (!is_first) {
+        /* A front end that is not draining would repeat the requests that the stop cancels. */
+        if (n->stop == NODE_RESIGNING)
+            drain(n);
         n->stop = NODE_STOPPED; /* asked twice: now */
         return;
     }

@@ -2,6 +2,7 @@
 # needs: module:grpc module:etcd3 plugin:lmdb
 # stages: gcc full:asan tsan
 import concurrent.futures
+import signal
 import subprocess
 import time
 
@@ -139,6 +140,24 @@ def test_a_stop_beside_writes_is_orderly():
             each.kill()
         node.start()
         assert revision_of(node, "Range", **GET) >= shown
+
+
+def test_a_second_signal_ends_a_leader_with_a_renewal_under_way():
+    def renew():
+        with client.Gateway(leader.etcd) as gateway:
+            gateway.http("POST", "/v3/lease/keepalive", '{"ID": 7}')
+
+    with EtcdCluster(3, "lmdb") as cluster, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        leader = cluster.leader()
+        revision_of(leader, "LeaseGrant", ID=7, TTL=600)
+        for node in cluster.nodes:
+            if node is not leader:
+                node.kill()
+        # Without a quorum the renewal stays pending.
+        assert concurrent.futures.wait([pool.submit(renew)], timeout=0.5).not_done
+        leader.process.send_signal(signal.SIGINT)
+        leader.process.terminate()
+        equal(leader.process.wait(), 0)
 
 
 def catch_up_by_snapshot(cluster):
