@@ -113,5 +113,4 @@ EXTRA_DIST += tests/bench/degraded/main.py tests/bench/degraded/network.py tests
     tests/bench/degraded/testbed.py tests/bench/degraded/workload.py
 if ETCD_MODULE
 dist_check_SCRIPTS += tests/bench/degraded/scenarios.py
-check_DATA += tests/bench/degraded/slow_sync$(EXEEXT)
 endif

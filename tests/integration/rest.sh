@@ -295,10 +295,11 @@ ask 1 GET /node
 is "without it the digest is what it was" "$keys $digest" "$(jq -r '"\(.keys) \(.digest)"' "$work/body")"
 ask 1 GET /cluster
 is "/cluster has the fields that are promised" \
-    '["cluster_id","commit_index","conflict","identity","leader","members","term"]' "$(jq -c keys "$work/body")"
+    '["cluster_id","commit_index","conflict","identity","leader","members","term","warnings"]' \
+    "$(jq -c keys "$work/body")"
 is "and so have its members" \
     '["access","applied_index","etcd","http","lag","match_index","name","only_learns","peer","role","state","storage","version"]' \
-    "$(jq -c '.members[0] | keys' "$work/body")"
+    "$(jq -c '.members[0] | keys - ["timing"]' "$work/body")"
 is "the member is this node" "n1 leader ok $storage" \
     "$(jq -r '.members[0] | "\(.name) \(.role) \(.state) \(.storage)"' "$work/body")"
 

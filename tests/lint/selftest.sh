@@ -14,7 +14,7 @@ fresh_tree()
     cp "$srcdir/.clang-format" "$tree/" 2>"$scratch/err"
     printf '#ifndef RAFT_GOOD_H\n#define RAFT_GOOD_H\n\nint good(int n);\n\n#endif\n' >"$tree/core/raft/good.h"
     printf '#include "raft/good.h"\n\nint good(int n)\n{\n    return n + 1;\n}\n' >"$tree/core/raft/good.c"
-    printf '#include "raft/good.h"\n\nint main(void)\n{\n    return good(0);\n}\n' >"$tree/cli/main.c"
+    printf 'int main(void)\n{\n    return good(0);\n}\n' >"$tree/cli/main.c"
     printf '#include "dkv/storage.h"\n' >"$tree/plugins/storage/toy/toy.c"
     printf '#!/bin/sh\necho good\n' >"$tree/scripts/good"
 }

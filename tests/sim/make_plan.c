@@ -462,9 +462,9 @@ static void make_slow(struct rng *rng, struct plan *plan)
     s->value_max = 3000;
     s->log_bytes = 64 << 20;
     s->drift_ppm = 1000;
-    s->sync_max_us = 3000000 >> rng_below(rng, 6);
-    s->rtt_max_us = 500000 >> rng_below(rng, 4);
-    s->kbit_min = 1000 << rng_below(rng, 4);
+    s->sync_max_us = 3000000U >> rng_below(rng, 6);
+    s->rtt_max_us = 500000U >> rng_below(rng, 4);
+    s->kbit_min = 1000U << rng_below(rng, 4);
     s->leases = s->seed % 5 == 0 ? (1ULL << HOSTS_MAX) - 1 : 0;
     away_us = 30000000 + 24 * s->sync_max_us;
     for (uint64_t at_us = away_us / 2; at_us < s->seconds * 1000000; at_us += 2 * away_us) {
