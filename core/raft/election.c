@@ -144,9 +144,8 @@ static void vote_for_self(const struct raft *r, struct raft_tally *tally)
     note_grant(tally, self_bit(r), vote_flags(r, raft__tail_last_term(&r->tail), r->tail.last));
 }
 
-static void ask_for_votes(struct raft *r, uint32_t type, raft_term term)
+static void ask_for_votes(struct raft *r, uint32_t type, raft_term term, uint64_t voters)
 {
-    uint64_t voters = raft__voters(r);
     uint32_t flags = RAFT_KNOWS_PARTIAL;
     uint64_t seq = type == RAFT_MSG_PREVOTE ? r->round : 0;
 
@@ -273,7 +272,7 @@ void raft__election_persisted(struct raft *r)
     if (r->role == RAFT_CANDIDATE && !r->vote_requested && is_durable) {
         r->vote_requested = true;
         vote_for_self(r, &r->votes);
-        ask_for_votes(r, RAFT_MSG_VOTE, r->hard.term);
+        ask_for_votes(r, RAFT_MSG_VOTE, r->hard.term, raft__voters(r));
         count_votes(r);
         return;
     }
@@ -306,7 +305,7 @@ void raft__campaign(struct raft *r, uint32_t why)
     r->campaign_forced = false;
     r->backoff_us /= 2;
     timer_candidate(r);
-    ask_for_votes(r, RAFT_MSG_PREVOTE, r->hard.term + 1);
+    ask_for_votes(r, RAFT_MSG_PREVOTE, r->hard.term + 1, raft__voters(r));
     count_prevotes(r);
 }
 
@@ -402,6 +401,13 @@ static bool counts_late(const struct raft *r, const struct raft_message *m, uint
            r->now_us < sent_us + 2 * r->config.election_timeout_us;
 }
 
+/* The request or its answer was lost, or the voter runs 0.5 and still syncs.  Another term would not
+ * help in either case. */
+static bool owes_vote(const struct raft *r, uint32_t slot)
+{
+    return r->vote_requested && ((r->votes.granted | r->votes.refused) >> slot & 1) == 0;
+}
+
 void raft__on_prevote_reply(struct raft *r, const struct raft_message *m)
 {
     uint32_t slot = raft__slot(r, m->from);
@@ -422,6 +428,8 @@ void raft__on_prevote_reply(struct raft *r, const struct raft_message *m)
     }
     if ((m->flags & RAFT_REJECT) != 0)
         r->prevotes.refused |= (uint64_t)1 << slot;
+    else if (owes_vote(r, slot))
+        ask_for_votes(r, RAFT_MSG_VOTE, r->hard.term, (uint64_t)1 << slot);
     else if (m->term == r->hard.term + 1)
         note_grant(&r->prevotes, (uint64_t)1 << slot, m->flags);
     raft__note_round_trip(r, sent_us);

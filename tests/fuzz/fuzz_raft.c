@@ -289,7 +289,7 @@ static void ask_to_read(struct life *l)
 
 static void transfer(struct life *l)
 {
-    (void)step(l, (struct raft_event){.type = RAFT_TRANSFER, .transfer = {near(l, 0)}});
+    (void)step(l, (struct raft_event){.type = RAFT_TRANSFER, .transfer.target = near(l, 0)});
 }
 
 static void campaign(struct life *l)

@@ -129,6 +129,8 @@ static void test_r_e5_votes_of_an_older_round_or_term_do_not_count(void **state)
     assert_int_equal(l->out.role, RAFT_PRECANDIDATE);
     lone_new(l, 3);
     lone_candidate(l);
+    lone_receive(l, (struct raft_message){
+                        .type = RAFT_MSG_VOTE_REPLY, .flags = RAFT_REJECT, .from = 2, .term = 1});
     lone_candidate(l); /* timed out: term 2 */
     assert_int_equal(l->out.term, 2);
     lone_receive(l, (struct raft_message){.type = RAFT_MSG_VOTE_REPLY, .from = 2, .term = 1});

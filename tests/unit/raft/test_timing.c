@@ -49,8 +49,10 @@ static void test_a_late_vote_still_elects(void **state)
 
     lone_new(l, 3);
     lone_candidate(l);
-    for (int i = 0; i < 100; i++)
-        (void)next_round(l);
+    for (int i = 0; i < 100; i++) {
+        receive(l, RAFT_MSG_PREVOTE_REPLY, 2, 2, next_round(l));
+        assert_int_equal(lone_sent(l, RAFT_MSG_VOTE, 2)->term, 1);
+    }
     receive(l, RAFT_MSG_VOTE_REPLY, 2, 1, 0);
     assert_int_equal(l->out.role, RAFT_LEADER);
     assert_int_equal(l->out.term, 1);
@@ -62,6 +64,8 @@ static void test_a_pre_vote_is_not_counted_as_a_late_vote(void **state)
 
     lone_new(l, 5);
     lone_candidate(l);
+    lone_receive(l, (struct raft_message){
+                        .type = RAFT_MSG_VOTE_REPLY, .flags = RAFT_REJECT, .from = 2, .term = 1});
     receive(l, RAFT_MSG_PREVOTE_REPLY, 2, 2, next_round(l));
     receive(l, RAFT_MSG_VOTE_REPLY, 3, 1, 0);
     assert_int_equal(l->out.role, RAFT_PRECANDIDATE);
