@@ -158,7 +158,9 @@ static bool is_ready_to_lead(const struct replica *r, const struct raft_status *
 static void mark_slower(struct replica *r, const struct raft_status *status)
 {
     uint64_t least_us = UINT32_MAX;
-    bool has_untimed = has_untimed_voter(r);
+    /* Release 0.5 gives up its candidacy before a slow disk has synced a vote. */
+    bool may_old_win = wal_sync_us(r->wal, r->now_us) < r->config.election_us / 8;
+    bool has_untimed = may_old_win && has_untimed_voter(r);
 
     for (size_t i = 0; i < r->peers_count; i++) {
         const struct timed_member *member = status__timed(r, r->peers[i].member.id);
@@ -173,6 +175,8 @@ static void mark_slower(struct replica *r, const struct raft_status *status)
         r->peers[i].is_slower = member != NULL && is_other_voter(r, &r->peers[i]) &&
                                 (is_clearly_less(r, least_us, cost_us(&member->timing)) ||
                                  (has_untimed && status__is_slow_now(r, member)));
+        if (member == NULL && !may_old_win)
+            r->peers[i].is_slower = true;
     }
 }
 

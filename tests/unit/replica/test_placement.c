@@ -326,6 +326,19 @@ static void test_a_hung_log_is_not_healthy_although_its_node_leads(void **state)
     assert_int_equal(elections(), 0);
 }
 
+static void test_a_transfer_on_slow_disks_avoids_an_old_member(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 2; i++) {
+        begin(3);
+        set_all((struct slow_node){.sync_ms = 300});
+        w->nodes[i ? b : c].is_old = true;
+        slow_world_run(20);
+        transfer("");
+        assert_int_equal(leader(), i ? c : b);
+    }
+}
+
 static void test_other_transfers_avoid_a_slow_member(void **state)
 {
     (void)state;
@@ -425,6 +438,7 @@ int main(void)
         WITH(test_a_chosen_leader_stays_until_it_gets_worse),
         WITH(test_a_chosen_leader_stays_when_all_get_slower),
         WITH(test_a_hung_log_is_not_healthy_although_its_node_leads),
+        WITH(test_a_transfer_on_slow_disks_avoids_an_old_member),
         WITH(test_other_transfers_avoid_a_slow_member),
         WITH(test_storages_on_equally_slow_disks_stay_ready),
         WITH(test_equally_slow_storages_keep_their_leader),
