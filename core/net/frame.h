@@ -24,19 +24,13 @@ enum frame_type { /* append-only: on the wire */
                   FRAME_RAFT = 3,
                   FRAME_FORWARD = 4, /* writes on their way to the leader */
                   FRAME_FORWARD_RESULT = 5,
-                  FRAME_FORWARD_IN_TERM = 64, /* writes that only this term's leader may log */
-                  FRAME_CHECKS_TERM = 65,     /* u64 term, whose leader reads that frame */
-                  FRAME_NODE_INFO = 6,        /* what a member tells about itself */
+                  FRAME_NODE_INFO = 6, /* what a member tells about itself */
                   FRAME_CLUSTER_QUERY = 7,
                   FRAME_CLUSTER_ANSWER = 8,
-                  FRAME_WARNINGS = 85, /* of the sender, as in replica/warnings.h */
                   FRAME_SNAPSHOT_CHUNK = 9,
                   FRAME_SNAPSHOT_ACK = 10,
                   FRAME_PART = 11,            /* the next bytes of a stream of frames */
-                  FRAME_PING = 61,            /* empty; asks for pongs on this connection */
-                  FRAME_PONG = 62,            /* empty, to the caller: bytes have arrived */
                   FRAME_SNAPSHOT_WANTED = 12, /* u64 least index; the rest is ignored */
-                  FRAME_RETAIN = 75,          /* the log that a member needs to catch up */
                   FRAME_ACKNOWLEDGED = 13,    /* what members have acknowledged to the leader */
                   FRAME_MEMBERS = 14,         /* a change of members, asked of the leader */
                   FRAME_MEMBERS_ANSWER = 15,
@@ -55,8 +49,6 @@ enum frame_type { /* append-only: on the wire */
                   FRAME_HISTORY = 36,
                   FRAME_CLOCK_WANTED = 37,
                   FRAME_CLOCK = 38,
-                  FRAME_TIMING = 80,   /* how fast the sender is */
-                  FRAME_CHOSEN = 81,   /* u64 term, whose leader an operator has chosen */
                   FRAME_ARCHIVED = 40, /* how far the archive reaches, from the leader */
                   FRAME_FLUSH = 41,    /* u64 index, up to which the leader shall archive now */
                   FRAME_RESTORE_CHUNK = 45, /* of the backup file of a restore */
@@ -64,12 +56,20 @@ enum frame_type { /* append-only: on the wire */
                   FRAME_RESTORE_DROP = 47,
                   FRAME_RESTORE_ORDER = 48, /* the leader is asked to propose it */
                   FRAME_RESTORE_OUTCOME = 49,
-                  FRAME_RENEWED = 70, /* the receiver is to remember these renewals */
+                  FRAME_PURGE = 55,        /* how far the sender has come, and whose turn it is */
+                  FRAME_CERTIFICATES = 60, /* revocations and clients, as in trust/lines.h */
+                  FRAME_PING = 61,         /* empty; asks for pongs on this connection */
+                  FRAME_PONG = 62,         /* empty, to the caller: bytes have arrived */
+                  FRAME_FORWARD_IN_TERM = 64, /* writes that only this term's leader may log */
+                  FRAME_CHECKS_TERM = 65,     /* u64 term, whose leader reads that frame */
+                  FRAME_RENEWED = 70,         /* the receiver is to remember these renewals */
                   FRAME_RENEWED_ACK = 71,
                   FRAME_RENEWALS_WANTED = 72, /* those that the receiver remembers */
                   FRAME_RENEWALS = 73,
-                  FRAME_PURGE = 55,       /* how far the sender has come, and whose turn it is */
-                  FRAME_CERTIFICATES = 60 /* revocations and clients, as in trust/lines.h */
+                  FRAME_RETAIN = 75,  /* the log that a member needs to catch up */
+                  FRAME_TIMING = 80,  /* how fast the sender is */
+                  FRAME_CHOSEN = 81,  /* u64 term, whose leader an operator has chosen */
+                  FRAME_WARNINGS = 85 /* of the sender, as in replica/warnings.h */
 };
 
 struct frame_header {
