@@ -21,12 +21,14 @@ def test_a_member_that_is_down_keeps_its_newest_url():
     with EtcdCluster(3) as cluster:
         asked, _, down = cluster.nodes
         stored = pathlib.Path(asked.path, "URLS")
-        for damage in "", "no line\n0000000000000001 \x01\n":
+        for flipped_bit in 0, 1:
             cluster.start()
             wait_for(lambda: stored.exists() and url(down) in stored.read_text())
             down.kill()
             asked.kill()
-            stored.write_text(damage + stored.read_text())
+            content = bytearray(stored.read_bytes())
+            content[content.index(url(down).encode())] ^= flipped_bit
+            stored.write_bytes(content)
             asked.start()
             wait_for(asked.is_ready)
             equal(listed_urls(asked), {node.name: [url(node)] for node in cluster.nodes})

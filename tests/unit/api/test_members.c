@@ -128,10 +128,10 @@ static void test_members_are_shown_as_they_report(void **state)
     w->view.members[2].is_reachable = false;
     assert_int_equal(ask(w, "GET /cluster", NULL), 200);
     assert_says(w, "\"role\":\"leader\",\"state\":\"no_content\"");
-    assert_says(w, "\"version\":\"9.8.7\",\"access\":\"token\"}");
+    assert_says(w, "\"version\":\"9.8.7\",\"access\":\"token\",");
     assert_says(w, "\"role\":\"voter\",\"state\":\"storage_away\"");
     assert_says(w, "\"becomes_voter\":true,\"state\":\"unreachable\"");
-    assert_says(w, "\"version\":null,\"access\":null}");
+    assert_says(w, "\"version\":null,\"access\":null,");
 }
 
 static void test_each_path_asks_for_its_change(void **state)
