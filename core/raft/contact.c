@@ -25,7 +25,7 @@ void raft__hear_leader(struct raft *r, raft_id leader)
     r->contact_term = r->hard.term;
     r->leader_contact_us = r->now_us;
     r->leader_gone = false;
-    r->vote_protected_until_us = r->backoff_us = 0;
+    r->vote_protected_until_us = r->backoff_us = r->votes_took_us = 0;
     raft__timer_reset(r);
 }
 

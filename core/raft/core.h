@@ -132,6 +132,8 @@ struct raft {
     uint32_t yields;     /* So many rounds of this term were given up for those of other nodes. */
     uint64_t yielded_us; /* The last one was given up then. */
     struct raft_tally prevotes, votes;
+    uint64_t votes_asked_us;
+    uint64_t votes_took_us; /* in its last win, if it was deposed before a commit; else 0 */
     bool campaign_forced;
     bool vote_requested; /* Votes of this term count, also during later pre-votes. */
     uint64_t

@@ -182,6 +182,7 @@ static void become_leader(struct raft *r)
     r->vote_requested = false;
     r->vote_protected_until_us = r->backoff_us = 0;
     r->timed_index = 0;
+    r->votes_took_us = r->now_us - r->votes_asked_us;
     r->leader_gone = false;
     for (uint32_t i = 0; i < r->peers_count; i++) {
         raft__peer_reset(r, &r->peers[i]);
@@ -256,6 +257,7 @@ static void resume_timer(struct raft *r)
         return;
     r->election_at_us =
         min_u64(r->election_at_us + sync_us, r->now_us + raft__courtesy_us(r) + 2 * timeout_us);
+    sync_us = max_u64(sync_us, r->votes_took_us);
     /* Other voters may be as slow.  And a candidate of release 0.5 has given up by now, and would do
      * so in each term, so this node's turn must come first. */
     r->vote_protected_until_us =
@@ -271,6 +273,7 @@ void raft__election_persisted(struct raft *r)
         resume_timer(r);
     if (r->role == RAFT_CANDIDATE && !r->vote_requested && is_durable) {
         r->vote_requested = true;
+        r->votes_asked_us = r->now_us;
         vote_for_self(r, &r->votes);
         ask_for_votes(r, RAFT_MSG_VOTE, r->hard.term, raft__voters(r));
         count_votes(r);

@@ -69,6 +69,7 @@ void raft__time_commits(struct raft *r)
     if (r->timed_index != 0 && r->commit >= r->timed_index) {
         r->commit_latency_us = r->now_us - r->timed_since_us;
         r->timed_index = 0;
+        r->votes_took_us = 0;
         raft__note_latency(r, r->commit_latency_us);
     }
     if (r->timed_index == 0 && r->commit < r->tail.last) {

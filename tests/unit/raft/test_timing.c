@@ -58,6 +58,24 @@ static void test_a_late_vote_still_elects(void **state)
     assert_int_equal(l->out.term, 1);
 }
 
+static void test_a_candidate_that_won_too_late_protects_its_next_term_longer(void **state)
+{
+    struct lone *l = *state;
+
+    lone_new(l, 3);
+    lone_candidate(l);
+    l->now_us += 10 * T;
+    assert_true(grants_prevote(l, 3, 2));
+    receive(l, RAFT_MSG_VOTE_REPLY, 2, 1, 0);
+    receive(l, RAFT_MSG_APPEND_REPLY, 3, 2, 0);
+    lone_persist(l);
+    lone_candidate(l);
+    l->now_us += 10 * T;
+    lone_receive(l, (struct raft_message){
+                        .type = RAFT_MSG_PREVOTE, .from = 3, .term = 4, .index = 1, .log_term = 1});
+    assert_true(lone_sent(l, RAFT_MSG_PREVOTE_REPLY, 3)->flags & RAFT_REJECT);
+}
+
 static void test_a_pre_vote_is_not_counted_as_a_late_vote(void **state)
 {
     struct lone *l = *state;
@@ -251,6 +269,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         LONE(test_the_own_sync_does_not_count_against_a_candidate),
         LONE(test_a_late_vote_still_elects),
+        LONE(test_a_candidate_that_won_too_late_protects_its_next_term_longer),
         LONE(test_a_pre_vote_is_not_counted_as_a_late_vote),
         LONE(test_a_voter_helps_no_later_term_while_its_vote_is_under_way),
         LONE(test_a_pre_vote_of_the_last_round_counts),
