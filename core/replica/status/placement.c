@@ -180,19 +180,41 @@ static void mark_slower(struct replica *r, const struct raft_status *status)
     }
 }
 
+/* Whoever leads, a write waits for the syncs of a majority. */
+static uint64_t majority_sync_us(const struct replica *r)
+{
+    uint64_t syncs[MEMBERS_MAX];
+    size_t count = 0;
+
+    for (size_t i = 0; i < r->peers_count; i++) {
+        const struct replica_member *m = &r->peers[i].member;
+
+        if (!m->is_learner && replica__can_reach(r, m->id))
+            syncs[count++] = r->peers[i].sync_us;
+    }
+    return count > r->voters_count / 2 ? status__ranked(syncs, count, r->voters_count / 2) : 0;
+}
+
+static uint64_t cost_with_majority_us(struct member_timing t, uint64_t majority_us)
+{
+    t.sync_us = max_u64(t.sync_us, majority_us);
+    return cost_us(&t);
+}
+
 /* After two members have done no better, the rest are not tried. */
 static void score_members(struct replica *r, const struct timed_member *self)
 {
-    uint64_t tried_us = cost_yielded_by(r, 2);
+    uint64_t tried_us = cost_yielded_by(r, 2), majority_us = majority_sync_us(r);
+    uint64_t own_us = cost_with_majority_us(self->timing, majority_us);
     bool is_kept = is_kept_by_choice(r, self);
 
     for (size_t i = 0; i < MEMBERS_MAX; i++) {
         struct timed_member *member = &r->status->timing.members[i];
-        uint64_t expected_us =
-            max_u64(cost_us(&member->timing), max_u64(member->yielded_cost_us, tried_us));
+        uint64_t expected_us = max_u64(cost_with_majority_us(member->timing, majority_us),
+                                       max_u64(member->yielded_cost_us, tried_us));
         bool is_better = !is_kept && member->hears_majority &&
                          status__timed(r, member->id) != NULL &&
-                         is_clearly_less(r, expected_us, cost_us(&self->timing));
+                         is_clearly_less(r, expected_us, own_us);
 
         member->better_score = status__next_score(member->better_score, is_better);
     }

@@ -259,7 +259,7 @@ static void test_a_node_that_has_recovered_may_lead_again_later(void **state)
 {
     (void)state;
     w->write_interval_ms = 1000;
-    w->nodes[a].sync_ms = w->nodes[c].sync_ms = 200;
+    w->nodes[a].sync_ms = w->nodes[c].batch_ms = 200;
     slow_world_run(30);
     w->nodes[a].sync_ms = 0;
     w->nodes[b].sync_ms = 200;
@@ -337,6 +337,14 @@ static void test_a_transfer_on_slow_disks_avoids_an_old_member(void **state)
         transfer("");
         assert_int_equal(leader(), i ? c : b);
     }
+}
+
+static void test_a_leader_stays_if_a_majority_syncs_as_slowly(void **state)
+{
+    (void)state;
+    w->nodes[a].sync_ms = w->nodes[b].sync_ms = 500;
+    slow_world_run(60);
+    assert_int_equal(elections(), 0);
 }
 
 static void test_other_transfers_avoid_a_slow_member(void **state)
@@ -439,6 +447,7 @@ int main(void)
         WITH(test_a_chosen_leader_stays_when_all_get_slower),
         WITH(test_a_hung_log_is_not_healthy_although_its_node_leads),
         WITH(test_a_transfer_on_slow_disks_avoids_an_old_member),
+        WITH(test_a_leader_stays_if_a_majority_syncs_as_slowly),
         WITH(test_other_transfers_avoid_a_slow_member),
         WITH(test_storages_on_equally_slow_disks_stay_ready),
         WITH(test_equally_slow_storages_keep_their_leader),
