@@ -102,6 +102,16 @@ static uint64_t step_us(const struct world *w)
     return T_US + sync_us + rtt_us + message_us;
 }
 
+/* An operator's transfer counts too. */
+static uint64_t faults_so_far(const struct world *w)
+{
+    uint32_t count = 0;
+
+    while (count < w->plan->count && w->plan->items[count].at_us <= w->now_us)
+        count++;
+    return count;
+}
+
 void slowness_check(struct world *w)
 {
     if (!is_slow(w))
@@ -123,7 +133,7 @@ void slowness_check(struct world *w)
         world_fail(w, 0, "P-3: no write was acknowledged in %d times %" PRIu64 " ms", 2 * STEPS_MAX,
                    step_us(w) / 1000);
     /* The start and each fault may cost an election, and a move to a better leader after it. */
-    if (w->totals.elections > 3 * (w->totals.faults + 1))
+    if (w->totals.elections > 3 * (faults_so_far(w) + 1))
         world_fail(w, 0, "P-2: %" PRIu64 " leaders were elected for %" PRIu64 " faults",
-                   w->totals.elections, w->totals.faults);
+                   w->totals.elections, faults_so_far(w));
 }

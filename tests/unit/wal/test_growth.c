@@ -59,6 +59,20 @@ static void test_a_slow_disk_gets_large_segments_and_few_syncs(void **state)
     log_assert_readable(f, 1, f->last);
 }
 
+static void test_a_slow_disk_syncs_the_reach_before_records_beyond_it(void **state)
+{
+    struct fixture *f = *state;
+    uint64_t syncs;
+
+    log_write(f, 1);
+    f->wal->sync_us = 1000000;
+    syncs = fs_mem_syncs(f->fs);
+    log_submit(f, 150, 0);
+    assert_true(env_test_work(&f->e, ENV_QUEUE_LOG));
+    assert_int_equal(fs_mem_syncs(f->fs) - syncs, 2);
+    env_test_run(&f->e);
+}
+
 static void test_restarts_do_not_grow_segments(void **state)
 {
     struct fixture *f = *state;
@@ -211,6 +225,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH_GROWING_LOG(test_a_slow_disk_gets_large_segments_and_few_syncs),
+        WITH_GROWING_LOG(test_a_slow_disk_syncs_the_reach_before_records_beyond_it),
         WITH_GROWING_LOG(test_restarts_do_not_grow_segments),
         WITH_GROWING_LOG(test_segments_grow_to_the_limit_and_stay_there),
         WITH_GROWING_LOG(test_spares_are_filled_with_zeros_only_for_small_batches),
