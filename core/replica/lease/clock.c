@@ -20,7 +20,7 @@ static bool has_unapplied_tick(const struct replica *r)
     return r->lease->clock.tick_index > r->state.index;
 }
 
-/* Renewals from memory get past a slow commit, but not past a storage that stands still. */
+/* Renewals from memory get past a slow commit, but not past a stalled storage. */
 static uint64_t tick_wait_us(const struct replica *r)
 {
     if (r->state.index < r->commit_index || !lease__all_have_memory(r))

@@ -69,7 +69,7 @@ static bool run_jobs(uint32_t n)
         if (queue != ENV_QUEUE_LOG || is_due(&h->e.waiting[queue], &s.log_since_us[n], sync_ms))
             (void)node_work(node_of(h), (enum env_queue)queue);
     }
-    /* The clock stands still within a job, so a probe that has succeeded is given its time. */
+    /* The clock stops within a job, so a probe that has succeeded is given its time. */
     if (measure->probe.is_busy && measure->probe_took_us == 0)
         measure->probe_took_us = 1000 * sync_ms;
     return env_test_finish(&h->e);
