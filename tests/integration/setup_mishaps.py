@@ -1,12 +1,16 @@
 """`dkvctl bundle` with a wrong clock, a full disk or an outdated directory on the operator's machine."""
 # needs: prlimit plugin:lmdb
 # stages: full:gcc full:asan
+import contextlib
+import http.client
+import json
 import os
 import shutil
+import ssl
 from pathlib import Path
 
-from bundles import (DKVCTL, HOSTS, THREE, Load, admin, attempt, await_voters, bundle, bundle_exits, context_of, init,
-                     install, is_refused, refused, rotate_ca, run, run_tests, setup_command, start_three, stop)
+from bundles import (DKVCTL, HOSTS, HTTP, THREE, Load, admin, attempt, await_voters, bundle, bundle_exits, context_of,
+                     init, install, is_refused, refused, rotate_ca, run, run_tests, setup_command, start_three, stop)
 from clocks import DAY_S, shifted_clock
 from nodes import equal, wait_for
 
@@ -66,6 +70,15 @@ def test_a_disk_that_takes_no_file_does_not_stop_a_revocation():
     bundle_exits(0, "Revoked", "revoke", "app")
 
 
+def peers_of(host):
+    """Those whose certificates the node still knows."""
+    context = ssl.create_default_context(cafile="prod/ca/ca.pem")
+    headers = {"Authorization": "Bearer " + Path("prod/root.token").read_text().strip()}
+    with contextlib.closing(http.client.HTTPSConnection(host, HTTP, context=context)) as connection:
+        connection.request("GET", "/certificates", headers=headers)
+        return [peer["name"] for peer in json.load(connection.getresponse())["peers"]]
+
+
 def test_a_directory_from_before_a_renewal_admits_what_it_cannot_revoke():
     init(*THREE)
     shutil.copytree("prod", "backup")
@@ -74,6 +87,7 @@ def test_a_directory_from_before_a_renewal_admits_what_it_cannot_revoke():
     await_voters(3)
     stop("n3")
     wait_for(lambda: "unreachable" in admin("members"))
+    wait_for(lambda: all("n3" not in peers_of(host) for host in HOSTS[:2]))
     shutil.rmtree("prod")
     os.rename("backup", "prod")
     bundle_exits(1, "stays valid until", "replace", "n3")
