@@ -50,8 +50,8 @@ const struct state_file_kind STATE_CERTIFICATES = {
     "CERTIFICATES",           LOG_ERROR,         "net",
     "certificate.not_stored", CHECKSUM_OF_LINES, LARGE_BYTES,
     is_legacy_certificates};
-const struct state_file_kind STATE_IDENTITY = {
-    .name = "IDENTITY", .level = LOG_WARN, .component = "node", .event = "node.identity_file"};
+const struct state_file_kind STATE_IDENTITY = {"IDENTITY", LOG_WARN, "node", "node.identity_file",
+                                               0,          0,        NULL};
 const struct state_file_kind STATE_ARCHIVE = {
     .name = "ARCHIVE", .level = LOG_WARN, .component = "node", .event = "node.file_not_written"};
 const struct state_file_kind STATE_AUTH = {
