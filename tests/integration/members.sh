@@ -98,7 +98,7 @@ base=$(free_ports 3) || give_up "no free ports"
 peer=(x "127.0.0.1:$base" "127.0.0.1:$((base + 1))")
 http[2]=127.0.0.1:$((base + 2))
 printf '[cluster]\npeers = n1=%s\nauto_join = yes\n' "${peer[1]}" >>"$work/n1.conf"
-sed "s/n1/n2/g; s/^listen = .*/listen = ${http[2]}/; /^\[cluster\]/,\$d" "$work/n1.conf" >"$work/n2.conf"
+sed "s/\bn1\b/n2/g; s/^listen = .*/listen = ${http[2]}/; /^\[cluster\]/,\$d" "$work/n1.conf" >"$work/n2.conf"
 printf '[cluster]\njoin = n1=%s\n[peer]\nlisten = %s\n' "${peer[1]}" "${peer[2]}" >>"$work/n2.conf"
 mkdir -m 700 "$work/n2"
 node_start 1

@@ -179,7 +179,7 @@ def test_wrong_bundles_are_refused():
     init(*THREE, directory="other/prod")
     text = Path("prod/n1.bundle").read_text()
     for cause, content in (("is no bundle", ""), ("is cut short", text[:-2]),
-                           ("is corrupted", text.replace("6h", "7h")),
+                           ("is corrupted", text.replace("interval = 6h", "interval = 7h")),
                            ("has version 2", text.replace("bundle 1", "bundle 2"))):
         Path("bad").write_text(content)
         refused(65, "bad " + cause, *setup_command("n1", "bad"))
@@ -211,7 +211,7 @@ def test_a_repetition_keeps_edits_and_follows_a_moved_root():
     run(*setup_command("n1"))
     conf = Path("n1/etc/dkv/dkv.conf")
     run(DKVD, "--check-config", "--config", conf)
-    conf.write_text(conf.read_text().replace("6h", "1h"))
+    conf.write_text(conf.read_text().replace("interval = 6h", "interval = 1h"))
     before = tree()
     assert "Kept" in run(*setup_command("n1"))
     assert tree() == before
