@@ -11,6 +11,7 @@
 #include "base/address.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "base/error.h"
 #include "base/refusals.h"
 #include "net/frame.h"
@@ -18,7 +19,7 @@
 #include "net/resolve.h"
 
 enum {
-    RETRY_JOIN_MS = 400, /* a request that lets a node in waits until it asks again */
+    RETRY_JOIN_MAX_MS = 400, /* a request that lets a node in waits until it asks again */
     RETRY_REFUSED_MS = 1000,
     ANSWER_BYTES_MAX = 16 << 10
 };
@@ -37,6 +38,17 @@ static void retry_later(struct link *link)
         link->retry_ms * 2 > LINK_RETRY_MAX_MS ? LINK_RETRY_MAX_MS : link->retry_ms * 2;
     link->state = LINK_WAITING;
     (void)event_add(link->timer, &tv);
+}
+
+/* The limit keeps two nodes that decline each other's welcome from dialing without pause. */
+void link_reset_backoff(struct link *link)
+{
+    if (link->state == LINK_READY || link->was_backoff_reset)
+        return;
+    link->was_backoff_reset = true;
+    link->retry_ms = LINK_RETRY_FIRST_MS;
+    if (link->state == LINK_WAITING)
+        (void)event_add(link->timer, &(struct timeval){0});
 }
 
 /* Tried again for as long as the peer is away: what was said is not said each time. */
@@ -163,6 +175,7 @@ static void become_ready(struct link *link)
     (void)event_del(link->timer);
     link->state = LINK_READY;
     link->retry_ms = LINK_RETRY_FIRST_MS;
+    link->was_backoff_reset = false;
     link->noted = (struct recent){0};
     link->lost[0] = '\0';
     link->tried[0] = '\0';
@@ -180,7 +193,9 @@ static void on_answer(struct link *link, struct net_hello_answer *answer)
     link->is_answered = true;
     link->verdict = answer->verdict;
     if (answer->verdict != NET_WELCOME) {
-        link->retry_ms = link->config.is_joining ? RETRY_JOIN_MS : RETRY_REFUSED_MS;
+        link->retry_ms = link->config.is_joining
+                             ? (uint32_t)min_u64(link->retry_ms, RETRY_JOIN_MAX_MS)
+                             : RETRY_REFUSED_MS;
         if (link->config.refused != NULL)
             link->config.refused(link->config.ctx, link->config.peer_id, answer);
         link__drop(link, answer->why);

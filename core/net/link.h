@@ -50,6 +50,8 @@ struct link *link_new(const struct link_config *config);
 void link_free(struct link **link); /* waits for nothing; a name look-up under way is disowned */
 /* From now on this address is tried too, in turn with the present one.  A connection that is open stays. */
 void link_move(struct link *link, const char *address);
+/* Dials now if the link is waiting to.  It has an effect only once in each outage. */
+void link_reset_backoff(struct link *link);
 bool link_is_ready(const struct link *link);
 uint64_t link_unsent_bytes(const struct link *link); /* that the kernel has not taken yet */
 /* The newest answer to a hello.  False: none has come yet. */

@@ -64,6 +64,7 @@ struct link {
     struct sockaddr_storage last_good; /* the peer was last met here; ss_family 0: never */
     char tried[300];                   /* what came of the addresses so far */
     bool is_answered;
+    bool was_backoff_reset; /* since the link was last ready */
     uint32_t verdict;
     uint32_t retry_ms;
     uint64_t time_left_us; /* of the attempt at this address, once the timer has expired */

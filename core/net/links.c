@@ -228,6 +228,14 @@ void links_move(struct links *links, uint64_t peer_id, const char *address)
     link_move(peer->link, address);
 }
 
+void links_reset_backoff(struct links *links, uint64_t peer_id)
+{
+    for (uint32_t i = 0; i < links->count; i++) {
+        if (peer_id == 0 || links->peers[i].id == peer_id)
+            link_reset_backoff(links->peers[i].link);
+    }
+}
+
 void links_remove(struct links *links, uint64_t peer_id)
 {
     struct peer *peer = find(links, peer_id);

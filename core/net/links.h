@@ -49,6 +49,8 @@ void links_close(struct links **links);
 void links_add(struct links *links, uint64_t peer_id, const char *name, const char *address,
                const char *other_address);
 void links_move(struct links *links, uint64_t peer_id, const char *address); /* see link_move */
+/* See link_reset_backoff.  The id 0 stands for all peers, and an unknown one is ignored. */
+void links_reset_backoff(struct links *links, uint64_t peer_id);
 /* Not from inside a callback. */
 void links_remove(struct links *links, uint64_t peer_id);
 bool links_has(const struct links *links, uint64_t peer_id);

@@ -233,6 +233,11 @@ static void on_greet(void *ctx, const struct net_hello *hello, struct net_hello_
     struct node *n = ctx;
 
     carry_out(n, admission_judge_hello(n->admission, hello, answer_out), answer_out);
+    /* A welcome caller is up, and a joiner that is called by its id has been added. */
+    if (answer_out->verdict == NET_WELCOME)
+        links_reset_backoff(n->links, hello->from);
+    else if (n->identity.is_joining && hello->to == n->identity.self)
+        links_reset_backoff(n->links, 0);
 }
 
 static void complete_hello(void *ctx, struct net_hello *hello)

@@ -267,6 +267,9 @@ void replica__send_snapshot(struct replica *r, raft_id to, raft_index least)
     s->job.queued.drop = read_dropped;
     peer->sender = s;
     start_or_wait(r, s);
+    /* The next tick begins the file. */
+    if (r->snapshots->file_wanted)
+        r->expiry_us = min_u64(r->expiry_us, r->now_us);
 }
 
 void snapshot__start_waiting(struct replica *r)

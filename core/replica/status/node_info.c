@@ -82,6 +82,9 @@ void replica__on_node_info(struct replica *r, const struct peer_frame *frame)
         r->frames_refused++;
         return;
     }
+    /* The next tick may promote a learner that has restored its snapshot. */
+    if (peer->member.is_learner && peer->lacks_content && !info.lacks_content)
+        r->expiry_us = min_u64(r->expiry_us, r->now_us);
     peer->applied_index = info.applied_index;
     peer->has_space = info.has_space;
     peer->is_full = !info.has_space;

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "env_test.h"
-#include "net/link.h"
+#include "net/link_private.h"
 #include "replica/wire.h"
 
 enum { CONNECT_MS = 50, DEADLINE_MS = 120000 };
@@ -180,6 +180,33 @@ static void test_each_reason_is_noted_once_a_minute(void **state)
     link_free(&link);
 }
 
+static void wait_for_refusal(const struct link *link)
+{
+    start_clock(DEADLINE_MS);
+    while (!(link->is_answered && link->state == LINK_WAITING) && turn())
+        ;
+    assert_true(link->is_answered);
+}
+
+static void test_the_backoff_is_reset_once_in_an_outage(void **state)
+{
+    struct link *link = link_to("127.0.0.1", inbound_port(the->inbound));
+
+    (void)state;
+    the->verdict = NET_LATER;
+    link->config.connect_timeout_us = (uint64_t)DEADLINE_MS * 1000;
+    wait_for_refusal(link);
+    /* Without its timer, only the reset can make the link dial. */
+    (void)event_del(link->timer);
+    link->is_answered = false;
+    link_reset_backoff(link);
+    wait_for_refusal(link);
+    (void)event_del(link->timer);
+    link_reset_backoff(link);
+    assert_false(evtimer_pending(link->timer, NULL));
+    link_free(&link);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -189,6 +216,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_the_note_says_what_came_of_each_address, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_each_reason_is_noted_once_a_minute, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_the_backoff_is_reset_once_in_an_outage, setup,
+                                        teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -201,6 +201,11 @@ void link_try_origin(struct link *link, const char *host)
     (void)host;
 }
 
+void link_reset_backoff(struct link *link)
+{
+    (void)link;
+}
+
 void link_check_name(struct link *link)
 {
     (void)link;
