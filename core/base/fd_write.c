@@ -89,6 +89,16 @@ int fd_write_direct(int fd, const struct iovec *iov, int iov_count, uint64_t off
     return status;
 }
 
+/* The wait consumes the error of a lost page, which a later sync would not report again. */
+int fd_write_behind(int fd)
+{
+    if (sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE) == 0)
+        return DKV_OK;
+    /* Sandboxes lack or forbid the call. */
+    return errno == ENOSYS || errno == EPERM || errno == EINTR ? DKV_ENOTSUP
+                                                               : status_from_errno(errno);
+}
+
 int fd_allocate(int fd, uint64_t size)
 {
     int error;

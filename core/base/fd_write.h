@@ -20,4 +20,7 @@ int fd_allocate(int fd, uint64_t size);
 /* Copies `len` bytes of the vector, from `skip` on. */
 void fd_write_gather(uint8_t *to, const struct iovec *iov, size_t skip, size_t len);
 
+/* Waits for the earlier write-back, and starts the next.  It may give DKV_ENOTSUP. */
+int fd_write_behind(int fd);
+
 #endif

@@ -27,6 +27,7 @@
 #define DIRECT_WRITE_MIN ((size_t)128 << 10)
 
 enum { BULK_STEP_BYTES = 256 << 10, BULK_STEP_US = 1250, BUSY_US = 100 * 1000 };
+enum { LULL_US = 10 * 1000 * 1000 }; /* Freeing gigabytes at once would outlast a shorter lull. */
 enum { SLOW_SYNC_US = 50 * 1000, SLOW_SYNC_PAUSES = 10 };
 
 /* Direct I/O makes these pages resident, so a write names a small buffer many times. */
@@ -35,7 +36,7 @@ static uint8_t zeros[64 << 10] __attribute__((aligned(DIRECT_ALIGN)));
 struct posix_fs {
     struct fs base;
     int root;
-    _Atomic uint64_t busy_until_us; /* BUSY_US after the last write_sync */
+    _Atomic uint64_t synced_us; /* when the log's last sync ended; INT64_MAX during one */
 };
 
 struct posix_file {
@@ -138,11 +139,18 @@ static int posix_close_file(struct fs_file *base)
     return status;
 }
 
-static bool is_log_busy(struct fs *base)
-{
-    struct posix_fs *fs = container_of(base, struct posix_fs, base);
+/* A log whose syncs have become slow calls sync in place of write_sync, so its thread is marked. */
+static _Thread_local bool is_log_thread;
 
-    return clock_now_us() < atomic_load_explicit(&fs->busy_until_us, memory_order_relaxed);
+static void note_sync(struct fs *base, uint64_t ended_us)
+{
+    if (is_log_thread)
+        atomic_store(&container_of(base, struct posix_fs, base)->synced_us, ended_us);
+}
+
+static bool was_log_busy(struct fs *base, uint64_t within_us)
+{
+    return clock_now_us() < container_of(base, struct posix_fs, base)->synced_us + within_us;
 }
 
 /* Leaves the disk and the processor to the log for a moment.  It only limits the rate, so a copy that
@@ -158,7 +166,7 @@ static void pace(struct posix_file *file, size_t len)
         return;
     file->bulk_bytes = 0;
     spent_us = clock_now_us() - file->step_us;
-    if (spent_us < BULK_STEP_US && is_log_busy(file->base.fs))
+    if (spent_us < BULK_STEP_US && was_log_busy(file->base.fs, BUSY_US))
         clock_sleep_us(BULK_STEP_US - spent_us);
     file->step_us = clock_now_us();
 }
@@ -245,7 +253,7 @@ static void drop_behind(const struct posix_file *file, uint64_t offset, size_t l
     enum { STEP = 2 << 20 };
 
     if (offset >= STEP && offset / STEP != (offset + len) / STEP &&
-        (file->is_read_once || (file->is_bulk && is_log_busy(file->base.fs))))
+        (file->is_read_once || (file->is_bulk && was_log_busy(file->base.fs, BUSY_US))))
         (void)posix_fadvise(file->fd, 0, (off_t)(offset / STEP * STEP), POSIX_FADV_DONTNEED);
 }
 
@@ -327,12 +335,14 @@ static int write_sync_direct(struct posix_file *file, const struct iovec *iov, i
 static int posix_write_sync(struct fs_file *base, const struct iovec *iov, int iov_count,
                             uint64_t offset)
 {
-    struct posix_fs *fs = container_of(base->fs, struct posix_fs, base);
-    int status = write_sync_direct(posix_file(base), iov, iov_count, offset);
+    int status;
 
+    is_log_thread = true;
+    note_sync(base->fs, INT64_MAX);
+    status = write_sync_direct(posix_file(base), iov, iov_count, offset);
     if (status == DKV_EINVAL)
         status = fd_write_all(posix_file(base)->fd, iov, iov_count, offset, FD_WRITE_SYNC);
-    atomic_store_explicit(&fs->busy_until_us, clock_now_us() + BUSY_US, memory_order_relaxed);
+    note_sync(base->fs, clock_now_us());
     if (status != DKV_ENOTSUP)
         return status;
     status = posix_write(base, iov, iov_count, offset);
@@ -387,7 +397,6 @@ static int posix_write_zeros(struct fs_file *base, uint64_t len, uint64_t offset
     return status == DKV_OK ? write_zeros_buffered(base, len - whole, offset + whole) : status;
 }
 
-/* The wait consumes the error of a lost page, which a later sync would not report again. */
 static bool posix_defers_sync(struct fs_file *base)
 {
     return clock_now_us() < posix_file(base)->defers_sync_until_us;
@@ -395,15 +404,9 @@ static bool posix_defers_sync(struct fs_file *base)
 
 static int posix_write_behind(struct fs_file *base)
 {
-    const struct posix_file *file = posix_file(base);
-
-    if (is_log_busy(base->fs) && !posix_defers_sync(base))
+    if (was_log_busy(base->fs, BUSY_US) && !posix_defers_sync(base))
         return DKV_ENOTSUP;
-    if (sync_file_range(file->fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE) == 0)
-        return DKV_OK;
-    /* Sandboxes lack or forbid the call. */
-    return errno == ENOSYS || errno == EPERM || errno == EINTR ? DKV_ENOTSUP
-                                                               : status_from_errno(errno);
+    return fd_write_behind(posix_file(base)->fd);
 }
 
 static int posix_sync(struct fs_file *base)
@@ -411,12 +414,14 @@ static int posix_sync(struct fs_file *base)
     uint64_t began_us = clock_now_us(), ended_us;
     int rc;
 
+    note_sync(base->fs, INT64_MAX);
     do
         rc = fdatasync(posix_file(base)->fd);
     while (rc != 0 && errno == EINTR);
+    ended_us = clock_now_us();
+    note_sync(base->fs, ended_us);
     if (rc != 0)
         return status_from_errno(errno);
-    ended_us = clock_now_us();
     if (ended_us - began_us >= SLOW_SYNC_US)
         posix_file(base)->defers_sync_until_us =
             ended_us + SLOW_SYNC_PAUSES * (ended_us - began_us);
@@ -468,7 +473,8 @@ static int posix_remove(struct fs *fs, const char *path)
 
     if (!path_is_inside(path))
         return DKV_EINVAL;
-    if ((is_log_busy(fs) ? fd_remove_gradually(root, path) : unlinkat(root, path, 0)) == 0)
+    if ((was_log_busy(fs, LULL_US) ? fd_remove_gradually(root, path) : unlinkat(root, path, 0)) ==
+        0)
         return DKV_OK;
     if (errno == EISDIR && unlinkat(root, path, AT_REMOVEDIR) == 0)
         return DKV_OK;

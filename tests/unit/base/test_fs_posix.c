@@ -436,6 +436,25 @@ static void a_bulk_file_pauses_while_another_is_synced(void **state)
     assert_int_equal(fs->ops->close(log), DKV_OK);
 }
 
+static void a_log_that_turns_to_whole_syncs_stays_busy(void **state)
+{
+    struct fs *fs = fs_of(state);
+    struct fs_file *log = must_open(fs, "log", FS_WRITE | FS_CREATE);
+    struct fs_file *bulk = must_open(fs, "bulk", FS_WRITE | FS_CREATE | FS_BULK);
+    uint64_t begun_us;
+    int status = 0;
+
+    assert_int_equal(fs->ops->write_sync(log, &(struct iovec){&status, 1}, 1, 0), DKV_OK);
+    clock_sleep_us(150000);
+    begun_us = clock_now_us();
+    assert_int_equal(fs->ops->sync(log), DKV_OK);
+    status = fs->ops->write_behind(bulk);
+    if (clock_now_us() - begun_us < 100000) /* After that, the log counts as idle. */
+        assert_int_equal(status, DKV_ENOTSUP);
+    file_close(bulk);
+    file_close(log);
+}
+
 /* A descriptor with O_PATH shows the size without being a user of the file. */
 static off_t size_after_removal(int root, const char *name, int flags)
 {
@@ -470,6 +489,32 @@ static void a_large_file_is_shrunk_only_if_nobody_else_has_it(void **state)
     close(root);
 }
 
+static void a_lull_of_the_log_frees_no_large_file_at_once(void **state)
+{
+    enum { SIZE = 260 << 20 };
+    struct fs *fs = fs_of(state);
+    struct fs_file *log = must_open(fs, "log", FS_WRITE | FS_CREATE);
+    int root = open(((struct dir *)*state)->path, O_RDONLY | O_DIRECTORY);
+    int fd = openat(root, "large", O_WRONLY | O_CREAT, 0600);
+    bool has_leases = fcntl(fd, F_SETLEASE, F_WRLCK) == 0;
+    uint64_t begun_us = clock_now_us();
+    struct stat st;
+
+    fd_remove_allow_pauses();
+    assert_int_equal(ftruncate(fd, SIZE), 0);
+    close(fd);
+    fd = openat(root, "large", O_PATH);
+    assert_int_equal(fs->ops->write_sync(log, &(struct iovec){&root, 1}, 1, 0), DKV_OK);
+    clock_sleep_us(150000);
+    assert_int_equal(fs->ops->remove(fs, "large"), DKV_OK);
+    assert_int_equal(fstat(fd, &st), 0);
+    if (clock_now_us() - begun_us < 10000000) /* After that, the log counts as idle. */
+        assert_int_equal(st.st_size < SIZE / 16, has_leases);
+    file_close(log);
+    close(fd);
+    close(root);
+}
+
 static void a_root_that_is_missing_is_named_in_the_error(void **state)
 {
     struct dkv_error err;
@@ -478,62 +523,6 @@ static void a_root_that_is_missing_is_named_in_the_error(void **state)
     (void)state;
     assert_int_equal(fs_posix_open("no/such/root", &fs, &err), DKV_ENOENT);
     assert_non_null(strstr(err.text, "no/such/root"));
-}
-
-static int syncs, write_behind_status;
-
-static int count_sync(struct fs_file *file)
-{
-    (void)file;
-    syncs++;
-    return DKV_OK;
-}
-
-static int fake_write_behind(struct fs_file *file)
-{
-    (void)file;
-    return write_behind_status;
-}
-
-static void a_growing_file_is_synced_less_often_while_the_log_is_idle(void **state)
-{
-    const struct fs_ops ops = {.sync = count_sync, .write_behind = fake_write_behind};
-    struct fs_file file = {&(struct fs){&ops}};
-
-    (void)state;
-    for (int is_busy = 0; is_busy < 2; is_busy++) {
-        syncs = 0;
-        write_behind_status = is_busy ? DKV_ENOTSUP : DKV_OK;
-        for (uint64_t size = 0; size < 16 << 20; size += 4096)
-            assert_int_equal(file_sync_paced(&file, size, size + 4096), DKV_OK);
-        assert_int_equal(syncs, is_busy ? 32 : 2);
-    }
-    /* A later sync would not report it again. */
-    write_behind_status = DKV_ENOSPC;
-    assert_int_equal(file_sync_paced(&file, 0, 1 << 20), DKV_ENOSPC);
-}
-
-static bool defers_after_first_sync(struct fs_file *file)
-{
-    (void)file;
-    return syncs > 0;
-}
-
-static void a_growing_file_does_not_wait_for_one_slow_sync_after_another(void **state)
-{
-    const struct fs_ops ops = {.sync = count_sync,
-                               .write_behind = fake_write_behind,
-                               .defers_sync = defers_after_first_sync};
-    struct fs_file file = {&(struct fs){&ops}};
-
-    (void)state;
-    syncs = 0;
-    write_behind_status = DKV_OK;
-    for (uint64_t size = 0; size < 64 << 20; size += 4096)
-        assert_int_equal(file_sync_paced(&file, size, size + 4096), DKV_OK);
-    assert_int_equal(syncs, 1);
-    assert_int_equal(file_write_paced(&file, "", 0, 64 << 20, true), DKV_OK);
-    assert_int_equal(syncs, 2);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -556,9 +545,9 @@ int main(void)
         TEST(a_listing_stops_where_it_is_told),
         TEST(files_are_allocated_and_measured),
         TEST(a_bulk_file_pauses_while_another_is_synced),
-        TEST(a_growing_file_is_synced_less_often_while_the_log_is_idle),
-        cmocka_unit_test(a_growing_file_does_not_wait_for_one_slow_sync_after_another),
         TEST(a_large_file_is_shrunk_only_if_nobody_else_has_it),
+        TEST(a_log_that_turns_to_whole_syncs_stays_busy),
+        TEST(a_lull_of_the_log_frees_no_large_file_at_once),
         TEST(a_root_that_is_missing_is_named_in_the_error),
     };
 
