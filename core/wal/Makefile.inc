@@ -13,6 +13,7 @@ libdkvcore_a_SOURCES += \
     core/wal/recover.c \
     core/wal/recycle.c \
     core/wal/renew.c \
+    core/wal/residue.h core/wal/residue.c \
     core/wal/scan.h core/wal/scan.c \
     core/wal/spare.c \
     core/wal/view.h core/wal/view.c \

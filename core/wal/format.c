@@ -89,10 +89,10 @@ void wal__record_encode(uint8_t *to, const struct wal__record *record, uint64_t 
                         uint64_t offset)
 {
     to[8] = record->type;
-    to[9] = 0;
+    to[9] = (uint8_t)(record->residue >> 16);
     put_u16(to + 10, record->batch_pos);
     put_u16(to + 12, record->batch_count);
-    put_u16(to + 14, 0);
+    put_u16(to + 14, (uint16_t)record->residue);
     put_u32(to + 16, record->batch_seq);
     put_u32(to + 20, record->data_len);
     put_u64(to + 24, record->index);
@@ -113,6 +113,7 @@ bool wal__record_decode(const uint8_t *from, uint64_t salt, uint64_t offset,
     record_out->type = from[8];
     record_out->batch_pos = get_u16(from + 10);
     record_out->batch_count = get_u16(from + 12);
+    record_out->residue = (uint32_t)from[9] << 16 | get_u16(from + 14);
     record_out->batch_seq = get_u32(from + 16);
     record_out->data_len = get_u32(from + 20);
     record_out->index = get_u64(from + 24);
@@ -132,6 +133,13 @@ uint64_t wal__payload_sum(const void *data, uint32_t len, uint64_t index, uint64
                           uint64_t salt)
 {
     return XXH3_64bits_withSeed(data, len, salt ^ (index * 0x9e3779b97f4a7c15u) ^ (term << 32));
+}
+
+uint32_t wal__fingerprint(const uint8_t *place)
+{
+    if (wal__is_blank(place, WAL__RECORD_HEADER))
+        return 0;
+    return 1 + (uint32_t)(XXH3_64bits(place, WAL__RECORD_HEADER) % 0xffffff);
 }
 
 uint32_t wal__chain(uint32_t before, const struct wal__record *record)

@@ -17,13 +17,12 @@
 enum {
     WAL__BLOCK = 4096,
     WAL__RECORD_HEADER = 64,
-    WAL__BLANK_BYTES = 2 * WAL__BLOCK, /* after each batch in a file that was used before */
     WAL__ZONE_OFFSET = 2 * WAL__BLOCK,
     WAL__ZONE_SHARE = 4, /* a header for each 256 bytes of file: entries are small */
     WAL__SUPER_BYTES = 136,
     WAL__MAJOR = 1,
     WAL__MINOR = 0,
-    WAL__SUPER_MINOR = 1 /* of segments: they have a reach */
+    WAL__SUPER_MINOR = 2 /* of segments: 1 has a reach, and 2 fingerprints */
 };
 
 #define WAL__RECORD_MARK 250u /* no entry: carries a durable mark */
@@ -50,6 +49,7 @@ struct wal__record {
     uint32_t data_offset; /* of the header in the data zone's file, in 8-byte units */
     uint32_t chain;       /* of all headers of the segment up to this one */
     uint64_t data_sum;
+    uint32_t residue; /* The last record of a batch has the fingerprint of the next block. */
 };
 
 /* What every file of the log begins with, before a checksum that comes later:
@@ -80,6 +80,8 @@ bool wal__record_decode(const uint8_t *from, uint64_t salt, uint64_t offset,
 uint64_t wal__payload_sum(const void *data, uint32_t len, uint64_t index, uint64_t term,
                           uint64_t salt);
 uint32_t wal__chain(uint32_t before, const struct wal__record *record);
+/* Hashes the place of a header to 24 bits.  Only zeros give 0. */
+uint32_t wal__fingerprint(const uint8_t *place);
 
 static inline bool wal__is_blank(const uint8_t *bytes, size_t len)
 {

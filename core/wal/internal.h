@@ -6,6 +6,7 @@
 #include "base/buf.h"
 #include "base/list.h"
 #include "wal/format.h"
+#include "wal/residue.h"
 #include "wal/vote.h"
 #include "wal/wal.h"
 
@@ -47,10 +48,10 @@ struct wal__job {
     bool syncs_closed; /* The segment that it ends has writes that are not synced. */
     bool is_mark;      /* only a durable mark: written, not synced */
     bool syncs_file;
-    bool clears_first;       /* The blank block is synced before the records are written. */
-    uint32_t blank_bytes;    /* zeros that follow the records, where the file may have old ones */
     struct wal__super super; /* of the new segment, or with the new reach */
     uint64_t spare_id;
+    struct wal__super former; /* as in struct wal__spare */
+    uint64_t blank_end;       /* of the zeros with which the spare's data zone begins */
 
     /* The records, encoded when the job is submitted. */
     struct wal__record *records;
@@ -86,6 +87,7 @@ struct wal__spare {
     uint64_t slots_end; /* Its header zone is filled with zeros up to here; 0: not known yet. */
     uint64_t data_reach; /* And its data zone up to this reach; 0: all, or not known yet. */
     bool is_blank;       /* all of it; otherwise its data zone is only within the first reach */
+    struct wal__super former; /* of the segment that it was, if this start has recycled it */
 };
 
 struct wal__recycled {
@@ -118,7 +120,8 @@ struct wal__hole {
 
 struct wal {
     struct wal_config config;
-    struct wal__vote vote; /* the log queue's */
+    struct wal__vote vote;       /* the log queue's */
+    struct wal__residue residue; /* the log queue's */
 
     struct wal__segment *segments;
     uint32_t segments_count, segments_cap;
@@ -136,7 +139,6 @@ struct wal {
     bool has_segment;       /* the last one is this start's own */
     bool has_loose_mark;    /* written, and not synced yet */
     bool current_is_synced; /* all of it, once the last prepared job is done */
-    bool current_is_blank;  /* as in struct wal__spare */
 
     struct list jobs; /* the first may be under way */
     bool job_is_busy, has_failed;
@@ -231,7 +233,8 @@ int wal__renew_last(struct wal *w);
 
 /* spare.c */
 void wal__make_spares(struct wal *w);
-bool wal__take_spare(struct wal *w, uint64_t bytes, struct wal__spare *spare_out);
+/* Gives the file for the segment that the job opens; NULL: no spare has its size. */
+struct fs_file *wal__take_spare(struct wal *w, struct wal__job *job);
 /* The ending is "old" for a recycled file, "making" while it is filled, and "spare" when it is ready. */
 void wal__spare_path(char to[WAL__PATH_MAX], uint64_t id, const char *ending);
 int wal__find_spares(struct wal *w);

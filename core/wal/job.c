@@ -50,6 +50,7 @@ static int open_segment(struct wal__job *job)
     uint8_t block[WAL__BLOCK];
     int status = DKV_OK;
 
+    wal__residue_open(&job->wal->residue, &job->super, &job->former, job->blank_end);
     job->super.vote_gen = job->wal->vote.gen;
     wal__super_encode(block, &job->super);
     for (int copy = 0; copy < 2 && status == DKV_OK; copy++)
@@ -98,25 +99,42 @@ static int note_newest(struct wal *w, uint64_t seq, bool saves_syncs)
     return wal__vote_write(&w->vote, &w->config.identity, &w->vote.hard);
 }
 
+/* Puts the fingerprint of the next block into both copies of the batch's last header. */
+static int record_residue(struct wal__job *job)
+{
+    struct wal__residue *residue = &job->wal->residue;
+    struct wal__record *last = &job->records[job->records_count - 1];
+    uint64_t salt = residue->current->super.salt, end = job->data_offset + job->data.len;
+    uint64_t at = (uint64_t)last->data_offset * 8;
+    uint64_t slots_at = WAL__ZONE_OFFSET + (uint64_t)job->slot * WAL__RECORD_HEADER;
+    size_t copy = (size_t)last->batch_pos * WAL__RECORD_HEADER;
+    int status = DKV_OK;
+
+    /* Releases before 0.6 take anything but zeros behind a seal for corruption. */
+    if (last->type == WAL__RECORD_SEAL)
+        status = wal__residue_wipe(residue, job->file, end);
+    if (status == DKV_OK)
+        status = wal__residue_at(residue, job->file, end, &last->residue);
+    wal__record_encode(job->data.data + (at - job->data_offset), last, salt, at);
+    wal__record_encode(job->slots.data + copy, last, salt, slots_at + copy);
+    wal__residue_note(residue, job->data.data, job->data.len, job->data_offset);
+    return status;
+}
+
 /* A sync waits for the batch alone.  The copies of its headers, far away in the file, would be a
  * second request to the disk; they reach it with the next sync of the whole file. */
 static int write_records(struct wal__job *job)
 {
     const struct fs_ops *ops = job->file->fs->ops;
-    static const uint8_t zeros[WAL__BLANK_BYTES];
-    const struct iovec data[] = {{job->data.data, job->data.len},
-                                 {(void *)(uintptr_t)zeros, job->blank_bytes}};
-    int count = job->blank_bytes > 0 && !job->clears_first ? 2 : 1;
+    struct iovec data = {job->data.data, job->data.len};
     struct iovec slots = {job->slots.data, job->slots.len};
     uint64_t slots_at = WAL__ZONE_OFFSET + (uint64_t)job->slot * WAL__RECORD_HEADER;
     bool syncs_batch = !job->is_mark && !job->syncs_file;
-    int status = DKV_OK;
+    int status = job->records_count > 0 ? record_residue(job) : DKV_OK;
 
-    if (job->clears_first)
-        status = ops->write_sync(job->file, &data[1], 1, job->data_offset + job->data.len);
     if (status == DKV_OK)
         status =
-            (syncs_batch ? ops->write_sync : ops->write)(job->file, data, count, job->data_offset);
+            (syncs_batch ? ops->write_sync : ops->write)(job->file, &data, 1, job->data_offset);
 
     site_pass("log.batch_written");
     if (status == DKV_OK)
@@ -159,7 +177,6 @@ uint32_t wal__count_syncs(const struct wal__job *job)
 
     count += job->closes != NULL && job->syncs_closed;
     count += job->extends_reach && !job->extends_ahead;
-    count += job->clears_first;
     count += job->syncs_file || (job->records_count > 0 && !job->is_mark);
     count += job->is_reset ? COPIES : 0;
     if (job->opens_segment)

@@ -210,6 +210,7 @@ void wal_close(struct wal **wal)
     wal__free_compaction(w);
     wal__free_holes(w);
     wal__close_spares(w);
+    wal__residue_fini(&w->residue);
     file_close(w->current);
     wal__vote_close(&w->vote);
     for (uint32_t i = 0; i < w->segments_count; i++)

@@ -95,7 +95,7 @@ static bool lacks_newest(const struct scan *s, const wal__names *names)
 }
 
 /* What the headers of a segment say that can still be read.  True if they end as a segment does: with a whole
- * batch, and a blank block behind it. */
+ * batch, and an untouched block behind it. */
 static bool survey_segment(struct scan *s, struct wal__super *super, struct beyond *b_out)
 {
     const uint8_t *bytes = wal__view_at(&s->view, 0, 2 * WAL__BLOCK);
@@ -107,11 +107,10 @@ static bool survey_segment(struct scan *s, struct wal__super *super, struct beyo
         return false;
     *b_out = wal__scan_beyond(s, super);
     b_out->mark = super->durable > b_out->mark ? super->durable : b_out->mark;
-    bytes = wal__view_at(&s->view, wal__pad_block(b_out->end), WAL__RECORD_HEADER);
-    return super->seq == seq && super->file_bytes == s->view.size &&
+    return wal__view_is_untouched(&s->view, wal__pad_block(b_out->end), b_out->residue) &&
+           super->seq == seq && super->file_bytes == s->view.size &&
            wal__is_same(&super->identity, &s->w->config.identity) && !s->view.is_unreadable &&
-           b_out->ends_batch && b_out->index > 0 && b_out->index >= b_out->mark &&
-           (bytes == NULL || wal__is_blank(bytes, WAL__RECORD_HEADER));
+           b_out->ends_batch && b_out->index > 0 && b_out->index >= b_out->mark;
 }
 
 struct survey {

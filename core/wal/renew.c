@@ -59,16 +59,13 @@ static struct wal__recycled keep_file(struct wal *w, const struct wal__super *ol
 static int write_copy(struct wal *w, const struct wal_read *old)
 {
     struct wal__job *job = wal__new_job(w);
-    struct wal__spare spare;
     int status;
 
     job->opens_segment = true;
     job->super = wal__last_segment(w)->super;
     for (uint32_t i = 0; i < old->count; i++)
         wal__gather(w, job, (uint8_t)old->entries[i].type, &old->entries[i]);
-    (void)wal__take_spare(w, job->super.file_bytes, &spare);
-    job->spare_id = spare.id;
-    w->current = spare.file;
+    w->current = wal__take_spare(w, job);
     (void)wal__prepare_job(w, job);
     status = wal__run_job(job);
     list_remove(&job->link);

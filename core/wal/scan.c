@@ -2,7 +2,8 @@
  *
  * In each segment records follow each other at known places, so the first place where neither the
  * header in front of the payload nor its copy in the header zone verifies is where the segment's
- * log ends, rightly or not.  It is the normal end if both places are blank.  If they are not, or
+ * log ends, rightly or not.  It is the normal end if both places are untouched: that of the copy is
+ * blank, and the other has the fingerprint that the last batch has recorded.  If they are not, or
  * if the last batch is incomplete, something was torn: harmless in the last segment above the
  * durable mark (docs/internals/decisions/0009-torn-end.md).  Everything else is damage.  Where only a payload
  * is damaged the walk goes on, and the entry is a hole. */
@@ -88,6 +89,7 @@ static void note_beyond(struct beyond *b, const struct wal__record *r)
 
     if (end > b->end) {
         b->end = end;
+        b->residue = r->residue;
         b->ends_batch = r->batch_pos + 1 == r->batch_count;
     }
     b->is_there = true;
@@ -133,9 +135,10 @@ static bool is_blank(const uint8_t *header)
     return header == NULL || wal__is_blank(header, WAL__RECORD_HEADER);
 }
 
-static bool is_blank_end(struct scan *s)
+static bool is_clean_end(struct scan *s)
 {
-    return s->batch_left == 0 && is_blank(copy_at(s, s->slot)) && is_blank(header_at(s));
+    return s->batch_left == 0 && is_blank(copy_at(s, s->slot)) &&
+           wal__view_is_untouched(&s->view, s->at, s->residue);
 }
 
 static void note_run(struct scan *s, raft_index index, raft_term term)
@@ -164,6 +167,7 @@ static void note_config(struct scan *s, const struct wal__record *r, const void 
 static void take_record(struct scan *s, const struct wal__record *r, const void *payload)
 {
     s->chain = r->chain;
+    s->residue = r->residue;
     s->batch_seq = r->batch_seq;
     s->batch_left = (uint16_t)(r->batch_count - r->batch_pos - 1);
     if (r->durable_mark > s->mark)
@@ -255,7 +259,7 @@ static int end_of_segment(struct scan *s, bool is_last)
     raft_index next = next_of(s->segment);
     struct beyond b = wal__scan_beyond(s, &s->segment->super);
 
-    if (is_blank_end(s) && !b.is_there)
+    if (is_clean_end(s) && !b.is_there)
         return DKV_OK;
     if (s->view.is_unreadable)
         return wal__scan_fault(s, next, UNREADABLE);
@@ -354,7 +358,7 @@ void wal__scan_begin(struct scan *s, const struct wal__super *super)
     forget_from(s, super->first_index);
     s->segment = wal__add_segment(s->w, super);
     s->at = wal__data_offset(s->view.size);
-    s->slot = s->chain = s->batch_seq = s->last_batch_seq = 0;
+    s->slot = s->chain = s->residue = s->batch_seq = s->last_batch_seq = 0;
     s->batch_left = 0;
     s->out->is_sealed = false;
 }

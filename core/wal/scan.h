@@ -14,6 +14,7 @@ struct scan {
     uint64_t at;   /* where the next header is due */
     uint32_t slot; /* and its copy */
     uint32_t chain, batch_seq;
+    uint32_t residue;    /* of the last record */
     uint16_t batch_left; /* records of the open batch that are due */
     raft_index mark;     /* highest durable mark of all segments */
     uint32_t runs_cap, configs_cap;
@@ -31,6 +32,7 @@ struct beyond {
     raft_term term;         /* of that index */
     uint64_t end;           /* of the last record, in the data zone */
     bool ends_batch;        /* that record */
+    uint32_t residue;       /* of that record */
 };
 
 /* Notes the fault, which is put in words when the rest has been looked at.  Returns DKV_ECORRUPT. */

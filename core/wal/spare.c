@@ -6,7 +6,7 @@
  * regularly needs no new space, even on a disk that is full.
  *
  * Most of such a file may keep its old records, which never verify with the new salt.  Wiping them
- * would write each byte of the log twice, so each batch brings the blank block that ends the log. */
+ * would write each byte of the log twice, so each batch records what follows it (residue.h). */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -38,8 +38,6 @@ static int read_super(struct fs_file *file, struct wal__super *super_out)
 static int reopen(struct fs *fs, struct wal__spare *spare)
 {
     char from[WAL__PATH_MAX], to[WAL__PATH_MAX];
-    struct wal__super super;
-    uint64_t reach;
     int status;
 
     wal__spare_path(from, spare->id, "old");
@@ -50,11 +48,12 @@ static int reopen(struct fs *fs, struct wal__spare *spare)
         status = fs->ops->open(fs, to, FS_READ | FS_WRITE, &spare->file);
     if (status != DKV_OK)
         return status;
-    reach = read_super(spare->file, &super) == DKV_OK ? super.reach : 0;
+    if (read_super(spare->file, &spare->former) != DKV_OK)
+        spare->former = (struct wal__super){.reach = 0};
     if (spare->slots_end == 0)
-        spare->slots_end = wal__slots_end(spare->bytes, reach);
+        spare->slots_end = wal__slots_end(spare->bytes, spare->former.reach);
     if (spare->data_reach == 0)
-        spare->data_reach = reach;
+        spare->data_reach = spare->former.reach;
     return DKV_OK;
 }
 
@@ -270,18 +269,23 @@ uint64_t wal_deadline_us(const struct wal *wal)
     return mark_us < wal->spare_due_us ? mark_us : wal->spare_due_us;
 }
 
-bool wal__take_spare(struct wal *w, uint64_t bytes, struct wal__spare *spare_out)
+struct fs_file *wal__take_spare(struct wal *w, struct wal__job *job)
 {
+    uint64_t bytes = job->super.file_bytes;
+    struct wal__spare spare;
     uint32_t i = 0;
 
     while (i < w->ready_count && w->ready[i].bytes != bytes)
         i++;
     if (i == w->ready_count)
-        return false;
-    *spare_out = w->ready[i];
+        return NULL;
+    spare = w->ready[i];
+    job->spare_id = spare.id;
+    job->former = spare.former;
+    job->blank_end = spare.is_blank ? bytes : wal__data_end(bytes, spare.data_reach);
     w->ready_count--;
     memmove(w->ready + i, w->ready + i + 1, (w->ready_count - i) * sizeof(w->ready[0]));
-    return true;
+    return spare.file;
 }
 
 /* --- at the start --- */
@@ -368,6 +372,7 @@ static int note_spare(void *ctx, const char *name)
         return 0;
     }
     spare->id = id;
+    spare->data_reach = wal__reach_first(spare->bytes);
     w->ready_count++;
     return 0;
 }

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 
 enum { STEP_MIN = 16 * WAL__BLOCK, STEP_MAX = 256 * WAL__BLOCK };
+enum { UNREADABLE_BYTE = 0xa5 };
 
 bool wal__read_blocks(struct fs_file *file, uint8_t *bytes, uint64_t from, uint64_t to)
 {
@@ -18,7 +19,7 @@ bool wal__read_blocks(struct fs_file *file, uint8_t *bytes, uint64_t from, uint6
 
         if (file_read_exactly(file, bytes + (at - from), want, at) == DKV_OK)
             continue;
-        memset(bytes + (at - from), 0xa5, want);
+        memset(bytes + (at - from), UNREADABLE_BYTE, want);
         is_whole = false;
     }
     return is_whole;
@@ -56,6 +57,19 @@ const uint8_t *wal__view_at(struct wal__view *view, uint64_t offset, uint64_t le
     else
         read_to(view, data, &view->data_end, offset + len, view->size);
     return view->bytes + offset;
+}
+
+bool wal__view_is_untouched(struct wal__view *view, uint64_t offset, uint32_t residue)
+{
+    const uint8_t *place = wal__view_at(view, offset, WAL__RECORD_HEADER);
+
+    if (place == NULL)
+        return true;
+    /* An old value may consist of the very bytes that stand in for an unreadable block. */
+    if (view->is_unreadable && place[0] == UNREADABLE_BYTE &&
+        memcmp(place, place + 1, WAL__RECORD_HEADER - 1) == 0)
+        return false;
+    return wal__fingerprint(place) == residue;
 }
 
 int wal__view_open(struct fs *fs, const char *path, struct wal__view *view_out)

@@ -17,6 +17,8 @@ struct wal__view {
 
 /* Gives a view, closed by wal__view_close, with the superheaders in it. */
 int wal__view_open(struct fs *fs, const char *path, struct wal__view *view_out);
+/* Whether the place of a header still has this fingerprint, or lies beyond the file. */
+bool wal__view_is_untouched(struct wal__view *view, uint64_t offset, uint32_t residue);
 void wal__view_close(struct wal__view *view);
 /* These bytes, borrowed until the view is closed; NULL if the file is shorter.  Bytes that cannot be
  * read become something that no checksum fits. */

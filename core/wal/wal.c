@@ -381,18 +381,16 @@ static void done(struct env_job *base)
 
 static bool give_file(struct wal *w, struct wal__job *job)
 {
-    struct wal__spare spare;
-
     if (job->needs_spare && !w->config.is_volatile) {
-        if (!wal__take_spare(w, job->super.file_bytes, &spare)) {
+        struct fs_file *file = wal__take_spare(w, job);
+
+        if (file == NULL) {
             wal__make_spares(w);
             return false;
         }
         job->closes = w->current;
         job->syncs_closed = !w->current_is_synced;
-        w->current = spare.file;
-        w->current_is_blank = spare.is_blank;
-        job->spare_id = spare.id;
+        w->current = file;
         job->needs_spare = false;
         wal__make_spares(w);
     }
@@ -424,21 +422,6 @@ static void extend_reach(struct wal *w, struct wal__job *job)
     }
     job->extends_reach = true;
     job->super = *super;
-}
-
-/* A start takes a blank block for the end of the log, and anything else there for a torn write.  A
- * mark is not synced, so the batch before it brings its blank block too. */
-static void plan_blank(const struct wal *w, struct wal__job *job)
-{
-    uint64_t bytes = w->current_super.file_bytes, end = job->data_offset + job->data.len;
-    uint64_t len = WAL__BLANK_BYTES;
-
-    if (w->current_is_blank || job->is_mark ||
-        end + len <= wal__data_end(bytes, wal__reach_first(bytes)))
-        return;
-    job->blank_bytes = (uint32_t)(bytes - end < len ? bytes - end : len);
-    /* Anything behind a seal is damage, so a power cut must not come between the two. */
-    job->clears_first = job->records[0].type == WAL__RECORD_SEAL && job->blank_bytes > 0;
 }
 
 static bool has_config(const struct wal__job *job)
@@ -474,7 +457,6 @@ bool wal__prepare_job(struct wal *w, struct wal__job *job)
         wal__encode_job(job, w->durable_index, ++w->batch_seq, w->current_super.salt);
         job->syncs_file = job->syncs_file || (wal__is_slow(w) && !job->is_mark);
         extend_reach(w, job);
-        plan_blank(w, job);
         /* What is on disk behind a mark that is not would look like a log with a hole. */
         job->syncs_file = job->syncs_file || w->has_loose_mark;
         /* A start must find a change of members even if its block is lost, so both headers are synced. */

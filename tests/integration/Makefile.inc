@@ -37,6 +37,8 @@ dist_check_SCRIPTS += tests/integration/compressed_files.py
 EXTRA_DIST += tests/integration/data_compressed_1.tar.xz
 dist_check_SCRIPTS += tests/integration/purge.py tests/integration/purge_long.py \
     tests/integration/retention.py
+dist_check_SCRIPTS += tests/integration/upgrade_log.py
+EXTRA_DIST += tests/integration/data_recycled_1.tar.xz
 EXTRA_DIST += tests/integration/bundle_1.tar.xz
 EXTRA_DIST += tests/integration/archive_2.ARCHIVE
 dist_check_SCRIPTS += tests/integration/metrics.sh

@@ -42,3 +42,8 @@ check_PROGRAMS += tests/unit/wal/test_recycle
 tests_unit_wal_test_recycle_SOURCES = tests/unit/wal/test_recycle.c $(wal_log_fixture)
 tests_unit_wal_test_recycle_CPPFLAGS = $(wal_test_cppflags)
 tests_unit_wal_test_recycle_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/wal/test_residue
+tests_unit_wal_test_residue_SOURCES = tests/unit/wal/test_residue.c $(wal_log_fixture)
+tests_unit_wal_test_residue_CPPFLAGS = $(wal_test_cppflags)
+tests_unit_wal_test_residue_LDADD = $(UNIT_LIBS)

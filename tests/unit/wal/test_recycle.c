@@ -68,6 +68,49 @@ static void test_each_batch_and_each_mark_ends_the_log(void **state)
     assert_true(over_old_records > 15);
 }
 
+static void test_a_steady_load_reads_no_old_records(void **state)
+{
+    struct fixture *f = *state;
+
+    recycle_files(f);
+    for (int i = 0; i < 40; i++) {
+        uint64_t before = fs_mem_bytes_read(f->fs);
+
+        log_submit(f, 20, 0);
+        assert_true(env_test_work(&f->e, ENV_QUEUE_LOG));
+        assert_int_equal(fs_mem_bytes_read(f->fs), before);
+        write_and_compact(f, 1);
+    }
+}
+
+/* Files pass through many lives, which truncations and crashes end at any length. */
+static void test_the_end_stays_clean_through_truncations_and_crashes(void **state)
+{
+    struct fixture *f = *state;
+    struct rng rng;
+
+    rng_init(&rng, 1);
+    for (uint64_t i = 0; i < 300; i++) {
+        wal_keep_old_records(f->wal);
+        write_and_compact(f, 2 + (uint32_t)rng_below(&rng, 60));
+        if (rng_below(&rng, 10) == 0) {
+            f->term++;
+            log_submit(f, 1, f->last);
+            env_test_run(&f->e);
+        }
+        assert_clean_end(f, f->fs, false);
+        if (rng_below(&rng, 30) == 0) {
+            struct fs *left = fs_mem_crash(f->fs, FS_MEM_TEAR, i);
+
+            log_close(f);
+            f->fs->ops->free(f->fs);
+            f->fs = left;
+            env_test_init(&f->e, f->fs, 100 + i);
+            log_open(f);
+        }
+    }
+}
+
 static void on_change(void *f, const struct fs *disk, enum fs_mem_op op)
 {
     (void)op;
@@ -192,6 +235,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH_LOG(test_each_batch_and_each_mark_ends_the_log),
+        WITH_LOG(test_a_steady_load_reads_no_old_records),
+        WITH_LOG(test_the_end_stays_clean_through_truncations_and_crashes),
         WITH_LOG(test_compacted_segments_are_kept_up_to_a_limit_and_all_used),
         WITH_LOG(test_a_lowered_limit_applies_to_the_next_compaction),
         WITH_LOG(test_a_power_cut_among_several_recycled_files_loses_nothing),

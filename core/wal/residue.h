@@ -1,0 +1,38 @@
+/* Private to core/wal: what a recycled file holds where the next batch would begin.
+ *
+ * Each batch records a fingerprint of that residue, so a start can tell an untouched place from a torn
+ * one.  A wrong fingerprint only makes a clean end look torn.  Log queue, or with no job under way. */
+#ifndef WAL_RESIDUE_H
+#define WAL_RESIDUE_H
+
+#include "wal/format.h"
+
+enum { WAL__RESIDUE_FILES = 64 };
+
+struct wal__residue_file {
+    struct wal__super super;
+    uint64_t blank_end; /* The data zone had only zeros before this offset when it was opened. */
+    uint32_t *blocks;   /* the fingerprint of each block plus 1; 0: not known */
+};
+
+/* The latest segments of this start are remembered, so that a steady load reads nothing. */
+struct wal__residue {
+    struct wal__residue_file files[WAL__RESIDUE_FILES];
+    struct wal__residue_file *current;
+};
+
+/* Begins a segment in the file of `former`, which is all zeros if that is not known. */
+void wal__residue_open(struct wal__residue *residue, const struct wal__super *super,
+                       const struct wal__super *former, uint64_t blank_end);
+/* Gives the fingerprint of the block at offset, from where on the segment must be unused.  It reads
+ * the file if it must, wipes what it cannot read, and returns the status of that write. */
+int wal__residue_at(struct wal__residue *residue, struct fs_file *file, uint64_t offset,
+                    uint32_t *fingerprint_out);
+/* Must be told of every write to the data zone. */
+void wal__residue_note(struct wal__residue *residue, const uint8_t *bytes, size_t len,
+                       uint64_t offset);
+/* Makes sure that the block at offset is blank on disk.  Returns the status of the write. */
+int wal__residue_wipe(struct wal__residue *residue, struct fs_file *file, uint64_t offset);
+void wal__residue_fini(struct wal__residue *residue);
+
+#endif
