@@ -23,7 +23,7 @@ struct storage_buffer {
 
 static const struct storage_buffer STORAGE_BUFFERS[] = {
     {"lmdb", "overlay_max", MIB(16), MIB(128), "commit_bytes"},
-    {"lmdb", "commit_bytes", MIB(4), MIB(16), NULL},
+    {"lmdb", "commit_bytes", MIB(4), MIB(64), NULL},
     {"rocksdb", "cache_size", MIB(24), MIB(256), NULL},
     {"cache", "size", MIB(8), MIB(64), NULL},
 };

@@ -27,7 +27,7 @@ static void test_a_write_is_visible_before_it_is_committed(void **state)
 {
     struct fixture *f = *state;
 
-    f->options.commit_interval_ms = 60000;
+    f->options.commit_interval_ms = 3600000;
     store_reopen(f);
     assert_int_equal(put(f, 1, "a", "one", 3), DKV_OK);
     assert_int_equal(store_of(f->store)->committed, 0);
@@ -39,7 +39,7 @@ static void test_a_deleted_key_stays_away_while_lmdb_still_has_it(void **state)
     struct fixture *f = *state;
     struct collected got = {.limit = 0};
 
-    f->options.commit_interval_ms = 60000;
+    f->options.commit_interval_ms = 3600000;
     store_reopen(f);
     assert_int_equal(put(f, 1, "a", "one", 3), DKV_OK);
     assert_int_equal(sync_now(f), 1);
@@ -145,7 +145,7 @@ static void test_a_scan_merges_overlay_and_file_in_order(void **state)
     struct fixture *f = *state;
     struct collected got = {.limit = 0};
 
-    f->options.commit_interval_ms = 60000;
+    f->options.commit_interval_ms = 3600000;
     store_reopen(f);
     (void)put(f, 1, "a1", "x", 1);
     (void)put(f, 2, "a3", "x", 1);
@@ -237,7 +237,7 @@ static void test_sync_and_full_overlay_answer_on_the_home_loop(void **state)
     struct model model = {.seed = 5};
 
     f->home = event_base_new();
-    f->options.commit_interval_ms = 60000;
+    f->options.commit_interval_ms = 3600000;
     f->options.commit_bytes = 64 << 10;
     f->options.overlay_max = 64 << 10;
     store_reopen(f);
@@ -297,7 +297,7 @@ static void test_close_cancels_what_waits_in_order(void **state)
     int order = 0, waiting = 0, next = 0;
 
     f->home = event_base_new();
-    f->options.commit_interval_ms = 60000;
+    f->options.commit_interval_ms = 3600000;
     f->options.commit_bytes = 64 << 10;
     f->options.overlay_max = 64 << 10;
     store_reopen(f);

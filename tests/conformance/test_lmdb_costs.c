@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <time.h>
 
@@ -11,87 +12,112 @@
 
 #define MIB ((uint64_t)1 << 20)
 
-enum { BORN_MS = 5000, INTERVAL_MS = 1000 };
+enum { BORN_MS = 5000, INTERVAL_MS = 60000, SOON_MS = 1000 };
 
+static struct generation current;
 static struct lmdb_store store = {
-    .options = {.commit_interval_ms = INTERVAL_MS, .commit_ops = 32768, .commit_bytes = 16 * MIB},
-    .commit_limit = 16 * MIB,
-    .overlay_limit = 128 * MIB};
+    .options = {.commit_interval_ms = INTERVAL_MS, .commit_ops = 1000000},
+    .env = {.page_size = PAGE_BYTES,
+            .limit = 2048 * MIB,
+            .disk_reserve = 256 * MIB,
+            .room = UINT64_MAX},
+    .commit_limit = 64 * MIB,
+    .current = &current};
 
-/* The delay of a generation of so many keys and bytes over a tree of this size; 0: none. */
-static uint64_t delay_ms(size_t keys, uint64_t bytes, uint64_t tree_bytes, bool has_many_scans)
+/* The delay of a generation that is still being written, over a tree of this size; 0: none. */
+static uint64_t delay_ms(size_t keys, uint64_t bytes, uint64_t tree_bytes)
 {
-    static struct generation current = {.born_ms = BORN_MS};
     uint64_t due_ms;
 
+    current.born_ms = BORN_MS;
+    current.written_ms = BORN_MS + INTERVAL_MS;
     current.used = current.count = keys;
     current.bytes = current.live_bytes = bytes;
-    atomic_store(&current.scans, has_many_scans ? 1000 : 100);
     atomic_store(&store.env.file_bytes, tree_bytes);
-    store.current = &current;
     due_ms = schedule_due_ms(&store);
     return due_ms == 0 ? 0 : due_ms - BORN_MS;
 }
 
-static void test_many_large_values_are_committed_early(void **state)
+static void test_a_generation_waits_until_it_is_large(void **state)
 {
     (void)state;
-    assert_int_equal(delay_ms(10, 50000, 100 * MIB, false), INTERVAL_MS);
-    assert_int_equal(delay_ms(1000, 5 * MIB, 100 * MIB, false), INTERVAL_MS / 5);
-    assert_int_equal(delay_ms(5000, 25 * MIB, 100 * MIB, false), 0);
+    assert_int_equal(delay_ms(300000, 63 * MIB, 100 * MIB), INTERVAL_MS);
+    assert_int_equal(delay_ms(300000, 64 * MIB, 100 * MIB), 0);
+    assert_int_equal(delay_ms(1000000, 63 * MIB, 100 * MIB), 0);
+    assert_int_equal(delay_ms(1000, 7 * MIB, MIB), INTERVAL_MS);
+    assert_int_equal(delay_ms(1000, 8 * MIB, MIB), 0);
+    assert_int_equal(delay_ms(60000, 10 * MIB, 1024 * MIB), INTERVAL_MS);
+    assert_int_equal(delay_ms(64000, 10 * MIB, 1024 * MIB), 0);
 }
 
-static void test_large_values_that_replace_each_other_fast_are_committed_late(void **state)
+static void test_a_commit_takes_a_part_of_the_last_room(void **state)
 {
     (void)state;
-    (void)delay_ms(1000, 5 * MIB, 100 * MIB, false);
-    store.current->live_bytes = 2 * MIB;
-    assert_int_equal(schedule_due_ms(&store), BORN_MS + 8 * INTERVAL_MS);
-    store.current->bytes = 3 * MIB;
-    assert_int_equal(schedule_due_ms(&store), BORN_MS + INTERVAL_MS / 5);
-    store.current->bytes = 112 * MIB;
-    assert_int_equal(schedule_due_ms(&store), 0);
-    store.current->bytes = 111 * MIB;
-    assert_int_equal(schedule_due_ms(&store), BORN_MS + 8 * INTERVAL_MS);
-    store.current->live_bytes = 64 * MIB;
-    assert_int_equal(schedule_due_ms(&store), 0);
+    atomic_store(&store.env.room, 512 * MIB);
+    assert_int_equal(delay_ms(30000, MIB, 1024 * MIB), INTERVAL_MS);
+    assert_int_equal(delay_ms(33000, MIB, 1024 * MIB), 0);
+    atomic_store(&store.env.room, 100 * MIB);
+    assert_int_equal(delay_ms(15000, MIB, 1024 * MIB), INTERVAL_MS);
+    assert_int_equal(delay_ms(17000, MIB, 1024 * MIB), 0);
+    atomic_store(&store.env.room, UINT64_MAX);
 }
 
-static void test_a_bulk_load_is_committed_late_within_limits(void **state)
+static void test_a_pause_of_the_writes_ends_the_wait(void **state)
 {
     (void)state;
-    assert_int_equal(delay_ms(100000, 20 * MIB, 100 * MIB, false), 8 * INTERVAL_MS);
-    assert_int_equal(delay_ms(1000, MIB / 5, 100 * MIB, false), INTERVAL_MS);
-    assert_int_equal(delay_ms(100000, 20 * MIB, MIB, false), 0);
-    assert_int_equal(delay_ms(100000, 20 * MIB, 300 * MIB, false), 0);
-    assert_int_equal(delay_ms(400000, 64 * MIB, 100 * MIB, false), 0);
-    assert_int_equal(delay_ms(100000, 20 * MIB, 100 * MIB, true), 0);
+    assert_int_equal(delay_ms(10, MIB, 100 * MIB), INTERVAL_MS);
+    current.written_ms = BORN_MS + 7;
+    assert_int_equal(schedule_due_ms(&store), BORN_MS + 7 + SOON_MS);
+}
+
+static void test_a_store_that_may_be_full_commits_soon(void **state)
+{
+    (void)state;
+    assert_int_equal(delay_ms(10, MIB, 2047 * MIB), SOON_MS);
     atomic_store(&store.env.disk_full, true);
-    assert_int_equal(delay_ms(100000, 20 * MIB, 100 * MIB, false), 0);
+    assert_int_equal(delay_ms(10, MIB, 100 * MIB), SOON_MS);
     atomic_store(&store.env.disk_full, false);
-    store.options.commit_ops--;
-    assert_int_equal(delay_ms(100000, 20 * MIB, 100 * MIB, false), 0);
-    store.options.commit_ops++;
 }
 
-static void test_the_steps_of_a_range_delete_are_committed_together(void **state)
+static bool has_committed(const struct lmdb_store *real)
 {
-    enum { KEYS = 5000 };
-    static struct dkv_mutation all[KEYS];
-    const struct dkv_apply step = {.mutations = all, .count = KEYS};
+    return real->committed == real->applied;
+}
 
-    (void)state;
-    for (size_t i = 0; i < KEYS; i++)
-        all[i] = (struct dkv_mutation){.kind = DKV_DELETE, .revision = i};
-    assert_int_equal(schedule_range_deletes(&step), 0);
-    for (size_t i = 0; i < KEYS; i++)
-        all[i].revision = 1;
-    assert_int_equal(delay_ms(100000, 10 * MIB, 300 * MIB, false), 0);
-    store.current->range_deletes = 20 * schedule_range_deletes(&step);
-    assert_int_equal(delay_ms(100000, 10 * MIB, 300 * MIB, false), INTERVAL_MS);
-    assert_int_equal(delay_ms(100000, 10 * MIB, 300 * MIB, true), 0);
-    assert_int_equal(delay_ms(110000, 10 * MIB, 300 * MIB, false), 0);
-    store.current->range_deletes = 0;
+static bool has_sorted(const struct lmdb_store *real)
+{
+    return run_through(real->current->base) == real->current->count;
+}
+
+static void await_committer(struct fixture *f, bool (*is_done)(const struct lmdb_store *real))
+{
+    struct lmdb_store *real = store_of(f->store);
+    bool done = false;
+
+    for (int waits = 0; !done; waits++) {
+        assert_true(waits < 12000);
+        (void)nanosleep(&(struct timespec){.tv_nsec = 10000000}, NULL);
+        pthread_mutex_lock(&real->lock);
+        done = is_done(real);
+        pthread_mutex_unlock(&real->lock);
+    }
+}
+
+static void test_scans_over_deleted_keys_bring_the_commit_forward(void **state)
+{
+    struct fixture *f = *state;
+    struct collected got = {0};
+    char key[16];
+
+    f->options.commit_interval_ms = UINT32_MAX;
+    store_reopen(f);
+    for (unsigned i = 1; i <= 200; i++) {
+        (void)snprintf(key, sizeof(key), "key%u", i);
+        assert_int_equal(del(f, i, key), DKV_OK);
+    }
+    for (int i = 0; i < 20; i++)
+        assert_int_equal(scan_into(f->reader, "key", "", 0, &got), DKV_OK);
+    await_committer(f, has_committed);
 }
 
 static void test_a_pool_gives_back_what_a_period_has_not_needed(void **state)
@@ -256,7 +282,7 @@ static void test_writes_during_a_rehash_are_kept(void **state)
     struct fixture *f = *state;
     char key[16];
 
-    f->options.commit_interval_ms = 60000;
+    f->options.commit_interval_ms = 3600000;
     store_reopen(f);
     for (unsigned i = 0; i < KEYS; i++) {
         (void)snprintf(key, sizeof(key), "%u", i);
@@ -294,7 +320,7 @@ static void test_a_scan_of_a_large_overlay_merges_its_runs(void **state)
     struct fixture *f = *state;
     char key[16];
 
-    f->options.commit_interval_ms = 60000;
+    f->options.commit_interval_ms = 3600000;
     f->options.commit_bytes = f->options.overlay_max = 64 << 20;
     store_reopen(f);
     for (unsigned i = 0; i < KEYS; i++) {
@@ -309,9 +335,15 @@ static void test_a_scan_of_a_large_overlay_merges_its_runs(void **state)
     assert_int_equal(even.next, KEYS);
 }
 
-static size_t unsorted_entries(const struct generation *generation)
+static size_t unsorted_entries(struct lmdb_store *real)
 {
-    return generation->count - (generation->runs != NULL ? generation->runs->through : 0);
+    size_t count;
+
+    pthread_mutex_lock(&real->lock);
+    count = real->current->count -
+            MAX(run_through(real->current->runs), run_through(real->current->base));
+    pthread_mutex_unlock(&real->lock);
+    return count;
 }
 
 static void test_scans_between_writes_find_few_entries_unsorted(void **state)
@@ -343,7 +375,9 @@ static void test_scans_between_writes_find_few_entries_unsorted(void **state)
         }
         assert_int_equal(scan_into(f->reader, prefix, key, PAGE, &got), DKV_OK);
         assert_string_equal(got.text, wanted);
-        assert_in_range(unsorted_entries(store_of(f->store)->current), 0, 63);
+        assert_in_range(unsorted_entries(store_of(f->store)), 0, 64);
+        if (i == 700 || i == 730 || i == 6000)
+            await_committer(f, has_sorted);
     }
 }
 
@@ -378,10 +412,12 @@ static void test_the_sort_is_stable_and_tells_zeros_from_the_end_of_a_key(void *
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_many_large_values_are_committed_early),
-        cmocka_unit_test(test_large_values_that_replace_each_other_fast_are_committed_late),
-        cmocka_unit_test(test_a_bulk_load_is_committed_late_within_limits),
-        cmocka_unit_test(test_the_steps_of_a_range_delete_are_committed_together),
+        cmocka_unit_test(test_a_generation_waits_until_it_is_large),
+        cmocka_unit_test(test_a_commit_takes_a_part_of_the_last_room),
+        cmocka_unit_test(test_a_pause_of_the_writes_ends_the_wait),
+        cmocka_unit_test(test_a_store_that_may_be_full_commits_soon),
+        cmocka_unit_test_setup_teardown(test_scans_over_deleted_keys_bring_the_commit_forward,
+                                        fixture_setup, fixture_teardown),
         cmocka_unit_test(test_a_pool_gives_back_what_a_period_has_not_needed),
         cmocka_unit_test_setup_teardown(
             test_reused_memory_has_the_new_values_and_an_idle_store_frees_it, fixture_setup,

@@ -420,7 +420,7 @@ static struct image *image_new(struct fixture *f)
     /* cmocka replaces the plugin's signal handlers before each test. */
     assert_int_equal(sigaction(SIGBUS, &guard_action, NULL), 0);
     assert_int_equal(sigaction(SIGSEGV, &guard_action, NULL), 0);
-    f->options.commit_interval_ms = 60000;
+    f->options.commit_interval_ms = 3600000;
     f->options.map_size = 16 << 20;
     f->options.overlay_max = 1 << 20;
     image_make(f, image);

@@ -100,7 +100,8 @@ def test_slow_syncs():
 
     subprocess.run(["cc", "-shared", "-fPIC", "-o", WORK + "/bad_disk.so", SRCDIR + "/tests/integration/bad_disk.c"],
                    check=True)
-    with BadDiskCluster(3, "lmdb") as cluster, scraping(cluster) as prometheus:
+    conf = '[storage "lmdb"]\ncommit_interval = 1s'  # The alerts here look back only 15 s.
+    with BadDiskCluster(3, "lmdb", conf) as cluster, scraping(cluster) as prometheus:
         wait_for(lambda: len(after_a_write("increase(etcd_disk_wal_fsync_duration_seconds_count[1h]) > 20")) == 3)
         prometheus.check_that_none_has_fired()
         slow, alert = cluster.follower(), 'ALERTS{alertname="SlowSyncs",alertstate="firing"}'

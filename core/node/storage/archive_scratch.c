@@ -91,17 +91,9 @@ static void scratch_wait(struct archive_scratch *base)
 static int load_plugin(const struct conf *conf, struct scratch *s, struct dkv_error *err)
 {
     uint64_t limit = conf_settings(conf)->memory.limit_bytes;
-    /* Nothing has to survive a crash, so commits are as rare as the overlay allows.  A memory limit
-     * replaces the last option. */
-    struct conf_entry entries[] = {
-        {.key = "path", .items = &(struct conf_item){.text = s->dir}, .count = 1},
-        {.key = "commit_interval", .items = &(struct conf_item){.text = "60s"}, .count = 1},
-        {.key = "commit_ops", .items = &(struct conf_item){.text = "1000000"}, .count = 1},
-        {.key = "commit_bytes", .items = &(struct conf_item){.text = "64M"}, .count = 1}};
-    struct conf_section section = {.kind = "storage",
-                                   .name = "lmdb",
-                                   .entries = entries,
-                                   .count = sizeof(entries) / sizeof(entries[0]) - (limit != 0)};
+    struct conf_entry path = {
+        .key = "path", .items = &(struct conf_item){.text = s->dir}, .count = 1};
+    struct conf_section section = {.kind = "storage", .name = "lmdb", .entries = &path, .count = 1};
     const char *folder = conf_plugin_dir(conf);
     int status = plugin_load(folder, section.name, DKV_PLUGIN_STORAGE, &s->plugin, err);
 

@@ -9,6 +9,7 @@ lmdb_sources = plugins/storage/lmdb/lmdb.c plugins/storage/lmdb/store.h \
     plugins/storage/lmdb/audit.c plugins/storage/lmdb/audit.h \
     plugins/storage/lmdb/chunk.c plugins/storage/lmdb/chunk.h plugins/storage/lmdb/file.c \
     plugins/storage/lmdb/schedule.c plugins/storage/lmdb/schedule.h \
+    plugins/storage/lmdb/spill.c plugins/storage/lmdb/spill.h \
     plugins/storage/lmdb/readahead.c plugins/storage/lmdb/readahead.h \
     plugins/storage/lmdb/cursor.c plugins/storage/lmdb/cursor.h \
     plugins/storage/lmdb/long_key.h plugins/storage/lmdb/long_read.c plugins/storage/lmdb/long_write.c \
@@ -56,6 +57,9 @@ tests_conformance_test_lmdb_pages_LDADD = $(lmdb_test_libs)
 check_PROGRAMS += tests/conformance/test_lmdb_costs
 tests_conformance_test_lmdb_costs_CPPFLAGS = $(liblmdbtest_a_CPPFLAGS)
 tests_conformance_test_lmdb_costs_LDADD = $(lmdb_test_libs)
+check_PROGRAMS += tests/conformance/test_lmdb_spill
+tests_conformance_test_lmdb_spill_CPPFLAGS = $(liblmdbtest_a_CPPFLAGS)
+tests_conformance_test_lmdb_spill_LDADD = $(lmdb_test_libs)
 check_PROGRAMS += tests/conformance/test_lmdb_crash
 tests_conformance_test_lmdb_crash_CPPFLAGS = $(liblmdbtest_a_CPPFLAGS)
 tests_conformance_test_lmdb_crash_LDADD = $(lmdb_test_libs)

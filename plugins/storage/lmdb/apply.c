@@ -32,9 +32,6 @@ static bool has_room(const struct lmdb_store *store, size_t cost, size_t count)
 
     if (store->failure == DKV_ENOSPC)
         limit = (cost <= count * SMALL ? 2 : 1) * store->options.overlay_max;
-    else if (store->current->count > 0 &&
-             schedule_touches_too_much(store, store->current->used + count))
-        return false;
     return held == 0 || held + cost <= limit;
 }
 
@@ -48,16 +45,16 @@ static int insert(struct lmdb_store *store, const struct dkv_apply *apply)
     if (status != DKV_OK)
         return status;
     store->sequence += apply->count;
-    current->range_deletes += schedule_range_deletes(apply);
     fault_point("staged");
     gate_close(store);
     generation_publish(current, apply->index);
     store->applied = apply->index;
     gate_open(store);
-    if (current->count == 0)
+    if (apply->count == 0)
         return DKV_OK;
+    current->written_ms = store__now_ms();
     if (was_empty)
-        current->born_ms = store__now_ms();
+        current->born_ms = current->looked_ms = current->written_ms;
     if (schedule_due_ms(store) < store->wake_ms) {
         store->wake_ms = 0;
         pthread_cond_signal(&store->wake);

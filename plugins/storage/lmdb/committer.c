@@ -23,8 +23,11 @@
 #include "write.h"
 
 #define RETRY_MS        1000 /* after ENOSPC */
+#define SORT_MS         500
+#define SORT_UNSCANNED  2048 /* More writes than this in SORT_MS are sorted only for scans. */
+#define RELEASE_BYTES   (4u << 20)
 #define TRIM_MS         2000
-#define RESERVE_COMMITS 16 /* that the reserve holds, up to its maximum */
+#define RESERVE_SECONDS 16 /* of writes that the reserve holds, up to its maximum */
 #define PAGE            4096u
 
 uint64_t store__now_ms(void)
@@ -58,13 +61,17 @@ static bool leaves_room(const struct lmdb_store *store, const struct generation 
     return env_has_room_for(&store->env, bytes);
 }
 
-/* LMDB takes the pages that a commit has freed only two commits later, and the next one may need them. */
-static int pages_release(struct lmdb_store *store)
+/* LMDB takes the pages that a commit has freed only two commits later.  An empty one in between keeps
+ * a large commit from growing the file, and any from running out of space. */
+static int pages_release(struct lmdb_store *store, const struct generation *generation)
 {
+    bool is_large = generation->live_bytes + (uint64_t)generation->used * PAGE >= RELEASE_BYTES &&
+                    atomic_load(&store->env.free_bytes) >= RELEASE_BYTES;
     struct env_state state = {.index = store->committed, .active = store->active};
     int code;
 
-    if (store->failure == DKV_OK && env_has_room_for(&store->env, 2 * store->env.disk_reserve))
+    if (!is_large && store->failure == DKV_OK &&
+        env_has_room_for(&store->env, 2 * store->env.disk_reserve))
         return 0;
     code = env_write(&store->env, &(struct write){.state = &state});
     env_measure(&store->env);
@@ -85,15 +92,6 @@ void committer_set_limits(struct lmdb_store *store)
         store->options.commit_bytes < limit / 2 ? store->options.commit_bytes : limit / 2;
 }
 
-/* An estimate: each key may take a page or replace one, but the tree has only so many.  Deletes
- * come in ranges, and free more pages than they take. */
-static uint64_t commit_bytes(const struct lmdb_store *store, const struct generation *generation)
-{
-    uint64_t pages = (uint64_t)generation->live_puts * PAGE, tree = env_used_bytes(&store->env);
-
-    return generation->live_bytes + (pages < tree ? pages : tree);
-}
-
 static void announce_commit(const struct dkv_host *host, uint64_t index)
 {
     if (host != NULL && host->size > offsetof(struct dkv_host, before_commit) &&
@@ -101,18 +99,46 @@ static void announce_commit(const struct dkv_host *host, uint64_t index)
         host->before_commit(host->ctx, index);
 }
 
+static void wait_until(struct lmdb_store *store, uint64_t ms)
+{
+    struct timespec until = {.tv_sec = (time_t)(ms / 1000), .tv_nsec = (long)(ms % 1000) * 1000000};
+
+    (void)pthread_cond_timedwait(&store->wake, &store->lock, &until);
+}
+
+struct commit_pacer {
+    struct pacer base;
+    struct lmdb_store *store;
+    uint64_t step_began_ms;
+};
+
+static void pace(struct pacer *base, uint64_t part, uint64_t whole)
+{
+    struct commit_pacer *pacer = (struct commit_pacer *)base;
+    struct lmdb_store *store = pacer->store;
+    uint64_t due_ms;
+
+    pthread_mutex_lock(&store->lock);
+    while ((due_ms = schedule_step_ms(store, pacer->step_began_ms, part, whole)) > store__now_ms())
+        wait_until(store, due_ms);
+    pthread_mutex_unlock(&store->lock);
+    pacer->step_began_ms = store__now_ms();
+}
+
 static int commit(struct lmdb_store *store, const struct generation *generation)
 {
     struct env_state state = {.index = generation->index, .active = store->active};
-    struct write write = {.content = state.active, .generation = generation, .state = &state};
+    struct commit_pacer pacer = {.base.step = pace, .store = store};
+    struct write write = {
+        .content = state.active, .generation = generation, .state = &state, .pacer = &pacer.base};
+    uint64_t seconds = 1 + (generation->written_ms - generation->born_ms) / 1000;
     int code;
 
-    code = pages_release(store);
+    code = pages_release(store, generation);
     if (code == 0 && !leaves_room(store, generation))
         code = ENOSPC;
     if (code != 0)
         return code;
-    env_extend(&store->env, commit_bytes(store, generation));
     announce_commit(store->host, generation->index);
     fault_point("begin");
     code = env_write(&store->env, &write);
@@ -120,7 +146,7 @@ static int commit(struct lmdb_store *store, const struct generation *generation)
         return code;
     readahead_fit(&store->env, store->options.overlay_max);
     /* The reserve limits the overlay, so it has to grow with the write rate too. */
-    env_grow_reserve(&store->env, RESERVE_COMMITS * (uint64_t)generation->bytes);
+    env_grow_reserve(&store->env, RESERVE_SECONDS * (uint64_t)generation->bytes / seconds);
     env_measure(&store->env);
     return 0;
 }
@@ -257,24 +283,20 @@ static bool wants_commit(const struct lmdb_store *store, uint64_t now_ms)
     return store->stop || store->pressed || now_ms >= schedule_due_ms(store);
 }
 
-static void wait_until(struct lmdb_store *store, uint64_t ms)
-{
-    struct timespec until = {.tv_sec = (time_t)(ms / 1000), .tv_nsec = (long)(ms % 1000) * 1000000};
-
-    (void)pthread_cond_timedwait(&store->wake, &store->lock, &until);
-}
-
 static void rest(struct lmdb_store *store)
 {
     bool may_commit = !store->paused && store->failure == DKV_OK && store->current->count != 0;
     uint64_t until = may_commit ? schedule_due_ms(store) : UINT64_MAX;
     uint64_t look_ms = store__now_ms() + RETRY_MS;
 
-    /* Scans end a bulk load without a signal. */
+    /* Scans bring a commit forward without a signal. */
     if ((may_commit || store->snapshots != NULL || !chunk_pool_is_empty(&store->pool) ||
          atomic_load(&store->env.disk_full)) &&
         look_ms < until)
         until = look_ms;
+    if (may_commit && store->current->count > run_through(store->current->base) &&
+        store->current->looked_ms + SORT_MS < until)
+        until = store->current->looked_ms + SORT_MS;
     store->wake_ms = until;
     if (until == UINT64_MAX)
         pthread_cond_wait(&store->wake, &store->lock);
@@ -307,10 +329,11 @@ static bool round_go(struct lmdb_store *store)
     return true;
 }
 
-/* Somebody else may have made room on the disk, and nothing is committed where values are refused. */
+/* Somebody else may fill the disk or make room on it between two commits. */
 static void look_at_disk(struct lmdb_store *store)
 {
-    if (store->paused || !atomic_load(&store->env.disk_full) || store__now_ms() < store->look_ms)
+    if (store->paused || store__now_ms() < store->look_ms ||
+        (store->current->count == 0 && !atomic_load(&store->env.disk_full)))
         return;
     store->look_ms = store__now_ms() + RETRY_MS;
     store->busy = true;
@@ -319,6 +342,34 @@ static void look_at_disk(struct lmdb_store *store)
     pthread_mutex_lock(&store->lock);
     store->busy = false;
     pthread_cond_broadcast(&store->settled);
+}
+
+/* False: there was nothing to do, and the lock was held throughout. */
+static bool sort_overlay(struct lmdb_store *store)
+{
+    struct generation *current = store->current;
+    const struct entry *newest = current->newest;
+    size_t count = current->count, added = count - current->looked_count;
+    struct run *old = current->base, *base;
+
+    if (count == run_through(old) || store__now_ms() < current->looked_ms + SORT_MS)
+        return false;
+    current->looked_ms = store__now_ms();
+    current->looked_count = count;
+    if (!atomic_exchange(&current->is_scanned, false) && added > SORT_UNSCANNED)
+        return false;
+    (void)generation_ref(current); /* A restore may retire it meanwhile. */
+    pthread_mutex_unlock(&store->lock);
+    base = base_new(old, newest, count);
+    pthread_mutex_lock(&store->lock);
+    if (base != NULL) {
+        gate_close(store);
+        current->base = base;
+        gate_open(store);
+        base_unref(old);
+    }
+    generation_unref(current);
+    return true;
 }
 
 static void trim_pool(struct lmdb_store *store)
@@ -348,6 +399,8 @@ static void *committer_main(void *context)
         look_at_disk(store);
         trim_pool(store);
         went = round_go(store);
+        if (!went && sort_overlay(store))
+            continue;
         if (rewrite_step(store) || (went && store->failure == DKV_OK))
             continue;
         if (store->stop)

@@ -4,7 +4,7 @@
 #include "readahead.h"
 #include "value.h"
 
-enum { WINDOW_MAX = 128 };
+enum { WINDOW_MAX = 128, PREFETCH_NODES = 16 };
 
 static bool bad_layout(const struct cursor *cursor, const struct level *level)
 {
@@ -106,6 +106,18 @@ bool cursor_seek_forward(struct cursor *cursor, struct dkv_slice key, bool *is_f
         depth--;
     return level_search(cursor, &cursor->levels[depth], key, is_found_out) &&
            descend(cursor, depth + 1, key, is_found_out);
+}
+
+bool cursor_announce(struct cursor *cursor, struct dkv_slice key, unsigned depth)
+{
+    const struct level *level = &cursor->levels[depth];
+    bool is_found;
+
+    for (unsigned i = 0; i <= depth; i++)
+        if (!level_open(cursor, i) || !level_search(cursor, &cursor->levels[i], key, &is_found))
+            return false;
+    readahead_nodes(cursor->view->env, &level->page, level->index, level->index + 1);
+    return true;
 }
 
 static bool key_at(const struct page *page, uint32_t index, struct dkv_slice *key_out)
@@ -217,6 +229,24 @@ static void read_values_ahead(struct cursor *cursor, struct level *leaf)
     cursor->announced_leaf = next.number;
 }
 
+/* Each page lies elsewhere in memory, so a walk would wait for the header of each.  GCC drops
+ * the call of a function that only prefetches. */
+static inline __attribute__((always_inline)) void prefetch_pages(const struct map *map,
+                                                                 const struct level *leaf)
+{
+    const struct level *parent = leaf - 1;
+    struct node node;
+
+    if (parent->index + 1 < parent->page.count &&
+        page_node(&parent->page, parent->index + 1, &node) && node_child(&node) < map->pages)
+        __builtin_prefetch(map->base + node_child(&node) * map->page_size);
+    for (uint32_t i = 0; i < leaf->page.count && i < PREFETCH_NODES; i++) {
+        if (page_node(&leaf->page, i, &node) && node.flags == NODE_OVERFLOW &&
+            load_u64(node.data) < map->pages)
+            __builtin_prefetch(map->base + load_u64(node.data) * map->page_size);
+    }
+}
+
 /* The path is verified first: a branch with a wrong count would hide its last children. */
 static bool step_leaf(struct cursor *cursor, bool is_backward, bool *has_moved_out)
 {
@@ -268,8 +298,12 @@ bool cursor_row(struct cursor *cursor, struct row *row_out)
     if (cursor->tree->depth == 0)
         return true;
     leaf = cursor_leaf(cursor);
-    if (leaf->index >= leaf->page.count && !step_leaf(cursor, false, &has_row))
-        return false;
+    if (leaf->index >= leaf->page.count) {
+        if (!step_leaf(cursor, false, &has_row))
+            return false;
+        if (has_row && cursor->tree->overflow_pages > 0)
+            prefetch_pages(&cursor->view->map, leaf);
+    }
     if (has_row && cursor->tree->overflow_pages > 0)
         read_values_ahead(cursor, leaf);
     return !has_row || row_read(cursor, leaf, leaf->index, row_out);

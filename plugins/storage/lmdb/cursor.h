@@ -47,6 +47,9 @@ bool cursor_seek(struct cursor *cursor, struct dkv_slice key, bool *is_found_out
 /* The same from a verified position at or before `key`; keeps the pages that both paths share. */
 bool cursor_seek_forward(struct cursor *cursor, struct dkv_slice key, bool *is_found_out);
 
+/* Starts to read what the key's node in the page at `depth` points to.  It leaves no position. */
+bool cursor_announce(struct cursor *cursor, struct dkv_slice key, unsigned depth);
+
 /* Verifies every page of the path. */
 bool cursor_verify(struct cursor *cursor);
 

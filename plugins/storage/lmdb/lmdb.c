@@ -27,10 +27,6 @@ static int lmdb_check(const void *values, struct dkv_error *err)
 
     if (options->path == NULL || options->path[0] == '\0')
         return error_set(err, DKV_EINVAL, "path is not set");
-    if (options->commit_bytes > options->overlay_max)
-        return error_set(err, DKV_EINVAL, "commit_bytes (%llu) is above overlay_max (%llu)",
-                         (unsigned long long)options->commit_bytes,
-                         (unsigned long long)options->overlay_max);
     return DKV_OK;
 }
 
@@ -232,24 +228,24 @@ static const struct dkv_option options[] = {
     {.name = "commit_interval",
      .type = DKV_OPTION_DURATION,
      FIELD(commit_interval_ms),
-     .fallback = "1s",
+     .fallback = "1m",
      .min = 1,
-     .max = 60000,
-     .help = "how long a write stays in memory and the log only; eight times that in a bulk load"},
+     .max = 3600000,
+     .help = "how long a write stays in memory and the log until its commit begins"},
     {.name = "commit_bytes",
      .type = DKV_OPTION_SIZE,
      FIELD(commit_bytes),
-     .fallback = "16M",
+     .fallback = "64M",
      .min = 4096,
      .max = INT64_MAX,
-     .help = "commit earlier when this much has been written, except in a bulk load"},
+     .help = "commit earlier when this much has been written, or half of overlay_max"},
     {.name = "commit_ops",
      .type = DKV_OPTION_INT,
      FIELD(commit_ops),
-     .fallback = "32768",
+     .fallback = "1000000",
      .min = 1,
      .max = 10000000,
-     .help = "commit earlier after this many writes, except in a bulk load"},
+     .help = "commit earlier after this many writes"},
     {.name = "overlay_max",
      .type = DKV_OPTION_SIZE,
      FIELD(overlay_max),

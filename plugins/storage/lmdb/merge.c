@@ -2,22 +2,26 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "guard.h"
 #include "long_key.h"
 #include "value.h"
 
+enum { PREFETCH_ENTRIES = 2, CACHE_LINE_BYTES = 64 };
+
+static struct merge_source source_note(struct generation *generation)
+{
+    return (struct merge_source){generation_ref(generation), base_ref(generation->base),
+                                 generation->runs, generation->newest, generation->count};
+}
+
 void merge_note(struct merge *merge, const struct lmdb_store *store)
 {
     *merge = (struct merge){0};
-    merge->generations[0] = generation_ref(store->current);
-    merge->newest[0] = store->current->newest;
-    merge->runs[0] = store->current->runs;
-    if (store->committing != NULL) {
-        merge->generations[1] = generation_ref(store->committing);
-        merge->newest[1] = store->committing->newest;
-        merge->runs[1] = store->committing->runs;
-    }
+    merge->sources[0] = source_note(store->current);
+    if (store->committing != NULL)
+        merge->sources[1] = source_note(store->committing);
 }
 
 /* By key, and of one key the newest first. */
@@ -58,6 +62,12 @@ static const struct entry *heap_pop(struct merge *merge)
     struct merge_item *top = &merge->heap[0];
     const struct entry *entry = top->entry;
 
+    /* Entries lie in the order of their arrival, so each one would miss the cache. */
+    if (top->next != top->end && top->end - top->next > PREFETCH_ENTRIES) {
+        __builtin_prefetch(&top->next[PREFETCH_ENTRIES]->value_len);
+        __builtin_prefetch((const char *)&top->next[PREFETCH_ENTRIES]->value_len +
+                           CACHE_LINE_BYTES);
+    }
     if (top->next != top->end && has_prefix(entry_key(*top->next), merge->prefix))
         top->entry = *top->next++;
     else
@@ -100,16 +110,22 @@ static int heap_fill(struct merge *merge, struct dkv_slice after)
     int status = DKV_OK;
 
     for (int i = 0; i < 2; i++) {
-        const struct run *run = merge->runs[i];
-        const struct entry *entry = merge->newest[i], *sorted = run != NULL ? run->newest : NULL;
+        const struct merge_source *source = &merge->sources[i];
+        const struct run *run = source->runs;
+        const struct entry *entry = source->newest;
+        size_t in_base = run_through(source->base);
+        size_t unsorted = source->count - MAX(run_through(run), in_base);
 
-        for (; entry != sorted && status == DKV_OK; entry = entry->previous) {
+        for (; unsorted > 0 && status == DKV_OK; unsorted--, entry = entry->previous) {
             if (has_prefix(entry_key(entry), merge->prefix) &&
                 key_compare(entry_key(entry), after) > 0)
                 status = heap_add(merge, (struct merge_item){.entry = entry});
         }
-        for (; run != NULL && status == DKV_OK; run = run->older)
+        /* An entry that is in a run and in the base is passed like an older one of its key. */
+        for (; run_through(run) > in_base && status == DKV_OK; run = run->older)
             status = heap_add_run(merge, run, after);
+        if (source->base != NULL && status == DKV_OK)
+            status = heap_add_run(merge, source->base, after);
     }
     for (size_t at = merge->count / 2; at-- > 0;)
         heap_sink(merge, at);
@@ -260,13 +276,16 @@ static bool overlay_is_next(const struct merge *merge)
            key_compare(entry_key(merge->heap[0].entry), merge->file_key) <= 0;
 }
 
-/* A commit removes them, so they count towards the scans that bring it forward. */
-static void pass_tombstone(struct merge *merge)
+/* Only a commit removes them, so scans that pass many bring it forward. */
+static void pass_tombstone(struct merge *merge, const struct entry *entry)
 {
-    enum { TOMBSTONES_PER_SCAN = 1024 };
+    enum { MANY = 64 };
+    const struct entry *committing = merge->sources[1].newest;
 
-    if (++merge->tombstones % TOMBSTONES_PER_SCAN == 0)
-        atomic_fetch_add_explicit(&merge->generations[0]->scans, 1, memory_order_relaxed);
+    if ((committing == NULL || entry->sequence > committing->sequence) &&
+        ++merge->tombstones % MANY == 0)
+        atomic_fetch_add_explicit(&merge->sources[0].generation->passed_tombstones, MANY,
+                                  memory_order_relaxed);
 }
 
 static int next(struct merge *merge, struct dkv_slice *key_out, struct dkv_slice *value_out)
@@ -282,7 +301,7 @@ static int next(struct merge *merge, struct dkv_slice *key_out, struct dkv_slice
         if (status != DKV_OK)
             return status;
         if (entry->kind == DKV_DELETE) {
-            pass_tombstone(merge);
+            pass_tombstone(merge, entry);
             continue;
         }
         *key_out = entry_key(entry);
@@ -327,8 +346,10 @@ int merge_next(struct merge *merge, struct dkv_slice *key_out, struct dkv_slice 
 
 void merge_end(struct merge *merge)
 {
-    generation_unref(merge->generations[0]);
-    generation_unref(merge->generations[1]);
+    for (int i = 0; i < 2; i++) {
+        base_unref(merge->sources[i].base);
+        generation_unref(merge->sources[i].generation);
+    }
     free(merge->heap);
     free(merge->long_walk);
     *merge = (struct merge){0};

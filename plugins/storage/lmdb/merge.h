@@ -18,10 +18,17 @@ struct merge_item {
 /* What merge_next() gives of each value. */
 enum merge_output { MERGE_VALUES, MERGE_HEADS, MERGE_SIZES };
 
+/* A generation as it was at merge_note(). */
+struct merge_source {
+    struct generation *generation; /* a reference, like `base`; or NULL */
+    struct run *base;
+    const struct run *runs;
+    const struct entry *newest;
+    size_t count;
+};
+
 struct merge {
-    struct generation *generations[2]; /* references */
-    const struct entry *newest[2];
-    const struct run *runs[2];
+    struct merge_source sources[2]; /* the current one first */
     struct merge_item *heap;
     size_t count, capacity;
     size_t tombstones; /* that were passed */

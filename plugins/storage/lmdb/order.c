@@ -1,6 +1,8 @@
 #include "order.h"
 
+#include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 enum {
     DIGIT_BYTES = 7,
@@ -124,40 +126,50 @@ bool changes_sort(struct change *changes, size_t count)
 
 /* --- runs --- */
 
-static size_t through(const struct run *run)
+/* Gives `count` entries that end with `newest`, in key order.  NULL: out of memory. */
+static struct change *sort_entries(const struct entry *newest, size_t count)
 {
-    return run != NULL ? run->through : 0;
+    struct change *changes = malloc(count * sizeof(*changes));
+
+    if (changes == NULL)
+        return NULL;
+    for (size_t i = count; i-- > 0; newest = newest->previous)
+        changes[i].entry = newest;
+    if (changes_sort(changes, count))
+        return changes;
+    free(changes);
+    return NULL;
 }
 
-static void keep_newest(struct run *run, const struct change *sorted, size_t count)
+static bool is_replaced(const struct change *sorted, size_t count, size_t i)
 {
-    for (size_t i = 0; i < count; i++) {
-        const struct entry *entry = sorted[i].entry;
+    return i + 1 < count && sorted[i].digit == sorted[i + 1].digit &&
+           key_compare(entry_key(sorted[i].entry), entry_key(sorted[i + 1].entry)) == 0;
+}
 
-        if (i + 1 == count || sorted[i].digit != sorted[i + 1].digit ||
-            key_compare(entry_key(entry), entry_key(sorted[i + 1].entry)) != 0)
-            run->entries[run->count++] = entry;
-    }
+/* How many entries this run, the older ones and the base cover. */
+static size_t covered(const struct generation *generation, const struct run *run)
+{
+    return MAX(run_through(run), run_through(generation->base));
 }
 
 static const struct run *run_new(struct generation *generation, struct chunk_pool *pool,
-                                 const struct run *older, size_t count)
+                                 const struct run *older, size_t total)
 {
-    struct change *changes = malloc(count * sizeof(*changes));
-    const struct entry *entry = generation->staged;
+    size_t count = total - covered(generation, older);
+    struct change *sorted = sort_entries(generation->staged, count);
     struct run *run = NULL;
 
-    if (changes == NULL)
-        return generation->runs;
-    for (size_t i = count; i-- > 0; entry = entry->previous)
-        changes[i].entry = entry;
-    if (changes_sort(changes, count))
+    if (sorted != NULL)
         run = chunks_allocate(&generation->chunks, pool, sizeof(*run) + count * sizeof(uint64_t));
     if (run != NULL) {
-        *run = (struct run){older, generation->staged, through(older) + count, 0};
-        keep_newest(run, changes, count);
+        *run = (struct run){.older = older, .through = total};
+        for (size_t i = 0; i < count; i++) {
+            if (!is_replaced(sorted, count, i))
+                run->entries[run->count++] = sorted[i].entry;
+        }
     }
-    free(changes);
+    free(sorted);
     return run != NULL ? run : generation->runs;
 }
 
@@ -165,23 +177,22 @@ static const struct run *run_new(struct generation *generation, struct chunk_poo
 const struct run *runs_extend(struct generation *generation, struct chunk_pool *pool)
 {
     size_t total = generation->count + generation->staged_count;
-    size_t shortest = atomic_load(&generation->scans) > 0 ? RUN_SHORT : RUN_LONG;
+    size_t shortest = atomic_load(&generation->is_scanned) ? RUN_SHORT : RUN_LONG;
 
     for (size_t length = RUN_LONG; length >= shortest; length /= RUN_GROWTH) {
         const struct run *older = generation->runs;
 
-        while (older != NULL && older->through - through(older->older) < length)
+        while (older != NULL &&
+               covered(generation, older) - covered(generation, older->older) < length)
             older = older->older;
-        if (total - through(older) >= length)
-            return run_new(generation, pool, older, total - through(older));
+        if (total - covered(generation, older) >= length)
+            return run_new(generation, pool, older, total);
     }
     return generation->runs;
 }
 
-size_t run_seek(const struct run *run, struct dkv_slice key)
+static size_t seek_between(const struct run *run, size_t low, size_t high, struct dkv_slice key)
 {
-    size_t low = 0, high = run->count;
-
     while (low < high) {
         size_t middle = low + (high - low) / 2;
 
@@ -191,4 +202,71 @@ size_t run_seek(const struct run *run, struct dkv_slice key)
             high = middle;
     }
     return low;
+}
+
+size_t run_seek(const struct run *run, struct dkv_slice key)
+{
+    return seek_between(run, 0, run->count, key);
+}
+
+/* --- the base run --- */
+
+/* Each comparison misses the cache, so the search strides by the mean distance of the new keys. */
+static void base_fill(struct run *base, const struct run *old, const struct change *sorted,
+                      size_t count)
+{
+    size_t stride = old->count / count + 1, from = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        struct dkv_slice key = entry_key(sorted[i].entry);
+        size_t to = from;
+
+        if (is_replaced(sorted, count, i))
+            continue;
+        while (to + stride < old->count &&
+               key_compare(entry_key(old->entries[to + stride]), key) < 0)
+            to += stride;
+        to = seek_between(old, to, MIN(to + stride, old->count), key);
+        while (from < to)
+            base->entries[base->count++] = old->entries[from++];
+        if (from < old->count && key_compare(entry_key(old->entries[from]), key) == 0)
+            from++;
+        base->entries[base->count++] = sorted[i].entry;
+    }
+    while (from < old->count)
+        base->entries[base->count++] = old->entries[from++];
+}
+
+struct run *base_new(const struct run *old, const struct entry *newest, size_t count)
+{
+    static const struct run empty;
+    size_t added = count - run_through(old);
+    struct change *sorted;
+    struct run *base;
+
+    assert(count > run_through(old));
+    old = old != NULL ? old : &empty;
+    sorted = sort_entries(newest, added);
+    if (sorted == NULL)
+        return NULL;
+    base = malloc(sizeof(*base) + (old->count + added) * sizeof(uint64_t));
+    if (base != NULL) {
+        *base = (struct run){.through = count, .refs = 1};
+        base_fill(base, old, sorted, added);
+    }
+    free(sorted);
+    return base;
+}
+
+struct run *base_ref(struct run *base)
+{
+    if (base != NULL)
+        (void)atomic_fetch_add_explicit(&base->refs, 1, memory_order_relaxed);
+    return base;
+}
+
+void base_unref(struct run *base)
+{
+    if (base != NULL && atomic_fetch_sub_explicit(&base->refs, 1, memory_order_acq_rel) == 1)
+        free(base);
 }

@@ -38,6 +38,7 @@ void generation_unref(struct generation *generation)
     if (generation == NULL ||
         atomic_fetch_sub_explicit(&generation->refs, 1, memory_order_acq_rel) != 1)
         return;
+    base_unref(generation->base);
     chunks_free(generation->chunks);
     free(generation->slots);
     free(generation->grown);

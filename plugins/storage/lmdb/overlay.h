@@ -37,20 +37,24 @@ struct slot {
 
 struct generation {
     atomic_uint refs;
-    atomic_size_t scans; /* Any reader counts them. */
-    uint64_t index;      /* the newest applied index in it */
-    uint64_t born_ms;    /* when the first mutation came; 0 = none yet */
+    atomic_bool is_scanned;          /* since the committer's last look; any reader sets it */
+    atomic_size_t passed_tombstones; /* by scans */
+    uint64_t index;                  /* the newest applied index in it */
+    uint64_t born_ms;                /* when the first mutation came; 0 = none yet */
+    uint64_t written_ms;             /* when the last one came */
+    uint64_t looked_ms;              /* when the committer last thought of a new base run */
+    size_t looked_count;             /* `count` at that time */
     struct slot *slots;
-    size_t capacity;      /* a power of two, or 0 */
-    size_t used;          /* distinct keys */
-    size_t count;         /* published mutations */
-    size_t bytes;         /* of memory, roughly */
-    size_t live_puts;     /* keys whose newest entry has a value, which a commit writes */
-    size_t live_bytes;    /* of their entries */
-    size_t range_deletes; /* of `count`: the mutations of entries that deleted many keys */
+    size_t capacity;   /* a power of two, or 0 */
+    size_t used;       /* distinct keys */
+    size_t count;      /* published mutations */
+    size_t bytes;      /* of memory, roughly */
+    size_t live_puts;  /* keys whose newest entry has a value, which a commit writes */
+    size_t live_bytes; /* of their entries */
     const struct entry *newest;
     const struct entry *staged;           /* what generation_publish() will make visible */
     const struct run *runs, *staged_runs; /* order.h; they go with `newest` and `staged` */
+    struct run *base;                     /* order.h; a reference, or NULL */
     size_t staged_count;
     size_t staged_bytes;
     struct slot *grown; /* the table that replaces `slots` once all are migrated */

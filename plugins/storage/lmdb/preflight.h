@@ -11,8 +11,9 @@
 #include "view.h"
 #include "write.h"
 
-bool preflight_changes(const struct view *view, unsigned content, const struct change *changes,
-                       size_t count);
+/* The changes are sorted.  It also sets their `dirty_bytes` and `is_past_end`. */
+bool preflight_changes(const struct view *view, unsigned content, struct change *changes,
+                       size_t count, struct pacer *pacer);
 bool preflight_clear(const struct view *view, unsigned content);
 
 #endif

@@ -228,7 +228,7 @@ static int scan_run(struct dkv_reader *base, struct dkv_scan *scan, enum merge_o
     pthread_mutex_lock(&reader->lock);
     merge_note(&merge, store);
     merge.output = output;
-    atomic_fetch_add_explicit(&store->current->scans, 1, memory_order_relaxed);
+    atomic_store_explicit(&store->current->is_scanned, true, memory_order_relaxed);
     fault_point("pairing");
     content = store->active;
     code = begin_reading(reader);

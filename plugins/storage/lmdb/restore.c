@@ -11,10 +11,9 @@
 
 #include "aside.h"
 #include "fault.h"
-#include "schedule.h"
 #include "write.h"
 
-enum { IN_ORDER_BYTES = 512 << 10, IN_ORDER_US = 20 * 1000 };
+enum { IN_ORDER_BYTES = 4 << 20, UNORDERED_BYTES = 16 << 20 };
 
 struct lmdb_restore {
     struct dkv_restore base;
@@ -22,8 +21,7 @@ struct lmdb_restore {
     struct generation *batch;
     struct chunk_pool pool; /* Each batch reuses the memory of the one before. */
     unsigned target;
-    bool is_unordered;         /* the keys of some chunk were */
-    uint64_t fastest_flush_us; /* 0: there was none */
+    bool is_unordered; /* the keys of some chunk were */
 };
 
 static int database_clear(struct lmdb_store *store, unsigned which)
@@ -76,8 +74,9 @@ int lmdb_restore_open(struct dkv_store *base, uint64_t index, struct dkv_restore
 
 static int flush(struct lmdb_store *store, struct lmdb_restore *restore)
 {
-    struct write write = {.content = restore->target, .generation = restore->batch};
-    uint64_t began_us = commit_times_now_us(), spent_us;
+    struct write write = {.content = restore->target,
+                          .generation = restore->batch,
+                          .appends = !restore->is_unordered};
     struct generation *fresh;
     int code;
 
@@ -92,26 +91,18 @@ static int flush(struct lmdb_store *store, struct lmdb_restore *restore)
         generation_unref(fresh);
         return lmdb_status(code);
     }
-    spent_us = commit_times_now_us() - began_us;
-    if (restore->fastest_flush_us == 0 || spent_us < restore->fastest_flush_us)
-        restore->fastest_flush_us = spent_us;
     chunk_pool_collect(&restore->pool, &restore->batch->chunks);
     generation_unref(restore->batch);
     restore->batch = fresh;
     return DKV_OK;
 }
 
-/* The sync of a large transaction holds up the log on the same disk.  Small ones write no more pages if
- * the keys come in order; otherwise they would write the same pages again and again. */
+/* Unless the keys come in order, small transactions would write the same pages again and again. */
 static bool is_due(const struct lmdb_store *store, const struct lmdb_restore *restore)
 {
-    /* If even the fastest sync is slow, their number sets the speed. */
-    uint64_t in_order_bytes = IN_ORDER_BYTES * (1 + restore->fastest_flush_us / IN_ORDER_US);
-
     return restore->batch->bytes >= store->options.commit_bytes ||
            restore->batch->bytes >= store->env.disk_reserve_max / 4 ||
-           (restore->is_unordered && schedule_touches_too_much(store, restore->batch->count)) ||
-           (restore->batch->bytes >= in_order_bytes && !restore->is_unordered);
+           restore->batch->bytes >= (restore->is_unordered ? UNORDERED_BYTES : IN_ORDER_BYTES);
 }
 
 int lmdb_restore_write(struct dkv_restore *base, struct dkv_restore_write *write)

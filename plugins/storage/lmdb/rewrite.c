@@ -189,7 +189,7 @@ void rewrite_follow(struct lmdb_store *store, const struct generation *committed
         (w->phase != REWRITE_COPY && w->phase != REWRITE_INSTALL))
         return;
     /* A copy that is twice as fast as the writes ends, even if they all add keys ahead of it. */
-    w->due_bytes = w->successor->bytes + 2 * (uint64_t)committed->live_bytes;
+    w->due_bytes += 2 * (uint64_t)committed->live_bytes;
     pthread_mutex_unlock(&store->lock);
     status = successor_follow(w->successor, store, committed);
     pthread_mutex_lock(&store->lock);

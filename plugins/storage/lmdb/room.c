@@ -136,7 +136,7 @@ void env_extend(const struct env *env, uint64_t bytes)
     uint64_t from = atomic_load(&env->file_bytes), unused = atomic_load(&env->free_bytes);
     mdb_filehandle_t fd;
 
-    bytes = bytes > unused / 2 ? bytes - unused / 2 : 0;
+    bytes = bytes > unused ? bytes - unused : 0;
     /* The estimate may be high, so it takes nothing of the disk beyond the reserve. */
     if (bytes < READ_AHEAD || mdb_env_get_fd(env->mdb, &fd) != 0 ||
         bytes + env->disk_reserve / KEPT_SHARE > taken_bytes(fd, from) ||

@@ -1,121 +1,83 @@
-/* A commit rewrites every page that it touches, and the Raft log waits for the same disk. Waiting
- * saves writes where many keys share a page, and only makes the burst longer where they do not. */
+/* A commit rewrites every page that it touches, so the more keys it has, the less each one costs.
+ * The Raft log keeps them durable meanwhile. */
 #include "schedule.h"
 
+#include <sys/param.h>
+
 enum {
-    LARGE_VALUE_BYTES = 2048, /* From about here on, a value has pages of its own. */
-    LARGE_INTERVAL_SHARE = 5,
-    LARGE_BYTES_SHARE = 8,
-    HOT_BYTES_SHARE = 4,
-    HOT_REPLACED_SHARE = 64,
-    BULK_KEYS = 4096,
-    BULK_SCANS = 512,
-    BULK_INTERVALS = 8,
-    BULK_GROWTH = 4, /* A generation this many times the tree's size is worth its rewrite. */
+    SOON_MS = 1000,
+    PAUSE_SHARE = 60, /* of commit_interval */
+    TREE_BYTES_MIN = 2 << 20,
+    TREE_MULTIPLE = 4,      /* A generation this many times the tree's size is worth its rewrite. */
+    TOMBSTONES_PER_KEY = 16 /* Scans pass about so many in the time that a key takes to commit. */
 };
 
-/* LMDB holds the pages of a commit in memory. In a larger tree, more keys would touch more pages. */
-#define BULK_TREE_MAX ((uint64_t)256 << 20)
+enum { SPREAD_SHARE = 2, SPREAD_MS_MAX = 10000, QUIET_MS = 100 };
 
-static bool has_large_values(const struct lmdb_store *store)
+/* Splits and branch pages can triple the estimate of a commit, and one that does not fit holds up all
+ * deletes.  So a commit may take only a part of the room once little more than the reserve is left. */
+static uint64_t page_bytes_max(const struct env *env)
+{
+    enum { ROOM_SHARE = 4 };
+    uint64_t reserve = atomic_load(&env->disk_reserve), room = atomic_load(&env->room);
+
+    return MIN(reserve, MAX(room, reserve) / ROOM_SHARE);
+}
+
+/* Each key may copy a page. */
+static bool is_large(const struct lmdb_store *store, uint64_t tree_bytes)
 {
     const struct generation *current = store->current;
+    uint64_t copied_bytes = MIN((uint64_t)current->used * store->env.page_size, tree_bytes);
 
-    return current->bytes / current->count >= LARGE_VALUE_BYTES &&
-           current->bytes >= store->commit_limit / LARGE_BYTES_SHARE;
+    return current->count >= (size_t)store->options.commit_ops ||
+           current->bytes >= store->commit_limit ||
+           current->bytes >= TREE_MULTIPLE * MAX(tree_bytes, TREE_BYTES_MIN) ||
+           current->live_bytes + copied_bytes >= page_bytes_max(&store->env);
 }
 
-/* An operator who has lowered a limit below its default means it. A full store waits for deletes. */
-static bool may_defer(const struct lmdb_store *store)
+/* Only a commit shows that the store has become full, or that deletes have made room. */
+static bool may_be_full(const struct lmdb_store *store, uint64_t tree_bytes)
 {
-    const struct lmdb_options *options = &store->options;
-
-    return options->commit_interval_ms >= 1000 && options->commit_ops >= 32768 &&
-           options->commit_bytes >= (uint64_t)16 << 20 && !atomic_load(&store->env.full) &&
-           !atomic_load(&store->env.disk_full);
-}
-
-/* Many small keys can rewrite the whole tree, as ten times as many would. Large values gain only if
- * they come fast and replace each other, for those that are replaced are never written. */
-static bool gains_by_waiting(const struct lmdb_store *store)
-{
-    const struct generation *current = store->current;
-
-    if (!has_large_values(store))
-        return current->used >= BULK_KEYS;
-    return current->bytes >= store->commit_limit / HOT_BYTES_SHARE &&
-           current->bytes - current->live_bytes >= current->bytes / HOT_REPLACED_SHARE;
-}
-
-/* Replaced large values add nothing to a commit, so they may exceed half of the overlay. The last
- * eighth is for the writes during the commit. */
-static size_t bulk_limit(const struct lmdb_store *store)
-{
-    size_t half = store->overlay_limit / 2;
-
-    return has_large_values(store) && store->current->live_bytes < half ? half + half * 3 / 4
-                                                                        : half;
-}
-
-/* A scan merges all runs of the overlay, so many scans end the wait. */
-static bool is_bulk_load(const struct lmdb_store *store)
-{
-    const struct generation *current = store->current;
-    uint64_t tree = env_used_bytes(&store->env);
-
-    return gains_by_waiting(store) && current->bytes < BULK_GROWTH * tree &&
-           tree <= BULK_TREE_MAX && current->bytes < bulk_limit(store) &&
-           atomic_load(&current->scans) < BULK_SCANS;
-}
-
-/* Most of such a batch has one revision, so the mutation in its middle has that too. */
-size_t schedule_range_deletes(const struct dkv_apply *apply)
-{
-    size_t count = 0;
-
-    if (apply->count < BULK_KEYS)
-        return 0;
-    for (size_t i = 0; i < apply->count; i++)
-        count += apply->mutations[i].kind == DKV_DELETE &&
-                 apply->mutations[i].revision == apply->mutations[apply->count / 2].revision;
-    return count >= BULK_KEYS ? count : 0;
-}
-
-/* A range frees its pages and rewrites few, so its commit need not compete with its next steps. */
-static bool is_range_delete(const struct lmdb_store *store)
-{
-    const struct generation *current = store->current;
-
-    return current->range_deletes > 0 && current->count - current->range_deletes < BULK_KEYS &&
-           current->live_bytes < store->commit_limit && current->bytes < store->overlay_limit / 2 &&
-           atomic_load(&current->scans) < BULK_SCANS;
-}
-
-/* LMDB keeps up to 131,072 pages of a commit in memory, and in a large tree each key may touch one
- * of its own.  An overlay_max below the default limits those too. */
-bool schedule_touches_too_much(const struct lmdb_store *store, size_t keys)
-{
-    enum { LIMIT_MIN = 16 << 20, OVERLAY_DEFAULT = 128 << 20 };
-    uint64_t limit =
-        store->options.overlay_max > LIMIT_MIN ? store->options.overlay_max : LIMIT_MIN;
-
-    return limit < OVERLAY_DEFAULT && keys * store->env.page_size > limit &&
-           env_used_bytes(&store->env) > limit;
+    return atomic_load(&store->env.disk_full) ||
+           tree_bytes + 2 * (uint64_t)store->current->live_bytes >= store->env.limit;
 }
 
 uint64_t schedule_due_ms(const struct lmdb_store *store)
 {
     const struct generation *current = store->current;
+    uint64_t tree_bytes = env_used_bytes(&store->env);
     uint64_t interval_ms = store->options.commit_interval_ms;
+    uint64_t pause_ms = MAX(interval_ms / PAUSE_SHARE, SOON_MS);
 
-    if (may_defer(store) && is_bulk_load(store))
-        return current->born_ms + BULK_INTERVALS * interval_ms;
-    if (may_defer(store) && is_range_delete(store))
-        return current->born_ms + interval_ms;
-    if (has_large_values(store))
-        interval_ms /= LARGE_INTERVAL_SHARE;
-    if (current->count >= (size_t)store->options.commit_ops ||
-        current->bytes >= store->commit_limit)
+    if (is_large(store, tree_bytes))
         return 0;
-    return current->born_ms + interval_ms;
+    if (may_be_full(store, tree_bytes) ||
+        atomic_load(&current->passed_tombstones) >= TOMBSTONES_PER_KEY * current->used)
+        return current->born_ms + MIN(interval_ms, SOON_MS);
+    /* Once the writes have stopped, waiting only holds memory and keeps the sizes out of date. */
+    return MIN(current->born_ms + interval_ms, current->written_ms + pause_ms);
+}
+
+/* A rewrite runs on the committer's thread, unless its finished copy waits for a view to close. */
+static bool holds_up_rewrite(const struct lmdb_store *store)
+{
+    return store->rewrite.is_running &&
+           (store->rewrite.phase != REWRITE_INSTALL || store->snapshots == NULL);
+}
+
+/* A disk with a limit on its throughput takes steps quickly at first, and then stalls the log too.
+ * Without new writes nobody would notice that, so the commit then ends at once. */
+uint64_t schedule_step_ms(const struct lmdb_store *store, uint64_t began_ms, uint64_t part,
+                          uint64_t whole)
+{
+    const struct generation *committing = store->committing, *current = store->current;
+    uint64_t spread_ms =
+        MIN((committing->written_ms - committing->born_ms) / SPREAD_SHARE, SPREAD_MS_MAX);
+
+    if (current->count == 0 || current->bytes >= store->commit_limit / 4 * 3 || store->pressed ||
+        store->stop || store->paused || holds_up_rewrite(store) ||
+        may_be_full(store, env_used_bytes(&store->env)))
+        return 0;
+    return MIN(began_ms + spread_ms * part / whole, current->written_ms + QUIET_MS);
 }

@@ -6,10 +6,8 @@
 
 /* On the committer's clock; 0: at once. The generation must have a mutation. */
 uint64_t schedule_due_ms(const struct lmdb_store *store);
-
-/* The mutations of a batch that count as generation.range_deletes. */
-size_t schedule_range_deletes(const struct dkv_apply *apply);
-/* Whether a commit of so many scattered keys could need more memory than overlay_max allows. */
-bool schedule_touches_too_much(const struct lmdb_store *store, size_t keys);
+/* When the commit under way may take its next step, after one that did this part of its work. */
+uint64_t schedule_step_ms(const struct lmdb_store *store, uint64_t began_ms, uint64_t part,
+                          uint64_t whole);
 
 #endif

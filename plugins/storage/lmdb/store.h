@@ -110,7 +110,7 @@ struct lmdb_store {
     bool paused;          /* a restore is about to turn the content */
     bool pressed;         /* an apply waits for room */
     bool retry_now;
-    uint64_t look_ms; /* when a full disk is looked at again; the committer's */
+    uint64_t look_ms; /* when the disk is looked at again; the committer's */
     bool stop;
     int failure; /* DKV_OK, DKV_ENOSPC (goes by itself) or what poisoned the store */
     bool home_waits;

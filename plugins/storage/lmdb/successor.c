@@ -130,8 +130,9 @@ int successor_copy_piece(struct successor *successor, struct lmdb_store *store)
         memcpy(successor->last_key, piece->newest->bytes, successor->last_key_len);
         successor->rows += piece->count;
         successor->bytes += piece->live_bytes;
-        status =
-            write_to(successor, &(struct write){.content = store->active, .generation = piece});
+        status = write_to(
+            successor,
+            &(struct write){.content = store->active, .generation = piece, .appends = true});
     }
     generation_recycle(piece, &successor->pool);
     generation_unref(piece);
