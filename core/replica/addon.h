@@ -10,6 +10,7 @@ enum addon_question {
     ADDON_BLOCKS_WRITES,    /* A restore is under way, and a leader must propose no command. */
     ADDON_AWAITS_CONTENT,   /* The cluster begins with a restore, and must not serve yet. */
     ADDON_HOLDS_APPLIES,    /* No batch may be applied until it calls replica__retry_apply. */
+    ADDON_REWRITES_FILES,   /* That slows this node down, but only for a while. */
     ADDON_WAITS_FOR_VIEW,   /* A storage that has one view at a time has just refused it one. */
     ADDON_QUESTIONS
 };

@@ -134,8 +134,7 @@ static void purge__view(const struct replica *r, struct node_view *view)
     (void)snprintf(view->purge_pending, sizeof(view->purge_pending), "%s", why_pending(r->purge));
 }
 
-/* A rewrite would wait for the view of a scrub, or cancel it. */
-static bool purge__waits_for_view(const struct replica *r)
+static bool purge__rewrites_files(const struct replica *r)
 {
     return r->purge->is_active || (r->purge->rewrite.phase != REWRITE_IDLE &&
                                    atomic_load(&r->purge->rewrite.work.copied) > 0);
@@ -154,5 +153,7 @@ const struct replica_addon purge__addon = {
     .last_frame = FRAME_PURGE,
     .on_frame = purge__on_frame,
     .view = purge__view,
-    .answers[ADDON_WAITS_FOR_VIEW] = purge__waits_for_view,
+    .answers[ADDON_REWRITES_FILES] = purge__rewrites_files,
+    /* A rewrite would wait for the view of a scrub, or cancel it. */
+    .answers[ADDON_WAITS_FOR_VIEW] = purge__rewrites_files,
 };

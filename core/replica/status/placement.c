@@ -3,6 +3,7 @@
 #include "replica/status/state.h"
 
 #include "base/log.h"
+#include "replica/addon.h"
 #include "replica/members/api.h"
 #include "replica/snapshot/api.h"
 #include "replica/space.h"
@@ -206,7 +207,7 @@ static void score_members(struct replica *r, const struct timed_member *self)
 {
     uint64_t tried_us = cost_yielded_by(r, 2), majority_us = majority_sync_us(r);
     uint64_t own_us = cost_with_majority_us(self->timing, majority_us);
-    bool is_kept = is_kept_by_choice(r, self);
+    bool is_kept = is_kept_by_choice(r, self) || hooks__ask(r, ADDON_REWRITES_FILES);
 
     for (size_t i = 0; i < MEMBERS_MAX; i++) {
         struct timed_member *member = &r->status->timing.members[i];

@@ -66,6 +66,8 @@ static bool run_jobs(uint32_t n)
     uint64_t sync_ms = s.world.nodes[n].sync_ms;
 
     for (int queue = 0; queue < ENV_QUEUE_COUNT; queue++) {
+        if (queue == ENV_QUEUE_SNAPSHOTS && s.world.nodes[n].holds_snapshot_jobs)
+            continue;
         if (queue != ENV_QUEUE_LOG || is_due(&h->e.waiting[queue], &s.log_since_us[n], sync_ms))
             (void)node_work(node_of(h), (enum env_queue)queue);
     }

@@ -228,6 +228,26 @@ static void test_a_slow_leader_yields_once_and_loses_no_request(void **state)
     }
 }
 
+static void test_a_leader_stays_during_its_purge(void **state)
+{
+    struct request_write purge = {.head = {.kind = REQUEST_WRITE, .done = ignore_answer},
+                                  .command = kv_command_encode_purge()};
+
+    (void)state;
+    w->nodes[a].holds_snapshot_jobs = true;
+    replica_ask(replica(a), &purge.head);
+    slow_world_run(10);
+    w->nodes[a].batch_ms = 300;
+    slow_world_run(30);
+    assert_int_equal(cause(a), SLOW_STORAGE);
+    assert_int_equal(elections(), 0);
+    w->nodes[a].holds_snapshot_jobs = false;
+    slow_world_run(8);
+    assert_int_equal(elections(), 0);
+    slow_world_run(20);
+    assert_int_not_equal(leader(), a);
+}
+
 static void test_leadership_goes_to_the_best_voter(void **state)
 {
     (void)state;
@@ -439,6 +459,7 @@ int main(void)
         WITH(test_members_know_the_timing_of_those_that_run),
         WITH(test_a_truncated_frame_changes_no_timing),
         WITH(test_a_slow_leader_yields_once_and_loses_no_request),
+        WITH(test_a_leader_stays_during_its_purge),
         WITH(test_leadership_goes_to_the_best_voter),
         WITH(test_load_that_follows_the_leader_ends_the_moves),
         WITH(test_a_node_that_has_recovered_may_lead_again_later),
