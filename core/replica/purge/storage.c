@@ -64,6 +64,9 @@ int purge__rewrite(struct replica *r, uint32_t flags, struct dkv_error *err)
 {
     struct purge_rewrite *w = &r->purge->rewrite;
 
+    /* Another thread may have the work, and the plugin writes to its flags. */
+    if (w->phase == REWRITE_RUNNING)
+        return DKV_PENDING;
     if (w->phase == REWRITE_IDLE) {
         w->work = (struct kv_rewrite){.call.flags = flags,
                                       .is_cancelled = snapshot__stop_flag(r),
