@@ -119,8 +119,8 @@ const struct conf_key conf_schema[] = {
              "addresses. * allows any name. By default only requests from browsers are checked."},
     {KEY("http", "allowed_origins", TEXT_LIST), .sample = "https://console.example.org",
      FIELD(http.allowed_origins),
-     .help = "Web pages from these origins may use the node. * allows any origin. By default "
-             "only the node's own pages may."},
+     .help = "Web pages from these origins may use the node. * lets any page send requests, "
+             "but not read answers. By default only the node's own pages may use it."},
     {KEY("http", "transport", NAME), .sample = "tcp", FIELD(http.transport),
      .help = "REST clients use this transport plugin. It defaults to transport.plugin."},
     {KEY("http", "max_connections", INT), .fallback = "4096", .min = 1, .max = 1000000,

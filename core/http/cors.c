@@ -19,21 +19,21 @@ static void add_field(struct evbuffer *out, const char *name, struct dkv_slice v
         evbuffer_add_printf(out, "%s: %.*s\r\n", name, (int)value.len, (const char *)value.data);
 }
 
-static enum http_sharing sharing_of(const struct exchange *ex)
+static bool is_shared(const struct exchange *ex)
 {
     const struct http_cors *cors = &ex->server->config.cors;
     struct dkv_slice origin;
 
     /* A head that was refused has not been kept. */
-    if (cors->sharing == NULL || ex->request.path.len == 0)
-        return HTTP_SHARE_NOTHING;
+    if (cors->shares == NULL || ex->request.path.len == 0)
+        return false;
     origin = http_request_field(&ex->request, HTTP_ORIGIN);
-    return origin.len > 0 ? cors->sharing(cors->ctx, origin) : HTTP_SHARE_NOTHING;
+    return origin.len > 0 && cors->shares(cors->ctx, origin);
 }
 
 bool http__cors_allows_preflight(const struct exchange *ex)
 {
-    return ex->request.method == HTTP_OPTIONS && sharing_of(ex) != HTTP_SHARE_NOTHING &&
+    return ex->request.method == HTTP_OPTIONS && is_shared(ex) &&
            http_request_header(&ex->request, "Access-Control-Request-Method").len > 0;
 }
 
@@ -41,18 +41,13 @@ void http__cors_add_fields(const struct exchange *ex, struct evbuffer *out)
 {
     const struct http_request *req = &ex->request;
     const struct http_cors *cors = &ex->server->config.cors;
-    enum http_sharing sharing = sharing_of(ex);
 
-    if (cors->sharing != NULL)
+    if (cors->shares != NULL)
         add_text(out, "Vary: Origin\r\n");
-    if (sharing == HTTP_SHARE_NOTHING)
+    if (!is_shared(ex))
         return;
-    if (sharing == HTTP_SHARE_WITH_ORIGIN) {
-        add_field(out, "Access-Control-Allow-Origin", http_request_field(req, HTTP_ORIGIN));
-        add_text(out, "Access-Control-Allow-Credentials: true\r\n");
-    } else {
-        add_text(out, "Access-Control-Allow-Origin: *\r\n");
-    }
+    add_field(out, "Access-Control-Allow-Origin", http_request_field(req, HTTP_ORIGIN));
+    add_text(out, "Access-Control-Allow-Credentials: true\r\n");
     if (http__cors_allows_preflight(ex)) {
         add_text(out, "Access-Control-Allow-Methods: GET, HEAD, PUT, POST, DELETE\r\n"
                       "Access-Control-Max-Age: 600\r\n");

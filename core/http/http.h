@@ -285,12 +285,9 @@ struct http_handler {
     void (*take_over)(void *ctx, struct http_tunnel *tunnel, struct bufferevent *bev);
 };
 
-/* Whether the pages of an origin may read answers.  Only the last allows client certificates. */
-enum http_sharing { HTTP_SHARE_NOTHING, HTTP_SHARE_WITH_ALL, HTTP_SHARE_WITH_ORIGIN };
-
 /* The server answers the preflights of allowed origins, and adds CORS headers to their answers. */
 struct http_cors {
-    enum http_sharing (*sharing)(const void *ctx, struct dkv_slice origin); /* NULL: no CORS */
+    bool (*shares)(const void *ctx, struct dkv_slice origin); /* NULL: no CORS */
     const void *ctx;
     const char *exposed; /* the names of the headers that a page may read, with commas */
 };

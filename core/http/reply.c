@@ -274,7 +274,7 @@ void http_reply(struct http_request *req, int status, const struct http_reply_fi
         start_len = len = 0;
     out = target_of(ex);
     if (start_len == 0 && head_len + extra_len + 2 + len <= sizeof(room) &&
-        ex->server->config.cors.sharing == NULL) {
+        ex->server->config.cors.shares == NULL) {
         struct line_writer w = {room + head_len};
 
         if (extra_len > 0)

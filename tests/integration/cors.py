@@ -46,12 +46,12 @@ def test_answers_errors_and_streams():
         equal(node.ask("GET", "/kv/a", None, {"Origin": PAGE, "Content-Length": "x"}).status, 400)
 
 
-def test_the_default_shares_nothing_and_the_wildcard_no_certificate():
-    for conf, wanted in ("", None), ("[http]\nallowed_origins = *", "*"):
+def test_the_default_and_the_wildcard_share_nothing():
+    for conf, status in ("", 403), ("[http]\nallowed_origins = *", 404):
         with Cluster(1, conf=conf) as cluster:
-            for method in "OPTIONS", "GET":
-                cors = cors_of(cluster.nodes[0].ask(method, "/kv/a", None, {"Origin": PAGE, **PREFLIGHT}))
-                equal((cors.get("Allow-Origin"), cors.get("Allow-Credentials")), (wanted, None))
+            equal(cors_of(cluster.nodes[0].ask("OPTIONS", "/kv/a", None, {"Origin": PAGE, **PREFLIGHT})), {})
+            answer = cluster.nodes[0].ask_settled("GET", "/kv/a", None, {"Origin": PAGE})
+            equal((answer.status, cors_of(answer)), (status, {}))
 
 
 def test_the_gateway_of_etcd():

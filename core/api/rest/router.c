@@ -265,18 +265,16 @@ bool api_allows_request(const struct api *api, const struct http_request *reques
     return is_host_allowed(api, request) && is_origin_allowed(api, request);
 }
 
-/* The wildcard must not let every page read with its visitor's client certificate. */
-static enum http_sharing sharing_with(const void *origins, struct dkv_slice origin)
+/* The wildcard does not count, because it would let every page read the keys of an open node. */
+static bool shares_with(const void *origins, struct dkv_slice origin)
 {
-    if (api_access_names_origin(origins, origin))
-        return HTTP_SHARE_WITH_ORIGIN;
-    return api_access_allows_origin(origins, origin) ? HTTP_SHARE_WITH_ALL : HTTP_SHARE_NOTHING;
+    return api_access_names_origin(origins, origin);
 }
 
 struct http_cors api_cors(const struct api_access *origins)
 {
     return (struct http_cors){
-        .sharing = api_access_has_origins(origins) ? sharing_with : NULL,
+        .shares = api_access_has_origins(origins) ? shares_with : NULL,
         .ctx = origins,
         .exposed = "Allow, Content-Disposition, Dkv-Applied-Index, Dkv-Keys, "
                    "Dkv-Leader-Contact-Ms, Dkv-Lease, Dkv-Replayed, Dkv-Revision, ETag, "
