@@ -89,6 +89,13 @@ static uint32_t idle_timeout_ms(const struct http_conn *conn)
     return conn->is_old && most > HTTP_OLD_IDLE_MS ? HTTP_OLD_IDLE_MS : most;
 }
 
+/* An answer leaves the pipeline at once, but is written only by the flush at the end of the turn. */
+static bool is_idle(const struct http_conn *conn)
+{
+    return list_is_empty(&conn->pipeline) && conn->reading == NULL && !conn->is_writing &&
+           list_is_empty(&conn->dirty);
+}
+
 static void check_time_outs(struct http_conn *conn, uint64_t now_us)
 {
     const struct http_config *config = &conn->server->config;
@@ -119,7 +126,7 @@ static void check_time_outs(struct http_conn *conn, uint64_t now_us)
     } else if (conn->state == CONN_UPLOAD) {
         if (conn->upload.is_awaited && is_body_too_slow(conn, now_us))
             http__upload_time_out(conn);
-    } else if (list_is_empty(&conn->pipeline) && !conn->is_writing && conn->reading == NULL) {
+    } else if (is_idle(conn)) {
         if (is_over(conn->idle_since_us, idle_timeout_ms(conn), now_us))
             http__conn_part(conn);
     }

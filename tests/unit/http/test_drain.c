@@ -57,6 +57,34 @@ static void test_a_request_that_crosses_the_drain_is_answered(void **state)
     close(quiet);
 }
 
+/* The sweep can run between an answer and the flush at the end of that turn. */
+static void expect_late_answer(const char *request, uint64_t after_us, bool drains)
+{
+    unsigned kept = the->kept_count;
+    int fd = client_new();
+
+    client_send(fd, request);
+    await(the->kept_count > kept);
+    if (drains)
+        http_server_drain(the->server, note_drained, the);
+    pass_time(after_us);
+    http_reply(the->kept[kept], 200, NULL, "done", 4);
+    while (!http__server_sweep(the->server))
+        continue;
+    assert_true(list_is_empty(&the->server->dead));
+    expect(fd, "done");
+    forget();
+    close(fd);
+}
+
+static void test_a_connection_with_an_unsent_answer_is_not_idle(void **state)
+{
+    (void)state;
+    expect_late_answer("GET /later HTTP/1.0\r\n\r\n", 3 * SECOND, false);
+    expect_late_answer(GET("/later"), 1000 * SECOND, false);
+    expect_late_answer(GET("/later"), SECOND, true);
+}
+
 #define RUN(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -64,6 +92,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         RUN(test_draining_finishes_what_is_in_flight),
         RUN(test_a_request_that_crosses_the_drain_is_answered),
+        RUN(test_a_connection_with_an_unsent_answer_is_not_idle),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
