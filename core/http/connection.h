@@ -196,6 +196,9 @@ void http__conn_tell_failed(struct http_conn *conn); /* the handshake */
 
 /* sweep.c */
 void http__conn_drain(struct http_conn *conn);
+/* The transport's TCP_USER_TIMEOUT also ends a client that only pauses reading.  This raises it, so
+ * that the kernel does not undercut a time-out of the server. */
+void http__raise_user_timeout(evutil_socket_t fd, uint32_t timeout_ms);
 
 /* exchange.c */
 struct exchange *http__exchange_new(struct http_conn *conn);

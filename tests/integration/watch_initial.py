@@ -6,6 +6,7 @@ import os
 import pathlib
 import re
 import signal
+import socket
 import subprocess
 import time
 
@@ -204,6 +205,23 @@ def test_what_happens_while_a_reader_pauses_amid_the_keys(_):
         equal((slow.resets, compacted.resets), (["initial"], ["initial", "compacted"]))
         node.stop()
         staying.response.close()
+
+
+def test_the_user_timeout_of_the_transport_spares_readers_that_may_pause(_):
+    value = b"\1" * 100_000
+    for write_timeout, query in ("500ms", "initial=1&since=0"), ("10m", "since=1"):
+        conf = f'[transport "tcp"]\nuser_timeout = 500ms\n[http]\nwrite_timeout = {write_timeout}'
+        with Cluster(1, conf=conf) as cluster, socket.socket() as reader:
+            node = cluster.nodes[0]
+            node.put("p/large", value)
+            reader.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 64 << 10)
+            reader.settimeout(PATIENCE_S)
+            reader.connect(("127.0.0.1", node.port))
+            reader.sendall(f"GET /watch?prefix=p/&{query} HTTP/1.0\r\nHost: localhost\r\n\r\n".encode())
+            time.sleep(3)
+            with reader.makefile("rb") as lines:
+                line = next(line for line in lines if b"p/large" in line)
+            equal(json.loads(line)["events"][0]["value"].encode(), value)
 
 
 def main():

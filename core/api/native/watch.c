@@ -217,10 +217,10 @@ static bool on_opened(struct service_stream *source)
                                                                  : "application/x-ndjson",
                                              .extra = "X-Accel-Buffering: no\r\n"};
 
-    http_reply_start(call->request, 200, &fields);
-    call->end_stream = send_last_line;
     /* A client that is cut off amid the keys starts over, so a slow one would never finish. */
     call->request->allows_slow_reader = source->sends_keys;
+    http_reply_start(call->request, 200, &fields);
+    call->end_stream = send_last_line;
     call->request->user = source;
     call->request->on_drain = on_drain;
     call->request->on_abort = on_abort;
