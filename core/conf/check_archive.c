@@ -69,7 +69,7 @@ static void prefer_backup(struct conf *conf)
 static void check_together(struct conf *conf)
 {
     const struct settings *s = &conf->settings;
-    bool restores = s->archive.restore != SETTINGS_RESTORE_NO;
+    bool restores = settings_restores(s->archive.restore);
 
     if (s->archive.url[0] == '\0') {
         if (restores)
@@ -86,7 +86,8 @@ static void check_together(struct conf *conf)
         prefer_backup(conf);
     if (!restores && s->archive.restore_from[0] != '\0')
         conf_warning(conf, conf_origin(conf, "archive.restore_from"),
-                     "archive.restore_from has no effect with archive.restore = no");
+                     "archive.restore_from has no effect unless archive.restore is if-present or "
+                     "required");
 }
 
 static void derive_source(struct conf *conf, struct settings_archive *s)

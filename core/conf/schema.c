@@ -23,7 +23,7 @@
 /* In the order of the enum in conf/settings.h. */
 static const char *const BOOTSTRAP_MODES[] = {"no", "yes", "all", NULL};
 static const char *const ACCESS_MODES[] = {"off", "token", NULL};
-static const char *const RESTORE_MODES[] = {"no", "if-present", "required", NULL};
+static const char *const RESTORE_MODES[] = {"no", "if-present", "required", "wait", NULL};
 /* In the order of the enum in base/log.h. */
 static const char *const LOG_FORMATS[] = {"auto", "text", "json", NULL};
 
@@ -303,11 +303,11 @@ const struct conf_key conf_schema[] = {
      FIELD(archive.backlog_max),
      .help = "While uploads fail, each node keeps up to this much of the log for them. Beyond "
              "that, the archive gets a gap."},
-    {KEY("archive", "restore", CHOICE), .fallback = "no", .choices = RESTORE_MODES,
+    {KEY("archive", "restore", CHOICE), .fallback = "wait", .choices = RESTORE_MODES,
      FIELD(archive.restore),
      .help = "With if-present, a new cluster recovers the data of the archive if there is any. "
-             "With required, it does not start without that data. With no, it recovers nothing. "
-             "Unless this is set, it waits while the archive has data."},
+             "With required, it does not start without that data. With no, it starts empty. "
+             "With wait, it recovers nothing, and does not start while the archive has data."},
     {KEY("archive", "restore_from", TEXT), .fallback = "\"\"", FIELD(archive.restore_from),
      .help = "A new cluster recovers from this archive instead of url. Append /TIMELINE to "
              "choose a timeline."},

@@ -147,8 +147,14 @@ struct settings_backup {
 enum settings_restore {
     SETTINGS_RESTORE_NO,
     SETTINGS_RESTORE_IF_PRESENT,
-    SETTINGS_RESTORE_REQUIRED
+    SETTINGS_RESTORE_REQUIRED,
+    SETTINGS_RESTORE_WAIT
 };
+
+static inline bool settings_restores(enum settings_restore mode)
+{
+    return mode == SETTINGS_RESTORE_IF_PRESENT || mode == SETTINGS_RESTORE_REQUIRED;
+}
 
 /* A text that is not set is "". */
 struct settings_archive {

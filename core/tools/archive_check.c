@@ -268,7 +268,7 @@ int archive_check_main(struct conf *conf, bool is_full)
 
     source.wanted = archive_id_parse(s->source_timeline, &timeline) ? &timeline : NULL;
     has_source = source.wanted != NULL || strcmp(s->source_url, s->url) != 0;
-    (has_source ? &source : &own)->is_source = s->restore != SETTINGS_RESTORE_NO;
+    (has_source ? &source : &own)->is_source = settings_restores(s->restore);
     status = check_url(own, true, is_full);
     if (status == DKV_OK && has_source)
         status = check_url(source, false, is_full);

@@ -148,6 +148,18 @@ def test_a_first_start_can_do_without_its_missing_archive():
             node.put("a", "value")
 
 
+def test_the_defaults_of_the_dump_and_the_sample_wait_too():
+    archive = Archive()
+    with Cluster(1, conf=archive.conf()) as cluster:
+        node, = cluster.nodes
+        write_and_stop(cluster)
+        for text in run(DKVD, "--config", node.path + ".conf", "--dump-config"), run(DKVD, "--print-sample-config"):
+            cluster.conf = archive.conf(restore=re.search(r"^#?restore = (\S+)", text, re.M)[1])
+            wipe_and_start([node])
+            assert_wait([node], "archive.restore = required")
+            node.stop()
+
+
 def test_a_waiting_majority_leaves_the_survivor_its_data():
     with Cluster(3, "lmdb", Archive().conf()) as cluster:
         *wiped, survivor = cluster.nodes

@@ -120,7 +120,7 @@ int node__set_data_aside(struct node *n, const struct datadir_identity *configur
     }
     /* This node knows that there was data, so it bootstraps only with an archive to restore. */
     if (n->settings->cluster.bootstrap != SETTINGS_BOOTSTRAP_ALL ||
-        n->settings->archive.restore == SETTINGS_RESTORE_NO)
+        !settings_restores(n->settings->archive.restore))
         status = identity_file_note_existing(fs, configured->cluster_id);
     if (status == DKV_OK)
         status =

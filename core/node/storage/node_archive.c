@@ -8,7 +8,8 @@
 static const enum archive_restore RESTORE_MODES[] = {
     [SETTINGS_RESTORE_NO] = ARCHIVE_RESTORE_NO,
     [SETTINGS_RESTORE_IF_PRESENT] = ARCHIVE_RESTORE_IF_PRESENT,
-    [SETTINGS_RESTORE_REQUIRED] = ARCHIVE_RESTORE_REQUIRED};
+    [SETTINGS_RESTORE_REQUIRED] = ARCHIVE_RESTORE_REQUIRED,
+    [SETTINGS_RESTORE_WAIT] = ARCHIVE_RESTORE_NO};
 
 /* --- the file ARCHIVE --- */
 
@@ -73,7 +74,7 @@ int node__open_archive(struct node *n, struct dkv_error *err)
                                        .is_source_elsewhere = strcmp(s->source_url, s->url) != 0,
                                        .source_url = s->source_url,
                                        .source_timeline = s->source_timeline};
-    n->archive.must_be_empty = conf_origin(n->conf, "archive.restore")->layer == CONF_DEFAULT;
+    n->archive.must_be_empty = s->restore == SETTINGS_RESTORE_WAIT;
     /* A first start has never needed the archive.  But `all` is set to outlast the loss of all nodes. */
     n->archive.tolerates_outage =
         conf_settings(n->conf)->cluster.bootstrap != SETTINGS_BOOTSTRAP_ALL;
@@ -81,7 +82,7 @@ int node__open_archive(struct node *n, struct dkv_error *err)
     status = bucket_open(n->conf, s->url, &n->archive.store, err);
     if (status == DKV_OK)
         status = bucket_open(n->conf, s->source_url, &n->archive.source, err);
-    if (status == DKV_OK && s->restore != SETTINGS_RESTORE_NO)
+    if (status == DKV_OK && settings_restores(s->restore))
         status = archive_scratch_new(n->conf, n->settings->node.data_dir, "restore/archive-scratch",
                                      &n->archive.scratch, err);
     return status == DKV_OK ? DKV_OK : dkv_error_wrap(err, "archive");
