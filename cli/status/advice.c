@@ -125,9 +125,8 @@ static void advise_without_leader(struct advice *advice)
             survivor);
     } else if (missing.len > 0) {
         add(advice->steps,
-            "Start dkvd on %s, or repair the network. Nothing is lost meanwhile, "
-            "and stale reads still work. If only the nodes that answer are cut off, the others may "
-            "still serve.",
+            "Start dkvd on %s, or repair the network. Nothing is lost meanwhile. "
+            "If only the nodes that answer are cut off, the others may still serve.",
             text_of_buf(&missing));
         if (survivor != NULL)
             advise_recovery(advice, "Only if no majority can ever start again", survivor);

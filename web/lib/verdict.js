@@ -111,9 +111,8 @@ function stepsWithoutLeader(node, rows, hasQuorum) {
     return ['Too many voters are recovering; see "The log is corrupted" in recovery.md.'];
   }
   return [
-    `Start dkvd on ${names(missing)}, or repair the network. Nothing is lost meanwhile, and ` +
-      'stale reads still work. If only the nodes that answer are cut off, the others may still ' +
-      'serve.',
+    `Start dkvd on ${names(missing)}, or repair the network. Nothing is lost meanwhile. ` +
+      'If only the nodes that answer are cut off, the others may still serve.',
     survivorStep(node),
   ];
 }
