@@ -128,7 +128,8 @@ static void set_headers(const struct client *client, struct call *call)
     if (call->body.len <= EXPECT_ABOVE)
         add_header(attempts, "Expect:");
     curl_easy_setopt(call->curl, CURLOPT_HTTPHEADER, attempts->headers);
-    curl_easy_setopt(call->curl, CURLOPT_USERAGENT, "dkvctl/" PACKAGE_VERSION);
+    /* Without the second word, a node sends backups in the format of 0.5. */
+    curl_easy_setopt(call->curl, CURLOPT_USERAGENT, "dkvctl/" PACKAGE_VERSION " dkv-backup/2");
 }
 
 static void set_body(struct call *call)

@@ -30,6 +30,8 @@ int backup_file_read(FILE *file, const char *path, const struct backup_pass *pas
     /* Standard input may begin anywhere in a file. */
     if (total > 0 && ftello(file) == 0 && !kv_backup_may_have_padding(total))
         kv_backup_reader_skip_sha256(reader);
+    if (pass->each != NULL)
+        kv_backup_reader_set_frames(reader, KV_BACKUP_DECOMPRESS_FRAMES);
     progress_start(&progress, pass->label, NULL, total);
     while (status == DKV_OK && exit == CTL_OK && !feof(file)) {
         size_t len = fread(buf_reserve(&piece, READ_BYTES), 1, READ_BYTES, file);

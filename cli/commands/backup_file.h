@@ -8,7 +8,7 @@
 
 struct backup_pass {
     const char *label; /* of the progress bar */
-    /* Optional.  DKV_ECANCELED ends the pass with CTL_FAILED, and without a message. */
+    /* Optional; it gets plain values.  DKV_ECANCELED ends the pass silently with CTL_FAILED. */
     kv_backup_record_fn *each;
     void *context;
     FILE *copy; /* Optional: a spool (import/spool.h), which gets all that is read. */

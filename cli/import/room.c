@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/blob.h"
 #include "base/mem.h"
 #include "cli/fields.h"
 #include "cli/import/batch.h"
@@ -11,7 +12,8 @@
 #include "cli/import/upload.h"
 #include "cli/term/human.h"
 #include "cli/term/term.h"
-#include "kv/record.h"
+#include "kv/txn.h"
+#include "kv/value.h"
 
 /* An estimate can be too low by this factor. */
 enum { MARGIN = 2 };
@@ -39,9 +41,26 @@ static int compare_sizes(const void *a, const void *b)
     return (one->index > other->index) - (one->index < other->index);
 }
 
-/* Only the last record of each key stays. */
-static int sum_distinct(FILE *spool, uint64_t count, struct kv_footprint *sum_out)
+/* The value goes through the code that a node would run. */
+static size_t compressed_len(struct compressor *compressor, struct dkv_slice value)
 {
+    const struct kv_command put = {.op = KV_OP_PUT, .key = {"k", 1}, .value = value};
+    struct blob *command = value.len <= KV_COMPRESSED_VALUE_MAX ? kv_command_encode(&put) : NULL;
+    size_t overhead, len;
+
+    if (command == NULL)
+        return value.len;
+    overhead = command->len - value.len;
+    (void)kv_command_compress(compressor, &command);
+    len = command->len - overhead;
+    blob_unref(command);
+    return len;
+}
+
+/* Only the last record of each key stays. */
+static int sum_distinct(FILE *spool, uint64_t count, bool compresses, struct kv_footprint *sum_out)
+{
+    struct compressor compressor = {0};
     struct record_size *sizes = xcalloc(count, sizeof(*sizes));
     struct spool_record record = {0};
     bool is_readable = spool_rewind(spool);
@@ -50,6 +69,8 @@ static int sum_distinct(FILE *spool, uint64_t count, struct kv_footprint *sum_ou
         is_readable = spool_read(spool, &record);
         sizes[i] = (struct record_size){batch_hash(slice_of_buf(&record.key)), i,
                                         (uint32_t)record.key.len, (uint32_t)record.value.len};
+        if (is_readable && compresses)
+            sizes[i].value_len = (uint32_t)compressed_len(&compressor, slice_of_buf(&record.value));
     }
     if (!is_readable)
         say_error(CTL_FAILED, "cannot read the temporary file: %s", strerror(errno));
@@ -60,11 +81,25 @@ static int sum_distinct(FILE *spool, uint64_t count, struct kv_footprint *sum_ou
             room_add_record(sum_out, sizes[i].key_len, sizes[i].value_len);
     }
     spool_record_fini(&record);
+    compressor_fini(&compressor);
     free(sizes);
     return is_readable ? CTL_OK : CTL_FAILED;
 }
 
 /* --- what the nodes have --- */
+
+static bool all_compress(const json_t *nodes)
+{
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const char *version = field_text(json_array_get(nodes, i), "version");
+
+        /* A build between two releases has the number of the earlier one. */
+        if (version[0] != '\0' && strverscmp(version, "0.6") < 0 &&
+            strcmp(version, PACKAGE_VERSION) != 0)
+            return false;
+    }
+    return true;
+}
 
 struct shortage {
     const char *node, *place;
@@ -133,7 +168,7 @@ int room_check(struct client *client, const json_t *survey, FILE *spool,
         return CTL_OK;
     exit = upload_find(client, spool, all->records, UPLOAD_FIND_EXISTING, &existing);
     if (exit == CTL_OK)
-        exit = sum_distinct(spool, all->records, &distinct);
+        exit = sum_distinct(spool, all->records, all_compress(nodes), &distinct);
     if (exit != CTL_OK)
         return exit;
     short_count = count_short(nodes, (struct demand){distinct, 1, existing.is_found}, &shortage);

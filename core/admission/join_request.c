@@ -5,6 +5,13 @@
 
 #include "base/assert.h"
 
+static const char *oldest_release(const struct admission *a)
+{
+    if (replica_admits_version(a->replica, KV_COMMAND_VERSION_4))
+        return "0.4";
+    return replica_admits_version(a->replica, KV_COMMAND_VERSION_5) ? "0.5" : "0.6";
+}
+
 static bool check_joiner(const struct admission *a, const struct net_hello *hello,
                          struct net_hello_answer *answer)
 {
@@ -32,7 +39,7 @@ static bool check_joiner(const struct admission *a, const struct net_hello *hell
             answer, NET_UNKNOWN_NODE,
             "the cluster has data that node %s cannot read: it needs dkvd %s or newer, and a "
             "storage backend that can hold leases",
-            hello->name, replica_admits_version(a->replica, KV_COMMAND_VERSION_4) ? "0.4" : "0.5");
+            hello->name, oldest_release(a));
     if (!replica_admits_version(a->replica, 1 + hello->features))
         return admission__refuse(
             answer, NET_UNKNOWN_NODE,

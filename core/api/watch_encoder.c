@@ -35,7 +35,7 @@ static void list_places(const struct service_changes *changes, bool sorts_keys, 
         qsort(places->data, places->len / sizeof(place), sizeof(place), compare_places);
 }
 
-/* False: a fragment is full, and more changes follow. */
+/* False: a fragment is full, and more changes follow; or a value is corrupted. */
 static bool add_changes(struct watch_encoder *encoder, struct service_changes *changes,
                         unsigned format, const struct watch_codec *codec, const struct buf *places)
 {
@@ -46,8 +46,16 @@ static bool add_changes(struct watch_encoder *encoder, struct service_changes *c
         size_t len = to->len, cursor = place->cursor;
         struct kv_change change;
 
-        if (len <= FRAGMENT_BYTES && service_changes_next(changes, &cursor, &change))
+        if (len <= FRAGMENT_BYTES && service_changes_next(changes, &cursor, &change) &&
+            (codec->filters == NULL || !codec->filters(format, &change))) {
+            if (codec->shows_values &&
+                !service_changes_decompress(changes, &change, codec->shows_old_values)) {
+                to->len = 0;
+                watch_encoder_reset(encoder);
+                return false;
+            }
             codec->add(to, format, &change, i == 0);
+        }
         if (len > 0 && to->len > FRAGMENT_BYTES) {
             to->len = len;
             encoder->change_count = i;

@@ -12,7 +12,10 @@ struct evbuffer;
 struct watch_codec {
     void (*add)(struct buf *to, unsigned format, const struct kv_change *change, bool is_first);
     void (*end)(struct buf *to, unsigned format); /* may be NULL */
+    bool (*filters)(unsigned format,
+                    const struct kv_change *change); /* True omits it; may be NULL. */
     bool sorts_keys; /* Otherwise a transaction's events follow its operations. */
+    bool shows_values, shows_old_values; /* Only these are plain for add(). */
 };
 
 /* It is zeroed between revisions. */

@@ -24,17 +24,28 @@ bool compress_may_pay(struct dkv_slice content)
     return distinct <= DISTINCT_MAX;
 }
 
+/* Not every storage has checksums of its own. */
+static ZSTD_CCtx *new_context(void)
+{
+    ZSTD_CCtx *context = ZSTD_createCCtx();
+
+    if (context != NULL) {
+        (void)ZSTD_CCtx_setParameter(context, ZSTD_c_compressionLevel, LEVEL);
+        (void)ZSTD_CCtx_setParameter(context, ZSTD_c_checksumFlag, 1);
+    }
+    return context;
+}
+
 bool compressor_run(struct compressor *c, struct dkv_slice content)
 {
     size_t len = ZSTD_compressBound(content.len);
 
     buf_reset(&c->frame);
     if (c->context == NULL)
-        c->context = ZSTD_createCCtx();
+        c->context = new_context();
     if (c->context == NULL)
         return false;
-    len = ZSTD_compressCCtx(c->context, buf_reserve(&c->frame, len), len, content.data, content.len,
-                            LEVEL);
+    len = ZSTD_compress2(c->context, buf_reserve(&c->frame, len), len, content.data, content.len);
     if (ZSTD_isError(len) || len > content.len - content.len / SAVED_SHARE)
         return false;
     c->frame.len = len;

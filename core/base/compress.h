@@ -1,4 +1,4 @@
-/* zstd frames for the log and the history.  Each object starts zeroed, allocates at its first use,
+/* zstd frames with a checksum.  Each object starts zeroed, allocates at its first use,
  * and belongs to one thread at a time. */
 #ifndef BASE_COMPRESS_H
 #define BASE_COMPRESS_H

@@ -25,7 +25,6 @@ enum env_queue {
     ENV_QUEUE_NAMES,     /* host names, which may take many seconds; and the configuration, again */
     ENV_QUEUE_HISTORY,   /* writes the files of the history, and copies them between nodes */
     ENV_QUEUE_ARCHIVE,   /* calls to the archive's bucket, which may hang */
-    ENV_QUEUE_COMPRESS,  /* compresses commands that a leader waits to propose; no I/O */
     ENV_QUEUE_COUNT
 };
 

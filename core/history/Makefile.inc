@@ -35,6 +35,8 @@ libdkvcore_a_SOURCES += \
     core/history/segment.h \
     core/history/times.c \
     core/history/times.h \
+    core/history/value.c \
+    core/history/value.h \
     core/history/window_times.c \
     core/history/timeline.c \
     core/history/timeline.h

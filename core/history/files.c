@@ -142,8 +142,8 @@ void history__get_reach(const struct history *h, struct history_reach *reach_out
         .shortage = h->loss.shortage};
 }
 
-/* A file has each key twice, and does not compress a large delete.  The first file of the delete may
- * be almost full of older changes, and space is kept for the next one. */
+/* A file has each key twice, and each value as it is stored.  The first file of the delete may be
+ * almost full of older changes, and space is kept for the next one. */
 bool history_can_hold(struct history *history, const struct history_delete_size *size)
 {
     enum { CHANGE_OVERHEAD_BYTES = 72, BLOCK_OVERHEAD_SHARE = 32 };

@@ -119,12 +119,17 @@ void history__files_changed(struct history *h)
     atomic_fetch_add(&h->version, 1);
 }
 
-void history__raise_floor(struct history *h, uint64_t revision)
+void history__raise_window_floor(struct history *h, uint64_t revision)
 {
-    h->unwanted = max_u64(h->unwanted, revision);
     h->floor = max_u64(h->floor, revision);
     drop_oldest(h, find_segment(h, revision));
     history__files_changed(h);
+}
+
+void history__raise_floor(struct history *h, uint64_t revision)
+{
+    h->unwanted = max_u64(h->unwanted, revision);
+    history__raise_window_floor(h, revision);
 }
 
 void history_set_max_bytes(struct history *history, size_t max_bytes)

@@ -7,9 +7,10 @@
 #include "base/minmax.h"
 #include "history/query.h"
 #include "history/timeline.h"
+#include "history/value.h"
 
 enum {
-    /* Each of the three steps copies about so much, or one revision if that is larger. */
+    /* Each of the three steps takes about so many plain bytes, or one revision if that is larger. */
     STEP_BYTES = 1 << 20,
     /* Other queries wait while a step runs. */
     STEP_WORK = 16 * BUDGET_STEP
@@ -36,12 +37,41 @@ struct selection {
     uint64_t order_max; /* UINT64_MAX until matches were dropped */
 };
 
+struct collector {
+    struct history *history;
+    struct history_pass *pass;
+    struct timeline timeline;
+    struct kv_decompressor decompressor;
+    size_t bytes;
+    bool has_moved;
+};
+
 static struct kv_record copy_record(struct history_pass *pass, struct kv_record record)
 {
-    record.value = pass->keys_only || record.value.len == 0
-                       ? (struct dkv_slice){"", 0}
-                       : kv_arena_copy(&pass->arena, record.value);
+    if (pass->keys_only)
+        kv_record_drop_value(&record);
+    record.value = record.value.len == 0 ? (struct dkv_slice){"", 0}
+                                         : kv_arena_copy(&pass->arena, record.value);
     return record;
+}
+
+/* Reads the change that has replaced an event's new record.  That record is decompressed here, because
+ * the results do not say which revision must be repaired if it is corrupted. */
+static bool read_successor(struct collector *c, struct span *span, uint64_t place,
+                           struct kv_change *next_out)
+{
+    if (!span_read(span, place, next_out))
+        return false;
+    if (c->timeline.status == DKV_OK && !c->pass->keys_only)
+        c->timeline.status = history_value_decompress(c->history, &c->decompressor,
+                                                      next_out->revision, &next_out->old_record);
+    return c->timeline.status == DKV_OK;
+}
+
+static int close_collector(struct collector *c)
+{
+    kv_decompressor_fini(&c->decompressor);
+    return timeline_close(&c->timeline);
 }
 
 /* Whether the results may end between the first `count` events and one of this revision. */
@@ -151,18 +181,10 @@ static void select_matches(struct selection *s, struct span *span,
 
 /* --- collecting --- */
 
-struct collector {
-    struct history_pass *pass;
-    struct timeline timeline;
-    size_t bytes;
-    bool has_moved;
-};
-
 static bool add_event(struct collector *c, struct span *span, struct history_pass_range *range,
                       const struct match *match)
 {
     struct history_pass *pass = c->pass;
-    size_t before = pass->arena.bytes;
     struct kv_change next;
     struct history_event event;
 
@@ -174,14 +196,16 @@ static bool add_event(struct collector *c, struct span *span, struct history_pas
     event.change.old_record = copy_record(pass, event.change.old_record);
     event.lacks_new = event.change.has_new && !span_has_new_records(span);
     if (event.lacks_new && match->has_next) {
-        if (!span_read(span, match->next_place, &next))
+        if (!read_successor(c, span, match->next_place, &next))
             return false;
         event.change.new_record = next.old_record;
         event.lacks_new = next.old_record.revision != match->revision;
     }
     event.change.new_record = copy_record(pass, event.change.new_record);
     ARRAY_PUSH(&range->events, event);
-    c->bytes += sizeof(event) + pass->arena.bytes - before;
+    c->bytes += sizeof(event) + event.change.key.len + event.change.writer.name.len +
+                kv_record_value_len(&event.change.old_record) +
+                kv_record_value_len(&event.change.new_record);
     return true;
 }
 
@@ -254,7 +278,7 @@ static bool collect_spans(struct collector *c)
 int history_pass_collect(struct history *history, struct history_reader *reader,
                          struct history_pass *pass)
 {
-    struct collector c = {.pass = pass};
+    struct collector c = {.history = history, .pass = pass};
     struct history_status window;
     uint64_t after = UINT64_MAX;
     bool has_seen_all;
@@ -273,7 +297,7 @@ int history_pass_collect(struct history *history, struct history_reader *reader,
         if (r->is_done && !pass->is_backward && r->after < r->until)
             r->after = r->until;
     }
-    return timeline_close(&c.timeline);
+    return close_collector(&c);
 }
 
 /* --- the new records --- */
@@ -335,7 +359,7 @@ void history_pass_supply(struct history_pass *pass, const struct kv_record *reco
         return;
     event->change.new_record = copy_record(pass, *record);
     event->lacks_new = false;
-    pass->supplied_bytes += event->change.new_record.value.len;
+    pass->supplied_bytes += kv_record_value_len(&event->change.new_record);
 }
 
 static bool encode(struct history_pass_range *range)
@@ -371,25 +395,26 @@ int history_pass_complete(struct history *history, struct history_reader *reader
 {
     uint64_t oldest = oldest_event(pass);
     const struct history_event *event;
-    struct timeline t;
+    struct collector c = {.history = history, .pass = pass};
+    struct timeline *t = &c.timeline;
     int status;
 
     if (oldest == UINT64_MAX)
         return DKV_OK;
-    timeline_open(&t, history, reader, oldest, pass->epoch, NULL);
+    timeline_open(t, history, reader, oldest, pass->epoch, NULL);
     pass->range_at = pass->event_at = pass->supplied_bytes = 0;
-    while (t.status == DKV_OK &&
+    while (t->status == DKV_OK &&
            (event = next_incomplete(pass, pass->supplied_bytes >= STEP_BYTES ||
-                                              t.work >= STEP_WORK)) != NULL) {
-        struct span *span = timeline_find(&t, event->change.key, event->change.revision);
+                                              t->work >= STEP_WORK)) != NULL) {
+        struct span *span = timeline_find(t, event->change.key, event->change.revision);
         struct kv_change next;
 
-        if (span != NULL && span_read(span, span->entry.place, &next))
+        if (span != NULL && read_successor(&c, span, span->entry.place, &next))
             history_pass_supply(pass, &next.old_record);
-        if (event->lacks_new && t.status == DKV_OK)
-            t.status = DKV_EIO;
+        if (event->lacks_new && t->status == DKV_OK)
+            t->status = DKV_EIO;
     }
-    status = timeline_close(&t);
+    status = close_collector(&c);
     for (size_t i = 0; i < pass->count && status == DKV_OK; i++) {
         if (pass->ranges[i].events.count > 0 && !encode(&pass->ranges[i]))
             status = DKV_ENOMEM;

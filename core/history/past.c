@@ -162,7 +162,8 @@ void history_past_close(struct history_past **past)
 
 /* --- with the files --- */
 
-static void add_change(struct history_undo *undo, struct span *span)
+/* Returns the plain bytes of the change, which its reader handles in one step with the others. */
+static size_t add_change(struct history_undo *undo, struct span *span)
 {
     const struct history_entry *entry = &span->entry;
     struct kv_change stored, change = {.revision = entry->revision,
@@ -172,9 +173,11 @@ static void add_change(struct history_undo *undo, struct span *span)
 
     if (change.has_old && span_read(span, entry->place, &stored))
         change.old_record = stored.old_record;
-    *value = undo->detail == HISTORY_VALUES && value->len > 0 ? kv_arena_copy(&undo->arena, *value)
-                                                              : (struct dkv_slice){"", 0};
+    if (undo->detail != HISTORY_VALUES)
+        kv_record_drop_value(&change.old_record);
+    *value = value->len > 0 ? kv_arena_copy(&undo->arena, *value) : (struct dkv_slice){"", 0};
     buf_add(&undo->changes, &change, sizeof(change));
+    return sizeof(change) + change.key.len + kv_record_value_len(&change.old_record);
 }
 
 static bool has_damaged_file(const struct history_files *files)
@@ -191,15 +194,15 @@ static int try_undo(struct history *history, struct history_reader *reader,
                     struct history_undo *undo)
 {
     struct history_past *past = past_new(history, reader, undo->revision, undo->epoch, &undo->keys);
-    size_t existing = 0, work_max = past->timeline.work + UNDO_WORK_MAX;
+    size_t existing = 0, bytes = 0, work_max = past->timeline.work + UNDO_WORK_MAX;
     int status;
 
     dkv_assert(undo->limit > 0);
     history_undo_fini(undo);
     while (past->timeline.status == DKV_OK && past->count > 0 && existing < undo->limit &&
-           undo->arena.bytes + undo->changes.len < BUDGET_STEP && past->timeline.work < work_max) {
+           bytes < BUDGET_STEP && past->timeline.work < work_max) {
         existing += first_group(past)->entry.has_old;
-        add_change(undo, first_group(past));
+        bytes += add_change(undo, first_group(past));
         pass_key(past);
     }
     undo->is_cut = past->count > 0;

@@ -37,6 +37,7 @@ struct history {
     _Atomic uint64_t visible, version, compacted;
     _Atomic uint64_t reset_floor, retain_ms;
     _Atomic uint64_t appended_bytes; /* since the start, as the window counts them */
+    _Atomic uint64_t corrupted;      /* a revision that the writer must repair; 0: none */
     atomic_bool awaits_files, log_has_times;
     _Atomic unsigned open_files;         /* of all readers */
     _Atomic uint64_t now_ms, founded_ms; /* of history_set_time */
@@ -91,6 +92,7 @@ void history__file_unref(struct history_file *file); /* NULL is fine */
 /* history.c */
 /* After a change of the files or of their limits: moves `sealed`, trims the window, wakes readers. */
 void history__files_changed(struct history *h);
+void history__raise_window_floor(struct history *h, uint64_t revision);
 void history__raise_floor(struct history *h, uint64_t revision); /* of window and files */
 void history__fill_run(const struct history *h, uint64_t after, uint64_t until,
                        struct history_run *run);

@@ -29,7 +29,7 @@ struct blob *kv_command_encode(const struct kv_command *command)
     put_u16(at + 4, (uint16_t)command->key.len);
     put_u16(at + 6, 0);
     put_u32(at + 8, (uint32_t)command->value.len);
-    put_u32(at + 12, 0);
+    put_u32(at + 12, command->plain_len);
     put_u64(at + 16, command->match);
     memcpy(at + COMMAND_HEADER_BYTES, command->key.data, command->key.len);
     if (command->value.len > 0)
@@ -37,6 +37,8 @@ struct blob *kv_command_encode(const struct kv_command *command)
                command->value.len);
     if (command->key.len > KV_V3_KEY_BYTES_MAX)
         kv_command_require_version_4(blob);
+    if (command->plain_len != 0)
+        kv_command_require_version(blob, KV_COMMAND_VERSION_6);
     return blob;
 }
 
@@ -137,16 +139,19 @@ static int decode_plain(const void *data, size_t len, struct kv_command *command
     if (!kv_trailer_split(data, len, &c.trailer, &len, &version))
         return DKV_EINVAL;
     d = decoder_of(data, len);
-    op = decoder_u8(&d) == KV_COMMAND_VERSION_5 ? decoder_u8(&d) & ~KV_HAS_TRAILER : decoder_u8(&d);
+    op =
+        kv_version_has_trailers(decoder_u8(&d)) ? decoder_u8(&d) & ~KV_HAS_TRAILER : decoder_u8(&d);
     c.flags = decoder_u16(&d);
     c.key.len = decoder_u16(&d);
     (void)decoder_u16(&d);
     c.value.len = decoder_u32(&d);
-    (void)decoder_u32(&d);
+    c.plain_len = decoder_u32(&d);
+    if (version < KV_COMMAND_VERSION_6)
+        c.plain_len = 0;
     c.match = decoder_u64(&d);
     c.key.data = decoder_bytes(&d, c.key.len);
     c.value.data = decoder_bytes(&d, c.value.len);
-    if ((version == KV_COMMAND_VERSION_4 || version == KV_COMMAND_VERSION_5) && !d.failed)
+    if (version >= KV_COMMAND_VERSION_4 && version <= KV_COMMAND_VERSION && !d.failed)
         version = kv_key_is_own(c.key) ? VERSION_OWN : VERSION_USERS;
     if (d.failed || decoder_left(&d) != 0 || version == 0 || version > VERSION_OWN)
         return DKV_EINVAL;
@@ -154,9 +159,11 @@ static int decode_plain(const void *data, size_t len, struct kv_command *command
         return DKV_EINVAL;
     if (c.key.len == 0 || c.key.len > KV_KEY_BYTES_MAX || c.value.len > KV_VALUE_BYTES_MAX)
         return DKV_EINVAL;
-    if (op == KV_OP_DELETE && c.value.len != 0)
+    if ((op == KV_OP_DELETE && c.value.len != 0) ||
+        !kv_plain_len_is_valid(c.plain_len, c.value.len))
         return DKV_EINVAL;
-    if (version == VERSION_OWN && (!kv_key_is_own(c.key) || is_machines_key(c.key)))
+    if (version == VERSION_OWN &&
+        (!kv_key_is_own(c.key) || is_machines_key(c.key) || c.plain_len != 0))
         return DKV_EINVAL;
     c.op = (enum kv_op)op;
     c.is_old = version == VERSION_USERS && kv_key_is_own(c.key);
@@ -204,7 +211,9 @@ static int decode_payload(const void *data, size_t len, struct kv_command *comma
         return DKV_EINVAL;
     command_out->payload =
         (struct dkv_slice){(const uint8_t *)data + KV_PAYLOAD_OFFSET, len - KV_PAYLOAD_OFFSET};
-    return inspect_payload(command_out, traits_out);
+    if (inspect_payload(command_out, traits_out) != DKV_OK)
+        return DKV_EINVAL;
+    return traits_out->has_compressed_value && version < KV_COMMAND_VERSION_6 ? DKV_EINVAL : DKV_OK;
 }
 
 int kv_command_decode(const void *data, size_t len, struct kv_command *command_out)
@@ -229,7 +238,8 @@ int kv_command_inspect(const void *data, size_t len, struct kv_command_traits *t
         .adds_data = command.op == KV_OP_PUT,
         .is_own = kv_key_is_own(command.key) && !command.is_old,
         .key_max = command.op == KV_OP_PUT ? command.key.len : 0,
-        .value_max = command.value.len,
+        .has_compressed_value = command.plain_len != 0,
+        .value_max = command.plain_len != 0 ? command.plain_len : command.value.len,
     };
     return DKV_OK;
 }

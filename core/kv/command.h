@@ -13,7 +13,8 @@
  *
  * Version 4 has the layout that its op has in the earlier versions.  It marks a command whose content
  * release 0.3 would refuse or misread.  Version 5 does the same for release 0.4, and may have a
- * trailer (kv/trailer.h). */
+ * trailer (kv/trailer.h).  Version 6 adds compressed values (kv/value.h); a PUT then has plain_len in
+ * place of its u32 zero. */
 #ifndef KV_COMMAND_H
 #define KV_COMMAND_H
 
@@ -32,11 +33,12 @@ struct blob;
 
 /* The newest version that this build reads.  What older ones cannot read gets a new version, and only
  * that: a leader proposes it when all members read it (core/replica/members/versions.c). */
-#define KV_COMMAND_VERSION 5u
+#define KV_COMMAND_VERSION 6u
 
 #define KV_COMMAND_VERSION_TXN 3u /* of all ops from KV_OP_TXN on */
 #define KV_COMMAND_VERSION_4   4u
 #define KV_COMMAND_VERSION_5   5u
+#define KV_COMMAND_VERSION_6   6u
 
 #define KV_HAS_TRAILER 0x80u /* in the byte of the op */
 
@@ -70,6 +72,7 @@ struct kv_command {
     uint64_t match;
     struct dkv_slice key;   /* 1..KV_KEY_BYTES_MAX bytes */
     struct dkv_slice value; /* PUT only */
+    uint32_t plain_len;     /* as in kv_record */
     /* Out of decode: of 0.1, which let users delete keys that begin with a zero byte.  There never was one. */
     bool is_old;
     struct dkv_slice payload;  /* out of decode, version 3 only, which has no key and no value */
@@ -116,12 +119,17 @@ void kv_command_require_version_5(struct blob *command);
 /* The version that a node must read to understand this value of KV_KEY_TOKENS; 0: any. */
 unsigned kv_tokens_entry_version(struct dkv_slice document);
 
+static inline bool kv_version_has_trailers(unsigned version)
+{
+    return version >= KV_COMMAND_VERSION_5 && version <= KV_COMMAND_VERSION;
+}
+
 /* The op of a command with a payload, without validation; 0 for all others. */
 static inline unsigned kv_command_peek_op(const void *data, size_t len)
 {
     const uint8_t *bytes = data;
 
-    if (len >= 2 && bytes[0] == KV_COMMAND_VERSION_5)
+    if (len >= 2 && kv_version_has_trailers(bytes[0]))
         return (bytes[1] & ~KV_HAS_TRAILER) >= KV_OP_TXN ? bytes[1] & ~KV_HAS_TRAILER : 0;
     if (len >= 2 && bytes[0] == KV_COMMAND_VERSION_4)
         return bytes[1] >= KV_OP_TXN ? bytes[1] : 0;
@@ -140,11 +148,12 @@ struct kv_command_traits {
     /* It puts a key, grants a lease, or is much longer than its deletes need.  All others may use
      * reserved space. */
     bool adds_data;
-    bool is_own;               /* a plain write to one of the daemon's own keys */
-    bool is_leader_only;       /* TICK, RENEW, EXPIRE and RESTORE are never forwarded */
-    bool sets_deadlines;       /* a TICK must precede it */
+    bool is_own;         /* a plain write to one of the daemon's own keys */
+    bool is_leader_only; /* TICK, RENEW, EXPIRE and RESTORE are never forwarded */
+    bool sets_deadlines; /* a TICK must precede it */
+    bool has_compressed_value;
     uint32_t new_deadlines;    /* leases and receipts that it may create */
-    size_t key_max, value_max; /* the longest that it puts */
+    size_t key_max, value_max; /* the longest that it puts, in plain bytes */
 };
 
 /* Validates as kv_command_decode does, and allocates nothing. */

@@ -1,4 +1,4 @@
-/* A put or a transaction as a leader may log it.  Any thread.
+/* A put or a transaction as a leader of release 0.5 may log it.  Any thread.
  *
  *   u8 version (5) | u8 KV_OP_COMPRESSED | zstd frame of the command | trailer with the time
  *
@@ -10,18 +10,9 @@
 #include "kv/command.h"
 
 enum {
-    KV_OP_COMPRESSED = 63, /* beyond enum kv_op */
-    /* A shorter command has few repetitions, and the log pads each batch to 4 KiB. */
-    KV_COMPRESSED_BYTES_MIN = 2048,
+    KV_OP_COMPRESSED = 63,              /* beyond enum kv_op */
     KV_COMPRESSED_BYTES_MAX = 512 << 10 /* of the command inside */
 };
-
-/* A cheap guess, from the size, the op and a sample of a valid command. */
-bool kv_command_may_shrink(const struct blob *command);
-
-/* Gives a reference to the compressed form of a valid command without a time, or to the command
- * itself where that does not pay. */
-struct blob *kv_command_compress(struct compressor *c, struct blob *command);
 
 /* The length of the command in a compressed entry; 0 for any other entry. */
 size_t kv_entry_decompressed_len(const void *data, size_t len);

@@ -7,8 +7,8 @@
 #include "base/list.h"
 #include "base/mem.h"
 
-_Static_assert(KV_RECORD_HEADER_BYTES + sizeof(uint64_t) <= DKV_VALUE_HEAD_BYTES,
-               "a scan of keys must give the header of a record with its lease");
+_Static_assert(KV_RECORD_HEADER_BYTES + sizeof(uint64_t) + sizeof(uint32_t) < DKV_VALUE_HEAD_BYTES,
+               "a scan of keys must give the longest header of a record");
 
 struct kv_reader {
     struct dkv_store *store;
@@ -69,6 +69,11 @@ static int judge(const struct kv_reader *reader, int status)
 int kv_reader_verdict(const struct kv_reader *reader)
 {
     return judge(reader, DKV_OK);
+}
+
+int kv_reader_report(const struct kv_reader *reader, int status)
+{
+    return status == DKV_OK ? DKV_OK : judge(reader, status);
 }
 
 static int get_emit(struct dkv_read *read, struct dkv_slice key, struct dkv_slice value)

@@ -26,6 +26,8 @@ int kv_reader_open(struct dkv_store *store, struct event_base *base, atomic_int 
 void kv_reader_close(struct kv_reader **reader);
 /* For answers that rest on earlier reads. */
 int kv_reader_verdict(const struct kv_reader *reader);
+/* Takes and returns the result of decompressing one of its records.  Corruption sets the verdict. */
+int kv_reader_report(const struct kv_reader *reader, int status);
 
 /* Caller-owned until it has completed.  found() is called at most once, before completion; the
  * record is borrowed until it returns. */

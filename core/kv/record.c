@@ -3,7 +3,7 @@
 #include "base/codec.h"
 #include "base/xxh3.h"
 
-enum { RECORD_VERSION = 1, HAS_LEASE = 1 << 8, IS_LOCK = 1 << 11 };
+enum { RECORD_VERSION = 1, HAS_LEASE = 1 << 8, IS_LOCK = 1 << 11, IS_COMPRESSED = 1 << 12 };
 
 void kv_record_put_header(void *to, const struct kv_record *record)
 {
@@ -11,12 +11,14 @@ void kv_record_put_header(void *to, const struct kv_record *record)
 
     /* These are the version, the flags and the two zero bytes at once. */
     put_u32(at, RECORD_VERSION | (record->lease != 0 ? HAS_LEASE : 0) |
-                    (record->is_lock ? IS_LOCK : 0));
+                    (record->is_lock ? IS_LOCK : 0) | (record->plain_len != 0 ? IS_COMPRESSED : 0));
     put_u32(at + 4, record->changes);
     put_u64(at + 8, record->create_revision);
     put_u64(at + 16, record->revision);
     if (record->lease != 0)
         put_u64(at + KV_RECORD_HEADER_BYTES, record->lease);
+    if (record->plain_len != 0)
+        put_u32(at + kv_record_header_size(record) - sizeof(record->plain_len), record->plain_len);
 }
 
 struct dkv_slice kv_record_encode(void *to, const struct kv_record *record)
@@ -28,14 +30,26 @@ struct dkv_slice kv_record_encode(void *to, const struct kv_record *record)
     return (struct dkv_slice){to, kv_record_size(record)};
 }
 
+static int take_plain_len(struct kv_record *record)
+{
+    const uint8_t *at = record->value.data;
+
+    if (record->value.len <= sizeof(record->plain_len) || get_u32(at) == 0)
+        return DKV_ECORRUPT;
+    record->plain_len = get_u32(at);
+    record->value.data = at + sizeof(record->plain_len);
+    record->value.len -= sizeof(record->plain_len);
+    return kv_plain_len_is_valid(record->plain_len, record->value.len) ? DKV_OK : DKV_ECORRUPT;
+}
+
 int kv_record_decode(struct dkv_slice data, struct kv_record *record_out)
 {
     const uint8_t *at = data.data;
 
     if (data.len < KV_RECORD_HEADER_BYTES ||
-        (get_u32(at) & ~(uint32_t)(HAS_LEASE | IS_LOCK)) != RECORD_VERSION)
+        (get_u32(at) & ~(uint32_t)(HAS_LEASE | IS_LOCK | IS_COMPRESSED)) != RECORD_VERSION)
         return DKV_ECORRUPT;
-    record_out->lease = 0;
+    record_out->lease = record_out->plain_len = 0;
     if (get_u32(at) & HAS_LEASE) {
         if (data.len >= KV_RECORD_HEADER_BYTES + sizeof(record_out->lease))
             record_out->lease = get_u64(at + KV_RECORD_HEADER_BYTES);
@@ -50,7 +64,7 @@ int kv_record_decode(struct dkv_slice data, struct kv_record *record_out)
     record_out->revision = get_u64(at + 16);
     record_out->value.data = at + kv_record_header_size(record_out);
     record_out->value.len = data.len - kv_record_header_size(record_out);
-    return DKV_OK;
+    return get_u32(at) & IS_COMPRESSED ? take_plain_len(record_out) : DKV_OK;
 }
 
 /* The key's hash seeds the record's, so that moving a value to another key changes the sum. */

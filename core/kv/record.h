@@ -3,7 +3,7 @@
  * Plugins see opaque bytes.  Stored keys begin with a name-space byte, user values with a header:
  *
  *   u8 version (1) | u8 flags | u16 zero | u32 changes | u64 create_revision
- *   | u64 revision | u64 lease, if bit 0 of the flags is set | value
+ *   | u64 revision | u64 lease, if bit 0 of the flags is set | u32 plain_len, if bit 4 is | value
  *
  * Bits 1 and 2 are reserved for two more optional u64, and bit 3 marks a lock.  A revision is
  * kv_state.base plus the Raft index of the entry that last changed the key. */
@@ -18,7 +18,10 @@
 #define KV_SPACE_USER          'k'
 #define KV_SPACE_OWN           'o' /* replicated as a user's, and shown to none: kv/command.h */
 #define KV_SPACE_META          'm'
-#define KV_RECORD_HEADER_BYTES 24u /* without a lease */
+#define KV_RECORD_HEADER_BYTES 24u /* without its optional fields */
+
+/* The longest value that may be compressed.  It takes one step of the event loop. */
+#define KV_COMPRESSED_VALUE_MAX (2u << 20)
 
 /* What a storage must hold beyond cluster.key_max and cluster.value_max, and at least. */
 #define KV_STORED_KEY_EXTRA   11u
@@ -38,12 +41,32 @@ struct kv_record {
     uint64_t create_revision;
     uint64_t revision;
     struct dkv_slice value;
-    uint64_t lease; /* 0: none */
+    uint64_t lease;     /* 0: none */
+    uint32_t plain_len; /* Unless it is 0, `value` is a zstd frame of so many bytes (kv/value.h). */
 };
+
+/* Whether so many stored bytes may have this plain_len.  Only decompression checks the frame. */
+static inline bool kv_plain_len_is_valid(uint32_t plain_len, size_t stored_len)
+{
+    return plain_len == 0 || (stored_len > 0 && stored_len + sizeof(plain_len) <= plain_len &&
+                              plain_len <= KV_COMPRESSED_VALUE_MAX);
+}
+
+/* The length of the value as clients and limits see it. */
+static inline size_t kv_record_value_len(const struct kv_record *record)
+{
+    return record->plain_len != 0 ? record->plain_len : record->value.len;
+}
+
+static inline void kv_record_drop_value(struct kv_record *record)
+{
+    record->value.len = record->plain_len = 0;
+}
 
 static inline size_t kv_record_header_size(const struct kv_record *record)
 {
-    return KV_RECORD_HEADER_BYTES + (record->lease != 0 ? sizeof(record->lease) : 0);
+    return KV_RECORD_HEADER_BYTES + (record->lease != 0 ? sizeof(record->lease) : 0) +
+           (record->plain_len != 0 ? sizeof(record->plain_len) : 0);
 }
 
 static inline size_t kv_record_size(const struct kv_record *record)

@@ -17,6 +17,8 @@
  *
  * has_time is 3 with has_transactions.  Release 0.5 only compares it with 0.
  *
+ * Version 11, plus those bits, has the same fields, and follows the first command of version 6.
+ *
  * All is the same on every node but the id of the data directory, which tells a storage outside of it that was
  * left behind by an earlier node of the same name: its content is that of another log, whatever the indexes
  * say.  Little-endian. */
@@ -64,6 +66,7 @@ struct kv_state {
     uint64_t leap_from_ms, leap_to_ms;
     uint64_t version_5_since; /* the revision of the first such command, or of the last restore */
     uint64_t purged;          /* the revision of the last PURGE; it outlasts a restore */
+    bool needs_version_6;     /* Values may be compressed. */
 };
 
 static inline uint64_t kv_state_revision(const struct kv_state *state)

@@ -14,7 +14,7 @@ enum { VERSION_MASK = 0x3f, HAS_WRITER = 0x40, HAS_TIME = 0x80, TIME_BYTES = 6 }
 
 static bool has_trailer(const uint8_t *bytes, size_t len)
 {
-    return len >= KV_PAYLOAD_OFFSET && bytes[0] == KV_COMMAND_VERSION_5 &&
+    return len >= KV_PAYLOAD_OFFSET && kv_version_has_trailers(bytes[0]) &&
            (bytes[1] & KV_HAS_TRAILER) != 0;
 }
 
@@ -52,7 +52,8 @@ bool kv_trailer_split(const void *data, size_t len, struct kv_trailer *trailer_o
     }
     *len_out = len;
     *version_out = flags & VERSION_MASK;
-    return flags != *version_out && *version_out >= 1 && *version_out <= KV_COMMAND_VERSION_5;
+    return flags != *version_out && *version_out >= 1 &&
+           max_u64(*version_out, KV_COMMAND_VERSION_5) == bytes[0];
 }
 
 /* A command whose trailer is being replaced. */
@@ -158,4 +159,5 @@ void kv_command_require_version(struct blob *command, unsigned version)
     dkv_assert(command->len >= KV_PAYLOAD_OFFSET && version <= KV_COMMAND_VERSION);
     if ((*at & VERSION_MASK) < version)
         *at = (uint8_t)((*at & (HAS_WRITER | HAS_TIME)) | version);
+    command->bytes[0] = (uint8_t)max_u64(command->bytes[0], version);
 }

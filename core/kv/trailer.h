@@ -2,7 +2,7 @@
  *
  *   command | [name | u8 length] | [u48 time] | u8 flags
  *
- * A command with a trailer has version 5, and KV_HAS_TRAILER in the byte of its op.  The flags keep
+ * A command with a trailer has version 5 or 6, and KV_HAS_TRAILER in its op's byte.  The flags keep
  * the version that it has without, so the trailer can be dropped while a member cannot read it. */
 #ifndef KV_TRAILER_H
 #define KV_TRAILER_H

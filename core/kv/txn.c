@@ -129,6 +129,7 @@ void kv_txn_from_command(const struct kv_command *command, uint64_t lease, uint6
         .kind = command->op == KV_OP_PUT ? KV_TXN_PUT : KV_TXN_DELETE,
         .range = range,
         .value = command->value,
+        .plain_len = command->plain_len,
         .lease = lease,
     };
 }

@@ -32,10 +32,13 @@ enum {
     KV_LEASE_OPS_MAX = 256   /* grants and revokes that one transaction may run */
 };
 
-/* What a key and its record count against these limits. */
+/* What a key and its record count against these limits, whether the value is compressed or not. */
 static inline size_t kv_change_size(struct dkv_slice key, const struct kv_record *record)
 {
-    return key.len + kv_record_size(record);
+    const struct kv_record plain = {.lease = record->lease,
+                                    .value.len = kv_record_value_len(record)};
+
+    return key.len + kv_record_size(&plain);
 }
 
 enum kv_range_kind {
@@ -77,7 +80,7 @@ struct kv_condition {
     struct dkv_slice value; /* the operand of KV_TARGET_VALUE */
 };
 
-/* For one key, whose record is NULL if it is absent. */
+/* For one key, whose record is NULL if it is absent.  A value that is compared must be plain. */
 bool kv_condition_holds(const struct kv_condition *condition, const struct kv_record *record);
 
 enum kv_txn_op_kind {
@@ -109,6 +112,7 @@ struct kv_txn_op {
     uint32_t flags;
     struct kv_range range;
     struct dkv_slice value;
+    uint32_t plain_len; /* as in kv_record */
     uint64_t lease;
     uint64_t ttl_ms; /* 1..KV_TTL_MS_MAX */
     uint64_t limit;  /* 0: none */

@@ -7,15 +7,19 @@
  *   condition: u8 target | u8 relation | range | u64 number, or value
  *   op:        u8 kind | u8 flags | the fields of its kind, in the order of enum field
  *   range:     u8 kind | u16 key_len | key | [u16 end_len | end]
- *   value:     u32 len | bytes */
+ *   value:     [u32 plain_len, in a put with PUT_COMPRESSED] | u32 len | bytes */
 #include "base/assert.h"
 #include "base/blob.h"
 #include "base/codec.h"
+#include "base/minmax.h"
 #include "kv/txn.h"
 
 /* --- the rules --- */
 
 enum { WIDE_COUNT = 255 };
+
+/* All bits of the flags are taken, so a put borrows one from the get. */
+#define PUT_COMPRESSED KV_GET_KEYS_ONLY
 
 enum field {
     HAS_RANGE = 1 << 0,
@@ -66,6 +70,7 @@ static bool condition_is_valid(const struct kv_condition *condition)
 static bool put_is_valid(const struct kv_txn_op *op)
 {
     return op->range.kind == KV_RANGE_KEY && op->value.len <= KV_VALUE_BYTES_MAX &&
+           kv_plain_len_is_valid(op->plain_len, op->value.len) &&
            (!(op->flags & KV_PUT_IGNORE_VALUE) || op->value.len == 0) &&
            (!(op->flags & KV_PUT_IGNORE_LEASE) || op->lease == 0);
 }
@@ -113,7 +118,7 @@ static bool head_is_valid(const struct kv_txn *txn, const struct kv_txn_op *last
 struct writer {
     uint8_t *to; /* NULL: only measure */
     size_t len, members;
-    bool needs_version_4;
+    bool needs_version_4, needs_version_6;
 };
 
 static void write_bytes(struct writer *w, const void *data, size_t len)
@@ -179,11 +184,15 @@ static bool write_block(struct writer *w, const struct kv_txn_block *block, unsi
 static bool write_op(struct writer *w, const struct kv_txn_op *op, unsigned depth)
 {
     unsigned fields = fields_of(op->kind);
+    bool is_compressed = op->kind == KV_TXN_PUT && op->plain_len != 0;
 
+    w->needs_version_6 |= is_compressed;
     write_number(w, op->kind, 1);
-    write_number(w, op->flags, 1);
+    write_number(w, op->flags | (is_compressed ? PUT_COMPRESSED : 0), 1);
     if (fields & HAS_RANGE)
         write_range(w, &op->range);
+    if (is_compressed)
+        write_number(w, op->plain_len, 4);
     if (fields & HAS_VALUE)
         write_slice(w, op->value, 4);
     if (fields & HAS_LEASE)
@@ -249,6 +258,8 @@ int kv_txn_encode(const struct kv_txn *txn, struct blob **command_out)
     dkv_assert(KV_PAYLOAD_OFFSET + w.len == blob->len);
     if (w.needs_version_4 || w.members > KV_TXN_MEMBERS_MAX || blob->len > KV_TXN_V3_BYTES_MAX)
         kv_command_require_version_4(blob);
+    if (w.needs_version_6)
+        kv_command_require_version(blob, KV_COMMAND_VERSION_6);
     *command_out = blob;
     return DKV_OK;
 }
@@ -322,8 +333,8 @@ static void add_traits(struct kv_command_traits *traits, const struct kv_txn_op 
         traits->adds_data = true;
         if (op->range.key.len > traits->key_max)
             traits->key_max = op->range.key.len;
-        if (op->value.len > traits->value_max)
-            traits->value_max = op->value.len;
+        traits->value_max = max_u64(traits->value_max, max_u64(op->value.len, op->plain_len));
+        traits->has_compressed_value |= op->plain_len != 0;
     }
 }
 
@@ -352,6 +363,11 @@ static bool read_op(struct parser *p, unsigned depth, struct kv_txn_op *op)
     fields = fields_of(op->kind);
     if (fields & HAS_RANGE)
         read_range(&p->d, &op->range);
+    if (op->kind == KV_TXN_PUT && (op->flags & PUT_COMPRESSED)) {
+        op->flags &= ~PUT_COMPRESSED;
+        op->plain_len = decoder_u32(&p->d);
+        p->d.failed |= op->plain_len == 0;
+    }
     if (fields & HAS_VALUE)
         op->value = read_slice(&p->d, decoder_u32(&p->d));
     if (fields & HAS_LEASE)

@@ -180,7 +180,12 @@ static int judge(struct kv_txn_run *run, const struct kv_condition *condition, b
 
     *holds_out = true;
     while (status == DKV_OK && *holds_out && (status = next_record(run, &key, &record)) == DKV_OK) {
-        budget_spend(run->budget, read.needs_values ? record.value.len : 0);
+        if (read.needs_values) {
+            budget_spend(run->budget, KV_DECOMPRESS_WORK * kv_record_value_len(&record));
+            status = kv_record_decompress(run->decompressor, &record);
+        }
+        if (status != DKV_OK)
+            return status == DKV_ECORRUPT ? KV_EDAMAGED : status;
         *holds_out = kv_condition_holds(condition, &record);
     }
     if (!run->pass.has_given)
@@ -207,7 +212,7 @@ static bool get_record(struct kv_txn_run *run, struct dkv_slice key, struct kv_r
     struct kv_op_result *result = &run->op_result;
 
     if (op->flags & KV_GET_KEYS_ONLY)
-        record.value.len = 0;
+        kv_record_drop_value(&record);
     if (!(op->flags & KV_GET_COUNT_ONLY) && !result->has_more)
         result->has_more =
             (op->limit != 0 && result->count == op->limit) || !show(run, key, &record);
@@ -371,8 +376,10 @@ static int run_put(struct kv_txn_run *run, const struct kv_txn_op *op)
     kv_effects_add_step(run->effects, write);
     write->record.changes++;
     write->record.revision = revision;
-    if (!(op->flags & KV_PUT_IGNORE_VALUE))
+    if (!(op->flags & KV_PUT_IGNORE_VALUE)) {
         write->record.value = op->value;
+        write->record.plain_len = op->plain_len;
+    }
     if (!(op->flags & KV_PUT_IGNORE_LEASE) && op->lease != write->record.lease) {
         write->record.lease = op->lease;
         write->record.is_lock = false;

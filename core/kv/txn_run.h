@@ -12,6 +12,7 @@
 #include "base/budget.h"
 #include "base/status.h"
 #include "kv/txn.h"
+#include "kv/value.h"
 
 /* A key or range that a run reads.  The last two fields change as the run moves through it. */
 struct kv_source_read {
@@ -112,7 +113,7 @@ struct kv_txn_frame {
     size_t next; /* of the conditions, and then of the branch's operations */
 };
 
-/* The caller sets the first eight fields and zeroes the rest. */
+/* The caller sets the first nine fields and zeroes the rest. */
 struct kv_txn_run {
     const struct kv_txn *txn;
     struct kv_source *source;
@@ -120,7 +121,8 @@ struct kv_txn_run {
     const struct kv_txn_visitor *visitor; /* NULL: gets are skipped */
     struct kv_effects *effects;           /* out */
     struct budget *budget;
-    bool marks_lock; /* the keys that it creates on a lease */
+    struct kv_decompressor *decompressor; /* for conditions; NULL if all values are plain */
+    bool marks_lock;                      /* the keys that it creates on a lease */
     /* For gets: the number of the source's keys in the range of its cursor.  It may pause the run as
      * the source does.  If it is NULL, the run reads them all. */
     int (*count)(struct kv_source *source, const struct kv_source_read *read, uint64_t *count_out);
@@ -142,7 +144,7 @@ bool kv_txn_run_succeeds(const struct kv_txn_run *run);
 /* Begins or resumes.  DKV_OK ends the run with a result; KV_EYIELD or a status of the source
  * pauses it.  A paused run holds nothing, and may be dropped.  The keys of a revoked lease are
  * absent for later operations; the machine deletes them and adds them to kv_result_deleted.  It
- * also handles the receipt and the limits of leases. */
+ * also handles the receipt and the limits of leases.  KV_EDAMAGED ends the run at a corrupted value. */
 int kv_txn_run(struct kv_txn_run *run, struct kv_result *result_out);
 
 #endif

@@ -29,7 +29,6 @@ static const char *const queue_names[ENV_QUEUE_COUNT] = {
     [ENV_QUEUE_NAMES] = "dkv-names",
     [ENV_QUEUE_HISTORY] = "dkv-history",
     [ENV_QUEUE_ARCHIVE] = "dkv-archive",
-    [ENV_QUEUE_COMPRESS] = "dkv-compress",
 };
 
 static struct daemon_env *daemon_of(struct env *env)

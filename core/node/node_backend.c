@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/clock.h"
+#include "base/scratch.h"
 #include "node/node_private.h"
 
 /* --- REST on the raft thread --- */
@@ -161,8 +162,8 @@ void node__tell_role(struct node *n)
 void node__publish(struct node *n)
 {
     struct node_published *p = &n->published;
-    struct cluster_view members;
-    struct node_view view;
+    SCRATCH struct cluster_view members;
+    SCRATCH struct node_view view;
     bool has_members;
     uint64_t now_us;
 

@@ -43,7 +43,6 @@ libdkvcore_a_SOURCES += \
     core/replica/backup/upload.c \
     core/replica/client/admission.c \
     core/replica/client/api.h \
-    core/replica/client/compression.c \
     core/replica/client/empty_txn.c \
     core/replica/client/fair_queue.c \
     core/replica/client/fair_queue.h \

@@ -61,6 +61,7 @@ struct request_backup {
      * the end. After BACKUP_WRITE it is empty. */
     struct buf data;
     enum backup_tokens tokens; /* in, for BACKUP_RESTORE */
+    bool is_plain;             /* in, for BACKUP_READ: The client reads no compressed values. */
     /* In, for BACKUP_LIST. `data` gets each struct backup_entry, the newest first. */
     struct backup_page page;
     struct backup_cursor file; /* for BACKUP_READ_FILE */

@@ -56,6 +56,7 @@ libdkvcore_a_SOURCES += \
     core/service/read/revisions.c \
     core/service/read/revisions.h \
     core/service/service.c \
+    core/service/values.h core/service/values.c \
     core/service/service.h \
     core/service/txn/delete.c \
     core/service/txn/lease_share.c \

@@ -13,6 +13,8 @@
 static void on_found(struct kv_get *get, const struct kv_record *record)
 {
     struct service_op *op = container_of(get, struct service_op, get);
+    struct kv_record plain = *record;
+    int status;
 
     /* The sweep has failed the read already. */
     if (op->done == NULL)
@@ -23,9 +25,13 @@ static void on_found(struct kv_get *get, const struct kv_record *record)
     if (op->past.is_ahead)
         return;
     service__note_shown(op, record->revision);
-    op->service->turn_bytes += record->value.len;
-    op->record = record;
-    service__finish(op, service__reauthorize(op));
+    status = service__reauthorize(op);
+    if (status == DKV_OK)
+        status = values__decompress_stored(op->service, &plain);
+    op->service->turn_bytes += plain.value.len;
+    op->past.record = plain;
+    op->record = &op->past.record;
+    service__finish(op, status);
 }
 
 static void end_without_record(struct service_op *op, int status)

@@ -6,6 +6,7 @@
 #include "base/minmax.h"
 #include "service/backend.h"
 #include "service/read/revisions.h"
+#include "service/values.h"
 
 /* Reading, checking and sending a megabyte takes about half a millisecond.  Raft may run on this
  * thread, and has to send its heartbeats in between. */
@@ -30,6 +31,7 @@ struct service {
     struct service_backend *backend;
     struct list deferred; /* operations whose proceed() is due in a later turn */
     size_t turn_bytes;    /* of values read since the last service_turn */
+    struct service_values values;
     struct service_reads gets, lists;
     struct service_history_jobs history_jobs;
     struct list listeners;

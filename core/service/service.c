@@ -25,6 +25,8 @@ struct service *service_new(struct service_backend *backend)
     list_init(&service->awaiting);
     list_init(&service->edits);
     list_init(&service->flood);
+    list_init(&service->values.short_writes);
+    list_init(&service->values.long_writes);
     return service;
 }
 
@@ -36,6 +38,7 @@ void service_free(struct service **service)
     lock__free(*service);
     passwords__free(*service);
     history_jobs__free(*service);
+    values__free(*service);
     free(*service);
     *service = NULL;
 }
@@ -147,6 +150,7 @@ void service_turn(struct service *service)
 {
     struct list *node;
 
+    values__turn(service);
     lock__turn(service);
     watch__turn(service);
     service->turn_bytes = 0;
@@ -179,6 +183,7 @@ void service_cancel(struct service *service)
     history_jobs__cancel(service);
     while ((node = list_pop(&service->deferred)) != NULL)
         service__finish(container_of(node, struct service_op, link), DKV_ECANCELED);
+    values__cancel(service);
 }
 
 /* --- what the node knows at once --- */

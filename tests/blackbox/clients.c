@@ -29,6 +29,8 @@ static const char help[] = "usage: clients [OPTION...] HOST:PORT...\n"
 
 enum option { CLIENTS, KEYS, RATE, SECONDS, TIMEOUT, LARGE, FIRST, OPTIONS };
 enum { KEYS_MAX = 1000, CLIENTS_MAX = 512, TEXT_MAX = 32, MOVE_AFTER = 100 };
+/* So much padding is stored compressed. The default of --large shrinks too much for that. */
+enum { COMPRESSED_PADDING = 1024 };
 enum kind { GET, PUT, CAS, CREATE, DELETE };
 
 static const char *const option_names[OPTIONS] = {"--clients", "--keys",  "--rate", "--seconds",
@@ -74,6 +76,8 @@ static void add_value(struct buf *to, const struct client *client)
     /* The same for a request that is sent again. */
     if (client->written % 10 == 0)
         room += options[LARGE];
+    else if (client->written % 10 == 5)
+        room += COMPRESSED_PADDING;
     buf_addf(to, "Content-Length: %zu\r\n\r\n%s", room, client->value);
     memset(buf_reserve(to, room - size), '.', room - size);
     to->len += room - size;
@@ -149,7 +153,8 @@ static void take_value(const struct response *response, char *to)
     while (size < response->body_len && response->body[size] == '.')
         size++;
     if (response->body_len == 0 || size != response->body_size ||
-        (size != strlen(to) && size != strlen(to) + options[LARGE]))
+        (size != strlen(to) && size != strlen(to) + options[LARGE] &&
+         size != strlen(to) + COMPRESSED_PADDING))
         strcpy(to, "damaged");
 }
 
@@ -338,7 +343,7 @@ int main(int argc, char **argv)
     if (only_read)
         options[CLIENTS] = engine.servers_count;
     engine.timeout_ns = options[TIMEOUT] * 1000000u;
-    engine.body_max = options[LARGE] + TEXT_MAX;
+    engine.body_max = options[LARGE] + COMPRESSED_PADDING + TEXT_MAX;
     rng_init(&rng, test_seed());
     signal(SIGTERM, on_signal);
     return run(&engine);

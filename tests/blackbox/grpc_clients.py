@@ -20,7 +20,7 @@ import grpc
 from etcd3 import etcdrpc
 
 FIRST_CLIENT = 2000  # Values begin with the client's number, and those of clients.c are lower.
-PADDING = "." * 3000  # One value in ten has it, as in clients.c.
+PADDINGS = {0: 3000, 5: 1024}  # One value in ten has each, as in clients.c.
 ABSENT = "-"
 TIMEOUT = 6
 CHANNEL_OPTIONS = [("grpc.enable_http_proxy", 0), ("grpc.enable_retries", 0), ("grpc.use_local_subchannel_pool", 1)]
@@ -45,7 +45,7 @@ output = threading.Lock()
 def known_of(kvs):
     if not kvs:
         return Known(ABSENT, 0)
-    found = re.fullmatch(rb"(\d+\.\d+)(\.{%d})?" % len(PADDING), kvs[0].value)
+    found = re.fullmatch(rb"(\d+\.\d+)(\.{%d}|\.{%d})?" % tuple(PADDINGS.values()), kvs[0].value)
     return Known(found[1].decode() if found else "damaged", kvs[0].mod_revision)
 
 
@@ -90,7 +90,7 @@ class Client:
     def new_put(self):
         self.written += 1
         value = f"{self.number}.{self.written}"
-        padded = value + PADDING if self.written % 10 == 0 else value
+        padded = value + "." * PADDINGS.get(self.written % 10, 0)
         return value, etcdrpc.PutRequest(key=self.key.encode(), value=padded.encode())
 
     def saw(self, kvs):

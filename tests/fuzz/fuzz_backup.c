@@ -41,7 +41,7 @@ static void count_records(struct dkv_slice chunk, struct kv_backup_writer *write
 
 static void wrap(unsigned kind, struct dkv_slice payload, struct buf *file)
 {
-    struct kv_backup_info info = {.revision = UINT64_C(1) << 62};
+    struct kv_backup_info info = {.revision = UINT64_C(1) << 62, .is_compressed = true};
     struct kv_backup_writer writer;
 
     kv_backup_begin(&writer, &info, file);
@@ -61,6 +61,7 @@ static void check_snapshot(struct fs *fs, const struct kv_backup_info *backup, b
     static struct kv_snapshot_info info;
     struct kv_restore restore = {.checksum = backup->checksum,
                                  .revision = backup->revision + KV_RESTORE_REVISION_GAP,
+                                 .version = backup->is_compressed ? KV_COMMAND_VERSION_6 : 0,
                                  .takes_tokens = takes_tokens};
     struct dkv_error err = {0};
     int status;

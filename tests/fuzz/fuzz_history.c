@@ -4,7 +4,9 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/file.h"
 #include "fs_mem.h"
+#include "history_sample.h"
 #include "kv/txn.h"
 #include "history/disk/builder.h"
 #include "history/private.h"
@@ -20,7 +22,7 @@ static const struct history_head head = {.owner = 1};
 
 static struct fs *make_image(void)
 {
-    static const char text[6000] = "The first block is compressed.";
+    static const char text[6000] = "It gets a block of its own.";
     struct fs *fs = fs_mem_new();
     struct history_builder *b;
     struct history_file *file = NULL;
@@ -50,6 +52,20 @@ static struct fs *make_image(void)
     }
     dkv_assert(history_builder_seal(&b, &file) == DKV_OK);
     history__file_unref(file);
+    return fs;
+}
+
+static struct fs *make_old_image(void)
+{
+    struct fs *fs = fs_mem_new();
+    struct fs_file *file = NULL;
+    char path[HISTORY_PATH_MAX];
+
+    history_path(path, 0, HISTORY_SAMPLE_CHANGES);
+    dkv_assert(fs->ops->mkdir(fs, HISTORY_DIR) == DKV_OK);
+    dkv_assert(fs->ops->open(fs, path, FS_WRITE | FS_CREATE, &file) == DKV_OK);
+    dkv_assert(file_write(file, history_sample, sizeof(history_sample), 0) == DKV_OK);
+    file_close(file);
     return fs;
 }
 
@@ -159,9 +175,8 @@ static void copy_file(struct fs *fs, const char *path, bool is_forged)
     dkv_assert(read_file(fs, file, false));
 }
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+static void edit_and_read(struct fs *image, uint64_t through, const uint8_t *data, size_t size)
 {
-    static struct fs *image;
     bool is_forged = size > 0 && data[0] % 2 == 1;
     char path[HISTORY_PATH_MAX];
     struct history_file *file;
@@ -169,10 +184,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     uint8_t *bytes;
     size_t len;
 
-    if (image == NULL)
-        image = make_image();
     fs = fs_mem_crash(image, FS_MEM_KEEP_ALL, 1);
-    history_path(path, 0, CHANGES);
+    history_path(path, 0, through);
     bytes = fs_mem_bytes(fs, path, &len);
     /* Offsets count from the end, where the tables are. */
     for (size_t i = 1; i + EDIT <= size; i += EDIT)
@@ -183,6 +196,18 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         (void)read_file(fs, file, is_forged);
     copy_file(fs, path, is_forged);
     fs->ops->free(fs);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    static struct fs *image, *old_image;
+
+    if (image == NULL) {
+        image = make_image();
+        old_image = make_old_image();
+    }
+    edit_and_read(image, CHANGES, data, size);
+    edit_and_read(old_image, HISTORY_SAMPLE_CHANGES, data, size);
     read_version_1(data, size);
     return 0;
 }

@@ -1,7 +1,7 @@
 /* Commands as the log holds them, each after a byte that has its length.  A transaction that is
  * decoded is encoded to the same bytes.  One machine applies the commands one by one, and another
  * as one batch on a storage that answers late: both give the same results and marks, and what they
- * have stored can be loaded again. */
+ * have stored can be loaded again.  The whole input is also read as a stored record. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,6 +11,7 @@
 #include "kv/compressed.h"
 #include "kv/machine/machine.h"
 #include "kv/txn.h"
+#include "kv/value.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -63,6 +64,37 @@ static bool is_compressed_command(const uint8_t *data, size_t len)
            decompressor.content.len > 0;
 }
 
+/* A machine stops when it compares a corrupted frame. */
+static bool has_valid_frames(const uint8_t *data, size_t len, size_t value_max)
+{
+    struct blob *blob = blob_try((uint32_t)len);
+    struct kv_command_traits traits;
+    bool is_valid;
+
+    dkv_assert(blob != NULL);
+    memcpy(blob->bytes, data, len);
+    kv_command_clear_time(&blob);
+    is_valid = kv_command_decompress(&blob) == DKV_OK;
+    dkv_assert(kv_command_inspect(blob->bytes, blob->len, &traits) == DKV_OK);
+    dkv_assert(traits.has_compressed_value == !is_valid && traits.value_max == value_max);
+    blob_unref(blob);
+    return is_valid;
+}
+
+static void check_record(struct dkv_slice stored)
+{
+    static struct kv_decompressor decompressor;
+    struct kv_record record;
+    size_t len;
+
+    if (kv_record_decode(stored, &record) != DKV_OK)
+        return;
+    dkv_assert(kv_record_size(&record) == stored.len);
+    len = kv_record_value_len(&record);
+    if (kv_record_decompress(&decompressor, &record) == DKV_OK)
+        dkv_assert(record.value.len == len && record.plain_len == 0);
+}
+
 static bool is_command(const uint8_t *data, size_t len)
 {
     struct kv_command_traits traits;
@@ -74,6 +106,8 @@ static bool is_command(const uint8_t *data, size_t len)
         check_encoding(command.payload);
     if (status == DKV_OK)
         check_trailer(data, len, &command.trailer);
+    if (status == DKV_OK && traits.has_compressed_value)
+        return has_valid_frames(data, len, traits.value_max);
     return status == DKV_OK ? command.op != KV_OP_RESTORE : is_compressed_command(data, len);
 }
 
@@ -129,6 +163,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct raft_entry entries[ENTRIES_MAX];
     size_t count = 0;
 
+    check_record((struct dkv_slice){data, size});
     (void)is_command(data, size);
     for (size_t at = 0; at < size && at + 1 + data[at] <= size && count < ENTRIES_MAX;
          at += 1u + data[at]) {

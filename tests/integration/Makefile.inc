@@ -108,6 +108,9 @@ dist_check_SCRIPTS += tests/integration/sizes.py
 EXTRA_DIST += tests/integration/data_0.4_sizes.tar.xz
 EXTRA_DIST += tests/integration/data_0.4_states.tar.xz
 dist_check_SCRIPTS += tests/integration/backup.sh tests/integration/upgrade_backup.sh
+dist_check_SCRIPTS += tests/integration/upgrade_values.py
+EXTRA_DIST += tests/integration/text_values.py tests/integration/values_0.5.0.tar.xz \
+    tests/integration/values_0.6.tar.xz
 dist_check_SCRIPTS += tests/integration/upgrade_archive.py
 EXTRA_DIST += tests/integration/archive_1.tar.xz tests/integration/archive_2.tar.xz \
     tests/integration/archive_3.tar.xz

@@ -6,6 +6,7 @@ import threading
 
 import dkvctl
 from nodes import Cluster, Tap, equal, tests_of, wait_for
+from text_values import document
 
 SMALL_STORAGE = '[storage "lmdb"]\nmap_size = 4MiB\ncommit_interval = 10ms\n'
 
@@ -111,6 +112,15 @@ def test_an_import_checks_the_room():
             errors = process.communicate(table(range(100, 122), 100000))[1]
         # Batches run in parallel, so any of them may be the one that finds the storage full.
         assert "has space for" not in errors and (process.returncode == 0 or "is used up" in errors), errors
+
+
+def test_an_import_needs_room_only_for_compressed_values():
+    value = document(0, 100000)
+    records = "".join(json.dumps({"key": str(i), "value": value.decode()}) + "\n" for i in range(50))
+    with Cluster(1, "lmdb", SMALL_STORAGE) as cluster:
+        node = cluster.leader()
+        assert "warning" not in dkvctl.run([node], "import", "-", stdin=records).stderr
+        equal(dkvctl.run([node], "export").stdout.count(json.dumps(value.decode())), 50)
 
 
 def test_export_and_import_warn_of_locks():

@@ -1,5 +1,6 @@
 """After dkvctl purge, a search of all files finds no old value. purge_long.py runs the longer scenarios."""
 # needs: plugin:lmdb
+import base64
 import contextlib
 import copy
 import ctypes
@@ -9,6 +10,7 @@ import itertools
 import json
 import os
 import random
+import re
 import shutil
 import subprocess
 import threading
@@ -21,34 +23,50 @@ from nodes import BUILDDIR, Cluster, PATIENCE_S, Tap, equal, tests_of, wait_for
 SECRET = b"Zq7#xW2!pL9$vK4%mB6&tR1*yH8(dN3)"
 PIECES = [SECRET[i:i + 8] for i in range(0, len(SECRET), 8)]
 FAST = "[raft]\nelection_timeout = 1s\n"
+# Commits before the purge would reuse the pages that have the secret.
+RARE_COMMITS = '[storage "lmdb"]\ncommit_interval = 1h\n'
+ZSTD = ctypes.CDLL(ctypes.util.find_library("zstd"))
+# This value is stored as a frame, which hides the secret.
+LARGE = bytes(random.Random(1).choices(b"abcdefgh", k=20000)) + SECRET * 50
+
+
+def frame_pieces(value):
+    """They also find a frame that is split, or partly overwritten."""
+    frame, length = ctypes.create_string_buffer(len(value)), ctypes.c_size_t(len(value))
+    size = ZSTD.ZSTD_compress(frame, length, value, length, 1)
+    return [frame[at:at + 12] for at in (100, size // 2, size - 100)]
+
+
+FRAME_PIECES = frame_pieces(LARGE)
 
 
 def zstd_frames(data):
-    """Huffman codes hide even the first occurrence, so each frame is unpacked."""
-    parts = data.split(b"\x28\xb5\x2f\xfd")[1:]
-    zstd = parts and ctypes.CDLL(ctypes.util.find_library("zstd"))
-    for part in parts:
-        frame, out = b"\x28\xb5\x2f\xfd" + part, ctypes.create_string_buffer(1 << 20)
-        size = zstd.ZSTD_findFrameCompressedSize(frame, ctypes.c_size_t(len(frame)))
+    """Huffman codes hide even the first occurrence, so each frame is unpacked, and the frames in it too."""
+    for magic in re.finditer(re.escape(b"\x28\xb5\x2f\xfd"), data):
+        frame = ctypes.c_void_p(ctypes.cast(data, ctypes.c_void_p).value + magic.start())
+        size = ZSTD.ZSTD_findFrameCompressedSize(frame, ctypes.c_size_t(len(data) - magic.start()))
         if size > 0:
-            zstd.ZSTD_decompress(out, ctypes.c_size_t(len(out)), frame, ctypes.c_size_t(size))
+            stated = ZSTD.ZSTD_getFrameContentSize(frame, ctypes.c_size_t(size))
+            out = ctypes.create_string_buffer(stated if 0 < stated <= 32 << 20 else 1 << 20)
+            ZSTD.ZSTD_decompress(out, ctypes.c_size_t(len(out)), frame, ctypes.c_size_t(size))
             yield out.raw
+            yield from zstd_frames(out.raw)
 
 
-def holders(*directories):
+def holders(*directories, pieces=(*PIECES, *FRAME_PIECES)):
     """The files that have a piece of the secret, relative to their directory."""
     found = set()
     for directory in directories:
         for path in glob.glob(directory + "/**", recursive=True):
             with contextlib.suppress(FileNotFoundError, IsADirectoryError), open(path, "rb") as file:
                 data = file.read()
-                if any(piece in text for text in (data, *zstd_frames(data)) for piece in PIECES):
+                if any(piece in text for text in (data, *zstd_frames(data)) for piece in pieces):
                     found.add(os.path.relpath(path, directory))
     return found
 
 
-def folders(*directories):
-    return {name.split("/")[0] for name in holders(*directories)}
+def folders(*directories, **search):
+    return {name.split("/")[0] for name in holders(*directories, **search)}
 
 
 def ctl(cluster, *words, code=0):
@@ -62,7 +80,8 @@ def ctl(cluster, *words, code=0):
 def store_secret(node):
     node.put("kept", "for good")
     node.put("small", SECRET)
-    node.put("large", bytes(random.Random(1).choices(b"abcdefgh", k=9000)) + SECRET * 50)
+    # A node compresses once it knows the versions of all members.
+    wait_for(lambda: node.put("large", LARGE) or holders(node.path + "/wal", pieces=FRAME_PIECES), "a frame")
     node.put("l" * 900, SECRET)
     equal(node.ask_settled("PUT", "/kv/receipt", SECRET, {"Idempotency-Key": "once"}).status, 201)
     equal(node.ask_settled("PUT", "/kv/kept", SECRET, {"If-None-Match": "*"}).status, 412)
@@ -141,10 +160,21 @@ def load(cluster):
         assert all(node.get(key) == b"v" for key in written[::5])
 
 
+def await_secret_in(cluster, places):
+    for pieces in PIECES, FRAME_PIECES:
+        wait_for(lambda: all(folders(node.path, pieces=pieces) >= places for node in cluster.nodes),
+                 f"the secret in {places}")
+
+
 def purge_under_load(storage, conf, places):
     with Cluster(3, storage, FAST + conf) as cluster:
-        leak(cluster)
-        wait_for(lambda: all(folders(node.path) >= places for node in cluster.nodes), "the secret in all places")
+        store_secret(cluster.nodes[0])
+        restart(cluster)
+        if storage == "rocksdb":
+            # It compacts deleted values away as soon as it is idle.
+            await_secret_in(cluster, {"store"})
+        delete_secret(cluster.nodes[0])
+        await_secret_in(cluster, places)
         ctl(cluster, "purge", code=2)
         assert serves(cluster.nodes[0])
         with load(cluster):
@@ -162,7 +192,7 @@ def purge_under_load(storage, conf, places):
 
 
 def test_short_lmdb_purges_one_node_at_a_time():
-    purge_under_load("lmdb", "", {"wal", "store", "history"})
+    purge_under_load("lmdb", RARE_COMMITS, {"wal", "store", "history"})
 
 
 def test_long_lmdb_serves_during_its_copy():
@@ -188,11 +218,12 @@ def test_long_memory():
 
 
 def test_long_cache_with_threads():
-    purge_under_load("cache", '[storage "cache"]\nwraps = lmdb\n[threads]\napply = yes\nworkers = 2\n', {"store"})
+    conf = '[storage "cache"]\nwraps = lmdb\n[threads]\napply = yes\nworkers = 2\n'
+    purge_under_load("cache", RARE_COMMITS + conf, {"store"})
 
 
 def test_rocksdb_with_each_compression():
-    purge_under_load("rocksdb", "", {"wal", "store"})
+    purge_under_load("rocksdb", "", {"wal"})
     with Cluster(1, "rocksdb", '[storage "rocksdb"]\ncompression = zstd\n') as cluster:
         node = cluster.nodes[0]
         store_secret(node)
@@ -221,7 +252,7 @@ def test_redis_writes_its_files_again():
             store_secret(node)
             redis("SAVE")
             delete_secret(node)
-            equal(len(folders(files)), 2)
+            equal([len(folders(files, pieces=pieces)) for pieces in (PIECES, FRAME_PIECES)], [2, 2])
             redis("ACL", "SETUSER", "default", "-bgsave")
             assert "denies BGSAVE" in ctl(cluster, "purge", "--yes", code=1)
             redis("ACL", "SETUSER", "default", "+bgsave")
@@ -325,7 +356,7 @@ def test_long_a_member_that_is_down_purges_when_it_returns():
 def fill(node, count, size, prefix="fill/"):
     rng = random.Random(2)
     for first in range(0, count, 100):
-        puts = [{"put": {"key": f"{prefix}{i:06}", "value": rng.randbytes(size // 2).hex()}}
+        puts = [{"put": {"key": f"{prefix}{i:06}", "value_b64": base64.b64encode(rng.randbytes(size)).decode()}}
                 for i in range(first, first + 100)]
         equal(node.ask_settled("POST", "/txn", {"then": puts}).status, 200)
 

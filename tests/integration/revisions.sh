@@ -57,7 +57,8 @@ list() {
 }
 
 # The values of a page with keys=1 exceed what one scan of Redis may fetch.
-load=("$LOAD" -c 4 --warmup 0 --value-size 2300)
+# Shorter ones of this kind would be stored compressed.
+load=("$LOAD" -c 4 --warmup 0 --value-size 3300)
 "${load[@]}" --keys 500 --prefill -d 0.1 --rate 10 "${http[1]}" >/dev/null || give_up "the keys are written"
 if ! { put_settled 1 changed old && put_settled 1 deleted old; }; then give_up "keys are written"; fi
 list 1 limit=1000 >"$work/items"

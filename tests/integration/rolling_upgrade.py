@@ -3,6 +3,7 @@
 The arguments are a release since 0.3.0, and the prefix where it is installed. If it is not there, it is built from git.
 The clients of tests/blackbox run transactions, contend for a lock and watch on all nodes meanwhile.
 """
+import functools
 import itertools
 import os
 import pathlib
@@ -12,12 +13,14 @@ import sys
 
 import buckets
 from mixed_cluster import MixedCluster, log_of
-from nodes import PATIENCE_S, SRCDIR, WORK, Cluster, Tap, equal, note, wait_for
+from nodes import PATIENCE_S, SRCDIR, WORK, Cluster, Node, Tap, equal, note, wait_for
+from text_values import backup_of, document, stores_compressed, version_of
 
 VERSION = sys.argv.pop(1) if sys.argv[2:] else sys.exit("usage: rolling_upgrade.py VERSION PREFIX")
 RELEASE = os.path.realpath(sys.argv.pop(1))
 STORAGES = {"n1": "lmdb", "n2": "memory", "n3": "trie"}
 serial = itertools.count()
+texts = {}
 
 
 class OldCluster(Cluster):
@@ -113,13 +116,29 @@ def make_leader(leader, cluster):
              f"{leader.name} to lead")
 
 
+def write_texts(cluster):
+    """Large values are compressed once no member runs the old release."""
+    is_mixed = any(node.process.args[0].startswith(RELEASE) for node in cluster.nodes)
+    for node in cluster.nodes:
+        key = f"text{next(serial)}"
+        texts[key] = document(key)
+        if is_mixed:
+            assert not stores_compressed(node, key, texts[key]), node.name
+        else:
+            wait_for(functools.partial(stores_compressed, node, key, texts[key]), f"{node.name} to compress")
+        equal(version_of(backup_of(node)), 1 if is_mixed else 2)
+    check_texts(cluster)
+
+
+def check_texts(cluster):
+    for node, key in itertools.product(cluster.nodes, texts):
+        equal(node.get(key), texts[key], f"{key} on {node.name}")
+
+
 def serve_under(leader, cluster, load, sessions):
     make_leader(leader, cluster)
     load.await_progress()
-    # A leader compresses this value once all members can read that.
-    text = f"{next(serial)} {list(range(1000))}".encode()
-    leader.put("text", text)
-    equal({node.get("text") for node in cluster.nodes}, {text})
+    write_texts(cluster)
     sessions.extend(Session(node) for node in cluster.nodes)
     for session, node in itertools.product(sessions, cluster.nodes):
         session.check(node)
@@ -207,6 +226,48 @@ def limits_of_writes_wait_for_the_last_upgrade():
         assert "access.unreadable" not in log_of(old)
 
 
+def compressed_values_never_reach_the_old_release():
+    text = document(0)
+    with Cluster(1) as source:
+        wait_for(lambda: stores_compressed(source.leader(), "text", text))
+        backup = backup_of(source.leader())
+    cluster = MixedCluster(2)
+    new, old = cluster.nodes
+    old.start(release=RELEASE)
+    with cluster:
+        for leader in cluster.nodes:
+            make_leader(leader, cluster)
+            assert b"dkv 0.6 on all members" in expect(409, new, "PUT", "/snapshot", backup).body
+            equal(expect(400, old, "PUT", "/snapshot", backup).json()["code"], "backup_too_new")
+        upgrade(cluster, old)
+        expect(200, old, "PUT", "/snapshot", backup)
+        joiner = Node(cluster, "n3")
+        joiner.start(release=RELEASE)
+        wait_for(lambda: "needs dkvd 0.6" in log_of(joiner), "the refusal of the old release")
+        joiner.kill()
+        old.stop()
+        old.start(release=RELEASE)
+        equal(old.process.wait(PATIENCE_S), 65)
+        note(log_of(old).splitlines()[-1])
+        old.kill()
+        cluster.start()
+        equal(old.get("text"), text)
+
+
+def a_refused_downgrade_leaves_the_history():
+    with Cluster(1, "lmdb") as cluster:
+        node = cluster.leader()
+        wait_for(lambda: stores_compressed(node, "text", document(0)))
+        node.put("text", document(1))
+        changes = expect(200, node, "GET", "/history/text").json()["changes"]
+        node.stop()
+        node.start(release=RELEASE)
+        equal(node.process.wait(PATIENCE_S), 65)
+        node.kill()
+        cluster.start()
+        assert expect(200, node, "GET", "/history/text").json()["changes"] == changes
+
+
 def a_recovery_has_every_flushed_write(cluster, archive):
     key, path = f"flushed{next(serial)}", buckets.new_directory() / "backup"
     leader = cluster.leader()
@@ -230,6 +291,9 @@ def main():
     install_release()
     tap, sessions = Tap(), []
     archive = buckets.Archive() if VERSION != "0.3.0" else None
+    if VERSION == "0.5.0":
+        tap.run(compressed_values_never_reach_the_old_release)
+        tap.run(a_refused_downgrade_leaves_the_history)
     if VERSION == "0.4.0":
         tap.run(limits_of_writes_wait_for_the_last_upgrade)
     if VERSION == "0.3.0":
@@ -249,6 +313,7 @@ def main():
         tap.run(all_nodes_have_the_same_content, cluster)
         tap.run(a_time_means_the_same_on_all_nodes, cluster)
         tap.run(sessions_survive_a_crash_and_end_with_their_leases, cluster, sessions)
+        tap.run(check_texts, cluster, name="large values from all stages survive the crash")
     tap.finish()
 
 

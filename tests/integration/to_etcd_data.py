@@ -15,10 +15,11 @@ def fill(address):
     for key in b"a\0", b"\x01\n\x1b", b"\xff" * 500:
         put(address, key, bytes(range(256)))
     put(address, b"empty", b"")
-    put(address, b"large/1", b"x" * 600000)
+    # A node compresses this value, and not the next.
+    put(address, b"large/1", str(list(range(100000))).encode()[:600000])
     put(address, b"large/2", b"y" * 700000)
     for key, lease in zip(WAITERS, (0x1234, -5, 0x1234)):
-        put(address, key, b"", lease)
+        put(address, key, str(list(range(1000))).encode(), lease)
 
 
 def everything(address):

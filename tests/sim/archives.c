@@ -38,7 +38,8 @@ static void compare(struct world *w, const struct fake_store *content, raft_inde
         uint64_t put;
 
         (void)snprintf(name, sizeof(name), "%ck%07u", KV_SPACE_USER, key);
-        put = read_record(content, name, &record) ? get_u64(record.value.data) : 0;
+        put = read_record(content, name, &record) ? get_u64(ledger_plain(w, 0, record).value.data)
+                                                  : 0;
         if (put != ledger_put(w, key, index) || record.revision != ledger_revision(w, key, index))
             world_fail(w, 0, "B-1: the archive has a wrong key %u at entry %llu", key, U(index));
     }

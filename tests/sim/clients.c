@@ -11,7 +11,7 @@
 #include "base/mem.h"
 #include "clusters.h"
 #include "kv/command.h"
-#include "kv/record.h"
+#include "kv/value.h"
 #include "model.h"
 
 enum { PATIENCE_US = 500000, RETRY_US = 30000, PUT_BYTES = 8 };
@@ -45,6 +45,7 @@ struct clients {
     struct client *client;
     uint64_t count, open, burst_until_us;
     bool are_stopped;
+    struct compressor compressor;
 };
 
 static void act_in(struct world *w, uint32_t client, uint64_t in_us)
@@ -66,6 +67,7 @@ void clients_new(struct world *w)
 
 void clients_free(struct world *w)
 {
+    compressor_fini(&w->clients->compressor);
     free(w->clients->client);
     free(w->clients);
 }
@@ -154,7 +156,7 @@ static uint64_t check_key(struct node *n, uint32_t key, const char *rule)
     if (pair != NULL) {
         if (kv_record_decode((struct dkv_slice){pair->value, pair->value_len}, &record) != DKV_OK)
             world_fail(w, n->number, "I-21: a record is damaged");
-        put = get_u64(record.value.data);
+        put = get_u64(ledger_plain(w, n->number, record).value.data);
     }
     if (record.revision != revision || put != ledger_put(w, key, store->index))
         world_fail(w, n->number, "%s: a read gives revision %llu of key %u instead of %llu", rule,
@@ -330,6 +332,8 @@ static void encode(struct operation *o)
         command.value = (struct dkv_slice){value, (size_t)o->value_len};
     }
     o->write.command = kv_command_encode(&command);
+    /* While a member is too old for this, the replicas have to undo it. */
+    (void)kv_command_compress(&o->world->clients->compressor, &o->write.command);
 }
 
 static void encode_txn(struct operation *o)

@@ -10,7 +10,8 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/mem.h"
-#include "kv/compressed.h"
+#include "kv/command.h"
+#include "kv/value.h"
 #include "model.h"
 #include "service/changes.h"
 
@@ -46,7 +47,7 @@ struct ledger {
     uint64_t keys_count;
     uint64_t *puts; /* the entry of each; 0: there is none yet; REFUSED */
     uint64_t puts_count, puts_max;
-    struct decompressor decompressor;
+    struct kv_decompressor decompressor;
 };
 
 void ledger_new(struct world *w)
@@ -68,7 +69,7 @@ void ledger_free(struct world *w)
     free(l->keys);
     free(l->records);
     free(l->puts);
-    decompressor_fini(&l->decompressor);
+    kv_decompressor_fini(&l->decompressor);
     free(l);
 }
 
@@ -192,16 +193,11 @@ uint64_t ledger_request_hash(const struct raft_entry *e)
            1;
 }
 
-static uint64_t request_hash_of(struct ledger *l, const struct raft_entry *e)
+struct kv_record ledger_plain(struct world *w, uint32_t node, struct kv_record record)
 {
-    const struct buf *content = &l->decompressor.content;
-    struct kv_command c;
-
-    if (e->type != RAFT_ENTRY_DATA ||
-        kv_entry_decode(&l->decompressor, e->data, e->len, &c) != DKV_OK || content->len == 0)
-        return ledger_request_hash(e);
-    return ledger_request_hash(&(struct raft_entry){
-        .type = RAFT_ENTRY_DATA, .data = content->data, .len = (uint32_t)content->len});
+    if (kv_record_decompress(&w->ledger->decompressor, &record) != DKV_OK)
+        world_fail(w, node, "I-21: a compressed value is damaged");
+    return record;
 }
 
 static struct key *find_key(struct world *w, struct dkv_slice name)
@@ -255,7 +251,7 @@ static struct kv_result judge(struct world *w, uint32_t node, const struct raft_
         recorded = changes_apply(w, node, e);
     if (e->type != RAFT_ENTRY_DATA)
         return (struct kv_result){KV_OUTCOME_NONE, 0};
-    if (kv_entry_decode(&w->ledger->decompressor, e->data, e->len, &c) != DKV_OK)
+    if (kv_command_decode(e->data, e->len, &c) != DKV_OK)
         world_fail(w, node, "I-3: entry %llu is no command", (unsigned long long)e->index);
     if (w->key_changes != NULL && changes_is_from_service(&c))
         return recorded;
@@ -265,7 +261,9 @@ static struct kv_result judge(struct world *w, uint32_t node, const struct raft_
     now = newest(key);
     revision = now == NULL ? 0 : now->revision;
     if (c.op == KV_OP_PUT) {
-        put = get_u64(c.value.data);
+        const struct kv_record written = {.value = c.value, .plain_len = c.plain_len};
+
+        put = get_u64(ledger_plain(w, node, written).value.data);
         ledger_note_put(w, node, put, e->index);
     }
     if (!holds(&c, revision))
@@ -294,8 +292,8 @@ static uint64_t take_time(struct ledger *l, const struct raft_entry *e)
 {
     struct kv_command c;
 
-    if (e->type != RAFT_ENTRY_DATA ||
-        kv_entry_decode(&l->decompressor, e->data, e->len, &c) != DKV_OK || !c.trailer.has_time)
+    if (e->type != RAFT_ENTRY_DATA || kv_command_decode(e->data, e->len, &c) != DKV_OK ||
+        !c.trailer.has_time)
         return l->records[e->index - 1].time_ms;
     if (c.trailer.time_ms == 0)
         return 0;
@@ -333,7 +331,7 @@ void ledger_apply(struct world *w, struct node *n, const struct kv_batch *batch)
         r = record_at(l, e->index);
         if (e->index == l->applied + 1) {
             r->hash = ledger_hash(e);
-            r->request_hash = request_hash_of(l, e);
+            r->request_hash = ledger_request_hash(e);
             r->base = l->records[l->applied].base;
             r->time_ms = take_time(l, e);
             /* A unit test writes any keys and commands, so the first node sets the measure. */

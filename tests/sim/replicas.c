@@ -215,7 +215,7 @@ static bool chance(struct replicas *all, uint32_t of)
 
 static bool stands_still(const struct host *n, int queue)
 {
-    bool is_background = queue != ENV_QUEUE_LOG && queue != ENV_QUEUE_COMPRESS;
+    bool is_background = queue != ENV_QUEUE_LOG;
 
     return n->is_disk_slow || (n->is_background_slow && is_background) ||
            (n->lasting != NULL && n->lasting_queue == queue);

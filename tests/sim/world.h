@@ -349,6 +349,8 @@ uint64_t ledger_hash(const struct raft_entry *e);         /* never 0 */
 uint64_t ledger_request_hash(const struct raft_entry *e); /* the same with any trailer */
 void ledger_apply(struct world *w, struct node *n, const struct kv_batch *batch);
 void ledger_state(struct world *w, struct node *n, const struct kv_state *state);
+/* Its value lasts until the next call. */
+struct kv_record ledger_plain(struct world *w, uint32_t node, struct kv_record record);
 /* Every put has a number of its own, which is in its value. */
 uint64_t ledger_new_put(struct world *w);
 /* The entry does it, which no other may. */

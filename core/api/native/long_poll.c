@@ -51,7 +51,8 @@ static enum service_delivery on_changes(struct service_watch *watch,
     size_t cursor = 0;
     const struct kv_record *record;
 
-    if (!service_changes_next(changes, &cursor, &change))
+    if (!service_changes_next(changes, &cursor, &change) ||
+        !service_changes_decompress(changes, &change, false))
         return SERVICE_TAKEN;
     record = change.has_new ? &change.new_record : NULL;
     call->op.revision = call->op.stale_index = change.revision;

@@ -148,8 +148,12 @@ static void on_synced(struct service_stream *source, uint64_t revision)
 static enum service_delivery on_changes(struct service_stream *source,
                                         struct service_changes *changes)
 {
-    static const struct watch_codec codec = {add_event, end_line, .sorts_keys = true};
     struct stream *stream = stream_of(source);
+    const struct watch_codec codec = {.add = add_event,
+                                      .end = end_line,
+                                      .sorts_keys = true,
+                                      .shows_values = (stream->format & FORMAT_KEYS) == 0,
+                                      .shows_old_values = (stream->format & FORMAT_PREVIOUS) != 0};
     struct http_request *request = stream->call->request;
     const struct buf *line = &changes->encodings[stream->format];
     int status;

@@ -13,17 +13,11 @@ enum {
     WRITE_BYTES = 256 << 10,
     SYNC_BYTES = 4 << 20, /* A sync of the log waits for whatever else the disk is doing. */
     LARGE_CHANGE_BYTES = 2048,
-    /* Smaller changes cost little disk beside their log entries and their rows. */
-    COMPRESSED_CHANGE_BYTES_MIN = 512,
-    /* A longer block compresses better and faster, but a read of one change decompresses all of it. */
-    COMPRESSED_BLOCK_BYTES = 12 << 10,
     DIRECT_ALIGN = 4096,
     LANDMARK_BYTES = 64 << 10,
     /* Readers keep one key of each page in memory, so long keys get longer pages. */
     PAGE_KEYS_MIN = 48
 };
-
-_Static_assert(COMPRESSED_BLOCK_BYTES <= 1 << 14, "a place has 14 bits for the offset of a change");
 
 /* --- blocks --- */
 
@@ -44,12 +38,11 @@ static void write_out(struct history_builder *b, size_t len)
     memmove(b->out.data, b->out.data + len, b->out.len);
 }
 
-/* Large old values and bulk deletes would fill the page cache within seconds, and few are ever read.
- * So their writes end where FS_DIRECT applies. */
+/* Large old values would fill the page cache within seconds, and few are ever read.  So their writes
+ * end where FS_DIRECT applies. */
 static size_t bytes_to_write(const struct history_builder *b)
 {
-    bool is_direct = b->is_bulk_delete ||
-                     (end_offset(b) + b->saved_bytes) / LARGE_CHANGE_BYTES >= b->index.count;
+    bool is_direct = end_offset(b) / LARGE_CHANGE_BYTES >= b->index.count;
 
     return b->out.len - (is_direct ? end_offset(b) % DIRECT_ALIGN : 0);
 }
@@ -103,6 +96,16 @@ struct history_builder *history_builder_new(struct fs *fs, const char *path, uns
     return b;
 }
 
+void history_builder_rename(struct history_builder *b, const char *path)
+{
+    if (b->status != DKV_OK || strcmp(b->path, path) == 0)
+        return;
+    b->status = b->fs->ops->rename(b->fs, b->path, path);
+    b->is_name_synced = false;
+    if (b->status == DKV_OK)
+        b->path = path;
+}
+
 void history_builder_free(struct history_builder **builder)
 {
     struct history_builder *b = *builder;
@@ -112,7 +115,6 @@ void history_builder_free(struct history_builder **builder)
     *builder = NULL;
     file_close(b->file);
     buf_fini(&b->out);
-    compressor_fini(&b->compressor);
     free(b->periods.list.at);
     history_index_fini(&b->index);
     history_table_encoder_fini(&b->landmarks);
@@ -139,43 +141,14 @@ static void begin_changes(struct history_builder *b)
         b->landmark_offset = landmark.value;
     }
     (void)begin_block(b);
-    b->block_changes = 0;
-    b->is_block_compressible = false;
 }
 
-static struct dkv_slice open_payload(const struct history_builder *b)
+/* Whether the open block would become too long for a reader's first read. */
+static bool overfills_block(const struct history_builder *b, const struct kv_change *change)
 {
-    size_t begin = b->block + HISTORY_BLOCK_HEADER;
+    size_t len = change->key.len + (change->has_old ? kv_record_size(&change->old_record) : 0);
 
-    return (struct dkv_slice){b->out.data + begin, b->out.len - begin};
-}
-
-static bool is_compressible(const struct history_builder *b)
-{
-    struct dkv_slice payload = open_payload(b);
-
-    return !b->is_bulk_delete && payload.len >= b->block_changes * COMPRESSED_CHANGE_BYTES_MIN &&
-           compress_may_pay(payload);
-}
-
-static size_t block_limit(const struct history_builder *b)
-{
-    return b->is_block_compressible ? COMPRESSED_BLOCK_BYTES : HISTORY_BLOCK_BYTES;
-}
-
-static void end_changes(struct history_builder *b)
-{
-    struct dkv_slice payload = open_payload(b);
-    const struct buf *frame = &b->compressor.frame;
-
-    if (!b->is_block_compressible || !compressor_run(&b->compressor, payload)) {
-        end_block(b, HISTORY_CHANGES);
-        return;
-    }
-    b->saved_bytes += payload.len - frame->len;
-    b->out.len -= payload.len;
-    buf_add(&b->out, frame->data, frame->len);
-    end_block(b, HISTORY_COMPRESSED);
+    return b->out.len - b->block + len > HISTORY_BLOCK_BYTES;
 }
 
 void history_builder_add(struct history_builder *b, const struct kv_change *change)
@@ -183,9 +156,8 @@ void history_builder_add(struct history_builder *b, const struct kv_change *chan
     struct history_row row = {.key = change->key, .revision = change->revision};
 
     dkv_assert(change->revision > b->through && change->revision >= b->last_revision);
-    /* Reading a small change should not cost as much as reading a large neighbour. */
-    if (b->has_open_block && change->has_old && change->old_record.value.len > block_limit(b))
-        end_changes(b);
+    if (b->has_open_block && overfills_block(b, change))
+        end_block(b, HISTORY_CHANGES);
     if (!b->has_open_block)
         begin_changes(b);
     row.value =
@@ -193,11 +165,8 @@ void history_builder_add(struct history_builder *b, const struct kv_change *chan
     history_index_add(&b->index, &row);
     history_change_encode(&b->out, b->head.after, change);
     b->last_revision = change->revision;
-    b->block_changes++;
-    if (!b->is_block_compressible && b->out.len - b->block >= HISTORY_BLOCK_BYTES)
-        b->is_block_compressible = is_compressible(b);
-    if (b->out.len - b->block >= block_limit(b))
-        end_changes(b);
+    if (b->out.len - b->block >= HISTORY_BLOCK_BYTES)
+        end_block(b, HISTORY_CHANGES);
 }
 
 static void write_mark(struct history_builder *b)
@@ -206,7 +175,7 @@ static void write_mark(struct history_builder *b)
     if (b->marked == b->through)
         return;
     if (b->has_open_block)
-        end_changes(b);
+        end_block(b, HISTORY_CHANGES);
     buf_add_u64(begin_block(b), b->through);
     history_periods_encode(&b->out, &b->periods, b->periods.unchanged);
     end_block(b, HISTORY_MARK);

@@ -12,8 +12,6 @@ struct history_builder {
     uint64_t through;          /* The caller raises it once it has added all changes up to there. */
     uint64_t written;          /* bytes */
     struct kv_periods periods; /* The caller adds those of its changes. */
-    bool
-        is_bulk_delete; /* The caller sets it for changes that are neither compressed nor cached. */
 
     /* The rest is private. */
     struct fs *fs;
@@ -21,10 +19,7 @@ struct history_builder {
     struct fs_file *file;
     struct buf out; /* follows what is written */
     size_t block;   /* where the open block begins in `out` */
-    size_t block_changes;
-    bool has_open_block, is_block_compressible, is_name_synced;
-    uint64_t saved_bytes; /* by compression */
-    struct compressor compressor;
+    bool has_open_block, is_name_synced;
     uint64_t last_revision, marked, synced_bytes, landmark_offset;
     struct history_index index;
     struct history_table_encoder landmarks;
@@ -33,6 +28,8 @@ struct history_builder {
 /* Replaces the file at `path`, which is borrowed.  `flags` are hints of base/fs.h. */
 struct history_builder *history_builder_new(struct fs *fs, const char *path, unsigned flags,
                                             const struct history_head *head);
+/* Moves the file to `path`, which is borrowed, unless it is there. */
+void history_builder_rename(struct history_builder *b, const char *path);
 /* Leaves the file as it is. */
 void history_builder_free(struct history_builder **builder);
 /* Also removes the file. */

@@ -141,7 +141,8 @@ static void load_file(struct history_disk *d, const char *path)
     history__file_unref(file);
 }
 
-static bool join_open_file(struct history_disk *d, const struct history_span *open)
+static bool join_open_file(struct history_disk *d, const char *path,
+                           const struct history_span *open)
 {
     const struct history_file *newest = newest_file(d);
     struct history_builder *b;
@@ -152,7 +153,7 @@ static bool join_open_file(struct history_disk *d, const struct history_span *op
     b = history_builder_new(d->config.fs, HISTORY_COPY, 0,
                             &(struct history_head){d->config.owner, open->base, newest->after});
     history_builder_copy(b, newest->path, newest->through);
-    history_builder_copy(b, HISTORY_OPEN, open->through);
+    history_builder_copy(b, path, open->through);
     return seal_and_add(d, b) == DKV_OK;
 }
 
@@ -165,20 +166,20 @@ static bool overlaps_file(const struct history *h, const struct history_span *sp
     return false;
 }
 
-static int recover_open_file(struct history_disk *d)
+static int recover_open_file(struct history_disk *d, const char *path)
 {
     struct history_head head;
     struct history_span span;
 
-    if (history_survey(d->config.fs, HISTORY_OPEN, &head, &span.through) != DKV_OK ||
+    if (history_survey(d->config.fs, path, &head, &span.through) != DKV_OK ||
         head.owner != d->config.owner || span.through == head.after)
         return DKV_OK;
     span.base = head.base;
     span.after = head.after;
     /* The last start may have sealed it already. */
-    if (overlaps_file(d->config.history, &span) || join_open_file(d, &span))
+    if (overlaps_file(d->config.history, &span) || join_open_file(d, path, &span))
         return DKV_OK;
-    return disk__add_copy(d, HISTORY_OPEN, &span);
+    return disk__add_copy(d, path, &span);
 }
 
 /* After a killed process, names may be in the page cache only. */
@@ -206,7 +207,10 @@ void disk__load(struct history_disk *d)
     for (size_t at = 0; at < paths.len; at += HISTORY_PATH_MAX)
         load_file(d, (const char *)paths.data + at);
     buf_fini(&paths);
-    status = recover_open_file(d);
+    status = recover_open_file(d, HISTORY_OPEN_6);
+    if (status == DKV_OK)
+        status = recover_open_file(d, HISTORY_OPEN);
+    (void)fs->ops->remove(fs, HISTORY_OPEN_6);
     (void)fs->ops->remove(fs, HISTORY_OPEN);
     if (status == DKV_OK)
         status = disk__make_folder(d);

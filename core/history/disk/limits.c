@@ -70,10 +70,36 @@ void disk__drop_excess(struct history_disk *d)
     history__unlock(h);
 }
 
+/* Window and file have the same bytes, so both lose the revision, which becomes a part of a gap. */
+static void drop_revision(struct history_disk *d, uint64_t revision)
+{
+    struct history *h = d->config.history;
+    struct history_file *file;
+    bool is_in_file, is_in_window;
+
+    disk__follow(d);
+    if (d->open != NULL && d->open->head.after < revision)
+        disk__seal(d);
+    history__lock(h);
+    file = history__next_file(h, revision - 1);
+    is_in_file = file != NULL && file->after < revision;
+    is_in_window = revision > h->floor && revision <= history_visible(h);
+    if (is_in_file)
+        atomic_store(&file->is_damaged, true);
+    if (is_in_window)
+        history__raise_window_floor(h, revision);
+    history__unlock(h);
+    if (is_in_window && !is_in_file)
+        disk__report_damage(d, "(in memory)", DKV_ECORRUPT);
+}
+
 void disk__drop_damaged(struct history_disk *d)
 {
-    const struct history *h = d->config.history;
+    struct history *h = d->config.history;
+    uint64_t corrupted = atomic_exchange(&h->corrupted, 0);
 
+    if (corrupted != 0)
+        drop_revision(d, corrupted);
     for (size_t i = h->files_count; i > 0; i--) {
         const struct history_file *file = h->files[i - 1];
 
@@ -212,8 +238,8 @@ static enum file_fate fate_of(const void *ctx, const char *name)
         if (strcmp(name, &h->files[i]->path[sizeof(HISTORY_DIR)]) == 0)
             return FILE_KEEP;
     }
-    return d->open != NULL && strcmp(name, &HISTORY_OPEN[sizeof(HISTORY_DIR)]) == 0 ? FILE_KEEP
-                                                                                    : FILE_REMOVE;
+    return d->open != NULL && strcmp(name, &d->open->path[sizeof(HISTORY_DIR)]) == 0 ? FILE_KEEP
+                                                                                     : FILE_REMOVE;
 }
 
 int history_disk_purge(struct history_disk *disk, uint64_t revision, struct dkv_error *err)

@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "history/segment.h"
 
-enum { DUE_BYTES = 1 << 20, BULK_BYTES = 4 << 20 };
+enum { DUE_BYTES = 1 << 20 };
 
 /* The window's next changes, which continue the open file or begin a new one. */
 struct step {
@@ -74,21 +74,26 @@ static bool is_open_full(const struct history_disk *d)
     return max_u64(d->open_cost, d->open->written) >= d->config.history->file_bytes;
 }
 
+static void add_change(struct history_builder *open, const struct kv_change *change)
+{
+    /* Release 0.5 would cut the file at this value, and only then refuse the data directory. */
+    if (change->has_old && change->old_record.plain_len != 0)
+        history_builder_rename(open, HISTORY_OPEN_6);
+    history_builder_add(open, change);
+}
+
 /* Returns the revision up to which it came before the file was full. */
 static uint64_t add_changes(struct history_disk *d, const struct step *step)
 {
     for (size_t i = 0; i < step->run.count; i++) {
         const struct blob *changes = step->run.blobs[i];
-        bool is_bulk = segment_cost(changes) >= BULK_BYTES;
         struct kv_change change;
 
         for (size_t at = 0; kv_changes_next(changes, &at, &change);) {
             if (change.revision > step->span.through)
                 return step->span.through;
-            /* A large delete fills the window faster than zstd empties it, and all writes would wait. */
-            d->open->is_bulk_delete = is_bulk && !change.has_new;
             if (change.revision > step->span.after)
-                history_builder_add(d->open, &change);
+                add_change(d->open, &change);
         }
         d->open_cost += segment_cost(changes);
         if (is_open_full(d))
@@ -162,7 +167,7 @@ bool history_disk_is_due(const struct history_disk *disk)
     const struct history *h = disk->config.history;
 
     return atomic_load(&h->appended_bytes) > atomic_load(&disk->due_bytes) ||
-           history_awaits_files(h);
+           history_awaits_files(h) || atomic_load(&h->corrupted) != 0;
 }
 
 void history_disk_sync(struct history_disk *disk)

@@ -11,8 +11,9 @@
  *   END:     u64 records | u64 keys
  *   padding: zeros up to a multiple of 512 bytes | the SHA-256 of all before, as etcdctl expects
  *
- * Keys and values are those of the storage (kv/record.h), without the machine's state. Nothing here
- * does I/O, and any thread may use an object that it has to itself. */
+ * Keys and values are those of the storage (kv/record.h), without the machine's state. Only version 2
+ * may hold compressed values. Nothing here does I/O, and any thread may use an object that it has to
+ * itself. */
 #ifndef KV_FILES_BACKUP_H
 #define KV_FILES_BACKUP_H
 
@@ -20,14 +21,15 @@
 #include "base/status.h"
 #include "kv/record.h"
 
-enum { KV_BACKUP_VERSION = 1, KV_BACKUP_NAME_MAX = 128 };
+enum { KV_BACKUP_VERSION_PLAIN = 1, KV_BACKUP_VERSION = 2, KV_BACKUP_NAME_MAX = 128 };
 
 struct kv_backup_info {
     uint8_t cluster_id[16];
     char cluster[KV_BACKUP_NAME_MAX], node[KV_BACKUP_NAME_MAX]; /* printable ASCII */
     uint64_t time_s;                                            /* since 1970 */
     uint64_t revision;                                          /* No record has a higher one. */
-    uint64_t clock_ms; /* the machine's, from which the deadlines of leases count */
+    uint64_t clock_ms;  /* the machine's, from which the deadlines of leases count */
+    bool is_compressed; /* It has version 2, and its restore needs an entry of version 6. */
 
     /* The writer ignores the rest, and the reader knows it at the end of the file. */
     uint64_t keys, bytes;
@@ -58,6 +60,12 @@ void kv_backup_writer_fini(struct kv_backup_writer *writer);
 
 struct kv_backup_reader;
 
+enum kv_backup_frames {
+    KV_BACKUP_VERIFY_FRAMES,
+    KV_BACKUP_TRUST_FRAMES, /* for a file that was verified before */
+    KV_BACKUP_DECOMPRESS_FRAMES
+};
+
 /* Borrows a record of a chunk whose checksum fits. An error ends the reading, and is returned. */
 typedef int kv_backup_record_fn(void *ctx, struct dkv_slice key, struct dkv_slice stored,
                                 struct dkv_error *err);
@@ -67,6 +75,8 @@ void kv_backup_reader_free(struct kv_backup_reader **reader);
 /* The SHA-256 of the padding takes most of a reader's time, and covers nothing that the checksums do
  * not. This leaves it unchecked, for a file that was verified before or has no padding. */
 void kv_backup_reader_skip_sha256(struct kv_backup_reader *reader);
+/* Compressed values are verified, and passed on as they are, unless this chooses otherwise. */
+void kv_backup_reader_set_frames(struct kv_backup_reader *reader, enum kv_backup_frames frames);
 bool kv_backup_may_have_padding(uint64_t file_bytes);
 /* Takes the next bytes, in pieces of any size. After an error the reader can only be freed. */
 int kv_backup_read(struct kv_backup_reader *reader, const void *data, size_t len,

@@ -10,6 +10,8 @@
 #include "kv/command.h"
 
 enum { READ_BYTES = 256 << 10 };
+/* Values grow when they are decompressed, so the storage is then read in smaller steps. */
+enum { PLAIN_READS_PER_STEP = 16 };
 
 bool kv_backup_is_tokens_key(struct dkv_slice key)
 {
@@ -19,15 +21,20 @@ bool kv_backup_is_tokens_key(struct dkv_slice key)
            kv_key_is_tokens((struct dkv_slice){space + 1, key.len - 1});
 }
 
-/* Release 0.4 would call a backup with the mark of a lock damaged, also in `dkvctl snapshot save`. */
-static struct dkv_slice without_mark(struct kv_export *e, struct dkv_slice stored)
+/* Release 0.4 refuses the mark of a lock, and 0.5 a compressed value, also in `dkvctl snapshot save`. */
+static int convert_record(struct kv_export *e, struct dkv_slice *stored)
 {
     struct kv_record record;
+    int status = kv_record_decode(*stored, &record);
+    bool decompresses = status == DKV_OK && record.plain_len != 0 && !e->info.is_compressed;
 
-    if (kv_record_decode(stored, &record) != DKV_OK || !record.is_lock)
-        return stored;
+    if (decompresses)
+        status = kv_record_decompress(&e->decompressor, &record);
+    if (status != DKV_OK || (!decompresses && !record.is_lock))
+        return status;
     record.is_lock = false;
-    return kv_record_encode(buf_reserve(&e->unmarked, stored.len), &record);
+    *stored = kv_record_encode(buf_reserve(&e->converted, kv_record_size(&record)), &record);
+    return DKV_OK;
 }
 
 static int add_record(struct dkv_read *read, struct dkv_slice key, struct dkv_slice stored)
@@ -37,7 +44,7 @@ static int add_record(struct dkv_read *read, struct dkv_slice key, struct dkv_sl
 
     if (key.len == 0 || key.len > KV_KEY_BYTES_MAX + KV_STORED_KEY_EXTRA ||
         stored.len > KV_VALUE_BYTES_MAX + KV_STORED_VALUE_EXTRA) {
-        e->has_bad_record = true;
+        e->record_status = DKV_ECORRUPT;
         return 1;
     }
     if (!kv_space_is_replicated(*space))
@@ -45,7 +52,11 @@ static int add_record(struct dkv_read *read, struct dkv_slice key, struct dkv_sl
     kv_digest_add(&e->digest, kv_digest_of((struct dkv_slice){space + 1, key.len - 1}, stored));
     if (kv_backup_is_tokens_key(key))
         buf_add(&e->tokens, stored.data, stored.len);
-    kv_backup_add(&e->writer, key, e->keeps_digest ? stored : without_mark(e, stored), e->out);
+    if (!e->keeps_digest && e->record_status == DKV_OK)
+        e->record_status = convert_record(e, &stored);
+    if (e->record_status != DKV_OK)
+        return 1;
+    kv_backup_add(&e->writer, key, stored, e->out);
     return 0;
 }
 
@@ -61,7 +72,9 @@ int kv_export_step(struct kv_export *export, struct dkv_snapshot *view, size_t b
     size_t wanted = out->len + bytes;
 
     dkv_assert(bytes > 0 && !e->read.end && view->index == e->state.index);
+    dkv_assert(!e->keeps_digest || !e->is_plain);
     if (!e->has_begun) {
+        e->info.is_compressed = e->state.needs_version_6 && !e->is_plain;
         kv_backup_begin(&e->writer, &e->info, out);
         if (bytes < e->writer.chunk_bytes)
             e->writer.chunk_bytes = bytes;
@@ -69,14 +82,18 @@ int kv_export_step(struct kv_export *export, struct dkv_snapshot *view, size_t b
     }
     e->out = out;
     e->read = (struct dkv_snapshot_read){.read.emit = add_record, .bytes_max = bytes};
-    while (out->len < wanted && !e->read.end && !e->has_bad_record) {
+    if (e->state.needs_version_6 && e->is_plain)
+        e->read.bytes_max = 1 + bytes / PLAIN_READS_PER_STEP;
+    while (out->len < wanted && !e->read.end && e->record_status == DKV_OK) {
         int status = view->store->ops->snapshot_read(view, &e->read);
 
         if (status != DKV_OK)
             return dkv_error_set(err, status == DKV_PENDING ? DKV_ENOTSUP : status,
                                  "read the storage: %s", status_text(status));
     }
-    if (e->has_bad_record || (e->read.end && !is_whole(e)))
+    if (e->record_status == DKV_ENOMEM)
+        return dkv_error_set(err, DKV_ENOMEM, "no memory to decompress a value");
+    if (e->record_status != DKV_OK || (e->read.end && !is_whole(e)))
         return dkv_error_set(err, DKV_ECORRUPT, "the records in the storage do not fit its digest");
     if (!e->read.end)
         return DKV_PENDING;
@@ -88,7 +105,8 @@ void kv_export_fini(struct kv_export *export)
 {
     kv_backup_writer_fini(&export->writer);
     buf_fini(&export->tokens);
-    buf_fini(&export->unmarked);
+    buf_fini(&export->converted);
+    kv_decompressor_fini(&export->decompressor);
 }
 
 static int read_all(struct fs_file *file, struct kv_backup_reader *reader,
@@ -123,6 +141,8 @@ int kv_backup_read_file(struct fs *fs, const char *path, unsigned hints, kv_back
         return dkv_error_set(err, status, "open %s: %s", path, status_text(status));
     reader = kv_backup_reader_new(each, ctx);
     kv_backup_reader_skip_sha256(reader); /* The node has written or verified its files. */
+    if (each != NULL)
+        kv_backup_reader_set_frames(reader, KV_BACKUP_TRUST_FRAMES);
     status = read_all(file, reader, is_cancelled, err);
     if (status == DKV_OK)
         status = kv_backup_finish(reader, info_out, err);

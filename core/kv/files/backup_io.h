@@ -10,19 +10,23 @@
 #include "dkv/storage.h"
 #include "kv/files/backup.h"
 #include "kv/state.h"
+#include "kv/value.h"
 
 /* Makes a backup of a view, piece by piece. It starts zeroed. */
 struct kv_export {
     struct kv_state state;      /* in: that of the view */
     struct kv_backup_info info; /* in */
     bool keeps_digest;          /* in: the records stay as they are, for the archive */
+    bool is_plain;              /* in: version 1, for a reader of 0.5 or older */
     struct buf tokens;          /* out: the stored record of the tokens; empty if there is none */
 
     struct kv_backup_writer writer;
     struct dkv_snapshot_read read;
     struct kv_digest digest;
-    struct buf *out, unmarked;
-    bool has_begun, has_bad_record;
+    struct kv_decompressor decompressor;
+    struct buf *out, converted;
+    int record_status;
+    bool has_begun;
 };
 
 /* Appends at least `bytes` to `out` and returns DKV_PENDING, or the rest and DKV_OK. DKV_ECORRUPT:
@@ -32,7 +36,8 @@ int kv_export_step(struct kv_export *export, struct dkv_snapshot *view, size_t b
 void kv_export_fini(struct kv_export *export);
 
 /* Reads a whole file through a new reader. Errors are those of the reader and of the file system,
- * or DKV_ECANCELED after another thread has set *is_cancelled. `hints` is 0 or FS_ONCE. */
+ * or DKV_ECANCELED after another thread has set *is_cancelled. `hints` is 0 or FS_ONCE.
+ * Compressed values are verified only without `each`. */
 int kv_backup_read_file(struct fs *fs, const char *path, unsigned hints, kv_backup_record_fn *each,
                         void *ctx, const atomic_bool *is_cancelled, struct kv_backup_info *info_out,
                         struct dkv_error *err);

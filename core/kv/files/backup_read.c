@@ -13,6 +13,7 @@
 #include "kv/lease.h"
 #include "kv/receipt.h"
 #include "kv/revoked.h"
+#include "kv/value.h"
 
 enum part { PART_MAGIC, PART_BLOCK_HEADER, PART_BLOCK, PART_PADDING };
 enum { PADDING_UNIT = 512, PADDING_HASH = 32 };
@@ -33,6 +34,9 @@ struct kv_backup_reader {
     uint64_t records;
     struct kv_backup_info info;
     EVP_MD_CTX *sha256; /* of the parts before this one; NULL if it is skipped */
+    enum kv_backup_frames frames;
+    struct kv_decompressor decompressor;
+    struct buf plain_record;
 };
 
 static int damaged(const struct kv_backup_reader *r, const char *what, struct dkv_error *err)
@@ -103,6 +107,7 @@ static int take_magic(struct kv_backup_reader *r, struct dkv_error *err)
                              "the backup is of a newer format (%u), and this version of dkv reads "
                              "up to %u; use the version that wrote it",
                              version, KV_BACKUP_VERSION);
+    r->info.is_compressed = version > KV_BACKUP_VERSION_PLAIN;
     expect(r, PART_BLOCK_HEADER, BACKUP__BLOCK_HEADER);
     return DKV_OK;
 }
@@ -172,21 +177,36 @@ static bool take_own_record(struct kv_backup_reader *r, struct dkv_slice key,
 }
 
 static bool take_record(struct kv_backup_reader *r, struct dkv_slice stored_key,
-                        struct dkv_slice stored)
+                        const struct kv_record *record)
 {
     const uint8_t *space = stored_key.data;
-    struct kv_record record;
     struct dkv_slice key;
 
-    if (stored_key.len < 2 || kv_record_decode(stored, &record) != DKV_OK || record.revision == 0 ||
-        record.revision > r->info.revision)
+    if (stored_key.len < 2 || record->revision == 0 || record->revision > r->info.revision)
+        return false;
+    if (record->plain_len != 0 && (!r->info.is_compressed || *space != KV_SPACE_USER))
         return false;
     key = (struct dkv_slice){space + 1, stored_key.len - 1};
     r->records++;
     if (*space == KV_SPACE_OWN)
-        return take_own_record(r, key, record.value);
+        return take_own_record(r, key, record->value);
     r->info.keys++;
     return *space == KV_SPACE_USER && !kv_key_is_own(key);
+}
+
+/* After a restore, every node would have a bad frame, and none could repair it. */
+static int take_frame(struct kv_backup_reader *r, struct kv_record *record,
+                      struct dkv_slice *stored, struct dkv_error *err)
+{
+    int status = kv_record_decompress(&r->decompressor, record);
+
+    if (status == DKV_ENOMEM)
+        return dkv_error_set(err, status, "no memory to decompress the values of the backup");
+    if (status != DKV_OK)
+        return damaged(r, "a value that cannot be decompressed in the block", err);
+    if (r->frames == KV_BACKUP_DECOMPRESS_FRAMES)
+        *stored = kv_record_encode(buf_reserve(&r->plain_record, kv_record_size(record)), record);
+    return DKV_OK;
 }
 
 static int take_chunk(struct kv_backup_reader *r, struct decoder *d, struct dkv_error *err)
@@ -195,14 +215,18 @@ static int take_chunk(struct kv_backup_reader *r, struct decoder *d, struct dkv_
 
     while (status == DKV_OK && decoder_left(d) > 0) {
         struct dkv_slice key, stored;
+        struct kv_record record;
 
         key.len = decoder_u16(d);
         stored.len = decoder_u32(d);
         key.data = decoder_bytes(d, key.len);
         stored.data = decoder_bytes(d, stored.len);
-        if (d->failed || !take_record(r, key, stored))
+        if (d->failed || kv_record_decode(stored, &record) != DKV_OK ||
+            !take_record(r, key, &record))
             return damaged(r, "an impossible record in the block", err);
-        if (r->each != NULL)
+        if (record.plain_len != 0 && r->frames != KV_BACKUP_TRUST_FRAMES)
+            status = take_frame(r, &record, &stored, err);
+        if (status == DKV_OK && r->each != NULL)
             status = r->each(r->ctx, key, stored, err);
     }
     return status;
@@ -308,11 +332,18 @@ void kv_backup_reader_skip_sha256(struct kv_backup_reader *reader)
     reader->sha256 = NULL;
 }
 
+void kv_backup_reader_set_frames(struct kv_backup_reader *reader, enum kv_backup_frames frames)
+{
+    reader->frames = frames;
+}
+
 void kv_backup_reader_free(struct kv_backup_reader **reader)
 {
     if (*reader == NULL)
         return;
     EVP_MD_CTX_free((*reader)->sha256);
+    kv_decompressor_fini(&(*reader)->decompressor);
+    buf_fini(&(*reader)->plain_record);
     buf_fini(&(*reader)->bytes);
     free(*reader);
     *reader = NULL;

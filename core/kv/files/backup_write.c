@@ -21,7 +21,7 @@ void kv_backup_begin(struct kv_backup_writer *writer, const struct kv_backup_inf
 {
     *writer = (struct kv_backup_writer){.chunk_bytes = BACKUP__CHUNK_TARGET};
     buf_add_text(out, BACKUP__MAGIC);
-    buf_add_u32(out, KV_BACKUP_VERSION);
+    buf_add_u32(out, info->is_compressed ? KV_BACKUP_VERSION : KV_BACKUP_VERSION_PLAIN);
     buf_add_u32(out, backup__check(out->data + out->len - 12, 12));
     buf_add(&writer->chunk, info->cluster_id, sizeof(info->cluster_id));
     buf_add_u64(&writer->chunk, info->time_s);

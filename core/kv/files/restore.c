@@ -124,7 +124,8 @@ int kv_restore_decode(const void *data, size_t len, struct kv_restore *restore_o
     if (d.failed)
         return DKV_EINVAL;
     if (restore_out->tokens.len > 0 &&
-        (restore_out->takes_tokens || kv_record_decode(restore_out->tokens, &record) != DKV_OK))
+        (restore_out->takes_tokens || kv_record_decode(restore_out->tokens, &record) != DKV_OK ||
+         record.plain_len != 0))
         return DKV_EINVAL;
     return DKV_OK;
 }
@@ -244,7 +245,7 @@ static int put(struct conversion *c, struct dkv_slice key, struct dkv_slice stor
         return snapshot__sync_if_much(c->writer);
     }
     if (*(const uint8_t *)key.data == KV_SPACE_USER && kv_record_decode(stored, &record) == DKV_OK)
-        c->state.large |= kv_large_bits(key.len - 1, record.value.len);
+        c->state.large |= kv_large_bits(key.len - 1, kv_record_value_len(&record));
     return kv_state_add(&c->state, key, stored);
 }
 
@@ -287,7 +288,8 @@ static int put_all(struct conversion *c, struct dkv_error *err)
     _Static_assert(KV_SPACE_OWN == 'o', "the key of the tokens begins with its name space");
     if (status != DKV_OK)
         return status;
-    if (backup.checksum != c->restore->checksum)
+    if (backup.checksum != c->restore->checksum ||
+        (backup.is_compressed && !c->state.needs_version_6))
         return dkv_error_set(err, KV_RESTORE_ESOURCE, "%s is another backup", c->from);
     c->state.clock_ms = backup.clock_ms;
     if (c->restore->tokens.len == 0)
@@ -327,6 +329,7 @@ int kv_restore_make_snapshot(struct fs *fs, const char *from, const char *to,
                                 .is_v2 = true,
                                 .needs_version_4 = restore->version >= KV_COMMAND_VERSION_4,
                                 .needs_version_5 = restore->version >= KV_COMMAND_VERSION_5,
+                                .needs_version_6 = restore->version >= KV_COMMAND_VERSION_6,
                                 .base = restore->revision - info->index,
                                 .changed = restore->revision,
                                 .time_ms = restore->time_ms,

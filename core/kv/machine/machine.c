@@ -100,6 +100,7 @@ void kv_machine_close(struct kv_machine **machine)
     free(m->emptied.at);
     buf_fini(&m->scratch);
     decompressor_fini(&m->decompressor);
+    kv_decompressor_fini(&m->compared);
     decompressor_fini(&m->ahead_decompressor);
     free(m);
 }

@@ -29,6 +29,7 @@ static struct kv_result write_plain(struct kv_machine *m, struct overlay_item *i
             .create_revision = existed ? item->record.create_revision : m->revision,
             .revision = m->revision,
             .value = command->value,
+            .plain_len = command->plain_len,
         };
 
         machine__write(m, item, &record);
@@ -292,6 +293,8 @@ int machine__carry_out(struct kv_machine *m, const struct raft_entry *entry,
         m->next_state.version_5_since = m->revision;
         m->next_state.has_transactions = m->next_state.is_v2;
     }
+    if (version >= KV_COMMAND_VERSION_6)
+        m->next_state.needs_version_6 = true;
     /* Release 0.3 must arrive at the same state. */
     if (!m->next_state.needs_version_4)
         m->next_state.large = 0;

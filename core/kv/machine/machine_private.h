@@ -110,6 +110,7 @@ struct kv_machine {
     uint64_t revision;
     struct kv_command command; /* Its op is 0 until it is decoded. */
     struct decompressor decompressor;
+    struct kv_decompressor compared; /* the value of a condition */
     struct kv_writer writer;
     struct kv_txn *txn; /* NULL until it is decoded */
     struct kv_source source;

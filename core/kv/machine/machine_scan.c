@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "kv/machine/machine_private.h"
 
 enum {
@@ -235,6 +236,18 @@ static int start_scan(struct machine_scan *s, struct dkv_slice after)
     return m->store->ops->scan(m->reader, &s->scan);
 }
 
+/* The stored bytes that a full entry of such writes would have for each of KV_CHANGE_KEYS_MAX keys.
+ * Its limit counts plain bytes, so it may end with far fewer keys. */
+static size_t expected_bytes_per_key(const struct kv_machine *m)
+{
+    size_t bytes = 0, share = KV_CHANGE_BYTES_MAX / KV_CHANGE_KEYS_MAX;
+
+    dkv_assert(m->effects.write_count > 0);
+    for (size_t i = 0; i < m->effects.write_count; i++)
+        bytes += m->effects.writes[i].key.len + kv_record_size(&m->effects.writes[i].old_record);
+    return bytes / max_u64(m->effects.write_count, m->progress.run.old_bytes / share);
+}
+
 /* The deletes to come are expected behind the changes of the part and the writes of the entry. */
 static void open_draft(struct kv_machine *m)
 {
@@ -252,9 +265,7 @@ static void open_draft(struct kv_machine *m)
                                                            .old_record = write->old_record,
                                                            .new_record = write->record});
     }
-    dkv_assert(m->effects.write_count > 0);
-    kv_draft_open(&m->overlay.draft, bytes, m->progress.run.old_bytes / m->effects.write_count,
-                  m->writer.name.len);
+    kv_draft_open(&m->overlay.draft, bytes, expected_bytes_per_key(m), m->writer.name.len);
 }
 
 static int read_piece(struct machine_scan *s)

@@ -270,7 +270,8 @@ int machine__carry_out_txn(struct kv_machine *m, struct dkv_slice payload,
                                                             .source = &m->source,
                                                             .revision = m->revision,
                                                             .effects = &m->effects,
-                                                            .budget = &m->budget}};
+                                                            .budget = &m->budget,
+                                                            .decompressor = &m->compared}};
         /* Release 0.4 must arrive at the same records. */
         m->progress.run.marks_lock =
             m->writer.kind != KV_WRITER_UNKNOWN && kv_txn_takes_lock(m->txn);

@@ -286,7 +286,7 @@ void machine__write(struct kv_machine *m, struct overlay_item *item, const struc
         kv_digest_add(&state->digest, kv_digest_of(item->key, item->stored));
         state->keys += !is_own;
         if (!is_own)
-            state->large |= kv_large_bits(item->key.len, record->value.len);
+            state->large |= kv_large_bits(item->key.len, kv_record_value_len(record));
     }
     item->exists = record != NULL;
     item->changed = true;

@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/scratch.h"
 #include "datadir/identity_file.h"
 #include "node/node_private.h"
 
@@ -123,8 +124,8 @@ void node__open_urls(struct node *n)
 void node__store_urls(struct node *n)
 {
     uint64_t now_us = clock_now_us();
-    struct client_url items[MEMBERS_MAX];
-    struct cluster_view view;
+    SCRATCH struct client_url items[MEMBERS_MAX];
+    SCRATCH struct cluster_view view;
     size_t count = 0;
 
     if (now_us < n->urls_due_us)

@@ -33,19 +33,19 @@ static int exceeds(struct dkv_slice key, const char *what, size_t len, uint32_t 
 }
 
 static int check_limits(const struct backup_stage *s, struct dkv_slice stored_key,
-                        struct dkv_slice value, struct dkv_error *err)
+                        const struct kv_record *record, struct dkv_error *err)
 {
     struct dkv_slice key = {(const uint8_t *)stored_key.data + 1, stored_key.len - 1};
     struct kv_attachment attachment;
 
-    if (kv_attachment_decode(key, value, &attachment) == DKV_OK)
+    if (kv_attachment_decode(key, record->value, &attachment) == DKV_OK)
         key = attachment.key;
     else if (kv_key_is_own(key) && !kv_backup_is_tokens_key(stored_key) && !kv_key_is_revoked(key))
         return DKV_OK; /* Every storage holds a lease and a receipt. */
     if (key.len > s->key_max && !kv_key_is_own(key))
         return exceeds(key, "key", key.len, s->key_max, err);
-    if (value.len > s->value_max)
-        return exceeds(key, "value", value.len, s->value_max, err);
+    if (kv_record_value_len(record) > s->value_max)
+        return exceeds(key, "value", kv_record_value_len(record), s->value_max, err);
     return DKV_OK;
 }
 
@@ -89,7 +89,7 @@ static int check_record(void *ctx, struct dkv_slice key, struct dkv_slice stored
     int status = kv_record_decode(stored, &record);
 
     dkv_assert(status == DKV_OK);
-    status = check_limits(s, key, record.value, err);
+    status = check_limits(s, key, &record, err);
     measure(s, key, stored);
     if (kv_backup_is_tokens_key(key))
         s->tokens_version = (uint8_t)kv_tokens_entry_version(record.value);
@@ -254,8 +254,11 @@ int stage__begin(struct replica *r, uint64_t id, raft_id from, const char **why_
     s->must_match = from != 0 && r->config.backup_host.read_founding != NULL &&
                     backup__awaits_restore(r) && identity__has_backup(r, r->config.self);
     s->reader = kv_backup_reader_new(check_record, s);
-    if (from != 0)
-        kv_backup_reader_skip_sha256(s->reader); /* The sender has checked it. */
+    if (from != 0) {
+        /* The sender has checked both. */
+        kv_backup_reader_skip_sha256(s->reader);
+        kv_backup_reader_set_frames(s->reader, KV_BACKUP_TRUST_FRAMES);
+    }
     return DKV_OK;
 }
 

@@ -29,6 +29,8 @@ static inline uint64_t backup__silence_us(const struct replica *r)
 
 enum { DOWNLOADS_MAX = 4, STAGED_MAX = 8, ENDED_MAX = 4, BACKUP_WHY_MAX = 300 };
 
+#define WHY_COMPRESSED "the backup has compressed values, which need dkv 0.6 on all members"
+
 /* A view of the storage, and the backup that is made of it. */
 struct backup_source {
     struct apply_job pin;
@@ -161,6 +163,7 @@ struct backup_order {
     uint64_t tokens_revision; /* as in struct request */
     enum backup_tokens tokens;
     bool has_tokens;
+    bool is_compressed;
     bool is_founding; /* The cluster awaits it, so there is nothing to save. */
     uint32_t holders_count;
     raft_id holders[MEMBERS_MAX]; /* They have said just now that they have the file. */

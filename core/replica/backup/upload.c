@@ -122,6 +122,8 @@ void upload__on_stored(struct replica *r)
     } else if (!stage->is_last) {
         c->request = NULL;
         backup__answer(request, DKV_OK, "");
+    } else if (stage->info.is_compressed && replica_common_version(r) < KV_COMMAND_VERSION_6) {
+        upload__end(r, BACKUP_EREFUSED, WHY_COMPRESSED);
     } else if (request->tokens == BACKUP_TOKENS_TAKE && !stage->info.has_tokens) {
         upload__end(r, BACKUP_EREFUSED, "the backup has no tokens; restore it with tokens=keep");
     } else if (request->tokens != BACKUP_TOKENS_KEEP && stage->info.has_tokens &&
@@ -150,6 +152,7 @@ static struct backup_order make_order(struct replica *r)
                                  .revision = c->info.revision,
                                  .time_s = c->info.time_s,
                                  .term = c->term,
+                                 .is_compressed = c->info.is_compressed,
                                  .is_founding = is_founding(r),
                                  .tokens_revision = c->request->head.tokens_revision,
                                  .tokens = c->request->tokens,

@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "kv/command.h"
+#include "kv/value.h"
 #include "replica/addon.h"
 #include "replica/identity/api.h"
 #include "replica/identity/identity.h"
@@ -220,6 +221,9 @@ static void admit_each(struct replica *r, bool *sets_deadlines)
     FOR_EACH (request_write, write, &r->client->writes_new, head.link) {
         int status = DKV_OK;
 
+        /* After a failure, the command is refused for its version. */
+        if (readable < KV_COMMAND_VERSION_6)
+            (void)kv_command_decompress(&write->command);
         if (readable < KV_COMMAND_VERSION_5)
             kv_command_set_writer(&write->command, (struct dkv_slice){0});
         if (readable >= KV_COMMAND_VERSION_4 && !r->state.needs_version_4)

@@ -11,9 +11,7 @@ enum {
     /* Writes do not wait for a follower with a faster line, or with an older backlog. */
     THIN_WINDOW_BYTES = 2 << 20,
     BACKLOG_US_MAX = 10 * 1000 * 1000,
-    SMALL_WRITE_BYTES = 4 << 10, /* These wait only for the quorum. */
-    /* This limits the harm if the next commands compress worse than the last. */
-    COMPRESSION_RATIO_MAX = 64
+    SMALL_WRITE_BYTES = 4 << 10 /* These wait only for the quorum. */
 };
 
 static bool is_paced(const struct replica *r)
@@ -144,17 +142,6 @@ static uint64_t credit_bytes(struct replica *r)
     return window - min_u64(window, leader->client.unsent_bytes);
 }
 
-/* A leader sends a command compressed, and expects that to work as well as it last did. */
-static uint64_t credit_after(const struct replica *r, uint64_t credit,
-                             const struct request_write *write)
-{
-    uint64_t bytes = write->command->len, ratio = r->client->compression.ratio;
-
-    if (ratio > 1 && r->role == RAFT_LEADER && kv_command_may_shrink(write->command))
-        bytes /= min_u64(ratio, COMPRESSION_RATIO_MAX);
-    return credit - min_u64(credit, bytes);
-}
-
 /* A node that does not lead returns a peer's write at once. */
 static bool may_be_held(const struct replica *r, const struct request_write *write)
 {
@@ -193,7 +180,7 @@ void client__pace_writes(struct replica *r)
         return;
     FOR_EACH (request_write, write, &c->writes_new, head.link) {
         if (credit > 0 && write->command->len <= bytes_max) {
-            credit = credit_after(r, credit, write);
+            credit -= min_u64(credit, write->command->len);
         } else if (may_hold && may_be_held(r, write)) {
             list_remove(&write->head.link);
             fair_queue_push(&c->writes_held, write);
@@ -201,7 +188,7 @@ void client__pace_writes(struct replica *r)
         }
     }
     while (credit > 0 && (next = fair_queue_pop(&c->writes_held, bytes_max)) != NULL) {
-        credit = credit_after(r, credit, next);
+        credit -= min_u64(credit, next->command->len);
         release(r, next);
     }
 }

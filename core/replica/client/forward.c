@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "kv/command.h"
 #include "kv/timer.h"
+#include "kv/value.h"
 #include "replica/members/api.h"
 
 enum {
@@ -121,7 +122,7 @@ static bool fits(const struct replica *r, const struct relay_write *write,
     if (traits->is_own && command.key.len < sizeof(KV_KEY_TOKENS))
         return true;
     return command.key.len <= r->config.limits.key_max &&
-           command.value.len <= r->config.limits.value_max;
+           traits->value_max <= r->config.limits.value_max;
 }
 
 /* A follower asks for the renewal of one lease.  The leader decides what gets into the log. */
@@ -265,6 +266,8 @@ static void relay(struct replica *r, enum request_kind kind)
     FOR_EACH (request_write, write, &r->client->writes_new, head.link) {
         if (write->head.kind != kind)
             continue;
+        if (readable < KV_COMMAND_VERSION_6 && !r->state.needs_version_6)
+            (void)kv_command_decompress(&write->command);
         if (!list_is_empty(&sent) && r->frame.len + write->command->len > FORWARD_BYTES_MAX)
             break;
         list_remove(&write->head.link);

@@ -30,8 +30,6 @@ void client__close(struct replica *r)
     for (size_t i = 0; i < r->peers_count; i++)
         buf_fini(&r->peers[i].results);
     pending_fini(&c->pending);
-    client__drop_compressed(&c->compression);
-    compressor_fini(&c->compression.compressor);
     free(c->payloads);
     free(c->proposed);
     free(c);

@@ -2,7 +2,6 @@
 #ifndef REPLICA_CLIENT_STATE_H
 #define REPLICA_CLIENT_STATE_H
 
-#include "kv/compressed.h"
 #include "replica/client/api.h"
 #include "replica/client/fair_queue.h"
 #include "replica/client/pending.h"
@@ -29,21 +28,6 @@ struct empty_txn {
     struct request_write write;
     bool is_pending;
     uint64_t retry_us; /* none is proposed before */
-};
-
-enum { COMPRESSION_ITEMS_MAX = KV_COMPRESSED_BYTES_MAX / KV_COMPRESSED_BYTES_MIN };
-
-struct compression_item {
-    struct blob *command, *entry; /* a reference each */
-};
-
-/* While the job is busy, the other fields are its own, and no command may be changed in place. */
-struct compression {
-    struct replica_job job;
-    struct compressor compressor;
-    struct compression_item items[COMPRESSION_ITEMS_MAX];
-    size_t count;
-    uint32_t ratio; /* of the last results; the job does not use it */
 };
 
 struct flow {
@@ -80,10 +64,9 @@ struct client_state {
     struct flow flow;
     struct grace grace;
     size_t writes_count;
-    uint64_t forwarded_bytes; /* of the writes that peers have sent here */
-    uint64_t new_deadlines;   /* the sum over all writes */
-    struct phases phases;     /* of this leader's entries */
-    struct compression compression;
+    uint64_t forwarded_bytes;      /* of the writes that peers have sent here */
+    uint64_t new_deadlines;        /* the sum over all writes */
+    struct phases phases;          /* of this leader's entries */
     struct raft_payload *payloads; /* scratch of a turn's proposal */
     struct request_write **proposed;
     struct empty_txn empty_txn;
@@ -123,13 +106,6 @@ void client__release_writes(struct replica *r); /* All held writes become new on
 /* grace.c */
 /* A short barrier has timed out before `index` was applied.  True if clients' reads still succeed. */
 bool client__note_late_barrier(struct replica *r, raft_index index);
-
-/* compression.c */
-/* Drops the last results, and starts a job for the first new writes that need one. */
-void client__compress_next(struct replica *r);
-/* Lends what is to be logged for a command.  NULL: it has to be compressed first. */
-struct blob *client__entry_of(const struct replica *r, struct blob *command);
-void client__drop_compressed(struct compression *c);
 
 /* slow.c */
 bool replica__tell_if_slow(struct replica *r, const struct request_write *write, raft_index index);

@@ -106,45 +106,20 @@ static void reserve_proposal(struct replica *r)
     r->client->proposed = xreallocarray(NULL, PROPOSAL_MAX, sizeof(*r->client->proposed));
 }
 
-static bool has_old_member(const struct replica *r)
-{
-    return replica_common_version(r) < KV_COMMAND_VERSION_5;
-}
-
-/* Takes the writes before the first that waits for compression. */
 static uint32_t collect(struct replica *r)
 {
-    bool is_plain = has_old_member(r);
     uint32_t count = 0;
 
     for (struct list *at = r->client->writes_new.next;
          at != &r->client->writes_new && count < PROPOSAL_MAX; at = at->next) {
         struct request_write *write = container_of(at, struct request_write, head.link);
-        struct blob *entry = is_plain ? write->command : client__entry_of(r, write->command);
+        struct blob *entry = write->command;
 
-        if (entry == NULL)
-            break;
         r->client->proposed[count] = write;
         r->client->payloads[count++] =
             (struct raft_payload){.data = entry->bytes, .len = entry->len, .owner = entry};
     }
     return count;
-}
-
-/* The first entry gets the time.  It is copied for that if it has a second reference. */
-static int propose_collected(struct replica *r, struct raft_event *event)
-{
-    struct raft_payload *payloads = r->client->payloads;
-    struct blob **command = &r->client->proposed[0]->command, *compressed;
-    int status;
-
-    /* A command that the job has seen keeps its address, or each refusal would start a new job. */
-    if (!kv_command_may_shrink(*command))
-        return time__propose(r, event, payloads, command);
-    compressed = blob_ref(payloads[0].owner);
-    status = time__propose(r, event, payloads, &compressed);
-    blob_unref(compressed);
-    return status;
 }
 
 static void propose_as_leader(struct replica *r)
@@ -155,13 +130,11 @@ static void propose_as_leader(struct replica *r)
 
     reserve_proposal(r);
     event.propose.count = collect(r);
-    if (event.propose.count == 0) {
-        client__compress_next(r);
+    if (event.propose.count == 0)
         return;
-    }
     event.propose.first_out = &first;
     event.propose.term_out = &term;
-    if (propose_collected(r, &event) != DKV_OK)
+    if (time__propose(r, &event, r->client->payloads, &r->client->proposed[0]->command) != DKV_OK)
         return; /* they stay, and are tried again in the next turn, until their time is up */
     for (uint32_t i = 0; i < event.propose.count; i++) {
         struct request_write *write = r->client->proposed[i];
@@ -171,8 +144,6 @@ static void propose_as_leader(struct replica *r)
     }
     phases_note(&r->client->phases, PHASE_PROPOSED, first + event.propose.count - 1, r->now_us);
     site_pass("leader.proposed");
-    if (!has_old_member(r))
-        client__compress_next(r);
     r->needs_turn = r->needs_turn || event.propose.count == PROPOSAL_MAX;
 }
 
@@ -194,8 +165,6 @@ void replica__propose(struct replica *r)
         client__release_writes(r);
         expire_list(r, &r->client->writes_new, UINT64_MAX, REQUEST_EFENCED);
     }
-    if (r->role == RAFT_LEADER && r->client->compression.job.is_busy)
-        return;
     client__pace_writes(r);
     if (list_is_empty(&r->client->writes_new))
         return;

@@ -47,6 +47,8 @@ static unsigned presumed_version(const struct replica *r, raft_id member)
 /* What a node must read to hold the present state. */
 static unsigned version_in_use(const struct replica *r)
 {
+    if (r->state.needs_version_6)
+        return KV_COMMAND_VERSION_6;
     if (r->state.needs_version_5)
         return KV_COMMAND_VERSION_5;
     if (r->state.needs_version_4)
@@ -121,7 +123,8 @@ unsigned replica_common_version(const struct replica *replica)
         if (version < least)
             least = version;
     }
-    return least == WITHOUT_LEASES && replica->state.needs_version_5 ? KV_COMMAND_VERSION_5 : least;
+    return least == WITHOUT_LEASES && replica->state.needs_version_5 ? version_in_use(replica)
+                                                                     : least;
 }
 
 bool members__has_met_all(const struct replica *r)

@@ -140,13 +140,16 @@ static void set_flag(atomic_bool *flag, bool value)
         atomic_store(flag, value);
 }
 
-/* The serving threads of etcd's API learn whether a better revision is worth waiting for. */
 void status__publish_readiness(const struct replica *r)
 {
     struct node_header *header = r->config.header;
 
-    if (r->config.etcd_url[0] == '\0' || header == NULL)
+    if (header == NULL)
         return;
+    set_flag(&header->compresses, replica_common_version(r) >= KV_COMMAND_VERSION_6);
+    if (r->config.etcd_url[0] == '\0')
+        return;
+    /* The serving threads of etcd's API learn whether a better revision is worth waiting for. */
     set_flag(&header->leaves_floor, client__will_leave_floor(r));
     set_flag(&header->is_behind,
              client__awaits_first_barrier(r) || replica__content(r) != VIEW_CONTENT_THERE);

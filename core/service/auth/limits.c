@@ -170,7 +170,7 @@ static void conclude(struct service_op *op, int status)
 {
     if (status == DKV_OK) {
         op->limit.has_passed = true;
-        service__ask(op->service, &op->write.head);
+        values__submit_write(op);
         return;
     }
     blob_unref(op->write.command);

@@ -70,7 +70,7 @@ static size_t changes_to_read(const struct service_changelog *log)
     return log->by.name.len == 0 && log->limit < LIMIT_MAX ? log->limit : LIMIT_MAX;
 }
 
-static void offer(struct changelog_state *s, const struct kv_change *change)
+static int offer(struct service *service, struct changelog_state *s, struct kv_change *change)
 {
     struct service_changelog *log = s->log;
 
@@ -79,12 +79,19 @@ static void offer(struct changelog_state *s, const struct kv_change *change)
     } else if (log->by.name.len > 0 && !service_writer_matches(&log->by, change)) {
         log->unknown_writers += change->writer.kind == KV_WRITER_UNKNOWN;
     } else {
+        int status = values__decompress_old(service, change);
+
+        if (status == DKV_OK)
+            status = values__decompress_new(service, change);
+        if (status != DKV_OK)
+            return status;
         log->item(log, change);
         if (++s->shown == log->limit && log->by.name.len > 0) {
             log->revision = change->revision;
             buf_set(&log->after, change->key);
         }
     }
+    return DKV_OK;
 }
 
 static void on_times(struct history_job *job, int status)
@@ -95,7 +102,7 @@ static void on_times(struct history_job *job, int status)
 
     for (size_t at = 0; status == DKV_OK && kv_changes_next(s->range.changes, &at, &change);) {
         s->log->time_ms = *times++;
-        offer(s, &change);
+        status = offer(job->op->service, s, &change);
     }
     service_fill_turn(job->op->service);
     service__finish(job->op, status);

@@ -41,7 +41,8 @@ static void on_undo_checked(struct service_op *op, int status)
 
 static void check_undo(struct service_count *count)
 {
-    const struct service_range range = {.keys = count->range.keys, .item = on_record};
+    const struct service_range range = {
+        .keys = count->range.keys, .stays_compressed = true, .item = on_record};
 
     dkv_assert((count->op->rights & ACCESS_READ) != 0);
     service_range_fini(&count->range);

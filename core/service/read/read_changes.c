@@ -32,15 +32,21 @@ static int complete(struct history_job *job)
 static void on_found(struct kv_get *get, const struct kv_record *record)
 {
     struct batch_get *g = container_of(get, struct batch_get, get);
+    const struct changes_read *read = g->batch->op->compound;
+    struct kv_record plain = *record;
 
     g->is_found = true;
     g->is_dropped = g != g->batch->gets && g->batch->bytes >= BATCH_BYTES;
-    if (g->is_dropped)
+    /* The sweep may have failed the read already. */
+    if (g->is_dropped || g->batch->op->done == NULL)
         return;
-    buf_add(&g->value, record->value.data, record->value.len);
-    g->record = *record;
+    /* Later, a corrupted value could not be told from one of the history. */
+    if (g->batch->status == DKV_OK && !read->pass.keys_only)
+        g->batch->status = values__decompress_stored(g->batch->op->service, &plain);
+    buf_add(&g->value, plain.value.data, plain.value.len);
+    g->record = plain;
     g->record.value = reads_slice(&g->value);
-    g->batch->bytes += record->value.len;
+    g->batch->bytes += plain.value.len;
 }
 
 static void end_get(struct batch_get *g, int status)

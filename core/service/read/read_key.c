@@ -16,24 +16,40 @@ static void keep(struct service_op *op, const struct kv_record *record)
     op->service->turn_bytes += record->value.len;
 }
 
-static void undo(struct service_op *op, const struct kv_change *change)
+static int undo(struct service_op *op, struct kv_change change)
 {
+    int status = values__decompress_old(op->service, &change);
+
     op->record = NULL;
-    if (change->has_old)
-        keep(op, &change->old_record);
+    if (change.has_old && status == DKV_OK)
+        keep(op, &change.old_record);
+    return status;
+}
+
+/* The storage's value stays compressed until it is known to be the answer. */
+static int decompress_kept(struct service_op *op)
+{
+    struct kv_record plain = *op->record;
+    int status = values__decompress_stored(op->service, &plain);
+
+    if (status == DKV_OK)
+        keep(op, &plain);
+    return status;
 }
 
 static void finish_get(struct service_op *op, int status)
 {
     if (status == DKV_OK && op->record == NULL)
         status = DKV_ENOENT;
+    if (status == DKV_OK && op->record->plain_len != 0)
+        status = decompress_kept(op);
     service__finish(op, status == DKV_EUNAVAIL ? SERVICE_EAWAY : status);
 }
 
 static void on_files_read(struct history_job *job, int status)
 {
     if (status == DKV_OK && job->undo.changes.len > 0)
-        undo(job->op, (const void *)job->undo.changes.data);
+        status = undo(job->op, *(const struct kv_change *)(const void *)job->undo.changes.data);
     finish_get(job->op, status);
 }
 
@@ -61,10 +77,10 @@ static int undo_later_changes(struct service_op *op)
     if (status != DKV_OK)
         return status;
     if (history_past_next(past, &change))
-        undo(op, &change);
+        status = undo(op, change);
     service_spend(op->service, history_past_work(past));
     history_past_close(&past);
-    return DKV_OK;
+    return status;
 }
 
 static void end_get(struct service_op *op, int status)

@@ -32,11 +32,13 @@ struct range_state {
 
     struct buf piece;
     size_t piece_count, piece_limit;
-    size_t piece_bytes;  /* that the storage had to fetch */
+    size_t piece_bytes;  /* that the storage had to fetch, or the caller will see */
     size_t stored_bytes; /* with the values that were left out */
     size_t last_item;    /* its offset */
     bool is_cut;         /* The storage may have more keys of the range. */
+    int status;          /* An error ends the merge. */
 
+    uint64_t offered;             /* items of all pieces */
     size_t pieces;                /* that were begun */
     struct history_status window; /* before the first piece; only for a read of the present */
 };
@@ -141,25 +143,47 @@ static struct history_keys keys_of_piece(const struct range_state *s)
 }
 
 /* False: the caller wants no more. */
-static bool offer(struct service_range *range, struct dkv_slice key, struct kv_record record)
+static bool offer(struct range_state *s, struct dkv_slice key, struct kv_record record)
 {
+    struct service_range *range = s->range;
+
+    s->offered++;
     if (range->keys_only)
-        record.value.len = 0;
+        kv_record_drop_value(&record);
     range->has_more = !range->item(range, key, &record);
     if (!range->has_more)
         buf_set(&range->after, key);
     return !range->has_more;
 }
 
-/* The window has users' keys and own keys in one order. */
-static bool offer_old(struct service_range *range, const struct kv_change *change)
+static bool wants_plain_values(const struct service_range *range)
 {
-    size_t bytes = change->key.len + (range->keys_only ? 0 : change->old_record.value.len);
+    return !range->keys_only && !range->stays_compressed;
+}
 
-    service_spend(range->state->op->service, ITEM_WORK + BYTE_WORK * bytes);
-    if (!change->has_old || kv_key_is_own(change->key) != range->is_own)
+static size_t shown_bytes(const struct service_range *range, const struct kv_record *record)
+{
+    return range->keys_only ? 0 : kv_record_value_len(record);
+}
+
+static bool offer_stored(struct range_state *s, struct piece_item item)
+{
+    if (wants_plain_values(s->range))
+        s->status = values__decompress_stored(s->op->service, &item.record);
+    return s->status == DKV_OK && offer(s, item.key, item.record);
+}
+
+/* The window has users' keys and own keys in one order. */
+static bool offer_old(struct range_state *s, struct kv_change change)
+{
+    size_t bytes = change.key.len + shown_bytes(s->range, &change.old_record);
+
+    service_spend(s->op->service, ITEM_WORK + BYTE_WORK * bytes);
+    if (!change.has_old || kv_key_is_own(change.key) != s->range->is_own)
         return true;
-    return offer(range, change->key, change->old_record);
+    if (wants_plain_values(s->range))
+        s->status = values__decompress_old(s->op->service, &change);
+    return s->status == DKV_OK && offer(s, change.key, change.old_record);
 }
 
 /* What must be undone comes from the window or from a job.  A read of the present has neither. */
@@ -201,10 +225,10 @@ static bool merge(struct range_state *s, struct later_changes later)
         int order =
             has_item && has_change ? kv_key_compare(item.key, change.key) : has_change - has_item;
 
-        if (!(order < 0 ? offer(s->range, item.key, item.record) : offer_old(s->range, &change)))
+        if (!(order < 0 ? offer_stored(s, item) : offer_old(s, change)))
             return false;
         if (order >= 0)
-            work += BUDGET_KEY + (s->range->keys_only ? 0 : change.old_record.value.len);
+            work += BUDGET_KEY + shown_bytes(s->range, &change.old_record);
         if (order >= 0 && ends_piece(&later, work, work_max)) {
             buf_set(&s->position, change.key);
             return true;
@@ -233,16 +257,24 @@ static bool may_mix_contents(const struct range_state *s)
     return !s->window.is_open || now.epoch != s->window.epoch;
 }
 
+static size_t next_piece_limit(const struct range_state *s)
+{
+    /* Large values have ended the piece, and those beyond the page would be read in vain. */
+    if (s->piece_count < s->piece_limit && s->offered < s->range->expected)
+        return min_u64(s->range->expected - s->offered, PIECE_KEYS);
+    /* Many of the storage's keys may be newer than the revision. */
+    return s->piece_limit < PIECE_KEYS / 4 ? 4 * s->piece_limit : PIECE_KEYS;
+}
+
 static void leave_piece(struct range_state *s, int status, bool goes_on)
 {
     /* A thousand reads may wait for their next turn, and no limit counts their pieces. */
     buf_fini(&s->piece);
     if (!goes_on) {
-        reads_finish_list(s->op, status);
+        reads_finish_list(s->op, status != DKV_OK ? status : s->status);
         return;
     }
-    /* Many of the storage's keys may be newer than the revision. */
-    s->piece_limit = s->piece_limit < PIECE_KEYS / 4 ? 4 * s->piece_limit : PIECE_KEYS;
+    s->piece_limit = next_piece_limit(s);
     /* Pages that took turns would all hold their values at once. */
     if (history_jobs_lack_memory(s->op->service) && s->pieces < PAGE_PIECES)
         history_jobs_admit_next(s->op, scan_piece);
@@ -299,7 +331,7 @@ static int on_item(struct kv_list *scan, struct dkv_slice key, const struct kv_r
     if (s->op->done == NULL || kv_key_compare(key, reads_slice(&s->last)) > 0)
         return 1;
     if (s->range->keys_only)
-        kept.value.len = 0;
+        kv_record_drop_value(&kept);
     s->last_item = s->piece.len;
     reads_piece_add(&s->piece, key, &kept);
     /* One key beyond the bytes of a page shows that there is another page. */
@@ -307,7 +339,8 @@ static int on_item(struct kv_list *scan, struct dkv_slice key, const struct kv_r
                 s->stored_bytes >= PIECE_STORED_BYTES;
     s->stored_bytes += record->value.len;
     /* A storage that answers later fetches the values even if they are not wanted. */
-    s->piece_bytes += key.len + (s->op->is_held ? record->value.len : kept.value.len);
+    s->piece_bytes +=
+        key.len + max_u64(s->op->is_held ? record->value.len : 0, kv_record_value_len(&kept));
     return s->is_cut;
 }
 
@@ -365,7 +398,8 @@ static void begin_range(struct service_op *op, struct service_range *range)
     range->state = s;
     range->has_more = false;
     s->op = op;
-    s->pieces = 0;
+    s->offered = s->pieces = 0;
+    s->status = DKV_OK;
     s->range = range;
     s->piece_limit =
         range->expected > 0 && range->expected < PIECE_KEYS ? range->expected : PIECE_KEYS;

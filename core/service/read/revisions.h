@@ -74,11 +74,12 @@ void service_read_key(struct service_op *op, struct dkv_slice key, uint64_t revi
 /* Keys in byte order, read in pieces, one in each turn.  The caller owns the struct, which starts
  * zeroed, keeps it until release(), and then calls service_range_fini. */
 struct service_range {
-    struct kv_range keys; /* borrowed; of any kind */
-    bool is_own;          /* `keys` are own keys; otherwise they are users' keys only */
-    uint64_t revision;    /* 0: each piece shows the storage as it is then */
-    bool keys_only;       /* item() gets records with empty values */
-    uint64_t expected;    /* how many items the caller will look at; 0 if it does not know */
+    struct kv_range keys;  /* borrowed; of any kind */
+    bool is_own;           /* `keys` are own keys; otherwise they are users' keys only */
+    uint64_t revision;     /* 0: each piece shows the storage as it is then */
+    bool keys_only;        /* item() gets records with empty values */
+    bool stays_compressed; /* item() gets values as they are stored */
+    uint64_t expected;     /* how many items the caller will look at; 0 if it does not know */
     /* Key and record are borrowed until it returns.  False declines this item and ends the
      * operation.  It never runs inside the storage's call, and what it was given stays true if the
      * operation fails later. */

@@ -28,11 +28,16 @@ struct service_changes {
     const struct blob *blob;
     struct kv_range keys;
     size_t begin, end;
+    int status; /* of service_changes_decompress */
 };
 
-/* *cursor begins as 0; false at the end. */
+/* *cursor begins as 0; false at the end.  The values are as they are stored. */
 bool service_changes_next(const struct service_changes *changes, size_t *cursor,
                           struct kv_change *change_out);
+/* Makes the new value plain, and if asked the old one.  They last until the next call.  After false
+ * the watch must show nothing of this revision, and it ends when its callback returns. */
+bool service_changes_decompress(struct service_changes *changes, struct kv_change *change,
+                                bool wants_old);
 
 enum service_delivery {
     SERVICE_TAKEN,

@@ -27,6 +27,17 @@ bool service_changes_next(const struct service_changes *changes, size_t *cursor,
     return false;
 }
 
+bool service_changes_decompress(struct service_changes *changes, struct kv_change *change,
+                                bool wants_old)
+{
+    struct service *service = container_of(changes, struct watchers, changes)->service;
+
+    changes->status = values__decompress_new(service, change);
+    if (changes->status == DKV_OK && wants_old)
+        changes->status = values__decompress_old(service, change);
+    return changes->status == DKV_OK;
+}
+
 void watch__forget_encodings(struct watchers *w)
 {
     w->has_match_changes = false;
@@ -64,7 +75,7 @@ void watch__stall(struct watchers *w, struct service_watch *watch)
 /* The front end walks this part of the blob, which for short keys is far more than their bytes. */
 static size_t cost_of(const struct service_changes *changes)
 {
-    return changes->end - changes->begin;
+    return max_u64(changes->end - changes->begin, changes->bytes);
 }
 
 static struct list *queue_of(struct watchers *w, const struct service_watch *watch)
@@ -85,11 +96,16 @@ static bool offer(struct watchers *w, struct service_watch *watch)
         return false;
     w->spent += WATCH_CALLBACK_COST + cost_of(&w->changes);
     w->changes.keys = watch__keys(watch->group);
+    w->changes.status = DKV_OK;
     w->current = watch;
     delivery = watch->ops->changes(watch, &w->changes);
     if (w->current == NULL)
         return false;
     w->current = NULL;
+    if (w->changes.status != DKV_OK) {
+        watch__end(w, watch, SERVICE_EAWAY);
+        return false;
+    }
     if (delivery == SERVICE_UNFINISHED) {
         list_remove(&watch->link);
         list_push_front(queue_of(w, watch), &watch->link);

@@ -120,8 +120,8 @@ void watch__visit(struct watchers *w);
 
 static inline size_t watch__change_bytes(const struct kv_change *change)
 {
-    return change->key.len + (change->has_old ? change->old_record.value.len : 0) +
-           (change->has_new ? change->new_record.value.len : 0);
+    return change->key.len + (change->has_old ? kv_record_value_len(&change->old_record) : 0) +
+           (change->has_new ? kv_record_value_len(&change->new_record) : 0);
 }
 
 static inline bool watch__has_budget(const struct watchers *w)

@@ -86,7 +86,11 @@ static void on_changes(void *ctx, struct blob *blob)
 
         if (kv_key_is_own(change.key))
             continue;
+        if (change.has_old)
+            change.old_record = ledger_plain(c->world, c->node, change.old_record);
         noted.before = key_state_of(change.key, change.has_old ? &change.old_record : NULL);
+        if (change.has_new)
+            change.new_record = ledger_plain(c->world, c->node, change.new_record);
         noted.after = key_state_of(change.key, change.has_new ? &change.new_record : NULL);
         record(c, &noted);
         if (noted.after.name[0] == 'd' && change.has_new && noted.after.value < VALUE_IS_REPEATED)

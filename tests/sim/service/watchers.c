@@ -50,7 +50,7 @@ static void advance(const struct service_watch *watch, uint64_t revision)
     watcher->position = revision;
 }
 
-static void check_events(const struct service_watch *watch, const struct service_changes *changes)
+static void check_events(const struct service_watch *watch, struct service_changes *changes)
 {
     struct watcher *watcher = watcher_of(watch);
     struct world *w = watcher->actor.world;
@@ -59,7 +59,8 @@ static void check_events(const struct service_watch *watch, const struct service
     struct kv_change change;
     size_t cursor = 0;
 
-    while (service_changes_next(changes, &cursor, &change)) {
+    while (service_changes_next(changes, &cursor, &change) &&
+           service_changes_decompress(changes, &change, true)) {
         const struct key_change got = {
             change.revision, key_state_of(change.key, change.has_old ? &change.old_record : NULL),
             key_state_of(change.key, change.has_new ? &change.new_record : NULL)};

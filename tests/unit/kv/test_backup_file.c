@@ -8,6 +8,7 @@
 #include <openssl/sha.h>
 
 #include "base/codec.h"
+#include "base/compress.h"
 #include "kv/files/backup_format.h"
 
 enum { REVISION = 9 };
@@ -144,6 +145,49 @@ static void test_records_that_no_cluster_can_have_are_refused(void **state)
     }
 }
 
+/* The file has valid checksums, whatever the record holds. */
+static int verify_record(struct dkv_slice key, const struct kv_record *record, bool is_compressed)
+{
+    struct kv_backup_info in = {.revision = REVISION, .is_compressed = is_compressed};
+    struct kv_backup_writer writer;
+    struct buf file = {0}, stored = {0};
+    int status;
+
+    kv_backup_begin(&writer, &in, &file);
+    kv_backup_add(&writer, key,
+                  kv_record_encode(buf_reserve(&stored, kv_record_size(record)), record), &file);
+    kv_backup_end(&writer, &file);
+    status = verify(file.data, file.len, 100);
+    kv_backup_writer_fini(&writer);
+    buf_fini(&stored);
+    buf_fini(&file);
+    return status;
+}
+
+static void test_a_frame_must_be_intact_and_a_users_value_in_version_2(void **state)
+{
+    static const char plain[2000] = "text";
+    const struct dkv_slice key = {"ka", 2}, own_key = {"o\0access", 8};
+    struct kv_record record = {
+        .changes = 1, .create_revision = 1, .revision = 1, .plain_len = sizeof(plain)};
+    struct compressor c = {0};
+
+    (void)state;
+    assert_true(compressor_run(&c, (struct dkv_slice){plain, sizeof(plain)}));
+    record.value = (struct dkv_slice){c.frame.data, c.frame.len};
+    assert_int_equal(verify_record(key, &record, true), DKV_OK);
+    assert_true(info.is_compressed);
+    assert_int_equal(verify_record(key, &record, false), KV_BACKUP_EDAMAGED);
+    assert_int_equal(verify_record(own_key, &record, true), KV_BACKUP_EDAMAGED);
+    record.plain_len++;
+    assert_int_equal(verify_record(key, &record, true), KV_BACKUP_EDAMAGED);
+    record.plain_len--;
+    c.frame.data[c.frame.len - 1] ^= 1;
+    assert_int_equal(verify_record(key, &record, true), KV_BACKUP_EDAMAGED);
+    assert_non_null(strstr(err.text, "decompressed"));
+    compressor_fini(&c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -152,6 +196,7 @@ int main(void)
         cmocka_unit_test(test_newer_and_foreign_files_are_named),
         cmocka_unit_test(test_only_the_padding_of_etcdctl_may_follow),
         cmocka_unit_test(test_records_that_no_cluster_can_have_are_refused),
+        cmocka_unit_test(test_a_frame_must_be_intact_and_a_users_value_in_version_2),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,3 +1,4 @@
+/* The compressed entries that release 0.5 wrote. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,7 +10,7 @@
 #include "base/rng.h"
 #include "kv/compressed.h"
 
-enum { HEADER = 25, TEXT = 16, RANDOM = 256 };
+enum { HEADER = 25, TEXT = 16 };
 
 static uint8_t value[KV_COMPRESSED_BYTES_MAX];
 static struct compressor compressor;
@@ -27,6 +28,18 @@ static struct blob *put(size_t len, unsigned alphabet)
         &(struct kv_command){.op = KV_OP_PUT, .key = {"k", 1}, .value = {value, len - HEADER}});
 }
 
+static struct blob *entry_of(const struct blob *command)
+{
+    struct blob *entry;
+
+    assert_true(compressor_run(&compressor, (struct dkv_slice){command->bytes, command->len}));
+    entry =
+        kv_command_encode_payload((enum kv_op)KV_OP_COMPRESSED,
+                                  (struct dkv_slice){compressor.frame.data, compressor.frame.len});
+    kv_command_require_version_5(entry);
+    return entry;
+}
+
 static int decode(const struct blob *entry, size_t len, struct kv_command *command_out)
 {
     return kv_entry_decode(&decompressor, entry->bytes, len, command_out);
@@ -39,7 +52,7 @@ static void test_an_entry_keeps_value_writer_and_time(void **state)
 
     (void)state;
     kv_command_set_writer(&command, (struct dkv_slice){"app", 3});
-    entry = kv_command_compress(&compressor, command);
+    entry = entry_of(command);
     assert_in_range(entry->len, 2000, 3000);
     assert_int_equal(kv_command_version(entry->bytes, entry->len), KV_COMMAND_VERSION_5);
     assert_int_equal(kv_command_decode(entry->bytes, entry->len, &back), DKV_EINVAL);
@@ -57,40 +70,11 @@ static void test_an_entry_keeps_value_writer_and_time(void **state)
     blob_unref(command);
 }
 
-static bool is_compressed(struct blob *command)
-{
-    struct blob *entry = kv_command_compress(&compressor, command);
-    bool differs = entry != command;
-
-    assert_int_equal(decode(entry, entry->len, &(struct kv_command){0}), DKV_OK);
-    blob_unref(entry);
-    blob_unref(command);
-    return differs;
-}
-
-static void test_it_is_skipped_where_it_does_not_pay(void **state)
-{
-    (void)state;
-    assert_true(is_compressed(put(2048, TEXT)));
-    assert_false(is_compressed(put(2047, TEXT)));
-    assert_true(is_compressed(put(KV_COMPRESSED_BYTES_MAX, TEXT)));
-    assert_false(is_compressed(put(KV_COMPRESSED_BYTES_MAX + 1, TEXT)));
-    assert_false(is_compressed(put(5000, RANDOM)));
-    assert_false(is_compressed(put(5000, 135)));
-    assert_false(is_compressed(put(50000, 1)));
-}
-
 static int decode_in_frame(struct blob *command)
 {
-    struct blob *entry;
-    int status;
+    struct blob *entry = entry_of(command);
+    int status = decode(entry, entry->len, &(struct kv_command){0});
 
-    assert_true(compressor_run(&compressor, (struct dkv_slice){command->bytes, command->len}));
-    entry =
-        kv_command_encode_payload((enum kv_op)KV_OP_COMPRESSED,
-                                  (struct dkv_slice){compressor.frame.data, compressor.frame.len});
-    kv_command_require_version_5(entry);
-    status = decode(entry, entry->len, &(struct kv_command){0});
     blob_unref(entry);
     blob_unref(command);
     return status;
@@ -107,11 +91,20 @@ static void test_a_frame_holds_only_a_write_within_the_limit(void **state)
                      DKV_ECORRUPT);
 }
 
+static void test_a_frame_hides_no_newer_version(void **state)
+{
+    struct blob *command = put(5000, TEXT);
+
+    (void)state;
+    kv_command_require_version(command, KV_COMMAND_VERSION_6);
+    assert_int_equal(decode_in_frame(command), DKV_ECORRUPT);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_an_entry_keeps_value_writer_and_time),
-        cmocka_unit_test(test_it_is_skipped_where_it_does_not_pay),
+        cmocka_unit_test(test_a_frame_hides_no_newer_version),
         cmocka_unit_test(test_a_frame_holds_only_a_write_within_the_limit),
     };
 

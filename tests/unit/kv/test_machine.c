@@ -456,11 +456,11 @@ static void test_a_state_of_another_version_is_refused_and_stays(void **state)
     put(f, "a", "1");
     assert_int_equal(apply(f), DKV_OK);
     pair = fake_store_find(f->store, key, sizeof(key));
-    pair->value[0] += 10;
+    pair->value[0] += 100;
     assert_int_equal(kv_machine_open(&f->store->base, NULL, &config, &machine, &err),
                      STATUS_EFOREIGN);
     assert_non_null(strstr(err.text, "Start the version of dkvd that wrote it"));
-    pair->value[0] -= 10;
+    pair->value[0] -= 100;
     assert_int_equal(kv_machine_open(&f->store->base, NULL, &config, &machine, &err), DKV_OK);
     kv_machine_close(&machine);
 }

@@ -317,7 +317,7 @@ static void test_records_without_their_state_are_refused(void **state)
     put_raw(f->store, kv_state_key(), (struct dkv_slice){NULL, 0});
     save_again(f);
     assert_int_equal(kv_snapshot_verify(f->fs, "s", &f->back, NULL, &f->err), DKV_ECORRUPT);
-    more[0] += 10;
+    more[0] += 100;
     put_raw(f->store, kv_state_key(), (struct dkv_slice){more, sizeof(more)});
     save_again(f);
     assert_int_equal(kv_snapshot_verify(f->fs, "s", &f->back, NULL, &f->err), DKV_ENOTSUP);

@@ -237,9 +237,16 @@ tests_unit_replica_test_history_SOURCES = tests/unit/replica/test_history.c
 tests_unit_replica_test_history_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_history_disk
-tests_unit_replica_test_history_disk_SOURCES = tests/unit/replica/test_history_disk.c
+tests_unit_replica_test_history_disk_SOURCES = tests/unit/replica/test_history_disk.c \
+    tests/unit/replica/history_disk_fixture.h
 tests_unit_replica_test_history_disk_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
 tests_unit_replica_test_history_disk_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/replica/test_history_values
+tests_unit_replica_test_history_values_SOURCES = tests/unit/replica/test_history_values.c \
+    tests/unit/replica/history_disk_fixture.h
+tests_unit_replica_test_history_values_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_replica_test_history_values_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_identity
 tests_unit_replica_test_identity_SOURCES = tests/unit/replica/test_identity.c $(replica_world)

@@ -9,7 +9,9 @@
 #include <cmocka.h>
 
 #include "base/log.h"
+#include "kv/compressed.h"
 #include "replica/snapshot/state.h"
+#include "replica/time/api.h"
 #include "replicas.h"
 
 enum { BLOCK = 4096, SEGMENT = 256 << 10 }; /* a write that comes alone takes a block of the log */
@@ -269,6 +271,21 @@ static void measure_run(void *ctx, struct apply_job *job)
     host_apply(ctx, job);
 }
 
+static void propose_as_release_0_5(struct replica *leader, struct dkv_slice value)
+{
+    struct compressor c = {0};
+    struct blob *command =
+        kv_command_encode(&(struct kv_command){.op = KV_OP_PUT, .key = {"k", 1}, .value = value});
+
+    assert_true(compressor_run(&c, (struct dkv_slice){command->bytes, command->len}));
+    blob_unref(command);
+    command = kv_command_encode_payload((enum kv_op)KV_OP_COMPRESSED,
+                                        (struct dkv_slice){c.frame.data, c.frame.len});
+    kv_command_require_version_5(command);
+    assert_int_not_equal(replica__propose_command(leader, command), 0);
+    compressor_fini(&c);
+}
+
 static void test_a_run_is_limited_by_its_decompressed_size(void **state)
 {
     enum { VALUE = 60000, FITTING = (4 << 20) / VALUE };
@@ -276,7 +293,6 @@ static void test_a_run_is_limited_by_its_decompressed_size(void **state)
     struct replicas *all = *state;
     uint32_t leader = replicas_leader(all);
     struct host *slow = &all->nodes[(leader + 1) % 3];
-    struct client_write w;
 
     rng_init(&all->rng, 1);
     for (size_t i = 0; i < VALUE; i++)
@@ -284,39 +300,14 @@ static void test_a_run_is_limited_by_its_decompressed_size(void **state)
     all->ops.apply = measure_run;
     slow->is_storage_slow = true;
     for (int i = 0; i < 3 * FITTING / 2; i++) {
-        replicas_write(all, leader, &w, "k", text);
+        propose_as_release_0_5(all->nodes[leader].replica, (struct dkv_slice){text, VALUE});
         replicas_run(all, T_US / 100);
-        assert_answer(&w, DKV_OK);
     }
+    replicas_run(all, T_US);
     slow->is_storage_slow = false;
     replicas_run(all, T_US);
     assert_equal_states(all);
     assert_in_range(longest_run, FITTING, FITTING + 1);
-}
-
-static void test_writes_keep_their_order_while_one_is_compressed(void **state)
-{
-    struct replicas *all = *state;
-    uint32_t leader = replicas_leader(all);
-    struct host *node = &all->nodes[leader];
-    struct client_write writes[4];
-    char text[3000] = "";
-
-    for (size_t i = 0; i + 1 < sizeof(text); i++)
-        text[i] = (char)('a' + i * i / 97 % 16);
-    node->is_disk_slow = true;
-    for (int i = 0; i < 4; i++) {
-        replicas_write(all, leader, &writes[i], "k", i % 2 == 0 ? text : "small");
-        replicas_run(all, T_US / 100);
-    }
-    assert_false(list_is_empty(&node->e.waiting[ENV_QUEUE_COMPRESS]));
-    node->is_disk_slow = false;
-    replicas_run(all, T_US);
-    for (int i = 0; i < 4; i++)
-        assert_answer(&writes[i], DKV_OK);
-    for (int i = 1; i < 4; i++)
-        assert_true(writes[i].write.result.revision > writes[i - 1].write.result.revision);
-    assert_equal_states(all);
 }
 
 int main(void)
@@ -336,7 +327,6 @@ int main(void)
         DURABLE(test_one_snapshot_and_then_the_log),
         IN_MEMORY(test_one_snapshot_and_then_the_log),
         DURABLE(test_a_run_is_limited_by_its_decompressed_size),
-        DURABLE(test_writes_keep_their_order_while_one_is_compressed),
     };
 
     return cmocka_run_group_tests_name("large snapshots", tests, NULL, NULL);

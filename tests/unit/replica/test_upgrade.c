@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "base/blob.h"
+#include "kv/value.h"
 #include "replicas.h"
 
 enum { NEXT_VERSION = KV_COMMAND_VERSION + 1 };
@@ -133,21 +134,56 @@ static void test_version_4_waits_for_all_and_then_stays(void **state)
     write_version_4(all, DKV_OK);
 }
 
-static void test_no_entry_is_compressed_before_all_read_version_5(void **state)
+/* Node n's service believes that all members read version 6. */
+static bool stays_compressed(struct replicas *all, uint32_t n)
 {
-    struct replicas *all = *state;
-    uint32_t leader = replicas_leader(all);
+    struct compressor compressor = {0};
+    const struct fake_pair *pair;
+    struct kv_record record;
     struct client_write w;
     char text[3000] = "";
 
     for (size_t i = 0; i + 1 < sizeof(text); i++)
         text[i] = (char)('a' + i * i / 97 % 16);
-    announce(all, leader, leader + 1, KV_COMMAND_VERSION_5);
-    announce(all, leader, leader + 2, KV_COMMAND_VERSION_4);
-    replicas_write(all, leader, &w, "k", text);
+    replicas_write(all, n, &w, "k", text);
+    (void)kv_command_compress(&compressor, &w.write.command);
+    compressor_fini(&compressor);
+    assert_int_equal(w.write.command->bytes[0], KV_COMMAND_VERSION_6);
     replicas_run(all, T_US);
     assert_answer(&w, DKV_OK);
-    assert_true(replica_admits_version(all->nodes[leader].replica, KV_COMMAND_VERSION_4));
+    pair = fake_store_find(all->nodes[n].store, "kk", 2);
+    assert_int_equal(kv_record_decode((struct dkv_slice){pair->value, pair->value_len}, &record),
+                     DKV_OK);
+    assert_int_equal(kv_record_value_len(&record), strlen(text));
+    return record.plain_len != 0;
+}
+
+static void test_no_value_is_compressed_before_all_read_version_6(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all), follower = (leader + 1) % 3;
+
+    announce(all, follower, leader, KV_COMMAND_VERSION_6);
+    announce(all, leader, follower, KV_COMMAND_VERSION_6);
+    announce(all, leader, leader + 2, KV_COMMAND_VERSION_5);
+    assert_false(stays_compressed(all, leader));
+    assert_false(stays_compressed(all, follower));
+    assert_true(replica_admits_version(all->nodes[leader].replica, KV_COMMAND_VERSION_5));
+    announce(all, leader, leader + 2, KV_COMMAND_VERSION_6);
+    assert_true(stays_compressed(all, follower));
+    assert_false(replica_admits_version(all->nodes[leader].replica, KV_COMMAND_VERSION_5));
+}
+
+static void test_an_older_leader_is_sent_plain_values(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all), follower = (leader + 1) % 3;
+
+    /* This leader would keep a frame, so only the follower can have removed it. */
+    announce(all, leader, leader + 1, KV_COMMAND_VERSION_6);
+    announce(all, leader, leader + 2, KV_COMMAND_VERSION_6);
+    announce(all, follower, leader, KV_COMMAND_VERSION_5);
+    assert_false(stays_compressed(all, follower));
 }
 
 #define WITH(test) cmocka_unit_test_setup_teardown(test, replicas_setup, replicas_teardown)
@@ -157,7 +193,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         WITH(test_what_one_member_cannot_read_is_not_proposed),
         WITH(test_version_4_waits_for_all_and_then_stays),
-        WITH(test_no_entry_is_compressed_before_all_read_version_5),
+        WITH(test_no_value_is_compressed_before_all_read_version_6),
+        WITH(test_an_older_leader_is_sent_plain_values),
         WITH(test_an_older_leader_refuses_what_it_cannot_read),
         WITH(test_who_cannot_read_an_entry_stops_before_it_has_it),
     };

@@ -17,6 +17,11 @@ enum {
     BATCH_AGE_MAX_US = 1000 * 1000
 };
 
+static bool filters(unsigned format, const struct kv_change *change)
+{
+    return ((format - FIRST_ENCODING) & (change->has_new ? EVENTS_NO_PUT : EVENTS_NO_DELETE)) != 0;
+}
+
 static void add_event(struct buf *to, unsigned format, const struct kv_change *change,
                       bool is_first)
 {
@@ -27,8 +32,6 @@ static void add_event(struct buf *to, unsigned format, const struct kv_change *c
     Pb__KeyValue kv, previous;
 
     (void)is_first;
-    if ((form & (change->has_new ? EVENTS_NO_PUT : EVENTS_NO_DELETE)) != 0)
-        return;
     event.type = change->has_new ? PB__EVENT__TYPE__PUT : PB__EVENT__TYPE__DELETE;
     event.kv = etcd_key_value(change->key, change->has_new ? &change->new_record : &deletion, &kv);
     if (change->has_old && (form & EVENTS_PREVIOUS) != 0)
@@ -41,7 +44,10 @@ static void add_event(struct buf *to, unsigned format, const struct kv_change *c
 bool events_pack(struct watch_encoder *encoder, struct service_changes *changes, unsigned form,
                  struct events *events_out)
 {
-    static const struct watch_codec codec = {.add = add_event};
+    const struct watch_codec codec = {.add = add_event,
+                                      .filters = filters,
+                                      .shows_values = true,
+                                      .shows_old_values = (form & EVENTS_PREVIOUS) != 0};
     const struct buf *packed = &changes->encodings[FIRST_ENCODING + form];
 
     dkv_assert(form < EVENTS_FORMS);

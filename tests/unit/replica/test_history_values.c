@@ -1,0 +1,189 @@
+/* Compressed values and blocks in the history. */
+#include "history_disk_fixture.h"
+
+#include "base/file.h"
+#include "history/value.h"
+#include "history_sample.h"
+
+/* Gives the first change after the revision of each key, as far as one job takes them. */
+static const struct kv_change *run_undo(struct history_undo *undo, uint64_t revision)
+{
+    struct history_reader *reader = history_reader_new(history, fs);
+
+    *undo = (struct history_undo){.revision = revision,
+                                  .epoch = history_get_status(history).epoch,
+                                  .keys = {.first = {"\1", 1}, .last = {"\xff", 1}},
+                                  .limit = 1000};
+    assert_int_equal(history_undo_run(history, reader, undo), DKV_OK);
+    assert_true(undo->changes.len > 0);
+    history_reader_free(&reader);
+    return (const void *)undo->changes.data;
+}
+
+static void assert_sample_is_read(void)
+{
+    static const char text[3000] = "old";
+    struct history_undo undo;
+
+    for (uint64_t revision = 0; revision < HISTORY_SAMPLE_CHANGES; revision++) {
+        const struct kv_record *old = &run_undo(&undo, revision)->old_record;
+
+        assert_int_equal(old->revision, revision + 1);
+        assert_int_equal(old->value.len, sizeof(text));
+        assert_memory_equal(old->value.data, text, sizeof(text));
+        history_undo_fini(&undo);
+    }
+}
+
+/* The node restarts without its history, and the chunk has what it had. */
+static void become_peer(struct history_chunk *chunk, uint64_t index)
+{
+    const struct history_span all = {0, 0, applied.index};
+
+    assert_int_equal(history_disk_export(disk, &all, DISK, chunk), DKV_OK);
+    stop_disk();
+    owner++;
+    start(index);
+}
+
+static void test_a_compressed_block_of_0_5_is_read_and_fetched(void **state)
+{
+    struct history_chunk chunk = {0};
+    char path[HISTORY_PATH_MAX];
+    struct fs_file *file;
+
+    (void)state;
+    stop_disk();
+    history_path(path, 0, HISTORY_SAMPLE_CHANGES);
+    assert_int_equal(fs->ops->open(fs, path, FS_WRITE | FS_CREATE, &file), DKV_OK);
+    assert_int_equal(file_write(file, history_sample, sizeof(history_sample), 0), DKV_OK);
+    file_close(file);
+    start(HISTORY_SAMPLE_CHANGES);
+    assert_sample_is_read();
+    become_peer(&chunk, HISTORY_SAMPLE_CHANGES);
+    assert_int_equal(history_disk_import(disk, &chunk), DKV_OK);
+    assert_sample_is_read();
+    buf_fini(&chunk.bytes);
+}
+
+static int collect(uint64_t until, size_t *count_out)
+{
+    struct history_reader *reader = history_reader_new(history, fs);
+    struct history_pass_range range = {
+        .keys = {.kind = KV_RANGE_PREFIX, .key = {"", 0}}, .until = until, .limit = 1000};
+    struct history_pass pass = {.ranges = &range, .count = 1};
+    int status = history_pass_collect(history, reader, &pass);
+
+    *count_out = range.events.count;
+    if (status == DKV_OK)
+        status = history_pass_complete(history, reader, &pass);
+    history_pass_fini(&pass);
+    history_reader_free(&reader);
+    return status;
+}
+
+static void test_jobs_count_plain_bytes(void **state)
+{
+    enum { PLAIN = 64 << 10 };
+    struct history_undo undo;
+    size_t count;
+
+    (void)state;
+    for (uint8_t key = 1; key <= 100; key++)
+        apply_to((struct dkv_slice){&key, 1}, PLAIN);
+    (void)run_undo(&undo, 0);
+    assert_true(undo.is_cut);
+    assert_int_equal(undo.changes.len / sizeof(struct kv_change), BUDGET_STEP / PLAIN);
+    history_undo_fini(&undo);
+    assert_int_equal(collect(UINT64_MAX, &count), DKV_OK);
+    assert_int_equal(count, (1 << 20) / (2 * PLAIN));
+}
+
+static void meet_corrupted_frame(uint64_t revision)
+{
+    struct kv_decompressor decompressor = {0};
+    struct history_undo undo;
+    struct kv_record old = run_undo(&undo, revision - 1)->old_record;
+
+    assert_int_equal(history_value_decompress(history, &decompressor, revision, &old),
+                     HISTORY_EFETCHING);
+    assert_true(history_disk_is_due(disk));
+    kv_decompressor_fini(&decompressor);
+    history_undo_fini(&undo);
+}
+
+/* The frame is in the window, then in a sealed file too, and then only there. */
+static void test_a_corrupted_frame_is_fetched_again(void **state)
+{
+    for (unsigned later = 0; later <= 60; later += 15) {
+        struct history_chunk chunk = {0};
+        struct history_span gap;
+
+        write_changes(5);
+        become_peer(&chunk, 0);
+        write_changes(2);
+        apply_to((struct dkv_slice){"k", 1}, 2 * VALUE);
+        write_changes(2);
+        if (later > 0) {
+            struct history_chunk own = {0};
+
+            assert_int_equal(history_disk_export(disk, &chunk.file, DISK, &own), DKV_OK);
+            buf_fini(&own.bytes);
+        }
+        write_changes(later);
+        meet_corrupted_frame(3);
+        assert_true(history_disk_follow(disk, &gap));
+        /* The first was the file of the other owner. */
+        assert_int_equal(reach().damaged_files, 2);
+        assert_int_equal(history_files_check(history, 2), HISTORY_EFETCHING);
+        assert_int_equal(history_disk_import(disk, &chunk), DKV_OK);
+        write_changes(60);
+        assert_whole_after(0);
+        buf_fini(&chunk.bytes);
+        teardown(state);
+        setup(state);
+    }
+}
+
+static void test_without_files_the_history_begins_after_a_corrupted_frame(void **state)
+{
+    (void)state;
+    history_disk_set_max_bytes(disk, 0);
+    history_disk_maintain(disk, false);
+    apply_to((struct dkv_slice){"k", 1}, 2 * VALUE);
+    write_changes(2);
+    meet_corrupted_frame(1);
+    history_disk_maintain(disk, false);
+    assert_int_equal(reach().damaged_files, 1);
+    assert_int_equal(reach().floor, 1);
+}
+
+static void test_a_corrupted_new_value_costs_the_file_that_has_it(void **state)
+{
+    struct history_span gap;
+    size_t count;
+
+    (void)state;
+    write_changes(1);
+    for (int i = 0; i < 60; i++)
+        apply_to((struct dkv_slice){"other", 5}, 0);
+    apply_to((struct dkv_slice){"k", 1}, 2 * VALUE);
+    write_changes(60);
+    assert_int_equal(collect(1, &count), HISTORY_EFETCHING);
+    assert_true(history_disk_follow(disk, &gap));
+    assert_in_range(gap.after, 1, 61);
+    assert_true(gap.through >= 62);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        WITH(test_a_compressed_block_of_0_5_is_read_and_fetched),
+        WITH(test_jobs_count_plain_bytes),
+        WITH(test_a_corrupted_frame_is_fetched_again),
+        WITH(test_without_files_the_history_begins_after_a_corrupted_frame),
+        WITH(test_a_corrupted_new_value_costs_the_file_that_has_it),
+    };
+
+    return cmocka_run_group_tests_name("replica/history_values", tests, NULL, NULL);
+}
