@@ -83,7 +83,8 @@ tests_bench_features_features_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests
 tests_bench_features_features_LDADD = $(LOAD_LIBS)
 EXTRA_DIST += tests/bench/features.sh
 EXTRA_DIST += tests/bench/steps/main.py tests/bench/steps/meter.c tests/bench/steps/scenarios_shapes.py \
-    tests/bench/steps/scenarios_keys.py tests/bench/steps/scenarios_watches.py tests/bench/steps/scenarios_wire.py
+    tests/bench/steps/scenarios_keys.py tests/bench/steps/scenarios_watches.py tests/bench/steps/scenarios_wire.py \
+    tests/bench/steps/scenarios_values.py
 
 EXTRA_DIST += tests/bench/security.sh tests/bench/reads.sh tests/bench/dkvctl.sh
 EXTRA_DIST += tests/bench/slow.sh tests/bench/commits.sh tests/bench/growth.sh

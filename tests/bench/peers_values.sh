@@ -71,6 +71,12 @@ values_answers_past() {
         *'"header"'* ]]
 }
 
+# In an idle cluster, etcd's new node may stay at "too many requests" after its snapshot.
+values_answers_after_put() {
+    store_curl "$endpoint" /v3/kv/put -m 1 -d '{"key":"cHJvYmU="}' >/dev/null
+    answers_reads "$1"
+}
+
 # dkv fetches the history after the snapshot, while etcd's snapshot contains it. So there are two times.
 values_replace() {
     local node start serving complete
@@ -82,7 +88,7 @@ values_replace() {
     # etcd refuses to change its members until they have been connected for five seconds.
     nap 5
     start=$(date +%s%3N)
-    replace_member "$node" restart_node && wait_for "$patience" answers_reads "$node" || return 1
+    replace_member "$node" restart_node && wait_for 120 values_answers_after_put "$node" || return 1
     serving=$(date +%s%3N)
     wait_for "$patience" values_answers_past "$node" || return 1
     complete=$(date +%s%3N)

@@ -139,7 +139,7 @@ def dkvctl(node, *arguments):
 def scenario_tokens_restore_and_stop(bench):
     def watch_with(token):
         watches = Watches(address, token=token)
-        watches.request("create", ({"key": key(i)} for i in range(bench.watches)))
+        watches.request("create", ({"key": key(i), "progress_notify": True} for i in range(bench.watches)))
         return watches
 
     with node_with_tokens(bench) as (node, address):
