@@ -13,7 +13,8 @@ write_targets() {
     for ((i = 1; i <= nodes; i++)); do
         wait_for 60 succeeds "$(leader)" PUT "/kv/target$i" "$target-$i" || return 1
     done
-    nap 0.3 # later entries show that these were complete
+    # A later entry shows that these were complete.
+    wait_for 60 succeeds "$(leader)" PUT /kv/short x && nap 0.3
 }
 
 # find_target NODE: leaves its place in the node's log in $file and $at. False if the log begins after it.
@@ -22,12 +23,19 @@ find_target() {
         [ "$(od -An -tu8 -j56 -N8 "$work/n$1/wal/base")" -le "$target_index" ]
 }
 
+signal_clients() {
+    kill "-$1" "$clients" ${grpc_clients:+"$grpc_clients"}
+}
+
 # kill_with_targets NODE...: each has its target in the part of its log that a start reads.
 kill_with_targets() {
-    local i missing
+    local i missing=0 rc=0
     for _ in $(seq 20); do
-        write_targets || return 1
-        kill_at_once "$@"
+        # On a busy machine the clients' writes would compact the log before each kill.
+        [ "$missing" = 0 ] || signal_clients STOP
+        if write_targets; then kill_at_once "$@"; else rc=1; fi
+        signal_clients CONT
+        [ "$rc" = 0 ] || return 1
         missing=0
         for i in "$@"; do find_target "$i" || missing=1; done
         [ "$missing" = 1 ] || return 0

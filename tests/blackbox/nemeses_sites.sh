@@ -80,9 +80,9 @@ start_again() {
 # A start copies the last segment only if little was written since the start before. So the clients wait.
 crash_at_start() {
     local rc=0
-    kill -STOP "$clients" ${grpc_clients:+"$grpc_clients"}
+    signal_clients STOP
     crash "$1" 1 start_again || rc=1
-    kill -CONT "$clients" ${grpc_clients:+"$grpc_clients"}
+    signal_clients CONT
     return "$rc"
 }
 
@@ -142,6 +142,12 @@ reach_site() {
     esac
 }
 
+# A replaced node votes before it has the history, and the next site may wipe or end the node that supplies it.
+all_have_history() {
+    local i
+    for ((i = 1; i <= nodes; i++)); do [ "$(field fetching "$i")" = false ] || return 1; done
+}
+
 # come_back NODE: after its crash at $site. Every second time the power goes too.
 come_back() {
     local next=$(($1 % nodes + 1))
@@ -154,7 +160,7 @@ come_back() {
     joint) change replace "$next" || return 1 ;;
     create | identity) change replace "$1" || return 1 ;;
     esac
-    wait_for 60 all_ready
+    wait_for 60 all_ready && wait_for 60 all_have_history
 }
 
 crash_at_site() {

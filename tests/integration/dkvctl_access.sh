@@ -14,9 +14,10 @@ make_certs --client shop certs
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=other -keyout other.key \
     -out other.pem 2>>made
 "$DKVD" --make-token token >>made 2>&1
+# libcurl loads the system's CAs during the handshake, which takes seconds under a sanitizer.
 cluster_new 1 memory '[transport]' 'plugin = tls' '[transport "tls"]' "cert = $work/certs/n1.pem" \
     "key = $work/certs/n1.key" "ca = $work/certs/ca.pem" 'client_certs = required' \
-    '[access]' 'mode = token' "token_file = $work/token"
+    '[access]' 'mode = token' "token_file = $work/token" '[http]' 'header_timeout = 2m'
 node_start 1
 
 export DKVCTL_ENDPOINTS=${http[1]}
