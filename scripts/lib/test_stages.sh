@@ -174,16 +174,19 @@ stage_tidy() {
     GLIBC_TUNABLES=glibc.malloc.hugetlb=1 run_script tidy tests/lint/check_tidy.sh "$@"
 }
 
+# run_on_platform NAME SCRIPT: the stage spells out the script, because its packages are found by that name.
+run_on_platform() {
+    built gcc && built_platform "$1" && PLATFORMS_DIR=$work/platforms run_script platforms "$2"
+}
+
 # The parts are in test_platforms.sh. A part that fails does not keep the others from running.
 stage_platforms() {
     local part rc=0
     for part in ${PLATFORMS:-simulated arm64 musl newest}; do
         case $part in
         simulated) built gcc && run_script platforms tests/platforms/simulated.py ;;
-        arm64 | musl)
-            built gcc && built_platform "$part" &&
-                PLATFORMS_DIR=$work/platforms run_script platforms "tests/platforms/$part.py"
-            ;;
+        arm64) run_on_platform arm64 tests/platforms/arm64.py ;;
+        musl) run_on_platform musl tests/platforms/musl.py ;;
         newest) built_platform testing && check_on_debian testing ;;
         *) note_failure "PLATFORMS has no part $part; see scripts/test --help" && false ;;
         esac || rc=1
