@@ -29,6 +29,26 @@ def test_signing_in_and_out(browser, cluster):
     return "status of 401"
 
 
+def test_the_links_stay_in_place_while_the_header_fills(browser, cluster):
+    def positions():
+        found = []
+        for width in 360, 1000, 1280, 1440:
+            browser.resize(width)
+            found.append(browser.script("const {x, y} = document.querySelector('#nav-leases').getBoundingClientRect();"
+                                        "return [x, y]"))
+        return found
+
+    browser.open(cluster.nodes[0], "locks")
+    browser.expect("#token")
+    browser.cut_off("/node")
+    browser.sign_in(cluster.token)
+    browser.expect("#nav-leases")
+    before = positions()
+    browser.cut_off(None)
+    browser.expect("#where", "via")
+    equal(positions(), before)
+
+
 def test_changes_name_their_writers_and_are_filtered_by_them(browser, cluster):
     node = cluster.nodes[0]
     node.put("written/a", "1")
