@@ -230,6 +230,11 @@ def test_a_lock_excludes_others():
     equal(client.get("sum").value, b"20")
 
 
+def test_a_port_with_tls_names_the_variables_to_set():
+    with Cluster(1, tls=True) as secure, raises(dkv.Error, "DKVCTL_CACERT", code="https_needed"):
+        dkv.Client(f"127.0.0.1:{secure.nodes[0].port}").get("any")
+
+
 def test_the_file_of_dkvctl_is_read_and_its_token_stays_with_its_endpoints():
     path, token = Path(WORK, "dkvctl.conf"), Path(WORK, "a #token")
     token.write_text("retired\n")

@@ -139,6 +139,8 @@ class Transport:
                 deadline = min(deadline, began + (0 if request.kind is Kind.UNREPEATABLE else RETRY_SECONDS_MAX))
             if failure.status and failure.status not in TRANSIENT:
                 hint = self.config.hint if code in ("token_needed", "https_needed") else ""
+                if code == "https_needed" and not hint:
+                    hint = "; DKVCTL_ENDPOINTS sets the URLs, and DKVCTL_CACERT the CA"
                 raise refusal(f"{failure}{hint}", failure.code, request.may_have_applied and failure.code not in STORED)
             if failure.code != "rate_limited":
                 self.avoid(node)
