@@ -82,6 +82,28 @@ check "dkvctl status finds the node healthy" quietly 'dkvctl status'
 quietly 'dkvctl export >/files/before && dkvctl snapshot save /files/backup' || give_up "an export and a backup are made"
 
 check "an upgrade keeps the data" quietly 'apt install -y --reinstall ./dkv_*.deb && dkvctl export | cmp - /files/before'
+
+# The older packages are these with a lower version. As in 0.5, dkv-rocksdb needs exactly its own dkv.
+# shellcheck disable=SC2016
+quietly 'for name in dkv dkv-rocksdb; do
+        dpkg-deb -R "$name"_*.deb "/tmp/$name"
+        sed -i "s/^Version: .*/Version: 0.0/; s/dkv (>= [^)]*)/dkv (= 0.0)/" "/tmp/$name/DEBIAN/control"
+        dpkg-deb -Znone -b "/tmp/$name" "/tmp/$name.deb"
+    done
+    apt install -y --allow-downgrades /tmp/dkv.deb /tmp/dkv-rocksdb.deb
+    printf "[storage]\nplugin = rocksdb\n" >/etc/dkv/conf.d/rocksdb.conf
+    systemctl restart dkvd' || give_up "older packages are installed"
+serves_from() { quietly "dkvctl export | cmp - /files/before && dkvctl status | grep -w $1"; }
+wait_for 120 serves_from rocksdb || give_up "the node changes to rocksdb"
+upgrade=$(sed -n 's/^\$ sudo \(apt .*\)/\1/p' "$lib_srcdir/docs/upgrade.md")
+version=$(dpkg-deb -f "$packages"/dkv_*.deb Version)
+check "the manual's upgrade runs: $upgrade" quietly "$upgrade -y"
+is "it upgrades both packages, and adds none" "dkv $version dkv-rocksdb $version" \
+    "$(inside 'dpkg -l' | awk '$1 == "ii" && $2 ~ /^dkv/ { print $2, $3 }' | xargs)"
+check "the node still serves its data from rocksdb" wait_for 120 serves_from rocksdb
+quietly 'rm /etc/dkv/conf.d/rocksdb.conf && systemctl restart dkvd' || give_up "the node restarts"
+wait_for 120 serves_from lmdb || give_up "the node returns to lmdb"
+
 check "a removal stops the service" quietly 'apt purge -y dkv && ! systemctl is-active dkvd'
 check "and keeps the data" quietly 'apt install -y ./dkv_*.deb && dkvctl export | cmp - /files/before'
 
