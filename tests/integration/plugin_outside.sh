@@ -41,7 +41,7 @@ is "and the ABI" "abi $(sed -n 's/^#define DKV_ABI_M[A-Z]* *\([0-9]*\)u$/\1/p' \
     "$work/root$prefix/include/dkv/plugin.h" | paste -sd.)" "abi $(pkg_config --variable=abi)"
 
 guide=$(find "$work/root" -name plugin-guide.md)
-cp "${guide%/*}"/../../tests/plugins/outside/* "$work/src" || give_up "the examples are installed"
+cp "$(pkg_config --variable=examplesdir)"/* "$work/src" || give_up "the examples are installed"
 is "the installed guide has no dead link" '' "$(grep -o '](\.\./\.\./[^)#]*' "$guide" | cut -c3- |
     while read -r link; do [ -e "${guide%/*}/$link" ] || echo "$link"; done)"
 strict='-O2 -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wstrict-prototypes -Werror'

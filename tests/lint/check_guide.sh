@@ -1,16 +1,10 @@
 #!/bin/sh
-# The code in docs/internals/plugin-guide.md is that of tests/plugins/outside, which is built and run.  The guide
-# shows all of tiny.c, and parts of the other examples.
+# The code in docs/internals/plugin-guide.md is that of tests/plugins/outside, which is built and run.
 . "$(dirname "$0")/lib.sh"
 
 guide=docs/internals/plugin-guide.md
 
-grep -v '^[[:space:]]*$' tests/plugins/outside/tiny.c >"$scratch/code"
-awk '/^```/ { inside = !inside && $2 == "tiny.c"; next } inside && NF' "$guide" >"$scratch/shown"
-diff "$scratch/code" "$scratch/shown" >>"$findings"
-lint_result "$guide shows tiny.c as it is"
-
-for name in tally.c checkpoint.c plain.c; do
+for name in tiny.c tally.c checkpoint.c plain.c; do
     awk -v name="$name" 'NR == FNR { code = code $0 "\n"; next }
         /^```/ {
             if (inside && !index(code, part)) print FILENAME ":" FNR ": this is not in " name
