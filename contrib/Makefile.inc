@@ -11,7 +11,8 @@ EXTRA_DIST += scripts/render-manifest contrib/helm/dkv/Chart.yaml contrib/helm/d
     contrib/helm/dkv/templates/disruption-budget.yaml contrib/helm/dkv/templates/monitoring.yaml \
     contrib/helm/dkv/templates/rbac.yaml contrib/helm/dkv/templates/secrets-job.yaml \
     contrib/helm/dkv/templates/services.yaml contrib/helm/dkv/templates/statefulset.yaml \
-    contrib/helm/dkv/values.schema.json contrib/helm/dkv/values.yaml
+    contrib/helm/dkv/values.schema.json
+nobase_dist_doc_DATA += contrib/helm/dkv/values.yaml
 nobase_dist_doc_DATA += contrib/python/README.md contrib/python/pyproject.toml \
     contrib/python/dkv/__init__.py contrib/python/dkv/_client.py contrib/python/dkv/_config.py \
     contrib/python/dkv/_data.py contrib/python/dkv/_errors.py contrib/python/dkv/_lease.py \

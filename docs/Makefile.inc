@@ -9,6 +9,7 @@ nobase_dist_doc_DATA += docs/backup.md
 nobase_dist_doc_DATA += docs/benchmarks.md
 nobase_dist_doc_DATA += docs/certificates.md
 nobase_dist_doc_DATA += docs/comparison.md
+nobase_dist_doc_DATA += docs/configuration.md
 nobase_dist_doc_DATA += docs/containers.md
 nobase_dist_doc_DATA += docs/dkvctl.md
 nobase_dist_doc_DATA += docs/etcd.md
@@ -49,7 +50,7 @@ nobase_dist_doc_DATA += docs/internals/archive-format.md
 nobase_dist_doc_DATA += docs/internals/formats.md
 nobase_dist_doc_DATA += docs/internals/glossary.md
 nobase_dist_doc_DATA += docs/internals/plugin-guide.md
-nobase_dist_doc_DATA += docs/internals/testing.md
+nobase_dist_doc_DATA += docs/internals/testing.md tests/sim/README.md
 
 # These are the examples of the plugin guide.
 nobase_dist_doc_DATA += tests/plugins/outside/Makefile tests/plugins/outside/checkpoint.c \

@@ -1,4 +1,5 @@
 # One node without a volume, whose data lives in S3. docs/archive.md says what a crash loses.
+# No test runs this file.
 #   docker compose -f contrib/compose/archive.yml up -d --build
 services:
   dkv:

@@ -154,4 +154,4 @@ dist_check_SCRIPTS += tests/integration/cold_reads.py
 
 dist_check_SCRIPTS += tests/integration/worst_day.py
 
-dist_check_SCRIPTS += tests/integration/tutorial.py
+dist_check_SCRIPTS += tests/integration/tutorial.py tests/integration/configuration.py

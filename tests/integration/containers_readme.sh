@@ -81,7 +81,6 @@ readme_commands() {
     local line i
     sed -n '/^## Set up a cluster/,/^## /{s/HOST/host/g;s/^    //p}' "$lib_srcdir/README.md" | while read -r line; do
         case $line in
-        *n1.bundle*'# on each machine'*) for i in 1 2 3; do echo "$i ${line//1/$i}"; done ;;
         *n1.bundle*) for i in 1 2 3; do echo "1 ${line//1/$i}"; done ;;
         *) echo "1 $line" ;;
         esac

@@ -23,7 +23,10 @@ export DKV_WAL_SEGMENT_SIZE=8MiB DKV_HTTP_REQUEST_TIMEOUT=2s
 
 has_event() { grep -q "\"event\":\"$2\".*${3:-}" "$work/n$1.log"; }
 expect_members() { wait_for 60 members_are 1 "$2" || give_up "$1: $look_body" && ok "$1"; }
-configure_first() { : >"$work/n$1.conf" && manual_configure "$1" three-nodes $'= n1\n' "= n$1"$'\n'; }
+configure_first() {
+    printf '%s\n' '[node]' "name = n$1" "data_dir = $work/n$1" '[http]' "listen = ${http[$1]}" \
+        '[cluster]' "peers = n1=${peer[1]}, n2=${peer[2]}, n3=${peer[3]}" >"$work/n$1.conf"
+}
 exits_cleanly() {
     local pid=${pids[$1]}
     wait_for 60 test ! -e "/proc/$pid" || give_up "n$1 exits"
