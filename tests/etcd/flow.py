@@ -241,7 +241,7 @@ def test_cluster_renewals_share_commits(first):
 def main():
     tap = Tap()
     conf = (f"[etcd]\nmax_response_bytes = {MAX_RESPONSE_BYTES // MIB}MiB\n[history]\nmax_size = 8MiB\ndisk_size = 0\n"
-            "[http]\nmax_requests_in_flight = 4\nmax_bytes_in_flight = 1MiB\nbody_timeout = 2m\nwrite_timeout = 2m")
+            "[http]\nmax_requests_in_flight = 4\nmax_bytes_in_flight = 1MiB\nbody_timeout = 1h\nwrite_timeout = 1h")
     with GrpcCluster(tap, 1, "memory", conf) as cluster:
         cluster.run(tests_of(globals(), "flow"))
     with GrpcCluster(tap, 3, "memory", "[threads]\nworkers = 1\n[http]\nmax_requests_in_flight = 1") as cluster:

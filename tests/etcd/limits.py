@@ -277,6 +277,23 @@ def test_does_not_read(node):
 
 
 @check
+def test_blocked_watches(node):
+    """a stream of watches that is not read delays no short event beside it, and loses none of its own"""
+    count = MAX_RESPONSE_BYTES // MIB + 4
+    with Connection(node.etcd, window=1000) as connection:
+        unread = connection.open("Watch", framed(pb.WatchRequest(create_request={"key": b"long"})) * count, end=False)
+        beside = connection.open("Watch", framed(pb.WatchRequest(create_request={"key": b"short"})), end=False)
+        connection.read_until(lambda: len(unread.messages()) == count and beside.messages())
+        node.grpc.call("Put", key=b"long", value=bytes(MIB))
+        node.grpc.call("Put", key=b"short")
+        connection.read_until(lambda: len(beside.messages()) > 1)
+        equal(len(node.grpc.call("Range", key=b"long").kvs[0].value), MIB)
+        connection.grant(unread.number, WINDOW_LARGE)
+        connection.read_until(lambda: len(unread.data) > count * MIB and len(unread.messages()) == 2 * count)
+        equal(sorted(answer.watch_id for answer in unread.messages() if answer.events), list(range(count)))
+
+
+@check
 def test_blocked_stream(node):
     """a watch goes on while a list on its connection is not read"""
     node.put_all(numbered(b"blocked/", 30), b"x" * 100_000)
@@ -293,8 +310,9 @@ def test_blocked_stream(node):
 
 def main():
     tap = Tap()
+    # The time-outs outlast every wait, so that no case passes because the node has dropped a client.
     conf = (f"[etcd]\nmax_watches = {MAX_WATCHES}\nmax_response_bytes = {MAX_RESPONSE_BYTES // MIB}MiB\n"
-            "[http]\nmax_bytes_in_flight = 32MiB\nbody_timeout = 2m\nwrite_timeout = 2m")
+            "[http]\nmax_bytes_in_flight = 32MiB\nbody_timeout = 1h\nwrite_timeout = 1h")
     with GrpcCluster(tap, 1, "memory", conf) as cluster:
         if PEAK_MAX:
             resource.prlimit(cluster.nodes[0].process.pid, resource.RLIMIT_DATA, (768 * MIB, 768 * MIB))

@@ -264,7 +264,7 @@ static bool has_room(const struct rpc *rpc, size_t len)
     size_t half = rpc->server->limits.response_bytes_max / 2;
 
     return evbuffer_get_length(rpc->output) < OUTPUT_BYTES_MAX &&
-           rpc_may_hold(rpc, len < half ? len : half);
+           rpc_may_hold_events(rpc, len < half ? len : half);
 }
 
 static enum service_delivery on_changes(struct service_watch *base, struct service_changes *changes)

@@ -287,6 +287,7 @@ void rpc_detach(struct rpc *rpc)
     rpc->server->canceled += !rpc->is_released;
     if (rpc->share != NULL) {
         rpc->share->held_bytes -= rpc->held_bytes;
+        rpc->share->backlog_bytes -= rpc->backlog_bytes;
         rpc->share->cancellations += !rpc->is_released;
     }
     rpc->share = NULL;

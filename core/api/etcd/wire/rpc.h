@@ -32,6 +32,7 @@ struct rpc;
 /* What the calls of one connection share. */
 struct rpc_share {
     size_t held_bytes, reserved_bytes;
+    size_t backlog_bytes; /* the unsent output of its bidirectional streams */
     struct rpc_lane for_bytes, for_slot;
     uint64_t cancellations;
     bool is_authenticated; /* One of its calls had a valid token. */
@@ -126,8 +127,8 @@ struct rpc {
     uint64_t window_end;   /* The client may send until input_received is this. */
     struct rpc_lane *lane; /* in which it waits, or NULL */
     struct list in_lane;
-    size_t reserved_bytes;                          /* for its request, until that is in flight */
-    size_t held_bytes, request_bytes, queued_bytes; /* as last counted */
+    size_t reserved_bytes; /* for its request, until that is in flight */
+    size_t held_bytes, request_bytes, queued_bytes, backlog_bytes; /* as last counted */
     uint64_t began_us;
     uint64_t deadline_us; /* 0: none */
     uint64_t since_us;    /* of the present request, or of its last progress */
@@ -217,6 +218,8 @@ void rpc_send_header(struct rpc *rpc, uint64_t revision);
 bool rpc_may_hold(const struct rpc *rpc, size_t len);
 /* The same with a reserve, for what keeps leases alive. */
 bool rpc_may_hold_urgent(const struct rpc *rpc, size_t len);
+/* The same for events.  They can wait, so a connection with a backlog leaves room for others. */
+bool rpc_may_hold_events(const struct rpc *rpc, size_t len);
 void rpc_set_state_bytes(struct rpc *rpc, size_t len);
 bool rpc_is_output_full(const struct rpc *rpc);
 /* has_room() follows in a later turn, when the output is not full. */

@@ -48,6 +48,13 @@ static size_t response_bytes(const struct rpc *rpc)
     return rpc->share == NULL ? len + len / 3 : len;
 }
 
+static size_t backlog_bytes(const struct rpc *rpc)
+{
+    bool is_bidirectional = rpc->method != NULL && rpc->method->kind == RPC_BIDIRECTIONAL;
+
+    return is_bidirectional ? evbuffer_get_length(rpc->output) : 0;
+}
+
 void rpc__count_bytes(struct rpc *rpc)
 {
     size_t request = rpc->reserved_bytes > 0 ? 0 : rpc->input.cap + rpc->arena.bytes;
@@ -59,8 +66,10 @@ void rpc__count_bytes(struct rpc *rpc)
         held = 0;
     else if (!rpc->is_in_flight && request > RPC_SHORT_REQUEST_BYTES)
         held += request;
-    if (rpc->share != NULL)
+    if (rpc->share != NULL) {
         rpc->share->held_bytes += held - rpc->held_bytes;
+        recount(&rpc->share->backlog_bytes, &rpc->backlog_bytes, backlog_bytes(rpc));
+    }
     rpc_count_held(&rpc->held_bytes, held);
     recount(&rpc->server->request_bytes, &rpc->request_bytes, rpc->is_in_flight ? request : 0);
     recount(&rpc->server->queued_bytes, &rpc->queued_bytes, queued);
@@ -83,6 +92,17 @@ bool rpc_may_hold_urgent(const struct rpc *rpc, size_t len)
     uint64_t max = rpc->server->limits.response_bytes_max;
 
     return all_held_bytes() + len <= max + max / URGENT_PART || rpc_may_hold(rpc, len);
+}
+
+/* A connection leaves as much memory free as its backlog takes.  That holds only while memory is
+ * scarce, because only then does the write time-out end a stream that blocks those beside it. */
+bool rpc_may_hold_events(const struct rpc *rpc, size_t len)
+{
+    size_t own = backlog_bytes(rpc);
+
+    if (own + len > RPC_SHORT_RESPONSE_BYTES && rpc__is_memory_scarce(rpc->server))
+        len += rpc->share != NULL ? rpc->share->backlog_bytes : own;
+    return rpc_may_hold(rpc, len);
 }
 
 void rpc_set_state_bytes(struct rpc *rpc, size_t len)
