@@ -17,4 +17,5 @@ libdkvcore_a_SOURCES += \
     core/http/transport.c \
     core/http/tunnel.c \
     core/http/upload.c \
+    core/http/user_timeout.c \
     core/http/writing.c

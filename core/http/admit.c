@@ -207,8 +207,8 @@ struct http_conn *http__server_take(struct http_server *server,
         http__server_turn_away(server, fd, err.text);
         return NULL;
     }
-    http__raise_user_timeout(fd, server->config.write_timeout_ms);
     conn = http__conn_new(server, transport, bev);
+    http__raise_user_timeout(conn, server->config.write_timeout_ms);
     conn->is_greeting = status == DKV_PENDING;
     conn->since_us = since_us;
     conn->source = source;

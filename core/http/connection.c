@@ -532,6 +532,7 @@ void http__conn_free(struct http_conn *conn)
 {
     struct evbuffer *out = bufferevent_get_output(conn->bev);
 
+    http__lower_user_timeout(conn);
     conn->server->stats.connections--;
     http__source_leave(conn->server, conn->source);
     http__conn_set_buffered(conn, 0, 0);

@@ -109,6 +109,8 @@ struct http_conn {
     uint64_t since_us;  /* when it was accepted */
     uint64_t proved_us; /* when its certificate was looked at last */
     unsigned proved_epoch;
+    uint32_t user_timeout_ms; /* the transport's, if the server has raised it; else 0 */
+    uint64_t host_check_us;   /* when http__is_host_dead next asks the kernel */
     struct dkv_certificate_id certificate;
     uint64_t unread_us; /* when bytes of its handshake last waited for this server */
     uint64_t head_since_us, body_since_us, body_last_us, idle_since_us, linger_since_us;
@@ -196,9 +198,14 @@ void http__conn_tell_failed(struct http_conn *conn); /* the handshake */
 
 /* sweep.c */
 void http__conn_drain(struct http_conn *conn);
-/* The transport's TCP_USER_TIMEOUT also ends a client that only pauses reading.  This raises it, so
- * that the kernel does not undercut a time-out of the server. */
-void http__raise_user_timeout(evutil_socket_t fd, uint32_t timeout_ms);
+
+/* user_timeout.c */
+/* Keeps the kernel from undercutting a time-out of the server. */
+void http__raise_user_timeout(struct http_conn *conn, uint32_t timeout_ms);
+/* Before a close, because the kernel keeps unsent bytes until the user time-out. */
+void http__lower_user_timeout(const struct http_conn *conn);
+/* It is false for a connection whose time-out was not raised, because the kernel ends that one. */
+bool http__is_host_dead(struct http_conn *conn, uint64_t now_us);
 
 /* exchange.c */
 struct exchange *http__exchange_new(struct http_conn *conn);

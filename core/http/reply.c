@@ -334,8 +334,7 @@ void http_reply_start(struct http_request *req, int status, const struct http_re
     if (fields == NULL)
         fields = &no_fields;
     if (req->allows_slow_reader)
-        http__raise_user_timeout(bufferevent_getfd(ex->conn->bev),
-                                 ex->server->config.idle_timeout_ms);
+        http__raise_user_timeout(ex->conn, ex->server->config.idle_timeout_ms);
     len = begin(ex, room, status, fields, LENGTH_UNKNOWN);
     out = target_of(ex);
     evbuffer_add(out, room, len);

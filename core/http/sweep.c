@@ -3,8 +3,6 @@
 
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <poll.h>
 
 #include "base/minmax.h"
@@ -38,38 +36,15 @@ static bool is_body_too_slow(struct http_conn *conn, uint64_t now_us)
     return false;
 }
 
-static void set_user_timeout(evutil_socket_t fd, uint32_t timeout_ms)
-{
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof(timeout_ms));
-}
-
-void http__raise_user_timeout(evutil_socket_t fd, uint32_t timeout_ms)
-{
-    uint32_t present_ms = 0;
-    socklen_t len = sizeof(present_ms);
-
-    if (getsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &present_ms, &len) == 0 && present_ms != 0 &&
-        present_ms < timeout_ms)
-        set_user_timeout(fd, timeout_ms);
-}
-
-/* The request that is being answered, if it allows a slow reader. */
-static const struct http_request *slow_request(const struct http_conn *conn)
-{
-    const struct http_request *req;
-
-    if (list_is_empty(&conn->pipeline))
-        return NULL;
-    req = &container_of(conn->pipeline.next, struct exchange, link)->request;
-    return req->allows_slow_reader ? req : NULL;
-}
-
 static uint32_t write_timeout_ms(const struct http_conn *conn)
 {
     const struct http_config *config = &conn->server->config;
-    const struct http_request *req = slow_request(conn);
+    const struct http_request *req;
 
-    if (req == NULL || !http_reply_has_room(req, SIZE_MAX))
+    if (list_is_empty(&conn->pipeline))
+        return config->write_timeout_ms;
+    req = &container_of(conn->pipeline.next, struct exchange, link)->request;
+    if (!req->allows_slow_reader || !http_reply_has_room(req, SIZE_MAX))
         return config->write_timeout_ms;
     return (uint32_t)max_u64(config->write_timeout_ms, config->idle_timeout_ms);
 }
@@ -132,9 +107,6 @@ static void check_time_outs(struct http_conn *conn, uint64_t now_us)
             conn->head_since_us = now_us;
     }
     if (conn->is_writing && is_reader_too_slow(conn, now_us)) {
-        /* The kernel keeps the unsent bytes of a closed socket until its user time-out. */
-        if (slow_request(conn) != NULL)
-            set_user_timeout(bufferevent_getfd(conn->bev), config->write_timeout_ms);
         conn->server->stats.timeouts++;
         http__conn_kill(conn);
     } else if (conn->is_lingering) {
@@ -195,6 +167,10 @@ static void sweep_one(struct http_conn *conn, uint64_t now_us)
             conn->server->stats.timeouts++;
             http__conn_kill(conn);
         }
+        return;
+    }
+    if (http__is_host_dead(conn, now_us)) {
+        http__conn_kill(conn);
         return;
     }
     if (is_proof_outdated(conn, now_us)) {

@@ -1,12 +1,14 @@
 """Watches that begin with the present keys, in the REST API, in dkvctl, and in the manual's examples."""
 # needs: node
 import contextlib
+import ctypes
 import json
 import os
 import pathlib
 import re
 import signal
 import socket
+import struct
 import subprocess
 import time
 
@@ -222,6 +224,30 @@ def test_the_user_timeout_of_the_transport_spares_readers_that_may_pause(_):
             with reader.makefile("rb") as lines:
                 line = next(line for line in lines if b"p/large" in line)
             equal(json.loads(line)["events"][0]["value"].encode(), value)
+
+
+def drop_all_packets(client):
+    """To the node, the client's host is then dead."""
+    attach_filter, return_constant = 26, 6
+    program = ctypes.create_string_buffer(struct.pack("HBBI", return_constant, 0, 0, 0))
+    client.setsockopt(socket.SOL_SOCKET, attach_filter, struct.pack("HP", 1, ctypes.addressof(program)))
+
+
+def test_a_dead_host_is_detected_although_readers_may_pause(_):
+    def watchers():
+        return int(re.search(rb"^dkv_watchers (\d+)", node.ask("GET", "/metrics").body, re.M)[1])
+
+    conf = '[transport "tcp"]\nuser_timeout = 2s\nkeepalive_idle = 1s\n[http]\nwrite_timeout = 1h'
+    with Cluster(1, conf=conf) as cluster, socket.socket() as mirror, socket.socket() as poll:
+        node = cluster.nodes[0]
+        for client, path in (mirror, "/watch?prefix=p/&initial=1"), (poll, "/kv/absent?wait=10m"):
+            client.connect(("127.0.0.1", node.port))
+            client.sendall(f"GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
+        wait_for(lambda: watchers() == 2)
+        drop_all_packets(mirror)
+        drop_all_packets(poll)
+        node.put("p/unacknowledged", "1")
+        wait_for(lambda: watchers() == 0)
 
 
 def main():
