@@ -180,9 +180,13 @@ def test_an_edit_survives_an_expired_token(browser, cluster):
     node.ask_settled("PUT", "/access/tokens/brief", {"rules": rules, "ttl": "2s", "keep_secret": True})
     browser.expect("#sign-in-error", "expired")
     equal(browser.texts("#view, #nav a"), [])
+    browser.script("""const banner = document.querySelector('#banner');
+        window.banners = '';
+        new MutationObserver(() => { banners += banner.textContent; }).observe(banner, { childList: true })""")
     browser.sign_in(cluster.token)
     save(browser)
     equal(node.get("draft"), b"old unsaved")
+    assert "token" not in (banners := browser.script("return banners")), banners
     return "status of 401"
 
 

@@ -74,7 +74,9 @@ async function pollNode() {
   try {
     accept(await api.json('node', { timeoutMs: 10000 }));
   } catch (error) {
-    monitor.problem = /** @type {Error} */ (error).message;
+    // The sign-in form reports a refused token, and the next token must not inherit that.
+    monitor.problem =
+      api.codeOf(error) === 'token_needed' ? '' : /** @type {Error} */ (error).message;
   }
   clearInterval(watchdog);
   notify();
