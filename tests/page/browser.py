@@ -92,11 +92,30 @@ class Browser:
                 return False
         wait_for(attempt, selector)
 
+    def hit(self, element):
+        """A banner can move the element while the driver aims. A click that misses has no effect, and raises."""
+        self.script("""const [element] = arguments, aim = window.aim = new AbortController();
+            // The driver selects an option without the pointer.
+            if (element.matches('option')) return aim.abort();
+            addEventListener('click', event => {
+                if (element.contains(event.target)) return aim.abort();
+                if (!event.isTrusted) return;
+                event.preventDefault();
+                event.stopImmediatePropagation();
+            }, { capture: true, signal: aim.signal })""", element)
+        try:
+            element.click()
+        finally:
+            # A click that loads a page leaves no `aim`.
+            has_missed = self.script("if (window.aim && !aim.signal.aborted) { aim.abort(); return true; }")
+        if has_missed:
+            raise exceptions.ElementClickInterceptedException()
+
     def click(self, selector):
-        self.act(selector, lambda element: element.click())
+        self.act(selector, self.hit)
 
     def click_button(self, label):
-        self.act(f"//button[normalize-space()='{label}']", lambda element: element.click(), By.XPATH)
+        self.act(f"//button[normalize-space()='{label}']", self.hit, By.XPATH)
 
     def click_labelled(self, label):
         self.click(f"[aria-label={json.dumps(label, ensure_ascii=False)}]")
