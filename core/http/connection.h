@@ -110,7 +110,8 @@ struct http_conn {
     uint64_t proved_us; /* when its certificate was looked at last */
     unsigned proved_epoch;
     uint32_t user_timeout_ms; /* the transport's, if the server has raised it; else 0 */
-    uint64_t host_check_us;   /* when http__is_host_dead next asks the kernel */
+    uint64_t host_checked_us; /* when http__is_host_dead last asked the kernel */
+    bool was_unresponsive;    /* at that time */
     struct dkv_certificate_id certificate;
     uint64_t unread_us; /* when bytes of its handshake last waited for this server */
     uint64_t head_since_us, body_since_us, body_last_us, idle_since_us, linger_since_us;

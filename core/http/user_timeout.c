@@ -39,19 +39,27 @@ void http__lower_user_timeout(const struct http_conn *conn)
         set_user_timeout(conn, (uint32_t)max_u64(conn->user_timeout_ms, write_timeout_ms));
 }
 
+/* The host of a paused reader answers each probe and retransmission, however rare they are. */
+static bool is_unresponsive(const struct tcp_info *info)
+{
+    return info->tcpi_probes >= UNANSWERED_MAX ||
+           (info->tcpi_retransmits >= UNANSWERED_MAX &&
+            info->tcpi_last_ack_recv > info->tcpi_last_data_sent);
+}
+
+/* It takes two checks, because the age of the last ACK includes the idle time before an outage. */
 bool http__is_host_dead(struct http_conn *conn, uint64_t now_us)
 {
+    uint64_t passed_ms = (now_us - conn->host_checked_us) / 1000;
     struct tcp_info info = {0};
     socklen_t len = sizeof(info);
 
-    if (conn->user_timeout_ms == 0 || now_us < conn->host_check_us)
+    if (conn->user_timeout_ms == 0 || passed_ms < conn->user_timeout_ms ||
+        getsockopt(bufferevent_getfd(conn->bev), IPPROTO_TCP, TCP_INFO, &info, &len) != 0)
         return false;
-    conn->host_check_us = now_us + (uint64_t)conn->user_timeout_ms * 1000 / 2;
-    if (getsockopt(bufferevent_getfd(conn->bev), IPPROTO_TCP, TCP_INFO, &info, &len) != 0 ||
-        info.tcpi_last_ack_recv < conn->user_timeout_ms)
-        return false;
-    /* The host of a paused reader answers each probe and retransmission, however rare they are. */
-    return info.tcpi_probes >= UNANSWERED_MAX ||
-           (info.tcpi_retransmits >= UNANSWERED_MAX &&
-            info.tcpi_last_ack_recv > info.tcpi_last_data_sent);
+    if (conn->was_unresponsive && info.tcpi_last_ack_recv > passed_ms)
+        return true;
+    conn->was_unresponsive = is_unresponsive(&info);
+    conn->host_checked_us = now_us;
+    return false;
 }
