@@ -11,7 +11,7 @@ from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 from selenium.webdriver.support.select import Select
 
-from nodes import WORK, free_port, quote, wait_for
+from nodes import WORK, free_port, note, quote, wait_for
 
 ARGUMENTS = ["--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--no-proxy-server",
              "--disable-background-networking", "--disable-component-update", "--force-prefers-reduced-motion",
@@ -109,6 +109,7 @@ class Browser:
             # A click that loads a page leaves no `aim`.
             has_missed = self.script("if (window.aim && !aim.signal.aborted) { aim.abort(); return true; }")
         if has_missed:
+            note("a click has missed its element")
             raise exceptions.ElementClickInterceptedException()
 
     def click(self, selector):
