@@ -107,12 +107,14 @@ def test_a_snapshot_transfer_outlasts_an_election() -> None:
         behind.kill()
         fill(bed, 30)
         bed.network.limit(16, FOLLOWER)
+        # Status waits on a node that catches up, which would put the election after the transfer.
+        term = bed.term()
         behind.start()
         wait_for(lambda: bed.network.received_bytes(FOLLOWER) > 12 * MB, "a part of the snapshot")
-        term = bed.term()
         fill(bed, 1)
         leader.call("MoveLeader", targetID=other.call("Status").header.member_id)
         wait_for(bed.arrange, "n1 to lead again")
+        at_most(bed.network.received_bytes(FOLLOWER) / MB, 30, "MB received before the second election")
         assert bed.term() > term and snapshots_begun(behind) > 0
         bed.await_writes()
         at_most(bed.network.received_bytes(FOLLOWER) / MB, 40, "MB received for a store of 30")
