@@ -2,6 +2,8 @@
  * needs one, whether one that came is of use, and what becomes of the log. */
 #include "raft/core.h"
 
+#include "base/minmax.h"
+
 /* Is it from the leader of this term? */
 static int check_sender(struct raft *r, const struct raft_event *event)
 {
@@ -150,18 +152,13 @@ int raft__on_snapshot_sent(struct raft *r, const struct raft_event *event)
     return DKV_OK;
 }
 
-/* The first entry that the peer will be sent, as far as is known. */
+/* The first entry that the peer may lack.  Only its acknowledgements release entries, because next
+ * is a guess, which a refusal can lower. */
 static raft_index needs_from(const struct raft *r, const struct raft_peer *p)
 {
-    switch (p->state) {
-    case RAFT_PEER_SNAPSHOT:
+    if (p->state == RAFT_PEER_SNAPSHOT)
         return p->snapshot_index + 1;
-    case RAFT_PEER_PROBE:
-        /* Where it stands a new leader does not know before it has answered. */
-        return p->match == 0 && p->next == r->term_start ? r->tail.base + 1 : p->next;
-    default:
-        return p->match + 1;
-    }
+    return min_u64(p->next, max_u64(p->match, r->tail.base) + 1);
 }
 
 /* A peer that has been silent for long gets a snapshot instead, and so does one that needs more than

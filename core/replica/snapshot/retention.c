@@ -130,8 +130,12 @@ raft_index snapshot__first_wanted(const struct replica *r)
     if (r->role != RAFT_LEADER)
         first = add_need(&status, first, s->requested.first);
     for (size_t i = 0; i < MEMBERS_MAX; i++) {
-        if (is_in_force(r, &s->retention[i]))
-            first = add_need(&status, first, s->retention[i].request.first);
+        const struct retention_peer *p = &s->retention[i];
+        /* A leader's request is a lower bound, so a log that begins later may still suffice. */
+        raft_index least = p->id == r->leader ? status.compacted + 1 : 0;
+
+        if (is_in_force(r, p))
+            first = add_need(&status, first, max_u64(p->request.first, least));
     }
     return first;
 }

@@ -91,15 +91,34 @@ static uint32_t encode_members(const struct raft_members *members, uint8_t **to)
     return (uint32_t)raft_members_encode(members, *to);
 }
 
+/* The lowest cut, from `cut` on, that leaves at most snapshot.catch_up_size.  The rest stays, because
+ * another member may need less, and so may one whose position is not yet known. */
+static raft_index cut_within_catch_up(const struct replica *r, raft_index cut)
+{
+    uint64_t limit = r->config.limits.log_catch_up_bytes;
+    raft_index highest = r->state.index;
+
+    if (wal_bytes_after(r->wal, cut) <= limit)
+        return cut;
+    while (cut < highest) {
+        raft_index middle = cut + (highest - cut) / 2;
+
+        if (wal_bytes_after(r->wal, middle) <= limit)
+            highest = middle;
+        else
+            cut = middle + 1;
+    }
+    return cut;
+}
+
 /* Up to where the log can be cut without harm to others, as long as that is within limits. */
 static raft_index harmless_cut(const struct replica *r)
 {
     raft_index wanted = snapshot__first_wanted(r), forget = repair__compact_through(r);
     raft_index cut = hooks__compaction_limit(r);
 
-    if (!replica__is_full(r) &&
-        wal_bytes_after(r->wal, wanted - 1) <= r->config.limits.log_catch_up_bytes)
-        cut = min_u64(cut, wanted - 1);
+    if (!replica__is_full(r))
+        cut = min_u64(cut, cut_within_catch_up(r, wanted - 1));
     return cut > forget ? cut : forget; /* nobody can be sent a hole */
 }
 

@@ -101,23 +101,34 @@ def test_a_distant_member_fills_the_line() -> None:
             equal(snapshots_begun(node) > 0, bool(conf))
 
 
-def test_a_snapshot_transfer_outlasts_an_election() -> None:
+def elect_twice_beside_a_snapshot(at_its_end: bool) -> None:
     with Testbed(conf=SHORT_LOG) as bed:
         leader, other, behind = bed.nodes
         behind.kill()
         fill(bed, 30)
         bed.network.limit(16, FOLLOWER)
-        # Status waits on a node that catches up, which would put the election after the transfer.
         term = bed.term()
         behind.start()
         wait_for(lambda: bed.network.received_bytes(FOLLOWER) > 12 * MB, "a part of the snapshot")
+        if at_its_end:
+            # The receiver answers once it has the snapshot.
+            term = bed.term()
         fill(bed, 1)
         leader.call("MoveLeader", targetID=other.call("Status").header.member_id)
         wait_for(bed.arrange, "n1 to lead again")
-        at_most(bed.network.received_bytes(FOLLOWER) / MB, 30, "MB received before the second election")
+        if not at_its_end:
+            at_most(bed.network.received_bytes(FOLLOWER) / MB, 30, "MB received before the second election")
         assert bed.term() > term and snapshots_begun(behind) > 0
         bed.await_writes()
         at_most(bed.network.received_bytes(FOLLOWER) / MB, 40, "MB received for a store of 30")
+
+
+def test_a_snapshot_transfer_outlasts_an_election() -> None:
+    elect_twice_beside_a_snapshot(at_its_end=False)
+
+
+def test_elections_after_a_snapshot_cause_no_second_one() -> None:
+    elect_twice_beside_a_snapshot(at_its_end=True)
 
 
 def test_a_slow_member_is_named() -> None:

@@ -255,6 +255,8 @@ static void test_the_log_that_is_kept_for_others_has_a_limit(void **state)
     replicas_fill(all, leader, "c", 3 * SEGMENT / (2 * BLOCK) * FILL_VALUE);
     log_capture(NULL, NULL);
     assert_true(given_up > 0);
+    /* The first compaction takes the excess, and the next one what has become useless by that. */
+    replicas_run(all, 3 * T_US);
     assert_int_equal(fs->ops->list(fs, "wal", add_segment, &bytes), DKV_OK);
     assert_in_range(bytes, SEGMENT, 4 * SEGMENT);
     all->drops[FRAME_SNAPSHOT_CHUNK] = false;

@@ -25,6 +25,7 @@ static struct {
     size_t first, end;
     uint32_t leader, follower, other;
     uint64_t sent_bytes, file_bytes; /* without probes */
+    bool hides_position;             /* The follower answers only heartbeats. */
     bool is_old;                     /* Chunks lose what release 0.5 does not know. */
 } line;
 
@@ -245,6 +246,89 @@ static void test_a_receiver_that_restarts_gets_the_snapshot_of_the_new_leader(vo
     complete_transfer(*state);
 }
 
+/* Entries and probes are stuck in the follower's queue, while it answers heartbeats. */
+static bool send_no_appends(void *ctx, raft_id to, enum frame_type type, const struct buf *payload)
+{
+    const struct host *from = ctx;
+    uint8_t message = type == FRAME_RAFT ? payload->data[0] : UINT8_MAX;
+
+    if (message == RAFT_MSG_APPEND && to == REPLICA_ID(line.follower))
+        return true;
+    if (message == RAFT_MSG_APPEND_REPLY && line.hides_position &&
+        from->replica->config.self == REPLICA_ID(line.follower))
+        return true;
+    return line.ops.send(ctx, to, type, payload);
+}
+
+static void begin_lag(struct replicas *all)
+{
+    memset(&line, 0, sizeof(line));
+    line.leader = replicas_leader(all);
+    line.follower = (line.leader + 1) % 3;
+    line.other = (line.leader + 2) % 3;
+    allow_long_logs(all);
+    replicas_fill(all, line.leader, "older", 6 * LOG_SIZE);
+    replicas_run(all, T_US);
+    line.ops = all->ops;
+    all->ops.send = send_no_appends;
+}
+
+static void assert_catches_up_from_the_log(struct replicas *all)
+{
+    all->ops.send = line.ops.send;
+    replicas_run(all, 20 * T_US);
+    assert_equal_states(all);
+    assert_int_equal(all->sent[FRAME_SNAPSHOT_CHUNK], 0);
+}
+
+static void test_a_lagging_member_keeps_its_log_through_elections(void **state)
+{
+    begin_lag(*state);
+    for (int i = 0; i < 2; i++) {
+        write_meanwhile(*state, line.leader);
+        hand_over(*state, line.leader, line.other);
+        write_meanwhile(*state, line.other);
+        hand_over(*state, line.other, line.leader);
+    }
+    assert_catches_up_from_the_log(*state);
+}
+
+/* The leader has the longest log, and wants all of it for a follower whose position is unknown. */
+static void begin_unknown_lag(struct replicas *all)
+{
+    struct replica_limits *limits = &all->nodes[replicas_leader(all)].replica->config.limits;
+    const struct replica_limits usual = *limits;
+
+    limits->log_bytes_max = 100 * LOG_SIZE;
+    begin_lag(all);
+    line.hides_position = true;
+    hand_over(all, line.leader, line.other);
+    hand_over(all, line.other, line.leader);
+    assert_true(compacted(all, line.other) > compacted(all, line.leader));
+    limits->log_bytes_max = usual.log_bytes_max;
+}
+
+static void test_a_log_above_the_limit_loses_only_its_excess(void **state)
+{
+    struct replicas *all = *state;
+    struct replica *leader = all->nodes[replicas_leader(all)].replica;
+
+    begin_unknown_lag(all);
+    leader->config.limits.log_catch_up_bytes = wal_bytes_after(leader->wal, 0);
+    write_meanwhile(all, line.leader);
+    assert_true(compacted(all, line.leader) > 0);
+    assert_catches_up_from_the_log(all);
+}
+
+static void test_a_voter_with_a_shorter_log_keeps_all_of_it(void **state)
+{
+    begin_unknown_lag(*state);
+    for (int i = 0; i < 3; i++)
+        write_meanwhile(*state, line.leader);
+    hand_over(*state, line.leader, line.other);
+    assert_catches_up_from_the_log(*state);
+}
+
 static uint64_t storage_bytes;
 
 static uint64_t report_storage_bytes(void *ctx)
@@ -307,6 +391,9 @@ int main(void)
         DURABLE(test_an_old_receiver_hears_only_from_the_leader),
         DURABLE(test_the_next_leader_replaces_a_sender_that_is_gone),
         DURABLE(test_a_receiver_that_restarts_gets_the_snapshot_of_the_new_leader),
+        BOTH(test_a_lagging_member_keeps_its_log_through_elections),
+        DURABLE(test_a_log_above_the_limit_loses_only_its_excess),
+        DURABLE(test_a_voter_with_a_shorter_log_keeps_all_of_it),
         DURABLE(test_an_absent_member_gets_the_smaller_of_log_and_snapshot),
         cmocka_unit_test(test_the_window_follows_a_line_that_changes),
     };
