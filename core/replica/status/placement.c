@@ -9,13 +9,11 @@
 #include "replica/space.h"
 
 #define SECOND_US ((uint64_t)1000 * 1000)
-/* A leader stays for so long after a move, and waits as long after a failed one. */
-#define HOLD_US (30 * SECOND_US)
-/* By then the figures of a former leader are those of a follower. */
-#define SETTLE_US (10 * SECOND_US)
-/* For so long the cost at which a node has yielded counts against it. */
-#define FAULT_MEMORY_US (300 * SECOND_US)
-#define LOAD_MEMORY_US  (3600 * SECOND_US)
+/* A leader waits for so long after a failed transfer. */
+#define RETRY_US (30 * SECOND_US)
+/* For so long the cost at which a node has yielded counts against it.  It may have been load, which
+ * would come back with leadership. */
+#define YIELD_MEMORY_US (3600 * SECOND_US)
 enum { DOUBLINGS_MAX = 7 };
 
 /* The cost of a member estimates what a write takes while it leads. */
@@ -94,37 +92,6 @@ static bool is_kept_by_choice(const struct replica *r, const struct timed_member
 
 /* --- earlier moves --- */
 
-/* A cost that has passed to the next leader is load, and would come back with leadership. */
-static void age_yielded_cost(struct replica *r, const struct timed_member *self)
-{
-    struct placement_state *p = &r->status->timing.placement;
-    const struct timed_member *leader = status__timed(r, r->leader);
-
-    if (p->yielded_cost_us == 0)
-        return;
-    if (r->now_us < p->attempted_us + SETTLE_US)
-        p->was_load = is_clearly_less(r, cost_us(&self->timing), p->yielded_cost_us);
-    else if (p->was_load && leader != NULL && 2 * cost_us(&leader->timing) >= p->yielded_cost_us)
-        p->yielded_until_us = r->now_us + LOAD_MEMORY_US;
-    else if (r->now_us >= p->yielded_until_us)
-        p->yielded_cost_us = 0;
-}
-
-/* The highest cost at which at least so many members have yielded, or 0. */
-static uint64_t cost_yielded_by(const struct replica *r, size_t members)
-{
-    uint64_t costs[MEMBERS_MAX];
-    size_t count = 0;
-
-    for (size_t i = 0; i < r->peers_count; i++) {
-        const struct timed_member *member = status__timed(r, r->peers[i].member.id);
-
-        if (member != NULL)
-            costs[count++] = member->yielded_cost_us;
-    }
-    return count < members ? 0 : status__ranked(costs, count, count - members);
-}
-
 static bool may_move(const struct replica *r)
 {
     const struct placement_state *p = &r->status->timing.placement;
@@ -132,10 +99,8 @@ static bool may_move(const struct replica *r)
     if (r->is_stopping || r->members_are_joint || r->members_index > r->commit_index ||
         snapshot__needs_leadership(r))
         return false;
-    if (cost_yielded_by(r, 1) != 0 && r->now_us < r->leader_since_us + HOLD_US)
-        return false;
     return p->attempts == 0 ||
-           r->now_us >= p->attempted_us + (HOLD_US << min_u64(p->attempts - 1, DOUBLINGS_MAX));
+           r->now_us >= p->attempted_us + (RETRY_US << min_u64(p->attempts - 1, DOUBLINGS_MAX));
 }
 
 /* --- the other voters --- */
@@ -202,17 +167,16 @@ static uint64_t cost_with_majority_us(struct member_timing t, uint64_t majority_
     return cost_us(&t);
 }
 
-/* After two members have done no better, the rest are not tried. */
 static void score_members(struct replica *r, const struct timed_member *self)
 {
-    uint64_t tried_us = cost_yielded_by(r, 2), majority_us = majority_sync_us(r);
+    uint64_t majority_us = majority_sync_us(r);
     uint64_t own_us = cost_with_majority_us(self->timing, majority_us);
     bool is_kept = is_kept_by_choice(r, self) || hooks__ask(r, ADDON_REWRITES_FILES);
 
     for (size_t i = 0; i < MEMBERS_MAX; i++) {
         struct timed_member *member = &r->status->timing.members[i];
-        uint64_t expected_us = max_u64(cost_with_majority_us(member->timing, majority_us),
-                                       max_u64(member->yielded_cost_us, tried_us));
+        uint64_t expected_us =
+            max_u64(cost_with_majority_us(member->timing, majority_us), member->yielded_cost_us);
         bool is_better = !is_kept && member->hears_majority &&
                          status__timed(r, member->id) != NULL &&
                          is_clearly_less(r, expected_us, own_us);
@@ -251,7 +215,6 @@ static void move_leadership(struct replica *r, uint64_t own_us, const struct tim
     p->attempts++;
     p->attempted_us = r->now_us;
     p->yielded_cost_us = own_us;
-    p->yielded_until_us = r->now_us + FAULT_MEMORY_US;
 }
 
 void status__place_leader(struct replica *r, const struct timed_member *self)
@@ -260,7 +223,8 @@ void status__place_leader(struct replica *r, const struct timed_member *self)
     const struct timed_member *better;
     struct raft_status status;
 
-    age_yielded_cost(r, self);
+    if (r->now_us >= p->attempted_us + YIELD_MEMORY_US)
+        p->yielded_cost_us = 0;
     raft_status(r->raft, &status);
     mark_slower(r, &status);
     if (r->role != RAFT_LEADER)

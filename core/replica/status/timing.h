@@ -55,8 +55,7 @@ struct placement_state {
     raft_index applied_before; /* one interval ago */
     unsigned attempts;
     uint64_t attempted_us;
-    uint64_t yielded_cost_us, yielded_until_us;
-    bool was_load; /* The cost has ended with its leadership. */
+    uint64_t yielded_cost_us;
 };
 
 struct timing_state {

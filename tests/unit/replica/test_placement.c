@@ -283,7 +283,9 @@ static void test_a_node_that_has_recovered_may_lead_again_later(void **state)
     slow_world_run(30);
     w->nodes[a].sync_ms = 0;
     w->nodes[b].sync_ms = 200;
-    slow_world_run(270);
+    slow_world_run(400);
+    assert_int_equal(leader(), b);
+    slow_world_run(3170);
     assert_int_equal(leader(), b);
     slow_world_run(40);
     assert_int_equal(leader(), a);
