@@ -4,6 +4,9 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: '17 3 * * 0'
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -11,11 +14,20 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-latest
-    timeout-minutes: 45
-    # The linters are those of Debian 12. Fault injection needs namespaces and loop devices.
+    strategy:
+      fail-fast: false
+      matrix:
+        # A change gets --ci. The weekly run, and one that is started by hand, get the long stages.
+        options: >-
+          ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request')
+          && '["--ci"]'
+          || '["--full --only tsan", "--full --only fuzz", "--full --only mutants", "--full --only nemeses"]') }}
+    name: ${{ matrix.options == '--ci' && 'test' || matrix.options }}
+    timeout-minutes: ${{ matrix.options == '--ci' && 45 || 360 }}
+    # The linters are those of Debian 12. Fault injection needs namespaces, loop devices and cgroups.
     container:
       image: buildpack-deps:bookworm-scm
-      options: --privileged --init
+      options: --privileged --init --cgroupns=host
       volumes:
         - /var/tmp:/var/tmp
       env:
@@ -28,4 +40,4 @@ jobs:
         with:
           # The upgrade test builds the previous release from the history.
           fetch-depth: 0
-      - run: scripts/test --ci -y
+      - run: scripts/test ${{ matrix.options }} -y
