@@ -85,7 +85,7 @@ run_stages() {
     await_lanes
 
     start_lane 0 run_stage main gcc asan tsan
-    start_lane 0 run_stage etcd upgrade etcd37 monitoring
+    start_lane 0 run_stage etcd upgrade slow etcd37 monitoring
     start_lane 0 run_stage page clients packages archive
     start_lane 10 run_stage lint
     start_lane 10 run_stage tidy

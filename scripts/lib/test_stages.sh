@@ -131,11 +131,18 @@ stage_monitoring() {
 }
 
 stage_upgrade() {
-    run_script upgrade tests/integration/rolling_upgrade.py 0.3.0 "$work/release-0.3.0"
-    [ "$mode" = ci ] || run_script upgrade tests/integration/rolling_upgrade.py 0.4.0 "$work/release-0.4.0"
-    [ "$mode" = ci ] || run_script upgrade tests/integration/rolling_upgrade.py 0.5.0 "$work/release-0.5.0"
-    [ "$mode" = ci ] || run_script upgrade tests/integration/history_model.py "$work/release-0.4.0"
-    [ "$mode" = ci ] || run_script upgrade tests/integration/rolling_upgrade_0.2.sh "$work/release-0.2.0"
+    local version
+    run_script upgrade tests/integration/rolling_upgrade.py 0.6.0 "$work/release-0.6.0"
+    [ "$mode" != ci ] || return 0
+    for version in 0.3.0 0.4.0 0.5.0; do
+        run_script upgrade tests/integration/rolling_upgrade.py "$version" "$work/release-$version"
+    done
+    run_script upgrade tests/integration/history_model.py "$work/release-0.4.0"
+    run_script upgrade tests/integration/rolling_upgrade_0.2.sh "$work/release-0.2.0"
+}
+
+stage_slow() {
+    run_script slow tests/bench/degraded/scenarios.py elected_on_slow_disks
 }
 
 stage_packages() {

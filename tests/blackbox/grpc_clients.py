@@ -4,7 +4,7 @@ usage: grpc_clients.py [--serializable] CLIENTS REQUESTS-PER-SECOND KEYS HOST:PO
 
 The history goes to standard output in the format and with the clock of clients.c, so that lincheck
 judges both together. SIGTERM ends the run when no call is pending. --serializable plants a fault:
-reads may be stale, and lincheck should say so.
+reads may be stale, and lincheck should say so. TEST_CA names a CA's file for TLS.
 """
 import collections
 import concurrent.futures
@@ -47,6 +47,13 @@ def known_of(kvs):
         return Known(ABSENT, 0)
     found = re.fullmatch(rb"(\d+\.\d+)(\.{%d}|\.{%d})?" % tuple(PADDINGS.values()), kvs[0].value)
     return Known(found[1].decode() if found else "damaged", kvs[0].mod_revision)
+
+
+def connect(server):
+    if "TEST_CA" not in os.environ:
+        return grpc.insecure_channel(server, CHANNEL_OPTIONS)
+    with open(os.environ["TEST_CA"], "rb") as ca:
+        return grpc.secure_channel(server, grpc.ssl_channel_credentials(ca.read()), CHANNEL_OPTIONS)
 
 
 class Client:
@@ -140,7 +147,7 @@ class Client:
         if random.random() < 0.02:
             self.move()
         if self.channel is None:
-            self.channel = grpc.insecure_channel(random.choice(self.servers), CHANNEL_OPTIONS)
+            self.channel = connect(random.choice(self.servers))
             self.kv = etcdrpc.KVStub(self.channel)
             # A read comes first, or each write to a dead node would be an unknown outcome to search through.
             operation = self.get

@@ -5,7 +5,7 @@ usage: txn_clients.py REQUESTS-PER-SECOND HOST:PORT...
 
 The history goes to standard output, one JSON object in each line; txn_check.py judges it. Every
 transaction that writes is repeated with its Idempotency-Key until it is answered, so its revision is
-always known. SIGTERM ends the run when no request is pending.
+always known. SIGTERM ends the run when no request is pending. TEST_CA names a CA's file for TLS.
 """
 import http.client
 import itertools
@@ -13,6 +13,7 @@ import json
 import os
 import random
 import signal
+import ssl
 import sys
 import threading
 import time
@@ -24,6 +25,7 @@ LOCK_TTL = 1.0
 WRITERS, HOLDERS, WATCHERS = 3, 2, 3
 TIMEOUT = 7
 PAGE = 4
+TLS = "TEST_CA" in os.environ and ssl.create_default_context(cafile=os.environ["TEST_CA"])
 NETWORK_ERRORS = (OSError, http.client.HTTPException)
 
 ending = threading.Event()
@@ -42,6 +44,12 @@ def old_revision():
     return max(1, newest_revision - random.randrange(random.choice([50, newest_revision, newest_revision])))
 
 
+def connect(server):
+    if TLS:
+        return http.client.HTTPSConnection(server, timeout=TIMEOUT, context=TLS)
+    return http.client.HTTPConnection(server, timeout=TIMEOUT)
+
+
 class Client:
     def __init__(self, servers, pause):
         self.servers, self.pause = servers, pause
@@ -50,7 +58,7 @@ class Client:
 
     def send(self, method, path, body=None, headers=None):
         if self.connection is None:
-            self.connection = http.client.HTTPConnection(random.choice(self.servers), timeout=TIMEOUT)
+            self.connection = connect(random.choice(self.servers))
         self.connection.request(method, path, body, headers or {})
         return self.connection.getresponse()
 

@@ -2,5 +2,5 @@
 # With so little memory, most reads go to the files and RocksDB flushes by itself.
 #
 # ThreadSanitizer does not see the atomics of a library that was built without it.
-# stages: full:gcc full:asan
+# stages: gcc full:asan
 exec "$(dirname "$0")/check_storage.sh" "$@" rocksdb cache_size=64K write_buffer=256K open_files=20

@@ -61,6 +61,8 @@ def expect(result, code, *texts):
 
 def dkvctl(node, *arguments):
     token = {"DKVCTL_TOKEN": node.cluster.token} if node.cluster.token else {}
+    if node.cluster.certs:
+        arguments = "--cacert", node.cluster.certs + "/ca.pem", *arguments
     return run(BUILDDIR + "/dkvctl", "--endpoints", node.url, "--timeout", f"{PATIENCE_S}s", *arguments, **token)
 
 

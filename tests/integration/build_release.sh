@@ -3,7 +3,7 @@
 # Exits with 77 if the history lacks that release.
 set -eu -o pipefail
 umask 022
-declare -A commits=([0.2.0]=3ed3e87 [0.3.0]=8a1affef19cb [0.4.0]=c1e78dac [0.5.0]=630d3f56)
+declare -A commits=([0.2.0]=3ed3e87 [0.3.0]=8a1affef19cb [0.4.0]=c1e78dac [0.5.0]=630d3f56 [0.6.0]=5f225605)
 if [ $# != 2 ] || [ -z "${commits[$1]:-}" ]; then
     echo "usage: build_release.sh VERSION PREFIX    with one of the versions ${!commits[*]}" >&2
     exit 64
@@ -20,7 +20,8 @@ git archive "$commit" | tar -x -C "$tree"
 cd "$tree"
 ./autogen.sh
 ./configure --prefix="$prefix" --disable-dependency-tracking --disable-option-checking CFLAGS=-O0 \
-    --without-storage-redis --without-storage-cache --without-transport-tls --without-etcd
+    --without-storage-redis --without-storage-cache --without-storage-rocksdb --without-archive-s3 \
+    --with-transport-tls --with-etcd
 # shellcheck disable=SC2016
 echo 'dkv-sources: $(BUILT_SOURCES)' | make -f Makefile -f - dkv-sources
 make -j"$(nproc)" install-pluginsPROGRAMS dkvd

@@ -2,7 +2,10 @@
 
 The arguments are a release since 0.3.0, and the prefix where it is installed. If it is not there, it is built from git.
 The clients of tests/blackbox run transactions, contend for a lock and watch on all nodes meanwhile.
+From 0.4.0 on, clients of etcd's API run too. Peers and clients use TLS.
 """
+# needs: module:grpc module:etcd3 openssl plugin:tls plugin:lmdb
+import contextlib
 import functools
 import itertools
 import os
@@ -11,22 +14,29 @@ import re
 import subprocess
 import sys
 
+import grpc
+
 import buckets
+from client import Grpc, Status
+from etcd_cluster import EtcdNode
 from mixed_cluster import MixedCluster, log_of
-from nodes import PATIENCE_S, SRCDIR, WORK, Cluster, Node, Tap, equal, note, wait_for
+from nodes import BUILDDIR, PATIENCE_S, SRCDIR, WORK, Cluster, Node, Tap, equal, note, wait_for
 from text_values import backup_of, document, stores_compressed, version_of
 
 VERSION = sys.argv.pop(1) if sys.argv[2:] else sys.exit("usage: rolling_upgrade.py VERSION PREFIX")
 RELEASE = os.path.realpath(sys.argv.pop(1))
 STORAGES = {"n1": "lmdb", "n2": "memory", "n3": "trie"}
+HAS_ETCD, COMPRESSES = (tuple(map(int, VERSION.split("."))) >= first for first in ((0, 4), (0, 6)))
 serial = itertools.count()
 texts = {}
 
 
 class OldCluster(Cluster):
+    node_class = EtcdNode
+
     def configuration(self, node):
         self.storage = STORAGES[node.name]
-        return super().configuration(node)
+        return super().configuration(node) + (f"[etcd]\nlisten = {node.etcd}\n" if HAS_ETCD else "")
 
     def __enter__(self):
         for node in self.nodes:
@@ -35,12 +45,13 @@ class OldCluster(Cluster):
 
 
 class Load:
-    def __init__(self, cluster):
-        self.history = pathlib.Path(WORK, "history.jsonl")
-        servers = [f"127.0.0.1:{node.port}" for node in cluster.nodes]
+    """Clients of tests/blackbox. `progress` says how many more of each text their history must get."""
+
+    def __init__(self, cluster, program, *arguments):
+        self.history = pathlib.Path(WORK, program + ".history")
         with self.history.open("w") as output:
-            self.process = subprocess.Popen(
-                [sys.executable, "-u", SRCDIR + "/tests/blackbox/txn_clients.py", "100", *servers], stdout=output)
+            self.process = subprocess.Popen([sys.executable, "-u", f"{SRCDIR}/tests/blackbox/{program}", *arguments],
+                                            stdout=output, env={**os.environ, "TEST_CA": cluster.certs + "/ca.pem"})
 
     def __enter__(self):
         return self
@@ -49,20 +60,37 @@ class Load:
         self.process.kill()
         self.process.wait()
 
-    def count(self, kind):
-        return self.history.read_text().count(f'"kind": "{kind}"')
+    def count(self, text):
+        return self.history.read_text().count(text)
 
     def await_progress(self):
-        goals = {kind: self.count(kind) + more for kind, more in (("txn", 30), ("lock", 3), ("watch", 30))}
-        wait_for(lambda: all(self.count(kind) >= goal for kind, goal in goals.items()), "progress of the clients")
+        goals = {text: self.count(text) + more for text, more in self.progress.items()}
+        wait_for(lambda: all(self.count(text) >= goal for text, goal in goals.items()), "progress of the clients")
 
     def check(self):
         self.process.terminate()
         equal(self.process.wait(PATIENCE_S), 0)
-        verdict = subprocess.run([sys.executable, SRCDIR + "/tests/blackbox/txn_check.py", self.history],
-                                 capture_output=True, text=True)
-        note(verdict.stdout + verdict.stderr)
-        equal(verdict.returncode, 0)
+        result = subprocess.run([*self.checker, self.history], capture_output=True, text=True)
+        note(result.stdout + result.stderr)
+        equal(result.returncode, 0)
+
+
+class RestLoad(Load):
+    claim = "transactions, watches and locks agree with one log"
+    checker = [sys.executable, SRCDIR + "/tests/blackbox/txn_check.py"]
+    progress = {'"kind": "txn"': 30, '"kind": "lock"': 3, '"kind": "watch"': 30}
+
+    def __init__(self, cluster):
+        super().__init__(cluster, "txn_clients.py", "100", *(f"127.0.0.1:{node.port}" for node in cluster.nodes))
+
+
+class EtcdLoad(Load):
+    claim = "the history of etcd's API is linearizable"
+    checker = [BUILDDIR + "/tests/blackbox/lincheck"]
+    progress = {" get ": 10, " done": 10}
+
+    def __init__(self, cluster):
+        super().__init__(cluster, "grpc_clients.py", "3", "50", "10", *(node.etcd for node in cluster.nodes))
 
 
 def expect(status, node, *request):
@@ -98,6 +126,45 @@ class Session:
                       {"Idempotency-Key": self.name + "-next"}).json()["fence"] > self.fence
 
 
+def connect(node):
+    trust = grpc.ssl_channel_credentials(pathlib.Path(node.cluster.certs, "ca.pem").read_bytes())
+    return Grpc(node.etcd, credentials=trust)
+
+
+def call_settled(client, method, **fields):
+    """Repeats the call while there is no leader, as Node.ask_settled does."""
+    def attempt():
+        try:
+            return client.call(method, **fields)
+        except Status as status:
+            assert status.code == grpc.StatusCode.UNAVAILABLE.value[0], status
+    return wait_for(attempt, f"an answer to {method}")
+
+
+class EtcdSession:
+    """A lease of etcd's API with a key, and the watch event of that key's write."""
+
+    def __init__(self, node):
+        self.key = b"etcd%d" % next(serial)
+        with connect(node) as client:
+            self.lease = call_settled(client, "LeaseGrant", TTL=3600).ID
+            call_settled(client, "Put", key=self.key, value=b"x", lease=self.lease)
+            self.record, = call_settled(client, "Range", key=self.key).kvs
+
+    def check(self, node):
+        with connect(node) as client:
+            equal(list(call_settled(client, "Range", key=self.key).kvs), [self.record])
+            equal(list(call_settled(client, "LeaseTimeToLive", ID=self.lease, keys=True).keys), [self.key])
+            with contextlib.closing(client.watch(key=self.key, start_revision=self.record.mod_revision)) as watch:
+                assert watch.receive().created
+                equal([event.kv for event in watch.receive().events], [self.record])
+
+    def revoke(self, node):
+        with connect(node) as client:
+            call_settled(client, "LeaseRevoke", ID=self.lease)
+            equal(call_settled(client, "Range", key=self.key).count, 0)
+
+
 def digests(cluster):
     return {node.ask("GET", "/node").json()["digest"] for node in cluster.nodes}
 
@@ -117,16 +184,16 @@ def make_leader(leader, cluster):
 
 
 def write_texts(cluster):
-    """Large values are compressed once no member runs the old release."""
-    is_mixed = any(node.process.args[0].startswith(RELEASE) for node in cluster.nodes)
+    """Large values are compressed once no member runs a release before 0.6."""
+    is_plain = not COMPRESSES and any(node.process.args[0].startswith(RELEASE) for node in cluster.nodes)
     for node in cluster.nodes:
         key = f"text{next(serial)}"
         texts[key] = document(key)
-        if is_mixed:
+        if is_plain:
             assert not stores_compressed(node, key, texts[key]), node.name
         else:
             wait_for(functools.partial(stores_compressed, node, key, texts[key]), f"{node.name} to compress")
-        equal(version_of(backup_of(node)), 1 if is_mixed else 2)
+        equal(version_of(backup_of(node)), 1 if is_plain else 2)
     check_texts(cluster)
 
 
@@ -135,11 +202,14 @@ def check_texts(cluster):
         equal(node.get(key), texts[key], f"{key} on {node.name}")
 
 
-def serve_under(leader, cluster, load, sessions):
+def serve_under(leader, cluster, loads, sessions):
     make_leader(leader, cluster)
-    load.await_progress()
+    for load in loads:
+        load.await_progress()
     write_texts(cluster)
     sessions.extend(Session(node) for node in cluster.nodes)
+    if HAS_ETCD:
+        sessions.append(EtcdSession(cluster.follower()))
     for session, node in itertools.product(sessions, cluster.nodes):
         session.check(node)
 
@@ -300,15 +370,18 @@ def main():
         tap.run(an_entry_that_exceeds_a_segment_waits_for_the_last_upgrade)
         tap.run(the_new_sizes_wait_for_the_last_upgrade)
     conf = "[cluster]\nidempotency_ttl = 1h\n" + (archive.conf() if archive else "")
-    with OldCluster(3, conf=conf) as cluster, Load(cluster) as load:
+    with OldCluster(3, conf=conf, tls=True) as cluster, contextlib.ExitStack() as clients:
+        kinds = [RestLoad, EtcdLoad] if HAS_ETCD else [RestLoad]
+        loads = [clients.enter_context(kind(cluster)) for kind in kinds]
         last = cluster.nodes[-1]
         for node in cluster.nodes:
-            tap.run(serve_under, last, cluster, load, sessions, name=f"an old leader serves before {node.name} stops")
+            tap.run(serve_under, last, cluster, loads, sessions, name=f"an old leader serves before {node.name} stops")
             tap.run(upgrade, cluster, node, name=f"{node.name} is upgraded, and a TTL from before runs out")
-            tap.run(serve_under, node, cluster, load, sessions, name=f"{node.name} serves as the leader")
+            tap.run(serve_under, node, cluster, loads, sessions, name=f"{node.name} serves as the leader")
             if archive:
                 tap.run(a_recovery_has_every_flushed_write, cluster, archive, name=f"{node.name} continues the archive")
-        tap.run(load.check, name="transactions, watches and locks agree with one log")
+        for load in loads:
+            tap.run(load.check, name=load.claim)
         # A restart would hide a difference, because the new version then applies the log again.
         tap.run(all_nodes_have_the_same_content, cluster)
         tap.run(a_time_means_the_same_on_all_nodes, cluster)
