@@ -133,8 +133,8 @@ static void print_history(const json_t *rows)
 
 static enum color color_of(const json_t *row)
 {
-    static const char *const passing[] = {"syncing",  "restoring",  "starting",
-                                          "stopping", "recovering", "no_leader"};
+    static const char *const passing[] = {"syncing",    "restoring", "starting",        "stopping",
+                                          "recovering", "no_leader", "fetching_history"};
 
     for (size_t i = 0; i < sizeof(passing) / sizeof(passing[0]); i++) {
         if (field_is(row, "state", passing[i]))

@@ -93,7 +93,10 @@ static const char *state_of(const struct facts *facts, const json_t *member, con
     /* The leader may not have noticed yet. */
     if (node == NULL && field_is_true(failure, "is_silent"))
         return "unreachable";
-    return facts->cluster == NULL ? "no_leader" : "ok";
+    if (facts->cluster == NULL)
+        return "no_leader";
+    /* Before 0.7, a member is ok without its history. */
+    return field_is_true(json_object_get(node, "history"), "fetching") ? "fetching_history" : "ok";
 }
 
 static json_t *note_on(const struct facts *facts, const json_t *member, const json_t *node,
@@ -162,6 +165,7 @@ static json_t *describe_member(const struct facts *facts, const json_t *member)
         copy(row, *field, node, *field);
     }
     add_sizes(row, node);
+    copy(row, "becomes_voter", member, "becomes_voter");
     copy(row, "timing", member, "timing");
     copy(row, "history", node, "history");
     copy(row, "endpoint", node, "endpoint");
@@ -244,7 +248,7 @@ static void add_totals(json_t *report, const struct facts *facts)
 static bool is_fine(const json_t *row)
 {
     return field_is(row, "state", "ok") ||
-           (field_is(row, "role", "learner") &&
+           (field_is(row, "role", "learner") && !field_is_true(row, "becomes_voter") &&
             (field_is(row, "state", "syncing") || field_is(row, "state", "restoring")));
 }
 
@@ -261,27 +265,67 @@ static const char *find_outage(const struct facts *facts)
     return NULL;
 }
 
-static json_t *describe_quorum(bool has_leader, unsigned voters, unsigned voting, unsigned learners)
+struct tally {
+    unsigned voters, learners, quorum;
+    unsigned voting, with_space, ok; /* Each is a part of the one before. */
+};
+
+static struct tally count_members(const json_t *rows)
 {
-    unsigned quorum = voters / 2 + 1;
+    struct tally t = {0};
+
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i);
+
+        t.learners += field_is(row, "role", "learner");
+        t.voters += field_is(row, "role", "voter") || field_is(row, "role", "leader");
+        t.voting += field_is_true(row, "votes");
+        t.with_space += field_is_true(row, "votes") && !field_is(row, "state", "full");
+        t.ok += field_is_true(row, "votes") && field_is(row, "state", "ok");
+    }
+    t.quorum = t.voters / 2 + 1;
+    return t;
+}
+
+/* A leader before 0.7 does not say it, so the members' states have to. */
+static bool takes_writes(const struct facts *facts, const struct tally *t)
+{
+    const json_t *leader =
+        field_find_named(json_object_get(facts->cluster, "members"), facts->leader);
+
+    if (field_exists(leader, "takes_writes"))
+        return field_is_true(leader, "takes_writes");
+    return facts->cluster != NULL && t->with_space >= t->quorum &&
+           (t->ok > 0 || field_is(leader, "state", "ok"));
+}
+
+static json_t *describe_quorum(const struct facts *facts, const struct tally *t)
+{
     struct buf text = {0};
     json_t *summary;
 
-    if (voters == 0)
+    if (t->voters == 0)
         return json_string("No leader.");
-    if (!has_leader || voting < quorum)
+    if (facts->cluster == NULL || (t->voting < t->quorum && !takes_writes(facts, t)))
         return json_sprintf("No %s: %u of %u voters can vote, and it takes %u.",
-                            has_leader ? "quorum" : "leader", voting, voters, quorum);
-    if (voting < voters)
-        buf_addf(&text, "%u of ", voting);
-    buf_addf(&text, "%u voter%s", voters, human_plural(voters));
-    if (learners > 0)
-        buf_addf(&text, ", %u learner%s", learners, human_plural(learners));
-    if (voting == quorum)
-        buf_addf(&text, "; it stops if %s voter fails.", voting < voters ? "another" : "a");
+                            facts->cluster != NULL ? "quorum" : "leader", t->voting, t->voters,
+                            t->quorum);
+    if (t->ok < t->voters)
+        buf_addf(&text, "%u of ", t->ok);
+    buf_addf(&text, "%u voter%s%s", t->voters, human_plural(t->voters),
+             t->ok < t->voting ? " ok" : "");
+    if (t->learners > 0)
+        buf_addf(&text, ", %u learner%s", t->learners, human_plural(t->learners));
+    if (!takes_writes(facts, t))
+        buf_add_text(&text, t->with_space < t->quorum ? "; it has no space for new values."
+                                                      : "; writes fail.");
+    else if (t->ok > t->quorum)
+        buf_addf(&text, "; it can lose %u more voter%s.", t->ok - t->quorum,
+                 human_plural(t->ok - t->quorum));
+    else if (t->ok < t->voting)
+        buf_add_text(&text, "; it cannot safely lose a voter.");
     else
-        buf_addf(&text, "; it can lose %u more voter%s.", voting - quorum,
-                 human_plural(voting - quorum));
+        buf_addf(&text, "; it stops if %s voter fails.", t->ok < t->voters ? "another" : "a");
     summary = json_string(text_of_buf(&text));
     buf_fini(&text);
     return summary;
@@ -289,33 +333,26 @@ static json_t *describe_quorum(bool has_leader, unsigned voters, unsigned voting
 
 static void add_health(json_t *report, const struct facts *facts, const json_t *rows)
 {
-    json_int_t voters = 0, learners = 0, voting = 0;
+    const struct tally t = count_members(rows);
     const json_t *archive = json_object_get(find_archive_node(facts->nodes), "archive");
-    bool is_degraded = json_is_false(json_object_get(archive, "recoverable"));
+    bool is_degraded = t.ok < t.voters || json_is_false(json_object_get(archive, "recoverable"));
     const char *outage = find_outage(facts);
+    bool serves = outage == NULL && takes_writes(facts, &t);
 
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        const json_t *row = json_array_get(rows, i);
-
-        learners += field_is(row, "role", "learner");
-        voters += field_is(row, "role", "voter") || field_is(row, "role", "leader");
-        voting += field_is_true(row, "votes");
-        is_degraded |= !is_fine(row);
-    }
+    for (size_t i = 0; i < json_array_size(rows); i++)
+        is_degraded |= !is_fine(json_array_get(rows, i));
     json_object_set_new(report, "health",
-                        json_string(facts->cluster == NULL || outage != NULL || voting <= voters / 2
-                                        ? "unavailable"
-                                    : is_degraded || voting < voters ? "degraded"
-                                                                     : "healthy"));
+                        json_string(!serves       ? "unavailable"
+                                    : is_degraded ? "degraded"
+                                                  : "healthy"));
     json_object_set_new(report, "summary",
-                        outage != NULL ? json_string(outage)
-                                       : describe_quorum(facts->cluster != NULL, (unsigned)voters,
-                                                         (unsigned)voting, (unsigned)learners));
-    json_object_set_new(report, "voters", json_integer(voters));
-    json_object_set_new(report, "learners", json_integer(learners));
-    json_object_set_new(report, "voting", json_integer(voting));
+                        outage != NULL ? json_string(outage) : describe_quorum(facts, &t));
+    json_object_set_new(report, "voters", json_integer(t.voters));
+    json_object_set_new(report, "learners", json_integer(t.learners));
+    json_object_set_new(report, "voting", json_integer(t.voting));
+    json_object_set_new(report, "voters_ok", json_integer(t.ok));
     json_object_set_new(report, "failures_tolerated",
-                        json_integer(voting > voters / 2 ? voting - voters / 2 - 1 : 0));
+                        json_integer(serves && t.ok > t.quorum ? t.ok - t.quorum : 0));
 }
 
 json_t *report_make(const json_t *survey)

@@ -16,6 +16,20 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A dkv node has no leader.
+      - alert: DkvNoWrites
+        expr: >-
+          max by (job) (dkv_takes_writes) == 0
+          unless on (job) (dkv_raft_is_leader == 1 unless dkv_takes_writes)
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: A dkv cluster takes no writes.
+      - alert: DkvMemberNotOk
+        expr: dkv_member_ok == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A dkv node does not serve, or could not stand in for another.
       - alert: DkvPeerDisconnected
         expr: dkv_peer_connected == 0
         for: 2m

@@ -43,6 +43,34 @@ tests:
               summary: A dkv node has no leader.
   - interval: 1m
     input_series:
+      - series: 'dkv_takes_writes{job="dkv",instance="n1"}'
+        values: 1 0x200
+      - series: 'dkv_takes_writes{job="upgrading",instance="n1"}'
+        values: 0x200
+      - series: 'dkv_raft_is_leader{job="upgrading",instance="n2"}'
+        values: 1x200
+    alert_rule_test:
+      - {eval_time: 1m, alertname: DkvNoWrites}
+      - eval_time: 40m
+        alertname: DkvNoWrites
+        exp_alerts:
+          - exp_labels: {job: dkv, severity: critical}
+            exp_annotations:
+              summary: A dkv cluster takes no writes.
+  - interval: 1m
+    input_series:
+      - series: 'dkv_member_ok{job="dkv",instance="n1"}'
+        values: 1 0x200
+    alert_rule_test:
+      - {eval_time: 1m, alertname: DkvMemberNotOk}
+      - eval_time: 40m
+        alertname: DkvMemberNotOk
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n1, severity: warning}
+            exp_annotations:
+              summary: A dkv node does not serve, or could not stand in for another.
+  - interval: 1m
+    input_series:
       - series: 'dkv_peer_connected{job="dkv",instance="n1",peer="n2"}'
         values: 1 0x200
     alert_rule_test:

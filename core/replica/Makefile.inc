@@ -153,6 +153,7 @@ libdkvcore_a_SOURCES += \
     core/replica/stats.h \
     core/replica/status/api.h \
     core/replica/status/disk_full.c \
+    core/replica/status/health.c \
     core/replica/status/measure.c \
     core/replica/status/node_info.c \
     core/replica/status/peer_warnings.c \

@@ -12,6 +12,7 @@ enum addon_question {
     ADDON_HOLDS_APPLIES,    /* No batch may be applied until it calls replica__retry_apply. */
     ADDON_REWRITES_FILES,   /* That slows this node down, but only for a while. */
     ADDON_WAITS_FOR_VIEW,   /* A storage that has one view at a time has just refused it one. */
+    ADDON_FETCHES_HISTORY, /* Another member may have changes that this node lacks. */
     ADDON_QUESTIONS
 };
 

@@ -66,7 +66,7 @@ void relay_report_decode(struct decoder *d, struct member_report *report_out)
     uint8_t access = decoder_u8(d);
 
     *report_out = (struct member_report){
-        .health = health < VIEW_HEALTH_OTHER ? (enum view_health)health : VIEW_HEALTH_OTHER,
+        .health = health < VIEW_HEALTH_COUNT ? (enum view_health)health : VIEW_HEALTH_OTHER,
         .access = access <= VIEW_ACCESS_TOKEN ? (enum view_access)access : VIEW_ACCESS_UNKNOWN};
     (void)decoder_string(d, report_out->version, sizeof(report_out->version));
 }

@@ -48,6 +48,7 @@ static void send_messages(struct replica *r, const struct raft_output *out)
 
         if (confirms_too_early(r, m) || replica__abstains(r, m))
             continue;
+        status__note_message(r, m);
         buf_reset(&r->frame);
         wire_encode(&r->frame, m, entry_of, r->raft);
         (void)replica__send(r, m->to, FRAME_RAFT, &r->frame);
@@ -56,18 +57,20 @@ static void send_messages(struct replica *r, const struct raft_output *out)
 
 static void log_role(struct replica *r, const struct raft_output *out)
 {
+    enum log_level level = status__is_planned(r, out) ? LOG_INFO : LOG_WARN;
+
     if (out->role == RAFT_LEADER && r->role != RAFT_LEADER)
         log_info("raft", "raft.elected", "this node leads now", LOG_U64("term", out->term),
                  LOG_STR("why", raft_why_text(out->why)), LOG_END);
     else if (r->role == RAFT_LEADER && out->role != RAFT_LEADER)
-        log_warn("raft", "raft.stepped_down", "this node does not lead any more",
-                 LOG_U64("term", out->term), LOG_STR("why", raft_why_text(out->why)), LOG_END);
+        log_event(level, "raft", "raft.stepped_down", "this node does not lead any more",
+                  LOG_U64("term", out->term), LOG_STR("why", raft_why_text(out->why)), LOG_END);
     else if (out->leader != r->leader && out->leader != 0)
         log_info("raft", "raft.leader_found", "following a leader", LOG_U64("term", out->term),
                  LOG_STR("leader", replica__name_of(r, out->leader)), LOG_END);
     else if (out->leader == 0 && r->leader != 0)
-        log_warn("raft", "raft.leader_lost", "the leader is gone", LOG_U64("term", out->term),
-                 LOG_STR("why", raft_why_text(out->why)), LOG_END);
+        log_event(level, "raft", "raft.leader_lost", "the leader is gone",
+                  LOG_U64("term", out->term), LOG_STR("why", raft_why_text(out->why)), LOG_END);
 }
 
 static void take_role(struct replica *r, const struct raft_output *out)
@@ -262,6 +265,7 @@ void replica_turn(struct replica *replica)
     replica__propose(r);
     lease__end_turn(r);
     time__correct_log(r);
+    status__begin_read(r);
     replica__ask_reads(r);
     if (r->needs_poll) {
         r->needs_poll = false;
@@ -269,6 +273,7 @@ void replica_turn(struct replica *replica)
         carry_out(r, &out);
     }
     NOTIFY_ADDONS(r, end_turn, r);
+    status__update_health(r);
     replica__answer_queries(r);
     replica__answer_changes(r);
     replica__send_results(r);
@@ -392,6 +397,7 @@ static void on_raft(struct replica *r, const struct peer_frame *frame)
     if (r->held_until_us != 0 || replica__abstains(r, &message) || !replica__can_read(r, &message))
         return;
     notice_pause(r);
+    status__note_message(r, &message);
     event.message = &message;
     if (replica__step(r, &event) == DKV_EINVAL)
         r->frames_refused++;

@@ -180,7 +180,7 @@ struct restore_view {
     char error[400];  /* why it does not advance, and the remedy; "" if it does */
 };
 
-/* Why a node that runs cannot serve.  Append-only: on the wire. */
+/* Why a node that runs cannot serve, or cannot stand in for another.  Append-only: on the wire. */
 enum view_health {
     VIEW_HEALTH_OK = 0,
     VIEW_HEALTH_STORAGE_AWAY = 1,
@@ -193,7 +193,12 @@ enum view_health {
     VIEW_HEALTH_FULL = 8,
     VIEW_HEALTH_STOPPING = 9,
     VIEW_HEALTH_FENCED = 10,
-    VIEW_HEALTH_OTHER /* a reason that only a later version knows */
+    VIEW_HEALTH_OTHER = 11, /* Its reads fail, or only a later version knows the reason. */
+    VIEW_HEALTH_LAGGING = 12,
+    VIEW_HEALTH_FETCHING_HISTORY = 13,
+    VIEW_HEALTH_PARTITIONED = 14,
+    VIEW_HEALTH_NO_LEADER = 15,
+    VIEW_HEALTH_COUNT
 };
 
 /* Its access.mode.  Append-only: on the wire. */
@@ -266,6 +271,7 @@ struct node_view {
     struct restore_view restore;
     struct archive_view archive;
     bool is_stopping, is_restoring, is_disk_full;
+    bool takes_writes;         /* It leads, and a client could store a value. */
     bool lacks_snapshot_space; /* its disk has no room to make one, which another node needs */
     bool is_recovering;        /* it lacks something that it had acknowledged */
     bool only_learns;          /* it is no voter, or one that has lost its votes */
@@ -296,6 +302,7 @@ struct cluster_view {
     uint8_t cluster_id[16];
     char leader[MEMBER_NAME_MAX];
     uint64_t term, commit_index;
+    enum { VIEW_WRITES_UNKNOWN /* before 0.7 */, VIEW_WRITES_SUCCEED, VIEW_WRITES_FAIL } writes;
     uint32_t members_count;
     struct member_view members[MEMBERS_MAX];
 };

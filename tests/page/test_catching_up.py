@@ -11,7 +11,6 @@ from nodes import Cluster, free_port, wait_for
 from test_cluster import row
 
 SETTINGS = "[snapshot]\nlog_size = 4MiB\nkeep_size = 0B\ncatch_up_size = 0B\n"
-FAR_BEHIND = 10000
 HEADER_BYTES, FRAME_PART = 24, 11
 
 
@@ -81,12 +80,12 @@ def test_a_member_that_is_catching_up(browser, _):
     late = cluster.nodes[2]
     with Relay(cluster, late) as relay, cluster:
         late.kill()
-        write_entries(cluster.leader(), FAR_BEHIND + 2000)
+        write_entries(cluster.leader(), 500)
         relay.allowance = 0
         late.start()
         browser.open(cluster.nodes[0])
-        browser.expect(row(late), "catching up")
-        browser.expect("#advice", "entries behind")
+        browser.expect(row(late), "lagging")
+        browser.expect("#advice", f"Check the disk and the network of {late.name}")
 
         # Once the log is compacted, only a snapshot can bring the member up to date.
         late.kill()

@@ -17,6 +17,9 @@ const STEPS = {
   no_content: n => `Start the nodes that are down, so that one can send its data to ${n}.`,
   diverged: n => `The digests differ on ${n}; see "Nodes differ" in recovery.md.`,
   recovering: n => `Stop no other node until the recovery of ${n} is complete.`,
+  lagging: n => `Check the disk and the network of ${n}, or write less.`,
+  partitioned: n => `Repair the network between ${n} and the other voters.`,
+  fetching_history: n => `Remove no other node until the history has reached ${n}.`,
   syncing: n => `Wait for the snapshot to reach ${n}.`,
   restoring: n => `Wait for the snapshot to be restored on ${n}.`,
   starting: n => `Wait for the start of ${n}.`,
@@ -77,13 +80,34 @@ function describe(node, listed) {
   };
 }
 
-/** @param {number} voters @param {number} voting @param {number} learners */
-function quorumText(voters, voting, learners) {
-  const spare = voting - Math.floor(voters / 2) - 1;
-  return `${voting < voters ? `${voting} of ` : ''}${plural(voters, 'voter')}` +
-    `${learners > 0 ? `, ${plural(learners, 'learner')}` : ''}; ` +
-    (spare > 0 ? `it can lose ${plural(spare, 'more voter')}.` :
-      `it stops if ${voting < voters ? 'another' : 'a'} voter fails.`);
+/** @param {{ state: string, votes: boolean }} row */
+export const isOkVoter = row => row.votes && row.state === 'ok';
+
+/** @param {MemberRow[]} rows */
+function tally(rows) {
+  const voters = rows.filter(isVoter).length;
+  const voting = rows.filter(row => row.votes).length;
+  const ok = rows.filter(isOkVoter).length;
+  const quorum = Math.floor(voters / 2) + 1;
+  const hasSpace = rows.filter(row => row.votes && row.state !== 'full').length >= quorum;
+  const leader = rows.find(row => row.role === 'leader');
+  // A leader before 0.7 does not say it, so the members' states have to.
+  const takesWrites = leader && 'takes_writes' in leader ? leader.takes_writes :
+    hasSpace && (ok > 0 || rows.some(row => row.state === 'connected'));
+  return { voters, voting, ok, quorum, hasSpace, takesWrites };
+}
+
+/** @param {MemberRow[]} rows */
+function quorumText(rows) {
+  const { voters, voting, ok, quorum, hasSpace, takesWrites } = tally(rows);
+  const counts = (ok < voters ? `${ok} of ` : '') + plural(voters, 'voter') +
+    (ok < voting ? ' ok' : '') +
+    (rows.length > voters ? `, ${plural(rows.length - voters, 'learner')}` : '');
+  if (!takesWrites && !hasSpace) return `${counts}; it has no space for new values.`;
+  if (!takesWrites) return `${counts}; writes fail.`;
+  if (ok > quorum) return `${counts}; it can lose ${plural(ok - quorum, 'more voter')}.`;
+  if (ok < voting) return `${counts}; it cannot safely lose a voter.`;
+  return `${counts}; it stops if ${ok < voters ? 'another' : 'a'} voter fails.`;
 }
 
 /** @param {NodeStatus} node */
@@ -149,7 +173,7 @@ function warningsOf(node, rows) {
 
 /** @param {MemberRow} row */
 const isFine = row => row.state === 'ok' ||
-  (row.role === 'learner' && ['syncing', 'restoring'].includes(row.state));
+  (row.role === 'learner' && !row.becomes_voter && ['syncing', 'restoring'].includes(row.state));
 
 /** @param {NodeStatus} node @param {Member[] | null} members the leader's view */
 export function judge(node, members) {
@@ -157,14 +181,12 @@ export function judge(node, members) {
   const rows = (members || node.members).filter(member => member.role !== 'joining')
     .map(member => describe(node, member))
     .sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
-  const voters = rows.filter(isVoter).length;
-  const voting = rows.filter(row => row.votes).length;
-  const quorum = Math.floor(voters / 2) + 1;
+  const { voters, voting, ok, quorum, takesWrites } = tally(rows);
   const isLed = hasLeader(node);
   const isUnrecoverable = node.archive && node.archive.recoverable === false;
   /** @type {Health} */
   let health = rows.every(isFine) && voting === voters && !isUnrecoverable ? 'healthy' : 'degraded';
-  let text = quorumText(voters, voting, rows.length - voters);
+  let text = quorumText(rows);
 
   if (node.conflict && node.conflict.fenced) {
     health = 'unavailable';
@@ -175,10 +197,12 @@ export function judge(node, members) {
   } else if (isEmpty(node)) {
     health = 'unavailable';
     text = `No leader: ${node.name} has no data, and waits for the other nodes.`;
-  } else if (!isLed || voting < quorum) {
+  } else if (!isLed || (voting < quorum && !takesWrites)) {
     health = 'unavailable';
     text = `No ${isLed ? 'quorum' : 'leader'}` + (voters === 0 ? '.' :
       `: ${voting} of ${voters} voters can vote, and it takes ${quorum}.`);
+  } else if (!takesWrites) {
+    health = 'unavailable';
   } else if (voting === voters && rows.some(row => row.state === 'connected')) {
     health = 'unknown';
     text = `Waiting for the leader, ${node.leader}, to report on the members.`;
@@ -193,7 +217,7 @@ export function judge(node, members) {
   if (node.conflict) steps.push('See "Two clusters" in recovery.md.');
   const slow = rows.filter(row => slownessOf(node, row)).map(row => row.name);
   const warnings = warningsOf(node, rows);
-  return { health, text, rows, joining, voters, voting, steps, slow, warnings };
+  return { health, text, rows, joining, voters, ok, steps, slow, warnings };
 }
 
 /** @param {Health} health @param {string[]} slow @returns {Health} whose colour and icon to show */

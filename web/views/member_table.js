@@ -2,7 +2,8 @@
 import { badge, h, table } from '../lib/dom.js';
 import { NONE, exact, latency } from '../lib/format.js';
 
-const PASSING = ['syncing', 'restoring', 'starting', 'stopping', 'recovering'];
+const PASSING = ['syncing', 'restoring', 'starting', 'stopping', 'recovering', 'no_leader',
+  'fetching_history'];
 
 /** @param {string} state */
 const toneOf = state =>

@@ -7,7 +7,7 @@ import {
 import { plural } from '../lib/format.js';
 import { monitor, observe } from '../lib/monitor.js';
 import { isAdmin } from '../lib/session.js';
-import { isVoter, judge } from '../lib/verdict.js';
+import { isOkVoter, isVoter, judge } from '../lib/verdict.js';
 import { memberTable } from './member_table.js';
 
 /** @typedef {ReturnType<typeof judge> & {self: string}} Report */
@@ -21,12 +21,12 @@ const post = (path, body) => api.json(path, { method: 'POST', body });
 /** @param {Question} question @param {string} done */
 const change = (question, done) => ask({ ...question, done });
 
-/** @param {Report} report @param {number} more voters @param {number} moreUp of them running */
+/** @param {Report} report @param {number} more voters @param {number} moreUp of them ok */
 function quorumAfter(report, more, moreUp) {
   const voters = report.voters + more;
-  const spare = report.voting + moreUp - Math.floor(voters / 2) - 1;
+  const spare = report.ok + moreUp - Math.floor(voters / 2) - 1;
   const text = `The cluster will have ${plural(voters, 'voter')}, `;
-  if (spare < 0) return notice('bad', `${text}too few of which run. It will refuse this change.`);
+  if (spare < 0) return notice('bad', `${text}too few of which are ok. It may refuse this change.`);
   return spare === 0 ? notice('warn', `${text}and will stop if one more fails.`) :
     notice('info', `${text}and can lose ${spare}.`);
 }
@@ -59,16 +59,16 @@ const transfer = ({ name }) => change({
 const promote = ({ name, state }, report) => change({
   title: `Promote ${name}?`, confirm: 'Promote',
   body: [h('p', {}, `${name} will vote and count towards the quorum.`),
-    quorumAfter(report, 1, Number(state !== 'unreachable'))],
+    quorumAfter(report, 1, Number(state === 'ok'))],
   action: () => post(`${pathOf(name)}/promote`),
 }, `${name} has been promoted.`);
 
 /** @param {MemberRow} row @param {Report} report */
-const demote = ({ name, role, votes }, report) => change({
+const demote = ({ name, role, state, votes }, report) => change({
   title: `Demote ${name}?`, confirm: 'Demote', isDangerous: true,
   body: [h('p', {}, `${name} becomes a learner: it keeps all keys, but no longer votes.`,
     role === 'leader' && ' Another voter becomes the leader.'),
-  quorumAfter(report, -1, -Number(votes))],
+  quorumAfter(report, -1, -Number(isOkVoter({ state, votes })))],
   action: () => post(`${pathOf(name)}/demote`),
 }, `${name} is a learner now.`);
 
@@ -82,7 +82,7 @@ const remove = (row, report) => change({
   body: [h('p', {}, `${row.name} leaves the cluster, and its process exits. To come back, it must `,
     'join with an empty data directory.',
     row.role === 'leader' && ' Another voter becomes the leader.'),
-  isVoter(row) && quorumAfter(report, -1, -Number(row.votes)), servesPage(row, report)],
+  isVoter(row) && quorumAfter(report, -1, -Number(isOkVoter(row))), servesPage(row, report)],
   action: () => api.json(pathOf(row.name), { method: 'DELETE' }),
 }, `${row.name} has been removed.`);
 

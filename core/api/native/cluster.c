@@ -44,6 +44,10 @@ static const char *const health_names[] = {
     [VIEW_HEALTH_STOPPING] = "stopping",
     [VIEW_HEALTH_FENCED] = "fenced",
     [VIEW_HEALTH_OTHER] = "not_ready",
+    [VIEW_HEALTH_LAGGING] = "lagging",
+    [VIEW_HEALTH_FETCHING_HISTORY] = "fetching_history",
+    [VIEW_HEALTH_PARTITIONED] = "partitioned",
+    [VIEW_HEALTH_NO_LEADER] = "no_leader",
 };
 
 static const char *const access_names[] = {
@@ -201,7 +205,7 @@ static const char *member_role(const struct member_view *m)
     return m->is_voter ? "voter" : "learner";
 }
 
-static json_t *member(const struct member_view *m)
+static json_t *member(const struct cluster_view *view, const struct member_view *m)
 {
     json_t *object = json_object();
 
@@ -213,6 +217,9 @@ static json_t *member(const struct member_view *m)
     if (!m->is_joining && !m->is_voter && !m->is_leader)
         json_object_set_new(object, "becomes_voter", json_boolean(!m->stays_learner));
     json_object_set_new(object, "state", json_string(member_state(m)));
+    if (m->is_leader && view->writes != VIEW_WRITES_UNKNOWN)
+        json_object_set_new(object, "takes_writes",
+                            json_boolean(view->writes == VIEW_WRITES_SUCCEED));
     json_object_set_new(object, "only_learns", json_boolean(!m->is_voter || m->has_lost_votes));
     json_object_set_new(object, "match_index", json_u64(m->match_index));
     json_object_set_new(object, "applied_index", json_u64(m->applied_index));
@@ -229,7 +236,7 @@ json_t *cluster_members(const struct cluster_view *view, bool with_joining)
 
     for (uint32_t i = 0; i < view->members_count; i++) {
         if (with_joining || !view->members[i].is_joining)
-            json_array_append_new(members, member(&view->members[i]));
+            json_array_append_new(members, member(view, &view->members[i]));
     }
     return members;
 }

@@ -44,6 +44,11 @@ static void add_raft(struct exposition *to, const struct node_view *view,
                      view->role == VIEW_ROLE_LEADER);
     exposition_gauge(to, "dkv_raft_is_voter", "Whether this node's vote counts.",
                      !view->only_learns);
+    exposition_gauge(to, "dkv_member_ok",
+                     "Whether this node serves, and could stand in for another.",
+                     view->health == VIEW_HEALTH_OK);
+    exposition_gauge(to, "dkv_takes_writes", "Whether this node leads, and writes succeed.",
+                     view->takes_writes);
     exposition_gauge(to, "dkv_raft_term", "Current term.", view->term);
     exposition_counter(to, "dkv_raft_leader_changes_total", "Terms in which a leader was seen.",
                        stats->counters.leader_changes);

@@ -34,6 +34,9 @@ bool client__may_send_more(const struct replica *r);
 uint64_t client__write_deadline_us(const struct replica *r, const struct request_write *write);
 void client__note_transfer(struct replica *r, raft_id peer); /* A long frame has advanced. */
 void client__update_grace(struct replica *r);                /* before requests expire */
+void client__set_keeps_up(struct replica *r, bool keeps_up); /* It excuses late probes. */
+uint64_t client__apply_latency_us(const struct replica *r);  /* from the log into the storage */
+bool client__writes_in_time(const struct replica *r);        /* if it leads */
 
 /* admission.c */
 bool client__holds_all_writes(const struct replica *r); /* if it leads */

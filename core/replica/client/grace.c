@@ -33,6 +33,7 @@ static void observe_apply(struct replica *r)
     uint64_t timeout_us = r->config.limits.request_timeout_us;
     struct grace *g = &r->client->grace;
     bool has_advanced = r->state.index > g->applied_index;
+    raft_index newest = newest_index(r);
 
     g->applied_index = r->state.index;
     if (has_advanced || r->state.index >= r->commit_index)
@@ -40,9 +41,9 @@ static void observe_apply(struct replica *r)
     if (has_advanced && g->timed_index != 0 &&
         r->now_us >= g->timed_since_us + timeout_us / SLOW_APPLY_SHARE)
         g->slow_apply_until_us = r->now_us + timeout_us;
-    if (r->state.index >= g->timed_index) {
-        raft_index newest = newest_index(r);
-
+    /* The entry may have been dropped before this node was elected. */
+    if (r->state.index >= g->timed_index || (r->role == RAFT_LEADER && g->timed_index > newest)) {
+        g->timed_took_us = g->timed_index == 0 ? 0 : r->now_us - g->timed_since_us;
         g->timed_index = newest > r->state.index ? newest : 0;
         g->timed_since_us = r->now_us;
     }
@@ -63,25 +64,37 @@ void client__update_grace(struct replica *r)
     struct grace *g = &r->client->grace;
 
     observe_apply(r);
+    if (r->role != RAFT_LEADER || !client__holds_all_writes(r))
+        g->admitting_us = r->now_us;
     g->is_transferring = r->leader != 0 && r->now_us < g->transfer_until_us &&
                          r->now_us < g->storage_ok_us + timeout_us / 2;
-    g->is_advancing = g->is_transferring || (r->leader != 0 && r->now_us < g->slow_apply_until_us);
-    g->us = g->is_advancing ? GRACE_TIMEOUTS_MAX * timeout_us : grace_for_disks_us(r);
+    if (g->is_transferring || (r->leader != 0 && r->now_us < g->slow_apply_until_us))
+        g->us = GRACE_TIMEOUTS_MAX * timeout_us;
+    else
+        g->us = grace_for_disks_us(r);
     if (r->config.header != NULL)
         r->config.header->grace_us = g->us;
 }
 
-bool client__note_late_barrier(struct replica *r, raft_index index)
+void client__set_keeps_up(struct replica *r, bool keeps_up)
 {
-    struct grace *g = &r->client->grace;
+    r->client->grace.keeps_up = keeps_up;
+}
 
-    if (r->state.index >= g->late_index) {
-        g->late_index = index;
-        g->late_since_us = r->now_us;
-    }
-    if (r->now_us >= g->late_since_us + r->config.limits.request_timeout_us + g->us)
-        g->keeps_up = false;
-    return g->keeps_up && g->is_advancing && !replica__lacks_valid_state(r);
+uint64_t client__apply_latency_us(const struct replica *r)
+{
+    const struct grace *g = &r->client->grace;
+
+    return g->timed_index == 0 ? 0 : max_u64(g->timed_took_us, r->now_us - g->timed_since_us);
+}
+
+bool client__writes_in_time(const struct replica *r)
+{
+    const struct grace *g = &r->client->grace;
+
+    /* The times are sampled in ticks, which is too coarse for a very short timeout. */
+    return max_u64(client__apply_latency_us(r), r->now_us - g->admitting_us) <=
+           max_u64(r->config.limits.request_timeout_us, r->config.election_us) + g->us;
 }
 
 uint64_t client__write_deadline_us(const struct replica *r, const struct request_write *write)

@@ -29,7 +29,6 @@ static void pass(struct replica *r, struct request_barrier *barrier)
         complete(barrier, REQUEST_ERESTORING);
         return;
     }
-    r->client->grace.keeps_up = true;
     barrier->revision = r->state.base + r->state.index;
     barrier->clock_ms = lease__clock_ms(r);
     barrier->lease_remaining_ms = barrier->lease != 0 ? lease__remembered_ms(r, barrier->lease) : 0;
@@ -181,7 +180,7 @@ void replica__expire_reads(struct replica *r)
 {
     FOR_EACH (request_barrier, barrier, &r->client->barriers_waiting, head.link) {
         if (barrier->wait_max_us != 0 && barrier->head.deadline_us <= r->now_us)
-            barrier->is_only_slow = client__note_late_barrier(r, barrier->index);
+            barrier->is_only_slow = r->client->grace.keeps_up && !replica__lacks_valid_state(r);
     }
     expire_all(r, r->now_us, DKV_EUNAVAIL);
 }

@@ -37,16 +37,16 @@ struct flow {
 };
 
 struct grace {
-    uint64_t us;                        /* is added to the deadlines of requests */
-    bool is_transferring, is_advancing; /* The former implies the latter. */
-    bool keeps_up;         /* A barrier has passed, and no later one was too late for a client. */
-    raft_index late_index; /* for which a short barrier has waited in vain */
-    uint64_t late_since_us;
+    uint64_t us; /* is added to the deadlines of requests */
+    bool is_transferring;
+    bool keeps_up;                                   /* The node's own reads succeed in time. */
     uint64_t transfer_until_us, slow_apply_until_us; /* So long the last such progress counts. */
     raft_index applied_index;
     uint64_t storage_ok_us; /* when it last applied entries, or had none to apply */
+    uint64_t admitting_us;  /* when it last did not hold all writes back */
     raft_index timed_index; /* whose way to the storage is being timed; 0: none */
     uint64_t timed_since_us;
+    uint64_t timed_took_us; /* by the entry that was timed before; 0: the node was idle since */
 };
 
 struct client_state {
@@ -102,10 +102,6 @@ void client__queue_write(struct replica *r, struct request_write *write);
 /* Leaves as many new writes as the connections take now, and holds the others. */
 void client__pace_writes(struct replica *r);
 void client__release_writes(struct replica *r); /* All held writes become new ones. */
-
-/* grace.c */
-/* A short barrier has timed out before `index` was applied.  True if clients' reads still succeed. */
-bool client__note_late_barrier(struct replica *r, raft_index index);
 
 /* slow.c */
 bool replica__tell_if_slow(struct replica *r, const struct request_write *write, raft_index index);

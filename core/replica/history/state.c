@@ -37,6 +37,20 @@ static void undo__check(const struct replica *r)
     dkv_assert(r->undo->fetch.lacking_count <= MEMBERS_MAX);
 }
 
+static void undo__note_reach(struct replica *r)
+{
+    if (r->config.history_disk != NULL) {
+        struct history_reach reach = history_get_reach(r->config.history);
+
+        r->undo->is_fetching = reach.floor < reach.oldest;
+    }
+}
+
+static bool undo__is_fetching(const struct replica *r)
+{
+    return r->undo->is_fetching;
+}
+
 static void undo__recover(struct replica *r, raft_index last)
 {
     struct history_disk *disk = r->config.history_disk;
@@ -50,6 +64,7 @@ static void undo__recover(struct replica *r, raft_index last)
     history_disk_presume_time(disk, r->config.wall_clock_us / 1000);
     if (replica__is_alone(&r->config) && !r->lacks_content && history_disk_follow(disk, &gap))
         history_disk_give_up(disk, &gap);
+    undo__note_reach(r);
 }
 
 /* The writer is behind by the whole window. */
@@ -131,6 +146,7 @@ static void done(struct replica_job *job)
     if (s->writer.has_freed_space)
         s->freeing_until_us = r->now_us + FREEING_US;
     undo__take_result(r, &s->writer);
+    undo__note_reach(r);
 }
 
 static void run_writer(struct replica *r)
@@ -193,7 +209,9 @@ const struct replica_addon undo__addon = {
     .first_frame = FRAME_HISTORY_WANTED,
     .last_frame = FRAME_HISTORY,
     .on_frame = on_frame,
+    .content_replaced = undo__note_reach,
     .free_space = undo__free_space,
     .answers[ADDON_IS_FREEING_SPACE] = undo__is_freeing_space,
+    .answers[ADDON_FETCHES_HISTORY] = undo__is_fetching,
     .answers[ADDON_HOLDS_APPLIES] = undo__holds_applies,
 };

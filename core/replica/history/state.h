@@ -68,6 +68,7 @@ struct undo_state {
     uint64_t reset_floor;        /* as the last job saw it */
     enum undo_shortage shortage; /* as the last job found it */
     uint64_t space_wanted_until_us, freeing_until_us;
+    bool is_fetching; /* It is cached, because each turn asks and the history has a lock. */
     struct undo_fetch fetch;
     struct undo_export exports[UNDO_EXPORTS_MAX];
 };

@@ -52,11 +52,33 @@ static void add_name(char *names, size_t size, const char *name, const char *rem
         snprintf(names + used, size - used, "%s%s%s", used > 0 ? ", " : "", name, remark);
 }
 
+/* The state of a voter that still serves, and would lose its vote; VIEW_HEALTH_OTHER: none does. */
+static enum view_health find_leaving(struct replica *r, const struct raft_status *status,
+                                     const struct raft_change *changes, uint32_t count)
+{
+    for (const struct raft_change *c = changes; c < changes + count; c++) {
+        const struct replica_peer *peer = replica__peer(r, c->id);
+        const struct raft_peer_status *progress = replica__progress(status, c->id);
+
+        if ((c->to == RAFT_CHANGE_GONE || c->to == RAFT_CHANGE_LEARNER) && peer != NULL &&
+            !peer->member.is_learner && (progress == NULL || replica__is_in_contact(r, progress)) &&
+            (peer->report.health == VIEW_HEALTH_OK || peer->report.health == VIEW_HEALTH_FULL))
+            return peer->report.health;
+    }
+    return VIEW_HEALTH_OTHER;
+}
+
+static bool can_stand_in(const struct replica_peer *peer, enum view_health leaving)
+{
+    return leaving == VIEW_HEALTH_OTHER || peer->report.health == VIEW_HEALTH_OK ||
+           peer->report.health == leaving;
+}
+
 int replica__check_quorum(struct replica *r, const struct raft_change *changes, uint32_t count,
                           char *why, size_t size)
 {
     struct raft_members *next;
-    uint32_t voters = 0, there = 0;
+    uint32_t voters = 0, there = 0, not_ok = 0;
     char missing[200] = "";
     struct raft_status status;
     int rc;
@@ -79,8 +101,12 @@ int replica__check_quorum(struct replica *r, const struct raft_change *changes, 
             add_name(missing, sizeof(missing), name, "");
         else if (progress != NULL && progress->has_lost_votes)
             add_name(missing, sizeof(missing), name, " (it runs: wait until it has recovered)");
-        else
+        else if (can_stand_in(replica__peer(r, id), find_leaving(r, &status, changes, count)))
             there++;
+        else {
+            add_name(missing, sizeof(missing), name, " (it runs: wait until its state is ok)");
+            not_ok++;
+        }
     }
     free(next);
     if (rc != DKV_OK || 2 * there > voters)
@@ -88,7 +114,7 @@ int replica__check_quorum(struct replica *r, const struct raft_change *changes, 
     snprintf(why, size,
              "%u of %u voters would be left that can be reached, which is no majority; missing: %s",
              there, voters, missing);
-    return DKV_EPERM;
+    return 2 * (there + not_ok) > voters ? DKV_PENDING : DKV_EPERM;
 }
 
 /* --- steps --- */
@@ -141,6 +167,9 @@ static int propose(struct replica *r, struct request_members *q, const struct ra
         q->has_begun = true;
         q->step_term = r->term;
         return DKV_PENDING;
+    case DKV_PENDING:
+        q->if_late = DKV_EPERM;
+        return status;
     case RAFT_EBUSY:
     case RAFT_ENOTLEADER:
     case RAFT_ELIMIT:

@@ -235,7 +235,7 @@ static void meet(const struct replica_config *config, const struct raft_member *
 {
     struct replica_member *m = &peer_out->member;
 
-    *peer_out = (struct replica_peer){0};
+    *peer_out = (struct replica_peer){.report.health = VIEW_HEALTH_STARTING};
     replica__locate_member(config, member, m);
     snprintf(peer_out->logged_address, sizeof(peer_out->logged_address), "%s",
              m->other_address[0] != '\0' ? m->other_address : m->address);

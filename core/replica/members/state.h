@@ -75,7 +75,8 @@ bool replica__all_know_changes(const struct replica *r); /* of members */
 int replica__change(struct replica *r, struct request_members *request);
 /* Proposes them, together; RAFT_EBUSY or RAFT_ENOTLEADER: not now. */
 int replica__propose_change(struct replica *r, const struct raft_change *changes, uint32_t count);
-/* DKV_EPERM, with a reason, if too few voters that can be reached would be left. */
+/* DKV_EPERM, with a reason, if too few voters that can be reached would be left. DKV_PENDING: too
+ * few of them could stand in yet for a voter that leaves. */
 int replica__check_quorum(struct replica *r, const struct raft_change *changes, uint32_t count,
                           char *why, size_t size);
 

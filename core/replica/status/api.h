@@ -24,6 +24,10 @@ void status__check(const struct replica *r);
 /* disk_full.c */
 void replica__report_full_disks(struct replica *r);
 
+/* health.c */
+void status__begin_read(struct replica *r);    /* in each turn, before Raft gets the reads */
+void status__update_health(struct replica *r); /* in each turn, after Raft has answered them */
+
 /* measure.c */
 void status__sample_loop(struct replica *r); /* in each turn; one is due at status__deadline_us */
 uint64_t status__deadline_us(const struct replica *r);
@@ -40,6 +44,8 @@ bool status__timing(const struct replica *r, raft_id member, struct member_timin
 enum slow_cause status__slowness(const struct replica *r, char *text_out, size_t size);
 
 /* transfer.c */
+void status__note_message(struct replica *r, const struct raft_message *m); /* sent or received */
+bool status__is_planned(const struct replica *r, const struct raft_output *role_change);
 void replica__give_way(struct replica *r); /* if this leader cannot do its work */
 /* Returns the peer with the most of the log among those that are not recovering and pass the
  * filter, or NULL. Of equal ones the last wins, unless the filter refuses it. A slow peer is taken

@@ -57,7 +57,7 @@ enum view_health replica__health(const struct replica *r)
         return VIEW_HEALTH_RECOVERING;
     if (!replica__takes_values(r))
         return VIEW_HEALTH_FULL;
-    return is_behind(r) ? VIEW_HEALTH_STARTING : VIEW_HEALTH_OK;
+    return is_behind(r) ? VIEW_HEALTH_STARTING : status__measured_health(r);
 }
 
 static enum view_access access_mode(const struct replica *r)

@@ -10,6 +10,7 @@ void status__open(struct replica *r)
 {
     r->status = xcalloc(1, sizeof(*r->status));
     list_init(&r->status->queries);
+    r->status->health.result = VIEW_HEALTH_STARTING;
 }
 
 void status__close(struct replica *r)

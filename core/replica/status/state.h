@@ -6,6 +6,17 @@
 #include "replica/status/peer_warnings.h"
 #include "replica/status/timing.h"
 
+struct health_state {
+    struct request_barrier read;
+    enum { READ_IDLE, READ_ASKED, READ_ANSWERED } phase;
+    uint64_t due_us; /* The lag counts from here, so that it includes a pause of this process. */
+    uint64_t failed_us;
+    bool has_read; /* The last read has met a client's deadline. */
+    enum view_health result;
+    uint64_t leader_allowance_us;
+    unsigned partitioned_intervals; /* in a row, with fewer voters in reach than the leader has */
+};
+
 struct status_state {
     struct list queries; /* GET /cluster, asked of the leader */
     struct warning_exchange warnings;
@@ -16,8 +27,10 @@ struct status_state {
     struct relay_node_info info_sent;
 
     struct timing_state timing;
+    struct health_state health;
 
     /* Leadership transfer. */
+    raft_term transfer_term;  /* the last that a transfer has begun */
     uint64_t overtaken_us;    /* since when a voter is ahead of this leader's storage; 0: none is */
     uint64_t full_since_us;   /* this leader; 0: it is not */
     uint64_t hand_over_us;    /* not again before */
@@ -33,6 +46,12 @@ struct status_state {
 /* disk_full.c */
 /* Those for which a leader refuses writes, as text; "" if it does not. */
 void replica__name_the_full(const struct replica *r, char *names, size_t size);
+
+/* health.c */
+enum view_health status__measured_health(const struct replica *r);
+/* By how much a lag may exceed the request timeout, because the leader's own writes are slow. */
+uint64_t status__lag_allowance_us(const struct replica *r);
+bool status__takes_writes(const struct replica *r);
 
 /* transfer.c */
 bool status__log_hangs(const struct replica *r);

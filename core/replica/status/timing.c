@@ -2,7 +2,8 @@
  *
  *   FRAME_TIMING  u32 microseconds each: sync | loop delay | round trip to a majority | batch |
  *                 round trip to the receiver | cost at which it gave up leadership;
- *                 u8 1 if a majority answers it */
+ *                 u8 1 if a majority answers it;
+ *                 since 0.7: u8 voters that answer it | u32 microseconds of lag that it allows */
 #include "replica/status/state.h"
 
 #include "base/assert.h"
@@ -125,6 +126,21 @@ static void update_own_timing(struct replica *r, struct timed_member *self)
     self->hears_majority = find_majority_trip(r, network_trip_us, &self->timing.round_trip_us);
 }
 
+/* Two followers that do not reach each other serve, but cannot elect the next leader together. */
+static void count_voters_heard(struct replica *r, struct timed_member *self)
+{
+    const struct timed_member *leader = status__timed(r, r->leader);
+    unsigned *intervals = &r->status->health.partitioned_intervals;
+
+    self->voters_heard = 0;
+    for (const struct replica_peer *p = r->peers; p < r->peers + r->peers_count; p++) {
+        if (!p->member.is_learner &&
+            (p->member.id == self->id || claim_slot(r, p->member.id)->round_trips.count > 0))
+            self->voters_heard++;
+    }
+    *intervals = leader != NULL && leader->voters_heard > self->voters_heard ? *intervals + 1 : 0;
+}
+
 static void add_duration(struct buf *frame, uint64_t us)
 {
     buf_add_u32(frame, (uint32_t)min_u64(us, UINT32_MAX));
@@ -142,6 +158,8 @@ static void send_timing(struct replica *r, const struct timed_member *self, raft
     add_duration(&r->frame, trips->count > 0 ? status__window_median(trips) : UINT64_MAX);
     add_duration(&r->frame, r->status->timing.placement.yielded_cost_us);
     buf_add_u8(&r->frame, self->hears_majority);
+    buf_add_u8(&r->frame, self->voters_heard);
+    add_duration(&r->frame, status__lag_allowance_us(r));
     (void)replica__send(r, to, FRAME_TIMING, &r->frame);
 }
 
@@ -162,6 +180,9 @@ void status__on_timing(struct replica *r, const struct peer_frame *frame)
     peer.reverse_trip_us = decoder_u32(&d);
     peer.yielded_cost_us = decoder_u32(&d);
     peer.hears_majority = decoder_u8(&d) != 0;
+    peer.voters_heard = decoder_left(&d) > 0 ? decoder_u8(&d) : 0;
+    if (frame->from == r->leader)
+        r->status->health.leader_allowance_us = decoder_left(&d) > 0 ? decoder_u32(&d) : UINT32_MAX;
     if (d.failed)
         r->frames_refused++;
     else
@@ -173,13 +194,17 @@ void status__timing_tick(struct replica *r)
     struct timed_member *self;
 
     status__follow_leadership(r);
-    if (r->now_us < r->status->timing.due_us || replica_member(r, r->config.self) == NULL)
+    if (replica_member(r, r->config.self) == NULL)
+        return;
+    replica__peer(r, r->config.self)->report = replica__report(r);
+    if (r->now_us < r->status->timing.due_us)
         return;
     r->status->timing.due_us = r->now_us + TIMING_INTERVAL_US;
     self = claim_slot(r, r->config.self);
     status__end_interval(r);
     sample_round_trips(r);
     update_own_timing(r, self);
+    count_voters_heard(r, self);
     status__judge_slowness(r, self);
     status__place_leader(r, self);
     for (size_t i = 0; i < r->peers_count; i++) {

@@ -62,6 +62,21 @@ static void tell_if_stuck(struct replica *r)
     r->status->reported_stuck = is_stuck;
 }
 
+void status__note_message(struct replica *r, const struct raft_message *m)
+{
+    if (m->type == RAFT_MSG_TIMEOUT_NOW)
+        r->status->transfer_term = m->term + 1;
+    else if (m->type == RAFT_MSG_VOTE && (m->flags & RAFT_FORCED) != 0)
+        r->status->transfer_term = m->term;
+}
+
+bool status__is_planned(const struct replica *r, const struct raft_output *role_change)
+{
+    return role_change->why == RAFT_WHY_MEMBERS_CHANGED ||
+           (role_change->why != RAFT_WHY_DISK_STALL && role_change->term > r->term &&
+            role_change->term == r->status->transfer_term);
+}
+
 static bool is_fast(const struct heir_candidate *c)
 {
     return !c->peer->is_slower && replica__is_in_contact(c->replica, c->progress) &&

@@ -100,6 +100,7 @@ void replica_node_view(const struct replica *replica, struct node_view *view_out
     view_out->check.age_us = r->now_us - view_out->check.ended_us;
     view_out->content = replica__content(r);
     view_out->health = replica__health(r);
+    view_out->takes_writes = status__takes_writes(r);
     view_out->is_stopping = r->is_stopping;
     view_out->is_restoring = r->is_restoring;
     view_out->is_disk_full = replica__is_full(r);
@@ -230,6 +231,7 @@ static void leader_view(const struct replica *r, struct cluster_view *view_out)
     replica_members(r, view_out);
     add_progress(r, view_out, &status);
     add_joiners(r, view_out);
+    view_out->writes = status__takes_writes(r) ? VIEW_WRITES_SUCCEED : VIEW_WRITES_FAIL;
 }
 
 /* --- over the network --- */
@@ -263,6 +265,7 @@ static void encode_view(struct buf *to, uint64_t ticket, const struct cluster_vi
         buf_add_u64(to, view->members[i].id);
         buf_add_string(to, view->members[i].etcd);
     }
+    buf_add_u8(to, view->writes == VIEW_WRITES_SUCCEED);
 }
 
 static void decode_member(struct decoder *d, struct member_view *m)
@@ -322,6 +325,8 @@ static bool decode_view(const struct replica *r, struct decoder *d, struct clust
     decode_reports(r, d, view_out);
     if (decoder_left(d) > 0)
         decode_ids_and_urls(d, view_out);
+    if (decoder_left(d) > 0)
+        view_out->writes = decoder_u8(d) != 0 ? VIEW_WRITES_SUCCEED : VIEW_WRITES_FAIL;
     return !d->failed;
 }
 

@@ -158,6 +158,11 @@ check_PROGRAMS += tests/unit/replica/test_schedule
 tests_unit_replica_test_schedule_SOURCES = tests/unit/replica/test_schedule.c $(replica_world)
 tests_unit_replica_test_schedule_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_schedule_LDADD = $(UNIT_LIBS)
+check_PROGRAMS += tests/unit/replica/test_health
+tests_unit_replica_test_health_SOURCES = tests/unit/replica/test_health.c \
+    tests/unit/replica/slow_world.c tests/unit/replica/slow_world.h $(replica_world)
+tests_unit_replica_test_health_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
+tests_unit_replica_test_health_LDADD = $(UNIT_LIBS)
 check_PROGRAMS += tests/unit/replica/test_placement
 tests_unit_replica_test_placement_SOURCES = tests/unit/replica/test_placement.c \
     tests/unit/replica/slow_world.c tests/unit/replica/slow_world.h $(replica_world)

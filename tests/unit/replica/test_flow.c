@@ -396,8 +396,9 @@ static void test_a_slow_follower_is_ready_until_its_reads_would_fail(void **stat
     net.us_per_byte[net.follower] = 5 * TIMEOUT_US / LARGE_BYTES;
     (void)time_put(net.leader, LARGE_BYTES, 0);
     assert_true(is_follower_ready());
-    run(3 * TIMEOUT_US);
+    run(3 * TIMEOUT_US / 2);
     assert_false(is_follower_ready());
+    assert_int_equal(replicas_view(net.all, net.follower).health, VIEW_HEALTH_LAGGING);
 }
 
 static void test_a_write_in_transfer_outlasts_the_timeout(void **state)

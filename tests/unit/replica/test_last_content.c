@@ -174,9 +174,11 @@ static void test_a_lost_answer_delays_the_history_only_briefly(void **state)
         replicas_run(all, T_US);
     }
     assert_int_equal(all->sent[FRAME_HISTORY_WANTED], 1);
+    assert_int_equal(replicas_view(all, n).health, VIEW_HEALTH_FETCHING_HISTORY);
     all->drops[FRAME_HISTORY] = false;
     replicas_run(all, 1000 * 1000);
     assert_int_equal(history_files_check(all->nodes[n].history, 10), DKV_OK);
+    assert_int_equal(replicas_view(all, n).health, VIEW_HEALTH_OK);
 }
 
 #define WITH(test) cmocka_unit_test_setup_teardown(test, replicas_setup, replicas_teardown)
