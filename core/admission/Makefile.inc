@@ -7,5 +7,5 @@ libdkvcore_a_SOURCES += \
     core/admission/joiner.c \
     core/admission/known.c core/admission/limits.c \
     core/admission/peers.c \
-    core/admission/private.h \
+    core/admission/private.h core/admission/probe.c \
     core/admission/verdict.c

@@ -106,11 +106,14 @@ void admission_complete_hello(const struct admission *a, struct net_hello *hello
     hello->limits = a->limits;
     hello->remembers_renewals = true;
     hello->is_capacity_unsure = a->config.is_capacity_unsure;
-    memcpy(hello->cluster_id, dir->cluster_id, sizeof(hello->cluster_id));
     snprintf(hello->name, sizeof(hello->name), "%s", dir->node_name);
     snprintf(hello->cluster, sizeof(hello->cluster), "%s", a->config.cluster->name);
     snprintf(hello->peer, sizeof(hello->peer), "%s",
              a->config.address == NULL ? "" : a->config.address);
+    hello->claim = (struct cluster_claim){.is_present = true};
+    if (hello->to == NET_NOBODY && admission__is_probed(a, hello->to_name))
+        return;
+    memcpy(hello->cluster_id, dir->cluster_id, sizeof(hello->cluster_id));
     replica_claim(a->replica, &hello->claim);
     hello->known_count = a->known.count;
     for (uint32_t i = 0; i < a->known.count; i++)

@@ -28,6 +28,7 @@ enum admission_action {
     ADMISSION_RESTART_AS_JOINER,    /* This node is empty, and its cluster exists already. */
     ADMISSION_RESTART_AS_MEMBER,    /* First store the cluster that the answer describes. */
     ADMISSION_RESTART_TO_BOOTSTRAP, /* The cluster that this node wanted to join is gone. */
+    ADMISSION_RESTART_TO_RESET,     /* Start as an empty node, unless the log has a write. */
     ADMISSION_EXIT_REMOVED,
     ADMISSION_EXIT_REFUSED
 };
@@ -40,7 +41,7 @@ struct admission_ops {
     void (*set_address)(void *ctx, raft_id id, const char *address);
     /* Closes both directions, and reports no loss. Only admission_turn calls it. */
     void (*disconnect)(void *ctx, raft_id id, bool sends_queued);
-    /* Exchanges hellos with a former member until end_calls. Its answers have the peer id 0. */
+    /* Exchanges hellos with a non-member until end_calls. Its answers have the peer id 0. */
     void (*call)(void *ctx, const char *name, const char *address);
     void (*end_calls)(void *ctx);
     /* The largest key and value that all known members accept. admission_open calls it too. */

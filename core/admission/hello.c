@@ -262,7 +262,7 @@ static enum admission_action judge_as_member(struct admission *a, const struct n
         welcome(a, hello);
     if (verdict != VERDICT_JOIN || !admission__may_join_instead(a))
         return ADMISSION_CONTINUE;
-    admission__note_member(a, hello->name);
+    a->has_met_unlisted |= !admission__is_listed(a, hello->name);
     snprintf(why, sizeof(why), "node %s has connected, and has data of this cluster", hello->name);
     return admission__join_instead(a, why);
 }
@@ -271,6 +271,8 @@ enum admission_action admission_judge_hello(struct admission *a, const struct ne
                                             struct net_hello_answer *answer_out)
 {
     enum admission_action action = ADMISSION_CONTINUE;
+    bool is_meant = strcmp(hello->cluster, a->identity->dir.cluster_name) == 0 &&
+                    strcmp(hello->to_name, a->identity->dir.node_name) == 0;
 
     dkv_assert(a->config.has_network && hello->known_count <= MEMBERS_MAX);
     *answer_out = (struct net_hello_answer){.verdict = NET_WELCOME};
@@ -282,6 +284,15 @@ enum admission_action admission_judge_hello(struct admission *a, const struct ne
         answer_out->verdict = NET_LATER;
     } else if (a->restarts_as_joiner) {
         answer_out->verdict = NET_LATER;
+    } else if (hello->to == NET_NOBODY && hello->claim.is_present && !hello->claim.has_data) {
+        answer_out->verdict = NET_LATER;
+        answer_out->probe_flags = is_meant ? admission__probe_flags(a, hello->name) : 0;
+    } else if (is_meant && admission__may_reset(a) &&
+               (hello->claim.has_data || admission__is_probed(a, hello->name))) {
+        /* The caller must neither join this cluster nor be fenced by it. */
+        answer_out->verdict = NET_LATER;
+        if (!a->is_stopping)
+            action = admission__end_with(a, ADMISSION_RESTART_TO_RESET);
     } else {
         action = judge_as_member(a, hello, answer_out);
     }

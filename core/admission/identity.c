@@ -144,6 +144,7 @@ int identity_init(struct identity *identity, const struct settings *settings, ui
     dir->is_joining = settings->cluster.join.count > 0 ||
                       settings->cluster.self == settings->cluster.peers.count ||
                       (settings->cluster.bootstrap == SETTINGS_BOOTSTRAP_NO && !settings->dev);
+    identity->only_joins = dir->is_joining;
     if (dir->is_joining)
         return DKV_OK; /* it learns later which cluster it is in */
     make_cluster_id(identity);

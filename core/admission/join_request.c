@@ -58,7 +58,7 @@ static bool check_self(const struct admission *a, struct net_hello_answer *answe
     if (replica_is_fenced(a->replica))
         return admission__refuse(
             answer, NET_ASKED,
-            "node %s is of a cluster that is fenced, because an older one has its name",
+            "node %s is of a cluster that is fenced, because another one has its name",
             self->dir.node_name);
     if (self->is_joining || !replica_members_are_settled(a->replica, members_index_out) ||
         *members_index_out < self->dir.joined_index)

@@ -78,15 +78,15 @@ static bool can_sponsor(const struct admission *a, const struct net_hello *hello
            strcmp(hello->to_name, name) == 0;
 }
 
-void admission__note_member(struct admission *a, const char *name)
+bool admission__is_listed(const struct admission *a, const char *name)
 {
     const struct conf_peer_list *peers = &a->config.cluster->peers;
 
     for (size_t i = 0; i < peers->count; i++) {
         if (strcmp(peers->items[i].name, name) == 0)
-            return;
+            return true;
     }
-    a->has_met_unlisted = true;
+    return false;
 }
 
 bool admission_must_record_cluster(const struct admission *a)
@@ -102,7 +102,7 @@ void admission__note_sponsor(struct admission *a, const struct net_hello *hello)
     dkv_assert(a->identity->is_joining);
     if (!can_sponsor(a, hello))
         return;
-    admission__note_member(a, hello->name);
+    a->has_met_unlisted |= !admission__is_listed(a, hello->name);
     if (a->sponsors_count < ADMISSION_SPONSORS_MAX && !is_asked_already(a, hello))
         a->sponsors[a->sponsors_count++] = admission__member(number, hello->name, hello->peer);
 }

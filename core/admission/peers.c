@@ -149,8 +149,9 @@ static void close_foreign_peers(struct admission *a)
     }
 }
 
-static void call_former_members(struct admission *a)
+static void call_non_members(struct admission *a)
 {
+    const struct conf_peer_list *listed = &a->config.cluster->peers;
     const struct former_member *former;
 
     if (a->calls_version == replica_configurations(a->replica))
@@ -159,6 +160,12 @@ static void call_former_members(struct admission *a)
     a->config.ops->end_calls(a->config.ctx);
     for (size_t i = 0; (former = replica_member_to_call(a->replica, i)) != NULL; i++)
         a->config.ops->call(a->config.ctx, former->name, former->address);
+    for (size_t i = 0; i < listed->count; i++) {
+        if (!admission__is_probed(a, listed->items[i].name))
+            continue;
+        a->config.ops->call(a->config.ctx, listed->items[i].name, listed->items[i].address.text);
+        replica_await_probes(a->replica);
+    }
 }
 
 static void update_members_index(struct admission *a)
@@ -207,7 +214,7 @@ void admission__follow_members(struct admission *a)
 {
     dkv_assert(!a->identity->is_joining);
     close_foreign_peers(a);
-    call_former_members(a);
+    call_non_members(a);
     update_members_index(a);
     if (a->members_version == replica_members_version(a->replica) && !a->needs_review)
         return;

@@ -94,10 +94,17 @@ bool admission__can_dial_stranger(struct admission *a, const struct net_hello *h
 void admission__dial_stranger(struct admission *a, const struct net_hello *hello);
 void admission__follow_members(struct admission *a);
 
+/* probe.c */
+bool admission__is_probed(const struct admission *a, const char *name);
+bool admission__may_reset(const struct admission *a);
+uint8_t admission__probe_flags(const struct admission *a, const char *peer);
+enum admission_action admission__judge_probe_answer(struct admission *a,
+                                                    const struct net_hello_answer *answer);
+
 /* joiner.c */
 void admission__ask_to_join(struct admission *a);
 void admission__note_sponsor(struct admission *a, const struct net_hello *hello);
-void admission__note_member(struct admission *a, const char *name);
+bool admission__is_listed(const struct admission *a, const char *name); /* in cluster.peers */
 bool admission__may_join_instead(const struct admission *a);
 enum admission_action admission__join_instead(struct admission *a, const char *why);
 enum admission_action admission__judge_join_answer(struct admission *a,

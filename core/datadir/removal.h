@@ -9,6 +9,8 @@
 
 /* A node that was removed while it ran stays away so long, so that there is time to stop it. */
 enum { REMOVAL_DELAY_S = 30 };
+/* This time marks a single node without data that resets itself, and may then bootstrap. */
+enum { REMOVAL_TIME_RESET = 1 };
 
 struct removal_mark {
     uint8_t cluster_id[16];

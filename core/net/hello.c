@@ -122,6 +122,8 @@ void net_hello_answer_encode(struct buf *to, const struct net_hello_answer *answ
         return;
     claim_encode(to, &answer->claim);
     buf_add_string(to, answer->name);
+    if (answer->probe_flags != 0)
+        buf_add_u8(to, answer->probe_flags);
 }
 
 static void decode_joined(struct decoder *d, struct net_hello_answer *answer_out)
@@ -149,5 +151,6 @@ int net_hello_answer_decode(const uint8_t *data, size_t len, struct net_hello_an
         claim_decode(&d, &answer_out->claim);
         (void)decoder_string(&d, answer_out->name, sizeof(answer_out->name));
     }
+    answer_out->probe_flags = decoder_left(&d) > 0 ? decoder_u8(&d) : 0;
     return d.failed ? DKV_EINVAL : DKV_OK;
 }

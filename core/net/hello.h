@@ -18,6 +18,7 @@
 #define NET_URL_MAX     270
 #define NET_WHY_MAX     512
 #define NET_MEMBERS_MAX MEMBERS_TEXT_MAX
+#define NET_NOBODY      UINT64_MAX /* as `to`: the sender calls a node that is not its member */
 
 /* A data directory that the sender has met. */
 struct net_known {
@@ -81,6 +82,16 @@ static inline bool net_verdict_is_news(uint32_t verdict)
     return verdict == NET_ASKED || verdict == NET_JOINED || verdict == NET_LATER;
 }
 
+/* What the receiver of a probe says of itself (admission/probe.c). They are on the wire. */
+enum {
+    NET_PROBE_SAME_NAME = 1,   /* The node and its cluster have the expected names. */
+    NET_PROBE_SINGLE = 2,      /* It is its cluster's only member. */
+    NET_PROBE_MUTUAL = 4,      /* It probes the sender too. */
+    NET_PROBE_EMPTY = 8,       /* It has no data that would justify a fence. */
+    NET_PROBE_ONLY_JOINS = 16, /* Its configuration allows no bootstrap. */
+    NET_PROBE_MEMBER = 32      /* One of its members has the sender's name. */
+};
+
 struct net_hello_answer {
     uint32_t verdict;
     char why[NET_WHY_MAX];
@@ -93,6 +104,7 @@ struct net_hello_answer {
     /* Since 0.3. */
     struct cluster_claim claim;
     char name[NET_NAME_MAX]; /* of the node that answers */
+    uint8_t probe_flags;     /* since 0.7 */
 };
 
 void net_hello_encode(struct buf *to, const struct net_hello *hello);

@@ -24,9 +24,6 @@ enum {
     ANSWER_BYTES_MAX = 16 << 10
 };
 
-/* No node has this id, so none lets such a call in. */
-#define NOBODY UINT64_MAX
-
 static void retry_later(struct link *link)
 {
     uint32_t jitter =
@@ -158,7 +155,7 @@ static void say_hello(struct link *link)
     uint64_t peer_id = link->config.peer_id;
     struct buf payload = {0};
 
-    hello.to = link->config.is_joining ? 0 : peer_id != 0 ? peer_id : NOBODY;
+    hello.to = link->config.is_joining ? 0 : peer_id != 0 ? peer_id : NET_NOBODY;
     snprintf(hello.to_name, sizeof(hello.to_name), "%s", link->peer_name);
     snprintf(hello.to_address, sizeof(hello.to_address), "%s", link->address);
     if (link->config.complete != NULL)

@@ -91,23 +91,12 @@ static void log_memory_limit(const struct node *n)
                  LOG_U64("bytes", limit), LOG_END);
 }
 
-static bool has_member(const struct node *n, const char *name)
-{
-    const struct replica_member *m;
-
-    for (size_t i = 0; (m = replica_member_at(n->replica, i)) != NULL; i++) {
-        if (strcmp(m->name, name) == 0)
-            return true;
-    }
-    return false;
-}
-
 static void tell_unknown_peer(const struct node *n)
 {
     const struct conf_peer_list *peers = &n->settings->cluster.peers;
     size_t i = 0;
 
-    while (i < peers->count && has_member(n, peers->items[i].name))
+    while (i < peers->count && replica_has_member(n->replica, peers->items[i].name))
         i++;
     if (i < peers->count && !replica_has_old_members(n->replica, n->identity.dir.joined_index))
         log_warn(
@@ -181,7 +170,9 @@ static int open_data(struct node *n, struct dkv_error *err)
     if (status != DKV_OK)
         return status;
     n->corrupted_file = state_check_repair(datadir_fs(n->datadir));
-    status = node__set_data_aside(n, &configured, err);
+    status = node__check_unwritten(n, err);
+    if (status == DKV_OK)
+        status = node__set_data_aside(n, &configured, err);
     if (status == DKV_OK)
         status = adopt_members(n, &configured, err);
     if (status == DKV_OK)
@@ -435,7 +426,6 @@ static void await_bootstrap(struct node *n)
         return;
     if (n->has_other_peers) {
         n->life->forgets_cluster = n->life->resumes_bootstrap = true;
-        node__begin_again(n);
         return;
     }
     log_info("node", "node.awaits_peers",
@@ -472,6 +462,8 @@ static int live(struct conf *conf, struct life *life)
         if (life->wants_reload)
             node__reload(n);
         await_bootstrap(n);
+        if (life->resumes_bootstrap)
+            node__begin_again(n);
         node__run_loop(n);
         notify_extend_begin();
     }

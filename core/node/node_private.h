@@ -90,6 +90,7 @@ struct life {
     bool forgets_cluster;   /* the next life asks to join an existing cluster */
     bool records_cluster;   /* it also notes that this cluster exists */
     bool resumes_bootstrap; /* the next life stops joining if its configuration allows that */
+    bool resets;            /* the next life starts empty, unless the log has a write */
     bool wants_reload;      /* a SIGHUP waits for the running reload, or for the next life */
 };
 
@@ -274,6 +275,7 @@ void node__watch_access(struct node *n);      /* before each turn of the replica
 void node__leave_cluster(struct node *n);  /* It was removed. */
 void node__record_removal(struct node *n); /* once the log is closed */
 int node__delete_large_copy(struct node *n, struct dkv_error *err);
+int node__check_unwritten(struct node *n, struct dkv_error *err); /* before the log is opened */
 /* At the start, before and after the storage is opened. They do nothing unless it was removed. */
 int node__set_data_aside(struct node *n, const struct datadir_identity *configured,
                          struct dkv_error *err);

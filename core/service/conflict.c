@@ -10,12 +10,12 @@ static const char *what_happens(const struct node_view *view)
     const struct conflict_view *c = &view->conflict;
 
     if (c->is_fenced)
-        return "That one is older and had a quorum, so this one refuses reads and writes";
+        return "That one had a quorum, so this one refuses reads and writes";
     if (c->other_state == VIEW_OTHER_FENCED)
-        return "That one is younger, and refuses reads and writes";
+        return "That one refuses reads and writes";
     if (c->is_other_older)
-        return "That one is older: if it has a quorum, this one is quarantined";
-    return "That one is younger, and is quarantined as soon as this one has a quorum";
+        return "That one is older: if it has a quorum, this one may be quarantined";
+    return "That one is younger, and may be quarantined if this one has a quorum";
 }
 
 void conflict_explain(const struct node_view *view, char text_out[CONFLICT_TEXT_SIZE])

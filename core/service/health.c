@@ -98,7 +98,7 @@ void service_health_add_voter(const struct service *service, struct service_heal
 static const char *why_no_read(const struct node_view *view, int status)
 {
     if (status == REQUEST_EFENCED)
-        return "the cluster is fenced, because an older one has its name: see GET /cluster";
+        return "the cluster is fenced, because another one has its name: see GET /cluster";
     /* Without content nobody was asked; with DKV_EUNCERTAIN a leader has answered. */
     return view->content == VIEW_CONTENT_LOST || status == DKV_EUNCERTAIN ||
                    status == REQUEST_ERESTORING

@@ -13,6 +13,7 @@
 #include "kv/command.h"
 #include "kv/txn.h"
 #include "setup/internal.h"
+#include "setup/setup.h"
 #include "wal/inspect.h"
 
 /* FORMAT has this name during the removal, so no node starts on the rest, and a repetition goes on. */
@@ -60,7 +61,7 @@ static bool is_no_write(void *ctx, const struct raft_entry *entry)
            memcmp(found.payload.data, empty.payload.data, empty.payload.len) == 0;
 }
 
-static bool was_never_written(struct fs *fs, const struct identity *who)
+bool setup_is_unwritten(struct fs *fs, const struct identity *who)
 {
     struct wal_identity identity = {.node_id = who->self, .incarnation = who->dir.incarnation};
     struct blob *empty_txn;
@@ -87,7 +88,7 @@ static enum content classify(struct fs *fs, const char *path, struct identity *w
         return CONTENT_UNKNOWN;
     if (who->members_count > 1 || who->dir.has_company)
         return CONTENT_MEMBER;
-    if (!was_never_written(fs, who))
+    if (!setup_is_unwritten(fs, who))
         return CONTENT_WRITTEN;
     return fs->ops->list(fs, ".", is_worth_keeping, fs) == 0 ? CONTENT_UNWRITTEN : CONTENT_UNKNOWN;
 }

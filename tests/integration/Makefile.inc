@@ -17,6 +17,8 @@ dist_check_SCRIPTS += tests/integration/watch.sh tests/integration/event_order.p
 dist_check_SCRIPTS += tests/integration/recipes.py tests/integration/python_client.py
 dist_check_SCRIPTS += tests/integration/python_package.py
 dist_check_SCRIPTS += tests/integration/locks.py tests/integration/dkvctl_writes.py
+dist_check_SCRIPTS += tests/integration/lone_nodes.py tests/integration/lone_nodes_long.py
+EXTRA_DIST += tests/integration/lone_lib.py
 dist_check_SCRIPTS += tests/integration/watch_initial.py tests/integration/watch_initial_long.py \
     tests/integration/cors.py tests/integration/openapi_client.py
 EXTRA_DIST += tests/integration/mirrors.py tests/integration/clients/generated/main.go

@@ -67,6 +67,17 @@ def test_three_nodes_on_tcp():
     check_cluster(TCP, PUT_TCP, "--endpoints {}:8500")
 
 
+def test_one_node_grows_to_three_and_keeps_its_key() -> None:
+    with running(ONE):
+        shell(PUT)
+    [add] = re.findall(r"`(dkvctl .* members add) n2`", PAGE)
+    with running(TCP, 3, f"--endpoints {NET}1:8500"):
+        for number in "23":
+            wait_for(lambda: "node.joining" in Path(f"n{number}.log").read_text())
+            shell(f"{add} n{number}")
+            wait_for(lambda: shell(f"dkvctl --endpoints {NET}{number}:8500 get hello || :") == "world")
+
+
 def test_three_nodes_on_tls():
     shell(MAKE_CERTS + "".join(for_node(INSTALL_CERTS, number) for number in (1, 2, 3)))
     check_cluster(TLS, PUT_TLS, "--endpoints https://{}:8500 --cacert certs/ca.pem")

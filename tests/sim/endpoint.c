@@ -65,6 +65,9 @@ static void call(void *ctx, const char *name, const char *address)
     struct node *n = ctx;
 
     (void)address;
+    /* Probes are not simulated. */
+    if (!replica_was_ever_member(n->host->replica, name))
+        return;
     n->endpoint->calls_former[place_of_name(name)] = true;
     dial(n, place_of_name(name));
 }

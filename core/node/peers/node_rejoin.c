@@ -1,4 +1,5 @@
-/* A removed node stops. With cluster.auto_join, its next start sets the data aside and joins again. */
+/* A removed node stops. With cluster.auto_join, its next start sets the data aside and joins again.
+ * A single node that was never written to resets itself in the same way when it meets its peers. */
 #include <string.h>
 
 #include "base/clock.h"
@@ -8,28 +9,25 @@
 #include "datadir/identity_file.h"
 #include "node/node_private.h"
 #include "os/disk_space.h"
+#include "setup/setup.h"
 
 /* The new data will be about as large as the copy, and needs space for snapshots and to grow. */
 enum { FREE_SPACE_FACTOR = 4 };
 
-static bool may_rejoin(const struct node *n)
+static bool names_others(const struct node *n)
 {
     const struct settings_cluster *cluster = &n->settings->cluster;
-    bool names_others = cluster->peers.count > 1 || cluster->self == cluster->peers.count;
 
-    return n->datadir != NULL && names_others && conf_settings(n->life->conf)->cluster.auto_join;
+    return cluster->peers.count > 1 || cluster->self == cluster->peers.count;
 }
 
 static bool lists_another_member(const struct node *n)
 {
     const struct settings_cluster *cluster = &n->settings->cluster;
-    const struct replica_member *member;
 
-    for (size_t i = 0; (member = replica_member_at(n->replica, i)) != NULL; i++) {
-        for (size_t k = 0; k < cluster->peers.count; k++) {
-            if (k != cluster->self && strcmp(cluster->peers.items[k].name, member->name) == 0)
-                return true;
-        }
+    for (size_t i = 0; i < cluster->peers.count; i++) {
+        if (i != cluster->self && replica_has_member(n->replica, cluster->peers.items[i].name))
+            return true;
     }
     return false;
 }
@@ -38,7 +36,8 @@ void node__leave_cluster(struct node *n)
 {
     bool was_running = admission_has_had_leader(n->admission);
 
-    if (!may_rejoin(n)) {
+    if (n->datadir == NULL || !names_others(n) ||
+        !conf_settings(n->life->conf)->cluster.auto_join) {
         log_warn(
             "node", "node.removed",
             "this node was removed from the cluster, and stops; to let it join again, move its "
@@ -85,8 +84,8 @@ static int explain(const struct node *n, int status, const char *what, struct dk
 {
     if (status == DKV_OK)
         return DKV_OK;
-    return dkv_error_set(err, status, "data directory %s of a removed member: %s: %s",
-                         datadir_path(n->datadir), what, status_text(status));
+    return dkv_error_set(err, status, "data directory %s: %s: %s", datadir_path(n->datadir), what,
+                         status_text(status));
 }
 
 static int clear_mark(struct node *n, struct dkv_error *err)
@@ -95,11 +94,31 @@ static int clear_mark(struct node *n, struct dkv_error *err)
     return explain(n, removal_mark_clear(datadir_fs(n->datadir)), "remove REJOIN", err);
 }
 
+/* No write can race with this check. An earlier copy prevents a reset, which would replace it. */
+int node__check_unwritten(struct node *n, struct dkv_error *err)
+{
+    const struct datadir_identity *dir = &n->identity.dir;
+    struct removal_mark mark = {.incarnation = dir->incarnation, .time_s = REMOVAL_TIME_RESET};
+    struct fs *fs = datadir_fs(n->datadir);
+    bool resets = n->life->resets;
+
+    n->life->resets = false;
+    n->identity.was_unwritten = names_others(n) && dir->has_log && !dir->has_company &&
+                                dir->alone_term == 0 && strchr(dir->members, ',') == NULL &&
+                                removal_copy_bytes(n->datadir) == 0 &&
+                                setup_is_unwritten(fs, &n->identity);
+    if (!resets || !n->identity.was_unwritten)
+        return DKV_OK;
+    memcpy(mark.cluster_id, dir->cluster_id, sizeof(mark.cluster_id));
+    return explain(n, removal_mark_write(fs, &mark), "write REJOIN", err);
+}
+
 int node__set_data_aside(struct node *n, const struct datadir_identity *configured,
                          struct dkv_error *err)
 {
     struct fs *fs = datadir_fs(n->datadir);
     int status = removal_mark_read(fs, &n->removal);
+    bool is_reset = n->removal.time_s == REMOVAL_TIME_RESET;
 
     if (status != DKV_OK || n->removal.incarnation == 0)
         return explain(n, status, "read REJOIN", err);
@@ -108,8 +127,12 @@ int node__set_data_aside(struct node *n, const struct datadir_identity *configur
         return clear_mark(n, err);
     if (n->identity.dir.incarnation == n->removal.incarnation) {
         log_warn("node", "node.rejoins",
-                 "this node was removed, and joins again; its old data moves to the "
-                 "directory " REMOVAL_FOLDER ", which may be deleted",
+                 is_reset
+                     ? "this single node was never written to, so it starts empty with its peers; "
+                       "its old files move to the directory " REMOVAL_FOLDER
+                       ", which may be deleted"
+                     : "this node was removed, and joins again; its old data moves to the "
+                       "directory " REMOVAL_FOLDER ", which may be deleted",
                  LOG_STR("path", datadir_path(n->datadir)), LOG_END);
         /* A storage that has opened late still has the old files open. */
         if (!opener_close(&n->life->opener))
@@ -119,8 +142,8 @@ int node__set_data_aside(struct node *n, const struct datadir_identity *configur
         n->life->storage_base = NULL;
     }
     /* This node knows that there was data, so it bootstraps only with an archive to restore. */
-    if (n->settings->cluster.bootstrap != SETTINGS_BOOTSTRAP_ALL ||
-        !settings_restores(n->settings->archive.restore))
+    if (!is_reset && (n->settings->cluster.bootstrap != SETTINGS_BOOTSTRAP_ALL ||
+                      !settings_restores(n->settings->archive.restore)))
         status = identity_file_note_existing(fs, configured->cluster_id);
     if (status == DKV_OK)
         status =
@@ -146,5 +169,6 @@ int node__delete_large_copy(struct node *n, struct dkv_error *err)
 /* A storage outside the data directory is empty only once it has been reopened. */
 int node__finish_removal(struct node *n, struct dkv_error *err)
 {
+    n->life->resumes_bootstrap = n->removal.time_s == REMOVAL_TIME_RESET && !n->is_storage_away;
     return n->removal.incarnation == 0 || n->is_storage_away ? DKV_OK : clear_mark(n, err);
 }

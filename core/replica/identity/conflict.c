@@ -16,6 +16,7 @@ enum {
     RECENT_US = 3 * 1000 * 1000,  /* nodes call each other at least once a second */
     FORGET_US = 30 * 1000 * 1000, /* so long a rival is shown after the last contact */
     STALL_US = 500 * 1000,        /* an idle loop turns more often */
+    PROBES_US = 1500 * 1000,      /* Every running peer repeats its probe within this time. */
     DOUBT_TIMEOUTS = 3 + RAFT_GRACE_TIMEOUTS_MAX,
     FLAG_RESOLVED = 1,
     FLAG_FENCES = 2
@@ -75,11 +76,19 @@ uint8_t identity__claim_state(const struct replica *r)
     return has_quorum(r) ? CLAIM_SERVING : CLAIM_NO_QUORUM;
 }
 
+void replica_await_probes(struct replica *r)
+{
+    r->identity->awaits_probes = true;
+}
+
 /* At the last contact the rival heard that this cluster had no quorum, so it has gone on. */
 bool identity__must_wait(const struct replica *r)
 {
     if (replica_is_fenced(r))
         return false; /* clients are refused, and the node's own barriers must pass */
+    if (r->identity->awaits_probes && replica_is_single(r) &&
+        r->now_us < r->leader_since_us + PROBES_US)
+        return true;
     for (size_t i = 0; i < RIVALS_MAX; i++) {
         const struct rival *rival = &r->identity->rivals[i];
 
@@ -130,8 +139,7 @@ static void remember(struct replica *r, const struct rival *news)
         cluster_identity_format(&news->claim.identity, other);
         log_error(
             "raft", "cluster.conflict",
-            "a second cluster of this name was detected, and they exchange no entries. If both "
-            "have a quorum, only the older one serves. " KEEP_BOTH,
+            "a second cluster of this name was detected, and they exchange no entries. " KEEP_BOTH,
             LOG_STR("peer", news->node), LOG_STR("identity", own), LOG_STR("other_identity", other),
             LOG_STR("older", is_other_older(r, &news->claim.identity) ? "other" : "this"), LOG_END);
     }
@@ -143,7 +151,7 @@ static void fence(struct replica *r, const struct rival *rival, uint32_t fences_
 {
     struct identity_state *s = r->identity;
 
-    if (cluster_identity_is_older(&s->own, &rival->claim.identity) ||
+    if ((cluster_identity_is_older(&s->own, &rival->claim.identity) && !rival->outranks) ||
         fences_lifted < s->record.fences_lifted || replica_is_fenced(r))
         return;
     s->pending_fence = (struct fence){.is_set = true, .rival = rival->claim.identity};
@@ -198,6 +206,23 @@ void identity__meet_rival(struct replica *r, const char *node, const struct clus
     }
 }
 
+/* That cluster may never hear of this one, so requests must not wait until it is fenced. */
+void replica_hear_probed(struct replica *r, const char *name, const struct cluster_claim *claim,
+                         bool must_fence)
+{
+    const struct rival *known = slot_for(r->identity, &claim->identity);
+    struct rival rival = {
+        .claim = *claim, .met_us = replica__now(r), .is_resolved = true, .outranks = must_fence};
+
+    (void)snprintf(rival.node, sizeof(rival.node), "%s", name);
+    if (must_fence && claim->state == CLAIM_SERVING) {
+        fence(r, &rival, r->identity->record.fences_lifted);
+        identity__meet_rival(r, name, claim, false);
+    } else if (known->is_resolved || !is_met_within(r, known, RECENT_US)) {
+        remember(r, &rival);
+    }
+}
+
 void identity__on_rival(struct replica *r, const struct peer_frame *frame)
 {
     struct rival rival = {0};
@@ -236,7 +261,7 @@ static void report(struct replica *r, const struct fence *fence)
     }
     cluster_identity_format(&fence->rival, other);
     log_error("raft", "cluster.fenced",
-              "an older cluster of this name has a quorum, so this one refuses reads and writes "
+              "another cluster of this name has a quorum, so this one refuses reads and writes "
               "until an operator decides. " KEEP_BOTH,
               LOG_STR("peer", fence->node), LOG_STR("other_identity", other), LOG_END);
 }

@@ -45,6 +45,15 @@ enum replica_verdict replica_judge_welcome(const struct replica *replica,
 /* The node that was called has answered VERDICT_CONFLICT. */
 void replica_hear_conflict(struct replica *replica, const char *name,
                            const struct cluster_claim *claim);
+/* A probe has found another cluster.  With `must_fence`, this one is fenced if that one serves. */
+void replica_hear_probed(struct replica *r, const char *name, const struct cluster_claim *claim,
+                         bool must_fence);
+/* A single node then holds its first requests until it and its peers have probed each other. */
+void replica_await_probes(struct replica *r);
+bool replica_has_member(const struct replica *r, const char *name);
+bool replica_was_ever_member(const struct replica *r, const char *name);
+bool replica_is_single(const struct replica *r); /* This node is the only member. */
+bool replica_is_empty(const struct replica *r);  /* The applied state has no key and no lease. */
 /* Of a caller that replica_was_removed takes for removed: this history really had it as a member. */
 bool replica_confirms_removal(const struct replica *replica, const struct replica_contact *caller);
 /* Whether "you were removed" or "your data directory is the wrong one" from that node counts. */

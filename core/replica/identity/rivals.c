@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "replica/client/api.h"
+#include "replica/members/api.h"
 
 enum { CALLS_WITHIN_US = 3 * 1000 * 1000 };
 
@@ -25,6 +26,26 @@ static const struct former_member *find_former(const struct replica *r, const ch
 bool identity__was_removed(const struct replica *r, const char *name)
 {
     return find_former(r, name) != NULL;
+}
+
+bool replica_has_member(const struct replica *r, const char *name)
+{
+    return replica__named(r, name) != NULL;
+}
+
+bool replica_was_ever_member(const struct replica *r, const char *name)
+{
+    return replica_has_member(r, name) || identity__was_removed(r, name);
+}
+
+bool replica_is_single(const struct replica *r)
+{
+    return r->peers_count == 1 && r->peers[0].member.id == r->config.self;
+}
+
+bool replica_is_empty(const struct replica *r)
+{
+    return r->state.keys == 0 && r->state.leases == 0;
 }
 
 static bool is_at(const struct replica_contact *contact, const char *name, const char *address)

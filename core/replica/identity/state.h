@@ -13,6 +13,7 @@ struct rival {
     char node[MEMBER_NAME_MAX];
     uint64_t met_us;  /* 0: the slot is free */
     bool is_resolved; /* this cluster had a quorum then, and the other one does not serve */
+    bool outranks;    /* It fences this cluster whatever their ages are. */
 };
 
 /* A connected peer of 0.3 or later, and the identity that it has named, if any. */
@@ -56,6 +57,7 @@ struct identity_state {
     struct fence pending_fence;
     uint32_t pending_fences_lifted;
     bool reported_fenced;
+    bool awaits_probes;
 
     struct buf context; /* scratch */
 };

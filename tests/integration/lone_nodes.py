@@ -1,0 +1,33 @@
+"""Nodes that have run alone get one cluster.peers, and do not serve as several clusters."""
+# needs: plugin:lmdb
+# stages: gcc full:asan
+from lone_lib import Singles, conflict, expect_fence, expect_one_cluster, let_in
+from nodes import Tap, equal, tests_of, wait_for
+
+
+def test_unwritten_nodes_form_one_cluster() -> None:
+    with Singles(3) as cluster:
+        cluster.restart(cluster.nodes, cluster.nodes)
+        expect_one_cluster(cluster.nodes)
+
+
+def test_the_older_data_serves_and_an_unwritten_node_joins_it() -> None:
+    with Singles(3) as cluster:
+        unwritten, older, younger = cluster.nodes
+        older.put("key", "older")
+        younger.put("key", "younger")
+        cluster.restart(cluster.nodes, cluster.nodes)
+        expect_fence(younger)
+        wait_for(lambda: conflict(older).get("other_state") == "fenced")
+        let_in(older, unwritten)
+        equal(unwritten.get("key"), b"older")
+        older.stop()
+        unwritten.stop()
+        wait_for(lambda: younger.ask("DELETE", "/cluster/conflict").status == 200)
+        equal(younger.get("key"), b"younger")
+
+
+tap = Tap()
+for test in tests_of(dict(globals())):
+    tap.run(test)
+tap.finish()

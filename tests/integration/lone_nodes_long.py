@@ -1,0 +1,140 @@
+"""More ways in which nodes that have run alone meet: late, after a crash, or beside a larger cluster."""
+# needs: plugin:lmdb plugin:tls
+# stages: full:gcc full:asan
+import re
+import shutil
+from pathlib import Path
+
+from lone_lib import Singles, conflict, expect_fence, expect_one_cluster, let_in, view
+from nodes import Tap, equal, tests_of, wait_for
+
+
+def test_only_one_of_three_with_data_grants_a_lock_on_tls() -> None:
+    with Singles(3, "lmdb", tls=True) as cluster:
+        for node in cluster.nodes:
+            node.put("key", node.name)
+        cluster.restart(cluster.nodes[::-1], cluster.nodes)
+        for node in cluster.nodes[1:]:
+            expect_fence(node)
+        assert cluster.nodes[0].ask_settled("POST", "/lock/job?ttl=5m", "n1").status in (200, 201)
+
+
+def test_an_unwritten_node_comes_late_to_fresh_ones() -> None:
+    for bootstrap in ("all", "yes"):
+        with Singles(3, "lmdb", tls=True) as cluster:
+            late, *fresh = cluster.nodes
+            for node in fresh:
+                node.wipe()
+            cluster.restart(fresh, cluster.nodes, bootstrap=bootstrap)
+            wait_for(lambda: all(node.is_ready() if bootstrap == "yes" else view(node) for node in fresh))
+            cluster.restart([late], cluster.nodes, bootstrap=bootstrap)
+            expect_one_cluster(cluster.nodes)
+            equal([conflict(node) for node in cluster.nodes], [{}] * 3)
+
+
+def test_any_write_before_the_first_contact_is_kept() -> None:
+    for writes in ([("PUT", "/kv/key", "value"), ("DELETE", "/kv/key")],
+                   [("POST", "/leases", {"ttl": "1h"})],
+                   [("PUT", "/access/tokens/app", {"rules": ["allow write app/"]})]):
+        with Singles(2, "lmdb", tokens=True) as cluster:
+            other, written = cluster.nodes
+            identity = view(written)["identity"]
+            cluster.restart([written], cluster.nodes)
+            wait_for(written.is_ready)
+            for write in writes:
+                answer = written.ask_settled(*write)
+                assert answer.status < 300, answer.body
+            cluster.restart([other], cluster.nodes)
+            wait_for(lambda: "node.joins_instead" in Path(other.path + ".log").read_text())
+            let_in(written, other)
+            equal(view(other)["identity"], identity)
+
+
+def test_an_unwritten_node_grows_by_those_that_join() -> None:
+    with Singles(3) as cluster:
+        unwritten, first, fresh = cluster.nodes
+        identity = view(first)["identity"]
+        fresh.wipe()
+        cluster.restart([first], cluster.nodes)
+        cluster.restart([unwritten, fresh], [first], key="join")
+        let_in(first, unwritten)
+        let_in(first, fresh)
+        equal(view(first)["identity"], identity)
+
+
+def test_an_older_single_node_does_not_stop_several() -> None:
+    for is_listed in (False, True):
+        with Singles(3) as cluster:
+            single, *pair = cluster.nodes
+            single.put("key", "value")
+            cluster.restart(pair, pair)
+            expect_one_cluster(pair)
+            cluster.restart(cluster.nodes if is_listed else [single], cluster.nodes)
+            expect_fence(single)
+            expect_one_cluster(pair)
+
+
+def test_an_older_node_does_not_stop_one_that_does_not_list_it() -> None:
+    with Singles(2) as cluster:
+        stray, other = cluster.nodes
+        for node in cluster.nodes:
+            node.put("key", node.name)
+        cluster.restart([other], [other])
+        cluster.restart([stray], cluster.nodes)
+        wait_for(lambda: conflict(stray).get("other_state") == "serving")
+        equal((other.get("key"), conflict(other)), (b"n2", {}))
+        cluster.restart([stray], [other], key="join")
+        expect_fence(stray)
+
+
+def test_the_younger_of_two_pairs_is_fenced_once_both_list_each_other() -> None:
+    with Singles(4) as cluster:
+        older, younger = cluster.nodes[:2], cluster.nodes[2:]
+        for pair in (older, younger):
+            cluster.restart(pair, pair)
+            expect_one_cluster(pair)
+        cluster.restart(younger, cluster.nodes)
+        wait_for(lambda: conflict(younger[0]).get("other_state") == "serving")
+        expect_one_cluster(younger)
+        cluster.restart(older, cluster.nodes)
+        for node in younger:
+            expect_fence(node)
+        expect_one_cluster(older)
+
+
+def test_a_stale_line_does_not_fence_the_last_member() -> None:
+    with Singles(2) as cluster:
+        removed, last = cluster.nodes
+        removed.put("key", "value")
+        removed.stop()
+        shutil.move(removed.path, removed.path + ".older")
+        cluster.restart(cluster.nodes, cluster.nodes)
+        expect_one_cluster(cluster.nodes)
+        equal(last.ask_settled("DELETE", "/cluster/members/n1").status, 200)
+        equal(removed.process.wait(), 0)
+        removed.wipe()
+        shutil.move(removed.path + ".older", removed.path)
+        cluster.restart(cluster.nodes, cluster.nodes)
+        wait_for(lambda: conflict(removed).get("other_state") == "serving")
+        equal((last.get("shared"), conflict(last)), (b"value", {}))
+
+
+def test_a_start_finishes_a_move_that_a_crash_has_interrupted() -> None:
+    with Singles(3, "lmdb") as cluster:
+        for node, moved in zip(cluster.nodes, ([], ["wal"], ["wal", "store", "IDENTITY"])):
+            path = Path(node.path)
+            wait_for((path / "IDENTITY").exists)
+            node.kill()
+            fields = dict(re.findall(r"^(\w+) = (.*)", (path / "NODE").read_text(), re.M))
+            (path / "REJOIN").write_text(f"{fields['cluster_id']} {fields['incarnation']:0>16} 1\n")
+            (path / "removed.tmp").mkdir()
+            for name in moved:
+                (path / name).rename(path / "removed.tmp" / name)
+        cluster.restart(cluster.nodes, cluster.nodes)
+        expect_one_cluster(cluster.nodes)
+
+
+tap = Tap()
+for test in tests_of(dict(globals())):
+    tap.run(test)
+tap.finish()
