@@ -87,11 +87,17 @@ EXTRA_DIST += tests/bench/steps/main.py tests/bench/steps/meter.c tests/bench/st
     tests/bench/steps/scenarios_values.py
 
 EXTRA_DIST += tests/bench/security.sh tests/bench/reads.sh tests/bench/dkvctl.sh
-EXTRA_DIST += tests/bench/slow.sh tests/bench/commits.sh tests/bench/growth.sh
+EXTRA_DIST += tests/bench/slow.sh tests/bench/growth.sh
 EXTRA_DIST += tests/bench/from_etcd.py tests/bench/users.py tests/bench/limits.py
 EXTRA_DIST += tests/bench/restore.sh tests/bench/page.sh tests/bench/page.py
 EXTRA_DIST += tests/bench/figures.sh tests/bench/figures.jq tests/bench/peers_grpc.sh tests/bench/peers_native.sh
 EXTRA_DIST += tests/bench/peers.sh tests/bench/backends.sh tests/bench/large_store.sh tests/bench/lib.sh
+
+EXTRA_DIST += tests/bench/commits.sh tests/bench/commits/capacity.py tests/bench/commits/comparison.py \
+    tests/bench/commits/disk_bytes.py tests/bench/commits/installed.py tests/bench/commits/main.py \
+    tests/bench/commits/pauses.py tests/bench/commits/rates.py tests/bench/commits/rounds.py \
+    tests/bench/commits/values.py
+dist_check_SCRIPTS += tests/bench/commits/marks.py
 
 bench_programs += tests/bench/storage_bench
 tests_bench_storage_bench_SOURCES = tests/bench/storage_bench.c tests/bench/storage_bench.h \

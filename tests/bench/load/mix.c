@@ -22,6 +22,7 @@ struct mix {
     uint64_t from_ns, end_ns, last_ns, give_up_ns;
     uint64_t shown_ns, shown_count, alive_ns, alive_count;
     struct buf key, value;
+    size_t values_count; /* With --values, `value` holds this many. */
 };
 
 /* Printable, so that every dialect can carry it, and different from one write to the next. */
@@ -48,6 +49,37 @@ static struct dkv_slice make_random_value(struct mix *mix)
         memcpy(mix->value.data + i, &random, size - i < sizeof(random) ? size - i : sizeof(random));
     }
     return (struct dkv_slice){mix->value.data, size};
+}
+
+static struct dkv_slice next_value(struct mix *mix)
+{
+    size_t size = mix->options->value_size, offset;
+
+    if (mix->values_count == 0)
+        return mix->options->random_values ? make_random_value(mix) : make_value(mix);
+    offset = size * rng_below(&mix->keys.rng, mix->values_count);
+    return (struct dkv_slice){mix->value.data + offset, size};
+}
+
+static int read_values(struct mix *mix)
+{
+    const char *path = mix->options->values;
+    size_t size = mix->options->value_size;
+    FILE *file = fopen(path, "rb");
+    int rc = 0;
+
+    if (file == NULL) {
+        fprintf(stderr, "load: %s: %s\n", path, strerror(errno));
+        return -1;
+    }
+    for (; fread(buf_reserve(&mix->value, size), size, 1, file) == 1; mix->values_count++)
+        mix->value.len += size;
+    if (ferror(file) || mix->values_count == 0) {
+        fprintf(stderr, "load: cannot read values of %zu bytes from %s\n", size, path);
+        rc = -1;
+    }
+    (void)fclose(file);
+    return rc;
 }
 
 static enum next next_fill(struct mix *mix, uint64_t now, uint64_t *index_out, uint64_t *intended)
@@ -89,8 +121,7 @@ static enum next mix_next(void *context, struct connection *c, uint64_t now, uin
     if (o->dialect != DIALECT_FIXED)
         keyspace_key(&mix->keys, c->tag, (char *)mix->key.data);
     if (c->is_put)
-        dialect_put(o->dialect, host, key,
-                    o->random_values ? make_random_value(mix) : make_value(mix), &c->out);
+        dialect_put(o->dialect, host, key, next_value(mix), &c->out);
     else
         dialect_get(o->dialect, host, key, o->extra, &c->out);
     return NEXT_REQUEST;
@@ -254,7 +285,9 @@ int mix_run(const struct options *options, const volatile int *stop, struct tall
         return -1;
     buf_reserve(&mix.key, options->key_size);
     memset(buf_reserve(&mix.value, options->value_size + 1), 'v', options->value_size + 1);
-    if (options->prefill)
+    if (options->values != NULL)
+        rc = read_values(&mix);
+    if (rc == 0 && options->prefill)
         rc = fill(&mix, stop);
     if (rc == 0)
         rc = measure(&mix, stop);

@@ -16,6 +16,7 @@ enum {
     OPT_WARMUP,
     OPT_PREFILL,
     OPT_RANDOM_VALUES,
+    OPT_VALUES,
     OPT_LEADER,
     OPT_LONE,
     OPT_FSYNC,
@@ -47,6 +48,7 @@ static const struct option table[] = {{"dialect", required_argument, NULL, 'D'},
                                       {"warmup", required_argument, NULL, OPT_WARMUP},
                                       {"prefill", no_argument, NULL, OPT_PREFILL},
                                       {"random-values", no_argument, NULL, OPT_RANDOM_VALUES},
+                                      {"values", required_argument, NULL, OPT_VALUES},
                                       {"leader", no_argument, NULL, OPT_LEADER},
                                       {"lone", no_argument, NULL, OPT_LONE},
                                       {"fsync", required_argument, NULL, OPT_FSYNC},
@@ -78,6 +80,7 @@ static const char help[] =
     "  --zipf S            popularity of keys by Zipf's law, for example 0.99 (0: uniform)\n"
     "  --prefill           write every key once before\n"
     "  --random-values     binary values that do not compress (dkv, etcd)\n"
+    "  --values FILE       random ones of the values that follow each other there (dkv, etcd)\n"
     "  --rate N            requests per second, timed from when each should have started\n"
     "                      (default: closed loop, each connection waits for its answer)\n"
     "  --lone              one connection, one write at a time\n"
@@ -182,6 +185,9 @@ static int take(struct options *o, int which, const char *text)
         return 0;
     case OPT_RANDOM_VALUES:
         o->random_values = true;
+        return 0;
+    case OPT_VALUES:
+        o->values = text;
         return 0;
     case OPT_LEADER:
         o->leader = true;

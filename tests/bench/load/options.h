@@ -24,7 +24,7 @@ struct options {
     const char *extra;       /* behind the path of a get, or the path itself */
     const char *ca;          /* with tls: who signs the servers, or NULL */
     char authorization[160]; /* a header for each request; "": none */
-    const char *fsync_dir, *file, *acknowledged;
+    const char *fsync_dir, *file, *values, *acknowledged;
     pid_t kill_pid;
 };
 
