@@ -75,23 +75,13 @@ tests_bench_slow_clients_SOURCES = tests/bench/slow_clients.c
 tests_bench_slow_clients_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests
 tests_bench_slow_clients_LDADD = $(LOAD_LIBS)
 
-bench_programs += tests/bench/features/features
-tests_bench_features_features_SOURCES = tests/bench/features/features.h tests/bench/features/leases.c \
-    tests/bench/features/main.c tests/bench/features/retries.c tests/bench/features/stream.c \
-    tests/bench/features/watches.c
-tests_bench_features_features_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests
-tests_bench_features_features_LDADD = $(LOAD_LIBS)
-EXTRA_DIST += tests/bench/features.sh
 EXTRA_DIST += tests/bench/steps/main.py tests/bench/steps/meter.c tests/bench/steps/scenarios_shapes.py \
     tests/bench/steps/scenarios_keys.py tests/bench/steps/scenarios_watches.py tests/bench/steps/scenarios_wire.py \
     tests/bench/steps/scenarios_values.py
 
-EXTRA_DIST += tests/bench/security.sh tests/bench/reads.sh tests/bench/dkvctl.sh
-EXTRA_DIST += tests/bench/slow.sh tests/bench/growth.sh
-EXTRA_DIST += tests/bench/from_etcd.py tests/bench/users.py tests/bench/limits.py
-EXTRA_DIST += tests/bench/restore.sh tests/bench/page.sh tests/bench/page.py
+EXTRA_DIST += tests/bench/from_etcd.py tests/bench/limits.py
 EXTRA_DIST += tests/bench/figures.sh tests/bench/figures.jq tests/bench/peers_grpc.sh tests/bench/peers_native.sh
-EXTRA_DIST += tests/bench/peers.sh tests/bench/backends.sh tests/bench/large_store.sh tests/bench/lib.sh
+EXTRA_DIST += tests/bench/peers.sh tests/bench/backends.sh tests/bench/lib.sh
 
 EXTRA_DIST += tests/bench/commits.sh tests/bench/commits/capacity.py tests/bench/commits/comparison.py \
     tests/bench/commits/disk_bytes.py tests/bench/commits/installed.py tests/bench/commits/main.py \
@@ -111,7 +101,7 @@ tests_bench_cache_policies_SOURCES = tests/bench/cache_policies.c \
 tests_bench_cache_policies_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/plugins/storage/cache
 tests_bench_cache_policies_LDADD = $(CORE_LIBS) -lm
 dist_check_SCRIPTS += tests/bench/cache_policies.sh
-EXTRA_DIST += tests/bench/archive.sh tests/bench/archive_latency.py
+EXTRA_DIST += tests/bench/archive_latency.py
 
 check_DATA += tests/bench/degraded/slow_sync$(EXEEXT)
 bench_programs += tests/bench/degraded/slow_sync

@@ -44,7 +44,7 @@ EXTRA_DIST += tests/integration/data_recycled_1.tar.xz
 EXTRA_DIST += tests/integration/bundle_1.tar.xz
 EXTRA_DIST += tests/integration/archive_2.ARCHIVE
 dist_check_SCRIPTS += tests/integration/metrics.sh
-EXTRA_DIST += tests/integration/monitoring.sh tests/bench/metrics.sh
+EXTRA_DIST += tests/integration/monitoring.sh
 EXTRA_DIST += tests/integration/etcd_alerts.py
 
 noinst_PROGRAMS += tests/integration/newer_snapshot

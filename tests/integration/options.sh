@@ -30,7 +30,7 @@ for wrong in --kees word -k --quick=1 -y; do
         "$(left 'keys= quick' "$wrong")"
 done
 
-for script in bench/backends bench/large_store bench/peers bench/security fuzz/run; do
+for script in bench/backends bench/commits bench/peers fuzz/run; do
     answer=$("$lib_srcdir/tests/$script.sh" --help 2>&1 </dev/null)
     is "tests/$script.sh --help: exit code" 0 $?
     check "and the usage" grep -q "^usage: tests/$script.sh " <<<"$answer"
@@ -51,7 +51,6 @@ refuses peers.sh '--warmup needs seconds, not x' --warmup x
 refuses peers.sh 'values needs at least 100 --keys' --only values --keys 99
 refuses peers.sh '--baseline: there is no /dev/null/sbin/dkvd' --baseline /dev/null
 refuses peers.sh '--json: cannot write /dev/null/x' --json /dev/null/x
-refuses growth.sh '--seconds needs seconds from 0.1 on, not 1s' --seconds 1s
 refuses commits.sh '--seconds needs seconds from 0.1 on, not x' --seconds x HEAD
 refuses commits.sh 'there is no commit no-such-commit' no-such-commit
 

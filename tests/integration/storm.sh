@@ -3,7 +3,7 @@
 # HTTPS, and its heartbeats are on time meanwhile: it still leads in the same term.
 #
 # On a busy machine only a long time-out of elections is safe, so this test does not show that the loop stays free.
-# tests/conformance/test_tls_pool.c shows that without a clock, and tests/bench/security.sh with 100 ms.
+# tests/conformance/test_tls_pool.c shows that without a clock.
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh

@@ -1,11 +1,10 @@
-EXTRA_DIST += tests/bench/etcd.sh tests/bench/etcd/lib.sh tests/bench/etcd/h2load.py tests/bench/etcd/lock.go \
+EXTRA_DIST += tests/bench/etcd/lib.sh tests/bench/etcd/h2load.py \
     tests/bench/etcd/go.mod tests/bench/etcd/go.sum tests/bench/etcd/data.go tests/bench/etcd/kv.go \
-    tests/bench/etcd/list.go tests/bench/etcd/loop.go tests/bench/etcd/main.go tests/bench/etcd/memory.go \
-    tests/bench/etcd/mix.go tests/bench/etcd/probe.go tests/bench/etcd/watches.go tests/bench/etcd/leases.go
-EXTRA_DIST += tests/bench/bytes.sh tests/bench/etcd/bytes.go tests/bench/etcd/documents.go
+    tests/bench/etcd/list.go tests/bench/etcd/loop.go tests/bench/etcd/main.go \
+    tests/bench/etcd/mix.go tests/bench/etcd/watches.go
+EXTRA_DIST += tests/bench/etcd/documents.go
 EXTRA_DIST += tests/bench/operations.sh tests/bench/etcd/steady.go tests/bench/etcd/steady_ledger.go \
     tests/bench/etcd/steady_usage.go
-EXTRA_DIST += tests/bench/history.sh tests/bench/etcd/past.go
 EXTRA_DIST += tests/bench/peers_wide.sh tests/bench/etcd/wide.go tests/bench/etcd/wide_cluster.go \
     tests/bench/etcd/wide_keys.go tests/bench/etcd/wide_leases.go tests/bench/etcd/wide_locks.go \
     tests/bench/etcd/wide_other.go tests/bench/etcd/wide_reads.go tests/bench/etcd/wide_rows.go \

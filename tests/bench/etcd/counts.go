@@ -17,7 +17,7 @@ const (
 
 // fillBatches writes each key once, in transactions of o.batch keys.
 func fillBatches(ctx context.Context, client *clientv3.Client, o options) (result, error) {
-	data := o.dataset()
+	data := newDataset(o.size)
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(o.inFlight)
 	for first := 0; first < o.keys; first += o.batch {

@@ -55,13 +55,8 @@ func appendField(to []byte, kind byte, r *rand.Rand) []byte {
 	}
 }
 
-// newDocuments is a dataset of JSON like that of Kubernetes objects, cut to the size. Each value has
-// its own names, numbers, times and hashes. zstd shrinks one of 5 kB to about 40 %.
-func newDocuments(size int) dataset {
-	return dataset{documentPool(size, 1), size}
-}
-
-// documentPool has so many parts of one kind in a row, as arrays do. Longer runs compress better.
+// documentPool is JSON like that of Kubernetes objects. It has so many parts of one kind in a row,
+// as arrays do. Longer runs compress better.
 func documentPool(size, run int) string {
 	r := rand.New(rand.NewPCG(1, 2))
 	pool := make([]byte, 0, poolBytes+sizeMax)

@@ -2,16 +2,14 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"os/signal"
-	"syscall"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// So many requests are sent before their answers are read, which keeps the server's buffers out of
-// the memory that is attributed to watches.
+// So many requests are sent before their answers are read.
 const watchBatch = 200
 
 // idleKey sorts between the keys that put writes, so a server cannot dismiss all watches at once.
@@ -49,32 +47,15 @@ func createWatches(stream pb.Watch_WatchClient, o options) error {
 	return nil
 }
 
-// idleWatches uses the gRPC stream directly, because clientv3 runs a goroutine for each watch.
-func idleWatches(ctx context.Context, client *clientv3.Client, o options) (result, error) {
-	stream, err := pb.NewWatchClient(client.ActiveConnection()).Watch(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if err := createWatches(stream, o); err != nil {
-		return nil, err
-	}
-	held, stop := signal.NotifyContext(ctx, syscall.SIGTERM)
-	defer stop()
-	fmt.Println("ready")
-	<-held.Done()
-
-	// An event or a cancellation in the meantime would arrive before these events.
-	for _, key := range []string{idleKey(o, 0), idleKey(o, o.watches-1)} {
-		if _, err := client.Put(ctx, key, ""); err != nil {
-			return nil, err
+// nextResponse turns each way in which a watch can end into an error.
+func nextResponse(ctx context.Context, events clientv3.WatchChan) (clientv3.WatchResponse, error) {
+	select {
+	case response, open := <-events:
+		if !open {
+			return response, errors.New("a watch has ended")
 		}
-		response, err := stream.Recv()
-		if err != nil {
-			return nil, err
-		}
-		if len(response.Events) != 1 || string(response.Events[0].Kv.Key) != key {
-			return nil, fmt.Errorf("the watch of %q got %v", key, response)
-		}
+		return response, response.Err()
+	case <-ctx.Done():
+		return clientv3.WatchResponse{}, ctx.Err()
 	}
-	return result{"watches": float64(o.watches)}, nil
 }

@@ -5,6 +5,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
+const leaseTTL = 10 // seconds
+
 // No lease expires during a later row.
 const longTTL = 3600
 

@@ -2,7 +2,6 @@
 
 #include <jansson.h>
 #include <string.h>
-#include <unistd.h>
 
 static const char *const names[] = {"dkv", "etcd", "hraftd", "fixed"};
 
@@ -112,55 +111,11 @@ static void hraftd_put(struct buf *to, const char *host, struct dkv_slice key,
     buf_add_text(to, "\"}");
 }
 
-static enum write_kind write_kind;
-
-int dialect_use_write(const char *name)
-{
-    static const char *const kinds[] = {"plain", "txn", "idempotent", "ttl"};
-
-    for (unsigned i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
-        if (strcmp(name, kinds[i]) == 0) {
-            write_kind = (enum write_kind)i;
-            return 0;
-        }
-    }
-    return -1;
-}
-
-/* Like hraftd_put, this needs keys and values that JSON does not escape. */
-static void txn_put(struct buf *to, const char *host, struct dkv_slice key, struct dkv_slice value)
-{
-    static const char head[] = "{\"then\":[{\"put\":{\"key\":\"", middle[] = "\",\"value\":\"",
-                      tail[] = "\"}}]}";
-
-    buf_add_text(to, "POST /txn");
-    add_host(to, host);
-    add_length(to, strlen(head) + key.len + strlen(middle) + value.len + strlen(tail));
-    buf_add_text(to, head);
-    buf_add(to, key.data, key.len);
-    buf_add_text(to, middle);
-    buf_add(to, value.data, value.len);
-    buf_add_text(to, tail);
-}
-
 static void dkv_put(struct buf *to, const char *host, struct dkv_slice key, struct dkv_slice value)
 {
-    static unsigned long long writes;
-    static long pid;
-
-    if (write_kind == WRITE_TXN) {
-        txn_put(to, host, key, value);
-        return;
-    }
     buf_add_text(to, "PUT /kv/");
     add_escaped(to, key);
-    if (write_kind == WRITE_TTL)
-        buf_add_text(to, "?ttl=60s");
     add_host(to, host);
-    if (write_kind == WRITE_IDEMPOTENT) {
-        pid = pid == 0 ? getpid() : pid;
-        buf_addf(to, "\r\nIdempotency-Key: %ld-%llu", pid, writes++);
-    }
     add_length(to, value.len);
     buf_add(to, value.data, value.len);
 }

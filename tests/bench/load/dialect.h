@@ -21,17 +21,12 @@ enum verdict {
     VERDICT_WRONG    /* an answer that no correct request should get */
 };
 
-/* The ways to write one key to dkv. */
-enum write_kind { WRITE_PLAIN, WRITE_TXN, WRITE_IDEMPOTENT, WRITE_TTL };
-
 enum { DIALECT_BODY_MAX = 4096 };
 
 int dialect_parse(const char *name, enum dialect *dialect_out);
 const char *dialect_name(enum dialect dialect);
 /* From now on all requests have this behind their Host: "\r\nAuthorization: Bearer TOKEN".  Borrowed. */
 void dialect_use_token(const char *header);
-/* From now on dkv's puts are of the kind with this name. -1 if there is none. */
-int dialect_use_write(const char *name);
 /* Appends a whole request.  `extra` goes behind the path of dkv's and is the path of fixed's. */
 void dialect_put(enum dialect dialect, const char *host, struct dkv_slice key,
                  struct dkv_slice value, struct buf *to);

@@ -25,7 +25,6 @@ enum {
     OPT_VERIFY,
     OPT_ACKNOWLEDGED,
     OPT_STALE,
-    OPT_WRITE,
     OPT_PATH,
     OPT_TOKEN,
     OPT_TIMEOUT,
@@ -57,7 +56,6 @@ static const struct option table[] = {{"dialect", required_argument, NULL, 'D'},
                                       {"verify", no_argument, NULL, OPT_VERIFY},
                                       {"acknowledged", required_argument, NULL, OPT_ACKNOWLEDGED},
                                       {"stale", no_argument, NULL, OPT_STALE},
-                                      {"write", required_argument, NULL, OPT_WRITE},
                                       {"path", required_argument, NULL, OPT_PATH},
                                       {"token", required_argument, NULL, OPT_TOKEN},
                                       {"timeout", required_argument, NULL, OPT_TIMEOUT},
@@ -85,7 +83,6 @@ static const char help[] =
     "                      (default: closed loop, each connection waits for its answer)\n"
     "  --lone              one connection, one write at a time\n"
     "  --stale             reads with ?consistency=stale (dkv)\n"
-    "  --write KIND        plain (default), txn, idempotent or ttl (dkv)\n"
     "  --tls               HTTPS; --ca FILE: only to servers that this CA has signed\n"
     "  --path PATH         what the dialect `fixed` asks for (/)\n"
     "  --token TOKEN       sent with each request (Authorization: Bearer)\n"
@@ -213,11 +210,6 @@ static int take(struct options *o, int which, const char *text)
     case OPT_STALE:
         o->extra = "?consistency=stale";
         return 0;
-    case OPT_WRITE:
-        if (dialect_use_write(text) == 0)
-            return 0;
-        fprintf(stderr, "load: no kind of write %s\n", text);
-        return -1;
     case OPT_PATH:
         o->extra = text;
         return 0;
