@@ -7,12 +7,19 @@ enum { READ_AHEAD_BYTES = 16 << 20 };
 
 bool archive_is_unusable(int status)
 {
-    return status == DKV_ENOENT || status == DKV_ECORRUPT || status == DKV_ENOTSUP;
+    return status == DKV_ENOENT || status == DKV_ECORRUPT || status == DKV_ENOTSUP ||
+           status == ARCHIVE_EKEY;
+}
+
+bool archive_is_inaccessible(int status)
+{
+    return status == ARCHIVE_EKEY || status == DKV_ENOTSUP || status == DKV_EPERM ||
+           status == DKV_EIO;
 }
 
 bool archive_is_unreadable(int status)
 {
-    return archive_is_unusable(status) || status == DKV_EPERM || status == DKV_EIO;
+    return archive_is_unusable(status) || archive_is_inaccessible(status);
 }
 
 int archive_blame(const struct archive_name *name, struct dkv_error *err)

@@ -18,9 +18,11 @@ struct archive_bucket {
     uint64_t requests, uploaded_bytes;
 };
 
-/* The bucket has answered, and the object is missing, damaged or too new. */
+/* The bucket has answered, and the object is missing, corrupted, too new, or of another key. */
 bool archive_is_unusable(int status);
-/* The same, or this object may not be read, as in a cold storage class. Another one may do. */
+/* This node cannot read the object, which may be intact all the same. */
+bool archive_is_inaccessible(int status);
+/* Either of these. Another object may do. */
 bool archive_is_unreadable(int status);
 /* Puts the name before the text of `err`, unless that cuts a server's error. Returns its status. */
 int archive_blame(const struct archive_name *name, struct dkv_error *err);

@@ -68,6 +68,13 @@ static int report_no_base(const struct archive_timeline *t, struct dkv_error *er
     return dkv_error_set(err, DKV_ENOENT, "%s/base/: it is missing", id);
 }
 
+static bool may_pass(const struct archive_plan *p, int status)
+{
+    if (archive_is_inaccessible(status))
+        return !p->is_for_writer || p->passed.status != DKV_OK;
+    return archive_is_unusable(status);
+}
+
 static void note_passed(struct archive_plan *p, const struct dkv_error *err)
 {
     if (p->passed.status == DKV_OK)
@@ -104,7 +111,7 @@ static int find_base_in_timeline(struct archive_plan *p, size_t count, struct dk
             }
             status = archive_check_parts(p->timeline, &p->done->name, &base, err);
         }
-        if (!archive_is_unreadable(status))
+        if (!may_pass(p, status))
             return status;
         note_passed(p, err);
     }
@@ -293,7 +300,7 @@ int archive__of_base(const struct archive_plan *plan, int status, struct dkv_err
 
 int archive__pass_base(struct archive_plan *plan, struct dkv_error *err)
 {
-    if (!archive_is_unreadable(err->status))
+    if (!may_pass(plan, err->status))
         return err->status;
     note_passed(plan, err);
     return plan_with_bases(plan, (size_t)(plan->done - plan->timeline->bases), err);

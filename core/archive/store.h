@@ -30,7 +30,7 @@ struct archive_store_ops {
     int (*put)(struct archive_store *store, const char *name, struct dkv_slice data,
                struct dkv_error *err);
     /* Replaces the content of `to`. DKV_ENOENT: the bucket exists, and lacks the object.
-     * DKV_ECORRUPT: the object is damaged, or no key opens it. */
+     * DKV_ECORRUPT: the object is corrupted. ARCHIVE_EKEY: no key opens it. */
     int (*get)(struct archive_store *store, const char *name, struct buf *to,
                struct dkv_error *err);
     /* Reports, in any order, all names at any depth that begin with `prefix` and sort after

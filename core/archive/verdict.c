@@ -25,7 +25,11 @@ const char *archive_next_step(enum archive_answer answer)
         [ARCHIVE_UNRELATED] =
             "To recover the archive's data, set that of all nodes aside, and start "
             "them with archive.restore = required. To keep this cluster, give it "
-            "another archive.url."};
+            "another archive.url.",
+        [ARCHIVE_INACCESSIBLE] =
+            "A node that cannot read the archive uploads nothing. Install its present bundle, or "
+            "give it the missing key, permission or version. If no node can read the object any "
+            "more, give archive.url a new prefix."};
 
     dkv_assert(answer < ARCHIVE_ANSWERS);
     return steps[answer];
@@ -42,8 +46,9 @@ static int conclude_from(struct archive_verdict *v, int status)
 {
     if (status == DKV_OK || status == DKV_PENDING)
         return conclude(v, ARCHIVE_RECOVERABLE, status);
-    return conclude(v, archive_is_unreadable(status) ? ARCHIVE_DAMAGED : ARCHIVE_UNAVAILABLE,
-                    status);
+    if (archive_is_inaccessible(status))
+        return conclude(v, ARCHIVE_INACCESSIBLE, status);
+    return conclude(v, archive_is_unusable(status) ? ARCHIVE_DAMAGED : ARCHIVE_UNAVAILABLE, status);
 }
 
 /* --- claims --- */
@@ -292,7 +297,7 @@ static int inspect_end(struct archive_verdict *v, uint64_t claim, struct dkv_err
     if (status == DKV_OK)
         v->standing.end_term = is_segment ? segment.last_term : base.state.term;
     v->standing.ends_with_copy = archive_nonce_follows(last->nonce, claim);
-    return archive_is_unreadable(status) ? DKV_OK : status;
+    return status == DKV_ENOENT || status == DKV_ECORRUPT ? DKV_OK : status;
 }
 
 int archive_verdict_plan(struct archive_verdict *v, const struct archive_cluster *cluster,
@@ -302,6 +307,7 @@ int archive_verdict_plan(struct archive_verdict *v, const struct archive_cluster
     int status;
 
     begin(v);
+    p->is_for_writer = true;
     status = list(v, cluster, err);
     if (status != DKV_OK)
         return conclude(v, ARCHIVE_UNAVAILABLE, status);
@@ -324,7 +330,10 @@ int archive_verdict_plan(struct archive_verdict *v, const struct archive_cluster
     }
     v->standing.cost += p->base.parts + (p->base.bytes + v->standing.log_bytes) / COST_BYTES;
     place_cursor(v);
-    return conclude_from(v, status);
+    /* A plan reads few objects, so alone it would let a blocked writer go on. */
+    if (conclude_from(v, status) == DKV_OK && v->is_blocked)
+        status = archive_verdict_read(v, err);
+    return status == DKV_PENDING ? DKV_OK : status;
 }
 
 /* --- reading --- */
@@ -434,7 +443,11 @@ int archive_verdict_read(struct archive_verdict *v, struct dkv_error *err)
     } else {
         return DKV_OK;
     }
-    if (archive_is_unusable(status))
+    /* The repair of a corrupted base does not wait for the log before it. */
+    if (archive_is_inaccessible(status) && v->plan.is_for_writer && v->plan.passed.status != DKV_OK)
+        status = dkv_error_set(err, v->plan.passed.status, "%s", v->plan.passed.text);
+    v->is_blocked = archive_is_inaccessible(status) || (v->is_blocked && status != DKV_OK);
+    if (status == DKV_ENOENT || status == DKV_ECORRUPT)
         forget_reads(v);
     return conclude_from(v, status == DKV_OK ? DKV_PENDING : status);
 }

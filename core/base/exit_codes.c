@@ -15,6 +15,7 @@ int exit_code_of(int status)
     case STATUS_EFOREIGN:
         return EXIT_CODE_DATA;
     case DKV_ECORRUPT:
+    case ARCHIVE_EKEY:
         return EXIT_CODE_DAMAGE;
     case DKV_EUNAVAIL:
         return EXIT_CODE_UNAVAILABLE;

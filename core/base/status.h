@@ -49,6 +49,7 @@ enum status_reach {
                                                                                                    \
     /* Stored data cannot be used. */                                                              \
     X(STATUS_EFOREIGN, TO_CALLER)    /* It is of another cluster or node, or a newer version. */   \
+    X(ARCHIVE_EKEY, TO_CALLER)       /* No key of this node decrypts the object. */                \
     X(KV_EELSEWHERE, TO_CALLER)      /* It belongs to another data directory. */                   \
     X(KV_EDAMAGED, TO_CALLER)        /* A stored record is damaged. */                             \
     X(KV_RESTORE_ESOURCE, TO_CALLER) /* The backup that an entry names cannot be read. */          \

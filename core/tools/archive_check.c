@@ -182,7 +182,7 @@ static int try_uploads(struct check *c, struct dkv_error *err)
     if (status == DKV_OK && v.standing.ends_with_copy)
         status = dkv_error_set(err, STATUS_EFOREIGN,
                                "the newest object was written under a claim that this node lacks");
-    if (status != DKV_OK && v.answer != ARCHIVE_UNAVAILABLE)
+    if (status != DKV_OK && v.answer != ARCHIVE_UNAVAILABLE && v.answer != ARCHIVE_INACCESSIBLE)
         (void)snprintf(c->remark, sizeof(c->remark), "%s",
                        v.answer == ARCHIVE_DAMAGED ? DAMAGE_ADVICE : RIVAL_ADVICE);
     archive_verdict_fini(&v);

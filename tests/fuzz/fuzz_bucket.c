@@ -12,6 +12,7 @@
 #include "archive/s3/listing.h"
 #include "archive/s3/session.h"
 #include "base/assert.h"
+#include "base/status.h"
 #include "base/codec.h"
 #include "base/xxh3.h"
 #include "archive/store/envelope.h"
@@ -113,7 +114,8 @@ static void try_frame(struct dkv_slice input)
     if (envelope_open(&keys, NAME, &sealed, &opened, &err) == DKV_OK)
         dkv_assert(opened.len == get_u32(sealed.data + LENGTH_OFFSET));
     else
-        dkv_assert(opened.len == 0 && (err.status == DKV_ECORRUPT || err.status == DKV_ENOTSUP));
+        dkv_assert(opened.len == 0 && (err.status == DKV_ECORRUPT || err.status == DKV_ENOTSUP ||
+                                       err.status == ARCHIVE_EKEY));
     buf_fini(&sealed);
     buf_fini(&opened);
 }

@@ -3,7 +3,7 @@ import os
 import shutil
 from pathlib import Path
 
-from buckets import Archive, dkvctl, expect, flush, new_directory
+from buckets import KEY, OTHER_KEY, Archive, dkvctl, expect, flush, new_directory, replace_file
 from nodes import Cluster, Tap, equal, tests_of, wait_for
 
 DEGRADED, DATA, DAMAGE = 5, 65, 70
@@ -147,6 +147,46 @@ def test_a_pruned_timeline_leaves_no_claim():
         expect(dkvctl(cluster.nodes[0], "archive", "takeover", "--yes"), 0)
     expect(archive.dkvd("--archive-prune", "--yes", "--timeline", first), 0)
     equal([path.name.split("-")[-1] for path in archive.directory.glob("writer/*")], ["takeover"])
+
+
+def test_a_node_without_the_newest_key_uploads_nothing_until_it_has_it():
+    archive = Archive()
+    with one_node(archive) as cluster:
+        node, with_key = cluster.nodes[0], cluster.conf
+        write(node, "old")
+        replace_file(archive["key_file"], f"{OTHER_KEY}\n{KEY}")
+        write(node, "new")
+        node.stop()
+        objects = set(archive.directory.rglob("*"))
+        replace_file(archive["key_file"], KEY)
+        for cluster.conf in archive.conf(key_file="", encrypt="no"), with_key:
+            cluster.start()
+            node.put("later", "value")
+            wait_for(lambda: node.ask("GET", "/node").json()["archive"]["recoverable"] is not None)
+            expect(dkvctl(node, "status"), DEGRADED, "NOT recoverable", "n1 cannot read", "key: ", "present bundle")
+            node.stop()
+            equal(set(archive.directory.rglob("*")), objects)
+        cluster.start()
+        replace_file(archive["key_file"], f"{OTHER_KEY}\n{KEY}")
+        flush(node)
+    assert_recovers(archive, 3)
+    equal(len(list(archive.directory.glob("*/base/*"))), 1)
+
+
+def test_a_corrupted_key_check_is_repaired_also_after_an_old_key_was_dropped():
+    archive, key_check_offset = Archive(), 48
+    with one_node(archive) as cluster:
+        node = cluster.nodes[0]
+        write(node, "old")
+        for keys, pattern in (f"{OTHER_KEY}\n{KEY}", "*/log/*"), (OTHER_KEY, "*/base/*/done"):
+            replace_file(archive["key_file"], keys)
+            write(node, "new")
+            newest = max(archive.directory.glob(pattern))
+            data = bytearray(newest.read_bytes())
+            data[key_check_offset] ^= 1
+            newest.write_bytes(data)
+            flush(node)
+            assert_recovers(archive, 2)
 
 
 tap = Tap()

@@ -73,6 +73,8 @@ static int get(struct archive_store *store, const char *name, struct buf *to, st
     o = bucket_mem_find(b, name, 0);
     if (o == NULL)
         return dkv_error_set(err, DKV_ENOENT, "it is missing");
+    if (o->get_status != DKV_OK)
+        return dkv_error_set(err, o->get_status, "it is inaccessible");
     buf_reset(to);
     buf_add(to, o->bytes.data, o->bytes.len);
     return err->status;

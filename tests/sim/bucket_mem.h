@@ -11,6 +11,7 @@ struct bucket_object {
     char name[ARCHIVE_NAME_MAX];
     struct buf bytes;
     bool is_damaged; /* by a test, so a repeated put differs from it */
+    int get_status;  /* Unless it is DKV_OK, a get fails with it. */
 };
 
 struct bucket_mem {

@@ -162,7 +162,7 @@ static int find_secrets(const struct envelope_keys *keys, const struct header *h
                         struct secrets *secrets_out, struct dkv_error *err)
 {
     if (keys->count == 0)
-        return dkv_error_set(err, DKV_ECORRUPT,
+        return dkv_error_set(err, ARCHIVE_EKEY,
                              "key: the object is encrypted, and archive.key_file is not set");
     for (size_t i = 0; i < keys->count; i++) {
         if (!derive(keys->items[i], h, secrets_out))
@@ -170,7 +170,7 @@ static int find_secrets(const struct envelope_keys *keys, const struct header *h
         if (CRYPTO_memcmp(secrets_out->key_check, h->key_check, KEY_CHECK_BYTES) == 0)
             return DKV_OK;
     }
-    return dkv_error_set(err, DKV_ECORRUPT, "key: no key in archive.key_file decrypts the object");
+    return dkv_error_set(err, ARCHIVE_EKEY, "key: no key in archive.key_file decrypts the object");
 }
 
 static int open_body(const struct envelope_keys *keys, const char *name, const struct header *h,

@@ -25,8 +25,8 @@ struct envelope_keys {
 /* Both replace the content of `to`. */
 int envelope_seal(const struct envelope_keys *keys, const char *name, struct dkv_slice content,
                   struct buf *to, struct dkv_error *err);
-/* Decrypts `sealed` in place.  DKV_ECORRUPT: it is truncated, altered or swapped, or no key fits, and
- * the text says which.  DKV_ENOTSUP: a later version wrote it. */
+/* Decrypts `sealed` in place.  DKV_ECORRUPT: it is truncated, altered or swapped, and the text
+ * says which.  ARCHIVE_EKEY: no key fits.  DKV_ENOTSUP: a later version wrote it. */
 int envelope_open(const struct envelope_keys *keys, const char *name, struct buf *sealed,
                   struct buf *to, struct dkv_error *err);
 

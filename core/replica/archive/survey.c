@@ -1,5 +1,5 @@
 /* A new writer claims the archive, and finds where its timeline ends. It writes nothing to an archive
- * that may be another cluster's. */
+ * that may be another cluster's, or that it cannot read. */
 #include "replica/archive/state.h"
 
 #include "base/log.h"
@@ -188,10 +188,11 @@ static void on_surveyed(struct replica *r, int status)
     w->claim.challenged_us = 0;
     if (!writer__is_active(r) || (q->term != r->term && r->role == RAFT_LEADER)) {
         /* A later writer may have changed what it has found. */
-    } else if (q->verdict.answer == ARCHIVE_UNAVAILABLE) {
+    } else if (q->verdict.answer == ARCHIVE_UNAVAILABLE ||
+               q->verdict.answer == ARCHIVE_INACCESSIBLE) {
         w->claim.challenged_us = prolong_challenge(r, challenged_us);
-        verdict__note(r, ARCHIVE_UNAVAILABLE, w->err.text);
-        writer__fail(r, w->err.text);
+        verdict__note(r, q->verdict.answer, w->err.text);
+        writer__fail(r, q->problem);
     } else if (can_claim(r) && w->claim.term == r->term && !q->verdict.standing.has_claim) {
         w->claim.is_pending = true;
         writer__fail(r, "the archive has lost this cluster's claim");

@@ -96,6 +96,12 @@ void verdict__note(struct replica *r, enum archive_answer answer, const char *pr
                   LOG_STR("err", problem), LOG_STR("next", archive_next_step(answer)), LOG_END);
     q->answer = answer;
     (void)snprintf(q->problem, sizeof(q->problem), "%s", is_no ? problem : "");
+    /* Its key may be retired, so the node writes nothing until a survey has read the object. */
+    if (answer == ARCHIVE_INACCESSIBLE) {
+        r->archive->writer.term = 0;
+        (void)snprintf(q->problem, sizeof(q->problem), "%s cannot read it: %s",
+                       replica__name_of(r, r->config.self), problem);
+    }
     q->due_us = 0;
     if (is_no)
         q->due_us = r->now_us + (SECONDS(1) << q->failures);
@@ -121,14 +127,12 @@ static void on_writer_answered(struct replica *r, int status)
     struct archive_inquiry *q = &r->archive->inquiry;
     const struct archive_verdict *v = &q->verdict;
     struct archive_writer *w = &r->archive->writer;
-    /* Without the right to read, no new base would help. */
-    bool is_refused = !archive_is_unusable(status) && w->base.phase == BASE_VERIFYING;
 
-    if (v->answer == ARCHIVE_UNAVAILABLE || (v->answer == ARCHIVE_DAMAGED && is_refused)) {
+    if (v->answer == ARCHIVE_UNAVAILABLE || v->answer == ARCHIVE_INACCESSIBLE) {
         /* A cluster that was cut off may have been replaced on purpose. */
         w->claim.held_term = 0;
         r->archive->failures++;
-        verdict__note(r, ARCHIVE_UNAVAILABLE, w->err.text);
+        verdict__note(r, v->answer, w->err.text);
     } else if (v->answer == ARCHIVE_CONTESTED || survey__finds_other_history(r) ||
                ((!v->standing.has_claim || v->standing.is_challenged) && !replica__is_full(r))) {
         w->term = 0;
