@@ -98,7 +98,7 @@ static void print_objects(const json_t *folders)
         print_and_reset(&line);
     }
     puts("A recovery may need them. To replace them, give archive.url a new prefix, and restart\n"
-         "the nodes one by one. When \"dkvctl archive flush\" succeeds, delete the old prefix.");
+         "the nodes one by one. When \"dkvctl archive flush\" succeeds, delete the old objects.");
 }
 
 void copies_print(const json_t *purge)
@@ -108,5 +108,5 @@ void copies_print(const json_t *purge)
     if (json_array_size(json_object_get(purge, "archive")) > 0)
         print_objects(json_object_get(purge, "archive"));
     puts("\nAlso replace older backups that you keep elsewhere, and erase the data of former "
-         "members.");
+         "members.\nA purge does not reach a Redis that a member has used before; erase its keys.");
 }

@@ -2,11 +2,13 @@
 # needs: plugin:lmdb
 import os
 import random
+import re
 import shutil
 import subprocess
 from pathlib import Path
 
 from nodes import Cluster, PATIENCE_S, Tap, equal, tests_of, wait_for
+from purge import ctl
 
 SHORT_LOG = "[snapshot]\nlog_size = 256KiB\nkeep_size = 0\n"
 rng = random.Random(1)
@@ -151,6 +153,29 @@ def test_the_old_copy_is_needed_until_a_volatile_backend_has_a_snapshot():
         shutil.rmtree(obstacle)
         cluster.change("memory")
         cluster.await_log("storage.old_copy")
+
+
+def purge_as_advised(cluster, *expected):
+    """Each purge fails until it has named all these paths, and it names no other."""
+    left = set(expected)
+    while left:
+        named = set(re.findall(re.escape(cluster.directory) + r"\S*", ctl(cluster, "purge", "--yes", code=1)))
+        assert named and named <= left, named
+        left -= named
+        for path in named:
+            (shutil.rmtree if os.path.isdir(path) else os.remove)(path)
+    assert "All members have purged" in ctl(cluster, "purge", "--yes")
+
+
+def test_a_purge_names_only_the_files_of_former_backends():
+    with Moving() as cluster:
+        first, volume = cluster.node.path + "/store/lmdb", cluster.directory + "/volume"
+        cluster.change("lmdb", lmdb_at(volume))
+        cluster.await_log(f"lmdb at {first}/data.mdb")
+        os.mkdir(volume + "/backup")
+        shutil.copy(volume + "/data.mdb", volume + "/damaged.mdb")
+        cluster.change("lmdb", lmdb_at(first + "/inside"))
+        purge_as_advised(cluster, first + "/data.mdb", volume + "/data.mdb", volume + "/damaged.mdb")
 
 
 def main(namespace):

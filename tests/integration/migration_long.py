@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 from unittest import mock
 
-from migration import Moving, lmdb_at, main, rng
+from migration import Moving, lmdb_at, main, purge_as_advised, rng
 from nodes import WORK, Cluster, equal, note, wait_for
 from purge import ctl
 
@@ -219,7 +219,8 @@ def test_a_moved_database_and_two_names_for_it():
             cluster.change("lmdb", lmdb_at(path))
             cluster.write()
             equal("storage.copying" in cluster.log(), path.endswith("inside"))
-            assert "storage.old_copy" not in cluster.log()
+            equal("storage.old_copy" in cluster.log(), path.endswith("inside"))
+        assert f"lmdb at {moved}-link/data.mdb" in cluster.log()
 
 
 def test_a_copied_directory_uses_its_own_files_and_refuses_the_writes_of_the_other():
@@ -293,6 +294,50 @@ def test_redis_under_another_name_and_on_another_server():
             for text in cluster.fails(70, "memory"), cluster.check_config(78):
                 assert "the data is in redis at server " + second in text, text
             cluster.change("redis", redis_at(second))
+
+
+def cache_over(plugin, path):
+    return f'[storage "cache"]\nwraps = {plugin}\n[storage "{plugin}"]\npath = {path}\n'
+
+
+def data_in(volume):
+    return [str(path) for pattern in ("data.mdb", "db.*") for path in Path(volume).glob(pattern)]
+
+
+def test_a_purge_finds_a_former_backend_around_the_present_one_also_without_a_record():
+    for plugin, is_recorded in itertools.product(DURABLE, (True, False)):
+        cluster = Moving(1, "cache")
+        volume = cluster.directory + "/volume"
+        cluster.sections = cache_over(plugin, volume)
+        with cluster:
+            old = data_in(volume)
+            cluster.change("lmdb", lmdb_at(volume + "/inside" if plugin == "lmdb" else volume))
+            cluster.await_log("storage.old_copy")
+            if not is_recorded:
+                os.remove(cluster.node.path + "/STORAGE")
+            cluster.change("lmdb", cluster.sections)
+            purge_as_advised(cluster, *old)
+
+
+def test_a_purge_leaves_a_former_path_to_the_node_that_has_it_now():
+    for plugin in DURABLE:
+        volume = tempfile.mkdtemp(dir=WORK)
+        with Moving(1, "cache", cache_over(plugin, volume)) as cluster:
+            cluster.change("lmdb")
+            shutil.rmtree(volume)
+            with Moving(1, "cache", cache_over(plugin, volume)):
+                purge_as_advised(cluster)
+
+
+def test_a_purge_finds_a_former_backend_whose_record_was_set_aside():
+    cluster = Moving()
+    cluster.sections = lmdb_at(cluster.directory + "/volume")
+    with cluster:
+        cluster.change("lmdb")
+        cluster.await_log("storage.old_copy")
+        os.renames(cluster.node.path + "/STORAGE", cluster.node.path + "/removed/STORAGE")
+        cluster.change("lmdb")
+        purge_as_advised(cluster, cluster.directory + "/volume/data.mdb")
 
 
 def test_a_purge_waits_for_the_old_copy_outside_the_data_directory():

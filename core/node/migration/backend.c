@@ -2,18 +2,23 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/buf_text.h"
+#include "base/error.h"
 #include "base/mem.h"
 #include "base/name.h"
 #include "base/redact.h"
 #include "conf/scratch.h"
 #include "datadir/mount.h"
 
-enum { SECTION_NAME_MAX = 64 };
+enum { SECTION_NAME_MAX = 64, NAMES_LENGTH_MAX = 160 };
 
 static const char *data_dir_of(const struct conf *conf)
 {
@@ -43,25 +48,7 @@ char *backend_label(const char *data_dir, const struct backend *backend,
     return label_out;
 }
 
-bool backend_is_gone(const char *data_dir, const struct backend *backend)
-{
-    const struct dirent *entry;
-    char path[PATH_MAX];
-    bool is_empty = true;
-    DIR *dir;
-
-    if (!backend_has_folder(backend))
-        return false;
-    dir = opendir(backend_folder(data_dir, backend, path));
-    if (dir == NULL)
-        return errno == ENOENT || errno == ENOTDIR;
-    while (is_empty && (entry = readdir(dir)) != NULL)
-        is_empty = entry->d_name[0] == '.' || strcmp(entry->d_name, "lost+found") == 0;
-    (void)closedir(dir);
-    return is_empty;
-}
-
-static bool is_same_file(const char *path, const char *other_path)
+bool backend_is_same_path(const char *path, const char *other_path)
 {
     struct stat one, other;
 
@@ -69,16 +56,17 @@ static bool is_same_file(const char *path, const char *other_path)
            one.st_ino == other.st_ino;
 }
 
-bool backend_contains(const char *data_dir, const struct backend *backend, const char *path)
+bool backend_folder_holds(const char *folder, const char *const *paths)
 {
-    char folder[PATH_MAX], above[PATH_MAX];
+    char above[PATH_MAX];
 
-    if (!backend_has_folder(backend) || realpath(path, above) == NULL)
-        return false;
-    (void)backend_folder(data_dir, backend, folder);
-    for (char *slash; (slash = strrchr(above, '/')) != NULL; *slash = '\0') {
-        if (is_same_file(folder, above))
-            return true;
+    for (; *paths != NULL; paths++) {
+        if (realpath(*paths, above) == NULL)
+            continue;
+        for (char *slash; (slash = strrchr(above, '/')) != NULL; *slash = '\0') {
+            if (backend_is_same_path(folder, above))
+                return true;
+        }
     }
     return false;
 }
@@ -90,8 +78,8 @@ bool backend_is_same(const char *data_dir, const struct backend *a, const struct
     if (strcmp(a->plugin, b->plugin) != 0)
         return false;
     return strcmp(a->location, b->location) == 0 ||
-           (backend_has_folder(a) &&
-            is_same_file(backend_folder(data_dir, a, one), backend_folder(data_dir, b, other)));
+           (backend_has_folder(a) && backend_is_same_path(backend_folder(data_dir, a, one),
+                                                          backend_folder(data_dir, b, other)));
 }
 
 struct backend *backend_find(const char *data_dir, struct backend_list *list,
@@ -108,6 +96,99 @@ void backend_add(const char *data_dir, struct backend_list *list, const struct b
 {
     if (list->count < BACKENDS_MAX && backend_find(data_dir, list, backend) == NULL)
         list->at[list->count++] = *backend;
+}
+
+/* --- files, which must be known also when their plugin is no longer installed --- */
+
+static const struct layout {
+    const char *plugin;
+    const char *marker; /* Every store has this file, which holds no values. */
+    const char *patterns[4];
+} LAYOUTS[] = {
+    {.plugin = "lmdb", .marker = "dkv.lock", .patterns = {"data.mdb*", "damaged.mdb", "rewrite"}},
+    {.plugin = "rocksdb", .marker = "reserve", .patterns = {"db.*[0-9]", "new", "damaged"}},
+    {.plugin = NULL, .marker = "", .patterns = {"[!.]*"}}};
+
+static const struct layout *layout_of(const struct backend *backend)
+{
+    const struct layout *layout = LAYOUTS;
+
+    while (layout->plugin != NULL && strcmp(layout->plugin, backend->plugin) != 0)
+        layout++;
+    return layout;
+}
+
+bool backend_has_known_files(const struct backend *backend)
+{
+    return layout_of(backend)->plugin != NULL;
+}
+
+/* Another node may have been given the path. lmdb locks its marker, and rocksdb the directory. */
+static bool is_open(const struct backend *backend, int dir_fd)
+{
+    struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    int fd = openat(dir_fd, layout_of(backend)->marker, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    bool is_locked;
+
+    if (fd < 0)
+        return false;
+    is_locked = strcmp(backend->plugin, "lmdb") == 0
+                    ? fcntl(fd, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK
+                    : flock(dir_fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+    (void)close(fd);
+    return is_locked;
+}
+
+int backend_list_files(const char *data_dir, const struct backend *backend,
+                       const char *const *needed, char names_out[PATH_MAX])
+{
+    char folder[PATH_MAX], path[PATH_MAX];
+    DIR *dir = opendir(backend_folder(data_dir, backend, folder));
+    int used = 0;
+
+    if (dir == NULL)
+        return errno == ENOTDIR ? DKV_ENOENT : status_from_errno(errno);
+    for (const struct dirent *entry; (entry = readdir(dir)) != NULL;) {
+        const char *const *pattern = layout_of(backend)->patterns;
+        int len = snprintf(path, sizeof(path), "%s/%s", folder, entry->d_name);
+
+        while (*pattern != NULL && fnmatch(*pattern, entry->d_name, 0) != 0)
+            pattern++;
+        if (*pattern == NULL || strcmp(entry->d_name, "lost+found") == 0 ||
+            (needed != NULL && backend_folder_holds(path, needed)))
+            continue;
+        if (used == 0 || used + len < NAMES_LENGTH_MAX)
+            used += snprintf(names_out + used, (size_t)(PATH_MAX - used), "%s%s",
+                             used == 0 ? "" : " and ", path);
+    }
+    if (needed != NULL && is_open(backend, dirfd(dir)))
+        used = 0;
+    (void)closedir(dir);
+    return used > 0 ? DKV_OK : DKV_ENOENT;
+}
+
+bool backend_is_gone(const char *data_dir, const struct backend *backend)
+{
+    return backend_has_folder(backend) &&
+           backend_list_files(data_dir, backend, NULL, (char[PATH_MAX]){0}) == DKV_ENOENT;
+}
+
+void backend_discover_above(const char *data_dir, const char *path, struct backend_list *list)
+{
+    struct backend found = {.folder_option = "path"};
+    char marker[PATH_MAX];
+
+    _Static_assert(sizeof(found.location) >= PATH_MAX, "every path fits");
+    if (realpath(path, found.location) == NULL)
+        return;
+    for (char *slash; (slash = strrchr(found.location, '/')) != NULL; *slash = '\0') {
+        for (const struct layout *l = LAYOUTS; l->plugin != NULL; l++) {
+            (void)snprintf(found.plugin, sizeof(found.plugin), "%s", l->plugin);
+            if (snprintf(marker, sizeof(marker), "%s/%s", found.location, l->marker) < PATH_MAX &&
+                access(marker, W_OK) == 0)
+                backend_add(data_dir, list, &found);
+        }
+    }
 }
 
 /* --- from the configuration --- */

@@ -27,10 +27,19 @@ static inline bool backend_has_folder(const struct backend *backend)
 char *backend_folder(const char *data_dir, const struct backend *backend, char path_out[PATH_MAX]);
 char *backend_label(const char *data_dir, const struct backend *backend,
                     char label_out[BACKEND_LABEL_SIZE]);
-/* Whether it has a directory, and that is missing or empty. */
+/* Gives the paths of its files with values, as many as fit a message; DKV_ENOENT if there is none.
+ * With `needed`, it leaves out what holds one of those paths, and the files of an open store. */
+int backend_list_files(const char *data_dir, const struct backend *backend,
+                       const char *const *needed, char names_out[PATH_MAX]);
+/* Whether it has a directory, and no such file. */
 bool backend_is_gone(const char *data_dir, const struct backend *backend);
-/* Whether removing its directory would remove `path`. */
-bool backend_contains(const char *data_dir, const struct backend *backend, const char *path);
+/* Of a third-party plugin, every file in the directory counts. */
+bool backend_has_known_files(const struct backend *backend);
+/* Adds the stores in `path` and in the directories above it, which release 0.6 has not recorded. */
+void backend_discover_above(const char *data_dir, const char *path, struct backend_list *list);
+/* Whether removing `folder` would remove one of the paths, which end with NULL. */
+bool backend_folder_holds(const char *folder, const char *const *paths);
+bool backend_is_same_path(const char *path, const char *other_path);
 /* Two names of a directory are the same. Those of a server are not. */
 bool backend_is_same(const char *data_dir, const struct backend *a, const struct backend *b);
 

@@ -9,6 +9,7 @@
 #include "base/error.h"
 #include "base/mem.h"
 #include "conf/conf.h"
+#include "datadir/removal.h"
 
 /* --- before the start --- */
 
@@ -72,7 +73,7 @@ static void load_source(struct migration *m, struct conf *conf, size_t i)
         return;
     /* A plugin would create what is missing, perhaps under a mount point. */
     if (backend_is_gone(m->data_dir, backend)) {
-        (void)dkv_error_set(&source->err, DKV_ENOENT, "its directory is missing or empty");
+        (void)dkv_error_set(&source->err, DKV_ENOENT, "its files are missing");
     } else if (backend_has_folder(backend) &&
                access(backend_folder(m->data_dir, backend, path), R_OK | W_OK | X_OK) != 0) {
         (void)dkv_error_set(&source->err, DKV_EPERM, "%s", strerror(errno));
@@ -89,7 +90,11 @@ int migration_open(struct conf *conf, const struct identity *identity,
     struct migration *m = xcalloc(1, sizeof(*m));
     int status = backend_describe(conf, conf_settings(conf)->storage.plugin, &m->target, err);
 
-    m->data_dir = conf_settings(conf)->node.data_dir;
+    m->needed[0] = m->data_dir = conf_settings(conf)->node.data_dir;
+    m->needed[1] = backend_folder(m->data_dir, &m->target, m->target_folder);
+    m->needed[2] = conf_settings(conf)->backup.dir;
+    if (strncmp(conf_settings(conf)->archive.url, "file://", strlen("file://")) == 0)
+        m->needed[3] = conf_settings(conf)->archive.url + strlen("file://");
     m->home.directory = identity->dir.incarnation;
     memcpy(m->home.cluster_id, identity->dir.cluster_id, sizeof(m->home.cluster_id));
     if (status == DKV_OK)
@@ -124,6 +129,7 @@ void migration_close(struct migration **migration)
         conf_free(&m->sources[i].conf);
     }
     wal_recovery_fini(&m->log);
+    buf_fini(&m->old_copies);
     if (m->fs != NULL)
         m->fs->ops->free(m->fs);
     free(m);
@@ -229,13 +235,6 @@ void migration_check(struct conf *conf, const struct identity *identity)
 
 /* --- once the target is open --- */
 
-static void log_old_copy(const char *label)
-{
-    log_info("storage", "storage.old_copy",
-             "this node no longer needs the copy in its former backend; you can remove it",
-             LOG_STR("old", label), LOG_END);
-}
-
 static int write_file(struct state_file *file, struct fs *fs)
 {
     return storage_file_write(fs, &container_of(file, struct migration, file)->known);
@@ -244,28 +243,59 @@ static int write_file(struct state_file *file, struct fs *fs)
 static void on_written(struct state_file *file)
 {
     const struct migration *m = container_of(file, struct migration, file);
+    const char *old = (const char *)m->old_copies.data;
     char label[BACKEND_LABEL_SIZE];
 
     if (m->is_needed)
         log_info("storage", "storage.changed", "the configured backend has this node's data now",
                  LOG_STR("storage", backend_label(m->data_dir, &m->target, label)), LOG_END);
-    if (m->old_server[0] != '\0')
-        log_old_copy(m->old_server);
-    for (size_t i = 1; i < m->known.count; i++)
-        log_old_copy(backend_label(m->data_dir, &m->known.at[i], label));
+    for (size_t at = 0; at < m->old_copies.len; at += strlen(old + at) + 1)
+        log_info("storage", "storage.old_copy",
+                 "this node no longer needs its former backend; you can remove that one's data",
+                 LOG_STR("old", old + at), LOG_END);
 }
 
-static bool is_removable(const struct migration *m, const struct backend *old)
+static void note_old_copy(struct migration *m, struct backend *old, struct backend_list *kept)
+{
+    char path[PATH_MAX], names[PATH_MAX];
+    int status;
+
+    old->has_data = false;
+    if (old->location[0] == '\0' || backend_find(m->data_dir, kept, old) != NULL)
+        return;
+    if (!backend_has_folder(old)) {
+        /* A server that had the data already may be the old one under another name. */
+        if (m->was_empty || m->has_copied || strcmp(old->plugin, m->target.plugin) != 0)
+            buf_addf(&m->old_copies, "%s at %s%c", old->plugin, old->location, 0);
+        return;
+    }
+    (void)backend_folder(m->data_dir, old, path);
+    status = backend_list_files(m->data_dir, old, m->needed, names);
+    if (status == DKV_OK && backend_has_known_files(old))
+        buf_addf(&m->old_copies, "%s at %s%c", old->plugin, names, 0);
+    else if (backend_is_same_path(path, m->data_dir) ||
+             backend_is_same_path(path, m->target_folder))
+        return; /* Unknown files cannot be told from those that the node uses. */
+    else if (status == DKV_OK)
+        buf_addf(&m->old_copies, "the files of %s at %s%c", old->plugin, path, 0);
+    /* A purge would wait for a directory in store/ that is no longer recorded. */
+    if (status != DKV_ENOENT || (old->location[0] != '/' && access(path, F_OK) == 0))
+        backend_add(m->data_dir, kept, old);
+}
+
+/* A node that has joined again has set its record aside, but not the copies outside store/. */
+static void note_copies_before_removal(struct migration *m, struct backend_list *kept)
 {
     char path[PATH_MAX];
+    struct fs *fs;
 
-    if (old->location[0] == '\0' || is_target(m, old) || backend_is_gone(m->data_dir, old))
-        return false;
-    /* A server that had the data already may be the old one under another name. */
-    if (!backend_has_folder(old))
-        return m->was_empty || m->has_copied || strcmp(old->plugin, m->target.plugin) != 0;
-    return !backend_contains(m->data_dir, old, m->data_dir) &&
-           !backend_contains(m->data_dir, old, backend_folder(m->data_dir, &m->target, path));
+    (void)snprintf(path, sizeof(path), "%s/" REMOVAL_FOLDER, m->data_dir);
+    if (m->recorded_count > 0 || fs_posix_open(path, &fs, &(struct dkv_error){0}) != DKV_OK)
+        return;
+    storage_file_read(fs, &m->known);
+    fs->ops->free(fs);
+    for (size_t i = 0; i < m->known.count; i++)
+        note_old_copy(m, &m->known.at[i], kept);
 }
 
 void migration_finish(struct migration *migration, const struct dkv_store *target)
@@ -275,18 +305,13 @@ void migration_finish(struct migration *migration, const struct dkv_store *targe
 
     m->target.is_durable = (target->caps & DKV_CAP_DURABLE) != 0;
     m->target.has_data = true;
+    buf_reset(&m->old_copies);
     backend_add(m->data_dir, kept, &m->target);
     for (size_t i = 0; i < m->known.count; i++) {
-        struct backend *old = &m->known.at[i];
-
-        old->has_data = false;
-        if (!migration__is_own(m, i) || !is_removable(m, old))
-            continue;
-        if (backend_has_folder(old))
-            backend_add(m->data_dir, kept, old);
-        else
-            (void)backend_label(m->data_dir, old, m->old_server);
+        if (migration__is_own(m, i))
+            note_old_copy(m, &m->known.at[i], kept);
     }
+    note_copies_before_removal(m, kept);
     memcpy(m->known.at, kept->at, kept->count * sizeof(kept->at[0]));
     m->known.count = kept->count;
     free(kept);
@@ -303,12 +328,39 @@ void migration_record(struct migration *migration, struct env *env)
 int migration_check_old_copies(const struct migration *migration, struct dkv_error *err)
 {
     const struct migration *m = migration;
+    char path[PATH_MAX], names[PATH_MAX];
+    struct backend_list *all = xmalloc(sizeof(*all));
+    int status = DKV_ENOENT;
+
+    *all = m->known;
+    backend_discover_above(m->data_dir, m->data_dir, all);
+    for (size_t i = 0; status == DKV_ENOENT && i < all->count; i++) {
+        const struct backend *b = &all->at[i];
+
+        backend_discover_above(m->data_dir, backend_folder(m->data_dir, b, path), all);
+        if (!is_target(m, b))
+            status = backend_list_files(m->data_dir, b, m->needed, names);
+        if (status == DKV_OK && !backend_has_known_files(b))
+            (void)dkv_error_set(err, STATUS_EFOREIGN, "%s", names);
+        else if (status == DKV_OK)
+            (void)dkv_error_set(err, DKV_EINVAL,
+                                "%s may hold old values; remove that, unless another node needs it",
+                                names);
+        else if (status != DKV_ENOENT)
+            (void)dkv_error_set(err, status, "list %s: %s", path, status_text(status));
+    }
+    free(all);
+    return status == DKV_ENOENT ? DKV_OK : err->status;
+}
+
+bool migration_knows_folder(const struct migration *migration, const char *folder)
+{
+    const struct migration *m = migration;
     char path[PATH_MAX];
 
     for (size_t i = 1; i < m->known.count; i++) {
-        if (!backend_is_gone(m->data_dir, &m->known.at[i]))
-            return dkv_error_set(err, STATUS_EFOREIGN, "%s",
-                                 backend_folder(m->data_dir, &m->known.at[i], path));
+        if (backend_is_same_path(folder, backend_folder(m->data_dir, &m->known.at[i], path)))
+            return true;
     }
-    return DKV_OK;
+    return backend_folder_holds(folder, m->needed);
 }

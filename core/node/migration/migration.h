@@ -36,8 +36,10 @@ void migration_finish(struct migration *migration, const struct dkv_store *targe
 /* Then call this in each turn in which a start would need no other backend. It writes STORAGE,
  * and logs which copies can go. */
 void migration_record(struct migration *migration, struct env *env);
-/* For a purge, on any thread: STATUS_EFOREIGN, with the path, while an old copy has files. */
+/* For a purge, on any thread: fails, and names them, while an old copy has files. */
 int migration_check_old_copies(const struct migration *migration, struct dkv_error *err);
+/* Whether that check covers this directory, or the node needs something in it. */
+bool migration_knows_folder(const struct migration *migration, const char *folder);
 
 /* For --check-config: adds to conf what the next start would do, or why it would fail. */
 void migration_check(struct conf *conf, const struct identity *identity);

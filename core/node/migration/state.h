@@ -24,6 +24,8 @@ struct migration {
     struct fs *fs; /* Its own, because a stuck plugin outlives the node's. */
     struct kv_home home;
     struct backend target;
+    char target_folder[PATH_MAX];
+    const char *needed[5];     /* No advice may remove these directories. NULL ends them. */
     struct backend_list known; /* After migration_finish, the target is the first. */
     size_t recorded_count;     /* Those after it were discovered. */
     bool is_needed;
@@ -42,7 +44,7 @@ struct migration {
     _Atomic uint64_t keys_done, keys_total;
     atomic_bool is_cancelled;
 
-    char old_server[BACKEND_LABEL_SIZE]; /* A copy without a directory that can go, or empty. */
+    struct buf old_copies; /* What can be removed, each with its NUL. */
     struct state_file file;
 };
 

@@ -43,6 +43,12 @@ void node__find_store_dir(struct node *n)
 
 static enum file_fate fate_of(const void *ctx, const char *name)
 {
+    const struct node *n = ctx;
+    char path[PATH_MAX];
+
+    (void)snprintf(path, sizeof(path), "%s/store/%s", n->settings->node.data_dir, name);
+    if (n->migration != NULL && migration_knows_folder(n->migration, path))
+        return FILE_KEEP;
     return is_in_use(ctx, name) || is_in_use(ctx, ".") ? FILE_KEEP : FILE_REPORT;
 }
 
@@ -54,8 +60,7 @@ int node__check_unused_storages(void *ctx, struct dkv_error *err)
     if (status != DKV_OK)
         return dkv_error_set(err, status, "delete " REMOVAL_FOLDER "/ in its data directory: %s",
                              status_text(status));
-    status = file_sweep(n->env->fs, "store", fate_of, n, err);
-    if (status == DKV_OK && n->migration != NULL)
+    if (n->migration != NULL)
         status = migration_check_old_copies(n->migration, err);
-    return status;
+    return status == DKV_OK ? file_sweep(n->env->fs, "store", fate_of, n, err) : status;
 }

@@ -12,6 +12,8 @@
 #include "replica/snapshot/folder.h"
 
 #define RECORD_ENDING ".purged"
+/* What the node does not know may be somebody's only copy. */
+#define MOVE_ADVICE "move it elsewhere, and delete what you do not need"
 
 static uint64_t number_of(const char *name)
 {
@@ -84,7 +86,7 @@ void purge__remove_files(struct replica_job *job)
         status = file_sweep(r->env->fs, BACKUP_DEFAULT_DIR, fate_in_backups, p, err);
     if (status == DKV_OK && r->config.history_disk != NULL)
         status = history_disk_purge(r->config.history_disk, p->revision, err);
-    end_job(&p->files, status, "remove it");
+    end_job(&p->files, status, MOVE_ADVICE);
 }
 
 static int create_record(struct fs *fs, uint64_t revision, struct dkv_error *err)
@@ -119,5 +121,5 @@ void purge__write_record(struct replica_job *job)
         status = r->config.ops->check_unused_storages(r->config.ctx, err);
     if (status == DKV_OK)
         status = create_record(r->env->fs, p->revision, err);
-    end_job(&p->files, status, "the node does not use it, so remove it");
+    end_job(&p->files, status, MOVE_ADVICE);
 }

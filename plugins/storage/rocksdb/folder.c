@@ -300,7 +300,8 @@ static int check_entry(const struct folder *folder, const char *name, struct dkv
         return DKV_OK;
     if (number != 0 || number_of(name, MARKER_PREFIX) != 0)
         return DKV_PENDING;
-    return status_set(err, DKV_EINVAL, "%s/%s may hold old values; remove it", folder->path, name);
+    return status_set(err, DKV_EINVAL, "%s/%s may hold old values; move it elsewhere", folder->path,
+                      name);
 }
 
 int folder_purge(const struct folder *folder, struct dkv_error *err)
