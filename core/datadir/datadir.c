@@ -138,13 +138,13 @@ int datadir_check(const char *path, bool allow_any_fs, struct dkv_error *err)
 {
     char *copy = xstrdup(path);
     const char *parent = dirname(copy);
-    bool is_there = access(path, F_OK) == 0;
     struct stat st;
+    bool is_there = lstat(path, &st) == 0;
     int status = DKV_OK;
 
     if (is_there)
         status = check_directory(path, &st, err);
-    else if (access(parent, W_OK | X_OK) != 0)
+    else if (errno != ENOENT || access(parent, W_OK | X_OK) != 0)
         status = tell_not_made(path, errno, err);
     if (status == DKV_OK)
         status = check_fs(is_there ? path : parent, allow_any_fs, err);
@@ -334,16 +334,17 @@ int datadir_open(const char *path, bool allow_any_fs, struct datadir_identity *i
                  struct datadir **dir_out, struct dkv_error *err)
 {
     struct datadir *dir;
+    struct dkv_error why = {0};
     /* A directory that would be refused is not created. */
-    int status = access(path, F_OK) != 0 && errno == ENOENT ? datadir_check(path, allow_any_fs, err)
-                                                            : DKV_OK;
+    int status = datadir_check(path, allow_any_fs, err);
 
     if (status == DKV_OK)
         status = make_directory(path, err);
-    if (status == DKV_OK)
-        status = check_fs(path, allow_any_fs, err);
     if (status != DKV_OK)
         return status;
+    if (fs_kind_check_local(path, &why) != DKV_OK)
+        log_warn("node", "node.filesystem", "the data directory may be unsafe",
+                 LOG_STR("path", path), LOG_STR("err", why.text), LOG_END);
     dir = xcalloc(1, sizeof(*dir));
     dir->path = xstrdup(path);
     status = open_files(dir, identity, err);
