@@ -56,7 +56,7 @@ static int load_whole(const struct cmdline *cmdline, struct conf **conf_out)
     (void)first_token_read(*conf_out, &hash);
     jwt_file_check(*conf_out);
     if (code == EXIT_CODE_OK && cmdline->action == CMDLINE_CHECK_CONFIG)
-        check_config_places(*conf_out); /* a start finds out by itself */
+        check_config_places(*conf_out, stdout); /* a start finds out by itself */
     if (status == DKV_EPERM)
         return EXIT_CODE_PERMISSION;
     return conf_failed(*conf_out) ? EXIT_CODE_CONFIG : EXIT_CODE_OK;
@@ -75,8 +75,6 @@ static int check_config(const struct cmdline *cmdline)
     int code = load_whole(cmdline, &conf);
 
     conf_report(conf, stderr);
-    if (code == EXIT_CODE_OK)
-        puts("dkvd: the configuration is good");
     conf_free(&conf);
     return code == EXIT_CODE_OK ? EXIT_CODE_OK : EXIT_CODE_CONFIG;
 }

@@ -133,6 +133,7 @@ int address_resolve(const struct address *address, bool only_numeric, struct add
 struct wish {
     const char *text; /* as configured, for errors */
     bool share_port;
+    bool only_binds;
     bool both_families;
     bool is_early; /* the machine need not have the address */
 };
@@ -153,7 +154,7 @@ static int open_listener(const struct sockaddr *sa, const struct wish *wish)
     if (sa->sa_family == AF_INET6)
         (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, wish->both_families ? &off : &on,
                          sizeof(on));
-    if (bind(fd, sa, length_of(sa)) == 0 && listen(fd, SOMAXCONN) == 0)
+    if (bind(fd, sa, length_of(sa)) == 0 && (wish->only_binds || listen(fd, SOMAXCONN) == 0))
         return fd;
     error = errno;
     close(fd);
@@ -242,10 +243,10 @@ static int listen_on_each(const struct addrinfo *list, const struct wish *wish,
     return DKV_OK;
 }
 
-int address_listen(const char *text, bool share_port, struct address_sockets *sockets_out,
-                   struct dkv_error *err)
+static int open_sockets(struct wish wish, struct address_sockets *sockets_out,
+                        struct dkv_error *err)
 {
-    struct wish wish = {.text = text, .share_port = share_port};
+    const char *text = wish.text;
     struct addrinfo *list = NULL;
     struct address address;
     const char *wrong = address_parse(text, &address);
@@ -267,6 +268,21 @@ int address_listen(const char *text, bool share_port, struct address_sockets *so
             status = explain(&wish, list->ai_addr, EADDRNOTAVAIL, err);
     }
     freeaddrinfo(list);
+    return status;
+}
+
+int address_listen(const char *text, bool share_port, struct address_sockets *sockets_out,
+                   struct dkv_error *err)
+{
+    return open_sockets((struct wish){.text = text, .share_port = share_port}, sockets_out, err);
+}
+
+int address_probe(const char *text, struct dkv_error *err)
+{
+    struct address_sockets sockets;
+    int status = open_sockets((struct wish){.text = text, .only_binds = true}, &sockets, err);
+
+    address_sockets_close(&sockets);
     return status;
 }
 

@@ -61,6 +61,8 @@ struct address_sockets {
  * and err says by whom; DKV_ENOENT: the name cannot be resolved (now); DKV_EPERM; DKV_EINVAL. */
 int address_listen(const char *text, bool share_port, struct address_sockets *sockets_out,
                    struct dkv_error *err);
+/* Fails as address_listen would. It only binds, which keeps no other dkvd from listening. */
+int address_probe(const char *text, struct dkv_error *err);
 void address_sockets_close(struct address_sockets *sockets);
 
 #endif

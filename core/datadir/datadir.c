@@ -205,23 +205,18 @@ static int unreadable(const char *path, const char *file, int status, struct dkv
                          path, file, status_text(status));
 }
 
-static int check_identity(struct fs *fs, const char *path, struct datadir_identity *wanted,
-                          struct dkv_error *err)
+static int check_identity(const struct datadir_identity *found, const char *path,
+                          struct datadir_identity *wanted, struct dkv_error *err)
 {
-    struct datadir_identity found;
-    int status = datadir_read_identity(fs, &found);
-
-    if (status != DKV_OK)
-        return unreadable(path, "NODE", status, err);
-    if (strcmp(found.node_name, wanted->node_name) != 0 ||
-        strcmp(found.cluster_name, wanted->cluster_name) != 0)
+    if (strcmp(found->node_name, wanted->node_name) != 0 ||
+        strcmp(found->cluster_name, wanted->cluster_name) != 0)
         return dkv_error_set(
             err, STATUS_EFOREIGN,
             "data directory %s belongs to node %s of cluster %s, but the configuration "
             "says node %s of cluster %s; correct node.name, cluster.name or "
             "node.data_dir",
-            path, found.node_name, found.cluster_name, wanted->node_name, wanted->cluster_name);
-    *wanted = found;
+            path, found->node_name, found->cluster_name, wanted->node_name, wanted->cluster_name);
+    *wanted = *found;
     return DKV_OK;
 }
 
@@ -249,15 +244,16 @@ static bool is_known_format(const char *format)
     return strcmp(format, FORMAT_TEXT) == 0 || strcmp(format, "dkv data 2\n") == 0;
 }
 
-int datadir_identify(struct fs *fs, const char *path, struct datadir_identity *identity,
+/* DKV_ENOENT, without a text: the directory was never used. */
+static int read_used(struct fs *fs, const char *path, struct datadir_identity *identity_out,
                      struct dkv_error *err)
 {
     char format[64];
     int status = datadir__read_text(fs, "FORMAT", format, sizeof(format));
 
-    if (status == DKV_OK && is_known_format(format))
-        return check_identity(fs, path, identity, err);
-    if (status == DKV_OK) {
+    if (status != DKV_OK)
+        return status == DKV_ENOENT ? status : unreadable(path, "FORMAT", status, err);
+    if (!is_known_format(format)) {
         format[strcspn(format, "\n")] = '\0';
         return dkv_error_set(err, DKV_ENOTSUP,
                              "data directory %s has format \"%.40s\" in its file FORMAT, this dkvd "
@@ -265,24 +261,32 @@ int datadir_identify(struct fs *fs, const char *path, struct datadir_identity *i
                              "use the dkvd that wrote it, or a newer one",
                              path, format);
     }
-    if (status == DKV_ECORRUPT || status == DKV_ETOOBIG)
-        return unreadable(path, "FORMAT", status, err);
-    if (status == DKV_ENOENT) {
-        status = fs->ops->list(fs, ".", is_other_file, NULL);
-        if (status == 1)
-            return tell_not_empty(path, err);
-        if (status == DKV_OK)
-            status = datadir_write_identity(fs, identity);
-        /* FORMAT comes last: a directory without it was never used. */
-        if (status == DKV_OK)
-            status = datadir__write_text(fs, "FORMAT", FORMAT_TEXT);
-    }
+    status = datadir_read_identity(fs, identity_out);
+    return status == DKV_OK ? DKV_OK : unreadable(path, "NODE", status, err);
+}
+
+int datadir_identify(struct fs *fs, const char *path, struct datadir_identity *identity,
+                     struct dkv_error *err)
+{
+    struct datadir_identity found;
+    int status = read_used(fs, path, &found, err);
+
+    if (status != DKV_ENOENT)
+        return status == DKV_OK ? check_identity(&found, path, identity, err) : status;
+    status = fs->ops->list(fs, ".", is_other_file, NULL);
+    if (status == 1)
+        return tell_not_empty(path, err);
+    if (status == DKV_OK)
+        status = datadir_write_identity(fs, identity);
+    /* FORMAT comes last: a directory without it was never used. */
+    if (status == DKV_OK)
+        status = datadir__write_text(fs, "FORMAT", FORMAT_TEXT);
     if (status == DKV_OK)
         return DKV_OK;
     return dkv_error_set(err, status, "data directory %s: %s", path, status_text(status));
 }
 
-static bool is_locked(const char *path)
+bool datadir_is_locked(const char *path)
 {
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
     int fd = open_in(path, "LOCK", O_RDONLY | O_NOFOLLOW);
@@ -296,23 +300,15 @@ static bool is_locked(const char *path)
 int datadir_inspect(const char *path, struct fs *fs, struct datadir_identity *identity_out,
                     struct dkv_error *err)
 {
-    char format[64] = "";
-    int status = datadir__read_text(fs, "FORMAT", format, sizeof(format));
+    int status;
 
-    if (is_locked(path))
+    if (datadir_is_locked(path))
         return dkv_error_set(err, DKV_EUNAVAIL,
                              "data directory %s is used by a dkvd that runs; stop it first", path);
-    if (status == DKV_ENOENT || (status == DKV_OK && !is_known_format(format))) {
-        format[strcspn(format, "\n")] = '\0';
-        return dkv_error_set(err, DKV_ENOTSUP,
-                             "data directory %s has %s%.40s%s, this dkvd reads " FORMATS_KNOWN,
-                             path, status == DKV_OK ? "format \"" : "no file FORMAT", format,
-                             status == DKV_OK ? "\" in its file FORMAT" : "");
-    }
-    if (status != DKV_OK)
-        return unreadable(path, "FORMAT", status, err);
-    status = datadir_read_identity(fs, identity_out);
-    return status == DKV_OK ? DKV_OK : unreadable(path, "NODE", status, err);
+    status = read_used(fs, path, identity_out, err);
+    if (status == DKV_ENOENT)
+        return dkv_error_set(err, DKV_ENOTSUP, "data directory %s has no file FORMAT", path);
+    return status;
 }
 
 static int open_files(struct datadir *dir, struct datadir_identity *identity, struct dkv_error *err)

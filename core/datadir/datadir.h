@@ -60,6 +60,7 @@ void datadir_close(struct datadir **dir);
 /* Whether datadir_open could use this directory, or make it; changes nothing.  The same errors, as far as they can be
  * known without opening anything in it. */
 int datadir_check(const char *path, bool allow_any_fs, struct dkv_error *err);
+bool datadir_is_locked(const char *path); /* A dkvd runs on it. */
 
 /* The part of datadir_open that reads or makes the files of the directory, which is there.  `path` is for
  * texts. */

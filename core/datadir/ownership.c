@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <limits.h>
 #include <pwd.h>
 #include <stdio.h>
@@ -75,6 +76,62 @@ int ownership_check_volume(const char *data_dir, const struct stat *st, struct d
                                data_dir, (unsigned)file.st_uid, (unsigned)geteuid(), data_dir);
     }
     closedir(dir);
+    return status;
+}
+
+/* A running node may have removed it meanwhile. */
+static int check_file(const char *path, struct dkv_error *err)
+{
+    int fd = open(path, O_RDWR | O_NONBLOCK | O_CLOEXEC);
+
+    if (fd >= 0 ? close(fd) == 0 : errno == ENOENT)
+        return DKV_OK;
+    return dkv_error_set(err, status_from_errno(errno), "%s: %s", path, strerror(errno));
+}
+
+int ownership_check_files(const char *folder, const char *pattern, struct dkv_error *err)
+{
+    DIR *dir = access(folder, R_OK | W_OK | X_OK) == 0 ? opendir(folder) : NULL;
+    const struct dirent *entry;
+    int status = DKV_OK;
+
+    if (dir == NULL && errno != ENOENT)
+        return dkv_error_set(err, status_from_errno(errno), "%s: %s", folder, strerror(errno));
+    while (dir != NULL && status == DKV_OK && (entry = readdir(dir)) != NULL) {
+        char path[PATH_MAX];
+
+        if (fnmatch(pattern, entry->d_name, FNM_PERIOD) != 0)
+            continue;
+        (void)snprintf(path, sizeof(path), "%s/%s", folder, entry->d_name);
+        status =
+            entry->d_type == DT_DIR ? ownership_check_files(path, "*", err) : check_file(path, err);
+    }
+    if (dir != NULL)
+        closedir(dir);
+    return status;
+}
+
+int ownership_check_data(const char *data_dir, struct dkv_error *err)
+{
+    static const struct {
+        const char *name, *files; /* Only a directory has a pattern of files. */
+    } written[] = {{"LOCK", NULL},     {"wal", "*.seg"}, {"wal/vote", NULL},
+                   {"wal/base", NULL}, {"snap", ""},     {"store", ""}};
+    char path[PATH_MAX];
+    struct stat st;
+    int status = DKV_OK;
+
+    for (size_t i = 0; i < sizeof(written) / sizeof(written[0]) && status == DKV_OK; i++) {
+        (void)snprintf(path, sizeof(path), "%s/%s", data_dir, written[i].name);
+        if (lstat(path, &st) != 0)
+            continue;
+        if (S_ISLNK(st.st_mode))
+            status = dkv_error_set(err, DKV_EINVAL, "%s must not be a symbolic link", path);
+        else if (written[i].files != NULL)
+            status = ownership_check_files(path, written[i].files, err);
+        else
+            status = check_file(path, err);
+    }
     return status;
 }
 

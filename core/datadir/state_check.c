@@ -12,6 +12,7 @@ struct check {
     struct fs *fs;
     struct buf *report; /* NULL at a start. */
     int status;
+    struct dkv_error *err;
     const char *corrupted;
 };
 
@@ -37,7 +38,7 @@ static bool tell_if_failed(struct check *c, const char *name, int status, const 
 static void require(struct check *c, const char *name, int status)
 {
     if (tell_if_failed(c, name, status, "it cannot be used; see docs/recovery.md"))
-        c->status = status;
+        c->status = dkv_error_set(c->err, status, "file %s: %s", name, status_text(status));
 }
 
 static int verify(struct check *c, const struct state_file_kind *kind, const char *consequence)
@@ -94,9 +95,9 @@ static void check_all(struct check *c)
                          "peers without TLS may need peer.insecure = yes");
 }
 
-int state_check_report(struct fs *fs, struct buf *report)
+int state_check_report(struct fs *fs, struct buf *report, struct dkv_error *err)
 {
-    struct check check = {.fs = fs, .report = report};
+    struct check check = {.fs = fs, .report = report, .err = err};
 
     check_all(&check);
     return check.status;

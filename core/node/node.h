@@ -16,5 +16,8 @@ struct node_source {
 /* Runs until SIGTERM or SIGINT, or until something fails; returns the exit code and has said why.
  * conf is checked; both outlive the call. */
 int node_run(struct conf *conf, const struct node_source *source);
+/* descriptors_reserve for a node with this configuration. */
+int node_raise_file_limit(struct conf *conf, size_t members_count, uint64_t wanted,
+                          uint64_t *connections_out, struct dkv_error *err);
 
 #endif

@@ -126,6 +126,16 @@ uint64_t node__free_disk_bytes(void *ctx)
     return disk_space_of(path).available_bytes;
 }
 
+int node_raise_file_limit(struct conf *conf, size_t members_count, uint64_t wanted,
+                          uint64_t *connections_out, struct dkv_error *err)
+{
+    const struct settings *s = conf_settings(conf);
+    uint64_t more = s->peer.listen.host == NULL ? 0 : NODE_MORE_MEMBERS;
+
+    return descriptors_reserve(wanted, members_count + more, s->threads.workers,
+                               plugins_storage_descriptors(conf), connections_out, err);
+}
+
 /* Each worker has a server for each kind of client, and its part of what there is room for. */
 int node__reserve_descriptors(struct node *n, struct dkv_error *err)
 {
@@ -133,9 +143,7 @@ int node__reserve_descriptors(struct node *n, struct dkv_error *err)
     uint64_t threads = s->threads.workers > 0 ? s->threads.workers : 1;
     uint64_t servers = s->etcd.listen.count > 0 ? 2 * threads : threads;
     uint64_t wanted = s->http.max_connections * servers, got;
-    uint64_t more = s->peer.listen.host == NULL ? 0 : NODE_MORE_MEMBERS;
-    int status = descriptors_reserve(wanted, n->identity.members_count + more, s->threads.workers,
-                                     plugins_storage_descriptors(n->conf), &got, err);
+    int status = node_raise_file_limit(n->conf, n->identity.members_count, wanted, &got, err);
 
     if (status != DKV_OK)
         return status;

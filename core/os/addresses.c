@@ -9,35 +9,38 @@
 
 /* --- before the start --- */
 
-static int probe(const char *text, struct dkv_error *err)
+static void probe(const char *key, const struct conf_address *at, addresses_say_fn *say, void *ctx)
 {
-    struct address_sockets sockets;
-    int status = address_listen(text, false, &sockets, err);
+    struct dkv_error err = {0};
 
-    if (status == DKV_OK)
-        address_sockets_close(&sockets);
-    return status;
+    if (at->host != NULL && address_probe(at->text, &err) != DKV_OK)
+        say(ctx, dkv_error_wrap(&err, "%s", key), err.text);
+}
+
+void addresses_probe_each(const struct conf *conf, addresses_say_fn *say, void *ctx)
+{
+    const struct settings *s = conf_settings(conf);
+    bool is_derived = conf_origin(conf, "peer.listen")->layer == CONF_DEFAULT;
+
+    for (size_t i = 0; i < s->http.listen.count; i++)
+        probe("http.listen", &s->http.listen.items[i], say, ctx);
+    for (size_t i = 0; i < s->etcd.listen.count; i++)
+        probe("etcd.listen", &s->etcd.listen.items[i], say, ctx);
+    probe("metrics.listen", &s->metrics.listen, say, ctx);
+    probe(is_derived ? "cluster.peers" : "peer.listen", &s->peer.listen, say, ctx);
+}
+
+static void keep_first(void *err, int status, const char *text)
+{
+    if (((struct dkv_error *)err)->status == DKV_OK)
+        (void)dkv_error_set(err, status, "%s", text);
 }
 
 int addresses_probe(const struct conf *conf, struct dkv_error *err)
 {
-    const struct settings *s = conf_settings(conf);
-    int status = DKV_OK;
-
-    for (size_t i = 0; i < s->http.listen.count && status == DKV_OK; i++)
-        status = probe(s->http.listen.items[i].text, err);
-    for (size_t i = 0; i < s->etcd.listen.count && status == DKV_OK; i++)
-        status = probe(s->etcd.listen.items[i].text, err);
-    if (status == DKV_OK && s->metrics.listen.host != NULL)
-        status = probe(s->metrics.listen.text, err);
-    if (status != DKV_OK || s->peer.listen.host == NULL)
-        return status;
-    status = probe(s->peer.listen.text, err);
-    if (status == DKV_OK)
-        return status;
-    return dkv_error_wrap(err, "%s",
-                          conf_origin(conf, "peer.listen")->layer == CONF_DEFAULT ? "cluster.peers"
-                                                                                  : "peer.listen");
+    *err = (struct dkv_error){0};
+    addresses_probe_each(conf, keep_first, err);
+    return err->status;
 }
 
 /* --- what names lead to --- */
@@ -153,6 +156,7 @@ void addresses_check(const struct settings *settings, addresses_say_fn *say_fn, 
         check_listen(&check, "http.listen", &settings->http.listen.items[i]);
     for (size_t i = 0; i < settings->etcd.listen.count; i++)
         check_listen(&check, "etcd.listen", &settings->etcd.listen.items[i]);
+    check_listen(&check, "metrics.listen", &settings->metrics.listen);
     check_listen(&check, "peer.listen", &settings->peer.listen);
     check_peers(&check);
 }

@@ -7,15 +7,17 @@
 
 #include "conf/conf.h"
 
-/* Main thread, before others serve anybody.  Listens once on each address of http.listen and
- * peer.listen, and stops again: an address in use is found out before anything is made on disk.  It fails
- * as address_listen does, with DKV_ENOENT for a name that cannot be resolved. */
+/* Tries each address to listen on, so that one in use is found before anything is made on disk.  It
+ * fails as address_listen does, with DKV_ENOENT for a name that cannot be resolved. */
 int addresses_probe(const struct conf *conf, struct dkv_error *err);
 
 /* status is DKV_ENOENT for a name that cannot be resolved now, DKV_EUNAVAIL for an address that the
  * machine does not have now, DKV_EINVAL for a name that leads to loopback and should not.  The text begins with
  * the key and a colon. */
 typedef void addresses_say_fn(void *ctx, int status, const char *text);
+
+/* Reports every failure of addresses_probe, with the statuses of that. */
+void addresses_probe_each(const struct conf *conf, addresses_say_fn *say, void *ctx);
 
 /* Any thread; waits for the resolver, name by name, until *is_over (may be NULL).  Nothing of what it
  * says keeps a node from starting. */

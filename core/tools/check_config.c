@@ -9,14 +9,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/address.h"
+#include "base/buf.h"
 #include "base/mem.h"
-#include "datadir/datadir.h"
+#include "datadir/fs_kind.h"
+#include "datadir/ownership.h"
 #include "os/addresses.h"
-#include "os/descriptors.h"
+#include "node/migration/backend.h"
 #include "node/migration/migration.h"
-#include "node/plugins.h"
-#include "admission/identity.h"
+#include "node/node.h"
+#include "node/start_wait.h"
+#include "tools/check_recovery.h"
 
 static bool has_been_used(const struct settings *s)
 {
@@ -26,52 +28,71 @@ static bool has_been_used(const struct settings *s)
     return !s->dev && access(path, F_OK) == 0;
 }
 
-/* In a directory that has been used, datadir_identify only reads.  Damage is for --check-recovery. */
-static int check_owner(const struct settings *s, struct identity *identity, struct dkv_error *err)
+/* A node with --dev takes no lock. */
+static bool may_be_running(const struct settings *s)
 {
+    return s->dev || datadir_is_locked(s->node.data_dir);
+}
+
+/* In a directory that has been used, datadir_identify only reads. */
+static int check_data(struct conf *conf, struct identity *identity, struct dkv_error *err)
+{
+    const struct settings *s = conf_settings(conf);
+    struct backend backend = {0};
+    struct buf report = {0};
     struct fs *fs;
     int status = fs_posix_open(s->node.data_dir, &fs, err);
 
     if (status != DKV_OK)
         return status;
+    /* Loading the plugin would report the same mistakes again. */
+    if (!conf_failed(conf))
+        (void)backend_describe(conf, s->storage.plugin, &backend, &(struct dkv_error){0});
     status = datadir_identify(fs, s->node.data_dir, &identity->dir, err);
+    if (status == DKV_OK)
+        status = check_recovery_data(fs, s->node.data_dir, &identity->dir, &backend, &report, err);
+    buf_fini(&report);
     fs->ops->free(fs);
-    return status == STATUS_EFOREIGN || status == DKV_ENOTSUP ? status : DKV_OK;
+    return status;
 }
 
 static void check_data_dir(struct conf *conf, struct identity *identity)
 {
     const struct settings *s = conf_settings(conf);
+    const struct conf_origin *origin = conf_origin(conf, "node.data_dir");
     struct dkv_error err = {0};
-    int status =
-        s->dev ? DKV_OK : datadir_check(s->node.data_dir, s->node.allow_any_filesystem, &err);
+    int status = datadir_check(s->node.data_dir, s->node.allow_any_filesystem, &err);
 
-    if (status == DKV_OK && has_been_used(s))
-        status = check_owner(s, identity, &err);
+    if (status == DKV_OK && fs_kind_check_local(s->node.data_dir, &err) != DKV_OK)
+        conf_warning(conf, origin, "node.data_dir: %s", err.text);
+    if (status == DKV_OK) {
+        status = has_been_used(s) ? check_data(conf, identity, &err)
+                                  : ownership_check_data(s->node.data_dir, &err);
+        ownership_explain(s->node.data_dir, &err);
+    }
+    if (status == DKV_OK && !conf_failed(conf))
+        status = identity_adopt_members(identity, s->node.data_dir, &err);
     if (status != DKV_OK)
-        conf_error(conf, conf_origin(conf, "node.data_dir"), "node.data_dir: %s", err.text);
-    if (!conf_failed(conf) && identity->dir.has_log &&
-        identity_adopt_members(identity, s->node.data_dir, &err) == DKV_OK)
+        conf_error(conf, origin, "node.data_dir: %s", err.text);
+    if (!conf_failed(conf) && identity->dir.has_log)
         migration_check(conf, identity);
 }
 
-static void check_bootstrap(struct conf *conf)
+/* A name that does not resolve has been reported. Only the wait for data needs an operator. */
+static void check_wait(struct conf *conf)
 {
-    const struct settings *s = conf_settings(conf);
+    struct start_wait wait = {0};
 
-    if (s->cluster.bootstrap == SETTINGS_BOOTSTRAP_NO && s->peer.listen.host == NULL &&
-        !has_been_used(s))
-        conf_error(conf, conf_origin(conf, "cluster.bootstrap"),
-                   "cluster.bootstrap = no, but this node has no data and no peers to join; set "
-                   "cluster.join, or allow it to bootstrap a cluster");
+    if (!conf_failed(conf) && start_must_wait(&wait, conf) && wait.cause.status != DKV_ENOENT)
+        (has_been_used(conf_settings(conf)) ? conf_warning : conf_error)(
+            conf, conf_origin(conf, "node.data_dir"), "a start would wait: %s", wait.cause.text);
 }
 
 /* 0 if the path is of the wanted kind and writable, or can be created; else an errno. */
 static int check_writable(const char *path, bool is_directory)
 {
     struct stat st;
-    char *copy;
-    int error;
+    char copy[PATH_MAX] = "";
 
     if (stat(path, &st) == 0) {
         if (S_ISDIR(st.st_mode) != is_directory)
@@ -80,10 +101,12 @@ static int check_writable(const char *path, bool is_directory)
     }
     if (errno != ENOENT)
         return errno;
-    copy = xstrdup(path);
-    error = access(dirname(copy), W_OK | X_OK) == 0 ? 0 : errno;
-    free(copy);
-    return error;
+    if (!is_directory && path[strlen(path) - 1] == '/')
+        return EISDIR;
+    /* A file is created at the target of a dangling link. */
+    if (readlink(path, copy, sizeof(copy) - 1) < 0 || copy[0] != '/')
+        (void)snprintf(copy, sizeof(copy), "%s", path);
+    return access(dirname(copy), W_OK | X_OK) == 0 ? 0 : errno;
 }
 
 static void check_log_file(struct conf *conf)
@@ -129,47 +152,26 @@ static void check_folders(struct conf *conf)
     }
 }
 
-/* An address that is in use is no error: the node may be running.  Only privileged ports are tried,
- * so that the check cannot take another port from a node that starts. */
-static void check_port(struct conf *conf, const char *key, const struct conf_address *at)
-{
-    struct address_sockets sockets;
-    struct dkv_error err = {0};
-    int status;
-
-    if (at->host == NULL || at->port == 0 || at->port >= 1024)
-        return;
-    status = address_listen(at->text, false, &sockets, &err);
-    if (status == DKV_OK)
-        address_sockets_close(&sockets);
-    else if (status == DKV_EPERM)
-        conf_error(conf, conf_origin(conf, key), "%s: %s", key, err.text);
-}
-
-static void check_resources(struct conf *conf)
-{
-    const struct settings *s = conf_settings(conf);
-    struct dkv_error err = {0};
-    uint64_t connections;
-
-    for (size_t i = 0; i < s->http.listen.count; i++)
-        check_port(conf, "http.listen", &s->http.listen.items[i]);
-    for (size_t i = 0; i < s->etcd.listen.count; i++)
-        check_port(conf, "etcd.listen", &s->etcd.listen.items[i]);
-    check_port(conf, "peer.listen", &s->peer.listen);
-    if (descriptors_reserve(s->http.max_connections, s->cluster.peers.count, s->threads.workers,
-                            plugins_storage_descriptors(conf), &connections, &err) != DKV_OK)
-        conf_error(conf, conf_origin(conf, "threads.workers"), "%s", err.text);
-}
-
 /* The text begins with the key that it is about. */
-static void warn(void *ctx, int status, const char *text)
+static const struct conf_origin *origin_of(const struct conf *conf, const char *text)
 {
     char key[32];
 
-    (void)status;
     snprintf(key, sizeof(key), "%.*s", (int)strcspn(text, ":"), text);
-    conf_warning(ctx, conf_origin(ctx, key), "%s", text);
+    return conf_origin(conf, key);
+}
+
+static void warn(void *conf, int status, const char *text)
+{
+    (void)status;
+    conf_warning(conf, origin_of(conf, text), "%s", text);
+}
+
+/* A start waits for a name, of which addresses_check warns. */
+static void refuse_address(void *conf, int status, const char *text)
+{
+    if (status != DKV_ENOENT && !(status == DKV_EUNAVAIL && may_be_running(conf_settings(conf))))
+        conf_error(conf, origin_of(conf, text), "%s", text);
 }
 
 static void check_backups(struct conf *conf)
@@ -187,19 +189,29 @@ static void check_backups(struct conf *conf)
                      backup->restore_from, strerror(errno));
 }
 
-void check_config_places(struct conf *conf)
+void check_config_places(struct conf *conf, FILE *to)
 {
+    const struct settings *s = conf_settings(conf);
     struct identity *identity = xcalloc(1, sizeof(*identity));
     struct dkv_error err = {0};
 
-    if (identity_init(identity, conf_settings(conf), 1, &err) != DKV_OK)
+    if (identity_init(identity, s, 1, &err) != DKV_OK)
         conf_error(conf, conf_origin(conf, "cluster.peers"), "%s", err.text);
-    check_data_dir(conf, identity);
+    if (!s->dev)
+        check_data_dir(conf, identity);
+    if (node_raise_file_limit(conf, identity->members_count, 0, &(uint64_t){0}, &err) != DKV_OK)
+        conf_error(conf, conf_origin(conf, "threads.workers"), "%s", err.text);
     free(identity);
-    check_bootstrap(conf);
     check_log_file(conf);
     check_folders(conf);
     check_backups(conf);
-    check_resources(conf);
-    addresses_check(conf_settings(conf), warn, conf, NULL);
+    check_wait(conf);
+    addresses_probe_each(conf, refuse_address, conf);
+    addresses_check(s, warn, conf, NULL);
+    if (conf_failed(conf))
+        return;
+    (void)fputs("dkvd: the configuration is good\ndkvd: not checked: " CHECK_OMISSIONS "\n", to);
+    if (may_be_running(s))
+        (void)fprintf(to, "dkvd: not checked: ports in use%s\n",
+                      s->dev ? "" : ", log and snapshots, because a dkvd uses the data directory");
 }

@@ -3,11 +3,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/buf.h"
+#include "base/buf_text.h"
+#include "base/error.h"
 #include "base/exit_codes.h"
+#include "base/file.h"
 #include "base/mem.h"
+#include "datadir/fs_kind.h"
+#include "datadir/ownership.h"
+#include "datadir/removal.h"
 #include "datadir/state_check.h"
-#include "datadir/state_file.h"
+#include "node/migration/backend.h"
 
 static bool is_alone(const struct identity *who)
 {
@@ -15,26 +20,41 @@ static bool is_alone(const struct identity *who)
 }
 
 int found_data_read(struct fs *fs, const char *data_dir, const struct datadir_identity *dir,
-                    struct found_data *found_out, struct buf *report)
+                    struct found_data *found_out, struct buf *report, struct dkv_error *err)
 {
     struct found_data *found = found_out;
     struct wal_identity identity = {.incarnation = dir->incarnation};
-    struct dkv_error err = {0};
+    size_t start = report->len;
     int status;
 
     *found = (struct found_data){.who = {.dir = *dir}};
-    status = identity_adopt_members(&found->who, data_dir, &err);
-    if (status == DKV_OK) {
-        identity.node_id = found->who.self;
-        memcpy(identity.cluster_id, dir->cluster_id, sizeof(identity.cluster_id));
-        status = wal_check(fs, &identity, is_alone(&found->who), report, &found->log);
+    status = identity_adopt_members(&found->who, data_dir, err);
+    if (status != DKV_OK)
+        return status;
+    identity.node_id = found->who.self;
+    memcpy(identity.cluster_id, dir->cluster_id, sizeof(identity.cluster_id));
+    status = wal_check(fs, &identity, is_alone(&found->who), report, &found->log);
+    if (status != DKV_OK) {
+        const char *line = buf_to_text(report) + start;
+
+        report->len = start;
+        return dkv_error_set(err, status, "%.*s", (int)strcspn(line, "\n"), line);
     }
+    status = replica_members_in_log(found->who.members, found->who.members_count, &found->log,
+                                    found->members, &found->members_count, err);
     if (status == DKV_OK)
-        status = snapshot__find(fs, &found->log, &found->snapshots, &err);
-    if (err.text[0] != '\0')
-        buf_addf(report, "%s\n", err.text);
-    return status;
+        status = snapshot__find(fs, &found->log, &found->snapshots, err);
+    return status == DKV_ENOENT ? DKV_OK : status; /* A start creates the snapshots' directory. */
 }
+
+struct check {
+    struct fs *fs;
+    const char *data_dir;
+    const struct backend *configured, *last; /* Each is NULL if it is not known. */
+    struct backend_list backends;
+    struct found_data found;
+    struct buf *report;
+};
 
 static int note_name(void *ctx, const char *name)
 {
@@ -43,104 +63,136 @@ static int note_name(void *ctx, const char *name)
     return 0;
 }
 
-/* A durable storage needs no snapshot, and may lie outside the data directory.  So only a damaged
- * snapshot with no storage beside it shows that something is missing. */
-static int judge_without_snapshot(struct fs *fs, unsigned long long base, bool has_damaged_snapshot,
-                                  struct buf *report)
+/* A directory may have moved, which only the configuration shows. A change of backend is left to
+ * migration_check. With nothing recorded, a corrupted snapshot shows that one was needed. */
+static bool is_backend_empty(const struct check *c, bool has_store)
 {
+    if (c->last == NULL)
+        return c->configured == NULL && !has_store && c->found.snapshots.damaged[0] != '\0';
+    if (c->configured != NULL && !backend_is_same(c->data_dir, c->last, c->configured))
+        return false;
+    return (!c->last->is_durable && c->last->location[0] == '\0') ||
+           (c->configured != NULL && backend_is_gone(c->data_dir, c->last));
+}
+
+static int judge_without_snapshot(const struct check *c, struct dkv_error *err)
+{
+    unsigned long long base = c->found.log.base_index;
     bool has_store = false;
 
-    (void)fs->ops->list(fs, "store", note_name, &has_store);
-    if (has_damaged_snapshot && !has_store) {
-        buf_addf(report,
-                 "verdict     a start would fail unless the storage has everything up to entry "
-                 "%llu: the log begins\n            after it, and no intact snapshot holds it.  "
-                 "Keep the data directory, and put\n            the snapshot back or see RECOVERY "
-                 "in dkvd(8)\n",
-                 base);
-        return EXIT_CODE_DAMAGE;
-    }
-    buf_addf(report,
+    (void)c->fs->ops->list(c->fs, "store", note_name, &has_store);
+    if (is_backend_empty(c, has_store))
+        return dkv_error_set(err, DKV_ECORRUPT,
+                             "the log begins after entry %llu, no intact snapshot holds it, and "
+                             "no storage was found; put either back, or see RECOVERY in dkvd(8)",
+                             base);
+    buf_addf(c->report,
              "verdict     a start would succeed with the storage of this log; only that has the "
              "entries up to %llu\n",
              base);
     if (!has_store)
-        buf_add_text(report, "            CAREFUL: this directory holds no storage.  Unless it is "
-                             "kept elsewhere, the start fails.\n");
-    return EXIT_CODE_OK;
+        buf_add_text(c->report,
+                     "            CAREFUL: this directory holds no storage.  Unless it is "
+                     "kept elsewhere, the start fails.\n");
+    return DKV_OK;
 }
 
 /* Which storage the node has, and what is in it, only its configuration and its plugin know. */
-static int judge(struct fs *fs, const struct wal_recovery *log, const struct snapshot_found *found,
-                 bool is_alone, struct buf *report)
+static int judge(const struct check *c, struct dkv_error *err)
 {
-    unsigned long long base = log->base_index, newest = found->newest.index;
+    const struct wal_recovery *log = &c->found.log;
+    bool begins_alone = c->found.who.dir.alone_term > wal_recovery_term(log, log->last_index);
 
-    if (found->damaged[0] != '\0')
-        buf_addf(report, "corrupted   %s\n", found->damage.text);
-    if (newest > 0)
-        buf_addf(report, "snapshot    %llu, intact\n", newest);
-    if (base == 0 || newest >= base) {
-        buf_addf(report, "verdict     a start would succeed; persistent storage must belong to "
-                         "this log\n");
-        return EXIT_CODE_OK;
-    }
-    if (!is_alone) {
-        buf_addf(report,
+    if (c->found.snapshots.newest.index >= log->base_index ||
+        (begins_alone && snapshot__find_behind(c->fs, log).index != 0))
+        buf_addf(c->report, "verdict     a start would succeed; persistent storage must belong to "
+                            "this log\n");
+    else if (is_alone(&c->found.who) || begins_alone)
+        return judge_without_snapshot(c, err);
+    else
+        buf_addf(c->report,
                  "verdict     a start would succeed; a storage backend that has not reached "
                  "entry %llu\n            gets its data from the leader\n",
-                 base);
-        return EXIT_CODE_OK;
-    }
-    return judge_without_snapshot(fs, base, found->damaged[0] != '\0', report);
+                 (unsigned long long)log->base_index);
+    return DKV_OK;
 }
 
-/* As in admission_open(), only a cluster's last voter may have an empty PEERS. */
-static int check_empty_peers(const struct found_data *found, struct buf *report)
+static int read_log(struct check *c, const struct datadir_identity *dir, struct dkv_error *err)
 {
-    struct replica_member members[MEMBERS_MAX];
-    size_t count;
-    int status = replica_members_in_log(found->who.members, found->who.members_count, &found->log,
-                                        members, &count, &(struct dkv_error){0});
+    struct found_data *found = &c->found;
+    int status = found_data_read(c->fs, c->data_dir, dir, found, c->report, err);
 
-    for (size_t i = 0; status == DKV_OK && i < count; i++) {
-        if (!members[i].is_learner && members[i].id != found->who.self)
-            status = DKV_ECORRUPT;
+    if (found->snapshots.damaged[0] != '\0')
+        buf_addf(c->report, "corrupted   %s\n", found->snapshots.damage.text);
+    if (found->snapshots.newest.index > 0)
+        buf_addf(c->report, "snapshot    %llu, intact\n",
+                 (unsigned long long)found->snapshots.newest.index);
+    if (dir->alone_term != 0 || state_file_verify(c->fs, &STATE_PEERS) != CHECKSUM_EMPTY)
+        return status;
+    /* As in admission_open(), only a cluster's last voter may have an empty PEERS. */
+    for (size_t i = 0; status == DKV_OK && i < found->members_count; i++) {
+        if (!found->members[i].is_learner && found->members[i].id != found->who.self)
+            status =
+                dkv_error_set(err, DKV_ECORRUPT, "file PEERS: it is empty; see docs/recovery.md");
     }
-    if (status != DKV_OK)
-        buf_add_text(report, "corrupted   file PEERS: it is empty; see docs/recovery.md\n");
     return status;
 }
 
-static int check_files(struct fs *fs, const char *data_dir, const struct datadir_identity *dir,
-                       struct buf *report)
+/* Root may look at another user's data, but cannot tell what that user may do. */
+static int check_permissions(const struct check *c, struct dkv_error *err)
 {
-    struct found_data *found;
-    int code, status = state_check_report(fs, report);
+    /* These are lmdb's and rocksdb's. Their directory may hold other users' files too. */
+    static const char *const files[] = {"data.mdb", "lock.mdb", "dkv.lock", "reserve", "db.*[0-9]"};
+    const struct backend *backend = c->configured != NULL ? c->configured : c->last;
+    char path[PATH_MAX];
+    struct stat st;
+    int status;
 
-    if (status != DKV_OK) {
-        buf_add_text(report, "verdict     a start would fail\n");
-        return exit_code_of(status);
+    if (stat(c->data_dir, &st) == 0 &&
+        !ownership_allows(c->data_dir, &st, &(struct dkv_error){0})) {
+        buf_add_text(c->report, "not checked permissions; run this as the directory's owner\n");
+        return DKV_OK;
     }
-    if (dir->members[0] == '\0') {
+    status = datadir_check(c->data_dir, true, err);
+    if (status == DKV_OK)
+        status = ownership_check_data(c->data_dir, err);
+    if (backend == NULL || !backend_has_folder(backend))
+        return status;
+    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]) && status == DKV_OK; i++)
+        status = ownership_check_files(backend_folder(c->data_dir, backend, path), files[i], err);
+    return status;
+}
+
+int check_recovery_data(struct fs *fs, const char *data_dir, const struct datadir_identity *dir,
+                        const struct backend *configured, struct buf *report, struct dkv_error *err)
+{
+    struct check *c = xcalloc(1, sizeof(*c));
+    struct removal_mark mark;
+    bool has_log = !dir->is_joining &&
+                   (dir->has_log || file_size(fs, "wal/base", &(uint64_t){0}) != DKV_ENOENT);
+    bool rejoins = removal_mark_read(fs, &mark) == DKV_OK && mark.incarnation == dir->incarnation &&
+                   dir->alone_term == 0;
+    int status = state_check_report(fs, report, err);
+
+    *c = (struct check){.fs = fs, .data_dir = data_dir, .configured = configured, .report = report};
+    storage_file_read(fs, &c->backends);
+    for (size_t i = 0; i < c->backends.count && c->last == NULL; i++)
+        c->last = c->backends.at[i].has_data ? &c->backends.at[i] : NULL;
+    if (status == DKV_OK && has_log && (configured == NULL || !datadir_is_locked(data_dir))) {
+        status = read_log(c, dir, err);
+        status = rejoins ? DKV_OK : status; /* Its start sets the log aside unread. */
+    }
+    if (status == DKV_OK)
+        status = check_permissions(c, err);
+    if (status == DKV_OK && (dir->is_joining || rejoins))
         buf_add_text(report,
                      "verdict     a start would succeed: no cluster has this node yet, and it "
                      "asks to join one\n");
-        return EXIT_CODE_OK;
-    }
-    found = xcalloc(1, sizeof(*found));
-    status = found_data_read(fs, data_dir, dir, found, report);
-    if (status == DKV_OK && dir->alone_term == 0 &&
-        state_file_verify(fs, &STATE_PEERS) == CHECKSUM_EMPTY)
-        status = check_empty_peers(found, report);
-    code = status == DKV_OK
-               ? judge(fs, &found->log, &found->snapshots, is_alone(&found->who), report)
-               : exit_code_of(status);
-    wal_recovery_fini(&found->log);
-    free(found);
-    if (status != DKV_OK)
-        buf_add_text(report, "verdict     a start would fail\n");
-    return code;
+    else if (status == DKV_OK)
+        status = judge(c, err);
+    wal_recovery_fini(&c->found.log);
+    free(c);
+    return status;
 }
 
 int check_recovery(const char *data_dir, FILE *to)
@@ -149,23 +201,27 @@ int check_recovery(const char *data_dir, FILE *to)
     struct dkv_error err = {0};
     struct buf report = {0};
     struct fs *fs = NULL;
-    int code, status = fs_posix_open(data_dir, &fs, &err);
+    int status = fs_posix_open(data_dir, &fs, &err);
 
     if (status == DKV_OK)
         status = datadir_inspect(data_dir, fs, &dir, &err);
     if (status == DKV_OK) {
-        code = check_files(fs, data_dir, &dir, &report);
-        fprintf(to,
-                "node        %s of cluster %s\n"
-                "looked at   state files, the vote, the log and the snapshots; not the storage\n",
-                dir.node_name, dir.cluster_name);
-        fwrite(report.data, 1, report.len, to);
-    } else {
-        code = exit_code_of(status);
-        fprintf(to, "%s\nverdict     a start would fail\n", err.text);
+        buf_addf(&report,
+                 "node        %s of cluster %s\n"
+                 "looked at   state files, the vote, the log and the snapshots; not the storage\n"
+                 "not checked the configuration, " CHECK_OMISSIONS "\n",
+                 dir.node_name, dir.cluster_name);
+        if (fs_kind_check_local(data_dir, &err) != DKV_OK)
+            buf_addf(&report, "warning     %s\n", err.text);
+        status = check_recovery_data(fs, data_dir, &dir, NULL, &report, &err);
     }
+    if (status != DKV_OK) {
+        ownership_explain(data_dir, &err);
+        buf_addf(&report, "%s\nverdict     a start would fail\n", err.text);
+    }
+    fwrite(report.data, 1, report.len, to);
     buf_fini(&report);
     if (fs != NULL)
         fs->ops->free(fs);
-    return code;
+    return exit_code_of(status);
 }

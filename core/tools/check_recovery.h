@@ -6,8 +6,12 @@
 #include <stdio.h>
 
 #include "admission/identity.h"
+#include "datadir/storage_file.h"
 #include "replica/snapshot/folder.h"
 #include "wal/wal.h"
+
+/* Only a start finds out about these. */
+#define CHECK_OMISSIONS "the backend's data and server, the archive, peers, free space and memory"
 
 /* Prints the verdict; gives the exit code that a start would end with, 0 if it would go on. */
 int check_recovery(const char *data_dir, FILE *to);
@@ -17,11 +21,18 @@ struct found_data {
     struct identity who;
     struct wal_recovery log; /* wal_recovery_fini, also after an error */
     struct snapshot_found snapshots;
+    struct replica_member members[MEMBERS_MAX]; /* The newest in the log. */
+    size_t members_count;
 };
 
 struct buf;
-/* Appends lines for people to `report`: what there is, or why it cannot be read. */
+/* Appends lines for people to `report`, which say what there is. */
 int found_data_read(struct fs *fs, const char *data_dir, const struct datadir_identity *dir,
-                    struct found_data *found_out, struct buf *report);
+                    struct found_data *found_out, struct buf *report, struct dkv_error *err);
+/* What both checks do with a directory that has been used. `configured` is NULL if the backend is
+ * not known. Beside a running node, it reads neither log nor snapshots. */
+int check_recovery_data(struct fs *fs, const char *data_dir, const struct datadir_identity *dir,
+                        const struct backend *configured, struct buf *report,
+                        struct dkv_error *err);
 
 #endif

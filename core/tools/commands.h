@@ -7,11 +7,11 @@
 
 #include "conf/conf.h"
 
-/* --check-config, besides the text of the configuration: whether what it names is there, and can be
- * used by the user who asks.  It changes nothing and opens no data.  What would fail a start is added
- * to the conf's errors.  Names and addresses are warnings, because they may be right by then.  The
- * conf may have failed since it was loaded, and not before. */
-void check_config_places(struct conf *conf);
+/* --check-config, besides the text of the configuration: takes those steps of a start that change
+ * nothing, as the user who asks.  What would fail the start is added to the conf's errors.  If there
+ * are none, it prints that, and what it has not checked.  The conf may have failed since it was
+ * loaded, and not before. */
+void check_config_places(struct conf *conf, FILE *to);
 
 /* --health, for containers that have neither shell nor curl: DKV_OK if /readyz on http.listen answers
  * 200 within two seconds.  Otherwise err has the answer. */

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/buf.h"
+#include "base/buf_text.h"
 #include "base/error.h"
 #include "base/exit_codes.h"
 #include "base/mem.h"
@@ -14,8 +14,6 @@ struct survivor {
     const char *path;
     struct datadir *dir;
     struct found_data found;
-    struct replica_member members[MEMBERS_MAX]; /* where its log ends */
-    size_t members_count;
     struct buf others; /* their names, as text */
 };
 
@@ -32,17 +30,11 @@ static int read_data(struct survivor *s, FILE *to)
     const struct datadir_identity dir = s->found.who.dir;
     struct dkv_error err = {0};
     struct buf report = {0};
-    int status = found_data_read(datadir_fs(s->dir), s->path, &dir, &s->found, &report);
+    int status = found_data_read(datadir_fs(s->dir), s->path, &dir, &s->found, &report, &err);
 
     if (status != DKV_OK)
-        fwrite(report.data, 1, report.len, to);
+        fprintf(to, "%s%s\n", buf_to_text(&report), err.text);
     buf_fini(&report);
-    if (status == DKV_OK) {
-        status = replica_members_in_log(s->found.who.members, s->found.who.members_count,
-                                        &s->found.log, s->members, &s->members_count, &err);
-        if (status != DKV_OK)
-            fprintf(to, "%s\n", err.text);
-    }
     if (status == DKV_OK)
         return EXIT_CODE_OK;
     return refuse(
@@ -53,7 +45,7 @@ static int read_data(struct survivor *s, FILE *to)
 
 static bool needs_nobody(const struct survivor *s)
 {
-    return s->members_count == 1 && s->found.log.hard.cut_index == 0 &&
+    return s->found.members_count == 1 && s->found.log.hard.cut_index == 0 &&
            s->found.log.holes_count == 0;
 }
 
@@ -61,11 +53,11 @@ static int check_members(struct survivor *s, FILE *to)
 {
     bool is_member = false;
 
-    for (size_t i = 0; i < s->members_count; i++) {
-        if (s->members[i].id == s->found.who.self)
+    for (size_t i = 0; i < s->found.members_count; i++) {
+        if (s->found.members[i].id == s->found.who.self)
             is_member = true;
         else
-            buf_addf(&s->others, "%s%s", s->others.len == 0 ? "" : ", ", s->members[i].name);
+            buf_addf(&s->others, "%s%s", s->others.len == 0 ? "" : ", ", s->found.members[i].name);
     }
     buf_add_u8(&s->others, 0);
     if (!is_member)

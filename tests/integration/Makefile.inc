@@ -23,6 +23,7 @@ dist_check_SCRIPTS += tests/integration/watch_initial.py tests/integration/watch
     tests/integration/cors.py tests/integration/openapi_client.py
 EXTRA_DIST += tests/integration/mirrors.py tests/integration/clients/generated/main.go
 dist_check_SCRIPTS += tests/integration/dkvctl_scripts.py tests/integration/listings.py
+dist_check_SCRIPTS += tests/integration/checks.py
 dist_check_SCRIPTS += tests/integration/late_start.py tests/integration/stalled_loop.py
 dist_check_SCRIPTS += tests/integration/slow_operations.py tests/integration/status.py
 dist_check_SCRIPTS += tests/integration/unattended.py

@@ -10,6 +10,8 @@ dir=$(mktemp -d) || exit 99
 trap 'rm -rf "$dir"' EXIT
 cd "$dir" || exit 99
 n=0
+# Another program may have the default port, which --check-config reports.
+export DKV_HTTP_LISTEN=127.0.0.1:0
 
 # ok NAME STATUS: one line of TAP
 ok() {

@@ -12,7 +12,8 @@ tar --no-same-owner -xf "$lib_srcdir/tests/integration/bundle_1.tar.xz" || give_
 quietly() { "$@" >out.log 2>&1; }
 
 check "the bundle is installed" quietly "$DKVD" --setup sample/n1.bundle --root n1
-check "and its node could start" quietly "$DKVD" --check-config --config n1/etc/dkv/dkv.conf
+check "and its node could start" quietly "$DKVD" --check-config --config n1/etc/dkv/dkv.conf \
+    --set http.listen=127.0.0.1:0 --set etcd.listen=127.0.0.2:0 --set peer.listen=127.0.0.3:0
 check "the directory renews it" quietly "$DKVCTL" bundle renew --dir sample --days 30
 check "for the same node" quietly "$DKVD" --setup sample/n1.bundle --root n1
 check "and it begins a rotation" quietly "$DKVCTL" bundle rotate-ca --dir sample --yes

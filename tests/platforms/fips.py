@@ -39,7 +39,8 @@ def test_certificates_and_bundles():
     root = new_directory()
     FIPS.run("dkvctl", "init", "--dir", root / "cluster", "n1=127.0.0.1")
     FIPS.run("dkvd", "--setup", root / "cluster/n1.bundle", "--root", root / "n1")
-    FIPS.run("dkvd", "--config", root / "n1/etc/dkv/dkv.conf", "--check-config")
+    FIPS.run("dkvd", "--config", root / "n1/etc/dkv/dkv.conf", "--check-config",
+             "--set", "http.listen=127.0.0.1:0", "--set", "etcd.listen=127.0.0.2:0", "--set", "peer.listen=127.0.0.3:0")
 
 
 def test_the_encrypted_archive():

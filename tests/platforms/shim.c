@@ -64,6 +64,16 @@ int fstatfs(int fd, struct statfs *fs_out)
     return result;
 }
 
+int statfs(const char *path, struct statfs *fs_out)
+{
+    const char *type = getenv("SHIM_FS_TYPE");
+    int result = REAL(statfs)(path, fs_out);
+
+    if (type != NULL)
+        fs_out->f_type = strtol(type, NULL, 16);
+    return result;
+}
+
 /* While the file SHIM_NEARLY_FULL exists, 4 MiB are free. */
 static int resize_disk(int result, struct statvfs *disk)
 {

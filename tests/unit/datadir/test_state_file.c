@@ -89,7 +89,7 @@ static bool is_reported(const char *name)
     if (datadir_identify(fs, "", &found, &err) != DKV_OK)
         return strstr(err.text, name) != NULL;
     buf_reset(&said);
-    (void)state_check_report(fs, &said);
+    (void)state_check_report(fs, &said, NULL);
     return strstr(buf_to_text(&said), name) != NULL;
 }
 
@@ -143,9 +143,9 @@ static void test_more_flips_cost_the_line_or_the_file(void **state)
     fs_mem_rot(fs, "PEERS", 2, 3);
     assert_reads(&(struct sample){&STATE_PEERS, "3 30\n"}, CHECKSUM_CORRUPTED);
     assert_true(is_reported("PEERS"));
-    assert_int_equal(state_check_report(fs, &said), DKV_OK);
+    assert_int_equal(state_check_report(fs, &said, NULL), DKV_OK);
     fs_mem_rot(fs, "PEERS", bits_of("PEERS") / 16, 3);
-    assert_int_equal(state_check_report(fs, &said), DKV_ECORRUPT);
+    assert_int_equal(state_check_report(fs, &said, NULL), DKV_ECORRUPT);
     fs_mem_rot(fs, "NODE", bits_of("NODE") / 8 - 2, 3);
     assert_int_equal(datadir_read_identity(fs, &(struct datadir_identity){0}), DKV_ECORRUPT);
 }

@@ -1,0 +1,204 @@
+"""--check-config and --check-recovery agree with a start on the same input, and change nothing."""
+# needs: cc prlimit plugin:lmdb
+# stages: gcc full:asan
+import os
+import shutil
+import socket
+import subprocess
+from pathlib import Path
+from typing import NamedTuple
+
+from nodes import PATIENCE_S, SRCDIR, WORK, Cluster, Tap, equal, is_sanitized, wait_for
+
+IS_ROOT, NOBODY = os.geteuid() == 0, 65534
+# Root ignores modes, so it runs the node as another user, who must reach the program.
+AS_USER = {"user": NOBODY, "group": NOBODY, "extra_groups": []} if IS_ROOT else {}
+BIN, HOME = Path(WORK, "bin"), Path(WORK, "home")
+DATA = HOME / "data"
+SERVES, WAITS = 0, "waits"
+taken = socket.create_server(("127.0.0.1", 0))
+TAKEN = f"127.0.0.1:{taken.getsockname()[1]}"
+
+
+class Case(NamedTuple):
+    end: object  # of the start: SERVES, WAITS or its exit code
+    change: str = ""  # a command that runs in the data directory
+    says: str = ""  # in the output of each check that can know
+    setting: str = ""
+    launcher: str = ""
+    data: str = "lmdb"
+    unknown_to: tuple = ()  # the checks that pass, and say what they have not checked
+
+
+CONFIG, RECOVERY = "--check-config", "--check-recovery"
+
+
+def configured(end, setting, says, change="", **more):
+    return Case(end, change, says, setting, unknown_to=(RECOVERY,), **more)
+
+
+def on_file_system(number, name, end=SERVES, allows="no"):
+    return configured(end, f"node.allow_any_filesystem={allows}", name,
+                      launcher=f"env LD_PRELOAD={BIN}/shim.so SHIM_FS_TYPE={number}")
+
+
+WRITTEN = "LOCK", "wal/vote", "wal/base", "wal/*.seg", "store/lmdb/data.mdb"
+READ = "FORMAT", "NODE", "IDENTITY", "wal", "snap", "store", "store/lmdb"
+CASES = [
+    Case(SERVES),
+    Case(SERVES, data="memory"),
+    Case(SERVES, "rm -r snap LOCK"),
+    Case(SERVES, "chmod 400 FORMAT NODE snap/*", data="memory"),
+    Case(SERVES, "echo x | tee IDENTITY STORAGE >URLS"),
+    Case(SERVES, "touch notes wal/notes; chmod 0 notes wal/notes"),
+    Case(77, "chmod 500 .", "Permission denied"),
+    *(Case(77, f"chmod a-w {name}", name.split("*")[0]) for name in WRITTEN),
+    *(Case(77, f"chmod 0 {name}", name) for name in READ),
+    *(Case(77, f"chown 0 {name}", f"run: chown -R {NOBODY}") for name in WRITTEN + ("wal", "*")),
+    *(Case(78, f"mv {name} ..; ln -s ../{name} .", name) for name in ("LOCK", "wal", "snap", "store")),
+    Case(78, "rm LOCK; mkdir LOCK", "LOCK"),
+    Case(78, "rm -r snap; touch snap", "snap"),
+    Case(65, "rm FORMAT", "FORMAT"),
+    Case(65, "echo dkv data 9 >FORMAT", "dkv data 9"),
+    *(Case(70, f"echo x >{name}", name) for name in ("NODE", "PEERS", "REJOIN", "wal/vote", "wal/base")),
+    *(Case(70, f"rm -r {name}", name[:3]) for name in ("NODE", "wal", "wal/*.seg")),
+    Case(70, "rm snap/*", "no intact snapshot", data="memory"),
+    Case(70, "rm -r snap store", "no intact snapshot", unknown_to=(RECOVERY,)),
+    Case(70, "rm -r snap; echo x >store/lmdb/data.mdb", unknown_to=(CONFIG, RECOVERY)),
+    configured(SERVES, f"storage.lmdb.path={HOME}/lmdb", "", "mv store/lmdb ..; touch ../lmdb/x; chmod 0 ../lmdb/x"),
+    configured(77, f"storage.lmdb.path={HOME}/lmdb", "data.mdb", "mv store/lmdb ..; chmod 0 ../lmdb/data.mdb"),
+    configured(65, "cluster.name=other", "belongs to node n1"),
+    configured(78, "storage.plugin=lmbd", "lmbd"),
+    configured(SERVES, f"node.data_dir={HOME}/new", ""),
+    configured(78, f"node.data_dir={HOME}/{'x' * 256}", "create data directory"),
+    configured(WAITS, f"node.data_dir={HOME}/no/parent", "create its parent"),
+    configured(WAITS, f"node.data_dir={HOME}/link", "link", "ln -s nowhere ../link"),
+    configured(WAITS, "cluster.bootstrap=no", "forbids a new cluster",
+               "sed -i -e /^peers/,+2d -e '/^data_dir/s/$/2/' ../dkv.conf"),
+    configured(78, f"log.file={HOME}/logs/", "Is a directory"),
+    configured(69, f"log.file={HOME}/log", "No such file", f"ln -s {HOME}/no/log ../log"),
+    *(configured(69, f"{port}.listen={TAKEN}", "in use") for port in ("http", "peer", "metrics")),
+    configured(71, "", "dkvd needs", launcher="prlimit --nofile=150"),
+    on_file_system("6969", "nfs", 78),
+    on_file_system("6969", "(nfs)", allows="yes"),
+    on_file_system("fe534d42", "(smb2)"),
+    on_file_system("c36400", "(ceph)"),
+    on_file_system("65735546", "(fuse)"),
+    on_file_system("bd00bd0", "(0xbd00bd0)"),
+]
+
+
+def stopped_node(storage, count=1):
+    """Its log is compacted, so a start needs the backend or a snapshot."""
+    cluster = Cluster(count, storage, "[cluster]\nvalue_max = 16KiB\n[snapshot]\nlog_size = 64KiB\nkeep_size = 0")
+    node = cluster.nodes[0]
+    cluster.configuration = lambda each: Cluster.configuration(cluster, each).replace("8MiB", "128KiB")
+
+    def is_compacted():
+        with cluster:
+            for _ in range(60):
+                node.put("key", "x" * 8000)
+            wait_for(Path(node.path, "STORAGE").exists)
+        return "after entry 0," not in run([BIN / "dkvd", RECOVERY, node.path]).stdout
+    wait_for(is_compacted)
+    return node
+
+
+def run(command, **options):
+    return subprocess.run(command, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          timeout=PATIENCE_S, **options)
+
+
+def prepare(case):
+    run(["chmod", "-R", "u+rwX", HOME])
+    shutil.rmtree(HOME, ignore_errors=True)
+    node = nodes[case.data]
+    shutil.copytree(node.path, DATA)
+    (HOME / "dkv.conf").write_text(node.cluster.configuration(node).replace(node.path, str(DATA)))
+    if IS_ROOT:
+        run(["chown", "-R", str(NOBODY), HOME], check=True)
+    run(["sh", "-ec", case.change], cwd=DATA, check=True, **({} if "chown" in case.change else AS_USER))
+    return node
+
+
+def list_files():
+    return run(["find", HOME, "-printf", "%p %s %m %C@\n"]).stdout
+
+
+def start(node, command):
+    log = Path(node.path + ".log")
+    log.write_text("")
+    node.spawn(command, **AS_USER)
+    wait_for(lambda: node.process.poll() is not None or "node.waiting" in log.read_text() or
+             ("node.started" in log.read_text() and node.is_ready()), "the end of the start")
+    if node.process.poll() is not None:
+        return node.process.wait(), log.read_text()
+    return WAITS if "node.waiting" in log.read_text() else SERVES, log.read_text()
+
+
+def agree(case):
+    node = prepare(case)
+    dkvd = [*case.launcher.split(), BIN / "dkvd"]
+    command = [*dkvd, "--config", HOME / "dkv.conf", *(["--set", case.setting] if case.setting else [])]
+    before = list_files()
+    checks = {CONFIG: run([*command, CONFIG], **AS_USER), RECOVERY: run([*dkvd, RECOVERY, DATA], **AS_USER)}
+    equal(list_files(), before)
+    try:
+        end, log = start(node, command)
+        equal(end, case.end, log)
+        for name, check in checks.items():
+            passes = end == SERVES or name in case.unknown_to
+            equal(check.returncode, 0 if passes else 78 if name == CONFIG else end, f"{name}: {check.stdout}")
+            assert name in case.unknown_to or case.says in check.stdout, check.stdout
+            assert not passes or "not checked" in check.stdout, check.stdout
+        if end == SERVES:
+            assert case.says in log and case.says in checks[RECOVERY].stdout, log
+            beside = run([*command, CONFIG], **AS_USER)
+            assert beside.returncode == 0 and "not checked: ports in use" in beside.stdout, beside.stdout
+    finally:
+        node.kill()
+
+
+def test_a_member_needs_no_data_until_it_recovers_alone():
+    node = stopped_node("memory", 2)
+    shutil.rmtree(node.path + "/snap")
+    command = [BIN / "dkvd", "--config", node.path + ".conf"]
+    checks = [*command, CONFIG], [BIN / "dkvd", RECOVERY, node.path]
+    equal([run(check).returncode for check in checks], [0, 0])
+    run([BIN / "dkvd", "--recover-alone", node.path], input="yes\n", check=True)
+    equal([run(each).returncode for each in (*checks, command)], [78, 70, 70])
+
+
+def test_root_reads_the_data_of_another_user():
+    prepare(Case(SERVES))
+    before = list_files()
+    check = run([BIN / "dkvd", RECOVERY, DATA])
+    assert check.returncode == 0 and "not checked permissions" in check.stdout, check.stdout
+    equal(list_files(), before)
+
+
+os.umask(0o022)
+os.chmod(WORK, 0o711)
+BIN.mkdir()
+shutil.copy(os.environ["TEST_DKVD"], BIN / "dkvd")
+for plugin in "lmdb", "memory", "tcp":
+    shutil.copy(f"{os.environ['DKV_PLUGIN_PATH']}/{plugin}.so", BIN)
+os.environ["DKV_PLUGIN_PATH"] = str(BIN)
+run(["cc", "-shared", "-fPIC", "-o", BIN / "shim.so", SRCDIR + "/tests/platforms/shim.c"], check=True)
+run(["chmod", "-R", "755", BIN], check=True)
+nodes = {storage: stopped_node(storage) for storage in ("lmdb", "memory")}
+
+tap = Tap()
+for row in CASES:
+    title = " ".join(filter(None, (row.data, row.change, row.setting, row.launcher))).replace(WORK, "")[:120]
+    if "chown" in row.change and not IS_ROOT:
+        tap.skip(title, "this user cannot be two users")
+    elif "LD_PRELOAD" in row.launcher and is_sanitized():
+        tap.skip(title, "a sanitizer must be the first library")
+    else:
+        tap.run(agree, row, name=title, title=title)
+if os.environ.get("TEST_FULL"):
+    tap.run(test_a_member_needs_no_data_until_it_recovers_alone)
+if IS_ROOT:
+    tap.run(test_root_reads_the_data_of_another_user)
+tap.finish()
