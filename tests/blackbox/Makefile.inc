@@ -18,7 +18,7 @@ tests_blackbox_test_linear_SOURCES = tests/blackbox/test_linear.c
 tests_blackbox_test_linear_CPPFLAGS = $(BLACKBOX_CPPFLAGS)
 tests_blackbox_test_linear_LDADD = liblinear.a $(UNIT_LIBS)
 endif
-dist_check_SCRIPTS += tests/blackbox/verdicts.sh
+dist_check_SCRIPTS += tests/blackbox/verdicts.sh tests/blackbox/test_status_check.py
 
 EXTRA_PROGRAMS += tests/blackbox/clients
 check_DATA += tests/blackbox/clients$(EXEEXT)
@@ -42,4 +42,6 @@ EXTRA_DIST += tests/blackbox/all.sh
 EXTRA_DIST += tests/blackbox/run tests/blackbox/cluster.sh tests/blackbox/disks.sh tests/blackbox/nemeses.sh \
     tests/blackbox/nemeses_files.sh tests/blackbox/nemeses_members.sh tests/blackbox/nemeses_sites.sh \
     tests/blackbox/nemeses_memory.sh tests/blackbox/nemeses_slow.sh tests/blackbox/bad_memory.c \
+    tests/blackbox/nemeses_status.sh tests/blackbox/status.sh \
+    tests/blackbox/status_check.py tests/blackbox/status_clients.py \
     tests/blackbox/txn_check.py tests/blackbox/txn_clients.py tests/blackbox/grpc_clients.py

@@ -67,8 +67,9 @@ count_frames() {
 # hold_network NAME: keeps the faults of the network for a while, and ends them.
 hold_network() {
     local rc=0
-    nap "${2:-$hold}"
+    hold_fault
     wait_for 60 count_frames "$1" || rc=1
+    sometimes_lose_voter
     tell_switch heal
     tell_switch count
     return "$rc"
@@ -79,7 +80,7 @@ nemesis_kill() { # a node is killed and started again, first the leader, then on
     first=$(leader)
     second=$((first % nodes + 1))
     node_kill "$first"
-    nap 1
+    hold_fault 1
     restart "$first" || return 1
     node_kill "$second"
     restart "$second"
@@ -192,7 +193,7 @@ nemesis_bad_writes() { # writes of the leader are interrupted, and it goes on; t
     needs_bad_disk || return 2
     node=$(leader)
     spoil_disk "$node" interrupt 0
-    nap "$hold"
+    hold_fault
     wait_for 30 was_hit "$node" && ! has_ended "$node" || return 1
     bitten="$(stat -c %s "$faults/$node.hits") writes were interrupted"
     end_by_itself "$node" write 5
@@ -204,7 +205,7 @@ nemesis_quota() { # the leader may make no more files: that is a full disk, and 
     node=$(leader)
     spoil_disk "$node" create 122
     wait_for 60 was_hit "$node" || return 1
-    nap "$hold"
+    hold_fault
     bitten="$(stat -c %s "$faults/$node.hits") files of n$node were refused"
 }
 
@@ -231,14 +232,14 @@ nemesis_slow_disk() { # the leader's writes stop half way, its syncs take 300 ms
     spoil_disk "$node" short 0
     wait_for 30 was_hit "$node" || return 1
     spoil_disk "$node" slow 300
-    nap "$hold"
+    hold_fault
     wait_for 30 was_hit "$node" || return 1
     rm "$faults/$node"
     bitten="$(stat -c %s "$faults/$node.hits") syncs of n$node"
     node=$(follower)
     spoil_disk "$node" slow 2000
     wait_for 30 was_hit "$node" || return 1
-    nap "$hold"
+    hold_fault
     add_bite "$(stat -c %s "$faults/$node.hits") of n$node"
 }
 
@@ -249,6 +250,7 @@ nemesis_hanging_disk() { # the leader's disk does not answer any more; another m
     spoil_disk "$node" slow 1000000
     wait_for 30 was_hit "$node" && wait_for 30 other_leads "$node"
     bitten="n$node, $?"
+    hold_fault 0
     node_kill "$node"
     rm "$faults/$node"
     restart "$node" && [ "$bitten" = "n$node, 0" ]
@@ -262,15 +264,19 @@ other_leads() { # other_leads NODE
     return 1
 }
 
+needs_fillable_disks() {
+    needs_disks || return 1
+    why="btrfs needs free space even to overwrite, so a node may end (docs/operations.md)"
+    [ "$file_system" != btrfs ]
+}
+
 nemesis_full_disk() { # the disk of the leader, then that of most nodes, is full for a while
     local node other rc=0
-    needs_disks || return 2
-    why="btrfs needs free space even to overwrite, so a node may end (docs/operations.md)"
-    [ "$file_system" != btrfs ] || return 2
+    needs_fillable_disks || return 2
     node=$(leader)
     other=$((node % nodes + 1))
     bitten="n$node or n$other does not say so"
-    wait_for 60 lacks_room "$node" && wait_for 60 lacks_room "$other" && nap "$hold" || rc=1
+    wait_for 60 lacks_room "$node" && wait_for 60 lacks_room "$other" && hold_fault || rc=1
     rm -f "$work/disk$node/fill" "$work/disk$other/fill"
     [ "$rc" = 0 ] && bitten="n$node and n$other said so"
 }
@@ -300,7 +306,7 @@ nemesis_pause() { # the leader, then all nodes, stand still for a while
     local node i
     node=$(leader)
     kill -STOP "${pids[$node]}"
-    nap "$hold"
+    hold_fault
     wait_for 60 is_paused "$node"
     bitten="n$node $(awk '{ print $3 }' "/proc/${pids[$node]}/stat")"
     kill -CONT "${pids[$node]}"
@@ -348,7 +354,7 @@ nemesis_few_files() { # a node that may open few files gets far more connections
     for ((i = 0; i < 300; i++)); do
         { exec {fd}<>"/dev/tcp/${http[$node]%:*}/8500"; } 2>/dev/null && fds+=("$fd")
     done
-    nap "$hold"
+    hold_fault
     bitten="${#fds[@]} connections to n$node, $(find "/proc/${pids[$node]}/fd" | wc -l) files open"
     for fd in "${fds[@]}"; do exec {fd}>&-; done
     node_stop "$node" && restart "$node" && [ "${#fds[@]}" -gt 200 ]
@@ -435,7 +441,8 @@ nemesis_reset() { # connections between nodes end for one side, while the other 
 
 nemesis_cut_clients() { # connections of clients end between request and answer; they send conditional writes again
     tell_switch set '*' 0 reset 5
-    hold_network reset
+    # The fault also hits the probes, whose failures then say nothing about the nodes.
+    judges_status=0 hold_network reset
 }
 
 # each_filler METHOD [CURL-OPTION...]: keys that no client uses, so that a snapshot takes a while
@@ -494,7 +501,7 @@ nemesis_blocked_log() { # nobody reads what a node writes to standard error
     kill -STOP "$reader"
     wait_for 60 is_clogged
     bitten="the pipe of n$node is full: $?"
-    nap "$hold"
+    hold_fault
     kill -CONT "$reader"
     node_stop "$node"
     stderr_of[node]=

@@ -249,7 +249,7 @@ nemesis_flipped_and_behind() { # a bit flips on one node, while the one with all
     before=$(told "$damaged" "$log_damage")
     node_start "$behind"
     node_start "$damaged"
-    nap "$hold"
+    hold_fault
     node_start "$whole"
     has_repaired "$damaged" "$log_damage" "$before" && has_targets
 }

@@ -1,11 +1,6 @@
 # shellcheck shell=bash disable=SC2034,SC2154,SC2317
 # Nemeses that change the members. In the end of each, all nodes are voters again. See nemeses.sh.
 
-needs_jq() {
-    why="jq is not installed"
-    command -v jq >/dev/null
-}
-
 # has_roles NODE ROLES: as another node says. A name is there twice while it is replaced, and not at all if removed.
 has_roles() {
     local roles
@@ -66,7 +61,6 @@ start_empty() {
 
 nemesis_empty_disk() { # a node comes back with an empty disk: it makes no majority until it has replaced itself
     local node away first
-    needs_jq || return 2
     node=$(leader)
     bitten="n$node does not ask to join"
     start_empty "$node" 'joining voter' || return 1
@@ -74,7 +68,7 @@ nemesis_empty_disk() { # a node comes back with an empty disk: it makes no major
     first=${away[0]}
     away=("${away[@]:nodes / 2}") # the rest would be a majority with it
     kill_at_once "${away[@]}"
-    nap "$hold"
+    hold_fault
     bitten="n$node was part of a majority"
     ! succeeds "$first" PUT /kv/minority x && ! is_ready "$node" || return 1
     bitten="n$node is not replaced"
@@ -83,19 +77,18 @@ nemesis_empty_disk() { # a node comes back with an empty disk: it makes no major
 }
 
 nemesis_replace_all() { # one node after another loses its disk and replaces itself; the last is removed, and joins anew
-    local node
-    needs_jq || return 2
+    local node revision
+    await_status is_healthy && revision=$(oldest_revision) || return 1
     for ((node = 1; node < nodes; node++)); do
         add_bite "n$node"
-        start_empty "$node" 'joining voter' && change replace "$node" || return 1
+        start_empty "$node" 'joining voter' && change replace "$node" && await_status can_lose_voter || return 1
     done
     add_bite "n$node"
-    change remove "$node" && start_empty "$node" joining && change add "$node"
+    change remove "$node" && start_empty "$node" joining && change add "$node" && check_history "$revision" "$node"
 }
 
 nemesis_remove_leader() { # the leader becomes a learner and a voter again; the next one is removed, and joins anew
     local node
-    needs_jq || return 2
     node=$(leader)
     change demote "$node" && wait_for 60 other_leads "$node" && change promote "$node" || return 1
     add_bite "n$node was a learner"
@@ -139,7 +132,6 @@ change_under() {
 
 nemesis_broken_changes() { # each kind of change of members, while the leader is killed, stands still or is cut off
     local node with
-    needs_jq || return 2
     mapfile -t with < <(shuffle_words kill pause split one_way bridge)
     node=$(follower)
     change_under "${with[0]}" demote "$node" && change_under "${with[1]}" promote "$node" || return 1
@@ -161,7 +153,6 @@ keep_changing() {
 
 nemesis_racing_changes() { # all nodes are demoted and promoted at once, again and again, while leaders fail
     local i askers=()
-    needs_jq || return 2
     : >"$work/changes"
     : >"$work/changing"
     for ((i = 1; i <= nodes; i++)); do

@@ -142,12 +142,6 @@ reach_site() {
     esac
 }
 
-# A replaced node votes before it has the history, and the next site may wipe or end the node that supplies it.
-all_have_history() {
-    local i
-    for ((i = 1; i <= nodes; i++)); do [ "$(field fetching "$i")" = false ] || return 1; done
-}
-
 # come_back NODE: after its crash at $site. Every second time the power goes too.
 come_back() {
     local next=$(($1 % nodes + 1))
@@ -160,7 +154,7 @@ come_back() {
     joint) change replace "$next" || return 1 ;;
     create | identity) change replace "$1" || return 1 ;;
     esac
-    wait_for 60 all_ready && wait_for 60 all_have_history
+    await_status is_healthy
 }
 
 crash_at_site() {
@@ -183,7 +177,6 @@ crash_at_site() {
 
 nemesis_crash_sites() { # a node ends at each named site of the code, one after another, and is started again
     local site count=0
-    needs_jq || return 2
     why="no node has its content in memory"
     node_with 'memory|trie' >/dev/null || return 2
     for site in $(list_sites); do

@@ -47,10 +47,10 @@ makes_progress() { # makes_progress NODE...
 # shellcheck disable=SC2046
 outlasts_its_leader() {
     local node
-    nap "$hold"
+    hold_fault
     makes_progress $(seq "$nodes") && node=$(leader) || return 1
     node_kill "$node"
-    makes_progress $(others "$node") && node_start "$node"
+    makes_progress $(others "$node") && hold_fault 0 && node_start "$node"
 }
 
 nemesis_slow_disks() { # all syncs take 0.3 to 1.2 s: the nodes must serve meanwhile, also after the leader is killed
