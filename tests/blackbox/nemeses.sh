@@ -271,19 +271,23 @@ needs_fillable_disks() {
 }
 
 nemesis_full_disk() { # the disk of the leader, then that of most nodes, is full for a while
-    local node other rc=0
+    local node other growth=0 rc=0
     needs_fillable_disks || return 2
     node=$(leader)
     other=$((node % nodes + 1))
+    random_bytes 60000 >"$work/filler"
     bitten="n$node or n$other does not say so"
     wait_for 60 lacks_room "$node" && wait_for 60 lacks_room "$other" && hold_fault || rc=1
     rm -f "$work/disk$node/fill" "$work/disk$other/fill"
+    wait_for 60 succeeds "$node" DELETE '/kv/?prefix=growth/' || rc=1
     [ "$rc" = 0 ] && bitten="n$node and n$other said so"
 }
 
-# Fills the disk each time, because a node makes space by removing its history.
+# Fills the disk each time, because a node makes space by removing its history. The data grows too, because a node
+# that only overwrites can reuse its files for ever.
 lacks_room() {
     fill_disk "$1"
+    curl -s -m 1 -o /dev/null -X PUT --data-binary "@$work/filler" "http://${http[$1]}/kv/growth/$((growth++))"
     look "$1" /readyz/disk_writable && [ "$look_status" = 503 ]
 }
 
