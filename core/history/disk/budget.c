@@ -106,6 +106,7 @@ void disk__note_loss(struct history_disk *d, uint64_t through, uint64_t time_ms)
     const struct history_loss loss = {is_by_disk ? HISTORY_SHORT_OF_DISK : HISTORY_SHORT_OF_LIMIT,
                                       through, time_ms};
 
+    d->loss_budget = max_u64(d->budget, 1);
     history__lock(h);
     if (!d->is_distrusted && through > h->loss.through && history__covers(h, &loss)) {
         is_first = h->loss.shortage != loss.shortage;

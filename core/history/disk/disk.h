@@ -70,6 +70,9 @@ bool history_disk_is_tight(const struct history_disk *disk);
 /* Raises the floor above a gap, if it is still there. */
 void history_disk_give_up(struct history_disk *disk, const struct history_span *gap);
 
+/* Wants all that was given up again, as a start does, unless it was meant to be deleted. */
+void history_disk_reopen_gap(struct history_disk *disk);
+
 /* A part of a file on its way between nodes.  The index does not travel. */
 struct history_chunk {
     struct history_span file;

@@ -97,6 +97,26 @@ void history_disk_give_up(struct history_disk *disk, const struct history_span *
     disk__unlock(disk);
 }
 
+void disk__reopen_gap(struct history_disk *d)
+{
+    struct history *h = d->config.history;
+
+    d->loss_budget = 0;
+    history__lock(h);
+    h->unwanted =
+        min_u64(h->unwanted,
+                max_u64(h->base, max_u64(h->retention.hidden, atomic_load(&h->retention.erased))));
+    history__files_changed(h);
+    history__unlock(h);
+}
+
+void history_disk_reopen_gap(struct history_disk *disk)
+{
+    disk__lock(disk);
+    disk__reopen_gap(disk);
+    disk__unlock(disk);
+}
+
 /* --- for a peer --- */
 
 static int find_file(struct history_disk *d, const struct history_span *gap,
@@ -199,6 +219,8 @@ static int adopt_received(struct history_disk *d, const struct history_chunk *la
         return status;
     history__lock(h);
     h->fetched_bytes += last->total;
+    if (gap.after <= h->unwanted && h->unwanted < h->loss.through)
+        h->loss = (struct history_loss){0};
     history__unlock(h);
     disk__drop_excess(d);
     return DKV_OK;

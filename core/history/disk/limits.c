@@ -218,6 +218,9 @@ void history_disk_maintain(struct history_disk *disk, bool is_disk_full)
         disk->failure = disk__make_folder(disk);
     disk__age_budget(disk);
     disk__set_budget(disk, is_disk_full);
+    /* Free space varies all the time, so only a clear gain brings dropped changes back. */
+    if (disk->loss_budget != 0 && disk->budget / 2 >= disk->loss_budget)
+        disk__reopen_gap(disk);
     disk__drop_damaged(disk);
     disk__sync(disk);
     seal_if_unwanted(disk);

@@ -19,7 +19,8 @@ struct history_disk {
     uint64_t budget; /* max_bytes, or less on a small disk */
     /* The largest share of the free space in this period, and in the one before. */
     uint64_t peak_bytes, earlier_peak_bytes;
-    uint64_t period_s; /* counts the calls of history_disk_maintain, so it needs no clock */
+    uint64_t loss_budget; /* at which changes were last dropped; 0: none wait for more space */
+    uint64_t period_s;    /* counts the calls of history_disk_maintain, so it needs no clock */
     int failure; /* of a write; nothing more is written until the next history_disk_maintain */
     char state_path[2 * HISTORY_PATH_MAX]; /* all zeros if there is no such file */
     bool has_reported_failure, is_distrusted, is_receiving;
@@ -58,6 +59,7 @@ void disk__load_state(struct history_disk *d);
 void disk__store_state(struct history_disk *d); /* The next call repeats what has failed. */
 
 /* gaps.c */
+void disk__reopen_gap(struct history_disk *d);
 void disk__end_receiving(struct history_disk *d);
 
 /* limits.c */

@@ -2,7 +2,8 @@
  * given up when every member has said that it lacks it, or none has supplied anything for a while.
  *
  * Each start asks for what is older than the oldest file, which mostly no member has.  Clients would
- * wait for nothing, so for that gap a member that is down only gets the time to connect. */
+ * wait for nothing, so for that gap a member that is down only gets the time to connect.  It is
+ * asked when it returns. */
 #include "replica/history/state.h"
 
 #include "base/codec.h"
@@ -125,10 +126,15 @@ void undo__fetch(struct replica *r)
         f->timeouts++;
         start_over(r, 0);
     }
-    if (is_hopeless(r))
-        f->phase = FETCH_HOPELESS;
-    else
+    if (!is_hopeless(r)) {
         ask(r);
+        return;
+    }
+    f->phase = FETCH_HOPELESS;
+    for (const struct replica_peer *p = r->peers; p < r->peers + r->peers_count; p++) {
+        if (may_supply(r, p) && !replica__can_reach(r, p->member.id))
+            f->absent = p->member.id;
+    }
 }
 
 static void take_chunk(struct replica *r, struct decoder *d)

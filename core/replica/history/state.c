@@ -42,7 +42,8 @@ static void undo__note_reach(struct replica *r)
     if (r->config.history_disk != NULL) {
         struct history_reach reach = history_get_reach(r->config.history);
 
-        r->undo->is_fetching = reach.floor < reach.oldest;
+        /* A full disk has cost the files, and their gap opens only with the next job. */
+        r->undo->is_fetching = reach.floor < reach.oldest || r->undo->shortage == SHORTAGE_DISK;
     }
 }
 
@@ -134,6 +135,8 @@ static void work(struct replica_job *job)
         w->import_status = history_disk_import(disk, &s->fetch.chunk);
     if (w->phase == FETCH_HOPELESS)
         history_disk_give_up(disk, &s->fetch.gap);
+    if (w->reopens_gap)
+        history_disk_reopen_gap(disk);
     w->has_gap = history_disk_follow(disk, &w->gap);
 }
 
@@ -154,17 +157,21 @@ static void run_writer(struct replica *r)
     struct undo_state *s = r->undo;
     uint64_t reset_floor = history_reset_floor(r->config.history);
     enum undo_shortage shortage = find_shortage(r);
-    bool maintains = r->now_us >= s->maintain_us || shortage != s->shortage;
+    bool has_returned = s->fetch.absent != 0 && replica__can_reach(r, s->fetch.absent);
+    bool maintains = has_returned || r->now_us >= s->maintain_us || shortage != s->shortage;
 
     if (!maintains && s->fetch.phase < FETCH_RECEIVED && reset_floor == s->reset_floor &&
         !history_disk_is_due(r->config.history_disk))
         return;
     if (maintains)
         s->maintain_us = r->now_us + MAINTAIN_US;
+    if (has_returned)
+        s->fetch.absent = 0;
     s->reset_floor = reset_floor;
     s->writer = (struct undo_job){.maintains = maintains,
                                   .shortage = shortage,
                                   .differs = r->differs,
+                                  .reopens_gap = has_returned,
                                   .phase = s->fetch.phase};
     replica__submit(r, ENV_QUEUE_HISTORY, &s->writer.job, work, done);
 }

@@ -35,7 +35,8 @@ struct undo_fetch {
     struct history_span gap;
     raft_id lacking[MEMBERS_MAX]; /* who cannot supply the end of the gap */
     size_t lacking_count;
-    size_t turn; /* counts through the peers */
+    raft_id absent; /* was down when a gap was given up, and may have it; 0: nobody */
+    size_t turn;    /* counts through the peers */
     raft_id peer;
     uint64_t ticket;
     unsigned timeouts;
@@ -53,7 +54,7 @@ enum undo_shortage {
 /* The writer's one job.  While it runs, it owns these fields, and those of a fetch that waits. */
 struct undo_job {
     struct replica_job job;
-    bool maintains, differs;
+    bool maintains, differs, reopens_gap;
     enum undo_shortage shortage;
     bool has_freed_space;
     enum fetch_phase phase;

@@ -110,6 +110,9 @@ static void test_the_files_give_way_to_limit_and_disk(void **state)
     assert_whole_after(1300);
     history_disk_maintain(disk, true);
     assert_int_equal(fs_mem_used(fs), 0);
+    assert_int_equal(history_files_check(history, 1), HISTORY_ECOMPACTED);
+    history_disk_maintain(disk, false);
+    assert_int_equal(history_files_check(history, 1), HISTORY_EFETCHING);
 }
 
 static void test_old_changes_expire(void **state)

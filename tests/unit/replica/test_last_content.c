@@ -181,6 +181,30 @@ static void test_a_lost_answer_delays_the_history_only_briefly(void **state)
     assert_int_equal(replicas_view(all, n).health, VIEW_HEALTH_OK);
 }
 
+static void test_history_is_fetched_when_its_only_holder_returns(void **state)
+{
+    struct replicas *all = *state;
+
+    all->nodes[0].history_bytes = 1 << 20;
+    for (uint32_t n = 0; n < all->count; n++) {
+        replicas_kill(all, n);
+        all->nodes[n].window_bytes = 64 << 10;
+        replicas_start(all, n);
+    }
+    replicas_fill(all, replicas_leader(all), "k", 8 * LOG_SIZE);
+    replicas_run(all, 10 * T_US);
+    replicas_kill(all, 0);
+    replicas_kill(all, 1);
+    all->nodes[1].history_bytes = 1 << 20;
+    replicas_start(all, 1);
+    replicas_run(all, 20 * T_US);
+    assert_int_equal(history_files_check(all->nodes[1].history, 10), HISTORY_ECOMPACTED);
+    assert_int_equal(replicas_view(all, 1).health, VIEW_HEALTH_OK);
+    replicas_start(all, 0);
+    replicas_run(all, 20 * T_US);
+    assert_int_equal(history_files_check(all->nodes[1].history, 10), DKV_OK);
+}
+
 #define WITH(test) cmocka_unit_test_setup_teardown(test, replicas_setup, replicas_teardown)
 
 int main(void)
@@ -190,6 +214,7 @@ int main(void)
         WITH(test_two_nodes_find_damage_at_one_time),
         WITH(test_a_leader_does_not_count_on_a_node_that_has_just_come),
         WITH(test_a_snapshot_is_read_before_anything_relies_on_it),
+        WITH(test_history_is_fetched_when_its_only_holder_returns),
         WITH(test_a_lost_answer_delays_the_history_only_briefly),
         WITH(test_damage_is_kept_if_the_only_known_member_is_another),
     };
