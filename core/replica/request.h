@@ -272,6 +272,7 @@ struct node_view {
     struct archive_view archive;
     bool is_stopping, is_restoring, is_disk_full;
     bool takes_writes;         /* It leads, and a client could store a value. */
+    bool serves_without_log;   /* Its log hangs, but it applies what the others commit. */
     bool lacks_snapshot_space; /* its disk has no room to make one, which another node needs */
     bool is_recovering;        /* it lacks something that it had acknowledged */
     bool only_learns;          /* it is no voter, or one that has lost its votes */

@@ -58,6 +58,7 @@ static void check_readiness(struct service_health *h, const struct node_view *vi
     (void)snprintf(h->trouble, sizeof(h->trouble), "storage %s does not answer: %s", view->storage,
                    view->storage_trouble);
     add_check(h, "storage_answers", view->storage_trouble[0] == '\0', h->trouble);
+    h->checks[h->count - 1].is_advisory = view->serves_without_log;
     memcpy(h->full, view->full, sizeof(h->full));
     add_check(h, "disk_writable",
               !view->is_disk_full && !view->lacks_snapshot_space && h->full[0] == '\0',

@@ -101,6 +101,8 @@ void replica_node_view(const struct replica *replica, struct node_view *view_out
     view_out->content = replica__content(r);
     view_out->health = replica__health(r);
     view_out->takes_writes = status__takes_writes(r);
+    view_out->serves_without_log =
+        status__log_hangs(r) && r->state.index > status.durable && r->trouble[0] == '\0';
     view_out->is_stopping = r->is_stopping;
     view_out->is_restoring = r->is_restoring;
     view_out->is_disk_full = replica__is_full(r);

@@ -127,9 +127,12 @@ static void test_short_stalls_change_nothing(void **state)
 static void test_no_writes_while_the_followers_disks_hang(void **state)
 {
     (void)state;
-    w->nodes[b].sync_ms = w->nodes[c].sync_ms = HUNG_MS;
+    w->nodes[c].sync_ms = HUNG_MS;
     slow_world_run(STATED_S);
-    assert_false(takes_writes());
+    assert_true(takes_writes() && replicas_view(w->all, c).serves_without_log);
+    w->nodes[b].sync_ms = HUNG_MS;
+    slow_world_run(STATED_S);
+    assert_false(takes_writes() || replicas_view(w->all, b).serves_without_log);
     assert_recovery();
 }
 
