@@ -341,6 +341,8 @@ static void add_health(json_t *report, const struct facts *facts, const json_t *
 
     for (size_t i = 0; i < json_array_size(rows); i++)
         is_degraded |= !is_fine(json_array_get(rows, i));
+    for (size_t i = 0; i < json_array_size(facts->nodes); i++)
+        is_degraded |= field_exists(json_array_get(facts->nodes, i), "conflict");
     json_object_set_new(report, "health",
                         json_string(!serves       ? "unavailable"
                                     : is_degraded ? "degraded"

@@ -298,7 +298,7 @@ is "/cluster has the fields that are promised" \
     '["cluster_id","commit_index","conflict","identity","leader","members","term","warnings"]' \
     "$(jq -c keys "$work/body")"
 is "and so have its members" \
-    '["access","applied_index","etcd","http","lag","match_index","name","only_learns","peer","role","state","storage","version"]' \
+    '["access","applied_index","etcd","http","lag","match_index","name","only_learns","peer","role","state","storage","takes_writes","version"]' \
     "$(jq -c '.members[0] | keys - ["timing"]' "$work/body")"
 is "the member is this node" "n1 leader ok $storage" \
     "$(jq -r '.members[0] | "\(.name) \(.role) \(.state) \(.storage)"' "$work/body")"

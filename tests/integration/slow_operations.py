@@ -56,8 +56,8 @@ def await_event(node: Server, event: str) -> None:
     note(f"{event}: {time.monotonic() - began:.1f} s")
 
 
-def await_reads(bed: Testbed) -> None:
-    wait_for(lambda: all(node.call("Range", key=b"read") for node in bed.nodes), "reads on all nodes")
+def await_health(node: Server) -> None:
+    wait_for(lambda: dkvctl(node, "status") or time.sleep(1), "a healthy cluster")
 
 
 def operate(bed: Testbed, sync_ms: int) -> None:
@@ -78,10 +78,10 @@ def operate(bed: Testbed, sync_ms: int) -> None:
         await_event(lost, "net.connected")
         lost.delay_syncs(sync_ms)
         await_event(leader, "members.promoted")
-        await_reads(bed)
+        await_health(follower)
         equal([dkvctl(follower, "health") for _ in range(5)], [True] * 5)
         assert dkvctl(leader, "leader", "transfer", follower.name)
-        await_reads(bed)
+        await_health(follower)
         began = time.monotonic()
         follower.stop()
         note(f"the stop of the leader: {time.monotonic() - began:.1f} s")

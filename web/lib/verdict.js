@@ -183,9 +183,9 @@ export function judge(node, members) {
     .sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
   const { voters, voting, ok, quorum, takesWrites } = tally(rows);
   const isLed = hasLeader(node);
-  const isUnrecoverable = node.archive && node.archive.recoverable === false;
+  const isAtRisk = node.conflict || (node.archive && node.archive.recoverable === false);
   /** @type {Health} */
-  let health = rows.every(isFine) && voting === voters && !isUnrecoverable ? 'healthy' : 'degraded';
+  let health = rows.every(isFine) && voting === voters && !isAtRisk ? 'healthy' : 'degraded';
   let text = quorumText(rows);
 
   if (node.conflict && node.conflict.fenced) {

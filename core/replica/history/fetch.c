@@ -107,6 +107,15 @@ static void ask(struct replica *r)
         start_over(r, r->config.heartbeat_us);
 }
 
+static void give_up(struct replica *r)
+{
+    r->undo->fetch.phase = FETCH_HOPELESS;
+    for (const struct replica_peer *p = r->peers; p < r->peers + r->peers_count; p++) {
+        if (may_supply(r, p) && !replica__can_reach(r, p->member.id))
+            r->undo->fetch.absent = p->member.id;
+    }
+}
+
 void undo__fetch(struct replica *r)
 {
     struct undo_fetch *f = &r->undo->fetch;
@@ -126,15 +135,10 @@ void undo__fetch(struct replica *r)
         f->timeouts++;
         start_over(r, 0);
     }
-    if (!is_hopeless(r)) {
+    if (is_hopeless(r))
+        give_up(r);
+    else
         ask(r);
-        return;
-    }
-    f->phase = FETCH_HOPELESS;
-    for (const struct replica_peer *p = r->peers; p < r->peers + r->peers_count; p++) {
-        if (may_supply(r, p) && !replica__can_reach(r, p->member.id))
-            f->absent = p->member.id;
-    }
 }
 
 static void take_chunk(struct replica *r, struct decoder *d)
