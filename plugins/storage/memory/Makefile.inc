@@ -4,7 +4,6 @@ nobase_dist_doc_DATA += plugins/storage/memory/README.md
 noinst_LIBRARIES += libstoragememory.a
 libstoragememory_a_SOURCES = plugins/storage/memory/arena.c plugins/storage/memory/arena.h \
     plugins/storage/memory/entry.h plugins/storage/memory/hash.c plugins/storage/memory/hash.h \
-    plugins/storage/memory/load.c plugins/storage/memory/load.h \
     plugins/storage/memory/order.c plugins/storage/memory/order.h \
     plugins/storage/memory/order_node.h plugins/storage/memory/order_search.c \
     plugins/storage/memory/ordering.c plugins/storage/memory/reader.c \

@@ -8,7 +8,6 @@
 enum {
     SLOTS = 1023,
     SEGMENT_FEW = HASH_SEGMENT_MAX / 4, /* two with fewer become one again */
-    SEGMENT_EXPECTED = 700,             /* on average, so that hardly one has to be split */
     SEGMENTS_PER_SLAB = 8,
     DIRECTORY_SLACK = 8 /* so that no segment ever needs more bits than the directory has */
 };
@@ -185,26 +184,6 @@ void hash_use_reserved(struct hash *hash)
     hash->depth = hash->other_depth;
     hash->other = old;
     hash->other_depth = 0;
-}
-
-bool hash_expect(struct hash *hash, size_t count)
-{
-    unsigned depth = 0;
-
-    while (count >> depth > SEGMENT_EXPECTED)
-        depth++;
-    if (!hash_reserve(hash, count))
-        return false;
-    hash_use_reserved(hash);
-    segment_free(hash, hash->directory[0]);
-    for (uint64_t i = 0; i >> depth == 0; i++) {
-        struct segment *segment = segment_new(hash, depth);
-
-        if (segment == NULL)
-            return false;
-        directory_set(hash, depth == 0 ? 0 : i << (64 - depth), segment);
-    }
-    return true;
 }
 
 /* A split takes two segments and gives one back. */

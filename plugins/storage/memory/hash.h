@@ -40,9 +40,6 @@ struct entry *hash_find(const struct hash *hash, uint64_t of_key, struct dkv_sli
 bool hash_reserve(struct hash *hash, size_t count);
 void hash_use_reserved(struct hash *hash);
 size_t hash_slabs(size_t count);
-/* Makes room for `count` keys in a table that is empty, and nobody's yet, so that it need not grow step by
- * step.  False: no memory; the table can only be ended then. */
-bool hash_expect(struct hash *hash, size_t count);
 /* Returns the entry that had the place; NULL: the key is new. */
 struct entry *hash_set(struct hash *hash, uint64_t of_key, struct entry *entry);
 /* The key must be there. */

@@ -1,7 +1,6 @@
 /* Restores: a second table is filled beside the first and takes its place in one step. */
 #include <stdlib.h>
 
-#include "load.h"
 #include "run.h"
 #include "store.h"
 
@@ -11,8 +10,7 @@ struct memory_restore {
     struct dkv_restore base;
     struct table *table; /* nobody else's until commit */
     uint64_t index;
-    struct load load; /* what a hash table will get at the commit */
-    struct run run;   /* what an order will get next */
+    struct run run; /* what an order will get next */
 };
 
 int memory_restore_open(struct dkv_store *base, uint64_t index, struct dkv_restore **restore_out)
@@ -37,14 +35,12 @@ static int put_by_hash(struct memory_restore *restore, const struct dkv_mutation
                        size_t count)
 {
     struct table *table = restore->table;
+    int status = table_prepare(table, puts, count);
 
-    for (size_t i = 0; i < count; i++) {
-        struct entry *entry = table_new_entry(table, &puts[i]);
-
-        if (entry == NULL ||
-            !load_add(&restore->load, hash_of(&table->hash, entry_key(entry)), entry))
-            return DKV_ENOMEM;
-    }
+    if (status != DKV_OK)
+        return status;
+    table_change(table, count, restore->index);
+    table_clean(table);
     return DKV_OK;
 }
 
@@ -107,13 +103,11 @@ int memory_restore_commit(struct dkv_restore *base, struct dkv_op *op)
     int status;
 
     (void)op;
-    status = restore->table->has_hash ? load_finish(&restore->load, restore->table)
-                                      : add_run(restore->table, &restore->run);
+    status = restore->table->has_hash ? DKV_OK : add_run(restore->table, &restore->run);
     if (status != DKV_OK) {
         memory_restore_abort(base);
         return status;
     }
-    load_clear(&restore->load);
     run_clear(&restore->run);
     restore->table->applied = restore->index;
     memory_slice_begin(s);
@@ -134,7 +128,6 @@ void memory_restore_abort(struct dkv_restore *base)
 {
     struct memory_restore *restore = (struct memory_restore *)base;
 
-    load_clear(&restore->load);
     run_clear(&restore->run);
     table_free(restore->table);
     free(restore);
