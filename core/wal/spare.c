@@ -333,7 +333,7 @@ static void note_recycled(struct wal *w, uint64_t id)
     uint64_t size = 0;
 
     wal__spare_path(path, id, "old");
-    if (fs->ops->open(fs, path, FS_READ, &file) != DKV_OK)
+    if (fs->ops->open(fs, path, FS_READ | FS_WRITE, &file) != DKV_OK)
         return;
     if (fs->ops->size(file, &size) != DKV_OK || read_super(file, &super) != DKV_OK)
         size = 0;
