@@ -3,13 +3,15 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <fnmatch.h>
+#include <glob.h>
+#include <libgen.h>
 #include <limits.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/buf_text.h"
 #include "base/error.h"
 
 enum { DEPTH_MAX = 3 }; /* store/PLUGIN/FILE */
@@ -79,60 +81,83 @@ int ownership_check_volume(const char *data_dir, const struct stat *st, struct d
     return status;
 }
 
-/* A running node may have removed it meanwhile. */
-static int check_file(const char *path, struct dkv_error *err)
+int ownership_probe(const char *path, int mode)
 {
-    int fd = open(path, O_RDWR | O_NONBLOCK | O_CLOEXEC);
+    bool is_directory = (mode & X_OK) != 0;
+    char copy[PATH_MAX], link[PATH_MAX] = "", target[2 * PATH_MAX];
+    struct stat st;
 
-    if (fd >= 0 ? close(fd) == 0 : errno == ENOENT)
-        return DKV_OK;
-    return dkv_error_set(err, status_from_errno(errno), "%s: %s", path, strerror(errno));
+    if (stat(path, &st) == 0) {
+        if (S_ISDIR(st.st_mode) != is_directory)
+            return is_directory ? ENOTDIR : EISDIR;
+        return access(path, mode) == 0 ? 0 : errno;
+    }
+    if (errno != ENOENT)
+        return errno;
+    if (!is_directory && path[strlen(path) - 1] == '/')
+        return EISDIR;
+    (void)snprintf(copy, sizeof(copy), "%s", path);
+    if (readlink(path, link, sizeof(link) - 1) < 0)
+        return access(dirname(copy), W_OK | X_OK) == 0 ? 0 : errno;
+    /* Only a file is created at the target of a dangling link. A loop has failed in stat(). */
+    (void)snprintf(target, sizeof(target), "%s/%s", link[0] == '/' ? "" : dirname(copy), link);
+    return is_directory ? ENOTDIR : ownership_probe(target, mode);
 }
 
-int ownership_check_files(const char *folder, const char *pattern, struct dkv_error *err)
+/* A start creates a missing parent, and a running node may remove a file meanwhile. */
+static int check_file(const char *path, int mode, struct dkv_error *err)
 {
-    DIR *dir = access(folder, R_OK | W_OK | X_OK) == 0 ? opendir(folder) : NULL;
-    const struct dirent *entry;
+    int error = ownership_probe(path, mode);
+
+    if (error == 0 || error == ENOENT)
+        return DKV_OK;
+    return dkv_error_set(err, status_from_errno(error), "%s: %s", path, strerror(error));
+}
+
+int ownership_check_files(const char *folder, const struct file_use *uses, struct dkv_error *err)
+{
     int status = DKV_OK;
 
-    if (dir == NULL && errno != ENOENT)
-        return dkv_error_set(err, status_from_errno(errno), "%s: %s", folder, strerror(errno));
-    while (dir != NULL && status == DKV_OK && (entry = readdir(dir)) != NULL) {
+    for (; uses->pattern != NULL && status == DKV_OK; uses++) {
+        struct buf pattern = {0};
         char path[PATH_MAX];
+        glob_t found = {0};
 
-        if (fnmatch(pattern, entry->d_name, FNM_PERIOD) != 0)
-            continue;
-        (void)snprintf(path, sizeof(path), "%s/%s", folder, entry->d_name);
-        status =
-            entry->d_type == DT_DIR ? ownership_check_files(path, "*", err) : check_file(path, err);
+        for (const char *at = folder; *at != '\0'; at++)
+            buf_addf(&pattern, "%s%c", strchr("*?[\\", *at) != NULL ? "\\" : "", *at);
+        buf_addf(&pattern, "/%s", uses->pattern);
+        (void)snprintf(path, sizeof(path), "%s/%s", folder, uses->pattern);
+        if (glob(buf_to_text(&pattern), 0, NULL, &found) != 0)
+            status = check_file(path, uses->mode, err);
+        for (size_t i = 0; i < found.gl_pathc && status == DKV_OK; i++)
+            status = check_file(found.gl_pathv[i], uses->mode, err);
+        globfree(&found);
+        buf_fini(&pattern);
     }
-    if (dir != NULL)
-        closedir(dir);
     return status;
 }
 
 int ownership_check_data(const char *data_dir, struct dkv_error *err)
 {
-    static const struct {
-        const char *name, *files; /* Only a directory has a pattern of files. */
-    } written[] = {{"LOCK", NULL},     {"wal", "*.seg"}, {"wal/vote", NULL},
-                   {"wal/base", NULL}, {"snap", ""},     {"store", ""}};
+    /* An older segment is written when it is recycled, and a failure then ends the node. */
+    static const struct file_use uses[] = {{"LOCK", R_OK | W_OK},      {"wal", R_OK | W_OK | X_OK},
+                                           {"wal/*.seg", R_OK | W_OK}, {"wal/vote", R_OK | W_OK},
+                                           {"wal/base", R_OK | W_OK},  {"snap", R_OK | X_OK},
+                                           {"store", R_OK | X_OK},     {NULL, F_OK}};
     char path[PATH_MAX];
     struct stat st;
-    int status = DKV_OK;
 
-    for (size_t i = 0; i < sizeof(written) / sizeof(written[0]) && status == DKV_OK; i++) {
-        (void)snprintf(path, sizeof(path), "%s/%s", data_dir, written[i].name);
-        if (lstat(path, &st) != 0)
-            continue;
-        if (S_ISLNK(st.st_mode))
-            status = dkv_error_set(err, DKV_EINVAL, "%s must not be a symbolic link", path);
-        else if (written[i].files != NULL)
-            status = ownership_check_files(path, written[i].files, err);
-        else
-            status = check_file(path, err);
+    for (const struct file_use *use = uses; use->pattern != NULL; use++) {
+        (void)snprintf(path, sizeof(path), "%s/%s", data_dir, use->pattern);
+        if (lstat(path, &st) == 0 && S_ISLNK(st.st_mode))
+            return dkv_error_set(err, DKV_EINVAL, "%s must not be a symbolic link", path);
     }
-    return status;
+    return ownership_check_files(data_dir, uses, err);
+}
+
+int ownership_check_snapshots(const char *data_dir, struct dkv_error *err)
+{
+    return ownership_check_files(data_dir, (struct file_use[2]){{"snap", W_OK | X_OK}}, err);
 }
 
 static bool is_closed(const char *path, const struct stat *st)

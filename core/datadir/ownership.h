@@ -17,10 +17,19 @@ bool ownership_is_volume(const struct stat *st);
 /* DKV_EPERM if every user can write to the volume and a third user has a file in it. */
 int ownership_check_volume(const char *data_dir, const struct stat *st, struct dkv_error *err);
 
-/* Fails unless this user may write to the folder and its matching files, or it does not exist. */
-int ownership_check_files(const char *folder, const char *pattern, struct dkv_error *err);
-/* The same for what a node writes in place in its data directory, apart from the backend. */
+struct file_use {
+    const char *pattern; /* For glob(3). NULL ends a list. */
+    int mode;            /* For access(2). X_OK means a directory. */
+};
+
+/* 0 if this user may use the path in such a mode, or may create it; else an errno. */
+int ownership_probe(const char *path, int mode);
+/* Probes the matching files in a folder, which need not exist. */
+int ownership_check_files(const char *folder, const struct file_use *uses, struct dkv_error *err);
+/* The same for what a node needs in its data directory, apart from the backend. */
 int ownership_check_data(const char *data_dir, struct dkv_error *err);
+/* Its error is meant as a warning, because a node starts although it cannot write snapshots. */
+int ownership_check_snapshots(const char *data_dir, struct dkv_error *err);
 
 /* If err is DKV_EPERM and another user's file explains it, err says which, whose and what to do. */
 void ownership_explain(const char *data_dir, struct dkv_error *err);

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/buf.h"
@@ -70,6 +69,8 @@ static void check_data_dir(struct conf *conf, struct identity *identity)
                                   : ownership_check_data(s->node.data_dir, &err);
         ownership_explain(s->node.data_dir, &err);
     }
+    if (status == DKV_OK && ownership_check_snapshots(s->node.data_dir, &err) != DKV_OK)
+        conf_warning(conf, origin, "node.data_dir: %s", err.text);
     if (status == DKV_OK && !conf_failed(conf))
         status = identity_adopt_members(identity, s->node.data_dir, &err);
     if (status != DKV_OK)
@@ -88,31 +89,10 @@ static void check_wait(struct conf *conf)
             conf, conf_origin(conf, "node.data_dir"), "a start would wait: %s", wait.cause.text);
 }
 
-/* 0 if the path is of the wanted kind and writable, or can be created; else an errno. */
-static int check_writable(const char *path, bool is_directory)
-{
-    struct stat st;
-    char copy[PATH_MAX] = "";
-
-    if (stat(path, &st) == 0) {
-        if (S_ISDIR(st.st_mode) != is_directory)
-            return is_directory ? ENOTDIR : EISDIR;
-        return access(path, is_directory ? R_OK | W_OK | X_OK : W_OK) == 0 ? 0 : errno;
-    }
-    if (errno != ENOENT)
-        return errno;
-    if (!is_directory && path[strlen(path) - 1] == '/')
-        return EISDIR;
-    /* A file is created at the target of a dangling link. */
-    if (readlink(path, copy, sizeof(copy) - 1) < 0 || copy[0] != '/')
-        (void)snprintf(copy, sizeof(copy), "%s", path);
-    return access(dirname(copy), W_OK | X_OK) == 0 ? 0 : errno;
-}
-
 static void check_log_file(struct conf *conf)
 {
     const char *path = conf_settings(conf)->log.file;
-    int error = path == NULL || path[0] == '\0' ? 0 : check_writable(path, false);
+    int error = path == NULL || path[0] == '\0' ? 0 : ownership_probe(path, W_OK);
 
     if (error != 0)
         conf_error(conf, conf_origin(conf, "log.file"), "log.file: open %s: %s", path,
@@ -141,7 +121,7 @@ static void check_folders(struct conf *conf)
 
     for (size_t i = 0; (folder = conf_folder_at(conf, i)) != NULL; i++) {
         const struct conf_item *item = &folder->entry->items[0];
-        int error = check_writable(item->text, true);
+        int error = ownership_probe(item->text, R_OK | W_OK | X_OK);
 
         if (error == 0 || (error == ENOENT && has_parent_at_start(conf_settings(conf), item->text)))
             continue;
@@ -177,7 +157,7 @@ static void refuse_address(void *conf, int status, const char *text)
 static void check_backups(struct conf *conf)
 {
     const struct settings_backup *backup = &conf_settings(conf)->backup;
-    int error = backup->dir[0] == '\0' ? 0 : check_writable(backup->dir, true);
+    int error = backup->dir[0] == '\0' ? 0 : ownership_probe(backup->dir, R_OK | W_OK | X_OK);
 
     if (error != 0 && !(error == ENOENT && has_parent_at_start(conf_settings(conf), backup->dir)))
         conf_warning(conf, conf_origin(conf, "backup.dir"),

@@ -9,6 +9,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "datadir/fs_kind.h"
+#include "datadir/mount.h"
 #include "datadir/ownership.h"
 #include "datadir/removal.h"
 #include "datadir/state_check.h"
@@ -56,13 +57,6 @@ struct check {
     struct buf *report;
 };
 
-static int note_name(void *ctx, const char *name)
-{
-    (void)name;
-    *(bool *)ctx = true;
-    return 0;
-}
-
 /* A directory may have moved, which only the configuration shows. A change of backend is left to
  * migration_check. With nothing recorded, a corrupted snapshot shows that one was needed. */
 static bool is_backend_empty(const struct check *c, bool has_store)
@@ -78,9 +72,10 @@ static bool is_backend_empty(const struct check *c, bool has_store)
 static int judge_without_snapshot(const struct check *c, struct dkv_error *err)
 {
     unsigned long long base = c->found.log.base_index;
-    bool has_store = false;
+    char store[PATH_MAX];
+    bool has_store =
+        snprintf(store, PATH_MAX, "%s/store", c->data_dir) < PATH_MAX && mount_has_files(store);
 
-    (void)c->fs->ops->list(c->fs, "store", note_name, &has_store);
     if (is_backend_empty(c, has_store))
         return dkv_error_set(err, DKV_ECORRUPT,
                              "the log begins after entry %llu, no intact snapshot holds it, and "
@@ -90,7 +85,7 @@ static int judge_without_snapshot(const struct check *c, struct dkv_error *err)
              "verdict     a start would succeed with the storage of this log; only that has the "
              "entries up to %llu\n",
              base);
-    if (!has_store)
+    if (!has_store || (c->last != NULL && backend_is_gone(c->data_dir, c->last)))
         buf_add_text(c->report,
                      "            CAREFUL: this directory holds no storage.  Unless it is "
                      "kept elsewhere, the start fails.\n");
@@ -141,10 +136,7 @@ static int read_log(struct check *c, const struct datadir_identity *dir, struct 
 /* Root may look at another user's data, but cannot tell what that user may do. */
 static int check_permissions(const struct check *c, struct dkv_error *err)
 {
-    /* These are lmdb's and rocksdb's. Their directory may hold other users' files too. */
-    static const char *const files[] = {"data.mdb", "lock.mdb", "dkv.lock", "reserve", "db.*[0-9]"};
     const struct backend *backend = c->configured != NULL ? c->configured : c->last;
-    char path[PATH_MAX];
     struct stat st;
     int status;
 
@@ -156,10 +148,8 @@ static int check_permissions(const struct check *c, struct dkv_error *err)
     status = datadir_check(c->data_dir, true, err);
     if (status == DKV_OK)
         status = ownership_check_data(c->data_dir, err);
-    if (backend == NULL || !backend_has_folder(backend))
-        return status;
-    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]) && status == DKV_OK; i++)
-        status = ownership_check_files(backend_folder(c->data_dir, backend, path), files[i], err);
+    if (status == DKV_OK && backend != NULL && backend_has_folder(backend))
+        status = backend_check_files(c->data_dir, backend, err);
     return status;
 }
 
@@ -211,7 +201,8 @@ int check_recovery(const char *data_dir, FILE *to)
                  "looked at   state files, the vote, the log and the snapshots; not the storage\n"
                  "not checked the configuration, " CHECK_OMISSIONS "\n",
                  dir.node_name, dir.cluster_name);
-        if (fs_kind_check_local(data_dir, &err) != DKV_OK)
+        if (fs_kind_check_local(data_dir, &err) != DKV_OK ||
+            ownership_check_snapshots(data_dir, &err) != DKV_OK)
             buf_addf(&report, "warning     %s\n", err.text);
         status = check_recovery_data(fs, data_dir, &dir, NULL, &report, &err);
     }

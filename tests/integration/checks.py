@@ -27,6 +27,7 @@ class Case(NamedTuple):
     setting: str = ""
     launcher: str = ""
     data: str = "lmdb"
+    warns: str = ""  # in the output of both checks
     unknown_to: tuple = ()  # the checks that pass, and say what they have not checked
 
 
@@ -51,6 +52,13 @@ CASES = [
     Case(SERVES, "chmod 400 FORMAT NODE snap/*", data="memory"),
     Case(SERVES, "echo x | tee IDENTITY STORAGE >URLS"),
     Case(SERVES, "touch notes wal/notes; chmod 0 notes wal/notes"),
+    Case(SERVES, "chmod a-w store store/lmdb"),
+    Case(SERVES, "chmod a-w snap", warns="snap: Permission denied"),
+    Case(SERVES, "cd store/*; chmod a-w . db.*/[0CIM]*; chmod 0 db.*/OPTIONS*", data="rocksdb"),
+    Case(77, "chmod a-w store/*/db.*/LOCK", "LOCK", data="rocksdb"),
+    Case(77, "rm store/lmdb/dkv.lock; chmod a-w store/lmdb", "dkv.lock"),
+    configured(77, "storage.plugin=lmdb", "store/lmdb", "chmod a-w store", data="memory"),
+    Case(78, "rm -r store; touch store", "Not a directory", data="memory"),
     Case(77, "chmod 500 .", "Permission denied"),
     *(Case(77, f"chmod a-w {name}", name.split("*")[0]) for name in WRITTEN),
     *(Case(77, f"chmod 0 {name}", name) for name in READ),
@@ -77,6 +85,8 @@ CASES = [
                "sed -i -e /^peers/,+2d -e '/^data_dir/s/$/2/' ../dkv.conf"),
     configured(78, f"log.file={HOME}/logs/", "Is a directory"),
     configured(69, f"log.file={HOME}/log", "No such file", f"ln -s {HOME}/no/log ../log"),
+    configured(69, f"log.file={HOME}/log", "No such file", "ln -s next ../log; ln -s no/log ../next"),
+    configured(SERVES, f"log.file={HOME}/ro/log", "", "mkdir ../ro; ln -s ../log ../ro; chmod a-w ../ro"),
     *(configured(69, f"{port}.listen={TAKEN}", "in use") for port in ("http", "peer", "metrics")),
     configured(71, "", "dkvd needs", launcher="prlimit --nofile=150"),
     on_file_system("6969", "nfs", 78),
@@ -130,7 +140,8 @@ def start(node, command):
     log.write_text("")
     node.spawn(command, **AS_USER)
     wait_for(lambda: node.process.poll() is not None or "node.waiting" in log.read_text() or
-             ("node.started" in log.read_text() and node.is_ready()), "the end of the start")
+             (any(each.exists() and "node.started" in each.read_text() for each in (log, HOME / "log")) and
+              node.is_ready()), "the end of the start")
     if node.process.poll() is not None:
         return node.process.wait(), log.read_text()
     return WAITS if "node.waiting" in log.read_text() else SERVES, log.read_text()
@@ -150,6 +161,7 @@ def agree(case):
             passes = end == SERVES or name in case.unknown_to
             equal(check.returncode, 0 if passes else 78 if name == CONFIG else end, f"{name}: {check.stdout}")
             assert name in case.unknown_to or case.says in check.stdout, check.stdout
+            assert case.warns in check.stdout, check.stdout
             assert not passes or "not checked" in check.stdout, check.stdout
         if end == SERVES:
             assert case.says in log and case.says in checks[RECOVERY].stdout, log
@@ -169,8 +181,25 @@ def test_a_member_needs_no_data_until_it_recovers_alone():
     equal([run(each).returncode for each in (*checks, command)], [78, 70, 70])
 
 
+def test_a_start_discards_a_recycled_segment_that_it_cannot_write():
+    node = prepare(Case(SERVES, "rm -f wal/*.spare wal/*.old"))
+    recycled = DATA / "wal/00000000000fffff.old"
+    shutil.copy(max(Path(nodes["memory"].path).glob("wal/*.seg")), recycled)
+    recycled.chmod(0o444)
+    equal(start(node, [BIN / "dkvd", "--config", HOME / "dkv.conf"])[0], SERVES)
+    for _ in range(60):
+        node.put("key", "x" * 8000)
+    node.stop()
+    assert not recycled.exists()
+
+
+def test_a_backend_without_files_is_named():
+    prepare(Case(70, "rm -r snap store/lmdb/data.mdb"))
+    assert "holds no storage" in run([BIN / "dkvd", RECOVERY, DATA], **AS_USER).stdout
+
+
 def test_root_reads_the_data_of_another_user():
-    prepare(Case(SERVES))
+    prepare(Case(SERVES, "chmod -R a-w ."))
     before = list_files()
     check = run([BIN / "dkvd", RECOVERY, DATA])
     assert check.returncode == 0 and "not checked permissions" in check.stdout, check.stdout
@@ -181,15 +210,18 @@ os.umask(0o022)
 os.chmod(WORK, 0o711)
 BIN.mkdir()
 shutil.copy(os.environ["TEST_DKVD"], BIN / "dkvd")
-for plugin in "lmdb", "memory", "tcp":
+storages = ["lmdb", "memory"]
+if os.environ.get("TEST_FULL") and Path(os.environ["DKV_PLUGIN_PATH"], "rocksdb.so").exists():
+    storages.append("rocksdb")
+for plugin in storages + ["tcp"]:
     shutil.copy(f"{os.environ['DKV_PLUGIN_PATH']}/{plugin}.so", BIN)
 os.environ["DKV_PLUGIN_PATH"] = str(BIN)
 run(["cc", "-shared", "-fPIC", "-o", BIN / "shim.so", SRCDIR + "/tests/platforms/shim.c"], check=True)
 run(["chmod", "-R", "755", BIN], check=True)
-nodes = {storage: stopped_node(storage) for storage in ("lmdb", "memory")}
+nodes = {storage: stopped_node(storage) for storage in storages}
 
 tap = Tap()
-for row in CASES:
+for row in (each for each in CASES if each.data in nodes):
     title = " ".join(filter(None, (row.data, row.change, row.setting, row.launcher))).replace(WORK, "")[:120]
     if "chown" in row.change and not IS_ROOT:
         tap.skip(title, "this user cannot be two users")
@@ -199,6 +231,8 @@ for row in CASES:
         tap.run(agree, row, name=title, title=title)
 if os.environ.get("TEST_FULL"):
     tap.run(test_a_member_needs_no_data_until_it_recovers_alone)
+tap.run(test_a_backend_without_files_is_named)
+tap.run(test_a_start_discards_a_recycled_segment_that_it_cannot_write)
 if IS_ROOT:
     tap.run(test_root_reads_the_data_of_another_user)
 tap.finish()

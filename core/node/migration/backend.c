@@ -17,6 +17,7 @@
 #include "base/redact.h"
 #include "conf/scratch.h"
 #include "datadir/mount.h"
+#include "datadir/ownership.h"
 
 enum { SECTION_NAME_MAX = 64, NAMES_LENGTH_MAX = 160 };
 
@@ -104,9 +105,20 @@ static const struct layout {
     const char *plugin;
     const char *marker; /* Every store has this file, which holds no values. */
     const char *patterns[4];
+    struct file_use opened[6]; /* What the plugin needs to open the store. */
 } LAYOUTS[] = {
-    {.plugin = "lmdb", .marker = "dkv.lock", .patterns = {"data.mdb*", "damaged.mdb", "rewrite"}},
-    {.plugin = "rocksdb", .marker = "reserve", .patterns = {"db.*[0-9]", "new", "damaged"}},
+    {.plugin = "lmdb",
+     .marker = "dkv.lock",
+     .patterns = {"data.mdb*", "damaged.mdb", "rewrite"},
+     .opened = {{"dkv.lock", R_OK | W_OK}, {"data.mdb", R_OK | W_OK}, {"lock.mdb", R_OK | W_OK}}},
+    {.plugin = "rocksdb",
+     .marker = "reserve",
+     .patterns = {"db.*[0-9]", "new", "damaged"},
+     .opened = {{".", R_OK | X_OK},
+                {"reserve", R_OK | W_OK},
+                {"db.*[0-9]/", R_OK | W_OK | X_OK},
+                {"db.*[0-9]/LOCK", R_OK | W_OK},
+                {"db.*[0-9]/[0-9CIM]*", R_OK}}},
     {.plugin = NULL, .marker = "", .patterns = {"[!.]*"}}};
 
 static const struct layout *layout_of(const struct backend *backend)
@@ -121,6 +133,17 @@ static const struct layout *layout_of(const struct backend *backend)
 bool backend_has_known_files(const struct backend *backend)
 {
     return layout_of(backend)->plugin != NULL;
+}
+
+int backend_check_files(const char *data_dir, const struct backend *backend, struct dkv_error *err)
+{
+    const struct file_use folder[] = {{backend->location, X_OK}, {0}};
+    const char *path = backend_folder(data_dir, backend, (char[PATH_MAX]){0});
+    /* A directory elsewhere may have moved, and the configured one is checked with its option. */
+    int status =
+        backend->location[0] == '/' ? DKV_OK : ownership_check_files(data_dir, folder, err);
+
+    return status == DKV_OK ? ownership_check_files(path, layout_of(backend)->opened, err) : status;
 }
 
 /* Another node may have been given the path. lmdb locks its marker, and rocksdb the directory. */

@@ -35,6 +35,8 @@ int backend_list_files(const char *data_dir, const struct backend *backend,
 bool backend_is_gone(const char *data_dir, const struct backend *backend);
 /* Of a third-party plugin, every file in the directory counts. */
 bool backend_has_known_files(const struct backend *backend);
+/* Fails if permissions keep this user from opening it. It must have a directory. */
+int backend_check_files(const char *data_dir, const struct backend *backend, struct dkv_error *err);
 /* Adds the stores in `path` and in the directories above it, which release 0.6 has not recorded. */
 void backend_discover_above(const char *data_dir, const char *path, struct backend_list *list);
 /* Whether removing `folder` would remove one of the paths, which end with NULL. */
