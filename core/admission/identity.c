@@ -148,6 +148,7 @@ int identity_init(struct identity *identity, const struct settings *settings, ui
     if (dir->is_joining)
         return DKV_OK; /* it learns later which cluster it is in */
     make_cluster_id(identity);
+    memcpy(identity->bootstrap_id, dir->cluster_id, sizeof(identity->bootstrap_id));
     /* The data directory keeps this text, and a list that was cut would be another cluster's. */
     if (identity_write_members(dir->members, identity->members, identity->members_count) != DKV_OK)
         return dkv_error_set(

@@ -19,6 +19,15 @@ bool admission__may_reset(const struct admission *a)
            replica_is_empty(a->replica);
 }
 
+/* A node that stops already does not restart, but it refuses the requests that it still holds. */
+enum admission_action admission__reset(struct admission *a)
+{
+    if (!a->is_stopping)
+        return admission__end_with(a, ADMISSION_RESTART_TO_RESET);
+    replica_was_refused(a->replica);
+    return ADMISSION_CONTINUE;
+}
+
 uint8_t admission__probe_flags(const struct admission *a, const char *peer)
 {
     bool is_single = replica_is_single(a->replica), is_mutual = admission__is_probed(a, peer);
@@ -61,7 +70,7 @@ enum admission_action admission__judge_probe_answer(struct admission *a,
     if ((flags & joins) == joins && !(a->identity->only_joins && is_younger))
         return ADMISSION_CONTINUE;
     if (admission__may_reset(a))
-        return admission__end_with(a, ADMISSION_RESTART_TO_RESET);
+        return admission__reset(a);
     if (!(flags & NET_PROBE_EMPTY))
         replica_hear_probed(a->replica, answer->name, &answer->claim,
                             !is_old && must_fence(a, flags, is_younger));

@@ -14,6 +14,7 @@
 #include "replica/apply.h"
 #include "replica/client/api.h"
 #include "replica/identity/api.h"
+#include "replica/identity/identity.h"
 #include "replica/lease/api.h"
 #include "replica/log.h"
 #include "replica/members/api.h"
@@ -248,7 +249,7 @@ void replica_turn(struct replica *replica)
     if (r->is_failed)
         return;
     (void)replica__now(r);
-    if (r->was_refused && r->leader == 0)
+    if (r->was_refused && (r->leader == 0 || replica_is_single(r)))
         replica_cancel(r);
     r->needs_turn = false; /* but for what this turn leaves to the next */
     replica__repair(r);

@@ -27,7 +27,8 @@ class Singles(Cluster):
 
     def restart(self, nodes: list[Single], peers: list[Single], key: str = "peers", bootstrap: str = "all") -> None:
         for node in nodes:
-            node.kill()
+            if node.process:
+                node.stop()  # A kill could tear the log's end, which counts as a write.
         for node in nodes:
             node.lines = f"bootstrap = {bootstrap}\n{key} = " + ", ".join(f"{p.name}={p.peer}" for p in peers)
             node.start()

@@ -3,6 +3,8 @@
 # stages: full:gcc full:asan
 import re
 import shutil
+import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from lone_lib import Singles, conflict, expect_fence, expect_one_cluster, let_in, view
@@ -60,6 +62,43 @@ def test_an_unwritten_node_grows_by_those_that_join() -> None:
         let_in(first, unwritten)
         let_in(first, fresh)
         equal(view(first)["identity"], identity)
+
+
+def test_an_unwritten_node_grows_by_one_that_it_cannot_bootstrap_with() -> None:
+    for bootstrap, listed in (("no", 3), ("all", 2)):
+        with Singles(3) as cluster:
+            first, fresh, _ = cluster.nodes
+            fresh.wipe()
+            cluster.restart([first], cluster.nodes[:listed], bootstrap=bootstrap)
+            wait_for(first.is_ready)
+            cluster.restart([fresh], cluster.nodes)
+            let_in(first, fresh)
+
+
+def is_held_lock_refused(is_written: bool, is_stopped: bool) -> bool:
+    with Singles(2) as cluster, ThreadPoolExecutor() as pool:
+        holder, late = cluster.nodes
+        if is_written:
+            late.put("key", "value")
+        cluster.restart([holder], cluster.nodes)
+        wait_for(holder.is_ready)
+        assert holder.ask_settled("POST", "/lock/job?ttl=5m", "n1").status in (200, 201)
+        holder.pause()
+        cluster.restart([late], cluster.nodes)
+        wait_for(lambda: view(late))
+        lock = pool.submit(late.ask, "POST", "/lock/job?ttl=5m", "n2")
+        time.sleep(0.2)
+        stop = pool.submit(late.stop if is_stopped else lambda: None)
+        time.sleep(0.2)
+        holder.resume()
+        stop.result()
+        return not lock.exception() and lock.result().status == 503
+
+
+def test_a_node_that_resets_or_stops_grants_no_lock_that_it_has_held() -> None:
+    # On a busy machine the hold can end before the peer answers, so the attempt is repeated.
+    for is_written, is_stopped in ((False, False), (False, True), (True, True)):
+        wait_for(lambda: is_held_lock_refused(is_written, is_stopped), f"a refusal: {is_written=} {is_stopped=}")
 
 
 def test_an_older_single_node_does_not_stop_several() -> None:
