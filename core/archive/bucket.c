@@ -11,15 +11,9 @@ bool archive_is_unusable(int status)
            status == ARCHIVE_EKEY;
 }
 
-bool archive_is_inaccessible(int status)
-{
-    return status == ARCHIVE_EKEY || status == DKV_ENOTSUP || status == DKV_EPERM ||
-           status == DKV_EIO;
-}
-
 bool archive_is_unreadable(int status)
 {
-    return archive_is_unusable(status) || archive_is_inaccessible(status);
+    return archive_is_unusable(status) || status == DKV_EPERM || status == DKV_EIO;
 }
 
 int archive_blame(const struct archive_name *name, struct dkv_error *err)
@@ -88,6 +82,12 @@ static int get(struct archive_bucket *bucket, const struct archive_name *name,
     if (status == DKV_OK)
         status = archive_object_open(&bucket->object, text, body_out, err);
     return outcome(status, name, err);
+}
+
+int archive_get_claim(struct archive_bucket *bucket, const struct archive_name *claim,
+                      struct dkv_error *err)
+{
+    return get(bucket, claim, &(struct dkv_slice){0}, err);
 }
 
 static int malformed(int status, const struct archive_name *name, struct dkv_error *err)

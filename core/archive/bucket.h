@@ -20,9 +20,7 @@ struct archive_bucket {
 
 /* The bucket has answered, and the object is missing, corrupted, too new, or of another key. */
 bool archive_is_unusable(int status);
-/* This node cannot read the object, which may be intact all the same. */
-bool archive_is_inaccessible(int status);
-/* Either of these. Another object may do. */
+/* The same, or this object may not be read, as in a cold storage class. Another one may do. */
 bool archive_is_unreadable(int status);
 /* Puts the name before the text of `err`, unless that cuts a server's error. Returns its status. */
 int archive_blame(const struct archive_name *name, struct dkv_error *err);
@@ -32,6 +30,8 @@ int archive_put(struct archive_bucket *bucket, const struct archive_name *name, 
                 struct dkv_error *err);
 int archive_remove(struct archive_bucket *bucket, const struct archive_name *name,
                    struct dkv_error *err);
+int archive_get_claim(struct archive_bucket *bucket, const struct archive_name *claim,
+                      struct dkv_error *err);
 int archive_get_base(struct archive_bucket *bucket, const struct archive_name *done,
                      struct archive_base *base_out, struct dkv_error *err);
 int archive_get_segment(struct archive_bucket *bucket, const struct archive_name *name,

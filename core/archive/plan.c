@@ -70,9 +70,9 @@ static int report_no_base(const struct archive_timeline *t, struct dkv_error *er
 
 static bool may_pass(const struct archive_plan *p, int status)
 {
-    if (archive_is_inaccessible(status))
+    if (status == ARCHIVE_EKEY)
         return !p->is_for_writer || p->passed.status != DKV_OK;
-    return archive_is_unusable(status);
+    return archive_is_unreadable(status);
 }
 
 static void note_passed(struct archive_plan *p, const struct dkv_error *err)

@@ -17,7 +17,7 @@ struct archive_plan {
     raft_index last;
     raft_index limit;        /* In an ancestor, the last entry that its child has; 0: any. */
     struct dkv_error passed; /* why a newer base is not taken, if it has a status */
-    bool is_for_writer; /* It would replace a passed base, so that must be lost or corrupted. */
+    bool is_for_writer;      /* It would replace a passed base, perhaps under a retired key. */
 };
 
 /* Lists the archive, and fills in all after `bucket`. With DKV_OK, the listing has every object

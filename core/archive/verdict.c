@@ -27,9 +27,8 @@ const char *archive_next_step(enum archive_answer answer)
             "them with archive.restore = required. To keep this cluster, give it "
             "another archive.url.",
         [ARCHIVE_INACCESSIBLE] =
-            "A node that cannot read the archive uploads nothing. Install its present bundle, or "
-            "give it the missing key, permission or version. If no node can read the object any "
-            "more, give archive.url a new prefix."};
+            "A node that lacks a key uploads nothing; install its present bundle or key_file. "
+            "Only if that key is lost everywhere, run: dkvctl archive takeover."};
 
     dkv_assert(answer < ARCHIVE_ANSWERS);
     return steps[answer];
@@ -46,9 +45,10 @@ static int conclude_from(struct archive_verdict *v, int status)
 {
     if (status == DKV_OK || status == DKV_PENDING)
         return conclude(v, ARCHIVE_RECOVERABLE, status);
-    if (archive_is_inaccessible(status))
+    if (status == ARCHIVE_EKEY)
         return conclude(v, ARCHIVE_INACCESSIBLE, status);
-    return conclude(v, archive_is_unusable(status) ? ARCHIVE_DAMAGED : ARCHIVE_UNAVAILABLE, status);
+    return conclude(v, archive_is_unreadable(status) ? ARCHIVE_DAMAGED : ARCHIVE_UNAVAILABLE,
+                    status);
 }
 
 /* --- claims --- */
@@ -285,6 +285,7 @@ static int check_timeline(struct archive_verdict *v, const struct archive_cluste
 static int inspect_end(struct archive_verdict *v, uint64_t claim, struct dkv_error *err)
 {
     const struct archive_timeline *t = v->plan.timeline;
+    const struct archive_catalogue *c = &v->plan.catalogue;
     size_t count = t->segments_count;
     bool is_segment = count > 0 && t->segments[count - 1].name.index == v->standing.end;
     const struct archive_name *last =
@@ -297,7 +298,11 @@ static int inspect_end(struct archive_verdict *v, uint64_t claim, struct dkv_err
     if (status == DKV_OK)
         v->standing.end_term = is_segment ? segment.last_term : base.state.term;
     v->standing.ends_with_copy = archive_nonce_follows(last->nonce, claim);
-    return status == DKV_ENOENT || status == DKV_ECORRUPT ? DKV_OK : status;
+    /* If the last leader has uploaded nothing else, only its claim shows the present key. */
+    if (status == DKV_OK && v->standing.has_claim && claim > 1 &&
+        !archive_nonce_follows(last->nonce, claim - 1))
+        status = archive_get_claim(&v->plan.bucket, &c->claims[c->claims_count - 1], err);
+    return status != ARCHIVE_EKEY && archive_is_unreadable(status) ? DKV_OK : status;
 }
 
 int archive_verdict_plan(struct archive_verdict *v, const struct archive_cluster *cluster,
@@ -444,10 +449,10 @@ int archive_verdict_read(struct archive_verdict *v, struct dkv_error *err)
         return DKV_OK;
     }
     /* The repair of a corrupted base does not wait for the log before it. */
-    if (archive_is_inaccessible(status) && v->plan.is_for_writer && v->plan.passed.status != DKV_OK)
+    if (status == ARCHIVE_EKEY && v->plan.is_for_writer && v->plan.passed.status != DKV_OK)
         status = dkv_error_set(err, v->plan.passed.status, "%s", v->plan.passed.text);
-    v->is_blocked = archive_is_inaccessible(status) || (v->is_blocked && status != DKV_OK);
-    if (status == DKV_ENOENT || status == DKV_ECORRUPT)
+    v->is_blocked = status == ARCHIVE_EKEY || (v->is_blocked && status != DKV_OK);
+    if (status != ARCHIVE_EKEY && archive_is_unusable(status))
         forget_reads(v);
     return conclude_from(v, status == DKV_OK ? DKV_PENDING : status);
 }

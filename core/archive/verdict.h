@@ -67,7 +67,7 @@ struct archive_verdict {
     struct archive_cursor cursor;
     struct archive_verified verified; /* The owner may replace it before a plan. */
     size_t next, next_unverified;     /* in the plan's segments */
-    bool is_blocked;                  /* The next object to read was inaccessible. */
+    bool is_blocked;                  /* The next object to read had an unknown key. */
 };
 
 /* Each of these sets the answer, and with any but ARCHIVE_RECOVERABLE returns an error. */

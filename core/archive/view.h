@@ -13,12 +13,12 @@ enum archive_answer {
     ARCHIVE_RECOVERABLE,
     /* All others mean no. */
     ARCHIVE_UNAVAILABLE,  /* The bucket does not answer, or refuses. */
-    ARCHIVE_DAMAGED,      /* An object is lost or corrupted. */
+    ARCHIVE_DAMAGED,      /* An object is lost or unreadable. */
     ARCHIVE_CONTESTED,    /* A recovery may take another cluster. */
     ARCHIVE_NOT_SHARED,   /* This follower does not find what the leader has uploaded. */
     ARCHIVE_OTHER_SOURCE, /* A recovery would begin with archive.restore_from. */
     ARCHIVE_UNRELATED,    /* As ARCHIVE_CONTESTED, and this cluster is empty or has begun so. */
-    ARCHIVE_INACCESSIBLE, /* This node cannot read an object that may be intact. */
+    ARCHIVE_INACCESSIBLE, /* This node lacks the key of an object, so its own may be retired. */
     ARCHIVE_ANSWERS
 };
 

@@ -173,6 +173,23 @@ def test_a_node_without_the_newest_key_uploads_nothing_until_it_has_it():
     equal(len(list(archive.directory.glob("*/base/*"))), 1)
 
 
+def test_a_takeover_goes_on_without_a_lost_key_and_deletes_nothing():
+    archive = Archive()
+    with one_node(archive) as cluster:
+        node = cluster.nodes[0]
+        write(node, "old")
+        node.stop()
+        objects = set(archive.directory.rglob("*"))
+        replace_file(archive["key_file"], OTHER_KEY)
+        cluster.start()
+        assert_stands_by(node, "n1 cannot read")
+        wait_for(lambda: dkvctl(node, "archive", "takeover", "--yes")[0] == 0)
+        write(node, "new")
+    assert_recovers(archive, 2)
+    expect(check(archive, node), 0)
+    assert objects < set(archive.directory.rglob("*"))
+
+
 def test_a_corrupted_key_check_is_repaired_also_after_an_old_key_was_dropped():
     archive, key_check_offset = Archive(), 48
     with one_node(archive) as cluster:

@@ -1,5 +1,5 @@
 /* A new writer claims the archive, and finds where its timeline ends. It writes nothing to an archive
- * that may be another cluster's, or that it cannot read. */
+ * that may be another cluster's, or that has a key which it lacks. */
 #include "replica/archive/state.h"
 
 #include "base/log.h"
@@ -188,6 +188,9 @@ static void on_surveyed(struct replica *r, int status)
     w->claim.challenged_us = 0;
     if (!writer__is_active(r) || (q->term != r->term && r->role == RAFT_LEADER)) {
         /* A later writer may have changed what it has found. */
+    } else if (q->verdict.answer == ARCHIVE_INACCESSIBLE && can_claim(r) && flush__takes_over(r)) {
+        /* The key is lost. A new timeline leaves the old one whole, in case it is found. */
+        take_over(r, true);
     } else if (q->verdict.answer == ARCHIVE_UNAVAILABLE ||
                q->verdict.answer == ARCHIVE_INACCESSIBLE) {
         w->claim.challenged_us = prolong_challenge(r, challenged_us);

@@ -127,12 +127,15 @@ static void on_writer_answered(struct replica *r, int status)
     struct archive_inquiry *q = &r->archive->inquiry;
     const struct archive_verdict *v = &q->verdict;
     struct archive_writer *w = &r->archive->writer;
+    /* Without the right to read, no new base would help. */
+    bool is_refused = !archive_is_unusable(status) && w->base.phase == BASE_VERIFYING;
 
-    if (v->answer == ARCHIVE_UNAVAILABLE || v->answer == ARCHIVE_INACCESSIBLE) {
+    if (v->answer == ARCHIVE_UNAVAILABLE || v->answer == ARCHIVE_INACCESSIBLE ||
+        (v->answer == ARCHIVE_DAMAGED && is_refused)) {
         /* A cluster that was cut off may have been replaced on purpose. */
         w->claim.held_term = 0;
         r->archive->failures++;
-        verdict__note(r, v->answer, w->err.text);
+        verdict__note(r, is_refused ? ARCHIVE_UNAVAILABLE : v->answer, w->err.text);
     } else if (v->answer == ARCHIVE_CONTESTED || survey__finds_other_history(r) ||
                ((!v->standing.has_claim || v->standing.is_challenged) && !replica__is_full(r))) {
         w->term = 0;

@@ -25,6 +25,12 @@ tests_unit_replica_test_archive_founding_SOURCES = tests/unit/replica/test_archi
 tests_unit_replica_test_archive_founding_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_archive_founding_LDADD = $(UNIT_LIBS)
 
+check_PROGRAMS += tests/unit/replica/test_archive_unreadable
+tests_unit_replica_test_archive_unreadable_SOURCES = tests/unit/replica/test_archive_unreadable.c \
+    tests/unit/replica/archive_world.c tests/unit/replica/archive_world.h $(replica_restores)
+tests_unit_replica_test_archive_unreadable_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
+tests_unit_replica_test_archive_unreadable_LDADD = $(UNIT_LIBS)
+
 check_PROGRAMS += tests/unit/replica/test_archive_verdict
 tests_unit_replica_test_archive_verdict_SOURCES = tests/unit/replica/test_archive_verdict.c \
     tests/unit/replica/archive_copies.c tests/unit/replica/archive_copies.h \

@@ -328,61 +328,13 @@ static void test_nothing_is_deleted_before_a_base_was_read_back(void **state)
     bucket.status[BUCKET_GET] = DKV_EPERM;
     write_for(4);
     assert_int_equal(bucket.calls[BUCKET_REMOVE], 0);
-    assert_int_equal(leader_view().answer, ARCHIVE_INACCESSIBLE);
+    assert_int_equal(leader_view().answer, ARCHIVE_UNAVAILABLE);
+    assert_int_equal(leader_view().gaps, 0);
+    write_for(1);
+    assert_true(keys_at(ARCHIVE_LATEST, 0) >= 3);
     bucket.status[BUCKET_GET] = DKV_OK;
     write_for(10);
-    assert_int_equal(leader_view().gaps, 0);
-    assert_true(keys_at(ARCHIVE_LATEST, 0) >= 10);
     assert_true(bucket.calls[BUCKET_REMOVE] > 0);
-}
-
-static void assert_writer_waits_for(size_t object, int status)
-{
-    struct request_flush request;
-    size_t bases = bucket_mem_count(&bucket, "/done");
-    uint64_t keys = keys_at(ARCHIVE_LATEST, 0);
-    unsigned changes;
-
-    bucket.objects[object].get_status = status;
-    assert_int_equal(flush(replicas_leader(all), &request), DKV_EUNAVAIL);
-    changes = bucket.calls[BUCKET_PUT] + bucket.calls[BUCKET_REMOVE];
-    (void)write_keys(1);
-    assert_int_equal(take_over(replicas_leader(all)), DKV_EUNAVAIL);
-    assert_int_equal(leader_view().answer, ARCHIVE_INACCESSIBLE);
-    assert_int_equal(bucket.calls[BUCKET_PUT] + bucket.calls[BUCKET_REMOVE], changes);
-    bucket.objects[object].get_status = DKV_OK;
-    replicas_run(all, 10 * SECOND_US);
-    assert_int_equal(leader_view().answer, ARCHIVE_RECOVERABLE);
-    assert_int_equal(keys_at(ARCHIVE_LATEST, 0), keys + 1);
-    assert_int_equal(bucket_mem_count(&bucket, "/done"), bases);
-}
-
-static void test_a_leader_writes_nothing_while_any_object_is_inaccessible(void **state)
-{
-    static const int causes[] = {ARCHIVE_EKEY, DKV_ENOTSUP, DKV_EPERM, DKV_EIO};
-    struct archive_name base, name;
-
-    (void)state;
-    settings.object_bytes = 0;
-    new_cluster();
-    (void)write_and_flush(1);
-    /* An older base that is readable must not hide the newest. */
-    settings.base_interval_us = 20 * SECOND_US;
-    restart_all();
-    while (bucket_mem_count(&bucket, "/done") < 2)
-        replicas_run(all, SECOND_US);
-    settings.base_interval_us = 3600 * SECOND_US;
-    restart_all();
-    for (unsigned keys = 0; keys < 3; keys++)
-        (void)write_and_flush(1);
-    assert_true(archive_name_parse(bucket_mem_find(&bucket, "/done", 1)->name, &base));
-    for (size_t i = 0, count = bucket.count; i < count; i++) {
-        assert_true(archive_name_parse(bucket.objects[i].name, &name));
-        if (name.kind == ARCHIVE_CLAIM || (name.index <= base.index && name.nonce != base.nonce))
-            continue;
-        for (size_t cause = 0; cause < sizeof(causes) / sizeof(causes[0]); cause++)
-            assert_writer_waits_for(i, causes[cause]);
-    }
 }
 
 static void test_a_stopping_leader_flushes(void **state)
@@ -579,7 +531,6 @@ int main(void)
         TEST(test_retention_keeps_its_period_and_other_timelines),
         TEST(test_retention_outlasts_a_wrong_clock),
         TEST(test_nothing_is_deleted_before_a_base_was_read_back),
-        TEST(test_a_leader_writes_nothing_while_any_object_is_inaccessible),
         TEST(test_a_stopping_leader_flushes),
         TEST(test_a_leader_without_a_quorum_uploads_the_rest),
         TEST(test_the_backlog_does_not_fill_the_disk),
