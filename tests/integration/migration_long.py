@@ -350,4 +350,26 @@ def test_a_purge_waits_for_the_old_copy_outside_the_data_directory():
         ctl(cluster, "purge", "--yes")
 
 
+def test_a_purge_names_a_renamed_copy_in_the_store_directory():
+    with Moving() as cluster:
+        old = cluster.node.path + "/store/lmdb"
+        cluster.change("lmdb", lmdb_at(cluster.directory + "/volume"))
+        cluster.await_log("storage.old_copy")
+        os.rename(old + "/data.mdb", old + "/kept")
+        purge_as_advised(cluster, old + "/kept")
+
+
+def test_a_purge_leaves_similar_names_on_a_volume():
+    for plugin in DURABLE:
+        cluster = Moving(1, "cache")
+        volume = cluster.directory + "/volume"
+        cluster.sections = cache_over(plugin, volume)
+        with cluster:
+            old = data_in(volume)
+            cluster.change("lmdb")
+            for name in "db.backup1", "db.2026-12-31":
+                os.mkdir(f"{volume}/{name}")
+            purge_as_advised(cluster, *old)
+
+
 main(globals())

@@ -104,7 +104,7 @@ void backend_add(const char *data_dir, struct backend_list *list, const struct b
 static const struct layout {
     const char *plugin;
     const char *marker; /* Every store has this file, which holds no values. */
-    const char *patterns[4];
+    const char *patterns[4], *ignored[6];
     struct file_use opened[6]; /* What the plugin needs to open the store. */
 } LAYOUTS[] = {
     {.plugin = "lmdb",
@@ -114,12 +114,23 @@ static const struct layout {
     {.plugin = "rocksdb",
      .marker = "reserve",
      .patterns = {"db.*[0-9]", "new", "damaged"},
+     .ignored = {"db.*[!0-9]*"},
      .opened = {{".", R_OK | X_OK},
                 {"reserve", R_OK | W_OK},
                 {"db.*[0-9]/", R_OK | W_OK | X_OK},
                 {"db.*[0-9]/LOCK", R_OK | W_OK},
                 {"db.*[0-9]/[0-9CIM]*", R_OK}}},
-    {.plugin = NULL, .marker = "", .patterns = {"[!.]*"}}};
+    {.plugin = NULL,
+     .marker = "",
+     .patterns = {"[!.]*"},
+     .ignored = {"lost+found", "dkv.lock", "lock.mdb", "reserve", "replaced.[0-9]*"}}};
+
+static bool matches_any(const char *const *patterns, const char *name)
+{
+    while (*patterns != NULL && fnmatch(*patterns, name, 0) != 0)
+        patterns++;
+    return *patterns != NULL;
+}
 
 static const struct layout *layout_of(const struct backend *backend)
 {
@@ -172,12 +183,10 @@ int backend_list_files(const char *data_dir, const struct backend *backend,
     if (dir == NULL)
         return errno == ENOTDIR ? DKV_ENOENT : status_from_errno(errno);
     for (const struct dirent *entry; (entry = readdir(dir)) != NULL;) {
-        const char *const *pattern = layout_of(backend)->patterns;
         int len = snprintf(path, sizeof(path), "%s/%s", folder, entry->d_name);
 
-        while (*pattern != NULL && fnmatch(*pattern, entry->d_name, 0) != 0)
-            pattern++;
-        if (*pattern == NULL || strcmp(entry->d_name, "lost+found") == 0 ||
+        if (!matches_any(layout_of(backend)->patterns, entry->d_name) ||
+            matches_any(layout_of(backend)->ignored, entry->d_name) ||
             (needed != NULL && backend_folder_holds(path, needed)))
             continue;
         if (used == 0 || used + len < NAMES_LENGTH_MAX)

@@ -336,10 +336,19 @@ int migration_check_old_copies(const struct migration *migration, struct dkv_err
     backend_discover_above(m->data_dir, m->data_dir, all);
     for (size_t i = 0; status == DKV_ENOENT && i < all->count; i++) {
         const struct backend *b = &all->at[i];
+        struct backend unknown;
 
         backend_discover_above(m->data_dir, backend_folder(m->data_dir, b, path), all);
         if (!is_target(m, b))
             status = backend_list_files(m->data_dir, b, m->needed, names);
+        /* store/ belongs to the node, so any other file there may be a renamed copy. */
+        if (status == DKV_ENOENT && strncmp(b->location, "store/", strlen("store/")) == 0 &&
+            !backend_is_same_path(path, m->target_folder)) {
+            unknown = *b;
+            unknown.plugin[0] = '\0';
+            b = &unknown;
+            status = backend_list_files(m->data_dir, b, m->needed, names);
+        }
         if (status == DKV_OK && !backend_has_known_files(b))
             (void)dkv_error_set(err, STATUS_EFOREIGN, "%s", names);
         else if (status == DKV_OK)
