@@ -67,9 +67,6 @@ tests_bench_test_stanzas_CPPFLAGS = $(BENCH_TEST_CPPFLAGS)
 tests_bench_test_stanzas_LDADD = $(BENCH_TEST_LDADD)
 endif
 
-bench_programs += tests/bench/http_bench
-tests_bench_http_bench_SOURCES = tests/bench/http_bench.c
-tests_bench_http_bench_LDADD = $(CORE_LIBS)
 bench_programs += tests/bench/slow_clients
 tests_bench_slow_clients_SOURCES = tests/bench/slow_clients.c
 tests_bench_slow_clients_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests

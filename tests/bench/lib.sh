@@ -7,8 +7,7 @@ bench_dir=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # shellcheck source=scripts/lib/options.sh
 . "$bench_dir/../../scripts/lib/options.sh"
 
-# Only `make bench` builds this program, and with it all the others.
-if [ -f "$lib_builddir/Makefile" ] && [ ! -x "$lib_builddir/tests/bench/http_bench" ]; then
+if [ -f "$lib_builddir/Makefile" ] && [[ ! -x $LOAD || ! -x $lib_builddir/tests/bench/storage_bench ]]; then
     make -s -C "$lib_builddir" -j"$(nproc)" bench >&2 </dev/null || give_up "the benchmarks are built"
 fi
 

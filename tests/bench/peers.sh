@@ -1,5 +1,5 @@
 #!/bin/bash
-# dkv, etcd, Redis and a bare responder, measured in one run, alternately. See --help.
+# dkv, etcd and Redis, measured in one run, alternately. See --help.
 set -u -o pipefail
 # shellcheck source=tests/bench/lib.sh
 . "$(dirname "$0")/lib.sh"
@@ -11,8 +11,6 @@ set -u -o pipefail
 . "$bench_dir/peers_grpc.sh"
 # shellcheck source=tests/bench/peers_native.sh
 . "$bench_dir/peers_native.sh"
-# shellcheck source=tests/bench/peers_counts.sh
-. "$bench_dir/peers_counts.sh"
 # shellcheck source=tests/bench/peers_wide.sh
 . "$bench_dir/peers_wide.sh"
 # shellcheck source=tests/bench/etcd/operate.sh
@@ -54,15 +52,12 @@ Three nodes against etcd, through gRPC on one connection; "grpc" stands for thes
   h2-write64, h2-read64                 h2load, which repeats one request
 Without etcd; "native" stands for these:
   redis                                 reads of one node against redis-benchmark
-  http                                  the HTTP server against a bare responder
   fdatasync                             one write to one node against a sync of the disk
   failover                              the time from killing the leader to the next write
 Only when named:
   h2-write5k, h2-write100k              h2load with larger values
   disk                                  bytes written for each byte of 5 kB values
   rest                                  the REST API against etcd's JSON gateway; idle memory
-  counts                                counts and first pages of 200,000 and 2 million keys,
-                                        16 in flight, beside 500 writes a second
   wide                                  a table of its own, with the methods and options of etcd's
                                         API and clients on all nodes; the rows of a group, such as
                                         lease/, share a cluster
@@ -84,8 +79,8 @@ include the work during --settle, but not the CPU time that idle nodes take then
   tests/bench/peers.sh --only values --quick --keys 2000 --seconds 1 --disk-seconds 2 --settle 3
 
 etcd and clientv3 are built from the modules in tests/bench/etcd/go.mod. With an older Go, h2load
-runs against the system's etcd. ETCD, ETCDCTL, REDIS_SERVER, REDIS_BENCHMARK, DKVD, DKVCTL, LOAD and
-HTTP_BENCH name other programs; TEST_TMP another disk than that of /var/tmp.
+runs against the system's etcd. ETCD, ETCDCTL, REDIS_SERVER, REDIS_BENCHMARK, DKVD, DKVCTL and LOAD
+name other programs; TEST_TMP another disk than that of /var/tmp.
 TEXT
 }
 
@@ -103,7 +98,7 @@ check_options seconds warmup
 check_options duration disk-seconds
 [ -z "$yes" ] || export ASSUME_YES=1
 only=${only/grpc/write64,read64,write5k,write100k,p99,lone,mix,h2-write64,h2-read64}
-choose_figures "${only/native/redis,http,fdatasync,failover}"
+choose_figures "${only/native/redis,fdatasync,failover}"
 [[ $only != *values* ]] || values_check_options
 [[ -z $baseline || -x $baseline/sbin/dkvd ]] || refuse "--baseline: there is no $baseline/sbin/dkvd"
 [[ -z $baseline || $only != *wide* ]] || refuse 'wide has no columns for --baseline'
@@ -111,7 +106,6 @@ choose_figures "${only/native/redis,http,fdatasync,failover}"
 
 REDIS_SERVER=${REDIS_SERVER:-redis-server}
 REDIS_BENCHMARK=${REDIS_BENCHMARK:-redis-benchmark}
-HTTP_BENCH=${HTTP_BENCH:-$lib_builddir/tests/bench/http_bench}
 tools=(jq=jq curl=curl)
 [ "$only" = values ] ||
     tools+=("$REDIS_SERVER=redis-server" "$REDIS_BENCHMARK=redis-tools" h2load=nghttp2-client python3=python3)
@@ -136,8 +130,8 @@ build_dkv() {
     export DKV_PLUGIN_PATH=$lib_builddir/tests/plugindir
 }
 
-[[ -x $DKVD && ($only == @(wide|values) || -x $LOAD && -x $HTTP_BENCH) ]] || build_dkv
-[[ "${figures[*]} " =~ ^((redis|http|fdatasync|failover)\ )*$ ]] || grpc_tools
+[[ -x $DKVD && ($only == @(wide|values) || -x $LOAD) ]] || build_dkv
+[[ "${figures[*]} " =~ ^((redis|fdatasync|failover)\ )*$ ]] || grpc_tools
 make_work
 run_rounds
 report

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2034,SC2154,SC2317
-# The figures of peers.sh that need no etcd: Redis, a bare responder, fdatasync, and failover.
+# The figures of peers.sh that need no etcd: Redis, fdatasync, and failover.
 
 # http_load ARGUMENT...: leaves the JSON in $measured; false if a request failed.
 http_load() {
@@ -58,18 +58,6 @@ figure_redis() {
             record_measured "$row" dkv .get.per_second 'ratio >= 0.9'
         fi
     done
-}
-
-# Our server with a fixed answer and bufferevents that write the same bytes, driven alike.
-figure_http() {
-    local row='requests to the HTTP server alone, a second' peer_name='a bare responder'
-    if ! "$HTTP_BENCH" -c 64 -s "$(jq -n "$seconds | ceil")" -r 1 >"$work/http.out" 2>&1; then
-        cat "$work/http.out" >&2
-        trouble "the HTTP server alone"
-        return
-    fi
-    record "$row" dkv "$(awk '$1 == "server" {print $2 + 0}' "$work/http.out")" 'ratio >= 0.85'
-    record "$row" bare "$(awk '$1 == "bare" {print $2 + 0}' "$work/http.out")" 'ratio >= 0.85'
 }
 
 figure_fdatasync() {

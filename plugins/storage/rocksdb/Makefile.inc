@@ -1,5 +1,5 @@
 nobase_dist_doc_DATA += plugins/storage/rocksdb/README.md
-EXTRA_DIST += tests/bench/rocksdb.sh tests/integration/data_rocksdb_1.tar.xz
+EXTRA_DIST += tests/integration/data_rocksdb_1.tar.xz
 
 if PLUGIN_STORAGE_ROCKSDB
 plugins_PROGRAMS += plugins/storage/rocksdb/rocksdb.so

@@ -25,11 +25,6 @@ const usage = `usage: client [OPTION...] COMMAND HOST:PORT
   mix      works as kube-apiservers do, after fill
   steady   fills, and then writes and reads at -rate while it takes instructions (steady.go)
 
-  fill-batches  writes each key once, in transactions of -batch keys
-  count         counts all keys, while others are created and deleted
-  count-ranges  counts random ranges in the same way
-  first-page    writes a key, and then reads the first 500 with the count of all
-
 The exit code is 1 after an error or a wrong answer.
 `
 
@@ -51,8 +46,6 @@ type command func(context.Context, *clientv3.Client, options) (result, error)
 
 var commands = map[string]command{
 	"fill": fill, "put": put, "get": get, "mix": mix, "steady": steady,
-	"fill-batches": fillBatches, "count": countAllKeys, "count-ranges": countRandomRanges,
-	"first-page": putThenFirstPage,
 }
 
 // A server that hangs must not hang the benchmark.
@@ -65,7 +58,7 @@ func parseOptions() (command, options) {
 	flag.IntVar(&o.inFlight, "in-flight", 64, "concurrent calls, all on one connection")
 	flag.DurationVar(&o.duration, "duration", 2*time.Second, "of put, get and mix")
 	flag.Float64Var(&o.rate, "rate", 0, "calls a second in an open loop; 0 is a closed loop")
-	flag.IntVar(&o.batch, "batch", 1, "fill-batches: keys in a transaction")
+	flag.IntVar(&o.batch, "batch", 1, "steady: keys in a transaction")
 	flag.Usage = func() {
 		fmt.Fprint(os.Stderr, usage, "\n")
 		flag.PrintDefaults()
