@@ -14,13 +14,15 @@ import rates
 import rounds
 import values
 from comparison import Row, table
-from nodes import SRCDIR
+from nodes import PATIENCE_S, SRCDIR
 from rounds import Figures, Measurement, Side
 
 
 def pauses(storage: str, prefix: str) -> Figures:
     """Only these rows need namespaces, so they have a process of their own."""
-    child = subprocess.run([SRCDIR + "/tests/python.sh", SRCDIR + "/tests/bench/commits/pauses.py", storage],
+    command = SRCDIR + "/tests/python.sh", SRCDIR + "/tests/bench/commits/pauses.py", storage
+    # timeout ends the whole process group, and so the nodes too.
+    child = subprocess.run(["timeout", "--verbose", "--kill-after=10", str(PATIENCE_S + 30), *command],
                            env={**os.environ, "DKVD": prefix + "/sbin/dkvd",
                                 "DKV_PLUGIN_PATH": prefix + "/lib/dkv/plugins"}, capture_output=True, text=True)
     assert child.returncode == 0 and "SKIP" not in child.stdout, (child.stdout + child.stderr).splitlines()[-1:]
@@ -71,9 +73,12 @@ def main() -> int:
         return os.EX_USAGE
     head, *others = sides = [Side(os.path.basename(prefix), prefix) for prefix in options.prefixes]
     head.name = f"HEAD ({head.name})"
-    rounds.run(sides, measurements, rows, options.rounds)
-    for other in others:
-        print("", table(head.name, other.name, rounds.compare(head, other, rows)), sep="\n")
+    try:
+        rounds.run(sides, measurements, rows, options.rounds)
+    finally:
+        # An interrupted run still shows the rounds that it has made.
+        for other in others:
+            print("", table(head.name, other.name, rounds.compare(head, other, rows)), sep="\n")
     print("", *dict.fromkeys(failure for side in sides for failure in side.failures), sep="\n")
     return int(any(side.series[row].has_failed() for side in sides for row in rows))
 

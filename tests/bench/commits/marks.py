@@ -60,6 +60,18 @@ def test_further_rounds_decide_a_row_with_a_stall() -> None:
     equal(result.cells(), ["rate", "88", "100", "0.88", "0.88 to 0.88", "24", "WORSE"])
 
 
+def test_only_a_commit_in_doubt_gets_further_rounds() -> None:
+    def run(prefix: str) -> rounds.Figures:
+        yield next(figures[prefix])
+
+    figures = {"head": itertools.repeat(88), "same": itertools.repeat(88), "stalled": iter([10] + [100] * 23)}
+    sides = [rounds.Side(prefix, prefix) for prefix in figures]
+    with contextlib.redirect_stderr(io.StringIO()):
+        rounds.run(sides, [rounds.Measurement(run, [RATE])], [RATE], 12)
+    equal([rounds.compare(sides[0], other, [RATE])[0].cells()[-2:] for other in sides[1:]],
+          [["12", ""], ["24", "WORSE"]])
+
+
 def test_too_few_rounds_do_not_look_fine() -> None:
     equal([mark(COST, ratios) for ratios in ([1], [2] * 10, [2] * 11)],
           ["too few rounds", "too few rounds", "WORSE"])

@@ -53,19 +53,22 @@ def compare(head: Side, other: Side, rows: list[Row]) -> list[Comparison]:
     return [Comparison(row, head.series[row], other.series[row]) for row in rows]
 
 
-def run_rounds(sides: list[Side], measurements: list[Measurement], rows: set[Row], count: int) -> None:
+def run_rounds(turns: list[tuple[Side, set[Row]]], measurements: list[Measurement], count: int) -> None:
     """The sides of a measurement run back to back, so that they meet the machine in the same state."""
     for number in range(count):
         print(f"round {number + 1} of {count}", file=sys.stderr)
-        first = number % len(sides)
         for measurement in measurements:
-            for side in sides[first:] + sides[:first]:
+            due = collections.deque((side, rows) for side, rows in turns if rows.intersection(measurement.rows))
+            due.rotate(-number)
+            for side, rows in due:
                 side.measure(measurement, rows)
 
 
 def run(sides: list[Side], measurements: list[Measurement], rows: list[Row], count: int) -> None:
     """The first side is HEAD."""
-    run_rounds(sides, measurements, set(rows), count)
-    if doubtful := {each.row for other in sides[1:] for each in compare(sides[0], other, rows) if each.is_in_doubt()}:
+    head, *others = sides
+    run_rounds([(side, set(rows)) for side in sides], measurements, count)
+    doubts = [{each.row for each in compare(head, other, rows) if each.is_in_doubt()} for other in others]
+    if doubtful := set().union(*doubts):
         print("further rounds for:", "; ".join(row.name for row in rows if row in doubtful), file=sys.stderr)
-        run_rounds(sides, measurements, doubtful, count)
+        run_rounds([(head, doubtful), *zip(others, doubts)], measurements, count)
