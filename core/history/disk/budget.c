@@ -1,7 +1,7 @@
 /* How much of the disk the files may take.
  *
  * That is a share of the free space.  But a copy of the storage, a snapshot or a backup takes space
- * only for a while, and dropped changes never return.  So the share is that of the most space which
+ * only for a while, and dropped changes may be lost.  So the share is that of the most space which
  * was free within history.undo, unless the disk is about to fill. */
 #include "history/disk/private.h"
 
@@ -67,8 +67,10 @@ static uint64_t share_of_disk(struct history_disk *d)
 
 void disk__set_budget(struct history_disk *d, bool is_disk_full)
 {
-    d->budget = min_u64(atomic_load(&d->max_bytes), share_of_disk(d));
-    if (is_disk_full && disk__used_bytes(d) > 0)
+    uint64_t share = share_of_disk(d);
+
+    d->budget = min_u64(atomic_load(&d->max_bytes), share);
+    if ((is_disk_full || share < BUDGET_MIN) && disk__used_bytes(d) > 0)
         log_warn("storage", "history.disk_full",
                  "the disk is full, so the files of the history are removed",
                  LOG_U64("bytes", disk__used_bytes(d)), LOG_END);

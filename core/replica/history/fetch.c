@@ -2,8 +2,8 @@
  * given up when every member has said that it lacks it, or none has supplied anything for a while.
  *
  * Each start asks for what is older than the oldest file, which mostly no member has.  Clients would
- * wait for nothing, so for that gap a member that is down only gets the time to connect.  It is
- * asked when it returns. */
+ * wait for nothing, so for that gap a member that is down only gets the time to connect.  Members
+ * that have not answered are asked again later. */
 #include "replica/history/state.h"
 
 #include "base/codec.h"
@@ -29,6 +29,20 @@ static bool may_supply(const struct replica *r, const struct replica_peer *peer)
     return true;
 }
 
+static bool has_supplier(const struct replica *r, bool counts_absent)
+{
+    for (const struct replica_peer *p = r->peers; p < r->peers + r->peers_count; p++) {
+        if (may_supply(r, p) && (counts_absent || replica__can_reach(r, p->member.id)))
+            return true;
+    }
+    return false;
+}
+
+bool undo__can_retry(const struct replica *r)
+{
+    return r->undo->fetch.is_postponed && !r->undo->fetch.has_gap && has_supplier(r, false);
+}
+
 static bool is_hopeless(const struct replica *r)
 {
     const struct undo_fetch *f = &r->undo->fetch;
@@ -40,12 +54,7 @@ static bool is_hopeless(const struct replica *r)
     reach = history_get_reach(r->config.history);
     awaits_absent = f->gap.after > reach.floor ||
                     r->now_us < f->progress_us + CONNECT_US + replica_extra_wait_us(r);
-    for (size_t i = 0; i < r->peers_count; i++) {
-        if (may_supply(r, &r->peers[i]) &&
-            (awaits_absent || r->config.ops->is_reachable(r->config.ctx, r->peers[i].member.id)))
-            return false;
-    }
-    return true;
+    return !has_supplier(r, awaits_absent);
 }
 
 static raft_id choose_peer(struct replica *r)
@@ -109,11 +118,11 @@ static void ask(struct replica *r)
 
 static void give_up(struct replica *r)
 {
-    r->undo->fetch.phase = FETCH_HOPELESS;
-    for (const struct replica_peer *p = r->peers; p < r->peers + r->peers_count; p++) {
-        if (may_supply(r, p) && !replica__can_reach(r, p->member.id))
-            r->undo->fetch.absent = p->member.id;
-    }
+    struct undo_fetch *f = &r->undo->fetch;
+
+    f->phase = FETCH_HOPELESS;
+    f->is_postponed = has_supplier(r, true);
+    f->retry_us = has_supplier(r, false) ? r->now_us + PATIENCE_US : 0;
 }
 
 void undo__fetch(struct replica *r)
@@ -220,11 +229,15 @@ void undo__take_result(struct replica *r, const struct undo_job *job)
     if (job->has_gap && f->has_gap && job->gap.base == f->gap.base &&
         job->gap.through == f->gap.through)
         return;
-    if (!job->has_gap)
+    if (job->has_gap)
+        f->lacking_count = 0;
+    else
         f->timeouts = 0;
     f->has_gap = job->has_gap;
     f->gap = job->gap;
-    f->lacking_count = 0;
     f->progress_us = r->now_us;
+    /* Readers wait while the gap is open, so a member that has been silent gets little time. */
+    if (job->reopens_gap && f->retry_us != 0)
+        f->progress_us -= PATIENCE_US - ANSWER_US;
     start_over(r, 0);
 }

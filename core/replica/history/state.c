@@ -43,7 +43,8 @@ static void undo__note_reach(struct replica *r)
         struct history_reach reach = history_get_reach(r->config.history);
 
         /* A full disk has cost the files, and their gap opens only with the next job. */
-        r->undo->is_fetching = reach.floor < reach.oldest || r->undo->shortage == SHORTAGE_DISK;
+        r->undo->is_fetching =
+            reach.floor < reach.oldest || r->undo->shortage == SHORTAGE_DISK || undo__can_retry(r);
     }
 }
 
@@ -157,21 +158,21 @@ static void run_writer(struct replica *r)
     struct undo_state *s = r->undo;
     uint64_t reset_floor = history_reset_floor(r->config.history);
     enum undo_shortage shortage = find_shortage(r);
-    bool has_returned = s->fetch.absent != 0 && replica__can_reach(r, s->fetch.absent);
-    bool maintains = has_returned || r->now_us >= s->maintain_us || shortage != s->shortage;
+    bool retries = r->now_us >= s->fetch.retry_us && undo__can_retry(r);
+    bool maintains = retries || r->now_us >= s->maintain_us || shortage != s->shortage;
 
     if (!maintains && s->fetch.phase < FETCH_RECEIVED && reset_floor == s->reset_floor &&
         !history_disk_is_due(r->config.history_disk))
         return;
     if (maintains)
         s->maintain_us = r->now_us + MAINTAIN_US;
-    if (has_returned)
-        s->fetch.absent = 0;
+    if (retries)
+        s->fetch.is_postponed = false;
     s->reset_floor = reset_floor;
     s->writer = (struct undo_job){.maintains = maintains,
                                   .shortage = shortage,
                                   .differs = r->differs,
-                                  .reopens_gap = has_returned,
+                                  .reopens_gap = retries,
                                   .phase = s->fetch.phase};
     replica__submit(r, ENV_QUEUE_HISTORY, &s->writer.job, work, done);
 }

@@ -35,8 +35,9 @@ struct undo_fetch {
     struct history_span gap;
     raft_id lacking[MEMBERS_MAX]; /* who cannot supply the end of the gap */
     size_t lacking_count;
-    raft_id absent; /* was down when a gap was given up, and may have it; 0: nobody */
-    size_t turn;    /* counts through the peers */
+    bool is_postponed; /* A gap was given up although a member may have it. */
+    uint64_t retry_us; /* of that gap; 0: when such a member returns */
+    size_t turn;       /* counts through the peers */
     raft_id peer;
     uint64_t ticket;
     unsigned timeouts;
@@ -76,6 +77,7 @@ struct undo_state {
 
 /* fetch.c */
 void undo__fetch(struct replica *r);
+bool undo__can_retry(const struct replica *r); /* A member in reach may have a postponed gap. */
 void undo__on_chunk(struct replica *r, raft_id from, const struct blob *payload);
 void undo__take_result(struct replica *r, const struct undo_job *job);
 

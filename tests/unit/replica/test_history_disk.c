@@ -1,6 +1,8 @@
 /* The files of the history on a disk in memory, fed as the machine feeds them. */
 #include "history_disk_fixture.h"
 
+#include "base/log.h"
+
 static void test_the_index_sorts_any_keys(void **state)
 {
     struct history_index index = {0};
@@ -113,6 +115,27 @@ static void test_the_files_give_way_to_limit_and_disk(void **state)
     assert_int_equal(history_files_check(history, 1), HISTORY_ECOMPACTED);
     history_disk_maintain(disk, false);
     assert_int_equal(history_files_check(history, 1), HISTORY_EFETCHING);
+}
+
+static void count_full_disks(void *ctx, enum log_level level, const char *line)
+{
+    (void)level;
+    *(unsigned *)ctx += strstr(line, "event=history.disk_full") != NULL;
+}
+
+static void test_a_disk_that_fills_before_a_write_fails_is_logged(void **state)
+{
+    unsigned lines = 0;
+
+    (void)state;
+    write_changes(50);
+    capacity = fs_mem_used(fs);
+    log_capture(count_full_disks, &lines);
+    history_disk_maintain(disk, false);
+    history_disk_maintain(disk, false);
+    log_capture(NULL, NULL);
+    assert_int_equal(fs_mem_used(fs), 0);
+    assert_int_equal(lines, 1);
 }
 
 static void test_old_changes_expire(void **state)
@@ -374,6 +397,7 @@ int main(void)
         WITH(test_the_window_waits_for_the_writer),
         WITH(test_a_failed_write_is_repeated),
         WITH(test_the_files_give_way_to_limit_and_disk),
+        WITH(test_a_disk_that_fills_before_a_write_fails_is_logged),
         WITH(test_old_changes_expire),
         WITH(test_a_part_of_a_file_expires),
         WITH(test_an_import_that_the_disk_fails_can_be_repeated),

@@ -181,10 +181,9 @@ static void test_a_lost_answer_delays_the_history_only_briefly(void **state)
     assert_int_equal(replicas_view(all, n).health, VIEW_HEALTH_OK);
 }
 
-static void test_history_is_fetched_when_its_only_holder_returns(void **state)
+/* Only node 0 has the history. Node 1 is down, and wants it at its start. */
+static void make_one_holder(struct replicas *all)
 {
-    struct replicas *all = *state;
-
     all->nodes[0].history_bytes = 1 << 20;
     for (uint32_t n = 0; n < all->count; n++) {
         replicas_kill(all, n);
@@ -193,9 +192,38 @@ static void test_history_is_fetched_when_its_only_holder_returns(void **state)
     }
     replicas_fill(all, replicas_leader(all), "k", 8 * LOG_SIZE);
     replicas_run(all, 10 * T_US);
-    replicas_kill(all, 0);
     replicas_kill(all, 1);
     all->nodes[1].history_bytes = 1 << 20;
+}
+
+static void test_history_is_fetched_when_its_holder_answers_again(void **state)
+{
+    enum { SECOND_US = 1000 * 1000 };
+    struct replicas *all = *state;
+    unsigned waiting_s = 0;
+
+    make_one_holder(all);
+    all->drops[FRAME_HISTORY] = true;
+    replicas_start(all, 1);
+    replicas_run(all, 80 * SECOND_US);
+    for (int i = 0; i < 100; i++) {
+        assert_int_equal(replicas_view(all, 1).health, VIEW_HEALTH_FETCHING_HISTORY);
+        waiting_s += history_files_check(all->nodes[1].history, 10) == HISTORY_EFETCHING;
+        replicas_run(all, SECOND_US);
+    }
+    assert_in_range(waiting_s, 1, 20);
+    all->drops[FRAME_HISTORY] = false;
+    replicas_run(all, 80 * SECOND_US);
+    assert_int_equal(history_files_check(all->nodes[1].history, 10), DKV_OK);
+    assert_int_equal(replicas_view(all, 1).health, VIEW_HEALTH_OK);
+}
+
+static void test_history_is_fetched_when_its_only_holder_returns(void **state)
+{
+    struct replicas *all = *state;
+
+    make_one_holder(all);
+    replicas_kill(all, 0);
     replicas_start(all, 1);
     replicas_run(all, 20 * T_US);
     assert_int_equal(history_files_check(all->nodes[1].history, 10), HISTORY_ECOMPACTED);
@@ -214,6 +242,7 @@ int main(void)
         WITH(test_two_nodes_find_damage_at_one_time),
         WITH(test_a_leader_does_not_count_on_a_node_that_has_just_come),
         WITH(test_a_snapshot_is_read_before_anything_relies_on_it),
+        WITH(test_history_is_fetched_when_its_holder_answers_again),
         WITH(test_history_is_fetched_when_its_only_holder_returns),
         WITH(test_a_lost_answer_delays_the_history_only_briefly),
         WITH(test_damage_is_kept_if_the_only_known_member_is_another),
