@@ -62,14 +62,13 @@ for i in 1 2 3; do
     on "$i" first-start
 done
 expect_members "three nodes form a cluster" "$THREE"
-on 1 members
-check "the members are listed" printed '^n[123] +leader +ok '
+block_prints() { on "$1" "$2" && printed "$3"; }
+check "the members are listed" wait_for 60 block_prints 1 members '^n[123] +leader +ok '
 put_settled 1 a one || give_up "a write"
 
 # --- monitoring, logs and configuration ---
 
-on 2 monitor
-check "the status names the node" printed '^n2 +(voter|leader) +ok '
+check "the status names the node" wait_for 60 block_prints 2 monitor '^n2 +(voter|leader) +ok '
 wait_for 30 has_event 1 node.started
 on 1 logs
 check "the log is shown as text" printed '^[0-9:]{8}  info  node.started  '
