@@ -72,13 +72,13 @@ check_history() {
     [ "$look_status" = 200 ] || note "n$2 answers $look_status $look_body"
 }
 
-# wipe_voter NODE: status has just said that the cluster can lose one.
+# wipe_voter NODE: status has just said that the cluster can lose one. The others that it called ok must serve.
 wipe_voter() {
-    local bitten='' rc=0
+    local bitten='' rc=0 serving
+    mapfile -t serving < <(jq -r '.members[] | select(.state == "ok") | .name[1:]' "$work/status" | grep -vx "$1")
     empty_disk "$1"
     echo wiped >>"$work/judged"
-    # shellcheck disable=SC2046
-    makes_progress $(others "$1") || rc=1
+    makes_progress "${serving[@]}" && [ "${#serving[@]}" -gt $((nodes / 2)) ] || rc=1
     check "$nemesis: writes go on without n$1 ($bitten)" [ "$rc" = 0 ]
 }
 
