@@ -103,7 +103,7 @@ lengthen_history() {
     for file in "$work"/piece.*; do wait_for 60 succeeds 1 PUT /kv/overwritten "@$file" || return 1; done
 }
 
-nemesis_wipe_all() { # each voter in turn is wiped, on lines over which the history takes a quarter of a minute
+nemesis_wipe_all() { # each voter in turn is wiped, on lines over which the history takes at least 15 s
     local node revision bytes
     lengthen_history && await_status is_healthy || return 1
     revision=$(oldest_revision)

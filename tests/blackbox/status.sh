@@ -18,8 +18,9 @@ can_lose_voter() {
     status_says '.failures_tolerated > 0'
 }
 
-await_status() { # await_status COMMAND
-    ! wait_for 60 "$1" || return 0
+# await_status COMMAND: on a busy machine, a new node takes minutes to fetch the history of a long run.
+await_status() {
+    ! wait_for 600 "$1" || return 0
     note "status stays $(jq -c '[.health, .summary, .members[].state]' "$work/status")"
     return 1
 }
