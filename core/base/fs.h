@@ -22,7 +22,7 @@ struct fs_file; /* one thread at a time */
 #define FS_READ   (1u << 0)
 #define FS_WRITE  (1u << 1)
 #define FS_CREATE (1u << 2) /* fails with DKV_EINVAL if it exists */
-#define FS_DIRECT (1u << 3) /* a hint: reads are uncached */
+#define FS_DIRECT (1u << 3) /* a hint: reads, and long writes to a block's end, are uncached */
 /* A large file that is read or written from end to end, and can wait: while others call write_sync, its
  * reads and writes are throttled, and do not stay in the page cache.  A hint. */
 #define FS_BULK (1u << 4)

@@ -23,6 +23,8 @@
 /* Covers every sector size in use, so one value serves all file systems. */
 #define DIRECT_ALIGN 4096u
 #define DIRECT_CHUNK ((size_t)1 << 20)
+/* Without a sync, a shorter write is not worth waiting for the disk. */
+#define DIRECT_WRITE_MIN ((size_t)128 << 10)
 
 enum { BULK_STEP_BYTES = 256 << 10, BULK_STEP_US = 1250, BUSY_US = 100 * 1000 };
 enum { LULL_US = 10 * 1000 * 1000 }; /* Freeing gigabytes at once would outlast a shorter lull. */
@@ -40,7 +42,7 @@ struct posix_fs {
 struct posix_file {
     struct fs_file base;
     int fd;
-    bool is_direct, is_bulk, is_read_once;
+    bool is_direct, is_bulk, is_read_once, writes_direct;
     bool refuses_direct; /* writes */
     size_t bulk_bytes;   /* since the last step */
     uint64_t step_us;    /* when that ended */
@@ -118,6 +120,7 @@ static int posix_open(struct fs *fs, const char *path, unsigned flags, struct fs
     file->base.fs = fs;
     file->fd = fd;
     file->is_direct = is_direct;
+    file->writes_direct = (flags & FS_DIRECT) != 0;
     file->is_bulk = (flags & FS_BULK) != 0;
     file->step_us = clock_now_us();
     file->is_read_once = (flags & FS_ONCE) != 0;
@@ -287,16 +290,32 @@ static int write_bounced(struct posix_file *file, const struct iovec *iov, size_
     return status;
 }
 
+/* The rest of a block that an earlier write has begun goes through the page cache. */
+static int write_blocks(struct posix_file *file, struct iovec bytes, uint64_t offset)
+{
+    const struct iovec head = {bytes.iov_base, bytes.iov_len % DIRECT_ALIGN};
+    const struct iovec blocks = {(uint8_t *)bytes.iov_base + head.iov_len,
+                                 bytes.iov_len - head.iov_len};
+    int status = fd_write_all(file->fd, &head, 1, offset, 0);
+
+    return status == DKV_OK ? write_bounced(file, &blocks, blocks.iov_len, offset + head.iov_len, 0)
+                            : status;
+}
+
 static int posix_write(struct fs_file *base, const struct iovec *iov, int iov_count,
                        uint64_t offset)
 {
     struct posix_file *file = posix_file(base);
+    int status = DKV_EINVAL;
 
     for (int i = 0; i < iov_count; i++)
         pace(file, iov[i].iov_len);
     if (iov_count == 1)
         drop_behind(file, offset, iov->iov_len);
-    return fd_write_all(file->fd, iov, iov_count, offset, 0);
+    if (file->writes_direct && iov_count == 1 && iov->iov_len >= DIRECT_WRITE_MIN &&
+        (offset + iov->iov_len) % DIRECT_ALIGN == 0)
+        status = write_blocks(file, *iov, offset);
+    return status == DKV_EINVAL ? fd_write_all(file->fd, iov, iov_count, offset, 0) : status;
 }
 
 static int write_sync_direct(struct posix_file *file, const struct iovec *iov, int iov_count,

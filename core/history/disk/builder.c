@@ -12,6 +12,8 @@
 enum {
     WRITE_BYTES = 256 << 10,
     SYNC_BYTES = 4 << 20, /* A sync of the log waits for whatever else the disk is doing. */
+    LARGE_CHANGE_BYTES = 2048,
+    DIRECT_ALIGN = 4096,
     LANDMARK_BYTES = 64 << 10,
     /* Readers keep one key of each page in memory, so long keys get longer pages. */
     PAGE_KEYS_MIN = 48
@@ -24,18 +26,30 @@ static uint64_t end_offset(const struct history_builder *b)
     return b->written + b->out.len;
 }
 
-static void write_out(struct history_builder *b)
+static void write_out(struct history_builder *b, size_t len)
 {
-    dkv_assert(!b->has_open_block);
-    if (b->status == DKV_OK && b->out.len > 0)
-        b->status = file_write(b->file, b->out.data, b->out.len, b->written);
-    b->written += b->out.len;
-    buf_reset(&b->out);
+    dkv_assert(!b->has_open_block && len <= b->out.len);
+    if (len == 0)
+        return;
+    if (b->status == DKV_OK)
+        b->status = file_write(b->file, b->out.data, len, b->written);
+    b->written += len;
+    b->out.len -= len;
+    memmove(b->out.data, b->out.data + len, b->out.len);
+}
+
+/* Large old values would fill the page cache within seconds, and few are ever read.  So their writes
+ * end where FS_DIRECT applies. */
+static size_t bytes_to_write(const struct history_builder *b)
+{
+    bool is_direct = end_offset(b) / LARGE_CHANGE_BYTES >= b->index.count;
+
+    return b->out.len - (is_direct ? end_offset(b) % DIRECT_ALIGN : 0);
 }
 
 static void sync_file(struct history_builder *b)
 {
-    write_out(b);
+    write_out(b, b->out.len);
     if (b->status == DKV_OK && b->synced_bytes < b->written)
         b->status = b->fs->ops->sync(b->file);
     b->synced_bytes = b->written;
@@ -59,7 +73,7 @@ static void end_block(struct history_builder *b, enum history_block_type type)
     history_block_finish(b->out.data + b->block, b->out.len - b->block, type,
                          b->written + b->block);
     if (b->out.len >= WRITE_BYTES)
-        write_out(b);
+        write_out(b, bytes_to_write(b));
     if (end_offset(b) - b->synced_bytes >= SYNC_BYTES)
         sync_file(b);
 }

@@ -107,7 +107,7 @@ static void take_step(struct history_disk *d, const struct step *step)
     const struct history_head head = {d->config.owner, step->span.base, step->span.after};
 
     if (d->open == NULL) {
-        d->open = history_builder_new(d->config.fs, HISTORY_OPEN, 0, &head);
+        d->open = history_builder_new(d->config.fs, HISTORY_OPEN, FS_DIRECT, &head);
         d->open_epoch = step->epoch;
         d->open_cost = 0;
     }
