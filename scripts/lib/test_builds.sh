@@ -105,7 +105,8 @@ build_releases() {
     local version versions=(0.6.0)
     [ "$mode" = ci ] || versions+=(0.2.0 0.3.0 0.4.0 0.5.0)
     for version in "${versions[@]}"; do
-        tests/integration/build_release.sh "$version" "$work/release-$version" || [ $? = 77 ] || return 1
+        GLIBC_TUNABLES=glibc.malloc.hugetlb=1 \
+            tests/integration/build_release.sh "$version" "$work/release-$version" || [ $? = 77 ] || return 1
     done
 }
 

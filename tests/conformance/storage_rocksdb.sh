@@ -3,4 +3,5 @@
 #
 # ThreadSanitizer does not see the atomics of a library that was built without it.
 # stages: gcc full:asan
+# order: first
 exec "$(dirname "$0")/check_storage.sh" "$@" rocksdb cache_size=64K write_buffer=256K open_files=20
