@@ -314,6 +314,9 @@ static void test_without_its_vote_file_it_is_shown_and_counted_as_a_learner(void
     assert_true(is_shown_without_votes(all, t.leader, t.a));
     assert_true(is_shown_without_votes(all, t.b, t.a));
     assert_int_equal(demote(all, t.leader, t.b), DKV_EPERM);
+    /* Nobody has to stand in for a faulty member, but the quorum must remain. */
+    all->nodes[t.leader].replica->peers[t.b].report.health = VIEW_HEALTH_LAGGING;
+    assert_int_equal(demote(all, t.leader, t.b), DKV_EPERM);
 
     all->nodes[t.a].is_disk_slow = false;
     assert_repaired(all, 20);
