@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "plugins/storage/lmdb/format/page.h"
 #include "plugins/storage/lmdb/store.h"
 
 extern const struct dkv_plugin dkv_plugin;

@@ -12,7 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "plugins/storage/lmdb/guard.h"
+#include "plugins/storage/lmdb/format/guard.h"
 
 enum { KEYS = 160, KEY_MAX = 1200, VALUE_MAX = 9000, ROUNDS = 8, FLIPS = 420, PAGES_MAX = 4096 };
 enum kind { META, CATALOG, BRANCH, LEAF, OVERFLOW, FREE_LIST, KINDS };

@@ -6,7 +6,7 @@
 #include <sys/mman.h>
 #include <sys/resource.h>
 
-#include "readahead.h"
+#include "format/readahead.h"
 
 struct copy {
     struct dkv_snapshot_read read;

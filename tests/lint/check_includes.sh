@@ -276,4 +276,10 @@ find plugins -name '*.[ch]' -type f -exec grep -n '^[[:space:]]*#[[:space:]]*inc
         esac
     done >>"$findings"
 lint_result "plugins include nothing of the daemon"
+
+# A header that included page.h would pass it on. Without page.h, only the map's address leads to a page.
+find plugins -name '*.[ch]' -type f ! -path 'plugins/storage/lmdb/format/*.c' -exec grep -n -E \
+    '^[[:space:]]*#[[:space:]]*include[[:space:]]*[<"]([^>"]*/)?page\.[ch][>"]|(env->|env\.|map\.)base\b|page\.(bytes|upper)\b' /dev/null {} + |
+    sed "s|\$|: only the C files of plugins/storage/lmdb/format may read LMDB's pages|" >>"$findings"
+lint_result "the layout of LMDB's pages is known in one folder"
 lint_done

@@ -65,6 +65,11 @@ mkdir "$tree/core/new" && echo '#include "base/mem.h"' >"$tree/core/new/new.c"
 catches check_includes.sh "a folder that the table does not know"
 echo '#include "base/mem.h"' >>"$tree/plugins/storage/toy/toy.c"
 catches check_includes.sh "a plugin including core"
+for place in merge.c format/view.h; do
+    mkdir -p "$tree/plugins/storage/lmdb/format" && : >"$tree/plugins/storage/lmdb/format/page.h"
+    echo '#include "storage/lmdb/format/page.h"' >"$tree/plugins/storage/lmdb/$place"
+    catches check_includes.sh "the layout of LMDB's pages in $place"
+done
 mkdir "$tree/core/service" "$tree/core/access"
 echo '#include "access/guard.h"' >"$tree/core/service/service.c"
 echo '#include "access/table.h"' >"$tree/core/access/guard.h"

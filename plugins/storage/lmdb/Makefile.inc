@@ -1,23 +1,24 @@
 lmdb_sources = plugins/storage/lmdb/lmdb.c plugins/storage/lmdb/store.h \
     plugins/storage/lmdb/aside.c plugins/storage/lmdb/aside.h plugins/storage/lmdb/apply.c plugins/storage/lmdb/committer.c plugins/storage/lmdb/env.c \
-    plugins/storage/lmdb/env.h plugins/storage/lmdb/fault.h plugins/storage/lmdb/gate.c plugins/storage/lmdb/guard.c plugins/storage/lmdb/guard.h \
+    plugins/storage/lmdb/env.h plugins/storage/lmdb/fault.h plugins/storage/lmdb/gate.c \
+    plugins/storage/lmdb/format/format.h plugins/storage/lmdb/format/guard.c plugins/storage/lmdb/format/guard.h \
     plugins/storage/lmdb/merge.c plugins/storage/lmdb/merge.h plugins/storage/lmdb/overlay.c \
     plugins/storage/lmdb/overlay.h plugins/storage/lmdb/pending.c plugins/storage/lmdb/reader.c \
     plugins/storage/lmdb/restore.c plugins/storage/lmdb/rewrite.c \
     plugins/storage/lmdb/successor.h plugins/storage/lmdb/successor.c \
     plugins/storage/lmdb/room.c plugins/storage/lmdb/snapshot.c plugins/storage/lmdb/status.c \
-    plugins/storage/lmdb/audit.c plugins/storage/lmdb/audit.h \
+    plugins/storage/lmdb/format/audit.c plugins/storage/lmdb/format/audit.h \
     plugins/storage/lmdb/chunk.c plugins/storage/lmdb/chunk.h plugins/storage/lmdb/file.c \
     plugins/storage/lmdb/schedule.c plugins/storage/lmdb/schedule.h \
     plugins/storage/lmdb/spill.c plugins/storage/lmdb/spill.h \
-    plugins/storage/lmdb/readahead.c plugins/storage/lmdb/readahead.h \
-    plugins/storage/lmdb/cursor.c plugins/storage/lmdb/cursor.h \
+    plugins/storage/lmdb/format/readahead.c plugins/storage/lmdb/format/readahead.h \
+    plugins/storage/lmdb/format/cursor.c plugins/storage/lmdb/format/cursor.h \
     plugins/storage/lmdb/long_key.h plugins/storage/lmdb/long_read.c plugins/storage/lmdb/long_write.c \
     plugins/storage/lmdb/order.c plugins/storage/lmdb/order.h \
-    plugins/storage/lmdb/page.c plugins/storage/lmdb/page.h \
-    plugins/storage/lmdb/preflight.c plugins/storage/lmdb/preflight.h \
+    plugins/storage/lmdb/format/page.c plugins/storage/lmdb/format/page.h \
+    plugins/storage/lmdb/format/preflight.c plugins/storage/lmdb/format/preflight.h \
     plugins/storage/lmdb/value.c plugins/storage/lmdb/value.h \
-    plugins/storage/lmdb/view.c plugins/storage/lmdb/view.h \
+    plugins/storage/lmdb/format/view.c plugins/storage/lmdb/format/view.h \
     plugins/storage/lmdb/write.c plugins/storage/lmdb/write.h
 lmdb_libs = $(LMDB_LIBS) $(XXHASH_LIBS) $(LIBEVENT_LIBS)
 nobase_dist_doc_DATA += plugins/storage/lmdb/README.md

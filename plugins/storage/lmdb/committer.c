@@ -16,8 +16,8 @@
 #include <unistd.h>
 
 #include "fault.h"
-#include "guard.h"
-#include "readahead.h"
+#include "format/guard.h"
+#include "format/readahead.h"
 #include "schedule.h"
 #include "value.h"
 #include "write.h"

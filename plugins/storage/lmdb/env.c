@@ -16,10 +16,10 @@
 #include <xxhash.h>
 
 #include "aside.h"
-#include "audit.h"
 #include "fault.h"
-#include "guard.h"
-#include "view.h"
+#include "format/audit.h"
+#include "format/guard.h"
+#include "format/view.h"
 #include "write.h"
 
 #define STATE_MAGIC 0x6274736c766b64u /* "dkvlstb", little-endian */
@@ -271,39 +271,15 @@ static void *known_keys_map(void)
     return table == MAP_FAILED ? NULL : table;
 }
 
-/* LMDB does not say where its map is, but `anchor` is the file offset of a record that it shows. */
-static int map_locate(struct env *env, MDB_txn *txn, uint64_t anchor)
-{
-    MDB_cursor *cursor;
-    MDB_val key, record;
-    MDB_envinfo info;
-    MDB_stat stat;
-    int code = mdb_cursor_open(txn, env->catalog, &cursor);
-
-    if (code != 0)
-        return code;
-    code = mdb_cursor_get(cursor, &key, &record, MDB_FIRST);
-    mdb_cursor_close(cursor);
-    if (code != 0)
-        return code;
-    (void)mdb_env_info(env->mdb, &info);
-    (void)mdb_env_stat(env->mdb, &stat);
-    env->base = (const uint8_t *)record.mv_data - anchor;
-    env->map_bytes = info.me_mapsize;
-    env->page_size = stat.ms_psize;
-    env->free_bits = calloc(bitmap_words(env->map_bytes / env->page_size), sizeof(uint64_t));
-    env->known_keys = known_keys_map();
-    return env->free_bits != NULL && env->known_keys != NULL ? 0 : ENOMEM;
-}
-
 /* This only reads, so that a full disk does not keep a node from its start. */
 static int databases_load(struct env *env, struct view *view, uint64_t anchor,
                           struct env_state *state_out, struct dkv_error *err)
 {
     int status, code = handles_open(env, view->txn, 0);
 
+    env->known_keys = known_keys_map();
     if (code == 0)
-        code = map_locate(env, view->txn, anchor);
+        code = env->known_keys != NULL ? audit_locate_map(env, view->txn, anchor) : ENOMEM;
     if (code != 0)
         return open_failed(env, code, err);
     /* The state comes first, because it says whether the format is a newer one. */

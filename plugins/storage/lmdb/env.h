@@ -17,7 +17,7 @@
 
 #include "common/commit_times.h"
 #include "dkv/storage.h"
-#include "page.h"
+#include "format/format.h"
 
 #define ENV_FORMAT    2u
 #define ENV_KEY_MAX   5000u

@@ -10,23 +10,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "guard.h"
+#include "format/guard.h"
 
 #define LIMIT_MIN ((uint64_t)32 << 20)
-
-/* LMDB would take the kernel's page size.  Its older versions fail to split larger pages, and the
- * estimates of disk space count in PAGE_BYTES. */
-static int write_meta_pages(int fd)
-{
-    uint8_t pages[META_PAGES * PAGE_BYTES] = {0};
-    ssize_t written;
-
-    meta_format(PAGE_BYTES, pages);
-    written = pwrite(fd, pages, sizeof(pages), 0);
-    if (written != (ssize_t)sizeof(pages))
-        return written < 0 ? errno : ENOSPC;
-    return fdatasync(fd) == 0 ? 0 : errno;
-}
 
 /* A file that has lost its meta pages in a power cut looks corrupted, so it gets its name once they
  * are on disk. */
@@ -40,7 +26,7 @@ static int file_create(const char *name)
     fd = open(temporary, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0)
         return errno;
-    code = write_meta_pages(fd);
+    code = format_write_empty(fd);
     (void)close(fd);
     if (code == 0 && rename(temporary, name) != 0)
         code = errno;

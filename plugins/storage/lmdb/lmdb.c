@@ -1,5 +1,5 @@
 /* The plugin's face: options, opening and closing, the table of operations. */
-#include "guard.h"
+#include "format/guard.h"
 #include "store.h"
 #include "successor.h"
 

@@ -12,7 +12,7 @@
 #ifndef LMDB_LONG_KEY_H
 #define LMDB_LONG_KEY_H
 
-#include "cursor.h"
+#include "format/cursor.h"
 #include "write.h"
 
 enum {

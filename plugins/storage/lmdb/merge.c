@@ -4,7 +4,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "guard.h"
+#include "format/guard.h"
 #include "long_key.h"
 #include "value.h"
 
@@ -132,32 +132,13 @@ static int heap_fill(struct merge *merge, struct dkv_slice after)
     return status;
 }
 
-/* Touching the page of each large value would take most of a scan of sizes.  After true, only the key
- * and the length of the row may be used. */
-static bool row_load_size(struct merge *merge)
-{
-    const struct level *leaf;
-    struct node node;
-
-    if (merge->output != MERGE_SIZES || merge->cursor.tree->depth == 0)
-        return false;
-    leaf = cursor_leaf(&merge->cursor);
-    if (leaf->index >= leaf->page.count || !page_node(&leaf->page, leaf->index, &node) ||
-        node.flags != NODE_OVERFLOW ||
-        !value_size_is_known(merge->cursor.view->env, node.key, node.data_size))
-        return false;
-    merge->row = (struct row){
-        .key = node.key, .stored = {node.data, node.data_size}, .page = leaf->page.number};
-    return true;
-}
-
 /* Also a row that ends the walk, or that the overlay hides, must have the key that it shows. */
 static int row_load(struct merge *merge)
 {
     struct dkv_slice previous = merge->row.key;
     const struct view *view = merge->cursor.view;
     struct row *row = &merge->row;
-    bool is_verified = row_load_size(merge);
+    bool is_verified = merge->output == MERGE_SIZES && cursor_row_size(&merge->cursor, row);
 
     merge->has_row = false;
     if (!is_verified && !cursor_row(&merge->cursor, row))

@@ -6,7 +6,7 @@
 #ifndef LMDB_MERGE_H
 #define LMDB_MERGE_H
 
-#include "cursor.h"
+#include "format/cursor.h"
 #include "order.h"
 #include "store.h"
 

@@ -1,4 +1,4 @@
-#include "guard.h"
+#include "format/guard.h"
 #include "merge.h"
 
 #include <stdlib.h>

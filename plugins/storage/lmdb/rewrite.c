@@ -8,7 +8,6 @@
 #include <time.h>
 
 #include "aside.h"
-#include "guard.h"
 #include "successor.h"
 
 enum {
@@ -18,60 +17,17 @@ enum {
     SPARE_BYTES = 16 * MIB,     /* for the new file's reserve, and for the log meanwhile */
     LEFT_BYTES_MIN = 2 * MIB,   /* The copy gives up before it fills the disk. */
     PAUSE_NS = 2000 * 1000,     /* between steps, which leaves the disk to the log */
-    SAMPLED_LEAVES = 256
 };
 
 /* --- how much can be won --- */
-
-/* The bytes of a random leaf that further rows of its average size could fill. */
-static uint64_t sample_slack(const struct view *view, const struct tree *tree, uint64_t *seed)
-{
-    uint64_t number = tree->root, unused, row_bytes;
-    struct page page;
-    struct node node;
-
-    for (unsigned depth = tree->depth; depth > 1; depth--) {
-        *seed = *seed * 6364136223846793005u + 1;
-        if (!page_open(&view->map, number, false, &page) ||
-            !page_node(&page, (uint32_t)(*seed >> 33) % page.count, &node))
-            return 0;
-        number = node_child(&node);
-    }
-    if (!page_open(&view->map, number, true, &page))
-        return 0;
-    unused = page.upper - PAGE_HEADER - 2 * page.count;
-    row_bytes = (page.size - PAGE_HEADER - unused) / page.count;
-    /* A split leaves room for one row even if the keys come in order. */
-    return unused < row_bytes ? 0 : unused - unused % row_bytes - row_bytes;
-}
-
-static uint64_t slack_of_tree(const struct view *view, const struct tree *tree)
-{
-    uint64_t seed = 1, sum = 0;
-
-    for (unsigned i = 0; i < SAMPLED_LEAVES && tree->depth > 0; i++)
-        sum += sample_slack(view, tree, &seed);
-    return sum * tree->leaf_pages / SAMPLED_LEAVES;
-}
-
-static uint64_t slack_guarded(struct view *view, unsigned content)
-{
-    struct guard guard;
-    uint64_t bytes;
-
-    if (!GUARD_ENTERED(&guard))
-        return 0;
-    bytes = view_load(view) ? slack_of_tree(view, &view->content[content]) : 0;
-    guard_leave(&guard);
-    return bytes;
-}
 
 /* Scattered deletes free no page, but leave many half empty. */
 static uint64_t estimate_new_bytes(struct lmdb_store *store)
 {
     struct view view = {0};
     uint64_t used = env_used_bytes(&store->env);
-    uint64_t slack = view_begin(&view, &store->env) == 0 ? slack_guarded(&view, store->active) : 0;
+    uint64_t slack =
+        view_begin(&view, &store->env) == 0 ? view_slack_bytes(&view, store->active) : 0;
 
     view_end(&view);
     return slack < used ? used - slack : used;

@@ -22,8 +22,8 @@
 
 #include "dkv/storage.h"
 #include "env.h"
+#include "format/view.h"
 #include "overlay.h"
-#include "view.h"
 
 enum lmdb_sync { LMDB_SYNC_GROUP, LMDB_SYNC_ALWAYS };
 

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "fault.h"
-#include "guard.h"
+#include "format/guard.h"
 #include "merge.h"
 #include "write.h"
 

@@ -1,5 +1,7 @@
 #include "value.h"
 
+#include <string.h>
+
 #include "common/xxh3.h"
 
 /* Smaller values are hashed in the time that a cache miss in the table takes. */
@@ -91,7 +93,7 @@ bool value_is_intact(const struct env *env, struct dkv_slice key, struct dkv_sli
     value = value_of(stored);
     digest = key_digest(key);
     checksum = XXH3_64bits_withSeed(value.data, value.len, digest);
-    if (checksum != load_u64(stored.data))
+    if (memcmp(&checksum, stored.data, sizeof(checksum)) != 0)
         return false;
     remember(env, digest, stored);
     return true;

@@ -2,14 +2,12 @@
 
 #include <errno.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 
-#include "audit.h"
 #include "fault.h"
-#include "guard.h"
+#include "format/audit.h"
+#include "format/guard.h"
+#include "format/preflight.h"
 #include "long_key.h"
-#include "preflight.h"
-#include "readahead.h"
 #include "spill.h"
 #include "value.h"
 
@@ -204,68 +202,6 @@ static int transact_guarded(struct attempt *attempt)
     code = transact(attempt);
     guard_leave(&guard);
     return code;
-}
-
-static int audit_map(const struct env *env, enum audit_scope scope, struct audit *audit_out)
-{
-    mdb_filehandle_t fd;
-    struct stat file;
-    uint64_t size;
-    int code;
-
-    *audit_out = (struct audit){0};
-    if (mdb_env_get_fd(env->mdb, &fd) != 0 || fstat(fd, &file) != 0)
-        return EIO;
-    size = (uint64_t)file.st_size < env->map_bytes ? (uint64_t)file.st_size : env->map_bytes;
-    code = audit_run(env->base, size, scope, audit_out);
-    if (code == 0 && audit_out->meta.last_page >= env->map_bytes / env->page_size) {
-        audit_out->fault = "a meta page";
-        code = MDB_CORRUPTED;
-    }
-    if (code == MDB_CORRUPTED)
-        host_log(env->host, LOG_LEVEL_ERROR, "lmdb: %s/data.mdb is corrupted in %s", env->path,
-                 audit_out->fault);
-    return code;
-}
-
-int env_audit(struct env *env)
-{
-    struct audit audit;
-    int code = audit_map(env, AUDIT_FREE_LIST, &audit);
-
-    if (code == 0) {
-        for (uint64_t i = 0; i < bitmap_words(audit.meta.last_page); i++)
-            if (atomic_load_explicit(&env->free_bits[i], memory_order_relaxed) !=
-                audit.free_bits[i])
-                atomic_store_explicit(&env->free_bits[i], audit.free_bits[i], memory_order_relaxed);
-        env->digest = audit.digest;
-        atomic_store(&env->pages, audit.meta.last_page + 1);
-        atomic_store(&env->file_bytes, (audit.meta.last_page + 1) * env->page_size);
-        atomic_store(&env->free_bytes, audit.free_count * env->page_size);
-        readahead_update(env);
-    }
-    env->is_audited = code == 0;
-    audit_free(&audit);
-    return code;
-}
-
-/* Only commits change these pages, so any difference since the last audit is damage. */
-static int audit_compare(struct env *env)
-{
-    struct audit audit;
-    int code;
-
-    if (!env->is_audited)
-        return env_audit(env);
-    code = audit_map(env, AUDIT_DIGEST, &audit);
-    audit_free(&audit);
-    if (code != 0 || audit.digest == env->digest)
-        return code;
-    host_log(env->host, LOG_LEVEL_ERROR,
-             "lmdb: %s/data.mdb is corrupted: a meta page, a root page or the free list has "
-             "changed since the last commit",
-             env->path);
-    return MDB_CORRUPTED;
 }
 
 static int write_locked(struct attempt *attempt)

@@ -24,7 +24,4 @@ struct write {
 /* Returns an LMDB code.  With 0 the write is durable. */
 int env_write(struct env *env, const struct write *write);
 
-/* Audits the newest commit and publishes its free pages.  Returns an LMDB code. */
-int env_audit(struct env *env);
-
 #endif

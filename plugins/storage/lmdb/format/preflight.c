@@ -3,8 +3,9 @@
 #include <sys/resource.h>
 
 #include "cursor.h"
+#include "page.h"
 #include "readahead.h"
-#include "value.h"
+#include "storage/lmdb/value.h"
 
 enum {
     WINDOW_CHANGES = 16,

@@ -1,9 +1,10 @@
 #include "view.h"
 
 #include "guard.h"
-#include "overlay.h"
+#include "page.h"
+#include "storage/lmdb/overlay.h"
 
-enum { FREE_LIST_DBI = 0 };
+enum { FREE_LIST_DBI = 0, SAMPLED_LEAVES = 256 };
 
 /* A fault inside mdb_txn_begin() would leak its transaction and reader slot, so it happens here. */
 static int txn_begin(const struct env *env, MDB_txn **txn_out)
@@ -132,4 +133,47 @@ bool view_free_list_has(const struct view *view, uint64_t number)
     while (code == 0 && !list_has(&list, number));
     mdb_cursor_close(cursor);
     return code != MDB_NOTFOUND;
+}
+
+/* The bytes of a random leaf that further rows of its average size could fill. */
+static uint64_t sample_slack(const struct view *view, const struct tree *tree, uint64_t *seed)
+{
+    uint64_t number = tree->root, unused, row_bytes;
+    struct page page;
+    struct node node;
+
+    for (unsigned depth = tree->depth; depth > 1; depth--) {
+        *seed = *seed * 6364136223846793005u + 1;
+        if (!page_open(&view->map, number, false, &page) ||
+            !page_node(&page, (uint32_t)(*seed >> 33) % page.count, &node))
+            return 0;
+        number = node_child(&node);
+    }
+    if (!page_open(&view->map, number, true, &page))
+        return 0;
+    unused = page.upper - PAGE_HEADER - 2 * page.count;
+    row_bytes = (page.size - PAGE_HEADER - unused) / page.count;
+    /* A split leaves room for one row even if the keys come in order. */
+    return unused < row_bytes ? 0 : unused - unused % row_bytes - row_bytes;
+}
+
+static uint64_t slack_of_tree(const struct view *view, const struct tree *tree)
+{
+    uint64_t seed = 1, sum = 0;
+
+    for (unsigned i = 0; i < SAMPLED_LEAVES && tree->depth > 0; i++)
+        sum += sample_slack(view, tree, &seed);
+    return sum * tree->leaf_pages / SAMPLED_LEAVES;
+}
+
+uint64_t view_slack_bytes(struct view *view, unsigned content)
+{
+    struct guard guard;
+    uint64_t bytes;
+
+    if (!GUARD_ENTERED(&guard))
+        return 0;
+    bytes = view_load(view) ? slack_of_tree(view, &view->content[content]) : 0;
+    guard_leave(&guard);
+    return bytes;
 }

@@ -8,8 +8,8 @@
 #ifndef LMDB_PREFLIGHT_H
 #define LMDB_PREFLIGHT_H
 
+#include "storage/lmdb/write.h"
 #include "view.h"
-#include "write.h"
 
 /* The changes are sorted.  It also sets their `dirty_bytes` and `is_past_end`. */
 bool preflight_changes(const struct view *view, unsigned content, struct change *changes,

@@ -1,6 +1,8 @@
 #include "page.h"
 
+#include <errno.h>
 #include <lmdb.h>
+#include <unistd.h>
 
 _Static_assert(MDB_VERSION_MAJOR == 0 && MDB_VERSION_MINOR == 9 && MDB_VERSION_PATCH < 90,
                "page.h has the format of LMDB 0.9");
@@ -117,6 +119,20 @@ void meta_format(uint32_t page_size, uint8_t *pages_out)
         memcpy(page + AT_FLAGS, &kind, sizeof(kind));
         memcpy(page + PAGE_HEADER, &meta, sizeof(meta));
     }
+}
+
+/* LMDB would take the kernel's page size.  Its older versions fail to split larger pages, and the
+ * estimates of disk space count in PAGE_BYTES. */
+int format_write_empty(int fd)
+{
+    uint8_t pages[META_PAGES * PAGE_BYTES] = {0};
+    ssize_t written;
+
+    meta_format(PAGE_BYTES, pages);
+    written = pwrite(fd, pages, sizeof(pages), 0);
+    if (written != (ssize_t)sizeof(pages))
+        return written < 0 ? errno : ENOSPC;
+    return fdatasync(fd) == 0 ? 0 : errno;
 }
 
 static bool meta_copy(const uint8_t *base, uint64_t size, uint64_t offset, struct meta *meta_out)

@@ -6,37 +6,13 @@
 #ifndef LMDB_PAGE_H
 #define LMDB_PAGE_H
 
-#include <stdbool.h>
-#include <stdint.h>
 #include <string.h>
 
 #include "dkv/storage.h"
+#include "format.h"
 
-enum {
-    PAGE_BYTES = 4096, /* in new files; releases up to 0.5 took the kernel's page size */
-    PAGE_HEADER = 16,
-    NODE_HEADER = 8,
-    NODE_KEY_MAX = 511,
-    META_PAGES = 2,
-    TREE_DEPTH_MAX = 32,
-};
-
+enum { PAGE_HEADER = 16, NODE_HEADER = 8, META_PAGES = 2 };
 enum { NODE_OVERFLOW = 1, NODE_TREE = 2 };
-
-struct map {
-    const uint8_t *base;
-    uint64_t pages; /* page numbers are below this */
-    uint32_t page_size;
-};
-
-/* The record of one B+tree, as it is stored. */
-struct tree {
-    uint32_t page_size; /* in the free list's record only */
-    uint16_t flags;
-    uint16_t depth; /* 0: the tree is empty */
-    uint64_t branch_pages, leaf_pages, overflow_pages, entries;
-    uint64_t root;
-};
 
 /* A meta page after its header, as it is stored. */
 struct meta {
@@ -48,28 +24,12 @@ struct meta {
     uint64_t txn_id;
 };
 
-/* A branch or a leaf. */
-struct page {
-    const uint8_t *bytes;
-    uint64_t number;
-    uint32_t size;
-    uint32_t upper; /* the nodes lie between this offset and the end */
-    uint32_t count; /* of nodes; at least 1 */
-    bool is_leaf;
-};
-
 struct node {
     struct dkv_slice key;
     const uint8_t *data; /* the value, or the number of its first overflow page */
     uint32_t data_size;  /* of the value; in a branch, the low bits of the child's number */
     uint16_t flags;      /* in a branch, the high bits of the child's number */
     uint32_t offset, end;
-};
-
-/* A run of overflow pages; both are 0 for a value that is in its leaf. */
-struct extent {
-    uint64_t first;
-    uint32_t count;
 };
 
 static inline uint16_t load_u16(const uint8_t *bytes)

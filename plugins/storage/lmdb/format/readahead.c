@@ -4,6 +4,8 @@
 #include <fcntl.h>
 #include <sys/mman.h>
 
+#include "page.h"
+
 enum {
     LARGE_FILE_BYTES = 512 << 20,
     SMALL_FILE_BYTES = 64 << 20,

@@ -10,8 +10,30 @@
 #include <unistd.h>
 #include <xxhash.h>
 
-#include "env.h"
 #include "guard.h"
+#include "page.h"
+#include "readahead.h"
+
+struct audit {
+    struct map map;
+    struct meta meta;
+    uint64_t digest;     /* of the meta page, the catalog and the free list */
+    uint64_t free_count; /* of pages */
+    uint64_t *free_bits; /* one bit for each page up to meta.last_page; NULL if not asked for */
+    uint64_t *used_bits;
+    const char *fault; /* which part is damaged */
+};
+
+enum audit_scope {
+    AUDIT_DIGEST,    /* everything but the bitmaps */
+    AUDIT_FREE_LIST, /* also that no page is free twice, or free and part of the free list */
+    AUDIT_BRANCHES,  /* also every branch page, and that the leaves they name are claimed once */
+};
+
+static uint64_t bitmap_words(uint64_t last_page)
+{
+    return last_page / 64 + 1;
+}
 
 struct walk {
     struct audit *audit;
@@ -185,7 +207,9 @@ static int run(struct audit *audit, const uint8_t *base, uint64_t size, enum aud
     return scope == AUDIT_DIGEST || tail_is_free(audit) ? 0 : MDB_CORRUPTED;
 }
 
-int audit_run(const uint8_t *base, uint64_t size, enum audit_scope scope, struct audit *audit_out)
+/* Returns 0, ENOMEM or MDB_CORRUPTED, and needs audit_free() in each case. */
+static int audit_run(const uint8_t *base, uint64_t size, enum audit_scope scope,
+                     struct audit *audit_out)
 {
     struct guard guard;
     int code;
@@ -198,7 +222,7 @@ int audit_run(const uint8_t *base, uint64_t size, enum audit_scope scope, struct
     return code;
 }
 
-void audit_free(struct audit *audit)
+static void audit_free(struct audit *audit)
 {
     free(audit->free_bits);
     free(audit->used_bits);
@@ -263,4 +287,90 @@ int audit_file(const char *path, uint64_t *anchor_out, struct dkv_error *err)
                          audit.meta.last_page >= audit.map.pages ? ", or was cut short" : "");
     return code == 0 ? DKV_OK
                      : error_set(err, lmdb_status(code), "read %s: %s", name, strerror(code));
+}
+
+/* LMDB does not say where its map is, but `anchor` is the file offset of a record that it shows. */
+int audit_locate_map(struct env *env, MDB_txn *txn, uint64_t anchor)
+{
+    MDB_cursor *cursor;
+    MDB_val key, record;
+    MDB_envinfo info;
+    MDB_stat stat;
+    int code = mdb_cursor_open(txn, env->catalog, &cursor);
+
+    if (code != 0)
+        return code;
+    code = mdb_cursor_get(cursor, &key, &record, MDB_FIRST);
+    mdb_cursor_close(cursor);
+    if (code != 0)
+        return code;
+    (void)mdb_env_info(env->mdb, &info);
+    (void)mdb_env_stat(env->mdb, &stat);
+    env->base = (const uint8_t *)record.mv_data - anchor;
+    env->map_bytes = info.me_mapsize;
+    env->page_size = stat.ms_psize;
+    env->free_bits = calloc(bitmap_words(env->map_bytes / env->page_size), sizeof(uint64_t));
+    return env->free_bits != NULL ? 0 : ENOMEM;
+}
+
+static int audit_map(const struct env *env, enum audit_scope scope, struct audit *audit_out)
+{
+    mdb_filehandle_t fd;
+    struct stat file;
+    uint64_t size;
+    int code;
+
+    *audit_out = (struct audit){0};
+    if (mdb_env_get_fd(env->mdb, &fd) != 0 || fstat(fd, &file) != 0)
+        return EIO;
+    size = (uint64_t)file.st_size < env->map_bytes ? (uint64_t)file.st_size : env->map_bytes;
+    code = audit_run(env->base, size, scope, audit_out);
+    if (code == 0 && audit_out->meta.last_page >= env->map_bytes / env->page_size) {
+        audit_out->fault = "a meta page";
+        code = MDB_CORRUPTED;
+    }
+    if (code == MDB_CORRUPTED)
+        host_log(env->host, LOG_LEVEL_ERROR, "lmdb: %s/data.mdb is corrupted in %s", env->path,
+                 audit_out->fault);
+    return code;
+}
+
+int env_audit(struct env *env)
+{
+    struct audit audit;
+    int code = audit_map(env, AUDIT_FREE_LIST, &audit);
+
+    if (code == 0) {
+        for (uint64_t i = 0; i < bitmap_words(audit.meta.last_page); i++)
+            if (atomic_load_explicit(&env->free_bits[i], memory_order_relaxed) !=
+                audit.free_bits[i])
+                atomic_store_explicit(&env->free_bits[i], audit.free_bits[i], memory_order_relaxed);
+        env->digest = audit.digest;
+        atomic_store(&env->pages, audit.meta.last_page + 1);
+        atomic_store(&env->file_bytes, (audit.meta.last_page + 1) * env->page_size);
+        atomic_store(&env->free_bytes, audit.free_count * env->page_size);
+        readahead_update(env);
+    }
+    env->is_audited = code == 0;
+    audit_free(&audit);
+    return code;
+}
+
+/* Only commits change these pages, so any difference since the last audit is damage. */
+int audit_compare(struct env *env)
+{
+    struct audit audit;
+    int code;
+
+    if (!env->is_audited)
+        return env_audit(env);
+    code = audit_map(env, AUDIT_DIGEST, &audit);
+    audit_free(&audit);
+    if (code != 0 || audit.digest == env->digest)
+        return code;
+    host_log(env->host, LOG_LEVEL_ERROR,
+             "lmdb: %s/data.mdb is corrupted: a meta page, a root page or the free list has "
+             "changed since the last commit",
+             env->path);
+    return MDB_CORRUPTED;
 }

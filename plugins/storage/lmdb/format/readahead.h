@@ -6,7 +6,7 @@
 #ifndef LMDB_READAHEAD_H
 #define LMDB_READAHEAD_H
 
-#include "env.h"
+#include "storage/lmdb/env.h"
 
 /* A cursor announces so much of each value, since a scan of keys does not need the rest. */
 enum { READAHEAD_HEAD_BYTES = 16 << 10 };

@@ -5,7 +5,7 @@
 #ifndef LMDB_VIEW_H
 #define LMDB_VIEW_H
 
-#include "env.h"
+#include "storage/lmdb/env.h"
 
 struct view {
     const struct env *env;
@@ -34,6 +34,9 @@ static inline bool view_page_is_free(const struct view *view, uint64_t number)
 
     return (word >> number % 64 & 1) != 0 && (view->is_writer || view_free_list_has(view, number));
 }
+
+/* Estimates the bytes that fuller leaves would save.  It takes its own guard. */
+uint64_t view_slack_bytes(struct view *view, unsigned content);
 
 /* Logs the damage, and returns false. */
 bool view_damaged(const struct view *view, uint64_t number, const char *what);
