@@ -85,8 +85,11 @@ static int dump_config(const struct cmdline *cmdline)
     int code = load(cmdline, &conf);
 
     conf_report(conf, stderr);
-    if (code == EXIT_CODE_OK)
+    if (code == EXIT_CODE_OK) {
+        /* Only the plugins know their defaults.  Their errors are for --check-config. */
+        (void)plugins_check(conf, &(struct dkv_error){0});
         conf_dump(conf, cmdline->dump_format, plugins_is_secret, conf, stdout);
+    }
     conf_free(&conf);
     return code;
 }

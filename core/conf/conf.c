@@ -123,6 +123,16 @@ const struct conf_section *conf_section(struct conf *conf, const char *kind, con
     return conf__section(conf, kind, name, &nowhere);
 }
 
+void conf_inherit_tables(struct conf *conf, const struct conf *old)
+{
+    for (size_t i = 0; i < old->sections_count; i++) {
+        const struct conf_section *s = old->sections[i];
+
+        conf__section(conf, s->kind, s->name, &(struct conf_origin){.layer = CONF_DEFAULT})->table =
+            s->table;
+    }
+}
+
 const struct conf_item *conf_section_get(const struct conf_section *section, const char *key)
 {
     const struct conf_entry *entry = conf__section_entry(section, key);

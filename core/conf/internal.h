@@ -12,6 +12,7 @@
 #include "conf/conf.h"
 #include "conf/schema.h"
 #include "conf/units.h"
+#include "dkv/plugin.h"
 
 #define CONF_FILE_MAX      (1u << 20) /* bytes */
 #define CONF_TOTAL_MAX     (4u << 20) /* bytes of all files */
@@ -145,8 +146,9 @@ const char *conf__origin_text(struct conf *conf, const struct conf_origin *origi
 
 void conf__derive(struct conf *conf);
 void conf__derive_memory(struct conf *conf);
-/* The options that the section leaves out, and whose defaults the memory limit lowers. */
-struct conf_section conf__memory_options(struct conf *conf, const struct conf_section *section);
+/* Whether the section leaves out this option of its table, and the memory limit lowers the default. */
+bool conf__memory_option(struct conf *conf, const struct conf_section *section,
+                         const struct dkv_option *option, struct conf_entry *entry_out);
 void conf__check(struct conf *conf);
 void conf__check_archive(struct conf *conf);
 /* Whether the sizes that depend on cluster.value_max are large enough. */

@@ -15,19 +15,6 @@
 /* Sizes grow in steps, so that they are round numbers.  Below half they would only refuse more. */
 enum { STEPS = 8, STEPS_MIN = STEPS / 2, STEPS_MAX = 1 << 20 };
 
-struct storage_buffer {
-    const char *plugin, *option;
-    uint64_t bytes, usual_bytes;
-    const char *at_least; /* another option, if that is set */
-};
-
-static const struct storage_buffer STORAGE_BUFFERS[] = {
-    {"lmdb", "overlay_max", MIB(16), MIB(128), "commit_bytes"},
-    {"lmdb", "commit_bytes", MIB(4), MIB(64), NULL},
-    {"rocksdb", "cache_size", MIB(24), MIB(256), NULL},
-    {"cache", "size", MIB(8), MIB(64), NULL},
-};
-
 /* 0 without a limit. */
 static uint64_t scale(const struct conf *conf, uint64_t size)
 {
@@ -88,46 +75,29 @@ static void fit_keys(struct conf *conf, uint64_t threads)
             2 * max_u64(s->cluster.value_max, s->snapshot.chunk_size));
 }
 
-/* --- options of storages --- */
+/* --- options of plugins --- */
 
-static uint64_t size_option(const struct conf_section *section, const char *name, uint64_t unset)
+static uint64_t size_or_zero(const char *text)
 {
-    const struct conf_item *item = name == NULL ? NULL : conf_section_get(section, name);
     uint64_t bytes;
 
-    return item != NULL && units_parse_size(item->text, &bytes) == NULL ? bytes : unset;
+    return text != NULL && units_parse_size(text, &bytes) == NULL ? bytes : 0;
 }
 
-struct conf_section conf__memory_options(struct conf *conf, const struct conf_section *section)
+bool conf__memory_option(struct conf *conf, const struct conf_section *section,
+                         const struct dkv_option *option, struct conf_entry *entry_out)
 {
-    enum { COUNT = sizeof(STORAGE_BUFFERS) / sizeof(STORAGE_BUFFERS[0]) };
-    const struct conf_item *file = conf_section_get(section, "plugin");
-    struct conf_section derived = {.kind = section->kind, .name = section->name};
+    uint64_t bytes = scale(conf, MIB(option->flags / DKV_OPTION_MEMORY(1)));
+    bool follows = (option->flags & DKV_OPTION_AT_LEAST_PREVIOUS) != 0 && option != section->table;
+    const struct conf_item *previous = follows ? conf_section_get(section, option[-1].name) : NULL;
 
-    if (conf->settings.memory.limit_bytes == 0 || strcmp(section->kind, "storage") != 0)
-        return derived;
-    derived.entries = conf__alloc(conf, COUNT * sizeof(*derived.entries));
-    for (const struct storage_buffer *b = STORAGE_BUFFERS; b < STORAGE_BUFFERS + COUNT; b++) {
-        uint64_t bytes = max_u64(scale(conf, b->bytes), size_option(section, b->at_least, 0));
-
-        if (strcmp(b->plugin, file != NULL ? file->text : section->name) == 0 &&
-            conf_section_get(section, b->option) == NULL && bytes < b->usual_bytes)
-            derived.entries[derived.count++] = make_entry(conf, b->option, CONF_TYPE_SIZE, bytes);
-    }
-    return derived;
-}
-
-/* A dump shows only sections that exist.  The loader reports a circle. */
-static void add_storage_sections(struct conf *conf)
-{
-    const char *name = conf->settings.storage.plugin;
-
-    for (size_t i = 0; name != NULL && i < CONF_SECTIONS_MAX; i++) {
-        const struct conf_item *wraps =
-            conf_section_get(conf_section(conf, "storage", name), "wraps");
-
-        name = wraps == NULL ? NULL : wraps->text;
-    }
+    if (bytes == 0 || option->type != DKV_OPTION_SIZE ||
+        conf_section_get(section, option->name) != NULL)
+        return false;
+    bytes = max_u64(bytes, previous == NULL ? 0 : size_or_zero(previous->text));
+    bytes = max_u64(bytes, (uint64_t)option->min);
+    *entry_out = make_entry(conf, option->name, CONF_TYPE_SIZE, bytes);
+    return bytes < size_or_zero(option->fallback);
 }
 
 /* --- sizes without a key --- */
@@ -149,8 +119,6 @@ void conf__derive_memory(struct conf *conf)
     /* A mapped block leaves no hole in the heap, but its page faults triple the cost of a value. */
     m->mmap_threshold_bytes = scale(conf, scale(conf, KIB(128)));
     m->arenas = scale(conf, 2);
-    if (m->limit_bytes == 0)
-        return;
-    fit_keys(conf, threads);
-    add_storage_sections(conf);
+    if (m->limit_bytes != 0)
+        fit_keys(conf, threads);
 }

@@ -15,7 +15,7 @@
 struct filling {
     struct conf *conf;
     const struct conf_section *section;
-    struct conf_section derived;
+    struct conf_section *listed; /* the one of that name which conf_dump shows */
     char *into;
     size_t into_size;
     struct dkv_error *err;
@@ -217,6 +217,7 @@ static bool store_folder(struct filling *f, const struct dkv_option *option)
 static void fill_option(struct filling *f, const struct dkv_option *option)
 {
     const struct conf_entry *entry = conf__section_entry(f->section, option->name);
+    struct conf_entry lowered;
     const char *wrong;
 
     if (!is_known_type(option->type)) {
@@ -229,8 +230,8 @@ static void fill_option(struct filling *f, const struct dkv_option *option)
              option->name, f->into_size);
         return;
     }
-    if (entry == NULL)
-        entry = conf__section_entry(&f->derived, option->name);
+    if (entry == NULL && conf__memory_option(f->conf, f->listed, option, &lowered))
+        entry = &lowered;
     if (entry != NULL) {
         fill_entry(f, option, entry);
         return;
@@ -301,7 +302,8 @@ int options_fill(struct conf *conf, const struct conf_section *section,
     struct filling f = {
         .conf = conf, .section = section, .into = into, .into_size = into_size, .err = err};
 
-    f.derived = conf__memory_options(conf, section);
+    f.listed = conf__section(conf, section->kind, section->name, &section->origin);
+    f.listed->table = table;
     if (into_size != 0)
         memset(into, 0, into_size);
     for (const struct dkv_option *option = table; option != NULL && option->name != NULL; option++)

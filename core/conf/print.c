@@ -104,8 +104,10 @@ static void dump_json_keys(struct conf *conf, FILE *to)
 
 static void dump_option(struct conf *conf, enum conf_format format,
                         const struct conf_section *section, const struct conf_entry *entry,
-                        bool is_hidden, FILE *to)
+                        bool is_hidden, bool is_first, FILE *to)
 {
+    if (format == CONF_INI && is_first)
+        fprintf(to, "\n[%s \"%s\"]\n", section->kind, section->name);
     if (format == CONF_INI)
         print_ini_entry(conf, entry, is_hidden, to);
     else
@@ -128,20 +130,20 @@ void conf_dump(struct conf *conf, enum conf_format format,
         dump_json_keys(conf, to);
     for (size_t i = 0; i < conf->sections_count; i++) {
         const struct conf_section *section = conf->sections[i];
-        const struct conf_section derived = conf__memory_options(conf, section);
+        struct conf_entry lowered;
+        size_t printed = 0;
 
-        if (format == CONF_INI && section->count + derived.count > 0)
-            fprintf(to, "\n[%s \"%s\"]\n", section->kind, section->name);
         for (size_t j = 0; j < section->count; j++) {
             const struct conf_entry *entry = &section->entries[j];
             /* No option is a list: this is a connection string that its commas have split. */
             bool is_hidden =
                 is_secret == NULL || entry->count > 1 || is_secret(ctx, section, entry->key);
 
-            dump_option(conf, format, section, entry, is_hidden, to);
+            dump_option(conf, format, section, entry, is_hidden, printed++ == 0, to);
         }
-        for (size_t j = 0; j < derived.count; j++)
-            dump_option(conf, format, section, &derived.entries[j], false, to);
+        for (const struct dkv_option *o = section->table; o != NULL && o->name != NULL; o++)
+            if (conf__memory_option(conf, section, o, &lowered))
+                dump_option(conf, format, section, &lowered, false, printed++ == 0, to);
     }
     if (format == CONF_JSON)
         fputs("\n}\n", to);

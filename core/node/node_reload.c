@@ -135,6 +135,7 @@ static void adopt(struct node *n, struct conf *conf)
     n->life->conf = conf;
     node__set_access(n, n->reload.has_first ? &n->reload.first : NULL);
     node__reload_token(n);
+    conf_inherit_tables(conf, n->conf);
     node__show_conf(conf);
     node__adopt_limits(n);
     core_dumps_allow(conf_settings(conf)->node.core_dumps);

@@ -34,9 +34,10 @@
  *      DKV_PLUGIN_ARCHIVE and dkv/archive.h
  * 1.3  dkv 0.5.0: dkv/certificate.h, dkv_transport_ops.certificates, dkv_transport_args.is_revoked,
  *      dkv_peer.certificate, dkv_storage_ops.rewrite and .scan_sizes
+ * 1.4  dkv 0.7.0: DKV_OPTION_MEMORY, DKV_OPTION_AT_LEAST_PREVIOUS, a filter from wrap()
  */
 #define DKV_ABI_MAJOR    1u
-#define DKV_ABI_MINOR    3u
+#define DKV_ABI_MINOR    4u
 #define DKV_PLUGIN_MAGIC 0x31564b44u /* "DKV1" */
 
 enum dkv_plugin_kind { DKV_PLUGIN_STORAGE = 1, DKV_PLUGIN_TRANSPORT = 2, DKV_PLUGIN_ARCHIVE = 3 };
@@ -61,6 +62,11 @@ enum dkv_option_type {
 #define DKV_OPTION_FOLDER                                                                          \
     (1u << 2) /* STRING of a storage: if it is not set, the daemon gives it a
                                          folder of its own, store/NAME below node.data_dir */
+/* A SIZE whose default follows the memory limit: `mib` MiB (1 to 65535) for each 256 MiB of the limit,
+ * between `min` and the fallback.  Daemons before 1.4 ignore it. */
+#define DKV_OPTION_MEMORY(mib) ((uint32_t)(mib) << 16)
+/* That default is not lowered below a value that the user has set for the table's previous option. */
+#define DKV_OPTION_AT_LEAST_PREVIOUS (1u << 3)
 
 struct dkv_option {
     const char *name;

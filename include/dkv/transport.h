@@ -110,7 +110,9 @@ struct dkv_transport_ops {
      * peer_name (borrowed during the call) is whom a client expects to reach: the name of a node, or
      * for DKV_ROLE_HTTP_CLIENT that of a host; NULL for a server.  A transport with DKV_CAP_PEER_NAME
      * MUST let the connection fail unless the peer proves that name.  On success the bufferevent owns
-     * fd; on failure the caller still does.
+     * fd; on failure the caller still does.  Since ABI 1.4 it may be a filter, or several, over the
+     * socket's bufferevent, all with BEV_OPT_CLOSE_ON_FREE.  The daemon then connects the lowest one,
+     * and calls bufferevent_flush() with BEV_FLUSH in place of flush().
      *
      * DKV_OK: usable as soon as it is connected.
      * DKV_PENDING: wait for BEV_EVENT_CONNECTED, which comes after a handshake and on both sides,

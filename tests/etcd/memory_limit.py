@@ -108,6 +108,7 @@ def test_the_limit_is_shown_and_outlasts_a_reload() -> None:
         log = Path(node.path + ".log")
         line = wait_for(lambda: re.search(r".*conf\.reloaded.*\n", log.read_text()))[0]
         assert "applied=-" in line and "needs_restart" not in line, line
+        assert b"overlay_max = 16MiB" in node.ask("GET", "/config").body
         assert re.search(rf"node\.memory_limit.*{LIMIT}", log.read_text())
         assert b"\ndkv_memory_limit_bytes %d\n" % LIMIT in node.ask("GET", "/metrics").body
 

@@ -156,6 +156,7 @@ static int cache_restore_write(struct dkv_restore *base, struct dkv_restore_writ
 static const struct dkv_option option_table[] = {
     {.name = "size",
      .type = DKV_OPTION_SIZE,
+     .flags = DKV_OPTION_MEMORY(8),
      .offset = offsetof(struct cache_options, size),
      .fallback = "64M",
      .min = 64 << 10,

@@ -255,6 +255,7 @@ static const struct dkv_option option_table[] = {
          "directory of the database, created if its parent exists; not on a network file system"},
     {.name = "cache_size",
      .type = DKV_OPTION_SIZE,
+     .flags = DKV_OPTION_MEMORY(24),
      FIELD(cache_size),
      .fallback = "256M",
      .min = 64 << 10,
