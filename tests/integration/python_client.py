@@ -5,59 +5,17 @@ import concurrent.futures
 import contextlib
 import json
 import os
-import select
-import socket
 import subprocess
 import sys
-import threading
 import time
 from pathlib import Path
 from unittest import mock
 
 from nodes import PATIENCE_S, SRCDIR, WORK, Cluster, Tap, equal, free_port, tests_of, wait_for
+from python_lib import Relay, raises
 
 sys.path.insert(0, SRCDIR + "/contrib/python")
 import dkv  # noqa: E402
-
-
-@contextlib.contextmanager
-def raises(kind, text="", **attributes):
-    try:
-        yield
-    except kind as error:
-        assert text in str(error), error
-        equal({name: getattr(error, name) for name in attributes}, attributes)
-    else:
-        raise AssertionError(f"no {kind.__name__}")
-
-
-class Relay:
-    """Passes connections on to the node. It can cut some answers short, or withhold all."""
-
-    def __init__(self):
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        self.url = f"http://127.0.0.1:{self.listener.getsockname()[1]}"
-        self.connections, self.cuts, self.is_silent = 0, [], False
-        # It sees each piece of a request, and may return an answer in place of the node's.
-        self.on_request = lambda data: None
-        threading.Thread(target=self.accept, daemon=True).start()
-
-    def accept(self):
-        while near := self.listener.accept()[0]:
-            self.connections += 1
-            threading.Thread(target=self.relay, args=(near,), daemon=True).start()
-
-    def relay(self, near):
-        with contextlib.suppress(OSError), near, socket.create_connection(("127.0.0.1", node.port)) as far:
-            while data := (source := select.select([near, far], [], [])[0][0]).recv(1 << 16):
-                if source is near and (answer := self.on_request(data)):
-                    return near.sendall(answer)
-                elif source is near:
-                    far.sendall(data)
-                elif self.cuts:
-                    return near.sendall(data[:self.cuts.pop()])
-                elif not self.is_silent:
-                    near.sendall(data)
 
 
 def through(*relays):
@@ -95,7 +53,7 @@ def test_many_keys_are_listed_mirrored_and_deleted():
 
 
 def test_a_write_whose_answers_get_lost_takes_effect_once():
-    relay = Relay()
+    relay = Relay(node)
     relay.cuts = [0, 0]
     revision = through(relay).put("once", "value", if_revision=0)
     relay.cuts += [-2]
@@ -108,7 +66,7 @@ def test_a_write_whose_answers_get_lost_takes_effect_once():
 
 
 def test_errors_say_whether_a_write_may_have_taken_effect():
-    relay = Relay()
+    relay = Relay(node)
     relay.is_silent = True
     with raises(dkv.Unavailable, "may have taken effect", may_have_applied=True):
         through(relay).put("unanswered", "x", timeout=0.5)
@@ -119,7 +77,7 @@ def test_errors_say_whether_a_write_may_have_taken_effect():
 
 
 def test_connections_are_kept_and_a_silent_node_is_avoided():
-    relays = Relay(), Relay()
+    relays = Relay(node), Relay(node)
     both = through(*relays)
     both.get("k")
     max(relays, key=lambda relay: relay.connections).is_silent = True
@@ -130,7 +88,7 @@ def test_connections_are_kept_and_a_silent_node_is_avoided():
 
 
 def test_a_slow_node_gets_its_time_and_a_silent_one_does_not():
-    relays = Relay(), Relay()
+    relays = Relay(node), Relay(node)
     both, asked = through(*relays), []
 
     def delay(relay):
@@ -154,7 +112,7 @@ def test_a_slow_node_gets_its_time_and_a_silent_one_does_not():
 def test_a_write_is_not_repeated_under_another_token():
     rules = {"rules": node.ask("GET", "/access/self").json()["rules"]}
     old, new = (node.ask("PUT", "/access/tokens/" + name, rules).json()["token"] for name in "ab")
-    relay, path = Relay(), Path(WORK, "replaced.token")
+    relay, path = Relay(node), Path(WORK, "replaced.token")
 
     def replace_the_token(_):
         if not relay.cuts:
@@ -172,13 +130,13 @@ def test_a_write_is_not_repeated_under_another_token():
 
 def test_a_mirror_passes_over_a_node_of_release_0_5():
     problem = {"code": "bad_query", "detail": '"initial" is not known here; GET on this path takes key, prefix'}
-    relay, refusals = Relay(), [b"HTTP/1.0 400 Bad Request\r\n\r\n" + json.dumps(problem).encode()]
+    relay, refusals = Relay(node), [b"HTTP/1.0 400 Bad Request\r\n\r\n" + json.dumps(problem).encode()]
     relay.on_request = lambda data: b"/watch" in data and refusals and refusals.pop()
     equal((dict(next(through(relay).mirror("none/"))), refusals), ({}, []))
 
 
 def test_a_mirror_resumes_within_a_line():
-    relay = Relay()
+    relay = Relay(node)
     states = through(relay).mirror("m/")
     equal(dict(next(states)), {})
     relay.cuts = [-9]
@@ -208,7 +166,7 @@ def test_a_holder_learns_of_a_loss():
         assert lock.wait_lost(PATIENCE_S) and not client.txn([lock.condition], [])
     with raises(dkv.LeaseLost), client.lock("deleted", ttl=600):
         client.delete("deleted")
-    relay = Relay()
+    relay = Relay(node)
     with raises(dkv.LeaseLost), through(relay).lock("cut off", ttl=1) as lock:
         relay.is_silent = True
         with client.lock("cut off", ttl=600) as successor:
@@ -244,7 +202,7 @@ def test_the_file_of_dkvctl_is_read_and_its_token_stays_with_its_endpoints():
     subprocess.run([os.environ["TEST_DKVCTL"], "--config", path, "put", "shared", "x"], check=True, capture_output=True)
     equal(early.get("shared").value, b"x")
     with raises(dkv.Error, "lists other endpoints", code="token_needed"):
-        dkv.Client(Relay().url, config=path).get("shared")
+        dkv.Client(Relay(node).url, config=path).get("shared")
     for text, cause in (("\ntokn = x", "dkvctl.conf:2: unknown"), ("cacert = absent", WORK + "/absent"),
                         ("endpoints = ftp://x", "endpoint 1"), ("timeout = 5", "duration")):
         path.write_text(text)

@@ -3,13 +3,13 @@ from __future__ import annotations
 
 import json
 import os
-import socket
-from typing import Any, ContextManager, Generator, Iterable, Mapping, Sequence
+from typing import Any, Generator, Iterable, Mapping, Sequence
 
 from ._config import Config
 from ._data import Condition, Item, Operation, TxnResult, duration, path_of, result_of, text_of, to_bytes
 from ._errors import Error
-from ._lease import Lease, Lock, hold_lease, hold_lock
+from ._lease import Lease
+from ._lock import Lock
 from ._mirror import mirror
 from ._transport import Kind, Reply, Request, Transport
 
@@ -55,7 +55,10 @@ class Client:
         self.close()
 
     def close(self) -> None:
-        """Closes the idle connections."""
+        """Ends the running mirrors, makes waits raise Closed, and closes the idle connections.
+
+        Locks and leases stay with their holders, and a later call connects again.
+        """
         self._transport.close()
 
     def _call(self, request: Request, timeout: float | None) -> Reply:
@@ -138,20 +141,19 @@ class Client:
     def mirror(self, prefix: str = "") -> Generator[Mapping[str, bytes], None, None]:
         """Yields the keys with a prefix: now, and after each revision that changes them.
 
-        The mapping changes when the loop goes on, so copy it to keep it. After the first one, the mirror outlasts
-        every outage, and logs a warning while it is stale.
+        The mapping changes when the loop goes on, so copy it to keep it. After the first one, the mirror survives
+        every outage, and logs a warning while it is stale. On a rebuilt cluster it starts over.
         """
         return mirror(self._transport, prefix)
 
-    def lease(self, ttl: float = 10, *, timeout: float | None = None) -> ContextManager[Lease]:
-        """Holds a lease during a `with` block, which ends with LeaseLost if the lease was lost meanwhile."""
-        return hold_lease(self._transport, ttl, timeout)
+    def lease(self, ttl: float = 10, *, timeout: float | None = None) -> Lease:
+        """Returns a lease for a `with` block, which ends with LeaseLost if the lease was lost meanwhile."""
+        return Lease(self._transport, ttl, timeout)
 
     def lock(self, key: str, value: str | bytes | None = None, *, ttl: float = 10, wait: float | None = None,
-             timeout: float | None = None) -> ContextManager[Lock]:
-        """Holds a lock during a `with` block, which ends with LeaseLost if the lock was lost meanwhile.
+             timeout: float | None = None) -> Lock:
+        """Returns a lock for a `with` block, which ends with LeaseLost if the lock was lost meanwhile.
 
         It waits its turn, or raises Locked after `wait` seconds. The value names the holder, by default as HOST:PID.
         """
-        holder = f"{socket.gethostname()}:{os.getpid()}" if value is None else value
-        return hold_lock(self._transport, key, to_bytes(holder), ttl, wait, timeout)
+        return Lock(self._transport, key, None if value is None else to_bytes(value), ttl, wait, timeout)

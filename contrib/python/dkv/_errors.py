@@ -23,6 +23,10 @@ class Unavailable(Error):
     """No node has served the call in time."""
 
 
+class Closed(Error):
+    """Client.close has ended this wait."""
+
+
 class ConditionFailed(Error):
     """The key does not have the expected revision."""
 

@@ -1,136 +1,147 @@
-"""Leases and locks, which a thread renews while their `with` block runs."""
+"""Leases, and what locks have in common with them."""
 from __future__ import annotations
 
-import contextlib
+import abc
+import copy
+import functools
+import inspect
 import json
-import logging
 import math
+import os
 import threading
-import uuid
-from typing import Any, Iterator
+from typing import Any, Callable, TypeVar, cast
 
-from ._data import Condition, compare, duration, path_of
-from ._errors import ConditionFailed, Error, LeaseLost, Locked
-from ._transport import Kind, Request, Transport, now
+from ._data import duration
+from ._grant import Grant
+from ._transport import Kind, Request, Transport
+from ._wait import now
 
-# A waiter asks again so often, to notice a silent node.
-WAIT_SECONDS_MAX = 3
-log = logging.getLogger("dkv")
+# A thread cannot wait for two events, so it looks so often whether the client was closed.
+POLL_SECONDS = 0.1
+Self = TypeVar("Self", bound="Renewed")
+Function = TypeVar("Function", bound=Callable[..., Any])
 
 
-class Renewed:
-    """The holder counts the TTL from when it sent a renewal, so it knows of an expiry before the cluster acts."""
+class Renewed(abc.ABC):
+    """It has one grant at a time, which belongs to the process that took it."""
 
-    def __init__(self, transport: Transport, name: str, lease: str, ttl: float) -> None:
-        self._transport, self._name, self._lease, self._ttl = transport, name, lease, ttl
-        self._ended = threading.Event()
-        self._expiry, self._cause = -math.inf, "it was not renewed in time"
+    def __init__(self, transport: Transport, ttl: float, timeout: float | None) -> None:
+        self._transport, self._ttl, self._timeout = transport, ttl, timeout
+        self._reset()
+
+    def _reset(self) -> None:
+        self._last: Grant | None = None
+        # These are by process id, because a forked process holds nothing.
+        self._held: dict[int, Grant] = {}
+        self._mutexes: dict[int, threading.Lock] = {}
+
+    @property
+    def _mutex(self) -> threading.Lock:
+        """Without it, a thread that has lost its grant would take that of the next thread for its own."""
+        return self._mutexes.setdefault(os.getpid(), threading.Lock())
+
+    @property
+    def _grant(self) -> Grant:
+        if not self._last:
+            raise RuntimeError(f"this {type(self).__name__} has not been acquired yet")
+        return self._last
+
+    @abc.abstractmethod
+    def _enter(self) -> None:
+        """Acquires it, or raises an error."""
+
+    def _hold(self, take: Callable[[], Grant]) -> None:
+        """The caller has the mutex, which a failure releases."""
+        grant = None
+        try:
+            grant = take()
+            grant.start()
+            self._last = self._held[grant.pid] = grant
+        except BaseException:
+            self._held.pop(os.getpid(), None)
+            self._mutex.release()
+            if grant:
+                grant.release()
+            raise
+
+    def __enter__(self: Self) -> Self:
+        self._enter()
+        return self
+
+    def __exit__(self, failure: object, *_: object) -> None:
+        if grant := self._held.pop(os.getpid(), None):
+            try:
+                if grant.release() and not failure:
+                    raise grant.loss()
+            finally:
+                self._mutex.release()
+
+    def release(self) -> None:
+        """Ends it, and raises LeaseLost if it was lost before. In a forked process, the parent's stays."""
+        if not self._held:
+            raise RuntimeError(f"this {type(self).__name__} is not held")
+        self.__exit__(None)
 
     @property
     def lost(self) -> bool:
-        """Whether it has ended, or may have. It then stays lost."""
-        if now() >= self._expiry:
-            self._ended.set()
-        return self._ended.is_set()
+        """Whether this process does not hold it, or may not. It then stays lost until it is acquired again."""
+        return not self._last or self._last.is_lost()
 
     def wait_lost(self, timeout: float | None = None) -> bool:
         """Sleeps until it is lost, or for `timeout` seconds. Returns `lost`."""
-        deadline = math.inf if timeout is None else now() + timeout
-        while not self.lost and now() < deadline:
-            self._ended.wait(min(deadline, self._expiry) - now())
-        return self.lost
+        grant, deadline = self._grant, math.inf if timeout is None else now() + timeout
+        with self._transport.waiting() as waiter:
+            while not grant.is_lost() and now() < deadline:
+                grant.ended.wait(min(deadline - now(), grant.expiry - now(), POLL_SECONDS))
+                waiter.check()
+        return grant.is_lost()
 
-    def _renew(self, deadline: float) -> None:
-        request = Request(Kind.READ, "POST", f"/leases/{self._lease}/renew", attempt_timeout=min(self._ttl / 8, 2))
-        self._expiry = self._transport.call(request, deadline).sent + self._ttl
+    def __call__(self, function: Function) -> Function:
+        """As a decorator, it gives each call a grant of its own."""
+        complaint = f"a {type(self).__name__} cannot decorate a coroutine, which would run after its release"
 
-    def _keep_alive(self) -> None:
-        try:
-            while not self.wait_lost(self._expiry - now() - self._ttl * 3 / 4):
-                self._renew(self._expiry)
-        except Error as error:
-            self._cause = str(error)
-        finally:
-            self._ended.set()
+        def fresh() -> Renewed:
+            other = copy.copy(self)
+            other._reset()
+            return other
 
-    def _release(self, request: Request) -> bool:
-        """Returns whether it had been lost before."""
-        was_lost = self.lost
-        self._ended.set()
-        try:
-            self._transport.call(request, min(self._transport.deadline(None), now() + self._ttl))
-        except (ConditionFailed, LeaseLost) as error:
-            if not was_lost:
-                self._cause = str(error)
-                return not error.may_have_applied
-        except Error as error:
-            log.warning("%s is left to expire: %s", self._name, error)
-        return was_lost
+        def call(*args: Any, **kwargs: Any) -> Any:
+            with fresh():
+                result = function(*args, **kwargs)
+            # Another decorator may have hidden the coroutine.
+            if inspect.iscoroutine(result) or inspect.isasyncgen(result):
+                raise TypeError(complaint)
+            return result
 
-    @contextlib.contextmanager
-    def _held(self, asked: float, release: Request) -> Iterator[None]:
-        self._expiry = asked + self._ttl
-        try:
-            # After a wait, the holder cannot tell when the TTL began.
-            if now() > asked + self._ttl / 4:
-                self._renew(self._transport.deadline(None))
-            if not self.lost:
-                threading.Thread(target=self._keep_alive, name="dkv lease", daemon=True).start()
-                yield
-        finally:
-            was_lost = self._release(release)
-        if was_lost:
-            raise LeaseLost(f"{self._name} was lost: {self._cause}")
+        def generate(*args: Any, **kwargs: Any) -> Any:
+            with fresh():
+                return (yield from function(*args, **kwargs))
+
+        if inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function):
+            raise TypeError(complaint)
+        return cast(Function, functools.wraps(function)(generate if inspect.isgeneratorfunction(function) else call))
 
 
 class Lease(Renewed):
-    """Keys that are written with `lease=lease.id` are deleted when the lease ends."""
+    """Keys that are written with `lease=lease.id` are deleted when the lease ends. Each use has a new id."""
 
     @property
     def id(self) -> str:
-        return self._lease
+        return self._grant.lease
 
+    def _take(self) -> Grant:
+        asked, body = now(), json.dumps({"ttl": duration(self._ttl)}).encode()
+        request = Request(Kind.WRITE, "POST", "/leases", body=body, awaits_token=True)
+        lease = self._transport.call(request, self._transport.deadline(self._timeout)).json()["id"]
+        return Grant(self._transport, "the lease " + lease, lease, self._ttl, asked,
+                     Request(Kind.WRITE, "DELETE", "/leases/" + lease, awaits_token=True))
 
-class Lock(Renewed):
-    """`fence` is the fencing token. A transaction with `condition` succeeds only while this lock is held."""
+    def _enter(self) -> None:
+        if not self._mutex.acquire(blocking=False):
+            raise RuntimeError("this Lease is held already; release it, or make another")
+        self._hold(self._take)
 
-    def __init__(self, transport: Transport, key: str, lease: str, ttl: float, fence: int) -> None:
-        super().__init__(transport, f"the lock {key!r}", lease, ttl)
-        self.fence = fence
-        self.condition: Condition = compare(key, created=fence)
-
-
-@contextlib.contextmanager
-def hold_lease(transport: Transport, ttl: float, timeout: float | None) -> Iterator[Lease]:
-    asked, body = now(), json.dumps({"ttl": duration(ttl)}).encode()
-    granted = transport.call(Request(Kind.WRITE, "POST", "/leases", body=body), transport.deadline(timeout)).json()
-    lease = Lease(transport, "the lease " + granted["id"], granted["id"], ttl)
-    with lease._held(asked, Request(Kind.WRITE, "DELETE", "/leases/" + lease.id)):
-        yield lease
-
-
-def acquire(transport: Transport, path: str, value: bytes, ttl: float, until: float, timeout: float | None) -> Any:
-    """With the ticket, a repetition at any node gets the same lock, or the same place in the queue."""
-    ticket = str(uuid.uuid4())
-    while True:
-        wait = max(0, min(until - now(), WAIT_SECONDS_MAX))
-        is_last = wait < WAIT_SECONDS_MAX
-        query = {"ttl": duration(ttl), "ticket": ticket, "wait": duration(wait) if wait >= 0.001 else None,
-                 "keep": None if is_last else 1}
-        try:
-            request = Request(Kind.IDEMPOTENT, "POST", path, query, value, wait=wait)
-            return transport.call(request, transport.deadline(timeout) + wait).json()
-        except Locked:
-            if is_last:
-                raise
-
-
-@contextlib.contextmanager
-def hold_lock(transport: Transport, key: str, value: bytes, ttl: float, wait: float | None,
-              timeout: float | None) -> Iterator[Lock]:
-    """The lock's lease ends with its key, so a renewal also finds out that somebody has deleted that."""
-    asked, path = now(), path_of("/lock/", key)
-    taken = acquire(transport, path, value, ttl, math.inf if wait is None else asked + wait, timeout)
-    lock = Lock(transport, key, taken["lease"], ttl, taken["fence"])
-    with lock._held(asked, Request(Kind.WRITE, "DELETE", path, {"fence": lock.fence})):
-        yield lock
+    def acquire(self) -> bool:
+        """Begins the lease, which is renewed until `release`. Returns True."""
+        self._enter()
+        return True

@@ -1,36 +1,34 @@
 """Sends a request to one node after the other, until one serves it or its time is over."""
 from __future__ import annotations
 
+import contextlib
 import enum
 import json
 import math
-import os
 import random
 import ssl
-import time
 import urllib.parse
 import uuid
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Iterator
 
 import urllib3
 from urllib3.exceptions import ConnectTimeoutError, HTTPError, NewConnectionError
 
 from ._config import Config
+from ._endpoint import Endpoint, Node
 from ._errors import Error, Unavailable, refusal
+from ._wait import Waiter, now
 
 TRANSIENT = {408, 429, 500, 502, 503, 504}
+ACCEPTED = {200, 201, 204, 404, 409, 412}
 # The cluster stores these refusals under the idempotency key, so they also settle all earlier attempts.
 STORED = {"condition_failed", "not_found"}
 # The cluster forgets an idempotency key after five minutes.
 RETRY_SECONDS_MAX = 240
 FIRST_ATTEMPT_SECONDS_MAX = 5
-IDLE_CONNECTIONS_MAX = 32
-
-
-def now() -> float:
-    """Leases expire while this machine is suspended, which Linux's monotonic clock does not count."""
-    return time.clock_gettime(time.CLOCK_BOOTTIME) if hasattr(time, "CLOCK_BOOTTIME") else time.monotonic()
+# Kubernetes can take over a minute to update the file of a secret.
+TOKEN_SECONDS_MAX = 90
 
 
 class Kind(enum.Enum):
@@ -51,13 +49,15 @@ class Request:
     headers: dict[str, str] = field(default_factory=dict)
     wait: float = 0  # The node may hold the request for so long.
     attempt_timeout: float | None = None
+    waiter: Waiter | None = None
+    awaits_token: bool = False  # It is repeated after 401, which must be safe under another token.
     token: str = ""  # The last attempt was sent with it.
     may_have_applied: bool = False
 
 
 @dataclass
 class Reply:
-    node: str
+    node: Node
     sent: float
     response: Any
     body: bytes = b""
@@ -94,31 +94,51 @@ def failure_of(reply: Reply) -> Failure:
 class Transport:
     def __init__(self, config: Config) -> None:
         self.config, self.token = config, config.token()
-        # The node that failed longest ago is asked first, so a silent node costs one time-out.
-        self.failed_at = dict.fromkeys(random.sample(config.endpoints, len(config.endpoints)), -math.inf)
+        self.endpoints = [Endpoint(url, config.settings) for url in dict.fromkeys(config.endpoints)]
+        random.shuffle(self.endpoints)
         self.latency = 0.0
-        self.pools: dict[tuple[int, str], Any] = {}
+        self.waiters: set[Waiter] = set()
+        self.has_secret_file = bool(config.settings.keys() & {"token_file", "password_file"})
+        # It is None until a file's credentials were accepted, so that wrong ones fail at once.
+        self.refused_since: float | None = None
 
     def close(self) -> None:
-        pools, self.pools = self.pools, {}
-        for pool in list(pools.values()):
-            pool.close()
+        for waiter in self.waiters.copy():
+            waiter.cancel()
+        for endpoint in self.endpoints:
+            for node in endpoint.nodes:
+                node.close()
 
-    def avoid(self, node: str) -> None:
-        self.failed_at[node] = now()
+    @contextlib.contextmanager
+    def waiting(self) -> Iterator[Waiter]:
+        self.waiters.add(waiter := Waiter())
+        try:
+            yield waiter
+        finally:
+            self.waiters.discard(waiter)
 
     def deadline(self, timeout: float | None) -> float:
         return now() + (self.config.timeout if timeout is None else timeout)
 
-    def pool(self, node: str) -> Any:
-        """A forked process must not share its parent's connections. Each new one reads the TLS files again."""
-        pools, name = self.pools, (os.getpid(), node)
-        if name not in pools:
-            get = self.config.settings.get
-            tls = {"ca_certs": get("cacert"), "cert_file": get("cert"), "key_file": get("key")}
-            connect: Any = urllib3.connection_from_url
-            pools[name] = connect(node, maxsize=IDLE_CONNECTIONS_MAX, **tls if node.startswith("https:") else {})
-        return pools[name]
+    def has_untried_secret(self) -> bool:
+        return self.has_secret_file and self.refused_since is None
+
+    def expects_token(self, error: Error) -> bool:
+        """A new secret exists only once the old one is refused, so it always reaches its file later."""
+        since = self.refused_since
+        return error.code == "token_needed" and since is not None and now() < since + TOKEN_SECONDS_MAX
+
+    def is_final(self, request: Request, failure: Failure) -> bool:
+        if failure.status == 401 and self.refused_since is not None:
+            self.refused_since = min(self.refused_since, now())
+            return not request.awaits_token
+        return failure.status != 0 and failure.status not in TRANSIENT
+
+    def error_of(self, request: Request, failure: Failure) -> Error:
+        hint = self.config.hint if failure.code in ("token_needed", "https_needed") else ""
+        if failure.code == "https_needed" and not hint:
+            hint = "; DKVCTL_ENDPOINTS sets the URLs, and DKVCTL_CACERT the CA"
+        return refusal(f"{failure}{hint}", failure.code, request.may_have_applied and failure.code not in STORED)
 
     def call(self, request: Request, deadline: float) -> Reply:
         if request.kind is Kind.WRITE:
@@ -128,47 +148,53 @@ class Transport:
         failures: dict[str, Failure] = {}
         is_slow, code, pause = 3 * self.latency > limit, "", 0.02
         while (began := now()) < deadline:
-            node = min(self.failed_at, key=self.failed_at.__getitem__)
+            # The node that failed longest ago is asked first, so a silent node costs one time-out.
+            endpoint = min(self.endpoints, key=lambda each: each.failed_at)
+            node = endpoint.choose(min(limit, deadline - began))
             try:
+                if not node:
+                    endpoint.failed_at = now()
+                    raise Failure(endpoint.error, False)
                 return self.attempt(node, request, self.time_for(node, request, is_slow, limit, deadline), deadline)
             except Failure as caught:
-                failure = failures[node] = caught
+                failure = failures[str(node or endpoint.url.geturl())] = caught
             code = failure.code or code
             if failure.is_uncertain and request.kind not in (Kind.READ, Kind.STREAM):
                 request.may_have_applied = True
                 deadline = min(deadline, began + (0 if request.kind is Kind.UNREPEATABLE else RETRY_SECONDS_MAX))
-            if failure.status and failure.status not in TRANSIENT:
-                hint = self.config.hint if code in ("token_needed", "https_needed") else ""
-                if code == "https_needed" and not hint:
-                    hint = "; DKVCTL_ENDPOINTS sets the URLs, and DKVCTL_CACERT the CA"
-                raise refusal(f"{failure}{hint}", failure.code, request.may_have_applied and failure.code not in STORED)
-            if failure.code != "rate_limited":
-                self.avoid(node)
-            # The cluster or the line may just be slow.
+            if self.is_final(request, failure):
+                raise self.error_of(request, failure)
+            if node and failure.code != "rate_limited":
+                node.avoid()
+            # The cluster or the link may just be slow.
             if now() - began >= limit:
                 is_slow, limit = True, limit * 1.5
-            time.sleep(max(0, min(failure.pause or pause * random.uniform(0.5, 1), deadline - now())))
+            waiter = request.waiter or Waiter()
+            waiter.cancelled.wait(min(failure.pause or pause * random.uniform(0.5, 1), deadline - now()))
+            waiter.check(request.may_have_applied)
             pause = min(2 * pause, limit / 4, 1)
+        if code == "token_needed" and failure.status == 401:
+            raise self.error_of(request, failure)
         causes = "; ".join(f"{node}: {failure}" for node, failure in failures.items()) or "the time was over"
         raise Unavailable(f"no node has served the request: {causes}{self.config.hint}", code, request.may_have_applied)
 
-    def time_for(self, node: str, request: Request, is_slow: bool, limit: float, deadline: float) -> float:
+    def time_for(self, node: Node, request: Request, is_slow: bool, limit: float, deadline: float) -> float:
         """A probe tells a slow node from a silent one, so that only the slow one gets most of the time."""
         if request.kind is Kind.UNREPEATABLE:
             return math.inf
         if not is_slow or request.wait or request.attempt_timeout:
             return limit
         try:
-            self.exchange(node, Request(Kind.READ, "GET", "/livez"), "", limit, deadline)
+            self.exchange(node, Request(Kind.READ, "GET", "/livez", waiter=request.waiter), "", limit, deadline)
         except Failure as failure:
             if not failure.status:
                 raise Failure(str(failure), False) from None
         return max(limit, min(10 * limit, (deadline - now()) * 3 / 4))
 
-    def attempt(self, node: str, request: Request, limit: float, deadline: float) -> Reply:
+    def attempt(self, node: Node, request: Request, limit: float, deadline: float) -> Reply:
         """A login expires, and a token's file can get a new token."""
         # Each token has its own idempotency keys, so the write could take effect again under another.
-        if request.may_have_applied and "user" not in self.config.settings:
+        if request.may_have_applied and not request.awaits_token and "user" not in self.config.settings:
             return self.exchange(node, request, request.token, limit, deadline)
         token = self.token
         if token or "user" not in self.config.settings:
@@ -180,7 +206,7 @@ class Transport:
         self.token = token = self.authenticate(node, limit, deadline)
         return self.exchange(node, request, token, limit, deadline)
 
-    def authenticate(self, node: str, limit: float, deadline: float) -> str:
+    def authenticate(self, node: Node, limit: float, deadline: float) -> str:
         try:
             if "user" not in self.config.settings:
                 return self.config.token()
@@ -196,27 +222,35 @@ class Transport:
             failure.is_uncertain = False
             raise
 
-    def exchange(self, node: str, request: Request, token: str, limit: float, deadline: float) -> Reply:
+    def exchange(self, node: Node, request: Request, token: str, limit: float, deadline: float) -> Reply:
         query = urllib.parse.urlencode({name: value for name, value in request.query.items() if value is not None},
                                        errors="surrogateescape", quote_via=urllib.parse.quote)
-        target = urllib.parse.urlsplit(node).path + request.path + ("?" + query if query else "")
+        target = request.path + ("?" + query if query else "")
         request.token = token
         headers = request.headers | ({"Authorization": "Bearer " + token} if token else {})
         # Sockets refuse a timeout of zero or of infinity.
         left = min(max(deadline - now(), 0.001), 86400)
         timeout = urllib3.Timeout(total=left, connect=min(limit, left), read=min(limit + request.wait, left))
+        sockets = request.waiter.sockets if request.waiter else []
+        streams = len(sockets)
         try:
-            reply = Reply(node, now(), self.pool(node).urlopen(
-                request.method, target, request.body, headers,
-                retries=False, redirect=False, timeout=timeout, preload_content=False))
+            reply = Reply(node, now(),
+                          node.send(request.method, target, request.body, headers, timeout, request.waiter))
             if not request.wait:
                 self.latency = max(now() - reply.sent, self.latency / 2)
             if request.kind is not Kind.STREAM or reply.response.status != 200:
                 reply.body = read_body(reply.response, deadline)
+            else:
+                streams += 1
         except (HTTPError, OSError) as error:
             is_unsent = (isinstance(error, (ConnectTimeoutError, NewConnectionError)) or
                          any(isinstance(cause, ssl.SSLCertVerificationError) for cause in error.args))
             raise Failure(describe(error), not is_unsent) from None
+        finally:
+            del sockets[streams:]
+        # A missing key or a held lock also shows that the credentials were accepted.
+        if token and reply.response.status in ACCEPTED and self.has_secret_file:
+            self.refused_since = math.inf
         if reply.response.status >= 300:
             raise failure_of(reply)
         return reply
