@@ -1,44 +1,38 @@
 # Four dkv nodes on one machine, with clients on 127.0.0.1:8501 to 8504, and etcd's on 8371 to 8374:
 #   docker compose up -d --build
+# conf/compose/dkv.conf configures them.
 # docs/containers.md describes the profiles n5, more, tls, redis and monitoring.
 
 x-dkv: &dkv
   image: "dkv:${DKV_IMAGE_TAG:-latest}"
-  build: .
+  pull_policy: never # n1 builds it
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   stop_grace_period: 30s
 
-x-environment: &environment
-  DKV_CLUSTER_PEERS: "n1=n1-peer:8300, n2=n2-peer:8300, n3=n3-peer:8300, n4=n4-peer:8300"
-  # Nodes that lost their volumes wait for the others, and do not bootstrap an empty cluster.
-  DKV_CLUSTER_BOOTSTRAP: all
-  DKV_STORAGE_PLUGIN: "${DKV_STORAGE_PLUGIN:-lmdb}"
-  DKV_STORAGE_REDIS_SERVER: # passed through if set
-  DKV_TRANSPORT_PLUGIN: # likewise
-  # A container that is reconnected to a network can get a new address, so listen on all of them.
-  DKV_PEER_LISTEN: "8300"
-  # Any container on the network peers may join, including a node that lost its volume.
-  DKV_CLUSTER_AUTO_JOIN: "yes"
-  # Allows peers without authentication. It has no effect with TLS.
-  DKV_PEER_INSECURE: "yes"
-  # etcd's API; each node publishes it beside its REST port.
-  DKV_ETCD_LISTEN: "2379"
-  # For the profile monitoring. This port is not published.
-  DKV_METRICS_LISTEN: "9500"
+x-conf: &conf "./conf/compose/dkv.conf:/etc/dkv/dkv.conf:ro,z"
 
+# Each of these overrides the file if you set it.
+x-environment: &environment
+  DKV_STORAGE_PLUGIN:
+  DKV_STORAGE_REDIS_SERVER:
+  DKV_TRANSPORT_PLUGIN:
+
+# Only root can write to a node's TLS volume. It is mounted twice, because the shared dkv.conf
+# hides the node's own.
 services:
   n1:
     <<: *dkv
+    build: .
     hostname: n1
     environment:
       <<: *environment
       DKV_NODE_NAME: n1
       DKV_ETCD_ADVERTISE: "127.0.0.1:8371"
     ports: ["127.0.0.1:8501:8500", "127.0.0.1:8371:2379"]
-    volumes: ["n1:/var/lib/dkv", "n1-tls:/etc/dkv:ro"]
+    volumes: ["n1:/var/lib/dkv", "n1-tls:/etc/dkv", "n1-tls:/run/dkv-tls:ro", *conf]
     networks:
       clients:
       peers:
@@ -51,7 +45,7 @@ services:
       DKV_NODE_NAME: n2
       DKV_ETCD_ADVERTISE: "127.0.0.1:8372"
     ports: ["127.0.0.1:8502:8500", "127.0.0.1:8372:2379"]
-    volumes: ["n2:/var/lib/dkv", "n2-tls:/etc/dkv:ro"]
+    volumes: ["n2:/var/lib/dkv", "n2-tls:/etc/dkv", "n2-tls:/run/dkv-tls:ro", *conf]
     networks:
       clients:
       peers:
@@ -64,7 +58,7 @@ services:
       DKV_NODE_NAME: n3
       DKV_ETCD_ADVERTISE: "127.0.0.1:8373"
     ports: ["127.0.0.1:8503:8500", "127.0.0.1:8373:2379"]
-    volumes: ["n3:/var/lib/dkv", "n3-tls:/etc/dkv:ro"]
+    volumes: ["n3:/var/lib/dkv", "n3-tls:/etc/dkv", "n3-tls:/run/dkv-tls:ro", *conf]
     networks:
       clients:
       peers:
@@ -77,7 +71,7 @@ services:
       DKV_NODE_NAME: n4
       DKV_ETCD_ADVERTISE: "127.0.0.1:8374"
     ports: ["127.0.0.1:8504:8500", "127.0.0.1:8374:2379"]
-    volumes: ["n4:/var/lib/dkv", "n4-tls:/etc/dkv:ro"]
+    volumes: ["n4:/var/lib/dkv", "n4-tls:/etc/dkv", "n4-tls:/run/dkv-tls:ro", *conf]
     networks:
       clients:
       peers:
@@ -94,7 +88,7 @@ services:
       DKV_PEER_ADVERTISE: "n5-peer:8300"
       DKV_ETCD_ADVERTISE: "127.0.0.1:8375"
     ports: ["127.0.0.1:8505:8500", "127.0.0.1:8375:2379"]
-    volumes: ["n5:/var/lib/dkv", "n5-tls:/etc/dkv:ro"]
+    volumes: ["n5:/var/lib/dkv", "n5-tls:/etc/dkv", "n5-tls:/run/dkv-tls:ro", *conf]
     networks:
       clients:
       peers:
@@ -106,6 +100,7 @@ services:
     <<: *dkv
     profiles: [more]
     environment: *environment
+    volumes: [*conf]
     networks: [peers]
 
   # No persistence: the nodes refill it from their snapshots and logs.
@@ -141,13 +136,13 @@ services:
     environment:
       DKV_TRANSPORT_PLUGIN:
     volumes: ["ca:/ca", "n1-tls:/nodes/n1", "n2-tls:/nodes/n2", "n3-tls:/nodes/n3", "n4-tls:/nodes/n4",
-              "n5-tls:/nodes/n5"]
+              "n5-tls:/nodes/n5", *conf]
     tmpfs: [/var/lib/dkv] # avoids an anonymous volume
     entrypoint: ["sh", "-ec"]
     command:
       - |
-        if [ ! -e /ca/ca.pem ] && [ "$$DKV_TRANSPORT_PLUGIN" != tls ]; then
-          echo "The nodes have started without TLS. For TLS: export DKV_TRANSPORT_PLUGIN=tls"
+        if [ ! -e /ca/ca.pem ] && ! dkvd --dump-config --set node.name=n1 | grep -q '^plugin = tls '; then
+          echo "The nodes have started without TLS. Choose it in conf/compose/dkv.conf."
           exit 1
         fi
         while make-certs --if-needed /ca n1 n2 n3 n4 n5; do

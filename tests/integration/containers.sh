@@ -36,8 +36,13 @@ make_work
 of_build=(--filter dangling=true --filter label=dkv.stage=build)
 before=$(docker images -q "${of_build[@]}")
 
+# The test edits a copy of the nodes' file.
+conf=$work/dkv.conf compose_file=$work/compose.yml
+install -m 644 "$lib_srcdir/conf/compose/dkv.conf" "$conf"
+sed "s|\./conf/compose/dkv.conf:|$conf:|" "$lib_srcdir/docker-compose.yml" >"$compose_file"
+
 run_compose() {
-    (cd "$lib_srcdir" && "${compose[@]}" -f docker-compose.yml "$@") >>"$work/compose.log" 2>&1 </dev/null
+    (cd "$lib_srcdir" && "${compose[@]}" --project-directory . -f "$compose_file" "$@") >>"$work/compose.log" 2>&1 </dev/null
 }
 
 remove_all() {
@@ -78,6 +83,7 @@ run_compose config -q || give_up "the compose file is valid"
 ok "the compose file is valid for ${compose[*]}"
 run_compose build || give_up "the image builds"
 ok "the image builds, $(docker image inspect -f '{{.Size}}' "dkv:$DKV_IMAGE_TAG" | awk '{printf "%.0f MB", $1 / 1e6}')"
+is "one service builds it" 1 "$(grep -c -E 'Successfully tagged|naming to .* done' "$work/compose.log")"
 check "the image does not run as root" \
     test "$(docker image inspect -f '{{.Config.User}}' "dkv:$DKV_IMAGE_TAG")" = 10001:10001
 
@@ -212,38 +218,55 @@ done
 check "four are left" wait_for 60 votes 4
 check "and stop cleanly" on_nodes stop_cleanly
 
-# --- the profile with Redis ---
+# --- other plugins, by dkv.conf ---
 
-run_compose --profile n5 --profile more down -v --timeout 20 || give_up "everything is removed"
+# serves STORAGE TRANSPORT: all nodes run these plugins, and have the first key.
+serves() {
+    local i scheme=http ask=(curl -s -f -m 30)
+    if [ "$2" = tls ]; then
+        docker exec "$(container 1)" cat /etc/dkv/ca.pem >"$work/ca.pem" 2>>"$work/compose.log" || return 1
+        scheme=https ask+=(--cacert "$work/ca.pem")
+    fi
+    for i in 1 2 3 4; do
+        [ "$("${ask[@]}" "$scheme://${http[i]}/node" | jq -r '.storage + " " + .transport')" = "$1 $2" ] &&
+            [ "$("${ask[@]}" "$scheme://${http[i]}/kv/first")" = one ] || return 1
+    done
+}
+
+# reconfigure SED_SCRIPT [--profile NAME]
+reconfigure() {
+    sed -i "$1" "$conf" && run_compose "${@:2}" up -d && run_compose restart && return 0
+    give_up "the nodes restart after $1"
+}
+
+run_compose up -d || give_up "the nodes start again"
+check "the shipped file chooses lmdb and tcp" wait_for 60 serves lmdb tcp
+reconfigure 's/^plugin = lmdb/plugin = memory/'
+check "the file moves the keys to memory" wait_for 60 serves memory tcp
 if ! docker image inspect redis:7 >/dev/null 2>&1; then
     note "making redis:7"
     made_redis=1
     printf '%s\n' "FROM $base" 'RUN apt-get update -q && apt-get install -y -q --no-install-recommends redis-server' |
         docker build -t redis:7 - >>"$work/compose.log" 2>&1 || give_up "an image with Redis is made"
 fi
-export DKV_STORAGE_PLUGIN=redis DKV_STORAGE_REDIS_SERVER=redis:6379
-run_compose --profile redis up -d || give_up "four nodes start with Redis"
-wait_for 60 all_ready || give_up "four nodes with Redis are ready"
+reconfigure 's/^plugin = memory/plugin = redis/; /^#\[storage "redis"/,/^$/s/^#//' --profile redis
+check "and on to Redis" wait_for 60 serves redis tcp
 put 2 kept "in Redis" || give_up "a write through n2"
 check "what n2 took is in Redis, and n4 gives it" has 4 kept "in Redis"
-is "n4 runs on it" redis "$(field storage 4)"
 redis=$(docker ps -q --filter "label=com.docker.compose.project=$project" --filter label=com.docker.compose.service=redis)
 docker restart "$redis" >/dev/null || give_up "Redis is started again, without content"
 check "an empty Redis is filled again" wait_for 60 has 4 kept "in Redis"
-check "the nodes with Redis stop cleanly" on_nodes stop_cleanly
+check "no node with Redis has ended" on_nodes ran_cleanly
 
 # --- the profile with TLS ---
 
-run_compose --profile redis down -v --timeout 20 || give_up "everything is removed again"
-unset DKV_STORAGE_PLUGIN DKV_STORAGE_REDIS_SERVER
-export DKV_TRANSPORT_PLUGIN=tls
-run_compose --profile tls up -d || give_up "four nodes start with TLS"
+reconfigure 's/^#plugin = tls/plugin = tls/' --profile tls
+check "the file moves the cluster to TLS" wait_for 60 serves redis tls
 if ! wait_for 60 all_healthy; then
     run_compose --profile tls logs
     give_up "four nodes with TLS are healthy"
 fi
 ok "four nodes with TLS are healthy"
-docker exec "$(container 1)" cat /etc/dkv/ca.pem >"$work/ca.pem" || give_up "n1 has the certificate of the CA"
 https() { # https NODE KEY [ARGUMENT...]
     local node=$1 key=$2
     shift 2
@@ -256,7 +279,6 @@ is "a node has its own key, and no other" "ca.pem dkv.conf n2.key n2.pem" \
     "$(docker exec "$(container 2)" ls /etc/dkv | xargs)"
 
 check "no node with TLS has ended" on_nodes ran_cleanly
-unset DKV_TRANSPORT_PLUGIN # later starts need no variable
 run_compose --profile tls --profile n5 up -d || give_up "a fifth node starts with TLS"
 http[5]=127.0.0.1:8505
 fifth_votes() {
@@ -267,7 +289,25 @@ fifth_has_data() { [ "$(https 5 sealed)" = letter ]; }
 check "a fifth node joins with TLS" wait_for 60 fifth_votes
 check "and gives the data over HTTPS" wait_for 60 fifth_has_data
 check "the nodes with TLS stop cleanly" on_nodes stop_cleanly
-run_compose --profile tls --profile n5 down -v --timeout 20 || give_up "the cluster with TLS is removed"
+run_compose --profile redis --profile tls --profile n5 down -v --timeout 20 || give_up "the cluster with TLS is removed"
+
+# --- the volumes and variables of release 0.6 ---
+
+install -m 644 "$lib_srcdir/conf/compose/dkv.conf" "$conf"
+git -C "$lib_srcdir" show 5f225605:docker-compose.yml >"$work/0.6.yml" || give_up "git has the compose file of 0.6"
+DKV_TRANSPORT_PLUGIN=tls compose_file=$work/0.6.yml run_compose --profile tls up -d || give_up "that file starts"
+check "the compose file of 0.6 runs this image with TLS" \
+    wait_for 60 https 1 first --insecure -X PUT --data-binary one
+run_compose --profile tls down || give_up "its containers are removed"
+run_compose up -d || give_up "the nodes start on its volumes"
+check "its volumes keep their keys and TLS" wait_for 60 serves lmdb tls
+reconfigure 's/^#plugin = tls/plugin = tcp/'
+check "until the file chooses tcp" wait_for 60 serves lmdb tcp
+DKV_STORAGE_PLUGIN=redis DKV_STORAGE_REDIS_SERVER=redis:6379 DKV_TRANSPORT_PLUGIN=tls \
+    run_compose --profile redis --profile tls up -d || give_up "the nodes start with variables"
+check "the variables override the file" wait_for 60 serves redis tls
+check "these nodes stop cleanly" on_nodes stop_cleanly
+run_compose --profile redis --profile tls down -v --timeout 20 || give_up "that cluster is removed"
 
 # --- other tests that need the images ---
 
