@@ -78,6 +78,11 @@ AS_IF([test "x$with_systemdsystemunitdir" != xno], [AC_SUBST([systemdsystemunitd
 AM_CONDITIONAL([HAVE_SYSTEMD], [test "x$with_systemdsystemunitdir" != xno])
 
 AC_SUBST([pluginsdir], ['${pkglibdir}/plugins'])
+dnl The system's own prefixes keep their data in /var, as the service and the packages do.
+AS_CASE(["$prefix $localstatedir"],
+    ['NONE ${prefix}/var' | '/usr ${prefix}/var' | '/usr/local ${prefix}/var'], [dkvstatedir=/var/lib],
+    [dkvstatedir='${localstatedir}/lib'])
+AC_SUBST([dkvstatedir])
 AC_SUBST([DKV_ABI], [$(awk '/^.define DKV_ABI_M(AJ|IN)OR / { printf "%s%d", dot, $NF; dot = "." }' \
     "$srcdir/include/dkv/plugin.h")])
 AC_CONFIG_FILES([Makefile dkv-plugin.pc])

@@ -1,6 +1,8 @@
 # dkvctl, the command-line client.  All but main.c is one library, which the tests link too.
 cli_cppflags = $(AM_CPPFLAGS) -I$(top_srcdir) $(JANSSON_CFLAGS) $(CURL_CFLAGS) $(XXHASH_CFLAGS) \
     $(CRYPTO_CFLAGS) $(ZLIB_CFLAGS) -DDKV_SYSCONF_DIR='"$(sysconfdir)/dkv"'
+# It contains sysconfdir, which another run of configure may change.
+cli/args/libdkvctl_a-config.$(OBJEXT): Makefile
 CLI_LIBS = libdkvctl.a libdkvcore.a $(CURL_LIBS) $(JANSSON_LIBS) $(XXHASH_LIBS) $(CRYPTO_LIBS) $(ZLIB_LIBS) \
     $(ZSTD_LIBS)
 

@@ -1,5 +1,5 @@
 #!/bin/bash
-# The first command of the README, as an ordinary user whose files a group may write to: umask 0002, which is the
+# The demo and an installation, as an ordinary user whose files a group may write to: umask 0002, which is the
 # default of some distributions.
 #
 # It builds dkv, so no suite runs it. The stage demo does.
@@ -22,12 +22,32 @@ chown -R 65534:65534 "$work/src"
 printf '%s\n' 'enable_dependency_tracking=no' 'CFLAGS=-O0' >"$work/site"
 chmod 644 "$work/site"
 
-demo() {
-    (umask 0002 && cd "$work/src" &&
-        HOME=$work/src CONFIG_SITE=$work/site setpriv --reuid=65534 --regid=65534 --clear-groups scripts/demo --check) \
-        >"$work/demo.log" 2>&1 </dev/null && return
-    tail -n 30 "$work/demo.log" | sed 's/^/# /'
+user=(env -u DKV_PLUGIN_PATH -C "$work/src" "HOME=$work/src" "CONFIG_SITE=$work/site"
+    setpriv --reuid=65534 --regid=65534 --clear-groups sh -ec)
+umask 0002
+
+as_user() {
+    "${user[@]}" "$1" >"$work/user.log" 2>&1 </dev/null && return
+    tail -n 30 "$work/user.log" | sed 's/^/# /'
     return 1
 }
-check "scripts/demo --check builds, and runs three nodes" demo
+check "scripts/demo --check builds, and runs three nodes" as_user 'scripts/demo --check'
+
+prefix=$work/src/second-prefix
+for each in "$work/src/first-prefix" "$prefix"; do
+    check "that build installs into ${each##*/}" \
+        as_user "cd build-demo && ../configure --prefix='$each' && make -j$(nproc) install"
+done
+is "no file names the former prefix" '' "$(grep -r -l first-prefix "$prefix")"
+
+read -r client_port peer_port <<<"$(free_ports 2 | xargs)"
+"${user[@]}" "exec '$prefix/sbin/dkvd' --set http.listen=127.0.0.1:$client_port \
+    --set peer.listen=127.0.0.1:$peer_port" >"$work/n1.log" 2>&1 &
+pids[1]=$!
+echo "endpoints = 127.0.0.1:$client_port" >"$prefix/etc/dkv/dkvctl.conf"
+check "the installed node takes a write" wait_for 60 as_user "'$prefix/bin/dkvctl' put hello world"
+check "and keeps it below the prefix" test -d "$prefix/var/lib/dkv/wal"
+check "make uninstall succeeds" as_user 'make -C build-demo uninstall'
+is "and leaves only the data and the user's own file" "$prefix/etc/dkv/dkvctl.conf" \
+    "$(find "$prefix" -path "$prefix/var" -prune -o ! -type d -print)"
 finish

@@ -30,6 +30,7 @@ check_PROGRAMS += tests/unit/conf/test_cmdline
 tests_unit_conf_test_cmdline_SOURCES = tests/unit/conf/test_cmdline.c tests/unit/conf/conf_fixture.h
 tests_unit_conf_test_cmdline_LDADD = $(UNIT_LIBS)
 tests_unit_conf_test_cmdline_CPPFLAGS = $(AM_CPPFLAGS) -DDKV_SYSCONF_DIR='"$(sysconfdir)/dkv"'
+tests/unit/conf/test_cmdline-test_cmdline.$(OBJEXT): Makefile
 
 check_PROGRAMS += tests/unit/conf/test_print
 tests_unit_conf_test_print_SOURCES = tests/unit/conf/test_print.c tests/unit/conf/conf_fixture.h
