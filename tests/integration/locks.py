@@ -112,6 +112,18 @@ def test_a_ticket_makes_a_repetition_safe():
             equal(node.ask("POST", "/lock/job?ttl=1h&" + bad).status, 400)
 
 
+def test_an_unlock_leaves_a_value_without_a_lease():
+    with Cluster(1) as cluster:
+        node = cluster.leader()
+        held = node.ask_settled("POST", "/lock/job?ttl=1h").json()
+        node.put("job", "still the lock", "?lease=" + held["lease"])
+        release(node, held["fence"])
+        fence = take(node)
+        node.put("job", "data")
+        equal(node.ask("DELETE", f"/lock/job?fence={fence}").status, 412)
+        equal(node.get("job"), b"data")
+
+
 def test_a_node_stops_cleanly_with_waiters():
     with Cluster(1, conf=CONF) as cluster:
         node = cluster.leader()

@@ -105,7 +105,7 @@ static void on_unlocked(struct service_op *op, int status)
     if (status == SERVICE_ELOCK_GONE)
         reply_problem(
             call, &problem_condition,
-            "no lock on this key has that fencing token; it was released, or its lease has ended");
+            "no lock on this key has that fencing token; it was released, overwritten or expired");
     else if (call_succeeded(call, status))
         reply_empty(call, 204, 0);
 }

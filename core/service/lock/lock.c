@@ -253,11 +253,16 @@ static void propose_unlock(struct service_lock *lock, service_done_fn *done)
 
     lock->conditions[0] = (struct kv_condition){
         .range = key, .target = KV_TARGET_CREATED, .relation = KV_EQUAL, .number = lock->fence};
+    /* A put without a lease has turned the lock into data.  The receipt stays that of release 0.6. */
+    lock->conditions[1] =
+        (struct kv_condition){.range = key, .target = KV_TARGET_LEASE, .relation = KV_NOT_EQUAL};
     lock->ops[0] = (struct kv_txn_op){.kind = KV_TXN_DELETE, .range = key};
-    lock->txn.txn.block = (struct kv_txn_block){.conditions = lock->conditions,
-                                                .condition_count = 1,
-                                                .then_ops = lock->ops,
-                                                .then_count = 1};
+    lock->request = (struct kv_txn_block){.conditions = lock->conditions,
+                                          .condition_count = 1,
+                                          .then_ops = lock->ops,
+                                          .then_count = 1};
+    lock->txn.txn.block = lock->request;
+    lock->txn.txn.block.condition_count++;
     service_txn(lock->watch.op, &lock->txn, done);
 }
 
@@ -353,7 +358,6 @@ static void build_request(struct service_lock *lock)
                                           .then_count = 2 - skipped,
                                           .else_ops = &lock->ops[0],
                                           .else_count = 1};
-    lock->txn.receipt_block = &lock->request;
 }
 
 static void propose(struct service_lock *lock, enum attempt kind)
@@ -394,6 +398,7 @@ static void begin(struct service_op *op, struct service_lock *lock, service_done
     dkv_assert(done != NULL && lock->done == NULL);
     lock->done = done;
     lock->txn.idempotency_key = lock->idempotency_key;
+    lock->txn.receipt_block = &lock->request;
     lock->watch = (struct service_watch){.op = op, .ops = &watch_ops, .kind = SERVICE_WATCH_LOCK};
     lock->scope = (struct service_watch_scope){.keys = {.kind = KV_RANGE_KEY, .key = lock->key}};
 }
