@@ -11,10 +11,12 @@
 #include "kv/timer.h"
 #include "kv/value.h"
 #include "replica/members/api.h"
+#include "replica/time/api.h"
 
 enum {
     FORWARD_BYTES_MAX = 1 << 20,
     SMALL_WRITE_BYTES = 4 << 10,
+    SILENCE_US = 2 * 1000 * 1000,
     /* Sent results are kept for longer than it takes to notice a dead connection. */
     RESULTS_KEPT_US = 3 * 1000 * 1000,
     RESULTS_KEPT_BYTES = 2048 * RELAY_RESULT_BYTES
@@ -149,8 +151,19 @@ static bool has_memory_for(const struct replica *r, const struct relay_write *wr
            r->client->forwarded_bytes < (write->command_len <= SMALL_WRITE_BYTES ? 2 * most : most);
 }
 
+/* The write may be as old as the last question that its sender has answered, which is asked every
+ * second.  Either node may have been frozen since.  A follower that still waits sends it again. */
+static bool may_be_abandoned(const struct replica *r, raft_id from)
+{
+    struct round_trip trip = time__round_trip(r, from);
+
+    return trip.ended_us != 0 && r->now_us - trip.ended_us + trip.took_us >
+                                     max_u64(r->config.limits.request_timeout_us,
+                                             SILENCE_US + 2 * raft_timeout_us(r->raft));
+}
+
 /* A command that cannot be read would stop every replica that applies it. */
-static int judge(const struct replica *r, const struct relay_write *write,
+static int judge(const struct replica *r, raft_id from, const struct relay_write *write,
                  struct remote_write *remote)
 {
     struct kv_command_traits traits;
@@ -165,6 +178,8 @@ static int judge(const struct replica *r, const struct relay_write *write,
         return judge_renewal(write, remote);
     if (traits.is_leader_only)
         return DKV_EINVAL;
+    if (may_be_abandoned(r, from))
+        return DKV_EUNAVAIL;
     return fits(r, write, &traits) ? DKV_OK : DKV_ETOOBIG;
 }
 
@@ -186,7 +201,7 @@ void replica__on_forward(struct replica *r, const struct peer_frame *frame)
         offer_term_check(r, frame->from);
     while (relay_write_next(&d, &relayed)) {
         struct remote_write *remote = xcalloc(1, sizeof(*remote));
-        int status = judge(r, &relayed, remote);
+        int status = judge(r, frame->from, &relayed, remote);
         struct blob *command = status == DKV_OK ? blob_try(relayed.command_len) : NULL;
 
         remote->replica = r;

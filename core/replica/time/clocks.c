@@ -154,7 +154,7 @@ void time__tick(struct replica *r)
         return;
     s->ask_us = r->now_us + ASK_INTERVAL_US;
     for (size_t i = 0; i < MEMBERS_MAX; i++) {
-        if (replica__peer(r, s->peers[i].member) == NULL)
+        if (!tells_time(r, s->peers[i].member))
             s->peers[i] = (struct clock_sample){0};
     }
     for (size_t i = 0; i < r->peers_count; i++) {

@@ -95,6 +95,25 @@ static void test_a_result_that_a_connection_has_lost_is_sent_again(void **state)
     assert_int_equal(forwards(all), 1);
 }
 
+static void test_a_write_from_a_peer_that_was_silent_for_long_must_be_sent_again(void **state)
+{
+    struct replicas *all = *state;
+    struct client_write w;
+    uint32_t leader = replicas_leader(all), follower = (leader + 1) % 3;
+
+    replicas_run(all, 2 * T_US);
+    all->drops[FRAME_CLOCK] = true;
+    replicas_run(all, 60 * T_US);
+    replicas_create(all, follower, &w, "k", "v");
+    replicas_run(all, T_US / 2);
+    assert_int_equal(w.done, 0);
+    assert_true(forwards(all) > 1);
+    all->drops[FRAME_CLOCK] = false;
+    replicas_run(all, 2 * T_US);
+    assert_answer(&w, DKV_OK);
+    assert_int_equal(w.write.result.outcome, KV_OUTCOME_CREATED);
+}
+
 /* A write through a follower, whose leader crashes before it answers. */
 static void write_before_crash(struct replicas *all, struct client_write *w, bool arrives)
 {
@@ -450,6 +469,7 @@ int main(void)
         WITH(test_a_write_that_came_back_has_all_its_time),
         WITH(test_a_removed_leader_stays_connected_while_it_owes_an_answer),
         WITH(test_a_write_that_the_leader_cancels_is_sent_again),
+        WITH(test_a_write_from_a_peer_that_was_silent_for_long_must_be_sent_again),
         WITH(test_a_result_waits_for_the_connection),
         WITH(test_answers_to_relayed_writes_fit_into_frames),
     };
