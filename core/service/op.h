@@ -49,7 +49,7 @@ struct service_front_end {
     /* Optional: identifies a connection that carries many requests at once; NULL for any other. */
     const void *(*connection)(const struct service_op *op);
     bool (*is_connected)(const struct service_op *op);
-    uint64_t (*age_us)(const struct service_op *op);
+    uint64_t (*age_us)(const struct service_op *op); /* NULL: only those who wait for it time out */
     /* Gives back the op and all that its operations borrowed. */
     void (*release)(struct service_op *op);
     /* Called around a long wait: the request is no longer in flight, and its age restarts.  Only the

@@ -271,13 +271,6 @@ static bool has_waiters(const struct service_op *op)
     return !list_is_empty(&container_of(op, const struct lock_queue, op)->waiters);
 }
 
-/* The waiters have deadlines, so the scan needs none. */
-static uint64_t age_us(const struct service_op *op)
-{
-    (void)op;
-    return 0;
-}
-
 static void queue_free(struct service_op *op)
 {
     struct lock_queue *queue = container_of(op, struct lock_queue, op);
@@ -296,8 +289,8 @@ static struct dkv_slice owner_of(const struct kv_table_link *link)
 
 static struct lock_queue *queue_open(struct lock_queues *queues, const struct lock_name *name)
 {
-    static const struct service_front_end front_end = {
-        .is_connected = has_waiters, .age_us = age_us, .release = queue_free};
+    static const struct service_front_end front_end = {.is_connected = has_waiters,
+                                                       .release = queue_free};
     struct service *service = queues->service;
     struct lock_queue *queue = xcalloc(1, sizeof(*queue));
 

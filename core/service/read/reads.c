@@ -43,7 +43,7 @@ bool reads_may_begin(struct service_op *op)
 
 uint64_t reads_deadline_ms(const struct service_op *op)
 {
-    uint64_t age_us = op->front_end->age_us(op);
+    uint64_t age_us = op->front_end->age_us != NULL ? op->front_end->age_us(op) : 0;
     uint64_t most_us = op->service->backend->request_timeout_us;
 
     age_us -= min_u64(age_us, op->service->backend->header->grace_us);

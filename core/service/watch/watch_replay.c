@@ -28,12 +28,6 @@ static bool is_connected(const struct service_op *op)
     return service_watch_count(op->service) > 0;
 }
 
-static uint64_t age_us(const struct service_op *op)
-{
-    (void)op;
-    return 0;
-}
-
 static void release(struct service_op *op)
 {
     struct watch_replay *replay = container_of(op, struct watch_replay, op);
@@ -45,8 +39,8 @@ static void release(struct service_op *op)
     free(replay);
 }
 
-static const struct service_front_end front_end = {
-    .is_connected = is_connected, .age_us = age_us, .release = release};
+static const struct service_front_end front_end = {.is_connected = is_connected,
+                                                   .release = release};
 
 void watch__close_replay(struct watchers *w)
 {
