@@ -9,21 +9,8 @@
 
 static void on_changed(struct request *request)
 {
-    struct service_op *op = container_of(request, struct service_change, request.head)->op;
-    int status;
-
-    if (request->status != REQUEST_EOUTDATED) {
-        service__finish(op, request->status);
-        return;
-    }
-    /* A change may wait seconds for a joiner, and a change of another token must not fail it. */
-    status = service_admit(op, NEEDS_ADMIN_OF_ALL);
-    if (status == DKV_OK && op->tokens_revision > request->tokens_revision) {
-        request->tokens_revision = op->tokens_revision;
-        service__ask(op->service, request);
-        return;
-    }
-    service__finish(op, status == DKV_OK ? REQUEST_EOUTDATED : status);
+    service__finish(container_of(request, struct service_change, request.head)->op,
+                    request->status);
 }
 
 void service_change_members(struct service_op *op, struct service_change *change,

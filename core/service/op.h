@@ -166,6 +166,8 @@ void service_op_init(struct service_op *op, struct service *service,
 void service_op_close(struct service_op *op);
 /* Whether the request timeout has passed, and the grace that a slow cluster adds. */
 bool service_op_is_overdue(const struct service_op *op);
+/* Whether the request has failed only for old tokens, and should begin again after a barrier. */
+bool service_awaits_tokens(const struct service_op *op, int status);
 
 /* Ends with DKV_OK in a later turn of the loop, for a front end that has expensive work to do.
  * DKV_ENOMEM: the request timeout passed in the queue.  DKV_ECANCELED: the node is stopping. */

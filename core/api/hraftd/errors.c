@@ -61,6 +61,6 @@ void hraftd_reply_status(struct call *call, int status)
 {
     if (answer_for(status) == ANSWER_NATIVE)
         reply_status(call, status);
-    else
+    else if (!call_retries(call, status))
         reply_empty(call, 500, 0);
 }

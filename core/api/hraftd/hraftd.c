@@ -89,8 +89,7 @@ enum { PAIRS_MAX = 1024 };
 
 struct post {
     json_t *pairs;
-    void *at;     /* the next pair */
-    bool is_over; /* nobody is there for the answer */
+    void *at; /* the next pair */
 };
 
 static void state_fini(void *state)
@@ -100,7 +99,7 @@ static void state_fini(void *state)
     json_decref(p->pairs);
 }
 
-static void post_next(struct call *call);
+static void post_next(struct service_op *op, int status);
 
 /* hraftd would go on; here a stop does not wait for a long list, nor does anybody longer than for
  * any other request. */
@@ -108,31 +107,29 @@ static bool has_to_end(const struct call *call)
 {
     struct node_view view;
 
-    if (service_op_is_overdue(&call->op))
+    if (service_op_is_overdue(&call->op) || !http_request_has_client(call->request))
         return true;
     service_node_view(call->op.service, &view);
     return view.is_stopping;
 }
 
-static void post_aborted(struct http_request *request, enum http_abort why)
-{
-    struct call *call = request->user;
-    struct post *p = call->state;
-
-    if (why == HTTP_ABORT_GONE)
-        p->is_over = true;
-}
-
 static void post_done(struct service_op *op, int status)
 {
-    if (status != DKV_OK)
+    struct post *p = call_of(op)->state;
+
+    if (status == DKV_OK) {
+        p->at = json_object_iter_next(p->pairs, p->at);
+        post_next(op, DKV_OK);
+    } else if (service_awaits_tokens(op, status)) {
+        service_barrier(op, post_next);
+    } else {
         hraftd_reply_status(call_of(op), status);
-    else
-        post_next(call_of(op));
+    }
 }
 
-static void post_next(struct call *call)
+static void post_next(struct service_op *op, int status)
 {
+    struct call *call = call_of(op);
     struct post *p = call->state;
     struct kv_command command = {.op = KV_OP_PUT};
     const char *key;
@@ -142,16 +139,13 @@ static void post_next(struct call *call)
         reply_text(call, 200, NULL, "", 0);
         return;
     }
-    if (p->is_over || has_to_end(call)) {
-        reply_empty(call, 500, 0);
-        return;
-    }
     key = json_object_iter_key(p->at);
     value = json_object_iter_value(p->at);
     command.key = (struct dkv_slice){key, strlen(key)};
     command.value = (struct dkv_slice){json_string_value(value), json_string_length(value)};
-    p->at = json_object_iter_next(p->pairs, p->at);
-    if (service_may_write_now(&call->op, command.key))
+    /* The newest tokens decide on each pair, but their refusal would say that nothing was written. */
+    if (status == DKV_OK && !has_to_end(call) && service_admit(op, NEEDS_WRITE) == DKV_OK &&
+        service_authorize(op, ACCESS_WRITE, command.key) == DKV_OK)
         service_write(&call->op, &command, post_done);
     else
         reply_empty(call, 500, 0);
@@ -211,9 +205,7 @@ static void post_now(struct service_op *op, int status)
     }
     p = call_new_state(call, sizeof(*p), state_fini);
     *p = (struct post){.pairs = pairs, .at = json_object_iter(pairs)};
-    call->request->user = call;
-    call->request->on_abort = post_aborted;
-    post_next(call);
+    post_next(&call->op, DKV_OK);
 }
 
 /* --- DELETE --- */

@@ -53,6 +53,8 @@ struct call *call_new(struct api *api, struct http_request *request);
 void call_free(struct call *call);
 /* Replaces the call's state by `size` zeros.  fini frees what the state holds, and may be NULL. */
 void *call_new_state(struct call *call, size_t size, void (*fini)(void *state));
+/* Whether a write that has failed for old tokens, and has changed nothing, will begin again. */
+bool call_retries(struct call *call, int status);
 struct dkv_slice call_key(const struct call *call);
 void call_set_key(struct call *call, struct dkv_slice key); /* copies */
 

@@ -476,6 +476,7 @@ bool reply_knows_status(int status)
 
 void reply_confirmed(struct service_op *op, int status)
 {
+    op->may_catch_up = false;
     reply_status(call_of(op), status == DKV_OK ? SERVICE_ETOKENS_BEHIND : status);
 }
 
@@ -484,6 +485,8 @@ void reply_status(struct call *call, int status)
     bool is_write = call->op.is_write;
     const struct reply_row *row = find_row(rows, status, is_write);
 
+    if (call_retries(call, status))
+        return;
     if (row == NULL)
         row = find_row(auth_rows, status, is_write);
     if (call->request->on_abort == NULL && call->end_stream == NULL &&

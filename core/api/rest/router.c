@@ -188,7 +188,17 @@ static void on_caught_up(struct service_op *op, int status)
     if (status == DKV_OK && http_request_has_client(call->request))
         dispatch(call, &routes[call->request->label - 1]);
     else
-        reply_confirmed(op, status);
+        reply_confirmed(op, status == DKV_EUNCERTAIN ? SERVICE_ETOKENS_BEHIND : status);
+}
+
+bool call_retries(struct call *call, int status)
+{
+    if (!service_awaits_tokens(&call->op, status) || !call->op.is_write || !call->op.may_catch_up ||
+        call->op.is_held || http_request_is_streamed(call->request) ||
+        routes[call->request->label - 1].streams_put)
+        return false;
+    service_barrier(&call->op, on_caught_up);
+    return true;
 }
 
 static bool matches(const struct route *route, struct dkv_slice path)
@@ -441,7 +451,7 @@ uint64_t api_body_limit(void *ctx, struct http_request *request)
     status = admit(call, route);
     if (service_doubts_refusal(&call->op, status))
         http_request_stream_body(request); /* It waits for the barrier without its body. */
-    else if (!call_succeeded(call, status))
+    else if (status != SERVICE_ETOKENS_BEHIND && !call_succeeded(call, status))
         return 0; /* it is answered: who may not write sends no value for nothing */
     call_free(call);
     return room;

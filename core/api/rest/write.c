@@ -36,7 +36,7 @@ void write_one_key(struct call *call, const struct kv_command *command, uint64_t
     struct dkv_slice idempotency_key;
     struct write_state *s;
 
-    dkv_assert(call->state == NULL && (lease == 0 || ttl_ms == 0));
+    dkv_assert(lease == 0 || ttl_ms == 0);
     if (!params_take_idempotency_key(call, &idempotency_key))
         return;
     /* A plain write keeps the command that every version reads. */

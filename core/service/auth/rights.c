@@ -296,16 +296,6 @@ int service__reauthorize(struct service_op *op)
     return refuse_unlogged(op, DENIED_MEANWHILE);
 }
 
-bool service_may_write_now(struct service_op *op, struct dkv_slice key)
-{
-    if (op->is_free)
-        return service_refresh_caller(op) == DKV_OK;
-    op->caller_version = access_guard_refresh(guard_of(op));
-    find_caller(op);
-    return op->caller != NULL &&
-           allows(op->caller, ACCESS_WRITE, &(struct kv_range){.kind = KV_RANGE_KEY, .key = key});
-}
-
 /* --- transactions and leases --- */
 
 static const struct access_token *current_caller(const struct service_op *op)

@@ -35,10 +35,6 @@ int service_authorize(struct service_op *op, enum access_right right, struct dkv
 int service_authorize_prefix(struct service_op *op, enum access_right right,
                              struct dkv_slice prefix);
 
-/* For each write of a request that has several: by the newest tokens, which the write then names to the leader.
- * It gives no status, because a refusal would say that nothing was done. */
-bool service_may_write_now(struct service_op *op, struct dkv_slice key);
-
 /* Finds the caller again in the newest tokens, which a later proposal then names to the leader.
  * The functions of this group judge by its result, so no wait may come between.  Unlike the checks
  * above they leave no trace in the op but the denial: whoever waits repeats them. */

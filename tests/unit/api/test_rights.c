@@ -336,6 +336,26 @@ static void test_a_change_of_members_goes_on_under_new_tokens_that_allow_it(void
     free(token);
 }
 
+static void test_a_write_goes_on_under_new_tokens_that_allow_it(void **state)
+{
+    static const char all[] = "\"allow write *\"";
+    static const char *const writes[][2] = {
+        {"PUT /kv/a", "v"},
+        {"PUT /kv/a?ttl=1h", "v"},
+        {"POST /txn", "{\"then\":[{\"delete\":{\"key\":\"a\"}}]}"},
+        {"POST /lock/a?ttl=1h", NULL},
+        {"POST /leases", "{\"ttl\":\"1h\"}"},
+        {"POST /key", "{\"a\":\"1\",\"b\":\"2\"}"},
+        {"DELETE /key/b", NULL}};
+    struct world *w = *state;
+
+    w->ask.before_request = change_tokens;
+    for (size_t i = 0; i < sizeof(writes) / sizeof(writes[0]); i++)
+        assert_in_range(send_across_a_change(w, writes[i][0], writes[i][1], all, all), 200, 204);
+    assert_int_equal(send_across_a_change(w, "PUT /kv/b", "v", all, "\"allow write a\""), 403);
+    assert_int_equal(ask(w, "GET /kv/b", FIRST, NULL), 404);
+}
+
 /* The leader refuses a pair that names an old table.  A refusal would say that nothing was written. */
 static void test_each_pair_of_a_post_is_judged_by_the_newest_tokens(void **state)
 {
@@ -367,6 +387,7 @@ int main(void)
         WITH(test_a_list_that_waited_is_judged_as_a_whole),
         WITH(test_an_admin_that_waited_must_still_be_one),
         WITH(test_a_change_of_members_goes_on_under_new_tokens_that_allow_it),
+        WITH(test_a_write_goes_on_under_new_tokens_that_allow_it),
         WITH(test_each_pair_of_a_post_is_judged_by_the_newest_tokens),
     };
 

@@ -25,20 +25,14 @@ static bool may_omit_revision(const struct rpc_method *method)
 
 /* etcd's clients do not repeat a write that is refused just after a start or `auth enable`.  They do
  * reopen streams of watches and renewals, which another node then serves sooner. */
-static bool may_await_tokens(const struct rpc *rpc, int status)
-{
-    return (status == SERVICE_ETOKENS_BEHIND || status == REQUEST_EOUTDATED) &&
-           rpc->method->kind != RPC_BIDIRECTIONAL && rpc->server->draining_us == 0 &&
-           !service_op_is_overdue(&rpc->op);
-}
-
 int rpc__admit(struct rpc *rpc)
 {
     int status = service_admit(&rpc->op, rpc->method->needs);
 
     if (status == DKV_OK && rpc->share != NULL && rpc->method->needs != NEEDS_NOTHING)
         rpc->share->is_authenticated = true;
-    rpc->awaits_tokens = may_await_tokens(rpc, status);
+    rpc->awaits_tokens =
+        service_awaits_tokens(&rpc->op, status) && rpc->method->kind != RPC_BIDIRECTIONAL;
     if (status == DKV_OK && rpc->lacks_body)
         return SERVICE_ETOKENS_BEHIND;
     return rpc->awaits_tokens ? DKV_OK : status;
@@ -133,7 +127,7 @@ bool rpc_retry_with_tokens(struct rpc *rpc, int status)
         service_confirm_refusal(&rpc->op, status, on_confirmed);
         return true;
     }
-    if (!may_restart || !may_await_tokens(rpc, status))
+    if (!may_restart || !service_awaits_tokens(&rpc->op, status))
         return false;
     rpc->op.is_write = false;
     rpc->awaits_tokens = rpc->must_restart = true;
