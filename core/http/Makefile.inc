@@ -12,6 +12,7 @@ libdkvcore_a_SOURCES += \
     core/http/queue.c \
     core/http/reply.c \
     core/http/server.h core/http/server.c \
+    core/http/stall.c \
     core/http/sweep.c \
     core/http/target.c \
     core/http/transport.c \

@@ -212,6 +212,8 @@ struct http_conn *http__server_take(struct http_server *server,
     conn->is_greeting = status == DKV_PENDING;
     conn->since_us = since_us;
     conn->source = source;
+    /* Nothing was sent yet, so this is the age of the connection. */
+    http__stall_update(conn, http__tcp_info(conn).tcpi_last_data_sent * UINT64_C(1000));
     address_format_host(from, conn->peer);
     server->stats.accepted++;
     server->stats.connections++;

@@ -136,6 +136,9 @@ static bool has_to_wait(const struct http_conn *conn, const struct exchange *ex)
 {
     const struct exchange *first = container_of(conn->pipeline.next, struct exchange, link);
 
+    /* After a stall its age depends on what follows it, so its own bytes must leave the input first. */
+    if (conn->stall_us != 0 && conn->state != CONN_WHOLE)
+        return true;
     return first != ex && !(is_read(first) && is_read(ex));
 }
 
@@ -361,6 +364,7 @@ void http__conn_input(struct http_conn *conn)
         size_t used;
 
         if (conn->state == CONN_WHOLE) {
+            http__stall_update(conn, 0);
             dispatch(conn, conn->reading);
             continue;
         }
@@ -384,6 +388,7 @@ void http__conn_input(struct http_conn *conn)
     else if (conn->head_since_us == 0)
         conn->head_since_us = conn->server->now_us;
     conn->is_looking = false;
+    http__stall_update(conn, 0);
     http__conn_pace_reading(conn);
 }
 

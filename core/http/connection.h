@@ -114,6 +114,7 @@ struct http_conn {
     bool was_unresponsive;    /* at that time */
     struct dkv_certificate_id certificate;
     uint64_t unread_us; /* when bytes of its handshake last waited for this server */
+    uint64_t stall_us;  /* the stalls of this thread since all its input was last handled */
     uint64_t head_since_us, body_since_us, body_last_us, idle_since_us, linger_since_us;
     uint64_t write_since_us, written, discarded;
     size_t buffered;               /* counted in the server's buffered_bytes */
@@ -152,6 +153,9 @@ void http__conn_count_buffered(struct http_conn *conn);
 void http__conn_set_buffered(struct http_conn *conn, size_t input, size_t output);
 /* After bytes were taken from its input: pauses or resumes reading. */
 void http__conn_pace_reading(struct http_conn *conn);
+
+/* stall.c: after the connection has not been read for so long, or with 0 after input was taken. */
+void http__stall_update(struct http_conn *conn, uint64_t waited_us);
 
 /* cors.c */
 /* Whether the request is a preflight, and its origin is allowed. */
@@ -201,6 +205,7 @@ void http__conn_tell_failed(struct http_conn *conn); /* the handshake */
 void http__conn_drain(struct http_conn *conn);
 
 /* user_timeout.c */
+struct tcp_info http__tcp_info(const struct http_conn *conn); /* zeros if it is no TCP socket */
 /* Keeps the kernel from undercutting a time-out of the server. */
 void http__raise_user_timeout(struct http_conn *conn, uint32_t timeout_ms);
 /* Before a close, because the kernel keeps unsent bytes until the user time-out. */

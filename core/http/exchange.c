@@ -232,7 +232,7 @@ struct http_client http_request_client(const struct http_request *req)
 {
     const struct http_conn *conn = exchange_of(req)->conn;
 
-    return conn != NULL ? http__conn_client(conn) : (struct http_client){"", "", NULL};
+    return conn != NULL ? http__conn_client(conn) : (struct http_client){"", "", NULL, 0};
 }
 
 bool http_request_has_client(const struct http_request *req)

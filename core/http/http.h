@@ -107,11 +107,14 @@ uint64_t http_request_delay_us(const struct http_request *req);
 bool http_request_has_client(const struct http_request *req);
 /* The client sends no more, or is gone: on_abort has been called, or would have been. */
 bool http_request_is_half_closed(const struct http_request *req);
+/* It has had to wait, and its client has closed the connection, which may not have been read yet. */
+bool http_request_is_abandoned(const struct http_request *req);
 /* Who is at the other end of a connection. */
 struct http_client {
     const char *address;     /* as text, without the port */
     const char *identity;    /* the name in its certificate, which it has proved; "" without one */
     const char *common_name; /* the CN of that certificate; NULL if the transport has given none */
+    uint64_t stall_us;       /* So long its newest request may have waited for a frozen thread. */
 };
 
 /* A client that is gone has the address "", and no certificate. */

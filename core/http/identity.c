@@ -38,9 +38,9 @@ struct http_client http__conn_client(const struct http_conn *conn)
 
     if (transport->epoch != NULL && *transport->epoch != conn->proved_epoch &&
         transport->is_revoked(transport->ctx, &conn->certificate))
-        return (struct http_client){conn->peer, "", NULL};
+        return (struct http_client){conn->peer, "", NULL, conn->stall_us};
     return (struct http_client){conn->peer, conn->identity != NULL ? conn->identity : "",
-                                conn->common_name};
+                                conn->common_name, conn->stall_us};
 }
 
 void http__conn_tell_failed(struct http_conn *conn)

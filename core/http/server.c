@@ -39,8 +39,12 @@ void http_config_init(struct http_config *config)
 uint64_t http__now(struct http_server *server)
 {
     const struct http_config *config = &server->config;
+    uint64_t before_us = server->now_us;
 
     server->now_us = config->now_us != NULL ? config->now_us(config->clock_ctx) : clock_now_us();
+    if (server->now_us >= before_us + HTTP_STALL_US)
+        FOR_EACH (http_conn, conn, &server->open, link)
+            http__stall_update(conn, server->now_us - before_us);
     return server->now_us;
 }
 

@@ -7,6 +7,7 @@
 #include "http/http.h"
 
 #define HTTP_SWEEP_MS   250
+#define HTTP_STALL_US   (UINT64_C(2000) * HTTP_SWEEP_MS)
 #define HTTP_IDLE_LOOKS 16 /* at idle connections, for one whose next bytes are not here yet */
 #define HTTP_DATE_MAX   192
 #define HTTP_SPARES_MAX 256u /* exchanges kept for the next request */

@@ -77,8 +77,6 @@ void http_tunnel_pace(struct http_tunnel *tunnel)
 {
     struct http_server *server = conn_of(tunnel)->server;
 
-    if (server->config.turn_max_us == 0)
-        return;
     http__now(server);
     http__server_end_turn(server);
 }
@@ -90,6 +88,7 @@ void http_tunnel_flush(struct http_tunnel *tunnel)
     struct evbuffer *out = bufferevent_get_output(conn->bev);
     bool has_rest, loop_writes;
 
+    http__stall_update(conn, 0);
     /* Without a flush of the transport, the loop is always asked to write. */
     if (conn->state != CONN_TUNNEL || transport->flush == NULL)
         return;

@@ -39,6 +39,15 @@ void http__lower_user_timeout(const struct http_conn *conn)
         set_user_timeout(conn, (uint32_t)max_u64(conn->user_timeout_ms, write_timeout_ms));
 }
 
+struct tcp_info http__tcp_info(const struct http_conn *conn)
+{
+    struct tcp_info info = {0};
+    socklen_t len = sizeof(info);
+
+    (void)getsockopt(bufferevent_getfd(conn->bev), IPPROTO_TCP, TCP_INFO, &info, &len);
+    return info;
+}
+
 /* The host of a paused reader answers each probe and retransmission, however rare they are. */
 static bool is_unresponsive(const struct tcp_info *info)
 {
@@ -51,12 +60,11 @@ static bool is_unresponsive(const struct tcp_info *info)
 bool http__is_host_dead(struct http_conn *conn, uint64_t now_us)
 {
     uint64_t passed_ms = (now_us - conn->host_checked_us) / 1000;
-    struct tcp_info info = {0};
-    socklen_t len = sizeof(info);
+    struct tcp_info info;
 
-    if (conn->user_timeout_ms == 0 || passed_ms < conn->user_timeout_ms ||
-        getsockopt(bufferevent_getfd(conn->bev), IPPROTO_TCP, TCP_INFO, &info, &len) != 0)
+    if (conn->user_timeout_ms == 0 || passed_ms < conn->user_timeout_ms)
         return false;
+    info = http__tcp_info(conn);
     if (conn->was_unresponsive && info.tcpi_last_ack_recv > passed_ms)
         return true;
     conn->was_unresponsive = is_unresponsive(&info);

@@ -136,6 +136,10 @@ void service__propose(struct service_op *op, struct blob *command, struct servic
         .head = {.kind = REQUEST_WRITE, .tokens_revision = op->tokens_revision, .done = on_written},
         .command = command,
         .client_hash = client_hash(op)};
+    /* Further entries of a request cost nothing, and have the whole timeout again. */
+    op->write.head.deadline_us = service__now_us(op->service) +
+                                 op->service->backend->request_timeout_us -
+                                 (cost.writes > 0 ? op->front_end->age_us(op) : 0);
     if (command != NULL)
         service_writer_attach(op, &op->write.command);
     if (command == NULL)

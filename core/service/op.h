@@ -166,6 +166,8 @@ void service_op_init(struct service_op *op, struct service *service,
 void service_op_close(struct service_op *op);
 /* Whether the request timeout has passed, and the grace that a slow cluster adds. */
 bool service_op_is_overdue(const struct service_op *op);
+/* A request that has lain unread for so long must not begin, because its client has moved on. */
+uint64_t service_stall_max_us(const struct service *service);
 /* Whether the request has failed only for old tokens, and should begin again after a barrier. */
 bool service_awaits_tokens(const struct service_op *op, int status);
 

@@ -85,6 +85,12 @@ bool service_op_is_overdue(const struct service_op *op)
            op->front_end->age_us(op) >= backend->request_timeout_us + backend->header->grace_us;
 }
 
+uint64_t service_stall_max_us(const struct service *service)
+{
+    return min_u64(service->backend->request_timeout_us,
+                   (uint64_t)service->backend->idempotency_ttl_ms * 1000 / 2);
+}
+
 bool service_awaits_tokens(const struct service_op *op, int status)
 {
     return (status == SERVICE_ETOKENS_BEHIND || status == REQUEST_EOUTDATED) &&

@@ -334,6 +334,35 @@ nemesis_long_pause() { # a follower, then the leader, stands still ten times as 
     done
 }
 
+edit_and_restart_each() { # edit_and_restart_each SED-SCRIPT
+    local i
+    for ((i = 1; i <= nodes; i++)); do
+        sed -i "$1" "$work/n$i.conf"
+        node_stop "$i" && restart "$i" || return 1
+    done
+}
+
+nemesis_freeze() { # a follower stands still for longer than cluster.idempotency_ttl, with writes in its sockets
+    local node other fd key reply
+    edit_and_restart_each '/^value_max = /a idempotency_ttl = 20s' || return 1
+    other=$(leader) key=freeze-$(draw)
+    node=$((other % nodes + 1))
+    kill -STOP "${pids[node]}"
+    wait_for 60 is_paused "$node" || return 1
+    # The clients close their connections, but this one stays, like that of a proxy.
+    exec {fd}<>"/dev/tcp/${http[node]/://}"
+    printf 'PUT /kv/%s HTTP/1.0\r\nIdempotency-Key: %s\r\nContent-Length: 3\r\n\r\nold' "$key" "$key" >&"$fd"
+    wait_for 60 curl -sf -m 60 -X PUT -H "Idempotency-Key: $key" -d old "http://${http[other]}/kv/$key"
+    wait_for 60 succeeds "$other" PUT "/kv/$key" new
+    nap 35
+    kill -CONT "${pids[node]}"
+    read -r -t 60 -u "$fd" _ reply _
+    exec {fd}>&-
+    edit_and_restart_each '/^idempotency_ttl = /d' || return 1
+    bitten="n$node answers $reply, and the value is $(curl -sf -m 60 --retry 9 "http://${http[other]}/kv/$key")"
+    [[ $bitten == *" new" ]]
+}
+
 nemesis_stutter() { # the leader stands still again and again, until another has just taken over
     local i node
     for i in 1 2 3 4 5 6; do

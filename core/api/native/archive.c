@@ -8,8 +8,8 @@
 #include "service/backup.h"
 
 static const struct problem problem_off = {409, "no_archive", "There is no archive", OUTCOME_NONE};
-static const struct problem problem_behind = {503, "archive_behind", "The archive is behind",
-                                              OUTCOME_NONE};
+static const struct problem problem_archive = {503, "archive_behind", "The archive is behind",
+                                               OUTCOME_NONE};
 
 static json_t *revision_or_null(uint64_t revision)
 {
@@ -69,7 +69,7 @@ void archive_reply_status(struct call *call, int status, const char *why)
     if (status == DKV_EINVAL)
         reply_problem(call, &problem_off, "archive.url is not set on this node");
     else if (status == DKV_EUNAVAIL && why[0] != '\0')
-        reply_problem(call, &problem_behind, "%s", why);
+        reply_problem(call, &problem_archive, "%s", why);
     else
         reply_status(call, status);
 }

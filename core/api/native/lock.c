@@ -77,7 +77,8 @@ static void acquire(struct call *call, struct service_lock *lock)
 
     if (!call_check_query(call, names) || !params_take_lease(call, &lock->lease, &lock->ttl_ms) ||
         !params_take_duration(call, "wait", ROUTE_WAIT_MAX_MS, &lock->wait_ms) ||
-        !take_ticket(call, lock) || !route_key_takes_body(call))
+        !take_ticket(call, lock) || !route_key_takes_body(call) ||
+        !call_succeeded(call, http_request_is_abandoned(call->request) ? SERVICE_EGONE : DKV_OK))
         return;
     if (lock->lease == 0 && lock->ttl_ms == 0) {
         reply_problem(call, &problem_bad_query,

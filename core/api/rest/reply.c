@@ -59,7 +59,7 @@ static const struct problem problem_no_content = {503, "no_content", "This node 
                                                   OUTCOME_NONE};
 const struct problem problem_no_tokens = {503, "no_tokens",
                                           "This node does not know the tokens yet", OUTCOME_NONE};
-static const struct problem problem_behind = {503, "behind", "This node is behind", OUTCOME_NONE};
+const struct problem problem_behind = {503, "behind", "This node is behind", OUTCOME_NONE};
 static const struct problem problem_away = {503, "storage_away",
                                             "This node's storage does not answer", OUTCOME_NONE};
 static const struct problem problem_conflict = {503, "cluster_conflict",

@@ -175,7 +175,11 @@ static void dispatch(struct call *call, const struct route *route)
     /* The body was left unread when the caller was still refused. */
     if (status == DKV_OK && !route->streams_put && http_request_is_streamed(call->request))
         status = SERVICE_ETOKENS_BEHIND;
-    if (service_doubts_refusal(&call->op, status))
+    if (call->op.is_write &&
+        http_request_client(call->request).stall_us > service_stall_max_us(call->op.service))
+        reply_problem(call, &problem_behind,
+                      "this node has stalled since the request came; try again");
+    else if (service_doubts_refusal(&call->op, status))
         service_confirm_refusal(&call->op, status, on_caught_up);
     else if (call_succeeded(call, status))
         route->handle(call, rest_of_path(call, route));

@@ -59,7 +59,11 @@ void replica__ask_write(struct replica *r, struct request_write *write)
 {
     write->new_deadlines = 0;
     write->accepted_us = r->now_us;
-    write->head.deadline_us = write->accepted_us + r->config.limits.request_timeout_us;
+    /* If its time has passed on the way here, the next turn ends it before it is proposed. */
+    if (write->head.deadline_us != 0 && write->head.deadline_us + r->client->grace.us <= r->now_us)
+        r->expiry_us = min_u64(r->expiry_us, r->now_us);
+    else
+        write->head.deadline_us = write->accepted_us + r->config.limits.request_timeout_us;
     write->give_up_us = UINT64_MAX;
     r->client->writes_count++;
     client__queue_write(r, write);

@@ -356,6 +356,22 @@ static void test_a_write_goes_on_under_new_tokens_that_allow_it(void **state)
     assert_int_equal(ask(w, "GET /kv/b", FIRST, NULL), 404);
 }
 
+static void freeze(struct ask *ask, struct request *request)
+{
+    (void)request;
+    ask->solo.host.e.now_us += 60 * 1000 * 1000;
+    ask->before_request = NULL;
+}
+
+static void test_a_write_that_a_freeze_holds_on_its_way_to_raft_does_not_begin(void **state)
+{
+    struct world *w = *state;
+
+    w->ask.before_request = freeze;
+    assert_int_equal(ask(w, "PUT /kv/late", FIRST, "v"), 429);
+    assert_int_equal(ask(w, "GET /kv/late", FIRST, NULL), 404);
+}
+
 /* The leader refuses a pair that names an old table.  A refusal would say that nothing was written. */
 static void test_each_pair_of_a_post_is_judged_by_the_newest_tokens(void **state)
 {
@@ -388,6 +404,7 @@ int main(void)
         WITH(test_an_admin_that_waited_must_still_be_one),
         WITH(test_a_change_of_members_goes_on_under_new_tokens_that_allow_it),
         WITH(test_a_write_goes_on_under_new_tokens_that_allow_it),
+        WITH(test_a_write_that_a_freeze_holds_on_its_way_to_raft_does_not_begin),
         WITH(test_each_pair_of_a_post_is_judged_by_the_newest_tokens),
     };
 

@@ -496,6 +496,8 @@ void gateway_request(void *server, struct http_request *request)
         status = read_body(rpc, request->body, &messages, why);
     if (status == DKV_OK && rpc->method->outlives_input && !http_request_park(request))
         status = DKV_ENOMEM;
+    if (rpc->method->may_park && http_request_is_abandoned(request))
+        status = DKV_ECANCELED;
     if (rpc->method->kind == RPC_SERVER_STREAM)
         http_request_set_lengthy(request);
     if (status == DKV_EINVAL)

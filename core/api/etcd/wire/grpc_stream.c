@@ -114,9 +114,10 @@ static int send_data(nghttp2_session *session, nghttp2_frame *frame, const uint8
 }
 
 /* Clients repeat a write on another node after REFUSED_STREAM, but not after status 14. */
-static bool is_refused_by_stop(const struct rpc *rpc)
+static bool is_refused(const struct rpc *rpc)
 {
-    return rpc->server->draining_us != 0 && rpc->code == GRPC_UNAVAILABLE && !rpc->is_handled &&
+    return rpc->code == GRPC_UNAVAILABLE && !rpc->is_handled &&
+           (rpc->server->draining_us != 0 || rpc->transport->client(rpc).stall_us != 0) &&
            (rpc->method == NULL || rpc->method->kind != RPC_BIDIRECTIONAL);
 }
 
@@ -136,7 +137,7 @@ static void wake(struct rpc *rpc)
         return;
     }
     rpc->has_begun_response = true;
-    if (is_refused_by_stop(rpc)) {
+    if (is_refused(rpc)) {
         (void)nghttp2_submit_rst_stream(c->session, NGHTTP2_FLAG_NONE, rpc->stream_id,
                                         NGHTTP2_REFUSED_STREAM);
         return;

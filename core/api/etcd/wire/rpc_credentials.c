@@ -13,7 +13,7 @@ const void *rpc__connection(const struct service_op *op)
 struct service_credentials rpc__credentials(const struct service_op *op)
 {
     const struct rpc *rpc = container_of(op, const struct rpc, op);
-    struct http_client client = {"", rpc->certificate, rpc->common_name};
+    struct http_client client = {"", rpc->certificate, rpc->common_name, 0};
 
     if (rpc->secret_kind != CREDENTIALS_NONE)
         return (struct service_credentials){

@@ -5,6 +5,7 @@
 #include <zlib.h>
 
 #include "api/etcd/wire/rpc.h"
+#include "http/http.h"
 #include "service/auth/rights.h"
 
 enum {
@@ -55,10 +56,21 @@ static size_t request_max(const struct rpc *rpc)
     return rpc->method->has_values ? KV_TXN_BYTES_MAX : RPC_SMALL_REQUEST_MAX;
 }
 
-/* A few bytes can inflate to megabytes, so the size of the input does not bound a turn. */
+/* A late range does no harm, and a stream is no request that a client repeats elsewhere. */
+static uint64_t stall_of(const struct rpc *rpc)
+{
+    if (rpc->has_ended || rpc->is_busy || rpc->method->kind != RPC_UNARY ||
+        rpc->method->request == &pb__range_request__descriptor)
+        return 0;
+    return rpc->transport->client(rpc).stall_us;
+}
+
+/* A few bytes can inflate to megabytes, so the size of the input does not bound a turn.  After a stall,
+ * the call's cancellation may be among the input that is still unread. */
 static bool must_yield(const struct rpc *rpc)
 {
-    return rpc->encoding == RPC_GZIP && budget_is_spent(&rpc->server->inflated);
+    return (rpc->encoding == RPC_GZIP && budget_is_spent(&rpc->server->inflated)) ||
+           (rpc->stream_id != 0 && rpc->server->now_us < rpc->began_us + stall_of(rpc) / 2);
 }
 
 /* DKV_ETOOBIG as soon as `to` has more than len_max bytes. */
@@ -239,8 +251,12 @@ static void keep_input(struct rpc *rpc, const uint8_t *data, size_t len)
 
 void rpc_receive(struct rpc *rpc, const uint8_t *data, size_t len)
 {
+    uint64_t stall_us = stall_of(rpc);
     struct dkv_slice message;
 
+    if (stall_us != 0 && (stall_us > service_stall_max_us(rpc->op.service) ||
+                          (rpc->deadline_us != 0 && rpc->began_us + stall_us >= rpc->deadline_us)))
+        rpc_fail(rpc, GRPC_UNAVAILABLE, "dkv: this node has stalled, and has not begun the call");
     if (rpc->has_ended)
         return;
     dkv_assert(rpc->method != NULL);
