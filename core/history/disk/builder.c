@@ -13,11 +13,18 @@ enum {
     WRITE_BYTES = 256 << 10,
     SYNC_BYTES = 4 << 20, /* A sync of the log waits for whatever else the disk is doing. */
     LARGE_CHANGE_BYTES = 2048,
+    /* Shorter changes alone save too little to pay for slower puts and reads. */
+    LONG_CHANGE_BYTES = 500,
+    /* A longer block compresses better, but a read of one change decompresses all of it. */
+    COMPRESSED_BLOCK_BYTES = 12 << 10,
+    PLAIN_SHARE = 6, /* A block with fewer plain bytes would hardly shrink by an eighth. */
     DIRECT_ALIGN = 4096,
     LANDMARK_BYTES = 64 << 10,
     /* Readers keep one key of each page in memory, so long keys get longer pages. */
     PAGE_KEYS_MIN = 48
 };
+
+_Static_assert(COMPRESSED_BLOCK_BYTES <= 1 << 14, "a place has 14 bits for the offset of a change");
 
 /* --- blocks --- */
 
@@ -115,6 +122,7 @@ void history_builder_free(struct history_builder **builder)
     *builder = NULL;
     file_close(b->file);
     buf_fini(&b->out);
+    compressor_fini(&b->compressor);
     free(b->periods.list.at);
     history_index_fini(&b->index);
     history_table_encoder_fini(&b->landmarks);
@@ -141,23 +149,48 @@ static void begin_changes(struct history_builder *b)
         b->landmark_offset = landmark.value;
     }
     (void)begin_block(b);
+    b->opaque_bytes = 0;
+    b->has_long_change = false;
 }
 
-/* Whether the open block would become too long for a reader's first read. */
-static bool overfills_block(const struct history_builder *b, const struct kv_change *change)
+/* A frame does not end a block, or the plain records between frames could share nothing. */
+static bool is_compressible(const struct history_builder *b)
 {
-    size_t len = change->key.len + (change->has_old ? kv_record_size(&change->old_record) : 0);
+    size_t len = b->out.len - b->block;
 
+    return b->has_long_change && len - b->opaque_bytes >= len / PLAIN_SHARE;
+}
+
+static void end_changes(struct history_builder *b)
+{
+    size_t begin = b->block + HISTORY_BLOCK_HEADER;
+    const struct dkv_slice payload = {b->out.data + begin, b->out.len - begin};
+    bool is_compressed = is_compressible(b) && compressor_run(&b->compressor, payload);
+
+    if (is_compressed) {
+        b->out.len = begin;
+        buf_add(&b->out, b->compressor.frame.data, b->compressor.frame.len);
+    }
+    end_block(b, is_compressed ? HISTORY_COMPRESSED : HISTORY_CHANGES);
+}
+
+/* Whether a change of `len` bytes would make the open block too slow to read. */
+static bool overfills_block(const struct history_builder *b, size_t len)
+{
+    if (is_compressible(b))
+        return max_u64(b->out.len - b->block, len) >= COMPRESSED_BLOCK_BYTES;
     return b->out.len - b->block + len > HISTORY_BLOCK_BYTES;
 }
 
 void history_builder_add(struct history_builder *b, const struct kv_change *change)
 {
     struct history_row row = {.key = change->key, .revision = change->revision};
+    const struct kv_record old = change->has_old ? change->old_record : (struct kv_record){0};
+    size_t len = change->key.len + change->writer.name.len + kv_record_size(&old);
 
     dkv_assert(change->revision > b->through && change->revision >= b->last_revision);
-    if (b->has_open_block && overfills_block(b, change))
-        end_block(b, HISTORY_CHANGES);
+    if (b->has_open_block && overfills_block(b, len))
+        end_changes(b);
     if (!b->has_open_block)
         begin_changes(b);
     row.value =
@@ -165,8 +198,11 @@ void history_builder_add(struct history_builder *b, const struct kv_change *chan
     history_index_add(&b->index, &row);
     history_change_encode(&b->out, b->head.after, change);
     b->last_revision = change->revision;
-    if (b->out.len - b->block >= HISTORY_BLOCK_BYTES)
-        end_block(b, HISTORY_CHANGES);
+    b->has_long_change |= len >= LONG_CHANGE_BYTES || old.plain_len != 0;
+    if (old.plain_len != 0 || (len >= LONG_CHANGE_BYTES && !compress_may_pay(old.value)))
+        b->opaque_bytes += old.value.len;
+    if (overfills_block(b, 0))
+        end_changes(b);
 }
 
 static void write_mark(struct history_builder *b)
@@ -175,7 +211,7 @@ static void write_mark(struct history_builder *b)
     if (b->marked == b->through)
         return;
     if (b->has_open_block)
-        end_block(b, HISTORY_CHANGES);
+        end_changes(b);
     buf_add_u64(begin_block(b), b->through);
     history_periods_encode(&b->out, &b->periods, b->periods.unchanged);
     end_block(b, HISTORY_MARK);

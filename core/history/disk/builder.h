@@ -17,9 +17,11 @@ struct history_builder {
     struct fs *fs;
     const char *path;
     struct fs_file *file;
-    struct buf out; /* follows what is written */
-    size_t block;   /* where the open block begins in `out` */
-    bool has_open_block, is_name_synced;
+    struct buf out;      /* follows what is written */
+    size_t block;        /* where the open block begins in `out` */
+    size_t opaque_bytes; /* of the open block's values that are frames or look random */
+    bool has_open_block, has_long_change, is_name_synced;
+    struct compressor compressor;
     uint64_t last_revision, marked, synced_bytes, landmark_offset;
     struct history_index index;
     struct history_table_encoder landmarks;

@@ -22,7 +22,7 @@
 enum {
     HISTORY_FILE_VERSION = 2,
     HISTORY_BLOCK_HEADER = 16,
-    HISTORY_BLOCK_BYTES = 4096, /* A block has about so much, or one longer change. */
+    HISTORY_BLOCK_BYTES = 4096, /* A plain block has about so much, or one longer change. */
     HISTORY_SCAN_BYTES = 128 << 10,
     HISTORY_HEAD_BYTES = HISTORY_BLOCK_HEADER + 32,
     HISTORY_FOOT_BYTES = HISTORY_BLOCK_HEADER + 56
@@ -41,7 +41,7 @@ enum history_block_type {
     HISTORY_DIRECTORY, /* a table of the last row of each page, with the page's offset */
     HISTORY_LANDMARKS, /* a table of offsets, each with the last revision before it */
     HISTORY_FOOT,
-    HISTORY_COMPRESSED /* a zstd frame with the payload of CHANGES; only release 0.5 wrote it */
+    HISTORY_COMPRESSED /* a zstd frame with the payload of CHANGES */
 };
 
 struct history_block {

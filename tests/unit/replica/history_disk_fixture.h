@@ -29,7 +29,7 @@ static struct history_disk *disk;
 static struct kv_history_hooks hooks;
 static struct kv_state applied;
 static uint64_t now_ms, capacity, owner;
-static bool syncs_each_batch;
+static bool is_all_text, syncs_each_batch;
 
 static inline void pass_time(uint64_t elapsed_ms)
 {
@@ -87,7 +87,7 @@ static inline int setup(void **state)
     now_ms = START_MS;
     capacity = UINT32_MAX;
     owner = 1;
-    syncs_each_batch = false;
+    is_all_text = syncs_each_batch = false;
     fs = fs_mem_new();
     start(0);
     return 0;
@@ -102,6 +102,7 @@ static inline int teardown(void **state)
     return 0;
 }
 
+/* Runs of values that compress take turns with runs that do not. */
 static inline struct dkv_slice value_of(uint64_t revision)
 {
     static uint8_t value[VALUE];
@@ -109,7 +110,7 @@ static inline struct dkv_slice value_of(uint64_t revision)
 
     rng_init(&rng, revision);
     for (size_t i = 0; i < VALUE; i++)
-        value[i] = (uint8_t)rng_below(&rng, 256);
+        value[i] = (uint8_t)rng_below(&rng, is_all_text || revision / 16 % 4 == 0 ? 16 : 256);
     return (struct dkv_slice){value, VALUE};
 }
 

@@ -389,6 +389,16 @@ static void test_changes_expire_while_the_log_has_no_times(void **state)
     assert_in_range(reach().floor, 15, 25);
 }
 
+static void test_text_reaches_further_back_in_the_same_space(void **state)
+{
+    (void)state;
+    is_all_text = true;
+    history_set_max_bytes(history, 4 * (size_t)WINDOW);
+    history_disk_maintain(disk, false);
+    write_changes(DISK / VALUE * 4 / 3);
+    assert_whole_after(0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -398,6 +408,7 @@ int main(void)
         WITH(test_a_failed_write_is_repeated),
         WITH(test_the_files_give_way_to_limit_and_disk),
         WITH(test_a_disk_that_fills_before_a_write_fails_is_logged),
+        WITH(test_text_reaches_further_back_in_the_same_space),
         WITH(test_old_changes_expire),
         WITH(test_a_part_of_a_file_expires),
         WITH(test_an_import_that_the_disk_fails_can_be_repeated),

@@ -2,6 +2,8 @@
 #include "history_disk_fixture.h"
 
 #include "base/file.h"
+#include "history/disk/builder.h"
+#include "history/private.h"
 #include "history/value.h"
 #include "history_sample.h"
 
@@ -175,10 +177,116 @@ static void test_a_corrupted_new_value_costs_the_file_that_has_it(void **state)
     assert_true(gap.through >= 62);
 }
 
+/* The kinds of a file's changes take turns: f is a frame, r is random, s is similar to the other
+ * values, t is tiny, and z has only zeros.  Frames are zeros too, so compressing them would show. */
+struct mix {
+    const char *kinds;
+    size_t count, key_len, value_len;
+};
+
+static struct kv_change change_of(const struct mix *mix, uint64_t revision)
+{
+    static uint8_t key[KV_KEY_BYTES_MAX] = "k", value[KV_VALUE_BYTES_MAX];
+    char kind = mix->kinds[(revision - 1) % strlen(mix->kinds)];
+    size_t len = kind == 't' ? 64 : mix->value_len;
+    const struct kv_record old = {.changes = 1,
+                                  .create_revision = 1,
+                                  .revision = revision,
+                                  .value = {value, len},
+                                  .plain_len = kind == 'f' ? KV_COMPRESSED_VALUE_MAX : 0};
+    struct rng rng;
+
+    rng_init(&rng, kind == 'r' ? revision : 0);
+    memset(value, 0, len);
+    for (size_t i = 0; i < len && kind != 'z' && kind != 'f'; i++)
+        value[i] = (uint8_t)rng_below(&rng, kind == 'r' ? 256 : 64);
+    return (struct kv_change){
+        .revision = revision, .key = {key, mix->key_len}, .has_old = true, .old_record = old};
+}
+
+static void assert_file_has(struct history_file *file, const struct mix *mix)
+{
+    struct history_reader *reader = history_reader_new(history, fs);
+    struct history_cursor *cursor = history_cursor_new(reader, file);
+    struct history_entry entry;
+    struct kv_change read;
+
+    for (uint64_t revision = 1; revision <= mix->count; revision++) {
+        const struct kv_change written = change_of(mix, revision);
+
+        assert_int_equal(history_cursor_seek(cursor, written.key, revision - 1, &entry), DKV_OK);
+        assert_int_equal(history_reader_change(reader, file, entry.place, &read), DKV_OK);
+        assert_int_equal(read.old_record.revision, revision);
+        assert_int_equal(read.old_record.plain_len, written.old_record.plain_len);
+        assert_int_equal(kv_key_compare(read.old_record.value, written.old_record.value), 0);
+    }
+    history_cursor_free(&cursor);
+    history_reader_free(&reader);
+}
+
+/* Returns the size of the blocks in percent of their keys and records, which it also reads back. */
+static uint64_t stored_percent(struct mix mix)
+{
+    struct history_builder *b =
+        history_builder_new(fs, HISTORY_COPY, 0, &(struct history_head){.owner = owner});
+    struct history_file *file = NULL;
+    uint64_t given = 0, stored;
+
+    do {
+        const struct kv_change change = change_of(&mix, b->through + 1);
+
+        history_builder_add(b, &change);
+        given += change.key.len + kv_record_size(&change.old_record);
+    } while (++b->through < mix.count);
+    assert_int_equal(history_builder_seal(&b, &file), DKV_OK);
+    assert_file_has(file, &mix);
+    stored = file->index_offset;
+    history__file_unref(file);
+    return 100 * stored / given;
+}
+
+static void test_plain_records_are_compressed_together(void **state)
+{
+    (void)state;
+    assert_in_range(stored_percent((struct mix){"s", 200, 10, 600}), 0, 10);
+    assert_in_range(stored_percent((struct mix){"s", 4, 10, 600}), 0, 30);
+    assert_in_range(stored_percent((struct mix){"s", 30, 10, 5000}), 0, 30);
+    assert_in_range(stored_percent((struct mix){"t", 200, 600, 0}), 0, 10);
+}
+
+static void test_zeros_of_any_length_take_little_space(void **state)
+{
+    (void)state;
+    for (size_t len = KV_VALUE_BYTES_MAX; len >= 4096; len /= 3)
+        assert_in_range(stored_percent((struct mix){"tzz", 4, KV_KEY_BYTES_MAX, len}), 0, 3);
+}
+
+static void test_frames_and_random_or_tiny_values_are_only_copied(void **state)
+{
+    (void)state;
+    assert_in_range(stored_percent((struct mix){"f", 100, 10, 1500}), 100, 101);
+    assert_in_range(stored_percent((struct mix){"fft", 100, 10, 1500}), 100, 101);
+    assert_in_range(stored_percent((struct mix){"r", 100, 10, 600}), 100, 101);
+    assert_in_range(stored_percent((struct mix){"t", 500, 10, 0}), 100, 106);
+}
+
+static void test_plain_records_are_compressed_between_others(void **state)
+{
+    (void)state;
+    assert_in_range(stored_percent((struct mix){"fs", 200, 10, 600}), 0, 56);
+    assert_in_range(stored_percent((struct mix){"rs", 200, 10, 600}), 47, 56);
+    assert_in_range(stored_percent((struct mix){"fttttt", 200, 10, 400}), 0, 56);
+    assert_in_range(stored_percent((struct mix){"fz", 10, 10, 20000}), 50, 51);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH(test_a_compressed_block_of_0_5_is_read_and_fetched),
+        WITH(test_plain_records_are_compressed_together),
+        WITH(test_zeros_of_any_length_take_little_space),
+        WITH(test_frames_and_random_or_tiny_values_are_only_copied),
+        WITH(test_plain_records_are_compressed_between_others),
         WITH(test_jobs_count_plain_bytes),
         WITH(test_a_corrupted_frame_is_fetched_again),
         WITH(test_without_files_the_history_begins_after_a_corrupted_frame),
