@@ -293,7 +293,11 @@ static void change_members_beside(const char *new_rules, int status)
     publish_tokens(new_rules);
     world.solo.host.e.now_us += 1000000; /* The replica takes the old tokens for less than that. */
     settle();
-    assert_ended(status, "");
+    assert_ended(REQUEST_EOUTDATED, "");
+    assert_int_equal(admit(APP_SECRET, NEEDS_ADMIN_OF_ALL), status);
+    assert_true(service_awaits_tokens(&client.caller.op, REQUEST_EOUTDATED));
+    client.caller.age_us = world.backend->request_timeout_us + world.backend->header->grace_us;
+    assert_false(service_awaits_tokens(&client.caller.op, REQUEST_EOUTDATED));
 }
 
 static void test_a_membership_change_is_admitted_again(void **state)
