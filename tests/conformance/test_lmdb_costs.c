@@ -6,6 +6,7 @@
 #include <sys/param.h>
 #include <sys/stat.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "order.h"
 #include "schedule.h"
@@ -16,7 +17,7 @@ enum { BORN_MS = 5000, INTERVAL_MS = 60000, SOON_MS = 1000 };
 
 static struct generation current;
 static struct lmdb_store store = {
-    .options = {.commit_interval_ms = INTERVAL_MS, .commit_ops = 1000000},
+    .options = {.commit_interval_ms = INTERVAL_MS, .commit_ops = 1000000, .overlay_max = 128 * MIB},
     .env = {.page_size = PAGE_BYTES,
             .limit = 2048 * MIB,
             .disk_reserve = 256 * MIB,
@@ -256,19 +257,17 @@ static void test_overwritten_values_do_not_extend_the_file(void **state)
     assert_in_range(data_file_bytes(f), 3 * MIB, 5 * MIB);
 }
 
+/* Release 0.6 left such files. */
 static void test_a_file_that_is_extended_beyond_its_last_page_opens(void **state)
 {
     struct fixture *f = *state;
+    char path[128];
 
     store_reopen(f);
     assert_int_equal(put(f, 1, "key", "value", 5), DKV_OK);
     assert_int_equal(sync_now(f), 1);
-    env_extend(&store_of(f->store)->env, MIB);
-    /* Not every file system can preallocate. */
-    if (data_file_bytes(f) < MIB)
-        skip();
-    env_extend(&store_of(f->store)->env, 64 * MIB);
-    assert_in_range(data_file_bytes(f), MIB, 2 * MIB);
+    (void)snprintf(path, sizeof(path), "%s/data.mdb", f->options.path);
+    assert_int_equal(truncate(path, MIB), 0);
     store_reopen(f);
     assert_value(f, "key", "value");
     commit_values(f, 2, 1000);

@@ -10,7 +10,6 @@ lmdb_sources = plugins/storage/lmdb/lmdb.c plugins/storage/lmdb/store.h \
     plugins/storage/lmdb/format/audit.c plugins/storage/lmdb/format/audit.h \
     plugins/storage/lmdb/chunk.c plugins/storage/lmdb/chunk.h plugins/storage/lmdb/file.c \
     plugins/storage/lmdb/schedule.c plugins/storage/lmdb/schedule.h \
-    plugins/storage/lmdb/spill.c plugins/storage/lmdb/spill.h \
     plugins/storage/lmdb/format/readahead.c plugins/storage/lmdb/format/readahead.h \
     plugins/storage/lmdb/format/cursor.c plugins/storage/lmdb/format/cursor.h \
     plugins/storage/lmdb/long_key.h plugins/storage/lmdb/long_read.c plugins/storage/lmdb/long_write.c \
@@ -58,9 +57,9 @@ tests_conformance_test_lmdb_pages_LDADD = $(lmdb_test_libs)
 check_PROGRAMS += tests/conformance/test_lmdb_costs
 tests_conformance_test_lmdb_costs_CPPFLAGS = $(liblmdbtest_a_CPPFLAGS)
 tests_conformance_test_lmdb_costs_LDADD = $(lmdb_test_libs)
-check_PROGRAMS += tests/conformance/test_lmdb_spill
-tests_conformance_test_lmdb_spill_CPPFLAGS = $(liblmdbtest_a_CPPFLAGS)
-tests_conformance_test_lmdb_spill_LDADD = $(lmdb_test_libs)
+check_PROGRAMS += tests/conformance/test_lmdb_commits
+tests_conformance_test_lmdb_commits_CPPFLAGS = $(liblmdbtest_a_CPPFLAGS)
+tests_conformance_test_lmdb_commits_LDADD = $(lmdb_test_libs)
 check_PROGRAMS += tests/conformance/test_lmdb_crash
 tests_conformance_test_lmdb_crash_CPPFLAGS = $(liblmdbtest_a_CPPFLAGS)
 tests_conformance_test_lmdb_crash_LDADD = $(lmdb_test_libs)

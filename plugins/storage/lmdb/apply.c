@@ -32,7 +32,7 @@ static bool has_room(const struct lmdb_store *store, size_t cost, size_t count)
 
     if (store->failure == DKV_ENOSPC)
         limit = (cost <= count * SMALL ? 2 : 1) * store->options.overlay_max;
-    return held == 0 || held + cost <= limit;
+    return held == 0 || (held + cost <= limit && schedule_admits(store, count));
 }
 
 static int insert(struct lmdb_store *store, const struct dkv_apply *apply)

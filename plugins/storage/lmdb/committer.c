@@ -106,31 +106,10 @@ static void wait_until(struct lmdb_store *store, uint64_t ms)
     (void)pthread_cond_timedwait(&store->wake, &store->lock, &until);
 }
 
-struct commit_pacer {
-    struct pacer base;
-    struct lmdb_store *store;
-    uint64_t step_began_ms;
-};
-
-static void pace(struct pacer *base, uint64_t part, uint64_t whole)
-{
-    struct commit_pacer *pacer = (struct commit_pacer *)base;
-    struct lmdb_store *store = pacer->store;
-    uint64_t due_ms;
-
-    pthread_mutex_lock(&store->lock);
-    while ((due_ms = schedule_step_ms(store, pacer->step_began_ms, part, whole)) > store__now_ms())
-        wait_until(store, due_ms);
-    pthread_mutex_unlock(&store->lock);
-    pacer->step_began_ms = store__now_ms();
-}
-
 static int commit(struct lmdb_store *store, const struct generation *generation)
 {
     struct env_state state = {.index = generation->index, .active = store->active};
-    struct commit_pacer pacer = {.base.step = pace, .store = store};
-    struct write write = {
-        .content = state.active, .generation = generation, .state = &state, .pacer = &pacer.base};
+    struct write write = {.content = state.active, .generation = generation, .state = &state};
     uint64_t seconds = 1 + (generation->written_ms - generation->born_ms) / 1000;
     int code;
 
@@ -251,6 +230,7 @@ static int generation_take(struct lmdb_store *store)
     store->committing = store->current;
     store->current = fresh;
     gate_open(store);
+    settle(store); /* A batch may wait for the new generation. */
     return 0;
 }
 

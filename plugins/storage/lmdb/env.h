@@ -121,8 +121,6 @@ void env_measure(struct env *env);
 void env_reserve(struct env *env, const char *path, uint64_t bytes);
 /* Doubles the reserve until it has so many bytes or its maximum; env_measure takes the space. */
 void env_grow_reserve(struct env *env, uint64_t bytes);
-/* Before a commit that writes about so many bytes: prepares the part of the file that it will add. */
-void env_extend(const struct env *env, uint64_t bytes);
 /* Whether so many bytes of values fit, as it was at the last measure, and leave what deletes need. */
 bool env_has_room_for(const struct env *env, uint64_t bytes);
 

@@ -56,7 +56,7 @@ static int mdb_open_once(struct env *env, const struct env_config *config, uint6
     if (code == 0)
         code = mdb_env_set_maxreaders(env->mdb, config->max_readers);
     if (code == 0)
-        code = mdb_env_set_maxdbs(env->mdb, ENV_TREES + 2); /* with `meta` and spill.c's */
+        code = mdb_env_set_maxdbs(env->mdb, ENV_TREES + 1); /* with `meta` */
     if (code == 0)
         code = mdb_env_open(env->mdb, config->path, MDB_NOTLS, 0600);
     if (code != 0) {

@@ -13,11 +13,8 @@
 
 struct change {
     union {
-        uint64_t digit;           /* scratch of changes_sort */
-        struct {                  /* what preflight_changes finds */
-            uint32_t dirty_bytes; /* of the pages that it adds to the transaction, roughly */
-            bool is_past_end;     /* Its key is greater than all in the tree. */
-        };
+        uint64_t digit;   /* scratch of changes_sort */
+        bool is_past_end; /* preflight_changes found its key greater than all in the tree. */
     };
     const struct entry *entry;
 };

@@ -8,12 +8,14 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "aside.h"
 #include "fault.h"
+#include "schedule.h"
 #include "write.h"
 
-enum { IN_ORDER_BYTES = 4 << 20, UNORDERED_BYTES = 16 << 20 };
+enum { IN_ORDER_BYTES = 4 << 20, UNORDERED_BYTES = 16 << 20, PIECE_KEYS = 4096 };
 
 struct lmdb_restore {
     struct dkv_restore base;
@@ -102,14 +104,27 @@ static bool is_due(const struct lmdb_store *store, const struct lmdb_restore *re
 {
     return restore->batch->bytes >= store->options.commit_bytes ||
            restore->batch->bytes >= store->env.disk_reserve_max / 4 ||
+           (restore->is_unordered && schedule_fills_commit(store, restore->batch->used)) ||
            restore->batch->bytes >= (restore->is_unordered ? UNORDERED_BYTES : IN_ORDER_BYTES);
+}
+
+static int write_piece(struct lmdb_store *store, struct lmdb_restore *restore,
+                       const struct dkv_mutation *puts, size_t count)
+{
+    int status = generation_stage(restore->batch, &restore->pool, store->hash_key,
+                                  restore->batch->count, puts, count);
+
+    if (status != DKV_OK)
+        return status;
+    generation_publish(restore->batch, restore->index);
+    return is_due(store, restore) ? flush(store, restore) : DKV_OK;
 }
 
 int lmdb_restore_write(struct dkv_restore *base, struct dkv_restore_write *write)
 {
     struct lmdb_restore *restore = (struct lmdb_restore *)base;
     struct lmdb_store *store = store_of(base->store);
-    int status;
+    int status = DKV_OK;
 
     for (size_t i = 0; i < write->count; i++) {
         if (write->puts[i].kind != DKV_PUT || write->puts[i].key.len == 0)
@@ -119,12 +134,10 @@ int lmdb_restore_write(struct dkv_restore *base, struct dkv_restore_write *write
         if (i > 0 && key_compare(write->puts[i - 1].key, write->puts[i].key) > 0)
             restore->is_unordered = true;
     }
-    status = generation_stage(restore->batch, &restore->pool, store->hash_key,
-                              restore->batch->count, write->puts, write->count);
-    if (status != DKV_OK)
-        return status;
-    generation_publish(restore->batch, restore->index);
-    return is_due(store, restore) ? flush(store, restore) : DKV_OK;
+    /* One chunk may have more keys than a commit should. */
+    for (size_t i = 0; i < write->count && status == DKV_OK; i += PIECE_KEYS)
+        status = write_piece(store, restore, write->puts + i, MIN(PIECE_KEYS, write->count - i));
+    return status;
 }
 
 static int state_turn(struct lmdb_store *store, const struct lmdb_restore *restore)
@@ -138,7 +151,6 @@ static void pause_committer(struct lmdb_store *store)
 {
     pthread_mutex_lock(&store->lock);
     store->paused = true;
-    pthread_cond_signal(&store->wake);
     while (store->busy)
         pthread_cond_wait(&store->settled, &store->lock);
     pthread_mutex_unlock(&store->lock);

@@ -16,7 +16,6 @@
 #define DISK_SHARE    16                  /* of a small disk no more than this part is taken */
 #define DISK_LEFT     ((uint64_t)1 << 20) /* for the names of files: the log has to begin new ones */
 #define FIRST_RESERVE ((uint64_t)8 << 20) /* of an empty store */
-#define READ_AHEAD    (128 << 10)         /* Linux may read no more for one call. */
 #define KEPT_SHARE    4                   /* and of that, this part is not for values alone */
 
 /* What is taken of the disk behind the end of what is in use. */
@@ -127,23 +126,6 @@ void env_measure(struct env *env)
     atomic_store(&env->full, used >= env->limit + atomic_load(&env->free_bytes));
     atomic_store(&env->disk_full, disk < env->disk_reserve);
     atomic_store(&env->room, disk < map ? disk : map);
-}
-
-/* The page cache keeps a long write in one large folio, and later commits replace single pages of it. Each of
- * those would make all of it dirty, and the kernel would walk all its blocks. Reading ahead makes small folios. */
-void env_extend(const struct env *env, uint64_t bytes)
-{
-    uint64_t from = atomic_load(&env->file_bytes), unused = atomic_load(&env->free_bytes);
-    mdb_filehandle_t fd;
-
-    bytes = bytes > unused ? bytes - unused : 0;
-    /* The estimate may be high, so it takes nothing of the disk beyond the reserve. */
-    if (bytes < READ_AHEAD || mdb_env_get_fd(env->mdb, &fd) != 0 ||
-        bytes + env->disk_reserve / KEPT_SHARE > taken_bytes(fd, from) ||
-        fallocate(fd, 0, (off_t)from, (off_t)bytes) != 0)
-        return;
-    for (uint64_t at = 0; at < bytes; at += READ_AHEAD)
-        (void)posix_fadvise(fd, (off_t)(from + at), READ_AHEAD, POSIX_FADV_WILLNEED);
 }
 
 bool env_has_room_for(const struct env *env, uint64_t bytes)

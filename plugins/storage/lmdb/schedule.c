@@ -12,7 +12,40 @@ enum {
     TOMBSTONES_PER_KEY = 16 /* Scans pass about so many in the time that a key takes to commit. */
 };
 
-enum { SPREAD_SHARE = 2, SPREAD_MS_MAX = 10000, QUIET_MS = 100 };
+enum {
+    COPIED_BYTES_MIN = 16 << 20,
+    COPIED_BYTES_MAX = 256 << 20, /* From twice as much on, a commit of LMDB 0.9.24 leaks memory. */
+    LATE_SHARE = 8,               /* Writes go on until the committer has woken up. */
+    RETRY_BYTES = 64 << 20        /* A commit without space also has to take deletes. */
+};
+
+/* Each key may copy a page, which LMDB keeps on the heap. */
+static uint64_t copied_bytes(const struct lmdb_store *store, size_t keys)
+{
+    return MIN((uint64_t)keys * store->env.page_size, env_used_bytes(&store->env));
+}
+
+static uint64_t copied_bytes_max(const struct lmdb_store *store)
+{
+    return MAX(COPIED_BYTES_MIN, MIN(2 * store->options.overlay_max, COPIED_BYTES_MAX));
+}
+
+bool schedule_fills_commit(const struct lmdb_store *store, size_t keys)
+{
+    return copied_bytes(store, keys) >= copied_bytes_max(store);
+}
+
+bool schedule_admits(const struct lmdb_store *store, size_t count)
+{
+    uint64_t limit = copied_bytes_max(store) + copied_bytes_max(store) / LATE_SHARE;
+    size_t keys = store->current->used;
+
+    if (store->failure == DKV_ENOSPC && store->committing != NULL) {
+        keys += store->committing->used;
+        limit += RETRY_BYTES;
+    }
+    return keys == 0 || copied_bytes(store, keys + count) <= limit;
+}
 
 /* Splits and branch pages can triple the estimate of a commit, and one that does not fit holds up all
  * deletes.  So a commit may take only a part of the room once little more than the reserve is left. */
@@ -24,16 +57,15 @@ static uint64_t page_bytes_max(const struct env *env)
     return MIN(reserve, MAX(room, reserve) / ROOM_SHARE);
 }
 
-/* Each key may copy a page. */
 static bool is_large(const struct lmdb_store *store, uint64_t tree_bytes)
 {
     const struct generation *current = store->current;
-    uint64_t copied_bytes = MIN((uint64_t)current->used * store->env.page_size, tree_bytes);
 
     return current->count >= (size_t)store->options.commit_ops ||
            current->bytes >= store->commit_limit ||
            current->bytes >= TREE_MULTIPLE * MAX(tree_bytes, TREE_BYTES_MIN) ||
-           current->live_bytes + copied_bytes >= page_bytes_max(&store->env);
+           schedule_fills_commit(store, current->used) ||
+           current->live_bytes + copied_bytes(store, current->used) >= page_bytes_max(&store->env);
 }
 
 /* Only a commit shows that the store has become full, or that deletes have made room. */
@@ -57,27 +89,4 @@ uint64_t schedule_due_ms(const struct lmdb_store *store)
         return current->born_ms + MIN(interval_ms, SOON_MS);
     /* Once the writes have stopped, waiting only holds memory and keeps the sizes out of date. */
     return MIN(current->born_ms + interval_ms, current->written_ms + pause_ms);
-}
-
-/* A rewrite runs on the committer's thread, unless its finished copy waits for a view to close. */
-static bool holds_up_rewrite(const struct lmdb_store *store)
-{
-    return store->rewrite.is_running &&
-           (store->rewrite.phase != REWRITE_INSTALL || store->snapshots == NULL);
-}
-
-/* A disk with a limit on its throughput takes steps quickly at first, and then stalls the log too.
- * Without new writes nobody would notice that, so the commit then ends at once. */
-uint64_t schedule_step_ms(const struct lmdb_store *store, uint64_t began_ms, uint64_t part,
-                          uint64_t whole)
-{
-    const struct generation *committing = store->committing, *current = store->current;
-    uint64_t spread_ms =
-        MIN((committing->written_ms - committing->born_ms) / SPREAD_SHARE, SPREAD_MS_MAX);
-
-    if (current->count == 0 || current->bytes >= store->commit_limit / 4 * 3 || store->pressed ||
-        store->stop || store->paused || holds_up_rewrite(store) ||
-        may_be_full(store, env_used_bytes(&store->env)))
-        return 0;
-    return MIN(began_ms + spread_ms * part / whole, current->written_ms + QUIET_MS);
 }

@@ -6,8 +6,9 @@
 
 /* On the committer's clock; 0: at once. The generation must have a mutation. */
 uint64_t schedule_due_ms(const struct lmdb_store *store);
-/* When the commit under way may take its next step, after one that did this part of its work. */
-uint64_t schedule_step_ms(const struct lmdb_store *store, uint64_t began_ms, uint64_t part,
-                          uint64_t whole);
+/* Whether the next commit can take so many more mutations.  It always takes one batch. */
+bool schedule_admits(const struct lmdb_store *store, size_t count);
+/* Whether so many keys may copy all the pages that one commit should.  A restore needs no lock. */
+bool schedule_fills_commit(const struct lmdb_store *store, size_t keys);
 
 #endif

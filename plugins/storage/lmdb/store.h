@@ -93,7 +93,7 @@ struct lmdb_store {
 
     pthread_mutex_t lock;
     pthread_cond_t wake;    /* the committer has something to look at */
-    pthread_cond_t settled; /* a commit ended, well or not */
+    pthread_cond_t settled; /* a commit began or ended */
 
     /* Written with the gate closed. */
     struct generation *current;    /* never NULL */

@@ -8,7 +8,6 @@
 #include "format/guard.h"
 #include "format/preflight.h"
 #include "long_key.h"
-#include "spill.h"
 #include "value.h"
 
 /* What has to be released also after a fault, so it lives outside the guarded function. */
@@ -56,19 +55,12 @@ static int split_ahead(const struct env *env, MDB_cursor *cursor, MDB_val key, s
 {
     MDB_val padded = {env->page_size / 16, NULL};
     size_t len = key.mv_size + value_len;
+    int patch;
 
     if (len <= PAGE_BYTES / 16 || len > padded.mv_size)
         return 0;
-    return mdb_cursor_put(cursor, &key, &padded, MDB_RESERVE);
-}
-
-static uint64_t dirty_bytes(const struct change *changes, size_t count)
-{
-    uint64_t bytes = 0;
-
-    for (size_t i = 0; i < count; i++)
-        bytes += changes[i].dirty_bytes;
-    return bytes;
+    (void)mdb_version(NULL, NULL, &patch);
+    return patch < 30 ? mdb_cursor_put(cursor, &key, &padded, MDB_RESERVE) : 0;
 }
 
 static int entry_write(const struct env *env, MDB_cursor *cursor, const struct entry *entry,
@@ -94,24 +86,15 @@ static int entry_write(const struct env *env, MDB_cursor *cursor, const struct e
 static int changes_write(const struct attempt *attempt, MDB_dbi dbi, const struct change *changes,
                          size_t count)
 {
-    const struct write *write = attempt->write;
-    uint64_t total_bytes = dirty_bytes(changes, count);
-    struct spill spill = {.txn = attempt->txn};
     MDB_cursor *cursor = NULL;
     int code = count > 0 ? mdb_cursor_open(attempt->txn, dbi, &cursor) : 0;
 
     for (size_t i = 0; i < count && code == 0; i++) {
-        uint64_t spilled_bytes = spill.spilled_bytes;
-
-        code = spill_before_change(&spill, changes[i].dirty_bytes);
-        if (code == 0 && write->pacer != NULL && spill.spilled_bytes > spilled_bytes)
-            write->pacer->step(write->pacer, spill.spilled_bytes - spilled_bytes, total_bytes);
-        if (code == 0)
-            code = entry_write(attempt->env, cursor, changes[i].entry,
-                               write->appends && changes[i].is_past_end);
+        code = entry_write(attempt->env, cursor, changes[i].entry,
+                           attempt->write->appends && changes[i].is_past_end);
         fault_point("written");
     }
-    return code == 0 ? spill_finish(&spill) : code;
+    return code;
 }
 
 static int long_rows_prepare(struct attempt *attempt, const struct view *view)
@@ -125,10 +108,8 @@ static int long_rows_prepare(struct attempt *attempt, const struct view *view)
         return code;
     if (!changes_sort(rows->changes, rows->count))
         return ENOMEM;
-    return preflight_changes(view, ENV_LONG + content, rows->changes, rows->count,
-                             attempt->write->pacer)
-               ? 0
-               : MDB_CORRUPTED;
+    return preflight_changes(view, ENV_LONG + content, rows->changes, rows->count) ? 0
+                                                                                   : MDB_CORRUPTED;
 }
 
 static int content_change(struct attempt *attempt, const struct view *view)
@@ -140,11 +121,8 @@ static int content_change(struct attempt *attempt, const struct view *view)
 
     if (code != 0)
         return code;
-    if (!preflight_changes(view, content, attempt->changes, attempt->count, attempt->write->pacer))
+    if (!preflight_changes(view, content, attempt->changes, attempt->count))
         return MDB_CORRUPTED;
-    if (attempt->write->state != NULL)
-        env_extend(attempt->env, dirty_bytes(attempt->changes, attempt->count) +
-                                     dirty_bytes(rows->changes, rows->count));
     errno = 0;
     code = changes_write(attempt, dbi, attempt->changes, attempt->count);
     if (code != 0 || rows->count == 0)
@@ -186,7 +164,6 @@ static int transact(struct attempt *attempt)
         return env_written(code);
     /* Readers see the commit before it is audited, and its pages may lie anywhere in the map. */
     atomic_store(&env->pages, env->map_bytes / env->page_size);
-    spill_forget(attempt->txn);
     code = env_commit(env, attempt->txn, write->state);
     attempt->txn = NULL;
     return code;
@@ -213,10 +190,8 @@ static int write_locked(struct attempt *attempt)
         return code;
     code = transact_guarded(attempt);
     /* This touches the heap only, and releases LMDB's writer lock. */
-    if (attempt->txn != NULL) {
-        spill_forget(attempt->txn);
+    if (attempt->txn != NULL)
         mdb_txn_abort(attempt->txn);
-    }
     if (code != 0) {
         /* A failed write of the meta page leaves it changed, which is no damage. */
         env->is_audited = false;

@@ -6,11 +6,6 @@
 #include "env.h"
 #include "order.h"
 
-struct pacer {
-    /* Called after each step of a large write that has used the disk.  It may sleep. */
-    void (*step)(struct pacer *pacer, uint64_t part, uint64_t whole);
-};
-
 struct write {
     unsigned content;
     bool clears;  /* removes every row of the content */
@@ -18,7 +13,6 @@ struct write {
     const struct generation *generation; /* its newest value of each key is written; or NULL */
     const struct dkv_slice *last_key;    /* Greater keys are left out, unless it is NULL. */
     const struct env_state *state;       /* NULL leaves the state record as it is */
-    struct pacer *pacer;                 /* may be NULL */
 };
 
 /* Returns an LMDB code.  With 0 the write is durable. */

@@ -5,12 +5,8 @@
 #include "cursor.h"
 #include "page.h"
 #include "readahead.h"
-#include "storage/lmdb/value.h"
 
-enum {
-    WINDOW_CHANGES = 16,
-    READ_SHARE = 3 /* Reading a commit's pages may take a third as long as writing them. */
-};
+enum { WINDOW_CHANGES = 16 };
 
 /* What the changes so far may take from one page of the path. */
 struct loss {
@@ -24,11 +20,7 @@ struct preflight {
     struct loss losses[TREE_DEPTH_MAX];
     const uint8_t *gap_page; /* with gap_index: the gap that was verified last */
     uint32_t gap_index;
-    bool is_past_end;           /* That gap has no row after it. */
-    uint64_t leaf;              /* of the last change */
-    struct change *leaf_change; /* the first one in that leaf */
-    uint32_t leaf_deletes;
-    struct pacer *pacer;
+    bool is_past_end; /* That gap has no row after it. */
     long read_blocks; /* by this thread, before the last window */
 };
 
@@ -114,34 +106,6 @@ static bool miss_verify(struct preflight *preflight, struct dkv_slice key)
     return true;
 }
 
-/* A large value gets new pages, and new rows split leaves, which end up two thirds full. */
-static uint32_t added_bytes(const struct entry *entry, bool is_found, uint32_t page_size)
-{
-    uint32_t stored = VALUE_HEADER + (uint32_t)entry->value_len;
-    uint32_t row = NODE_HEADER + entry->key_len + stored;
-
-    if (entry->kind == DKV_DELETE)
-        return 0;
-    if (row > (page_size - PAGE_HEADER) / 2)
-        return (PAGE_HEADER + stored + page_size - 1) / page_size * page_size;
-    return is_found ? 0 : row + row / 2;
-}
-
-/* The first change in a leaf pays for its copy, unless deletes empty it. */
-static void count_leaf(struct preflight *preflight, struct change *change, bool is_found)
-{
-    const struct page *leaf = &cursor_leaf(&preflight->cursor)->page;
-
-    if (preflight->leaf_change == NULL || leaf->number != preflight->leaf) {
-        preflight->leaf = leaf->number;
-        preflight->leaf_change = change;
-        preflight->leaf_deletes = 0;
-        change->dirty_bytes += leaf->size;
-    }
-    if (is_found && change->entry->kind == DKV_DELETE && ++preflight->leaf_deletes == leaf->count)
-        preflight->leaf_change->dirty_bytes -= leaf->size;
-}
-
 /* Pages may have left the cache since their keys were applied.  If the last window of changes had to
  * read the disk, this one requests its leaves together, and then its values. */
 static bool read_window_ahead(struct preflight *preflight, const struct change *changes,
@@ -157,8 +121,6 @@ static bool read_window_ahead(struct preflight *preflight, const struct change *
         return true;
     is_cold = from > 0 && usage.ru_inblock != preflight->read_blocks;
     preflight->read_blocks = usage.ru_inblock;
-    if (is_cold && preflight->pacer != NULL)
-        preflight->pacer->step(preflight->pacer, WINDOW_CHANGES, READ_SHARE * count);
     for (unsigned depth = levels - 2; is_cold && depth < levels; depth++) {
         for (size_t i = from; i < count && i < from + WINDOW_CHANGES; i++) {
             if (!cursor_announce(&ahead, entry_key(changes[i].entry), depth))
@@ -168,36 +130,31 @@ static bool read_window_ahead(struct preflight *preflight, const struct change *
     return true;
 }
 
-static bool change_verify(struct preflight *preflight, const struct entry *entry, bool is_first,
-                          bool *is_found_out)
+static bool change_verify(struct preflight *preflight, const struct entry *entry, bool is_first)
 {
     struct cursor *cursor = &preflight->cursor;
     struct dkv_slice key = entry_key(entry);
+    bool is_found;
 
-    return (is_first ? cursor_seek(cursor, key, is_found_out)
-                     : cursor_seek_forward(cursor, key, is_found_out)) &&
+    return (is_first ? cursor_seek(cursor, key, &is_found)
+                     : cursor_seek_forward(cursor, key, &is_found)) &&
            cursor_verify(cursor) &&
-           (*is_found_out ? hit_verify(preflight, entry) : miss_verify(preflight, key));
+           (is_found ? hit_verify(preflight, entry) : miss_verify(preflight, key));
 }
 
 bool preflight_changes(const struct view *view, unsigned content, struct change *changes,
-                       size_t count, struct pacer *pacer)
+                       size_t count)
 {
     bool is_empty = view->content[content].depth == 0;
-    struct preflight preflight = {.is_past_end = is_empty, .pacer = pacer};
+    struct preflight preflight = {.is_past_end = is_empty};
 
     cursor_init(&preflight.cursor, view, content);
     for (size_t i = 0; i < count; i++) {
-        bool is_found = false;
-
         if (i % WINDOW_CHANGES == 0 && !read_window_ahead(&preflight, changes, i, count))
             return false;
-        if (!is_empty && !change_verify(&preflight, changes[i].entry, i == 0, &is_found))
+        if (!is_empty && !change_verify(&preflight, changes[i].entry, i == 0))
             return false;
-        changes[i].dirty_bytes = added_bytes(changes[i].entry, is_found, view->map.page_size);
         changes[i].is_past_end = preflight.is_past_end;
-        if (!is_empty)
-            count_leaf(&preflight, &changes[i], is_found);
     }
     return true;
 }

@@ -8,12 +8,12 @@
 #ifndef LMDB_PREFLIGHT_H
 #define LMDB_PREFLIGHT_H
 
-#include "storage/lmdb/write.h"
+#include "storage/lmdb/order.h"
 #include "view.h"
 
-/* The changes are sorted.  It also sets their `dirty_bytes` and `is_past_end`. */
+/* The changes are sorted.  It also sets their `is_past_end`. */
 bool preflight_changes(const struct view *view, unsigned content, struct change *changes,
-                       size_t count, struct pacer *pacer);
+                       size_t count);
 bool preflight_clear(const struct view *view, unsigned content);
 
 #endif

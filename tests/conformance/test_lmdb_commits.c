@@ -1,7 +1,6 @@
-/* Transactions of the lmdb plugin that are large enough to be written in steps. */
+/* Large commits of the lmdb plugin, and their limit. */
 #include "lmdb_fixture.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <malloc.h>
 #include <signal.h>
@@ -17,16 +16,6 @@ enum { KEYS = 4000, KEY_BYTES = 600, VALUE_MAX = 6000, MIB = 1 << 20 };
 
 static char keys[KEYS][KEY_BYTES], bytes[2 * VALUE_MAX];
 static struct dkv_mutation newest[KEYS], batch[KEYS];
-static atomic_int steps, step_error;
-
-/* This takes the place of the C library's function. */
-int sync_file_range(int fd, off64_t offset, off64_t count, unsigned flags)
-{
-    (void)fd, (void)offset, (void)count, (void)flags;
-    steps++;
-    errno = atomic_exchange(&step_error, 0);
-    return errno == 0 ? 0 : -1;
-}
 
 static struct fixture *open_store(void **state)
 {
@@ -89,14 +78,12 @@ static void assert_reopens_with_newest(struct fixture *f)
     }
 }
 
-static void test_puts_and_deletes_are_written_in_steps(void **state)
+static void test_puts_and_deletes_survive_a_restart(void **state)
 {
     struct fixture *f = open_store(state);
 
     for (unsigned round = 1; round <= 10; round++) {
-        steps = 0;
         commit_rounds(f, round, round);
-        assert_in_range(steps, 8, 50);
         assert_reopens_with_newest(f);
     }
 }
@@ -126,18 +113,51 @@ static size_t heap_bytes(void)
 #endif
 }
 
-static void test_commits_leave_little_on_the_heap(void **state)
+enum { TREE_KEYS = 24000, TREE_BATCH = 500, SCATTERED = 7919 };
+
+/* Gives a batch of a tree with two rows in each leaf. */
+static const struct dkv_mutation *tree_batch(unsigned first, unsigned stride, size_t len)
 {
-    struct fixture *f = open_store(state);
+    for (unsigned i = 0; i < TREE_BATCH; i++) {
+        (void)snprintf(keys[i], KEY_BYTES, "%05u", (first + i) * stride % TREE_KEYS);
+        batch[i] =
+            (struct dkv_mutation){.kind = DKV_PUT, .key = {keys[i], 5}, .value = {bytes, len}};
+    }
+    return batch;
+}
+
+static void restore_tree(struct dkv_restore *restore, unsigned stride, size_t len)
+{
+    for (unsigned i = 0; i < TREE_KEYS; i += TREE_BATCH) {
+        struct dkv_restore_write write = {.puts = tree_batch(i, stride, len), .count = TREE_BATCH};
+
+        assert_int_equal(lmdb_restore_write(restore, &write), DKV_OK);
+    }
+}
+
+/* The leaves have 47 MiB.  LMDB keeps the pages of its largest commit, so the heap shows that. */
+static void test_scattered_writes_take_a_bounded_heap(void **state)
+{
+    struct fixture *f = *state;
+    struct dkv_restore *restore;
     size_t before = heap_bytes();
 
     if (before == 0)
         skip();
-    commit_rounds(f, 1, 5);
-    assert_in_range(heap_bytes(), 0, before + (size_t)2 * MIB);
+    f->options.commit_bytes = f->options.overlay_max = (uint64_t)8 * MIB;
+    store_reopen(f);
+    assert_int_equal(lmdb_restore_open(f->store, 1, &restore), DKV_OK);
+    restore_tree(restore, 1, 1500);
+    restore_tree(restore, SCATTERED, 1);
+    assert_int_equal(lmdb_restore_commit(restore, NULL), DKV_OK);
+    assert_in_range(heap_bytes(), 0, before + (size_t)28 * MIB);
+    for (unsigned i = 0; i < TREE_KEYS; i += TREE_BATCH)
+        assert_int_equal(apply_many(f, 2 + i, tree_batch(i, SCATTERED, 2), TREE_BATCH), DKV_OK);
+    (void)sync_now(f);
+    assert_in_range(heap_bytes(), 0, before + (size_t)28 * MIB);
 }
 
-static void test_a_crash_between_steps_leaves_the_last_commit(void **state)
+static void test_a_crash_within_a_commit_leaves_the_last_commit(void **state)
 {
     struct fixture *f = open_store(state);
     int status;
@@ -147,7 +167,7 @@ static void test_a_crash_between_steps_leaves_the_last_commit(void **state)
     store_shut(f);
     child = fork();
     if (child == 0) {
-        (void)setenv("DKV_LMDB_CRASH_AT", "spilled:8", 1);
+        (void)setenv("DKV_LMDB_CRASH_AT", "written:2000", 1);
         store_reopen(f);
         commit_rounds(f, 4, 4);
         _exit(0);
@@ -156,20 +176,6 @@ static void test_a_crash_between_steps_leaves_the_last_commit(void **state)
     assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL);
     assert_reopens_with_newest(f);
     assert_int_equal(applied_now(f), 3);
-}
-
-static void test_a_failed_step_fails_the_commit_unless_the_call_is_missing(void **state)
-{
-    struct fixture *f = open_store(state);
-    uint64_t index;
-
-    step_error = ENOSYS;
-    commit_rounds(f, 1, 1);
-    step_error = EIO;
-    assert_int_equal(apply_round(f, 2), DKV_OK);
-    assert_int_equal(sync_status(f, &index), DKV_EIO);
-    store_reopen(f);
-    assert_int_equal(applied_now(f), 1);
 }
 
 static void restore_range(struct dkv_restore *restore, size_t from, size_t to)
@@ -198,31 +204,24 @@ static void test_a_restore_fills_its_pages(void **state)
     assert_reopens_with_newest(f);
 }
 
-static void test_steps_are_spread_only_while_writes_go_on_and_have_room(void **state)
+static void test_a_commit_admits_keys_by_the_pages_that_they_may_copy(void **state)
 {
-    static struct generation committing = {.born_ms = 21000, .written_ms = 31000}, current;
-    static struct lmdb_store store = {
-        .committing = &committing, .current = &current, .commit_limit = MIB, .env.limit = MIB};
+    static struct generation committing = {.used = 8000}, current;
+    static struct lmdb_store store = {.committing = &committing,
+                                      .current = &current,
+                                      .options.overlay_max = 16 << 20,
+                                      .env = {.page_size = PAGE_BYTES, .file_bytes = 1 << 30}};
 
     (void)state;
-    assert_int_equal(schedule_step_ms(&store, 31000, 1, 2), 0);
-    current.count = 1;
-    current.written_ms = 33490;
-    assert_int_equal(schedule_step_ms(&store, 31000, 1, 2), 33500);
-    assert_int_equal(schedule_step_ms(&store, 31000, 2, 2), 33590);
-    current.bytes = MIB - MIB / 4;
-    assert_int_equal(schedule_step_ms(&store, 31000, 1, 2), 0);
-    current.bytes = 0;
-    store.rewrite.is_running = true;
-    assert_int_equal(schedule_step_ms(&store, 31000, 1, 2), 0);
-    store.rewrite.phase = REWRITE_INSTALL;
-    assert_int_equal(schedule_step_ms(&store, 31000, 1, 2), 0);
-    /* The schedule asks only whether a view is open. */
-    store.snapshots = (void *)&current;
-    assert_int_equal(schedule_step_ms(&store, 31000, 1, 2), 33500);
-    store.rewrite.is_running = false;
-    store.stop = true;
-    assert_int_equal(schedule_step_ms(&store, 31000, 1, 2), 0);
+    assert_true(schedule_admits(&store, 100000));
+    current.used = 8000;
+    assert_true(schedule_admits(&store, 1000));
+    assert_false(schedule_admits(&store, 2000));
+    store.failure = DKV_ENOSPC;
+    assert_true(schedule_admits(&store, 9000));
+    assert_false(schedule_admits(&store, 10000));
+    store.env.file_bytes = 30 << 20;
+    assert_true(schedule_admits(&store, 100000));
 }
 
 #define T(name) cmocka_unit_test_setup_teardown(name, fixture_setup, fixture_teardown)
@@ -230,14 +229,13 @@ static void test_steps_are_spread_only_while_writes_go_on_and_have_room(void **s
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        T(test_puts_and_deletes_are_written_in_steps),
+        T(test_puts_and_deletes_survive_a_restart),
         T(test_a_commit_reads_evicted_pages_again),
-        T(test_commits_leave_little_on_the_heap),
-        T(test_a_crash_between_steps_leaves_the_last_commit),
-        T(test_a_failed_step_fails_the_commit_unless_the_call_is_missing),
+        T(test_scattered_writes_take_a_bounded_heap),
+        T(test_a_crash_within_a_commit_leaves_the_last_commit),
         T(test_a_restore_fills_its_pages),
-        cmocka_unit_test(test_steps_are_spread_only_while_writes_go_on_and_have_room),
+        cmocka_unit_test(test_a_commit_admits_keys_by_the_pages_that_they_may_copy),
     };
 
-    return cmocka_run_group_tests_name("lmdb/spill", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("lmdb/commits", tests, NULL, NULL);
 }
