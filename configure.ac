@@ -39,7 +39,11 @@ DKV_DEPENDENCY([CURL], [libcurl >= 7.68], [curl/curl.h], [curl_easy_init], [libc
 DKV_PLUGIN([storage], [memory])
 DKV_PLUGIN([storage], [trie])
 DKV_PLUGIN([storage], [cache])
-DKV_PLUGIN([storage], [lmdb], [DKV_LIBRARY([LMDB], [lmdb >= 0.9.17 lmdb < 0.9.90], [lmdb.h], [mdb_env_open])],
+DKV_PLUGIN([storage], [lmdb], [
+    DKV_LIBRARY([LMDB], [lmdb >= 0.9.17 lmdb < 0.9.90], [lmdb.h], [mdb_env_open])
+    AS_IF([test -n "$dkv_problem" && test "x$with_storage_lmdb" != xauto], [PKG_CHECK_EXISTS([lmdb >= 0.9.90],
+        [AC_MSG_ERROR([dkv needs LMDB 0.9, but found $($PKG_CONFIG --modversion lmdb), which has another file format.
+Install 0.9 and add its lmdb.pc to PKG_CONFIG_PATH, or use --without-storage-lmdb.])])])],
     [liblmdb-dev], [lmdb-devel])
 DKV_PLUGIN([storage], [redis],
     [DKV_LIBRARY([HIREDIS], [hiredis >= 0.14 libssl >= 3.0 libcrypto], [hiredis/hiredis.h], [redisReaderFeed])],

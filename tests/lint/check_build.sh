@@ -29,6 +29,11 @@ grep -q 'apt-get install libcrypt-dev libevent-dev liblmdb-dev libssl-dev libzst
     tail -n 12 "$scratch/build/out" >>"$findings"
 lint_result "configure names all libraries that do not link at once"
 
+printf 'Name: lmdb\nDescription: too new\nVersion: 1.0.1\n' >"$scratch/broken/lmdb.pc"
+(cd "$scratch/build" && "$srcdir/configure" --disable-dependency-tracking PKG_CONFIG_PATH="$scratch/broken" >out 2>&1) || true
+grep -q 'error: dkv needs LMDB 0.9, but found 1.0.1' "$scratch/build/out" || tail -n 12 "$scratch/build/out" >>"$findings"
+lint_result "configure says which LMDB it needs"
+
 (cd "$scratch/build" && "$srcdir/configure" --with-sanitizer=nonsense >out 2>&1 && echo "it is done" >>out)
 if grep -qx "it is done" "$scratch/build/out" || ! grep -q nonsense "$scratch/build/out"; then
     tail -n 3 "$scratch/build/out" >>"$findings"

@@ -222,6 +222,7 @@ int env_commit(struct env *env, MDB_txn *txn, const struct env_state *state)
         return code;
     }
     fault_point("commit");
+    atomic_fetch_add(&env->commits_begun, 1);
     errno = 0;
     code = env_written(mdb_txn_commit(txn));
     commit_times_observe(&env->commit_times, commit_times_now_us() - began_us);

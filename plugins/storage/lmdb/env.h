@@ -54,6 +54,7 @@ struct env {
     _Atomic uint64_t file_bytes; /* of pages that were ever in use, as after the last commit */
     _Atomic uint64_t free_bytes; /* of those, on the free list */
     struct commit_times commit_times;
+    _Atomic uint64_t commits_begun; /* see view_begin() */
 
     const uint8_t *base; /* of LMDB's map */
     uint64_t map_bytes;

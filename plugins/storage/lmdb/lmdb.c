@@ -1,4 +1,5 @@
 /* The plugin's face: options, opening and closing, the table of operations. */
+#include "format/audit.h"
 #include "format/guard.h"
 #include "store.h"
 #include "successor.h"
@@ -27,7 +28,7 @@ static int lmdb_check(const void *values, struct dkv_error *err)
 
     if (options->path == NULL || options->path[0] == '\0')
         return error_set(err, DKV_EINVAL, "path is not set");
-    return DKV_OK;
+    return audit_library(err);
 }
 
 static void lmdb_limits(const void *values, uint32_t *key_max_out, uint64_t *value_max_out)

@@ -160,10 +160,15 @@ static int entry_emit(const struct entry *entry, struct dkv_get *get)
     return DKV_OK;
 }
 
-static int begin_reading(struct lmdb_reader *reader)
+/* The node gives up a corrupted store.  So a read that finds corruption is repeated in a fresh view,
+ * which keeps nothing of the first, and only that result counts. */
+static int begin_reading(struct lmdb_reader *reader, bool confirms)
 {
     int code = view_begin(&reader->view, &store_of(reader->base.store)->env);
 
+    reader->view.is_quiet = !confirms;
+    if (confirms)
+        reader->view.txn_id = 0;
     atomic_store_explicit(&reader->is_reading, code == 0, memory_order_relaxed);
     return code;
 }
@@ -175,7 +180,7 @@ static void end_reading(struct lmdb_reader *reader)
 }
 
 /* The overlay's bytes are emitted under the reader's lock, LMDB's while its view is live. */
-int lmdb_get(struct dkv_reader *base, struct dkv_get *get)
+static int get_once(struct dkv_reader *base, struct dkv_get *get, bool confirms)
 {
     struct lmdb_reader *reader = (struct lmdb_reader *)base;
     struct lmdb_store *store = store_of(base->store);
@@ -194,7 +199,7 @@ int lmdb_get(struct dkv_reader *base, struct dkv_get *get)
     }
     fault_point("pairing");
     content = store->active;
-    code = begin_reading(reader);
+    code = begin_reading(reader, confirms);
     pthread_mutex_unlock(&reader->lock);
     if (code != 0)
         return lmdb_status(code);
@@ -203,21 +208,29 @@ int lmdb_get(struct dkv_reader *base, struct dkv_get *get)
     return status;
 }
 
-static int walk(struct merge *merge, struct dkv_scan *scan)
+int lmdb_get(struct dkv_reader *base, struct dkv_get *get)
 {
-    for (uint64_t emitted = 0; scan->limit == 0 || emitted < scan->limit; emitted++) {
+    int status = get_once(base, get, false);
+
+    return status == DKV_ECORRUPT ? get_once(base, get, true) : status;
+}
+
+static int walk(struct merge *merge, struct dkv_scan *scan, uint64_t *rows)
+{
+    for (; scan->limit == 0 || *rows < scan->limit; ++*rows) {
         struct dkv_slice key, value;
         int status = merge_next(merge, &key, &value);
 
         if (status != DKV_OK)
             return status == DKV_ENOENT ? DKV_OK : status;
-        if (scan->read.emit(&scan->read, key, value) != 0)
+        if (scan->read.emit != NULL && scan->read.emit(&scan->read, key, value) != 0)
             break;
     }
     return DKV_OK;
 }
 
-static int scan_run(struct dkv_reader *base, struct dkv_scan *scan, enum merge_output output)
+static int scan_once(struct dkv_reader *base, struct dkv_scan *scan, enum merge_output output,
+                     bool confirms, uint64_t *rows)
 {
     struct lmdb_reader *reader = (struct lmdb_reader *)base;
     struct lmdb_store *store = store_of(base->store);
@@ -231,18 +244,45 @@ static int scan_run(struct dkv_reader *base, struct dkv_scan *scan, enum merge_o
     atomic_store_explicit(&store->current->is_scanned, true, memory_order_relaxed);
     fault_point("pairing");
     content = store->active;
-    code = begin_reading(reader);
+    code = begin_reading(reader, confirms);
     pthread_mutex_unlock(&reader->lock);
     status = lmdb_status(code);
     if (code == 0) {
         status = merge_start(&merge, &reader->view, content, scan->prefix, scan->after);
         if (status == DKV_OK)
-            status = walk(&merge, scan);
+            status = walk(&merge, scan, rows);
     }
     merge_end(&merge);
     if (code == 0)
         end_reading(reader);
     return status;
+}
+
+/* Rows that were emitted cannot be taken back, so a scan that has some is repeated without output. */
+static int scan_run(struct dkv_reader *base, struct dkv_scan *scan, enum merge_output output)
+{
+    uint64_t rows = 0;
+    int status = scan_once(base, scan, output, false, &rows);
+
+    if (status != DKV_ECORRUPT)
+        return status;
+    return rows == 0 ? scan_once(base, scan, output, true, &rows)
+                     : reader_confirm_corruption(base->store, scan->prefix, scan->after, rows);
+}
+
+int reader_confirm_corruption(struct dkv_store *base, struct dkv_slice prefix,
+                              struct dkv_slice after, uint64_t rows)
+{
+    enum { NEW_ROWS = 256 }; /* So many may have been inserted since. */
+    struct dkv_scan scan = {.prefix = prefix, .after = after, .limit = rows + NEW_ROWS};
+    struct dkv_reader *reader = NULL;
+    int status = lmdb_reader_open(base, NULL, &reader, NULL);
+
+    if (status != DKV_OK)
+        return status;
+    status = scan_once(reader, &scan, MERGE_VALUES, true, &(uint64_t){0});
+    lmdb_reader_close(reader);
+    return status == DKV_OK ? DKV_EUNAVAIL : status;
 }
 
 int lmdb_scan(struct dkv_reader *base, struct dkv_scan *scan)

@@ -21,6 +21,8 @@ struct lmdb_snapshot {
     struct merge merge;
     bool started;
     int status; /* what ended it early */
+    size_t last_key_len;
+    char last_key[ENV_KEY_MAX]; /* that was emitted */
 };
 
 static uint64_t host_now_ms(const struct lmdb_store *store)
@@ -39,6 +41,7 @@ int lmdb_snapshot_open(struct dkv_store *base, struct dkv_snapshot **snapshot_ou
     if (snapshot == NULL)
         return DKV_ENOMEM;
     snapshot->base.store = base;
+    snapshot->view.is_quiet = true;
     snapshot->read_ms = host_now_ms(store);
     snapshot->file_bytes = atomic_load(&store->env.file_bytes);
     (void)pthread_mutex_init(&snapshot->lock, NULL);
@@ -138,6 +141,8 @@ static int chunk_emit(struct lmdb_snapshot *snapshot, struct dkv_snapshot_read *
         }
         if (status != DKV_OK)
             return status;
+        snapshot->last_key_len = key.len;
+        memcpy(snapshot->last_key, key.data, key.len);
         bytes += key.len + value.len;
         if (read->read.emit(&read->read, key, value) != 0)
             return DKV_OK;
@@ -165,7 +170,10 @@ int lmdb_snapshot_read(struct dkv_snapshot *base, struct dkv_snapshot_read *read
     snapshot->status = status;
     snapshot->read_ms = host_now_ms(store_of(base->store));
     pthread_mutex_unlock(&snapshot->lock);
-    return status;
+    if (status == DKV_ECORRUPT)
+        status = reader_confirm_corruption(
+            base->store, all, (struct dkv_slice){snapshot->last_key, snapshot->last_key_len}, 0);
+    return status == DKV_EUNAVAIL ? DKV_ECANCELED : status;
 }
 
 void lmdb_snapshot_close(struct dkv_snapshot *base)

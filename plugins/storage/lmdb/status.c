@@ -19,12 +19,13 @@ int lmdb_status(int code)
         return DKV_ENOSPC;
     case MDB_CORRUPTED:
     case MDB_PAGE_NOTFOUND:
-    case MDB_INVALID:
     case MDB_INCOMPATIBLE:
     case MDB_CURSOR_FULL:
     case MDB_MAP_RESIZED: /* No other process writes, so the meta page is wrong. */
-    case MDB_VERSION_MISMATCH:
         return DKV_ECORRUPT;
+    case MDB_INVALID: /* The audit has accepted the file before LMDB sees it. */
+    case MDB_VERSION_MISMATCH:
+        return DKV_ENOTSUP;
     case MDB_READERS_FULL:
         return DKV_EUNAVAIL;
     case MDB_BAD_VALSIZE:

@@ -184,6 +184,8 @@ static int run(struct audit *audit, const uint8_t *base, uint64_t size, enum aud
     struct walk walk = {.audit = audit, .visit = visit_free_list};
     uint32_t page_size;
 
+    if (scope == AUDIT_BRANCHES && meta_is_of_other_version(base, size))
+        return MDB_VERSION_MISMATCH;
     audit->fault = "a meta page";
     /* The file has to hold the number of each page that it lacks.  This bounds the bitmaps. */
     if (!meta_read(base, size, &audit->meta) || meta->last_page > size / sizeof(uint64_t))
@@ -207,7 +209,7 @@ static int run(struct audit *audit, const uint8_t *base, uint64_t size, enum aud
     return scope == AUDIT_DIGEST || tail_is_free(audit) ? 0 : MDB_CORRUPTED;
 }
 
-/* Returns 0, ENOMEM or MDB_CORRUPTED, and needs audit_free() in each case. */
+/* Returns an LMDB code, and needs audit_free() in each case. */
 static int audit_run(const uint8_t *base, uint64_t size, enum audit_scope scope,
                      struct audit *audit_out)
 {
@@ -268,6 +270,19 @@ static int audit_mapped(int fd, struct audit *audit, uint64_t *anchor_out)
     return code;
 }
 
+int audit_library(struct dkv_error *err)
+{
+    int major, minor, patch;
+
+    (void)mdb_version(&major, &minor, &patch);
+    if (HAS_KNOWN_FORMAT(major, minor, patch))
+        return DKV_OK;
+    return error_set(
+        err, DKV_ENOTSUP,
+        "LMDB %d.%d.%d is loaded, but dkv needs LMDB 0.9 (0.9.17 to 0.9.89); no file was changed",
+        major, minor, patch);
+}
+
 int audit_file(const char *path, uint64_t *anchor_out, struct dkv_error *err)
 {
     struct audit audit = {.fault = "a meta page"};
@@ -282,6 +297,8 @@ int audit_file(const char *path, uint64_t *anchor_out, struct dkv_error *err)
     code = fd < 0 ? errno : audit_mapped(fd, &audit, anchor_out);
     if (fd >= 0)
         (void)close(fd);
+    if (code == MDB_VERSION_MISMATCH)
+        return error_set(err, DKV_ENOTSUP, "%s was not written by LMDB 0.9, which dkv needs", name);
     if (code == MDB_CORRUPTED)
         return error_set(err, DKV_ECORRUPT, "%s is corrupted in %s%s", name, audit.fault,
                          audit.meta.last_page >= audit.map.pages ? ", or was cut short" : "");

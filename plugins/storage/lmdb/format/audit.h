@@ -7,6 +7,9 @@
 
 #include "storage/lmdb/env.h"
 
+/* DKV_ENOTSUP: the loaded LMDB has another file format, so it must not touch any file. */
+int audit_library(struct dkv_error *err);
+
 /* Audits data.mdb in `path` before LMDB opens it.  `anchor_out` is the file offset of the first
  * record in the catalog, or 0 if the file is missing or has no databases yet. */
 int audit_file(const char *path, uint64_t *anchor_out, struct dkv_error *err);

@@ -4,7 +4,7 @@
 #include <lmdb.h>
 #include <unistd.h>
 
-_Static_assert(MDB_VERSION_MAJOR == 0 && MDB_VERSION_MINOR == 9 && MDB_VERSION_PATCH < 90,
+_Static_assert(HAS_KNOWN_FORMAT(MDB_VERSION_MAJOR, MDB_VERSION_MINOR, MDB_VERSION_PATCH),
                "page.h has the format of LMDB 0.9");
 _Static_assert(sizeof(size_t) == 8 && sizeof(struct tree) == 48 && sizeof(struct meta) == 136,
                "page.h has the format of 64-bit systems");
@@ -166,4 +166,17 @@ bool meta_read(const uint8_t *base, uint64_t size, struct meta *meta_out)
            tree_is_sound(&meta_out->free_list) && meta_out->catalog.flags == 0 &&
            tree_is_sound(&meta_out->catalog) && meta_out->catalog.depth <= 1 &&
            meta_out->last_page >= META_PAGES - 1 && meta_out->last_page < UINT64_MAX / page_size;
+}
+
+/* The page header of LMDB 1.0 is 8 bytes longer, and its pages may be twice as large. */
+bool meta_is_of_other_version(const uint8_t *base, uint64_t size)
+{
+    for (uint64_t page = SIZE_MIN; page / 2 <= SIZE_LIMIT && 2 * page <= size; page *= 2) {
+        for (const uint8_t *at = base + PAGE_HEADER; at <= base + PAGE_HEADER + 8; at += 8) {
+            if (load_u32(at) == META_MAGIC && load_u32(at + 4) != META_VERSION &&
+                load_u64(at) == load_u64(at + page))
+                return true;
+        }
+    }
+    return false;
 }

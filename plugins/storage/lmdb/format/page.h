@@ -11,6 +11,10 @@
 #include "dkv/storage.h"
 #include "format.h"
 
+/* Versions from 0.9.90 on are previews of 1.0. */
+#define HAS_KNOWN_FORMAT(major, minor, patch)                                                      \
+    ((major) == 0 && (minor) == 9 && (patch) >= 17 && (patch) < 90)
+
 enum { PAGE_HEADER = 16, NODE_HEADER = 8, META_PAGES = 2 };
 enum { NODE_OVERFLOW = 1, NODE_TREE = 2 };
 
@@ -100,5 +104,7 @@ void meta_format(uint32_t page_size, uint8_t *pages_out);
 
 /* The newer of the two meta pages.  `size` bytes at `base` are readable. */
 bool meta_read(const uint8_t *base, uint64_t size, struct meta *meta_out);
+/* Whether both meta pages name another version of the format, which no flipped bit can cause. */
+bool meta_is_of_other_version(const uint8_t *base, uint64_t size);
 
 #endif

@@ -14,6 +14,20 @@ static int txn_begin(const struct env *env, MDB_txn **txn_out)
     return mdb_txn_begin(env->mdb, NULL, MDB_RDONLY, txn_out);
 }
 
+/* LMDB notes a reader's transaction number, and then copies its meta page, which the second commit
+ * from there overwrites.  mdb_env_info() would show that commit only once its page is complete. */
+static int txn_start(struct view *view)
+{
+    for (;;) {
+        uint64_t commits = atomic_load(&view->env->commits_begun);
+        int code = view->txn != NULL ? mdb_txn_renew(view->txn) : txn_begin(view->env, &view->txn);
+
+        if (code != 0 || commits == atomic_load(&view->env->commits_begun))
+            return code;
+        mdb_txn_reset(view->txn);
+    }
+}
+
 int view_begin(struct view *view, const struct env *env)
 {
     struct guard guard;
@@ -26,7 +40,7 @@ int view_begin(struct view *view, const struct env *env)
         view_reset(view);
         return MDB_CORRUPTED;
     }
-    code = view->txn != NULL ? mdb_txn_renew(view->txn) : txn_begin(env, &view->txn);
+    code = txn_start(view);
     guard_leave(&guard);
     return code;
 }
@@ -46,8 +60,10 @@ void view_end(struct view *view)
 
 bool view_damaged(const struct view *view, uint64_t number, const char *what)
 {
-    host_log(view->env->host, LOG_LEVEL_ERROR, "lmdb: %s/data.mdb is corrupted at page %llu: %s",
-             view->env->path, (unsigned long long)number, what);
+    if (!view->is_quiet)
+        host_log(view->env->host, LOG_LEVEL_ERROR,
+                 "lmdb: %s/data.mdb is corrupted at page %llu: %s", view->env->path,
+                 (unsigned long long)number, what);
     return false;
 }
 

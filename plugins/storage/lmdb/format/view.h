@@ -11,6 +11,7 @@ struct view {
     const struct env *env;
     MDB_txn *txn;
     bool is_writer;  /* holds env->write_lock, so env->free_bits are exact */
+    bool is_quiet;   /* Corruption is not logged, because a fresh view has to confirm it. */
     uint64_t txn_id; /* for which the rest was loaded; 0: none */
     struct map map;
     struct tree content[ENV_TREES];
