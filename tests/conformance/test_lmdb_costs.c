@@ -213,7 +213,6 @@ static void test_only_the_newest_entry_of_a_key_is_live(void **state)
     assert_int_equal(generation->live_bytes, generation_cost(all + 1, 2));
     publish(generation, all + 3, 1);
     assert_int_equal(generation->live_bytes, generation_cost(all + 2, 1));
-    assert_int_equal(generation->live_puts, 1);
     assert_int_equal(generation->bytes, generation_cost(all, 4));
     generation_unref(generation);
 }

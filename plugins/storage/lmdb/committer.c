@@ -28,7 +28,6 @@
 #define RELEASE_BYTES   (4u << 20)
 #define TRIM_MS         2000
 #define RESERVE_SECONDS 16 /* of writes that the reserve holds, up to its maximum */
-#define PAGE            4096u
 
 uint64_t store__now_ms(void)
 {
@@ -40,7 +39,7 @@ uint64_t store__now_ms(void)
 
 static uint64_t value_bytes(const struct entry *entry)
 {
-    return (entry->value_len + VALUE_HEADER + PAGE - 1) / PAGE * PAGE;
+    return (entry->value_len + VALUE_HEADER + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES;
 }
 
 /* Values alone may not take what deletes need.  With deletes among them they make room themselves. */
@@ -48,14 +47,15 @@ static bool leaves_room(const struct lmdb_store *store, const struct generation 
 {
     uint64_t bytes = 0;
 
-    if (env_has_room_for(&store->env, (uint64_t)generation->used * PAGE + 2 * generation->bytes))
+    if (env_has_room_for(&store->env,
+                         (uint64_t)generation->used * PAGE_BYTES + 2 * generation->bytes))
         return true;
     for (size_t i = 0; i < generation->capacity; i++) {
         const struct entry *entry = generation->slots[i].entry;
 
         if (entry != NULL && entry->kind == DKV_DELETE)
             return true;
-        bytes += entry != NULL && entry->value_len > PAGE / 2 ? value_bytes(entry) : 0;
+        bytes += entry != NULL && entry->value_len > PAGE_BYTES / 2 ? value_bytes(entry) : 0;
         bytes += entry != NULL && entry->key_len > NODE_KEY_MAX ? entry->key_len : 0;
     }
     return env_has_room_for(&store->env, bytes);
@@ -65,8 +65,9 @@ static bool leaves_room(const struct lmdb_store *store, const struct generation 
  * a large commit from growing the file, and any from running out of space. */
 static int pages_release(struct lmdb_store *store, const struct generation *generation)
 {
-    bool is_large = generation->live_bytes + (uint64_t)generation->used * PAGE >= RELEASE_BYTES &&
-                    atomic_load(&store->env.free_bytes) >= RELEASE_BYTES;
+    bool is_large =
+        generation->live_bytes + (uint64_t)generation->used * PAGE_BYTES >= RELEASE_BYTES &&
+        atomic_load(&store->env.free_bytes) >= RELEASE_BYTES;
     struct env_state state = {.index = store->committed, .active = store->active};
     int code;
 
@@ -111,9 +112,8 @@ static int commit(struct lmdb_store *store, const struct generation *generation)
     struct env_state state = {.index = generation->index, .active = store->active};
     struct write write = {.content = state.active, .generation = generation, .state = &state};
     uint64_t seconds = 1 + (generation->written_ms - generation->born_ms) / 1000;
-    int code;
+    int code = pages_release(store, generation);
 
-    code = pages_release(store, generation);
     if (code == 0 && !leaves_room(store, generation))
         code = ENOSPC;
     if (code != 0)

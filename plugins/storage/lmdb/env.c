@@ -367,12 +367,10 @@ int env_open(struct env *env, const struct env_config *config, struct env_state 
                         .path = config->path,
                         .write_lock = PTHREAD_MUTEX_INITIALIZER};
     status = directory_make(config->path, err);
-    if (status != DKV_OK)
-        return status;
-    status = directory_lock(config->path, &env->lock_fd, err);
-    if (status != DKV_OK)
-        return status;
-    status = config->is_anew ? aside_put(config->path, config->host, err) : DKV_OK;
+    if (status == DKV_OK)
+        status = directory_lock(config->path, &env->lock_fd, err);
+    if (status == DKV_OK && config->is_anew)
+        status = aside_put(config->path, config->host, err);
     if (status != DKV_OK) {
         env_close(env);
         return status;

@@ -14,10 +14,8 @@
 
 #ifdef DKV_SANITIZED
 #define MAP_SIZE_DEFAULT "16G" /* a sanitizer wants most of the address space for itself */
-#elif UINTPTR_MAX > 0xffffffffu
-#define MAP_SIZE_DEFAULT "1024G"
 #else
-#define MAP_SIZE_DEFAULT "1G"
+#define MAP_SIZE_DEFAULT "1024G"
 #endif
 
 static const char *const sync_choices[] = {"group", "always", NULL};

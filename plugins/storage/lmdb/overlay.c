@@ -184,13 +184,10 @@ static void slot_turn(struct generation *generation, const struct entry *entry)
     } else if (slot->entry->sequence > entry->sequence) {
         return;
     } else if (slot->entry->kind == DKV_PUT) {
-        generation->live_puts--;
         generation->live_bytes -= entry_cost(slot->entry);
     }
-    if (entry->kind == DKV_PUT) {
-        generation->live_puts++;
+    if (entry->kind == DKV_PUT)
         generation->live_bytes += entry_cost(entry);
-    }
     slot->hash = entry->hash;
     slot->entry = entry;
     if (generation->grown != NULL && (size_t)(slot - generation->slots) < generation->migrated)

@@ -49,8 +49,7 @@ struct generation {
     size_t used;       /* distinct keys */
     size_t count;      /* published mutations */
     size_t bytes;      /* of memory, roughly */
-    size_t live_puts;  /* keys whose newest entry has a value, which a commit writes */
-    size_t live_bytes; /* of their entries */
+    size_t live_bytes; /* of the newest puts, which a commit writes */
     const struct entry *newest;
     const struct entry *staged;           /* what generation_publish() will make visible */
     const struct run *runs, *staged_runs; /* order.h; they go with `newest` and `staged` */

@@ -142,16 +142,6 @@ static int row_find(struct lmdb_reader *reader, unsigned content, struct dkv_sli
     return status;
 }
 
-static int row_get(struct lmdb_reader *reader, unsigned content, struct dkv_get *get)
-{
-    struct dkv_slice value;
-    int status = row_find(reader, content, get->key, &value);
-
-    if (status == DKV_OK)
-        (void)get->read.emit(&get->read, get->key, value);
-    return status;
-}
-
 static int entry_emit(const struct entry *entry, struct dkv_get *get)
 {
     if (entry->kind == DKV_DELETE)
@@ -185,6 +175,7 @@ static int get_once(struct dkv_reader *base, struct dkv_get *get, bool confirms)
     struct lmdb_reader *reader = (struct lmdb_reader *)base;
     struct lmdb_store *store = store_of(base->store);
     const struct entry *entry;
+    struct dkv_slice value;
     unsigned content;
     int code, status;
 
@@ -203,7 +194,9 @@ static int get_once(struct dkv_reader *base, struct dkv_get *get, bool confirms)
     pthread_mutex_unlock(&reader->lock);
     if (code != 0)
         return lmdb_status(code);
-    status = row_get(reader, content, get);
+    status = row_find(reader, content, get->key, &value);
+    if (status == DKV_OK)
+        (void)get->read.emit(&get->read, get->key, value);
     end_reading(reader);
     return status;
 }

@@ -108,18 +108,6 @@ static bool is_due(const struct lmdb_store *store, const struct lmdb_restore *re
            restore->batch->bytes >= (restore->is_unordered ? UNORDERED_BYTES : IN_ORDER_BYTES);
 }
 
-static int write_piece(struct lmdb_store *store, struct lmdb_restore *restore,
-                       const struct dkv_mutation *puts, size_t count)
-{
-    int status = generation_stage(restore->batch, &restore->pool, store->hash_key,
-                                  restore->batch->count, puts, count);
-
-    if (status != DKV_OK)
-        return status;
-    generation_publish(restore->batch, restore->index);
-    return is_due(store, restore) ? flush(store, restore) : DKV_OK;
-}
-
 int lmdb_restore_write(struct dkv_restore *base, struct dkv_restore_write *write)
 {
     struct lmdb_restore *restore = (struct lmdb_restore *)base;
@@ -135,8 +123,15 @@ int lmdb_restore_write(struct dkv_restore *base, struct dkv_restore_write *write
             restore->is_unordered = true;
     }
     /* One chunk may have more keys than a commit should. */
-    for (size_t i = 0; i < write->count && status == DKV_OK; i += PIECE_KEYS)
-        status = write_piece(store, restore, write->puts + i, MIN(PIECE_KEYS, write->count - i));
+    for (size_t i = 0; i < write->count && status == DKV_OK; i += PIECE_KEYS) {
+        status =
+            generation_stage(restore->batch, &restore->pool, store->hash_key, restore->batch->count,
+                             write->puts + i, MIN(PIECE_KEYS, write->count - i));
+        if (status != DKV_OK)
+            return status;
+        generation_publish(restore->batch, restore->index);
+        status = is_due(store, restore) ? flush(store, restore) : DKV_OK;
+    }
     return status;
 }
 

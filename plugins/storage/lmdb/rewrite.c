@@ -19,18 +19,14 @@ enum {
     PAUSE_NS = 2000 * 1000,     /* between steps, which leaves the disk to the log */
 };
 
-/* --- how much can be won --- */
-
 /* Scattered deletes free no page, but leave many half empty. */
 static uint64_t estimate_new_bytes(struct lmdb_store *store)
 {
-    struct view view = {0};
+    struct totals totals = {0};
     uint64_t used = env_used_bytes(&store->env);
-    uint64_t slack =
-        view_begin(&view, &store->env) == 0 ? view_slack_bytes(&view, store->active) : 0;
 
-    view_end(&view);
-    return slack < used ? used - slack : used;
+    (void)view_totals(&store->env, store->active, &totals);
+    return totals.slack_bytes < used ? used - totals.slack_bytes : used;
 }
 
 /* --- the committer's steps, without the lock; DKV_PENDING: there are more --- */

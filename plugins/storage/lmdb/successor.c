@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include "fault.h"
-#include "format/guard.h"
 #include "merge.h"
 #include "write.h"
 
@@ -152,40 +151,18 @@ int successor_follow(struct successor *successor, const struct lmdb_store *store
 
 /* --- the exchange --- */
 
-static bool load_guarded(struct view *view)
-{
-    struct guard guard;
-    bool is_loaded;
-
-    if (!GUARD_ENTERED(&guard))
-        return false;
-    is_loaded = view_load(view);
-    guard_leave(&guard);
-    return is_loaded;
-}
-
-/* The trie of long keys has no empty node, so the same keys give it the same number of rows. */
-static int count_rows(const struct env *env, unsigned content, uint64_t *rows_out)
-{
-    struct view view = {0};
-    int code = view_begin(&view, env);
-
-    if (code == 0 && !load_guarded(&view))
-        code = MDB_CORRUPTED;
-    *rows_out = view.content[content].entries + view.content[ENV_LONG + content].entries;
-    view_end(&view);
-    return code;
-}
-
-/* A corrupted page can hide rows without breaking any checksum. */
+/* A corrupted page can hide rows without breaking any checksum.  The trie of long keys has no empty
+ * node, so the same keys give it the same number of rows. */
 static int compare_rows(const struct successor *successor, const struct lmdb_store *store)
 {
-    uint64_t original = 0, copy = 0;
-    int code = count_rows(&store->env, store->active, &original);
+    struct totals original = {0}, copy = {0};
+    int code = view_totals(&store->env, store->active, &original);
 
-    if (code == 0)
-        code = count_rows(&successor->env, store->active, &copy);
-    return code == 0 && original != copy ? DKV_ECORRUPT : lmdb_status(code);
+    if (code != 0)
+        return lmdb_status(code);
+    if (view_totals(&successor->env, store->active, &copy) != 0)
+        return DKV_EIO;
+    return original.rows == copy.rows ? DKV_OK : DKV_ECORRUPT;
 }
 
 static int move_up(const struct lmdb_store *store, const char *name)

@@ -207,14 +207,12 @@ int env_write(struct env *env, const struct write *write)
     struct attempt attempt = {.env = env, .write = write};
     int code = write->generation != NULL ? changes_collect(&attempt, write->generation) : 0;
 
-    if (code != 0) {
-        free(attempt.changes);
-        return code;
+    if (code == 0) {
+        pthread_mutex_lock(&env->write_lock);
+        code = atomic_load(&env->is_damaged) ? MDB_CORRUPTED : write_locked(&attempt);
+        atomic_store(&env->is_damaged, lmdb_status(code) == DKV_ECORRUPT);
+        pthread_mutex_unlock(&env->write_lock);
     }
-    pthread_mutex_lock(&env->write_lock);
-    code = atomic_load(&env->is_damaged) ? MDB_CORRUPTED : write_locked(&attempt);
-    atomic_store(&env->is_damaged, lmdb_status(code) == DKV_ECORRUPT);
-    pthread_mutex_unlock(&env->write_lock);
     free(attempt.changes);
     free(attempt.long_rows.changes);
     chunks_free(attempt.long_rows.chunks);

@@ -186,7 +186,6 @@ static int run(struct audit *audit, const uint8_t *base, uint64_t size, enum aud
 
     if (scope == AUDIT_BRANCHES && meta_is_of_other_version(base, size))
         return MDB_VERSION_MISMATCH;
-    audit->fault = "a meta page";
     /* The file has to hold the number of each page that it lacks.  This bounds the bitmaps. */
     if (!meta_read(base, size, &audit->meta) || meta->last_page > size / sizeof(uint64_t))
         return MDB_CORRUPTED;
@@ -326,7 +325,7 @@ int audit_locate_map(struct env *env, MDB_txn *txn, uint64_t anchor)
     env->base = (const uint8_t *)record.mv_data - anchor;
     env->map_bytes = info.me_mapsize;
     env->page_size = stat.ms_psize;
-    env->free_bits = calloc(bitmap_words(env->map_bytes / env->page_size), sizeof(uint64_t));
+    env->free_bits = calloc(bitmap_words(env->map_bytes / env->page_size), sizeof(*env->free_bits));
     return env->free_bits != NULL ? 0 : ENOMEM;
 }
 

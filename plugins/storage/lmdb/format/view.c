@@ -173,23 +173,30 @@ static uint64_t sample_slack(const struct view *view, const struct tree *tree, u
     return unused < row_bytes ? 0 : unused - unused % row_bytes - row_bytes;
 }
 
-static uint64_t slack_of_tree(const struct view *view, const struct tree *tree)
+static int totals_read(struct view *view, unsigned content, struct totals *totals_out)
 {
+    const struct tree *tree = &view->content[content];
     uint64_t seed = 1, sum = 0;
 
+    if (!view_load(view))
+        return MDB_CORRUPTED;
     for (unsigned i = 0; i < SAMPLED_LEAVES && tree->depth > 0; i++)
         sum += sample_slack(view, tree, &seed);
-    return sum * tree->leaf_pages / SAMPLED_LEAVES;
+    totals_out->slack_bytes = sum * tree->leaf_pages / SAMPLED_LEAVES;
+    totals_out->rows = tree->entries + view->content[ENV_LONG + content].entries;
+    return 0;
 }
 
-uint64_t view_slack_bytes(struct view *view, unsigned content)
+int view_totals(const struct env *env, unsigned content, struct totals *totals_out)
 {
+    struct view view = {0};
     struct guard guard;
-    uint64_t bytes;
+    volatile int code = view_begin(&view, env);
 
-    if (!GUARD_ENTERED(&guard))
-        return 0;
-    bytes = view_load(view) ? slack_of_tree(view, &view->content[content]) : 0;
-    guard_leave(&guard);
-    return bytes;
+    if (code == 0) {
+        code = GUARD_ENTERED(&guard) ? totals_read(&view, content, totals_out) : MDB_CORRUPTED;
+        guard_leave(&guard);
+    }
+    view_end(&view);
+    return code;
 }

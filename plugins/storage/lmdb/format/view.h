@@ -36,8 +36,13 @@ static inline bool view_page_is_free(const struct view *view, uint64_t number)
     return (word >> number % 64 & 1) != 0 && (view->is_writer || view_free_list_has(view, number));
 }
 
-/* Estimates the bytes that fuller leaves would save.  It takes its own guard. */
-uint64_t view_slack_bytes(struct view *view, unsigned content);
+struct totals {
+    uint64_t rows;
+    uint64_t slack_bytes; /* that fuller leaves would save, by a sample */
+};
+
+/* Measures a content of the newest commit in a view of its own. */
+int view_totals(const struct env *env, unsigned content, struct totals *totals_out);
 
 /* Logs the damage, and returns false. */
 bool view_damaged(const struct view *view, uint64_t number, const char *what);
