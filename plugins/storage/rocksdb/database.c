@@ -199,20 +199,6 @@ static void tune(rocksdb_options_t *options, struct database *database)
     tune_tables(options, store);
 }
 
-/* RocksDB calls both an invalid argument: a database without its file CURRENT, and options that
- * this build of the library lacks. Only the first is damage. */
-static int open_status(char *text, struct dkv_error *err)
-{
-    bool is_refused = text != NULL && strstr(text, "Invalid argument") == text &&
-                      strstr(text, "(create_if_missing is false)") == NULL;
-    int status = status_take(text, err);
-
-    if (!is_refused)
-        return status;
-    err->status = DKV_EINVAL;
-    return DKV_EINVAL;
-}
-
 static int open_overlay(struct database *database, struct dkv_error *err)
 {
     rocksdb_options_t *defaults = rocksdb_options_create(), *options = rocksdb_options_create();
@@ -226,7 +212,7 @@ static int open_overlay(struct database *database, struct dkv_error *err)
     }
     rocksdb_options_destroy(options);
     rocksdb_options_destroy(defaults);
-    return open_status(text, err);
+    return status_take(text, err);
 }
 
 static int open_files(struct database *database, struct dkv_error *err)
@@ -244,7 +230,7 @@ static int open_files(struct database *database, struct dkv_error *err)
     }
     rocksdb_options_destroy(options);
     rocksdb_options_destroy(defaults);
-    return open_status(text, err);
+    return status_take(text, err);
 }
 
 /* The probe comes first, because the head of the info log cannot be turned off. */

@@ -9,19 +9,35 @@
 
 static const struct {
     int code, status;
-} causes[] = {{ENOSPC, DKV_ENOSPC}, {EDQUOT, DKV_ENOSPC}, {EACCES, DKV_EPERM}, {EPERM, DKV_EPERM}};
+} causes[] = {{ENOSPC, DKV_ENOSPC},
+              {EDQUOT, DKV_ENOSPC},
+              {EACCES, DKV_EPERM},
+              {EPERM, DKV_EPERM},
+              {ENOMEM, DKV_ENOMEM}};
+
+/* The node gives up a corrupted database, so an unknown text is only an I/O error. */
+static const struct {
+    const char *start;
+    int status;
+} classes[] = {
+    {"Corruption", DKV_ECORRUPT},
+    {"IO error: While pread", DKV_ECORRUPT}, /* Another node can repair an unreadable sector. */
+    {"Invalid argument", DKV_EINVAL},
+    {"Operation", DKV_EUNAVAIL},
+    {"Result incomplete", DKV_PENDING},
+    {"Shutdown in progress", DKV_ECANCELED},
+};
 
 static bool begins_with(const char *text, const char *start)
 {
     return strncmp(text, start, strlen(start)) == 0;
 }
 
-static bool is_caused_by(const char *text, int code)
+static bool ends_with(const char *text, const char *end)
 {
-    const char *cause = strerror(code);
-    size_t len = strlen(text), cause_len = strlen(cause);
+    size_t len = strlen(text), end_len = strlen(end);
 
-    return len >= cause_len && strcmp(text + len - cause_len, cause) == 0;
+    return len >= end_len && strcmp(text + len - end_len, end) == 0;
 }
 
 /* The C API has no codes. A text begins with its class and ends with strerror(). Only these ends
@@ -29,18 +45,16 @@ static bool is_caused_by(const char *text, int code)
 static int classify(const char *text)
 {
     for (size_t i = 0; i < sizeof(causes) / sizeof(causes[0]); i++) {
-        if (is_caused_by(text, causes[i].code))
+        if (ends_with(text, strerror(causes[i].code)))
             return causes[i].status;
     }
-    if (begins_with(text, "Result incomplete"))
-        return DKV_PENDING;
-    if (begins_with(text, "Shutdown in progress"))
-        return DKV_ECANCELED;
-    if (!begins_with(text, "IO error"))
-        return begins_with(text, "Operation") ? DKV_EUNAVAIL : DKV_ECORRUPT;
-    /* A missing file and an unreadable sector are damage too, which another node can repair. */
-    if (is_caused_by(text, ENOENT) || begins_with(text, "IO error: While pread"))
+    /* A file is missing. For CURRENT, RocksDB calls that an invalid argument. */
+    if (ends_with(text, strerror(ENOENT)) || ends_with(text, "(create_if_missing is false)"))
         return DKV_ECORRUPT;
+    for (size_t i = 0; i < sizeof(classes) / sizeof(classes[0]); i++) {
+        if (begins_with(text, classes[i].start))
+            return classes[i].status;
+    }
     return DKV_EIO;
 }
 
