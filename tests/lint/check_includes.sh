@@ -282,4 +282,8 @@ find plugins -name '*.[ch]' -type f ! -path 'plugins/storage/lmdb/format/*.c' -e
     '^[[:space:]]*#[[:space:]]*include[[:space:]]*[<"]([^>"]*/)?page\.[ch][>"]|(env->|env\.|map\.)base\b|page\.(bytes|upper)\b' /dev/null {} + |
     sed "s|\$|: only the C files of plugins/storage/lmdb/format may read LMDB's pages|" >>"$findings"
 lint_result "the layout of LMDB's pages is known in one folder"
+
+grep -rnsE --include='*.[ch]' '<event2/\w+_struct\.h>' cli core plugins |
+    sed -E "\\,^plugins/transport/(tcp/tcp|tls/stream)\\.c:,d; s/\$/: use libevent's functions/" >>"$findings"
+lint_result "one file of each transport looks into libevent's structs"
 lint_done

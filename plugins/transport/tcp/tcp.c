@@ -6,7 +6,7 @@
  * on its owner must flush after every addition, and a flush that leaves something gives EV_WRITE
  * back until a later flush finds the output empty again.
  *
- * The read event of an accepted socket is the plugin's own too.  libevent 2.1 asks the kernel how
+ * Before libevent 2.2, the read event of an accepted socket is the plugin's own too.  2.1 asks how
  * much is there before each read, and then takes at most 4 kB in a turn of the loop. */
 #include <errno.h>
 #include <event2/buffer.h>
@@ -155,11 +155,11 @@ static int tcp_wrap(struct dkv_transport *transport, struct event_base *base, ev
     }
     (void)bufferevent_set_max_single_read(bev, is_client ? FIRST_READ_BYTES : MAX_SINGLE_BYTES);
     (void)bufferevent_set_max_single_write(bev, MAX_SINGLE_BYTES);
-    if (fd >= 0) {
+    if (fd >= 0)
         socket_tune(options_of(transport), fd);
+    if (fd >= 0 && event_get_version_number() < 0x02020000)
         (void)event_assign(&bev->ev_read, base, fd, EV_READ | EV_PERSIST | EV_FINALIZE, on_readable,
                            bev);
-    }
     *bev_out = bev;
     return DKV_OK;
 }

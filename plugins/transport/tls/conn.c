@@ -2,8 +2,6 @@
 
 #include <event2/bufferevent.h>
 #include <event2/bufferevent_ssl.h>
-#include <event2/bufferevent_struct.h>
-#include <event2/event_struct.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -49,14 +47,6 @@ struct conn *conn_of_bev(struct bufferevent *bev)
     struct conn *conn = conn_of(ssl);
 
     return conn != NULL || ssl == NULL ? conn : SSL_get_ex_data(ssl, stand_in_index);
-}
-
-bool conn_is_freed(const struct conn *conn)
-{
-    const struct bufferevent *bev = conn->bev;
-
-    return ((bev->ev_read.ev_evcallback.evcb_flags | bev->ev_write.ev_evcallback.evcb_flags) &
-            EVLIST_FINALIZING) != 0;
 }
 
 static void release(struct pool_job *job)

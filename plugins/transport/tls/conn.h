@@ -54,7 +54,5 @@ struct bufferevent *conn_own_with_job(struct conn *conn, struct event_base *base
 /* NULL if this is none of ours. */
 struct conn *conn_of(const SSL *ssl);
 struct conn *conn_of_bev(struct bufferevent *bev);
-/* Its owner has freed the bufferevent, and libevent will do the rest in this turn or the next. */
-bool conn_is_freed(const struct conn *conn);
 
 #endif

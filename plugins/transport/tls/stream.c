@@ -25,6 +25,19 @@ enum {
 
 /* --- events --- */
 
+/* Only this file looks into libevent's structs, because its API allows no handshake on another thread. */
+_Static_assert(LIBEVENT_VERSION_NUMBER < 0x02030000,
+               "these events are those of libevent up to 2.2");
+
+/* Its owner has freed the bufferevent, and libevent will do the rest in this turn or the next. */
+static bool conn_is_freed(const struct conn *conn)
+{
+    const struct bufferevent *bev = conn->bev;
+
+    return ((bev->ev_read.ev_evcallback.evcb_flags | bev->ev_write.ev_evcallback.evcb_flags) &
+            EVLIST_FINALIZING) != 0;
+}
+
 static void listen_for(struct event *event, const struct timeval *timeout)
 {
     (void)event_add(event, evutil_timerisset(timeout) ? timeout : NULL);
