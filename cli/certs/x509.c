@@ -101,6 +101,18 @@ static bool set_validity(X509 *certificate, const X509 *issuer, int days)
     return true;
 }
 
+static bool set_subject(X509 *certificate, const char *common_name)
+{
+    X509_NAME *name = X509_NAME_new();
+    bool is_set = name != NULL &&
+                  X509_NAME_add_entry_by_NID(name, NID_commonName, MBSTRING_ASC,
+                                             (const uint8_t *)common_name, -1, -1, 0) &&
+                  X509_set_subject_name(certificate, name);
+
+    X509_NAME_free(name);
+    return is_set;
+}
+
 bool x509_issue(const struct x509_request *request, const struct x509_pair *issuer,
                 struct x509_pair *pair_out)
 {
@@ -111,9 +123,7 @@ bool x509_issue(const struct x509_request *request, const struct x509_pair *issu
         issuer = pair_out;
     return certificate != NULL && pair_out->key != NULL && X509_set_version(certificate, 2) &&
            set_serial(certificate) && X509_set_pubkey(certificate, pair_out->key) &&
-           X509_NAME_add_entry_by_NID(X509_get_subject_name(certificate), NID_commonName,
-                                      MBSTRING_ASC, (const uint8_t *)request->common_name, -1, -1,
-                                      0) &&
+           set_subject(certificate, request->common_name) &&
            X509_set_issuer_name(certificate, X509_get_subject_name(issuer->certificate)) &&
            set_validity(certificate, issuer->certificate, request->days) &&
            add_extensions(certificate, issuer->certificate, request) &&
@@ -250,9 +260,7 @@ struct x509_key_id x509_key_id(const X509 *certificate)
 
 bool x509_has_begun(const X509 *certificate)
 {
-    time_t now = time(NULL);
-
-    return X509_cmp_time(X509_get0_notBefore(certificate), &now) < 0;
+    return ASN1_TIME_cmp_time_t(X509_get0_notBefore(certificate), time(NULL) + 1) == -1;
 }
 
 bool x509_is_valid_now(const X509 *certificate)
@@ -262,9 +270,7 @@ bool x509_is_valid_now(const X509 *certificate)
 
 bool x509_lasts(const X509 *certificate, int days)
 {
-    time_t then = time(NULL) + (time_t)days * 86400;
-
-    return X509_cmp_time(X509_get0_notAfter(certificate), &then) > 0;
+    return ASN1_TIME_cmp_time_t(X509_get0_notAfter(certificate), time(NULL) + days * 86400L) > 0;
 }
 
 bool x509_expires_before(const X509 *certificate, const X509 *other)

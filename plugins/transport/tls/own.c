@@ -79,7 +79,7 @@ static int find_issuer(const STACK_OF(X509) * cas, int first, X509 *cert)
         if (X509_check_issued(ca, cert) != X509_V_OK ||
             X509_verify(cert, X509_get0_pubkey(ca)) != 1)
             continue;
-        if (X509_cmp_current_time(X509_get0_notAfter(ca)) > 0)
+        if (ASN1_TIME_cmp_time_t(X509_get0_notAfter(ca), time(NULL)) > 0)
             return i;
         found = found < 0 ? i : found;
     }

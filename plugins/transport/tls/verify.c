@@ -25,8 +25,10 @@ static void format_day(const ASN1_TIME *from, char *into, size_t size)
 
 static void format_issuer(const X509 *cert, char *into, size_t size)
 {
-    if (X509_NAME_get_text_by_NID(X509_get_issuer_name(cert), NID_commonName, into, (int)size) <= 0)
-        (void)snprintf(into, size, "unnamed");
+    char name[IDENTITY_NAME_SIZE] = "unnamed";
+
+    identity_common_name(X509_get_issuer_name(cert), name);
+    (void)snprintf(into, size, "%.*s", (int)size - 1, name);
     for (char *at = into; *at != '\0'; at++)
         if (*at < ' ' || *at > '~')
             *at = '?';
@@ -227,9 +229,9 @@ bool verify_for_https(X509 *cert, int depth, struct identity *why_out)
 {
     int error = X509_V_OK;
 
-    if (X509_cmp_current_time(X509_get0_notBefore(cert)) >= 0)
+    if (ASN1_TIME_cmp_time_t(X509_get0_notBefore(cert), time(NULL) + 1) != -1)
         error = X509_V_ERR_CERT_NOT_YET_VALID;
-    else if (X509_cmp_current_time(X509_get0_notAfter(cert)) <= 0)
+    else if (ASN1_TIME_cmp_time_t(X509_get0_notAfter(cert), time(NULL)) <= 0)
         error = X509_V_ERR_CERT_HAS_EXPIRED;
     else if (X509_check_purpose(cert, X509_PURPOSE_SSL_SERVER, depth > 0) <= 0)
         error = X509_V_ERR_INVALID_PURPOSE;
