@@ -127,16 +127,23 @@ def test_alone(storage: str, conf: str = "") -> None:
 
 
 def test_small_keys_all_over_a_large_tree() -> None:
-    def put_all(numbers: list[int], size: int) -> None:
-        for start in range(0, len(numbers), 4000):
-            puts = [{"request_put": {"key": b"%08d" % n, "value": bytes(size)}} for n in numbers[start:start + 4000]]
+    """The values are random, so that they stay large. A rewrite leaves full pages, which each new key splits."""
+    generator = random.Random(1)
+
+    def put_all(numbers: list[int], size: int, batch: int, suffix: bytes = b"") -> None:
+        for start in range(0, len(numbers), batch):
+            puts = [{"request_put": {"key": b"%08d" % n + suffix, "value": generator.randbytes(size)}}
+                    for n in numbers[start:start + batch]]
             node.call("Txn", framed(pb.TxnRequest(success=puts)))
 
-    with limited(1, "lmdb", "[cluster]\nmax_txn_ops = 4000\n[snapshot]\nlog_size = 4GiB\n") as cluster:
+    with limited(1, "lmdb", "[cluster]\nmax_txn_ops = 10000\n[snapshot]\nlog_size = 4GiB\n") as cluster:
         node = cluster.nodes[0]
-        put_all(list(range(160_000)), 1300)
-        put_all(random.Random(1).sample(range(160_000), 80_000), 1)
+        put_all(list(range(180_000)), 1280, 4000)
+        put_all(generator.sample(range(180_000), 60_000), 1, 4000, b"/a")
         cluster.check("scattered writes")
+        node.call("Defragment", framed(pb.DefragmentRequest()))
+        put_all(generator.sample(range(180_000), 60_000), 100, 10_000, b"/b")
+        cluster.check("the largest transactions into full pages")
 
 
 def test_a_long_log_is_replayed() -> None:
