@@ -9,7 +9,9 @@ static const char *oldest_release(const struct admission *a)
 {
     if (replica_admits_version(a->replica, KV_COMMAND_VERSION_4))
         return "0.4";
-    return replica_admits_version(a->replica, KV_COMMAND_VERSION_5) ? "0.5" : "0.6";
+    if (replica_admits_version(a->replica, KV_COMMAND_VERSION_5))
+        return "0.5";
+    return replica_admits_version(a->replica, KV_COMMAND_VERSION_6) ? "0.6" : "0.7";
 }
 
 static bool check_joiner(const struct admission *a, const struct net_hello *hello,

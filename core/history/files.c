@@ -73,6 +73,7 @@ void history__advance_sealed(struct history *h)
     h->sealed = max_u64(h->sealed, max_u64(h->floor, h->unwanted));
     while ((file = history__next_file(h, h->sealed)) != NULL && file->after <= h->sealed)
         h->sealed = file->through;
+    atomic_store(&h->begin, history__files_begin(h, h->floor));
 }
 
 static int check(const struct history *h, uint64_t after)

@@ -228,6 +228,15 @@ bool history__update_blocks(const struct history *h, struct blocks *blocks, uint
     return true;
 }
 
+static void set_visible(struct history *h, uint64_t visible)
+{
+    uint64_t key_revision = h->next_key_revision != 0 ? h->next_key_revision : visible;
+
+    atomic_store(&h->key_revision, max_u64(history_key_revision(h), key_revision));
+    atomic_store(&h->visible, visible);
+    history__follow_compactions(h);
+}
+
 static void on_publish(void *ctx, uint64_t visible)
 {
     struct history *h = ctx;
@@ -235,8 +244,7 @@ static void on_publish(void *ctx, uint64_t visible)
 
     dkv_assert(visible >= before);
     history__lock(h);
-    atomic_store(&h->visible, visible);
-    history__follow_compactions(h);
+    set_visible(h, visible);
     if (blocks_len(&h->blocks) > 0 && !history__update_blocks(h, &h->blocks, before, SIZE_MAX))
         blocks_fini(&h->blocks);
     history__unlock(h);
@@ -270,8 +278,7 @@ static void on_reset(void *ctx, uint64_t floor, uint64_t visible)
     atomic_store(&h->reset_floor, floor);
     h->is_open = true;
     h->epoch++;
-    atomic_store(&h->visible, visible);
-    history__follow_compactions(h);
+    set_visible(h, visible);
     history__files_changed(h);
     history__unlock(h);
 }
@@ -290,6 +297,7 @@ static void on_next_state(void *ctx, const struct kv_state *state)
 
     history__lock(h);
     h->next_base = state->base;
+    h->next_key_revision = state->key_revision;
     h->next_time_ms = kv_state_time_ms(state);
     atomic_store_explicit(&h->log_has_times, state->needs_version_5, memory_order_relaxed);
     h->retention.next_forgotten = state->forgotten;
@@ -374,6 +382,11 @@ uint64_t history_compacted(const struct history *history)
 uint64_t history_reset_floor(const struct history *history)
 {
     return atomic_load(&history->reset_floor);
+}
+
+uint64_t history_key_revision(const struct history *history)
+{
+    return atomic_load(&history->key_revision);
 }
 
 struct history_status history_get_status(struct history *history)

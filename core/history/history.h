@@ -38,7 +38,7 @@ void history_expire(struct history *history);
 void history_set_undo_ms(struct history *history, uint64_t undo_ms);
 /* All members read SOFT_COMPACT.  No lock. */
 bool history_can_keep_undo(const struct history *history);
-/* The changes of the newest revision are expiring, so no watch can begin with it.  No lock. */
+/* The changes of history_key_revision are missing or expiring, which watches need.  No lock. */
 bool history_needs_revision(const struct history *history);
 /* A restore has made this revision, so no member has a change before it.  NULL is fine. */
 void history_note_restore(struct history *history, uint64_t revision);
@@ -63,6 +63,8 @@ uint64_t history_visible(const struct history *history);
 uint64_t history_version(const struct history *history);
 uint64_t history_compacted(const struct history *history);   /* by the last COMPACT; 0: none */
 uint64_t history_reset_floor(const struct history *history); /* where the last reset put it */
+/* That of struct kv_state, or else `visible`.  It moves before `visible`, and never falls. */
+uint64_t history_key_revision(const struct history *history);
 
 /* --- following the changes --- */
 

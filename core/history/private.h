@@ -17,7 +17,7 @@ struct history_retention {
     uint64_t hidden_before;    /* at the last history_expire */
     uint64_t presumed;         /* to have expired; see history_disk_presume_time */
     _Atomic uint64_t erased;   /* from the oldest file too, which is otherwise removed whole */
-    _Atomic uint64_t outlived; /* It was the newest revision when history.retain ended for it. */
+    _Atomic uint64_t outlived; /* It was key_revision when history.retain ended for it. */
     uint64_t next_forgotten;   /* of struct kv_state */
     _Atomic uint64_t undo_ms;
 };
@@ -35,7 +35,8 @@ struct history {
     void (*sync_files)(void *ctx); /* before the storage gets a batch; optional */
     void *sync_ctx;
     _Atomic uint64_t visible, version, compacted;
-    _Atomic uint64_t reset_floor, retain_ms;
+    _Atomic uint64_t reset_floor, retain_ms, key_revision;
+    _Atomic uint64_t begin;          /* Window and files have all changes after it. */
     _Atomic uint64_t appended_bytes; /* since the start, as the window counts them */
     _Atomic uint64_t corrupted;      /* a revision that the writer must repair; 0: none */
     atomic_bool awaits_files, log_has_times;
@@ -55,7 +56,7 @@ struct history {
     struct history_retention retention;
     struct list dropped;      /* segments, which history__unlock releases */
     uint64_t base, next_base; /* of struct kv_state */
-    uint64_t next_time_ms;
+    uint64_t next_time_ms, next_key_revision;
     uint64_t complete; /* The last change; a start from this content has its floor here. */
 
     /* Only the writer changes this array, so it may read it without the lock. */

@@ -40,22 +40,22 @@ void history__follow_compactions(struct history *h)
 /* The age is looked up each time, because a node that catches up gets changes that are too old. */
 uint64_t history__last_hidden(const struct history *h)
 {
-    uint64_t visible = history_visible(h);
+    uint64_t visible = history_visible(h), header = min_u64(history_key_revision(h), visible);
     uint64_t expired =
         max_u64(last_older_than(h, atomic_load(&h->retain_ms)), h->retention.presumed);
 
-    return max_u64(min_u64(h->retention.hidden, visible), min_u64(expired, before(visible)));
+    return max_u64(min_u64(h->retention.hidden, visible), min_u64(expired, before(header)));
 }
 
-/* The newest revision gets one more call, in which a node with etcd's API can commit another. */
+/* A header's revision gets one more call, in which a node with etcd's API can commit another. */
 static uint64_t hide_expired(struct history *h)
 {
     struct history_retention *r = &h->retention;
-    uint64_t visible = history_visible(h);
+    uint64_t visible = history_visible(h), header = history_key_revision(h);
     uint64_t expired = min_u64(last_older_than(h, atomic_load(&h->retain_ms)), visible);
 
-    if (expired == visible && atomic_exchange(&r->outlived, visible) != visible)
-        expired = before(visible);
+    if (expired >= header && atomic_exchange(&r->outlived, header) != header)
+        expired = before(header);
     r->hidden = max_u64(r->hidden, expired);
     return expired;
 }
@@ -120,7 +120,8 @@ bool history_can_keep_undo(const struct history *history)
 
 bool history_needs_revision(const struct history *history)
 {
-    uint64_t outlived = atomic_load(&history->retention.outlived);
+    uint64_t lost =
+        max_u64(atomic_load(&history->retention.outlived), atomic_load(&history->begin));
 
-    return outlived != 0 && outlived == history_visible(history);
+    return history_key_revision(history) <= lost;
 }

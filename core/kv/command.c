@@ -42,6 +42,13 @@ struct blob *kv_command_encode(const struct kv_command *command)
     return blob;
 }
 
+static uint8_t first_version_with(enum kv_op op)
+{
+    if (op == KV_OP_ADVANCE)
+        return KV_COMMAND_VERSION_7;
+    return op > KV_OP_RESTORE ? KV_COMMAND_VERSION_5 : KV_COMMAND_VERSION_TXN;
+}
+
 struct blob *kv_command_allocate(enum kv_op op, size_t payload_len)
 {
     struct blob *blob;
@@ -50,7 +57,7 @@ struct blob *kv_command_allocate(enum kv_op op, size_t payload_len)
     blob = blob_try((uint32_t)(KV_PAYLOAD_OFFSET + payload_len));
     if (blob == NULL)
         return NULL;
-    blob->bytes[0] = KV_COMMAND_VERSION_TXN;
+    blob->bytes[0] = first_version_with(op);
     blob->bytes[1] = (uint8_t)op;
     return blob;
 }
@@ -64,44 +71,22 @@ struct blob *kv_command_encode_payload(enum kv_op op, struct dkv_slice payload)
     return blob;
 }
 
-struct blob *kv_command_encode_compact(uint64_t revision)
+struct blob *kv_command_encode_revision(enum kv_op op, uint64_t revision)
 {
     uint8_t payload[8];
 
     put_u64(payload, revision);
-    return kv_command_encode_payload(KV_OP_COMPACT, (struct dkv_slice){payload, sizeof(payload)});
-}
-
-static struct blob *encode_version_5(enum kv_op op, struct dkv_slice payload)
-{
-    struct blob *command = kv_command_encode_payload(op, payload);
-
-    if (command != NULL)
-        kv_command_require_version_5(command);
-    return command;
-}
-
-struct blob *kv_command_encode_soft_compact(uint64_t revision)
-{
-    uint8_t payload[8];
-
-    put_u64(payload, revision);
-    return encode_version_5(KV_OP_SOFT_COMPACT, (struct dkv_slice){payload, sizeof(payload)});
+    return kv_command_encode_payload(op, (struct dkv_slice){payload, sizeof(payload)});
 }
 
 struct blob *kv_command_encode_purge(void)
 {
-    return encode_version_5(KV_OP_PURGE, (struct dkv_slice){0});
+    return kv_command_allocate(KV_OP_PURGE, 0);
 }
 
 void kv_command_require_version_4(struct blob *command)
 {
     kv_command_require_version(command, KV_COMMAND_VERSION_4);
-}
-
-void kv_command_require_version_5(struct blob *command)
-{
-    kv_command_require_version(command, KV_COMMAND_VERSION_5);
 }
 
 /* core/access writes the version first, and without spaces. */
@@ -175,8 +160,8 @@ static int inspect_payload(const struct kv_command *command, struct kv_command_t
 {
     *traits = (struct kv_command_traits){
         .op = command->op,
-        .is_leader_only = command->op != KV_OP_TXN && command->op != KV_OP_COMPACT &&
-                          command->op != KV_OP_SOFT_COMPACT && command->op != KV_OP_PURGE,
+        .is_leader_only = command->op == KV_OP_TICK || command->op == KV_OP_RENEW ||
+                          command->op == KV_OP_EXPIRE || command->op == KV_OP_RESTORE,
         .sets_deadlines = command->op == KV_OP_RENEW,
     };
     switch (command->op) {
@@ -190,6 +175,7 @@ static int inspect_payload(const struct kv_command *command, struct kv_command_t
         return command->payload.len == 0 ? DKV_OK : DKV_EINVAL;
     case KV_OP_COMPACT:
     case KV_OP_SOFT_COMPACT:
+    case KV_OP_ADVANCE:
         return command->payload.len == sizeof(uint64_t) ? DKV_OK : DKV_EINVAL;
     case KV_OP_RESTORE:
         return DKV_OK;
@@ -207,7 +193,7 @@ static int decode_payload(const void *data, size_t len, struct kv_command *comma
 
     *command_out = (struct kv_command){.op = (enum kv_op)kv_command_peek_op(data, len)};
     if (!kv_trailer_split(data, len, &command_out->trailer, &len, &version) ||
-        version < (command_out->op > KV_OP_RESTORE ? KV_COMMAND_VERSION_5 : KV_COMMAND_VERSION_TXN))
+        version < first_version_with(command_out->op))
         return DKV_EINVAL;
     command_out->payload =
         (struct dkv_slice){(const uint8_t *)data + KV_PAYLOAD_OFFSET, len - KV_PAYLOAD_OFFSET};

@@ -14,7 +14,7 @@
  * Version 4 has the layout that its op has in the earlier versions.  It marks a command whose content
  * release 0.3 would refuse or misread.  Version 5 does the same for release 0.4, and may have a
  * trailer (kv/trailer.h).  Version 6 adds compressed values (kv/value.h); a PUT then has plain_len in
- * place of its u32 zero. */
+ * place of its u32 zero.  Version 7 adds ADVANCE. */
 #ifndef KV_COMMAND_H
 #define KV_COMMAND_H
 
@@ -33,12 +33,13 @@ struct blob;
 
 /* The newest version that this build reads.  What older ones cannot read gets a new version, and only
  * that: a leader proposes it when all members read it (core/replica/members/versions.c). */
-#define KV_COMMAND_VERSION 6u
+#define KV_COMMAND_VERSION 7u
 
 #define KV_COMMAND_VERSION_TXN 3u /* of all ops from KV_OP_TXN on */
 #define KV_COMMAND_VERSION_4   4u
 #define KV_COMMAND_VERSION_5   5u
 #define KV_COMMAND_VERSION_6   6u
+#define KV_COMMAND_VERSION_7   7u
 
 #define KV_HAS_TRAILER 0x80u /* in the byte of the op */
 
@@ -57,7 +58,8 @@ enum kv_op { /* append-only: on disk and on the wire */
              /* These need version 5. */
              KV_OP_SOFT_COMPACT = 11, /* as COMPACT, but nodes may keep the history for undo */
              KV_OP_PURGE =
-                 12 /* no payload; a COMPACT at its own revision, and files are rewritten */
+                 12, /* no payload; a COMPACT at its own revision, and files are rewritten */
+             KV_OP_ADVANCE = 13 /* u64 revision that kv_state.key_revision must reach; version 7 */
 };
 
 /* Conditions, judged when the entry is applied; at most one. */
@@ -103,19 +105,16 @@ struct blob *kv_command_encode(const struct kv_command *command);
 
 enum { KV_PAYLOAD_OFFSET = 2 };
 
-/* A command of version 3.  Each gives a blob with one reference, or NULL when memory is out.  After
+/* A command with a payload.  Each gives a blob with one reference, or NULL when memory is out.  After
  * kv_command_allocate the caller writes the payload, at KV_PAYLOAD_OFFSET. */
 struct blob *kv_command_allocate(enum kv_op op, size_t payload_len);
 struct blob *kv_command_encode_payload(enum kv_op op, struct dkv_slice payload);
-struct blob *kv_command_encode_compact(uint64_t revision);
-struct blob *kv_command_encode_soft_compact(uint64_t revision);
+struct blob *kv_command_encode_revision(enum kv_op op, uint64_t revision);
 struct blob *kv_command_encode_purge(void);
 
 /* Makes an encoded command one of version 4.  A leader refuses it with DKV_ENOTSUP until all members
  * read that.  Once it is applied, release 0.3 can neither join nor open the data. */
 void kv_command_require_version_4(struct blob *command);
-/* The same for version 5 and release 0.4. */
-void kv_command_require_version_5(struct blob *command);
 /* The version that a node must read to understand this value of KV_KEY_TOKENS; 0: any. */
 unsigned kv_tokens_entry_version(struct dkv_slice document);
 

@@ -25,8 +25,7 @@ enum { LOOK_US = 1000 * 1000, DECOMPRESSED_BYTES_MAX = 4 << 20 };
 struct apply_state {
     struct apply_job entries_job;
     bool is_applying;
-    bool is_part; /* The run ends early, and Raft hands out the rest again. */
-    bool is_at_floor;
+    bool is_part;     /* The run ends early, and Raft hands out the rest again. */
     bool was_refused; /* The storage has failed this batch before. */
     uint64_t applying_since_us, last_batch_us;
     uint32_t steps;             /* of the batch, as last seen */
@@ -146,7 +145,6 @@ void apply__content_replaced(struct replica *r, const struct kv_state *state)
 {
     r->state = state != NULL ? *state : (struct kv_state){0};
     r->lacks_content = state == NULL;
-    r->apply->is_at_floor = state != NULL && kv_state_floor(state) == kv_state_revision(state);
     if (state != NULL)
         r->storage_is_full = false;
     status__publish_header(r);
@@ -168,7 +166,6 @@ static void batch_applied(struct replica *r, struct apply_job *job)
         r->apply->last_batch_us = took_us;
     replica__note_marks(r, &job->batch);
     r->state = job->state;
-    r->apply->is_at_floor = job->batch.has_reset_history;
     note_room(r, job);
     site_pass("apply.stored");
     lease__take_report(r, &job->deadlines);
@@ -296,11 +293,6 @@ void replica__retry_apply(struct replica *r)
         return;
     r->apply->retry_apply_us = 0;
     r->config.ops->apply(r->config.ctx, &r->apply->entries_job);
-}
-
-bool apply__is_at_floor(const struct replica *r)
-{
-    return r->apply->is_at_floor;
 }
 
 bool apply__is_busy(const struct replica *r)

@@ -19,8 +19,6 @@ bool replica__may_pass(int status);
 void replica__abandon_retry(struct replica *r);
 /* Sets r->state after the whole content was replaced. NULL: the content was lost. */
 void apply__content_replaced(struct replica *r, const struct kv_state *state);
-/* Whether the revision is that of a new content, and the history window lacks its changes. */
-bool apply__is_at_floor(const struct replica *r);
 bool apply__is_busy(const struct replica *r); /* with a batch of entries */
 uint64_t apply__busy_since_us(const struct replica *r);
 void apply__watch_progress(struct replica *r); /* in each tick */

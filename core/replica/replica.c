@@ -261,7 +261,7 @@ void replica_turn(struct replica *replica)
     identity__turn(r);
     replica__watch_tokens(r);
     lease__begin_turn(r);
-    client__propose_empty_txn(r, apply__is_at_floor(r));
+    client__propose_empty_txn(r);
     client__measure_connections(r);
     replica__propose(r);
     lease__end_turn(r);

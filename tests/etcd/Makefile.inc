@@ -1,5 +1,7 @@
 EXTRA_DIST += tests/etcd/election_messages.py tests/integration/etcd_cluster.py
+EXTRA_DIST += tests/integration/data_advance.tar.xz
 if ETCD_MODULE
+dist_check_SCRIPTS += tests/etcd/headers.py
 dist_check_SCRIPTS += tests/integration/etcd_services.py tests/integration/identities.py
 dist_check_SCRIPTS += tests/integration/etcd_metrics.py tests/integration/compressed_values.py
 dist_check_SCRIPTS += tests/etcd/results.py tests/etcd/memory_limit.py

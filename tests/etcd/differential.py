@@ -63,6 +63,7 @@ class Revisions:
             assert reference == self.current() + 1, "somebody else writes to the reference"
             assert subject > self.newest, f"a change has the revision {subject}, after an answer with {self.newest}"
             self.changes.append(subject)
+        assert not reference or subject in self.changes, f"a header has {subject}, at which no key has changed"
         self.newest = max(self.newest, subject)
 
     def to_subject(self, revision):

@@ -29,6 +29,7 @@ STORAGES = {"n1": "lmdb", "n2": "memory", "n3": "trie"}
 HAS_ETCD, COMPRESSES = (tuple(map(int, VERSION.split("."))) >= first for first in ((0, 4), (0, 6)))
 serial = itertools.count()
 texts = {}
+headers: list[int] = []
 
 
 class OldCluster(Cluster):
@@ -163,6 +164,35 @@ class EtcdSession:
         with connect(node) as client:
             call_settled(client, "LeaseRevoke", ID=self.lease)
             equal(call_settled(client, "Range", key=self.key).count, 0)
+
+
+def check_headers(cluster: Cluster) -> None:
+    """Up to 0.6, a call that changed no key raised the revision in a header."""
+    for node in cluster.nodes:
+        with connect(node) as client:
+            for method in "Range", "DeleteRange", "Range":
+                headers.append(call_settled(client, method, key=b"absent").header.revision)
+                call_settled(client, "Range", key=b"absent", revision=headers[-1])
+    equal(headers, sorted(headers))
+
+
+def headers_of_an_idle_cluster_do_not_fall() -> None:
+    def has_settled() -> bool:
+        check_headers(cluster)
+        return len(set(headers[-9:])) == 1
+
+    with OldCluster(3, tls=True) as cluster:
+        cluster.leader().put("k", "")
+        for node in cluster.nodes:
+            check_headers(cluster)
+            node.stop()
+            cluster.start()
+        wait_for(has_settled)
+        with connect(node) as client, contextlib.closing(client.watch(key=b"k", start_revision=headers[-1])) as watch:
+            assert watch.receive().created
+            node.put("k", "")
+            check_headers(cluster)
+            equal(watch.receive().events[0].kv.mod_revision, headers[-1])
 
 
 def digests(cluster):
@@ -361,6 +391,8 @@ def main():
     install_release()
     tap, sessions = Tap(), []
     archive = buckets.Archive() if VERSION != "0.3.0" else None
+    if VERSION == "0.6.0":
+        tap.run(headers_of_an_idle_cluster_do_not_fall)
     if VERSION == "0.5.0":
         tap.run(compressed_values_never_reach_the_old_release)
         tap.run(a_refused_downgrade_leaves_the_history)

@@ -309,9 +309,9 @@ static void open_history_files(struct host *h, struct replica_config *c)
     const struct history_disk_config config = {
         .history = h->history, .fs = h->fs, .owner = c->incarnation, .max_bytes = h->history_bytes};
 
+    c->history = h->history;
     if (h->history_bytes == 0)
         return;
-    c->history = h->history;
     c->history_disk = h->history_disk = history_disk_open(&config);
 }
 

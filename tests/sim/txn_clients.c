@@ -249,7 +249,8 @@ struct blob *txn_encode(const struct txn_request *request)
         return encode_range_delete(&b);
     dice = below(&b, 20);
     if (dice == 0 && (!request->seldom_compacts || below(&b, 100) == 0))
-        return kv_command_encode_compact(below(&b, 4) == 0 ? NEVER / 2 : request->revision + 1);
+        return kv_command_encode_revision(KV_OP_COMPACT,
+                                          below(&b, 4) == 0 ? NEVER / 2 : request->revision + 1);
     if (dice <= 2) {
         struct kv_command write = any_plain_write(&b);
 

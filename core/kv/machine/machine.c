@@ -326,7 +326,6 @@ static void keep_deadlines(struct kv_machine *m)
 
 static void finish(struct kv_machine *m, int status)
 {
-    m->batch->has_reset_history = status == DKV_OK && m->is_history_closed;
     if (status == DKV_OK) {
         m->state = m->next_state;
         m->is_begun = false;

@@ -27,7 +27,6 @@ struct kv_batch {
     struct kv_result *results; /* out; count of them */
     uint64_t *marks;           /* out, or NULL: kv_state_mark() after each; 0 if it was skipped */
     struct kv_state state;     /* out */
-    bool has_reset_history;    /* out */
     _Atomic uint32_t steps; /* It grows while the batch makes progress; any thread may read it. */
     void (*done)(struct kv_batch *batch, int status); /* on the home thread */
 };

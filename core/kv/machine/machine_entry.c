@@ -1,6 +1,7 @@
 /* What each command does, except for transactions. */
 #include "base/assert.h"
 #include "base/codec.h"
+#include "base/minmax.h"
 #include "kv/machine/machine_private.h"
 
 /* --- PUT and DELETE --- */
@@ -183,14 +184,25 @@ static void renew(struct kv_machine *m, const struct kv_command *command)
 
 static enum kv_txn_outcome compact(struct kv_machine *m, enum kv_op op, uint64_t revision)
 {
+    /* Only etcd's API sends a SOFT_COMPACT, and its present is the revision in its headers. */
+    uint64_t present = op == KV_OP_SOFT_COMPACT ? m->next_state.key_revision : 0;
+
     if (op == KV_OP_COMPACT && revision > m->next_state.forgotten && revision < m->revision)
         m->next_state.forgotten = revision;
     if (revision <= m->next_state.compacted)
         return KV_OUTCOME_COMPACTED;
-    if (revision >= m->revision)
+    if (revision >= m->revision || (present != 0 && revision > present))
         return KV_OUTCOME_FUTURE;
     m->next_state.compacted = revision;
+    machine__raise_key_revision(m, revision);
     return KV_OUTCOME_SUCCEEDED;
+}
+
+/* Until the first ADVANCE, headers name the revision of any entry, and they must not fall. */
+static void advance(struct kv_machine *m, uint64_t least)
+{
+    if (m->next_state.key_revision < least)
+        m->next_state.key_revision = max_u64(least, m->revision - 1);
 }
 
 static int carry_out_v3(struct kv_machine *m, const struct kv_command *command,
@@ -210,6 +222,10 @@ static int carry_out_v3(struct kv_machine *m, const struct kv_command *command,
         return expire(m, command, &result_out->outcome);
     case KV_OP_PURGE:
         m->next_state.purged = m->next_state.forgotten = m->next_state.compacted = m->revision;
+        machine__raise_key_revision(m, m->revision);
+        return DKV_OK;
+    case KV_OP_ADVANCE:
+        advance(m, min_u64(get_u64(command->payload.data), m->revision));
         return DKV_OK;
     case KV_OP_COMPACT:
     case KV_OP_SOFT_COMPACT:

@@ -186,6 +186,7 @@ void machine__renew(struct kv_machine *m, struct kv_lease_entry *entry, uint64_t
 /* Its keys have been read.  After KV_EYIELD it is called again, before anything else is written. */
 int machine__end_lease(struct kv_machine *m, struct kv_lease_entry *entry);
 void machine__end_emptied_leases(struct kv_machine *m);
+void machine__raise_key_revision(struct kv_machine *m, uint64_t revision); /* unless it is 0 */
 void machine__mutate(struct kv_machine *m, uint64_t revision, struct dkv_slice stored_key,
                      const struct dkv_slice *value);
 void machine__report(struct kv_machine *m, const struct kv_deadline *deadline);

@@ -38,12 +38,20 @@ void machine__mutate(struct kv_machine *m, uint64_t revision, struct dkv_slice s
     ARRAY_PUSH(&m->part.mutations, mutation);
 }
 
+void machine__raise_key_revision(struct kv_machine *m, uint64_t revision)
+{
+    if (m->next_state.key_revision != 0 && m->next_state.key_revision < revision)
+        m->next_state.key_revision = revision;
+}
+
 /* The key and the values must be in the overlay. */
 static void add_change(struct kv_machine *m, struct dkv_slice key, const struct kv_record *before,
                        const struct kv_record *after)
 {
     if (m->next_state.is_v2)
         m->next_state.changed = m->revision;
+    if (!kv_key_is_own(key))
+        machine__raise_key_revision(m, m->revision);
     if (m->config.history.append != NULL)
         ARRAY_PUSH(
             &m->part.changes,

@@ -93,7 +93,7 @@ static void begin_write(struct node *n, struct node_revoked *r)
     buf_fini(&lines);
     if (command == NULL)
         return;
-    kv_command_require_version_5(command);
+    kv_command_require_version(command, KV_COMMAND_VERSION_5);
     r->write = (struct request_write){.head = {.kind = REQUEST_WRITE, .done = on_written},
                                       .command = command};
     r->phase = WRITING;

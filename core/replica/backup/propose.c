@@ -182,7 +182,7 @@ static void propose(struct replica *r)
     if (replica_common_version(r) >= KV_COMMAND_VERSION_4)
         kv_command_require_version_4(command);
     if (replica_common_version(r) >= KV_COMMAND_VERSION_5)
-        kv_command_require_version_5(command);
+        kv_command_require_version(command, KV_COMMAND_VERSION_5);
     /* The log and the history may still have compressed values, whatever the backup holds. */
     if (p->order.is_compressed || r->state.needs_version_6)
         kv_command_require_version(command, KV_COMMAND_VERSION_6);

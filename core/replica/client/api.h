@@ -45,8 +45,8 @@ bool client__holds_all_writes(const struct replica *r); /* if it leads */
 void client__note_start(struct replica *r, bool was_sealed);
 /* After a crash, until a barrier has passed: etcd's clients may have seen more than the log has. */
 bool client__may_lack_entries(const struct replica *r);
-/* In each turn; only if one is needed.  `is_at_floor` is as apply__is_at_floor says. */
-void client__propose_empty_txn(struct replica *r, bool is_at_floor);
+/* In each turn; only if one is needed. */
+void client__propose_empty_txn(struct replica *r);
 bool client__will_leave_floor(const struct replica *r); /* by such a transaction */
 bool client__awaits_first_barrier(const struct replica *r);
 

@@ -1,9 +1,9 @@
-/* A node that serves etcd's API proposes an empty transaction, which only moves the revision.
+/* A node that serves etcd's API proposes an entry that only moves the revision in its headers.
  *
- * etcd's clients watch from the revision of a header, not from the one after it.  The history
- * cannot serve that while the revision is its oldest: in a new cluster, after a snapshot or a
- * restore, and without files also after a start.  The entry also records that all members read
- * version 3, which that API needs even when a member is down later. */
+ * etcd's clients watch from the revision of a header, not from the one after it, so the history
+ * must have its changes.  The entry is an ADVANCE, the first of which starts kv_state.key_revision.
+ * Beside older members it is an empty transaction.  Both record that all members read version 3,
+ * which that API needs even when a member is down later. */
 #include "replica/client/state.h"
 
 #include "base/assert.h"
@@ -13,7 +13,7 @@
 #include "replica/members/api.h"
 #include "replica/space.h"
 
-enum { RETRY_ELECTIONS = 5, FIRST_BARRIER_ELECTIONS = 5 };
+enum { RETRY_ELECTIONS = 5, FIRST_BARRIER_ELECTIONS = 5, FETCH_WAIT_US = 2 * 1000 * 1000 };
 
 static bool serves_etcd(const struct replica *r)
 {
@@ -49,7 +49,7 @@ static bool has_caught_up(const struct replica *r)
            r->state.base + r->state.index >= r->client->empty_txn.revision;
 }
 
-static void propose(struct replica *r)
+static void propose(struct replica *r, uint64_t least)
 {
     struct empty_txn *e = &r->client->empty_txn;
 
@@ -58,33 +58,41 @@ static void propose(struct replica *r)
     e->retry_us = r->now_us + (e->was_refused ? RETRY_ELECTIONS * r->config.election_us
                                               : r->config.heartbeat_us);
     e->write = (struct request_write){.head = {.kind = REQUEST_WRITE, .done = on_done}};
-    if (kv_txn_encode(&(struct kv_txn){0}, &e->write.command) != DKV_OK)
+    if (replica_common_version(r) >= KV_COMMAND_VERSION_7)
+        e->write.command = kv_command_encode_revision(KV_OP_ADVANCE, least);
+    else
+        (void)kv_txn_encode(&(struct kv_txn){0}, &e->write.command);
+    if (e->write.command == NULL)
         return;
     e->is_pending = true;
     replica__ask_write(r, &e->write);
 }
 
-static bool is_at_oldest(const struct replica *r, bool is_at_floor)
+/* No watch reaches an advanced revision, so fetching the changes is worth a short wait of reads. */
+static bool awaits_fetch(const struct replica *r)
 {
-    uint64_t revision = r->state.base + r->state.index;
+    struct history *history = r->config.history;
 
-    if (r->config.history != NULL && history_needs_revision(r->config.history))
-        return true;
-    if (!is_at_floor)
-        return false;
-    return r->config.history_disk == NULL || revision == 0 ||
-           history_files_check(r->config.history, revision - 1) != DKV_OK;
+    return r->state.key_revision != 0 &&
+           r->now_us < r->client->empty_txn.lacking_since_us + FETCH_WAIT_US &&
+           history_files_check(history, r->state.key_revision - 1) == HISTORY_EFETCHING;
 }
 
-static void leave_floor(struct replica *r, bool is_at_floor)
+static void leave_floor(struct replica *r)
 {
     struct empty_txn *e = &r->client->empty_txn;
+    bool is_lacking = r->config.history != NULL && history_needs_revision(r->config.history);
+    bool is_first = !r->state.is_v2 || (r->state.key_revision == 0 &&
+                                        replica_common_version(r) >= KV_COMMAND_VERSION_7);
 
-    if (r->state.is_v2 && !is_at_oldest(r, is_at_floor))
+    if (!is_lacking || e->lacking_since_us == 0)
+        e->lacking_since_us = is_lacking ? r->now_us : 0;
+    if (!is_first && !is_lacking)
         e->retry_us = 0;
-    else if (!e->is_pending && r->now_us >= e->retry_us && may_propose(r) && has_caught_up(r))
-        propose(r);
-    if (!is_at_oldest(r, is_at_floor))
+    else if (!e->is_pending && r->now_us >= e->retry_us && may_propose(r) && has_caught_up(r) &&
+             !awaits_fetch(r))
+        propose(r, is_lacking ? kv_state_revision(&r->state) + 1 : 1);
+    if (!is_lacking)
         e->was_refused = false;
 }
 
@@ -141,11 +149,11 @@ bool client__will_leave_floor(const struct replica *r)
            (r->leader == 0 || members__allow_transactions(r));
 }
 
-void client__propose_empty_txn(struct replica *r, bool is_at_floor)
+void client__propose_empty_txn(struct replica *r)
 {
     if (!serves_etcd(r))
         return;
     ask_first_barrier(r);
     if (r->leader != 0)
-        leave_floor(r, is_at_floor);
+        leave_floor(r);
 }

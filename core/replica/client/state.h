@@ -27,7 +27,8 @@ struct empty_txn {
     bool was_refused;  /* for a reason that may last */
     struct request_write write;
     bool is_pending;
-    uint64_t retry_us; /* none is proposed before */
+    uint64_t retry_us;         /* none is proposed before */
+    uint64_t lacking_since_us; /* of history_needs_revision, or 0 */
 };
 
 struct flow {

@@ -1,6 +1,7 @@
 /* Following the history window, and choosing the revision of a read. */
 #include "service/read/revisions.h"
 
+#include "base/minmax.h"
 #include "history/files.h"
 #include "service/private.h"
 
@@ -29,14 +30,29 @@ uint64_t service_compacted_revision(const struct service *service)
     return history_compacted(service_history(service));
 }
 
+uint64_t service_header_revision(const struct service *service, uint64_t revision)
+{
+    return min_u64(revision, history_key_revision(service_history(service)));
+}
+
+uint64_t service_skip_unchanged(const struct service *service, uint64_t revision)
+{
+    uint64_t newest = service_newest_revision(service);
+
+    return revision < service_header_revision(service, newest) ? revision
+                                                               : max_u64(revision, newest);
+}
+
 bool service_may_show(const struct service *service, uint64_t revision)
 {
     const struct node_header *header = service->backend->header;
+    const struct history *history = service_history(service);
 
     if (header->is_behind)
         return false;
-    return !header->leaves_floor || revision > history_reset_floor(service_history(service)) ||
-           (revision > 0 && service_check_reach(service, revision - 1) == DKV_OK);
+    revision = service_header_revision(service, revision);
+    return !header->leaves_floor || revision > history_reset_floor(history) ||
+           (revision == history_key_revision(history) && !history_needs_revision(history));
 }
 
 bool service_is_settled(const struct service *service)

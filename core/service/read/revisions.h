@@ -24,6 +24,10 @@ uint64_t service_oldest_revision(const struct service *service); /* in files or 
 int service_check_reach(const struct service *service, uint64_t revision);
 /* What the newest COMPACT stored, or 0.  It is never behind service_newest_revision. */
 uint64_t service_compacted_revision(const struct service *service);
+/* What etcd's headers name for an applied revision: the last change of a key, unless that is later. */
+uint64_t service_header_revision(const struct service *service, uint64_t revision);
+/* The newest revision if no key has changed after this one, which then needs no history. */
+uint64_t service_skip_unchanged(const struct service *service, uint64_t revision);
 /* Whether etcd's clients may be given the newest revision: the node has shown no later one, and a
  * watch can begin with it.  That takes a moment after a start, a snapshot or a restore. */
 bool service_is_settled(const struct service *service);

@@ -224,6 +224,7 @@ void service_compact(struct service_op *op, uint64_t revision, bool keeps_undo,
                      service_done_fn *done)
 {
     const struct kv_range all_keys = {.kind = KV_RANGE_PREFIX, .key = {"", 0}};
+    bool is_soft = keeps_undo && history_can_keep_undo(op->service->backend->history);
     int status = service_refresh_caller(op);
 
     op->is_write = true;
@@ -233,9 +234,7 @@ void service_compact(struct service_op *op, uint64_t revision, bool keeps_undo,
         status = service_authorize_prefix(op, ACCESS_ADMIN, all_keys.key);
     if (status == DKV_OK)
         propose(op,
-                keeps_undo && history_can_keep_undo(op->service->backend->history)
-                    ? kv_command_encode_soft_compact(revision)
-                    : kv_command_encode_compact(revision),
+                kv_command_encode_revision(is_soft ? KV_OP_SOFT_COMPACT : KV_OP_COMPACT, revision),
                 (struct service_cost){.writes = 1}, done);
     else
         done(op, status);

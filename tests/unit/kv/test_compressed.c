@@ -36,7 +36,7 @@ static struct blob *entry_of(const struct blob *command)
     entry =
         kv_command_encode_payload((enum kv_op)KV_OP_COMPRESSED,
                                   (struct dkv_slice){compressor.frame.data, compressor.frame.len});
-    kv_command_require_version_5(entry);
+    kv_command_require_version(entry, KV_COMMAND_VERSION_5);
     return entry;
 }
 

@@ -185,7 +185,7 @@ static struct blob *any_other(struct world *w)
     if (kind < 6)
         return kv_expire_encode(timers, 1 + below(w, COUNT_OF(timers)));
     return kind == 6 ? kv_renew_encode(renewals, 1 + below(w, COUNT_OF(renewals)))
-                     : kv_command_encode_compact(below(w, w->model.revision + 20));
+                     : kv_command_encode_revision(KV_OP_COMPACT, below(w, w->model.revision + 20));
 }
 
 /* --- the run that makes the answer --- */

@@ -64,7 +64,7 @@ static void test_a_leader_learns_what_a_command_needs(void **state)
     assert_true(traits_of(kv_tick_encode(1)).is_leader_only);
     assert_true(traits_of(kv_expire_encode(&timer, 1)).is_leader_only);
     assert_true(traits_of(kv_renew_encode(&(struct kv_renewal){1, 0}, 1)).sets_deadlines);
-    assert_false(traits_of(kv_command_encode_compact(1)).is_leader_only);
+    assert_false(traits_of(kv_command_encode_revision(KV_OP_COMPACT, 1)).is_leader_only);
 }
 
 static void test_conditions_and_gets_cannot_fill_the_reserve_for_deletes(void **state)

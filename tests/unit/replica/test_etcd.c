@@ -257,6 +257,35 @@ static void ask_txn(struct replicas *all, uint32_t n, struct request_write *writ
     replica_ask(all->nodes[n].replica, &write->head);
 }
 
+static uint64_t header_after_empty_txn(struct replicas *all)
+{
+    struct request_write write;
+
+    ask_txn(all, replicas_leader(all), &write);
+    replicas_run(all, T_US);
+    assert_int_equal(write.head.status, DKV_OK);
+    return history_key_revision(all->nodes[0].history);
+}
+
+static void test_headers_follow_the_log_until_the_last_upgrade(void **state)
+{
+    struct replicas *all = *state;
+    uint64_t changed, shown;
+
+    all->nodes[2].entry_version = KV_COMMAND_VERSION_6;
+    changed = put(all, start_with_etcd(all));
+    shown = header_after_empty_txn(all);
+    assert_true(shown > changed);
+
+    all->nodes[2].entry_version = KV_COMMAND_VERSION;
+    restart(all, 2);
+    replicas_run(all, 20 * T_US);
+    assert_true(all->nodes[0].replica->state.key_revision >= shown);
+    assert_false(replica_admits_version(all->nodes[0].replica, KV_COMMAND_VERSION_6));
+    changed = put(all, replicas_leader(all));
+    assert_int_equal(header_after_empty_txn(all), changed);
+}
+
 static void test_the_first_transaction_works_with_a_member_down(void **state)
 {
     struct replicas *all = *state;
@@ -301,6 +330,7 @@ int main(void)
         DURABLE(test_a_read_does_not_depend_on_the_entry),
         DURABLE(test_a_node_without_the_api_proposes_nothing),
         DURABLE(test_nothing_is_proposed_beside_an_older_member),
+        DURABLE(test_headers_follow_the_log_until_the_last_upgrade),
         BOTH(test_the_first_transaction_works_with_a_member_down),
         DURABLE(test_the_first_transaction_waits_for_a_late_hello),
     };

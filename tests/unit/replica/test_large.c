@@ -283,7 +283,7 @@ static void propose_as_release_0_5(struct replica *leader, struct dkv_slice valu
     blob_unref(command);
     command = kv_command_encode_payload((enum kv_op)KV_OP_COMPRESSED,
                                         (struct dkv_slice){c.frame.data, c.frame.len});
-    kv_command_require_version_5(command);
+    kv_command_require_version(command, KV_COMMAND_VERSION_5);
     assert_int_not_equal(replica__propose_command(leader, command), 0);
     compressor_fini(&c);
 }

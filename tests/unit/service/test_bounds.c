@@ -88,7 +88,7 @@ static void test_the_compacted_revision_outlives_a_restart(void **state)
 {
     (void)state;
     write_numbered(KV_OP_PUT, 0, 3, 1);
-    add_entry(kv_command_encode_compact(SOLO_BASE_REVISION + 2));
+    add_entry(kv_command_encode_revision(KV_OP_COMPACT, SOLO_BASE_REVISION + 2));
     apply(DKV_OK);
     assert_int_equal(service_compacted_revision(world.service), SOLO_BASE_REVISION + 2);
     solo_stop(&world.solo);

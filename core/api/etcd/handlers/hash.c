@@ -43,7 +43,8 @@ static void on_hashed(struct service_op *op, int status)
     response.hash = (uint32_t)hash->sum;
     if (rpc->method->handle == etcd_hash_kv) {
         response.compact_revision = compacted > 0 ? (int64_t)compacted : -1;
-        response.hash_revision = (int64_t)hash->range.revision;
+        response.hash_revision =
+            (int64_t)service_header_revision(op->service, hash->range.revision);
     }
     rpc_respond(rpc, op->revision, &response, NULL);
 }
@@ -52,6 +53,9 @@ static void on_readable(struct service_op *op, int status)
 {
     struct hash *hash = rpc_of(op)->state;
 
+    if (status == DKV_OK &&
+        hash->range.revision > service_header_revision(op->service, op->revision))
+        status = SERVICE_EFUTURE;
     /* The barrier lets an admin of some keys pass, and the hash covers all. */
     if (!rpc_goes_on(hash->rpc, status) ||
         !rpc_goes_on(hash->rpc, service_admit(op, NEEDS_ADMIN_OF_ALL)))

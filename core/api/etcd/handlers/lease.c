@@ -2,6 +2,7 @@
 #include <event2/buffer.h>
 #include <stdatomic.h>
 
+#include "api/etcd/handlers/write.h"
 #include "api/etcd/methods.h"
 #include "base/array.h"
 #include "service/txn/leases.h"
@@ -61,7 +62,7 @@ static void on_granted(struct service_op *op, int status)
     const struct lease *lease = rpc->state;
     Pb__LeaseResponse response = PB__LEASE_RESPONSE__INIT;
 
-    if (!rpc_goes_on(rpc, status))
+    if (!rpc_goes_on(rpc, etcd_check_applied(op, lease->base.txn.result.revision, status)))
         return;
     response.id = (int64_t)lease->base.id;
     response.ttl = seconds_of(lease->base.ttl_ms);
@@ -85,7 +86,7 @@ static void on_revoked(struct service_op *op, int status)
 {
     const struct lease *lease = rpc_of(op)->state;
 
-    if (rpc_goes_on(rpc_of(op), status))
+    if (rpc_goes_on(rpc_of(op), etcd_check_applied(op, lease->base.txn.result.revision, status)))
         rpc_send_header(rpc_of(op), lease->base.txn.result.revision);
 }
 

@@ -179,6 +179,13 @@ static bool may_read_at(struct rpc *rpc, uint64_t revision)
     return false;
 }
 
+/* The log may have reached such a revision, but no header has. */
+static bool is_future(const struct range_read *read)
+{
+    return read->request->revision >
+           (int64_t)service_header_revision(read->rpc->op.service, INT64_MAX);
+}
+
 static void on_readable(struct service_op *op, int status)
 {
     struct range_read *read = read_of(op);
@@ -187,10 +194,12 @@ static void on_readable(struct service_op *op, int status)
     if (status == DKV_OK && !op->is_write && request->revision > 0 &&
         (uint64_t)request->revision < service_compacted_revision(op->service))
         status = SERVICE_ECOMPACTED;
+    if (status == DKV_OK && is_future(read))
+        status = SERVICE_EFUTURE;
     if (!read_goes_on(read, status) || (!op->is_write && !may_read_at(read->rpc, op->revision)))
         return;
     read->newest = op->revision;
-    read->revision = request->revision > 0 ? (uint64_t)request->revision : op->revision;
+    read->revision = request->revision > 0 ? read->revision : op->revision;
     read->range = (struct service_range){.keys = read->keys,
                                          .revision = read->revision,
                                          .keys_only = !selection_needs_values(request),
@@ -218,9 +227,11 @@ void range_read(struct rpc *rpc, Pb__RangeRequest *request, enum service_consist
     read->done = done;
     read->keys = etcd_keys(&request->key, &request->range_end, service_key_max(rpc->op.service));
     selection_init(&read->selection, request);
+    if (request->revision > 0)
+        read->revision = service_skip_unchanged(rpc->op.service, (uint64_t)request->revision);
     if (read_goes_on(read, authorize(read)))
-        service_await_revision(&rpc->op, request->revision > 0 ? (uint64_t)request->revision : 0,
-                               consistency, on_readable);
+        service_await_revision(&rpc->op, read->revision,
+                               is_future(read) ? SERVICE_LINEARIZABLE : consistency, on_readable);
 }
 
 void range_read_fini(struct range_read *read)

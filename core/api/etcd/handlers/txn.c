@@ -22,6 +22,7 @@ struct range_result {
 
 struct txn {
     struct range_read past; /* range.h wants it first */
+    const struct service *service;
     struct service_txn request;
     struct kv_txn_visitor visitor;
     struct plan plan;
@@ -47,6 +48,7 @@ static Pb__Header *step_header(const struct txn *t, Pb__Header *header_out)
 {
     uint64_t revision = t->request.result.revision - (t->plan.writes && !t->has_changed);
 
+    revision = service_header_revision(t->service, revision);
     *header_out = (Pb__Header)PB__HEADER__INIT;
     header_out->revision = revision > 0 ? (int64_t)revision : 1;
     return header_out;
@@ -287,7 +289,7 @@ static int check_past_range(struct rpc *rpc, uint64_t revision, struct kv_txn_op
     struct kv_condition *condition;
     int status = service_check_reach(service, revision);
 
-    if (revision > service_newest_revision(service))
+    if (revision > service_header_revision(service, service_newest_revision(service)))
         status = SERVICE_EFUTURE;
     else if (revision < service_compacted_revision(service) ||
              revision < service_oldest_revision(service))
@@ -340,6 +342,7 @@ static void begin(struct rpc *rpc)
 
     if (!rpc_goes_on(rpc, status))
         return;
+    t->service = rpc->op.service;
     t->visitor = (struct kv_txn_visitor){begin_step, take_record, end_step, t};
     t->request.txn.block = t->plan.root.kv;
     t->request.consistency = t->plan.is_serializable ? SERVICE_STALE : SERVICE_LINEARIZABLE;

@@ -385,7 +385,8 @@ static void start(struct stream *s, const Pb__WatchCreate *request, struct kv_ra
     int status =
         after + 1 < service_compacted_revision(service)
             ? SERVICE_ECOMPACTED
-            : service_watch_start(&watch->base, &(struct service_watch_scope){.keys = keys}, after);
+            : service_watch_start(&watch->base, &(struct service_watch_scope){.keys = keys},
+                                  service_skip_unchanged(service, after));
     Pb__WatchResponse response = PB__WATCH_RESPONSE__INIT;
 
     response.watch_id = watch->id;

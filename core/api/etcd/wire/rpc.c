@@ -307,8 +307,8 @@ Pb__Header *rpc_header(const struct rpc *rpc, uint64_t revision, Pb__Header *hea
     bool has_revision = revision != 0 || service_is_settled(rpc->op.service);
     struct service_header known = service_header(rpc->op.service);
 
-    if (revision == 0)
-        revision = service_newest_revision(rpc->op.service);
+    revision = service_header_revision(
+        rpc->op.service, revision != 0 ? revision : service_newest_revision(rpc->op.service));
     pb__header__init(header_out);
     header_out->cluster_id = known.cluster_id;
     header_out->member_id = known.member_id;

@@ -204,7 +204,7 @@ struct etcd_error rpc_error_of(const struct rpc *rpc, int status);
 void rpc_end(struct rpc *rpc, int status);
 void rpc_fail(struct rpc *rpc, enum grpc_code code, const char *format, ...) DKV_PRINTF(3, 4);
 
-/* Fills in a header; revision 0 stands for the newest, or for none until service_is_settled. */
+/* The header for an applied revision; 0 is the newest, or none until service_is_settled. */
 Pb__Header *rpc_header(const struct rpc *rpc, uint64_t revision, Pb__Header *header_out);
 /* One message, made of a generated struct and packed fields, which it takes.  Either may be NULL.
  * That ends a unary call. */
