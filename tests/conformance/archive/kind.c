@@ -383,5 +383,6 @@ static void probe(void)
 const struct suite_kind archive_kind = {.section = "archive",
                                         .groups = groups,
                                         .probe = probe,
+                                        .stall_seconds = 120,
                                         .before = begin_case,
                                         .after = end_case};

@@ -65,5 +65,8 @@ static const char *capability(uint32_t caps)
                                             : "ASYNC";
 }
 
-const struct suite_kind storage_kind = {
-    .section = "storage", .groups = groups, .probe = probe, .capability = capability};
+const struct suite_kind storage_kind = {.section = "storage",
+                                        .groups = groups,
+                                        .probe = probe,
+                                        .stall_seconds = 60,
+                                        .capability = capability};

@@ -15,12 +15,11 @@
 #include "plugins.h"
 #include "suite_run.h"
 
-enum { CASE_SECONDS = 900, LONG_CASE_SECONDS = 1800 };
-
 static const struct suite_kind *kind;
 static const struct suite_case *running;
 static const char *only; /* numbers, or NULL for all */
 static const char *skip; /* numbers, or NULL for none */
+static unsigned skipped;
 
 static void usage(FILE *to)
 {
@@ -61,13 +60,18 @@ static void folder_make(void)
     }
 }
 
+static unsigned stall_seconds(void)
+{
+    return kind->stall_seconds * (suite.is_long || SUITE_SANITIZED ? 10 : 1);
+}
+
 static bool probe(void)
 {
     struct run_result result;
     struct suite_probed probed;
 
     folder_make();
-    run_child(kind->probe, CASE_SECONDS, &result);
+    run_child(kind->probe, stall_seconds(), &result);
     remove_tree(suite.folder);
     memcpy(&probed, result.reason, sizeof(probed));
     suite.caps = probed.caps;
@@ -114,10 +118,11 @@ static bool run_case(const struct suite_case *c, unsigned at)
     running = c;
     disk_count();
     folder_make();
-    run_child(run_running, suite.is_long ? LONG_CASE_SECONDS : CASE_SECONDS, &result);
+    run_child(run_running, stall_seconds(), &result);
     remove_tree(suite.folder);
     if (result.outcome == RUN_SKIPPED) {
         printf("ok %u - %u: %s # SKIP %s\n", at, c->number, c->sentence, result.reason);
+        skipped++;
         return true;
     }
     if (result.outcome != RUN_OK && result.reason[0] != '\0')
@@ -145,6 +150,8 @@ static int run_all(void)
         return 1;
     }
     printf("1..%u\n", count);
+    printf("# %s: %u passed, %u failed, %u skipped\n", suite.spec, count - failed - skipped, failed,
+           skipped);
     return failed != 0;
 }
 

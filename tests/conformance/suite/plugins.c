@@ -107,7 +107,7 @@ static void try_loading(void)
 /* Loading the libraries here saves each child the time, but a child would lack their threads. */
 static uint32_t find_kind(void)
 {
-    enum { LOAD_SECONDS = 300 };
+    enum { LOAD_SECONDS = 60 };
     struct run_result result;
     struct loaded loaded;
 

@@ -92,18 +92,21 @@ const char *suite_status_text(int status)
 
 void suite_check_equal(const char *file, int line, const char *what, uint64_t got, uint64_t want)
 {
+    run_note_progress();
     if (got != want)
         suite_fail(file, line, "%s is %" PRIu64 ", not %" PRIu64, what, got, want);
 }
 
 void suite_check_int(const char *file, int line, const char *what, long long got, long long want)
 {
+    run_note_progress();
     if (got != want)
         suite_fail(file, line, "%s is %lld, not %lld", what, got, want);
 }
 
 void suite_check_status(const char *file, int line, const char *what, int got, int want)
 {
+    run_note_progress();
     if (got != want)
         suite_fail(file, line, "%s is \"%s\", not \"%s\"", what, suite_status_text(got),
                    suite_status_text(want));

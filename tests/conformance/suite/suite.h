@@ -32,6 +32,7 @@ struct suite_kind {
     void (*probe)(void);                      /* in a child; reports a struct suite_probed */
     void (*before)(void), (*after)(void);     /* a case, in its process; each may be NULL */
     const char *(*capability)(uint32_t caps); /* the name of one of those */
+    unsigned stall_seconds; /* how long a case may take from one check to the next */
 };
 extern const struct suite_kind storage_kind, transport_kind, archive_kind;
 

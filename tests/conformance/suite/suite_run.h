@@ -25,7 +25,10 @@ void run_init(const char *scratch);
 /* As fork(), but the child is killed when the calling thread ends. */
 pid_t run_fork(void);
 
-/* Runs fn in a process of its own that has `seconds`. */
-void run_child(void (*fn)(void), unsigned seconds, struct run_result *result_out);
+/* Any thread of any child: the case has come to another check. */
+void run_note_progress(void);
+
+/* Runs fn in a process of its own, which is killed after `stall_seconds` without progress. */
+void run_child(void (*fn)(void), unsigned stall_seconds, struct run_result *result_out);
 
 #endif

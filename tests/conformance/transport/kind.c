@@ -28,6 +28,7 @@ static const char *capability(uint32_t caps)
 const struct suite_kind transport_kind = {.section = "transport",
                                           .groups = groups,
                                           .probe = probe,
+                                          .stall_seconds = 15,
                                           .before = net_open,
                                           .after = net_close,
                                           .capability = capability};
