@@ -120,6 +120,7 @@ interface NodeStatus {
   leader: string | null; leader_for_s: number | null; term: number; revision: number;
   identity: string | null; last_log_index: number; last_log_term: number;
   keys: number | null; digest_check: string; only_learns: boolean;
+  transport?: string; http_transport?: string;
   storage: string; storage_bytes: number | null; storage_limit_bytes: number | null;
   /** A page that was left open may be answered by a release that lacks them. */
   warnings?: { member: string, kind: string, text: string, stale: boolean }[];

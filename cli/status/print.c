@@ -165,7 +165,16 @@ static void add_row(struct grid *grid, const json_t *row)
         grid_add(grid, "%" PRIu64 "%%", field_u64(row, "disk_used_percent"));
     else
         grid_add_text(grid, "");
-    grid_add_bytes(grid, slice_of_text(field_text(row, "note")));
+    /* Scripts count the raw columns, so there the notes keep their place. */
+    if (grid->is_raw)
+        grid_add_bytes(grid, slice_of_text(field_text(row, "note")));
+    if (strcmp(field_text(row, "transport"), field_text(row, "http_transport")) == 0)
+        grid_add_text(grid, field_text(row, "transport"));
+    else
+        grid_add(grid, "%s, http %s", field_text(row, "transport"),
+                 field_text(row, "http_transport"));
+    if (!grid->is_raw)
+        grid_add_bytes(grid, slice_of_text(field_text(row, "note")));
 }
 
 static void print_list(const json_t *list, enum color color, const char *label)
@@ -185,8 +194,9 @@ static void print_list(const json_t *list, enum color color, const char *label)
 
 void report_print(const json_t *report, bool is_raw)
 {
-    static const char *const titles[] = {"NODE",    "ROLE",    "STATE", ">LAG",  ">RTT",
-                                         "VERSION", "STORAGE", ">DISK", "NOTES", NULL};
+    static const char *const titles[] = {"NODE",      "ROLE",    "STATE",   ">LAG",
+                                         ">RTT",      "VERSION", "STORAGE", ">DISK",
+                                         "TRANSPORT", "NOTES",   NULL};
     const json_t *rows = json_object_get(report, "members");
     struct grid grid;
 

@@ -167,6 +167,8 @@ static json_t *describe_member(const struct facts *facts, const json_t *member)
     add_sizes(row, node);
     copy(row, "becomes_voter", member, "becomes_voter");
     copy(row, "timing", member, "timing");
+    copy(row, "transport", node, "transport");
+    copy(row, "http_transport", node, "http_transport");
     copy(row, "history", node, "history");
     copy(row, "endpoint", node, "endpoint");
     json_object_set_new(row, "note", note_on(facts, member, node, peer));

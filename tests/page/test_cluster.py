@@ -36,6 +36,7 @@ def test_the_overview_has_a_verdict_members_and_plots(browser, cluster):
     browser.open(node)
     browser.expect("#verdict", "is healthy.3 voters; it can lose 1 more voter")
     wait_for(lambda: browser.texts("#leader") == [cluster.leader().name], "the leader's name")
+    browser.expect("#transport", "tls" if cluster.certs else "tcp")
     for member in cluster.nodes:
         browser.expect(row(member), member.peer)
 

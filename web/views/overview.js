@@ -41,6 +41,8 @@ function tiles(node) {
     tile('key-count', 'Keys', node.keys === null ? NONE : exact(node.keys),
       `${used === null ? '' : `${size(used)} `}in ${node.storage}`),
     tile('revision', 'Revision', exact(node.revision), `applied on ${node.name}`),
+    node.transport && tile('transport', 'Transport', node.transport,
+      node.http_transport === node.transport ? 'peers and REST' : `REST on ${node.http_transport}`),
     tile('disk', `Disk of ${node.name}`,
       disk ? `${Math.round(100 - 100 * disk.available_bytes / disk.size_bytes)}% full` : NONE,
       disk ? `${size(disk.available_bytes)} free` : 'no data directory'),

@@ -156,6 +156,9 @@ void route_node(struct call *call, struct dkv_slice rest)
     json_object_set_new(body, "snapshot_index", json_u64(view.snapshot_index));
     json_object_set_new(body, "keys", json_u64(view.keys));
     json_object_set_new(body, "storage", json_string(view.storage));
+    json_object_set_new(body, "transport", json_pack("s?", call->api->peer_transport));
+    json_object_set_new(body, "http_transport", json_pack("s?", call->api->http_transport));
+    json_object_set_new(body, "etcd_transport", json_pack("s?", call->api->etcd_transport));
     json_object_set_new(body, "version", json_string(PACKAGE_VERSION));
     json_object_set_new(body, "digest", digest(&view.digest));
     json_object_set_new(body, "digest_check", json_string(digest_names[view.digest_check]));

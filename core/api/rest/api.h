@@ -19,7 +19,9 @@ struct api *api_new(struct service *service, const struct api_access *origins);
 /* For the configuration of each HTTP server, which then borrows the origins. */
 struct http_cors api_cors(const struct api_access *origins);
 void api_free(struct api **api); /* nothing may be pending in the service */
-void api_set_trust(struct api *api, struct trust *trust); /* borrows it */
+/* Borrows the trust, and the names for GET /node; etcd is NULL without that API. */
+void api_set_transports(struct api *api, struct trust *trust, const char *peer, const char *http,
+                        const char *etcd);
 /* Whether metrics.listen has etcd's series too. */
 void api_set_etcd_metrics(struct api *api, bool is_on);
 /* Answers /metrics on etcd.listen. */

@@ -19,6 +19,7 @@ struct api {
     struct trust *trust;           /* NULL if no transport has certificates */
     struct embedded_file *openapi; /* made at the first request for it */
     bool has_etcd_metrics;         /* on metrics.listen */
+    const char *peer_transport, *http_transport, *etcd_transport;
     struct list free_calls;
     size_t free_count, live_count;
 };

@@ -382,9 +382,13 @@ void api_count(void *ctx, const struct http_request *request, int status, uint64
         meter_count_data_request(api->meter, (route->writes >> request->method & 1) != 0);
 }
 
-void api_set_trust(struct api *api, struct trust *trust)
+void api_set_transports(struct api *api, struct trust *trust, const char *peer, const char *http,
+                        const char *etcd)
 {
     api->trust = trust;
+    api->peer_transport = peer;
+    api->http_transport = http;
+    api->etcd_transport = etcd;
 }
 
 void api_set_etcd_metrics(struct api *api, bool is_on)

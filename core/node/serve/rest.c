@@ -356,7 +356,8 @@ int rest_open(const struct rest_config *config, struct rest **rest_out, struct d
     r->sweep = evtimer_new(config->base, on_sweep, r);
     dkv_assert(r->turn != NULL && r->sweep != NULL); /* libevent got xmalloc, or memory is out */
     handler.ctx = r->api;
-    api_set_trust(r->api, config->trust);
+    api_set_transports(r->api, config->trust, config->settings->peer.transport,
+                       config->settings->http.transport, settings_etcd_transport(config->settings));
     api_set_etcd_metrics(r->api, config->settings->metrics.etcd);
     r->port = (struct client_port){config->transport, config->trust, false};
     configure(config, &r->port, &http);
