@@ -55,7 +55,7 @@ nobase_dist_doc_DATA += docs/internals/testing.md tests/sim/README.md
 # These are the examples of the plugin guide.
 nobase_dist_doc_DATA += tests/plugins/outside/Makefile tests/plugins/outside/checkpoint.c \
     tests/plugins/outside/plain.c tests/plugins/outside/sorted.c tests/plugins/outside/tally.c \
-    tests/plugins/outside/tiny.c
+    tests/plugins/outside/tiny.c tests/plugins/outside/durable.c tests/plugins/outside/framed.c
 
 nobase_dist_doc_DATA += docs/internals/decisions/0006-few-threads-by-default.md
 nobase_dist_doc_DATA += docs/internals/decisions/0009-torn-end.md

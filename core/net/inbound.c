@@ -72,11 +72,8 @@ void inbound__close_because(struct connection *c, const char *why)
 
 void inbound__send(struct connection *c, enum frame_type type, const struct buf *payload)
 {
-    struct dkv_transport *transport = c->inbound->config.transport;
-
     frame_add(bufferevent_get_output(c->bev), type, payload);
-    if (transport->ops->flush != NULL)
-        (void)transport->ops->flush(transport, c->bev);
+    (void)transport_flush(c->inbound->config.transport, c->bev);
 }
 
 void inbound__report_sending(const struct connection *c)
@@ -264,7 +261,7 @@ static void on_event(struct bufferevent *bev, short what, void *arg)
     if (what & BEV_EVENT_CONNECTED)
         return;
     if ((what & BEV_EVENT_ERROR) && !c->is_greeted && transport->ops->explain != NULL)
-        transport->ops->explain(transport, bev, &why);
+        transport->ops->explain(transport, transport_plugin_bev(bev), &why);
     if (why.status == DKV_EPERM)
         refuse(c, why.text);
     else
@@ -363,6 +360,7 @@ void inbound_adopt(struct inbound *inbound, evutil_socket_t fd, const struct soc
     }
     address_format_host(from, c->origin);
     c->inbound = inbound;
+    c->bev = transport_adapt(c->bev);
     c->whole.bytes = bufferevent_get_input(c->bev);
     c->parts.bytes = evbuffer_new();
     inbound->count++;

@@ -291,7 +291,7 @@ static void on_event(struct bufferevent *bev, short what, void *arg)
         snprintf(why.text, sizeof(why.text), "closed by the peer%s",
                  link->state == LINK_GREETING ? " in place of an answer; its log says why" : "");
     else if (transport->ops->explain != NULL)
-        transport->ops->explain(transport, bev, &why);
+        transport->ops->explain(transport, transport_plugin_bev(bev), &why);
     if (why.text[0] == '\0')
         snprintf(why.text, sizeof(why.text), "failed");
     if (why.status == DKV_EPERM)
@@ -451,7 +451,8 @@ bool link_take_over(struct link *link, struct link **successor)
     take_connection(link, successor);
     link__start_pacing(link);
     bufferevent_setcb(link->previous, NULL, NULL, on_previous_event, link);
-    if (transport->ops->end == NULL || transport->ops->end(transport, link->previous) != DKV_OK)
+    if (transport->ops->end == NULL ||
+        transport->ops->end(transport, transport_plugin_bev(link->previous)) != DKV_OK)
         (void)shutdown(bufferevent_getfd(link->previous), SHUT_WR);
     link__start_timeout(link);
     return true;

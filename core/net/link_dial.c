@@ -57,12 +57,13 @@ static void dial(struct link *link)
         link__drop(link, err.text[0] != '\0' ? err.text : status_text(status));
         return;
     }
+    link->bev = transport_adapt(link->bev);
     link->state = LINK_CONNECTING;
     link__set_callbacks(link);
     if (link->segment_bytes != 0)
         limit_segments(link);
     (void)bufferevent_enable(link->bev, EV_READ);
-    if (bufferevent_socket_connect(link->bev, link->at->ai_addr, (int)link->at->ai_addrlen) != 0 &&
+    if (transport_connect(link->bev, link->at->ai_addr, (int)link->at->ai_addrlen) != 0 &&
         link->bev != NULL)
         link__drop(link, strerror(errno));
 }

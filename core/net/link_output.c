@@ -121,14 +121,13 @@ static void add_parts(struct link *link, struct evbuffer *output)
 /* The loop calls this after every pass, so what waits follows as soon as there is room. */
 void link_flush(struct link *link)
 {
-    struct dkv_transport *transport = link->config.transport;
     struct evbuffer *output = link->bev == NULL ? NULL : bufferevent_get_output(link->bev);
     int status = DKV_OK;
 
     while (output != NULL && link->previous == NULL && status == DKV_OK) {
         add_parts(link, output);
-        if (evbuffer_get_length(output) == 0 || transport->ops->flush == NULL)
+        if (evbuffer_get_length(output) == 0)
             return;
-        status = transport->ops->flush(transport, link->bev);
+        status = transport_flush(link->config.transport, link->bev);
     }
 }

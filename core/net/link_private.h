@@ -7,6 +7,7 @@
 #include "base/recent.h"
 #include "net/link.h"
 #include "net/tcp_state.h"
+#include "plugin/transport.h"
 
 enum { LINK_RETRY_FIRST_MS = 20 };
 

@@ -12,7 +12,7 @@ bool proof_holds(struct dkv_transport *transport, struct bufferevent *bev, const
     if (!(transport->caps & DKV_CAP_PEER_NAME))
         return true;
     snprintf(peer.name, sizeof(peer.name), "%s", name); /* a certificate may have several */
-    status = transport->ops->peer(transport, bev, &peer);
+    status = transport->ops->peer(transport, transport_plugin_bev(bev), &peer);
     *certificate_out = peer.certificate;
     if (status != DKV_OK || !(peer.flags & DKV_PEER_VERIFIED))
         snprintf(why_out, size, "it does not prove that it is node %s%s%s", name,

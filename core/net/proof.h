@@ -7,8 +7,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
-
-#include "dkv/transport.h"
+#include "plugin/transport.h"
 
 typedef void proof_certificate_fn(void *ctx, const struct dkv_certificate *certificate);
 

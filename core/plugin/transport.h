@@ -29,4 +29,11 @@ void transport_set_revocations(struct transport *transport,
 struct dkv_transport *transport_instance(const struct transport *transport);
 void transport_close(struct transport **transport);
 
+/* On the connection's thread: takes what wrap() gave, and gives the bufferevent for the daemon. */
+struct bufferevent *transport_adapt(struct bufferevent *bev);
+struct bufferevent *transport_plugin_bev(struct bufferevent *bev); /* for calls of the plugin */
+/* These return as bufferevent_socket_connect() and flush() do. */
+int transport_connect(struct bufferevent *bev, const struct sockaddr *address, int len);
+int transport_flush(struct dkv_transport *transport, struct bufferevent *bev);
+
 #endif

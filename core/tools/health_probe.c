@@ -95,7 +95,7 @@ static void on_event(struct bufferevent *bev, short what, void *arg)
     if (what & BEV_EVENT_CONNECTED)
         return;
     if ((what & BEV_EVENT_ERROR) && q->transport->ops->explain != NULL)
-        q->transport->ops->explain(q->transport, bev, &q->why);
+        q->transport->ops->explain(q->transport, transport_plugin_bev(bev), &q->why);
     on_read(bev, arg);
     q->is_over = true;
     event_base_loopbreak(q->base);
@@ -125,6 +125,7 @@ static int ask(struct question *q, int fd, const char *node, struct dkv_error *e
         close(fd);
         return status;
     }
+    bev = transport_adapt(bev);
     bufferevent_setcb(bev, on_read, NULL, on_event, q);
     (void)bufferevent_write(bev, request, sizeof(request) - 1);
     (void)bufferevent_enable(bev, EV_READ | EV_WRITE);

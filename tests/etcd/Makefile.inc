@@ -4,7 +4,7 @@ if ETCD_MODULE
 dist_check_SCRIPTS += tests/etcd/headers.py
 dist_check_SCRIPTS += tests/integration/etcd_services.py tests/integration/identities.py
 dist_check_SCRIPTS += tests/integration/etcd_metrics.py tests/integration/compressed_values.py
-dist_check_SCRIPTS += tests/etcd/results.py tests/etcd/memory_limit.py
+dist_check_SCRIPTS += tests/etcd/results.py tests/etcd/memory_limit.py tests/etcd/example_plugins.py
 dist_check_SCRIPTS += tests/etcd/differential.py tests/etcd/methods.py tests/etcd/cluster.py \
     tests/etcd/access.py tests/etcd/limits.py tests/etcd/flow.py tests/etcd/frozen.py
 if PLUGIN_STORAGE_REDIS

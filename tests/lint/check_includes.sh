@@ -12,7 +12,7 @@ core/base    base/ common/siphash.h common/xxh3.h dkv/types.h
 core/raft    base/ raft/ dkv/types.h
 core/wal     base/ wal/ raft/types.h dkv/types.h xxhash.h
 core/conf    base/ common/aws.h conf/ dkv/plugin.h dkv/types.h jansson.h
-core/plugin  base/ plugin/ conf/ dkv/ event2/event.h
+core/plugin  base/ plugin/ conf/ dkv/ event2/
 core/kv      base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h openssl/evp.h
 core/kv/files base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h openssl/evp.h
 core/kv/machine base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h

@@ -2,8 +2,8 @@
 #ifndef NODE_SERVE_CLIENT_PORT_H
 #define NODE_SERVE_CLIENT_PORT_H
 
-#include "dkv/transport.h"
 #include "http/http.h"
+#include "plugin/transport.h"
 
 struct client_port {
     struct dkv_transport *transport;

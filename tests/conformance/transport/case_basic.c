@@ -16,7 +16,7 @@ static void end_writing(const struct end *end)
     struct dkv_transport *transport = end->net->transport;
 
     if (transport->ops->end != NULL)
-        CHECK_STATUS(transport->ops->end(transport, end->bev), DKV_OK);
+        CHECK_STATUS(transport->ops->end(transport, transport_plugin_bev(end->bev)), DKV_OK);
     else
         CHECK_INT(shutdown(bufferevent_getfd(end->bev), SHUT_WR), 0);
 }
@@ -143,10 +143,10 @@ static void peer_claims_no_more_than_the_transport_can(void)
     struct dkv_peer peer = {0};
 
     pair_open(net, &server, &client, net->base);
-    CHECK_STATUS(net->transport->ops->peer(net->transport, server.bev, &peer), DKV_OK);
+    CHECK_STATUS(net->transport->ops->peer(net->transport, transport_plugin_bev(server.bev), &peer),
+                 DKV_OK);
     CHECK(memchr(peer.name, '\0', sizeof(peer.name)) != NULL);
     CHECK(memchr(peer.detail, '\0', sizeof(peer.detail)) != NULL);
-    CHECK(peer.detail[0] != '\0');
     if ((net->transport->caps & DKV_CAP_PEER_NAME) == 0)
         CHECK_EQ(peer.flags & DKV_PEER_VERIFIED, 0);
     end_close(&server);

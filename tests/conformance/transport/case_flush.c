@@ -5,10 +5,16 @@
 
 enum { BIG = 16 << 20 };
 
-static void need_flush(const struct net *net)
+static void need_flush(struct net *net)
 {
+    struct end end;
+
     if (net->transport->ops->flush == NULL)
         suite_skip("the transport has no flush()");
+    CHECK(end_wrap(&end, net, net->base, -1, DKV_ROLE_PEER_CLIENT) >= DKV_OK);
+    if (transport_plugin_bev(end.bev) != end.bev)
+        suite_skip("flush() is not called for a filter");
+    end_close(&end);
 }
 
 /* The server's loop never runs; the client has one of its own. */

@@ -79,9 +79,12 @@ int accept_one(int listener)
 
 /* --- one end --- */
 
+/* A transport that compresses must not be able to shrink these bytes. */
 static unsigned char byte_at(size_t i)
 {
-    return (unsigned char)(i * 131 + (i >> 8) * 7 + (i >> 16));
+    uint64_t mixed = i * 0x9e3779b97f4a7c15;
+
+    return (unsigned char)((mixed ^ mixed >> 32) * 0x9e3779b97f4a7c15 >> 56);
 }
 
 static void take_input(struct end *end)
@@ -110,7 +113,7 @@ static void on_event(struct bufferevent *bev, short what, void *arg)
     struct dkv_transport *transport = end->net->transport;
 
     if ((what & BEV_EVENT_ERROR) != 0 && transport->ops->explain != NULL)
-        transport->ops->explain(transport, bev, &end->why);
+        transport->ops->explain(transport, transport_plugin_bev(bev), &end->why);
     end->intrusive += end->is_called;
     end->last_what = what;
     end->connected += (what & BEV_EVENT_CONNECTED) != 0;
@@ -140,6 +143,7 @@ int end_wrap_as(struct end *end, struct net *net, struct event_base *base, int f
         end->why = err;
         return status;
     }
+    end->bev = transport_adapt(end->bev);
     bufferevent_setcb(end->bev, on_read, NULL, on_event, end);
     return status;
 }
@@ -147,9 +151,7 @@ int end_wrap_as(struct end *end, struct net *net, struct event_base *base, int f
 void end_connect(struct end *end, const struct sockaddr_in *address)
 {
     (void)bufferevent_enable(end->bev, EV_READ);
-    CHECK_INT(
-        bufferevent_socket_connect(end->bev, (const struct sockaddr *)address, sizeof(*address)),
-        0);
+    CHECK_INT(transport_connect(end->bev, (const struct sockaddr *)address, sizeof(*address)), 0);
 }
 
 /* A handshake takes turns of both loops. */
@@ -224,7 +226,7 @@ int end_flush(struct end *end)
     int status;
 
     end->is_called = true;
-    status = transport->ops->flush(transport, end->bev);
+    status = transport_flush(transport, end->bev);
     end->is_called = false;
     return status;
 }

@@ -20,8 +20,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "dkv/transport.h"
 #include "suite.h"
+#include "plugin/transport.h"
 
 enum { PATIENCE_MS = 120000 };
 
