@@ -226,32 +226,6 @@ static void test_a_scan_of_keys_verifies_only_the_head_of_a_known_value(void **s
     free(file.bytes);
 }
 
-static void test_a_scan_of_sizes_verifies_key_and_length(void **state)
-{
-    static const char value[5000], key[] = "a sized key";
-    struct dkv_scan scan = {.read = {.emit = note_len}, .prefix = {"", 0}, .after = {"", 0}};
-    struct fixture *f = *state;
-    unsigned char *found;
-    struct file file;
-
-    store_reopen(f);
-    assert_int_equal(put(f, 1, key, value, sizeof(value)), DKV_OK);
-    assert_int_equal(sync_now(f), 1);
-    store_reopen(f);
-    assert_int_equal(lmdb_scan_sizes(f->reader, &scan), DKV_OK);
-    file = read_file(f);
-    found = memmem(file.bytes, file.len, key, strlen(key));
-    assert_non_null(found);
-    scan.prefix = (struct dkv_slice){key, strlen(key)};
-    for (unsigned char *at = found - NODE_HEADER; at < found + strlen(key); at++) {
-        *at ^= 1;
-        write_file(f, &file);
-        assert_int_equal(lmdb_scan_sizes(f->reader, &scan), DKV_ECORRUPT);
-        *at ^= 1;
-    }
-    free(file.bytes);
-}
-
 static void test_a_known_value_vouches_for_no_other_length(void **state)
 {
     static _Atomic uint64_t table[ENV_KNOWN_WORDS];
@@ -262,7 +236,8 @@ static void test_a_known_value_vouches_for_no_other_length(void **state)
     (void)state;
     value_seal(&env, stored, key, (struct dkv_slice){value, sizeof(value)});
     for (size_t len = 0; len < 2 << 20; len++)
-        assert_int_equal(value_size_is_known(&env, key, len), len == sizeof(stored));
+        assert_int_equal(value_key_is_known(&env, key, (struct dkv_slice){stored, len}),
+                         len == sizeof(stored));
 }
 
 int main(void)
@@ -274,8 +249,6 @@ int main(void)
                                         fixture_teardown),
         cmocka_unit_test_setup_teardown(test_a_scan_of_keys_verifies_only_the_head_of_a_known_value,
                                         fixture_setup, fixture_teardown),
-        cmocka_unit_test_setup_teardown(test_a_scan_of_sizes_verifies_key_and_length, fixture_setup,
-                                        fixture_teardown),
         cmocka_unit_test(test_a_known_value_vouches_for_no_other_length),
     };
 

@@ -397,11 +397,6 @@ static int cold_scan_keys(struct dkv_reader *base, struct dkv_scan *scan)
     return scan_with(dkv_wrap_inner(base->store)->ops->scan_keys, base, scan);
 }
 
-static int cold_scan_sizes(struct dkv_reader *base, struct dkv_scan *scan)
-{
-    return scan_with(dkv_wrap_inner(base->store)->ops->scan_sizes, base, scan);
-}
-
 static int cold_reader_open(struct dkv_store *store, struct event_base *base,
                             struct dkv_reader **reader_out, struct dkv_error *err)
 {
@@ -477,7 +472,6 @@ struct dkv_store *cold_reads_wrap(struct dkv_store *inner)
         .get = cold_get,
         .scan = inner->ops->scan != NULL ? cold_scan : NULL,
         .scan_keys = inner->ops->scan_keys != NULL ? cold_scan_keys : NULL,
-        .scan_sizes = inner->ops->scan_sizes != NULL ? cold_scan_sizes : NULL,
         .summary = dkv_wrap_summary,
         .apply = dkv_wrap_apply,
         .applied = dkv_wrap_applied,

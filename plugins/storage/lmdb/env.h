@@ -24,7 +24,7 @@
 #define ENV_VALUE_MAX ((uint64_t)16 * 1024 * 1024)
 
 #define ENV_META_NAME   "meta"
-#define ENV_KNOWN_WORDS ((size_t)1 << 20)
+#define ENV_KNOWN_WORDS ((size_t)1 << 19)
 
 /* The long keys of content i are in database ENV_LONG + i. */
 enum { ENV_LONG = 2, ENV_TREES = 4 };

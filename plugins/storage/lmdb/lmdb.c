@@ -280,7 +280,6 @@ static const struct dkv_storage_ops operations = {
     .get = lmdb_get,
     .scan = lmdb_scan,
     .scan_keys = lmdb_scan_keys,
-    .scan_sizes = lmdb_scan_sizes,
     .apply = lmdb_apply,
     .applied = lmdb_applied,
     .sync = lmdb_sync_op,

@@ -138,14 +138,13 @@ static int row_load(struct merge *merge)
     struct dkv_slice previous = merge->row.key;
     const struct view *view = merge->cursor.view;
     struct row *row = &merge->row;
-    bool is_verified = merge->output == MERGE_SIZES && cursor_row_size(&merge->cursor, row);
 
     merge->has_row = false;
-    if (!is_verified && !cursor_row(&merge->cursor, row))
+    if (!cursor_row(&merge->cursor, row))
         return DKV_ECORRUPT;
     if (row->key.len == 0)
         return DKV_OK;
-    if (!is_verified && !row_verify_key(view, row))
+    if (!row_verify_key(view, row))
         return DKV_ECORRUPT;
     if (key_compare(previous, row->key) >= 0) {
         (void)view_damaged(view, row->page, "its keys are out of order");
@@ -315,10 +314,6 @@ int merge_next(struct merge *merge, struct dkv_slice *key_out, struct dkv_slice 
         return DKV_ECORRUPT;
     status = next(merge, key_out, value_out);
     guard_leave(&guard);
-    if (status == DKV_OK && merge->output == MERGE_SIZES) {
-        merge->size = value_out->len;
-        *value_out = (struct dkv_slice){&merge->size, sizeof(merge->size)};
-    }
     if (status == DKV_OK && merge->output == MERGE_HEADS && value_out->len > DKV_VALUE_HEAD_BYTES &&
         !has_read_whole_value(merge))
         value_out->len = DKV_VALUE_HEAD_BYTES;

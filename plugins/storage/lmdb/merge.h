@@ -16,7 +16,7 @@ struct merge_item {
 };
 
 /* What merge_next() gives of each value. */
-enum merge_output { MERGE_VALUES, MERGE_HEADS, MERGE_SIZES };
+enum merge_output { MERGE_VALUES, MERGE_HEADS };
 
 /* A generation as it was at merge_note(). */
 struct merge_source {
@@ -41,7 +41,6 @@ struct merge {
     bool is_row_taken; /* the cursor has to move before the next step */
     struct dkv_slice prefix;
     enum merge_output output; /* set after merge_note() */
-    uint64_t size;            /* of the last value, with MERGE_SIZES */
 };
 
 void merge_note(struct merge *merge, const struct lmdb_store *store);

@@ -287,8 +287,3 @@ int lmdb_scan_keys(struct dkv_reader *base, struct dkv_scan *scan)
 {
     return scan_run(base, scan, MERGE_HEADS);
 }
-
-int lmdb_scan_sizes(struct dkv_reader *base, struct dkv_scan *scan)
-{
-    return scan_run(base, scan, MERGE_SIZES);
-}

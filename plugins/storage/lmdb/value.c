@@ -13,30 +13,12 @@ static uint64_t key_digest(struct dkv_slice key)
 }
 
 /* The table of verified heads is set-associative.  The top bits of an entry depend on the key alone,
- * so that a new value takes the place of the old one.  A race loses an entry, which is harmless.
- * After its entries, a set has a hash of key and length for each, which needs no page of the value.
- * Each word is a proof by itself, so the two need not be written together. */
-enum { WAYS = 8, SET_WORDS = 2 * WAYS, TAG_SHIFT = 52 };
+ * so that a new value takes the place of the old one.  A race loses an entry, which is harmless. */
+enum { WAYS = 8, TAG_SHIFT = 52 };
 
 static _Atomic uint64_t *known_set(const struct env *env, uint64_t digest)
 {
-    return &env->known_keys[digest % (ENV_KNOWN_WORDS / SET_WORDS) * SET_WORDS];
-}
-
-static bool has_word(const _Atomic uint64_t *ways, uint64_t word)
-{
-    for (unsigned way = 0; way < WAYS; way++) {
-        if (atomic_load_explicit(&ways[way], memory_order_relaxed) == word)
-            return true;
-    }
-    return false;
-}
-
-static uint64_t known_size(uint64_t digest, size_t len)
-{
-    const uint64_t both[] = {digest, len};
-
-    return XXH3_64bits(both, sizeof(both));
+    return &env->known_keys[digest % (ENV_KNOWN_WORDS / WAYS) * WAYS];
 }
 
 static uint64_t known_entry(uint64_t digest, struct dkv_slice stored)
@@ -69,7 +51,6 @@ static void remember(const struct env *env, uint64_t digest, struct dkv_slice st
     if (way == WAYS)
         way = evictions++ % WAYS;
     atomic_store_explicit(&set[way], entry, memory_order_relaxed);
-    atomic_store_explicit(&set[WAYS + way], known_size(digest, stored.len), memory_order_relaxed);
 }
 
 void value_seal(const struct env *env, void *stored, struct dkv_slice key, struct dkv_slice value)
@@ -101,17 +82,15 @@ bool value_is_intact(const struct env *env, struct dkv_slice key, struct dkv_sli
 
 bool value_key_is_known(const struct env *env, struct dkv_slice key, struct dkv_slice stored)
 {
-    uint64_t digest;
+    uint64_t digest, entry;
 
     if (stored.len < VALUE_HEADER + LARGE_BYTES)
         return false;
     digest = key_digest(key);
-    return has_word(known_set(env, digest), known_entry(digest, stored));
-}
-
-bool value_size_is_known(const struct env *env, struct dkv_slice key, size_t stored_len)
-{
-    uint64_t digest = key_digest(key);
-
-    return has_word(known_set(env, digest) + WAYS, known_size(digest, stored_len));
+    entry = known_entry(digest, stored);
+    for (unsigned way = 0; way < WAYS; way++) {
+        if (atomic_load_explicit(known_set(env, digest) + way, memory_order_relaxed) == entry)
+            return true;
+    }
+    return false;
 }

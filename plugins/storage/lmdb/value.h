@@ -13,8 +13,6 @@ bool value_is_intact(const struct env *env, struct dkv_slice key, struct dkv_sli
 /* True if this process has sealed or verified a large value with this key, checksum, length and head
  * (DKV_VALUE_HEAD_BYTES).  That proves them without hashing up to 16 MiB, but not the rest. */
 bool value_key_is_known(const struct env *env, struct dkv_slice key, struct dkv_slice stored);
-/* The same for key and length alone. */
-bool value_size_is_known(const struct env *env, struct dkv_slice key, size_t stored_len);
 
 static inline struct dkv_slice value_of(struct dkv_slice stored)
 {

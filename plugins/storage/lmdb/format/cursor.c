@@ -310,23 +310,6 @@ bool cursor_row(struct cursor *cursor, struct row *row_out)
     return !has_row || row_read(cursor, leaf, leaf->index, row_out);
 }
 
-bool cursor_row_size(struct cursor *cursor, struct row *row_out)
-{
-    const struct level *leaf;
-    struct node node;
-
-    if (cursor->tree->depth == 0)
-        return false;
-    leaf = cursor_leaf(cursor);
-    if (leaf->index >= leaf->page.count || !page_node(&leaf->page, leaf->index, &node) ||
-        node.flags != NODE_OVERFLOW ||
-        !value_size_is_known(cursor->view->env, node.key, node.data_size))
-        return false;
-    *row_out = (struct row){
-        .key = node.key, .stored = {node.data, node.data_size}, .page = leaf->page.number};
-    return true;
-}
-
 bool row_verify_value(const struct view *view, struct row *row)
 {
     if (row->is_value_verified)

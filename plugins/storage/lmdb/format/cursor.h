@@ -62,9 +62,6 @@ bool cursor_verify_gap(struct cursor *cursor, struct dkv_slice key, struct row *
 
 /* The row at the position, or the first one after it; nothing of it is verified but its place. */
 bool cursor_row(struct cursor *cursor, struct row *row_out);
-/* Gives only the verified key and length of a large value, without touching its pages, which would take
- * most of a scan of sizes.  Here false only means that cursor_row() is needed. */
-bool cursor_row_size(struct cursor *cursor, struct row *row_out);
 
 /* Verifies the key, and the first DKV_VALUE_HEAD_BYTES of the value. */
 bool row_verify_key(const struct view *view, struct row *row);
