@@ -510,15 +510,3 @@ void inbound_each_certificate(const struct inbound *inbound, proof_certificate_f
             each(ctx, &c->certificate);
     }
 }
-
-uint16_t inbound_port(const struct inbound *inbound)
-{
-    struct sockaddr_storage address;
-    socklen_t len = sizeof(address);
-
-    if (getsockname(evconnlistener_get_fd(inbound->listeners[0]), (struct sockaddr *)&address,
-                    &len) != 0)
-        return 0;
-    return ntohs(address.ss_family == AF_INET6 ? ((struct sockaddr_in6 *)&address)->sin6_port
-                                               : ((struct sockaddr_in *)&address)->sin_port);
-}

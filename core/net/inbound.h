@@ -50,6 +50,5 @@ const char *inbound_origin(const struct inbound *inbound,
 void inbound_each_certificate(const struct inbound *inbound, proof_certificate_fn *each, void *ctx);
 /* Closes those of this node, which is no member any more: it learns why when it calls again. */
 void inbound_close_from(struct inbound *inbound, uint64_t id);
-uint16_t inbound_port(const struct inbound *inbound); /* for tests that listen on port 0 */
 
 #endif

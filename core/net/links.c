@@ -247,11 +247,6 @@ void links_remove(struct links *links, uint64_t peer_id)
     *peer = links->peers[--links->count];
 }
 
-bool links_has(const struct links *links, uint64_t peer_id)
-{
-    return find(links, peer_id) != NULL;
-}
-
 uint64_t links_peer_at(const struct links *links, uint32_t i)
 {
     return i < links->count ? links->peers[i].id : 0;

@@ -53,7 +53,6 @@ void links_move(struct links *links, uint64_t peer_id, const char *address); /* 
 void links_reset_backoff(struct links *links, uint64_t peer_id);
 /* Not from inside a callback. */
 void links_remove(struct links *links, uint64_t peer_id);
-bool links_has(const struct links *links, uint64_t peer_id);
 uint64_t links_peer_at(const struct links *links, uint32_t i); /* 0 behind the last one */
 /* Calls a node that is no member again and again, only to exchange hellos: `refused` gets the answers,
  * with 0 as the id.  Nothing is logged.  Beyond MEMBERS_MAX such nodes, it does nothing. */

@@ -7,6 +7,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+
 #include "plugin/transport.h"
 
 typedef void proof_certificate_fn(void *ctx, const struct dkv_certificate *certificate);

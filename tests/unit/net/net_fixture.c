@@ -1,10 +1,13 @@
 #include "net_fixture.h"
 
 #include <event2/bufferevent.h>
+#include <event2/listener.h>
+#include <netinet/in.h>
 #include <signal.h>
 #include <stdio.h>
 
 #include "base/codec.h"
+#include "net/inbound_private.h"
 
 struct fixture *the;
 
@@ -117,4 +120,16 @@ bool turn(void)
 {
     event_base_loop(the->base, EVLOOP_ONCE);
     return !event_base_got_exit(the->base);
+}
+
+uint16_t inbound_port(const struct inbound *inbound)
+{
+    struct sockaddr_storage address;
+    socklen_t len = sizeof(address);
+
+    if (getsockname(evconnlistener_get_fd(inbound->listeners[0]), (struct sockaddr *)&address,
+                    &len) != 0)
+        return 0;
+    return ntohs(address.ss_family == AF_INET6 ? ((struct sockaddr_in6 *)&address)->sin6_port
+                                               : ((struct sockaddr_in *)&address)->sin_port);
 }

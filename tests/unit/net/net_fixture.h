@@ -35,4 +35,6 @@ int teardown(void **state);
 void start_clock(long ms);
 bool turn(void);
 
+uint16_t inbound_port(const struct inbound *inbound);
+
 #endif

@@ -126,9 +126,8 @@ static void test_who_left_is_forgotten(void **state)
 
     (void)state;
     links_add(links, 3, "n3", "127.0.0.1:9", NULL);
-    assert_true(links_has(links, 2) && links_has(links, 3));
+    assert_true(links_peer_at(links, 0) == 2 && links_peer_at(links, 1) == 3);
     links_remove(links, 2);
-    assert_false(links_has(links, 2));
     assert_int_equal(links_peer_at(links, 0), 3);
     assert_int_equal(links_peer_at(links, 1), 0);
     links_flush(links);

@@ -277,3 +277,12 @@ void node_fixture_append(struct node_fixture *f, raft_id leader, const struct ra
     buf_fini(&frame);
     node_fixture_turn(f);
 }
+
+bool links_has(const struct links *links, uint64_t peer_id)
+{
+    for (uint32_t i = 0; links_peer_at(links, i) != 0; i++) {
+        if (links_peer_at(links, i) == peer_id)
+            return true;
+    }
+    return false;
+}

@@ -48,4 +48,6 @@ void node_fixture_add_member(struct raft_members *members, const char *name, raf
 void node_fixture_append(struct node_fixture *f, raft_id leader, const struct raft_members *members,
                          bool is_committed);
 
+bool links_has(const struct links *links, uint64_t peer_id);
+
 #endif
