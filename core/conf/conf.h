@@ -52,7 +52,7 @@ struct conf_section {
     struct conf_origin origin;
     struct conf_entry *entries;
     size_t count;
-    const struct dkv_option *table; /* of its plugin, once options_fill has seen it */
+    const struct dkv_option *table; /* of its plugin, once options_new has seen it */
 };
 
 /* All borrowed during conf_load. */
@@ -102,7 +102,7 @@ struct conf_folder {
 };
 /* A reload loads no plugins, so its dump needs the sections' tables from the start. */
 void conf_inherit_tables(struct conf *conf, const struct conf *old);
-/* Those that options_fill has seen; NULL after the last. */
+/* Those that options_new has seen; NULL after the last. */
 const struct conf_folder *conf_folder_at(const struct conf *conf, size_t i);
 
 void conf_error(struct conf *conf, const struct conf_origin *origin, const char *fmt, ...)

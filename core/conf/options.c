@@ -11,11 +11,10 @@
 #include "conf/suggest.h"
 #include "conf/units.h"
 
-/* One call of options_fill. */
+/* One call of options_new. */
 struct filling {
     struct conf *conf;
     const struct conf_section *section;
-    struct conf_section *listed; /* the one of that name which conf_dump shows */
     char *into;
     size_t into_size;
     struct dkv_error *err;
@@ -230,7 +229,7 @@ static void fill_option(struct filling *f, const struct dkv_option *option)
              option->name, f->into_size);
         return;
     }
-    if (entry == NULL && conf__memory_option(f->conf, f->listed, option, &lowered))
+    if (entry == NULL && conf__memory_option(f->conf, f->section, option, &lowered))
         entry = &lowered;
     if (entry != NULL) {
         fill_entry(f, option, entry);
@@ -295,29 +294,19 @@ static void check_unknown(struct filling *f, const struct dkv_option *table)
     }
 }
 
-int options_fill(struct conf *conf, const struct conf_section *section,
-                 const struct dkv_option *table, void *into, size_t into_size,
-                 struct dkv_error *err)
+int options_new(struct conf *conf, const struct conf_section *section,
+                const struct dkv_plugin *descriptor, void **options_out, struct dkv_error *err)
 {
+    const struct dkv_option *table = descriptor->options;
     struct filling f = {
-        .conf = conf, .section = section, .into = into, .into_size = into_size, .err = err};
+        .conf = conf, .section = section, .into_size = descriptor->options_size, .err = err};
 
-    f.listed = conf__section(conf, section->kind, section->name, &section->origin);
-    f.listed->table = table;
-    if (into_size != 0)
-        memset(into, 0, into_size);
+    *options_out = f.into = xcalloc(1, f.into_size + 1);
+    conf__section_find(conf, section->kind, section->name)->table = table;
     for (const struct dkv_option *option = table; option != NULL && option->name != NULL; option++)
         fill_option(&f, option);
     check_unknown(&f, table);
     return f.status;
-}
-
-int options_new(struct conf *conf, const struct conf_section *section,
-                const struct dkv_plugin *descriptor, void **options_out, struct dkv_error *err)
-{
-    *options_out = xcalloc(1, descriptor->options_size + 1);
-    return options_fill(conf, section, descriptor->options, *options_out, descriptor->options_size,
-                        err);
 }
 
 static const char *type_text(uint32_t type)

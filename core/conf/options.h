@@ -1,6 +1,6 @@
 /* A plugin's own options: from its section in dkv.conf into the struct its table describes.
  *
- * The plugin loader calls options_fill after it has the descriptor and before open().  The keys
+ * The plugin loader calls options_new after it has the descriptor and before open().  The keys
  * "plugin" and "wraps" are the loader's and are skipped here.  A DKV_OPTION_FOLDER defaults to
  * node.data_dir/store/NAME, unless there is no data_dir (--dev).  Values of secret options never
  * appear in a message. */
@@ -12,15 +12,10 @@
 #include "conf/conf.h"
 #include "dkv/plugin.h"
 
-/* Fills `into` (options_size bytes of the descriptor, zeroed here) from the section.  Every mistake
- * is added to conf; DKV_EINVAL if there was one, and err (may be NULL) has the first, to which the
- * caller adds whose it is.  Strings in
- * `into` are borrowed from conf.  A mistake in the table itself (a bad default, an offset outside
- * the struct) is an error too: the plugin is input. */
-int options_fill(struct conf *conf, const struct conf_section *section,
-                 const struct dkv_option *table, void *into, size_t into_size,
-                 struct dkv_error *err);
-/* The same with a new struct, which the caller frees also after an error. */
+/* Gives the plugin's struct, filled from a section of conf; the caller frees it also after an error.
+ * Every mistake is added to conf; DKV_EINVAL if there was one, and err (may be NULL) has the first, to
+ * which the caller adds whose it is.  Strings are borrowed from conf.  A mistake in the table itself (a
+ * bad default, an offset outside the struct) is an error too: the plugin is input. */
 int options_new(struct conf *conf, const struct conf_section *section,
                 const struct dkv_plugin *descriptor, void **options_out, struct dkv_error *err);
 

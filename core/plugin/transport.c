@@ -23,17 +23,6 @@ struct transport {
     void *revoked_ctx;
 };
 
-/* Texts of the options are those of a configuration, which may be replaced while the transport lives. */
-static void own_texts(const struct dkv_option *option, void *options)
-{
-    for (; option != NULL && option->name != NULL; option++) {
-        char **text = (void *)((char *)options + option->offset);
-
-        if (option->type == DKV_OPTION_STRING && *text != NULL)
-            *text = xstrdup(*text);
-    }
-}
-
 static void free_options(const struct dkv_option *option, void *options)
 {
     for (; options != NULL && option != NULL && option->name != NULL; option++) {
@@ -149,7 +138,13 @@ static int fill_options(struct conf *conf, const struct conf_section *section,
         free(options);
         return status;
     }
-    own_texts(descriptor->options, options);
+    /* The texts are those of a configuration, which may be replaced while the transport lives. */
+    for (const struct dkv_option *o = descriptor->options; o != NULL && o->name != NULL; o++) {
+        char **text = (void *)((char *)options + o->offset);
+
+        if (o->type == DKV_OPTION_STRING && *text != NULL)
+            *text = xstrdup(*text);
+    }
     *options_out = options;
     return DKV_OK;
 }

@@ -66,14 +66,15 @@ struct http_transport client_port_transport(struct client_port *port)
 {
     const struct dkv_transport *transport = port->transport;
 
-    return (struct http_transport){.ctx = port,
-                                   .wrap = wrap,
-                                   .flush = transport->ops->flush == NULL ? NULL : flush,
-                                   .end = transport->ops->end == NULL ? NULL : end,
-                                   .identify =
-                                       transport->caps & DKV_CAP_PEER_NAME ? identify : NULL,
-                                   .epoch = port->trust == NULL ? NULL : trust_epoch(port->trust),
-                                   .is_revoked = is_revoked,
-                                   .explain = transport->ops->explain == NULL ? NULL : explain,
-                                   .is_encrypted = (transport->caps & DKV_CAP_ENCRYPTED) != 0};
+    return (struct http_transport){
+        .ctx = port,
+        .wrap = wrap,
+        .flush = transport->ops->flush == NULL ? NULL : flush,
+        .end = transport->ops->end == NULL ? NULL : end,
+        .identify = transport->caps & DKV_CAP_PEER_NAME ? identify : NULL,
+        .epoch = port->trust == NULL ? NULL : trust_epoch(port->trust),
+        .is_revoked = is_revoked,
+        .explain = transport->ops->explain == NULL ? NULL : explain,
+        .is_encrypted = (transport->caps & DKV_CAP_ENCRYPTED) != 0,
+    };
 }

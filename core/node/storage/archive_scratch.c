@@ -13,19 +13,16 @@
 #include "base/error.h"
 #include "base/list.h"
 #include "base/mem.h"
-#include "conf/options.h"
-#include "plugin/host.h"
+#include "conf/scratch.h"
 #include "plugin/loader.h"
+#include "plugin/storage.h"
 
 struct scratch {
     struct archive_scratch base;
     char dir[PATH_MAX];
-    struct plugin plugin;
     struct conf *conf; /* It owns the texts of the options. */
-    void *options;
-    struct dkv_host host;
     struct event_base *home;
-    struct dkv_store *store;
+    struct storage *storage;
 };
 
 static void remove_dir(const char *path)
@@ -49,10 +46,8 @@ static void scratch_close(struct archive_scratch *base)
 {
     struct scratch *s = container_of(base, struct scratch, base);
 
-    if (s->store != NULL)
-        s->plugin.storage.close(s->store);
+    storage_release(s->storage);
     event_base_free(s->home);
-    s->store = NULL;
     s->home = NULL;
     remove_dir(s->dir);
 }
@@ -61,24 +56,18 @@ static int scratch_open(struct archive_scratch *base, struct dkv_store **store_o
                         struct event_base **home_out, struct dkv_error *err)
 {
     struct scratch *s = container_of(base, struct scratch, base);
-    struct dkv_store_args args = {.size = sizeof(args),
-                                  .host = &s->host,
-                                  .options = s->options,
-                                  .cluster = "00000000000000000000000000000000",
-                                  .node = "scratch"};
+    struct storage_config config = {.cluster = "00000000000000000000000000000000",
+                                    .node = "scratch"};
 
     dkv_assert(s->home == NULL);
-    args.home = s->home = event_base_new();
+    config.home = s->home = event_base_new();
     if (s->home == NULL)
         return dkv_error_set(err, DKV_ENOMEM, "the scratch storage gets no event loop");
-    if (s->plugin.storage.open(&args, &s->store, err) != DKV_OK) {
+    if (storage_open(s->storage, &config, err) != DKV_OK) {
         scratch_close(base);
-        err->status = DKV_EIO;
-        return dkv_error_wrap(err, "the scratch storage");
+        return err->status = DKV_EIO;
     }
-    s->store->ops = &s->plugin.storage;
-    s->store->host = &s->host;
-    *store_out = s->store;
+    *store_out = storage_store(s->storage);
     *home_out = s->home;
     return DKV_OK;
 }
@@ -90,21 +79,14 @@ static void scratch_wait(struct archive_scratch *base)
 
 static int load_plugin(const struct conf *conf, struct scratch *s, struct dkv_error *err)
 {
-    uint64_t limit = conf_settings(conf)->memory.limit_bytes;
-    struct conf_entry path = {
-        .key = "path", .items = &(struct conf_item){.text = s->dir}, .count = 1};
-    struct conf_section section = {.kind = "storage", .name = "lmdb", .entries = &path, .count = 1};
-    const char *folder = conf_plugin_dir(conf);
-    int status = plugin_load(folder, section.name, DKV_PLUGIN_STORAGE, &s->plugin, err);
+    struct plugin lmdb;
+    bool has_lmdb = plugin_load(conf_plugin_dir(conf), "lmdb", 0, &lmdb, NULL) != DKV_ENOENT;
 
-    if (status == DKV_ENOENT) {
-        section = (struct conf_section){.kind = "storage", .name = "memory"};
-        status = plugin_load(folder, section.name, DKV_PLUGIN_STORAGE, &s->plugin, err);
-    }
-    if (status != DKV_OK)
-        return status;
-    s->conf = conf_load(&(struct conf_input){.dev = true, .memory_limit_bytes = limit});
-    return options_new(s->conf, &section, s->plugin.descriptor, &s->options, err);
+    s->conf = conf_scratch_new(conf);
+    conf_scratch_add(s->conf, "scratch", "plugin", has_lmdb ? "lmdb" : "memory");
+    if (has_lmdb)
+        conf_scratch_add(s->conf, "scratch", "path", s->dir);
+    return storage_load(s->conf, "scratch", &s->storage, err);
 }
 
 int archive_scratch_new(const struct conf *conf, const char *parent, const char *name,
@@ -118,7 +100,6 @@ int archive_scratch_new(const struct conf *conf, const char *parent, const char 
         return dkv_error_set(err, status_from_errno(errno), "%s: %s", parent, strerror(errno));
     s = xcalloc(1, sizeof(*s));
     s->base = (struct archive_scratch){scratch_open, scratch_wait, scratch_close};
-    host_init(&s->host, "scratch");
     *scratch_out = &s->base;
     if (snprintf(s->dir, sizeof(s->dir), "%s/%s", absolute, name) >= (int)sizeof(s->dir))
         status = dkv_error_set(err, DKV_EINVAL, "its path is too long");
@@ -142,7 +123,7 @@ void archive_scratch_free(struct archive_scratch **scratch)
     s = container_of(*scratch, struct scratch, base);
     *scratch = NULL;
     dkv_assert(s->home == NULL);
+    storage_close(&s->storage);
     conf_free(&s->conf);
-    free(s->options);
     free(s);
 }

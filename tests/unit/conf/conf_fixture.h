@@ -16,7 +16,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
-#include "conf/conf.h"
+#include "conf/options.h"
 
 struct fixture {
     char dir[64];
@@ -102,6 +102,20 @@ static inline void load_bad(struct fixture *f, const char *text, const char *rep
     load(f);
     assert_string_equal(f->report, report);
     assert_true(conf_failed(f->conf));
+}
+
+static inline int options_fill(struct conf *conf, const struct conf_section *section,
+                               const struct dkv_option *table, void *into, size_t size,
+                               struct dkv_error *err)
+{
+    const struct dkv_plugin plugin = {.options = table, .options_size = size};
+    void *options;
+    int status = options_new(conf, section, &plugin, &options, err);
+
+    if (size > 0)
+        memcpy(into, options, size);
+    free(options);
+    return status;
 }
 
 #endif
