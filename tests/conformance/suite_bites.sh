@@ -111,6 +111,14 @@ if [ -e "${DKV_PLUGIN_PATH:?}/lmdb.so" ]; then
     result $? "or one that loading has started"
 fi
 
+# shellcheck disable=SC2046
+sed 's/(void)bev;/sigblock(-1); pause();/' "$DKV_SRCDIR/tests/plugins/outside/plain.c" |
+    cc -w -shared -fPIC -include signal.h -include unistd.h -I"$DKV_SRCDIR/include" \
+        -o "$work/plain.so" -x c - $(pkg-config --cflags --libs libevent_core)
+! "$suite" --only 6,8 "$work/plain.so" >"$out" 2>&1 && grep -q '^# deadline' "$out" &&
+    [ "$(tail -n 1 "$out")" = '# plain: 1 passed, 1 failed, 0 skipped' ]
+result $? "a case that hangs with blocked signals fails, and the summary counts it"
+
 eventually() {
     for _ in $(seq 1200); do
         "$@" && return 0

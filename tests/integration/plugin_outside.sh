@@ -145,6 +145,23 @@ check "so does the one with lists and snapshots" conforms ./sorted.so
 check "the storage over another one" conforms ./tally.so wraps=memory
 check "the durable one" conforms --skip 43,44,62 ./checkpoint.so wraps=memory
 check "and the transport" conforms ./plain.so
+check "the filter" conforms ./framed.so
+
+if pkg-config --exists lmdb; then
+    check "the storage on LMDB" conforms ./durable.so
+    cluster_new 3 durable '[peer]' 'transport = framed' '[threads]' 'apply = on'
+    cluster_start
+    wait_for 60 all_ready || give_up "three nodes with both are ready"
+    check "three nodes with both take a write" put_settled 1 before one
+    former=$(field leader 1 | tr -d n)
+    node_kill "$former"
+    check "and one after their leader is killed" put_settled $((former % 3 + 1)) after two
+    node_start "$former"
+    check "which then catches up" wait_for 60 states_equal
+    check "and has the first value" is_stored "$former" before one
+    for i in 1 2 3; do node_kill "$i"; done
+    rm -rf "${work:?}"/n[123] "$plugins/durable.so"
+fi
 
 # What the guide says to write.
 cluster_new 1 tally '[storage "tally"]' 'wraps = tiny'
@@ -200,7 +217,7 @@ mv "$work/n1" "$work/n1.old"
 timeout "$lib_patience" "$DKVD" --config "$work/n1.conf" >"$work/writable.log" 2>&1 </dev/null
 is "a new node exits instead" 77 "$?"
 
-rm "$plugins/tiny.so" "$plugins/tally.so" "$plugins/sorted.so" "$plugins/plain.so" "$plugins/checkpoint.so"
+rm "$plugins"/{tiny,tally,sorted,plain,checkpoint,framed}.so
 make -s -C "$lib_builddir" uninstall "DESTDIR=$work/root" >"$work/uninstall.log" 2>&1
 is "make uninstall leaves nothing behind" '' "$(find "$work/root" ! -type d)"
 finish
