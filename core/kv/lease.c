@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/codec.h"
+#include "base/minmax.h"
 
 enum { ENDS_WHEN_EMPTY = 1 };
 
@@ -86,4 +87,14 @@ bool kv_lease_allows(struct dkv_slice owner, struct dkv_slice caller, bool is_ad
 {
     return is_admin || owner.len == 0 ||
            (owner.len == caller.len && memcmp(owner.data, caller.data, owner.len) == 0);
+}
+
+uint64_t kv_lease_left_ms(struct kv_lease lease, uint64_t clock_ms, struct kv_renewal_ages ages)
+{
+    uint64_t ttl_ms = lease.ttl_ms <= KV_MEMORY_TTL_MAX_MS ? lease.ttl_ms : 0;
+    uint64_t known_end_ms = clock_ms + ttl_ms - min_u64(ttl_ms, ages.known_ms);
+    uint64_t lost_end_ms = min_u64(clock_ms + ttl_ms - min_u64(ttl_ms, ages.lost_ms),
+                                   lease.deadline_ms + KV_OVERDUE_MAX_MS(ttl_ms) + ttl_ms);
+
+    return max_u64(lease.deadline_ms, max_u64(known_end_ms, lost_end_ms)) - clock_ms;
 }

@@ -18,6 +18,8 @@ enum {
     KV_LEASE_KEY_BYTES = KV_OWN_PREFIX_BYTES + 8,
     KV_ATTACHMENT_KEY_BYTES_MAX = KV_LEASE_KEY_BYTES + KV_KEY_BYTES_MAX,
     KV_OWNER_BYTES_MAX = 255,
+    /* Longer leases are never renewed in memory, and so no restart extends them. */
+    KV_MEMORY_TTL_MAX_MS = 5 * 60 * 1000,
     KV_LEASE_VALUE_BYTES_MAX = 18 + KV_OWNER_BYTES_MAX
 };
 
@@ -33,6 +35,17 @@ struct kv_lease {
     bool ends_when_empty;   /* it ends with the entry that leaves it without keys */
     struct dkv_slice owner; /* a token's name; empty: every writer may use it */
 };
+
+/* A lease is renewed in memory only until the log has it overdue by this much. */
+#define KV_OVERDUE_MAX_MS(ttl_ms) (3 * (ttl_ms) / 4)
+
+struct kv_renewal_ages {
+    uint32_t known_ms; /* since the last renewal of a lease in memory */
+    uint32_t lost_ms;  /* since a restart that may have lost a later one */
+};
+
+/* For how long a client may still rely on the lease. */
+uint64_t kv_lease_left_ms(struct kv_lease lease, uint64_t clock_ms, struct kv_renewal_ages ages);
 
 /* Each writes into `to` and gives a slice of it.  With an empty key, kv_attachment_key gives the
  * prefix of all attachments of the lease. */

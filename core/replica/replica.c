@@ -261,6 +261,8 @@ void replica_turn(struct replica *replica)
     identity__turn(r);
     replica__watch_tokens(r);
     lease__begin_turn(r);
+    if (r->role == RAFT_LEADER)
+        lease__count_time(r);
     client__propose_empty_txn(r);
     client__measure_connections(r);
     replica__propose(r);

@@ -12,6 +12,7 @@
 #include "base/limits.h"
 #include "base/list.h"
 #include "base/status.h"
+#include "kv/lease.h"
 #include "kv/reader.h"
 #include "archive/view.h"
 
@@ -57,7 +58,7 @@ struct request {
     enum request_kind kind;
     int status;               /* out */
     uint64_t tokens_revision; /* in: of the table that has let a change in; 0: none has */
-    uint64_t deadline_us;     /* the replica's; a change of members that is asked again keeps it */
+    uint64_t deadline_us; /* the replica's; a caller may set when a write is too late to begin */
     struct request_origin *origin;         /* NULL: asked on the replica's own thread */
     void (*done)(struct request *request); /* on the thread that asked */
 };
@@ -113,8 +114,9 @@ struct request_barrier {
     uint64_t revision;    /* out: of this node's state when the barrier completed */
     uint64_t clock_ms;    /* out: the lease clock then, with the time since its last TICK */
 
-    uint64_t lease;              /* in; 0: none */
-    uint64_t lease_remaining_ms; /* out: by a renewal that may not be stored yet, or 0 */
+    bool wants_ages;             /* in */
+    uint64_t lease;              /* in: whose ages; 0: those that hold for all */
+    struct kv_renewal_ages ages; /* out */
 };
 
 /* Completes when a recovery would give every write that was acknowledged before it. It fails as a

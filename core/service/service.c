@@ -54,7 +54,7 @@ void service_op_init(struct service_op *op, struct service *service,
     op->done = NULL;
     op->is_write = false;
     op->may_catch_up = true;
-    op->barrier.lease = 0;
+    op->barrier = (struct request_barrier){0};
     op->is_stale = false;
     op->stale_index = 0;
     op->is_held = false;

@@ -94,6 +94,22 @@ def test_hasleader_on_a_node_that_was_idle_when_it_lost_its_leader():
         wait_for(is_refused)
 
 
+def test_the_remaining_time_includes_what_a_restart_adds():
+    def remaining_s():
+        shown = [node.ask("GET", f"/leases/{lease:016x}").json(), *node.ask("GET", "/leases").json()["leases"]]
+        return min(each["remaining_ms"] for each in shown) / 1000
+
+    with EtcdCluster(1, "lmdb") as cluster:
+        node = cluster.leader()
+        lease = outcome(node, "LeaseGrant", TTL=300).ID
+        wait_for(lambda: remaining_s() < 298.5)
+        node.stop()
+        stopped = time.monotonic()
+        node.start()
+        revision_of(node, "Put", key=b"k")
+        assert remaining_s() >= 300 - (time.monotonic() - stopped)
+
+
 def test_a_node_that_starts_without_a_quorum():
     with EtcdCluster(2, "lmdb", IMPATIENT) as cluster:
         node, other = cluster.nodes

@@ -31,7 +31,8 @@ static void pass(struct replica *r, struct request_barrier *barrier)
     }
     barrier->revision = r->state.base + r->state.index;
     barrier->clock_ms = lease__clock_ms(r);
-    barrier->lease_remaining_ms = barrier->lease != 0 ? lease__remembered_ms(r, barrier->lease) : 0;
+    if (barrier->wants_ages)
+        barrier->ages = lease__renewal_ages(r, kv_timer_of_lease(barrier->lease));
     complete(barrier, is_fenced_off(r, barrier) ? REQUEST_EFENCED : DKV_OK);
 }
 

@@ -25,6 +25,7 @@ void lease__take_report(struct replica *r, struct kv_deadlines *report);
 uint64_t lease__expired(const struct replica *r); /* leases, since the start */
 
 /* clock.c */
+void lease__count_time(struct replica *r); /* on the leader, before the writes */
 void lease__batch_applied(struct replica *r, const struct kv_batch *batch);
 /* The writes may follow only if this has returned true in the same turn. */
 bool lease__tick_before_writes(struct replica *r, bool sets_deadlines);
@@ -38,8 +39,7 @@ void lease__renew(struct replica *r, struct request_renew *renewal);
 void lease__time_out_renewals(struct replica *r, uint64_t now_us, int status);
 
 /* memory.c */
-/* How long the lease lasts by a renewal that may not be applied yet; 0 if none is known. */
-uint64_t lease__remembered_ms(const struct replica *r, uint64_t lease);
+struct kv_renewal_ages lease__renewal_ages(const struct replica *r, struct kv_timer lease);
 
 /* confirm.c */
 void lease__on_renewed(struct replica *r, const struct peer_frame *frame);

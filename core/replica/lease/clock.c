@@ -45,6 +45,9 @@ void lease__count_time(struct replica *r)
     c->turn_us = r->now_us;
     if (r->state.term != r->term)
         return;
+    /* A leader that inherits leases ticks often at first, because it may keep restarting. */
+    if (c->interval_us == 0)
+        c->interval_us = r->state.leases > 0 ? TICK_INTERVAL_US / 16 : TICK_INTERVAL_US;
     if (is_stalled(r) || !lease__can_write(r))
         return;
     c->counted_us += passed_us < TURN_MAX_US ? passed_us : TURN_MAX_US;
@@ -78,6 +81,7 @@ bool lease__flush_clock(struct replica *r)
     }
     c->tick_index = index;
     c->unapplied_ms += elapsed_ms;
+    c->interval_us = min_u64(c->interval_us + c->counted_us / 16, TICK_INTERVAL_US);
     c->counted_us %= 1000;
     return true;
 }
@@ -87,7 +91,8 @@ void lease__tick_if_due(struct replica *r)
 {
     const struct lease_state *s = r->lease;
 
-    if (s->timers.count > 0 && s->clock.counted_us >= TICK_INTERVAL_US && !replica__lacks_space(r))
+    if (s->timers.count > 0 && s->clock.counted_us >= s->clock.interval_us &&
+        !replica__lacks_space(r))
         (void)lease__flush_clock(r);
 }
 

@@ -1,8 +1,8 @@
 /* Copies the remembered renewals between nodes.
  *
  * A new leader reads those of a quorum before it ends any lease, and so meets every renewal that a
- * quorum has confirmed.  A follower reads the leader's after its start and after a change of members,
- * so that neither lengthens a lease at the next election.
+ * quorum has confirmed.  A follower reads those of each leader, to show the same remaining times,
+ * and so that its start or a change of members lengthens no lease at the next election.
  *
  *   RENEWALS_WANTED  u64 id | u32 position | u64 term, in which the receiver must lead; or 0
  *   RENEWALS         u64 id | u64 run | u32 next position | u32 age of what may be missing
@@ -29,6 +29,7 @@ void lease__restart_collection(struct replica *r)
 
     memset(c->sources, 0, sizeof(c->sources));
     c->begun_us = 0;
+    c->is_caught_up = false;
 }
 
 /* A quorum of the new members need not overlap one that has confirmed a renewal. */
@@ -38,7 +39,6 @@ void lease__members_changed(struct replica *r, raft_term term)
     bool knows_all = lease__has_collected(r) && term == r->term;
 
     s->memory.forgotten_ms = knows_all ? s->collection.unknown_ms : lease__time_of_age(r, 0);
-    s->collection.is_caught_up = knows_all;
     lease__restart_collection(r);
     FOR_EACH (renewal_batch, batch, &s->batches, link)
         batch->confirmed_by = batch->resend_us = 0;
@@ -131,6 +131,7 @@ static void ask_for_page(struct replica *r, struct renewal_source *source, raft_
 static void catch_up(struct lease_state *s, uint64_t unknown_ms)
 {
     s->memory.forgotten_ms = min_u64(s->memory.forgotten_ms, unknown_ms);
+    s->collection.unknown_ms = unknown_ms;
     s->collection.is_caught_up = true;
 }
 
@@ -178,7 +179,7 @@ static bool read_members(struct replica *r)
         if (id == r->config.self)
             *source = (struct renewal_source){.is_read = true,
                                               .missing_ms = r->lease->memory.forgotten_ms};
-        else if (r->peers[i].lacks_renewal_memory)
+        else if (r->peers[i].renewals == RENEWALS_LOGGED)
             source->is_read = has_answered(r, id);
         else
             ask_for_page(r, source, id);
@@ -204,7 +205,6 @@ static void collect_from_quorum(struct replica *r)
     if (unknown_ms == UINT64_MAX)
         return;
     c->term = r->term;
-    c->unknown_ms = unknown_ms;
     catch_up(r->lease, unknown_ms);
 }
 
@@ -240,7 +240,7 @@ static void collect_from_leader(struct replica *r)
     if (leader == NULL || !knows_recent_term(r))
         return;
     source = &r->lease->collection.sources[leader - r->peers];
-    if (source->is_read || leader->lacks_renewal_memory)
+    if (source->is_read || leader->renewals == RENEWALS_LOGGED)
         catch_up(r->lease, source->missing_ms);
     else
         ask_for_page(r, source, r->leader);

@@ -15,9 +15,19 @@
 /* A healthy log is faster than this, and then nothing is sent or remembered. */
 enum { ENTRY_WAIT_US = 50 * 1000 };
 
+/* The next leader may have any prefix of this log, and extends a lease only so far beyond it. */
+static bool is_near_log(const struct replica *r, const struct timer_node *lease, uint64_t clock_ms)
+{
+    const struct timer_node *late = timers_find(&r->lease->renewing, &lease->timer);
+    uint64_t logged_ms = late != NULL && late->ttl_ms == lease->ttl_ms ? late->deadline_ms : 0;
+
+    return clock_ms < max_u64(lease->deadline_ms, logged_ms) + KV_OVERDUE_MAX_MS(lease->ttl_ms);
+}
+
 bool lease__may_answer_from_memory(const struct replica *r, const struct timer_node *lease)
 {
-    return lease != NULL && lease__fits_memory(lease) && !lease__is_expiring(r, &lease->timer);
+    return lease != NULL && lease->ttl_ms <= KV_MEMORY_TTL_MAX_MS &&
+           is_near_log(r, lease, lease__projected_ms(r)) && !lease__is_expiring(r, &lease->timer);
 }
 
 static void remember_all(struct replica *r, struct decoder *leases)
@@ -117,7 +127,13 @@ static size_t remember_round(struct replica *r, const struct renewal_round *roun
     uint64_t now_ms = lease__time_of_age(r, 0);
     size_t count = 0;
 
+    lease__prepare_table(r, &r->lease->renewing);
     FOR_EACH (request_renew, renewal, &round->renewals, write.head.link) {
+        const struct timer_node *lease = lease__find(r, renewal);
+
+        if (round->index != NO_ENTRY && lease != NULL && is_near_log(r, lease, round->clock_ms))
+            timers_set(&r->lease->renewing, &lease->timer, round->clock_ms + lease->ttl_ms,
+                       lease->ttl_ms);
         lease__remember(r, kv_timer_of_lease(renewal->lease), now_ms);
         count++;
     }

@@ -25,6 +25,7 @@ void lease__content_replaced(struct replica *r)
     /* The leases of a restored backup must not pay for the time before the restore. */
     r->lease->clock.counted_us = 0;
     r->lease->clock.projected_ms = 0;
+    timers_clear(&r->lease->renewing);
 }
 
 /* Clients may choose the ids of leases, so the hash has a secret key. */
@@ -61,7 +62,7 @@ static void note(struct replica *r, const struct kv_deadline *deadline)
     node = timers_find(t, &deadline->timer);
     if (node == NULL)
         return;
-    if (node->timer.kind == KV_TIMER_LEASE && timers_deadline_ms(t, node) < r->state.clock_ms)
+    if (node->timer.kind == KV_TIMER_LEASE && node->deadline_ms < r->state.clock_ms)
         r->lease->expired++;
     timers_remove(t, node);
 }

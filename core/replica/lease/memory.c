@@ -17,7 +17,7 @@ void lease__open_memory(struct replica *r)
     struct renewal_memory *m = &r->lease->memory;
 
     /* The clock starts late enough that the time 0 holds back no lease. */
-    m->clock_us = (uint64_t)(MEMORY_TTL_MAX_MS + 1) * 1000;
+    m->clock_us = (uint64_t)(KV_MEMORY_TTL_MAX_MS + 1) * 1000;
     m->read_us = replica__now(r);
     m->forgotten_ms = lease__time_of_age(r, 0);
 }
@@ -34,12 +34,12 @@ static uint64_t now_ms(const struct replica *r)
 
 uint64_t lease__time_of_age(const struct replica *r, uint32_t age_ms)
 {
-    return age_ms >= MEMORY_TTL_MAX_MS ? 0 : now_ms(r) + 1 - age_ms;
+    return age_ms >= KV_MEMORY_TTL_MAX_MS ? 0 : now_ms(r) + 1 - age_ms;
 }
 
 uint32_t lease__age_of_time(const struct replica *r, uint64_t time_ms)
 {
-    return (uint32_t)min_u64(max_u64(now_ms(r), time_ms) - time_ms, MEMORY_TTL_MAX_MS);
+    return (uint32_t)min_u64(max_u64(now_ms(r), time_ms) - time_ms, KV_MEMORY_TTL_MAX_MS);
 }
 
 static uint64_t renewed_ms(const struct replica *r, const struct kv_timer *timer)
@@ -72,37 +72,35 @@ void lease__remember(struct replica *r, struct kv_timer lease, uint64_t time_ms)
 void lease__age_memory(struct replica *r)
 {
     struct renewal_memory *m = &r->lease->memory;
-    uint64_t oldest_ms = now_ms(r) - MEMORY_TTL_MAX_MS;
+    uint64_t oldest_ms = now_ms(r) - KV_MEMORY_TTL_MAX_MS;
 
     for (size_t i = 0; i < DROP_SLICE && timers_has_due(&m->renewed, oldest_ms); i++)
         drop_oldest(m);
+    for (size_t i = 0; i < r->peers_count; i++) {
+        if (r->peers[i].renewals == RENEWALS_UNBOUNDED)
+            m->unbounded_ms = lease__time_of_age(r, 0);
+    }
 }
 
-bool lease__fits_memory(const struct timer_node *node)
+struct kv_renewal_ages lease__renewal_ages(const struct replica *r, struct kv_timer lease)
 {
-    return node->timer.kind == KV_TIMER_LEASE && node->ttl_ms <= MEMORY_TTL_MAX_MS;
+    const struct lease_state *s = r->lease;
+    uint64_t lost_ms = s->collection.unknown_ms;
+    uint64_t any_ms = max_u64(s->memory.dropped_ms, min_u64(lost_ms, s->memory.unbounded_ms));
+
+    return (struct kv_renewal_ages){
+        .known_ms = lease__age_of_time(r, max_u64(renewed_ms(r, &lease), any_ms)),
+        .lost_ms = lease__age_of_time(r, lost_ms)};
 }
 
 uint64_t lease__promised_ms(const struct replica *r, const struct timer_node *node)
 {
-    const struct lease_state *s = r->lease;
-    uint64_t unknown_ms = max_u64(s->collection.unknown_ms, s->memory.dropped_ms), end_ms;
+    const struct kv_lease lease = {.ttl_ms = node->ttl_ms, .deadline_ms = node->deadline_ms};
 
-    if (!lease__fits_memory(node))
+    if (node->timer.kind != KV_TIMER_LEASE)
         return 0;
     dkv_assert(lease__has_collected(r));
-    end_ms = max_u64(renewed_ms(r, &node->timer), unknown_ms) + node->ttl_ms;
-    return end_ms - min_u64(end_ms, now_ms(r));
-}
-
-uint64_t lease__remembered_ms(const struct replica *r, uint64_t lease)
-{
-    struct kv_timer timer = kv_timer_of_lease(lease);
-    const struct timer_node *node = timers_find(&r->lease->timers, &timer);
-
-    if (node == NULL || !lease__fits_memory(node))
-        return 0;
-    return node->ttl_ms - min_u64(node->ttl_ms, lease__age_of_time(r, renewed_ms(r, &timer)));
+    return kv_lease_left_ms(lease, lease__projected_ms(r), lease__renewal_ages(r, node->timer));
 }
 
 /* --- the members --- */
@@ -112,7 +110,8 @@ bool lease__all_have_memory(const struct replica *r)
     for (const struct replica_peer *peer = r->peers; peer < r->peers + r->peers_count; peer++) {
         bool is_unknown_voter = peer->entry_version == 0 && !peer->member.is_learner;
 
-        if (peer->member.id != r->config.self && (peer->lacks_renewal_memory || is_unknown_voter))
+        if (peer->member.id != r->config.self &&
+            (peer->renewals == RENEWALS_LOGGED || is_unknown_voter))
             return false;
     }
     return true;

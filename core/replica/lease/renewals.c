@@ -47,7 +47,7 @@ static bool needs_entry(const struct replica *r, const struct timer_node *lease)
 {
     uint64_t clock_ms = lease__projected_ms(r);
 
-    return lease != NULL && timers_deadline_ms(&r->lease->timers, lease) < clock_ms + lease->ttl_ms;
+    return lease != NULL && lease->deadline_ms < clock_ms + lease->ttl_ms;
 }
 
 static uint32_t now_ms(const struct replica *r)
@@ -102,6 +102,8 @@ void lease__end_entry_rounds(struct replica *r)
     FOR_EACH (renewal_batch, batch, &r->lease->batches, link)
         end_applied_rounds(r, &batch->rounds);
     end_applied_rounds(r, &r->lease->entry_rounds);
+    while (timers_has_due(&r->lease->renewing, r->state.clock_ms))
+        timers_remove(&r->lease->renewing, timers_first(&r->lease->renewing));
 }
 
 static bool is_covered(const struct renewal_round *round, const struct timer_node *lease)
@@ -138,6 +140,7 @@ struct renewal_round *lease__new_round(struct replica *r, struct list *rounds,
     dkv_assert(!list_is_empty(renewals));
     round->replica = r;
     round->index = NO_ENTRY;
+    round->clock_ms = lease__projected_ms(r);
     list_init(&round->renewals);
     list_splice(&round->renewals, renewals);
     list_push(rounds, &round->link);

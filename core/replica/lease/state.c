@@ -30,6 +30,7 @@ void lease__close(struct replica *r)
         free(batch);
     timers_clear(&s->memory.renewed);
     timers_clear(&s->expiring);
+    timers_clear(&s->renewing);
     timers_clear(&s->timers);
     kv_deadlines_fini(&s->backlog);
     free(s);
@@ -59,6 +60,7 @@ void lease__role_changed(struct replica *r)
     s->expire_index = 0;
     s->expire_us = 0;
     timers_clear(&s->expiring);
+    timers_clear(&s->renewing);
     lease__hand_back_renewals(r);
 }
 
@@ -73,8 +75,6 @@ void lease__begin_turn(struct replica *r)
     lease__read_backlog(r);
     lease__age_memory(r);
     lease__collect(r);
-    if (r->role == RAFT_LEADER)
-        lease__count_time(r);
 }
 
 void lease__end_turn(struct replica *r)

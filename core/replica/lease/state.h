@@ -5,12 +5,8 @@
 #include "replica/lease/api.h"
 #include "replica/lease/timers.h"
 
-enum {
-    /* A leader that was paused reads the renewals in its sockets before much time has passed. */
-    TURN_MAX_US = 250 * 1000,
-    /* Longer leases can wait for the log, and so no restart extends them. */
-    MEMORY_TTL_MAX_MS = 5 * 60 * 1000
-};
+/* A leader that was paused reads the renewals in its sockets before much time has passed. */
+enum { TURN_MAX_US = 250 * 1000 };
 
 #define NO_ENTRY UINT64_MAX
 
@@ -25,6 +21,7 @@ struct lease_clock {
     raft_index applied_index; /* of its last TICK that was applied */
     uint64_t waiting_us;      /* since when a TICK has waited, and none was applied */
     uint64_t projected_ms;    /* in its last turn; 0: not known */
+    uint64_t interval_us;     /* between its periodic TICKs; 0: it has counted nothing yet */
 };
 
 /* The renewals of one turn that wait for the same RENEW entry or the same barrier. */
@@ -32,7 +29,8 @@ struct renewal_round {
     struct list link;
     struct list renewals;
     struct replica *replica;
-    raft_index index; /* of the entry, or NO_ENTRY */
+    raft_index index;  /* of the entry, or NO_ENTRY */
+    uint64_t clock_ms; /* at the entry */
     struct request_barrier barrier;
     bool is_confirmed; /* A quorum remembered its renewals before the barrier began. */
 };
@@ -53,6 +51,7 @@ struct renewal_memory {
     struct timers renewed; /* The deadline of each is the time of its last renewal. */
     uint64_t forgotten_ms; /* No leader may count on this node for renewals up to then. */
     uint64_t dropped_ms;   /* The newest time that has left the table. */
+    uint64_t unbounded_ms; /* Until then a member ran 0.6, which renews however late the log is. */
 };
 
 /* A member whose memory this node reads. */
@@ -66,12 +65,12 @@ struct renewal_source {
 
 struct collection {
     struct renewal_source sources[MEMBERS_MAX]; /* in the order of r->peers */
-    bool is_caught_up;                          /* since the start and the last change of members */
+    bool is_caught_up;                          /* since the last change of leader or members */
+    uint64_t unknown_ms; /* The leader assumes that any lease may have been renewed up to then. */
 
     /* On the leader. */
     uint64_t begun_us;
-    raft_term term;      /* in which it has read a quorum */
-    uint64_t unknown_ms; /* Any lease may have been renewed up to then. */
+    raft_term term; /* in which it has read a quorum */
 
     /* On a follower, once after its start. */
     struct request_barrier barrier;
@@ -96,6 +95,7 @@ struct lease_state {
     raft_index expire_index;  /* of its last EXPIRE */
     uint64_t expire_us;       /* no EXPIRE is proposed before */
     struct timers expiring;   /* The deadline of each is the index of an EXPIRE that names it. */
+    struct timers renewing;   /* the deadlines that its late RENEWs will set */
     struct list renewals;     /* that are in no round yet */
     bool is_log_refusing;     /* Raft took no entry for them in this turn. */
     struct list entry_rounds; /* ordered by index */
@@ -110,7 +110,6 @@ void lease__read_backlog(struct replica *r);
 void lease__prepare_table(struct replica *r, struct timers *t); /* before anything is added */
 
 /* clock.c */
-void lease__count_time(struct replica *r);
 /* Proposes the time that was counted.  An entry that sets a deadline may follow only if this has
  * returned true in the same turn, or its lease would end early. */
 bool lease__flush_clock(struct replica *r);
@@ -142,7 +141,6 @@ void lease__age_memory(struct replica *r);
 uint64_t lease__time_of_age(const struct replica *r, uint32_t age_ms);
 uint32_t lease__age_of_time(const struct replica *r, uint64_t time_ms);
 void lease__remember(struct replica *r, struct kv_timer lease, uint64_t time_ms);
-bool lease__fits_memory(const struct timer_node *node);
 /* How long a client may still rely on the timer by an answer from memory. */
 uint64_t lease__promised_ms(const struct replica *r, const struct timer_node *node);
 /* Whether every node that could lead next would collect the remembered renewals. */

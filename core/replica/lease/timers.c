@@ -114,12 +114,6 @@ static void sift(struct timers *t, uint32_t at, struct timer_slot slot)
     place(t, at, slot);
 }
 
-uint64_t timers_deadline_ms(const struct timers *t, const struct timer_node *node)
-{
-    dkv_assert(node->slot < t->count && &t->nodes[t->heap[node->slot].node] == node);
-    return node->deadline_ms;
-}
-
 struct timer_node *timers_first(const struct timers *t)
 {
     dkv_assert(t->count > 0);

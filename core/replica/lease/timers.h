@@ -34,7 +34,6 @@ void timers_clear(struct timers *t); /* frees all memory, and keeps the hash key
 
 /* Returns NULL if there is none.  The node is borrowed until the table changes. */
 struct timer_node *timers_find(const struct timers *t, const struct kv_timer *timer);
-uint64_t timers_deadline_ms(const struct timers *t, const struct timer_node *node);
 void timers_set(struct timers *t, const struct kv_timer *timer, uint64_t deadline_ms,
                 uint64_t ttl_ms);
 /* It is not due until after due_ms, unless it is set again.  Its deadline stays. */

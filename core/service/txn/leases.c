@@ -50,6 +50,7 @@ static bool begin(struct service_op *op, struct service_lease *lease, bool is_wr
     dkv_assert(done != NULL && lease->done == NULL && op->done == NULL);
     op->compound = lease;
     op->is_write = is_write;
+    op->barrier.wants_ages = !is_write;
     lease->op = op;
     lease->done = done;
     if (status != DKV_OK)
@@ -77,11 +78,7 @@ static int take_record(struct service_lease *lease, struct dkv_slice key,
     buf_set(&lease->owner, stored.owner);
     lease->id = stored.id;
     lease->ttl_ms = stored.ttl_ms;
-    lease->remaining_ms =
-        stored.deadline_ms > lease->clock_ms ? stored.deadline_ms - lease->clock_ms : 0;
-    /* A renewal is answered before it is stored if the log is slow. */
-    if (op->barrier.lease == stored.id)
-        lease->remaining_ms = max_u64(lease->remaining_ms, op->barrier.lease_remaining_ms);
+    lease->remaining_ms = kv_lease_left_ms(stored, op->barrier.clock_ms, op->barrier.ages);
     /* The stored deadline of a lease that is renewed often is further away than was promised. */
     lease->remaining_ms = min_u64(lease->remaining_ms, stored.ttl_ms);
     return DKV_OK;
@@ -100,16 +97,6 @@ static int take_read(struct service_lease *lease, int status)
     if (status == DKV_ENOENT)
         status = authorize(lease->op, lease);
     return status == DKV_OK ? SERVICE_ENO_LEASE : status;
-}
-
-/* For the done() of a barrier.  False: the operation has failed. */
-static bool pass_barrier(struct service_lease *lease, int status)
-{
-    if (status == DKV_OK)
-        lease->clock_ms = lease->op->barrier.clock_ms;
-    else
-        finish(lease, status);
-    return status == DKV_OK;
 }
 
 static void on_range(struct service_op *op, int status)
@@ -309,7 +296,9 @@ static void on_lease_read(struct service_op *op, int status)
 
 static void on_lease_readable(struct service_op *op, int status)
 {
-    if (pass_barrier(op->compound, status))
+    if (status != DKV_OK)
+        finish(op->compound, status);
+    else
         read_record(op->compound, on_lease_read);
 }
 
@@ -349,7 +338,9 @@ static void on_list_allowed(struct service_op *op, int status)
 {
     struct service_lease *lease = op->compound;
 
-    if (pass_barrier(lease, status))
+    if (status != DKV_OK)
+        finish(lease, status);
+    else
         service_read_range(op, &lease->range, on_range);
 }
 

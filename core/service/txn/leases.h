@@ -53,7 +53,6 @@ struct service_lease {
     struct service_loop loop; /* over their owners */
     struct service_range range;
     uint8_t own_key[KV_LEASE_KEY_BYTES];
-    uint64_t clock_ms; /* of the barrier */
     uint64_t count;
     bool is_shared;  /* Its keys decide whether the caller may use it. */
     bool is_foreign; /* The caller neither owns the lease nor has admin on all keys. */

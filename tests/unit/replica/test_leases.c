@@ -1,4 +1,4 @@
-/* Leases on whole replicas: none ends early, all end, and no fault resets one. */
+/* Leases on whole replicas: none ends early, all end, and faults add little. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -98,6 +98,53 @@ static void test_a_restart_of_all_nodes_does_not_reset_a_long_lease(void **state
         restart(all, n);
     leader = replicas_leader(all);
     assert_ends(all, leader, 1, end_us, (all->now_us - lost_us) / 1000 + 1000);
+}
+
+/* Returns for how long the cluster has served until lease 1 ended. */
+static uint64_t serve_between_restarts(struct replicas *all, uint64_t period_ms)
+{
+    uint64_t served_ms = 0;
+    uint32_t leader = 0;
+
+    do {
+        if (served_ms % period_ms == 0) {
+            for (uint32_t n = 0; n < all->count; n++)
+                restart(all, n);
+            leader = replicas_leader(all);
+            served_ms += T_US / 2 / 1000; /* It has led for so long. */
+        }
+        replicas_run(all, MS(100));
+        served_ms += 100;
+    } while (exists(all, leader, 1) && served_ms < 30000);
+    return served_ms;
+}
+
+static void test_a_restart_of_all_nodes_adds_a_ttl_at_most(void **state)
+{
+    struct replicas *all = *state;
+
+    grant(all, replicas_leader(all), 1, 6000);
+    replicas_run(all, MS(4100));
+    assert_in_range(serve_between_restarts(all, 30000), 6000 - 4100, 6000 + LATE_MS);
+}
+
+static void test_all_restarts_together_add_two_ttls_at_most(void **state)
+{
+    static const uint64_t periods_ms[] = {1900, 4100};
+    struct replicas *all = *state;
+
+    for (size_t i = 0; i < sizeof(periods_ms) / sizeof(periods_ms[0]); i++) {
+        grant(all, replicas_leader(all), 1, 6000);
+        assert_in_range(serve_between_restarts(all, periods_ms[i]), 6000, 3 * 6000);
+    }
+}
+
+static void test_a_lease_ends_although_no_leader_lasts_a_second(void **state)
+{
+    struct replicas *all = *state;
+
+    grant(all, replicas_leader(all), 1, 3000);
+    assert_in_range(serve_between_restarts(all, 900), 3000, 4 * 3000);
 }
 
 static void test_a_leader_that_was_paused_reads_the_renewals_first(void **state)
@@ -453,7 +500,11 @@ int main(void)
         DURABLE(test_a_deadline_counts_from_the_request_not_from_the_last_tick),
         DURABLE(test_a_handover_takes_no_time_from_a_lease),
         DURABLE(test_an_election_adds_its_length_and_a_second_at_most),
-        DURABLE(test_a_restart_of_all_nodes_does_not_reset_a_long_lease),
+        BOTH(test_a_restart_of_all_nodes_does_not_reset_a_long_lease),
+        BOTH(test_a_restart_of_all_nodes_adds_a_ttl_at_most),
+        BOTH(test_all_restarts_together_add_two_ttls_at_most),
+        ONE_DURABLE(test_all_restarts_together_add_two_ttls_at_most),
+        ONE_DURABLE(test_a_lease_ends_although_no_leader_lasts_a_second),
         DURABLE(test_no_time_counts_while_the_quorum_is_overdue),
         ONE_DURABLE(test_a_leader_that_was_paused_reads_the_renewals_first),
         ONE_DURABLE(test_no_time_counts_while_the_storage_stands_still),

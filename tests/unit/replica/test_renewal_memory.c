@@ -136,6 +136,26 @@ static void test_the_first_slow_sync_does_not_stop_the_clock(void **state)
     assert_false(exists(all, leader, 2));
 }
 
+/* The first renewal is in the log too late to vouch for the second. */
+static void test_a_lease_that_is_long_overdue_in_the_log_waits_for_it(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = prepare(all);
+    struct client_renewal first;
+    struct client_write w;
+
+    stop_disks(all, true);
+    ask_op(all, leader, &w, grant_of(3, 1000));
+    replicas_run(all, MS(1900));
+    stop_disks(all, false);
+    replicas_settle(all);
+    stop_disks(all, true);
+    ask_renewal(all, leader, &first, 3);
+    replicas_run(all, MS(ANSWER_MS));
+    assert_int_equal(first.done, 0);
+    assert_int_equal(renew_only_by_commit(all, leader, 3), DKV_OK);
+}
+
 static void test_a_follower_that_cannot_apply_gets_answers(void **state)
 {
     struct replicas *all = *state;
@@ -185,9 +205,10 @@ static void test_a_barrier_tells_the_remaining_time(void **state)
     lines.drops_entries = true;
     (void)renew_promptly(all, follower, 1);
     replicas_read(all, follower, &read);
+    read.barrier.wants_ages = true;
     read.barrier.lease = 1;
     replicas_settle(all);
-    assert_in_range(read.barrier.lease_remaining_ms, TTL_MS - ANSWER_MS, TTL_MS);
+    assert_in_range(read.barrier.ages.known_ms, 0, ANSWER_MS);
 }
 
 static void test_no_answer_without_a_quorum_that_remembers(void **state)
@@ -240,7 +261,7 @@ static void test_older_members_get_renewals_by_the_log_and_extend_nothing(void *
     all->drops[FRAME_RENEWALS_WANTED] = true;
     for (uint32_t i = 1; i < 3; i++)
         replica_peer_remembers_renewals(all->nodes[leader].replica, REPLICA_ID((leader + i) % 3),
-                                        false);
+                                        0);
     assert_int_equal(renew_only_by_commit(all, prepare(all), 1), DKV_OK);
     assert_ends(all, leader, 2, end_us, 500);
 }
@@ -318,6 +339,63 @@ static void test_a_power_cut_of_all_nodes_ends_no_lease_early(void **state)
     leader = replicas_leader(all);
     replicas_run(all, T_US);
     assert_ends(all, leader, 1, promised_us, ANSWER_MS + LATE_MS);
+}
+
+static void test_a_power_cut_keeps_the_renewal_of_an_overdue_lease(void **state)
+{
+    struct replicas *all = *state;
+    uint64_t promised_us;
+
+    (void)prepare(all);
+    replicas_run(all, MS(TTL_MS / 3));
+    restart(all, 0);
+    replicas_run(all, MS(TTL_MS * 5 / 6));
+    stop_disks(all, true);
+    promised_us = renew_promptly(all, 0, 1);
+    replicas_power_cut(all, 0, FS_MEM_LOSE_ALL, 1);
+    stop_disks(all, false);
+    replicas_start(all, 0);
+    replicas_run(all, T_US);
+    assert_ends(all, 0, 1, promised_us, ANSWER_MS + LATE_MS);
+}
+
+/* Release 0.6 may have renewed it in memory, however overdue it was. */
+static void test_beside_release_0_6_each_restart_extends_a_lease(void **state)
+{
+    struct replicas *all = *state;
+    uint64_t started_us = 0;
+
+    (void)prepare(all);
+    for (int restarts = 0; restarts < 5; restarts++) {
+        started_us = all->now_us;
+        for (uint32_t n = 0; n < 3; n++)
+            restart(all, n);
+        (void)replicas_leader(all);
+        for (uint32_t n = 0; n < 3; n++)
+            replica_peer_remembers_renewals(all->nodes[n].replica, REPLICA_ID((n + 1) % 3), 1);
+        replicas_run(all, MS(TTL_MS / 2));
+    }
+    assert_ends(all, replicas_leader(all), 1, started_us + MS(TTL_MS), ANSWER_MS + LATE_MS);
+}
+
+static void test_every_node_tells_of_a_restart_that_extends_leases(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = prepare(all);
+    uint64_t started_us = all->now_us;
+    struct client_read read;
+
+    restart(all, leader);
+    restart(all, (leader + 1) % 3);
+    replicas_run(all, 5 * T_US);
+    for (uint32_t n = 0; n < 3; n++) {
+        uint64_t age_ms = (all->now_us - started_us) / 1000;
+
+        replicas_read(all, n, &read);
+        read.barrier.wants_ages = true;
+        replicas_settle(all);
+        assert_in_range(read.barrier.ages.lost_ms, age_ms - 10, age_ms);
+    }
 }
 
 static void test_leaders_that_crash_in_turn_keep_no_lease_alive(void **state)
@@ -398,6 +476,7 @@ int main(void)
         DURABLE(test_a_lease_outlasts_syncs_of_3_s_and_an_abandoned_one_ends),
         ONE_DURABLE(test_a_lease_outlasts_syncs_of_3_s_and_an_abandoned_one_ends),
         DURABLE(test_the_first_slow_sync_does_not_stop_the_clock),
+        DURABLE(test_a_lease_that_is_long_overdue_in_the_log_waits_for_it),
         DURABLE(test_a_follower_that_cannot_apply_gets_answers),
         DURABLE(test_a_slow_handover_answers_renewals),
         DURABLE(test_a_slow_grant_leaves_time_to_renew),
@@ -413,6 +492,9 @@ int main(void)
         DURABLE(test_a_restart_that_loses_a_renewal_extends_the_lease),
         BOTH(test_a_power_cut_of_all_nodes_ends_no_lease_early),
         ONE_DURABLE(test_a_power_cut_of_all_nodes_ends_no_lease_early),
+        ONE_DURABLE(test_a_power_cut_keeps_the_renewal_of_an_overdue_lease),
+        DURABLE(test_beside_release_0_6_each_restart_extends_a_lease),
+        DURABLE(test_every_node_tells_of_a_restart_that_extends_leases),
         DURABLE(test_leaders_that_crash_in_turn_keep_no_lease_alive),
         DURABLE(test_a_renewal_does_not_lengthen_a_later_lease_of_its_id),
         DURABLE(test_every_page_of_100000_leases_is_collected),

@@ -42,7 +42,9 @@ static void assert_equal(const struct timers *t, const uint64_t *deadlines, uint
         struct kv_timer timer = timer_of(i);
         const struct timer_node *node = timers_find(t, &timer);
 
-        assert_int_equal(node == NULL ? 0 : timers_deadline_ms(t, node), deadlines[i]);
+        assert_int_equal(node == NULL ? 0 : node->deadline_ms, deadlines[i]);
+        assert_true(node == NULL ||
+                    (t->heap != NULL && &t->nodes[t->heap[node->slot].node] == node));
         assert_true(node == NULL || node->ttl_ms == i);
         assert_int_equal(is_given[i], node != NULL && deadlines[i] < clock_ms);
     }
