@@ -262,7 +262,7 @@ void replica_turn(struct replica *replica)
     replica__watch_tokens(r);
     lease__begin_turn(r);
     if (r->role == RAFT_LEADER)
-        lease__count_time(r);
+        lease__count_time(r, r->state.leases == 0 || status__has_ready_voter(r));
     client__propose_empty_txn(r);
     client__measure_connections(r);
     replica__propose(r);

@@ -25,7 +25,7 @@ void lease__take_report(struct replica *r, struct kv_deadlines *report);
 uint64_t lease__expired(const struct replica *r); /* leases, since the start */
 
 /* clock.c */
-void lease__count_time(struct replica *r); /* on the leader, before the writes */
+void lease__count_time(struct replica *r, bool is_serving); /* on the leader, before the writes */
 void lease__batch_applied(struct replica *r, const struct kv_batch *batch);
 /* The writes may follow only if this has returned true in the same turn. */
 bool lease__tick_before_writes(struct replica *r, bool sets_deadlines);

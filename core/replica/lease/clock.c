@@ -36,7 +36,7 @@ static bool is_stalled(const struct replica *r)
     return has_unapplied_tick(r) && r->now_us >= r->lease->clock.waiting_us + tick_wait_us(r);
 }
 
-void lease__count_time(struct replica *r)
+void lease__count_time(struct replica *r, bool is_serving)
 {
     struct lease_clock *c = &r->lease->clock;
     uint64_t passed_us = r->now_us - c->turn_us;
@@ -48,7 +48,7 @@ void lease__count_time(struct replica *r)
     /* A leader that inherits leases ticks often at first, because it may keep restarting. */
     if (c->interval_us == 0)
         c->interval_us = r->state.leases > 0 ? TICK_INTERVAL_US / 16 : TICK_INTERVAL_US;
-    if (is_stalled(r) || !lease__can_write(r))
+    if (!is_serving || is_stalled(r) || !lease__can_write(r))
         return;
     c->counted_us += passed_us < TURN_MAX_US ? passed_us : TURN_MAX_US;
     c->projected_ms = lease__projected_ms(r);

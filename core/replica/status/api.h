@@ -27,6 +27,7 @@ void replica__report_full_disks(struct replica *r);
 /* health.c */
 void status__begin_read(struct replica *r);    /* in each turn, before Raft gets the reads */
 void status__update_health(struct replica *r); /* in each turn, after Raft has answered them */
+bool status__has_ready_voter(const struct replica *r); /* Only the leader knows. */
 
 /* measure.c */
 void status__sample_loop(struct replica *r); /* in each turn; one is due at status__deadline_us */

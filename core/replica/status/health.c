@@ -106,14 +106,29 @@ enum view_health status__measured_health(const struct replica *r)
     return hooks__ask(r, ADDON_FETCHES_HISTORY) ? VIEW_HEALTH_FETCHING_HISTORY : VIEW_HEALTH_OK;
 }
 
+static bool has_healthy_follower(const struct replica *r)
+{
+    for (const struct replica_peer *p = r->peers; p < r->peers + r->peers_count; p++) {
+        if (p->member.id != r->config.self && !p->member.is_learner &&
+            p->report.health == VIEW_HEALTH_OK && replica__can_reach(r, p->member.id))
+            return true;
+    }
+    return false;
+}
+
+bool status__has_ready_voter(const struct replica *r)
+{
+    enum view_health best = has_healthy_follower(r) ? VIEW_HEALTH_OK : replica__health(r);
+
+    return best == VIEW_HEALTH_OK || best == VIEW_HEALTH_FULL || best == VIEW_HEALTH_PARTITIONED ||
+           best == VIEW_HEALTH_FETCHING_HISTORY;
+}
+
 bool status__takes_writes(const struct replica *r)
 {
     /* A leader without its storage transfers leadership at the next write, if it can. */
-    bool has_storage = r->trouble[0] == '\0' && !replica__is_stuck(r);
+    bool has_storage = (r->trouble[0] == '\0' && !replica__is_stuck(r)) || has_healthy_follower(r);
 
-    for (const struct replica_peer *p = r->peers; p < r->peers + r->peers_count; p++)
-        has_storage |= p->member.id != r->config.self && !p->member.is_learner &&
-                       p->report.health == VIEW_HEALTH_OK && replica__can_reach(r, p->member.id);
     return r->role == RAFT_LEADER && has_storage && !replica__lacks_space(r) &&
            r->refuses_values == NULL && !replica__is_quorum_overdue(r) && client__writes_in_time(r);
 }

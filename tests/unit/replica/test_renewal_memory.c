@@ -136,6 +136,25 @@ static void test_the_first_slow_sync_does_not_stop_the_clock(void **state)
     assert_false(exists(all, leader, 2));
 }
 
+/* Its client is behind a load balancer, and renews for many TTLs before the nodes turn unready. */
+static void test_a_short_lease_survives_disks_that_hang(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = prepare(all);
+
+    grant(all, leader, 3, 2000);
+    stop_disks(all, true);
+    while (replicas_view(all, leader).health == VIEW_HEALTH_OK) {
+        (void)renew_promptly(all, leader, 3);
+        replicas_run(all, MS(500));
+    }
+    replicas_run(all, MS(20000));
+    stop_disks(all, false);
+    replicas_run(all, MS(500));
+    assert_int_equal(renew(all, leader, 3), 2000);
+    assert_ends(all, leader, 3, all->now_us + MS(2000), LATE_MS);
+}
+
 /* The first renewal is in the log too late to vouch for the second. */
 static void test_a_lease_that_is_long_overdue_in_the_log_waits_for_it(void **state)
 {
@@ -476,6 +495,8 @@ int main(void)
         DURABLE(test_a_lease_outlasts_syncs_of_3_s_and_an_abandoned_one_ends),
         ONE_DURABLE(test_a_lease_outlasts_syncs_of_3_s_and_an_abandoned_one_ends),
         DURABLE(test_the_first_slow_sync_does_not_stop_the_clock),
+        DURABLE(test_a_short_lease_survives_disks_that_hang),
+        ONE_DURABLE(test_a_short_lease_survives_disks_that_hang),
         DURABLE(test_a_lease_that_is_long_overdue_in_the_log_waits_for_it),
         DURABLE(test_a_follower_that_cannot_apply_gets_answers),
         DURABLE(test_a_slow_handover_answers_renewals),
