@@ -2,6 +2,7 @@
 # needs: module:grpc module:etcd3 plugin:lmdb
 # stages: gcc full:asan tsan
 import concurrent.futures
+import os
 import signal
 import subprocess
 import time
@@ -18,6 +19,7 @@ LOCAL_CALLS = [("Range", GET), ("Range", {**GET, "range_end": b"l"}), ("Txn", {"
 END = client.Status(0, "")
 NO_LEADER = client.etcd_error(14, "no leader")
 HASLEADER = {"Grpc-Metadata-Hasleader": "true"}
+TIMED = bool(os.environ.get("TEST_FULL"))
 IMPATIENT = "[raft]\nelection_timeout = 1s\n[http]\nrequest_timeout = 2s\n"
 
 
@@ -92,6 +94,18 @@ def test_hasleader_on_a_node_that_was_idle_when_it_lost_its_leader():
         revision_of(node, "Range", **GET)
         other.kill()
         wait_for(is_refused)
+
+
+def test_a_node_that_is_cut_off_sends_renewals_on():
+    """on both APIs, a node that is cut off refuses a renewal before its timeout"""
+    with EtcdCluster(2, "lmdb", "[raft]\nelection_timeout = 1s\n[http]\nrequest_timeout = 10m\n") as cluster:
+        node = cluster.leader()
+        lease = wait_for(lambda: getattr(outcome(node, "LeaseGrant", TTL=3600), "ID", None), "a lease")
+        next(other for other in cluster.nodes if other is not node).kill()
+        with client.Grpc(node.etcd) as grpc:
+            status = grpc.outcome("LeaseKeepAlive", ID=lease)
+        assert status == client.etcd_error(14, "server stopped") or (status == NO_LEADER and not TIMED), status
+        equal(node.ask("POST", f"/leases/{lease:016x}/renew").status, 503)
 
 
 def test_the_remaining_time_includes_what_a_restart_adds():

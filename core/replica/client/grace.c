@@ -97,11 +97,24 @@ bool client__writes_in_time(const struct replica *r)
            max_u64(r->config.limits.request_timeout_us, r->config.election_us) + g->us;
 }
 
+/* This node has lost its quorum, or has missed its leader for longer than an election takes. */
+static bool is_cut_off(const struct replica *r)
+{
+    uint64_t heard_us = replica__leader_contact_us(r);
+    uint64_t election_us = heard_us == r->led_until_us ? 0 : raft_patience_us(r->raft);
+
+    return r->leader == 0 && heard_us != 0 &&
+           r->now_us >= heard_us + 2 * raft_timeout_us(r->raft) + election_us;
+}
+
 uint64_t client__write_deadline_us(const struct replica *r, const struct request_write *write)
 {
     const struct grace *g = &r->client->grace;
     uint64_t deadline_us = write->head.deadline_us + g->us;
 
+    /* Another leader may be counting the TTL, so the client must try another node. */
+    if (write->head.kind == REQUEST_RENEW && is_cut_off(r))
+        return 0;
     if (g->is_transferring)
         deadline_us += (uint64_t)write->command->len * TRANSFER_US_PER_BYTE;
     return min_u64(deadline_us, write->give_up_us);

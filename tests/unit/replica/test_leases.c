@@ -258,6 +258,41 @@ static void test_a_deposed_leader_answers_no_renewal_from_memory(void **state)
     assert_int_equal(status_of(&unknown), DKV_OK);
 }
 
+static void test_a_node_that_is_cut_off_refuses_renewals(void **state)
+{
+    struct replicas *all = *state;
+    struct client_renewal waiting, later;
+
+    grant(all, replicas_leader(all), 1, 60000);
+    for (uint32_t is_follower = 0; is_follower < 2; is_follower++) {
+        uint32_t n = (replicas_leader(all) + is_follower) % 3;
+
+        replicas_cut(all, n, true);
+        ask_renewal(all, n, &waiting, 1);
+        replicas_run(all, (2 + is_follower) * T_US + MS(LATE_MS));
+        assert_int_not_equal(status_of(&waiting), DKV_OK);
+        ask_renewal(all, n, &later, 1);
+        replicas_run(all, MS(LATE_MS));
+        assert_int_equal(status_of(&later), DKV_EUNAVAIL);
+        replicas_cut(all, n, false);
+        replicas_run(all, 2 * T_US);
+        assert_int_equal(renew(all, n, 1), 60000);
+    }
+}
+
+static void test_a_renewal_waits_for_an_election(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all);
+    struct client_renewal renewal;
+
+    grant(all, leader, 1, 60000);
+    replicas_cut(all, leader, true);
+    ask_renewal(all, (leader + 1) % 3, &renewal, 1);
+    replicas_run(all, 4 * T_US);
+    assert_int_equal(status_of(&renewal), DKV_OK);
+}
+
 static void test_renewals_end_when_their_time_is_up_or_the_node_stops(void **state)
 {
     struct replicas *all = *state;
@@ -512,6 +547,8 @@ int main(void)
         DURABLE(test_the_renewals_of_a_turn_share_an_entry),
         DURABLE(test_frequent_renewals_need_few_entries),
         DURABLE(test_a_deposed_leader_answers_no_renewal_from_memory),
+        DURABLE(test_a_node_that_is_cut_off_refuses_renewals),
+        DURABLE(test_a_renewal_waits_for_an_election),
         ONE_DURABLE(test_renewals_end_when_their_time_is_up_or_the_node_stops),
         DURABLE(test_a_snapshot_replaces_the_deadlines),
         ONE_DURABLE(test_many_leases_are_loaded_and_end_together),

@@ -133,6 +133,9 @@ static void send_renewals(struct rpc *rpc, const struct service_renewal *renewal
     for (size_t i = 0; i < count; i++) {
         int status = renewals[i].status;
 
+        /* After `no leader`, Go's client gives up the leases that require one. */
+        if (status == DKV_EUNAVAIL && !etcd_server_is_leaderless(rpc->server))
+            status = DKV_ECANCELED;
         if (!rpc_goes_on(rpc, status == SERVICE_ENO_LEASE ? DKV_OK : status))
             return;
         response.id = (int64_t)renewals[i].id;
