@@ -47,19 +47,19 @@ static void test_a_generation_waits_until_it_is_large(void **state)
     assert_int_equal(delay_ms(1000000, 63 * MIB, 100 * MIB), 0);
     assert_int_equal(delay_ms(1000, 7 * MIB, MIB), INTERVAL_MS);
     assert_int_equal(delay_ms(1000, 8 * MIB, MIB), 0);
-    assert_int_equal(delay_ms(60000, 10 * MIB, 1024 * MIB), INTERVAL_MS);
-    assert_int_equal(delay_ms(64000, 10 * MIB, 1024 * MIB), 0);
+    assert_int_equal(delay_ms(12000, 10 * MIB, 1024 * MIB), INTERVAL_MS);
+    assert_int_equal(delay_ms(13000, 10 * MIB, 1024 * MIB), 0);
 }
 
 static void test_a_commit_takes_a_part_of_the_last_room(void **state)
 {
     (void)state;
     atomic_store(&store.env.room, 512 * MIB);
-    assert_int_equal(delay_ms(30000, MIB, 1024 * MIB), INTERVAL_MS);
-    assert_int_equal(delay_ms(33000, MIB, 1024 * MIB), 0);
+    assert_int_equal(delay_ms(30000, MIB, 200 * MIB), INTERVAL_MS);
+    assert_int_equal(delay_ms(33000, MIB, 200 * MIB), 0);
     atomic_store(&store.env.room, 100 * MIB);
-    assert_int_equal(delay_ms(15000, MIB, 1024 * MIB), INTERVAL_MS);
-    assert_int_equal(delay_ms(17000, MIB, 1024 * MIB), 0);
+    assert_int_equal(delay_ms(15000, MIB, 200 * MIB), INTERVAL_MS);
+    assert_int_equal(delay_ms(17000, MIB, 200 * MIB), 0);
     atomic_store(&store.env.room, UINT64_MAX);
 }
 

@@ -154,13 +154,11 @@ static int lmdb_open(const struct dkv_store_args *args, struct dkv_store **store
     store->base.key_max = ENV_KEY_MAX;
     /* The reserve holds a committed value that is too large for map_size. */
     store->base.value_max = ENV_VALUE_MAX;
-    if (getrandom(store->hash_key, sizeof(store->hash_key), 0) !=
-        (ssize_t)sizeof(store->hash_key)) {
-        free(store);
-        return error_set(err, DKV_EIO, "getrandom failed");
-    }
     guard_install();
-    status = locks_init(store, err);
+    if (getrandom(store->hash_key, sizeof(store->hash_key), 0) == (ssize_t)sizeof(store->hash_key))
+        status = locks_init(store, err);
+    else
+        status = error_set(err, DKV_EIO, "getrandom failed");
     if (status != DKV_OK) {
         free(store);
         return status;

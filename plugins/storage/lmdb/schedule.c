@@ -15,6 +15,7 @@ enum {
 enum {
     COPIED_BYTES_MIN = 16 << 20,
     COPIED_BYTES_MAX = 256 << 20, /* From twice as much on, a commit of LMDB 0.9.24 leaks memory. */
+    BURST_BYTES = 48 << 20,       /* The log's syncs wait behind the pages of a commit. */
     LATE_SHARE = 8,               /* Writes go on until the committer has woken up. */
     RETRY_BYTES = 64 << 20        /* A commit without space also has to take deletes. */
 };
@@ -57,15 +58,17 @@ static uint64_t page_bytes_max(const struct env *env)
     return MIN(reserve, MAX(room, reserve) / ROOM_SHARE);
 }
 
+/* Keys share few pages of a tree that one commit cannot copy, so waiting only makes a longer burst. */
 static bool is_large(const struct lmdb_store *store, uint64_t tree_bytes)
 {
     const struct generation *current = store->current;
+    uint64_t copied = copied_bytes(store, current->used), limit = copied_bytes_max(store);
 
     return current->count >= (size_t)store->options.commit_ops ||
            current->bytes >= store->commit_limit ||
            current->bytes >= TREE_MULTIPLE * MAX(tree_bytes, TREE_BYTES_MIN) ||
-           schedule_fills_commit(store, current->used) ||
-           current->live_bytes + copied_bytes(store, current->used) >= page_bytes_max(&store->env);
+           (tree_bytes >= limit && copied >= MIN(limit, BURST_BYTES)) ||
+           current->live_bytes + copied >= page_bytes_max(&store->env);
 }
 
 /* Only a commit shows that the store has become full, or that deletes have made room. */
