@@ -209,7 +209,7 @@ static void test_a_commit_admits_keys_by_the_pages_that_they_may_copy(void **sta
     static struct generation committing = {.used = 8000}, current;
     static struct lmdb_store store = {.committing = &committing,
                                       .current = &current,
-                                      .options.overlay_max = 16 << 20,
+                                      .options.overlay_max = 24 << 20,
                                       .env = {.page_size = PAGE_BYTES, .file_bytes = 1 << 30}};
 
     (void)state;

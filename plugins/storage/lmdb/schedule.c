@@ -13,7 +13,7 @@ enum {
 };
 
 enum {
-    COPIED_BYTES_MIN = 16 << 20,
+    SMALL_BYTES = 16 << 20,       /* A node with such an overlay can spare only as much again. */
     COPIED_BYTES_MAX = 256 << 20, /* From twice as much on, a commit of LMDB 0.9.24 leaks memory. */
     BURST_BYTES = 48 << 20,       /* The log's syncs wait behind the pages of a commit. */
     LATE_SHARE = 8,               /* Writes go on until the committer has woken up. */
@@ -28,7 +28,7 @@ static uint64_t copied_bytes(const struct lmdb_store *store, size_t keys)
 
 static uint64_t copied_bytes_max(const struct lmdb_store *store)
 {
-    return MAX(COPIED_BYTES_MIN, MIN(2 * store->options.overlay_max, COPIED_BYTES_MAX));
+    return MIN(2 * MAX(store->options.overlay_max, SMALL_BYTES) - SMALL_BYTES, COPIED_BYTES_MAX);
 }
 
 bool schedule_fills_commit(const struct lmdb_store *store, size_t keys)
