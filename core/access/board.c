@@ -69,7 +69,8 @@ void access_board_put_table(struct access_board *board, struct access_table *tab
         other = board->state.table;
         board->state.table = table;
         atomic_store(&board->has_users, access_table_users(table)->users_count > 0);
-        atomic_store(&board->is_enabled, access_table_users(table)->is_enabled);
+        board->state.is_held &= !access_table_users(table)->is_enabled;
+        board->is_enabled = access_table_users(table)->is_enabled || board->state.is_held;
         atomic_store(&board->revision, access_table_revision(table));
     }
     unlock_changed(board);
@@ -102,10 +103,12 @@ void access_board_set_whole(struct access_board *board, bool is_whole)
     unlock_changed(board);
 }
 
-void access_board_presume_enabled(struct access_board *board)
+void access_board_presume_enabled(struct access_board *board, bool may_have_lost_table)
 {
     (void)pthread_mutex_lock(&board->lock);
     board->state.was_enabled = true;
+    board->state.is_held = may_have_lost_table && !board->is_enabled;
+    board->is_enabled = board->is_enabled || board->state.is_held;
     unlock_changed(board);
 }
 

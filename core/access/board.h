@@ -14,6 +14,7 @@ struct access_state {
      * first token counts. */
     bool is_whole;
     bool was_enabled; /* by `auth enable`, before the start; it holds until the node is whole */
+    bool is_held;     /* The same, but it holds until a table says that it is enabled. */
     bool has_first;
     struct access_hash first;   /* of access.token_file: all rights, on this node */
     struct access_table *table; /* NULL: no tokens */
@@ -39,8 +40,8 @@ void access_board_set_mode(struct access_board *board, bool is_on, const struct 
 /* Takes the key.  It is set only once, because guards borrow it. */
 void access_board_set_jwt_key(struct access_board *board, struct jwt_key *key);
 void access_board_set_whole(struct access_board *board, bool is_whole);
-void access_board_presume_enabled(struct access_board *board);
-/* Both are about the table alone. */
+void access_board_presume_enabled(struct access_board *board, bool may_have_lost_table);
+/* Both are about the table alone, or about one that was lost. */
 bool access_board_has_users(const struct access_board *board);
 bool access_board_is_enabled(const struct access_board *board);
 uint64_t

@@ -66,8 +66,9 @@ static void tell_open(const struct node *n)
 /* Only a node that is as far as the cluster knows that there are no tokens. */
 static void tell_closed(const struct node *n)
 {
-    if (asks_for_tokens(n) && conf_settings(n->life->conf)->access.token_file[0] == '\0' &&
-        n->tokens.is_whole && access_board_revision(n->life->access) == 0)
+    if ((asks_for_tokens(n) || n->auth_mark.is_set) &&
+        conf_settings(n->life->conf)->access.token_file[0] == '\0' && n->tokens.is_whole &&
+        access_board_revision(n->life->access) == 0)
         log_warn("access", "access.no_first_token",
                  "this node refuses all clients, because there is no token yet and it has no "
                  "access.token_file; dkvd --make-token FILE makes the first token",
@@ -205,7 +206,9 @@ int node__open_access(struct node *n, struct dkv_error *err)
     if (!n->life->is_first)
         return DKV_OK;
     if (n->auth_mark.is_set)
-        access_board_presume_enabled(n->life->access);
+        access_board_presume_enabled(n->life->access,
+                                     n->identity.dir.alone_term != 0 ||
+                                         replica_identity(n->replica)->forked_us != 0);
     has_first = first_token_read(n->conf, &hash);
     access_board_set_jwt_key(n->life->access, jwt_file_read(n->conf));
     if (conf_failed(n->conf))

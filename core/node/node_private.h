@@ -240,6 +240,7 @@ int node__open_storage(struct node *n, struct dkv_error *err); /* after */
 bool node__storage_is_gone(struct node *n, int status, const struct dkv_error *err);
 void node__watch_storage(struct node *n); /* each turn of the loop */
 raft_index node__sync_storage(void *ctx);
+bool node__is_storage_intact(void *ctx);
 
 /* node_archive.c */
 int node__open_archive(struct node *n, struct dkv_error *err);

@@ -77,7 +77,7 @@ int replica__open_log(struct replica *r, struct wal_recovery *recovery_out, stru
                                 .reserve = c->spare_segments > 2 ? 2 : c->spare_segments - 1,
                                 .kept_bytes_max = replica__log_files_max(c),
                                 .is_volatile = c->is_volatile,
-                                .is_alone = replica__is_alone(c),
+                                .is_alone = replica__is_alone(c) && c->alone_term == 0,
                                 .was_used = c->has_log,
                                 .storage_index = c->state.index,
                                 .storage_term = c->state.term,

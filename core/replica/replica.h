@@ -47,6 +47,8 @@ struct replica_ops {
     /* Blocking, at start only: syncs a durable storage.  Answers up to which index it is durable; 0 after an
      * error. */
     raft_index (*sync_storage)(void *ctx);
+    /* Optional; blocking, at start only: reads the whole storage. */
+    bool (*is_storage_intact)(void *ctx);
     /* To be kept, and said to that member when it is greeted: replica_remembered there. */
     void (*remember)(void *ctx, const struct replica_acknowledged *acknowledged);
     /* What is stored cannot be trusted: from now on nobody may read it. */

@@ -194,6 +194,12 @@ static int check_storage(struct replica *r, const struct wal_recovery *recovery,
 {
     raft_term term;
 
+    if (replica__is_alone(&r->config) && !r->begins_alone && !r->lacks_content &&
+        recovery->last_hole > r->state.index)
+        return dkv_error_set(err, DKV_ECORRUPT,
+                             "the log is corrupted at entry %llu, which the storage lacks; copy "
+                             "the data directory, and run dkvd --recover-alone",
+                             (unsigned long long)wal_hole_from(r->wal, r->state.index + 1));
     if (is_storage_past_cut(r, recovery)) {
         repair__require_content_at(r, r->state.index);
         replica__lose_content(r, r->state.index, recovery->base_index);
@@ -228,7 +234,7 @@ static int check_storage(struct replica *r, const struct wal_recovery *recovery,
         err, DKV_ECORRUPT,
         "the storage has everything up to entry %llu, but the log ends at %llu: the log "
         "was lost, or the storage belongs to another log.  Keep both, and put back the log and "
-        "the storage of one backup; see RECOVERY in dkvd(8)",
+        "the storage of one backup, or run dkvd --recover-alone",
         (unsigned long long)r->state.index, (unsigned long long)recovery->last_index);
 }
 

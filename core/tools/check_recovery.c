@@ -34,7 +34,8 @@ int found_data_read(struct fs *fs, const char *data_dir, const struct datadir_id
         return status;
     identity.node_id = found->who.self;
     memcpy(identity.cluster_id, dir->cluster_id, sizeof(identity.cluster_id));
-    status = wal_check(fs, &identity, is_alone(&found->who), report, &found->log);
+    status = wal_check(fs, &identity, is_alone(&found->who) && dir->alone_term == 0, report,
+                       &found->log);
     if (status != DKV_OK) {
         const char *line = buf_to_text(report) + start;
 
@@ -69,22 +70,27 @@ static bool is_backend_empty(const struct check *c, bool has_store)
            (c->configured != NULL && backend_is_gone(c->data_dir, c->last));
 }
 
-static int judge_without_snapshot(const struct check *c, struct dkv_error *err)
+static int judge_without_snapshot(const struct check *c, unsigned long long base,
+                                  struct dkv_error *err)
 {
-    unsigned long long base = c->found.log.base_index;
     char store[PATH_MAX];
     bool has_store =
         snprintf(store, PATH_MAX, "%s/store", c->data_dir) < PATH_MAX && mount_has_files(store);
 
     if (is_backend_empty(c, has_store))
         return dkv_error_set(err, DKV_ECORRUPT,
-                             "the log begins after entry %llu, no intact snapshot holds it, and "
+                             "the log %s entry %llu, no intact snapshot holds it, and "
                              "no storage was found; put either back, or see RECOVERY in dkvd(8)",
+                             base == c->found.log.base_index ? "begins after" : "is corrupted at",
                              base);
     buf_addf(c->report,
              "verdict     a start would succeed with the storage of this log; only that has the "
              "entries up to %llu\n",
              base);
+    if (c->found.members_count == 1 &&
+        file_size(c->fs, SNAPSHOT_CORRUPTION_NOTE, &(uint64_t){0}) == DKV_OK)
+        buf_add_text(c->report, "            CAREFUL: the storage has failed a check.  If it does "
+                                "so again, the start fails.\n");
     if (!has_store || (c->last != NULL && backend_is_gone(c->data_dir, c->last)))
         buf_add_text(c->report,
                      "            CAREFUL: this directory holds no storage.  Unless it is "
@@ -97,13 +103,15 @@ static int judge(const struct check *c, struct dkv_error *err)
 {
     const struct wal_recovery *log = &c->found.log;
     bool begins_alone = c->found.who.dir.alone_term > wal_recovery_term(log, log->last_index);
+    raft_index hole = is_alone(&c->found.who) && !begins_alone ? log->last_hole : 0;
+    raft_index needed = hole > log->base_index ? hole : log->base_index;
 
-    if (c->found.snapshots.newest.index >= log->base_index ||
+    if (c->found.snapshots.newest.index >= needed ||
         (begins_alone && snapshot__find_behind(c->fs, log).index != 0))
         buf_addf(c->report, "verdict     a start would succeed; persistent storage must belong to "
                             "this log\n");
     else if (is_alone(&c->found.who) || begins_alone)
-        return judge_without_snapshot(c, err);
+        return judge_without_snapshot(c, needed, err);
     else
         buf_addf(c->report,
                  "verdict     a start would succeed; a storage backend that has not reached "

@@ -27,11 +27,13 @@ static int refuse(FILE *to, int exit_code, const char *why)
 
 static int read_data(struct survivor *s, FILE *to)
 {
-    const struct datadir_identity dir = s->found.who.dir;
+    struct datadir_identity dir = s->found.who.dir;
     struct dkv_error err = {0};
     struct buf report = {0};
-    int status = found_data_read(datadir_fs(s->dir), s->path, &dir, &s->found, &report, &err);
+    int status;
 
+    dir.alone_term = 1; /* The log is read as the start after the answer will read it. */
+    status = found_data_read(datadir_fs(s->dir), s->path, &dir, &s->found, &report, &err);
     if (status != DKV_OK)
         fprintf(to, "%s%s\n", buf_to_text(&report), err.text);
     buf_fini(&report);
@@ -46,7 +48,7 @@ static int read_data(struct survivor *s, FILE *to)
 static bool needs_nobody(const struct survivor *s)
 {
     return s->found.members_count == 1 && s->found.log.hard.cut_index == 0 &&
-           s->found.log.holes_count == 0;
+           s->found.log.holes_count == 0 && !s->found.log.tail_unknown;
 }
 
 static int check_members(struct survivor *s, FILE *to)
@@ -110,6 +112,13 @@ static void explain(const struct survivor *s, FILE *to)
 {
     const char *name = s->found.who.dir.node_name, *others = (const char *)s->others.data;
 
+    if (s->found.members_count == 1) {
+        explain_data(s, to);
+        fputs("lost        Acknowledged writes that are in neither this log nor the storage, also "
+              "revocations.\n",
+              to);
+        return;
+    }
     fprintf(to,
             "Node %s of cluster %s can go on without the other members: %s.\n\n"
             "when        Only if so many of them are lost permanently that no majority can be "
@@ -131,10 +140,8 @@ static void explain(const struct survivor *s, FILE *to)
         "never       Never start one of the others again with the data that it has now: %s.\n"
         "            With a majority they are the older cluster, and this one stops serving when "
         "they meet.\n            Move their data directories aside first; then they ask to join "
-        "this one.\n\n"
-        "Type yes if node %s shall go on alone: ",
-        s->path, others, name);
-    fflush(to);
+        "this one.\n",
+        s->path, others);
 }
 
 static bool reads_yes(FILE *in)
@@ -163,7 +170,7 @@ static int write_down(struct survivor *s, FILE *to)
     }
     fprintf(to,
             "Written down.  Start node %s now, and see that it has what you expect.  Then move the "
-            "data\ndirectories of the other nodes aside, start them, and let them join.\n"
+            "data\ndirectories of any other nodes aside, start them, and let them join.\n"
             "With an archive, and if the node has your keys, also run: dkvctl archive takeover.\n"
             "Do not do so in a rehearsal.\n",
             dir->node_name);
@@ -185,6 +192,8 @@ static int decide(struct survivor *s, FILE *in, FILE *to)
     if (code != EXIT_CODE_OK || needs_nobody(s))
         return code;
     explain(s, to);
+    fprintf(to, "\nType yes if node %s shall go on alone: ", s->found.who.dir.node_name);
+    fflush(to);
     if (!reads_yes(in))
         return refuse(to, EXIT_CODE_PERMISSION, "\nThe answer was not yes.");
     return write_down(s, to);

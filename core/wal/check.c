@@ -29,10 +29,9 @@ static void describe(const struct wal *w, const struct wal_recovery *r, struct b
     buf_addf(report, "ends        at entry %llu, term %llu\n", (unsigned long long)r->last_index,
              (unsigned long long)wal_recovery_term(r, r->last_index));
     if (r->holes_count > 0)
-        buf_addf(report,
-                 "corrupted   %u of the entries, the first is %llu: a start gets them from the "
-                 "other nodes\n",
-                 r->holes_count, (unsigned long long)r->first_hole);
+        buf_addf(report, "corrupted   %u of the entries, the first is %llu%s\n", r->holes_count,
+                 (unsigned long long)r->first_hole,
+                 w->config.is_alone ? "" : ": a start gets them from the other nodes");
     if (r->cut[0] != '\0')
         buf_addf(report, "corrupted   %s: a start gets the rest of the log from a leader\n",
                  r->cut);

@@ -155,7 +155,7 @@ static int tell_damage(const struct scan *s, const struct survey *all, struct dk
                  (unsigned long long)s->fault_from, (unsigned long long)all->index);
     return dkv_error_set(err, DKV_ECORRUPT,
                          "%s; %s cannot be trusted, durable up to %llu. Keep the data directory; "
-                         "what can be put back is a backup of it",
+                         "put back a backup of it, or run dkvd --recover-alone",
                          s->out->cut, entries, (unsigned long long)all->mark);
 }
 
@@ -355,6 +355,7 @@ int wal__recover(struct wal *w, bool may_write, struct wal_recovery *recovery_ou
     recovery_out->hard = w->vote.hard;
     recovery_out->holes_count = wal_holes_count(w);
     recovery_out->first_hole = wal_hole_from(w, 0);
+    recovery_out->last_hole = wal_hole_until(w, UINT64_MAX);
     w->base_index = recovery_out->base_index;
     w->last_index = w->durable_index = recovery_out->last_index;
     /* A segment with a number below the base's would be void. */

@@ -291,7 +291,7 @@ static bool was_synced(struct scan *s, const struct wal__record *r, bool is_last
            has_later_batch(s, &(struct beyond){.batch_seq = s->last_batch_seq});
 }
 
-/* False if the log cannot go on behind this entry: nobody could send it, or it says who the members are. */
+/* False if the log cannot go on behind this entry: it has too many holes, or it says who the members are. */
 static bool take_damaged(struct scan *s, const struct wal__record *r)
 {
     struct wal__hole *hole = NULL;
@@ -305,7 +305,7 @@ static bool take_damaged(struct scan *s, const struct wal__record *r)
     is_filled = wal__read_filling(s->w, &(struct wal__hole){.index = r->index, .term = r->term},
                                   &copy) == DKV_OK &&
                 copy.len == r->data_len && payload_is_good(s, r, copy.data);
-    if (is_filled || (!s->w->config.is_alone && r->type == RAFT_ENTRY_DATA))
+    if (is_filled || r->type == RAFT_ENTRY_DATA)
         hole = wal__add_hole(s->w, r->index, r->term);
     if (hole != NULL) {
         hole->is_filled = is_filled;

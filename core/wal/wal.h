@@ -41,7 +41,7 @@ struct wal_config {
     /* Compacted segments are kept for spares while they and the log stay within this; one always. */
     uint64_t kept_bytes_max;
     bool is_volatile; /* nothing is written; all is durable at the next turn */
-    bool is_alone;    /* a cluster of one: nobody to ask for what is damaged */
+    bool is_alone;    /* Nobody can resend the log, and no operator has accepted a loss. */
     bool was_used;    /* not the first start: vote and log must be there */
     raft_term
         storage_term; /* of the last applied entry: a vote file that is made anew has no lower one */
@@ -77,7 +77,7 @@ struct wal_recovery {
 
     /* Damage that other nodes can repair.  `hard` says what the last two mean for this node's vote. */
     uint32_t holes_count; /* entries whose payload is missing: wal_hole_from */
-    raft_index first_hole;
+    raft_index first_hole, last_hole;
     char cut[256];      /* why the log ends early; "": it does not */
     bool has_lost_vote; /* the vote file is missing, damaged, or older than the log */
 };

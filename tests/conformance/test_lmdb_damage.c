@@ -183,6 +183,9 @@ static void test_damaged_content_is_set_aside(void **state)
         assert_true(info.st_size >= size && info.st_size > 0);
         size = info.st_size;
     }
+    /* On a single node, the smaller file may be the only copy of the data. */
+    (void)snprintf(name, sizeof(name), "%s/data.mdb.damaged", f->path);
+    assert_int_equal(stat(name, &info), 0);
 }
 
 static size_t emitted_len;

@@ -330,7 +330,7 @@ static raft_index live(struct fs *fs, bool is_alone, raft_index expected)
     dkv_assert(expected == 0 ? is_forged || last <= BATCHES * BATCH
                              : last == expected && r.cut[0] == '\0');
     dkv_assert(r.cut[0] == '\0' || (r.hard.cut_index != 0 && r.hard.lost_term != 0));
-    dkv_assert(!is_alone || (r.holes_count == 0 && r.hard.lost_term == 0));
+    dkv_assert(!is_alone || r.hard.lost_term == 0);
     check_entries(&e, w, &r);
     append_one(w, &r);
     wal_recovery_fini(&r);

@@ -31,6 +31,7 @@ dist_check_SCRIPTS += tests/integration/unattended.py
 EXTRA_DIST += tests/integration/dkvctl.py
 EXTRA_DIST += tests/integration/daemons.py tests/integration/daemons_lib.sh
 dist_check_SCRIPTS += tests/integration/strict_end.sh tests/integration/flipped_files.py
+dist_check_SCRIPTS += tests/integration/single_node.py
 dist_check_SCRIPTS += tests/integration/undo.py tests/integration/writers.py
 dist_check_SCRIPTS += tests/integration/history_model.py
 EXTRA_DIST += tests/integration/wrong_clock.c tests/integration/clocks.py

@@ -99,14 +99,14 @@ is "and changes nothing" "$before" "$(sum)"
 
 read -r file offset <<<"$(where needle-in-life-2)"
 poke "$file" "$offset"
-check "damage in the middle: exit 70, which file" says 70 "wal/$(basename "$file")"
-check "which offset, which entries" grep -qE 'offset [0-9]+: .*entries [0-9]+ to [0-9]+ cannot be trusted, durable up to [0-9]+' "$work/verdict"
-check "a start says the same and changes nothing" start_says 70 "wal/$(basename "$file")"
+check "damage in the middle: exit 70, which entry" says 70 "the log is corrupted at entry"
+check "a start says the same" refuses 70 "$(grep -o 'corrupted at entry [0-9]*' "$work/verdict")"
 
 lives 3
 rm "$(find "$work/n1/wal" -name '*.seg' | sort | sed -n 2p)"
 check "a segment is missing: exit 70" says 70 "entries before this segment are missing"
-check "a start says the same, and what to do" start_says 70 "what can be put back is a backup of it"
+check "which offset, which entries" grep -qE 'offset [0-9]+: .*entries [0-9]+ to [0-9]+ cannot be trusted, durable up to [0-9]+' "$work/verdict"
+check "a start says the same, and what to do" start_says 70 "put back a backup of it, or run dkvd --recover-alone"
 rm "$work"/n1/wal/*.seg
 check "without any segment it does not begin empty" start_says 70 "wal: the newest segment is missing"
 

@@ -325,7 +325,7 @@ static struct access_board *open_board(bool asks_for_tokens, bool was_enabled)
     access_hash_of((struct dkv_slice){HOST_FIRST_TOKEN, strlen(HOST_FIRST_TOKEN)}, &first);
     access_board_set_mode(board, asks_for_tokens, &first);
     if (was_enabled)
-        access_board_presume_enabled(board);
+        access_board_presume_enabled(board, false);
     return board;
 }
 

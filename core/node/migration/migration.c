@@ -48,8 +48,9 @@ static bool read_log(struct migration *m, const struct identity *who)
     int status;
 
     memcpy(identity.cluster_id, who->dir.cluster_id, sizeof(identity.cluster_id));
-    status = wal_check(m->fs, &identity, who->members_count < 2 && !who->dir.has_company, &report,
-                       &m->log);
+    status = wal_check(m->fs, &identity,
+                       who->members_count < 2 && !who->dir.has_company && who->dir.alone_term == 0,
+                       &report, &m->log);
     buf_fini(&report);
     if (status == DKV_OK)
         status = replica_members_in_log(who->members, who->members_count, &m->log, members, &count,

@@ -127,6 +127,7 @@ const struct replica_ops node__replica_ops = {.send = send_frame,
                                               .check_unused_storages = node__check_unused_storages,
                                               .storage_damaged = storage_damaged,
                                               .sync_storage = node__sync_storage,
+                                              .is_storage_intact = node__is_storage_intact,
                                               .slow_write = slowlog_add,
                                               .check_tokens = token_sync_check,
                                               .begin_anew = begin_anew};

@@ -8,7 +8,7 @@
 #include "base/exit_codes.h"
 #include "base/hex.h"
 #include "base/log.h"
-#include "kv/command.h"
+#include "kv/check.h"
 #include "node/migration/migration.h"
 #include "node/storage/absent_store.h"
 #include "node/storage/cold_reads.h"
@@ -166,6 +166,21 @@ raft_index node__sync_storage(void *ctx)
 
     applier_run(n->applier, &job);
     return job.status == DKV_OK ? job.durable_index : 0;
+}
+
+bool node__is_storage_intact(void *ctx)
+{
+    struct node *n = ctx;
+    struct apply_job pin = {.kind = APPLY_PIN};
+    struct kv_check check;
+    int status = DKV_PENDING;
+
+    applier_run(n->applier, &pin);
+    kv_check_begin(&check, pin.view, &pin.state);
+    while (pin.status == DKV_OK && status == DKV_PENDING)
+        status = kv_check_step(&check, n->settings->snapshot.chunk_size, &pin.err);
+    apply_job_close_view(&pin);
+    return status == DKV_OK;
 }
 
 int node__restore(void *ctx, const char *path, struct kv_state *state_out, struct dkv_error *err)

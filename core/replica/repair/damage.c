@@ -6,7 +6,7 @@
  * is none, the leader is asked for one.
  *
  * A file beside the snapshots says so to the next start, which would show the same content again.  A start
- * with a storage that is empty removes it.
+ * with a storage that is empty removes it, and so does a single node that finds its storage intact.
  *
  * Content that differs from that of the majority is damaged too, but the node's own snapshots and its own log
  * may have the same error, with correct checksums.  Only a snapshot of the leader replaces it, and a second
@@ -24,13 +24,13 @@
 #include "replica/snapshot/api.h"
 
 enum { TELL_US = 60 * 1000 * 1000, ABSTAIN_ELECTIONS = 10 };
-#define NOTE         SNAPSHOT_DIR "/storage-is-damaged"
 #define DIFFERS_NOTE SNAPSHOT_DIR "/content-differs"
 
 /* A node that is alone has nothing to wait for. */
 static void keep_damaged(struct replica *r)
 {
     if (replica__has_nobody_to_ask(r)) {
+        snapshot__write_note(r->env->fs, SNAPSHOT_CORRUPTION_NOTE); /* The exit awaits no job. */
         replica__fail(r, EXIT_CODE_DAMAGE,
                       "the storage is corrupted (%s), and this node has neither all of its log nor "
                       "a snapshot to rebuild it from.  Put back a copy of the whole data directory",
@@ -151,33 +151,13 @@ void replica__replace_damaged(struct replica *r)
 
 /* --- from one start to the next --- */
 
-static bool has_note(struct fs *fs, const char *path)
-{
-    struct fs_file *file;
-
-    if (fs->ops->open(fs, path, FS_READ, &file) != DKV_OK)
-        return false;
-    file_close(file);
-    return true;
-}
-
-static void write_note(struct fs *fs, const char *path)
-{
-    struct fs_file *file;
-
-    if (fs->ops->open(fs, path, FS_WRITE | FS_CREATE, &file) != DKV_OK)
-        return; /* it is there, or the disk is full: then the next start finds the damage again */
-    file_close(file);
-    (void)fs->ops->sync_dir(fs, SNAPSHOT_DIR);
-}
-
 static void write_notes(struct replica_job *job)
 {
     const struct replica *r = job->replica;
 
     if (r->differs)
-        write_note(r->env->fs, DIFFERS_NOTE);
-    write_note(r->env->fs, NOTE);
+        snapshot__write_note(r->env->fs, DIFFERS_NOTE);
+    snapshot__write_note(r->env->fs, SNAPSHOT_CORRUPTION_NOTE);
 }
 
 static void distrust(struct replica *r, const char *what)
@@ -193,14 +173,17 @@ void replica__recall_damage(struct replica *r)
 
     if (r->config.is_volatile)
         return;
-    if (has_note(fs, DIFFERS_NOTE)) {
+    if (file_size(fs, DIFFERS_NOTE, &(uint64_t){0}) == DKV_OK) {
         replica__content_differs(r);
         return;
     }
-    if (!has_note(fs, NOTE))
+    if (r->config.storage_is_away ||
+        file_size(fs, SNAPSHOT_CORRUPTION_NOTE, &(uint64_t){0}) != DKV_OK)
         return;
-    if (r->config.state.index == 0)
-        (void)fs->ops->remove(fs, NOTE);
+    if (r->config.state.index == 0 ||
+        (r->peers_count == 1 && r->config.ops->is_storage_intact != NULL &&
+         r->config.ops->is_storage_intact(r->config.ctx)))
+        (void)fs->ops->remove(fs, SNAPSHOT_CORRUPTION_NOTE);
     else
         distrust(r, "it was found before the last stop");
 }

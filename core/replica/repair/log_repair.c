@@ -48,8 +48,8 @@ static void note_count(struct replica *r, uint32_t count)
 
     if (p->holes_count == 0)
         log_error("wal", "wal.damaged",
-                  "entries of the log are corrupted, and are fetched from other nodes; look for "
-                  "errors of the disk",
+                  "entries of the log are corrupted, and are fetched from other nodes if needed; "
+                  "look for errors of the disk",
                   LOG_U64("first_index", wal_hole_from(r->wal, 0)), LOG_U64("entries", count),
                   LOG_END);
     else if (count == 0)
@@ -237,7 +237,7 @@ static void go_on_without(struct replica *r)
     if (needed == 0 || r->lacks_content)
         return;
     if (replica__has_nobody_to_ask(r))
-        stop_at(r, needed, "keep the data directory and see what dkvd --check-recovery says of it");
+        stop_at(r, needed, "copy the data directory, and run dkvd --recover-alone");
     else if (needed <= r->commit_index && has_source)
         fetch_content(r, wal_hole_until(r->wal, r->commit_index));
     else

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/file.h"
 #include "base/mem.h"
 #include "base/site.h"
 #include "kv/files/snapshot.h"
@@ -87,6 +88,16 @@ void snapshot__remove_before(struct fs *fs, raft_index index)
         if (folder.files[i].index < index)
             (void)fs->ops->remove(fs, path);
     }
+}
+
+void snapshot__write_note(struct fs *fs, const char *path)
+{
+    struct fs_file *file;
+
+    if (fs->ops->open(fs, path, FS_WRITE | FS_CREATE, &file) != DKV_OK)
+        return;
+    file_close(file);
+    (void)fs->ops->sync_dir(fs, SNAPSHOT_DIR);
 }
 
 /* An entry of the same index but of another term was never committed, so it is not what the file

@@ -10,9 +10,10 @@
 #include "wal/wal.h"
 
 enum { SNAPSHOT_PATH_MAX = 64, SNAPSHOT_FILES_KEPT = 2 };
-#define SNAPSHOT_DIR      "snap"
-#define SNAPSHOT_SAVE_TMP "snap/save.tmp"
-#define SNAPSHOT_RECV_TMP "snap/receive.tmp"
+#define SNAPSHOT_DIR             "snap"
+#define SNAPSHOT_SAVE_TMP        "snap/save.tmp"
+#define SNAPSHOT_RECV_TMP        "snap/receive.tmp"
+#define SNAPSHOT_CORRUPTION_NOTE "snap/storage-is-damaged"
 
 /* One complete, verified file. */
 struct snapshot_file {
@@ -45,6 +46,9 @@ int snapshot__find(struct fs *fs, const struct wal_recovery *log, struct snapsho
 /* At a start: removes what a crash has left of one that was made, received, or installed but is not in
  * the log. */
 void snapshot__remove_strays(struct fs *fs, const struct wal_recovery *log);
+
+/* Creates an empty file in the folder, unless it is there or the disk is full. */
+void snapshot__write_note(struct fs *fs, const char *path);
 
 /* The newest intact file that has more than the log, and with which the log can begin anew; index 0: none. */
 struct snapshot_file snapshot__find_behind(struct fs *fs, const struct wal_recovery *log);

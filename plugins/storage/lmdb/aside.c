@@ -14,24 +14,22 @@ static void name_of(char to[PATH_MAX], const char *path, const char *file)
 }
 
 /* The daemon may know of nothing yet that could replace this content, if it could not even be opened.  So
- * it is never removed here; and the larger of two stays, because a store that was damaged again before it
+ * it is never removed here; and a smaller file replaces no larger one, because a store that was damaged again before it
  * was rebuilt has less than the one before. */
 int aside_put(const char *path, const struct dkv_host *host, struct dkv_error *err)
 {
-    char from[PATH_MAX], to[PATH_MAX], lock[PATH_MAX];
+    char from[PATH_MAX], to[PATH_MAX];
     struct stat file, before;
-    bool is_smaller;
 
     name_of(from, path, "data.mdb");
     name_of(to, path, "damaged.mdb");
-    name_of(lock, path, "lock.mdb");
-    (void)unlink(lock);
     if (stat(from, &file) != 0)
         return errno == ENOENT
                    ? DKV_OK
                    : error_set(err, lmdb_status(errno), "open %s: %s", from, strerror(errno));
-    is_smaller = stat(to, &before) == 0 && file.st_blocks < before.st_blocks;
-    if ((is_smaller ? unlink(from) : rename(from, to)) != 0)
+    if (stat(to, &before) == 0 && file.st_blocks < before.st_blocks)
+        name_of(to, path, "data.mdb.damaged");
+    if (rename(from, to) != 0)
         return error_set(err, lmdb_status(errno), "set %s aside: %s", from, strerror(errno));
     host_log(host, LOG_LEVEL_WARNING,
              "lmdb: the corrupted file is kept as %s; keep it until this node is ready and has the "
@@ -50,7 +48,7 @@ void aside_make_room(const char *path, const struct dkv_host *host)
     if (stat(name, &file) != 0 || statvfs(path, &disk) != 0 ||
         (uint64_t)file.st_blocks * 512 < (uint64_t)disk.f_bavail * disk.f_frsize)
         return;
-    if (unlink(name) == 0)
+    if (aside_remove(path) == 0)
         host_log(host, LOG_LEVEL_WARNING, "lmdb: %s is removed, to free space for the new data",
                  name);
 }
@@ -59,6 +57,9 @@ int aside_remove(const char *path)
 {
     char name[PATH_MAX];
 
+    name_of(name, path, "data.mdb.damaged");
+    if (unlink(name) != 0 && errno != ENOENT)
+        return errno;
     name_of(name, path, "damaged.mdb");
     return unlink(name) == 0 || errno == ENOENT ? directory_sync(path, "") : errno;
 }

@@ -1,7 +1,8 @@
 /* One bit of a small data directory is another one than was written, each of them in turn: whatever the node
  * had acknowledged is there when it starts, or it says that something is wrong.
  *
- * A node that is alone refuses to start, or has repaired it.  One of three always starts.  If it has less, it says
+ * A node that is alone has all, or refuses to start until an operator lets it go on alone.
+ * One of three always starts.  If it has less, it says
  * so, and for each such bit it is run with the others, who must give it back.
  *
  * BIT_FLIPS=all takes each bit where nothing was ever written, too; else it is one of 512. */
@@ -108,7 +109,7 @@ static enum outcome start(struct flips *f, struct fs *image, bool looks_at_conte
 
         raft_status(raft, &status);
         if (replicas_view(f->lab, 0).damaged_entries > 0)
-            outcome = RECOVERS;
+            outcome = f->cluster != NULL ? RECOVERS : has_content(f) ? WHOLE : LOST;
         else if (has_all(f, raft) && (!looks_at_content || has_content(f)))
             outcome = node->replica->snapshots->newest.index < f->snapshot ? OLDER : WHOLE;
         else if (f->lab->count > 1 && status.is_recovering)
@@ -126,6 +127,32 @@ static struct fs *flipped(const struct flips *f, const char *path, size_t bit)
 
     harm_flip(image, path, bit);
     return image;
+}
+
+static void go_on_alone(struct replicas *all, uint32_t n, struct replica_config *config)
+{
+    (void)all;
+    (void)n;
+    config->alone_term = RAFT_NUMBER_MAX;
+}
+
+/* Each entry after the snapshot puts a key, and those before the corrupted one must stay. */
+static void recover_alone(struct flips *f, struct fs *image)
+{
+    const char *named = strstr(f->err.text, "corrupted at entry ");
+
+    assert_non_null(named);
+    f->lab->nodes[0].fs = image;
+    f->lab->adapt = go_on_alone;
+    log_capture(drop_line, NULL);
+    replicas_start(f->lab, 0);
+    (void)replicas_leader(f->lab);
+    assert_int_equal(f->state.keys - replicas_view(f->lab, 0).keys,
+                     f->last + 1 - strtoull(named + strlen("corrupted at entry "), NULL, 10));
+    replicas_kill(f->lab, 0);
+    log_capture(NULL, NULL);
+    f->lab->adapt = NULL;
+    f->lab->nodes[0].fs = NULL;
 }
 
 static bool is_back(const struct flips *f)
@@ -198,6 +225,8 @@ static void flip_file(struct flips *f, const char *path, unsigned sums[OUTCOMES]
                            f->err.text);
         if (outcome == RECOVERS || (outcome == OLDER && f->cluster != NULL && number % 64 == 1))
             join(f, path, bit);
+        if (outcome == REFUSED && f->cluster == NULL)
+            recover_alone(f, image);
         counts[outcome]++;
         sums[outcome]++;
         image->ops->free(image);

@@ -70,8 +70,7 @@ static void test_damage_says_which_entries_it_concerns(void **state)
 
     write_each(f, 13);
     kill_node(f);
-    memset(segment(f) + DATA + 3 * WAL__BLOCK, 0, WAL__BLOCK); /* the copy of the header is there */
-    assert_refused(f, "entries 4 to 13 cannot be trusted, durable up to 12");
+    memset(segment(f) + DATA + 3 * WAL__BLOCK, 0, WAL__BLOCK);
     memset(segment(f) + ZONE + 3 * HEADER, 1, HEADER);
     assert_refused(f, "entries 4 to 13 cannot be trusted, durable up to 12");
 }
@@ -85,9 +84,22 @@ static void test_damage_in_the_first_of_many_segments_concerns_all_of_them(void 
     log_write(f, 1);
     assert_true(log_files(f, ".seg").count > 2);
     kill_node(f);
-    memset(segment(f) + DATA, 0, WAL__BLOCK);
+    overwrite(f, 0, 0);
     (void)snprintf(expected, sizeof(expected), "entries 1 to %u cannot", (unsigned)f->last);
     assert_refused(f, expected);
+}
+
+static void test_the_next_batch_protects_a_write_from_a_power_cut(void **state)
+{
+    struct fixture *f = *state;
+
+    write_each(f, 2);
+    idle(f);
+    crash(f, FS_MEM_LOSE_ALL);
+    segment(f)[DATA + HEADER] ^= 1;
+    segment(f)[DATA + WAL__BLOCK + HEADER] ^= 1;
+    log_open(f);
+    assert_true(f->found.first_hole == 1 && f->found.last_index == 1 && f->found.tail_unknown);
 }
 
 static void test_a_blank_header_before_later_batches_is_no_clean_end(void **state)
@@ -275,6 +287,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH_LOG(test_damage_says_which_entries_it_concerns),
+        WITH_LOG(test_the_next_batch_protects_a_write_from_a_power_cut),
         WITH_LOG(test_damage_in_the_first_of_many_segments_concerns_all_of_them),
         WITH_LOG(test_a_blank_header_before_later_batches_is_no_clean_end),
         WITH_LOG(test_a_lost_mark_and_a_batch_that_was_never_synced_are_a_torn_end),

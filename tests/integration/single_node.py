@@ -1,0 +1,194 @@
+"""Corruption costs a single node only what it has hit, and the tools say what that is."""
+# needs: plugin:lmdb
+# stages: gcc full:asan
+import os
+import random
+import re
+import shutil
+import subprocess
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from nodes import PATIENCE_S, Cluster, Node, Tap, equal, tests_of, wait_for
+
+FLIPS = int(os.environ.get("FLIPS", 60 if os.environ.get("TEST_FULL") else 4))
+SEED = int(os.environ.get("SEED", 1))
+SHORT_LOG = "[snapshot]\nlog_size = 4KiB\nkeep_size = 0\n"
+DATA, NOTE = "store/lmdb/data.mdb", "snap/storage-is-damaged"
+VALUES = {f"key{i:03}": b"value-%03d-" % i + random.Random(i).randbytes(5000 if i % 50 == 7 else 100)
+          for i in range(150)}
+VALUES.update({"long" * 300 + str(i): b"under-long-%d" % i for i in range(3)})
+
+
+def dkvd(*args: str, answer: str = "yes", launcher: tuple[str, ...] = ()) -> tuple[int, str]:
+    done = subprocess.run([*launcher, os.environ["TEST_DKVD"], *args], input=answer + "\n", text=True,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=PATIENCE_S)
+    return done.returncode, done.stdout
+
+
+@contextmanager
+def filled(storage: str = "lmdb", conf: str = "") -> Iterator[Node]:
+    with Cluster(1, storage, conf) as cluster:
+        node = cluster.nodes[0]
+        for key, value in VALUES.items():
+            node.put(key, value)
+        if conf:
+            wait_for(lambda: log_base(node) > 100, "a compaction")
+        yield node
+
+
+def log_base(node: Node) -> int:
+    return int.from_bytes(Path(node.path, "wal/base").read_bytes()[56:64], "little")
+
+
+def log_of(node: Node) -> str:
+    return Path(node.path + ".log").read_text(errors="replace")
+
+
+def starts(node: Node) -> bool:
+    """Whether the node serves after its check of the storage.  If not, it has exited with 70."""
+    before = len(log_of(node))
+    node.start()
+    wait_for(lambda: node.process.poll() is not None
+             or ("storage.checked" in log_of(node)[before:] and node.is_ready()))
+    if node.process.poll() is not None:
+        equal(node.process.wait(), 70)
+        node.process = None
+    return node.process is not None
+
+
+def checks(node: Node) -> tuple[int, int]:
+    return dkvd("--check-recovery", node.path)[0], dkvd("--check-config", "--config", node.path + ".conf")[0]
+
+
+def recover(node: Node) -> str:
+    code, report = dkvd("--recover-alone", node.path)
+    equal(code, 0, report)
+    equal(checks(node), (0, 0), report)
+    assert starts(node), report
+    return report
+
+
+def missing(node: Node) -> list[str]:
+    found = {key: node.get(key) for key in VALUES}
+    equal([key for key, value in found.items() if value not in (None, VALUES[key])], [], "wrong values")
+    return [key for key, value in found.items() if value is None]
+
+
+def overwrite(node: Node, files: str, text: bytes) -> None:
+    paths = [path for path in Path(node.path).glob(files) if text in path.read_bytes()]
+    assert paths, text
+    for path in paths:
+        path.write_bytes(path.read_bytes().replace(text, b"?" * len(text)))
+
+
+def copies(node: Node, count: int) -> Iterator[int]:
+    """Gives each round the data directory that the stopped node has now."""
+    shutil.copytree(node.path, node.path + ".copy", ignore=shutil.ignore_patterns("*.spare"))
+    for number in range(count):
+        node.kill()
+        shutil.rmtree(node.path)
+        shutil.copytree(node.path + ".copy", node.path)
+        yield number
+
+
+def flip(path: Path, rng: random.Random) -> str:
+    """Every other flip hits the beginning of a block, where the headers are."""
+    data = bytearray(path.read_bytes())
+    block = rng.choice([at for at in range(0, len(data), 4096) if data[at:at + 4096].strip(b"\0")])
+    used = [at for at in range(4096) if data[block + at]]
+    at, bit = block + rng.choice(rng.choice([range(160), used])), rng.randrange(8)
+    data[at] ^= 1 << bit
+    path.write_bytes(data)
+    return f"{path.name}, byte {at}, bit {bit}"
+
+
+def enable_auth(node: Node) -> None:
+    for method, path, body in (("POST", "users", {"name": "root", "password": "a long password"}),
+                               ("POST", "roles", {"name": "root"}), ("PUT", "users/root/roles/root", None)):
+        node.ask_settled(method, "/access/" + path, body)
+    assert node.ask_settled("PUT", "/access/auth", {"enabled": True}).status < 300
+    wait_for(Path(node.path, "AUTH").exists)
+
+
+def assert_closed_until_enabled(node: Node) -> None:
+    equal(node.ask_settled("GET", "/kv/key000").status, 401)
+    node.stop()
+    dkvd("--make-token", node.path + ".token")
+    node.cluster.conf += f"[access]\ntoken_file = {node.path}.token\n"
+    node.cluster.token = Path(node.path + ".token").read_text().strip()
+    assert starts(node)
+    equal(node.get("key000"), VALUES["key000"])
+    equal(node.ask_settled("GET", "/kv/key000", token=None).status, 401)
+    enable_auth(node)
+    node.ask_settled("PUT", "/access/auth", {"enabled": False})
+    equal(node.ask_settled("GET", "/kv/key000", token=None).status, 200)
+
+
+def test_an_applied_entry_is_not_needed() -> None:
+    with filled() as node:
+        node.stop()
+        overwrite(node, "wal/*.seg", b"value-010")
+        equal(checks(node), (0, 0))
+        assert starts(node)
+        equal(missing(node), [])
+
+
+def test_a_needed_entry_is_lost_only_with_consent_and_opens_no_access() -> None:
+    with filled("memory") as node:
+        enable_auth(node)
+        node.kill()
+        overwrite(node, "wal/*.seg", b"value-100")
+        equal(dkvd("--recover-alone", node.path, answer="no")[0], 77)
+        equal(checks(node), (70, 78))
+        assert not starts(node)
+        assert re.search(r"entry \d+ is corrupted", recover(node))
+        assert_closed_until_enabled(node)
+        equal(missing(node), list(VALUES)[100:])
+
+
+def test_the_storage_outlasts_each_file_of_the_log() -> None:
+    with filled(conf=SHORT_LOG) as node:
+        node.stop()
+        for number in copies(node, 3):
+            for path in Path(node.path, "wal").glob(("*.seg", "vote", "base")[number]):
+                path.unlink()
+            equal(checks(node), (70, 78))
+            assert not starts(node)
+            recover(node)
+            equal(missing(node), [])
+            node.stop()
+            assert starts(node)
+
+
+def test_flipped_bits_in_the_log() -> None:
+    rng = random.Random(SEED)
+    with filled() as node:
+        node.stop()
+        for _ in copies(node, FLIPS):
+            where = flip(rng.choice(sorted(Path(node.path).glob("wal/*.seg"))), rng)
+            passes = checks(node) == (0, 0)
+            equal(starts(node), passes, where)
+            if not passes:
+                recover(node)
+            equal(missing(node), [], where)
+
+
+def test_the_next_start_checks_the_storage_again() -> None:
+    with filled(conf=SHORT_LOG) as node:
+        node.stop()
+        intact = Path(node.path, DATA).read_bytes()
+        overwrite(node, DATA, b"value-010")
+        assert not starts(node) and not starts(node)
+        assert Path(node.path, NOTE).exists()
+        Path(node.path, DATA).write_bytes(intact)
+        equal(checks(node), (0, 0))
+        assert starts(node) and not Path(node.path, NOTE).exists()
+        equal(missing(node), [])
+
+
+tap = Tap()
+for test in tests_of(dict(globals())):
+    tap.run(test)
+tap.finish()
