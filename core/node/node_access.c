@@ -193,7 +193,7 @@ void node__reload_token(struct node *n)
     node__submit(n, ENV_QUEUE_NAMES, &n->token_file.job, read_token, on_token_read);
 }
 
-/* In a later life the board has what was read last. */
+/* In a later life the board has what was read last.  The first may end before it gets here. */
 int node__open_access(struct node *n, struct dkv_error *err)
 {
     struct access_hash hash;
@@ -203,8 +203,9 @@ int node__open_access(struct node *n, struct dkv_error *err)
     /* A rebuilt cluster must read its revocations before a certificate selects a token. */
     n->tokens.is_held = n->life->trust != NULL;
     auth_mark_read(&n->auth_mark, n->datadir == NULL ? NULL : datadir_fs(n->datadir));
-    if (!n->life->is_first)
+    if (n->life->has_access)
         return DKV_OK;
+    n->life->has_access = true;
     if (n->auth_mark.is_set)
         access_board_presume_enabled(n->life->access,
                                      n->identity.dir.alone_term != 0 ||

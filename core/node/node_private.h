@@ -77,6 +77,7 @@ struct life {
     struct access_hash root_token; /* in force, if access.token_file is set */
     struct trust *trust;           /* NULL if no transport has certificates */
     unsigned root_token_epoch;     /* of the trust, when it was last asked about that token */
+    bool has_access;               /* The board has the mode of the configuration. */
     bool has_root_token, is_root_token_revoked;
     bool has_long_crl;
     struct opener *opener;           /* kept only if the storage has opened late */

@@ -148,6 +148,17 @@ def test_a_needed_entry_is_lost_only_with_consent_and_opens_no_access() -> None:
         equal(missing(node), list(VALUES)[100:])
 
 
+def test_a_storage_that_is_rebuilt_at_the_start_opens_no_access() -> None:
+    with Cluster(1, "lmdb") as cluster:
+        node = cluster.nodes[0]
+        node.put("key", "value")
+        node.stop()
+        overwrite(node, DATA, b"mstate")
+        cluster.conf = "[access]\nmode = token\n"
+        assert starts(node)
+        equal(node.ask_settled("GET", "/kv/key", token=None).status, 401)
+
+
 def test_the_storage_outlasts_each_file_of_the_log() -> None:
     with filled(conf=SHORT_LOG) as node:
         node.stop()
