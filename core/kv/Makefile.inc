@@ -25,6 +25,7 @@ libdkvcore_a_SOURCES += \
     core/kv/files/footprint.h \
     core/kv/progress.h core/kv/rewrite.h core/kv/rewrite.c \
     core/kv/files/restore.h core/kv/files/restore.c \
+    core/kv/files/salvage.h core/kv/files/salvage.c \
     core/kv/files/snapshot.h \
     core/kv/files/snapshot_format.h \
     core/kv/files/snapshot_load.c \

@@ -83,16 +83,22 @@ static int restore_storage(struct replica *r, const struct wal_recovery *recover
         replica__lose_content(r, r->state.index, recovery->base_index);
         return DKV_OK;
     }
-    if (file.index == 0)
+    if (file.index == 0) {
+        /* The checks then look at the storage, which may have been set aside. */
+        if (r->config.storage_is_durable)
+            snapshot__write_note(r->env->fs, SNAPSHOT_CORRUPTION_NOTE);
         return dkv_error_set(
             err, DKV_ECORRUPT,
-            "the storage has everything up to entry %llu, the log begins after %llu, "
-            "and %s%s: this node's data is incomplete.  Put back the %s that belongs to this log%s",
+            "the storage ends at entry %llu, the log begins after %llu, "
+            "and %s%s: the data is incomplete.  Put back the %s of this log%s",
             (unsigned long long)r->state.index, (unsigned long long)recovery->base_index,
             found.damaged[0] == '\0' ? "there is no snapshot in between" : found.damaged,
             found.damaged[0] == '\0' ? "" : ", the snapshot that could help, is corrupted",
             r->config.storage_is_durable ? "storage" : "snapshot",
-            found.damaged[0] == '\0' ? ", or start once with the former storage settings" : "");
+            found.damaged[0] == '\0'
+                ? ", start once with the former storage settings, or see --recover-alone"
+                : "");
+    }
     log_info("node", "node.restoring", "bringing the storage up from a snapshot",
              LOG_U64("index", file.index), LOG_U64("storage_index", r->state.index), LOG_END);
     if (r->config.storage_is_durable && has_company(r)) {
@@ -111,11 +117,11 @@ static int restore_best(struct replica *r, const struct wal_recovery *recovery,
 
     if (r->begins_alone)
         file = snapshot__find_behind(r->env->fs, recovery);
-    if (file.index <= r->state.index)
+    if (file.index == 0 || file.index < r->state.index)
         return restore_storage(r, recovery, restore, err);
     snapshot__start_with(r, &file);
     snapshot__note_startable(r, file.index);
-    return restore_file(r, &file, restore, err);
+    return file.index == r->state.index ? DKV_OK : restore_file(r, &file, restore, err);
 }
 
 /* Which members are in force where the storage ends, if the log ends before.  A change of them is on the own disk

@@ -8,5 +8,6 @@ libdkvcore_a_SOURCES += \
     core/tools/check_recovery.c \
     core/tools/check_recovery.h \
     core/tools/commands.h \
+    core/tools/found_storage.c \
     core/tools/health_probe.c \
     core/tools/recover_alone.c

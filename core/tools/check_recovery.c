@@ -98,16 +98,40 @@ static int judge_without_snapshot(const struct check *c, unsigned long long base
     return DKV_OK;
 }
 
-/* Which storage the node has, and what is in it, only its configuration and its plugin know. */
-static int judge(const struct check *c, struct dkv_error *err)
+/* Reading it takes long, so that is done only where a start has no peer and a reason for doubt. */
+static int judge_storage(struct check *c, raft_index needed, bool begins_alone,
+                         struct dkv_error *err)
+{
+    struct found_data *f = &c->found;
+
+    if (f->members_count == 0 || (f->members_count > 1 && !begins_alone) ||
+        (f->log.holes_count == 0 && !f->log.tail_unknown &&
+         file_size(c->fs, SNAPSHOT_CORRUPTION_NOTE, &(uint64_t){0}) != DKV_OK) ||
+        (c->configured != NULL && c->last != NULL &&
+         !backend_is_same(c->data_dir, c->last, c->configured)))
+        return DKV_OK;
+    if (found_storage_read(c->fs, c->data_dir, f, err) != DKV_OK)
+        return err->status;
+    if (f->needs_salvage || (f->storage.is_intact && is_alone(&f->who) && !begins_alone &&
+                             (f->storage.index < needed || f->storage.index > f->log.last_index)))
+        return dkv_error_set(err, DKV_ECORRUPT,
+                             "the %s is corrupted or incomplete; put back a copy of the data "
+                             "directory, or run dkvd --recover-alone",
+                             f->needs_salvage ? "storage" : "log");
+    return DKV_OK;
+}
+
+static int judge(struct check *c, struct dkv_error *err)
 {
     const struct wal_recovery *log = &c->found.log;
     bool begins_alone = c->found.who.dir.alone_term > wal_recovery_term(log, log->last_index);
     raft_index hole = is_alone(&c->found.who) && !begins_alone ? log->last_hole : 0;
     raft_index needed = hole > log->base_index ? hole : log->base_index;
+    bool has_later_snapshot = begins_alone && snapshot__find_behind(c->fs, log).index != 0;
 
-    if (c->found.snapshots.newest.index >= needed ||
-        (begins_alone && snapshot__find_behind(c->fs, log).index != 0))
+    if (!has_later_snapshot && judge_storage(c, needed, begins_alone, err) != DKV_OK)
+        return err->status;
+    if (c->found.snapshots.newest.index >= needed || has_later_snapshot)
         buf_addf(c->report, "verdict     a start would succeed; persistent storage must belong to "
                             "this log\n");
     else if (is_alone(&c->found.who) || begins_alone)
@@ -206,7 +230,8 @@ int check_recovery(const char *data_dir, FILE *to)
     if (status == DKV_OK) {
         buf_addf(&report,
                  "node        %s of cluster %s\n"
-                 "looked at   state files, the vote, the log and the snapshots; not the storage\n"
+                 "looked at   state files, the vote, the log and the snapshots; not the storage, "
+                 "unless it is in doubt\n"
                  "not checked the configuration, " CHECK_OMISSIONS "\n",
                  dir.node_name, dir.cluster_name);
         if (fs_kind_check_local(data_dir, &err) != DKV_OK ||

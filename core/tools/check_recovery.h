@@ -3,10 +3,12 @@
 #ifndef TOOLS_CHECK_RECOVERY_H
 #define TOOLS_CHECK_RECOVERY_H
 
+#include <limits.h>
 #include <stdio.h>
 
 #include "admission/identity.h"
 #include "datadir/storage_file.h"
+#include "kv/files/salvage.h"
 #include "replica/snapshot/folder.h"
 #include "wal/wal.h"
 
@@ -16,19 +18,29 @@
 /* Prints the verdict; gives the exit code that a start would end with, 0 if it would go on. */
 int check_recovery(const char *data_dir, FILE *to);
 
-/* What is in a data directory, but for the storage: only the configuration and its plugin know that. */
+/* What is in a data directory. */
 struct found_data {
     struct identity who;
     struct wal_recovery log; /* wal_recovery_fini, also after an error */
     struct snapshot_found snapshots;
     struct replica_member members[MEMBERS_MAX]; /* The newest in the log. */
     size_t members_count;
+
+    /* Only found_storage_read fills these. */
+    struct kv_salvage storage;
+    char storage_folder[PATH_MAX];
+    bool needs_salvage; /* No start can use or rebuild the storage. */
 };
 
-struct buf;
 /* Appends lines for people to `report`, which say what there is. */
 int found_data_read(struct fs *fs, const char *data_dir, const struct datadir_identity *dir,
                     struct found_data *found_out, struct buf *report, struct dkv_error *err);
+/* After found_data_read.  It reads every record. */
+int found_storage_read(struct fs *fs, const char *data_dir, struct found_data *found,
+                       struct dkv_error *err);
+/* Like kv_salvage_save, for a snapshot that the log continues. */
+int found_storage_save(struct fs *fs, const struct found_data *found, const char *path,
+                       struct snapshot_file *file_out, struct buf *report, struct dkv_error *err);
 /* What both checks do with a directory that has been used. `configured` is NULL if the backend is
  * not known. Beside a running node, it reads neither log nor snapshots. */
 int check_recovery_data(struct fs *fs, const char *data_dir, const struct datadir_identity *dir,

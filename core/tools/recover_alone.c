@@ -6,6 +6,7 @@
 #include "base/buf_text.h"
 #include "base/error.h"
 #include "base/exit_codes.h"
+#include "base/file.h"
 #include "base/mem.h"
 #include "datadir/datadir.h"
 #include "tools/check_recovery.h"
@@ -15,6 +16,7 @@ struct survivor {
     struct datadir *dir;
     struct found_data found;
     struct buf others; /* their names, as text */
+    struct buf losses; /* of the storage, as text */
 };
 
 /* --- may it? --- */
@@ -23,6 +25,25 @@ static int refuse(FILE *to, int exit_code, const char *why)
 {
     fprintf(to, "%s\nNothing was changed.\n", why);
     return exit_code;
+}
+
+static int read_storage(struct survivor *s, struct dkv_error *err)
+{
+    struct fs *fs = datadir_fs(s->dir);
+    struct found_data *f = &s->found;
+    bool has_failed = f->snapshots.newest.index < f->log.base_index &&
+                      file_size(fs, SNAPSHOT_CORRUPTION_NOTE, &(uint64_t){0}) == DKV_OK;
+
+    if (found_storage_read(fs, s->path, f, err) != DKV_OK)
+        return err->status;
+    if (has_failed && f->storage.index == 0 && f->members_count == 1)
+        return dkv_error_set(err, DKV_ECORRUPT,
+                             "the last start found the storage corrupted or empty, "
+                             "and its plugin recovers no records from it");
+    f->needs_salvage = (f->needs_salvage || has_failed) && f->storage.index != 0;
+    return f->needs_salvage
+               ? found_storage_save(fs, f, NULL, &(struct snapshot_file){0}, &s->losses, err)
+               : DKV_OK;
 }
 
 static int read_data(struct survivor *s, FILE *to)
@@ -34,6 +55,8 @@ static int read_data(struct survivor *s, FILE *to)
 
     dir.alone_term = 1; /* The log is read as the start after the answer will read it. */
     status = found_data_read(datadir_fs(s->dir), s->path, &dir, &s->found, &report, &err);
+    if (status == DKV_OK)
+        status = read_storage(s, &err);
     if (status != DKV_OK)
         fprintf(to, "%s%s\n", buf_to_text(&report), err.text);
     buf_fini(&report);
@@ -48,7 +71,8 @@ static int read_data(struct survivor *s, FILE *to)
 static bool needs_nobody(const struct survivor *s)
 {
     return s->found.members_count == 1 && s->found.log.hard.cut_index == 0 &&
-           s->found.log.holes_count == 0 && !s->found.log.tail_unknown;
+           s->found.log.holes_count == 0 && !s->found.log.tail_unknown && !s->found.needs_salvage &&
+           s->found.storage.index <= s->found.log.last_index;
 }
 
 static int check_members(struct survivor *s, FILE *to)
@@ -100,7 +124,14 @@ static void explain_data(const struct survivor *s, FILE *to)
                 (unsigned long long)log->first_hole);
     if (s->found.snapshots.damaged[0] != '\0')
         fprintf(to, "            CAREFUL: %s\n", s->found.snapshots.damage.text);
-    if (log->base_index > s->found.snapshots.newest.index)
+    if (s->found.needs_salvage)
+        fprintf(
+            to,
+            "storage     CAREFUL: it has failed a check.  The start sets its file aside in %s,\n"
+            "            and applies the log after entry %llu to what is left.%.*s",
+            s->found.storage.folder, (unsigned long long)s->found.storage.index, (int)s->losses.len,
+            s->losses.data);
+    else if (log->base_index > s->found.snapshots.newest.index)
         fprintf(
             to,
             "            Only its storage has what was before entry %llu.  If that is lost too, "
@@ -156,24 +187,45 @@ static bool reads_yes(FILE *in)
 
 /* --- the decision --- */
 
-/* The next start carries it out: only then is it known what the storage has. */
-static int write_down(struct survivor *s, FILE *to)
+/* The next start carries it out.  The snapshot gets its name last, so that after a crash no start
+ * takes it for the whole data of the old cluster. */
+static int write_files(struct survivor *s, struct dkv_error *err)
 {
-    struct datadir_identity *dir = &s->found.who.dir;
+    struct fs *fs = datadir_fs(s->dir);
+    struct snapshot_file file = {0};
     int status;
 
-    dir->alone_term = s->found.log.hard.term + 1;
-    status = datadir_write_identity(datadir_fs(s->dir), dir);
-    if (status != DKV_OK) {
-        fprintf(to, "data directory %s: file NODE: %s\n", s->path, status_text(status));
-        return exit_code_of(status);
+    if (s->found.needs_salvage) {
+        (void)fs->ops->mkdir(fs, SNAPSHOT_DIR);
+        (void)fs->ops->remove(fs, SNAPSHOT_SAVE_TMP);
+        snapshot__write_note(fs, SNAPSHOT_CORRUPTION_NOTE);
+        if (found_storage_save(fs, &s->found, SNAPSHOT_SAVE_TMP, &file, &s->losses, err) != DKV_OK)
+            return err->status;
+    }
+    s->found.who.dir.alone_term = s->found.log.hard.term + 1;
+    status = datadir_write_identity(fs, &s->found.who.dir);
+    if (status != DKV_OK)
+        return dkv_error_set(err, status, "file NODE: %s", status_text(status));
+    status = file.index != 0 ? snapshot__publish(fs, SNAPSHOT_SAVE_TMP, &file, 0) : DKV_OK;
+    return status == DKV_OK ? DKV_OK
+                            : dkv_error_set(err, status, SNAPSHOT_DIR ": %s", status_text(status));
+}
+
+static int write_down(struct survivor *s, FILE *to)
+{
+    struct dkv_error err = {0};
+
+    if (write_files(s, &err) != DKV_OK) {
+        (void)datadir_fs(s->dir)->ops->remove(datadir_fs(s->dir), SNAPSHOT_SAVE_TMP);
+        fprintf(to, "data directory %s: %s\n", s->path, err.text);
+        return exit_code_of(err.status);
     }
     fprintf(to,
             "Written down.  Start node %s now, and see that it has what you expect.  Then move the "
             "data\ndirectories of any other nodes aside, start them, and let them join.\n"
             "With an archive, and if the node has your keys, also run: dkvctl archive takeover.\n"
             "Do not do so in a rehearsal.\n",
-            dir->node_name);
+            s->found.who.dir.node_name);
     return EXIT_CODE_OK;
 }
 
@@ -225,6 +277,7 @@ int recover_alone(const char *data_dir, FILE *in, FILE *to)
     wal_recovery_fini(&s->found.log);
     datadir_close(&s->dir);
     buf_fini(&s->others);
+    buf_fini(&s->losses);
     free(s);
     return code;
 }

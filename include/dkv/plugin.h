@@ -34,7 +34,8 @@
  *      DKV_PLUGIN_ARCHIVE and dkv/archive.h
  * 1.3  dkv 0.5.0: dkv/certificate.h, dkv_transport_ops.certificates, dkv_transport_args.is_revoked,
  *      dkv_peer.certificate, dkv_storage_ops.rewrite and .scan_sizes
- * 1.4  dkv 0.7.0: DKV_OPTION_MEMORY, DKV_OPTION_AT_LEAST_PREVIOUS, a filter from wrap()
+ * 1.4  dkv 0.7.0: DKV_OPTION_MEMORY, DKV_OPTION_AT_LEAST_PREVIOUS, a filter from wrap(),
+ *      dkv_storage_ops.salvage
  */
 #define DKV_ABI_MAJOR    1u
 #define DKV_ABI_MINOR    4u

@@ -330,6 +330,15 @@ struct dkv_storage_ops {
     /* Optional; since 1.3; needs DKV_CAP_SCAN.  Like scan_keys(), but in place of each value it emits
      * the value's length, as a uint64_t in the machine's byte order.  Only dkv 0.5 calls it. */
     int (*scan_sizes)(struct dkv_reader *reader, struct dkv_scan *scan);
+
+    /* Optional; since 1.4; without an open store.  Emits each record that it can verify in the
+     * directory of DKV_OPTION_FOLDER, gives their applied index or 0, and changes nothing.  An empty
+     * key marks a gap, with the unverified key as its value.  Each attempt, from 0 on, may take another
+     * way, or read what was set aside; the daemon chooses by its digest, and repeats that attempt.
+     * DKV_OK: open() would show these records.  DKV_ECORRUPT: it would not, or only in part.
+     * DKV_ENOENT: there is no such attempt. */
+    int (*salvage)(const char *folder, uint32_t attempt, struct dkv_read *read,
+                   uint64_t *index_out);
 };
 
 /* rewrite() adds this flag if it goes on in the background, without copy().  The further calls then

@@ -36,7 +36,6 @@ package_of() {
     etcd) echo etcd-server ;;
     etcdctl) echo etcd-client ;;
     ip | ss) echo iproute2 ;;
-    mdb_dump) echo lmdb-utils ;;
     mkfs.btrfs) echo btrfs-progs ;;
     mkfs.ext4) echo e2fsprogs ;;
     mkfs.xfs) echo xfsprogs ;;

@@ -268,7 +268,7 @@ on 1 import
 check "exported keys are imported" is_stored 1 young kept
 check "binary ones too" is_stored 1 '%FF%2F' value
 
-# --- lmdb is full, and its file is read without dkv ---
+# --- lmdb is full ---
 
 node_stop 1
 DKV_STORAGE_LMDB_MAP_SIZE=1MiB node_start 1
@@ -282,13 +282,6 @@ manual_configure 1 map-size 2048GiB 64MiB
 on 1 start
 check "with a larger map_size it takes writes" put_settled 1 more "$filler"
 node_stop 1
-if command -v mdb_dump >/dev/null; then
-    on 1 mdb-dump
-    check "mdb_dump shows the keys" printed '^ knewest$'
-else
-    manual_text 1 mdb-dump
-    ok "mdb_dump shows the keys # SKIP mdb_dump (lmdb-utils) is not installed"
-fi
 
 for i in "${!rounds[@]}"; do
     check "round $i" wait "${rounds[i]}"

@@ -1,6 +1,7 @@
 """Corruption costs a single node only what it has hit, and the tools say what that is."""
-# needs: plugin:lmdb
+# needs: plugin:lmdb strace
 # stages: gcc full:asan
+import json
 import os
 import random
 import re
@@ -197,6 +198,106 @@ def test_the_next_start_checks_the_storage_again() -> None:
         equal(checks(node), (0, 0))
         assert starts(node) and not Path(node.path, NOTE).exists()
         equal(missing(node), [])
+
+
+def assert_reported(lost: list[str], report: str, where: str = "") -> None:
+    gaps = [(json.loads(after), json.loads(before or '"~"')) for after, before in
+            re.findall(r'^lost +records after ("[^"]*").*?(?:, before ("[^"]*"))?$', report, re.M)]
+    if "all writes of entries" not in report:
+        equal([key for key in lost if not any(a < key < b for a, b in gaps)], [], where + report)
+
+
+def test_flipped_bits_in_the_storage() -> None:
+    rng = random.Random(SEED)
+    with filled(conf=SHORT_LOG) as node:
+        node.stop()
+        for number in copies(node, FLIPS):
+            where, report = flip(Path(node.path, DATA), rng), ""
+            if number % 2:
+                report = recover(node)
+            elif not starts(node):
+                equal(checks(node), (70, 78), where)
+                report = recover(node)
+            lost = missing(node)
+            assert len({key[:500] for key in lost}) <= 1, where + report  # Long keys share a record.
+            assert_reported(lost, report, where)
+
+
+def test_zeroed_pages_in_the_storage() -> None:
+    with filled(conf=SHORT_LOG) as node:
+        node.stop()
+        data = Path(node.path, DATA).read_bytes()
+        pages = [at for at in range(0, len(data), 4096) if data[at:at + 4096].strip(b"\0")]
+        random.Random(SEED).shuffle(pages)
+        for number in copies(node, min(FLIPS, len(pages))):
+            at = pages[number]
+            Path(node.path, DATA).write_bytes(data[:at] + bytes(4096) + data[at + 4096:])
+            report = "" if starts(node) else recover(node)
+            assert_reported(missing(node), report, f"byte {at}")
+
+
+def test_a_lost_record_is_named_also_without_a_log() -> None:
+    with filled(conf=SHORT_LOG) as node:
+        node.stop()
+        overwrite(node, DATA, b"value-010")
+        for path in Path(node.path).glob("wal/*.seg"):
+            path.unlink()
+        report = recover(node)
+        assert 'after "key009", probably "key010", before "key011"' in report and "1 of 153 keys" in report, report
+        equal(missing(node), ["key010"])
+        assert VALUES["key010"][9:] in Path(node.path, "store/lmdb/damaged.mdb").read_bytes()
+
+
+def compact_and_stop(node: Node) -> None:
+    applied = node.ask("GET", "/node").json()["applied_index"]
+    wait_for(lambda: node.put("key007", VALUES["key007"]) or log_base(node) > applied + 3)
+    node.stop()
+
+
+def test_lost_tokens_open_no_access() -> None:
+    with filled(conf=SHORT_LOG) as node:
+        enable_auth(node)
+        login = {"name": "root", "password": "a long password"}
+        node.cluster.token = node.ask_settled("POST", "/access/login", login).json()["token"]
+        compact_and_stop(node)
+        node.cluster.token = None
+        overwrite(node, DATA, b"o\0access")
+        assert "no tokens or users" in recover(node)
+        assert_closed_until_enabled(node)
+
+
+def test_keys_end_with_their_leases_and_without_the_state() -> None:
+    with filled(conf=SHORT_LOG) as node:
+        leases = [node.ask_settled("POST", "/leases", {"ttl": "1h"}).json()["id"] for _ in range(2)]
+        for key, lease in zip("ab", leases):
+            node.put(key, "leased", f"?lease={lease}")
+        compact_and_stop(node)
+        for text in (b"o\0l" + bytes.fromhex(leases[0]), b"o\0x" + bytes.fromhex(leases[1]), b"mstate"):
+            overwrite(node, DATA, text)
+        assert 'with its lease: "a"' in recover(node)
+        equal((node.get("a"), node.get("b"), missing(node)), (None, b"leased", []))
+        node.ask_settled("DELETE", f"/leases/{leases[1]}")
+        equal(node.get("b"), None)
+
+
+def test_an_interrupted_recovery_can_be_repeated() -> None:
+    faults = ["pwrite64,pwritev,pwritev2:error=ENOSPC:when=2+", *(f"/^rename:signal=KILL:when={n}" for n in (1, 2))]
+    with filled(conf=SHORT_LOG) as node:
+        node.stop()
+        overwrite(node, DATA, b"value-010")
+        for number in copies(node, len(faults)):
+            launcher = ("strace", "-f", "-o", "/dev/null", "-E", "ASAN_OPTIONS=detect_leaks=0",
+                        "-e", "inject=" + faults[number])
+            assert dkvd("--recover-alone", node.path, launcher=launcher)[0] != 0
+            equal(checks(node), (70, 78))
+            assert not starts(node)
+            equal(dkvd("--recover-alone", node.path)[0], 0)
+            before = len(log_of(node))
+            node.start()
+            wait_for(lambda: ("members.alone", "storage.damaged", "node.restoring")[number] in log_of(node)[before:])
+            node.kill()
+            assert starts(node)
+            equal(missing(node), ["key010"])
 
 
 tap = Tap()

@@ -31,10 +31,12 @@ static void keep_damaged(struct replica *r)
 {
     if (replica__has_nobody_to_ask(r)) {
         snapshot__write_note(r->env->fs, SNAPSHOT_CORRUPTION_NOTE); /* The exit awaits no job. */
-        replica__fail(r, EXIT_CODE_DAMAGE,
-                      "the storage is corrupted (%s), and this node has neither all of its log nor "
-                      "a snapshot to rebuild it from.  Put back a copy of the whole data directory",
-                      r->repair->damage);
+        replica__fail(
+            r, EXIT_CODE_DAMAGE,
+            "the storage is corrupted (%s), and this node has neither all of its log nor "
+            "a snapshot to rebuild it from.  Put back a copy of the whole data directory, "
+            "or run dkvd --recover-alone",
+            r->repair->damage);
         return;
     }
     if (r->now_us < r->repair->reported_damaged_us)

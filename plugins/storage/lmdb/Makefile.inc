@@ -17,6 +17,7 @@ lmdb_sources = plugins/storage/lmdb/lmdb.c plugins/storage/lmdb/store.h \
     plugins/storage/lmdb/format/page.c plugins/storage/lmdb/format/page.h \
     plugins/storage/lmdb/format/preflight.c plugins/storage/lmdb/format/preflight.h \
     plugins/storage/lmdb/value.c plugins/storage/lmdb/value.h \
+    plugins/storage/lmdb/format/salvage.c \
     plugins/storage/lmdb/format/view.c plugins/storage/lmdb/format/view.h \
     plugins/storage/lmdb/write.c plugins/storage/lmdb/write.h
 lmdb_libs = $(LMDB_LIBS) $(XXHASH_LIBS) $(LIBEVENT_LIBS)

@@ -143,6 +143,19 @@ static bool is_newer_format(struct state_record record)
     return true;
 }
 
+bool env_state_read(struct dkv_slice stored, struct env_state *state_out)
+{
+    struct state_record record = {0};
+
+    if (stored.len == sizeof(record))
+        memcpy(&record, stored.data, sizeof(record));
+    if (record.magic != STATE_MAGIC || record.format > ENV_FORMAT || record.active > 1 ||
+        record.checksum != state_checksum(&record))
+        return false;
+    *state_out = (struct env_state){.index = record.index, .active = record.active};
+    return true;
+}
+
 static int state_load(struct env *env, MDB_txn *txn, const char *path, struct env_state *state_out,
                       struct dkv_error *err)
 {
@@ -160,10 +173,8 @@ static int state_load(struct env *env, MDB_txn *txn, const char *path, struct en
         return error_set(err, DKV_ENOTSUP,
                          "%s has format %u, this plugin knows up to %u; use the newer version",
                          path, record.format, ENV_FORMAT);
-    if (value.mv_size != sizeof(record) || record.magic != STATE_MAGIC || record.active > 1 ||
-        record.checksum != state_checksum(&record))
+    if (!env_state_read((struct dkv_slice){value.mv_data, value.mv_size}, state_out))
         return error_set(err, DKV_ECORRUPT, "%s: the state record is corrupted", path);
-    *state_out = (struct env_state){.index = record.index, .active = record.active};
     return DKV_OK;
 }
 

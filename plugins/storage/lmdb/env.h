@@ -91,6 +91,8 @@ void host_log(const struct dkv_host *host, int level, const char *fmt, ...) DKV_
 int env_open(struct env *env, const struct env_config *config, struct env_state *state_out,
              struct dkv_error *err);
 void env_close(struct env *env);
+/* False unless this is an intact state record of a known format. */
+bool env_state_read(struct dkv_slice stored, struct env_state *state_out);
 /* Exchanges the open files of two environments, of which nobody has a view. */
 void env_exchange(struct env *a, struct env *b);
 /* Syncs the directory that both texts name together.  Returns an errno. */

@@ -293,6 +293,7 @@ static const struct dkv_storage_ops operations = {
     .check = lmdb_check,
     .limits = lmdb_limits,
     .rewrite = lmdb_rewrite,
+    .salvage = lmdb_salvage,
 };
 
 DKV_PLUGIN_DECLARE(.name = "lmdb", .version = PACKAGE_VERSION, .kind = DKV_PLUGIN_STORAGE,

@@ -203,6 +203,7 @@ int lmdb_restore_commit(struct dkv_restore *base, struct dkv_op *op);
 void lmdb_restore_abort(struct dkv_restore *base);
 
 /* rewrite.c */
+int lmdb_salvage(const char *folder, uint32_t attempt, struct dkv_read *read, uint64_t *index_out);
 int lmdb_rewrite(struct dkv_store *base, struct dkv_rewrite *rewrite, struct dkv_error *err);
 /* Ends a rewrite that runs, and waits for that. */
 void rewrite_cancel(struct lmdb_store *store);

@@ -76,7 +76,8 @@ bool value_is_intact(const struct env *env, struct dkv_slice key, struct dkv_sli
     checksum = XXH3_64bits_withSeed(value.data, value.len, digest);
     if (memcmp(&checksum, stored.data, sizeof(checksum)) != 0)
         return false;
-    remember(env, digest, stored);
+    if (env != NULL)
+        remember(env, digest, stored);
     return true;
 }
 

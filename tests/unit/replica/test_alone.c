@@ -166,7 +166,7 @@ static void test_without_its_content_it_does_not_begin(void **state)
     dirs.alone_term[0] = lose_two(all);
     replicas_lose_content(all, 0);
     assert_int_equal(replicas_try_start(all, 0, &err), 70);
-    assert_non_null(strstr(err.text, "this node's data is incomplete"));
+    assert_non_null(strstr(err.text, "the data is incomplete"));
 }
 
 /* Storage in memory, so the file is the only copy.  The power goes a little later at each start. */

@@ -21,6 +21,7 @@ struct audit {
     uint64_t free_count; /* of pages */
     uint64_t *free_bits; /* one bit for each page up to meta.last_page; NULL if not asked for */
     uint64_t *used_bits;
+    bool has_free_list;
     const char *fault; /* which part is damaged */
 };
 
@@ -199,6 +200,7 @@ static int run(struct audit *audit, const uint8_t *base, uint64_t size, enum aud
     audit->fault = "the free list";
     if (!walk_tree(&walk, meta->free_list.root, meta->free_list.depth))
         return MDB_CORRUPTED;
+    audit->has_free_list = true;
     audit->fault = scope == AUDIT_BRANCHES ? "a branch page, a root page or the free list"
                                            : "a root page or the free list";
     walk.visit = scope == AUDIT_BRANCHES ? visit_branches : visit_catalog;
@@ -228,6 +230,21 @@ static void audit_free(struct audit *audit)
     free(audit->free_bits);
     free(audit->used_bits);
     audit->free_bits = audit->used_bits = NULL;
+}
+
+bool audit_remains(const uint8_t *base, uint64_t size, struct meta *meta_out, uint64_t **free_out)
+{
+    struct audit audit;
+    int code = audit_run(base, size, AUDIT_BRANCHES, &audit);
+
+    if (audit.map.base != NULL)
+        *meta_out = audit.meta;
+    if (audit.has_free_list) {
+        *free_out = audit.free_bits;
+        audit.free_bits = NULL;
+    }
+    audit_free(&audit);
+    return code == 0;
 }
 
 static int anchor_find(const struct audit *audit, uint64_t *anchor_out)

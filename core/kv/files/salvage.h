@@ -1,0 +1,28 @@
+/* Makes a snapshot file of the records that a plugin can still verify in a corrupted storage, and
+ * says what is lost.  Both calls block, and read the storage several times. */
+#ifndef KV_FILES_SALVAGE_H
+#define KV_FILES_SALVAGE_H
+
+#include "base/buf.h"
+#include "kv/files/snapshot.h"
+#include "kv/state.h"
+
+struct kv_salvage {
+    struct dkv_storage_ops plugin;
+    const char *folder;
+    struct kv_home home;
+    raft_index log_from; /* The log can replay all that follows this index, or a later one. */
+
+    uint32_t attempt; /* out: the plugin's best */
+    raft_index index; /* out: of that attempt; 0 if nothing was found */
+    raft_term term;   /* out: 0 if the state is lost */
+    bool is_intact;   /* out */
+};
+
+int kv_salvage_choose(struct kv_salvage *salvage);
+/* Appends lines for people to `report`, and writes the file unless `path` is NULL.  `info` has the
+ * snapshot's index, term and members. */
+int kv_salvage_save(const struct kv_salvage *salvage, struct fs *fs, const char *path,
+                    struct kv_snapshot_info *info, struct buf *report, struct dkv_error *err);
+
+#endif
