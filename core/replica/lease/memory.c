@@ -69,6 +69,16 @@ void lease__remember(struct replica *r, struct kv_timer lease, uint64_t time_ms)
         drop_oldest(m);
 }
 
+/* What it announced before this node's start counts too, because it may have crashed as well. */
+static bool last_ran_0_6(const struct replica *r, const struct replica_peer *peer)
+{
+    unsigned version = 0;
+
+    if (peer->member.id != r->config.self && r->config.ops->recall_version != NULL)
+        (void)r->config.ops->recall_version(r->config.ctx, peer->member.id, &version);
+    return peer->renewals == RENEWALS_UNBOUNDED || version == KV_COMMAND_VERSION_6;
+}
+
 void lease__age_memory(struct replica *r)
 {
     struct renewal_memory *m = &r->lease->memory;
@@ -77,7 +87,7 @@ void lease__age_memory(struct replica *r)
     for (size_t i = 0; i < DROP_SLICE && timers_has_due(&m->renewed, oldest_ms); i++)
         drop_oldest(m);
     for (size_t i = 0; i < r->peers_count; i++) {
-        if (r->peers[i].renewals == RENEWALS_UNBOUNDED)
+        if (last_ran_0_6(r, &r->peers[i]))
             m->unbounded_ms = lease__time_of_age(r, 0);
     }
 }

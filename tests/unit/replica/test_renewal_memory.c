@@ -397,6 +397,33 @@ static void test_beside_release_0_6_each_restart_extends_a_lease(void **state)
     assert_ends(all, replicas_leader(all), 1, started_us + MS(TTL_MS), ANSWER_MS + LATE_MS);
 }
 
+static bool recall_release_0_6(void *ctx, raft_id member, unsigned *version_out)
+{
+    (void)ctx;
+    (void)member;
+    *version_out = KV_COMMAND_VERSION_6;
+    return true;
+}
+
+/* No hello tells of that release, because its nodes stay down or return upgraded. */
+static void test_a_crash_on_release_0_6_extends_an_overdue_lease(void **state)
+{
+    struct replicas *all = *state;
+    uint64_t started_us = 0;
+
+    (void)prepare(all);
+    for (int restarts = 0; restarts < 4; restarts++) {
+        started_us = all->now_us;
+        all->ops.recall_version = recall_release_0_6;
+        for (uint32_t n = 0; n < 3; n++)
+            restart(all, n);
+        (void)replicas_leader(all);
+        all->ops.recall_version = NULL;
+        replicas_run(all, MS(TTL_MS / 2));
+    }
+    assert_ends(all, replicas_leader(all), 1, started_us + MS(TTL_MS), ANSWER_MS + LATE_MS);
+}
+
 static void test_every_node_tells_of_a_restart_that_extends_leases(void **state)
 {
     struct replicas *all = *state;
@@ -515,6 +542,7 @@ int main(void)
         ONE_DURABLE(test_a_power_cut_of_all_nodes_ends_no_lease_early),
         ONE_DURABLE(test_a_power_cut_keeps_the_renewal_of_an_overdue_lease),
         DURABLE(test_beside_release_0_6_each_restart_extends_a_lease),
+        DURABLE(test_a_crash_on_release_0_6_extends_an_overdue_lease),
         DURABLE(test_every_node_tells_of_a_restart_that_extends_leases),
         DURABLE(test_leaders_that_crash_in_turn_keep_no_lease_alive),
         DURABLE(test_a_renewal_does_not_lengthen_a_later_lease_of_its_id),
