@@ -112,16 +112,20 @@ def test_a_ticket_makes_a_repetition_safe():
             equal(node.ask("POST", "/lock/job?ttl=1h&" + bad).status, 400)
 
 
-def test_an_unlock_leaves_a_value_without_a_lease():
-    with Cluster(1) as cluster:
-        node = cluster.leader()
-        held = node.ask_settled("POST", "/lock/job?ttl=1h").json()
-        node.put("job", "still the lock", "?lease=" + held["lease"])
-        release(node, held["fence"])
-        fence = take(node)
-        node.put("job", "data")
-        equal(node.ask("DELETE", f"/lock/job?fence={fence}").status, 412)
-        equal(node.get("job"), b"data")
+def test_an_unlock_deletes_only_the_lock():
+    with Cluster(2) as cluster:
+        node = cluster.follower()
+        other = node.ask_settled("POST", "/leases", {"ttl": "1h"}).json()["id"]
+        for query, status in ("?lease={lease}", 204), ("", 412), ("?ttl=1h", 412), ("?lease=" + other, 412):
+            for is_repeated in False, True:
+                held = node.ask_settled("POST", "/lock/job?ttl=1h").json()
+                cluster.leader().put("job", "new", query.format(**held))
+                headers = {"Idempotency-Key": f"unlock-{held['fence']}"} if is_repeated else {}
+                equal(node.ask("DELETE", f"/lock/job?fence={held['fence'] + 1}").status, 412)
+                for _ in range(1 + is_repeated):
+                    equal(node.ask("DELETE", f"/lock/job?fence={held['fence']}", None, headers).status, status, query)
+                equal(node.get("job"), b"new" if status == 412 else None)
+                node.ask_settled("DELETE", "/kv/job")
 
 
 def test_a_node_stops_cleanly_with_waiters():

@@ -8,6 +8,7 @@
 #include "base/codec.h"
 #include "service/txn/lease_share.h"
 #include "service/auth/rights.h"
+#include "service/lock/lock_list.h"
 #include "service/private.h"
 
 enum attempt {
@@ -22,6 +23,8 @@ static struct service_lock *lock_of(const struct service_op *op)
 }
 
 static void attempt(struct service_lock *lock);
+static void propose(struct service_lock *lock, enum attempt kind);
+static service_done_fn on_turn, on_changed_key;
 
 /* --- the queue --- */
 
@@ -29,8 +32,6 @@ static void raise_to(uint64_t *known, uint64_t revision)
 {
     *known = max_u64(*known, revision);
 }
-
-static void on_turn(struct service_op *op, int status);
 
 /* The attempt is deferred, so that a row of waiters that fail at once does not recurse. */
 static void try_if_due(struct service_lock *lock)
@@ -66,13 +67,6 @@ static uint64_t new_id(struct service_lock *lock)
     access_hash_of((struct dkv_slice){text.data, text.len}, &hash);
     buf_fini(&text);
     return get_u64(hash.bytes) >> 1 | 1;
-}
-
-static void join_queue(struct service_lock *lock)
-{
-    lock->waiter.ticket = lock_ticket_id(&lock->scan.name, new_id(lock));
-    lock->waiter.wake = on_woken;
-    lock_queue_join(lock->watch.op->service, &lock->scan.name, &lock->waiter);
 }
 
 static bool will_ask_again(const struct service_lock *lock, int status)
@@ -145,7 +139,9 @@ static int watch_after(struct service_lock *lock, uint64_t revision)
     if (lock->waiter.queue == NULL) {
         if (!service__park(lock->watch.op))
             return SERVICE_ETOO_MANY_WAITING;
-        join_queue(lock);
+        lock->waiter.ticket = lock_ticket_id(&lock->scan.name, new_id(lock));
+        lock->waiter.wake = on_woken;
+        lock_queue_join(lock->watch.op->service, &lock->scan.name, &lock->waiter);
     }
     raise_to(lock->attempt == ATTEMPT_BEHIND ? &lock->freed : &lock->taken, revision);
     if (!service_watch_is_active(&lock->watch))
@@ -234,35 +230,25 @@ static void on_lease(struct service_op *op, int status)
         wait_or_give_up(lock);
 }
 
-/* The transaction has not looked at the lease, because it wrote nothing. */
-static void on_applied(struct service_op *op, int status)
-{
-    struct service_lock *lock = lock_of(op);
-
-    if (status == DKV_OK)
-        service_read_key(op, kv_lease_key(lock->lease_key, lock->lease), 0, on_lease);
-    else
-        finish(lock, status);
-}
-
 /* --- attempts --- */
 
-static void propose_unlock(struct service_lock *lock, service_done_fn *done)
+/* `lease` is that of a lock whose value was changed, or 0.  The receipt stays that of release 0.6. */
+static void propose_unlock(struct service_lock *lock, uint64_t lease, service_done_fn *done)
 {
     const struct kv_range key = {.kind = KV_RANGE_KEY, .key = lock->key};
 
     lock->conditions[0] = (struct kv_condition){
         .range = key, .target = KV_TARGET_CREATED, .relation = KV_EQUAL, .number = lock->fence};
-    /* A put without a lease has turned the lock into data.  The receipt stays that of release 0.6. */
     lock->conditions[1] =
-        (struct kv_condition){.range = key, .target = KV_TARGET_LEASE, .relation = KV_NOT_EQUAL};
+        (struct kv_condition){key, KV_TARGET_LEASE, lease ? KV_EQUAL : KV_NOT_EQUAL, lease, {0}};
+    lock->conditions[2] = (struct kv_condition){key, KV_TARGET_VERSION, KV_EQUAL, 1, {0}};
     lock->ops[0] = (struct kv_txn_op){.kind = KV_TXN_DELETE, .range = key};
     lock->request = (struct kv_txn_block){.conditions = lock->conditions,
                                           .condition_count = 1,
                                           .then_ops = lock->ops,
                                           .then_count = 1};
     lock->txn.txn.block = lock->request;
-    lock->txn.txn.block.condition_count++;
+    lock->txn.txn.block.condition_count = lease != 0 ? 2 : 3;
     service_txn(lock->watch.op, &lock->txn, done);
 }
 
@@ -287,12 +273,10 @@ static void on_acquired(struct service_lock *lock)
 {
     lock->fence = lock->txn.result.revision;
     if (is_orphan(lock))
-        propose_unlock(lock, on_given_back);
+        propose_unlock(lock, 0, on_given_back);
     else
         finish(lock, DKV_OK);
 }
-
-static void propose(struct service_lock *lock, enum attempt kind);
 
 static void on_scanned(struct service_op *op, int status)
 {
@@ -304,15 +288,20 @@ static void on_scanned(struct service_op *op, int status)
         finish(lock, status);
 }
 
-/* The gate outlives the last waiter, so only the tickets say whether anybody is ahead. */
-static void on_gate_applied(struct service_op *op, int status)
+/* An entry that wrote nothing has not looked at the lease.  The gate outlives the last waiter, so only
+ * the tickets say whether anybody is ahead. */
+static void on_applied(struct service_op *op, int status)
 {
     struct service_lock *lock = lock_of(op);
 
-    if (status == DKV_OK)
+    if (status != DKV_OK)
+        finish(lock, status);
+    else if (lock->txn.is_unlock)
+        service_read_key(op, lock->key, 0, on_changed_key);
+    else if (lock->is_at_gate)
         lock_queue_find_ticket(op, &lock->scan, on_scanned);
     else
-        finish(lock, status);
+        service_read_key(op, kv_lease_key(lock->lease_key, lock->lease), 0, on_lease);
 }
 
 static void on_attempted(struct service_op *op, int status)
@@ -322,16 +311,16 @@ static void on_attempted(struct service_op *op, int status)
     unsigned outcome = kv_result_outcome(result);
     /* The test of the gate counts as a grant, which a cluster at its limit of leases refuses. */
     bool may_have_gate = status == SERVICE_ELEASE_EXISTS || status == REQUEST_EDEADLINES;
+    bool has_lease = lock->ttl_ms == 0 || (lock->ticket.len > 0 && outcome == KV_OUTCOME_ELSE);
 
     lock->is_replayed = status == DKV_OK && kv_result_is_replayed(result);
-    if (lock->attempt == ATTEMPT_GATED && may_have_gate)
-        service_await_applied(op, result->revision, on_gate_applied);
+    lock->is_at_gate = lock->attempt == ATTEMPT_GATED && may_have_gate;
+    if (lock->is_at_gate || (status == DKV_OK && outcome != KV_OUTCOME_SUCCEEDED && has_lease))
+        service_await_applied(op, result->revision, on_applied);
     else if (status != DKV_OK)
         finish(lock, status);
     else if (outcome == KV_OUTCOME_SUCCEEDED)
         on_acquired(lock);
-    else if (lock->ttl_ms == 0 || (lock->ticket.len > 0 && outcome == KV_OUTCOME_ELSE))
-        service_await_applied(op, result->revision, on_applied);
     else
         wait_or_give_up(lock);
 }
@@ -429,9 +418,33 @@ static void on_unlocked(struct service_op *op, int status)
     struct service_lock *lock = lock_of(op);
 
     lock->is_replayed = status == DKV_OK && kv_result_is_replayed(&lock->txn.result);
-    if (status == DKV_OK && kv_result_outcome(&lock->txn.result) != KV_OUTCOME_SUCCEEDED)
-        status = SERVICE_ELOCK_GONE;
-    finish(lock, status);
+    if (status != DKV_OK || kv_result_outcome(&lock->txn.result) == KV_OUTCOME_SUCCEEDED)
+        finish(lock, status);
+    else if (lock->has_read_key)
+        finish(lock, SERVICE_ELOCK_GONE);
+    else
+        service_await_applied(op, lock->txn.result.revision, on_applied);
+}
+
+/* A put with another lease, or with none, has turned the lock into data. */
+static void on_changed_key(struct service_op *op, int status)
+{
+    struct service_lock *lock = lock_of(op);
+    struct node_view view;
+    uint64_t lease = 0;
+
+    lock->has_read_key = true;
+    service_node_view(op->service, &view);
+    if (status == DKV_OK && op->record->create_revision == lock->fence && op->record->lease != 0 &&
+        service_lock_verdict(lock->key, op->record, view.version_5_since) != LOCK_VERDICT_NO)
+        lease = op->record->lease;
+    /* The second entry has a receipt of its own, which a repetition must look for. */
+    dkv_assert(lock->txn.has_receipt_name == (lock->idempotency_key.len > 0));
+    lock->txn.txn.receipt_name[0] ^= 1;
+    if (status == DKV_OK || status == DKV_ENOENT)
+        propose_unlock(lock, lease, on_unlocked);
+    else
+        finish(lock, status);
 }
 
 void service_unlock(struct service_op *op, struct service_lock *lock, service_done_fn *done)
@@ -440,5 +453,5 @@ void service_unlock(struct service_op *op, struct service_lock *lock, service_do
     begin(op, lock, done);
     lock->is_trying = true;
     lock->txn.is_unlock = true;
-    propose_unlock(lock, on_unlocked);
+    propose_unlock(lock, 0, on_unlocked);
 }

@@ -41,7 +41,7 @@ struct service_lock {
     struct lock_waiter waiter;
     uint64_t taken, freed; /* the newest revisions at which the key existed, and may not have */
     int end_status;        /* why it will not wait any longer */
-    bool is_trying;
+    bool is_trying, is_at_gate, has_read_key;
     bool must_try; /* even if it is not the first in its queue */
     uint8_t lease_key[KV_LEASE_KEY_BYTES];
 };
