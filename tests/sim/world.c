@@ -211,6 +211,9 @@ static void settle(struct world *w)
     clients_stop(w);
     actors_stop(w);
     run_until(w, healed_us + SETTLE_US, is_settled);
+    /* A change whose frame was lost ends at its deadline, which slow disks had extended. */
+    if (w->changes_count > 0 && clients_are_quiet(w) && actors_are_done(w) && check_is_settled(w))
+        run_until(w, healed_us + 3 * SETTLE_US, is_settled);
     if (losses_need_operator(w))
         return;
     if (check_is_settled(w))
