@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import re
+import shutil
 import signal
 import socket
 import struct
@@ -172,6 +173,26 @@ def test_the_javascript_example_outlasts_a_crash_and_a_restore(node):
         restore(node, backup)
         wait_for(is_equal)
         assert all(len(json.loads(line)) >= 100 for line in lines())
+
+
+def test_the_javascript_example_starts_over_on_a_rebuilt_cluster(_):
+    with Cluster(1) as cluster:
+        node, script = cluster.nodes[0], example("rest.md", "js", "fetch")
+        script += f"""for await (const keys of mirror({[node.url]}, '')) {{
+            console.log(process.pid, ...keys.keys());
+            if (!keys.has('new')) process.kill(process.pid, 'SIGSTOP');
+        }}"""
+        node.put("old", "")
+        with running(node, "node", "--input-type=module", "-e", script) as lines:
+            pid = int(wait_for(lines)[0].split()[0])
+            os.waitid(os.P_PID, pid, os.WSTOPPED)
+            node.kill()
+            shutil.rmtree(node.path)
+            cluster.start()
+            for _ in range(10):
+                node.put("new", "")
+            os.kill(pid, signal.SIGCONT)
+            equal(wait_for(lambda: lines()[1:]), [f"{pid} new"])
 
 
 def test_what_happens_while_a_reader_pauses_amid_the_keys(_):
