@@ -25,10 +25,12 @@ void http__stall_update(struct http_conn *conn, uint64_t waited_us)
         conn->stall_us += waited_us;
     if (conn->stall_us == 0 || has_input(conn))
         return;
-    /* The end of a long body may have waited at the sender, so its arrival says nothing. */
+    /* The end of a long body may have waited at the sender, and so may a request that follows the
+     * handshake at once.  Their arrival says nothing. */
     if (conn->reading == NULL)
         conn->stall_us = 0;
-    else if (conn->state == CONN_WHOLE && conn->reading->request.body.len <= HTTP_INPUT_MAX / 2)
+    else if (conn->state == CONN_WHOLE && conn->reading->request.body.len <= HTTP_INPUT_MAX / 2 &&
+             conn->reading->arrived_us >= conn->proved_us + HTTP_STALL_US)
         conn->stall_us =
             min_u64(conn->stall_us, http__tcp_info(conn).tcpi_last_data_recv * UINT64_C(1000));
 }

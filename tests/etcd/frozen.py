@@ -1,6 +1,7 @@
 """What a node does with the requests that it finds in its sockets after a freeze, on both APIs."""
 # needs: module:grpc module:etcd3 module:hpack plugin:tls openssl
 import base64
+import concurrent.futures
 import contextlib
 import http.client
 import json
@@ -54,12 +55,16 @@ def send(port: int, data: bytes) -> socket.socket:
     return client
 
 
+def secured(node: EtcdNode, client: socket.socket) -> socket.socket:
+    if not node.cluster.certs:
+        return client
+    context = ssl.create_default_context(cafile=node.cluster.certs + "/ca.pem")
+    return context.wrap_socket(client, server_hostname="127.0.0.1")
+
+
 def kept(node: EtcdNode, port: int) -> socket.socket:
     """A connection that has been served before, like that of a proxy."""
-    client = send(port, b"")
-    if node.cluster.certs:
-        context = ssl.create_default_context(cafile=node.cluster.certs + "/ca.pem")
-        client = context.wrap_socket(client, server_hostname="127.0.0.1")
+    client = secured(node, send(port, b""))
     client.sendall(request("GET /livez"))
     status_of(client)
     return client
@@ -100,6 +105,21 @@ def test_old_writes_do_not_begin(tls: bool, workers: int) -> None:
             client.sendall(request("PUT /kv/" + key, bytes(200_000)))
             equal(status_of(client), 201)
         equal(changed_keys(node), ["again", "fresh", "idle"])
+
+
+def test_a_write_that_has_waited_for_the_handshake_is_old() -> None:
+    def put(client: socket.socket, key: str, pause: float, size: int) -> int:
+        client = secured(node, client)
+        time.sleep(pause)
+        client.sendall(request("PUT /kv/" + key, bytes(size)))
+        return status_of(client)
+    with EtcdCluster(1, conf=CONF, tls=True) as cluster, concurrent.futures.ThreadPoolExecutor() as proxy:
+        node = cluster.leader()
+        with frozen(node):
+            old = proxy.submit(put, send(node.port, b""), "old", 0, 1)
+            pooled = proxy.submit(put, send(node.port, b""), "pooled", 2, 1)
+            time.sleep(AGE_MAX_S + 0.5)
+        equal([old.result(), pooled.result()], [503, 201])
 
 
 def test_old_grpc_writes_do_not_begin() -> None:
@@ -156,6 +176,7 @@ election_messages.register()
 tap = Tap()
 tap.run(test_old_writes_do_not_begin, False, 0)
 tap.run(test_old_writes_do_not_begin, True, 2, title="nor do they with TLS and workers")
+tap.run(test_a_write_that_has_waited_for_the_handshake_is_old)
 tap.run(test_old_grpc_writes_do_not_begin)
 tap.run(test_a_short_freeze_takes_no_lock_for_a_client_that_has_gone)
 tap.run(test_a_forwarded_write_does_not_begin_after_its_follower_has_given_up)
