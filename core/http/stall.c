@@ -21,8 +21,9 @@ static bool has_input(const struct http_conn *conn)
 
 void http__stall_update(struct http_conn *conn, uint64_t waited_us)
 {
+    /* Stalls do not add up, because a busy connection always has input, but not the same. */
     if (waited_us >= HTTP_STALL_US)
-        conn->stall_us += waited_us;
+        conn->stall_us = max_u64(conn->stall_us, waited_us);
     if (conn->stall_us == 0 || has_input(conn))
         return;
     /* The end of a long body may have waited at the sender, and so may a request that follows the

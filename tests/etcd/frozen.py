@@ -122,6 +122,17 @@ def test_a_write_that_has_waited_for_the_handshake_is_old() -> None:
         equal([old.result(), pooled.result()], [503, 201])
 
 
+def test_short_freezes_do_not_add_up_on_a_busy_connection() -> None:
+    with EtcdCluster(1, conf=CONF) as cluster:
+        node, data = cluster.leader(), request("PUT /kv/busy", bytes(40_000))
+        client = send(node.port, data[:100])
+        for _ in range(2 * AGE_MAX_S):
+            with frozen(node):
+                time.sleep(0.6)
+            client.sendall(data[100:] + data[:100])
+            assert status_of(client) in (201, 204)
+
+
 def test_old_grpc_writes_do_not_begin() -> None:
     with GrpcCluster(tap, 1, "trie", CONF + "[threads]\nworkers = 2") as cluster:
         node = cluster.leader()
@@ -177,6 +188,7 @@ tap = Tap()
 tap.run(test_old_writes_do_not_begin, False, 0)
 tap.run(test_old_writes_do_not_begin, True, 2, title="nor do they with TLS and workers")
 tap.run(test_a_write_that_has_waited_for_the_handshake_is_old)
+tap.run(test_short_freezes_do_not_add_up_on_a_busy_connection)
 tap.run(test_old_grpc_writes_do_not_begin)
 tap.run(test_a_short_freeze_takes_no_lock_for_a_client_that_has_gone)
 tap.run(test_a_forwarded_write_does_not_begin_after_its_follower_has_given_up)
