@@ -17,7 +17,7 @@ struct history_retention {
     uint64_t hidden_before;    /* at the last history_expire */
     uint64_t presumed;         /* to have expired; see history_disk_presume_time */
     _Atomic uint64_t erased;   /* from the oldest file too, which is otherwise removed whole */
-    _Atomic uint64_t outlived; /* It was key_revision when history.retain ended for it. */
+    _Atomic uint64_t outlived; /* It was key_revision when history.retain was about to end. */
     uint64_t next_forgotten;   /* of struct kv_state */
     _Atomic uint64_t undo_ms;
 };

@@ -47,15 +47,17 @@ uint64_t history__last_hidden(const struct history *h)
     return max_u64(min_u64(h->retention.hidden, visible), min_u64(expired, before(header)));
 }
 
-/* A header's revision gets one more call, in which a node with etcd's API can commit another. */
+/* Headers leave a revision before it expires, because a client may be about to watch from it. */
 static uint64_t hide_expired(struct history *h)
 {
+    enum { MARGIN_MS = 3000 };
     struct history_retention *r = &h->retention;
-    uint64_t visible = history_visible(h), header = history_key_revision(h);
-    uint64_t expired = min_u64(last_older_than(h, atomic_load(&h->retain_ms)), visible);
+    uint64_t retain_ms = atomic_load(&h->retain_ms), header = history_key_revision(h);
+    uint64_t expired = min_u64(last_older_than(h, retain_ms), history_visible(h));
+    uint64_t expiring = last_older_than(h, retain_ms - min_u64(retain_ms / 2, MARGIN_MS));
 
-    if (expired >= header && atomic_exchange(&r->outlived, header) != header)
-        expired = before(header);
+    if (expiring >= header && atomic_exchange(&r->outlived, header) != header)
+        expired = min_u64(expired, before(header));
     r->hidden = max_u64(r->hidden, expired);
     return expired;
 }

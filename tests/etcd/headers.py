@@ -4,6 +4,7 @@ The sample has an ADVANCE in its log, and a state of version 15. --make-sample w
 """
 # needs: module:grpc module:etcd3 plugin:lmdb
 # stages: gcc full:asan
+import os
 import shutil
 import subprocess
 import sys
@@ -123,11 +124,15 @@ def test_the_history_loses_the_last_change() -> None:
 
 
 def test_the_last_change_expires() -> None:
-    with EtcdCluster(1, "lmdb", "[history]\nretain = 2s\n") as cluster:
+    with EtcdCluster(1, "lmdb", "[history]\nretain = 6s\n") as cluster:
         node, = cluster.nodes
         revision = change(node)
         granted = must(node, "GET", "/revision").json()["revision"]
         wait_for(lambda: revision_of(node, "Range", **GET) > granted)
+        past = f"/kv/k?revision={revision - 1}"
+        if os.environ.get("TEST_FULL"):
+            equal(node.ask("GET", past).status, 200, "the header moves on before the expiry")
+        wait_for(lambda: node.ask("GET", past).status == 410)
         check_advanced(cluster, revision)
 
 
