@@ -139,20 +139,6 @@ func (f *fixture) compact(ctx context.Context, t *testing.T, resourceVersion str
 	}
 }
 
-// compactInOneRevision moves the revision by exactly one, as RunTestList assumes. In dkv Compact
-// takes that revision, and in etcd only a write does.
-func (f *fixture) compactInOneRevision(ctx context.Context, t *testing.T, resourceVersion string) {
-	before, err := f.GetCurrentResourceVersion(ctx)
-	require.NoError(t, err)
-	_, err = f.client.Compact(ctx, parseRevision(t, resourceVersion))
-	require.NoError(t, err)
-	after, err := f.GetCurrentResourceVersion(ctx)
-	require.NoError(t, err)
-	if after == before {
-		f.increaseRevision(ctx, t)
-	}
-}
-
 // compactAll compacts past the last change, so that no watch can begin with it.
 func (f *fixture) compactAll(ctx context.Context, t *testing.T, _ string) {
 	f.compact(ctx, t, strconv.FormatInt(f.increaseRevision(ctx, t), 10))

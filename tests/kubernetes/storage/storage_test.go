@@ -129,9 +129,6 @@ func TestCompaction(t *testing.T) {
 			suite.RunTestWatchFromZero(f.ctx, t, f, f.compactAll)
 		})
 	})
-	run(t, suite.RunTestList, func(t *testing.T, f *fixture) {
-		suite.RunTestList(f.ctx, t, f, f.compact, false, f.lists)
-	})
 	run(t, suite.RunTestListInconsistentContinuation, func(t *testing.T, f *fixture) {
 		suite.RunTestListInconsistentContinuation(f.ctx, t, f, f.compact)
 	})
@@ -202,7 +199,7 @@ func testLists(t *testing.T, stream bool) {
 		suite.RunTestConsistentList(f.ctx, t, f, f.increaseRevision, false, true, false)
 	})
 	run(t, suite.RunTestList, func(t *testing.T, f *fixture) {
-		suite.RunTestList(f.ctx, t, f, f.compactInOneRevision, false, f.lists)
+		suite.RunTestList(f.ctx, t, f, f.compact, false, f.lists)
 		require.Equal(t, stream, f.reads.GetStreamReadsAndReset() > 0, "RangeStream was used")
 	})
 }
