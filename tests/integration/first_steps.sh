@@ -40,14 +40,14 @@ for each in "$work/src/first-prefix" "$prefix"; do
 done
 is "no file names the former prefix" '' "$(grep -r -l first-prefix "$prefix")"
 
-read -r client_port peer_port <<<"$(free_ports 2 | xargs)"
-"${user[@]}" "exec '$prefix/sbin/dkvd' --set http.listen=127.0.0.1:$client_port \
-    --set peer.listen=127.0.0.1:$peer_port" >"$work/n1.log" 2>&1 &
+port=$(free_ports 2) || give_up "two ports are free"
+"${user[@]}" "exec '$prefix/sbin/dkvd' --set http.listen=127.0.0.1:$port \
+    --set peer.listen=127.0.0.1:$((port + 1))" >"$work/n1.log" 2>&1 &
 pids[1]=$!
-echo "endpoints = 127.0.0.1:$client_port" >"$prefix/etc/dkv/dkvctl.conf"
-check "the installed node takes a write" wait_for 60 as_user "'$prefix/bin/dkvctl' put hello world"
+http[1]=127.0.0.1:$port
+wait_for 60 is_ready 1 || give_up "the installed node is ready"
+check "it takes a write" as_user "'$prefix/bin/dkvctl' --endpoints ${http[1]} put hello world"
 check "and keeps it below the prefix" test -d "$prefix/var/lib/dkv/wal"
 check "make uninstall succeeds" as_user 'make -C build-demo uninstall'
-is "and leaves only the data and the user's own file" "$prefix/etc/dkv/dkvctl.conf" \
-    "$(find "$prefix" -path "$prefix/var" -prune -o ! -type d -print)"
+is "and leaves only the data" '' "$(find "$prefix" -path "$prefix/var" -prune -o ! -type d -print)"
 finish
