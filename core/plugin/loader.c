@@ -3,6 +3,7 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <link.h>
 #include <stdbool.h>
 #include <stddef.h>
@@ -101,6 +102,7 @@ static bool is_incomplete(int fd, uint64_t size)
 static int open_checked(const char *folder, const char *file, const char *path, int *fd_out,
                         struct dkv_error *err)
 {
+    char target[PATH_MAX]; /* The checker's symbolic link is gone when the user reads the error. */
     struct stat st;
     int dir, fd, status;
 
@@ -120,7 +122,7 @@ static int open_checked(const char *folder, const char *file, const char *path, 
     if (status == DKV_OK && !S_ISREG(st.st_mode))
         status = dkv_error_set(err, DKV_EPERM, "%s: not a regular file", path);
     if (status == DKV_OK)
-        status = check_owner(path, &st, err);
+        status = check_owner(realpath(path, target) != NULL ? target : path, &st, err);
     if (status == DKV_OK && is_incomplete(fd, (uint64_t)st.st_size))
         status = dkv_error_set(err, DKV_EUNAVAIL, "%s: the file is incomplete", path);
     if (status != DKV_OK) {

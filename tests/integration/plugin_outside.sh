@@ -53,7 +53,7 @@ typed=${typed//\/opt\/dkv\/lib\/pkgconfig/$(dirname "$pc")}
 
 # make_as_typed ARGUMENT...: in the folder of the plugins
 make_as_typed() {
-    (cd "$work/src" && eval "$typed -s \"\$@\"")
+    (umask 002 && cd "$work/src" && eval "$typed -s \"\$@\"")
 }
 
 # build CC: the plugins, strictly; what the compiler says is in $work/build.log
@@ -145,7 +145,9 @@ check "so does the one with lists and snapshots" conforms ./sorted.so
 check "the storage over another one" conforms ./tally.so wraps=memory
 check "the durable one" conforms --skip 43,44,62 ./checkpoint.so wraps=memory
 check "and the transport" conforms ./plain.so
-check "the filter" conforms ./framed.so
+check "the filter, where it was built with umask 002" conforms "$work/src/framed.so"
+chmod g+w "$work/src/framed.so"
+check "a refusal names the user's file" grep -q 'chmod go-w .*/src/framed.so$' <<<"$(conforms "$work/src/framed.so")"
 
 if pkg-config --exists lmdb; then
     check "the storage on LMDB" conforms ./durable.so

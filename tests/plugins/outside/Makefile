@@ -17,8 +17,9 @@ endif
 
 all: $(PLUGINS)
 
+# dkv loads no plugin that others can write to.
 %.so: %.c
-	$(CC) -std=c11 -fPIC -fvisibility=hidden $(DKV_CFLAGS) $(CPPFLAGS) $(CFLAGS) \
+	umask go-w && $(CC) -std=c11 -fPIC -fvisibility=hidden $(DKV_CFLAGS) $(CPPFLAGS) $(CFLAGS) \
 	    -shared -Wl,-z,defs $(LDFLAGS) -o $@ $< $(DKV_LIBS) -pthread \
 	    $(if $($*_PACKAGES),$(shell $(PKG_CONFIG) --cflags --libs $($*_PACKAGES))) $(LDLIBS)
 
