@@ -10,6 +10,7 @@
 #include "cli/fields.h"
 #include "cli/term/human.h"
 #include "cli/term/term.h"
+#include "common/bisect.h"
 #include "kv/lease.h"
 #include "kv/txn.h"
 
@@ -54,14 +55,7 @@ static size_t lease_index(const struct etcd_backup *backup, uint64_t id)
 {
     size_t low = 0, high = backup->leases.count;
 
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (backup->leases.at[middle].id < id)
-            low = middle + 1;
-        else
-            high = middle;
-    }
+    BISECT(low, high, middle, backup->leases.at[middle].id < id);
     return low;
 }
 

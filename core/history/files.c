@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "common/bisect.h"
 
 struct history_file *history__file_ref(struct history_file *file)
 {
@@ -30,14 +31,7 @@ static size_t find_file(const struct history *h, uint64_t revision)
 {
     size_t low = 0, high = h->files_count;
 
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (h->files[middle]->through > revision)
-            high = middle;
-        else
-            low = middle + 1;
-    }
+    BISECT(low, high, middle, h->files[middle]->through <= revision);
     return low;
 }
 

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/blob.h"
 #include "base/mem.h"
+#include "common/bisect.h"
 #include "kv/machine/machine.h"
 #include "history/segment.h"
 
@@ -46,14 +47,7 @@ static size_t find_segment(const struct history *h, uint64_t revision)
 {
     size_t low = 0, high = h->count;
 
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (h->segments[middle]->last > revision)
-            high = middle;
-        else
-            low = middle + 1;
-    }
+    BISECT(low, high, middle, h->segments[middle]->last <= revision);
     return low;
 }
 

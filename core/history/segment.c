@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/blob.h"
 #include "base/mem.h"
+#include "common/bisect.h"
 #include "kv/txn.h"
 
 /* The allocators of glibc and musl put a header before a block, and round its size up. */
@@ -71,14 +72,7 @@ uint32_t segment_find(const struct segment *segment, uint32_t count, uint64_t re
 {
     uint32_t low = 0, high = count;
 
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-
-        if (kv_changes_last(segment->blobs[middle]) > revision)
-            high = middle;
-        else
-            low = middle + 1;
-    }
+    BISECT(low, high, middle, kv_changes_last(segment->blobs[middle]) <= revision);
     return low;
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "common/bisect.h"
 #include "kv/txn.h"
 #include "history/private.h"
 
@@ -59,14 +60,7 @@ static bool is_before(const struct history_entry *entry, struct dkv_slice key, u
 static bool seek_in_segment(struct span *span, size_t low, size_t high, struct dkv_slice key,
                             uint64_t after)
 {
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (move_in_segment(span, middle) && is_before(&span->entry, key, after))
-            low = middle + 1;
-        else
-            high = middle;
-    }
+    BISECT(low, high, middle, move_in_segment(span, middle) && is_before(&span->entry, key, after));
     return move_in_segment(span, low);
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/minmax.h"
+#include "common/bisect.h"
 
 /* A leap counts for as long as it is wide, because then real time has passed its end anyway. */
 static void note_step(struct kv_state *state, uint64_t time_ms)
@@ -39,14 +40,7 @@ size_t kv_periods_find(const struct kv_periods *periods, uint64_t revision)
 {
     size_t low = 0, high = periods->list.count;
 
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (periods->list.at[middle].through > revision)
-            high = middle;
-        else
-            low = middle + 1;
-    }
+    BISECT(low, high, middle, periods->list.at[middle].through <= revision);
     return low;
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "common/bisect.h"
 #include "kv/txn_run.h"
 
 void kv_effects_fini(struct kv_effects *effects)
@@ -62,14 +63,7 @@ size_t kv_effects_position(const struct kv_effects *effects, struct dkv_slice ke
     /* The keys of a range come in ascending order. */
     if (high > 0 && kv_key_compare(kv_effects_at(effects, high - 1)->key, key) < 0)
         return high;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (kv_key_compare(kv_effects_at(effects, middle)->key, key) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
+    BISECT(low, high, middle, kv_key_compare(kv_effects_at(effects, middle)->key, key) < 0);
     return low;
 }
 

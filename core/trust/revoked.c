@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "common/bisect.h"
 
 enum { GROWTH = 64 };
 
@@ -9,14 +10,7 @@ static size_t lower_bound(const struct revoked *set, const struct dkv_certificat
 {
     size_t low = 0, high = set->count;
 
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (memcmp(&set->ids[middle], id, sizeof(*id)) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
+    BISECT(low, high, middle, memcmp(&set->ids[middle], id, sizeof(*id)) < 0);
     return low;
 }
 

@@ -13,16 +13,16 @@ core/raft    base/ raft/ dkv/types.h
 core/wal     base/ wal/ raft/types.h dkv/types.h xxhash.h
 core/conf    base/ common/aws.h conf/ dkv/plugin.h dkv/types.h jansson.h
 core/plugin  base/ plugin/ conf/ dkv/ event2/
-core/kv      base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h openssl/evp.h
+core/kv      base/ common/bisect.h kv/ raft/types.h plugin/storage.h dkv/ xxhash.h openssl/evp.h
 core/kv/files base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h openssl/evp.h
 core/kv/machine base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h
 core/access  base/ access/ kv/txn.h conf/units.h dkv/types.h jansson.h openssl/crypto.h openssl/sha.h openssl/err.h openssl/pem.h
-core/trust   base/ trust/ access/timestamp.h dkv/certificate.h
+core/trust   base/ common/bisect.h trust/ access/timestamp.h dkv/certificate.h
 core/replica base/ replica/ raft/message.h raft/raft.h raft/types.h wal/wal.h kv/ net/claim.h net/frame.h history/files.h history/history.h history/disk/disk.h archive/view.h archive/fingerprints.h
 core/replica/archive archive/
 core/replica/purge archive/format.h
-core/history base/ kv/machine/arena.h history/ kv/changes.h kv/log_time.h kv/machine/machine.h kv/txn.h kv/value.h
-core/history/counts base/ history/ kv/changes.h kv/txn.h
+core/history base/ common/bisect.h kv/machine/arena.h history/ kv/changes.h kv/log_time.h kv/machine/machine.h kv/txn.h kv/value.h
+core/history/counts base/ common/bisect.h history/ kv/changes.h kv/txn.h
 core/history/disk base/ history/ kv/log_time.h kv/txn.h
 core/datadir base/ datadir/ dkv/types.h xxhash.h
 core/archive/store base/ access/fingerprint.h archive/fingerprints.h setup/files.h archive/store/ archive/store.h common/archive.h conf/conf.h plugin/archive.h dkv/archive.h openssl/
@@ -32,7 +32,7 @@ core/net     base/ net/ plugin/transport.h dkv/ event2/ xxhash.h
 core/http    base/ http/ plugin/transport.h dkv/ event2/
 core/service base/ access/timestamp.h replica/warnings.h trust/report.h history/files.h history/history.h history/value.h replica/stats.h service/ access/password.h access/guard.h access/rule.h kv/changes.h kv/lease.h kv/value.h kv/reader.h replica/request.h replica/request_purge.h replica/request_backup.h
 core/service/auth base/ service/ access/edit.h access/logins.h access/table.h access/users.h access/writers.h kv/changes.h kv/trailer.h kv/txn.h
-core/service/lock base/ service/ access/secret.h kv/changes.h kv/lease.h kv/txn.h
+core/service/lock base/ common/bisect.h service/ access/secret.h kv/changes.h kv/lease.h kv/txn.h
 core/service/read base/ service/ history/counts/counts.h history/files.h history/history.h history/query.h history/times.h kv/txn.h
 core/service/txn base/ service/ access/secret.h access/users.h kv/lease.h kv/machine/arena.h kv/txn.h kv/txn_run.h
 core/service/watch base/ service/ kv/changes.h kv/txn.h
@@ -55,7 +55,7 @@ core/node/peers base/ trust/lines.h node/ conf/conf.h datadir/datadir.h datadir/
 core/tools   base/ kv/files/salvage.h access/timestamp.h node/storage/archive_scratch.h archive/catalogue.h archive/verdict.h archive/store/bucket.h conf/ wal/ plugin/ datadir/ replica/snapshot/folder.h admission/identity.h os/addresses.h os/first_token.h node/node.h node/start_wait.h node/migration/backend.h node/migration/migration.h node/plugins.h tools/ dkv/ event2/ jansson.h
 core/setup   access/fingerprint.h access/secret.h archive/store/bucket.h archive/store/key_file.h base/ setup/ conf/ admission/identity.h datadir/ kv/command.h kv/txn.h os/first_token.h node/plugins.h wal/inspect.h openssl/
 core/main.c  os/notify.h setup/setup.h tools/ archive/store/bucket.h base/ conf/ datadir/ node/ dkv/ event2/ os/core_dumps.h os/first_token.h os/free_memory.h os/jwt_file.h
-cli          base/ cli/ access/edit.h access/secret.h access/timestamp.h access/users.h conf/conf.h conf/suggest.h conf/units.h kv/files/backup.h kv/files/footprint.h kv/files/restore.h kv/lease.h kv/record.h kv/txn.h kv/value.h setup/bundle.h setup/files.h setup/pem.h setup/secrets.h archive/store/fingerprints.h archive/store/key_file.h dkv/types.h curl/ jansson.h openssl/ xxhash.h
+cli          base/ common/bisect.h cli/ access/edit.h access/secret.h access/timestamp.h access/users.h conf/conf.h conf/suggest.h conf/units.h kv/files/backup.h kv/files/footprint.h kv/files/restore.h kv/lease.h kv/record.h kv/txn.h kv/value.h setup/bundle.h setup/files.h setup/pem.h setup/secrets.h archive/store/fingerprints.h archive/store/key_file.h dkv/types.h curl/ jansson.h openssl/ xxhash.h
 include/dkv  dkv/ event2/
 TABLE
 

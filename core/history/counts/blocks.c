@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "common/bisect.h"
 #include "history/private.h"
 #include "kv/txn.h"
 
@@ -53,14 +54,7 @@ static size_t rank_of(const struct blocks *blocks, struct dkv_slice key)
 {
     size_t low = 0, high = blocks_len(blocks);
 
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (kv_key_compare(bound_at(blocks, middle), key) <= 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
+    BISECT(low, high, middle, kv_key_compare(bound_at(blocks, middle), key) <= 0);
     return low;
 }
 

@@ -8,6 +8,7 @@
 #include "base/array.h"
 #include "base/mem.h"
 #include "base/table.h"
+#include "common/bisect.h"
 #include "kv/changes.h"
 #include "service/private.h"
 
@@ -49,14 +50,7 @@ static bool find_ticket(const struct lock_queue *queue, uint64_t revision, size_
     const struct ticket *tickets = queue->tickets.at;
     size_t low = 0, high = queue->tickets.count;
 
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (tickets[middle].revision < revision)
-            low = middle + 1;
-        else
-            high = middle;
-    }
+    BISECT(low, high, middle, tickets[middle].revision < revision);
     *index_out = low;
     return low < queue->tickets.count && tickets[low].revision == revision;
 }

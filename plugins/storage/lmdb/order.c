@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "common/bisect.h"
+
 enum {
     DIGIT_BYTES = 7,
     KEY_GOES_ON = DIGIT_BYTES + 1,
@@ -193,14 +195,7 @@ const struct run *runs_extend(struct generation *generation, struct chunk_pool *
 
 static size_t seek_between(const struct run *run, size_t low, size_t high, struct dkv_slice key)
 {
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (key_compare(entry_key(run->entries[middle]), key) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
+    BISECT(low, high, middle, key_compare(entry_key(run->entries[middle]), key) < 0);
     return low;
 }
 

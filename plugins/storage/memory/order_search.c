@@ -3,6 +3,8 @@
 
 #include <endian.h>
 
+#include "common/bisect.h"
+
 int compare_keys(struct dkv_slice a, struct dkv_slice b)
 {
     size_t len = a.len < b.len ? a.len : b.len;
@@ -103,14 +105,7 @@ unsigned leaf_search(const struct leaf *leaf, const struct probe *probe)
     }
     for (high = low; high < leaf->count && leaf->refs[high] >> 48 == hint; high++)
         continue;
-    while (low < high) {
-        unsigned middle = (low + high) / 2;
-
-        if (is_before(ref_entry(leaf->refs[middle]), probe))
-            low = middle + 1;
-        else
-            high = middle;
-    }
+    BISECT(low, high, middle, is_before(ref_entry(leaf->refs[middle]), probe));
     return low;
 }
 
@@ -128,14 +123,7 @@ unsigned inner_search(const struct inner *inner, unsigned level, const struct pr
     }
     for (high = low; high < inner->count && inner->hints[high] == hint; high++)
         continue;
-    while (low < high) {
-        unsigned middle = (low + high) / 2;
-
-        if (is_before(node_first(inner->children[middle], level - 1), probe))
-            low = middle + 1;
-        else
-            high = middle;
-    }
+    BISECT(low, high, middle, is_before(node_first(inner->children[middle], level - 1), probe));
     return low - 1;
 }
 
