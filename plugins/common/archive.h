@@ -2,10 +2,9 @@
 #ifndef COMMON_ARCHIVE_H
 #define COMMON_ARCHIVE_H
 
-#include <stdarg.h>
-#include <stdio.h>
 #include <string.h>
 
+#include "common/error.h"
 #include "dkv/archive.h"
 
 #define ARCHIVE_NAME_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-"
@@ -24,18 +23,6 @@ static inline bool archive_is_object_name(const char *name)
             return name[len] == '\0';
         name += len + 1;
     }
-}
-
-DKV_PRINTF(3, 4)
-static inline int archive_error(struct dkv_error *err, int status, const char *fmt, ...)
-{
-    va_list ap;
-
-    va_start(ap, fmt);
-    vsnprintf(err->text, sizeof(err->text), fmt, ap);
-    va_end(ap);
-    err->status = status;
-    return status;
 }
 
 #endif

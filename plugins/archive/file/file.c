@@ -42,7 +42,7 @@ static int status_of(const struct file_archive *a, int error, struct dkv_error *
         status = DKV_ENOSPC;
     else if (error == EACCES || error == EPERM || error == EROFS || error == EEXIST)
         status = DKV_EPERM;
-    return archive_error(err, status, "directory: %s, in %s", strerror(error), a->path);
+    return error_set(err, status, "directory: %s, in %s", strerror(error), a->path);
 }
 
 static int open_root(const struct file_archive *a, int *root_out, struct dkv_error *err)
@@ -51,8 +51,8 @@ static int open_root(const struct file_archive *a, int *root_out, struct dkv_err
     if (*root_out >= 0)
         return DKV_OK;
     if (errno == ENOENT)
-        return archive_error(err, DKV_EUNAVAIL, "directory: %s does not exist; mount or create it",
-                             a->path);
+        return error_set(err, DKV_EUNAVAIL, "directory: %s does not exist; mount or create it",
+                         a->path);
     return status_of(a, errno, err);
 }
 
@@ -209,7 +209,7 @@ static int file_get(struct dkv_archive *archive, const char *name, dkv_archive_d
     error = read_object(root, name, data, ctx);
     close(root);
     if (error == ENOENT)
-        return archive_error(err, DKV_ENOENT, "the object is missing");
+        return error_set(err, DKV_ENOENT, "the object is missing");
     return status_of(a, error, err);
 }
 
@@ -260,11 +260,11 @@ static int file_open(const struct dkv_archive_args *args, struct dkv_archive **a
     struct file_archive *a;
 
     if (args->location[0] != '/' || strlen(args->location) >= sizeof(a->path))
-        return archive_error(err, DKV_EINVAL,
-                             "directory: write an absolute path, as in file:///mnt/backup/dkv");
+        return error_set(err, DKV_EINVAL,
+                         "directory: write an absolute path, as in file:///mnt/backup/dkv");
     a = calloc(1, sizeof(*a));
     if (a == NULL)
-        return archive_error(err, DKV_ENOMEM, "out of memory");
+        return error_set(err, DKV_ENOMEM, "out of memory");
     snprintf(a->path, sizeof(a->path), "%s", args->location);
     *archive_out = &a->base;
     return DKV_OK;

@@ -40,10 +40,10 @@ int credentials_copy(const char *name, const char *value, char *value_out, size_
     int len = aws_trimmed_length(start);
 
     if ((size_t)len >= size)
-        return archive_error(err, DKV_EINVAL, "credentials: %s is too long", name);
+        return error_set(err, DKV_EINVAL, "credentials: %s is too long", name);
     for (int i = 0; i < len; i++) {
         if ((unsigned char)start[i] < ' ')
-            return archive_error(err, DKV_EINVAL, "credentials: %s has a control character", name);
+            return error_set(err, DKV_EINVAL, "credentials: %s has a control character", name);
     }
     snprintf(value_out, size, "%.*s", len, start);
     return DKV_OK;
@@ -100,9 +100,9 @@ static int load(const char *path, struct secret_file *file_out, struct dkv_error
     file_out->len = len < 0 ? 0 : (size_t)len;
     file_out->text[len > FILE_BYTES_MAX ? 0 : file_out->len] = '\0';
     if (len < 0)
-        return archive_error(err, DKV_EINVAL, "credentials: %s: %s", path, strerror(error));
+        return error_set(err, DKV_EINVAL, "credentials: %s: %s", path, strerror(error));
     if (len > FILE_BYTES_MAX)
-        return archive_error(err, DKV_EINVAL, "credentials: %s is too long", path);
+        return error_set(err, DKV_EINVAL, "credentials: %s is too long", path);
     return DKV_OK;
 }
 
@@ -125,14 +125,14 @@ int credentials_read_token(const char *path, char *token_out, size_t size, struc
 
     /* Such a path may be the token itself, in the wrong variable. */
     if (status != DKV_OK && path[0] != '/')
-        status = archive_error(
-            err, status, "credentials: the token file cannot be read; give its absolute path");
+        status = error_set(err, status,
+                           "credentials: the token file cannot be read; give its absolute path");
     if (status == DKV_OK && strlen(file.text) != file.len)
-        status = archive_error(err, DKV_EINVAL, "credentials: %s is not text in UTF-8", path);
+        status = error_set(err, DKV_EINVAL, "credentials: %s is not text in UTF-8", path);
     if (status == DKV_OK)
         status = credentials_copy(path, skip_byte_order_mark(file.text), token_out, size, err);
     if (status == DKV_OK && token_out[0] == '\0')
-        status = archive_error(err, DKV_EINVAL, "credentials: %s is empty", path);
+        status = error_set(err, DKV_EINVAL, "credentials: %s is empty", path);
     explicit_bzero(file.text, file.len);
     if (status != DKV_OK)
         status = err->status = DKV_EUNAVAIL;
@@ -155,10 +155,10 @@ int credentials_read(const char *path, const char *profile, struct credentials *
     if (status != DKV_OK || (c->key_id[0] != '\0' && c->secret[0] != '\0'))
         return status;
     if (has_file)
-        return archive_error(err, DKV_EINVAL,
-                             "credentials: %s needs aws_access_key_id and aws_secret_access_key "
-                             "under [%s]",
-                             path, profile);
-    return archive_error(err, DKV_EINVAL,
-                         "credentials: set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
+        return error_set(err, DKV_EINVAL,
+                         "credentials: %s needs aws_access_key_id and aws_secret_access_key "
+                         "under [%s]",
+                         path, profile);
+    return error_set(err, DKV_EINVAL,
+                     "credentials: set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
 }

@@ -191,14 +191,13 @@ static int diagnose_refusal(const struct http_response *r, const struct location
     const struct cause *cause;
 
     if (r->status <= 400 && e.region[0] != '\0' && strcmp(e.region, l->region) != 0)
-        return archive_error(err, DKV_EINVAL, "region: set archive.region = %s (%s)", e.region,
-                             answer);
+        return error_set(err, DKV_EINVAL, "region: set archive.region = %s (%s)", e.region, answer);
     if (r->status == 403 && labs(skew_s) > SKEW_MAX_S)
-        return archive_error(err, DKV_EPERM, "clock: it is %ld s %s the server's (%s)",
-                             labs(skew_s), skew_s > 0 ? "ahead of" : "behind", answer);
+        return error_set(err, DKV_EPERM, "clock: it is %ld s %s the server's (%s)", labs(skew_s),
+                         skew_s > 0 ? "ahead of" : "behind", answer);
     cause = find_cause(CAUSES, e.code, r->status);
     *is_transient_out = cause->is_transient;
-    return archive_error(err, status_of(cause, r), "%s (%s)", explain(cause, &e, r), answer);
+    return error_set(err, status_of(cause, r), "%s (%s)", explain(cause, &e, r), answer);
 }
 
 static int diagnose_transfer(const struct http_response *r, const char *scheme, const char *host,
@@ -208,30 +207,30 @@ static int diagnose_transfer(const struct http_response *r, const char *scheme, 
     CURLcode code = r->result;
 
     if (code == CURLE_ABORTED_BY_CALLBACK)
-        return archive_error(err, DKV_ECANCELED, "canceled");
+        return error_set(err, DKV_ECANCELED, "canceled");
     if (code == CURLE_OUT_OF_MEMORY)
-        return archive_error(err, DKV_ENOMEM, "the request cannot be built: out of memory");
+        return error_set(err, DKV_ENOMEM, "the request cannot be built: out of memory");
     if (code == CURLE_WRITE_ERROR)
-        return archive_error(err, DKV_EIO, "server: the answer is too long");
+        return error_set(err, DKV_EIO, "server: the answer is too long");
     if (code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE)
-        return archive_error(err, DKV_EINVAL, "certificate: %s; see archive.ca_file", detail);
+        return error_set(err, DKV_EINVAL, "certificate: %s; see archive.ca_file", detail);
     if (r->tunnel_status >= 300)
-        return archive_error(err, r->tunnel_status < 500 ? DKV_EPERM : DKV_EUNAVAIL,
-                             "proxy: %s gives no tunnel to %s (HTTP %ld)", r->proxy, host,
-                             r->tunnel_status);
+        return error_set(err, r->tunnel_status < 500 ? DKV_EPERM : DKV_EUNAVAIL,
+                         "proxy: %s gives no tunnel to %s (HTTP %ld)", r->proxy, host,
+                         r->tunnel_status);
     if (code == CURLE_COULDNT_RESOLVE_PROXY ||
         (code == CURLE_COULDNT_CONNECT && r->proxy[0] != '\0'))
-        return archive_error(err, DKV_EUNAVAIL, "proxy: %s cannot be reached: %s", r->proxy,
-                             curl_easy_strerror(code));
+        return error_set(err, DKV_EUNAVAIL, "proxy: %s cannot be reached: %s", r->proxy,
+                         curl_easy_strerror(code));
     *is_transient_out = code == CURLE_SEND_ERROR || code == CURLE_RECV_ERROR ||
                         code == CURLE_GOT_NOTHING || code == CURLE_PARTIAL_FILE;
     if (r->proxy[0] != '\0' && r->tunnel_status == 0 && r->status == 0)
-        return archive_error(err, DKV_EUNAVAIL, "proxy: %s brings no answer from %s: %s", r->proxy,
-                             host, curl_easy_strerror(code));
+        return error_set(err, DKV_EUNAVAIL, "proxy: %s brings no answer from %s: %s", r->proxy,
+                         host, curl_easy_strerror(code));
     if (code == CURLE_OPERATION_TIMEDOUT)
-        return archive_error(err, DKV_EUNAVAIL, "address: %s does not answer in time", host);
-    return archive_error(err, DKV_EUNAVAIL, "address: %s://%s: %s", scheme, host,
-                         curl_easy_strerror(code));
+        return error_set(err, DKV_EUNAVAIL, "address: %s does not answer in time", host);
+    return error_set(err, DKV_EUNAVAIL, "address: %s://%s: %s", scheme, host,
+                     curl_easy_strerror(code));
 }
 
 int diagnose_response(const struct http_response *response, const struct location *location,
@@ -261,15 +260,15 @@ int diagnose_provider(const struct http_response *response, const struct provide
         int status =
             diagnose_transfer(response, provider->scheme, provider->host, is_transient_out, &why);
 
-        return archive_error(err, status, "credentials: %s: %s", name, why.text);
+        return error_set(err, status, "credentials: %s: %s", name, why.text);
     }
     if (response->status == 200)
         return DKV_OK;
     e = parse_error(response);
     cause = find_cause(PROVIDER_CAUSES, e.code, response->status);
     *is_transient_out = cause->is_transient;
-    return archive_error(err, cause->status, "credentials: %s at %s %s (%s)", name, provider->host,
-                         cause->text, e.summary);
+    return error_set(err, cause->status, "credentials: %s at %s %s (%s)", name, provider->host,
+                     cause->text, e.summary);
 }
 
 bool diagnose_may_be_in_region(const struct http_response *response, const char *region)

@@ -124,9 +124,9 @@ static int take_session(struct identity *id, const struct http_response *respons
     }
     explicit_bzero(&session, sizeof(session));
     if (!ok)
-        return archive_error(err, DKV_EUNAVAIL,
-                             "credentials: the answer of %s has no valid credentials",
-                             id->provider.host);
+        return error_set(err, DKV_EUNAVAIL,
+                         "credentials: the answer of %s has no valid credentials",
+                         id->provider.host);
     return DKV_OK;
 }
 

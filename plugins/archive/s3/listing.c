@@ -82,13 +82,12 @@ int listing_read_page(struct listing *listing, struct dkv_slice body, struct dkv
 
     /* The entries need a second pass, because the encoding may be named after them. */
     if (!xml_read(body, read_summary, &p) || (!p.is_last && !p.is_truncated))
-        return archive_error(
-            err, DKV_EIO, "address: the answer is no complete S3 listing; check archive.endpoint");
+        return error_set(err, DKV_EIO,
+                         "address: the answer is no complete S3 listing; check archive.endpoint");
     if (p.is_truncated && (p.token[0] == '\0' || strcmp(p.token, listing->token) == 0))
-        return archive_error(err, DKV_EIO,
-                             "server: a truncated listing has no new continuation token");
+        return error_set(err, DKV_EIO, "server: a truncated listing has no new continuation token");
     if (!xml_read(body, read_entries, &p) || p.has_bad_entry)
-        return archive_error(err, DKV_EIO, "server: a listing has an entry outside of the prefix");
+        return error_set(err, DKV_EIO, "server: a listing has an entry outside of the prefix");
     snprintf(listing->token, sizeof(listing->token), "%s",
              p.is_last || p.is_stopped ? "" : p.token);
     return DKV_OK;

@@ -13,15 +13,15 @@ static int parse_prefix(const char *prefix, struct location *l, struct dkv_error
     size_t total = strlen(prefix);
 
     if (total > LOCATION_PREFIX_MAX)
-        return archive_error(err, DKV_EINVAL, "bucket: the prefix is longer than %d characters",
-                             LOCATION_PREFIX_MAX);
+        return error_set(err, DKV_EINVAL, "bucket: the prefix is longer than %d characters",
+                         LOCATION_PREFIX_MAX);
     for (const char *part = prefix; *part != '\0';) {
         size_t len = strspn(part, ARCHIVE_NAME_CHARACTERS);
 
         if (strspn(part, ".") == len)
-            return archive_error(err, DKV_EINVAL,
-                                 "bucket: a prefix has names of A-Z a-z 0-9 . _ - with single "
-                                 "slashes between them");
+            return error_set(err, DKV_EINVAL,
+                             "bucket: a prefix has names of A-Z a-z 0-9 . _ - with single "
+                             "slashes between them");
         part += part[len] == '/' ? len + 1 : len;
     }
     snprintf(l->prefix, sizeof(l->prefix), "%s%s", prefix,
@@ -44,15 +44,15 @@ static int parse_endpoint(const char *endpoint, struct location *l,
         return DKV_OK;
     }
     if (!is_plain && !starts_with(endpoint, "https://"))
-        return archive_error(err, DKV_EINVAL,
-                             "address: archive.endpoint must begin with https:// or http://");
+        return error_set(err, DKV_EINVAL,
+                         "address: archive.endpoint must begin with https:// or http://");
     host = endpoint + strlen(l->scheme) + strlen("://");
     len = strspn(host, ARCHIVE_NAME_CHARACTERS ":[]");
     if (len == 0 || len > LOCATION_SERVER_MAX ||
         (host[len] != '\0' && strcmp(host + len, "/") != 0))
-        return archive_error(err, DKV_EINVAL,
-                             "address: archive.endpoint takes only a host and a port; the bucket "
-                             "belongs in archive.url");
+        return error_set(err, DKV_EINVAL,
+                         "address: archive.endpoint takes only a host and a port; the bucket "
+                         "belongs in archive.url");
     snprintf(server_out, LOCATION_SERVER_MAX + 1, "%.*s", (int)len, host);
     /* A proxy may drop the default port from the header Host, which would break the signature. */
     port = strrchr(server_out, ':');
@@ -71,9 +71,9 @@ int location_parse(const struct dkv_archive_args *args, enum addressing addressi
     int status;
 
     if (len < 3 || len > LOCATION_BUCKET_MAX || (*rest != '\0' && *rest != '/'))
-        return archive_error(err, DKV_EINVAL,
-                             "bucket: its name has 3 to 63 letters, digits, dots and dashes; the "
-                             "server belongs in archive.endpoint");
+        return error_set(err, DKV_EINVAL,
+                         "bucket: its name has 3 to 63 letters, digits, dots and dashes; the "
+                         "server belongs in archive.endpoint");
     *l = (struct location){0};
     snprintf(bucket, sizeof(bucket), "%.*s", (int)len, args->location);
     snprintf(l->region, sizeof(l->region), "%s", args->region);

@@ -57,9 +57,9 @@ static int read_url(struct provider *p, const char *base, const char *variable,
     int len = snprintf(p->url, sizeof(p->url), "%s%.*s", base, aws_trimmed_length(value), value);
 
     if (len >= (int)sizeof(p->url) || !parse_url(p))
-        return archive_error(err, DKV_EINVAL,
-                             "credentials: %s must be an https:// or http:// URL without a user",
-                             variable);
+        return error_set(err, DKV_EINVAL,
+                         "credentials: %s must be an https:// or http:// URL without a user",
+                         variable);
     return DKV_OK;
 }
 
@@ -82,15 +82,15 @@ static int find_sts(const struct location *bucket, struct provider *p, struct dk
     if (endpoint != NULL)
         return read_url(p, "", endpoint, err);
     if (!is_at_aws(bucket))
-        return archive_error(err, DKV_EINVAL,
-                             "credentials: the bucket is not at AWS, so a web identity needs "
-                             "AWS_ENDPOINT_URL_STS");
+        return error_set(err, DKV_EINVAL,
+                         "credentials: the bucket is not at AWS, so a web identity needs "
+                         "AWS_ENDPOINT_URL_STS");
     snprintf(p->url, sizeof(p->url), "https://sts.%.*s.amazonaws.com%s/", len, region,
              strncmp(region, "cn-", strlen("cn-")) == 0 ? ".cn" : "");
     if (len >= (int)sizeof(bucket->region) || (int)strspn(region, ARCHIVE_NAME_CHARACTERS) != len ||
         !parse_url(p))
-        return archive_error(err, DKV_EINVAL, "region: %s is not the name of a region",
-                             variable != NULL ? variable : "archive.region");
+        return error_set(err, DKV_EINVAL, "region: %s is not the name of a region",
+                         variable != NULL ? variable : "archive.region");
     return DKV_OK;
 }
 
@@ -102,12 +102,12 @@ static int find_container(struct provider *p, struct dkv_error *err)
     if (path[0] == '/')
         return read_url(p, "http://" ECS_AGENT, RELATIVE_URI, err);
     if (path[0] != '\0')
-        return archive_error(err, DKV_EINVAL, "credentials: " RELATIVE_URI " must begin with /");
+        return error_set(err, DKV_EINVAL, "credentials: " RELATIVE_URI " must begin with /");
     status = read_url(p, "", FULL_URI, err);
     if (status == DKV_OK && !p->is_local && strcmp(p->scheme, "https") != 0)
-        return archive_error(err, DKV_EINVAL,
-                             "credentials: " FULL_URI " needs https://, unless it names loopback "
-                             "or the agent of ECS or EKS");
+        return error_set(err, DKV_EINVAL,
+                         "credentials: " FULL_URI " needs https://, unless it names loopback "
+                         "or the agent of ECS or EKS");
     return status;
 }
 
@@ -123,15 +123,15 @@ int provider_from_environment(const struct location *bucket, struct provider *pr
     if (p->token_file[0] != '\0') {
         p->kind = PROVIDER_STS;
         if (p->role[0] == '\0')
-            return archive_error(err, DKV_EINVAL,
-                                 "credentials: AWS_WEB_IDENTITY_TOKEN_FILE needs AWS_ROLE_ARN");
+            return error_set(err, DKV_EINVAL,
+                             "credentials: AWS_WEB_IDENTITY_TOKEN_FILE needs AWS_ROLE_ARN");
         return find_sts(bucket, p, err);
     }
     if (!aws_is_set(AWS_ENVIRON, RELATIVE_URI) && !aws_is_set(AWS_ENVIRON, FULL_URI))
-        return archive_error(err, DKV_EINVAL,
-                             "credentials: set archive.credentials_file, AWS_ACCESS_KEY_ID and "
-                             "AWS_SECRET_ACCESS_KEY, AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN, "
-                             "or " FULL_URI);
+        return error_set(err, DKV_EINVAL,
+                         "credentials: set archive.credentials_file, AWS_ACCESS_KEY_ID and "
+                         "AWS_SECRET_ACCESS_KEY, AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN, "
+                         "or " FULL_URI);
     p->kind = PROVIDER_CONTAINER;
     p->token_file = aws_getenv(AWS_ENVIRON, "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE");
     p->token = aws_getenv(AWS_ENVIRON, "AWS_CONTAINER_AUTHORIZATION_TOKEN");

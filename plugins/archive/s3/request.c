@@ -153,7 +153,7 @@ static int run_at(struct s3_client *c, const struct location *location,
 
     *response_out = (struct http_response){0};
     if (!prepare(&p))
-        return archive_error(err, DKV_ENOMEM, "out of memory");
+        return error_set(err, DKV_ENOMEM, "out of memory");
     if (c->identity.provider.kind == PROVIDER_NONE)
         status = send_with_keys(c, &p, response_out, err);
     else

@@ -42,8 +42,8 @@ static int s3_put(struct dkv_archive *archive, const char *name, struct dkv_slic
     /* A web console or a portal may answer 200 to anything. */
     if (status != DKV_OK || response.has_etag)
         return status;
-    (void)archive_error(err, DKV_EINVAL,
-                        "address: the answer to a put has no ETag; check archive.endpoint");
+    (void)error_set(err, DKV_EINVAL,
+                    "address: the answer to a put has no ETag; check archive.endpoint");
     return diagnose_add_request_id(&response, err);
 }
 
@@ -87,15 +87,15 @@ static int list_page(struct s3_archive *a, const char *prefix, const char *after
     int status;
 
     if (query == NULL)
-        return archive_error(err, DKV_ENOMEM, "out of memory");
+        return error_set(err, DKV_ENOMEM, "out of memory");
     status = request_run(&a->client, &request, &response, err);
     if (status == DKV_OK &&
         listing_read_page(listing, (struct dkv_slice){response.body, response.len}, err) != DKV_OK)
         status = diagnose_add_request_id(&response, err);
     else if (status == DKV_ENOENT)
-        status = archive_error(err, DKV_EINVAL,
-                               "address: the server takes the bucket for an object; leave the "
-                               "bucket out of archive.endpoint");
+        status = error_set(err, DKV_EINVAL,
+                           "address: the server takes the bucket for an object; leave the "
+                           "bucket out of archive.endpoint");
     http_response_fini(&response);
     free(query);
     return status;
@@ -133,12 +133,12 @@ static void s3_close(struct dkv_archive *archive)
 static int check_encryption(const struct s3_options *o, struct dkv_error *err)
 {
     if (o->kms_key_id[0] != '\0' && o->encryption < ENCRYPTION_KMS)
-        return archive_error(err, DKV_EINVAL,
-                             "encryption: kms_key_id needs server_side_encryption = aws:kms");
+        return error_set(err, DKV_EINVAL,
+                         "encryption: kms_key_id needs server_side_encryption = aws:kms");
     for (const char *c = o->kms_key_id; *c != '\0'; c++) {
         if ((unsigned char)*c <= ' ' || (unsigned char)*c > '~')
-            return archive_error(err, DKV_EINVAL,
-                                 "encryption: kms_key_id must be the id, alias or ARN of a key");
+            return error_set(err, DKV_EINVAL,
+                             "encryption: kms_key_id must be the id, alias or ARN of a key");
     }
     return DKV_OK;
 }
@@ -201,11 +201,10 @@ static int s3_open(const struct dkv_archive_args *args, struct dkv_archive **arc
     if (status != DKV_OK)
         return status;
     if (args->ca_file[0] != '\0' && access(args->ca_file, R_OK) != 0)
-        return archive_error(err, DKV_EUNAVAIL, "certificate: %s: %s", args->ca_file,
-                             strerror(errno));
+        return error_set(err, DKV_EUNAVAIL, "certificate: %s: %s", args->ca_file, strerror(errno));
     a = calloc(1, sizeof(*a));
     if (a == NULL)
-        return archive_error(err, DKV_ENOMEM, "out of memory");
+        return error_set(err, DKV_ENOMEM, "out of memory");
     snprintf(a->page_size, sizeof(a->page_size), "%d", (int)o->page_size);
     a->client = (struct s3_client){
         .location = location,
@@ -219,7 +218,7 @@ static int s3_open(const struct dkv_archive_args *args, struct dkv_archive **arc
         a->client.credentials_file == NULL || a->client.profile == NULL ||
         a->client.kms_key_id == NULL) {
         s3_close(&a->base);
-        return archive_error(err, DKV_ENOMEM, "out of memory");
+        return error_set(err, DKV_ENOMEM, "out of memory");
     }
     *archive_out = &a->base;
     return DKV_OK;

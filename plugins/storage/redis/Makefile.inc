@@ -1,6 +1,6 @@
 redis_sources = plugins/storage/redis/store.h \
     plugins/storage/redis/address.c plugins/storage/redis/address.h plugins/storage/redis/apply.c \
-    plugins/storage/redis/apply.h plugins/storage/redis/error.h plugins/storage/redis/link.c \
+    plugins/storage/redis/apply.h plugins/common/error.h plugins/storage/redis/link.c \
     plugins/storage/redis/link.h plugins/storage/redis/lookup.c plugins/storage/redis/lookup.h \
     plugins/storage/redis/meta.c plugins/storage/redis/meta.h \
     plugins/storage/redis/open.c plugins/storage/redis/reader.c plugins/storage/redis/reader.h plugins/storage/redis/reply.h \

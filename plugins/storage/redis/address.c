@@ -9,7 +9,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "error.h"
+#include "common/error.h"
 
 int address_find(const struct location *location, struct address addresses_out[], size_t *count_out,
                  struct dkv_error *err)
@@ -28,8 +28,8 @@ int address_find(const struct location *location, struct address addresses_out[]
     }
     code = getaddrinfo(location->host, location->port, &hints, &found);
     if (code != 0)
-        return redis_error(err, DKV_EUNAVAIL, "the name in \"server\" does not resolve: %s",
-                           gai_strerror(code));
+        return error_set(err, DKV_EUNAVAIL, "the name in \"server\" does not resolve: %s",
+                         gai_strerror(code));
     *count_out = 0;
     for (const struct addrinfo *i = found; i != NULL && *count_out < ADDRESSES_MAX;
          i = i->ai_next) {

@@ -8,7 +8,7 @@
 #include <strings.h>
 #include <sys/un.h>
 
-#include "error.h"
+#include "common/error.h"
 
 #define DIGITS     "0123456789"
 #define NAME_BYTES DIGITS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ.-_"
@@ -26,7 +26,7 @@ static const struct scheme {
 
 static int invalid(struct dkv_error *err, const char *why)
 {
-    return redis_error(err, DKV_EINVAL, "\"server\": %s", why);
+    return error_set(err, DKV_EINVAL, "\"server\": %s", why);
 }
 
 static bool is_made_of(const char *text, const char *bytes)
@@ -161,9 +161,9 @@ static int merge(const char *name, const char *from_url, const char **value, str
     if (from_url == NULL || from_url[0] == '\0')
         return DKV_OK;
     if (*value != NULL && strcmp(*value, from_url) != 0)
-        return redis_error(err, DKV_EINVAL,
-                           "\"%s\" differs from the one in the URL of \"server\": set only one",
-                           name);
+        return error_set(err, DKV_EINVAL,
+                         "\"%s\" differs from the one in the URL of \"server\": set only one",
+                         name);
     *value = from_url;
     return DKV_OK;
 }
@@ -198,9 +198,9 @@ static int parse_database(const char *text, int64_t *database, struct dkv_error 
     if (!is_made_of(text, DIGITS) || number > INT32_MAX)
         return invalid(err, "the database in the URL is no number");
     if (*database != 0 && *database != number)
-        return redis_error(err, DKV_EINVAL,
-                           "\"database\" differs from the one in the URL of \"server\": set only "
-                           "one");
+        return error_set(err, DKV_EINVAL,
+                         "\"database\" differs from the one in the URL of \"server\": set only "
+                         "one");
     *database = number;
     return DKV_OK;
 }
@@ -258,7 +258,7 @@ int endpoint_parse(const struct redis_options *options, struct endpoint *endpoin
                            .password = unless_empty(options->password),
                            .storage = strdup(options->server)};
     if (e->storage == NULL)
-        return redis_error(err, DKV_ENOMEM, "no memory for the options");
+        return error_set(err, DKV_ENOMEM, "no memory for the options");
     status = parse_server(e->storage, e, &database, err);
     if (e->user != NULL && e->password == NULL)
         e->password = options->password; /* it may be set and empty */

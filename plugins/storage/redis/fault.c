@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "error.h"
+#include "common/error.h"
 
 #define REPLICA_ADVICE                                                                             \
     "it is a replica; waiting for a failover. Else set \"server\" to the primary, or run "         \
@@ -134,5 +134,5 @@ int fault_status(const struct fault *fault)
 
 int fault_report(const struct fault *fault, struct dkv_error *err)
 {
-    return redis_error(err, fault_status(fault), "%s", fault->text);
+    return error_set(err, fault_status(fault), "%s", fault->text);
 }

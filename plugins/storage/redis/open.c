@@ -5,7 +5,7 @@
 #include <time.h>
 
 #include "apply.h"
-#include "error.h"
+#include "common/error.h"
 #include "link.h"
 #include "server.h"
 #include "session.h"
@@ -84,10 +84,10 @@ static struct redis_store *store_new(const struct dkv_store_args *args)
 
 static int somebody_else(const char *key, struct dkv_error *err)
 {
-    return redis_error(err, DKV_EINVAL,
-                       "the key %.100s belongs to somebody else: set another \"prefix\" or "
-                       "\"database\"",
-                       key);
+    return error_set(err, DKV_EINVAL,
+                     "the key %.100s belongs to somebody else: set another \"prefix\" or "
+                     "\"database\"",
+                     key);
 }
 
 /* Whose content is there?  found: what its field says; empty if there is no content. */
@@ -111,13 +111,13 @@ static int look_at_content(struct redis_store *store, struct session *session, s
     else if (reply->type != REDIS_REPLY_NIL && kind == META_FOREIGN)
         status = somebody_else(store->keys[KEY_DATA], err);
     else if (kind == META_NEWER)
-        status = redis_error(err, DKV_ENOTSUP, "the data was stored by a newer version of dkv");
+        status = error_set(err, DKV_ENOTSUP, "the data was stored by a newer version of dkv");
     else if (kind == META_OTHER_OWNER && found->len > 0)
-        status = redis_error(err, DKV_EINVAL,
-                             "the data under this prefix in Redis belongs to another node (cluster "
-                             "and name: %.*s): set another \"prefix\"",
-                             (int)meta_owner(reply_text(reply)).len,
-                             (const char *)meta_owner(reply_text(reply)).data);
+        status = error_set(err, DKV_EINVAL,
+                           "the data under this prefix in Redis belongs to another node (cluster "
+                           "and name: %.*s): set another \"prefix\"",
+                           (int)meta_owner(reply_text(reply)).len,
+                           (const char *)meta_owner(reply_text(reply)).data);
     freeReplyObject(reply);
     return status;
 }
@@ -175,7 +175,7 @@ static int take_content(struct redis_store *store, struct session *session,
     if (session_failed(session, reply))
         status = session_report(session, err);
     else if (reply->type != REDIS_REPLY_INTEGER)
-        status = redis_error(err, DKV_EUNAVAIL, "a script got an unexpected reply");
+        status = error_set(err, DKV_EUNAVAIL, "a script got an unexpected reply");
     else if (reply->integer == SCRIPT_CHANGED)
         status = DKV_PENDING; /* look again */
     else
@@ -205,8 +205,8 @@ static int find_content(struct redis_store *store, struct session *session, bool
     }
     return status != DKV_PENDING
                ? status
-               : redis_error(err, DKV_EUNAVAIL,
-                             "another process of this node works on the data: stop it");
+               : error_set(err, DKV_EUNAVAIL,
+                           "another process of this node works on the data: stop it");
 }
 
 /* --- opening --- */
@@ -271,11 +271,11 @@ static int open_store(struct redis_store *store, const struct dkv_store_args *ar
     int status = open_any(store, (args->flags & DKV_OPEN_ANEW) != 0, &why);
 
     if (status != DKV_OK)
-        return redis_error(err, status, "%.80s: %s", store->endpoint.label, why.text);
+        return error_set(err, status, "%.80s: %s", store->endpoint.label, why.text);
     warn_about_settings(store);
     return watch_start(store, args->home) == DKV_OK
                ? DKV_OK
-               : redis_error(err, DKV_ENOMEM, "no memory for a connection");
+               : error_set(err, DKV_ENOMEM, "no memory for a connection");
 }
 
 int redis_check(const void *options, struct dkv_error *err)
@@ -298,7 +298,7 @@ int redis_open(const struct dkv_store_args *args, struct dkv_store **store_out,
     int status;
 
     if (store == NULL)
-        return redis_error(err, DKV_ENOMEM, "no memory for a store");
+        return error_set(err, DKV_ENOMEM, "no memory for a store");
     status = endpoint_parse(&store->options, &store->endpoint, err);
     if (status == DKV_OK)
         status = tls_open(&store->options, &store->endpoint, &store->tls, err);

@@ -13,7 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "error.h"
+#include "common/error.h"
 
 enum {
     GROUP_MAX = 512,
@@ -323,7 +323,7 @@ int redis_reader_open(struct dkv_store *base, struct event_base *loop,
     struct redis_reader *reader = malloc(sizeof(*reader));
 
     if (reader == NULL)
-        return redis_error(err, DKV_ENOMEM, "no memory for a reader");
+        return error_set(err, DKV_ENOMEM, "no memory for a reader");
     *reader =
         (struct redis_reader){.base.store = base,
                               .link = link_open(store, loop),
@@ -333,7 +333,7 @@ int redis_reader_open(struct dkv_store *base, struct event_base *loop,
     if (reader->link == NULL || !backlog_open(&reader->gets, loop) ||
         !backlog_open(&reader->scans, loop)) {
         redis_reader_close(&reader->base);
-        return redis_error(err, DKV_ENOMEM, "no memory for a reader");
+        return error_set(err, DKV_ENOMEM, "no memory for a reader");
     }
     *reader_out = &reader->base;
     return DKV_OK;

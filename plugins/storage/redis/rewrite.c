@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "error.h"
+#include "common/error.h"
 #include "server.h"
 
 enum step { STEP_FIRST, STEP_SEARCHES, STEP_AWAITS_IDLE, STEP_AWAITS_AOF, STEP_AWAITS_DUMP };
@@ -33,9 +33,9 @@ static int refused(const struct session *session, const char *command, struct dk
 {
     if (session->fault.kind != FAULT_COMMAND_DENIED)
         return session_report(session, err);
-    return redis_error(err, DKV_EPERM,
-                       "Redis may keep old values in its files, and denies %s; allow that command",
-                       command);
+    return error_set(err, DKV_EPERM,
+                     "Redis may keep old values in its files, and denies %s; allow that command",
+                     command);
 }
 
 static int begin_job(struct session *session, struct dkv_rewrite *rewrite, enum step step,
@@ -66,7 +66,7 @@ static int take_step(struct session *session, struct dkv_rewrite *rewrite, const
     if (is_busy(info))
         return DKV_PENDING;
     if (has_failed(info, rewrite->step))
-        return redis_error(err, DKV_EIO, "Redis could not write its files again; see its log");
+        return error_set(err, DKV_EIO, "Redis could not write its files again; see its log");
     if (rewrite->step == STEP_AWAITS_DUMP || !may_have_files(info))
         return DKV_OK;
     if (rewrite->step == STEP_AWAITS_IDLE &&
@@ -119,10 +119,10 @@ static int check_hash(struct session *session, const redisReply *key, struct dkv
             status = session_report(session, err);
     } else if (reply->type == REDIS_REPLY_STRING &&
                meta_read(reply_text(reply), store->owner, &moment) == META_OURS) {
-        status = redis_error(err, DKV_EINVAL,
-                             "Redis has older data of this node under the prefix \"%.*s\"; delete "
-                             "its keys data, order, old, old-order, new and new-order",
-                             (int)(strlen(key->str) - strlen(DATA_NAME)), key->str);
+        status = error_set(err, DKV_EINVAL,
+                           "Redis has older data of this node under the prefix \"%.*s\"; delete "
+                           "its keys data, order, old, old-order, new and new-order",
+                           (int)(strlen(key->str) - strlen(DATA_NAME)), key->str);
     }
     freeReplyObject(reply);
     return status;
@@ -135,7 +135,7 @@ static int check_page(struct redis_store *store, struct session *session, const 
 
     if (page->type != REDIS_REPLY_ARRAY || page->elements != 2 ||
         page->element[0]->type != REDIS_REPLY_STRING || page->element[1]->type != REDIS_REPLY_ARRAY)
-        return redis_error(err, DKV_EIO, "Redis gives a malformed reply to SCAN");
+        return error_set(err, DKV_EIO, "Redis gives a malformed reply to SCAN");
     for (size_t i = 0; i < page->element[1]->elements && status == DKV_OK; i++)
         status = check_hash(session, page->element[1]->element[i], err);
     (void)snprintf(store->purge_cursor, sizeof(store->purge_cursor), "%s", page->element[0]->str);

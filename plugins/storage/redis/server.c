@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "error.h"
+#include "common/error.h"
 
 /* 6.0: users, and scripts that are replicated by what they have changed. */
 enum { VERSION_MIN = 6, REQUEST_BYTES_MIN = 64 << 20 };
@@ -60,29 +60,29 @@ static int check_info(const char *info, struct dkv_error *err)
     if (mode.text[0] == '\0')
         mode = info_get(info, "server_mode");
     if (version.text[0] == '\0')
-        return redis_error(err, DKV_EINVAL,
-                           "what answers there is not Redis: INFO has no redis_version");
+        return error_set(err, DKV_EINVAL,
+                         "what answers there is not Redis: INFO has no redis_version");
     if (strtol(version.text, NULL, 10) < VERSION_MIN)
-        return redis_error(err, DKV_EINVAL, "Redis %s is too old: it takes 6.0 or newer",
-                           version.text);
+        return error_set(err, DKV_EINVAL, "Redis %s is too old: it takes 6.0 or newer",
+                         version.text);
     if (strcmp(mode.text, "sentinel") == 0)
-        return redis_error(err, DKV_EINVAL,
-                           "this is a Sentinel, which stores nothing: set \"server\" to a name or "
-                           "a proxy that leads to the primary");
+        return error_set(err, DKV_EINVAL,
+                         "this is a Sentinel, which stores nothing: set \"server\" to a name or "
+                         "a proxy that leads to the primary");
     if (strcmp(mode.text, "cluster") == 0)
-        return redis_error(err, DKV_EINVAL,
-                           "Redis runs in cluster mode, which can move keys away: start it with "
-                           "\"cluster-enabled no\"");
+        return error_set(err, DKV_EINVAL,
+                         "Redis runs in cluster mode, which can move keys away: start it with "
+                         "\"cluster-enabled no\"");
     if (strcmp(role.text, "slave") == 0) {
         struct fault fault = fault_of_reply("READONLY");
 
         return fault_report(&fault, err);
     }
     if (info_evicts_content(info))
-        return redis_error(err, DKV_EINVAL,
-                           "Redis may throw data away when its memory is full (maxmemory-policy is "
-                           "%s): set maxmemory-policy to noeviction or to a volatile-* policy",
-                           policy.text);
+        return error_set(err, DKV_EINVAL,
+                         "Redis may throw data away when its memory is full (maxmemory-policy is "
+                         "%s): set maxmemory-policy to noeviction or to a volatile-* policy",
+                         policy.text);
     return DKV_OK;
 }
 
@@ -101,10 +101,10 @@ static int check_limit(struct session *session, const char *name, uint64_t neede
     freeReplyObject(reply);
     return limit >= needed
                ? DKV_OK
-               : redis_error(err, DKV_EINVAL,
-                             "Redis takes no more than %llu bytes at once: say CONFIG SET %s %llu, "
-                             "or more, and set it in redis.conf",
-                             (unsigned long long)limit, name, (unsigned long long)needed);
+               : error_set(err, DKV_EINVAL,
+                           "Redis takes no more than %llu bytes at once: say CONFIG SET %s %llu, "
+                           "or more, and set it in redis.conf",
+                           (unsigned long long)limit, name, (unsigned long long)needed);
 }
 
 int server_check(struct redis_store *store, struct session *session, struct dkv_error *err)
@@ -159,8 +159,7 @@ static int expect_allowed(struct session *session, const char *command, struct d
     int status = DKV_OK;
 
     if (session_failed(session, reply) && session->fault.kind == FAULT_COMMAND_DENIED)
-        status =
-            redis_error(err, session->status, "%s is denied: %s", command, session->fault.text);
+        status = error_set(err, session->status, "%s is denied: %s", command, session->fault.text);
     else if (reply == NULL || fault_is_permanent(&session->fault))
         status = session_report(session, err);
     freeReplyObject(reply);

@@ -4,7 +4,7 @@
 #include <poll.h>
 #include <string.h>
 
-#include "error.h"
+#include "common/error.h"
 
 enum { STEP_MS = 200 };
 
@@ -118,7 +118,7 @@ bool session_failed(struct session *session, const redisReply *reply)
 
 int session_report(const struct session *session, struct dkv_error *err)
 {
-    return redis_error(err, session->status, "%s", session->fault.text);
+    return error_set(err, session->status, "%s", session->fault.text);
 }
 
 static int connect_now(struct session *session, const struct address *address)

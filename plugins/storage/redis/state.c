@@ -1,7 +1,7 @@
 /* What is known about the content, and what is the matter with the server. */
 #include <string.h>
 
-#include "error.h"
+#include "common/error.h"
 #include "store.h"
 
 struct address store_address(struct redis_store *store)
@@ -209,8 +209,8 @@ static void explain_fault(struct redis_store *store, const struct fault *fault,
     bool is_final = fault_is_permanent(fault) && store->misconfigured_ms != 0 &&
                     store_now_ms(store) >= store->misconfigured_ms + MISCONFIGURED_MS;
 
-    (void)redis_error(why_out, is_final ? fault_status(fault) : DKV_EUNAVAIL,
-                      "Redis at %.80s cannot be used: %s", store->endpoint.label, fault->text);
+    (void)error_set(why_out, is_final ? fault_status(fault) : DKV_EUNAVAIL,
+                    "Redis at %.80s cannot be used: %s", store->endpoint.label, fault->text);
 }
 
 void redis_explain(struct dkv_store *base, struct dkv_error *why_out)
@@ -220,7 +220,7 @@ void redis_explain(struct dkv_store *base, struct dkv_error *why_out)
 
     (void)pthread_mutex_lock(&store->lock);
     if (failure != DKV_OK)
-        (void)redis_error(why_out, failure, "%s", store->failed == NULL ? "" : store->failed);
+        (void)error_set(why_out, failure, "%s", store->failed == NULL ? "" : store->failed);
     else if (store->is_away)
         explain_fault(store, &store->away, why_out);
     else if (store->refusal.kind != FAULT_NONE)

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "error.h"
+#include "common/error.h"
 
 struct tls {
     SSL_CTX *context;
@@ -87,8 +87,8 @@ static int configure(struct tls *tls, const char *ca, struct dkv_error *err)
     ERR_clear_error();
     if ((ca == NULL ? SSL_CTX_set_default_verify_paths(context)
                     : SSL_CTX_load_verify_file(context, ca)) != 1)
-        return redis_error(err, DKV_EUNAVAIL,
-                           "\"tls_ca\" is no usable PEM file of certificates: %s", take_reason());
+        return error_set(err, DKV_EUNAVAIL, "\"tls_ca\" is no usable PEM file of certificates: %s",
+                         take_reason());
     SSL_free(new_connection(tls, &fault));
     return fault.kind == FAULT_NONE ? DKV_OK : fault_report(&fault, err);
 }
@@ -101,20 +101,19 @@ int tls_open(const struct redis_options *options, const struct endpoint *endpoin
 
     *tls_out = NULL;
     if ((options->tls_cert == NULL) != (options->tls_key == NULL))
-        return redis_error(err, DKV_EINVAL, "set both \"tls_cert\" and \"tls_key\", or neither");
+        return error_set(err, DKV_EINVAL, "set both \"tls_cert\" and \"tls_key\", or neither");
     if (!endpoint->is_tls && (options->tls_ca != NULL || options->tls_cert != NULL))
-        return redis_error(
-            err, DKV_EINVAL,
-            "\"%s\" is set, but \"server\" does not use TLS: write rediss://HOST:PORT",
-            options->tls_ca != NULL ? "tls_ca" : "tls_cert");
+        return error_set(err, DKV_EINVAL,
+                         "\"%s\" is set, but \"server\" does not use TLS: write rediss://HOST:PORT",
+                         options->tls_ca != NULL ? "tls_ca" : "tls_cert");
     if (!endpoint->is_tls)
         return DKV_OK;
     tls = malloc(sizeof(*tls));
     if (tls == NULL)
-        return redis_error(err, DKV_ENOMEM, "no memory for TLS");
+        return error_set(err, DKV_ENOMEM, "no memory for TLS");
     *tls = (struct tls){SSL_CTX_new(TLS_client_method()), endpoint->location.host,
                         options->tls_cert, options->tls_key};
-    status = tls->context == NULL ? redis_error(err, DKV_ENOMEM, "TLS: %s", take_reason())
+    status = tls->context == NULL ? error_set(err, DKV_ENOMEM, "TLS: %s", take_reason())
                                   : configure(tls, options->tls_ca, err);
     if (status == DKV_OK)
         *tls_out = tls;

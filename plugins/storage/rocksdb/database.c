@@ -239,7 +239,7 @@ static int open_on_disk(struct database *database, struct dkv_error *err)
     const struct folder *folder = &database->store->folder;
     int status = reserve_probe(folder, OPENING_BYTES)
                      ? open_files(database, err)
-                     : status_set(err, DKV_ENOSPC, "%s has no free space", folder->path);
+                     : error_set(err, DKV_ENOSPC, "%s has no free space", folder->path);
 
     if (status != DKV_ENOSPC || database->number == FOLDER_NEW ||
         atomic_load(&database->is_compaction_off))
@@ -260,11 +260,11 @@ static int read_durable_index(struct database *database, uint64_t *index_out, st
     if (state == NULL)
         return text != NULL ? status_take(text, err) : DKV_ENOENT;
     if (len > 0 && (unsigned char)state[0] > STATE_VERSION)
-        status = status_set(err, DKV_ENOTSUP, "%s was written by a newer version of dkv",
-                            database->store->folder.path);
+        status = error_set(err, DKV_ENOTSUP, "%s was written by a newer version of dkv",
+                           database->store->folder.path);
     else if (len != STATE_BYTES || state[0] != STATE_VERSION)
-        status = status_set(err, DKV_ECORRUPT, "the state record in %s is invalid",
-                            database->store->folder.path);
+        status = error_set(err, DKV_ECORRUPT, "the state record in %s is invalid",
+                           database->store->folder.path);
     else
         *index_out = state_index(state);
     rocksdb_free(state);
@@ -299,7 +299,7 @@ static int open_database(struct store *store, uint64_t number, bool is_successor
     int status;
 
     if (database == NULL)
-        return status_set(err, DKV_ENOMEM, "out of memory");
+        return error_set(err, DKV_ENOMEM, "out of memory");
     database->store = store;
     database->number = number;
     atomic_store(&database->is_compaction_off, is_successor);
@@ -311,7 +311,7 @@ static int open_database(struct store *store, uint64_t number, bool is_successor
     if (status == DKV_OK && number != FOLDER_NEW && number != FOLDER_NONE)
         status = read_durable_index(database, &index, err);
     if (status == DKV_ENOENT)
-        status = status_set(err, DKV_ECORRUPT, "%s has no state record", store->folder.path);
+        status = error_set(err, DKV_ECORRUPT, "%s has no state record", store->folder.path);
     if (status != DKV_OK) {
         database_close(database);
         return status;
@@ -407,14 +407,14 @@ int database_write(struct database *database, rocksdb_writebatch_t *batch, bool 
     int status;
 
     if (database->is_read_only)
-        return status_set(err, DKV_ENOSPC, "%s is opened read-only until its disk has free space",
-                          database->store->folder.path);
+        return error_set(err, DKV_ENOSPC, "%s is opened read-only until its disk has free space",
+                         database->store->folder.path);
     rocksdb_write(database->db, may_wait ? database->write_waiting : database->write_at_once, batch,
                   &text);
     status = status_take(text, err);
     /* A background error ends the wait in this way. The next attempt reports the error itself. */
     if (status == DKV_PENDING && may_wait)
-        return status_set(err, DKV_EUNAVAIL, "a flush or a compaction has failed");
+        return error_set(err, DKV_EUNAVAIL, "a flush or a compaction has failed");
     return status;
 }
 

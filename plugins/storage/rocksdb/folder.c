@@ -166,12 +166,12 @@ static int find_newest(struct folder *folder, DIR *dir, struct dkv_error *err)
     while ((entry = readdir(dir)) != NULL)
         note_entry(&found, folder, entry->d_name);
     if (found.has_entries && !found.is_ours)
-        return status_set(err, DKV_EINVAL, "%s has other files; set path to an empty directory",
-                          folder->path);
+        return error_set(err, DKV_EINVAL, "%s has other files; set path to an empty directory",
+                         folder->path);
     if (found.oldest_unmarked < found.newest)
-        return status_set(err, DKV_EINVAL,
-                          "%s has both db.%" PRIu64 " and db.%" PRIu64 "; move the copy elsewhere",
-                          folder->path, found.oldest_unmarked, found.newest);
+        return error_set(err, DKV_EINVAL,
+                         "%s has both db.%" PRIu64 " and db.%" PRIu64 "; move the copy elsewhere",
+                         folder->path, found.oldest_unmarked, found.newest);
     folder->newest = found.newest;
     return DKV_OK;
 }
@@ -222,7 +222,7 @@ int folder_open(struct folder *folder, struct dkv_error *err)
         return status_of_errno("open", folder->path, err);
     if (flock(folder->fd, LOCK_EX | LOCK_NB) != 0)
         return errno == EWOULDBLOCK
-                   ? status_set(err, DKV_EINVAL, "%s is in use by another process", folder->path)
+                   ? error_set(err, DKV_EINVAL, "%s is in use by another process", folder->path)
                    : status_of_errno("lock", folder->path, err);
     /* A killed process may have left a rename that is not durable yet. */
     status = sync_directory(folder, is_created ? ".." : ".", err);
@@ -300,8 +300,8 @@ static int check_entry(const struct folder *folder, const char *name, struct dkv
         return DKV_OK;
     if (number != 0 || number_of(name, MARKER_PREFIX) != 0)
         return DKV_PENDING;
-    return status_set(err, DKV_EINVAL, "%s/%s may hold old values; move it elsewhere", folder->path,
-                      name);
+    return error_set(err, DKV_EINVAL, "%s/%s may hold old values; move it elsewhere", folder->path,
+                     name);
 }
 
 int folder_purge(const struct folder *folder, struct dkv_error *err)

@@ -267,7 +267,7 @@ int maintenance_start(struct store *store, struct dkv_error *err)
     int status;
 
     if (m == NULL)
-        return status_set(err, DKV_ENOMEM, "out of memory");
+        return error_set(err, DKV_ENOMEM, "out of memory");
     m->store = store;
     pthread_mutex_init(&m->lock, NULL);
     pthread_condattr_init(&monotonic);

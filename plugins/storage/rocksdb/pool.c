@@ -161,7 +161,7 @@ int pool_open(const char *name, size_t threads, size_t batch_max, struct pool **
     struct pool *pool = calloc(1, sizeof(*pool) + threads * sizeof(pthread_t));
 
     if (pool == NULL)
-        return status_set(err, DKV_ENOMEM, "out of memory");
+        return error_set(err, DKV_ENOMEM, "out of memory");
     pthread_mutex_init(&pool->lock, NULL);
     pthread_cond_init(&pool->wake, NULL);
     pool->batch_max = batch_max;
@@ -334,7 +334,7 @@ int port_open(struct event_base *base, const struct dkv_host *host, struct port 
         return DKV_OK;
     port = calloc(1, sizeof(*port));
     if (port == NULL)
-        return status_set(err, DKV_ENOMEM, "out of memory");
+        return error_set(err, DKV_ENOMEM, "out of memory");
     port->fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     if (port->fd < 0) {
         free(port);
@@ -349,7 +349,7 @@ int port_open(struct event_base *base, const struct dkv_host *host, struct port 
     if (port->on_staged == NULL || port->on_finished == NULL || port->on_deadlines == NULL ||
         event_add(port->on_finished, NULL) != 0) {
         port_close(port);
-        return status_set(err, DKV_ENOMEM, "out of memory");
+        return error_set(err, DKV_ENOMEM, "out of memory");
     }
     *port_out = port;
     return DKV_OK;

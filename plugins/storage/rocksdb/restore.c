@@ -24,7 +24,7 @@ static int write_batch(struct database *database, rocksdb_writebatch_t *batch,
         if (database_property(database, "rocksdb.is-write-stopped") == 0)
             return database_write(database, batch, true, err);
         if (has_failed)
-            return status_set(err, DKV_EUNAVAIL, "a flush or a compaction has failed");
+            return error_set(err, DKV_EUNAVAIL, "a flush or a compaction has failed");
         has_failed = database_property(database, "rocksdb.background-errors") > 0;
         (void)nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
     }

@@ -48,9 +48,9 @@ static int replace_database(struct store *store, struct dkv_rewrite *rewrite, st
     if (!is_wanted)
         return status;
     if (atomic_load(&store->reserve.free_bytes) < bytes)
-        return status_set(err, DKV_ENOSPC,
-                          "a copy of the data needs %" PRIu64 " MiB of free space in %s",
-                          bytes / MIB + 1, store->folder.path);
+        return error_set(err, DKV_ENOSPC,
+                         "a copy of the data needs %" PRIu64 " MiB of free space in %s",
+                         bytes / MIB + 1, store->folder.path);
     return rewrite->copy(rewrite, err);
 }
 
@@ -63,6 +63,6 @@ int store_rewrite(struct dkv_store *base, struct dkv_rewrite *rewrite, struct dk
         return status;
     status = folder_purge(&store->folder, err);
     if (status == DKV_PENDING && rewrite->step > POLLS_MAX)
-        return status_set(err, DKV_EUNAVAIL, "%s still has an older database", store->folder.path);
+        return error_set(err, DKV_EUNAVAIL, "%s still has an older database", store->folder.path);
     return status;
 }

@@ -27,9 +27,9 @@ static int check_options(const void *values, struct dkv_error *err)
     const struct options *options = values;
 
     if (options->path == NULL || options->path[0] == '\0')
-        return status_set(err, DKV_EINVAL, "path is not set");
+        return error_set(err, DKV_EINVAL, "path is not set");
     if (strlen(options->path) > FOLDER_PATH_MAX)
-        return status_set(err, DKV_EINVAL, "path is longer than %d bytes", FOLDER_PATH_MAX);
+        return error_set(err, DKV_EINVAL, "path is longer than %d bytes", FOLDER_PATH_MAX);
     return DKV_OK;
 }
 
@@ -150,7 +150,7 @@ static int store_open(const struct dkv_store_args *args, struct dkv_store **stor
         return status;
     store = calloc(1, sizeof(*store));
     if (store == NULL)
-        return status_set(err, DKV_ENOMEM, "out of memory");
+        return error_set(err, DKV_ENOMEM, "out of memory");
     store->base.caps =
         DKV_CAP_DURABLE | DKV_CAP_SCAN | DKV_CAP_ORDERED | DKV_CAP_SNAPSHOT | DKV_CAP_ASYNC;
     limits(options, &store->base.key_max, &store->base.value_max);
@@ -183,7 +183,7 @@ static int reader_open(struct dkv_store *base, struct event_base *loop,
     int status;
 
     if (reader == NULL)
-        return status_set(err, DKV_ENOMEM, "out of memory");
+        return error_set(err, DKV_ENOMEM, "out of memory");
     status = port_open(loop, store_of(base)->host, &reader->port, err);
     if (status != DKV_OK) {
         free(reader);
@@ -213,7 +213,7 @@ static const char *store_full(struct dkv_store *base)
 static void store_explain(struct dkv_store *base, struct dkv_error *why_out)
 {
     if (atomic_load(&store_of(base)->is_lost))
-        (void)status_set(why_out, DKV_ELOST, "RocksDB has to be opened again after a failed write");
+        (void)error_set(why_out, DKV_ELOST, "RocksDB has to be opened again after a failed write");
 }
 
 static void store_stats(struct dkv_store *base,

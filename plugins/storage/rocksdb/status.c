@@ -66,7 +66,7 @@ int status_take(char *text, struct dkv_error *err)
         return DKV_OK;
     status = classify(text);
     if (err != NULL && status != DKV_PENDING)
-        (void)status_set(err, status, "%s", text);
+        (void)error_set(err, status, "%s", text);
     rocksdb_free(text);
     return status;
 }
@@ -79,16 +79,5 @@ int status_of_errno(const char *verb, const char *path, struct dkv_error *err)
         if (causes[i].code == code)
             status = causes[i].status;
     }
-    return status_set(err, status, "%s %s: %s", verb, path, strerror(code));
-}
-
-int status_set(struct dkv_error *err, int status, const char *format, ...)
-{
-    va_list args;
-
-    err->status = status;
-    va_start(args, format);
-    (void)vsnprintf(err->text, sizeof(err->text), format, args);
-    va_end(args);
-    return status;
+    return error_set(err, status, "%s %s: %s", verb, path, strerror(code));
 }

@@ -2,6 +2,7 @@
 #ifndef ROCKSDB_STATUS_H
 #define ROCKSDB_STATUS_H
 
+#include "common/error.h"
 #include "dkv/types.h"
 
 /* Takes an error text of RocksDB, or NULL for success. DKV_PENDING: the call was told not to wait,
@@ -9,6 +10,5 @@
 int status_take(char *text, struct dkv_error *err);
 /* Reports errno. */
 int status_of_errno(const char *verb, const char *path, struct dkv_error *err);
-int status_set(struct dkv_error *err, int status, const char *format, ...) DKV_PRINTF(3, 4);
 
 #endif

@@ -267,12 +267,12 @@ static int refuse_key(const EVP_PKEY *key, int version, const char *path, struct
     bool is_signature = ERR_GET_REASON(code) == SSL_R_NO_SUITABLE_SIGNATURE_ALGORITHM ||
                         ERR_GET_REASON(code) == SSL_R_NO_SHARED_CIPHER;
 
-    return tls_fail(err, DKV_EINVAL, "cert = %s: a TLS %s handshake with its %s key fails: %s%s",
-                    path, version == TLS1_3_VERSION ? "1.3" : "1.2", EVP_PKEY_get0_type_name(key),
-                    reason_of(code),
-                    is_signature ? "; do ciphers, the key's parameters or SignatureAlgorithms in "
-                                   "openssl.cnf rule it out?"
-                                 : "");
+    return error_set(err, DKV_EINVAL, "cert = %s: a TLS %s handshake with its %s key fails: %s%s",
+                     path, version == TLS1_3_VERSION ? "1.3" : "1.2", EVP_PKEY_get0_type_name(key),
+                     reason_of(code),
+                     is_signature ? "; do ciphers, the key's parameters or SignatureAlgorithms in "
+                                    "openssl.cnf rule it out?"
+                                  : "");
 }
 
 int context_try(const struct keyring *keyring, const char *path, struct dkv_error *err)
@@ -312,10 +312,10 @@ int context_choose_ciphers(struct keyring *keyring, const char *wanted, struct d
         size_t len = strcspn(name, ":");
 
         if (find_suite(tls12_suites, name, len) == NULL)
-            return tls_fail(err, DKV_EINVAL, "ciphers: '%.*s' is not among %s", (int)len, name,
-                            tls12_suites);
+            return error_set(err, DKV_EINVAL, "ciphers: '%.*s' is not among %s", (int)len, name,
+                             tls12_suites);
         if (find_suite(list, name, len) != name)
-            return tls_fail(err, DKV_EINVAL, "ciphers: %.*s is listed twice", (int)len, name);
+            return error_set(err, DKV_EINVAL, "ciphers: %.*s is listed twice", (int)len, name);
     }
     memcpy(keyring->ciphers, list, strlen(list) + 1);
     return DKV_OK;
@@ -327,8 +327,8 @@ int context_make_all(struct keyring *keyring, const char *path, struct dkv_error
 
     (void)pthread_once(&once, find_groups);
     if (groups.all[0] == '\0')
-        return tls_fail(err, DKV_EINVAL,
-                        "OpenSSL offers no key exchange; check the providers in openssl.cnf");
+        return error_set(err, DKV_EINVAL,
+                         "OpenSSL offers no key exchange; check the providers in openssl.cnf");
     for (int role = DKV_ROLE_PEER_CLIENT; role <= DKV_ROLE_HTTP_SERVER; role++) {
         SSL_CTX *context;
 
@@ -336,14 +336,14 @@ int context_make_all(struct keyring *keyring, const char *path, struct dkv_error
             continue;
         context = keyring->contexts[role - 1] = make_context(keyring, role);
         if (context == NULL)
-            return tls_fail(err, DKV_EINVAL, "OpenSSL cannot set up TLS: %s; check openssl.cnf",
-                            reason_of(ERR_peek_last_error()));
+            return error_set(err, DKV_EINVAL, "OpenSSL cannot set up TLS: %s; check openssl.cnf",
+                             reason_of(ERR_peek_last_error()));
         if (SSL_CTX_set_cipher_list(context, keyring->ciphers) != 1)
-            return tls_fail(err, DKV_EINVAL, "ciphers: the providers of OpenSSL offer none of %s",
-                            keyring->ciphers);
+            return error_set(err, DKV_EINVAL, "ciphers: the providers of OpenSSL offer none of %s",
+                             keyring->ciphers);
         if (SSL_CTX_use_cert_and_key(context, keyring->own, keyring->key, keyring->others, 1) != 1)
-            return tls_fail(err, DKV_EINVAL, "cert = %s: OpenSSL cannot use it: %s", path,
-                            reason_of(ERR_peek_last_error()));
+            return error_set(err, DKV_EINVAL, "cert = %s: OpenSSL cannot use it: %s", path,
+                             reason_of(ERR_peek_last_error()));
     }
     return DKV_OK;
 }

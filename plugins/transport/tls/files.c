@@ -40,13 +40,13 @@ int64_t files_time(const ASN1_TIME *time)
 
 static int refuse(const struct file *file, const char *why, struct dkv_error *err)
 {
-    return tls_fail(err, DKV_EINVAL, "%s = %s: %s", file->option, file->path, why);
+    return error_set(err, DKV_EINVAL, "%s = %s: %s", file->option, file->path, why);
 }
 
 /* Another program may not have written the file yet, or only a part of it. */
 static int lacks_content(const struct file *file, const char *why, struct dkv_error *err)
 {
-    return tls_fail(err, DKV_EUNAVAIL, "%s = %s: %s", file->option, file->path, why);
+    return error_set(err, DKV_EUNAVAIL, "%s = %s: %s", file->option, file->path, why);
 }
 
 /* --- reading --- */
@@ -69,7 +69,7 @@ static int read_content(struct file *file, int fd, struct dkv_error *err)
     file->mode = st.st_mode;
     file->data = OPENSSL_zalloc((size_t)st.st_size + 1);
     if (file->data == NULL)
-        return tls_fail(err, DKV_ENOMEM, "out of memory");
+        return error_set(err, DKV_ENOMEM, "out of memory");
     while (file->len < (size_t)st.st_size) {
         ssize_t got = read(fd, file->data + file->len, (size_t)st.st_size - file->len);
 
@@ -90,11 +90,11 @@ static int open_file(struct file *file, struct dkv_error *err)
 
     /* This value may be a private key, so the message does not repeat it. */
     if (strstr(file->path, pem_begin) != NULL || strstr(file->path, pem_in_base64) != NULL)
-        return tls_fail(err, DKV_EINVAL, "%s = ...: give the path of a file, not its content",
-                        file->option);
+        return error_set(err, DKV_EINVAL, "%s = ...: give the path of a file, not its content",
+                         file->option);
     fd = open(file->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0 && errno == EACCES)
-        return tls_fail(
+        return error_set(
             err, DKV_EPERM,
             "%s = %s: %s; the user that runs dkvd must be able to read it, and its directories",
             file->option, file->path, strerror(EACCES));
@@ -210,8 +210,8 @@ static const char *describe_content(const struct file *file)
 
 static int refuse_without(const struct file *file, const char *what, struct dkv_error *err)
 {
-    return tls_fail(err, DKV_EUNAVAIL, "%s = %s: no %s in it (%s)", file->option, file->path, what,
-                    describe_content(file));
+    return error_set(err, DKV_EUNAVAIL, "%s = %s: no %s in it (%s)", file->option, file->path, what,
+                     describe_content(file));
 }
 
 /* --- certificates and revocation lists --- */
@@ -261,8 +261,8 @@ static int read_objects(const char *option, const char *path, const struct kind 
         return status;
     count = (is_pem(&file) ? decode_pem : decode_der)(&file, kind, to, &is_whole);
     if (!is_whole)
-        status = tls_fail(err, DKV_EUNAVAIL, "%s = %s: a %s in it is corrupted", option, path,
-                          kind->name);
+        status = error_set(err, DKV_EUNAVAIL, "%s = %s: a %s in it is corrupted", option, path,
+                           kind->name);
     else if (count == 0)
         status = refuse_without(&file, kind->name, err);
     close_file(&file);
@@ -286,7 +286,7 @@ int files_certs(const char *option, const char *path, STACK_OF(X509) * *certs_ou
 {
     static const struct kind kind = {"certificate", "CERTIFICATE", add_cert};
     STACK_OF(X509) *certs = sk_X509_new_null();
-    int status = certs == NULL ? tls_fail(err, DKV_ENOMEM, "out of memory")
+    int status = certs == NULL ? error_set(err, DKV_ENOMEM, "out of memory")
                                : read_objects(option, path, &kind, certs, err);
 
     if (status != DKV_OK) {
@@ -304,10 +304,11 @@ static int refuse_leaf(const char *option, const char *path, const X509 *cert,
     bool is_self_issued =
         X509_NAME_cmp(X509_get_subject_name(cert), X509_get_issuer_name(cert)) == 0;
 
-    return tls_fail(err, DKV_EINVAL, "%s = %s: this is not the certificate of a CA%s", option, path,
-                    is_self_issued ? ", but self-signed; with cert-manager, use a CA issuer, whose "
-                                     "root (isCA: true) the SelfSigned issuer can make"
-                                   : "");
+    return error_set(
+        err, DKV_EINVAL, "%s = %s: this is not the certificate of a CA%s", option, path,
+        is_self_issued ? ", but self-signed; with cert-manager, use a CA issuer, whose "
+                         "root (isCA: true) the SelfSigned issuer can make"
+                       : "");
 }
 
 int files_trust(const char *option, const char *path, X509_STORE *store, struct dkv_error *err)
@@ -403,10 +404,10 @@ int files_key(const char *option, const char *path, EVP_PKEY **key_out, struct d
     if (!is_pem(&file))
         block = (struct block){file.data, file.len};
     if ((file.mode & 0037) != 0)
-        status = tls_fail(err, DKV_EPERM,
-                          "%s = %s: others can use this key (mode %04o); chmod 600, or 640 for a "
-                          "group that may read it",
-                          option, path, (unsigned)file.mode & 07777);
+        status = error_set(err, DKV_EPERM,
+                           "%s = %s: others can use this key (mode %04o); chmod 600, or 640 for a "
+                           "group that may read it",
+                           option, path, (unsigned)file.mode & 07777);
     else if (block.at != NULL || next_block(&file, "PRIVATE KEY", &block))
         key = decode_key(&file, block);
     if (key != NULL)

@@ -43,10 +43,10 @@ static bool has_list(X509_STORE *store)
 static int refuse_lists(const char *crl, const char *option, const char *path,
                         struct dkv_error *err)
 {
-    return tls_fail(err, DKV_EUNAVAIL,
-                    "crl = %s: no revocation list of %s = %s in it; put the lists of all CAs into "
-                    "one file",
-                    crl, option, path == NULL ? "(not set)" : path);
+    return error_set(err, DKV_EUNAVAIL,
+                     "crl = %s: no revocation list of %s = %s in it; put the lists of all CAs into "
+                     "one file",
+                     crl, option, path == NULL ? "(not set)" : path);
 }
 
 /* OpenSSL sorts a store and a list at their first use, which may be a handshake on another thread.
@@ -57,7 +57,7 @@ static int collect_lists(struct keyring *keyring, struct dkv_error *err)
 
     keyring->lists = sk_X509_CRL_new_reserve(NULL, sk_X509_OBJECT_num(all));
     if (keyring->lists == NULL)
-        return tls_fail(err, DKV_ENOMEM, "out of memory");
+        return error_set(err, DKV_ENOMEM, "out of memory");
     for (int i = 0; i < sk_X509_OBJECT_num(all); i++) {
         X509_CRL *list = X509_OBJECT_get0_X509_CRL(sk_X509_OBJECT_value(all, i));
 
@@ -93,13 +93,13 @@ static int check_options(const struct keyring *keyring, const struct tls_options
                          struct dkv_error *err)
 {
     if (o->ca == NULL && keyring_serves(keyring, DKV_ROLE_PEER_SERVER))
-        return tls_fail(err, DKV_EINVAL,
-                        "ca is required where peers use the section: it names the CA that signs "
-                        "the nodes");
+        return error_set(err, DKV_EINVAL,
+                         "ca is required where peers use the section: it names the CA that signs "
+                         "the nodes");
     if (o->ca == NULL && o->client_ca == NULL && o->client_certs != CLIENT_CERTS_OFF)
-        return tls_fail(err, DKV_EINVAL,
-                        "client_certs = %s: set client_ca to the CA that signs the clients",
-                        o->client_certs == CLIENT_CERTS_REQUIRED ? "required" : "optional");
+        return error_set(err, DKV_EINVAL,
+                         "client_certs = %s: set client_ca to the CA that signs the clients",
+                         o->client_certs == CLIENT_CERTS_REQUIRED ? "required" : "optional");
     return DKV_OK;
 }
 
@@ -175,9 +175,9 @@ static int take_node_domain(struct keyring *keyring, const char *domain, struct 
         return DKV_OK;
     if (len >= sizeof(keyring->node_domain) || strspn(domain, allowed) != len || domain[0] == '.' ||
         domain[len - 1] == '.')
-        return tls_fail(err, DKV_EINVAL,
-                        "node_domain must be a DNS name such as dkv.example.org, without a "
-                        "wildcard or a dot at either end");
+        return error_set(err, DKV_EINVAL,
+                         "node_domain must be a DNS name such as dkv.example.org, without a "
+                         "wildcard or a dot at either end");
     memcpy(keyring->node_domain, domain, len + 1);
     return DKV_OK;
 }
@@ -189,7 +189,7 @@ int keyring_open(const struct dkv_transport_args *args, struct keyring **keyring
     struct keyring *keyring = keyring_new(args->cluster, args->node, args->uses);
 
     if (keyring == NULL)
-        return tls_fail(err, DKV_ENOMEM, "out of memory");
+        return error_set(err, DKV_ENOMEM, "out of memory");
     if (args->size >= offsetof(struct dkv_transport_args, revoked_ctx) + sizeof(void *)) {
         keyring->is_revoked = args->is_revoked;
         keyring->revoked_ctx = args->revoked_ctx;
@@ -219,7 +219,7 @@ static int check_own_list(const struct keyring *keyring, struct dkv_error *err)
                       &why) &&
         (why.chain_error == X509_V_ERR_UNABLE_TO_GET_CRL ||
          why.chain_error == X509_V_ERR_CRL_SIGNATURE_FAILURE))
-        return tls_fail(err, DKV_EINVAL, "%s", why.why);
+        return error_set(err, DKV_EINVAL, "%s", why.why);
     return DKV_OK;
 }
 
@@ -230,7 +230,7 @@ int keyring_with_lists(const struct keyring *old, const struct tls_options *opti
     int status;
 
     if (keyring == NULL)
-        return tls_fail(err, DKV_ENOMEM, "out of memory");
+        return error_set(err, DKV_ENOMEM, "out of memory");
     keyring->is_revoked = old->is_revoked;
     keyring->revoked_ctx = old->revoked_ctx;
     keyring->socket = old->socket;

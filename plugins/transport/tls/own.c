@@ -34,18 +34,19 @@ static int check_key(const EVP_PKEY *key, const char *path, struct dkv_error *er
     int nid;
 
     if (EVP_PKEY_get_security_bits(key) < SECURITY_BITS_MIN)
-        return tls_fail(err, DKV_EINVAL,
-                        "key = %s: a key of %d bits is too weak; take P-256, or RSA with 2048 bits "
-                        "or more",
-                        path, EVP_PKEY_get_bits(key));
+        return error_set(
+            err, DKV_EINVAL,
+            "key = %s: a key of %d bits is too weak; take P-256, or RSA with 2048 bits "
+            "or more",
+            path, EVP_PKEY_get_bits(key));
     if (!EVP_PKEY_is_a(key, "EC") || EVP_PKEY_get_group_name(key, curve, sizeof(curve), NULL) != 1)
         return DKV_OK;
     nid = OBJ_sn2nid(curve);
     if (nid == NID_X9_62_prime256v1 || nid == NID_secp384r1 || nid == NID_secp521r1)
         return DKV_OK;
-    return tls_fail(err, DKV_EINVAL,
-                    "key = %s: the curve %s is not supported; use P-256, P-384 or P-521", path,
-                    curve);
+    return error_set(err, DKV_EINVAL,
+                     "key = %s: the curve %s is not supported; use P-256, P-384 or P-521", path,
+                     curve);
 }
 
 int own_read(struct keyring *keyring, const struct tls_options *o, struct dkv_error *err)
@@ -58,9 +59,9 @@ int own_read(struct keyring *keyring, const struct tls_options *o, struct dkv_er
         return status;
     leaf = find_leaf(keyring->others, keyring->key);
     if (leaf < 0)
-        return tls_fail(err, DKV_EUNAVAIL,
-                        "key = %s does not fit cert = %s; is one of them old, or another file?",
-                        o->key, o->cert);
+        return error_set(err, DKV_EUNAVAIL,
+                         "key = %s does not fit cert = %s; is one of them old, or another file?",
+                         o->key, o->cert);
     keyring->own = sk_X509_delete(keyring->others, leaf);
     return check_key(keyring->key, o->key, err);
 }
@@ -130,7 +131,7 @@ static int sort_chain(struct keyring *keyring, struct dkv_error *err)
             break;
         if (sk_X509_insert(keyring->others, cert, i) <= 0) {
             X509_free(cert);
-            status = tls_fail(err, DKV_ENOMEM, "out of memory");
+            status = error_set(err, DKV_ENOMEM, "out of memory");
             break;
         }
     }
@@ -161,9 +162,9 @@ bool own_lacks_intermediate(const struct keyring *keyring)
 /* The clock may not be set yet, or a renewal may have replaced only some of the files. */
 static int refuse_chain(const char *path, const struct identity *identity, struct dkv_error *err)
 {
-    return tls_fail(err,
-                    identity->chain_error == X509_V_ERR_INVALID_PURPOSE ? DKV_EINVAL : DKV_EUNAVAIL,
-                    "cert = %s: %s", path, identity->why);
+    return error_set(
+        err, identity->chain_error == X509_V_ERR_INVALID_PURPOSE ? DKV_EINVAL : DKV_EUNAVAIL,
+        "cert = %s: %s", path, identity->why);
 }
 
 /* Peers must accept it in both directions, and it must name this node. */
@@ -174,7 +175,7 @@ static int check_for_peers(struct keyring *keyring, const char *path, struct dkv
     struct identity identity;
 
     if ((usage & XKU_SSL_SERVER) != 0 && (usage & XKU_SSL_CLIENT) == 0)
-        return tls_fail(
+        return error_set(
             err, DKV_EINVAL,
             "cert = %s: its extendedKeyUsage lacks clientAuth, which peers need; it can "
             "serve clients from a section that only http.transport names",
@@ -185,7 +186,7 @@ static int check_for_peers(struct keyring *keyring, const char *path, struct dkv
             return refuse_chain(path, &identity, err);
     if (!identity_of_node(keyring->own, keyring->cluster, keyring->node_domain, keyring->node,
                           &identity))
-        return tls_fail(err, DKV_EINVAL, "cert = %s: %s", path, identity.why);
+        return error_set(err, DKV_EINVAL, "cert = %s: %s", path, identity.why);
     keyring->is_signed_by_ca = true;
     return DKV_OK;
 }
@@ -225,10 +226,10 @@ static int check_for_clients(struct keyring *keyring, const struct tls_options *
         return refuse_chain(o->cert, &identity, err);
     /* Here `ca` can only be meant as the root of this certificate. */
     if (!signs_clients && stands_alone(keyring))
-        return tls_fail(err, DKV_EUNAVAIL,
-                        "cert = %s: it is not signed by a CA in ca or in this file; append its "
-                        "intermediate CA, or unset ca, which HTTPS alone does not need",
-                        o->cert);
+        return error_set(err, DKV_EUNAVAIL,
+                         "cert = %s: it is not signed by a CA in ca or in this file; append its "
+                         "intermediate CA, or unset ca, which HTTPS alone does not need",
+                         o->cert);
     return DKV_OK;
 }
 
@@ -241,12 +242,12 @@ int own_check(struct keyring *keyring, const struct tls_options *o, struct dkv_e
         return status;
     why = screen_own(keyring->own, keyring->others);
     if (why != NULL)
-        return tls_fail(err, DKV_EINVAL, "cert = %s: %s", o->cert, why);
+        return error_set(err, DKV_EINVAL, "cert = %s: %s", o->cert, why);
     if ((X509_get_key_usage(keyring->own) & KU_DIGITAL_SIGNATURE) == 0)
-        return tls_fail(err, DKV_EINVAL,
-                        "cert = %s: its keyUsage lacks digitalSignature, which every allowed "
-                        "cipher needs",
-                        o->cert);
+        return error_set(err, DKV_EINVAL,
+                         "cert = %s: its keyUsage lacks digitalSignature, which every allowed "
+                         "cipher needs",
+                         o->cert);
     /* What is good enough for peers is good enough for clients. */
     if (keyring_serves(keyring, DKV_ROLE_PEER_SERVER))
         return check_for_peers(keyring, o->cert, err);

@@ -20,17 +20,6 @@
 
 enum { DAY_SECONDS = 24 * 60 * 60 };
 
-int tls_fail(struct dkv_error *err, int status, const char *fmt, ...)
-{
-    va_list ap;
-
-    va_start(ap, fmt);
-    (void)vsnprintf(err->text, sizeof(err->text), fmt, ap);
-    va_end(ap);
-    err->status = status;
-    return status;
-}
-
 static struct tls_transport *transport_of(struct dkv_transport *base)
 {
     return (struct tls_transport *)(void *)base;
@@ -157,7 +146,7 @@ static int tls_open(const struct dkv_transport_args *args, struct dkv_transport 
 
     if (t == NULL || (t->pool = pool_new()) == NULL) {
         free(t);
-        return tls_fail(err, DKV_ENOMEM, "out of memory");
+        return error_set(err, DKV_ENOMEM, "out of memory");
     }
     /* Before the files are read: one that changes meanwhile is read again. */
     t->stamp = stamp_of(args->options);
@@ -309,20 +298,20 @@ static int tls_wrap(struct dkv_transport *base, struct event_base *loop, evutil_
     if (speaks_h2)
         role = DKV_ROLE_HTTP_SERVER;
     if (role < DKV_ROLE_PEER_CLIENT || role > DKV_ROLE_HTTP_SERVER)
-        return tls_fail(err, DKV_EINVAL, "role %d is unknown to this plugin", role);
+        return error_set(err, DKV_EINVAL, "role %d is unknown to this plugin", role);
     if (fd >= 0 && evutil_make_socket_nonblocking(fd) != 0)
-        return tls_fail(err, DKV_EINVAL, "socket %d: %s", (int)fd, strerror(errno));
+        return error_set(err, DKV_EINVAL, "socket %d: %s", (int)fd, strerror(errno));
     keyring = keyring_now(t);
     if (!keyring_serves(keyring, role)) {
         keyring_unref(keyring);
-        return tls_fail(err, DKV_EINVAL, "this transport was not opened for role %d", role);
+        return error_set(err, DKV_EINVAL, "this transport was not opened for role %d", role);
     }
     look_at_the_date(t, keyring);
     conn = conn_new(keyring, t->pool, loop, fd, role, peer_name);
     keyring_unref(keyring);
     ERR_clear_error();
     if (conn == NULL)
-        return tls_fail(err, DKV_ENOMEM, "no memory for a connection");
+        return error_set(err, DKV_ENOMEM, "no memory for a connection");
     conn->speaks_h2 = speaks_h2;
     *bev_out = conn->bev;
     return DKV_PENDING;

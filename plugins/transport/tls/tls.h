@@ -6,6 +6,7 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 
+#include "common/error.h"
 #include "common/socket.h"
 #include "dkv/transport.h"
 
@@ -33,8 +34,5 @@ struct tls_transport {
     char *newer_crl; /* of options that were refused, but whose lists are in force; or NULL */
     atomic_uint_least64_t warn_at_ms; /* when to look again whether a list is outdated */
 };
-
-/* Fills err and returns status. */
-int tls_fail(struct dkv_error *err, int status, const char *fmt, ...) DKV_PRINTF(3, 4);
 
 #endif
