@@ -16,6 +16,7 @@
 #include <stdbool.h>
 
 #include "common/commit_times.h"
+#include "common/error.h"
 #include "dkv/storage.h"
 #include "format/format.h"
 
@@ -85,7 +86,6 @@ enum { LOG_LEVEL_INFO = 1, LOG_LEVEL_WARNING = 2, LOG_LEVEL_ERROR = 3 }; /* of d
 /* The only place where an LMDB (or errno) code becomes a status. */
 int lmdb_status(int code);
 
-int error_set(struct dkv_error *err, int status, const char *fmt, ...) DKV_PRINTF(3, 4);
 void host_log(const struct dkv_host *host, int level, const char *fmt, ...) DKV_PRINTF(3, 4);
 
 int env_open(struct env *env, const struct env_config *config, struct env_state *state_out,

@@ -40,19 +40,6 @@ int lmdb_status(int code)
     }
 }
 
-int error_set(struct dkv_error *err, int status, const char *fmt, ...)
-{
-    va_list args;
-
-    if (err != NULL) {
-        err->status = status;
-        va_start(args, fmt);
-        (void)vsnprintf(err->text, sizeof(err->text), fmt, args);
-        va_end(args);
-    }
-    return status;
-}
-
 void host_log(const struct dkv_host *host, int level, const char *fmt, ...)
 {
     char text[512];
