@@ -5,20 +5,6 @@
 #include "fault.h"
 #include "schedule.h"
 
-static int mutations_check(const struct lmdb_store *store, const struct dkv_apply *apply)
-{
-    for (size_t i = 0; i < apply->count; i++) {
-        const struct dkv_mutation *mutation = &apply->mutations[i];
-
-        if ((mutation->kind != DKV_PUT && mutation->kind != DKV_DELETE) || mutation->key.len == 0)
-            return DKV_EINVAL;
-        if (mutation->key.len > store->base.key_max ||
-            (mutation->kind == DKV_PUT && mutation->value.len > store->base.value_max))
-            return DKV_ETOOBIG;
-    }
-    return DKV_OK;
-}
-
 #define SMALL 1024 /* bytes of a mutation in the overlay */
 
 /* A batch bigger than the limit is taken when nothing else is in the way.  While commits find no room, more is
@@ -131,7 +117,8 @@ int lmdb_apply(struct dkv_store *base, struct dkv_apply *apply)
 
     if (apply->index <= store->applied)
         return DKV_OK;
-    status = mutations_check(store, apply);
+    status =
+        mutations_check(apply->mutations, apply->count, store->base.key_max, store->base.value_max);
     if (status != DKV_OK)
         return status;
     if (store->applies.head != NULL) {

@@ -51,12 +51,6 @@ static void heap_sink(struct merge *merge, size_t at)
     merge->heap[at] = item;
 }
 
-static bool has_prefix(struct dkv_slice key, struct dkv_slice prefix)
-{
-    return key.len >= prefix.len &&
-           (prefix.len == 0 || memcmp(key.data, prefix.data, prefix.len) == 0);
-}
-
 static const struct entry *heap_pop(struct merge *merge)
 {
     struct merge_item *top = &merge->heap[0];
@@ -68,7 +62,7 @@ static const struct entry *heap_pop(struct merge *merge)
         __builtin_prefetch((const char *)&top->next[PREFETCH_ENTRIES]->value_len +
                            CACHE_LINE_BYTES);
     }
-    if (top->next != top->end && has_prefix(entry_key(*top->next), merge->prefix))
+    if (top->next != top->end && key_has_prefix(entry_key(*top->next), merge->prefix))
         top->entry = *top->next++;
     else
         *top = merge->heap[--merge->count];
@@ -100,7 +94,7 @@ static int heap_add_run(struct merge *merge, const struct run *run, struct dkv_s
 
     if (at != end && key_compare(entry_key(*at), after) == 0)
         at++;
-    if (at == end || !has_prefix(entry_key(*at), merge->prefix))
+    if (at == end || !key_has_prefix(entry_key(*at), merge->prefix))
         return DKV_OK;
     return heap_add(merge, (struct merge_item){*at, at + 1, end});
 }
@@ -117,7 +111,7 @@ static int heap_fill(struct merge *merge, struct dkv_slice after)
         size_t unsorted = source->count - MAX(run_through(run), in_base);
 
         for (; unsorted > 0 && status == DKV_OK; unsorted--, entry = entry->previous) {
-            if (has_prefix(entry_key(entry), merge->prefix) &&
+            if (key_has_prefix(entry_key(entry), merge->prefix) &&
                 key_compare(entry_key(entry), after) > 0)
                 status = heap_add(merge, (struct merge_item){.entry = entry});
         }
@@ -150,7 +144,7 @@ static int row_load(struct merge *merge)
         (void)view_damaged(view, row->page, "its keys are out of order");
         return DKV_ECORRUPT;
     }
-    merge->has_row = has_prefix(row->key, merge->prefix);
+    merge->has_row = key_has_prefix(row->key, merge->prefix);
     return DKV_OK;
 }
 

@@ -18,6 +18,7 @@
 #include <string.h>
 
 #include "chunk.h"
+#include "common/storage.h"
 #include "dkv/storage.h"
 
 struct entry {
@@ -112,14 +113,6 @@ static inline uint64_t key_head(struct dkv_slice key)
 
     memcpy(&head, key.data, key.len < sizeof(head) ? key.len : sizeof(head));
     return be64toh(head);
-}
-
-static inline int key_compare(struct dkv_slice left, struct dkv_slice right)
-{
-    size_t shorter = left.len < right.len ? left.len : right.len;
-    int order = shorter != 0 ? memcmp(left.data, right.data, shorter) : 0;
-
-    return order != 0 ? order : (left.len > right.len) - (left.len < right.len);
 }
 
 #endif

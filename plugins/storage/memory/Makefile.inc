@@ -2,7 +2,7 @@ nobase_dist_doc_DATA += plugins/storage/memory/README.md
 
 # All but the descriptor, which the storage trie has its own of.
 noinst_LIBRARIES += libstoragememory.a
-libstoragememory_a_SOURCES = plugins/common/bisect.h \
+libstoragememory_a_SOURCES = plugins/common/bisect.h plugins/common/storage.h \
     plugins/storage/memory/arena.c plugins/storage/memory/arena.h \
     plugins/storage/memory/entry.h plugins/storage/memory/hash.c plugins/storage/memory/hash.h \
     plugins/storage/memory/order.c plugins/storage/memory/order.h \

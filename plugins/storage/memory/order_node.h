@@ -2,6 +2,7 @@
 #ifndef MEMORY_ORDER_NODE_H
 #define MEMORY_ORDER_NODE_H
 
+#include "common/storage.h"
 #include "order.h"
 
 enum { LEAF_MAX = 64, LEAF_STEP = 4, INNER_MAX = 64 };
@@ -51,8 +52,6 @@ static inline uint64_t ref_make(const struct entry *entry, uint64_t hint)
     return (hint >> 48 << 48) | (uint64_t)(uintptr_t)entry;
 }
 
-/* As memcmp(), the shorter one first. */
-int compare_keys(struct dkv_slice a, struct dkv_slice b);
 /* Leading bits that both keys have. */
 uint32_t common_bits(struct dkv_slice a, struct dkv_slice b);
 /* 64 bits of the key from bit `skip` on; behind the end of the key there is `fill`. */

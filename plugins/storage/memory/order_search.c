@@ -5,28 +5,14 @@
 
 #include "common/bisect.h"
 
-int compare_keys(struct dkv_slice a, struct dkv_slice b)
-{
-    size_t len = a.len < b.len ? a.len : b.len;
-    int order = len == 0 ? 0 : memcmp(a.data, b.data, len);
-
-    return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
-}
-
-static bool has_prefix(struct dkv_slice key, struct dkv_slice prefix)
-{
-    return key.len >= prefix.len &&
-           (prefix.len == 0 || memcmp(key.data, prefix.data, prefix.len) == 0);
-}
-
 static bool is_before(const struct entry *entry, const struct probe *probe)
 {
     struct dkv_slice key = entry_key(entry);
     int order;
 
-    if (probe->bound == AFTER_PREFIX && has_prefix(key, probe->key))
+    if (probe->bound == AFTER_PREFIX && key_has_prefix(key, probe->key))
         return true;
-    order = compare_keys(key, probe->key);
+    order = key_compare(key, probe->key);
     return order < 0 || (order == 0 && probe->bound == AFTER_KEY);
 }
 
@@ -213,7 +199,7 @@ void order_seek(const struct order *order, struct dkv_slice prefix, struct dkv_s
 
     if (order->root == NULL)
         return;
-    if (after.len > 0 && compare_keys(after, prefix) >= 0)
+    if (after.len > 0 && key_compare(after, prefix) >= 0)
         probe = (struct probe){after, AFTER_KEY};
     (void)order_locate(order, &probe, at_out);
 }

@@ -81,7 +81,8 @@ static int put_in_order(struct memory_restore *restore, const struct dkv_mutatio
 int memory_restore_write(struct dkv_restore *base, struct dkv_restore_write *write)
 {
     struct memory_restore *restore = (struct memory_restore *)base;
-    int status = memory_check(base->store, write->puts, write->count);
+    int status =
+        mutations_check(write->puts, write->count, base->store->key_max, base->store->value_max);
 
     for (size_t i = 0; i < write->count && status == DKV_OK; i++) {
         if (write->puts[i].kind != DKV_PUT)

@@ -29,7 +29,7 @@ static int compare_items(const void *a, const void *b)
 
     if (x->hint != y->hint)
         return x->hint < y->hint ? -1 : 1;
-    order = compare_keys(entry_key(x->entry), entry_key(y->entry));
+    order = key_compare(entry_key(x->entry), entry_key(y->entry));
     return order != 0 ? order : (x->number > y->number) - (x->number < y->number);
 }
 

@@ -58,19 +58,6 @@ int memory_get(struct dkv_reader *reader, struct dkv_get *get)
     return entry == NULL ? DKV_ENOENT : DKV_OK;
 }
 
-int memory_check(const struct dkv_store *base, const struct dkv_mutation *mutations, size_t count)
-{
-    for (size_t i = 0; i < count; i++) {
-        const struct dkv_mutation *m = &mutations[i];
-
-        if ((m->kind != DKV_PUT && m->kind != DKV_DELETE) || m->key.len == 0)
-            return DKV_EINVAL;
-        if (m->key.len > base->key_max || (m->kind == DKV_PUT && m->value.len > base->value_max))
-            return DKV_ETOOBIG;
-    }
-    return DKV_OK;
-}
-
 /* The mutex alone would not do: who unlocks it and locks it again at once wins against who waits. */
 void memory_slice_begin(struct memory_store *store)
 {
@@ -105,7 +92,7 @@ void memory_slice_end(struct memory_store *store)
 int memory_apply(struct dkv_store *base, struct dkv_apply *apply)
 {
     struct memory_store *s = (struct memory_store *)base;
-    int status = memory_check(base, apply->mutations, apply->count);
+    int status = mutations_check(apply->mutations, apply->count, base->key_max, base->value_max);
 
     if (status != DKV_OK || apply->index <= s->table->applied)
         return status;

@@ -8,6 +8,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "common/storage.h"
 #include "dkv/storage.h"
 #include "rwlock.h"
 #include "table.h"
@@ -63,8 +64,6 @@ int memory_applied(struct dkv_store *base, struct dkv_index *index);
 int memory_sync(struct dkv_store *base, struct dkv_index *index);
 void memory_stats(struct dkv_store *base, void (*each)(void *ctx, const char *name, uint64_t value),
                   void *ctx);
-/* DKV_EINVAL or DKV_ETOOBIG for what cannot be stored. */
-int memory_check(const struct dkv_store *base, const struct dkv_mutation *mutations, size_t count);
 
 /* To change a table that others see, for everybody but apply(). */
 void memory_slice_begin(struct memory_store *store);

@@ -4,20 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/storage.h"
+
 enum { TRIES_MAX = 6, RUN_TEXT_MAX = 24 };
-
-static int check(const struct dkv_apply *apply)
-{
-    for (size_t i = 0; i < apply->count; i++) {
-        const struct dkv_mutation *m = &apply->mutations[i];
-
-        if ((m->kind != DKV_PUT && m->kind != DKV_DELETE) || m->key.len == 0)
-            return DKV_EINVAL;
-        if (m->key.len > KEY_BYTES_MAX || (m->kind == DKV_PUT && m->value.len > VALUE_MAX))
-            return DKV_ETOOBIG;
-    }
-    return DKV_OK;
-}
 
 /* "P12D3": how many mutations of one kind follow each other. */
 static bool describe_runs(struct apply_call *call)
@@ -199,7 +188,9 @@ int redis_apply(struct dkv_store *base, struct dkv_apply *apply)
 {
     struct redis_store *store = store_of(base);
     struct apply_call *call = store->apply;
-    int status = store->failure != DKV_OK ? store->failure : check(apply);
+    int status = store->failure != DKV_OK
+                     ? store->failure
+                     : mutations_check(apply->mutations, apply->count, KEY_BYTES_MAX, VALUE_MAX);
 
     if (status != DKV_OK || apply->index <= store->now.index)
         return status;

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/storage.h"
 #include "reader.h"
 
 enum {
@@ -50,20 +51,12 @@ static bool set_bound(char **to, size_t *len_out, char kind, struct dkv_slice by
     return true;
 }
 
-static int compare(struct dkv_slice a, struct dkv_slice b)
-{
-    size_t len = a.len < b.len ? a.len : b.len;
-    int order = len == 0 ? 0 : memcmp(a.data, b.data, len);
-
-    return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
-}
-
 static bool set_bounds(struct scan_call *call)
 {
     struct dkv_slice none = {NULL, 0}, prefix = call->scan->prefix, after = call->scan->after;
     bool is_set;
 
-    if (after.len > 0 && compare(after, prefix) >= 0)
+    if (after.len > 0 && key_compare(after, prefix) >= 0)
         is_set = set_bound(&call->from, &call->from_len, '(', after);
     else if (prefix.len > 0)
         is_set = set_bound(&call->from, &call->from_len, '[', prefix);

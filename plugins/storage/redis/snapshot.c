@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/storage.h"
 #include "link.h"
 #include "session.h"
 
@@ -128,14 +129,6 @@ static struct dkv_slice item(const struct list *list, size_t at)
     return reply_text(list->pairs->element[at]);
 }
 
-static int compare(struct dkv_slice a, struct dkv_slice b)
-{
-    size_t len = a.len < b.len ? a.len : b.len;
-    int order = memcmp(a.data, b.data, len);
-
-    return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
-}
-
 /* Whether there is another key, which list has it, and its value.  A list that ended early says nothing
  * about the keys behind its last one, so the page ends there for both. */
 static bool next_pair(struct list *now, struct list *old, struct dkv_slice *key_out,
@@ -146,7 +139,7 @@ static bool next_pair(struct list *now, struct list *old, struct dkv_slice *key_
 
     if ((!has_now && !now->is_all) || (!has_old && !old->is_all) || (!has_now && !has_old))
         return false;
-    order = !has_now ? 1 : !has_old ? -1 : compare(item(now, now->next), item(old, old->next));
+    order = !has_now ? 1 : !has_old ? -1 : key_compare(item(now, now->next), item(old, old->next));
     *key_out = order < 0 ? item(now, now->next) : item(old, old->next);
     *value_out = order < 0 ? item(now, now->next + 1) : item(old, old->next + 1);
     now->next += order <= 0 ? 2 : 0;

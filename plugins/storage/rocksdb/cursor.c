@@ -3,17 +3,10 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "common/storage.h"
 #include "overlay.h"
 
 enum { SKIPS_IN_MEMORY_MAX = 256 };
-
-static bool is_before(struct dkv_slice a, struct dkv_slice b)
-{
-    size_t common = MIN(a.len, b.len);
-    int order = common != 0 ? memcmp(a.data, b.data, common) : 0;
-
-    return order < 0 || (order == 0 && a.len < b.len);
-}
 
 /* No stored key lies between a longer one and its first KEY_MAX bytes. */
 static void move_after(struct cursor *cursor, struct dkv_slice key)
@@ -39,8 +32,8 @@ static void end_after_prefix(struct cursor *cursor, struct dkv_slice prefix)
     memcpy(cursor->until, bytes, len);
     cursor->until[len - 1] = (char)(bytes[len - 1] + 1);
     rocksdb_readoptions_set_iterate_upper_bound(cursor->options, cursor->until, len);
-    cursor->is_at_end = !is_before((struct dkv_slice){cursor->from, cursor->from_len},
-                                   (struct dkv_slice){cursor->until, len});
+    cursor->is_at_end = key_compare((struct dkv_slice){cursor->from, cursor->from_len},
+                                    (struct dkv_slice){cursor->until, len}) >= 0;
 }
 
 static void release_snapshots(const struct cursor *cursor)
@@ -77,7 +70,7 @@ void cursor_open(struct cursor *cursor, struct store *store, struct dkv_slice pr
     cursor->is_at_end = prefix.len > KEY_MAX;
     if (cursor->is_at_end)
         return;
-    if (is_before(after, prefix)) {
+    if (key_compare(after, prefix) < 0) {
         memcpy(cursor->from, prefix.data, prefix.len);
         cursor->from_len = prefix.len;
     } else {
@@ -149,7 +142,8 @@ int cursor_walk(struct cursor *cursor, enum tier tier, cursor_visit *visit, void
     if (cursor->overlay != NULL)
         newer = seek(cursor, cursor->overlay, cursor->overlay_snapshot, &text);
     while (text == NULL && (stored.is_valid || newer.is_valid)) {
-        bool is_newer = newer.is_valid && !(stored.is_valid && is_before(stored.key, newer.key));
+        bool is_newer =
+            newer.is_valid && !(stored.is_valid && key_compare(stored.key, newer.key) < 0);
         struct source *next = is_newer ? &newer : &stored;
         struct dkv_slice value;
 
@@ -161,7 +155,7 @@ int cursor_walk(struct cursor *cursor, enum tier tier, cursor_visit *visit, void
         } else if (tier == TIER_MEMORY && ++skips == SKIPS_IN_MEMORY_MAX) {
             break;
         }
-        if (is_newer && stored.is_valid && !is_before(newer.key, stored.key))
+        if (is_newer && stored.is_valid && key_compare(newer.key, stored.key) >= 0)
             advance(&stored, &text);
         advance(next, &text);
     }
