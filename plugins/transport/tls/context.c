@@ -42,11 +42,6 @@ static const unsigned char protocol_of_nodes[] = "\5dkv/1",
 /* gRPC offers only h2.  Clients that offer both want the gateway, which speaks HTTP/1.1. */
 static const unsigned char protocol_with_h2[] = "\10http/1.1\2h2\10http/1.0";
 
-static bool is_server(int role)
-{
-    return role == DKV_ROLE_PEER_SERVER || role == DKV_ROLE_HTTP_SERVER;
-}
-
 static bool is_between_nodes(int role)
 {
     return role == DKV_ROLE_PEER_SERVER || role == DKV_ROLE_PEER_CLIENT;
@@ -155,7 +150,7 @@ static bool set_protocol(SSL_CTX *context, int role)
     unsigned len;
     const unsigned char *protocol = protocol_of(role, &len);
 
-    if (is_server(role))
+    if (tls_is_server(role))
         SSL_CTX_set_alpn_select_cb(context, choose_protocol, (void *)(intptr_t)role);
     else if (SSL_CTX_set_alpn_protos(context, protocol, len) != 0)
         return false;
@@ -191,7 +186,7 @@ static void name_trusted(SSL_CTX *context, X509_STORE *store)
 
 static SSL_CTX *make_context(const struct keyring *keyring, int role)
 {
-    SSL_CTX *context = SSL_CTX_new(is_server(role) ? TLS_server_method() : TLS_client_method());
+    SSL_CTX *context = SSL_CTX_new(tls_is_server(role) ? TLS_server_method() : TLS_client_method());
     X509_STORE *store = role == DKV_ROLE_HTTP_SERVER ? keyring->clients : keyring->nodes;
     int mode = verify_mode(role, keyring->client_certs);
 
@@ -202,7 +197,7 @@ static SSL_CTX *make_context(const struct keyring *keyring, int role)
     SSL_CTX_set_cert_verify_callback(context, verify_in_handshake, NULL);
     set_sessions(context, mode);
     SSL_CTX_set1_cert_store(context, store);
-    if (is_server(role) && mode != SSL_VERIFY_NONE)
+    if (tls_is_server(role) && mode != SSL_VERIFY_NONE)
         name_trusted(context, store);
     if (set_protocol(context, role))
         return context;

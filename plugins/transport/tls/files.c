@@ -417,3 +417,12 @@ int files_key(const char *option, const char *path, EVP_PKEY **key_out, struct d
     close_file(&file);
     return status;
 }
+
+void files_format_day(int64_t seconds, char *into, size_t size)
+{
+    time_t at = (time_t)seconds;
+    struct tm parts;
+
+    if (gmtime_r(&at, &parts) == NULL || strftime(into, size, "%Y-%m-%d %H:%M UTC", &parts) == 0)
+        (void)snprintf(into, size, "an unknown day");
+}

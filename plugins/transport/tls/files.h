@@ -24,5 +24,6 @@ int files_revoked(const char *option, const char *path, X509_STORE *store, int64
 
 /* In seconds since 1970. */
 int64_t files_time(const ASN1_TIME *time);
+void files_format_day(int64_t seconds, char *into, size_t size);
 
 #endif

@@ -164,11 +164,6 @@ static void open_stream(struct conn *conn)
     bufferevent_trigger_event(bev, BEV_EVENT_CONNECTED, 0);
 }
 
-static bool is_accepted(int role)
-{
-    return role == DKV_ROLE_PEER_SERVER || role == DKV_ROLE_HTTP_SERVER;
-}
-
 /* On any thread.  errno and the errors of OpenSSL are those of that thread, so they are noted here. */
 static void do_step(struct pool_job *job)
 {
@@ -229,7 +224,7 @@ static void greet(struct conn *conn)
 {
     enum pace_kind kind =
         conn->role == DKV_ROLE_PEER_SERVER ? PACE_NODE_HANDSHAKES : PACE_CLIENT_HANDSHAKES;
-    bool is_server = is_accepted(conn->role);
+    bool is_server = tls_is_server(conn->role);
     uint64_t began_us = 0;
 
     if (is_server && !hello_has_come(&conn->hello, event_get_fd(&conn->bev->ev_read)))
@@ -497,7 +492,7 @@ static void on_info(const SSL *ssl, int where, int result)
 struct conn *conn_new(struct keyring *keyring, struct pool *pool, struct event_base *base,
                       evutil_socket_t fd, int role, const char *peer_name)
 {
-    bool is_server = is_accepted(role);
+    bool is_server = tls_is_server(role);
     struct conn *conn = conn_alloc(keyring, role, peer_name);
     struct bufferevent *bev;
 

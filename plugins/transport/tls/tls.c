@@ -14,6 +14,7 @@
 
 #include "describe.h"
 #include "explain.h"
+#include "files.h"
 #include "own.h"
 #include "stream.h"
 #include "verify.h"
@@ -37,22 +38,13 @@ static struct keyring *keyring_now(struct tls_transport *t)
 
 /* --- what expires --- */
 
-static void format_day(int64_t seconds, char *into, size_t size)
-{
-    time_t at = (time_t)seconds;
-    struct tm parts;
-
-    if (gmtime_r(&at, &parts) == NULL || strftime(into, size, "%Y-%m-%d %H:%M UTC", &parts) == 0)
-        (void)snprintf(into, size, "an unknown day");
-}
-
 static void warn_of_old_list(struct tls_transport *t, const struct keyring *keyring)
 {
     int64_t now = (int64_t)time(NULL);
     char day[40];
 
     if (keyring->crl_next != 0 && keyring->crl_next < now) {
-        format_day(keyring->crl_next, day, sizeof(day));
+        files_format_day(keyring->crl_next, day, sizeof(day));
         t->host->log(t->host->ctx, DKV_LOG_WARNING,
                      "the revocation list should have been replaced on %s; it is still used", day);
     }
@@ -202,7 +194,7 @@ static int take_all(struct tls_transport *t, const struct dkv_transport_args *ar
 
     if (status != DKV_OK)
         return status;
-    format_day(fresh->expires, day, sizeof(day));
+    files_format_day(fresh->expires, day, sizeof(day));
     exchange(t, fresh);
     t->host->log(t->host->ctx, DKV_LOG_INFO,
                  "new connections use the certificate that was read again; it expires on %s", day);

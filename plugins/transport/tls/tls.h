@@ -35,4 +35,9 @@ struct tls_transport {
     atomic_uint_least64_t warn_at_ms; /* when to look again whether a list is outdated */
 };
 
+static inline bool tls_is_server(int role)
+{
+    return role == DKV_ROLE_PEER_SERVER || role == DKV_ROLE_HTTP_SERVER;
+}
+
 #endif

@@ -13,16 +13,6 @@
 
 enum { SECURITY_LEVEL = 2 };
 
-static void format_day(const ASN1_TIME *from, char *into, size_t size)
-{
-    time_t seconds = (time_t)files_time(from);
-    struct tm parts;
-
-    if (gmtime_r(&seconds, &parts) == NULL ||
-        strftime(into, size, "%Y-%m-%d %H:%M UTC", &parts) == 0)
-        (void)snprintf(into, size, "an unknown day");
-}
-
 static void format_issuer(const X509 *cert, char *into, size_t size)
 {
     char name[IDENTITY_NAME_SIZE] = "unnamed";
@@ -45,12 +35,12 @@ static void explain_chain(int error, const X509 *cert, int depth, struct identit
         format_issuer(cert, issuer, sizeof(issuer));
     switch (error) {
     case X509_V_ERR_CERT_HAS_EXPIRED:
-        format_day(X509_get0_notAfter(cert), day, sizeof(day));
+        files_format_day(files_time(X509_get0_notAfter(cert)), day, sizeof(day));
         (void)snprintf(why, size, "the certificate%s expired on %s, so a new one is needed", whose,
                        day);
         break;
     case X509_V_ERR_CERT_NOT_YET_VALID:
-        format_day(X509_get0_notBefore(cert), day, sizeof(day));
+        files_format_day(files_time(X509_get0_notBefore(cert)), day, sizeof(day));
         (void)snprintf(why, size, "the certificate%s is not valid before %s; is a clock wrong?",
                        whose, day);
         break;
