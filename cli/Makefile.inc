@@ -35,7 +35,7 @@ libdkvctl_a_SOURCES = \
     cli/status/report.h cli/status/survey.c cli/status/survey.h cli/term/escape.c cli/term/escape.h \
     cli/status/old_warnings.c cli/status/warnings.c \
     cli/status/writers.c cli/status/writers.h \
-    cli/term/grid.c cli/term/grid.h cli/term/human.h cli/term/progress.c \
+    cli/term/grid.c cli/term/grid.h cli/term/progress.c \
     cli/term/progress.h cli/term/term.c cli/term/term.h
 libdkvctl_a_SOURCES += cli/commands/backup_file.c cli/commands/backup_file.h cli/commands/to_etcd.c \
     cli/commands/patient_output.c cli/commands/patient_output.h cli/etcd/load.c cli/etcd/load.h

@@ -71,7 +71,7 @@ void field_set_bytes(json_t *object, const char *name, struct dkv_slice bytes)
     }
     snprintf(encoded, sizeof(encoded), "%s_b64", name);
     text_add_base64(&base64, data, bytes.len);
-    json_object_set_new(object, encoded, json_string_nocheck(text_of_buf(&base64)));
+    json_object_set_new(object, encoded, json_string_nocheck(buf_to_text(&base64)));
     buf_fini(&base64);
 }
 
@@ -103,21 +103,4 @@ struct dkv_slice slice_of_text(const char *text)
 struct dkv_slice slice_of_buf(const struct buf *buf)
 {
     return (struct dkv_slice){buf->len == 0 ? "" : (const char *)buf->data, buf->len};
-}
-
-const char *text_of_buf(struct buf *buf)
-{
-    *buf_reserve(buf, 1) = '\0';
-    return (const char *)buf->data;
-}
-
-const uint8_t *slice_find_control(struct dkv_slice bytes)
-{
-    const uint8_t *data = bytes.data;
-
-    for (size_t i = 0; i < bytes.len; i++) {
-        if (data[i] < 0x20 || data[i] == 0x7f)
-            return data + i;
-    }
-    return NULL;
 }

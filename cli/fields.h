@@ -7,6 +7,8 @@
 #include <stdbool.h>
 
 #include "base/buf.h"
+#include "base/buf_text.h"
+#include "base/slice.h"
 
 const char *field_text(const json_t *object, const char *name);
 uint64_t field_u64(const json_t *object, const char *name);
@@ -28,7 +30,5 @@ void field_insert_named(json_t *array, json_t *element);
 
 struct dkv_slice slice_of_text(const char *text);
 struct dkv_slice slice_of_buf(const struct buf *buf);
-const uint8_t *slice_find_control(struct dkv_slice bytes); /* below 0x20, or 0x7f; NULL if none */
-const char *text_of_buf(struct buf *buf);                  /* terminates it */
 
 #endif

@@ -13,7 +13,7 @@
 
 static int print_text(FILE *stream, struct buf *text, int exit)
 {
-    fputs(text_of_buf(text), stream);
+    fputs(buf_to_text(text), stream);
     buf_fini(text);
     return exit;
 }

@@ -204,7 +204,7 @@ static bool parse(struct config *config, struct dkv_slice bytes)
     buf_add(&text, decoded.data, decoded.len);
     if (bytes.len > FILE_BYTES_MAX)
         is_good = fail(config, 0, "it has more than %d bytes", FILE_BYTES_MAX);
-    else if (strlen(text_of_buf(&text)) != text.len)
+    else if (strlen(buf_to_text(&text)) != text.len)
         is_good = fail(config, 0, "it has zero bytes; save it as UTF-8 text");
     else
         is_good = parse_lines(config, (char *)text.data) && check_settings(config);
@@ -242,8 +242,8 @@ static void find_default(struct config *config)
     else if (home != NULL)
         buf_addf(&own, "%s/.config/dkv/dkvctl.conf", home);
     /* A broken link is an error, or the command would go to another cluster. */
-    if (lstat(text_of_buf(&own), &facts) == 0)
-        config->path = xstrdup(text_of_buf(&own));
+    if (lstat(buf_to_text(&own), &facts) == 0)
+        config->path = xstrdup(buf_to_text(&own));
     else if (access(SYSTEM_FILE, R_OK) == 0)
         config->path = xstrdup(SYSTEM_FILE);
     else if (access(SYSTEM_FILE, F_OK) == 0)

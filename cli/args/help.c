@@ -53,7 +53,7 @@ static void add_flag(struct buf *to, const struct flag *flag)
     buf_add_text(&text, flag->help);
     if (flag->fallback != NULL)
         buf_addf(&text, " Default: %s.", flag->fallback);
-    add_entry(to, text_of_buf(&name), text_of_buf(&text), FLAG_COLUMN);
+    add_entry(to, buf_to_text(&name), buf_to_text(&text), FLAG_COLUMN);
     buf_fini(&name);
     buf_fini(&text);
 }

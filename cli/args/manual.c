@@ -64,14 +64,14 @@ static void add_flag(struct buf *to, const struct flag *flag)
     struct buf text = {0};
 
     help_flag_name(&text, flag);
-    add_tag(to, text_of_buf(&text));
+    add_tag(to, buf_to_text(&text));
     buf_reset(&text);
     buf_add_text(&text, flag->help);
     if (flag->fallback != NULL)
         buf_addf(&text, " Default: %s.", flag->fallback);
     if (flag->variable != NULL)
         buf_addf(&text, " Variable: %s.", flag->variable);
-    add_text(to, text_of_buf(&text));
+    add_text(to, buf_to_text(&text));
     buf_fini(&text);
 }
 
@@ -82,12 +82,12 @@ static void add_command(struct buf *to, const struct command *command)
     if (command->group != NULL)
         buf_addf(to, ".SS %s\n", command->group);
     help_usage(&text, command);
-    add_tag(to, text_of_buf(&text));
+    add_tag(to, buf_to_text(&text));
     buf_reset(&text);
     buf_addf(&text, "%s. %s", command->summary, command->details == NULL ? "" : command->details);
     if (command->alias != NULL)
         buf_addf(&text, " Short form: dkvctl %s.", command->alias);
-    add_text(to, text_of_buf(&text));
+    add_text(to, buf_to_text(&text));
     buf_fini(&text);
     if (command->flags == 0)
         return;

@@ -31,7 +31,7 @@ void call_path(struct call *call, const char *path, struct dkv_slice name)
 
 void call_query(struct call *call, const char *name, struct dkv_slice value)
 {
-    bool is_first = strchr(text_of_buf(&call->target), '?') == NULL;
+    bool is_first = strchr(buf_to_text(&call->target), '?') == NULL;
 
     buf_addf(&call->target, "%c%s=", is_first ? '?' : '&', name);
     add_encoded(&call->target, value);
@@ -51,7 +51,7 @@ bool call_failed_with(const struct call *call, const char *code)
 int call_report(struct call *call)
 {
     int exit = call->verdict.exit;
-    const char *lines = text_of_buf(&call->failures);
+    const char *lines = buf_to_text(&call->failures);
     const char *hint = (exit == CTL_UNHEALTHY || call->verdict.is_silent) && !call->is_to_etcd
                            ? "\n\"dkvctl status\" shows what is wrong."
                            : "";

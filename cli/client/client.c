@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/clock.h"
+#include "base/hex.h"
 #include "base/mem.h"
 #include "cli/client/private.h"
 
@@ -19,8 +20,7 @@ void client_random_id(char id_out[33])
     ssize_t len = getrandom(bytes, sizeof(bytes), 0);
 
     dkv_assert(len == (ssize_t)sizeof(bytes));
-    for (size_t i = 0; i < sizeof(bytes); i++)
-        snprintf(id_out + 2 * i, 3, "%02x", bytes[i]);
+    (void)hex_format(bytes, sizeof(bytes), id_out);
 }
 
 static uint64_t timeout_of(const struct client *client, const struct call *call)

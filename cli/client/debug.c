@@ -2,10 +2,10 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/human.h"
 #include "cli/client/private.h"
 #include "cli/fields.h"
 #include "cli/term/escape.h"
-#include "cli/term/human.h"
 #include "cli/term/term.h"
 
 enum { BODY_SHOWN_MAX = 1024 };
@@ -41,8 +41,8 @@ void debug_request(const struct client *client, struct call *call)
     const char *const *text = client->args->text;
     struct buf line = {0}, url = {0};
 
-    buf_addf(&url, "%s%s", call->endpoint->url, text_of_buf(&call->target));
-    buf_add_text(&line, strstr(text_of_buf(&url), "/.") != NULL ? "curl --path-as-is" : "curl");
+    buf_addf(&url, "%s%s", call->endpoint->url, buf_to_text(&call->target));
+    buf_add_text(&line, strstr(buf_to_text(&url), "/.") != NULL ? "curl --path-as-is" : "curl");
     add_option(&line, "-X", call->method);
     add_option(&line, "--cacert", text[FLAG_CACERT]);
     add_option(&line, "--cert", text[FLAG_CERT]);
@@ -57,7 +57,7 @@ void debug_request(const struct client *client, struct call *call)
     }
     buf_add_text(&line, " ");
     escape_shell(&line, slice_of_buf(&url));
-    say("%s", text_of_buf(&line));
+    say("%s", buf_to_text(&line));
     buf_fini(&line);
     buf_fini(&url);
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/slice.h"
 #include "base/typed.h"
 #include "cli/fields.h"
 
@@ -88,11 +89,6 @@ const char *endpoint_parse(struct dkv_slice text, bool is_secure, struct endpoin
     return normalize(url, is_bare, endpoint_out);
 }
 
-static bool begins_with(const char *text, const char *start)
-{
-    return strncmp(text, start, strlen(start)) == 0;
-}
-
 bool endpoint_of_member(const char *http, const char *peer, bool is_secure,
                         struct endpoint *endpoint_out)
 {
@@ -101,8 +97,9 @@ bool endpoint_of_member(const char *http, const char *peer, bool is_secure,
 
     if (port == NULL)
         return false;
-    if (peer_port != NULL && (port == http || begins_with(http, "0.0.0.0:") ||
-                              begins_with(http, "[::]:") || begins_with(http, "*:")))
+    if (peer_port != NULL &&
+        (port == http || slice_begins_with(slice_of(http), "0.0.0.0:") ||
+         slice_begins_with(slice_of(http), "[::]:") || slice_begins_with(slice_of(http), "*:")))
         snprintf(address, sizeof(address), "%.*s%s", (int)(peer_port - peer), peer, port);
     else
         snprintf(address, sizeof(address), "%s", http);
@@ -112,7 +109,7 @@ bool endpoint_of_member(const char *http, const char *peer, bool is_secure,
 
 bool endpoint_is_secure(const struct endpoint *endpoint)
 {
-    return begins_with(endpoint->url, "https://");
+    return slice_begins_with(slice_of(endpoint->url), "https://");
 }
 
 bool endpoint_is_loopback(const struct endpoint *endpoint)
@@ -121,6 +118,7 @@ bool endpoint_is_loopback(const struct endpoint *endpoint)
         endpoint->url + strlen(endpoint_is_secure(endpoint) ? "https://" : "http://");
     size_t len = strcspn(host, ":/");
 
-    return begins_with(host, "[::1]") || (len == 9 && begins_with(host, "localhost")) ||
-           (begins_with(host, "127.") && strspn(host, "0123456789.") == len);
+    return slice_begins_with(slice_of(host), "[::1]") ||
+           (len == 9 && slice_begins_with(slice_of(host), "localhost")) ||
+           (slice_begins_with(slice_of(host), "127.") && strspn(host, "0123456789.") == len);
 }

@@ -16,7 +16,7 @@ static int read_file(const char *path, struct buf *password)
     while (password->len > 0 &&
            (password->data[password->len - 1] == '\n' || password->data[password->len - 1] == '\r'))
         password->len--;
-    if (exit == CTL_OK && strcspn(text_of_buf(password), "\n") != password->len)
+    if (exit == CTL_OK && strcspn(buf_to_text(password), "\n") != password->len)
         return say_error(CTL_USAGE, "%s must hold one line of text", input_name(path));
     return exit;
 }
@@ -57,7 +57,7 @@ int login_read_new_password(struct buf *password_out)
     exit = prompt("New password: ", password_out);
     if (exit == CTL_OK)
         exit = prompt("Repeat it: ", &again);
-    if (exit == CTL_OK && strcmp(text_of_buf(password_out), text_of_buf(&again)) != 0)
+    if (exit == CTL_OK && strcmp(buf_to_text(password_out), buf_to_text(&again)) != 0)
         exit = say_error(CTL_USAGE, "the passwords differ");
     mem_free_secret(again.data, again.cap);
     return exit;
@@ -73,7 +73,7 @@ int login_prepare(const struct args *args, char **body_out)
         return say_error(CTL_USAGE, "--user takes only a name, because other users can read "
                                     "command lines; use --password-file or DKVCTL_PASSWORD");
     exit = read_password(args, &password);
-    login = json_pack("{ss ss}", "name", args->text[FLAG_USER], "password", text_of_buf(&password));
+    login = json_pack("{ss ss}", "name", args->text[FLAG_USER], "password", buf_to_text(&password));
     mem_free_secret(password.data, password.cap);
     *body_out = login == NULL ? NULL : json_dumps(login, JSON_COMPACT);
     json_decref(login);

@@ -201,8 +201,8 @@ void transfer_prepare(const struct client *client, struct call *call)
     call->json = NULL;
 
     curl_easy_reset(curl);
-    buf_addf(&url, "%s%s", call->endpoint->url, text_of_buf(&call->target));
-    curl_easy_setopt(curl, CURLOPT_URL, text_of_buf(&url));
+    buf_addf(&url, "%s%s", call->endpoint->url, buf_to_text(&call->target));
+    curl_easy_setopt(curl, CURLOPT_URL, buf_to_text(&url));
     buf_fini(&url);
     curl_easy_setopt(curl, CURLOPT_PATH_AS_IS, 1L);
     curl_easy_setopt(curl, CURLOPT_PRIVATE, call);

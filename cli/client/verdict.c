@@ -5,8 +5,8 @@
 #include <stdarg.h>
 #include <string.h>
 
+#include "base/human.h"
 #include "cli/fields.h"
-#include "cli/term/human.h"
 
 static void DKV_PRINTF(2, 3) explain(struct verdict *verdict, const char *format, ...)
 {

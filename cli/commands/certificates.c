@@ -46,10 +46,10 @@ static void merge_list(json_t *by_id, const json_t *answer, const char *field, c
         buf_reset(&id);
         buf_addf(&id, "%s %s %s %s", kind, field_text(entry, "issuer_key"),
                  field_text(entry, "serial"), field_text(entry, "name"));
-        known = json_object_get(by_id, text_of_buf(&id));
+        known = json_object_get(by_id, buf_to_text(&id));
         if (known == NULL ||
             strcmp(field_text(entry, "last_seen"), field_text(known, "last_seen")) > 0)
-            json_object_set(by_id, text_of_buf(&id), entry);
+            json_object_set(by_id, buf_to_text(&id), entry);
     }
     buf_fini(&id);
 }

@@ -2,10 +2,10 @@
 #ifndef CLI_COMMANDS_COMMANDS_H
 #define CLI_COMMANDS_COMMANDS_H
 
+#include "base/human.h"
 #include "cli/client/client.h"
 #include "cli/fields.h"
 #include "cli/term/grid.h"
-#include "cli/term/human.h"
 
 /* In the order of the choices of --output. */
 enum output { OUTPUT_TABLE, OUTPUT_JSON, OUTPUT_RAW };

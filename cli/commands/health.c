@@ -17,12 +17,12 @@ static void add_failed_checks(struct buf *to, const char *body)
 
 static json_t *describe(struct call *call)
 {
-    bool is_ready = call->verdict.exit == CTL_OK && strcmp(text_of_buf(&call->answer), "ok\n") == 0;
+    bool is_ready = call->verdict.exit == CTL_OK && strcmp(buf_to_text(&call->answer), "ok\n") == 0;
     struct buf reason = {0};
     json_t *json;
 
     if (call->status == 503)
-        add_failed_checks(&reason, text_of_buf(&call->answer));
+        add_failed_checks(&reason, buf_to_text(&call->answer));
     if (!is_ready && reason.len == 0)
         buf_add_text(&reason, call->verdict.exit == CTL_OK ? "the endpoint does not answer like dkv"
                                                            : call->verdict.text);
@@ -31,7 +31,7 @@ static json_t *describe(struct call *call)
                      : call->status == 503 ? "not_ready"
                                            : "unreachable",
                      "duration_us", (json_int_t)(clock_now_us() - call->started_us));
-    json_object_set_new(json, "reason", is_ready ? json_null() : json_string(text_of_buf(&reason)));
+    json_object_set_new(json, "reason", is_ready ? json_null() : json_string(buf_to_text(&reason)));
     buf_fini(&reason);
     return json;
 }

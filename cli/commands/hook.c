@@ -33,8 +33,8 @@ static void describe_change(struct buf *to, uint64_t revision, const json_t *eve
     buf_addf(to, PREFIX "REVISION=%" PRIu64 "%c", revision, 0);
     buf_addf(to, PREFIX "TYPE=%s%c", field_text(event, "type"), 0);
     /* A key that is cut at a zero byte would be another key. */
-    if (strlen(text_of_buf(&key)) == key.len)
-        buf_addf(to, PREFIX "KEY=%s%c", text_of_buf(&key), 0);
+    if (strlen(buf_to_text(&key)) == key.len)
+        buf_addf(to, PREFIX "KEY=%s%c", buf_to_text(&key), 0);
     buf_add_text(to, PREFIX "KEY_B64=");
     text_add_base64(to, key.data, key.len);
     buf_add_u8(to, 0);

@@ -39,8 +39,7 @@ struct import {
 static void set_extreme(struct extreme *extreme, struct dkv_slice key, size_t value_len,
                         uint64_t line)
 {
-    buf_reset(&extreme->key);
-    buf_add(&extreme->key, key.data, key.len);
+    buf_set(&extreme->key, key);
     /* The test is a PUT, whose path takes no control characters. */
     for (size_t i = 0; i < key.len; i++) {
         if (slice_find_control((struct dkv_slice){extreme->key.data + i, 1}) != NULL)

@@ -181,7 +181,7 @@ static void show_undo(const struct ctl *ctl, uint64_t revision)
         buf_add_text(&prefix, "-- ");
     escape_shell(&prefix, ctl_operand(ctl, 0));
     say("To undo: dkvctl revert --revision %" PRIu64 " --prefix %s", revision,
-        text_of_buf(&prefix));
+        buf_to_text(&prefix));
     buf_fini(&prefix);
 }
 

@@ -159,7 +159,7 @@ static void print_record(struct walk *walk, const json_t *item)
         return;
     }
     text_add_base64(&base64, walk->bytes.data, walk->bytes.len);
-    record = json_pack("{ss}", "key_b64", text_of_buf(&base64));
+    record = json_pack("{ss}", "key_b64", buf_to_text(&base64));
     json_object_update_missing(record, (json_t *)item);
     json_object_del(record, "key");
     print_json_line(record);

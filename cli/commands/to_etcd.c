@@ -20,7 +20,7 @@ static void warn_of_names(const char *what, const json_t *names)
         escape_line(&list, slice_of_text(json_string_value(json_array_get(names, i))));
     }
     if (list.len > 0)
-        say_warning("%s:%s", what, text_of_buf(&list));
+        say_warning("%s:%s", what, buf_to_text(&list));
     buf_fini(&list);
 }
 

@@ -97,7 +97,7 @@ static void add_token(struct grid *grid, const json_t *token)
     grid_add_text(grid, field_text(token, "certificate"));
     if (!grid->is_raw)
         writers_add_limit(grid, token);
-    grid_add_text(grid, text_of_buf(&text));
+    grid_add_text(grid, buf_to_text(&text));
     buf_fini(&text);
     say_warnings(token);
 }

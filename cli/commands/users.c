@@ -122,7 +122,7 @@ int run_user_add(struct ctl *ctl)
     if (exit == CTL_OK)
         exit = change(ctl, "POST", "/access/users",
                       json_pack("{s:s,s:o,s:o*}", "name", ctl->args.operands[0], "password",
-                                has_password ? json_string(text_of_buf(&password)) : json_null(),
+                                has_password ? json_string(buf_to_text(&password)) : json_null(),
                                 "max_writes", ctl_max_writes(ctl)),
                       "Added the user");
     mem_free_secret(password.data, password.cap);
@@ -137,7 +137,7 @@ int run_user_passwd(struct ctl *ctl)
     if (exit == CTL_OK)
         exit =
             change(ctl, "PUT", "/access/users/*/password",
-                   json_pack("{s:s}", "password", text_of_buf(&password)), "Set the password of");
+                   json_pack("{s:s}", "password", buf_to_text(&password)), "Set the password of");
     mem_free_secret(password.data, password.cap);
     return exit;
 }
@@ -156,7 +156,7 @@ static void add_user(struct grid *grid, const json_t *user)
     grid_add_text(grid, field_is_true(user, "has_password") ? "yes" : "no");
     if (!grid->is_raw)
         writers_add_limit(grid, user);
-    grid_add_text(grid, text_of_buf(&text));
+    grid_add_text(grid, buf_to_text(&text));
     buf_fini(&text);
 }
 

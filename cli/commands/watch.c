@@ -140,7 +140,7 @@ static void take_revision(struct watch *watch, const json_t *line)
 
 static bool take_line(struct watch *watch)
 {
-    json_t *line = json_loadb(text_of_buf(&watch->line), watch->line.len, JSON_ALLOW_NUL, NULL);
+    json_t *line = json_loadb(buf_to_text(&watch->line), watch->line.len, JSON_ALLOW_NUL, NULL);
     bool is_revision = json_is_array(json_object_get(line, "events"));
 
     buf_reset(&watch->line);

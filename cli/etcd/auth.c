@@ -35,7 +35,7 @@ void etcd_auth_fini(struct etcd_auth *auth)
 static const char *text_of_name(struct dkv_slice name, struct buf *text)
 {
     buf_set(text, name);
-    return strlen(text_of_buf(text)) == name.len ? text_of_buf(text) : "";
+    return strlen(buf_to_text(text)) == name.len ? buf_to_text(text) : "";
 }
 
 static int add(struct etcd_auth *auth, const struct access_edit *edit)
@@ -48,7 +48,7 @@ static int add(struct etcd_auth *auth, const struct access_edit *edit)
     say_error(CTL_LIMIT,
               "dkv cannot hold the %s %s: a name has 1 to %d bytes of UTF-8, and no zero byte; "
               "change it in etcd",
-              edit->user != NULL ? "user" : "role", text_of_buf(&shown), ACCESS_USER_NAME_MAX);
+              edit->user != NULL ? "user" : "role", buf_to_text(&shown), ACCESS_USER_NAME_MAX);
     buf_fini(&shown);
     return CTL_LIMIT;
 }
@@ -87,7 +87,7 @@ void etcd_auth_grant_role(struct etcd_auth *auth, struct dkv_slice role)
 {
     struct buf text = {0};
     const struct access_edit edit = {.kind = ACCESS_USER_GRANT,
-                                     .user = text_of_buf(&auth->name),
+                                     .user = buf_to_text(&auth->name),
                                      .role = text_of_name(role, &text)};
 
     if (access_draft_edit(auth->draft, &edit) != DKV_OK)
@@ -112,6 +112,6 @@ int etcd_auth_finish(struct etcd_auth *auth, bool is_enabled, int64_t revision, 
     if (auth->lacking.len > 0)
         say_warning("%s. After the restore, these users need a new password (dkvctl user passwd "
                     "NAME), unless they have certificates:%s",
-                    why, text_of_buf(&auth->lacking));
+                    why, buf_to_text(&auth->lacking));
     return CTL_OK;
 }

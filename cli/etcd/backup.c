@@ -6,9 +6,9 @@
 
 #include "base/assert.h"
 #include "base/codec.h"
+#include "base/human.h"
 #include "cli/etcd/gateway.h"
 #include "cli/fields.h"
-#include "cli/term/human.h"
 #include "cli/term/term.h"
 #include "common/bisect.h"
 #include "kv/lease.h"
@@ -139,9 +139,9 @@ static void leave_out(struct etcd_backup *backup, struct dkv_slice key, const ch
     backup->unsupported++;
     gateway_show_key(&name, key);
     if (backup->config->skips_unsupported)
-        say_warning("skipped the key %s: it %s", text_of_buf(&name), why);
+        say_warning("skipped the key %s: it %s", buf_to_text(&name), why);
     else
-        say_error(CTL_LIMIT, "the key %s %s", text_of_buf(&name), why);
+        say_error(CTL_LIMIT, "the key %s %s", buf_to_text(&name), why);
     buf_fini(&name);
 }
 

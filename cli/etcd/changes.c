@@ -33,7 +33,7 @@ static int report_change(const json_t *kv, int64_t revision)
     say_error(CTL_CONDITION,
               "the key %s has changed at revision %" PRId64 ", while etcd was read; stop the "
               "programs that write to it, and try again",
-              text_of_buf(&shown), revision);
+              buf_to_text(&shown), revision);
     buf_fini(&key);
     buf_fini(&shown);
     return CTL_CONDITION;

@@ -3,11 +3,11 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/human.h"
 #include "base/mem.h"
 #include "cli/etcd/changes.h"
 #include "cli/etcd/users.h"
 #include "cli/fields.h"
-#include "cli/term/human.h"
 #include "cli/term/term.h"
 #include "kv/lease.h"
 #include "kv/txn.h"

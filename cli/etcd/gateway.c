@@ -60,7 +60,7 @@ json_t *gateway_bytes(struct dkv_slice bytes)
     json_t *string;
 
     text_add_base64(&text, bytes.data, bytes.len);
-    string = json_string(text_of_buf(&text));
+    string = json_string(buf_to_text(&text));
     buf_fini(&text);
     return string;
 }

@@ -85,10 +85,8 @@ static void note_size(struct load *load, struct dkv_slice key, struct dkv_slice 
     load->bytes += key.len + value.len;
     if (key.len + value.len <= largest->key.len + largest->value.len)
         return;
-    buf_reset(&largest->key);
-    buf_add(&largest->key, key.data, key.len);
-    buf_reset(&largest->value);
-    buf_add(&largest->value, value.data, value.len);
+    buf_set(&largest->key, key);
+    buf_set(&largest->value, value);
 }
 
 static int set_aside(struct load *load, struct dkv_slice key, struct dkv_slice stored,
@@ -203,7 +201,7 @@ static int check_largest(struct load *load)
     say_error(CTL_LIMIT,
               "the key %s has %s, which is too large for this etcd; start it with "
               "--max-request-bytes %zu",
-              text_of_buf(&name), human_size((double)(key.len + value.len)).text,
+              buf_to_text(&name), human_size((double)(key.len + value.len)).text,
               key.len + value.len + BATCH_BYTES_MAX);
     buf_fini(&name);
     return CTL_LIMIT;

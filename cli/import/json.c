@@ -55,7 +55,7 @@ static bool copy_string(struct source *source, struct object *object)
 
 static bool is_at_records(struct object *object)
 {
-    const char *name = text_of_buf(&object->text) + object->name_offset;
+    const char *name = buf_to_text(&object->text) + object->name_offset;
 
     return object->depth == 1 &&
            (strncasecmp(name, "kvs\"", 4) == 0 || strncasecmp(name, "items\"", 6) == 0);

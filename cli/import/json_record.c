@@ -87,8 +87,7 @@ static bool get_bytes(struct json_records *records, const json_t *const members[
                            member_names[given]);
     if (is_base64 || given == encoded)
         return import_decode_base64(records->reader, text, member_names[given], line, to);
-    buf_reset(to);
-    buf_add(to, text.data, text.len);
+    buf_set(to, text);
     return true;
 }
 

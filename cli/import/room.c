@@ -5,12 +5,12 @@
 #include <string.h>
 
 #include "base/blob.h"
+#include "base/human.h"
 #include "base/mem.h"
 #include "cli/fields.h"
 #include "cli/import/batch.h"
 #include "cli/import/spool.h"
 #include "cli/import/upload.h"
-#include "cli/term/human.h"
 #include "cli/term/term.h"
 #include "kv/txn.h"
 #include "kv/value.h"

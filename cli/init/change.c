@@ -200,7 +200,7 @@ static void print_moved(const struct directory *d, const char *name)
     printf("Once %s runs, record its address:\n", name);
     plan_add_address(&address, plan_find(d->plan, "nodes", name), "peer");
     directory_print_command(d, path_format("members add %s --peer", name).text,
-                            path_for_shell(text_of_buf(&address)).text);
+                            path_for_shell(buf_to_text(&address)).text);
     buf_fini(&address);
     if (json_array_size(json_object_get(d->plan, "clients")) > 0)
         printf("Give the clients the new address.\n");

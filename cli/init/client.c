@@ -39,7 +39,7 @@ static void print_yaml_path(const char *key, const char *directory, const char *
     struct buf quoted = {0};
 
     text_add_json_string(&quoted, path.text, strlen(path.text));
-    printf("  %s: %s\n", key, text_of_buf(&quoted));
+    printf("  %s: %s\n", key, buf_to_text(&quoted));
     buf_fini(&quoted);
 }
 
@@ -185,9 +185,9 @@ static int print_settings(const struct ctl *ctl, struct directory *d, const char
     if (ctl->output == OUTPUT_JSON) {
         text_make_utf8(absolute.text);
         ctl_print_new(json_pack("{s:s,s:s,s:s}", "name", name, "directory", absolute.text,
-                                "endpoints", text_of_buf(&endpoints)));
+                                "endpoints", buf_to_text(&endpoints)));
     } else if (has_etcd) {
-        program->print(text_of_buf(&endpoints), absolute.text);
+        program->print(buf_to_text(&endpoints), absolute.text);
     } else {
         say("This cluster does not serve etcd's API, so the setting is for dkvctl.");
         print_shell_path("export DKVCTL_CONFIG=", absolute.text, "dkvctl.conf");

@@ -236,7 +236,7 @@ static int issue(struct directory *d, const json_t *holder, bool renews)
         if (plan_is_for(d->plan, "kubernetes"))
             kubernetes_add_hosts(&hosts, &release, order.name);
         order.role = X509_ROLE_NODE;
-        order.hosts = text_of_buf(&hosts);
+        order.hosts = buf_to_text(&hosts);
     }
     order.prefers_old_root =
         step == ROTATION_TRUST || (step == ROTATION_CLIENTS && order.role == X509_ROLE_NODE);

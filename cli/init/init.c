@@ -57,7 +57,7 @@ static int check_archive(const json_t *archive)
 
         buf_addf(&texts[i], "archive.%s=%s", key, field_text(archive, key));
         if (field_exists(archive, key))
-            sets[input.sets_count++] = text_of_buf(&texts[i]);
+            sets[input.sets_count++] = buf_to_text(&texts[i]);
     }
     conf = conf_load(&input);
     if (conf_failed(conf)) {

@@ -84,7 +84,7 @@ static int check_node(const json_t *plan, const json_t *node, struct dkv_error *
 
     buf_addf(&operand, "%s=%s,%s", name, host, field_text(node, "aliases"));
     if (status == DKV_OK)
-        status = names_check_node(text_of_buf(&operand), err);
+        status = names_check_node(buf_to_text(&operand), err);
     buf_fini(&operand);
     if (status != DKV_OK)
         return status;

@@ -276,7 +276,7 @@ static bool has_text(const struct directory *d, const char *name, const char *te
 {
     struct buf found = {0};
     bool is_there = files_read(directory_path(d, name).text, &found, NULL) == DKV_OK &&
-                    strstr(text_of_buf(&found), text) != NULL;
+                    strstr(buf_to_text(&found), text) != NULL;
 
     buf_fini(&found);
     return is_there;

@@ -62,7 +62,7 @@ int remote_open(struct remote *remote, struct ctl *ctl, const struct directory *
                               .token = directory_path(d, DIRECTORY_TOKEN)};
     list_endpoints(remote);
     args->command = ctl->args.command;
-    args->text[FLAG_ENDPOINTS] = text_of_buf(&remote->endpoints);
+    args->text[FLAG_ENDPOINTS] = buf_to_text(&remote->endpoints);
     args->text[FLAG_CACERT] = remote->ca.text;
     args->text[FLAG_TOKEN_FILE] = remote->token.text;
     args->has[FLAG_ENDPOINTS] = args->has[FLAG_CACERT] = args->has[FLAG_TOKEN_FILE] = true;

@@ -23,7 +23,7 @@ static void warn_of_restarts(const struct directory *d)
                 "out programs that have not read the present %s, and most read it only at their "
                 "start, as etcd's Go client does. Give it to these, and restart them: %sbrowsers, "
                 "and all clients with a token or a password",
-                directory_path(d, "ca/ca.pem").text, text_of_buf(&names));
+                directory_path(d, "ca/ca.pem").text, buf_to_text(&names));
     buf_fini(&names);
 }
 

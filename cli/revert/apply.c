@@ -142,7 +142,7 @@ static void miss_step(struct applier *a, size_t index, const char *why)
     struct buf key = {0};
 
     escape_line(&key, slice_of_buf(&a->steps[index].key));
-    say_warning("\"%s\" stays as it is, because %s meanwhile", text_of_buf(&key), why);
+    say_warning("\"%s\" stays as it is, because %s meanwhile", buf_to_text(&key), why);
     buf_fini(&key);
     remove_steps(a, index, 1);
     a->result->missed++;

@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/human.h"
 #include "cli/fields.h"
 #include "cli/status/report.h"
-#include "cli/term/human.h"
 
 enum { FAR_BEHIND = 10000 };
 
@@ -77,7 +77,7 @@ static void advise_recovery(struct advice *advice, const char *condition, const 
     add(advice->steps,
         "%s, let %s go on alone, which loses the writes that it lacks (\"A majority is lost\" in "
         "recovery.md): %s",
-        condition, name, text_of_buf(&step));
+        condition, name, buf_to_text(&step));
     buf_fini(&step);
 }
 
@@ -127,7 +127,7 @@ static void advise_without_leader(struct advice *advice)
         add(advice->steps,
             "Start dkvd on %s, or repair the network. Nothing is lost meanwhile. "
             "If only the nodes that answer are cut off, the others may still serve.",
-            text_of_buf(&missing));
+            buf_to_text(&missing));
         if (survivor != NULL)
             advise_recovery(advice, "Only if no majority can ever start again", survivor);
         else
@@ -192,7 +192,7 @@ static void advise_by_state(struct advice *advice)
         if (strcmp(steps[i].state, "starting") == 0 && !field_exists(advice->report, "leader"))
             continue;
         if (name_those(advice->rows, "state", steps[i].state, &names) > 0)
-            add(advice->steps, "%s%s%s", steps[i].before, text_of_buf(&names), steps[i].after);
+            add(advice->steps, "%s%s%s", steps[i].before, buf_to_text(&names), steps[i].after);
     }
     buf_fini(&names);
 }
@@ -251,10 +251,10 @@ static void warn_if_mixed(struct advice *advice, const char *field, const char *
             continue;
         json_object_set_new(seen, value, json_true());
         name_those(advice->rows, field, value, &names);
-        buf_addf(&text, "%s%s on %s", text.len == 0 ? "" : "; ", value, text_of_buf(&names));
+        buf_addf(&text, "%s%s on %s", text.len == 0 ? "" : "; ", value, buf_to_text(&names));
     }
     if (json_object_size(seen) > 1)
-        add(advice->warnings, "%s: %s. %s", what, text_of_buf(&text), remedy);
+        add(advice->warnings, "%s: %s. %s", what, buf_to_text(&text), remedy);
     json_decref(seen);
     buf_fini(&text);
     buf_fini(&names);

@@ -1,9 +1,9 @@
 /* Nodes before 0.6 list no warnings, so these are derived from GET /node.  Add no rule here. */
 #include <stdarg.h>
 
+#include "base/human.h"
 #include "cli/fields.h"
 #include "cli/status/report.h"
-#include "cli/term/human.h"
 
 enum { FULL_PERCENT = 80 };
 

@@ -2,11 +2,11 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/human.h"
 #include "cli/fields.h"
 #include "cli/status/report.h"
 #include "cli/term/escape.h"
 #include "cli/term/grid.h"
-#include "cli/term/human.h"
 
 static void print_escaped(enum color color, const char *text)
 {

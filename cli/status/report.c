@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/human.h"
 #include "cli/fields.h"
-#include "cli/term/human.h"
 
 struct facts {
     const json_t *survey, *cluster;
@@ -328,7 +328,7 @@ static json_t *describe_quorum(const struct facts *facts, const struct tally *t)
         buf_add_text(&text, "; it cannot safely lose a voter.");
     else
         buf_addf(&text, "; it stops if %s voter fails.", t->ok < t->voters ? "another" : "a");
-    summary = json_string(text_of_buf(&text));
+    summary = json_string(buf_to_text(&text));
     buf_fini(&text);
     return summary;
 }

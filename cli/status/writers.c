@@ -71,7 +71,7 @@ static void add_row(struct grid *grid, const json_t *row)
     grid_add(grid, "%.1f", field_number(row, "refused_per_s"));
     writers_add_limit(grid, row);
     grid_add(grid, "%" PRIu64, field_u64(row, "writes"));
-    grid_add_text(grid, text_of_buf(&names));
+    grid_add_text(grid, buf_to_text(&names));
     buf_fini(&names);
 }
 

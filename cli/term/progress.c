@@ -1,8 +1,8 @@
 #include "cli/term/progress.h"
 
 #include "base/clock.h"
+#include "base/human.h"
 #include "cli/fields.h"
-#include "cli/term/human.h"
 #include "cli/term/term.h"
 
 enum {
@@ -79,9 +79,9 @@ void progress_update(struct progress *progress, uint64_t done)
     progress_format(&line, progress, done, (double)(now_us - progress->start_us) / 1e6, columns);
     if (columns > 0) {
         line.len = term_fit(slice_of_buf(&line), columns - 1);
-        say_transient(text_of_buf(&line));
+        say_transient(buf_to_text(&line));
     } else {
-        say("%s", text_of_buf(&line));
+        say("%s", buf_to_text(&line));
     }
     progress->due_us = now_us + (columns > 0 ? NEXT_BAR_US : NEXT_LINE_US);
     buf_fini(&line);

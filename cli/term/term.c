@@ -196,7 +196,7 @@ static void DKV_PRINTF(3, 0)
     (void)fflush(stdout);
     say_transient("");
     term_paint(stderr, color, slice_of_text(label));
-    fprintf(stderr, "%s\n", text_of_buf(&escaped));
+    fprintf(stderr, "%s\n", buf_to_text(&escaped));
     buf_fini(&escaped);
 }
 

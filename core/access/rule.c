@@ -53,10 +53,8 @@ static const char *take_prefix(struct dkv_slice text, struct dkv_slice *prefix_o
         return "has no prefix; write what the keys begin with, or * for all keys";
     if (text.len > PREFIX_MAX)
         return "has a prefix longer than any key";
-    for (size_t i = 0; i < text.len; i++) {
-        if ((unsigned char)at[i] < 0x20 || at[i] == 0x7f)
-            return "has a control character in its prefix, which no key has";
-    }
+    if (slice_find_control(text) != NULL)
+        return "has a control character in its prefix, which no key has";
     *prefix_out = text;
     if (text.len == 1 && at[0] == '*')
         prefix_out->len = 0;

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/error.h"
 #include "base/mem.h"
 #include "archive/time_search.h"
@@ -14,14 +15,6 @@
 enum { OBJECTS_MAX = 16 << 20 };
 
 /* --- listing --- */
-
-static void *reserve(void *array, size_t count, size_t *cap, size_t item_size)
-{
-    if (count < *cap)
-        return array;
-    *cap = *cap == 0 ? 64 : 2 * *cap;
-    return xreallocarray(array, *cap, item_size);
-}
 
 static void add_name(void *ctx, const char *text, uint64_t bytes)
 {
@@ -42,11 +35,11 @@ static void add_name(void *ctx, const char *text, uint64_t bytes)
         return;
     }
     if (name.kind == ARCHIVE_CLAIM) {
-        c->claims = reserve(c->claims, c->claims_count, &c->claims_cap, sizeof(*c->claims));
+        c->claims = array_reserve(c->claims, c->claims_count, &c->claims_cap, sizeof(*c->claims));
         c->claims[c->claims_count++] = name;
         return;
     }
-    c->objects = reserve(c->objects, c->count, &c->cap, sizeof(*c->objects));
+    c->objects = array_reserve(c->objects, c->count, &c->cap, sizeof(*c->objects));
     c->objects[c->count++] = (struct archive_listed){name, bytes};
 }
 

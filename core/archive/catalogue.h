@@ -17,11 +17,13 @@ struct archive_timeline {
 /* It starts zeroed. */
 struct archive_catalogue {
     struct archive_listed *objects; /* sorted by timeline, kind and index */
-    size_t count, cap;
+    size_t count;
+    uint32_t cap;
     struct archive_timeline *timelines;
     size_t timelines_count;
     struct archive_name *claims; /* sorted by their sequence numbers; they are no `objects` */
-    size_t claims_count, claims_cap;
+    size_t claims_count;
+    uint32_t claims_cap;
     struct archive_name challenge; /* the newest one, which is not in `claims`; index 0: none */
     uint64_t foreign_count;        /* of the objects that dkv has not written */
     bool is_truncated;

@@ -7,6 +7,8 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/hex.h"
+#include "base/slice.h"
 
 #define MAGIC "DKVARCH\n"
 #define HEX   "%016" PRIx64
@@ -28,8 +30,7 @@ bool archive_id_equal(const struct archive_id *a, const struct archive_id *b)
 
 void archive_id_format(const struct archive_id *id, char text_out[ARCHIVE_ID_TEXT_SIZE])
 {
-    for (size_t i = 0; i < sizeof(id->bytes); i++)
-        (void)snprintf(text_out + 2 * i, 3, "%02x", id->bytes[i]);
+    (void)hex_format(id->bytes, sizeof(id->bytes), text_out);
 }
 
 static bool take_id(const char *text, struct archive_id *id_out)
@@ -85,14 +86,6 @@ static uint64_t take_number(const char **at)
     return number;
 }
 
-static bool take_prefix(const char **at, const char *prefix)
-{
-    if (strncmp(*at, prefix, strlen(prefix)) != 0)
-        return false;
-    *at += strlen(prefix);
-    return true;
-}
-
 static void take_claim(const char *at, struct archive_name *name)
 {
     name->kind = ARCHIVE_CLAIM;
@@ -110,16 +103,16 @@ bool archive_name_parse(const char *text, struct archive_name *name_out)
     const char *at = take_id(text, &name.timeline) ? text + ID_DIGITS : text;
     char canonical[ARCHIVE_NAME_MAX];
 
-    if (take_prefix(&at, ARCHIVE_CLAIMS)) {
+    if (text_skip(&at, ARCHIVE_CLAIMS)) {
         take_claim(at, &name);
-    } else if (take_prefix(&at, "/log/")) {
+    } else if (text_skip(&at, "/log/")) {
         name.kind = ARCHIVE_SEGMENT;
         name.index = take_number(&at);
         name.first = take_number(&at);
         name.nonce = take_number(&at);
         if (name.first == 0 || name.first > name.index)
             return false;
-    } else if (take_prefix(&at, "/base/")) {
+    } else if (text_skip(&at, "/base/")) {
         name.index = take_number(&at);
         name.nonce = take_number(&at);
         name.kind = strcmp(at, "done") == 0 ? ARCHIVE_DONE : ARCHIVE_PART;

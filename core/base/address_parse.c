@@ -5,13 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/name.h"
 #include "base/typed.h"
-
-static bool is_host_char(char c)
-{
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '.' ||
-           c == '-' || c == '_';
-}
 
 static const char *check_name(const char *host)
 {
@@ -22,7 +17,7 @@ static const char *check_name(const char *host)
     if (strlen(host) > 253)
         return "has a host name longer than 253 characters";
     for (const char *p = host; *p != '\0'; p++) {
-        if (!is_host_char(*p))
+        if (!name_allows(*p))
             return "is not an address; write HOST:PORT";
     }
     if (strspn(host, "0123456789.") == strlen(host) && inet_pton(AF_INET, host, &address) != 1)
@@ -40,7 +35,7 @@ static const char *check_v6(const char *host)
     if (len >= sizeof(plain))
         return "is not an IPv6 address";
     for (const char *p = host + len + (host[len] == '%'); *p != '\0'; p++) {
-        if (!is_host_char(*p))
+        if (!name_allows(*p))
             return "has a zone that is not the name or number of an interface";
     }
     memcpy(plain, host, len);
@@ -85,7 +80,7 @@ static bool has_second_address(const char *text)
     size_t digits = colon == NULL ? 0 : strspn(colon + 1, "0123456789");
     const char *rest = digits == 0 ? "" : colon + 1 + digits;
 
-    return !is_host_char(*rest) && strchr(":%]", *rest) == NULL && strchr(rest, ':') != NULL;
+    return !name_allows(*rest) && strchr(":%]", *rest) == NULL && strchr(rest, ':') != NULL;
 }
 
 static bool is_ascii(const char *text)

@@ -7,14 +7,19 @@
 
 #include "dkv/types.h"
 
+static inline bool name_allows(char c)
+{
+    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '.' ||
+           c == '-' || c == '_';
+}
+
 /* Whether it is 1 to `most` letters, digits, dots, dashes and underscores. */
 static inline bool name_is_valid(struct dkv_slice text, size_t most)
 {
-    static const char known[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
     const char *bytes = text.data;
 
     for (size_t i = 0; i < text.len; i++) {
-        if (memchr(known, bytes[i], sizeof(known) - 1) == NULL)
+        if (!name_allows(bytes[i]))
             return false;
     }
     return text.len > 0 && text.len <= most;

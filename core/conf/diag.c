@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/human.h"
 #include "base/mem.h"
 #include "base/redact.h"
 #include "conf/internal.h"
@@ -214,11 +215,6 @@ static const char *place_text(struct conf *conf, const struct conf_origin *origi
     return conf__origin_text(conf, origin);
 }
 
-static const char *plural(size_t n)
-{
-    return n == 1 ? "" : "s";
-}
-
 void conf_report(struct conf *conf, FILE *to)
 {
     size_t total = conf->errors_count + conf->warnings_count;
@@ -236,9 +232,10 @@ void conf_report(struct conf *conf, FILE *to)
     }
     if (total > conf->messages_count)
         fprintf(to, "dkvd: %zu more not shown\n", total - conf->messages_count);
-    fprintf(to, "dkvd: %zu error%s, %zu warning%s", conf->errors_count, plural(conf->errors_count),
-            conf->warnings_count, plural(conf->warnings_count));
+    fprintf(to, "dkvd: %zu error%s, %zu warning%s", conf->errors_count,
+            human_plural(conf->errors_count), conf->warnings_count,
+            human_plural(conf->warnings_count));
     if (conf->files_count != 0)
-        fprintf(to, " in %zu file%s", conf->files_count, plural(conf->files_count));
+        fprintf(to, " in %zu file%s", conf->files_count, human_plural(conf->files_count));
     fputc('\n', to);
 }

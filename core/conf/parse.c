@@ -9,6 +9,7 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
+#include "base/name.h"
 #include "base/typed.h"
 #include "base/utf8.h"
 #include "conf/internal.h"
@@ -23,12 +24,6 @@ struct line {
 static bool is_blank(char c)
 {
     return c == ' ' || c == '\t';
-}
-
-static bool is_key_char(char c)
-{
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' ||
-           c == '-' || c == '.';
 }
 
 static const struct conf_origin *at(struct line *line, const char *p)
@@ -48,7 +43,7 @@ static const char *take_name(struct line *line)
 {
     const char *start = line->p;
 
-    while (line->p < line->end && is_key_char(*line->p))
+    while (line->p < line->end && name_allows(*line->p))
         line->p++;
     return conf__strndup(line->conf, start, (size_t)(line->p - start));
 }

@@ -3,16 +3,13 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "base/minmax.h"
+
 #define WORD_MAX 64 /* longer words are nobody's typing mistake */
 
 static char small(char c)
 {
     return c >= 'A' && c <= 'Z' ? (char)(c - 'A' + 'a') : c;
-}
-
-static size_t least(size_t a, size_t b)
-{
-    return a < b ? a : b;
 }
 
 size_t suggest_distance(const char *source, const char *target)
@@ -32,9 +29,9 @@ size_t suggest_distance(const char *source, const char *target)
         for (size_t j = 1; j <= target_len; j++) {
             char s = small(source[i - 1]), t = small(target[j - 1]);
 
-            row[j] = least(least(above[j] + 1, row[j - 1] + 1), above[j - 1] + (s != t));
+            row[j] = min_u64(min_u64(above[j] + 1, row[j - 1] + 1), above[j - 1] + (s != t));
             if (i > 1 && j > 1 && s == small(target[j - 2]) && small(source[i - 2]) == t)
-                row[j] = least(row[j], above2[j - 2] + 1);
+                row[j] = min_u64(row[j], above2[j - 2] + 1);
         }
     }
     return rows[source_len % 3][target_len];

@@ -1,5 +1,6 @@
 #include "conf/units.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -34,22 +35,17 @@ static const char NOT_A_DURATION[] = "is not a duration; write 150ms, 2s, 5m or 
 static const char NEGATIVE[] = "is negative";
 static const char TOO_BIG[] = "is too big";
 
-static bool is_digit(char c)
-{
-    return c >= '0' && c <= '9';
-}
-
 /* Leaves *rest_out behind the digits. */
 static const char *parse_digits(const char *text, const char *syntax, uint64_t *value_out,
                                 const char **rest_out)
 {
     uint64_t value = 0;
 
-    if (text[0] == '-' && is_digit(text[1]))
+    if (text[0] == '-' && isdigit((unsigned char)text[1]))
         return NEGATIVE;
-    if (!is_digit(*text))
+    if (!isdigit((unsigned char)*text))
         return syntax;
-    for (; is_digit(*text); text++) {
+    for (; isdigit((unsigned char)*text); text++) {
         if (__builtin_mul_overflow(value, 10u, &value) ||
             __builtin_add_overflow(value, (uint64_t)(*text - '0'), &value))
             return TOO_BIG;
@@ -120,7 +116,7 @@ static const char *parse_duration_part(const char **text, uint64_t *us_out)
     size_t decimals = 0;
     uint64_t value = 0;
 
-    if (at[0] != '.' || !is_digit(at[1]))
+    if (at[0] != '.' || !isdigit((unsigned char)at[1]))
         wrong = parse_digits(at, NOT_A_DURATION, &value, &at);
     if (wrong != NULL)
         return wrong;
@@ -145,7 +141,7 @@ const char *units_parse_duration(const char *text, uint64_t *us_out)
         *us_out = 0;
         return NULL;
     }
-    if (is_digit(text[0]) && *skip_spaces(text + strspn(text, "0123456789.")) == '\0')
+    if (isdigit((unsigned char)text[0]) && *skip_spaces(text + strspn(text, "0123456789.")) == '\0')
         return "has no unit; write 150ms, 2s, 5m or 1h";
     for (;; text = skip_spaces(text)) {
         const char *wrong = parse_duration_part(&text, &part);

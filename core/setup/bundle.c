@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "base/hex.h"
 #include "base/mem.h"
+#include "base/slice.h"
 #include "base/typed.h"
 
 #define MAGIC      "dkv bundle"
@@ -28,14 +29,6 @@ const char *const bundle_file_names[BUNDLE_FILE_COUNT] = {
     [BUNDLE_ARCHIVE_KEY] = "archive.key",
     [BUNDLE_ARCHIVE_CREDENTIALS] = "archive.credentials",
 };
-
-static bool skip(const char **at, const char *prefix)
-{
-    if (strncmp(*at, prefix, strlen(prefix)) != 0)
-        return false;
-    *at += strlen(prefix);
-    return true;
-}
 
 char *bundle_normalize(struct dkv_slice bytes)
 {
@@ -100,7 +93,7 @@ static bool take_text(const char **at, const char *key, const char *alphabet, ch
     const char *value = *at;
     size_t len;
 
-    if (!skip(&value, key) || !skip(&value, " "))
+    if (!text_skip(&value, key) || !text_skip(&value, " "))
         return false;
     len = strspn(value, alphabet);
     if (len == 0 || value[len] != '\n')
@@ -290,11 +283,11 @@ void bundle_localize(struct bundle *bundle, const char *conf_dir, const char *da
         const char *value = equals != NULL ? equals + strlen(" = ") : line + strlen(line);
 
         buf_addf(&conf, "%.*s", (int)(value - line), line);
-        if (skip(&value, BUNDLE_CONF_DIR))
+        if (text_skip(&value, BUNDLE_CONF_DIR))
             add_path(&conf, conf_dir, value);
-        else if (skip(&value, BUNDLE_DATA_DIR))
+        else if (text_skip(&value, BUNDLE_DATA_DIR))
             add_path(&conf, data_dir, value);
-        else if (only_own_host && skip(&line, "listen ") && strchr(value, ':') == NULL)
+        else if (only_own_host && text_skip(&line, "listen ") && strchr(value, ':') == NULL)
             buf_addf(&conf, strchr(bundle->host, ':') ? "[%s]:%s" : "%s:%s", bundle->host, value);
         else
             buf_add_text(&conf, value);

@@ -62,8 +62,7 @@ static uint32_t list_unclaimed(const struct wal *w, uint64_t sizes_out[WAL__SPAR
         sizes_out[count] = w->ready[count].bytes;
     if (w->making.id != 0)
         sizes_out[count++] = w->making.bytes;
-    for (struct list *at = w->jobs.next; at != &w->jobs; at = at->next) {
-        const struct wal__job *job = container_of(at, struct wal__job, link);
+    FOR_EACH (wal__job, job, &w->jobs, link) {
         uint32_t i = 0;
 
         while (job->needs_spare && i < count && sizes_out[i] != job->super.file_bytes)

@@ -473,9 +473,7 @@ static struct wal__job *take_vote(struct wal *w)
 {
     struct wal__job *vote = NULL;
 
-    for (struct list *at = w->jobs.next; at != &w->jobs; at = at->next) {
-        struct wal__job *job = container_of(at, struct wal__job, link);
-
+    FOR_EACH (wal__job, job, &w->jobs, link) {
         if (!job->has_hard)
             continue;
         if (vote == NULL)

@@ -9,6 +9,7 @@
 #include <sys/random.h>
 
 #include "base/assert.h"
+#include "base/human.h"
 #include "base/list.h"
 #include "base/mem.h"
 #include "base/minmax.h"
@@ -17,7 +18,6 @@
 #include "cli/etcd/file/protobuf.h"
 #include "cli/exit.h"
 #include "cli/fields.h"
-#include "cli/term/human.h"
 #include "cli/term/progress.h"
 #include "cli/term/term.h"
 #include "kv/files/restore.h"

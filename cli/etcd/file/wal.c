@@ -133,11 +133,11 @@ static int scan_segment(struct etcd_wal_lag *lag, const char *directory, const c
     int exit = CTL_OK;
 
     buf_addf(&path, "%s/%s", directory, name);
-    segment = fopen(text_of_buf(&path), "re");
+    segment = fopen(buf_to_text(&path), "re");
     if (segment != NULL)
         etcd_wal_scan(lag, segment);
     if (segment == NULL || ferror(segment))
-        exit = say_error(CTL_FAILED, "cannot read %s: %s", text_of_buf(&path), strerror(errno));
+        exit = say_error(CTL_FAILED, "cannot read %s: %s", buf_to_text(&path), strerror(errno));
     if (segment != NULL)
         (void)fclose(segment);
     buf_fini(&path);
@@ -169,7 +169,7 @@ int etcd_wal_check(const char *path, const struct buckets_meta *meta)
 
     if (realpath(path, real) != NULL) {
         buf_addf(&directory, "%s/wal", dirname(dirname(real)));
-        count = scandir(text_of_buf(&directory), &segments, is_segment, alphasort);
+        count = scandir(buf_to_text(&directory), &segments, is_segment, alphasort);
     }
     if (count <= 0)
         say_warning("no WAL was found beside %s, which lacks the last writes if etcd was running "
@@ -177,7 +177,7 @@ int etcd_wal_check(const char *path, const struct buckets_meta *meta)
                     path);
     for (int i = 0; i < count; i++) {
         if (exit == CTL_OK && (i + 1 == count || first_index(segments[i + 1]) > lag.applied))
-            exit = scan_segment(&lag, text_of_buf(&directory), segments[i]->d_name);
+            exit = scan_segment(&lag, buf_to_text(&directory), segments[i]->d_name);
         free(segments[i]);
     }
     free(segments);

@@ -3,6 +3,7 @@
 
 #include "api/exposition.h"
 #include "api/native/snapshot.h"
+#include "api/native/stats.h"
 #include "api/rest/params.h"
 #include "api/rest/routes.h"
 #include "service/backup.h"
@@ -10,11 +11,6 @@
 static const struct problem problem_off = {409, "no_archive", "There is no archive", OUTCOME_NONE};
 static const struct problem problem_archive = {503, "archive_behind", "The archive is behind",
                                                OUTCOME_NONE};
-
-static json_t *revision_or_null(uint64_t revision)
-{
-    return revision == 0 ? json_null() : json_integer((json_int_t)revision);
-}
 
 static json_t *describe_answer(enum archive_answer answer)
 {
@@ -26,10 +22,10 @@ json_t *archive_describe(const struct archive_view *view)
     if (!view->is_on)
         return json_null();
     return json_pack("{sb so sI sb sI so so so so ss?}", "writer", view->is_writer, "revision",
-                     revision_or_null(view->revision), "lag_ms", (json_int_t)(view->lag_us / 1000),
+                     number_or_null(view->revision), "lag_ms", (json_int_t)(view->lag_us / 1000),
                      "behind", archive_is_behind(view), "backlog_bytes",
                      (json_int_t)view->backlog_bytes, "base_revision",
-                     revision_or_null(view->base_revision), "base_time",
+                     number_or_null(view->base_revision), "base_time",
                      view->base_time_s == 0 ? json_null() : snapshot_time(view->base_time_s),
                      "error", snapshot_text(view->error), "recoverable",
                      describe_answer(view->answer), "next_step", archive_next_step(view->answer));

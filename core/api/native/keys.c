@@ -8,14 +8,10 @@
 #include "api/rest/reply.h"
 #include "api/rest/write.h"
 #include "base/minmax.h"
+#include "base/slice.h"
 #include "service/keys.h"
 
 /* --- reading --- */
-
-static bool is_star(struct dkv_slice header)
-{
-    return header.len == 1 && *(const char *)header.data == '*';
-}
 
 static const char *skip_separators(const char *at, const char *end)
 {
@@ -32,7 +28,7 @@ static bool etags_have(struct dkv_slice list, uint64_t revision, bool weak_count
     char etag[24];
     size_t len = (size_t)snprintf(etag, sizeof(etag), "\"%llu\"", (unsigned long long)revision);
 
-    if (is_star(list))
+    if (slice_is(list, "*"))
         return true;
     for (at = skip_separators(at, end); at < end; at = skip_separators(at, end)) {
         const char *next = memchr(at, ',', (size_t)(end - at));
@@ -152,7 +148,7 @@ static bool take_conditions(struct call *call, struct kv_command *command)
                       "If-Match and If-None-Match cannot both hold; send one of them");
         return false;
     }
-    if (match.data != NULL && is_star(match)) {
+    if (match.data != NULL && slice_is(match, "*")) {
         command->flags = KV_IF_EXISTS;
     } else if (match.data != NULL) {
         if (!parse_etag(match, &command->match)) {
@@ -162,7 +158,7 @@ static bool take_conditions(struct call *call, struct kv_command *command)
         }
         command->flags = KV_IF_REVISION;
     } else if (none.data != NULL) {
-        if (!is_star(none)) {
+        if (!slice_is(none, "*")) {
             reply_problem(call, &problem_bad_header, "If-None-Match takes only * when writing");
             return false;
         }

@@ -12,11 +12,6 @@
 #include "base/slowlog.h"
 #include "replica/stats.h"
 
-static json_t *number_or_null(uint64_t n)
-{
-    return n == 0 ? json_null() : json_u64(n);
-}
-
 static json_t *milliseconds(uint64_t us)
 {
     return json_real((double)us / 1000);

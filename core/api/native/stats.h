@@ -23,4 +23,9 @@ static inline json_t *json_u64(uint64_t n)
     return json_integer((json_int_t)n);
 }
 
+static inline json_t *number_or_null(uint64_t n)
+{
+    return n == 0 ? json_null() : json_u64(n);
+}
+
 #endif

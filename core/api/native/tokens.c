@@ -11,6 +11,7 @@
 #include "api/rest/reply.h"
 #include "base/clock.h"
 #include "base/name.h"
+#include "base/slice.h"
 #include "service/auth/users.h"
 
 struct change {
@@ -259,17 +260,6 @@ static bool take_name(struct call *call, struct dkv_slice rest)
     return false;
 }
 
-static bool cut_limit_suffix(struct dkv_slice *rest)
-{
-    static const char suffix[] = "/limit";
-    const size_t len = sizeof(suffix) - 1;
-
-    if (rest->len <= len || memcmp((const char *)rest->data + rest->len - len, suffix, len) != 0)
-        return false;
-    rest->len -= len;
-    return true;
-}
-
 static void change_limit(struct call *call, struct change *c)
 {
     if (writers_read_limit(call, &c->max_writes))
@@ -281,7 +271,7 @@ void route_tokens(struct call *call, struct dkv_slice rest)
     static const char *const of_read[] = {"consistency", NULL}, *const of_write[] = {NULL};
     enum http_method method = call->request->method;
     bool is_read = method == HTTP_GET || method == HTTP_HEAD;
-    bool is_limit = cut_limit_suffix(&rest);
+    bool is_limit = slice_strip_suffix(&rest, "/limit");
     struct change *c = call_new_state(call, sizeof(*c), state_fini);
 
     if (!take_name(call, rest))

@@ -6,23 +6,16 @@
 
 #include "base/error.h"
 #include "base/file.h"
+#include "node/migration/backend.h"
 #include "node/migration/migration.h"
 #include "node/node_private.h"
-
-static bool is_same_file(const char *path, const char *other_path)
-{
-    struct stat one, other;
-
-    return stat(path, &one) == 0 && stat(other_path, &other) == 0 && one.st_dev == other.st_dev &&
-           one.st_ino == other.st_ino;
-}
 
 static bool is_in_use(const struct node *n, const char *name)
 {
     char path[PATH_MAX];
 
     (void)snprintf(path, sizeof(path), "%s/store/%s", n->settings->node.data_dir, name);
-    return storage_has_folder(opener_storage(n->life->opener), is_same_file, path);
+    return storage_has_folder(opener_storage(n->life->opener), backend_is_same_path, path);
 }
 
 static int note_if_in_use(void *ctx, const char *name)

@@ -2,6 +2,7 @@
  * the writer hangs or there is none. */
 #include "replica/archive/state.h"
 
+#include "archive/plan.h"
 #include "base/assert.h"
 #include "base/mem.h"
 
@@ -56,14 +57,6 @@ static void note(struct replica *r, raft_index last_write)
         period->last_write = last_write;
 }
 
-/* A cluster that loses both ticks and renewals only finds its leases as they were earlier. */
-static bool is_write(const struct raft_entry *entry)
-{
-    unsigned op = kv_command_peek_op(entry->data, entry->len);
-
-    return entry->type == RAFT_ENTRY_DATA && op != KV_OP_TICK && op != KV_OP_RENEW;
-}
-
 void archive__batch_applied(struct replica *r, const struct kv_batch *batch)
 {
     raft_index last_write = 0;
@@ -72,7 +65,7 @@ void archive__batch_applied(struct replica *r, const struct kv_batch *batch)
         return;
     for (size_t i = 0; i < batch->count; i++) {
         r->archive->backlog.bytes += batch->entries[i].len;
-        if (is_write(&batch->entries[i]))
+        if (archive_is_write(&batch->entries[i]))
             last_write = batch->entries[i].index;
     }
     note(r, last_write);

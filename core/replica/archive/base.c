@@ -76,7 +76,7 @@ static bool is_due(const struct replica *r)
         kv_time_steps_back(archive_base_since_us(&chain->base) / 1000, r->state.time_ms))
         return true;
     /* A base from a clock that was far ahead must not put off all later ones. */
-    now_us = backup__time_us(r);
+    now_us = time__wall_us(r);
     return r->state.index > chain->done.index &&
            (now_us > base_us ? now_us - base_us : base_us - now_us) >= host->base_interval_us;
 }

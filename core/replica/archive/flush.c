@@ -57,9 +57,7 @@ raft_index flush__index(const struct replica *r)
     const struct archive_state *a = r->archive;
     raft_index index = r->now_us < a->writer.flush_until_us ? a->writer.flush_index : 0;
 
-    for (struct list *at = a->flushes.next; at != &a->flushes; at = at->next) {
-        const struct request_flush *flush = container_of(at, struct request_flush, head.link);
-
+    FOR_EACH (request_flush, flush, &a->flushes, head.link) {
         if (flush->barrier.index > index)
             index = flush->barrier.index;
     }
@@ -75,9 +73,7 @@ bool flush__awaits_verdict(const struct replica *r)
 {
     const struct archive_state *a = r->archive;
 
-    for (struct list *at = a->flushes.next; at != &a->flushes; at = at->next) {
-        const struct request_flush *flush = container_of(at, struct request_flush, head.link);
-
+    FOR_EACH (request_flush, flush, &a->flushes, head.link) {
         if (a->progress.index >= flush->barrier.index && !has_passed(&a->inquiry, flush))
             return true;
     }
@@ -115,13 +111,9 @@ static int outcome(const struct replica *r, const struct request_flush *flush)
 
 void flush__turn(struct replica *r)
 {
-    struct list *flushes = &r->archive->flushes;
-
-    for (struct list *at = flushes->next; at != flushes;) {
-        struct request_flush *flush = container_of(at, struct request_flush, head.link);
+    FOR_EACH (request_flush, flush, &r->archive->flushes, head.link) {
         int status = outcome(r, flush);
 
-        at = at->next;
         if (status == DKV_PENDING)
             continue;
         if (status == DKV_EUNAVAIL) {

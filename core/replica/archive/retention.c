@@ -26,7 +26,7 @@ void retention__begin(struct replica *r)
     if (p->is_due || r->config.archive.retain_us == 0)
         return;
     p->is_due = true;
-    p->now_us = backup__time_us(r);
+    p->now_us = time__wall_us(r);
     p->verified = r->archive->writer.chain.base.state;
 }
 

@@ -164,7 +164,7 @@ void writer__note_gap(struct replica *r, const char *why)
 
 struct archive_name writer__new_name(struct replica *r, enum archive_kind kind, raft_index index)
 {
-    uint64_t time_s = backup__time_us(r) / SECONDS(1), random = r->env->ops->random(r->env);
+    uint64_t time_s = time__wall_us(r) / SECONDS(1), random = r->env->ops->random(r->env);
     /* Claims of one number differ only in their nonces, so all those bits are random. */
     uint64_t claim = kind == ARCHIVE_CLAIM ? random >> 32 : r->archive->inquiry.cluster.claim.index;
 

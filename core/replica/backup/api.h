@@ -6,12 +6,12 @@
 #include "replica/addon.h"
 #include "replica/backup/folder.h"
 #include "replica/request_backup.h"
+#include "replica/time/api.h"
 
 #define BACKUP_WORK_DIR "restore"
 
 /* state.c */
 extern const struct replica_addon backup__addon;
-uint64_t backup__time_us(const struct replica *r); /* since 1970 */
 
 /* founding.c */
 /* The cluster begins with a restore, of a backup or by a survivor, which this node has not applied. */

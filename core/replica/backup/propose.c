@@ -132,7 +132,7 @@ static uint64_t choose_revision(const struct replica *r)
     struct kv_restore_basis basis = {.highest = highest,
                                      .backup_revision = p->order.revision,
                                      .backup_time_s = p->order.time_s,
-                                     .now_us = backup__time_us(r),
+                                     .now_us = time__wall_us(r),
                                      .is_survivor =
                                          r->backup->survivor.phase == SURVIVOR_RESTORING};
 

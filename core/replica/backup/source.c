@@ -39,7 +39,7 @@ static void on_pinned(struct apply_job *job)
 
     source->is_pinning = false;
     source->retry_us = replica__now(r) + RETRY_US;
-    source->time_us = backup__time_us(r);
+    source->time_us = time__wall_us(r);
     r->needs_turn = true;
     source->export.keeps_digest = source == &r->backup->copier.source;
     if (job->status == DKV_OK)

@@ -223,14 +223,9 @@ int backup__check_room(const struct replica *r, const struct kv_footprint *conte
                                     : host->check_room(host->ctx, content, unwritten_bytes, err);
 }
 
-uint64_t backup__time_us(const struct replica *r)
-{
-    return time__wall_us(r);
-}
-
 uint64_t backup__time_s(const struct replica *r)
 {
-    return backup__time_us(r) / SECONDS(1);
+    return time__wall_us(r) / SECONDS(1);
 }
 
 uint64_t backup__new_id(struct replica *r)

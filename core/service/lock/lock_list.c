@@ -7,21 +7,12 @@
 #include <string.h>
 
 #include "base/codec.h"
+#include "base/slice.h"
 #include "service/read/reads.h"
 
 enum { UNREAD_BYTES_MAX = 64 << 10, READS_PER_TURN = 32 };
 
 /* --- the names of the page --- */
-
-static bool strip_suffix(struct dkv_slice *key, const char *suffix)
-{
-    size_t len = strlen(suffix);
-
-    if (key->len <= len || memcmp((const char *)key->data + key->len - len, suffix, len) != 0)
-        return false;
-    key->len -= len;
-    return true;
-}
 
 /* etcd's lease ids are signed. */
 static bool strip_lease(struct dkv_slice *key, uint64_t lease)
@@ -31,7 +22,7 @@ static bool strip_lease(struct dkv_slice *key, uint64_t lease)
 
     (void)snprintf(suffix, sizeof(suffix), "/%s%" PRIx64, is_negative ? "-" : "",
                    is_negative ? UINT64_MAX - lease + 1 : lease);
-    return strip_suffix(key, suffix);
+    return slice_strip_suffix(key, suffix);
 }
 
 enum lock_verdict service_lock_verdict(struct dkv_slice key, const struct kv_record *record,

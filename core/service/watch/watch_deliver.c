@@ -52,8 +52,7 @@ void watch__forget_encodings(struct watchers *w)
 
 static void drop_blob(struct watchers *w)
 {
-    if (w->blob != NULL)
-        blob_unref(w->blob);
+    blob_unref(w->blob);
     w->blob = NULL;
 }
 

@@ -38,7 +38,7 @@ static const char *complete(const char *line)
 
     buf_reset(&text);
     complete_words(&text, words, count);
-    return text_of_buf(&text);
+    return buf_to_text(&text);
 }
 
 static void flags_stand_anywhere(void **state)
@@ -128,7 +128,7 @@ static void the_manual_page_matches_the_table(void **state)
     assert_int_equal(fclose(file), 0);
     buf_reset(&text);
     help_manual(&text);
-    if (strcmp(page, text_of_buf(&text)) != 0)
+    if (strcmp(page, buf_to_text(&text)) != 0)
         fail_msg("run: dkvctl __manual > docs/reference/man/dkvctl.1");
 }
 

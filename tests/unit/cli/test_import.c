@@ -27,7 +27,7 @@ static const char *read_file(FILE *file, enum import_format format, const char *
     buf_reset(&records);
     is_good = import_read(&reader, file);
     assert_int_equal(fclose(file), 0);
-    return is_good ? text_of_buf(&records) : reader.source.error;
+    return is_good ? buf_to_text(&records) : reader.source.error;
 }
 
 static const char *read_bytes(struct dkv_slice bytes, enum import_format format,
@@ -202,7 +202,7 @@ static void a_batch_knows_its_keys(void **state)
         batch_add(&batch, batch_hash(slice_of_text(key)), slice_of_text(key), slice_of_text("v"));
         assert_true(batch_has(&batch, batch_hash(slice_of_text(key))));
     }
-    body = json_loads(text_of_buf(&batch.body), 0, NULL);
+    body = json_loads(buf_to_text(&batch.body), 0, NULL);
     assert_int_equal(json_array_size(json_object_get(body, "then")), BATCH_RECORDS_MAX);
     json_decref(body);
     buf_fini(&batch.body);

@@ -1,8 +1,8 @@
 #include "cli_test.h"
 
+#include "base/human.h"
 #include "cli/status/report.h"
 #include "cli/term/escape.h"
-#include "cli/term/human.h"
 #include "cli/term/progress.h"
 
 static struct buf text;
@@ -11,7 +11,7 @@ static const char *escaped(void (*escape)(struct buf *, struct dkv_slice), const
 {
     buf_reset(&text);
     escape(&text, slice_of_text(bytes));
-    return text_of_buf(&text);
+    return buf_to_text(&text);
 }
 
 static void nothing_can_steer_a_terminal(void **state)
@@ -45,7 +45,7 @@ static const char *bar(uint64_t total, uint64_t done, size_t columns)
 
     buf_reset(&text);
     progress_format(&text, &progress, done, 2, columns);
-    return text_of_buf(&text);
+    return buf_to_text(&text);
 }
 
 static void progress_has_rate_and_time_left(void **state)
@@ -67,7 +67,7 @@ static const char *report_of(const char *survey_text)
     buf_reset(&text);
     for (const char *at = survey_text; *at != '\0'; at++)
         buf_add_u8(&text, *at == '\'' ? '"' : (uint8_t)*at);
-    survey = json_loads(text_of_buf(&text), 0, NULL);
+    survey = json_loads(buf_to_text(&text), 0, NULL);
     assert_non_null(survey);
     report = report_make(survey);
     dumped = json_dumps(report, JSON_COMPACT);
@@ -76,7 +76,7 @@ static const char *report_of(const char *survey_text)
     free(dumped);
     json_decref(report);
     json_decref(survey);
-    return text_of_buf(&text);
+    return buf_to_text(&text);
 }
 
 /* dkvctl_cluster.sh has the states that real nodes reach quickly. */

@@ -1,6 +1,7 @@
 #include "api/etcd/handlers/plan.h"
 
 #include "api/etcd/handlers/selection.h"
+#include "base/minmax.h"
 #include "service/service.h"
 
 struct planner {
@@ -199,15 +200,10 @@ static int plan_branch(struct planner *p, Pb__RequestOp *const *requests, size_t
     return status;
 }
 
-static size_t larger(size_t a, size_t b)
-{
-    return a > b ? a : b;
-}
-
 static int plan_block(struct planner *p, const Pb__TxnRequest *request, struct allowance left,
                       struct plan_block *block)
 {
-    size_t longest = larger(request->n_compare, larger(request->n_success, request->n_failure));
+    size_t longest = max_u64(request->n_compare, max_u64(request->n_success, request->n_failure));
     int status;
 
     p->members += request->n_compare + request->n_success + request->n_failure;
