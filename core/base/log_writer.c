@@ -39,20 +39,6 @@ struct log_writer {
     atomic_bool give_up;
 };
 
-static struct timespec deadline_after(clockid_t which, unsigned timeout_ms)
-{
-    struct timespec ts;
-
-    clock_gettime(which, &ts);
-    ts.tv_sec += (time_t)(timeout_ms / 1000);
-    ts.tv_nsec += (long)(timeout_ms % 1000) * 1000000;
-    if (ts.tv_nsec >= 1000000000) {
-        ts.tv_sec++;
-        ts.tv_nsec -= 1000000000;
-    }
-    return ts;
-}
-
 static int open_path(const char *path)
 {
     return open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOCTTY, 0640);
@@ -234,8 +220,8 @@ void log_writer_put(struct log_writer *w, const char *line, size_t len)
 
 bool log_writer_flush(struct log_writer *w, unsigned timeout_ms)
 {
-    struct timespec lock_deadline = deadline_after(CLOCK_REALTIME, timeout_ms);
-    struct timespec deadline = deadline_after(CLOCK_MONOTONIC, timeout_ms);
+    struct timespec lock_deadline = thread_deadline(CLOCK_REALTIME, timeout_ms);
+    struct timespec deadline = thread_deadline(CLOCK_MONOTONIC, timeout_ms);
     unsigned long long seq;
     bool is_done;
 
@@ -282,7 +268,7 @@ void log_writer_stop(struct log_writer *w, unsigned timeout_ms)
 
     if (!log_writer_flush(w, timeout_ms))
         atomic_store_explicit(&w->give_up, true, memory_order_relaxed);
-    deadline = deadline_after(CLOCK_MONOTONIC, 5 * POLL_MS);
+    deadline = thread_deadline(CLOCK_MONOTONIC, 5 * POLL_MS);
     pthread_mutex_lock(&w->lock);
     w->must_stop = true;
     pthread_cond_signal(&w->work);
@@ -299,19 +285,14 @@ void log_writer_stop(struct log_writer *w, unsigned timeout_ms)
 
 static void init(struct log_writer *w, const struct log_writer_config *config)
 {
-    pthread_condattr_t attr;
-
     w->fd = config->fd;
     w->dropped_line = config->dropped_line;
     w->ring_bytes = config->ring_bytes < LOG_LINE_MAX ? LOG_LINE_MAX : config->ring_bytes;
     w->ring_lines = config->ring_lines;
     w->ring = xmalloc(w->ring_bytes);
     pthread_mutex_init(&w->lock, NULL);
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&w->work, &attr);
-    pthread_cond_init(&w->progress, &attr);
-    pthread_condattr_destroy(&attr);
+    thread_cond_init(&w->work);
+    thread_cond_init(&w->progress);
     atomic_init(&w->give_up, false);
 }
 

@@ -42,4 +42,7 @@ bool thread_should_stop(const struct thread *t);
 void thread_join(struct thread *t);             /* not from the thread itself */
 bool thread_is_current(const struct thread *t); /* for asserts */
 
+void thread_cond_init(pthread_cond_t *cond); /* Its deadlines are on CLOCK_MONOTONIC. */
+struct timespec thread_deadline(clockid_t which, unsigned timeout_ms);
+
 #endif

@@ -68,14 +68,9 @@ static void extend_until_told(void *ctx)
 
 void notify_extend_begin(void)
 {
-    pthread_condattr_t attr;
-
     if (extender.is_running || getenv("NOTIFY_SOCKET") == NULL)
         return;
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&extender.wake, &attr);
-    pthread_condattr_destroy(&attr);
+    thread_cond_init(&extender.wake);
     extender.is_running =
         thread_start(&extender.thread, "notify", NULL, extend_until_told, NULL, NULL) == DKV_OK;
     if (!extender.is_running)

@@ -144,19 +144,10 @@ static void run(void *ctx)
 
 /* --- for the caller --- */
 
-static struct timespec deadline_after(long ms)
-{
-    struct timespec at;
-
-    clock_gettime(CLOCK_MONOTONIC, &at);
-    ms += at.tv_nsec / 1000000;
-    return (struct timespec){.tv_sec = at.tv_sec + ms / 1000, .tv_nsec = ms % 1000 * 1000000};
-}
-
 /* The caller holds the lock. */
 static int wait_until_idle(struct io_thread *t, struct dkv_error *err)
 {
-    const struct timespec deadline = deadline_after(CALL_TIMEOUT_MS);
+    const struct timespec deadline = thread_deadline(CLOCK_MONOTONIC, CALL_TIMEOUT_MS);
 
     while (t->is_busy && !is_canceled(t)) {
         if (pthread_cond_timedwait(&t->changed, &t->lock, &deadline) != 0)
@@ -227,7 +218,6 @@ int io_thread_open(struct conf *conf, const char *url, struct io_thread **thread
 {
     struct io_thread *t = xcalloc(1, sizeof(*t));
     int status = archive_plugin_load(conf, url, &t->plugin, err);
-    pthread_condattr_t attr;
 
     if (status != DKV_OK) {
         archive_plugin_close(&t->plugin);
@@ -235,10 +225,7 @@ int io_thread_open(struct conf *conf, const char *url, struct io_thread **thread
         return status;
     }
     pthread_mutex_init(&t->lock, NULL);
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&t->changed, &attr);
-    pthread_condattr_destroy(&attr);
+    thread_cond_init(&t->changed);
     *thread_out = t;
     return DKV_OK;
 }
@@ -271,7 +258,7 @@ static void close_one(struct io_thread *t, const struct timespec *deadline)
 
 void io_threads_close(struct io_thread *const *threads, size_t count)
 {
-    const struct timespec deadline = deadline_after(CLOSE_TIMEOUT_MS);
+    const struct timespec deadline = thread_deadline(CLOCK_MONOTONIC, CLOSE_TIMEOUT_MS);
 
     for (size_t i = 0; i < count; i++)
         close_one(threads[i], &deadline);

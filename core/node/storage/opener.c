@@ -166,7 +166,6 @@ int opener_open(const struct opener_config *config, struct opener **opener_out,
                 struct dkv_error *err)
 {
     struct opener *o = xcalloc(1, sizeof(*o));
-    pthread_condattr_t monotonic;
     int status;
 
     o->config = *config;
@@ -175,10 +174,7 @@ int opener_open(const struct opener_config *config, struct opener **opener_out,
     o->fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     dkv_assert(o->fd >= 0); /* descriptors were reserved */
     pthread_mutex_init(&o->lock, NULL);
-    pthread_condattr_init(&monotonic);
-    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    pthread_cond_init(&o->changed, &monotonic);
-    pthread_condattr_destroy(&monotonic);
+    thread_cond_init(&o->changed);
     status = storage_load(config->conf, config->name, &o->storage, err);
     if (status == DKV_OK && config->identity != NULL)
         status = migration_open(config->conf, config->identity, &o->migration, err);
