@@ -10,6 +10,12 @@
 #include "base/buf_text.h"
 #include "base/slice.h"
 
+/* Visits each element of an array. The outer loop only declares the index, so `break` works. */
+#define FOR_EACH_JSON(item, array)                                                                 \
+    for (size_t item##_index = 0; item##_index != SIZE_MAX; item##_index = SIZE_MAX)               \
+        for (json_t * (item); ((item) = json_array_get(array, item##_index)) != NULL;              \
+             item##_index++)
+
 const char *field_text(const json_t *object, const char *name);
 uint64_t field_u64(const json_t *object, const char *name);
 double field_number(const json_t *object, const char *name);

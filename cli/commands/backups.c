@@ -44,17 +44,13 @@ static void show(const struct ctl *ctl, const json_t *backups)
 {
     static const char *const titles[] = {"TIME", "NODE", ">REVISION", ">SIZE",
                                          "FILE", "KIND", NULL};
-    struct grid grid;
 
     if (ctl->output == OUTPUT_JSON) {
         print_json(backups);
     } else if (json_array_size(backups) == 0) {
         say("There are no saved backups; backup.interval schedules them.");
     } else {
-        grid_init(&grid, titles, ctl->output == OUTPUT_RAW);
-        for (size_t i = 0; i < json_array_size(backups); i++)
-            add_row(&grid, json_array_get(backups, i));
-        grid_finish(&grid);
+        grid_print(titles, ctl->output == OUTPUT_RAW, backups, add_row);
     }
 }
 

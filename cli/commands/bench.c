@@ -140,9 +140,7 @@ static void print_table(const struct ctl *ctl, const json_t *results)
     struct grid grid;
 
     grid_init(&grid, titles, ctl->output == OUTPUT_RAW);
-    for (size_t i = 0; i < json_array_size(results); i++) {
-        const json_t *result = json_array_get(results, i);
-
+    FOR_EACH_JSON (result, results) {
         grid_add_text(&grid, field_text(result, "operation"));
         grid_add(&grid, "%" PRIu64, field_u64(result, "requests"));
         grid_add(&grid, "%.0f", field_number(result, "per_s"));

@@ -36,8 +36,7 @@ static void merge_list(json_t *by_id, const json_t *answer, const char *field, c
     const json_t *list = json_object_get(answer, field);
     struct buf id = {0};
 
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        json_t *entry = json_array_get(list, i);
+    FOR_EACH_JSON (entry, list) {
         const json_t *known;
 
         json_object_set_new(entry, "kind", json_string(kind));
@@ -88,17 +87,13 @@ static void show(const struct ctl *ctl, const json_t *answers)
     static const char *const titles[] = {"KIND", "NAME",   "EXPIRES", "STATE",
                                          "SEEN", "ISSUER", NULL};
     json_t *all = merge(answers);
-    struct grid grid;
 
     if (ctl->output == OUTPUT_JSON) {
         print_json(all);
     } else if (json_array_size(all) == 0) {
         say("These nodes have no certificates.");
     } else {
-        grid_init(&grid, titles, ctl->output == OUTPUT_RAW);
-        for (size_t i = 0; i < json_array_size(all); i++)
-            add_row(&grid, json_array_get(all, i));
-        grid_finish(&grid);
+        grid_print(titles, ctl->output == OUTPUT_RAW, all, add_row);
     }
     json_decref(all);
 }

@@ -175,9 +175,7 @@ static bool is_known_empty(const json_t *survey)
 {
     const json_t *nodes = json_object_get(survey, "nodes");
 
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        const json_t *node = json_array_get(nodes, i);
-
+    FOR_EACH_JSON (node, nodes) {
         if (!field_exists(node, "keys") || field_u64(node, "keys") > 0)
             return false;
     }

@@ -52,15 +52,11 @@ static void add_entry(struct grid *grid, const json_t *entry)
 static void print_entries(const json_t *entries, bool is_raw)
 {
     static const char *const titles[] = {"TIME", "NODE", ">DURATION", ">SIZE", "WHAT", NULL};
-    struct grid grid;
 
     if (json_array_size(entries) == 0) {
         say("No request was slower than log.slow_request.");
     } else {
-        grid_init(&grid, titles, is_raw);
-        for (size_t i = 0; i < json_array_size(entries); i++)
-            add_entry(&grid, json_array_get(entries, i));
-        grid_finish(&grid);
+        grid_print(titles, is_raw, entries, add_entry);
     }
 }
 

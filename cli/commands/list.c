@@ -75,9 +75,7 @@ static void show_page(struct walk *walk)
 {
     const json_t *items = json_object_get(walk->call.json, walk->has_values ? "items" : "keys");
 
-    for (size_t i = 0; i < json_array_size(items); i++) {
-        json_t *item = json_array_get(items, i);
-
+    FOR_EACH_JSON (item, items) {
         item = json_is_string(item) ? json_pack("{s:O}", "key", item) : json_incref(item);
         walk->on_item(walk, item);
         walk->count++;

@@ -109,7 +109,6 @@ int run_token_list(struct ctl *ctl)
     static const char *const raw_titles[] = {"NAME", "EXPIRES", "CERTIFICATE", "RULES", NULL};
     struct call call = {0};
     const json_t *tokens;
-    struct grid grid;
     int exit;
 
     call_path(&call, "/access/tokens", slice_of_text(""));
@@ -118,11 +117,8 @@ int run_token_list(struct ctl *ctl)
     if (exit == CTL_OK && ctl->output == OUTPUT_JSON) {
         print_json(tokens != NULL ? tokens : json_null());
     } else if (exit == CTL_OK) {
-        grid_init(&grid, ctl->output == OUTPUT_RAW ? raw_titles : titles,
-                  ctl->output == OUTPUT_RAW);
-        for (size_t i = 0; i < json_array_size(tokens); i++)
-            add_token(&grid, json_array_get(tokens, i));
-        grid_finish(&grid);
+        grid_print(ctl->output == OUTPUT_RAW ? raw_titles : titles, ctl->output == OUTPUT_RAW,
+                   tokens, add_token);
     }
     call_fini(&call);
     return exit;

@@ -9,9 +9,7 @@ static void add_items(struct grid *grid, size_t number, const json_t *items)
 {
     struct buf bytes = {0};
 
-    for (size_t i = 0; i < json_array_size(items); i++) {
-        const json_t *item = json_array_get(items, i);
-
+    FOR_EACH_JSON (item, items) {
         grid_add(grid, "%zu", number);
         grid_add(grid, "revision %" PRIu64, field_u64(item, "revision"));
         field_bytes(item, "key", &bytes);

@@ -57,7 +57,6 @@ static int list(struct ctl *ctl, const char *collection, const char *const *titl
                 void (*add_rows)(struct grid *grid, const json_t *item))
 {
     struct call call = {0};
-    struct grid grid;
     json_t *items;
     int exit;
 
@@ -70,10 +69,7 @@ static int list(struct ctl *ctl, const char *collection, const char *const *titl
     if (exit == CTL_OK && ctl->output == OUTPUT_JSON) {
         print_json(items != NULL ? items : json_null());
     } else if (exit == CTL_OK) {
-        grid_init(&grid, titles, ctl->output == OUTPUT_RAW);
-        for (size_t i = 0; i < json_array_size(items); i++)
-            add_rows(&grid, json_array_get(items, i));
-        grid_finish(&grid);
+        grid_print(titles, ctl->output == OUTPUT_RAW, items, add_rows);
     }
     json_decref(items);
     call_fini(&call);

@@ -12,9 +12,7 @@ int revocation_check_quorum(const struct remote *remote, const char *name)
     size_t voters = 0, remaining = 0;
     bool is_voting = false;
 
-    for (size_t i = 0; i < json_array_size(remote->members); i++) {
-        const json_t *member = json_array_get(remote->members, i);
-
+    FOR_EACH_JSON (member, remote->members) {
         if (field_is(member, "role", "learner"))
             continue;
         voters++;
@@ -42,9 +40,7 @@ static bool is_own_ca(const struct directory *d, const char *key_id)
 static void collect(json_t *to, const struct directory *d, const json_t *certificates,
                     const char *name)
 {
-    for (size_t i = 0; i < json_array_size(certificates); i++) {
-        json_t *one = json_array_get(certificates, i);
-
+    FOR_EACH_JSON (one, certificates) {
         if (field_is(one, "name", name) && is_own_ca(d, field_text(one, "issuer_key")))
             json_array_append(to, one);
     }
@@ -56,9 +52,7 @@ static json_t *find_in_cluster(const struct directory *d, const struct remote *r
 {
     json_t *found = json_array();
 
-    for (size_t i = 0; i < json_array_size(remote->nodes); i++) {
-        const json_t *node = json_array_get(remote->nodes, i);
-
+    FOR_EACH_JSON (node, remote->nodes) {
         collect(found, d, json_object_get(node, "clients"), name);
         collect(found, d, json_object_get(node, "peers"), name);
     }
@@ -185,9 +179,7 @@ static const char *find_foreign_ca(const struct directory *d, const struct remot
     for (size_t i = 0; i < json_array_size(remote->nodes); i++) {
         const json_t *cas = json_object_get(json_array_get(remote->nodes, i), "cas");
 
-        for (size_t k = 0; k < json_array_size(cas); k++) {
-            const json_t *trusted = json_array_get(cas, k);
-
+        FOR_EACH_JSON (trusted, cas) {
             if (is_for_peers(trusted) && !is_own_ca(d, field_text(trusted, "key")))
                 return field_text(trusted, "name");
         }
@@ -200,9 +192,7 @@ static bool is_index_outdated(const struct directory *d, const struct remote *re
     for (size_t i = 0; i < json_array_size(remote->nodes); i++) {
         const json_t *serves = json_object_get(json_array_get(remote->nodes, i), "serves");
 
-        for (size_t k = 0; k < json_array_size(serves); k++) {
-            const json_t *own = json_array_get(serves, k);
-
+        FOR_EACH_JSON (own, serves) {
             if (is_own_ca(d, field_text(own, "issuer_key")) &&
                 !ca_has_serial(&d->ca, field_text(own, "serial")))
                 return true;

@@ -157,9 +157,7 @@ static void check_clients(struct directory *d, const json_t *nodes, struct buf *
 {
     json_t *clients = rotation_find_old_clients(d, nodes);
 
-    for (size_t i = 0; i < json_array_size(clients); i++) {
-        const json_t *client = json_array_get(clients, i);
-
+    FOR_EACH_JSON (client, clients) {
         if (plan_rotation(d->plan) == ROTATION_TRUST)
             adopt_client(d, field_text(client, "name"));
         else

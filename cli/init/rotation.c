@@ -50,8 +50,7 @@ static const char *judge_node(const struct directory *d, const json_t *node)
 
 void rotation_check_nodes(const struct directory *d, const json_t *nodes, struct buf *findings)
 {
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        const json_t *node = json_array_get(nodes, i);
+    FOR_EACH_JSON (node, nodes) {
         const char *finding = judge_node(d, node);
 
         if (finding != NULL)
@@ -75,9 +74,7 @@ json_t *rotation_find_old_clients(const struct directory *d, const json_t *nodes
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *clients = json_object_get(json_array_get(nodes, i), "clients");
 
-        for (size_t k = 0; k < json_array_size(clients); k++) {
-            json_t *client = json_array_get(clients, k);
-
+        FOR_EACH_JSON (client, clients) {
             if (is_old_client(d, client) &&
                 field_find_named(found, field_text(client, "name")) == NULL)
                 field_insert_named(found, json_incref(client));

@@ -80,9 +80,7 @@ int sync_decode_bundle(struct dkv_slice bytes, const char *operand, struct bundl
 
 static const json_t *find_secret(const json_t *items, const char *suffix)
 {
-    for (size_t i = 0; i < json_array_size(items); i++) {
-        const json_t *item = json_array_get(items, i);
-
+    FOR_EACH_JSON (item, items) {
         if (text_is(strrchr(field_text(json_object_get(item, "metadata"), "name"), '-'), suffix))
             return item;
     }

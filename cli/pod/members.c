@@ -93,8 +93,7 @@ static size_t count_healthy_voters(const json_t *peers)
 
     call_path(&call, "/cluster", slice_of_text(""));
     members = request("localhost", &call) ? json_object_get(call.json, "members") : NULL;
-    for (size_t i = 0; i < json_array_size(peers); i++) {
-        const json_t *peer = json_array_get(peers, i);
+    FOR_EACH_JSON (peer, peers) {
         const json_t *member = field_find_named(members, field_text(peer, "name"));
 
         count += field_is_true(peer, "connected") && field_is(member, "state", "ok") &&
@@ -113,9 +112,7 @@ bool members_need_node(const struct pod *pod)
     bool is_needed = field_exists(node, "identity") &&
                      field_is(field_find_named(members, pod->name), "role", "voter");
 
-    for (size_t i = 0; i < json_array_size(members); i++) {
-        const json_t *member = json_array_get(members, i);
-
+    FOR_EACH_JSON (member, members) {
         if (!field_is(member, "role", "voter"))
             continue;
         voters++;

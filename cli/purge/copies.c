@@ -72,9 +72,7 @@ static void print_backups(const json_t *backups)
     struct buf line = {0};
 
     puts("\nThese backups may still hold old values:");
-    for (size_t i = 0; i < json_array_size(backups); i++) {
-        const json_t *backup = json_array_get(backups, i);
-
+    FOR_EACH_JSON (backup, backups) {
         buf_addf(&line, "  %s: %s", field_text(backup, "node"), field_text(backup, "file"));
         print_and_reset(&line);
     }
@@ -86,9 +84,7 @@ static void print_objects(const json_t *folders)
     struct buf line = {0};
 
     puts("\nThese objects below archive.url may still hold old values:");
-    for (size_t i = 0; i < json_array_size(folders); i++) {
-        const json_t *folder = json_array_get(folders, i);
-
+    FOR_EACH_JSON (folder, folders) {
         buf_addf(&line, "  %s", field_text(folder, "first"));
         print_and_reset(&line);
         if (field_u64(folder, "count") == 1)

@@ -44,9 +44,7 @@ static void take_answer(struct watch *w, json_t *answer)
     const json_t *members = json_object_get(answer, "members");
 
     w->has_waiting = false;
-    for (size_t i = 0; i < json_array_size(members); i++) {
-        const json_t *member = json_array_get(members, i);
-
+    FOR_EACH_JSON (member, members) {
         show_member(w, member);
         if (field_is(member, "state", "log") || field_is(member, "state", "storage"))
             w->work_us = clock_now_us();
@@ -96,8 +94,7 @@ static int await_members(struct ctl *ctl, uint64_t revision, struct watch *w)
 
 static int name_unfinished(const json_t *members)
 {
-    for (size_t i = 0; i < json_array_size(members); i++) {
-        const json_t *member = json_array_get(members, i);
+    FOR_EACH_JSON (member, members) {
         const char *name = field_text(member, "name");
 
         if (field_is(member, "state", "down"))

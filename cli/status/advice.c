@@ -29,9 +29,7 @@ static size_t name_those(const json_t *rows, const char *field, const char *valu
     size_t count = 0;
 
     buf_reset(to);
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        const json_t *row = json_array_get(rows, i);
-
+    FOR_EACH_JSON (row, rows) {
         if (field_is(row, field, value))
             buf_addf(to, "%s%s", count++ == 0 ? "" : ", ", field_text(row, "name"));
     }
@@ -85,9 +83,7 @@ static bool is_majority_empty(const struct advice *advice)
 {
     uint64_t voters = field_u64(advice->report, "voters"), left = voters;
 
-    for (size_t i = 0; i < json_array_size(advice->rows); i++) {
-        const json_t *row = json_array_get(advice->rows, i);
-
+    FOR_EACH_JSON (row, advice->rows) {
         left -= field_is(row, "role", "voter") && field_is(row, "state", "empty");
     }
     return left <= voters / 2;
@@ -146,8 +142,7 @@ static void advise_on_restores(struct advice *advice)
 {
     bool is_founding = false, is_stalled = false;
 
-    for (size_t i = 0; i < json_array_size(advice->nodes); i++) {
-        const json_t *node = json_array_get(advice->nodes, i);
+    FOR_EACH_JSON (node, advice->nodes) {
         const json_t *restore = json_object_get(node, "restore");
 
         is_founding |= field_is_true(restore, "founding");
@@ -308,9 +303,7 @@ static void warn_of_endpoints(struct advice *advice)
     const json_t *all = json_object_get(advice->survey, "nodes");
     const json_t *failures = json_object_get(advice->survey, "failures");
 
-    for (size_t i = 0; i < json_array_size(all); i++) {
-        const json_t *node = json_array_get(all, i);
-
+    FOR_EACH_JSON (node, all) {
         if (field_is(field_find_named(advice->rows, field_text(node, "name")), "state", "empty"))
             continue;
         if (!contains(advice->nodes, node) ||
@@ -318,9 +311,7 @@ static void warn_of_endpoints(struct advice *advice)
             add(advice->warnings, "%s is the node %s, which is not a member of this cluster.",
                 field_text(node, "endpoint"), field_text(node, "name"));
     }
-    for (size_t i = 0; i < json_array_size(failures); i++) {
-        const json_t *failure = json_array_get(failures, i);
-
+    FOR_EACH_JSON (failure, failures) {
         if (!field_exists(failure, "name"))
             add(advice->warnings, "%s: %s.", field_text(failure, "endpoint"),
                 field_text(failure, "error"));

@@ -109,9 +109,7 @@ static void print_history(const json_t *rows)
 {
     const json_t *longest = NULL;
 
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        const json_t *row = json_array_get(rows, i);
-
+    FOR_EACH_JSON (row, rows) {
         if (field_exists(row, "history") &&
             (longest == NULL || oldest_of(row) < oldest_of(longest)))
             longest = row;
@@ -120,9 +118,7 @@ static void print_history(const json_t *rows)
         return;
     fputs("History", stdout);
     print_reach(longest);
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        const json_t *row = json_array_get(rows, i);
-
+    FOR_EACH_JSON (row, rows) {
         if (oldest_of(row) <= oldest_of(longest))
             continue;
         fputs("  on ", stdout);
@@ -198,7 +194,6 @@ void report_print(const json_t *report, bool is_raw)
                                          ">RTT",      "VERSION", "STORAGE", ">DISK",
                                          "TRANSPORT", "NOTES",   NULL};
     const json_t *rows = json_object_get(report, "members");
-    struct grid grid;
 
     if (!is_raw) {
         print_verdict(report);
@@ -208,10 +203,7 @@ void report_print(const json_t *report, bool is_raw)
         print_history(rows);
         putchar('\n');
     }
-    grid_init(&grid, titles, is_raw);
-    for (size_t i = 0; i < json_array_size(rows); i++)
-        add_row(&grid, json_array_get(rows, i));
-    grid_finish(&grid);
+    grid_print(titles, is_raw, rows, add_row);
     if (!is_raw) {
         print_list(json_object_get(report, "warnings"), COLOR_YELLOW, "Warning: ");
         print_list(json_object_get(report, "next_steps"), COLOR_BOLD, "Next: ");

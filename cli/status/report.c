@@ -58,9 +58,7 @@ static void gather(struct facts *facts, const json_t *survey)
                  *cluster = json_object_get(survey, "cluster");
 
     *facts = (struct facts){survey, cluster, json_array(), NULL, field_text(cluster, "leader")};
-    for (size_t i = 0; i < json_array_size(all); i++) {
-        json_t *node = json_array_get(all, i);
-
+    FOR_EACH_JSON (node, all) {
         if (!is_same_cluster(node, cluster != NULL ? cluster : first_with_data(all)))
             continue;
         json_array_append(facts->nodes, node);
@@ -202,8 +200,7 @@ static const json_t *find_archive_node(const json_t *nodes)
 {
     const json_t *worst = NULL, *writer = NULL, *doubter = NULL;
 
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        const json_t *node = json_array_get(nodes, i);
+    FOR_EACH_JSON (node, nodes) {
         const json_t *archive = json_object_get(node, "archive");
 
         if (field_is_true(archive, "writer"))
@@ -225,8 +222,7 @@ static void add_totals(json_t *report, const struct facts *facts)
     const json_t *backup = NULL;
     bool has_rates = false, has_schedule = false;
 
-    for (size_t i = 0; i < json_array_size(facts->nodes); i++) {
-        const json_t *node = json_array_get(facts->nodes, i);
+    FOR_EACH_JSON (node, facts->nodes) {
         const json_t *own = json_object_get(node, "backup");
 
         has_schedule |= field_u64(own, "interval_s") > 0;
@@ -276,9 +272,7 @@ static struct tally count_members(const json_t *rows)
 {
     struct tally t = {0};
 
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        const json_t *row = json_array_get(rows, i);
-
+    FOR_EACH_JSON (row, rows) {
         t.learners += field_is(row, "role", "learner");
         t.voters += field_is(row, "role", "voter") || field_is(row, "role", "leader");
         t.voting += field_is_true(row, "votes");

@@ -56,8 +56,7 @@ static void ask_members(struct survey *survey, const struct probe *source)
 {
     const json_t *members = json_object_get(source->call.json, "members");
 
-    for (size_t i = 0; i < json_array_size(members); i++) {
-        const json_t *member = json_array_get(members, i);
+    FOR_EACH_JSON (member, members) {
         const char *name = field_text(member, "name");
         struct endpoint endpoint;
         struct probe *probe;
@@ -203,9 +202,7 @@ void survey_warn_of_failures(const json_t *survey)
 {
     const json_t *failures = json_object_get(survey, "failures");
 
-    for (size_t i = 0; i < json_array_size(failures); i++) {
-        const json_t *failure = json_array_get(failures, i);
-
+    FOR_EACH_JSON (failure, failures) {
         if (field_find_named(json_object_get(survey, "nodes"), field_text(failure, "name")) == NULL)
             say_warning("%s is left out: %s", field_text(failure, "endpoint"),
                         field_text(failure, "error"));
@@ -214,8 +211,7 @@ void survey_warn_of_failures(const json_t *survey)
 
 void survey_merge_entries(json_t *all, const json_t *entries, const json_t *node)
 {
-    for (size_t i = 0; i < json_array_size(entries); i++) {
-        json_t *entry = json_array_get(entries, i);
+    FOR_EACH_JSON (entry, entries) {
         size_t at = json_array_size(all);
 
         while (at > 0 && strcmp(field_text(json_array_get(all, at - 1), "time"),

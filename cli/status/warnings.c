@@ -24,9 +24,7 @@ static const json_t *find_source(const json_t *nodes, const char *member)
 {
     const json_t *source = NULL;
 
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        const json_t *node = json_array_get(nodes, i);
-
+    FOR_EACH_JSON (node, nodes) {
         if (!field_exists(node, "warnings"))
             continue;
         if (field_is_true(field_find_named(json_object_get(node, "peers"), member), "connected"))
@@ -74,8 +72,7 @@ void report_add_warnings(json_t *report, const json_t *nodes)
     const json_t *rows = json_object_get(report, "members");
     json_t *texts = json_array(), *slow = json_array();
 
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        json_t *row = json_array_get(rows, i);
+    FOR_EACH_JSON (row, rows) {
         json_t *warnings = warnings_of(nodes, field_text(row, "name"));
 
         for (size_t k = 0; k < json_array_size(warnings); k++) {

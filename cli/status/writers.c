@@ -44,8 +44,7 @@ static bool is_busier(const json_t *one, const json_t *other)
 
 void writers_merge(json_t *all, const json_t *writers, const json_t *node)
 {
-    for (size_t i = 0; i < json_array_size(writers); i++) {
-        const json_t *writer = json_array_get(writers, i);
+    FOR_EACH_JSON (writer, writers) {
         json_t *row = take_row(all, writer);
         size_t at = json_array_size(all);
 
@@ -87,14 +86,10 @@ void writers_print(const json_t *all, bool is_raw)
 {
     static const char *const titles[] = {"CLIENT", "KIND",    ">WRITES/S", ">REFUSED/S",
                                          ">LIMIT", ">WRITES", "NODES",     NULL};
-    struct grid grid;
 
     if (json_array_size(all) == 0) {
         say("No client has written since the nodes started.");
         return;
     }
-    grid_init(&grid, titles, is_raw);
-    for (size_t i = 0; i < json_array_size(all); i++)
-        add_row(&grid, json_array_get(all, i));
-    grid_finish(&grid);
+    grid_print(titles, is_raw, all, add_row);
 }

@@ -145,3 +145,14 @@ void grid_discard(struct grid *grid)
     free(grid->cells);
     buf_fini(&grid->text);
 }
+
+void grid_print(const char *const *titles, bool is_raw, const json_t *array,
+                void (*add)(struct grid *grid, const json_t *element))
+{
+    struct grid grid;
+
+    grid_init(&grid, titles, is_raw);
+    for (size_t i = 0; i < json_array_size(array); i++)
+        add(&grid, json_array_get(array, i));
+    grid_finish(&grid);
+}

@@ -30,4 +30,8 @@ void grid_finish(struct grid *grid);
 /* Only frees it. */
 void grid_discard(struct grid *grid);
 
+/* Prints a whole table, with the rows that `add` makes of each element of a JSON array. */
+void grid_print(const char *const *titles, bool is_raw, const json_t *array,
+                void (*add)(struct grid *grid, const json_t *element));
+
 #endif
