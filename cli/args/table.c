@@ -1,7 +1,5 @@
 #include "cli/args/table.h"
 
-#include <stddef.h>
-
 #include "cli/commands/commands.h"
 #include "cli/init/commands.h"
 #include "cli/init/plan.h"

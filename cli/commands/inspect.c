@@ -1,7 +1,6 @@
 /* slowlog, writers and debug bundle, which ask every member. */
 #include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 #include <time.h>
 
 #include "base/clock.h"

@@ -1,6 +1,5 @@
 /* get, put and del. */
 #include <inttypes.h>
-#include <string.h>
 
 #include "cli/commands/commands.h"
 #include "cli/import/reader.h"

@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "base/status.h"
 #include "cli/etcd/gateway.h"
 #include "cli/fields.h"
 #include "cli/term/escape.h"

@@ -1,7 +1,6 @@
 #include "cli/init/recoverable.h"
 
 #include <libgen.h>
-#include <string.h>
 
 #include "archive/store/fingerprints.h"
 #include "archive/store/key_file.h"

@@ -1,6 +1,5 @@
 #include "cli/status/report.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "base/assert.h"

@@ -1,7 +1,6 @@
 #include "access/table.h"
 
 #include <stdatomic.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,5 +1,4 @@
 /* --dump-config. */
-#include <inttypes.h>
 #include <string.h>
 
 #include <jansson.h>

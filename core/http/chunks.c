@@ -1,7 +1,5 @@
 #include "http/parser.h"
 
-#include <string.h>
-
 #include "base/assert.h"
 
 enum chunks_state {

@@ -12,7 +12,6 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/minmax.h"
-#include "base/error.h"
 #include "base/refusals.h"
 #include "net/frame.h"
 #include "net/proof.h"

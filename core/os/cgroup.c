@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include "base/buf.h"
-#include "base/buf_text.h"
 
 struct search {
     const char *root;

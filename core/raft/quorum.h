@@ -3,7 +3,6 @@
 #ifndef RAFT_QUORUM_H
 #define RAFT_QUORUM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct raft_quorum {

@@ -1,14 +1,9 @@
 #include "replica/loop.h"
 
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "base/error.h"
 #include "base/exit_codes.h"
 #include "base/log.h"
-#include "base/mem.h"
 #include "base/minmax.h"
 #include "base/site.h"
 #include "replica/apply.h"

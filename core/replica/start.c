@@ -1,11 +1,9 @@
 /* From what is on disk to a replica that runs, and back. */
 #include "replica/loop.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
 #include "base/error.h"
 #include "base/log.h"
 #include "base/mem.h"

@@ -1,5 +1,4 @@
 /* Finds the settings that keep a node from using its bundle's files. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/slice.h"

@@ -1,6 +1,5 @@
 /* Removes the timelines that no recovery needs. The planner names the timeline that a recovery
  * takes, and nothing is removed unless all that it would load can be read. */
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "archive/store/bucket.h"

@@ -6,7 +6,6 @@
 
 #include "base/array.h"
 #include "base/assert.h"
-#include "base/codec.h"
 #include "base/error.h"
 #include "base/exit_codes.h"
 #include "base/file.h"

@@ -2,8 +2,6 @@
 #ifndef API_ETCD_ERRORS_H
 #define API_ETCD_ERRORS_H
 
-#include <stdbool.h>
-
 #include "base/status.h"
 
 enum grpc_code {

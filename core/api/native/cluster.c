@@ -13,7 +13,6 @@
 #include "api/rest/reply.h"
 #include "api/rest/routes.h"
 #include "base/hex.h"
-#include "base/clock.h"
 #include "base/refusals.h"
 #include "replica/stats.h"
 #include "service/members.h"

@@ -6,7 +6,6 @@
 
 #include "api/rest/reply.h"
 #include "api/rest/routes.h"
-#include "base/clock.h"
 #include "base/mem.h"
 #include "base/shown_conf.h"
 #include "base/slowlog.h"

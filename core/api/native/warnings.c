@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "api/exposition.h"
-#include "api/rest/reply.h"
 #include "api/rest/routes.h"
 #include "base/clock.h"
 #include "base/human.h"

@@ -1,7 +1,6 @@
 #include "api/rest/body.h"
 
 #include <stdbool.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "api/json_large.h"

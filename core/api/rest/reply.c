@@ -1,9 +1,7 @@
 #include "api/rest/reply.h"
 
-#include <event2/buffer.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "api/rest/auth.h"
 #include "api/rest/conflict.h"

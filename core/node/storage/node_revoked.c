@@ -1,6 +1,5 @@
 /* Keeps a copy of the revocations in the replicated state, so that a cluster which is rebuilt from a
  * backup or the archive has them.  Each node merges that record, and the leader completes it. */
-#include <stdlib.h>
 
 #include "base/assert.h"
 #include "base/clock.h"

@@ -2,7 +2,6 @@
  * them, and leaves their removal to the operator.  It deletes the copy that a removal has left. */
 #include <limits.h>
 #include <stdio.h>
-#include <sys/stat.h>
 
 #include "base/error.h"
 #include "base/file.h"

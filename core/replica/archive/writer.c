@@ -6,7 +6,6 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "replica/archive/stop.h"
-#include "replica/identity/api.h"
 #include "replica/identity/identity.h"
 
 enum {

@@ -6,8 +6,6 @@
 #ifndef REPLICA_CLIENT_PENDING_H
 #define REPLICA_CLIENT_PENDING_H
 
-#include <stdbool.h>
-
 #include "raft/types.h"
 
 struct request_write;

@@ -1,7 +1,5 @@
 #include "replica/client/phases.h"
 
-#include <stdbool.h>
-
 void phases_note(struct phases *p, enum phase phase, raft_index index, uint64_t now_us)
 {
     uint32_t newest = p->of[phase].newest;

@@ -3,7 +3,6 @@
 
 #include <stdlib.h>
 
-#include "base/assert.h"
 #include "base/mem.h"
 #include "base/site.h"
 #include "replica/addon.h"

@@ -4,8 +4,6 @@
  * snapshot has all deadlines, and is read in slices between which the Raft loop turns. */
 #include "replica/lease/state.h"
 
-#include "base/assert.h"
-
 /* A slice takes a few milliseconds. */
 enum { SLICE = 4096 };
 

@@ -14,7 +14,6 @@
 #include "replica/repair/state.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "base/exit_codes.h"
 #include "base/file.h"

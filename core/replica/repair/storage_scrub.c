@@ -3,9 +3,7 @@
  *
  * The view is read in the background, a part in each interval, so that neither the disk nor a core is
  * busy with it alone. */
-#include <stdlib.h>
 
-#include "base/error.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "kv/check.h"

@@ -1,12 +1,10 @@
 /* Opening and closing: which server, whether it can be trusted with the content, and whose content it has. */
-#include <event2/event.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
 #include "apply.h"
 #include "common/error.h"
-#include "link.h"
 #include "server.h"
 #include "session.h"
 #include "tls.h"

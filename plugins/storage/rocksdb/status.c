@@ -2,9 +2,7 @@
 
 #include <errno.h>
 #include <rocksdb/c.h>
-#include <stdarg.h>
 #include <stdbool.h>
-#include <stdio.h>
 #include <string.h>
 
 static const struct {

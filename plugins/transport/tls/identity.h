@@ -9,7 +9,6 @@
 
 #include <openssl/x509.h>
 #include <stdbool.h>
-#include <stddef.h>
 
 #include "dkv/certificate.h"
 

@@ -8,7 +8,6 @@
 #include <openssl/err.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "pace.h"
 #include "screen.h"

@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <event2/bufferevent.h>
 #include <openssl/err.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -3,7 +3,6 @@
 #include <event2/buffer.h>
 #include <stdlib.h>
 
-#include "api/etcd/errors.h"
 #include "base/mem.h"
 #include "kv/txn.h"
 #include "service/txn/txn.h"

@@ -7,7 +7,6 @@
 #include "api/etcd/handlers/range.h"
 #include "api/etcd/handlers/write.h"
 #include "service/op.h"
-#include "service/service.h"
 #include "service/txn/txn.h"
 #include "base/array.h"
 #include "base/mem.h"

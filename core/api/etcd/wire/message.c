@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/etcd/errors.h"
 #include "base/assert.h"
 #include "base/list.h"
 #include "base/mem.h"
