@@ -9,6 +9,7 @@
 #include "api/rest/reply.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/slice.h"
 #include "service/keys.h"
 #include "service/txn/txn.h"
 
@@ -134,13 +135,7 @@ void call_set_key(struct call *call, struct dkv_slice key)
 
 bool call_has_control_bytes(struct dkv_slice key)
 {
-    const uint8_t *bytes = key.data;
-
-    for (size_t i = 0; i < key.len; i++) {
-        if (bytes[i] < 0x20 || bytes[i] == 0x7f)
-            return true;
-    }
-    return false;
+    return slice_find_control(key) != NULL;
 }
 
 bool call_take_key(struct call *call, struct dkv_slice rest)

@@ -48,13 +48,11 @@ static void raise_flag(struct opener *o, bool *flag)
 }
 
 /* False: the time has passed first. */
-static bool await_flag(struct opener *o, const bool *flag, int seconds)
+static bool await_flag(struct opener *o, const bool *flag, unsigned seconds)
 {
-    struct timespec until;
+    struct timespec until = thread_deadline(CLOCK_MONOTONIC, seconds * 1000);
     bool is_raised;
 
-    (void)clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_sec += seconds;
     pthread_mutex_lock(&o->lock);
     while (!*flag && pthread_cond_timedwait(&o->changed, &o->lock, &until) == 0)
         ;

@@ -31,10 +31,7 @@
 
 uint64_t store__now_ms(void)
 {
-    struct timespec now;
-
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    return commit_times_now_us() / 1000;
 }
 
 static uint64_t value_bytes(const struct entry *entry)
