@@ -149,12 +149,12 @@ int client__hold_status(const struct replica *r)
 /* --- commands of version 3 --- */
 
 /* The deadlines of writes that are not applied yet count too.  Deletes and revocations make room, so
- * their receipts have a reserve. */
+ * their receipts have a reserve, however many leases there are. */
 static int reserve_deadlines(struct replica *r, struct request_write *write,
                              const struct kv_command_traits *traits)
 {
     enum { RESERVED_RECEIPTS = 10000 };
-    uint64_t used = r->state.leases + r->state.receipts;
+    uint64_t used = (traits->adds_data ? r->state.leases : 0) + r->state.receipts;
     uint64_t limit = r->config.limits.deadlines_max + (traits->adds_data ? 0 : RESERVED_RECEIPTS);
     uint32_t count = traits->new_deadlines;
 
