@@ -64,11 +64,11 @@ static void fit_keys(struct conf *conf, uint64_t threads)
     const struct settings *s = &conf->settings;
     uint64_t listeners = s->etcd.listen.count > 0 ? 2 * threads : threads;
 
-    fit_key(conf, "http", "max_connections", 768 / listeners,
+    fit_key(conf, "http", "max_connections", 1536 / threads,
             max_u64(s->http.max_waiting + s->http.max_waiting / 3, 32));
     fit_key(conf, "http", "max_bytes_in_flight", KIB(8192 / listeners), s->cluster.value_max);
     fit_key(conf, "etcd", "max_response_bytes", MIB(24), 2 * s->cluster.value_max);
-    fit_key(conf, "etcd", "max_watches", 16000, 0);
+    fit_key(conf, "etcd", "max_watches", 64000, 0);
     fit_key(conf, "cluster", "max_deadlines", 250000, 0);
     fit_key(conf, "history", "max_size", MIB(8), 0);
     fit_key(conf, "peer", "queue_max", MIB(12),

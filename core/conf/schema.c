@@ -125,8 +125,7 @@ const struct conf_key conf_schema[] = {
      .help = "REST clients use this transport plugin. It defaults to transport.plugin."},
     {KEY("http", "max_connections", INT), .fallback = "4096", .min = 1, .max = 1000000,
      FIELD(http.max_connections),
-     .help = "When this many clients are connected, a new connection replaces the oldest idle "
-             "one."},
+     .help = "Beyond this many connections, the client with the most loses one or is refused."},
     {KEY("http", "max_connections_per_ip", INT), .fallback = "1024", .max = 1000000,
      FIELD(http.max_connections_per_ip),
      .help = "One IP address may have this many connections. Behind a proxy, set 0 for no limit."},
@@ -153,12 +152,11 @@ const struct conf_key conf_schema[] = {
              "cluster makes progress."},
     {KEY("http", "max_requests_in_flight", INT), .fallback = "1024", .min = 1, .max = 1000000,
      .flags = RELOADABLE, FIELD(http.max_requests_in_flight),
-     .help = "The node works on this many requests at once. Further ones get status 429, except "
-             "health probes."},
+     .help = "The node works on this many requests at once. Further ones wait for their turn."},
     {KEY("http", "max_bytes_in_flight", SIZE), .fallback = "64MiB", .min = MIB(1), .max = GIB(64),
      .flags = RELOADABLE, FIELD(http.max_bytes_in_flight),
      .help = "Request bodies may take this much memory, and unread responses as much again. "
-             "Further requests get status 429."},
+             "Further requests wait for their turn."},
     {KEY("http", "max_pipelined", INT), .fallback = "16", .min = 1, .max = 1024,
      .flags = RELOADABLE, FIELD(http.max_pipelined),
      .help = "This many requests of one connection may wait for their responses."},

@@ -1,5 +1,5 @@
-/* Who may connect: so many clients in all and so many from one address.  A connection on which nothing
- * is under way never keeps a new one out. */
+/* Who may connect: so many clients in all and so many from one address.  At a limit, the client with
+ * the most connections loses one or is refused. */
 #include <poll.h>
 #include <search.h>
 #include <stdlib.h>
@@ -51,7 +51,7 @@ static int by_ip(const void *a, const void *b)
 /* NULL where connections of this address are not counted. */
 static struct http_source *source_of(struct http_server *server, const struct sockaddr *sa)
 {
-    struct http_source wanted = {.connections = 0}, *source;
+    struct http_source wanted = {.connections.kind = POOL_ADDRESS}, *source;
     void *found;
 
     wanted.ip_len = address_of(sa, wanted.ip);
@@ -62,35 +62,23 @@ static struct http_source *source_of(struct http_server *server, const struct so
         return *(struct http_source **)found;
     source = xcalloc(1, sizeof(*source));
     *source = wanted;
-    list_init(&source->idle);
-    list_init(&source->arrivals);
+    source->connections.limit = server->config.connections_per_ip_max;
     found = tsearch(source, &server->per_ip, by_ip);
     dkv_assert(found != NULL); /* there is memory for a node of the tree */
     return source;
 }
 
-void http__source_leave(struct http_server *server, struct http_source *source)
+void http__source_leave(struct http_server *server, struct pool_holder *holder,
+                        struct http_source *source)
 {
-    if (source == NULL || --source->connections > 0)
+    pool_add(&server->connections, holder, -1);
+    if (source != NULL)
+        pool_add(&source->connections, holder, -1);
+    pool_holder_unref(holder);
+    if (source == NULL || source->connections.used > 0)
         return;
     (void)tdelete(source, &server->per_ip, by_ip);
     free(source);
-}
-
-/* ---- Idle connections ---- */
-
-void http__conn_idles(struct http_conn *conn)
-{
-    http__conn_wakes(conn);
-    list_push(&conn->server->idle, &conn->idle);
-    if (conn->source != NULL)
-        list_push(&conn->source->idle, &conn->idle_of_source);
-}
-
-void http__conn_wakes(struct http_conn *conn)
-{
-    list_remove(&conn->idle);
-    list_remove(&conn->idle_of_source);
 }
 
 /* A transport may leave bytes in the socket until more have come (SO_RCVLOWAT).  poll() does not count them. */
@@ -102,33 +90,42 @@ bool http__is_silent(evutil_socket_t fd)
     return poll(&input, 1, 0) == 0 || recv(fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) <= 0;
 }
 
-/* Of this source, or of any if it is NULL.  A request that has arrived, but not been read yet, is not lost. */
-static struct http_conn *oldest_idle(struct http_server *server, struct http_source *source)
+/* The quietest connection of the largest client that has *held or more, which it sets. */
+static struct http_conn *find_quietest(struct http_server *server, struct pool *pool,
+                                       uint64_t *held, bool must_be_idle)
 {
-    struct list *all = source != NULL ? &source->idle : &server->idle, *node = all->next;
+    struct http_conn *found = NULL;
 
-    for (int i = 0; i < HTTP_IDLE_LOOKS && node != all; i++, node = node->next) {
-        struct http_conn *conn = source != NULL
-                                     ? container_of(node, struct http_conn, idle_of_source)
-                                     : container_of(node, struct http_conn, idle);
+    FOR_EACH (http_conn, conn, &server->open, link) {
+        uint64_t has = pool_client_held(pool, conn->holder);
 
-        if (http__is_silent(bufferevent_getfd(conn->bev)))
-            return conn;
+        if (has < *held ||
+            (has == *held && found != NULL && conn->idle_since_us >= found->idle_since_us) ||
+            (must_be_idle && !http__conn_is_idle(conn)) || pool_holder_is_busy(conn->holder) ||
+            conn->is_lingering || !http__is_silent(bufferevent_getfd(conn->bev)))
+            continue;
+        found = conn;
+        *held = has;
     }
-    return NULL;
+    return found;
 }
 
 /* Age decides between an arrival and an idle connection, because the first bytes of a new client are still on
  * their way when the next one comes.  The descriptor of a connection is free at the end of this turn.  Until then
  * nobody else is accepted, so that there is never more than one too many for each listener. */
-static bool close_oldest(struct http_server *server, struct http_source *source)
+static bool close_one(struct http_server *server, struct pool_holder *newcomer, uint64_t held,
+                      bool must_be_idle)
 {
-    struct http_conn *conn = oldest_idle(server, source);
+    struct pool *pool = newcomer->overdrawn;
+    struct http_conn *conn = find_quietest(server, pool, &held, must_be_idle);
 
-    if (http__arrivals_close_one(server, source, conn != NULL ? conn->idle_since_us : UINT64_MAX))
+    if (http__arrivals_close_one(server, pool, held,
+                                 conn != NULL ? conn->idle_since_us : UINT64_MAX))
         return true;
     if (conn == NULL)
         return false;
+    newcomer->overdrawn = conn->holder->overdrawn != NULL ? pool : NULL;
+    http__server_warn(server, "closed an idle connection for a new one: a limit is reached");
     http__conn_part(conn);
     http__listeners_pause(server);
     server->accepts_after_flush = true;
@@ -149,25 +146,24 @@ void http__server_turn_away(struct http_server *server, evutil_socket_t fd, cons
     close(fd);
 }
 
-/* The new client counts in its source already, so that the source stays when its other one is closed. */
-static bool make_room(struct http_server *server, struct http_source *source, const char **why_out)
+/* The new connection counts already.  If its client is small, it exceeds the limit rather than
+ * ending a watch, because it may yet prove to be of the largest client. */
+static bool make_room(struct http_server *server, struct pool *pool, struct pool_holder *holder)
 {
-    bool is_full =
-        server->stats.connections + server->arrivals_count >= server->config.connections_max;
-    bool is_source_full =
-        source != NULL && source->connections > server->config.connections_per_ip_max;
+    uint64_t own = pool_client_held(pool, holder), large = max_u64(own, pool_fair_share(pool));
+    const struct pool *all = &server->connections;
+    bool is_small;
 
-    if (!is_full && !is_source_full)
+    holder->overdrawn = pool;
+    if (close_one(server, holder, large, true))
         return true;
-    *why_out = is_source_full ? "refused a connection: http.max_connections_per_ip is reached"
-                              : "refused a connection: http.max_connections is reached";
-    if (!close_oldest(server, is_source_full ? source : NULL))
-        return false;
-    http__server_warn(server, is_source_full ? "closed an idle connection for a new one: "
-                                               "http.max_connections_per_ip is reached"
-                                             : "closed an idle connection for a new one: "
-                                               "http.max_connections is reached");
-    return true;
+    pool_add(pool, holder, -1);
+    is_small = pool_admits(pool, holder, 1, 0);
+    pool_add(pool, holder, 1);
+    if (is_small && all->used <= all->limit + server->config.spare_descriptors)
+        return true;
+    return (is_small && close_one(server, holder, large + 1, false)) ||
+           close_one(server, holder, max_u64(own - 1, 1), true);
 }
 
 /* The kernel lets each socket's buffers grow to megabytes, and charges them to the cgroup.  The nth
@@ -190,7 +186,7 @@ static void limit_socket(const struct http_server *server, evutil_socket_t fd)
 
 struct http_conn *http__server_take(struct http_server *server,
                                     const struct http_transport *transport, evutil_socket_t fd,
-                                    const struct sockaddr *from, struct http_source *source,
+                                    struct pool_holder *holder, struct http_source *source,
                                     uint64_t since_us)
 {
     struct dkv_error err = {0};
@@ -203,7 +199,7 @@ struct http_conn *http__server_take(struct http_server *server,
     limit_socket(server, fd);
     status = transport->wrap(transport->ctx, server->base, fd, &bev, &err);
     if (status != DKV_OK && status != DKV_PENDING) {
-        http__source_leave(server, source);
+        http__source_leave(server, holder, source);
         http__server_turn_away(server, fd, err.text);
         return NULL;
     }
@@ -214,30 +210,36 @@ struct http_conn *http__server_take(struct http_server *server,
     conn->source = source;
     /* Nothing was sent yet, so this is the age of the connection. */
     http__stall_update(conn, http__tcp_info(conn).tcpi_last_data_sent * UINT64_C(1000));
-    address_format_host(from, conn->peer);
+    conn->holder = holder;
     server->stats.accepted++;
     server->stats.connections++;
     list_push(&server->open, &conn->link);
-    http__conn_idles(conn);
     return conn;
 }
 
-void http__server_admit(struct http_server *server, evutil_socket_t fd, const struct sockaddr *sa,
-                        size_t sa_len)
+void http__server_admit(struct http_server *server, evutil_socket_t fd, const struct sockaddr *sa)
 {
     struct sockaddr_storage room;
     struct http_source *source = source_of(server, address_plain(sa, &room));
-    const char *why;
+    struct pool_holder *holder = pool_holder_new(sa);
+    struct pool *pool = &server->connections;
 
+    pool_add(pool, holder, 1);
     if (source != NULL)
-        source->connections++;
-    if (!make_room(server, source, &why)) {
-        http__source_leave(server, source);
-        http__server_turn_away(server, fd, why);
+        pool_add(&source->connections, holder, 1);
+    if (source != NULL && source->connections.used > source->connections.limit)
+        pool = &source->connections;
+    if (pool->used > pool->limit && !make_room(server, pool, holder)) {
+        http__server_turn_away(server, fd,
+                               pool->kind == POOL_ADDRESS
+                                   ? "refused a connection: http.max_connections_per_ip is reached"
+                                   : "refused a connection: http.max_connections is reached");
+        http__source_leave(server, holder, source);
     } else if (server->config.transport.is_encrypted) {
-        http__arrival_add(server, fd, sa, sa_len, source);
+        http__arrival_add(server, fd, holder, source);
     } else {
-        (void)http__server_take(server, &server->config.transport, fd, sa, source, server->now_us);
+        (void)http__server_take(server, &server->config.transport, fd, holder, source,
+                                server->now_us);
     }
 }
 
@@ -248,5 +250,5 @@ void http_server_adopt(struct http_server *server, evutil_socket_t fd)
 
     http__now(server);
     (void)getpeername(fd, (struct sockaddr *)&ss, &len);
-    http__server_admit(server, fd, (struct sockaddr *)&ss, sizeof(ss));
+    http__server_admit(server, fd, (struct sockaddr *)&ss);
 }

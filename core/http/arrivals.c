@@ -8,7 +8,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include <netinet/in.h>
 #include <sys/socket.h>
 
 #include <event2/event.h>
@@ -22,39 +21,33 @@
 
 struct arrival {
     struct list link; /* in the server's list, the oldest first */
-    struct list of_source;
     struct http_source *source;
     struct http_server *server;
     struct event *readable;
     evutil_socket_t fd;
     uint64_t since_us;
-    struct sockaddr_storage from;
+    struct pool_holder *holder;
 };
 
 static void forget(struct arrival *arrival)
 {
     arrival->server->arrivals_count--;
     list_remove(&arrival->link);
-    list_remove(&arrival->of_source);
     event_free(arrival->readable);
     free(arrival);
 }
 
 static void turn_away(struct arrival *arrival)
 {
-    struct http_server *server = arrival->server;
-    struct http_source *source = arrival->source;
-
     close(arrival->fd);
+    http__source_leave(arrival->server, arrival->holder, arrival->source);
     forget(arrival);
-    http__source_leave(server, source);
 }
 
 /* Its client would get no answer from the transport, and not know why.  Of the request nothing but the method is
  * looked at, and then the connection ends like any other: there is time to read the answer. */
 static void refuse_plain(struct http_conn *conn, enum http_method method)
 {
-    http__conn_wakes(conn);
     conn->reading = http__exchange_new(conn);
     conn->reading->head.method = (uint8_t)method;
     http__conn_refuse(conn, 400, "https_needed", "this port speaks HTTPS: use https://");
@@ -64,7 +57,7 @@ static void on_readable(evutil_socket_t fd, short what, void *arg)
 {
     struct arrival *arrival = arg;
     struct http_server *server = arrival->server;
-    struct sockaddr_storage from = arrival->from;
+    struct pool_holder *holder = arrival->holder;
     struct http_source *source = arrival->source;
     uint64_t since_us = arrival->since_us;
     struct http_conn *conn;
@@ -89,13 +82,13 @@ static void on_readable(evutil_socket_t fd, short what, void *arg)
     is_plain = (len > 0 && http_begins(first, (size_t)len, &method)) ||
                (len >= 5 && memcmp(first, "PRI *", 5) == 0);
     conn = http__server_take(server, is_plain ? &http_transport_plain : &server->config.transport,
-                             fd, (struct sockaddr *)&from, source, since_us);
+                             fd, holder, source, since_us);
     if (conn != NULL && is_plain)
         refuse_plain(conn, method);
 }
 
-void http__arrival_add(struct http_server *server, evutil_socket_t fd, const struct sockaddr *from,
-                       size_t from_len, struct http_source *source)
+void http__arrival_add(struct http_server *server, evutil_socket_t fd, struct pool_holder *holder,
+                       struct http_source *source)
 {
     struct arrival *arrival = xcalloc(1, sizeof(*arrival));
 
@@ -103,27 +96,20 @@ void http__arrival_add(struct http_server *server, evutil_socket_t fd, const str
     arrival->server = server;
     arrival->fd = fd;
     arrival->since_us = server->now_us;
-    memcpy(&arrival->from, from, from_len);
+    arrival->holder = holder;
     arrival->readable = event_new(server->base, fd, EV_READ | EV_PERSIST, on_readable, arrival);
     dkv_assert(arrival->readable != NULL); /* libevent got xmalloc */
     (void)event_add(arrival->readable, NULL);
     server->arrivals_count++;
     list_push(&server->arrivals, &arrival->link);
-    list_init(&arrival->of_source);
-    if (source != NULL)
-        list_push(&source->arrivals, &arrival->of_source);
 }
 
-bool http__arrivals_close_one(struct http_server *server, struct http_source *source,
+bool http__arrivals_close_one(struct http_server *server, struct pool *pool, uint64_t held,
                               uint64_t until_us)
 {
-    struct list *all = source != NULL ? &source->arrivals : &server->arrivals, *node = all->next;
-
-    for (int i = 0; i < HTTP_IDLE_LOOKS && node != all; i++, node = node->next) {
-        struct arrival *arrival = source != NULL ? container_of(node, struct arrival, of_source)
-                                                 : container_of(node, struct arrival, link);
-
-        if (arrival->since_us <= until_us && http__is_silent(arrival->fd)) {
+    FOR_EACH (arrival, arrival, &server->arrivals, link) {
+        if (pool_client_held(pool, arrival->holder) >= held + (arrival->since_us > until_us) &&
+            http__is_silent(arrival->fd)) {
             turn_away(arrival);
             return true;
         }

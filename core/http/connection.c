@@ -17,14 +17,14 @@
 /* Clients that do not read, or send far ahead, together leave too much in our buffers. */
 static bool is_crowded(const struct http_server *server)
 {
-    return server->buffered_bytes > server->config.in_flight_bytes_max;
+    return server->buffered_bytes > server->config.in_flight_bytes_max ||
+           server->held_bytes > server->config.in_flight_bytes_max;
 }
 
 /* Behind an answer that never ends, a body would keep its reservation for ever. */
 static bool needs_front(const struct http_conn *conn)
 {
-    return conn->state == CONN_WHOLE || (conn->server->handler.queues &&
-                                         (conn->state == CONN_BODY || conn->state == CONN_CHUNKS));
+    return conn->state == CONN_WHOLE || conn->state == CONN_BODY || conn->state == CONN_CHUNKS;
 }
 
 /* Beyond these limits the client's bytes wait, first in our buffer and then in its own.  In a crowd
@@ -65,7 +65,7 @@ void http__conn_refuse(struct http_conn *conn, int status, const char *code, con
         ex = http__exchange_new(conn);
     enqueue(conn, ex);
     conn->reading = NULL;
-    list_remove(&conn->in_queue);
+    http__queue_leave(conn);
     conn->state = CONN_NOTHING;
     conn->head_since_us = 0;
     ex->is_last = true;
@@ -78,19 +78,15 @@ void http__conn_refuse(struct http_conn *conn, int status, const char *code, con
     else if (status == 429 || status == 503)
         conn->server->stats.shed++;
     if (conn->transport != &conn->server->config.transport)
-        refusals_tell(REFUSED_CLIENT, conn->peer, detail);
+        refusals_tell(REFUSED_CLIENT, conn->holder->address, detail);
     else if (status != 408 && status != 413 && status != 429 && status != 503)
-        refusals_tell(REFUSED_REQUEST, conn->peer, detail);
+        refusals_tell(REFUSED_REQUEST, conn->holder->address, detail);
     http_reply_error(&ex->request, status, code, detail);
 }
 
-static void refuse_memory(struct http_conn *conn, int status)
+static void refuse_memory(struct http_conn *conn)
 {
-    if (status == DKV_ETOOBIG)
-        http__conn_refuse(conn, 429, "overloaded",
-                          "too many bytes of requests are in flight (http.max_bytes_in_flight)");
-    else
-        http__conn_refuse(conn, 503, "out_of_memory", "no memory for the request");
+    http__conn_refuse(conn, 503, "out_of_memory", "no memory for the request");
 }
 
 static void refuse_body(struct http_conn *conn, uint64_t limit)
@@ -114,17 +110,6 @@ static void tell_if_left(struct http_conn *conn, uint64_t id)
         last->request.on_abort(&last->request, HTTP_ABORT_HALF_CLOSED);
 }
 
-static bool may_hand_over(const struct http_server *server, struct exchange *ex)
-{
-    const struct http_handler *handler = &server->handler;
-    uint64_t max = server->config.in_flight_max;
-
-    if (server->stats.in_flight < max)
-        return true;
-    return handler->is_urgent != NULL && server->stats.in_flight < max + HTTP_URGENT_MAX &&
-           handler->is_urgent(handler->ctx, &ex->request);
-}
-
 static bool is_read(const struct exchange *ex)
 {
     return ex->request.method == HTTP_GET || ex->request.method == HTTP_HEAD;
@@ -146,8 +131,9 @@ static void dispatch(struct http_conn *conn, struct exchange *ex)
 {
     struct http_server *server = conn->server;
     uint64_t id = ex->request.id;
+    bool is_early = has_to_wait(conn, ex), has_slot = !is_early && http__queue_acquire_slot(conn);
 
-    if (has_to_wait(conn, ex) || (server->handler.queues && !http__queue_acquire_slot(conn))) {
+    if (is_early || !list_is_empty(&conn->in_queue)) {
         conn->state = CONN_WHOLE;
         return;
     }
@@ -161,15 +147,16 @@ static void dispatch(struct http_conn *conn, struct exchange *ex)
         http_reply(&ex->request, 204, NULL, NULL, 0);
         return;
     }
-    if (!may_hand_over(server, ex)) {
+    if (!has_slot) {
         server->stats.shed++;
-        http_reply_error(&ex->request, 429, "overloaded", "too many requests are in flight");
+        http_reply_error(&ex->request, 429, "overloaded",
+                         "too many requests or unread answers are in flight");
         return;
     }
     server->stats.requests++;
-    server->stats.in_flight++;
+    pool_add(&server->requests, conn->holder, 1);
     ex->in_handler = true;
-    ex->handed_us = server->now_us;
+    ex->handed_us = server->now_us - (server->handler.queues || is_read(ex) ? 0 : ex->waited_us);
     server->handler.request(server->handler.ctx, &ex->request);
     tell_if_left(conn, id);
 }
@@ -208,10 +195,9 @@ static void begin_body(struct http_conn *conn, struct exchange *ex, bool more_is
 static void take_head(struct http_conn *conn, const uint8_t *data, size_t len, bool more_is_here)
 {
     struct exchange *ex = conn->reading;
-    int status = http__exchange_keep_head(ex, data, len);
 
-    if (status != DKV_OK) {
-        refuse_memory(conn, status);
+    if (http__exchange_keep_head(ex, data, len) != DKV_OK) {
+        refuse_memory(conn);
         return;
     }
     http__exchange_publish(ex);
@@ -231,10 +217,9 @@ static size_t take_body(struct http_conn *conn, const uint8_t *data, size_t len)
     struct exchange *ex = conn->reading;
     uint64_t left = ex->head.content_length - ex->request.body.len;
     size_t take = len < left ? len : (size_t)left;
-    int status = http__exchange_body_add(ex, data, take);
 
-    if (status != DKV_OK)
-        refuse_memory(conn, status);
+    if (http__exchange_body_add(ex, data, take) != DKV_OK)
+        refuse_memory(conn);
     else if (take == left)
         dispatch(conn, ex);
     return take;
@@ -256,13 +241,9 @@ static size_t take_chunks(struct http_conn *conn, const uint8_t *data, size_t le
         refuse_body(conn, conn->body_limit);
         return len;
     }
-    if (piece.len > 0) {
-        int added = http__exchange_body_add(ex, piece.data, piece.len);
-
-        if (added != DKV_OK) {
-            refuse_memory(conn, added);
-            return len;
-        }
+    if (piece.len > 0 && http__exchange_body_add(ex, piece.data, piece.len) != DKV_OK) {
+        refuse_memory(conn);
+        return len;
     }
     if (status == DKV_OK)
         dispatch(conn, ex);
@@ -309,7 +290,8 @@ static void discard(struct http_conn *conn, struct evbuffer *in)
 
     evbuffer_drain(in, len);
     conn->discarded += len;
-    if (conn->discarded > HTTP_LINGER_BYTES)
+    if (conn->discarded > HTTP_LINGER_BYTES ||
+        (conn->is_lingering && http__queue_is_full(conn->server)))
         http__conn_kill(conn);
 }
 
@@ -322,7 +304,8 @@ void http__conn_pace_reading(struct http_conn *conn)
 
     http__conn_count_buffered(conn);
     is_enough = len > 0 && !http__conn_may_take(conn) &&
-                (len >= HTTP_INPUT_MAX || is_crowded(conn->server));
+                (len >= HTTP_INPUT_MAX || conn->awaited == &conn->server->bodies ||
+                 is_crowded(conn->server));
     if (conn->is_dead || is_enough == conn->is_paused)
         return;
     conn->is_paused = is_enough;
@@ -335,13 +318,11 @@ void http__conn_pace_reading(struct http_conn *conn)
 void http__conn_set_buffered(struct http_conn *conn, size_t input, size_t output)
 {
     conn->server->buffered_bytes += input + output - conn->buffered;
-    conn->server->output_bytes += output - conn->output;
     conn->buffered = input + output;
-    conn->output = output;
-    if (conn->reserve > output) {
-        conn->server->reserve_bytes -= conn->reserve - output;
-        conn->reserve = output;
-    }
+    if (output == 0)
+        conn->long_body = 0;
+    pool_set(conn->server->handler.answers, conn->holder, &conn->output,
+             output > conn->long_body ? output : conn->long_body);
 }
 
 void http__conn_count_buffered(struct http_conn *conn)
@@ -399,7 +380,6 @@ static void on_read(struct bufferevent *bev, void *arg)
     struct http_conn *conn = arg;
 
     (void)bev;
-    http__conn_wakes(conn);
     conn->idle_since_us = conn->body_last_us = http__now(conn->server);
     http__server_end_turn(conn->server);
     http__upload_wake(conn);
@@ -479,8 +459,6 @@ struct http_conn *http__conn_new(struct http_server *server, const struct http_t
     conn->bev = bev;
     list_init(&conn->link);
     list_init(&conn->dirty);
-    list_init(&conn->idle);
-    list_init(&conn->idle_of_source);
     list_init(&conn->in_queue);
     list_init(&conn->pipeline);
     conn->idle_since_us = server->now_us;
@@ -494,7 +472,7 @@ void http__conn_drop_pipeline(struct http_conn *conn, enum http_abort why)
     struct http_server *server = conn->server;
     struct list *node;
 
-    list_remove(&conn->in_queue);
+    http__queue_leave(conn);
     conn->outstanding = 0;
     if (conn->reading != NULL)
         http__exchange_free(conn->reading); /* in the pipeline or not: nobody else knows it */
@@ -524,7 +502,6 @@ void http__conn_kill(struct http_conn *conn)
     conn->state = CONN_NOTHING;
     bufferevent_setcb(conn->bev, NULL, NULL, NULL, NULL);
     bufferevent_disable(conn->bev, EV_READ | EV_WRITE);
-    http__conn_wakes(conn);
     list_remove(&conn->dirty);
     list_remove(&conn->link);
     list_push(&server->dead, &conn->link);
@@ -539,8 +516,8 @@ void http__conn_free(struct http_conn *conn)
 
     http__lower_user_timeout(conn);
     conn->server->stats.connections--;
-    http__source_leave(conn->server, conn->source);
     http__conn_set_buffered(conn, 0, 0);
+    http__source_leave(conn->server, conn->holder, conn->source);
     list_remove(&conn->link);
     /* libevent frees a bufferevent in a later turn, and the server may be gone by then. */
     evbuffer_unfreeze(out, 1);

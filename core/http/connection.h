@@ -7,7 +7,6 @@
 #ifndef HTTP_CONNECTION_H
 #define HTTP_CONNECTION_H
 
-#include "base/address.h"
 #include "base/list.h"
 #include "http/parser.h"
 
@@ -49,13 +48,15 @@ struct exchange {
     bool out_chunked;  /* the answer goes out in chunks */
     bool out_bodiless; /* HEAD, 204, 304 */
     bool wants_drain;
-    bool uses_reserve;                /* Its next chunks count in the server's reserve_bytes. */
     int out_status;                   /* 0: no answer yet */
     uint64_t handed_us;               /* when the handler got it */
     uint64_t arrived_us;              /* when its head was complete */
     uint8_t *head_bytes, *body_bytes; /* in room or on the heap */
     size_t body_cap, held;            /* of the heap, and counted by the server */
     size_t reserved;                  /* for its body, by queue.c */
+    size_t answer_bytes;              /* reserved for its answer, or in `out` */
+    size_t wanted_bytes;              /* by an answer that found no memory */
+    uint64_t waited_us;               /* in the queue */
     struct evbuffer *out;             /* the answer until it is its turn; kept for the next use */
     struct http_head head;
     uint8_t room[EXCHANGE_ROOM];
@@ -89,17 +90,16 @@ struct http_conn {
     struct http_server *server;
     const struct http_transport *transport; /* the server's; plain for who is only refused */
     struct bufferevent *bev;
-    struct list link;  /* the server's open or dead ones */
-    struct list dirty; /* in the server's list of those to flush */
-    struct list idle;  /* in the server's list, while nothing is under way */
-    struct list idle_of_source;
-    struct list in_queue;       /* while `reading` waits for a limit */
-    const struct list *turn_in; /* the queue in which it has waited long enough, or NULL */
-    struct list pipeline;       /* exchanges, oldest first */
-    struct exchange *reading;   /* in the pipeline once its head is complete */
+    struct list link;     /* the server's open or dead ones */
+    struct list dirty;    /* in the server's list of those to flush */
+    struct list in_queue; /* while `reading` waits for a limit */
+    struct pool *awaited; /* then, and until it has had its turn */
+    uint64_t wanted, queued_us;
+    struct list pipeline;     /* exchanges, oldest first */
+    struct exchange *reading; /* in the pipeline once its head is complete */
     uint32_t outstanding;
     uint8_t state; /* enum conn_reading */
-    bool is_dead, is_eof, is_lingering, is_writing, is_looking;
+    bool is_dead, is_eof, is_lingering, is_writing, is_looking, is_urgent;
     bool is_greeting;   /* the handshake of the transport is under way */
     bool has_parked;    /* its newest request is or was parked */
     bool is_old;        /* speaks HTTP/1.0 */
@@ -118,14 +118,14 @@ struct http_conn {
     uint64_t head_since_us, body_since_us, body_last_us, idle_since_us, linger_since_us;
     uint64_t write_since_us, written, discarded;
     size_t buffered;               /* counted in the server's buffered_bytes */
-    size_t output;                 /* and in its output_bytes */
-    size_t reserve;                /* and in its reserve_bytes */
+    size_t output;                 /* and in its pool of answers */
+    size_t long_body;              /* the last one, which stays whole until it is sent */
     uint64_t body_limit, body_got; /* body_got: since body_since_us */
     struct http_chunks chunks;
     struct http_upload upload;
     struct http_tunnel tunnel;
     struct http_source *source; /* NULL: not counted per address */
-    char peer[ADDRESS_TEXT_SIZE];
+    struct pool_holder *holder;
     char *identity; /* whom the client's certificate names; NULL: nobody */
     char *common_name;
 };
@@ -163,12 +163,15 @@ bool http__cors_allows_preflight(const struct exchange *ex);
 void http__cors_add_fields(const struct exchange *ex, struct evbuffer *out);
 
 /* queue.c */
-/* For `reading`; the second before `len` more bytes of its body.  False: the connection waits. */
+/* For `reading`; the second before `len` more bytes of its body.  False: it waits or is refused. */
 bool http__queue_acquire_slot(struct http_conn *conn);
 bool http__queue_acquire_body(struct http_conn *conn, size_t len);
-void http__queue_release_body(struct exchange *ex);
-/* Whether http__queue_run has a connection whose wait is over. */
-bool http__queue_is_ready(const struct http_server *server);
+/* The answer to a GET has no memory.  False: the request cannot wait. */
+bool http__queue_repeat(struct exchange *ex, size_t len);
+bool http__queue_is_full(const struct http_server *server);
+void http__queue_leave(struct http_conn *conn);
+/* The first connection whose wait is over, or NULL. */
+struct http_conn *http__queue_next(struct http_server *server);
 void http__queue_run(struct http_server *server, uint64_t until_us);
 
 /* upload.c */
@@ -184,10 +187,6 @@ bool http__tunnel_detect(struct http_conn *conn);
 /* Tells the handler, if it has the connection, that the server has ended it. */
 void http__tunnel_lose(struct http_conn *conn);
 
-/* admit.c: nothing is under way from now on, or no longer so.  An idle one may be closed for another. */
-void http__conn_idles(struct http_conn *conn);
-void http__conn_wakes(struct http_conn *conn);
-
 /* writing.c */
 /* After a write, or when nothing is left to be written: goes on, lingers or closes. */
 void http__conn_settle(struct http_conn *conn);
@@ -202,6 +201,7 @@ struct http_client http__conn_client(const struct http_conn *conn);
 void http__conn_tell_failed(struct http_conn *conn); /* the handshake */
 
 /* sweep.c */
+bool http__conn_is_idle(const struct http_conn *conn);
 void http__conn_drain(struct http_conn *conn);
 
 /* user_timeout.c */
@@ -216,10 +216,11 @@ bool http__is_host_dead(struct http_conn *conn, uint64_t now_us);
 /* exchange.c */
 struct exchange *http__exchange_new(struct http_conn *conn);
 void http__exchange_free(struct exchange *ex);
-/* DKV_ETOOBIG when the server holds too much, DKV_ENOMEM. */
+/* DKV_OK or DKV_ENOMEM. */
 int http__exchange_keep_head(struct exchange *ex, const uint8_t *data, size_t len);
 int http__exchange_body_add(struct exchange *ex, const void *data, size_t len);
 void http__exchange_publish(struct exchange *ex);
+void http__exchange_uncount(struct exchange *ex); /* It is no longer in flight or parked. */
 /* Its answer is complete, or given up. */
 void http__exchange_leave_handler(struct exchange *ex);
 

@@ -29,6 +29,8 @@ struct exchange *http__exchange_new(struct http_conn *conn)
     list_init(&ex->link);
     ex->server = server;
     ex->conn = conn;
+    ex->request.holder = conn->holder;
+    conn->holder->references++;
     ex->out = out;
     ex->state = EXCHANGE_READING;
     return ex;
@@ -44,7 +46,10 @@ void http__exchange_free(struct exchange *ex)
     if (ex->body_cap > 0)
         free(ex->body_bytes);
     server->held_bytes -= ex->held;
-    http__queue_release_body(ex);
+    http__exchange_uncount(ex);
+    pool_set(&server->bodies, ex->request.holder, &ex->reserved, 0);
+    pool_set(server->handler.answers, ex->request.holder, &ex->answer_bytes, 0);
+    pool_holder_unref(ex->request.holder);
     if (server->spares_count == HTTP_SPARES_MAX) {
         if (ex->out != NULL)
             evbuffer_free(ex->out);
@@ -57,29 +62,13 @@ void http__exchange_free(struct exchange *ex)
     list_push_front(&server->spares, &ex->link);
 }
 
-/* Counts size bytes before they are taken, so that the limit is one.  One request alone may exceed it:
- * its body has its own limit, and no repetition would find more room.  With queues, queue.c keeps it. */
-static int hold(struct exchange *ex, size_t size)
-{
-    struct http_server *server = ex->server;
-
-    if (!server->handler.queues && server->held_bytes > ex->held &&
-        server->held_bytes + size > server->config.in_flight_bytes_max)
-        return DKV_ETOOBIG;
-    server->held_bytes += size;
-    ex->held += size;
-    return DKV_OK;
-}
-
 int http__exchange_keep_head(struct exchange *ex, const uint8_t *data, size_t len)
 {
     ex->head_bytes = ex->room;
     ex->body_bytes = ex->room + (len <= sizeof(ex->room) ? len : 0);
     if (len > sizeof(ex->room)) {
-        int status = hold(ex, len);
-
-        if (status != DKV_OK)
-            return status;
+        ex->held = len;
+        ex->server->held_bytes += len;
         ex->head_bytes = mem_try(len);
         if (ex->head_bytes == NULL)
             return DKV_ENOMEM;
@@ -93,15 +82,13 @@ static int grow_body(struct exchange *ex, size_t need)
 {
     size_t cap = ex->body_cap == 0 ? 8192 : ex->body_cap * 2;
     uint8_t *grown;
-    int status;
 
     if (ex->head.content_length > 0 && cap > ex->head.content_length)
         cap = (size_t)ex->head.content_length;
     while (cap < need)
         cap *= 2;
-    status = hold(ex, cap - ex->body_cap);
-    if (status != DKV_OK)
-        return status;
+    ex->held += cap - ex->body_cap;
+    ex->server->held_bytes += cap - ex->body_cap;
     if (ex->body_cap > 0) {
         grown = realloc(ex->body_bytes, cap);
     } else {
@@ -122,12 +109,8 @@ int http__exchange_body_add(struct exchange *ex, const void *data, size_t len)
     size_t room =
         ex->body_cap > 0 ? ex->body_cap : (size_t)(ex->room + sizeof(ex->room) - ex->body_bytes);
 
-    if (need > room) {
-        int status = grow_body(ex, need);
-
-        if (status != DKV_OK)
-            return status;
-    }
+    if (need > room && grow_body(ex, need) != DKV_OK)
+        return DKV_ENOMEM;
     memcpy(ex->body_bytes + ex->request.body.len, data, len);
     ex->request.body.len = need;
     return DKV_OK;
@@ -152,6 +135,17 @@ void http__exchange_publish(struct exchange *ex)
     ex->arrived_us = ex->server->now_us;
 }
 
+void http__exchange_uncount(struct exchange *ex)
+{
+    if (ex->is_parked) {
+        pool_add(&ex->server->waiting, ex->request.holder, -1);
+        pool_add(&ex->server->waiting_bodies, ex->request.holder, -(int64_t)ex->held);
+    } else if (ex->in_handler) {
+        pool_add(&ex->server->requests, ex->request.holder, -1);
+    }
+    ex->in_handler = ex->is_parked = false;
+}
+
 void http__exchange_leave_handler(struct exchange *ex)
 {
     struct http_server *server = ex->server;
@@ -159,15 +153,10 @@ void http__exchange_leave_handler(struct exchange *ex)
     bool wants_slow = server->config.slow_us != 0 && handler->slow != NULL;
     uint64_t elapsed_us = HTTP_NOT_TIMED;
 
-    if (ex->is_parked) {
-        server->stats.waiting--;
-        server->parked_bytes -= ex->held;
-    } else if (ex->in_handler) {
-        server->stats.in_flight--;
-        if (!ex->is_lengthy && (wants_slow || handler->answered != NULL))
-            elapsed_us = http__now(server) - ex->handed_us;
-    }
-    ex->in_handler = ex->is_parked = false;
+    if (ex->in_handler && !ex->is_parked && !ex->is_lengthy &&
+        (wants_slow || handler->answered != NULL))
+        elapsed_us = http__now(server) - ex->handed_us;
+    http__exchange_uncount(ex);
     if (wants_slow && elapsed_us != HTTP_NOT_TIMED && elapsed_us >= server->config.slow_us)
         handler->slow(handler->ctx, &ex->request, ex->out_status, elapsed_us);
     if (handler->answered != NULL)
@@ -185,15 +174,15 @@ bool http_request_park(struct http_request *req)
         return true;
     }
     /* Bodies that wait for minutes must leave memory for the writes that they wait for. */
-    if (server->stats.waiting >= server->config.waiting_max ||
-        (ex->held > 0 && server->parked_bytes + ex->held > server->config.in_flight_bytes_max / 2))
+    if (!pool_admits(&server->waiting, req->holder, 1, 0) ||
+        !pool_admits(&server->waiting_bodies, req->holder, ex->held, 0))
         return false;
-    ex->is_parked = true;
+    http__exchange_uncount(ex);
+    ex->in_handler = ex->is_parked = true;
     ex->handed_us = http__now(server);
-    server->stats.in_flight--;
-    server->stats.waiting++;
-    server->parked_bytes += ex->held;
-    http__queue_release_body(ex);
+    pool_add(&server->waiting, req->holder, 1);
+    pool_add(&server->waiting_bodies, req->holder, (int64_t)ex->held);
+    pool_set(&server->bodies, req->holder, &ex->reserved, 0);
     if (ex->conn != NULL && ex->conn->pipeline.prev == &ex->link)
         ex->conn->has_parked = true;
     return true;

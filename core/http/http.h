@@ -28,6 +28,8 @@ struct bufferevent;
 struct evbuffer;
 struct event_base;
 struct http_server;
+struct pool;
+struct pool_holder;
 
 enum http_method {
     HTTP_GET,
@@ -68,6 +70,7 @@ struct http_request {
     struct dkv_slice query; /* without '?'; data is NULL when there is no '?' */
     struct dkv_slice body;
     uint64_t id; /* unique in this process */
+    struct pool_holder *holder;
 
     /* The handler's own, zero at first. */
     void *user;
@@ -179,7 +182,8 @@ struct http_reply_fields {
     struct buf *body_owner;
 };
 
-/* The whole answer at once.  fields may be NULL; body is borrowed for the call. */
+/* The whole answer at once.  fields may be NULL; body is borrowed for the call.  A GET whose answer
+ * has to wait for memory is handed over again. */
 void http_reply(struct http_request *req, int status, const struct http_reply_fields *fields,
                 const void *body, size_t len);
 /* An error in the style of the server's error body (below). */
@@ -193,12 +197,8 @@ int http_reply_chunk(struct http_request *req, const void *data, size_t len);
 /* The same for a chunk that begins with the content of `first`, which is moved.  That may be NULL. */
 int http_reply_chunk_after(struct http_request *req, struct evbuffer *first, const void *data,
                            size_t len);
-/* For streams that can wait, and of which there may be thousands.  False while unread answers fill
- * half of in_flight_bytes_max, unless the chunk is short and this client keeps up.  No on_drain follows. */
+/* For streams that can wait, and so leave memory to other answers.  No on_drain follows. */
 bool http_reply_has_room(const struct http_request *req, size_t len);
-/* The same before a chunk, but a client that keeps up may use a further quarter.  So a few slow
- * clients with long chunks do not stop the other streams. */
-bool http_reply_admit_chunk(struct http_request *req, size_t len);
 /* The request is gone after this. */
 void http_reply_end(struct http_request *req);
 /* Gives up an answer that has started: the connection is closed, because there is no other way
@@ -208,15 +208,16 @@ void http_reply_abort(struct http_request *req);
 /* ---- Connections that speak HTTP/2 ---- */
 
 /* A connection that the handler has taken over.  It still counts against connections_max and
- * connections_per_ip_max, but is never closed as idle and has none of the server's time-outs.
+ * connections_per_ip_max, and may be closed for another, but has none of the server's time-outs.
  * A drain waits until the handler closes it. */
 struct http_tunnel;
 
 /* From take_over, unless that closes the tunnel.  lost() is called if the server ends the
- * connection: the client's certificate is no longer valid, or the server is freed.  The tunnel and
- * its bufferevent are gone after that call. */
+ * connection: the client's certificate is no longer valid, its place is needed, or the server is
+ * freed.  The tunnel and its bufferevent are gone after that call. */
 void http_tunnel_bind(struct http_tunnel *tunnel, void (*lost)(void *ctx), void *ctx);
 struct http_client http_tunnel_client(const struct http_tunnel *tunnel);
+struct pool_holder *http_tunnel_holder(const struct http_tunnel *tunnel);
 /* From the read callback: ends the turn of the loop after it, if turn_max_us has passed. */
 void http_tunnel_pace(struct http_tunnel *tunnel);
 /* Writes the output as far as the socket takes it, and never calls back.  If some is left, the loop
@@ -268,7 +269,7 @@ struct http_handler {
     /* Whether a request is handed over although in_flight_max are: for probes, which ask just then.
      * Some are even then too many (HTTP_URGENT_MAX).  NULL: none is. */
     bool (*is_urgent)(void *ctx, const struct http_request *req);
-    /* Requests beyond in_flight_max or in_flight_bytes_max wait, in place of getting 429. */
+    /* Requests beyond in_flight_max or in_flight_bytes_max wait without queue_timeout_ms. */
     bool queues;
     /* Appends the body of an error to body and returns its content type.  NULL: it has none. */
     const char *(*error_body)(void *ctx, const struct http_error *error, struct buf *body);
@@ -280,8 +281,7 @@ struct http_handler {
     /* Once for every answer, also for the server's own; status as for slow.  elapsed_us is
      * HTTP_NOT_TIMED if the request was parked, lengthy or never handed over.  May be NULL. */
     void (*answered)(void *ctx, const struct http_request *req, int status, uint64_t elapsed_us);
-    /* After each flush: the bytes of answers that no socket has taken yet.  May be NULL. */
-    void (*flushed)(void *ctx, uint64_t unsent_bytes);
+    struct pool *answers; /* for unsent answers; NULL: the server's own */
     /* A connection begins with "PRI * HTTP/2.0".  These bytes are still in the input, and no read
      * callback follows for them.  The callee sets the bufferevent's callbacks and calls
      * http_tunnel_bind; it never frees the bufferevent.  NULL: such a request is malformed. */
@@ -300,6 +300,8 @@ struct http_cors {
 struct http_config {
     uint64_t body_max;               /* 8 MiB: whatever body_limit says */
     uint32_t connections_max;        /* 4096 */
+    uint32_t spare_descriptors;      /* for small clients beyond that */
+    uint32_t queue_timeout_ms;       /* of a wait for a limit; 0: 429 at once */
     uint32_t connections_per_ip_max; /* 128; 0 no limit; loopback is exempt */
     uint32_t pipeline_max;           /* 16 requests outstanding on a connection */
     uint32_t in_flight_max;          /* 1024 requests in the handler's hands */
@@ -332,7 +334,7 @@ struct http_stats {
     uint64_t requests;          /* handed to the handler */
     uint64_t shed;              /* answered with 429 or 503 by the server */
     uint64_t timeouts;
-    uint32_t connections, in_flight, waiting;
+    uint32_t connections;
 };
 
 void http_config_init(struct http_config *config);

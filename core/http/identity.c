@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "base/refusals.h"
+#include "base/slice.h"
 #include "http/connection.h"
 #include "http/server.h"
 
@@ -25,6 +26,8 @@ void http__conn_identify(struct http_conn *conn)
         conn->identity = xstrdup(name);
     if (conn->common_name == NULL && common_name[0] != '\0')
         conn->common_name = xstrdup(common_name);
+    if (conn->holder->identity[0] == '\0')
+        (void)pool_holder_identify(conn->holder, slice_of(name[0] != '\0' ? name : common_name));
     if (is_lost) {
         http__conn_tell_failed(conn);
         http__conn_kill(conn);
@@ -38,8 +41,8 @@ struct http_client http__conn_client(const struct http_conn *conn)
 
     if (transport->epoch != NULL && *transport->epoch != conn->proved_epoch &&
         transport->is_revoked(transport->ctx, &conn->certificate))
-        return (struct http_client){conn->peer, "", NULL, conn->stall_us};
-    return (struct http_client){conn->peer, conn->identity != NULL ? conn->identity : "",
+        return (struct http_client){conn->holder->address, "", NULL, conn->stall_us};
+    return (struct http_client){conn->holder->address, conn->identity != NULL ? conn->identity : "",
                                 conn->common_name, conn->stall_us};
 }
 
@@ -52,10 +55,10 @@ void http__conn_tell_failed(struct http_conn *conn)
     if (transport->explain != NULL)
         transport->explain(transport->ctx, conn->bev, &why);
     if (why.status == DKV_EPERM) {
-        refusals_tell(REFUSED_CLIENT, conn->peer, why.text);
+        refusals_tell(REFUSED_CLIENT, conn->holder->address, why.text);
         return;
     }
-    snprintf(text, sizeof(text), "a connection from %s has failed: %s", conn->peer,
+    snprintf(text, sizeof(text), "a connection from %s has failed: %s", conn->holder->address,
              why.text[0] == '\0' ? "it ended before it was encrypted" : why.text);
     http__server_warn(conn->server, text);
 }

@@ -40,9 +40,9 @@ static void on_accept(struct evconnlistener *events, evutil_socket_t fd, struct 
 {
     struct http_server *server = arg;
 
-    (void)events;
+    (void)events, (void)len;
     http__now(server);
-    http__server_admit(server, fd, sa, (size_t)len);
+    http__server_admit(server, fd, sa);
     pace_accepting(server);
 }
 

@@ -1,105 +1,133 @@
-/* With handler.queues, a request beyond the limits in flight waits in place of getting 429.  Its
- * connection is not read meanwhile, so TCP holds the client back, and connections_max limits the queues.
+/* A request beyond the limits in flight waits for its turn, and gets 429 if that comes too late.  Its
+ * connection is not read meanwhile, so TCP holds the client back, and connections_max limits the queue.
  *
  * A long body waits for memory for all of it, so that half-received bodies never wait for each other. */
-#include "base/assert.h"
 #include "http/connection.h"
 #include "http/server.h"
 
-static struct http_conn *first_of(const struct http_server *server, enum http_queue queue)
+/* A body that waits or is discarded fills its socket's buffer, which a memory limit counts too. */
+bool http__queue_is_full(const struct http_server *server)
 {
-    return container_of(server->queues[queue].next, struct http_conn, in_queue);
+    return server->config.socket_bytes != 0 &&
+           server->queued[POOL_BODIES] > server->config.connections_max / 8;
 }
 
-static size_t body_bytes_max(const struct http_conn *conn)
-{
-    const struct http_head *head = &conn->reading->head;
-
-    return (size_t)(head->chunked ? conn->body_limit : head->content_length);
-}
-
-/* One body alone may exceed the limit. */
-static bool has_room(const struct http_conn *conn, enum http_queue queue)
+/* The wait of a write counts against its time-out, of which half is left for the work. */
+static bool is_late(const struct http_conn *conn)
 {
     const struct http_server *server = conn->server;
-    const struct http_config *config = &server->config;
+    uint64_t us_per_ms = conn->reading->request.method == HTTP_GET ? 1000 : 500;
 
-    if (queue == HTTP_QUEUE_BODY)
-        return server->reserved_bytes == 0 ||
-               server->reserved_bytes + server->parked_bytes + body_bytes_max(conn) <=
-                   config->in_flight_bytes_max;
-    return server->stats.in_flight <
-           (uint64_t)config->in_flight_max + (queue == HTTP_QUEUE_URGENT ? HTTP_URGENT_MAX : 0);
+    return !server->handler.queues && conn->reading->waited_us + server->now_us - conn->queued_us >=
+                                          server->config.queue_timeout_ms * us_per_ms;
 }
 
-static bool pass_or_join(struct http_conn *conn, enum http_queue queue)
+static bool is_admitted(struct http_conn *conn, bool has_turn)
+{
+    const struct http_server *server = conn->server;
+    struct pool *pool = conn->awaited;
+    uint64_t headroom = pool == &server->bodies ? server->waiting_bodies.used : 0;
+
+    if (pool_admits(pool, conn->holder, conn->wanted, (int64_t)(has_turn ? headroom : pool->limit)))
+        return true;
+    return pool == &server->requests && conn->is_urgent &&
+           pool->used < pool->limit + pool->limit / POOL_OVERDRAFT_PART + HTTP_URGENT_MAX;
+}
+
+static bool pass_or_join(struct http_conn *conn, struct pool *pool, size_t amount)
 {
     struct http_server *server = conn->server;
-    bool has_turn =
-        conn->turn_in == &server->queues[queue] || list_is_empty(&server->queues[queue]);
+    const struct http_handler *handler = &server->handler;
+    bool has_turn = conn->awaited == pool || server->queued[pool->kind] == 0, passes;
 
-    dkv_assert(server->handler.queues && list_is_empty(&conn->in_queue));
-    conn->turn_in = NULL;
-    if (has_turn && has_room(conn, queue))
-        return true;
-    list_push(&server->queues[queue], &conn->in_queue);
+    conn->awaited = pool;
+    conn->wanted = amount;
+    conn->queued_us = server->now_us;
+    conn->is_urgent = (!has_turn || pool->used >= pool->limit) && handler->is_urgent != NULL &&
+                      handler->is_urgent(handler->ctx, &conn->reading->request);
+    passes = is_admitted(conn, has_turn);
+    if (passes || (pool == &server->bodies && http__queue_is_full(server)) || is_late(conn)) {
+        conn->awaited = NULL;
+        return passes;
+    }
+    server->queued[pool->kind]++;
+    list_push(&server->queue, &conn->in_queue);
     return false;
+}
+
+void http__queue_leave(struct http_conn *conn)
+{
+    if (!list_is_empty(&conn->in_queue))
+        conn->server->queued[conn->awaited->kind]--;
+    list_remove(&conn->in_queue);
 }
 
 bool http__queue_acquire_slot(struct http_conn *conn)
 {
-    const struct http_handler *handler = &conn->server->handler;
-    bool is_urgent =
-        handler->is_urgent != NULL && handler->is_urgent(handler->ctx, &conn->reading->request);
+    struct pool *answers = conn->server->handler.answers;
+    struct exchange *ex = conn->reading;
 
-    return pass_or_join(conn, is_urgent ? HTTP_QUEUE_URGENT : HTTP_QUEUE_SLOT);
+    if (ex->answer_bytes < ex->wanted_bytes && !pass_or_join(conn, answers, ex->wanted_bytes))
+        return false;
+    pool_set(answers, conn->holder, &ex->answer_bytes, ex->wanted_bytes);
+    return pass_or_join(conn, &conn->server->requests, 1);
 }
 
 bool http__queue_acquire_body(struct http_conn *conn, size_t len)
 {
     struct exchange *ex = conn->reading;
+    size_t most = (size_t)(ex->head.chunked ? conn->body_limit : ex->head.content_length);
 
-    if (!conn->server->handler.queues || ex->reserved > 0 ||
-        body_bytes_max(conn) <= HTTP_SHORT_BODY || ex->request.body.len + len <= HTTP_SHORT_BODY)
+    if (ex->reserved > 0 || most <= HTTP_SHORT_BODY ||
+        ex->request.body.len + len <= HTTP_SHORT_BODY)
         return true;
-    if (!pass_or_join(conn, HTTP_QUEUE_BODY))
+    if (pass_or_join(conn, &conn->server->bodies, most)) {
+        pool_set(&conn->server->bodies, conn->holder, &ex->reserved, most);
+        return true;
+    }
+    if (list_is_empty(&conn->in_queue))
+        http__conn_refuse(conn, 429, "overloaded",
+                          "too many bytes of requests are in flight (http.max_bytes_in_flight)");
+    return false;
+}
+
+/* Answers behind it in a pipeline might hold the memory that it waits for. */
+bool http__queue_repeat(struct exchange *ex, size_t len)
+{
+    struct http_conn *conn = ex->conn;
+
+    if (conn->reading != NULL || conn->pipeline.prev != &ex->link || !ex->in_handler ||
+        ex->is_streamed)
         return false;
-    ex->reserved = body_bytes_max(conn);
-    ex->server->reserved_bytes += ex->reserved;
+    http__exchange_uncount(ex);
+    ex->request.on_abort = NULL;
+    ex->state = EXCHANGE_READING;
+    ex->wanted_bytes = len;
+    conn->reading = ex;
+    conn->state = CONN_WHOLE;
+    http__server_mark(conn->server, conn);
     return true;
 }
 
-void http__queue_release_body(struct exchange *ex)
+struct http_conn *http__queue_next(struct http_server *server)
 {
-    ex->server->reserved_bytes -= ex->reserved;
-    ex->reserved = 0;
-}
+    bool is_blocked[POOL_KINDS] = {false};
 
-/* HTTP_QUEUES if no wait is over. */
-static enum http_queue find_ready(const struct http_server *server)
-{
-    enum http_queue queue = HTTP_QUEUE_URGENT;
-
-    while (queue < HTTP_QUEUES &&
-           (list_is_empty(&server->queues[queue]) || !has_room(first_of(server, queue), queue)))
-        queue++;
-    return queue;
-}
-
-bool http__queue_is_ready(const struct http_server *server)
-{
-    return find_ready(server) != HTTP_QUEUES;
+    FOR_EACH (http_conn, conn, &server->queue, in_queue) {
+        if (is_late(conn) || is_admitted(conn, !is_blocked[conn->awaited->kind]))
+            return conn;
+        is_blocked[conn->awaited->kind] = true;
+    }
+    return NULL;
 }
 
 void http__queue_run(struct http_server *server, uint64_t until_us)
 {
-    enum http_queue queue;
+    struct http_conn *conn;
 
-    while ((queue = find_ready(server)) != HTTP_QUEUES) {
-        struct http_conn *conn = first_of(server, queue);
-
-        list_remove(&conn->in_queue);
-        conn->turn_in = &server->queues[queue];
+    while ((conn = http__queue_next(server)) != NULL) {
+        http__queue_leave(conn);
+        conn->reading->waited_us += server->now_us - conn->queued_us;
         http__conn_settle(conn);
         if (server->config.turn_max_us > 0 && http__now(server) >= until_us)
             return;

@@ -14,9 +14,6 @@
 #define LENGTH_UNKNOWN UINT64_MAX
 #define REPLY_ROOM     2048 /* head and body up to here are put together before they are queued */
 
-/* A stream pauses when it has so much of the reserve, until its socket has taken that. */
-enum { RESERVE_SHARE_BYTES = 32 << 10 };
-
 struct status_line {
     int status;
     const char *text;
@@ -191,51 +188,29 @@ static const struct http_reply_fields no_fields;
 
 /* ---- Whole answers ---- */
 
-/* A body that libevent lends to the socket; it counts until it is sent or given up. */
-struct long_body {
-    struct http_server *server;
-    size_t len;
-    uint8_t *taken; /* the caller's memory, or NULL if the body is in `bytes` */
-    uint8_t bytes[];
-};
-
-static void long_body_sent(const void *data, size_t len, void *arg)
+static void long_body_sent(const void *data, size_t len, void *body)
 {
-    struct long_body *body = arg;
-
-    (void)data;
-    (void)len;
-    body->server->unsent_bytes -= body->len;
-    free(body->taken);
+    (void)data, (void)len;
     free(body);
 }
 
-/* False when clients that do not read hold all the memory that there is for answers, or it is
- * out.  One answer is always possible. */
-static bool make_long_body(struct exchange *ex, const void *data, size_t len, struct buf *owner,
-                           struct long_body **body_out)
+/* Gives a body that libevent can lend to the socket, or NULL if there is no memory for it now. */
+static void *make_long_body(struct exchange *ex, const void *data, size_t len, struct buf *owner)
 {
-    struct http_server *server = ex->server;
-    uint64_t waiting = server->buffered_bytes > server->unsent_bytes ? server->buffered_bytes
-                                                                     : server->unsent_bytes;
-    struct long_body *body;
+    struct pool *pool = ex->server->handler.answers;
+    bool is_reserved = len <= ex->answer_bytes;
+    void *body;
 
-    if (server->unsent_bytes > 0 && waiting + len > server->config.in_flight_bytes_max)
-        return false;
-    body = mem_try(sizeof(*body) + (owner == NULL ? len : 0));
-    if (body == NULL)
-        return false;
-    *body = (struct long_body){.server = server, .len = len};
-    if (owner != NULL) {
-        dkv_assert(owner->data == data);
-        body->taken = xrealloc(owner->data, len);
-        *owner = (struct buf){0};
-    } else {
-        memcpy(body->bytes, data, len);
-    }
-    server->unsent_bytes += len;
-    *body_out = body;
-    return true;
+    pool_set(pool, ex->request.holder, &ex->answer_bytes, 0);
+    if (!is_reserved && !pool_admits(pool, ex->request.holder, len, pool_headroom(pool, len)))
+        return NULL;
+    pool_set(pool, ex->request.holder, &ex->answer_bytes, len);
+    if (owner == NULL)
+        return memcpy(xmalloc(len), data, len);
+    dkv_assert(owner->data == data);
+    body = xrealloc(owner->data, len);
+    *owner = (struct buf){0};
+    return body;
 }
 
 void http__reply_continue(struct exchange *ex)
@@ -250,7 +225,7 @@ void http_reply(struct http_request *req, int status, const struct http_reply_fi
     struct exchange *ex = exchange_of(req);
     char room[REPLY_ROOM];
     size_t head_len, extra_len, start_len;
-    struct long_body *lent = NULL;
+    void *lent = NULL;
     struct evbuffer *out;
 
     dkv_assert(ex->state == EXCHANGE_WAITING || ex->state == EXCHANGE_READING);
@@ -261,7 +236,9 @@ void http_reply(struct http_request *req, int status, const struct http_reply_fi
     if (fields == NULL)
         fields = &no_fields;
     if (len > REPLY_ROOM && ex->request.method == HTTP_GET && status != 204 && status != 304 &&
-        !make_long_body(ex, body, len, fields->body_owner, &lent)) {
+        (lent = make_long_body(ex, body, len, fields->body_owner)) == NULL) {
+        if (http__queue_repeat(ex, len))
+            return;
         ex->server->stats.shed++;
         http_reply_error(req, 429, "overloaded",
                          "too many bytes of answers wait for their clients to read them");
@@ -291,8 +268,7 @@ void http_reply(struct http_request *req, int status, const struct http_reply_fi
         if (start_len > 0)
             evbuffer_add_buffer(out, fields->body_start);
         if (lent != NULL)
-            evbuffer_add_reference(out, lent->taken != NULL ? lent->taken : lent->bytes, len,
-                                   long_body_sent, lent);
+            evbuffer_add_reference(out, lent, len, long_body_sent, lent);
         else
             evbuffer_add(out, body, len);
     }
@@ -379,11 +355,8 @@ int http_reply_chunk_after(struct http_request *req, struct evbuffer *first, con
         evbuffer_add(out, "\r\n", 2);
     http__server_mark(ex->server, ex->conn);
     ex->wants_drain = evbuffer_get_length(out) > HTTP_OUTPUT_HIGH || !is_turn(ex);
-    if (ex->uses_reserve) {
-        ex->server->reserve_bytes += total;
-        ex->conn->reserve += total;
-        ex->wants_drain |= ex->conn->reserve > RESERVE_SHARE_BYTES;
-    }
+    if (pool_is_scarce(ex->server->handler.answers))
+        http__conn_count_buffered(ex->conn);
     return ex->wants_drain ? DKV_PENDING : DKV_OK;
 }
 
@@ -395,21 +368,11 @@ int http_reply_chunk(struct http_request *req, const void *data, size_t len)
 bool http_reply_has_room(const struct http_request *req, size_t len)
 {
     const struct exchange *ex = exchange_of(req);
+    struct pool *pool = ex->server->handler.answers;
 
-    return ex->server->buffered_bytes < ex->server->config.in_flight_bytes_max / 2 ||
-           ex->conn == NULL || (len <= REPLY_ROOM && !ex->conn->is_writing);
-}
-
-bool http_reply_admit_chunk(struct http_request *req, size_t len)
-{
-    struct exchange *ex = exchange_of(req);
-    const struct http_server *server = ex->server;
-
-    ex->uses_reserve = !http_reply_has_room(req, len);
-    /* A chunk gets at most half of what is left, so that shorter ones still pass. */
-    return !ex->uses_reserve ||
-           (!ex->conn->is_writing && is_turn(ex) &&
-            server->reserve_bytes + 2 * len <= server->config.in_flight_bytes_max / 4);
+    return ex->conn == NULL || !pool_is_scarce(pool) ||
+           (!ex->conn->is_writing && len <= pool->limit / 4 &&
+            pool_admits(pool, req->holder, len, (int64_t)(pool->limit / 4 + len)));
 }
 
 void http_reply_end(struct http_request *req)
@@ -455,6 +418,10 @@ static void release_pipeline(struct http_conn *conn)
         if (ex->state != EXCHANGE_DONE)
             return;
         conn->outstanding--;
+        if (ex->answer_bytes > 0) {
+            conn->long_body = ex->answer_bytes;
+            http__conn_count_buffered(conn);
+        }
         if (ex->is_last) {
             conn->state = CONN_NOTHING;
             http__exchange_free(ex);

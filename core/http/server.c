@@ -137,15 +137,13 @@ void http_server_flush(struct http_server *server)
             break;
     }
     free_dead(server);
-    if (server->handler.flushed != NULL)
-        server->handler.flushed(server->handler.ctx, server->output_bytes);
     if (server->accepts_after_flush)
         http__listeners_resume(server);
     server->accepts_after_flush = false;
     server->accepted_now = server->handshakes_now = 0;
     server->turn_since_us = 0;
     server->is_flushing = false;
-    if (!list_is_empty(&server->dirty) || http__queue_is_ready(server)) {
+    if (!list_is_empty(&server->dirty) || http__queue_next(server) != NULL) {
         server->flush_is_due = true;
         event_add(server->flush, &at_once);
     }
@@ -155,12 +153,9 @@ void http_server_flush(struct http_server *server)
 
 static void on_flush(evutil_socket_t fd, short what, void *arg)
 {
-    struct http_server *server = arg;
-
     (void)fd;
     (void)what;
-    http__now(server);
-    http_server_flush(server);
+    http_server_flush(arg);
 }
 
 /* libevent comes back when it has called for every connection on which something arrived.  What is not
@@ -204,13 +199,19 @@ struct http_server *http_server_new(const struct http_config *config, struct eve
     list_init(&server->open);
     list_init(&server->dead);
     list_init(&server->dirty);
-    list_init(&server->idle);
     list_init(&server->arrivals);
     list_init(&server->orphans);
     list_init(&server->spares);
     list_init(&server->listeners);
-    for (size_t i = 0; i < HTTP_QUEUES; i++)
-        list_init(&server->queues[i]);
+    list_init(&server->queue);
+    server->connections = (struct pool){.kind = POOL_CONNECTIONS, .limit = config->connections_max};
+    server->waiting = (struct pool){.kind = POOL_WAITING, .limit = config->waiting_max};
+    server->answers = (struct pool){.kind = POOL_ANSWERS, .allowance = HTTP_SHORT_BODY};
+    server->waiting_bodies.kind = POOL_WAITING_BODIES;
+    server->requests.kind = POOL_REQUESTS;
+    server->bodies.kind = POOL_BODIES;
+    server->handler.answers = handler->answers != NULL ? handler->answers : &server->answers;
+    http_server_set_limits(server, config);
     server->flush = event_new(base, -1, 0, on_flush, server);
     server->sweep = event_new(base, -1, 0, on_sweep, server);
     dkv_assert(server->flush != NULL && server->sweep != NULL);
@@ -223,7 +224,10 @@ void http_server_set_limits(struct http_server *server, const struct http_config
     struct http_config *own = &server->config;
 
     own->pipeline_max = config->pipeline_max;
-    own->in_flight_max = config->in_flight_max;
+    own->queue_timeout_ms = config->queue_timeout_ms;
+    server->requests.limit = config->in_flight_max;
+    server->bodies.limit = server->answers.limit = config->in_flight_bytes_max;
+    server->waiting_bodies.limit = config->in_flight_bytes_max / 2;
     own->in_flight_bytes_max = config->in_flight_bytes_max;
     own->output_max = config->output_max;
     own->header_timeout_ms = config->header_timeout_ms;

@@ -4,11 +4,11 @@
 
 #include "base/address.h"
 #include "base/list.h"
+#include "base/pool.h"
 #include "http/http.h"
 
 #define HTTP_SWEEP_MS   250
 #define HTTP_STALL_US   (UINT64_C(2000) * HTTP_SWEEP_MS)
-#define HTTP_IDLE_LOOKS 16 /* at idle connections, for one whose next bytes are not here yet */
 #define HTTP_DATE_MAX   192
 #define HTTP_SPARES_MAX 256u /* exchanges kept for the next request */
 
@@ -18,13 +18,9 @@ struct sockaddr;
 
 /* The clients of one address, while there are any. */
 struct http_source {
-    struct list idle;     /* by http_conn.idle_of_source, the oldest first */
-    struct list arrivals; /* the oldest first */
-    uint32_t connections; /* with the arrivals */
+    struct pool connections; /* with the arrivals */
     uint8_t ip[16], ip_len;
 };
-
-enum http_queue { HTTP_QUEUE_URGENT, HTTP_QUEUE_SLOT, HTTP_QUEUE_BODY, HTTP_QUEUES };
 
 struct http_server {
     struct http_config config;
@@ -32,19 +28,15 @@ struct http_server {
     struct event_base *base;
     struct http_stats stats;
     struct list open, dead, dirty;
-    struct list idle;     /* by http_conn.idle, the oldest first */
     struct list arrivals; /* see arrivals.c */
     uint32_t arrivals_count, handshakes_now;
     struct list orphans, spares;
     uint32_t spares_count;
-    uint64_t held_bytes;             /* of requests */
-    uint64_t parked_bytes;           /* the part of held_bytes that parked requests have */
-    uint64_t unsent_bytes;           /* of long answers that the clients have not taken yet */
-    uint64_t buffered_bytes;         /* in the connections' buffers, both ways, when last counted */
-    uint64_t output_bytes;           /* the part of buffered_bytes that is on its way out */
-    uint64_t reserve_bytes;          /* the part that only http_reply_admit_chunk has let in */
-    uint64_t reserved_bytes;         /* for long bodies, by queue.c */
-    struct list queues[HTTP_QUEUES]; /* by http_conn.in_queue, the oldest first */
+    uint64_t held_bytes;     /* of requests */
+    uint64_t buffered_bytes; /* in the connections' buffers, both ways, when last counted */
+    struct pool connections, requests, bodies, answers, waiting, waiting_bodies;
+    uint32_t queued[POOL_KINDS];
+    struct list queue; /* by http_conn.in_queue, the oldest first */
     uint64_t next_id;
     void *per_ip; /* struct http_source: a tree of tsearch(3) */
     struct event *sweep, *flush;
@@ -84,26 +76,26 @@ bool http__server_sweep(struct http_server *server);
 
 /* admit.c */
 /* Takes a connection that was accepted, or refuses it; owns fd. */
-void http__server_admit(struct http_server *server, evutil_socket_t fd, const struct sockaddr *sa,
-                        size_t sa_len);
+void http__server_admit(struct http_server *server, evutil_socket_t fd, const struct sockaddr *sa);
 /* Makes a connection of an fd that has got a place; owns fd and the place.  since_us: when it was accepted.
  * NULL: the transport did not take it. */
 struct http_conn *http__server_take(struct http_server *server,
                                     const struct http_transport *transport, evutil_socket_t fd,
-                                    const struct sockaddr *from, struct http_source *source,
+                                    struct pool_holder *holder, struct http_source *source,
                                     uint64_t since_us);
 void http__server_turn_away(struct http_server *server, evutil_socket_t fd, const char *why);
 /* Gives a place back.  source is NULL where the connections of an address are not counted. */
-void http__source_leave(struct http_server *server, struct http_source *source);
+void http__source_leave(struct http_server *server, struct pool_holder *holder,
+                        struct http_source *source);
 /* False if bytes have come that are about to be read. */
 bool http__is_silent(evutil_socket_t fd);
 
 /* arrivals.c: owns fd and its place until the client has said something. */
-void http__arrival_add(struct http_server *server, evutil_socket_t fd, const struct sockaddr *from,
-                       size_t from_len, struct http_source *source);
-/* Closes the oldest that is silent and was accepted at until_us or before; of this source, or of any if that is
- * NULL.  False: there is none. */
-bool http__arrivals_close_one(struct http_server *server, struct http_source *source,
+void http__arrival_add(struct http_server *server, evutil_socket_t fd, struct pool_holder *holder,
+                       struct http_source *source);
+/* Closes a silent one whose client has more than `held` of the pool, or as much if it was accepted by
+ * until_us.  False: there is none. */
+bool http__arrivals_close_one(struct http_server *server, struct pool *pool, uint64_t held,
                               uint64_t until_us);
 uint32_t http__arrivals_sweep(struct http_server *server, uint32_t most); /* how many it ended */
 void http__arrivals_free(struct http_server *server);

@@ -44,7 +44,7 @@ static uint32_t write_timeout_ms(const struct http_conn *conn)
     if (list_is_empty(&conn->pipeline))
         return config->write_timeout_ms;
     req = &container_of(conn->pipeline.next, struct exchange, link)->request;
-    if (!req->allows_slow_reader || !http_reply_has_room(req, SIZE_MAX))
+    if (!req->allows_slow_reader || pool_is_scarce(conn->server->handler.answers))
         return config->write_timeout_ms;
     return (uint32_t)max_u64(config->write_timeout_ms, config->idle_timeout_ms);
 }
@@ -90,10 +90,10 @@ static uint32_t idle_timeout_ms(const struct http_conn *conn)
 }
 
 /* An answer leaves the pipeline at once, but is written only by the flush at the end of the turn. */
-static bool is_idle(const struct http_conn *conn)
+bool http__conn_is_idle(const struct http_conn *conn)
 {
     return list_is_empty(&conn->pipeline) && conn->reading == NULL && !conn->is_writing &&
-           list_is_empty(&conn->dirty);
+           conn->holder->held[POOL_STREAMS] == 0 && list_is_empty(&conn->dirty);
 }
 
 static void check_time_outs(struct http_conn *conn, uint64_t now_us)
@@ -113,6 +113,7 @@ static void check_time_outs(struct http_conn *conn, uint64_t now_us)
         if (is_over(conn->linger_since_us, HTTP_LINGER_MS, now_us))
             http__conn_kill(conn);
     } else if (!list_is_empty(&conn->in_queue)) {
+        http__server_mark(conn->server, NULL); /* The flush ends a wait that is too long. */
         if (conn->server->is_draining &&
             is_over(conn->server->draining_since_us, DRAIN_QUEUE_MS, now_us))
             http__conn_refuse(conn, 503, "stopping",
@@ -126,7 +127,7 @@ static void check_time_outs(struct http_conn *conn, uint64_t now_us)
     } else if (conn->state == CONN_UPLOAD) {
         if (conn->upload.is_awaited && is_body_too_slow(conn, now_us))
             http__upload_time_out(conn);
-    } else if (is_idle(conn)) {
+    } else if (http__conn_is_idle(conn)) {
         if (is_over(conn->idle_since_us, idle_timeout_ms(conn), now_us))
             http__conn_part(conn);
     }
@@ -162,14 +163,16 @@ static void sweep_one(struct http_conn *conn, uint64_t now_us)
 
     if (conn->is_greeting) {
         if (is_handshake_late(conn, now_us)) {
-            refusals_tell(REFUSED_CLIENT, conn->peer,
+            refusals_tell(REFUSED_CLIENT, conn->holder->address,
                           "its handshake did not end in time (http.header_timeout)");
             conn->server->stats.timeouts++;
             http__conn_kill(conn);
         }
         return;
     }
-    if (http__is_host_dead(conn, now_us)) {
+    if (conn->source != NULL)
+        pool_sweep(&conn->source->connections, now_us);
+    if (http__is_host_dead(conn, now_us) || pool_holder_must_close(conn->holder)) {
         http__conn_kill(conn);
         return;
     }
@@ -248,8 +251,12 @@ bool http__server_sweep(struct http_server *server)
 {
     uint64_t now_us = http__now(server), crowd = server->stats.connections + server->arrivals_count;
     uint32_t work = step_work(server, now_us);
+    struct pool *pools[] = {&server->connections,    &server->requests, &server->bodies,
+                            server->handler.answers, &server->waiting,  &server->waiting_bodies};
     bool is_done;
 
+    for (size_t i = 0; i < sizeof(pools) / sizeof(pools[0]); i++)
+        pool_sweep(pools[i], now_us);
     if (server->sweep_left == 0)
         server->sweep_left = server->stats.connections;
     http__server_set_date(server);

@@ -22,7 +22,6 @@ static void hand_over(struct http_conn *conn)
 
     conn->state = CONN_TUNNEL;
     conn->head_since_us = 0;
-    http__conn_wakes(conn);
     list_remove(&conn->dirty);
     http__conn_set_buffered(conn, 0, 0);
     bufferevent_setcb(conn->bev, NULL, NULL, NULL, NULL);
@@ -73,12 +72,18 @@ struct http_client http_tunnel_client(const struct http_tunnel *tunnel)
     return http__conn_client(conn_of(tunnel));
 }
 
+struct pool_holder *http_tunnel_holder(const struct http_tunnel *tunnel)
+{
+    return conn_of(tunnel)->holder;
+}
+
 void http_tunnel_pace(struct http_tunnel *tunnel)
 {
     struct http_server *server = conn_of(tunnel)->server;
 
     http__now(server);
     http__server_end_turn(server);
+    conn_of(tunnel)->idle_since_us = server->now_us;
 }
 
 void http_tunnel_flush(struct http_tunnel *tunnel)

@@ -71,6 +71,7 @@ void http__conn_part(struct http_conn *conn)
 {
     const struct http_transport *transport = conn->transport;
 
+    http__tunnel_lose(conn);
     if (transport->end != NULL)
         (void)transport->end(transport->ctx, conn->bev);
     http__conn_kill(conn);
@@ -99,8 +100,6 @@ void http__conn_settle(struct http_conn *conn)
         return;
     if (conn->is_eof || conn->state == CONN_NOTHING)
         finish(conn);
-    else if (conn->reading == NULL)
-        http__conn_idles(conn);
 }
 
 void http__conn_flush(struct http_conn *conn)

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/log.h"
+#include "base/pool.h"
 #include "os/descriptors.h"
 #include "os/disk_space.h"
 #include "node/node_private.h"
@@ -143,7 +144,8 @@ int node__reserve_descriptors(struct node *n, struct dkv_error *err)
     uint64_t threads = s->threads.workers > 0 ? s->threads.workers : 1;
     uint64_t servers = s->etcd.listen.count > 0 ? 2 * threads : threads;
     uint64_t wanted = s->http.max_connections * servers, got;
-    int status = node_raise_file_limit(n->conf, n->identity.members_count, wanted, &got, err);
+    int status = node_raise_file_limit(n->conf, n->identity.members_count,
+                                       wanted + wanted / POOL_OVERDRAFT_PART, &got, err);
 
     if (status != DKV_OK)
         return status;

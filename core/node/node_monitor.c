@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/mem.h"
+#include "base/pool.h"
 #include "os/notify.h"
 #include "node/node_private.h"
 #include "os/system_stats.h"
@@ -67,6 +68,8 @@ void node__measure(const struct node *n, struct node_stats *stats_out)
     (void)snprintf(stats_out->cluster_name, sizeof(stats_out->cluster_name), "%s",
                    n->settings->cluster.name);
     stats_out->system.memory_limit_bytes = n->settings->memory.limit_bytes;
+    stats_out->deadlines_max = node__replica_limits(n).deadlines_max;
+    pool_describe_full(clock_now_us(), sizeof(stats_out->full_pools), stats_out->full_pools);
     stats_out->corrupted_file = n->corrupted_file;
     stats_out->has_lost_peers = n->admission != NULL && admission_has_lost_peers(n->admission);
     if (failing != NULL) {

@@ -78,6 +78,8 @@ struct node_stats {
     /* These are static texts on the state files, or NULL. */
     const char *unwritable_file, *unwritable_why, *corrupted_file;
     bool has_lost_peers;
+    uint64_t deadlines_max;
+    char full_pools[640]; /* from pool_describe_full */
 };
 
 /* Fills in all but what core/node knows of the peers. */

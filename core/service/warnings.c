@@ -114,6 +114,19 @@ static void check_descriptors(struct listing *l)
             (unsigned long long)system->open_fds, (unsigned long long)system->max_fds);
 }
 
+static void check_pools(struct listing *l)
+{
+    if (l->stats->full_pools[0] != '\0')
+        add(l, "Clients have reached a limit of %s.%s", l->name, l->stats->full_pools);
+}
+
+static void check_leases(struct listing *l)
+{
+    if (is_almost_full(l->view->leases + l->view->receipts, l->stats->deadlines_max))
+        add(l, "Leases and idempotency keys take over 80%% of cluster.max_deadlines, beyond which "
+               "new ones are refused. See `dkvctl lease list`.");
+}
+
 static void check_unwritable_file(struct listing *l)
 {
     if (l->stats->unwritable_file != NULL)
@@ -242,6 +255,8 @@ static const struct {
     {"storage_almost_full", check_storage_space},
     {"storage_full", check_storage_full},
     {"descriptors_low", check_descriptors},
+    {"pool_full", check_pools},
+    {"leases_low", check_leases},
     {"state_file_failing", check_unwritable_file},
     {"state_file_corrupted", check_corrupted_file},
     {"history_too_short", check_history},

@@ -5,6 +5,7 @@ dist_check_SCRIPTS += tests/etcd/headers.py
 dist_check_SCRIPTS += tests/integration/etcd_services.py tests/integration/identities.py
 dist_check_SCRIPTS += tests/integration/etcd_metrics.py tests/integration/compressed_values.py
 dist_check_SCRIPTS += tests/etcd/results.py tests/etcd/memory_limit.py tests/etcd/example_plugins.py
+dist_check_SCRIPTS += tests/etcd/fairness.py
 dist_check_SCRIPTS += tests/etcd/differential.py tests/etcd/methods.py tests/etcd/cluster.py \
     tests/etcd/access.py tests/etcd/limits.py tests/etcd/flow.py tests/etcd/frozen.py
 if PLUGIN_STORAGE_REDIS
@@ -15,4 +16,5 @@ endif
 endif
 EXTRA_DIST += tests/etcd/lib.sh tests/etcd/client.py tests/etcd/messages.py tests/etcd/raw.py \
     tests/etcd/grpc_cluster.py tests/etcd/generator.py tests/etcd/check_gateway.py tests/etcd/check_keys.py \
-    tests/etcd/check_watches.py tests/etcd/memory_load.py tests/etcd/cgroup.py
+    tests/etcd/check_watches.py tests/etcd/memory_load.py \
+    tests/etcd/leaks.py tests/etcd/limited.py tests/etcd/cgroup.py

@@ -3,6 +3,7 @@
 import concurrent.futures
 import contextlib
 import json
+import select
 import socket
 import struct
 import time
@@ -69,17 +70,24 @@ def test_flow_bandwidth_pings(node):
 
 
 def test_flow_unread_answers(node):
-    """answers that nobody reads stay within etcd.max_response_bytes, on both transports"""
+    """answers that nobody reads stay within etcd.max_response_bytes, and further ones wait, on both transports"""
     node.put_all(numbered(b"list/", 300), bytes(4200))
     node.grpc.call("Put", key=b"one", value=bytes(MIB))
     before = node.peak_memory()
     for name in "Range", "RangeStream":
         with Connection(node.etcd, window=0) as connection:
             streams = [connection.open(name, framed(pb.RangeRequest(**prefix(b"list/")))) for _ in range(60)]
-            connection.read_until(lambda: all(stream.headers or stream.ended for stream in streams))
+            connection.read_until(lambda: sum(bool(stream.headers) for stream in streams) >= 20)
+            for stream in streams:
+                connection.grant(stream.number, 2 * MIB)
+            equal([connection.finish(stream).status() for stream in streams], [OK] * 60)
     with contextlib.ExitStack() as stack:
         clients = [stack.enter_context(post_unread(node, b"kv/range", b'{"key":"b25l"}')) for _ in range(80)]
-        equal({client.recv(12) for client in clients} - {b"HTTP/1.1 429"}, {b"HTTP/1.1 200"})
+        wait_for(lambda: len(select.select(clients, [], [], 0)[0]) >= 20)
+        while clients:
+            with select.select(clients, [], [], PATIENCE)[0][0] as client:
+                equal(client.recv(12), b"HTTP/1.1 200")
+                clients.remove(client)
     growth = node.peak_memory() - before
     assert is_sanitized() or growth < 1.6 * MAX_RESPONSE_BYTES, growth // MIB
 

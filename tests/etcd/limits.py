@@ -220,17 +220,18 @@ def all_watches_are_free(node):
 
 @check
 def test_too_many_watches(node):
-    """watches beyond etcd.max_watches are refused; a cancellation, a reset and a close free them"""
+    """watches beyond etcd.max_watches are refused to their holder; a cancellation, a reset and a close free them"""
     wait_for(lambda: all_watches_are_free(node))
     with Connection(node.etcd) as connection, Gateway(node.etcd) as gateway:
         connection.ping()
         stream, answers = create_watches(connection, MAX_WATCHES + 1)
         equal([answer.canceled for answer in answers], [False] * MAX_WATCHES + [True])
         assert "max_watches" in answers[-1].cancel_reason, answers[-1]
-        assert gateway.watch(key=b"many").receive().canceled
+        created(gateway.watch(key=b"many")).close()
         connection.send(stream, framed(pb.WatchRequest(cancel_request={"watch_id": 0})))
         connection.read_until(lambda: len(stream.messages()) > len(answers))
-        created(gateway.watch(key=b"many")).close()
+        wait_for(lambda: not create_watches(connection, 1)[1][0].canceled)
+        connection.write(frame(RST_STREAM, 0, max(connection.streams), CANCEL))
         connection.write(frame(RST_STREAM, 0, stream.number, CANCEL))
         wait_for(lambda: all_watches_are_free(node))
     wait_for(lambda: all_watches_are_free(node))
@@ -238,7 +239,7 @@ def test_too_many_watches(node):
 
 @check
 def test_response_bytes(node):
-    """answers beyond etcd.max_response_bytes get status 8, alone and together; RangeStream does not"""
+    """answers beyond etcd.max_response_bytes get status 8 alone, and wait together; RangeStream passes"""
     keys = numbered(b"large/", MAX_RESPONSE_BYTES // MIB + 4)
     node.put_all(keys, b"x" * MIB)
     half = {"key": keys[0], "range_end": keys[10]}
@@ -252,8 +253,14 @@ def test_response_bytes(node):
     with Connection(node.etcd, window=1000) as connection:
         unread = connection.open("Range", framed(pb.RangeRequest(**half)))
         connection.read_until(lambda: unread.data or unread.ended)
-        equal(node.grpc.outcome("Range", **half).code, 8)
-    wait_for(lambda: not isinstance(node.grpc.outcome("Range", **half), Status))
+        txn = framed(pb.TxnRequest(success=[{"request_range": half}]))
+        waiting = connection.open("Txn", txn)
+        equal(connection.call("Txn", txn, headers={"grpc-timeout": "500m"}).status().code, 4)
+        serves(connection)
+        equal(waiting.headers, {})
+        for stream in unread, waiting:
+            connection.grant(stream.number, WINDOW_LARGE)
+            equal(connection.finish(stream).status(), OK)
 
 
 @check

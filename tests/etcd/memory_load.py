@@ -3,13 +3,14 @@ import base64
 import collections
 import contextlib
 import http.client
+import itertools
 import json
 import random
 import socket
 import threading
 from typing import Any, Callable
 
-from client import prefix
+from client import PATIENCE, prefix
 from messages import pb
 from raw import Connection, framed
 
@@ -41,6 +42,7 @@ class Load(contextlib.ExitStack):
         super().__init__()
         self.node, self.is_over = node, threading.Event()
         self.results: dict[str, collections.Counter] = {}
+        self.hosts = itertools.cycle(range(1, 100))
         self.sockets: set[socket.socket] = set()
 
     def __exit__(self, *failure: Any) -> None:
@@ -73,12 +75,17 @@ class Load(contextlib.ExitStack):
             if result != "ok":
                 self.is_over.wait(1 + 2 * rng.random())
 
+    def source(self) -> tuple[str, int]:
+        """Clients on many hosts get more memory than those on one."""
+        return f"127.0.0.{next(self.hosts)}", 0
+
     def track(self, stack: contextlib.ExitStack, client: socket.socket) -> None:
         self.sockets.add(client)
         stack.callback(self.sockets.discard, client)
 
     def http(self, stack: contextlib.ExitStack, port: int, *request: Any, pause_s: float = 0) -> str:
         client = stack.enter_context(contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)))
+        client.source_address = self.source()
         client.connect()
         self.track(stack, client.sock)
         client.request(*request)
@@ -88,7 +95,8 @@ class Load(contextlib.ExitStack):
         return "ok" if response.status < 300 else str(response.status)
 
     def grpc(self, stack: contextlib.ExitStack, name: str, *requests: bytes, reads: bool = True) -> str:
-        client = stack.enter_context(Connection(self.node.etcd))
+        connected = socket.create_connection(("127.0.0.1", self.node.etcd_port), PATIENCE, self.source())
+        client = stack.enter_context(Connection(self.node.etcd, connected=connected))
         self.track(stack, client.socket)
         streams = [client.open(name, request, end=name != "Watch") for request in requests]
         if not reads:

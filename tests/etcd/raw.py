@@ -50,10 +50,10 @@ class Stream:
 
 
 class Connection:
-    def __init__(self, address, window=WINDOW_LARGE):
+    def __init__(self, address, window=WINDOW_LARGE, connected=None):
         """`window` is what the server may send on each stream until grant() allows more."""
         host, port = address.split(":")
-        self.socket = socket.create_connection((host, int(port)), PATIENCE)
+        self.socket = connected or socket.create_connection((host, int(port)), PATIENCE)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.input = self.socket.makefile("rb")
         self.address, self.encoder, self.decoder = address, hpack.Encoder(), hpack.Decoder()

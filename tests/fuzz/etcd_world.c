@@ -253,9 +253,10 @@ void etcd_world_check_idle(struct etcd_world *w)
     }
     etcd_world_settle(w);
     dkv_assert(list_is_empty(&server->rpcs) && list_is_empty(&server->awaiting_progress));
-    dkv_assert(server->calls == 0 && server->request_bytes == 0);
-    dkv_assert(server->reserved_bytes == 0 && server->queued_bytes == 0 && server->canceled == 0);
-    dkv_assert(list_is_empty(&server->for_bytes) && list_is_empty(&server->for_slot));
+    dkv_assert(server->calls.used == 0 && server->request_bytes == 0);
+    dkv_assert(server->messages.used == 0 && server->queued.used == 0 && server->canceled == 0);
+    for (size_t i = 0; i < RPC_WAITS; i++)
+        dkv_assert(list_is_empty(&server->queues[i]));
     dkv_assert(w->has_drained == w->is_draining);
 }
 

@@ -214,7 +214,7 @@ static void connect_from(struct world *w, int *fd, uint8_t host)
     dkv_assert(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, fds) == 0);
     *fd = fds[0];
     http__now(w->server);
-    http__server_admit(w->server, fds[1], (struct sockaddr *)&from, sizeof(from));
+    http__server_admit(w->server, fds[1], (struct sockaddr *)&from);
 }
 
 /* What is too long to be made up, or to be reached in a short input.  It is sent up to 128 times. */
@@ -297,8 +297,8 @@ static void play(struct world *w, const uint8_t *data, size_t size)
         }
         turn(w);
         dkv_assert(http_server_stats(w->server)->connections <= CONNECTIONS_MAX);
-        dkv_assert(http_server_stats(w->server)->waiting <= WAITING_MAX);
-        dkv_assert(w->server->stats.waiting + w->server->stats.in_flight == w->count);
+        dkv_assert(w->server->waiting.used <= WAITING_MAX);
+        dkv_assert(w->server->waiting.used + w->server->requests.used == w->count);
     }
 }
 
@@ -325,9 +325,9 @@ static void end(struct world *w)
     http_server_flush(server);
     answer_all(w);
     dkv_assert(http_server_stats(server)->connections == 0 && server->arrivals_count == 0);
-    dkv_assert(http_server_stats(server)->in_flight == 0 && server->per_ip == NULL);
-    dkv_assert(server->held_bytes == 0 && server->unsent_bytes == 0 && server->buffered_bytes == 0);
-    dkv_assert(server->stats.waiting == 0 && server->parked_bytes == 0);
+    dkv_assert(server->requests.used == 0 && server->per_ip == NULL);
+    dkv_assert(server->held_bytes == 0 && server->answers.used == 0 && server->buffered_bytes == 0);
+    dkv_assert(server->waiting.used == 0 && server->waiting_bodies.used == 0);
     http_server_free(&w->server);
     event_base_free(w->base);
 }

@@ -25,10 +25,14 @@ static void on_turn(evutil_socket_t fd, short what, void *arg)
 static void on_sweep(evutil_socket_t fd, short what, void *arg)
 {
     struct etcd_server *server = arg;
+    struct pool *pools[] = {&server->calls, &server->messages,  &server->queued,
+                            &etcd_streams,  &etcd_stream_input, &etcd_watches};
 
     (void)fd;
     (void)what;
     server->now_us = server->clock_us();
+    for (size_t i = 0; i < sizeof(pools) / sizeof(pools[0]); i++)
+        pool_sweep(pools[i], server->now_us);
     /* The time for reading the last progress notices begins when all are written. */
     if (server->draining_us != 0 && service_watch_count(server->service) > 0)
         server->draining_us = server->now_us;
@@ -49,7 +53,10 @@ static struct etcd_server *open_server(const struct etcd_config *config,
     server->routes = &etcd_routes;
     server->clock_us = config->clock_us;
     server->opened_us = config->clock_us();
-    server->limits = config->limits;
+    server->calls.kind = POOL_CALLS;
+    server->messages.kind = POOL_MESSAGES;
+    server->queued.kind = POOL_QUEUED;
+    rpc_set_limits(server, &config->limits);
     server->turn = evtimer_new(config->base, on_turn, server);
     server->sweep = evtimer_new(config->base, on_sweep, server);
     dkv_assert(server->turn != NULL && server->sweep != NULL);
@@ -57,9 +64,8 @@ static struct etcd_server *open_server(const struct etcd_config *config,
     list_init(&server->due);
     list_init(&server->over);
     list_init(&server->spare);
-    list_init(&server->for_bytes);
-    list_init(&server->for_slot);
-    rpc_lane_init(&server->gateway_lane);
+    for (size_t i = 0; i < RPC_WAITS; i++)
+        list_init(&server->queues[i]);
     list_init(&server->awaiting_progress);
     grpc_open(server);
     *handler_out = (struct http_handler){.ctx = server,
@@ -69,14 +75,9 @@ static struct etcd_server *open_server(const struct etcd_config *config,
                                          .queues = true,
                                          .error_body = gateway_error_body,
                                          .error_status = gateway_error_status,
-                                         .flushed = gateway_flushed,
+                                         .answers = &etcd_responses,
                                          .take_over = grpc_take_over};
     return server;
-}
-
-static void set_limits(struct etcd_server *server, const struct etcd_limits *limits)
-{
-    server->limits = *limits;
 }
 
 static void flush(struct etcd_server *server)
@@ -103,7 +104,6 @@ static void close_server(struct etcd_server *server)
 {
     grpc_close(server);
     rpc_close_all(server);
-    gateway_flushed(server, 0);
     event_free(server->turn);
     event_free(server->sweep);
     free(server);
@@ -113,7 +113,7 @@ const struct etcd_module *etcd_module_get(void)
 {
     static const struct etcd_module module = {.init = etcd_name_methods,
                                               .open = open_server,
-                                              .set_limits = set_limits,
+                                              .set_limits = rpc_set_limits,
                                               .flush = flush,
                                               .drain = drain,
                                               .close = close_server};

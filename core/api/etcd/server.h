@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/budget.h"
 #include "base/list.h"
+#include "base/pool.h"
 #include "service/service.h"
 
 #define ETCD_VERSION "3.7.0"
@@ -17,13 +18,13 @@ struct rpc_routes;
 struct rpc_lane {
     struct list link; /* in the server's queue, unless it is empty */
     struct list calls;
+    size_t count;
 };
 
-static inline void rpc_lane_init(struct rpc_lane *lane)
-{
-    list_init(&lane->link);
-    list_init(&lane->calls);
-}
+enum rpc_wait { RPC_FOR_REQUEST, RPC_FOR_RESPONSE, RPC_FOR_SLOT, RPC_WAITS };
+
+/* These are of all threads, because one connection may need nearly all of each. */
+extern struct pool etcd_streams, etcd_stream_input, etcd_responses, etcd_watches;
 
 struct etcd_server {
     struct event_base *base;
@@ -48,11 +49,9 @@ struct etcd_server {
     size_t unswept;   /* calls that the sweep has yet to look at */
 
     /* rpc_queue.c and rpc_memory.c */
-    struct list for_bytes, for_slot; /* lanes, in the order of their turns */
-    struct rpc_lane gateway_lane;    /* for a slot; all connections of the gateway share it */
-    size_t calls, request_bytes;     /* in flight */
-    size_t reserved_bytes, queued_bytes;
-    size_t gateway_unsent_bytes; /* as last counted */
+    struct list queues[RPC_WAITS]; /* of lanes, in the order of their turns */
+    struct pool calls, messages, queued;
+    size_t request_bytes; /* in flight */
 
     struct budget inflated; /* rpc_input.c; since the last flush */
 

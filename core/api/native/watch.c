@@ -117,7 +117,7 @@ static bool on_key(struct service_stream *source, struct dkv_slice key,
     struct buf *to = &stream->keys;
     size_t before = to->len;
 
-    if (!http_reply_admit_chunk(stream->call->request, before + key.len + record->value.len))
+    if (!http_reply_has_room(stream->call->request, before + key.len + record->value.len))
         return false;
     json_bytes_separate(to);
     buf_add_text(to, "{\"type\":\"put\",");
@@ -158,7 +158,7 @@ static enum service_delivery on_changes(struct service_stream *source,
     const struct buf *line = &changes->encodings[stream->format];
     int status;
 
-    if (stream->encoder.fragments == NULL && !http_reply_admit_chunk(request, changes->bytes))
+    if (stream->encoder.fragments == NULL && !http_reply_has_room(request, changes->bytes))
         return SERVICE_NOT_TAKEN;
     if (!watch_encoder_run(&stream->encoder, changes, stream->format, &codec))
         return SERVICE_UNFINISHED;

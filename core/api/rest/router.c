@@ -11,6 +11,7 @@
 #include "api/rest/reply.h"
 #include "api/rest/routes.h"
 #include "base/mem.h"
+#include "base/pool.h"
 #include "service/watch/watch.h"
 
 enum {
@@ -150,12 +151,17 @@ static bool is_for_all(const struct route *route)
 static int admit(struct call *call, const struct route *route)
 {
     struct service_op *op = &call->op;
+    int status;
 
     op->is_write = (route->writes >> call->request->method & 1) != 0;
     call->request->label = (uint8_t)(route - routes + 1);
     if (route->takes_anonymous && auth_credentials(call->request).kind == CREDENTIALS_NONE)
         return service_admit(op, NEEDS_NOTHING);
-    return service_admit(op, op->is_write ? route->writing : route->reading);
+    status = service_admit(op, op->is_write ? route->writing : route->reading);
+    if (status != DKV_OK || is_for_all(route))
+        return status;
+    return pool_holder_identify(call->request->holder, service_caller_name(op)) ? DKV_OK
+                                                                                : DKV_ENOMEM;
 }
 
 static void on_caught_up(struct service_op *op, int status);

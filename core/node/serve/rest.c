@@ -13,6 +13,7 @@
 #include "base/list.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "base/slowlog.h"
 #include "http/http.h"
 #include "node/serve/client_port.h"
@@ -206,6 +207,7 @@ static void limit(struct http_config *http, const struct rest_limits *limits)
     http->body_timeout_ms = (uint32_t)(limits->body_timeout_us / 1000);
     http->idle_timeout_ms = (uint32_t)(limits->idle_timeout_us / 1000);
     http->write_timeout_ms = (uint32_t)(limits->write_timeout_us / 1000);
+    http->queue_timeout_ms = (uint32_t)(limits->request_timeout_us / 1000);
     http->slow_us = limits->slow_request_us;
 }
 
@@ -226,10 +228,11 @@ static void configure(const struct rest_config *config, struct client_port *port
 
     http_config_init(http);
     limit(http, &config->limits);
-    http->connections_max = config->connections_max;
+    http->connections_max = (uint32_t)min_u64(config->connections_max, s->max_connections);
+    http->spare_descriptors = config->connections_max - http->connections_max;
     http->connections_per_ip_max = (uint32_t)s->max_connections_per_ip;
     http->waiting_max = s->max_waiting != 0 ? (uint32_t)s->max_waiting
-                                            : config->connections_max - config->connections_max / 4;
+                                            : http->connections_max - http->connections_max / 4;
     http->socket_bytes = config->settings->memory.socket_bytes;
     http->reuse_port = config->origin != NULL;
     http->turn_max_us = config->origin == NULL ? READ_TURN_US : 0;

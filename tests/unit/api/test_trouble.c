@@ -14,7 +14,7 @@
 
 #include "ask.h"
 #include "base/clock.h"
-#include "http/http.h"
+#include "http/server.h"
 
 static int setup(void **state)
 {
@@ -134,7 +134,7 @@ static void test_lists_that_wait_hold_up_no_other_reads(void **state)
     }
     while (ask_turn(ask))
         continue;
-    assert_int_equal(http_server_stats(ask->server)->in_flight, LISTS);
+    assert_int_equal(ask->server->requests.used, LISTS);
     ask->solo.host.e.now_us += SLOW_US + 1;
     assert_answer(ask, "GET /kv/?consistency=stale", " 503 ", "");
     assert_answer(ask, "GET /kv/a?consistency=stale", " 200 ", "");
@@ -153,12 +153,12 @@ static void test_lists_that_wait_hold_up_no_other_reads(void **state)
 
 static size_t answer_all(struct ask *ask)
 {
-    size_t before = http_server_stats(ask->server)->in_flight;
+    size_t before = ask->server->requests.used;
 
     ask->holds_requests = false;
     (void)ask_turn(ask);
     ask->holds_requests = true;
-    return before - http_server_stats(ask->server)->in_flight;
+    return before - ask->server->requests.used;
 }
 
 /* Probes need no token, so they must not take the room that clients with a token need. */
@@ -177,7 +177,7 @@ static void test_only_some_probes_wait_for_the_cluster(void **state)
             (void)event_base_loop(ask->base, EVLOOP_NONBLOCK);
         }
         /* One more hears how the newest one has ended, if there is one. */
-        assert_in_range(http_server_stats(ask->server)->in_flight, 1, PROBES - 1);
+        assert_in_range(ask->server->requests.used, 1, PROBES - 1);
         assert_answer(ask, "GET /health", round == 0 ? " 429 " : " 200 ", "");
         assert_in_range(answer_all(ask), 1, PROBES - 1);
     }

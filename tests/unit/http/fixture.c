@@ -154,7 +154,7 @@ int client_from(const char *address)
     assert_int_equal(evutil_parse_sockaddr_port(address, (struct sockaddr *)&from, &len), 0);
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, fds), 0);
     http__now(the->server);
-    http__server_admit(the->server, fds[1], (struct sockaddr *)&from, (size_t)len);
+    http__server_admit(the->server, fds[1], (struct sockaddr *)&from);
     return fds[0];
 }
 

@@ -164,7 +164,7 @@ static void test_no_more_than_the_limit_is_taken_ahead(void **state)
     await(the->kept_count == 20);
     for (unsigned i = the->config.pipeline_max + 1; i < 20; i++)
         http_reply(the->kept[i], 204, NULL, NULL, 0);
-    await(http_server_stats(the->server)->in_flight == 0);
+    await(the->server->requests.used == 0);
     close(fd);
 }
 
@@ -228,7 +228,7 @@ static void test_a_handler_may_close_and_cut_off_the_rest(void **state)
     assert_int_equal(the->aborts, 1);
     assert_int_equal(the->abort_why, HTTP_ABORT_GONE);
     http_reply(the->kept[1], 200, NULL, "lost", 4);
-    assert_int_equal(http_server_stats(the->server)->in_flight, 0);
+    assert_int_equal(the->server->requests.used, 0);
     close(fd);
 }
 
@@ -358,7 +358,7 @@ static void test_an_answer_to_a_client_that_is_gone_goes_nowhere(void **state)
     turn();
     http_reply(the->kept[1], 200, NULL, "x", 1);
     await(http_server_stats(the->server)->connections == 0);
-    assert_int_equal(http_server_stats(the->server)->in_flight, 0);
+    assert_int_equal(the->server->requests.used, 0);
 }
 
 static void test_a_request_cut_short_by_the_client_is_forgotten(void **state)
@@ -435,7 +435,7 @@ static void test_an_aborted_stream_ends_without_its_last_chunk(void **state)
     http_reply_abort(the->kept[0]);
     expect_end(fd);
     assert_null(strstr(the->received, "\r\n0\r\n"));
-    assert_int_equal(http_server_stats(the->server)->in_flight, 0);
+    assert_int_equal(the->server->requests.used, 0);
     close(fd);
 }
 

@@ -37,8 +37,8 @@ static void test_parked_requests_have_their_own_limit(void **state)
     assert_true(http_request_park(first));
     second = kept_after(two, GET("/later"));
     assert_false(http_request_park(second));
-    assert_int_equal(http_server_stats(the->server)->in_flight, 1);
-    assert_int_equal(http_server_stats(the->server)->waiting, 1);
+    assert_int_equal(the->server->requests.used, 1);
+    assert_int_equal(the->server->waiting.used, 1);
     pass_time(1000 * SECOND);
     http_reply(first, 200, NULL, "first", 5);
     expect(one, "first");
@@ -47,8 +47,8 @@ static void test_parked_requests_have_their_own_limit(void **state)
     await(the->aborts == 1);
     http_reply(second, 200, NULL, NULL, 0);
     assert_int_equal(the->slow_count, 0);
-    assert_int_equal(http_server_stats(the->server)->in_flight, 0);
-    assert_int_equal(http_server_stats(the->server)->waiting, 0);
+    assert_int_equal(the->server->requests.used, 0);
+    assert_int_equal(the->server->waiting.used, 0);
     close(one);
 }
 
@@ -93,10 +93,10 @@ static void test_streams_that_nobody_reads_have_a_common_limit(void **state)
         turn();
     }
     assert_in_range(the->server->buffered_bytes, 1 << 19, (1 << 19) + 2 * sizeof(block));
-    assert_true(http_reply_has_room(healthy, 100));
-    assert_false(http_reply_has_room(healthy, sizeof(block)));
+    assert_true(http_reply_has_room(healthy, sizeof(block)));
+    assert_false(http_reply_has_room(healthy, 1 << 18));
     close(one);
-    await(http_reply_has_room(healthy, sizeof(block)));
+    await(http_reply_has_room(healthy, 1 << 18));
     close(two);
 }
 
@@ -121,18 +121,18 @@ static void test_a_stream_that_keeps_up_passes_a_stuck_one(void **state)
     two = client_new();
     stuck = start_stream(one);
     healthy = start_stream(two);
-    for (int i = 0; i < 1000 && http_reply_admit_chunk(stuck, sizeof(block)); i++) {
+    for (int i = 0; i < 1000 && http_reply_has_room(stuck, sizeof(block)); i++) {
         (void)http_reply_chunk(stuck, block, sizeof(block));
         turn();
     }
-    assert_false(http_reply_admit_chunk(stuck, 1));
-    assert_true(http_reply_admit_chunk(healthy, sizeof(block)));
-    assert_int_equal(http_reply_chunk(healthy, block, sizeof(block)), DKV_PENDING);
-    assert_false(http_reply_admit_chunk(healthy, sizeof(block)));
-    assert_true(http_reply_admit_chunk(healthy, sizeof(block) / 2));
+    assert_false(http_reply_has_room(stuck, 1));
+    assert_true(http_reply_has_room(healthy, sizeof(block)));
+    assert_int_equal(http_reply_chunk(healthy, block, sizeof(block)), DKV_OK);
+    assert_false(http_reply_has_room(healthy, sizeof(block)));
+    assert_true(http_reply_has_room(healthy, sizeof(block) / 4));
     close(two);
-    await(the->server->reserve_bytes == 0);
     close(one);
+    await(the->server->answers.used == 0);
 }
 
 static void test_a_lengthy_request_is_in_flight_but_not_slow(void **state)
@@ -147,7 +147,7 @@ static void test_a_lengthy_request_is_in_flight_but_not_slow(void **state)
     request = kept_after(fd, GET("/later"));
     http_request_set_lengthy(request);
     pass_time(1000 * SECOND);
-    assert_int_equal(http_server_stats(the->server)->in_flight, 1);
+    assert_int_equal(the->server->requests.used, 1);
     http_reply(request, 200, NULL, "done", 4);
     expect(fd, "done");
     assert_int_equal(the->slow_count, 0);

@@ -218,6 +218,62 @@ static void test_too_many_requests_in_flight_are_429(void **state)
     close(fd);
 }
 
+static void test_a_request_waits_for_its_turn_and_a_small_client_passes(void **state)
+{
+    int first, second, other;
+
+    (void)state;
+    the->config.in_flight_max = 1;
+    the->config.queue_timeout_ms = 5000;
+    restart();
+    first = client_from("192.0.2.1:1");
+    second = client_from("192.0.2.1:2");
+    other = client_from("192.0.2.2:1");
+    client_send(first, GET("/later"));
+    await(the->kept_count == 1);
+    client_send(second, GET("/later"));
+    client_send(other, GET("/"));
+    expect(other, "\r\n\r\nok");
+    assert_int_equal(the->kept_count, 1);
+    http_reply(the->kept[0], 204, NULL, NULL, 0);
+    await(the->kept_count == 2);
+    client_send(first, GET("/"));
+    await(!list_is_empty(&the->server->queue));
+    pass_time(5 * SECOND);
+    expect(first, "HTTP/1.1 429 ");
+    close(first);
+    close(second);
+    close(other);
+}
+
+static void test_small_clients_take_the_places_of_the_largest(void **state)
+{
+    enum { MAX = 16, SMALL = 4 };
+    char text[POOL_TEXT_SIZE];
+    int fds[MAX + SMALL];
+
+    (void)state;
+    the->config.connections_max = MAX;
+    the->config.spare_descriptors = SMALL;
+    restart();
+    for (unsigned i = 0; i < MAX + SMALL; i++) {
+        fds[i] = client_from(i < MAX ? "192.0.2.1:1" : "192.0.2.2:1");
+        client_send(fds[i], GET("/later"));
+        await(the->kept_count == i + 1);
+        assert_true(http_request_park(the->kept[i]));
+    }
+    the->kept[0]->holder->lease_streams = 1;
+    for (int i = 0; i < 6; i++)
+        pass_time(SECOND);
+    await(http_server_stats(the->server)->connections == MAX);
+    pool_describe_full(the->server->now_us, sizeof(text), text);
+    assert_non_null(strstr(text, "(http.max_connections), 192.0.2.1 holds the most: 12."));
+    for (unsigned i = 0; i < MAX + SMALL; i++) {
+        assert_true(http_request_has_client(the->kept[i]) || (i > 0 && i < MAX));
+        close(fds[i]);
+    }
+}
+
 static void test_urgent_requests_are_taken_when_too_many_are_in_flight(void **state)
 {
     int fd, fd2;
@@ -299,6 +355,7 @@ static void test_the_oldest_idle_connection_gives_way(void **state)
         expect(fds[i], "\r\n\r\nok");
         forget();
     }
+    pass_time(SECOND);
     client_send(fds[2], GET("/later"));
     await(the->kept_count == 1);
     client_send(fds[0], GET("/"));
@@ -507,6 +564,8 @@ int main(void)
         RUN(test_an_old_client_keeps_its_connection_for_a_moment),
         RUN(test_a_closed_connection_lingers_for_two_seconds),
         RUN(test_too_many_requests_in_flight_are_429),
+        RUN(test_a_request_waits_for_its_turn_and_a_small_client_passes),
+        RUN(test_small_clients_take_the_places_of_the_largest),
         RUN(test_urgent_requests_are_taken_when_too_many_are_in_flight),
         RUN(test_too_many_bytes_in_flight_are_429),
         RUN(test_too_many_connections_are_refused),

@@ -163,8 +163,9 @@ static void test_half_a_preface_times_out(void **state)
     close(fd);
 }
 
-static void test_it_has_no_time_out_and_keeps_its_place(void **state)
+static void test_it_has_no_time_out_and_keeps_its_place_while_it_has_streams(void **state)
 {
+    struct pool streams = {.kind = POOL_STREAMS};
     int fd, other;
 
     (void)state;
@@ -173,16 +174,17 @@ static void test_it_has_no_time_out_and_keeps_its_place(void **state)
     fd = open_tunnel();
     assert_string_equal(http_tunnel_client(seen.tunnel).address, "192.0.2.1");
     assert_string_equal(http_tunnel_client(seen.tunnel).identity, "");
+    pool_add(&streams, http_tunnel_holder(seen.tunnel), 1);
     pass_time(1000 * SECOND);
     other = client_from("192.0.2.1:81");
     expect(other, "HTTP/1.1 503 ");
     assert_int_equal(seen.lost, 0);
     close(other);
 
-    http_tunnel_close(seen.tunnel);
-    close(fd);
-    await(connections() == 0);
+    pool_add(&streams, http_tunnel_holder(seen.tunnel), -1);
     other = client_from("192.0.2.1:81");
+    await(seen.lost == 1);
+    close(fd);
     client_send(other, GET);
     expect(other, "HTTP/1.1 200 ");
     close(other);
@@ -352,7 +354,7 @@ int main(void)
         TEST(test_only_the_first_bytes_count),
         TEST(test_without_take_over_it_is_refused),
         TEST(test_half_a_preface_times_out),
-        TEST(test_it_has_no_time_out_and_keeps_its_place),
+        TEST(test_it_has_no_time_out_and_keeps_its_place_while_it_has_streams),
         TEST(test_flush_writes_at_once_and_leaves_the_rest_to_the_loop),
         TEST(test_close_sends_the_output_although_input_is_unread),
         TEST(test_it_may_be_closed_from_take_over),

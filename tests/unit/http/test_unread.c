@@ -81,12 +81,12 @@ static void test_answers_that_nobody_reads_have_a_limit(void **state)
         http_reply(the->kept[i], 200, NULL, big, len);
         turn();
     }
-    assert_true(the->server->unsent_bytes <= 3u << 20);
+    assert_true(the->server->answers.used <= 3u << 20);
     assert_int_equal(http_server_stats(the->server)->shed, 1);
     expect(fd[3], "HTTP/1.1 429 ");
     for (int i = 0; i < 4; i++)
         close(fd[i]);
-    await(the->server->unsent_bytes == 0);
+    await(the->server->answers.used == 0);
     reader = client_new();
     client_send(reader, GET("/later"));
     await(the->kept_count == 5);

@@ -122,6 +122,10 @@ static void test_failures_of_the_node(void **state)
     assert_only("state_file_failing", "PEERS: no space");
     stats.corrupted_file = "URLS";
     assert_only("state_file_corrupted", "URLS");
+    strcpy(stats.full_pools, " Of 9 watches");
+    assert_only("pool_full", "of n3. Of 9 watches");
+    view.leases = stats.deadlines_max = 10;
+    assert_only("leases_low", "cluster.max_deadlines");
     stats.is_root_token_revoked = true;
     assert_only("root_token_retired", "n3 has a retired root token");
     facts.certificate_expires_s = 86400;

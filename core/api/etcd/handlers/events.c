@@ -110,7 +110,7 @@ bool events_batch_add(struct rpc *rpc, struct events_batch *batch, int64_t watch
     if (batch->watch_id != watch_id || !fits(rpc, batch, len))
         events_batch_send(rpc, batch);
     /* Batches are optional, so they leave half of the memory to other answers. */
-    if (rpc->has_ended || !rpc_may_hold(rpc, len + rpc->server->limits.response_bytes_max / 2))
+    if (rpc->has_ended || pool_is_scarce(&etcd_responses))
         return false;
     if (len == 0)
         return true;

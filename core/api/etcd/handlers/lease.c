@@ -175,9 +175,7 @@ void etcd_lease_keep_alive(struct rpc *rpc)
         const struct service_renewal renewal = {.id = (uint64_t)((Pb__Lease *)rpc->request)->id};
 
         ARRAY_PUSH(&lease->renewals, renewal);
-    } while (lease->renewals.count < most &&
-             rpc_may_hold_urgent(rpc, lease->renewals.count * sizeof(struct service_renewal)) &&
-             rpc_take_another(rpc));
+    } while (lease->renewals.count < most && rpc_take_another(rpc));
     atomic_fetch_add(&renewals_in_flight, lease->renewals.count);
     rpc_set_state_bytes(rpc, lease->renewals.count * sizeof(struct service_renewal));
     service_lease_renew_all(&rpc->op, &lease->base, lease->renewals.at, lease->renewals.count,

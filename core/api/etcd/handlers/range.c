@@ -105,7 +105,8 @@ static bool take_record(struct service_range *range, struct dkv_slice key,
     if (selection->taken > 1 && bytes < read->rpc->state_bytes + UNCOUNTED_BYTES_MAX)
         return true;
     rpc_set_state_bytes(read->rpc, bytes);
-    if (!rpc_may_hold(read->rpc, 0))
+    /* A stream that has begun cannot begin again, and holds one message at a time. */
+    if (!read->rpc->has_begun_response && !rpc_may_hold(read->rpc, 0))
         read->status = DKV_ENOMEM;
     return read->status == DKV_OK;
 }

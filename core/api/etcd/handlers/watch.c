@@ -2,7 +2,6 @@
  *
  * They share the op of the call, and have no queue: a stream whose client is slow pauses them.  Each
  * response may end the call, whose watches are then freed over the next turns. */
-#include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/random.h>
 
@@ -59,9 +58,6 @@ struct stream {
     uint64_t progress_revision; /* that all watches must have reached */
 };
 
-/* Of all threads, because one connection may have nearly all of them. */
-static atomic_size_t watch_count;
-
 static struct watch *watch_of(struct service_watch *base)
 {
     return container_of(base, struct watch, base);
@@ -116,7 +112,7 @@ static void remove_watch(struct stream *s, struct watch *watch)
     kv_table_remove(&s->watches, &watch->link);
     list_remove(&watch->in_stream);
     service_watch_cancel(&watch->base);
-    atomic_fetch_sub(&watch_count, 1);
+    pool_add(&etcd_watches, s->rpc->holder, -1);
     watch_encoder_reset(&watch->encoder);
     free(watch);
 }
@@ -258,13 +254,16 @@ static void request_progress(struct stream *s)
 
 /* --- events, and the end of a watch --- */
 
-/* A revision that is larger than the limit must get through too. */
+/* A revision that is larger than the limit must get through too.  A connection leaves as much memory
+ * free as its backlog takes, but only while the write time-out ends a stream that blocks the others. */
 static bool has_room(const struct rpc *rpc, size_t len)
 {
-    size_t half = rpc->server->limits.response_bytes_max / 2;
+    size_t half = etcd_responses.limit / 2, unsent = evbuffer_get_length(rpc->output);
+    size_t backlog = pool_is_scarce(&etcd_responses) ? rpc->holder->held[POOL_RESPONSES] : 0;
 
-    return evbuffer_get_length(rpc->output) < OUTPUT_BYTES_MAX &&
-           rpc_may_hold_events(rpc, len < half ? len : half);
+    return unsent + len <= RPC_SHORT_RESPONSE_BYTES ||
+           (unsent < OUTPUT_BYTES_MAX &&
+            pool_admits(&etcd_responses, rpc->holder, len < half ? len : half, (int64_t)backlog));
 }
 
 static enum service_delivery on_changes(struct service_watch *base, struct service_changes *changes)
@@ -371,7 +370,7 @@ static struct watch *add_watch(struct stream *s, const Pb__WatchCreate *request)
     watch->id = request->watch_id != 0 ? request->watch_id : s->next_id++;
     list_push(&s->unchecked, &watch->in_stream);
     kv_table_add(&s->watches, hash_of(s, watch->id), &watch->link);
-    atomic_fetch_add(&watch_count, 1);
+    pool_add(&etcd_watches, s->rpc->holder, 1);
     s->was_admitted = true;
     return watch;
 }
@@ -483,7 +482,7 @@ static bool create(struct stream *s, Pb__WatchCreate *request)
     struct kv_range keys = etcd_keys(&request->key, &request->range_end, KV_KEY_BYTES_MAX);
     int status = service_watch_authorize(&(struct service_watch){.op = &rpc->op}, &keys);
 
-    if (status == DKV_OK && atomic_load(&watch_count) >= rpc->server->limits.watches_max)
+    if (status == DKV_OK && !pool_admits(&etcd_watches, rpc->holder, 1, 0))
         status = ETCD_ETOO_MANY_WATCHES;
     if (rpc->op.is_stale && service_doubts_refusal(&rpc->op, status))
         status = SERVICE_ETOKENS_BEHIND;

@@ -45,9 +45,7 @@ int etcd_hold_results(struct rpc *rpc, size_t result_bytes, size_t held_bytes)
     /* The call has been given room for a short response, and a write cannot be undone. */
     if (rpc->op.is_write && result_bytes <= RPC_SHORT_RESPONSE_BYTES)
         return DKV_OK;
-    return result_bytes + held_bytes <= RPC_SHORT_RESPONSE_BYTES || rpc_may_hold(rpc, 0)
-               ? DKV_OK
-               : DKV_ENOMEM;
+    return rpc_may_hold(rpc, 0) ? DKV_OK : DKV_ENOMEM;
 }
 
 int etcd_results_error(int error)

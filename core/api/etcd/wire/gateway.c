@@ -91,7 +91,8 @@ static void add_to_partial(struct exchange *x, const struct buf *piece)
     if (x->partial == NULL)
         x->partial = message_buffer_new();
     message_add_bytes(x->partial, piece->data, piece->len);
-    rpc_count_held(&x->partial_bytes, evbuffer_get_length(x->partial));
+    pool_set(&etcd_responses, x->request->holder, &x->partial_bytes,
+             evbuffer_get_length(x->partial));
 }
 
 static void free_partial(struct exchange *x)
@@ -99,7 +100,7 @@ static void free_partial(struct exchange *x)
     if (x->partial != NULL)
         evbuffer_free(x->partial);
     x->partial = NULL;
-    rpc_count_held(&x->partial_bytes, 0);
+    pool_set(&etcd_responses, x->request->holder, &x->partial_bytes, 0);
 }
 
 /* Gives the request, which the caller answers. */
@@ -231,11 +232,6 @@ static void write_output(struct rpc *rpc)
     if (rpc->transport != NULL && rpc->has_ended && evbuffer_get_length(rpc->output) == 0)
         write_end(rpc, &piece);
     buf_fini(&piece);
-}
-
-void gateway_flushed(void *server, uint64_t unsent_bytes)
-{
-    rpc_count_held(&((struct etcd_server *)server)->gateway_unsent_bytes, unsent_bytes);
 }
 
 static void on_drain(struct http_request *request)
@@ -378,7 +374,7 @@ static struct rpc *begin_call(struct etcd_server *server, struct http_request *r
     etcd_server_want_sweep(server);
     x = xcalloc(1, sizeof(*x));
     x->request = request;
-    rpc = rpc_new(server, &transport, x, NULL);
+    rpc = rpc_new(server, &transport, x, NULL, request->holder);
     dkv_assert(rpc != NULL); /* Each connection may have one call. */
     request->user = rpc;
     request->on_abort = on_abort;

@@ -10,7 +10,6 @@
 void gateway_request(void *server, struct http_request *request);
 uint64_t gateway_body_limit(void *server, struct http_request *request);
 bool gateway_is_urgent(void *server, const struct http_request *request);
-void gateway_flushed(void *server, uint64_t unsent_bytes);
 const char *gateway_error_body(void *server, const struct http_error *error, struct buf *body);
 int gateway_error_status(void *server, const struct http_error *error);
 

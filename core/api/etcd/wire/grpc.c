@@ -71,7 +71,7 @@ static void set_large_windows(struct grpc_connection *c, bool is_large)
 
 static bool has_waiting_calls(const struct grpc_connection *c)
 {
-    return !list_is_empty(&c->share.for_bytes.calls) || !list_is_empty(&c->share.for_slot.calls);
+    return c->share.lanes[RPC_FOR_REQUEST].count + c->share.lanes[RPC_FOR_SLOT].count > 0;
 }
 
 static void offer_large_windows(struct grpc_connection *c)
@@ -92,18 +92,13 @@ static void free_connection(struct grpc_connection *c)
 {
     while (!list_is_empty(&c->rpcs))
         rpc_detach(container_of(c->rpcs.next, struct rpc, in_channel));
-    rpc_count_held(&c->held_bytes, 0);
+    pool_set(&etcd_responses, http_tunnel_holder(c->tunnel), &c->held_bytes, 0);
     c->server->large_windows -= c->has_large_windows;
     nghttp2_session_del(c->session);
     list_remove(&c->link);
     list_remove(&c->in_dirty);
     list_remove(&c->in_unparsed);
     free(c);
-}
-
-static void on_lost(void *connection)
-{
-    free_connection(connection);
 }
 
 static void close_connection(struct grpc_connection *c)
@@ -175,7 +170,7 @@ static void flush_connection(struct grpc_connection *c)
         close_connection(c);
         return;
     }
-    rpc_count_held(&c->held_bytes, unsent_bytes(c));
+    pool_set(&etcd_responses, http_tunnel_holder(c->tunnel), &c->held_bytes, unsent_bytes(c));
     pace_reading(c);
     if (is_full && unsent_bytes(c) < GRPC_OUTPUT_HIGH)
         grpc__mark(c);
@@ -272,6 +267,16 @@ static void say_goaway(struct grpc_connection *c)
     grpc__mark(c);
 }
 
+static void on_lost(void *connection)
+{
+    struct grpc_connection *c = connection;
+
+    say_goaway(c);
+    (void)take_frames(c);
+    http_tunnel_flush(c->tunnel);
+    free_connection(c);
+}
+
 void grpc_take_over(void *server, struct http_tunnel *tunnel, struct bufferevent *bev)
 {
     static const nghttp2_settings_entry settings[] = {
@@ -288,7 +293,6 @@ void grpc_take_over(void *server, struct http_tunnel *tunnel, struct bufferevent
     list_init(&c->in_dirty);
     list_init(&c->in_unparsed);
     list_init(&c->rpcs);
-    rpc_share_init(&c->share);
     list_push(&c->server->connections, &c->link);
     etcd_server_want_sweep(server);
     c->active_us = c->written_us = c->server->now_us;

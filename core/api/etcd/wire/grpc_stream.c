@@ -218,7 +218,7 @@ static int on_headers_begin(nghttp2_session *session, const nghttp2_frame *frame
     if (!opens_stream(frame))
         return 0;
     if (c->server->draining_us == 0)
-        rpc = rpc_new(c->server, &transport, c, &c->share);
+        rpc = rpc_new(c->server, &transport, c, &c->share, http_tunnel_holder(c->tunnel));
     /* This code says that nothing was done, so clients may repeat even a write. */
     if (rpc == NULL)
         return nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id,

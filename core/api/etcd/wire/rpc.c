@@ -89,11 +89,11 @@ static const struct service_front_end front_end = {.credentials = rpc__credentia
 /* --- the beginning --- */
 
 struct rpc *rpc_new(struct etcd_server *server, const struct rpc_transport *transport,
-                    void *channel, struct rpc_share *share)
+                    void *channel, struct rpc_share *share, struct pool_holder *holder)
 {
     struct rpc *rpc;
 
-    if (!rpc__may_open(server, share))
+    if (!rpc__may_open(server, share, holder))
         return NULL;
     if (server->spare_count > 0) {
         rpc = container_of(list_pop(&server->spare), struct rpc, link);
@@ -109,6 +109,8 @@ struct rpc *rpc_new(struct etcd_server *server, const struct rpc_transport *tran
     rpc->transport = transport;
     rpc->channel = channel;
     rpc->share = share;
+    rpc->holder = holder;
+    holder->references++;
     rpc->window_end = RPC_FIRST_WINDOW_BYTES;
     rpc->began_us = rpc->since_us = rpc->input_us = server->now_us;
     list_init(&rpc->in_due);
@@ -129,9 +131,6 @@ bool rpc_begin(struct rpc *rpc, const struct rpc_method *method)
         rpc__keep_certificate(rpc);
     if (rpc->requires_leader && etcd_server_is_leaderless(rpc->server))
         return rpc_goes_on(rpc, DKV_EUNAVAIL);
-    /* A stream of watches needs no token to begin, but a valid one vouches for the connection. */
-    if (rpc->share != NULL && !rpc->share->is_authenticated && method->outlives_input)
-        rpc->share->is_authenticated = service_admit(&rpc->op, NEEDS_TOKEN) == DKV_OK;
     (void)rpc_goes_on(rpc, rpc__admit(rpc));
     return !rpc->has_ended;
 }
@@ -285,11 +284,8 @@ void rpc_detach(struct rpc *rpc)
     dkv_assert(rpc->transport != NULL);
     rpc__leave_queue(rpc);
     rpc->server->canceled += !rpc->is_released;
-    if (rpc->share != NULL) {
-        rpc->share->held_bytes -= rpc->held_bytes;
-        rpc->share->backlog_bytes -= rpc->backlog_bytes;
+    if (rpc->share != NULL)
         rpc->share->cancellations += !rpc->is_released;
-    }
     rpc->share = NULL;
     rpc->transport = NULL;
     rpc->channel = NULL;
@@ -486,7 +482,7 @@ void rpc_run_queued(struct etcd_server *server)
     while (server->clock_us() < until_us && (rpc = rpc__dequeue(server)) != NULL) {
         /* The wait does not count against the client. */
         rpc->since_us = rpc->input_us = server->now_us;
-        rpc__take_input(rpc);
+        (rpc->must_restart ? rpc__restart : rpc__take_input)(rpc);
     }
 }
 
@@ -500,7 +496,8 @@ static bool is_output_late(const struct rpc *rpc, enum rpc_kind kind)
     if (evbuffer_get_length(rpc->output) == 0 ||
         server->now_us - rpc->output_us < server->limits.write_timeout_us)
         return false;
-    return rpc->has_ended || kind != RPC_BIDIRECTIONAL || rpc__is_memory_scarce(server);
+    return rpc->has_ended || kind != RPC_BIDIRECTIONAL || pool_is_scarce(&etcd_responses) ||
+           !list_is_empty(&server->queues[RPC_FOR_RESPONSE]);
 }
 
 /* Watches get their last progress notices over several turns. */
@@ -575,6 +572,7 @@ void rpc_recycle(struct etcd_server *server)
         list_remove(&rpc->link);
         server->rpc_count--;
         rpc_wipe_secret(rpc);
+        pool_holder_unref(rpc->holder);
         free(rpc->state);
         free(rpc->certificate);
         free(rpc->common_name);

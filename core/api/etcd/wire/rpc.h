@@ -31,9 +31,7 @@ struct rpc;
 
 /* What the calls of one connection share. */
 struct rpc_share {
-    size_t held_bytes, reserved_bytes;
-    size_t backlog_bytes; /* the unsent output of its bidirectional streams */
-    struct rpc_lane for_bytes, for_slot;
+    struct rpc_lane lanes[RPC_WAITS];
     uint64_t cancellations;
     bool is_authenticated; /* One of its calls had a valid token. */
 };
@@ -94,6 +92,7 @@ struct rpc {
     const struct rpc_transport *transport; /* NULL once it has detached */
     void *channel;                         /* its connection or request */
     struct rpc_share *share;               /* NULL if the connection has one call at a time */
+    struct pool_holder *holder;
     struct list in_channel;
     int32_t stream_id;
     bool has_begun_response;
@@ -124,11 +123,14 @@ struct rpc {
     char *certificate, *common_name; /* copies, if the call may park; else NULL */
     struct buf input;                /* that waits, from input_offset on */
     size_t input_offset;
-    uint64_t window_end;   /* The client may send until input_received is this. */
-    struct rpc_lane *lane; /* in which it waits, or NULL */
+    uint64_t window_end;      /* The client may send until input_received is this. */
+    struct rpc_lane *lane;    /* in which it waits, or NULL */
+    struct rpc_lane own_lane; /* for a call without a share */
     struct list in_lane;
-    size_t reserved_bytes; /* for its request, until that is in flight */
-    size_t held_bytes, request_bytes, queued_bytes, backlog_bytes; /* as last counted */
+    size_t wanted_bytes, granted_bytes; /* for a response that has found no memory */
+    size_t reserved_bytes;              /* for its request, until that is in flight */
+    size_t held_bytes, request_bytes, queued_bytes, input_bytes, streams,
+        lease_streams; /* as last counted */
     uint64_t began_us;
     uint64_t deadline_us; /* 0: none */
     uint64_t since_us;    /* of the present request, or of its last progress */
@@ -161,13 +163,9 @@ static inline void rpc_put_prefix(uint8_t prefix[RPC_PREFIX_BYTES], size_t len)
         prefix[i] = (uint8_t)len;
 }
 
-void rpc_share_init(struct rpc_share *share);
-/* Counts `len` bytes against etcd.max_response_bytes in place of *counted, and sets that. */
-void rpc_count_held(size_t *counted, size_t len);
-
-/* NULL if this connection has its share of memory, and memory is exhausted or it has shown no token. */
+/* NULL if this connection may have no more streams. */
 struct rpc *rpc_new(struct etcd_server *server, const struct rpc_transport *transport,
-                    void *channel, struct rpc_share *share);
+                    void *channel, struct rpc_share *share, struct pool_holder *holder);
 /* Takes a token, with or without "Bearer ". */
 void rpc_set_secret(struct rpc *rpc, struct dkv_slice secret);
 void rpc_wipe_secret(struct rpc *rpc);
@@ -195,8 +193,8 @@ bool rpc_goes_on(struct rpc *rpc, int status);
 /* After that, for a read that has its revision.  False: a snapshot or a restore has overtaken it, so
  * no watch could begin there.  Its state is then freed, and the handler gets the request again. */
 bool rpc_read_goes_on(struct rpc *rpc, uint64_t revision);
-/* rpc_goes_on calls this too.  True: a unary call had no effect, because its rights were checked with
- * old tokens, or any call is refused by tokens that may be old.  It ends or restarts after a barrier. */
+/* rpc_goes_on calls this too.  True: a call had no effect, for lack of memory or of the newest tokens,
+ * or is refused by tokens that may be old.  It ends or restarts after a wait. */
 bool rpc_retry_with_tokens(struct rpc *rpc, int status);
 /* The error that a status means for this call. */
 struct etcd_error rpc_error_of(const struct rpc *rpc, int status);
@@ -214,12 +212,9 @@ void rpc_send_with_bytes(struct rpc *rpc, const void *message, struct dkv_slice 
 void rpc_respond(struct rpc *rpc, uint64_t revision, void *message, struct evbuffer *fields);
 void rpc_send_header(struct rpc *rpc, uint64_t revision);
 
-/* Whether the call may hold so many more bytes (etcd.max_response_bytes). */
-bool rpc_may_hold(const struct rpc *rpc, size_t len);
-/* The same with a reserve, for what keeps leases alive. */
-bool rpc_may_hold_urgent(const struct rpc *rpc, size_t len);
-/* The same for events.  They can wait, so a connection with a backlog leaves room for others. */
-bool rpc_may_hold_events(const struct rpc *rpc, size_t len);
+/* Whether the call may hold so many more bytes (etcd.max_response_bytes).  If not, a read that gives
+ * DKV_ENOMEM to rpc_goes_on waits for them, and begins again. */
+bool rpc_may_hold(struct rpc *rpc, size_t len);
 void rpc_set_state_bytes(struct rpc *rpc, size_t len);
 bool rpc_is_output_full(const struct rpc *rpc);
 /* has_room() follows in a later turn, when the output is not full. */
@@ -240,9 +235,10 @@ bool rpc_take_another(struct rpc *rpc);
 
 /* --- for module.c --- */
 
+void rpc_set_limits(struct etcd_server *server, const struct etcd_limits *limits);
 void rpc_run_due(struct etcd_server *server);
 /* Whether rpc_run_queued has a call whose wait is over. */
-bool rpc_may_dequeue(const struct etcd_server *server);
+bool rpc_may_dequeue(struct etcd_server *server);
 void rpc_run_queued(struct etcd_server *server);
 /* Ends the calls whose time is over, and those that a stopping node does not wait for. */
 void rpc_sweep(struct etcd_server *server);
@@ -259,13 +255,12 @@ void rpc__keep_certificate(struct rpc *rpc);
 
 /* Brings the sums of memory up to date. */
 void rpc__count_bytes(struct rpc *rpc);
-bool rpc__may_open(const struct etcd_server *server, const struct rpc_share *share);
+bool rpc__may_open(const struct etcd_server *server, const struct rpc_share *share,
+                   struct pool_holder *holder);
 bool rpc__may_keep_input(const struct rpc *rpc);
-bool rpc__is_memory_scarce(const struct etcd_server *server);
 
 /* False: the call has joined a queue.  When rpc__dequeue gives it, the same function says true. */
-bool rpc__acquire_bytes(struct rpc *rpc);
-bool rpc__acquire_slot(struct rpc *rpc);
+bool rpc__acquire(struct rpc *rpc, enum rpc_wait what);
 struct rpc *rpc__dequeue(struct etcd_server *server);
 void rpc__leave_queue(struct rpc *rpc);
 void rpc__set_in_flight(struct rpc *rpc, bool is_in_flight);

@@ -42,7 +42,7 @@ static void move_stream_window(struct rpc *rpc)
 static bool has_room_for_response(const struct rpc *rpc)
 {
     return evbuffer_get_length(rpc->output) < RPC_SHORT_RESPONSE_BYTES ||
-           (!rpc_is_output_full(rpc) && rpc_may_hold(rpc, 0));
+           (!rpc_is_output_full(rpc) && pool_admits(&etcd_responses, rpc->holder, 0, 0));
 }
 
 static bool may_take(const struct rpc *rpc)
@@ -202,7 +202,8 @@ static void await_rest(struct rpc *rpc, size_t len)
 {
     if (rpc->has_input_ended)
         end_of_input(rpc);
-    else if (!is_stream(rpc) && RPC_PREFIX_BYTES + len > rpc->window_end && rpc__acquire_bytes(rpc))
+    else if (!is_stream(rpc) && RPC_PREFIX_BYTES + len > rpc->window_end &&
+             rpc__acquire(rpc, RPC_FOR_REQUEST))
         open_window(rpc, RPC_PREFIX_BYTES + len);
 }
 
@@ -220,7 +221,7 @@ static void take_requests(struct rpc *rpc)
             rpc_schedule(rpc);
             return;
         }
-        if (status == DKV_OK && !rpc__acquire_slot(rpc))
+        if (status == DKV_OK && !rpc__acquire(rpc, RPC_FOR_SLOT))
             return;
         if (!rpc_goes_on(rpc, status == DKV_OK ? unpack(rpc, message) : status))
             return;
@@ -269,7 +270,7 @@ void rpc_receive(struct rpc *rpc, const uint8_t *data, size_t len)
     /* Most requests come in one piece, and need no copy. */
     if (rpc->input.len == 0 && !is_stream(rpc) && !rpc->is_doubted && !must_yield(rpc) &&
         find_message(rpc, (struct dkv_slice){data, len}, &message) == DKV_OK &&
-        rpc__acquire_slot(rpc)) {
+        rpc__acquire(rpc, RPC_FOR_SLOT)) {
         if (rpc_goes_on(rpc, unpack(rpc, message)))
             dispatch(rpc);
         rpc__count_bytes(rpc);

@@ -1,37 +1,36 @@
-/* The memory of calls.  Each byte counts against one of three limits:
- *
- *   http.max_bytes_in_flight  requests that are in flight, or that have a reservation (rpc_queue.c)
- *   queued_bytes_max          calls that wait, so that they take no memory from responses
- *   etcd.max_response_bytes   all else: open calls, the input of streams, and responses */
+/* What calls hold of the pools.  Open streams, their input, queued calls and responses each have
+ * their own, so that a leak of one kind stops no other, and unread responses end no lease. */
 #include <event2/buffer.h>
-#include <stdatomic.h>
 
 #include "api/etcd/wire/rpc.h"
+#include "base/minmax.h"
 
 enum {
     /* The struct, and what nghttp2 has for a stream. */
     CALL_BYTES = sizeof(struct rpc) + (1 << 10),
     OPEN_CALL_BYTES = CALL_BYTES + RPC_SHORT_REQUEST_BYTES,
-    ANONYMOUS_BYTES_MAX = 128 << 10, /* of a connection that has not shown a required token */
-    /* Input and renewals may exceed the last limit by this part, so that unread answers end no lease. */
-    URGENT_PART = 16,
+    ANONYMOUS_STREAMS_MAX = 16, /* of a connection that has not shown a required token */
+    FREE_STREAMS = 4,
     CANCELED_MAX = 16384,
     FEW_CANCELLATIONS = 1000
 };
 
-/* Of all threads, because one connection may need nearly all of the limit. */
-static atomic_size_t held_bytes;
+struct pool etcd_streams = {.kind = POOL_STREAMS, .is_shared = true};
+struct pool etcd_stream_input = {.kind = POOL_STREAM_INPUT, .is_shared = true};
+struct pool etcd_responses = {.kind = POOL_RESPONSES, .is_shared = true};
+struct pool etcd_watches = {.kind = POOL_WATCHES, .is_shared = true};
 
-static size_t all_held_bytes(void)
+void rpc_set_limits(struct etcd_server *server, const struct etcd_limits *limits)
 {
-    return atomic_load_explicit(&held_bytes, memory_order_relaxed);
-}
-
-void rpc_count_held(size_t *counted, size_t len)
-{
-    if (len != *counted)
-        atomic_fetch_add_explicit(&held_bytes, len - *counted, memory_order_relaxed);
-    *counted = len;
+    server->limits = *limits;
+    server->calls.limit = limits->calls_max;
+    server->messages.limit = limits->request_bytes_max;
+    server->queued.limit = limits->queued_bytes_max;
+    etcd_watches.limit = limits->watches_max;
+    etcd_responses.limit = etcd_stream_input.limit = limits->response_bytes_max;
+    etcd_responses.allowance = etcd_stream_input.allowance = limits->connection_bytes;
+    etcd_streams.limit = limits->response_bytes_max / OPEN_CALL_BYTES;
+    etcd_streams.allowance = max_u64(limits->connection_bytes / OPEN_CALL_BYTES, FREE_STREAMS);
 }
 
 static void recount(size_t *sum, size_t *counted, size_t len)
@@ -48,61 +47,37 @@ static size_t response_bytes(const struct rpc *rpc)
     return rpc->share == NULL ? len + len / 3 : len;
 }
 
-static size_t backlog_bytes(const struct rpc *rpc)
-{
-    bool is_bidirectional = rpc->method != NULL && rpc->method->kind == RPC_BIDIRECTIONAL;
-
-    return is_bidirectional ? evbuffer_get_length(rpc->output) : 0;
-}
-
 void rpc__count_bytes(struct rpc *rpc)
 {
     size_t request = rpc->reserved_bytes > 0 ? 0 : rpc->input.cap + rpc->arena.bytes;
-    size_t held = OPEN_CALL_BYTES + response_bytes(rpc);
+    bool is_open = rpc->lane == NULL && (rpc->transport != NULL || !rpc->is_released);
+    size_t response = max_u64(response_bytes(rpc), rpc->has_ended ? 0 : rpc->granted_bytes);
+
+    pool_set(&etcd_streams, rpc->holder, &rpc->streams, is_open);
+    pool_set(&etcd_responses, rpc->holder, &rpc->held_bytes, is_open ? response : 0);
+    pool_set(&etcd_stream_input, rpc->holder, &rpc->input_bytes,
+             is_open && !rpc->is_in_flight && request > RPC_SHORT_REQUEST_BYTES ? request : 0);
     /* The HTTP server counts what waits on the gateway. */
-    size_t queued = rpc->lane != NULL && rpc->share != NULL ? CALL_BYTES + request : 0;
-
-    if (rpc->lane != NULL || (rpc->transport == NULL && rpc->is_released))
-        held = 0;
-    else if (!rpc->is_in_flight && request > RPC_SHORT_REQUEST_BYTES)
-        held += request;
-    if (rpc->share != NULL) {
-        rpc->share->held_bytes += held - rpc->held_bytes;
-        recount(&rpc->share->backlog_bytes, &rpc->backlog_bytes, backlog_bytes(rpc));
-    }
-    rpc_count_held(&rpc->held_bytes, held);
+    pool_set(&rpc->server->queued, rpc->holder, &rpc->queued_bytes,
+             rpc->lane != NULL && rpc->share != NULL ? CALL_BYTES + request : 0);
     recount(&rpc->server->request_bytes, &rpc->request_bytes, rpc->is_in_flight ? request : 0);
-    recount(&rpc->server->queued_bytes, &rpc->queued_bytes, queued);
+    recount(&rpc->holder->lease_streams, &rpc->lease_streams,
+            is_open && rpc->method != NULL && rpc->method->needs == NEEDS_LEASES);
 }
 
-static bool may_hold(const struct etcd_server *server, size_t own_bytes, size_t len)
+/* The length of a response is known only at its end, so each try asks for more than the last had. */
+bool rpc_may_hold(struct rpc *rpc, size_t len)
 {
-    return own_bytes + len <= server->limits.connection_bytes ||
-           all_held_bytes() + len <= server->limits.response_bytes_max;
-}
+    size_t all = response_bytes(rpc) + len, limit = etcd_responses.limit;
+    bool can_wait = !rpc->op.is_write && !rpc->has_begun_response && !rpc->is_parked;
+    bool fits = all <= max_u64(limit, etcd_responses.allowance);
 
-bool rpc_may_hold(const struct rpc *rpc, size_t len)
-{
-    return may_hold(rpc->server, rpc->share != NULL ? rpc->share->held_bytes : rpc->held_bytes,
-                    len);
-}
-
-bool rpc_may_hold_urgent(const struct rpc *rpc, size_t len)
-{
-    uint64_t max = rpc->server->limits.response_bytes_max;
-
-    return all_held_bytes() + len <= max + max / URGENT_PART || rpc_may_hold(rpc, len);
-}
-
-/* A connection leaves as much memory free as its backlog takes.  That holds only while memory is
- * scarce, because only then does the write time-out end a stream that blocks those beside it. */
-bool rpc_may_hold_events(const struct rpc *rpc, size_t len)
-{
-    size_t own = backlog_bytes(rpc);
-
-    if (own + len > RPC_SHORT_RESPONSE_BYTES && rpc__is_memory_scarce(rpc->server))
-        len += rpc->share != NULL ? rpc->share->backlog_bytes : own;
-    return rpc_may_hold(rpc, len);
+    if (all <= max_u64(rpc->granted_bytes, RPC_SHORT_RESPONSE_BYTES) ||
+        (fits && pool_admits(&etcd_responses, rpc->holder, len,
+                             pool_headroom(&etcd_responses, can_wait ? all : 0))))
+        return true;
+    rpc->wanted_bytes = fits && can_wait ? min_u64(all + min_u64(all, limit / 16), limit) : 0;
+    return false;
 }
 
 void rpc_set_state_bytes(struct rpc *rpc, size_t len)
@@ -116,11 +91,13 @@ bool rpc__may_keep_input(const struct rpc *rpc)
     if (rpc->share == NULL || rpc->reserved_bytes > 0)
         return true;
     if (rpc->lane != NULL)
-        return rpc->server->queued_bytes <= rpc->server->limits.queued_bytes_max;
-    return rpc->input.cap <= RPC_SHORT_REQUEST_BYTES || rpc_may_hold_urgent(rpc, 0);
+        return pool_admits(&rpc->server->queued, rpc->holder, 0, 0);
+    return rpc->input.cap <= RPC_SHORT_REQUEST_BYTES ||
+           pool_admits(&etcd_stream_input, rpc->holder, 0, 0);
 }
 
-bool rpc__may_open(const struct etcd_server *server, const struct rpc_share *share)
+bool rpc__may_open(const struct etcd_server *server, const struct rpc_share *share,
+                   struct pool_holder *holder)
 {
     if (share == NULL)
         return true;
@@ -128,13 +105,8 @@ bool rpc__may_open(const struct etcd_server *server, const struct rpc_share *sha
     if (server->canceled >= CANCELED_MAX && share->cancellations > FEW_CANCELLATIONS)
         return false;
     /* Clients without a token must not take the memory of those that have one. */
-    if (share->held_bytes + OPEN_CALL_BYTES > ANONYMOUS_BYTES_MAX && !share->is_authenticated &&
+    if (holder->held[POOL_STREAMS] >= ANONYMOUS_STREAMS_MAX && !share->is_authenticated &&
         service_requires_tokens(server->service))
         return false;
-    return may_hold(server, share->held_bytes, OPEN_CALL_BYTES);
-}
-
-bool rpc__is_memory_scarce(const struct etcd_server *server)
-{
-    return all_held_bytes() > server->limits.response_bytes_max / 2;
+    return pool_admits(&etcd_streams, holder, 1, 0);
 }

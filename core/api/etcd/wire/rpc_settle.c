@@ -27,10 +27,19 @@ static bool may_omit_revision(const struct rpc_method *method)
  * reopen streams of watches and renewals, which another node then serves sooner. */
 int rpc__admit(struct rpc *rpc)
 {
-    int status = service_admit(&rpc->op, rpc->method->needs);
+    /* A stream of watches needs no token to begin, but a valid one vouches for the connection. */
+    bool is_optional = rpc->method->outlives_input;
+    int status = service_admit(&rpc->op, is_optional ? NEEDS_TOKEN : rpc->method->needs);
 
-    if (status == DKV_OK && rpc->share != NULL && rpc->method->needs != NEEDS_NOTHING)
-        rpc->share->is_authenticated = true;
+    if (status == DKV_OK && rpc->transport != NULL &&
+        (is_optional || rpc->method->needs != NEEDS_NOTHING)) {
+        if (rpc->share != NULL)
+            rpc->share->is_authenticated = true;
+        if (!pool_holder_identify(rpc->holder, service_caller_name(&rpc->op)))
+            return DKV_ENOMEM;
+    }
+    if (is_optional)
+        status = service_admit(&rpc->op, NEEDS_NOTHING);
     rpc->awaits_tokens =
         service_awaits_tokens(&rpc->op, status) && rpc->method->kind != RPC_BIDIRECTIONAL;
     if (status == DKV_OK && rpc->lacks_body)
@@ -102,7 +111,6 @@ void rpc__restart(struct rpc *rpc)
         rpc_schedule(rpc);
         return;
     }
-    rpc->must_restart = false;
     if (rpc->hooks != NULL && rpc->hooks->fini != NULL)
         rpc->hooks->fini(rpc);
     free(rpc->state);
@@ -110,6 +118,13 @@ void rpc__restart(struct rpc *rpc)
     rpc->hooks = NULL;
     rpc_set_state_bytes(rpc, 0);
     rpc->is_handled = false;
+    if (!rpc__acquire(rpc, RPC_FOR_RESPONSE)) {
+        if (!rpc__may_keep_input(rpc))
+            rpc_end(rpc, DKV_ENOMEM);
+        return;
+    }
+    rpc->must_restart = false;
+    rpc->arena.bytes_max += rpc->arena.bytes; /* The plan of a transaction is made again. */
     if (rpc->awaits_tokens)
         service_barrier(&rpc->op, on_caught_up);
     else
@@ -122,6 +137,11 @@ bool rpc_retry_with_tokens(struct rpc *rpc, int status)
 
     if (rpc->has_ended || rpc->transport == NULL)
         return false;
+    if (status == DKV_ENOMEM && rpc->wanted_bytes > 0) {
+        rpc->must_restart = true;
+        rpc_schedule(rpc);
+        return true;
+    }
     if ((may_restart || rpc->input_received == 0) && service_doubts_refusal(&rpc->op, status)) {
         rpc->is_doubted = true;
         service_confirm_refusal(&rpc->op, status, on_confirmed);
