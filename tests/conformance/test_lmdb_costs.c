@@ -13,7 +13,7 @@
 
 #define MIB ((uint64_t)1 << 20)
 
-enum { BORN_MS = 5000, INTERVAL_MS = 60000, SOON_MS = 1000 };
+enum { BORN_MS = 5000, INTERVAL_MS = 60000, SOON_MS = 1000, BURST_MS = 6000 };
 
 static struct generation current;
 static struct lmdb_store store = {
@@ -42,9 +42,15 @@ static uint64_t delay_ms(size_t keys, uint64_t bytes, uint64_t tree_bytes)
 static void test_a_generation_waits_until_it_is_large(void **state)
 {
     (void)state;
-    assert_int_equal(delay_ms(300000, 63 * MIB, 100 * MIB), INTERVAL_MS);
-    assert_int_equal(delay_ms(300000, 64 * MIB, 100 * MIB), 0);
-    assert_int_equal(delay_ms(1000000, 63 * MIB, 100 * MIB), 0);
+    assert_int_equal(delay_ms(300000, 31 * MIB, 90 * MIB), INTERVAL_MS);
+    current.bytes = 63 * MIB;
+    assert_int_equal(schedule_due_ms(&store), BORN_MS + INTERVAL_MS);
+    current.bytes = 64 * MIB;
+    assert_int_equal(schedule_due_ms(&store), 0);
+    assert_int_equal(delay_ms(300000, 32 * MIB, 90 * MIB), 0);
+    assert_int_equal(delay_ms(1000000, 31 * MIB, 90 * MIB), 0);
+    assert_int_equal(delay_ms(12000, 10 * MIB, 100 * MIB), INTERVAL_MS);
+    assert_int_equal(delay_ms(13000, 10 * MIB, 100 * MIB), BURST_MS);
     assert_int_equal(delay_ms(1000, 7 * MIB, MIB), INTERVAL_MS);
     assert_int_equal(delay_ms(1000, 8 * MIB, MIB), 0);
     assert_int_equal(delay_ms(12000, 10 * MIB, 1024 * MIB), INTERVAL_MS);
@@ -55,10 +61,10 @@ static void test_a_commit_takes_a_part_of_the_last_room(void **state)
 {
     (void)state;
     atomic_store(&store.env.room, 512 * MIB);
-    assert_int_equal(delay_ms(30000, MIB, 200 * MIB), INTERVAL_MS);
+    assert_int_equal(delay_ms(30000, MIB, 200 * MIB), BURST_MS);
     assert_int_equal(delay_ms(33000, MIB, 200 * MIB), 0);
     atomic_store(&store.env.room, 100 * MIB);
-    assert_int_equal(delay_ms(15000, MIB, 200 * MIB), INTERVAL_MS);
+    assert_int_equal(delay_ms(15000, MIB, 200 * MIB), BURST_MS);
     assert_int_equal(delay_ms(17000, MIB, 200 * MIB), 0);
     atomic_store(&store.env.room, UINT64_MAX);
 }
