@@ -12,6 +12,7 @@ struct history_builder {
     uint64_t through;          /* The caller raises it once it has added all changes up to there. */
     uint64_t written;          /* bytes */
     struct kv_periods periods; /* The caller adds those of its changes. */
+    bool is_bulk_delete;       /* The caller sets it for changes that are only copied. */
 
     /* The rest is private. */
     struct fs *fs;

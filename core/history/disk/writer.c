@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "history/segment.h"
 
-enum { DUE_BYTES = 1 << 20 };
+enum { DUE_BYTES = 1 << 20, BULK_BYTES = 4 << 20 };
 
 /* The window's next changes, which continue the open file or begin a new one. */
 struct step {
@@ -87,11 +87,15 @@ static uint64_t add_changes(struct history_disk *d, const struct step *step)
 {
     for (size_t i = 0; i < step->run.count; i++) {
         const struct blob *changes = step->run.blobs[i];
+        bool is_bulk = segment_cost(changes) >= BULK_BYTES;
         struct kv_change change;
 
         for (size_t at = 0; kv_changes_next(changes, &at, &change);) {
             if (change.revision > step->span.through)
                 return step->span.through;
+            /* Writes would wait for zstd behind a large delete. Long plain values are fast. */
+            d->open->is_bulk_delete =
+                is_bulk && !change.has_new && change.old_record.value.len < HISTORY_BLOCK_BYTES;
             if (change.revision > step->span.after)
                 add_change(d->open, &change);
         }

@@ -28,7 +28,7 @@ static struct history *history;
 static struct history_disk *disk;
 static struct kv_history_hooks hooks;
 static struct kv_state applied;
-static uint64_t now_ms, capacity, owner;
+static uint64_t now_ms, capacity, disk_bytes, owner;
 static bool is_all_text, syncs_each_batch;
 
 static inline void pass_time(uint64_t elapsed_ms)
@@ -59,7 +59,7 @@ static inline void start(uint64_t index)
     disk = history_disk_open(&(struct history_disk_config){.history = history,
                                                            .fs = fs,
                                                            .owner = owner,
-                                                           .max_bytes = DISK,
+                                                           .max_bytes = disk_bytes,
                                                            .free_bytes = free_bytes,
                                                            .syncs_each_batch = syncs_each_batch});
     load(0, index);
@@ -86,6 +86,7 @@ static inline int setup(void **state)
     (void)state;
     now_ms = START_MS;
     capacity = UINT32_MAX;
+    disk_bytes = DISK;
     owner = 1;
     is_all_text = syncs_each_batch = false;
     fs = fs_mem_new();

@@ -279,6 +279,43 @@ static void test_plain_records_are_compressed_between_others(void **state)
     assert_in_range(stored_percent((struct mix){"fz", 10, 10, 20000}), 50, 51);
 }
 
+/* Returns the bytes on the disk for each of so many deletes of zeros in one revision. */
+static uint64_t bytes_per_delete(size_t count, size_t value_len)
+{
+    static struct kv_change changes[8000];
+    static char keys[8000][8];
+    uint64_t revision = ++applied.index, before = fs_mem_used(fs);
+    struct kv_changes_encoder encoder;
+
+    for (size_t i = 0; i < count; i++) {
+        changes[i] = change_of(&(struct mix){"z", count, 1, value_len}, revision);
+        (void)snprintf(keys[i], sizeof(keys[i]), "%05u", (uint16_t)i);
+        changes[i].key = (struct dkv_slice){keys[i], 5};
+    }
+    assert_true(kv_changes_begin(&encoder, changes, count));
+    while (!kv_changes_encode(&encoder, changes, &(struct budget){0}))
+        continue;
+    hooks.append(hooks.ctx, encoder.blob);
+    blob_unref(encoder.blob);
+    hooks.times(hooks.ctx, &(struct kv_period){revision - 1, revision, now_ms}, 1);
+    hooks.next_state(hooks.ctx, &applied);
+    hooks.publish(hooks.ctx, revision);
+    history_disk_sync(disk);
+    return (fs_mem_used(fs) - before) / count;
+}
+
+static void test_a_large_delete_of_small_values_is_only_copied(void **state)
+{
+    (void)state;
+    stop_disk();
+    disk_bytes = 256 << 20;
+    start(0);
+    history_set_max_bytes(history, 64 << 20);
+    assert_in_range(bytes_per_delete(1000, 600), 1, 100);
+    assert_in_range(bytes_per_delete(8000, 600), 600, 700);
+    assert_in_range(bytes_per_delete(50, 100000), 1, 10000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -287,6 +324,7 @@ int main(void)
         WITH(test_zeros_of_any_length_take_little_space),
         WITH(test_frames_and_random_or_tiny_values_are_only_copied),
         WITH(test_plain_records_are_compressed_between_others),
+        WITH(test_a_large_delete_of_small_values_is_only_copied),
         WITH(test_jobs_count_plain_bytes),
         WITH(test_a_corrupted_frame_is_fetched_again),
         WITH(test_without_files_the_history_begins_after_a_corrupted_frame),
