@@ -257,7 +257,7 @@ void replica__repair(struct replica *r)
     if (count == 0 || r->is_stopping || wal_is_filling(r->wal) || may_copy_be_arriving(r))
         return;
     is_overdue = r->now_us >= p->since_us + PATIENCE_ELECTIONS * raft_patience_us(r->raft);
-    if (is_overdue)
+    if (is_overdue || (replica__has_nobody_to_ask(r) && p->open_last <= r->state.index))
         go_on_without(r);
     if (r->now_us < p->next_us && (p->asked == 0 || !have_all_answered(r)))
         return;
