@@ -56,6 +56,14 @@ struct access_meters access_board_meters(struct access_board *board, const uint6
 
 static void unlock_changed(struct access_board *board)
 {
+    struct access_state *state = &board->state;
+    const struct access_users *users = access_table_users(state->table);
+
+    /* The tables that a start replays may be followed by one that disables authentication. */
+    state->is_held &= state->was_enabled || !users->is_enabled;
+    board->has_users = users->users_count > 0 && (users->is_enabled || !state->is_held);
+    board->is_enabled = users->is_enabled || state->is_held;
+    board->revision = access_table_revision(state->table);
     atomic_fetch_add_explicit(&board->version, 1, memory_order_release);
     (void)pthread_mutex_unlock(&board->lock);
 }
@@ -68,10 +76,6 @@ void access_board_put_table(struct access_board *board, struct access_table *tab
     if (access_table_revision(table) >= access_table_revision(board->state.table)) {
         other = board->state.table;
         board->state.table = table;
-        atomic_store(&board->has_users, access_table_users(table)->users_count > 0);
-        board->state.is_held &= !access_table_users(table)->is_enabled;
-        board->is_enabled = access_table_users(table)->is_enabled || board->state.is_held;
-        atomic_store(&board->revision, access_table_revision(table));
     }
     unlock_changed(board);
     access_table_unref(other);
@@ -107,8 +111,7 @@ void access_board_presume_enabled(struct access_board *board, bool may_have_lost
 {
     (void)pthread_mutex_lock(&board->lock);
     board->state.was_enabled = true;
-    board->state.is_held = may_have_lost_table && !board->is_enabled;
-    board->is_enabled = board->is_enabled || board->state.is_held;
+    board->state.is_held = may_have_lost_table;
     unlock_changed(board);
 }
 

@@ -41,7 +41,7 @@ void access_board_set_mode(struct access_board *board, bool is_on, const struct 
 void access_board_set_jwt_key(struct access_board *board, struct jwt_key *key);
 void access_board_set_whole(struct access_board *board, bool is_whole);
 void access_board_presume_enabled(struct access_board *board, bool may_have_lost_table);
-/* Both are about the table alone, or about one that was lost. */
+/* Both are about the table alone.  One that was lost counts as enabled, without users. */
 bool access_board_has_users(const struct access_board *board);
 bool access_board_is_enabled(const struct access_board *board);
 uint64_t

@@ -209,7 +209,8 @@ int node__open_access(struct node *n, struct dkv_error *err)
     if (n->auth_mark.is_set)
         access_board_presume_enabled(n->life->access,
                                      n->identity.dir.alone_term != 0 ||
-                                         replica_identity(n->replica)->forked_us != 0);
+                                         (replica_identity(n->replica)->forked_us != 0 &&
+                                          replica_member_at(n->replica, 1) == NULL));
     has_first = first_token_read(n->conf, &hash);
     access_board_set_jwt_key(n->life->access, jwt_file_read(n->conf));
     if (conf_failed(n->conf))

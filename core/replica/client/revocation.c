@@ -29,6 +29,11 @@ bool client__is_auth_enabled(const struct replica *r)
     return r->client->is_auth_enabled;
 }
 
+bool client__has_lost_users(const struct replica *r)
+{
+    return r->client->is_auth_enabled && !r->client->has_users;
+}
+
 /* Leaders before 0.4 know no users. */
 uint64_t replica__tokens_revision_to_forward(struct replica *r, const struct request *request)
 {

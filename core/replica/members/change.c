@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "base/name.h"
 #include "base/site.h"
+#include "replica/client/api.h"
 #include "replica/identity/api.h"
 
 enum { HEIR_START_US = 5 * 1000 * 1000 }; /* for a node that was let in, until it answers */
@@ -253,6 +254,8 @@ static int let_in(struct replica *r, struct request_members *q, raft_id replaces
     struct replica_member m;
     int status = check_versions(r, q);
 
+    if (client__has_lost_users(r))
+        return refuse(q, DKV_EINVAL, "enable authentication again, or %s would be open", q->name);
     if (status == DKV_OK)
         status = replica__choose_joiner(r, q, &joiner);
     if (status != DKV_OK)
