@@ -66,16 +66,20 @@ static uint64_t directory_bytes(const char *path)
     return bytes;
 }
 
+/* NOLINTNEXTLINE(misc-no-recursion): only damaged/ has another directory in it. */
 static void remove_directory(const char *path)
 {
     DIR *dir = opendir(path);
     const struct dirent *entry;
+    char inner[PATH_MAX];
 
     if (dir == NULL)
         return;
     while ((entry = readdir(dir)) != NULL)
         (void)unlinkat(dirfd(dir), entry->d_name, 0);
     (void)closedir(dir);
+    if (snprintf(inner, sizeof(inner), "%s/newer", path) < PATH_MAX)
+        remove_directory(inner);
     (void)rmdir(path);
 }
 
@@ -253,7 +257,7 @@ int folder_publish(struct folder *folder, struct dkv_error *err)
     return sync_directory(folder, ".", err);
 }
 
-/* The larger of two copies stays: a store that is damaged again before it was rebuilt has less. */
+/* A smaller copy may be half rebuilt, or the only one with the data, so both stay. */
 int folder_set_aside(struct folder *folder, struct dkv_error *err)
 {
     char from[PATH_MAX], to[PATH_MAX];
@@ -262,13 +266,11 @@ int folder_set_aside(struct folder *folder, struct dkv_error *err)
         return DKV_OK;
     folder_name(folder, folder->newest, from);
     name_damaged(folder, to);
-    if (directory_bytes(from) < directory_bytes(to)) {
-        remove_directory(from);
-    } else {
-        remove_directory(to);
-        if (rename(from, to) != 0)
-            return status_of_errno("set aside", from, err);
-    }
+    if (directory_bytes(from) < directory_bytes(to))
+        (void)snprintf(to, sizeof(to), "%s/damaged/newer", folder->path);
+    remove_directory(to);
+    if (rename(from, to) != 0)
+        return status_of_errno("set aside", from, err);
     folder->newest = 0;
     folder->host->log(folder->host->ctx, DKV_LOG_WARNING,
                       "the corrupted database is kept as %s; keep it until this node is ready and "
