@@ -108,14 +108,19 @@ static int count_entry(const char *path, const struct stat *st, int type, struct
     return 0;
 }
 
+uint64_t removal_tree_bytes(const char *path)
+{
+    counted_bytes = 0;
+    (void)nftw(path, count_entry, OPEN_FOLDERS_MAX, FTW_PHYS);
+    return counted_bytes;
+}
+
 uint64_t removal_copy_bytes(const struct datadir *dir)
 {
     char path[PATH_MAX];
+    int len = snprintf(path, sizeof(path), "%s/" REMOVAL_FOLDER, datadir_path(dir));
 
-    counted_bytes = 0;
-    if (snprintf(path, sizeof(path), "%s/" REMOVAL_FOLDER, datadir_path(dir)) < PATH_MAX)
-        (void)nftw(path, count_entry, OPEN_FOLDERS_MAX, FTW_PHYS);
-    return counted_bytes;
+    return len < PATH_MAX ? removal_tree_bytes(path) : 0;
 }
 
 static int delete_entry(const char *path, const struct stat *st, int type, struct FTW *walk)

@@ -32,6 +32,7 @@ int removal_set_aside(struct datadir *dir, const struct removal_mark *mark, uint
 uint64_t removal_copy_bytes(const struct datadir *dir);
 int removal_delete_copy(struct datadir *dir);
 
+uint64_t removal_tree_bytes(const char *path);
 /* Deletes a directory with all that is in it, and follows no link. */
 int removal_delete_tree(const char *path);
 

@@ -29,6 +29,7 @@ int found_data_read(struct fs *fs, const char *data_dir, const struct datadir_id
     int status;
 
     *found = (struct found_data){.who = {.dir = *dir}};
+    found->has_failed_check = file_size(fs, SNAPSHOT_CORRUPTION_NOTE, &(uint64_t){0}) == DKV_OK;
     status = identity_adopt_members(&found->who, data_dir, err);
     if (status != DKV_OK)
         return status;
@@ -87,10 +88,6 @@ static int judge_without_snapshot(const struct check *c, unsigned long long base
              "verdict     a start would succeed with the storage of this log; only that has the "
              "entries up to %llu\n",
              base);
-    if (c->found.members_count == 1 &&
-        file_size(c->fs, SNAPSHOT_CORRUPTION_NOTE, &(uint64_t){0}) == DKV_OK)
-        buf_add_text(c->report, "            CAREFUL: the storage has failed a check.  If it does "
-                                "so again, the start fails.\n");
     if (!has_store || (c->last != NULL && backend_is_gone(c->data_dir, c->last)))
         buf_add_text(c->report,
                      "            CAREFUL: this directory holds no storage.  Unless it is "
@@ -105,8 +102,7 @@ static int judge_storage(struct check *c, raft_index needed, bool begins_alone,
     struct found_data *f = &c->found;
 
     if (f->members_count == 0 || (f->members_count > 1 && !begins_alone) ||
-        (f->log.holes_count == 0 && !f->log.tail_unknown &&
-         file_size(c->fs, SNAPSHOT_CORRUPTION_NOTE, &(uint64_t){0}) != DKV_OK) ||
+        (f->log.holes_count == 0 && !f->log.tail_unknown && !f->has_failed_check) ||
         (c->configured != NULL && c->last != NULL &&
          !backend_is_same(c->data_dir, c->last, c->configured)))
         return DKV_OK;

@@ -25,6 +25,7 @@ struct found_data {
     struct snapshot_found snapshots;
     struct replica_member members[MEMBERS_MAX]; /* The newest in the log. */
     size_t members_count;
+    bool has_failed_check; /* The last start found the storage corrupted or empty. */
 
     /* Only found_storage_read fills these. */
     struct kv_salvage storage;
@@ -35,7 +36,7 @@ struct found_data {
 /* Appends lines for people to `report`, which say what there is. */
 int found_data_read(struct fs *fs, const char *data_dir, const struct datadir_identity *dir,
                     struct found_data *found_out, struct buf *report, struct dkv_error *err);
-/* After found_data_read.  It reads every record. */
+/* After found_data_read.  It reads every record, and fails if a single node has none left. */
 int found_storage_read(struct fs *fs, const char *data_dir, struct found_data *found,
                        struct dkv_error *err);
 /* Like kv_salvage_save, for a snapshot that the log continues. */

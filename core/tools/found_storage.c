@@ -18,28 +18,37 @@ int found_storage_read(struct fs *fs, const char *data_dir, struct found_data *f
     struct kv_salvage *storage = &found->storage;
     raft_index snapshot = found->snapshots.newest.index;
     struct plugin plugin = {0};
+    bool is_in_doubt = found->has_failed_check;
     int status;
 
     storage_file_read(fs, list);
     for (const struct backend *b = list->at; b < list->at + list->count; b++) {
+        is_in_doubt |= b->has_data && !b->is_durable && b->location[0] == '\0';
         if (b->has_data && backend_has_folder(b) &&
             plugin_load(plugin_folder(), b->plugin, DKV_PLUGIN_STORAGE, &plugin,
-                        &(struct dkv_error){0}) == DKV_OK)
+                        &(struct dkv_error){0}) == DKV_OK &&
+            plugin.storage.salvage != NULL) {
+            storage->plugin = plugin.storage;
             storage->folder = backend_folder(data_dir, b, found->storage_folder);
+        }
     }
     free(list);
-    if (storage->folder == NULL || plugin.storage.salvage == NULL)
-        return DKV_OK;
-    storage->plugin = plugin.storage;
     storage->home.directory = found->who.dir.incarnation;
     memcpy(storage->home.cluster_id, found->who.dir.cluster_id, sizeof(storage->home.cluster_id));
     storage->log_from =
         log->hard.cut_index != 0 ? UINT64_MAX : max_u64(log->base_index, log->last_hole);
-    status = kv_salvage_choose(storage);
+    status = storage->folder == NULL ? DKV_OK : kv_salvage_choose(storage);
     if (status != DKV_OK)
         return dkv_error_set(err, status, "read %s: %s", storage->folder, status_text(status));
+    if ((is_in_doubt || storage->folder != NULL) && storage->index == 0 &&
+        found->members_count == 1 && snapshot < log->base_index &&
+        snapshot__find_behind(fs, log).index == 0)
+        return dkv_error_set(err, DKV_ECORRUPT,
+                             "no snapshot is intact, and the storage was found corrupted or empty; "
+                             "put either back, and start the node, which checks them again");
     /* A start rebuilds the storage by itself, if a snapshot and the log lead as far. */
-    found->needs_salvage = (!storage->is_intact || storage->index < log->base_index) &&
+    found->needs_salvage = storage->folder != NULL &&
+                           (!storage->is_intact || storage->index < log->base_index) &&
                            (snapshot < log->base_index || storage->index > log->last_index ||
                             (snapshot < log->last_hole && snapshot < storage->index &&
                              log->first_hole <= storage->index));

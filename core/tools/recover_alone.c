@@ -6,9 +6,9 @@
 #include "base/buf_text.h"
 #include "base/error.h"
 #include "base/exit_codes.h"
-#include "base/file.h"
 #include "base/mem.h"
-#include "datadir/datadir.h"
+#include "datadir/removal.h"
+#include "os/disk_space.h"
 #include "tools/check_recovery.h"
 
 struct survivor {
@@ -31,15 +31,10 @@ static int read_storage(struct survivor *s, struct dkv_error *err)
 {
     struct fs *fs = datadir_fs(s->dir);
     struct found_data *f = &s->found;
-    bool has_failed = f->snapshots.newest.index < f->log.base_index &&
-                      file_size(fs, SNAPSHOT_CORRUPTION_NOTE, &(uint64_t){0}) == DKV_OK;
+    bool has_failed = f->snapshots.newest.index < f->log.base_index && f->has_failed_check;
 
     if (found_storage_read(fs, s->path, f, err) != DKV_OK)
         return err->status;
-    if (has_failed && f->storage.index == 0 && f->members_count == 1)
-        return dkv_error_set(err, DKV_ECORRUPT,
-                             "the last start found the storage corrupted or empty, "
-                             "and its plugin recovers no records from it");
     f->needs_salvage = (f->needs_salvage || has_failed) && f->storage.index != 0;
     return f->needs_salvage
                ? found_storage_save(fs, f, NULL, &(struct snapshot_file){0}, &s->losses, err)
@@ -196,11 +191,18 @@ static int write_files(struct survivor *s, struct dkv_error *err)
     int status;
 
     if (s->found.needs_salvage) {
+        /* A plugin that is short of space removes what it has set aside. */
+        unsigned long long needed = 2 * removal_tree_bytes(s->found.storage.folder);
+
         (void)fs->ops->mkdir(fs, SNAPSHOT_DIR);
         (void)fs->ops->remove(fs, SNAPSHOT_SAVE_TMP);
         snapshot__write_note(fs, SNAPSHOT_CORRUPTION_NOTE);
         if (found_storage_save(fs, &s->found, SNAPSHOT_SAVE_TMP, &file, &s->losses, err) != DKV_OK)
             return err->status;
+        if (disk_space_of(s->found.storage.folder).available_bytes < needed)
+            return dkv_error_set(err, DKV_ENOSPC,
+                                 "the storage needs %llu bytes of free space, beside a snapshot",
+                                 needed);
     }
     s->found.who.dir.alone_term = s->found.log.hard.term + 1;
     status = datadir_write_identity(fs, &s->found.who.dir);

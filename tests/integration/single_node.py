@@ -1,5 +1,5 @@
 """Corruption costs a single node only what it has hit, and the tools say what that is."""
-# needs: plugin:lmdb strace
+# needs: plugin:lmdb plugin:rocksdb strace namespace:mount
 # stages: gcc full:asan
 import json
 import os
@@ -7,14 +7,16 @@ import random
 import re
 import shutil
 import subprocess
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from nodes import PATIENCE_S, Cluster, Node, Tap, equal, tests_of, wait_for
+from nodes import PATIENCE_S, WORK, Cluster, Node, Tap, equal, tests_of, wait_for
 
-FLIPS = int(os.environ.get("FLIPS", 60 if os.environ.get("TEST_FULL") else 4))
+FLIPS = int(os.environ.get("FLIPS", 60 if os.environ.get("TEST_FULL") else 2))
 SEED = int(os.environ.get("SEED", 1))
+QUICK_TESTS = "flipped|rebuilt|lost_tokens|leases|next_start"
 SHORT_LOG = "[snapshot]\nlog_size = 4KiB\nkeep_size = 0\n"
 DATA, NOTE = "store/lmdb/data.mdb", "snap/storage-is-damaged"
 VALUES = {f"key{i:03}": b"value-%03d-" % i + random.Random(i).randbytes(5000 if i % 50 == 7 else 100)
@@ -113,6 +115,10 @@ def enable_auth(node: Node) -> None:
     wait_for(Path(node.path, "AUTH").exists)
 
 
+def log_in(node: Node) -> str:
+    return node.ask_settled("POST", "/access/login", {"name": "root", "password": "a long password"}).json()["token"]
+
+
 def assert_closed_until_enabled(node: Node) -> None:
     equal(node.ask_settled("GET", "/kv/key000").status, 401)
     node.stop()
@@ -122,6 +128,8 @@ def assert_closed_until_enabled(node: Node) -> None:
     assert starts(node)
     equal(node.get("key000"), VALUES["key000"])
     equal(node.ask_settled("GET", "/kv/key000", token=None).status, 401)
+    refusal = node.ask("POST", "/cluster/members", {"name": "n2"}).body
+    assert b"enable authentication again" in refusal, refusal
     enable_auth(node)
     node.ask_settled("PUT", "/access/auth", {"enabled": False})
     equal(node.ask_settled("GET", "/kv/key000", token=None).status, 200)
@@ -147,6 +155,72 @@ def test_a_needed_entry_is_lost_only_with_consent_and_opens_no_access() -> None:
         assert re.search(r"entry \d+ is corrupted", recover(node))
         assert_closed_until_enabled(node)
         equal(missing(node), list(VALUES)[100:])
+
+
+def test_an_earlier_disabling_and_a_new_member_open_no_access() -> None:
+    with Cluster(1, "memory") as cluster:
+        node = cluster.nodes[0]
+        node.put("key000", VALUES["key000"])
+        enable_auth(node)
+        cluster.token = log_in(node)
+        for _ in range(5):  # The replay must not apply both changes in one batch.
+            node.put("large", os.urandom(1_000_000))
+        assert node.ask_settled("PUT", "/access/auth", {"enabled": False}).status < 300
+        cluster.token = None
+        wait_for(lambda: not Path(node.path, "AUTH").exists())
+        node.put("key", "the lost entry")
+        enable_auth(node)
+        node.kill()
+        overwrite(node, "wal/*.seg", b"the lost entry")
+        recover(node)
+        assert_closed_until_enabled(node)
+
+
+def test_a_corrupted_snapshot_is_not_called_recovered() -> None:
+    with filled("memory", SHORT_LOG) as node:
+        node.stop()
+        overwrite(node, "snap/*", b"value-000")
+        equal((checks(node), dkvd("--recover-alone", node.path)[0]), ((70, 78), 70))
+        assert not starts(node)
+
+
+def test_a_zeroed_storage_is_not_called_recovered() -> None:
+    with filled(conf=SHORT_LOG) as node:
+        node.stop()
+        Path(node.path, DATA).write_bytes(bytes(65536))
+        equal(dkvd("--recover-alone", node.path)[0], 70)
+
+
+def test_rocksdb_is_not_called_intact_and_its_only_copy_stays() -> None:
+    with filled("rocksdb", SHORT_LOG) as node:
+        node.stop()
+        folder = Path(node.path, "store/rocksdb")
+        (folder / "damaged").mkdir()
+        (folder / "damaged/older").write_bytes(bytes(4 << 20))
+        overwrite(node, "store/rocksdb/db.*/CURRENT", b"\n")
+        assert not starts(node)
+        equal((checks(node), dkvd("--recover-alone", node.path)[0]), ((70, 78), 70))
+        assert list(folder.glob("damaged/newer/*.sst")) and (folder / "damaged/older").exists()
+
+
+def test_a_tight_disk_does_not_cost_the_old_file_behind_a_cache() -> None:
+    disk = Path(WORK, "disk")
+    disk.mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=64m,mode=700", "none", disk], check=True)
+    conf = f'[storage "cache"]\nwraps = lmdb\n[storage "lmdb"]\npath = {disk}/lmdb\n'
+    try:
+        with filled("cache", SHORT_LOG + conf) as node:
+            node.stop()
+            overwrite(node, "../../disk/lmdb/data.mdb", b"value-010")
+            (disk / "ballast").write_bytes(bytes(shutil.disk_usage(disk).free - 50_000))
+            code, report = dkvd("--recover-alone", node.path)
+            assert code != 0 and "free space" in report, report
+            (disk / "ballast").unlink()
+            recover(node)
+            equal(missing(node), ["key010"])
+            assert (disk / "lmdb/damaged.mdb").exists()
+    finally:
+        subprocess.run(["umount", "-l", disk], check=True)
 
 
 def test_a_storage_that_is_rebuilt_at_the_start_opens_no_access() -> None:
@@ -257,8 +331,7 @@ def compact_and_stop(node: Node) -> None:
 def test_lost_tokens_open_no_access() -> None:
     with filled(conf=SHORT_LOG) as node:
         enable_auth(node)
-        login = {"name": "root", "password": "a long password"}
-        node.cluster.token = node.ask_settled("POST", "/access/login", login).json()["token"]
+        node.cluster.token = log_in(node)
         compact_and_stop(node)
         node.cluster.token = None
         overwrite(node, DATA, b"o\0access")
@@ -302,5 +375,6 @@ def test_an_interrupted_recovery_can_be_repeated() -> None:
 
 tap = Tap()
 for test in tests_of(dict(globals())):
-    tap.run(test)
+    if os.environ.get("TEST_FULL") or sys.argv[1:] or re.search(QUICK_TESTS, test.__name__):
+        tap.run(test)
 tap.finish()
