@@ -18,7 +18,7 @@ NET = "192.0.2."
 BLOCK = re.compile(r"^```\w+\n(.*?)^```", re.M | re.S)
 PAGE = Path(SRCDIR, "docs/configuration.md").read_text().replace("10.0.0.", NET)
 # A new section, or a new block in one, fails here until a test runs it.
-[], [ONE, PUT], [TCP, PUT_TCP], [MAKE_CERTS, INSTALL_CERTS, TLS, PUT_TLS], [CACHE], [BUILD, OWN] = (
+[], [ONE, PUT], [TCP, PUT_TCP], [MAKE_CERTS, INSTALL_CERTS, TLS, PUT_TLS], [CACHE], [BUILD, OWN], [] = (
     BLOCK.findall(section) for section in PAGE.split("\n## "))
 
 
@@ -30,7 +30,7 @@ def shell(script):
 
 def for_node(text, number):
     text = re.sub(r"\bn1\b(?!=)", f"n{number}", text).replace(f"listen = {NET}1", f"listen = {NET}{number}")
-    return re.sub(r"/(var/lib|etc)/dkv", lambda path: os.path.abspath(f"{Path(path[1]).name}{number}"), text)
+    return text.replace("/srv/dkv", os.getcwd())
 
 
 @contextlib.contextmanager
@@ -63,13 +63,10 @@ def test_the_file_of_the_readme():
         equal(shell(PUT + "dkvctl get hello"), "world")
 
 
-def test_three_nodes_on_tcp():
-    check_cluster(TCP, PUT_TCP, "--endpoints {}:8500")
-
-
 def test_one_node_grows_to_three_and_keeps_its_key() -> None:
     with running(ONE):
         shell(PUT)
+    Path("single").rename("n1")
     [add] = re.findall(r"`(dkvctl .* members add) n2`", PAGE)
     with running(TCP, 3, f"--endpoints {NET}1:8500"):
         for number in "23":
@@ -78,7 +75,8 @@ def test_one_node_grows_to_three_and_keeps_its_key() -> None:
             wait_for(lambda: shell(f"dkvctl --endpoints {NET}{number}:8500 get hello || :") == "world")
 
 
-def test_three_nodes_on_tls():
+def test_three_nodes_on_tcp_and_then_on_tls():
+    check_cluster(TCP, PUT_TCP, "--endpoints {}:8500")
     shell(MAKE_CERTS + "".join(for_node(INSTALL_CERTS, number) for number in (1, 2, 3)))
     check_cluster(TLS, PUT_TLS, "--endpoints https://{}:8500 --cacert certs/ca.pem")
 
@@ -88,7 +86,8 @@ def install_own_plugins():
     shutil.copytree(SRCDIR + "/tests/plugins/outside", "tests/plugins/outside")
     shutil.copytree(os.environ["DKV_PLUGIN_PATH"], "plugins")
     shell(f"chmod -R u+w,go-w tests plugins; unset MAKEFLAGS; export PKG_CONFIG_PATH={BUILDDIR} "
-          f"PKG_CONFIG='pkg-config --define-variable=includedir={SRCDIR}/include' PLUGINS_DIR=$PWD/plugins\n{BUILD}")
+          f"PKG_CONFIG='pkg-config --define-variable=includedir={SRCDIR}/include' PLUGINS_DIR=$PWD/plugins\n"
+          + BUILD.replace("sudo ", ""))
 
 
 def test_one_node_keeps_its_key_on_redis_with_tls_and_on_own_plugins():
