@@ -60,7 +60,7 @@ sections=$(cut -d . -f 1 "$scratch/defaults" | uniq | paste -s -d '|')
     cut -d ' ' -f 1 "$scratch/defaults"
     grep -oE "[\"/]($sections)\.[a-z_]+\"" "$scratch/source" | tr -d '"/'
 } >"$scratch/known"
-grep -ohE "\`($sections)\.[a-z_]+[\` ]" --exclude=upgrade.md README.md docs/*.md docs/reference/*.md | tr -d '` ' |
+grep -ohE "\`($sections)\.[a-z_]+[\` ]" README.md docs/*.md docs/reference/*.md | tr -d '` ' |
     sort -u | grep -vE '\.(db|backup|json|yaml|pem)$' | grep -vxFf "$scratch/known" |
     sed 's/$/ is no setting or event/' >>"$findings"
 lint_result "every setting that the manual names exists"
