@@ -85,6 +85,7 @@ def install_own_plugins():
     """The source tree's headers stand for the installed ones, which plugin_outside.sh tests."""
     shutil.copytree(SRCDIR + "/tests/plugins/outside", "tests/plugins/outside")
     shutil.copytree(os.environ["DKV_PLUGIN_PATH"], "plugins")
+    os.mkdir("build")
     shell(f"chmod -R u+w,go-w tests plugins; unset MAKEFLAGS; export PKG_CONFIG_PATH={BUILDDIR} "
           f"PKG_CONFIG='pkg-config --define-variable=includedir={SRCDIR}/include' PLUGINS_DIR=$PWD/plugins\n"
           + BUILD.replace("sudo ", ""))
