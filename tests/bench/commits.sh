@@ -14,7 +14,7 @@ usage: tests/bench/commits.sh [OPTION...] COMMIT...
 
 Builds HEAD and each COMMIT with the default flags, and measures them in turn on new nodes. For each
 COMMIT it prints a table of rates, latency, bytes, memory, failover and capacity, and marks the rows
-in which HEAD is WORSE beyond their noise. docs/benchmarks.md has the method.
+in which HEAD is WORSE beyond their noise. docs/internals/testing.md has the method.
 
   --rounds N        12, and as many again for rows in doubt; a mark needs at least 11
   --seconds S       for each rate and latency (0.7)
