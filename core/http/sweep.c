@@ -170,6 +170,9 @@ static void sweep_one(struct http_conn *conn, uint64_t now_us)
         }
         return;
     }
+    /* A stall before the handshake says nothing about a request that comes much later. */
+    if (conn->stall_us != 0 && now_us >= conn->proved_us + HTTP_STALL_US)
+        http__stall_update(conn, 0);
     if (conn->source != NULL)
         pool_sweep(&conn->source->connections, now_us);
     if (http__is_host_dead(conn, now_us) || pool_holder_must_close(conn->holder)) {

@@ -117,7 +117,7 @@ def test_a_write_that_has_waited_for_the_handshake_is_old() -> None:
         node = cluster.leader()
         with frozen(node):
             old = proxy.submit(put, send(node.port, b""), "old", 0, 1)
-            pooled = proxy.submit(put, send(node.port, b""), "pooled", 2, 1)
+            pooled = proxy.submit(put, send(node.port, b""), "pooled", 2, 200_000)
             time.sleep(AGE_MAX_S + 0.5)
         equal([old.result(), pooled.result()], [503, 201])
 
