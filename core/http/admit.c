@@ -90,6 +90,16 @@ bool http__is_silent(evutil_socket_t fd)
     return poll(&input, 1, 0) == 0 || recv(fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) <= 0;
 }
 
+/* The pause keeps watchers that reconnect at once from replacing each other at full speed. */
+static bool is_replaceable(const struct http_conn *conn, const struct pool *pool)
+{
+    enum { PAUSE_US = 1000 * 1000 };
+    bool is_excess = conn->holder->overdrawn != NULL && pool->used > pool->limit + 1;
+
+    return http__conn_is_idle(conn) || ((is_excess || conn->head_since_us != 0) &&
+                                        conn->server->now_us >= conn->idle_since_us + PAUSE_US);
+}
+
 /* The quietest connection of the largest client that has *held or more, which it sets. */
 static struct http_conn *find_quietest(struct http_server *server, struct pool *pool,
                                        uint64_t *held, bool must_be_idle)
@@ -101,7 +111,7 @@ static struct http_conn *find_quietest(struct http_server *server, struct pool *
 
         if (has < *held ||
             (has == *held && found != NULL && conn->idle_since_us >= found->idle_since_us) ||
-            (must_be_idle && !http__conn_is_idle(conn)) || pool_holder_is_busy(conn->holder) ||
+            (must_be_idle && !is_replaceable(conn, pool)) || pool_holder_is_busy(conn->holder) ||
             conn->is_lingering || !http__is_silent(bufferevent_getfd(conn->bev)))
             continue;
         found = conn;
@@ -147,9 +157,11 @@ void http__server_turn_away(struct http_server *server, evutil_socket_t fd, cons
 }
 
 /* The new connection counts already.  If its client is small, it exceeds the limit rather than
- * ending a watch, because it may yet prove to be of the largest client. */
+ * ending a watch, because it may yet prove to be of the largest client.  A few others do too,
+ * because a probe or another program on a leaking host has the same address. */
 static bool make_room(struct http_server *server, struct pool *pool, struct pool_holder *holder)
 {
+    enum { EXCESS_PART = 16 };
     uint64_t own = pool_client_held(pool, holder), large = max_u64(own, pool_fair_share(pool));
     const struct pool *all = &server->connections;
     bool is_small;
@@ -160,7 +172,8 @@ static bool make_room(struct http_server *server, struct pool *pool, struct pool
     pool_add(pool, holder, -1);
     is_small = pool_admits(pool, holder, 1, 0);
     pool_add(pool, holder, 1);
-    if (is_small && all->used <= all->limit + server->config.spare_descriptors)
+    if ((is_small || pool->used <= pool->limit + pool->limit / EXCESS_PART) &&
+        all->used <= all->limit + server->config.spare_descriptors)
         return true;
     return (is_small && close_one(server, holder, large + 1, false)) ||
            close_one(server, holder, max_u64(own - 1, 1), true);

@@ -274,6 +274,32 @@ static void test_small_clients_take_the_places_of_the_largest(void **state)
     }
 }
 
+static void test_a_probe_passes_a_leak_on_its_own_address(void **state)
+{
+    enum { MAX = 16 };
+    int fds[MAX + 1], probe;
+
+    (void)state;
+    the->config.connections_max = MAX;
+    the->config.spare_descriptors = MAX / 4;
+    restart();
+    for (unsigned i = 0; i <= MAX; i++) {
+        fds[i] = client_from("192.0.2.1:1");
+        client_send(fds[i], GET("/later"));
+        await(the->kept_count == i + 1);
+        assert_true(http_request_park(the->kept[i]));
+    }
+    pass_time(2 * SECOND);
+    probe = client_from("192.0.2.1:1");
+    client_send(probe, GET("/"));
+    expect(probe, "\r\n\r\nok");
+    close(probe);
+    for (unsigned i = 0; i <= MAX; i++) {
+        assert_int_equal(http_request_has_client(the->kept[i]), i < MAX);
+        close(fds[i]);
+    }
+}
+
 static void test_urgent_requests_are_taken_when_too_many_are_in_flight(void **state)
 {
     int fd, fd2;
@@ -566,6 +592,7 @@ int main(void)
         RUN(test_too_many_requests_in_flight_are_429),
         RUN(test_a_request_waits_for_its_turn_and_a_small_client_passes),
         RUN(test_small_clients_take_the_places_of_the_largest),
+        RUN(test_a_probe_passes_a_leak_on_its_own_address),
         RUN(test_urgent_requests_are_taken_when_too_many_are_in_flight),
         RUN(test_too_many_bytes_in_flight_are_429),
         RUN(test_too_many_connections_are_refused),
