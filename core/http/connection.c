@@ -319,8 +319,10 @@ void http__conn_set_buffered(struct http_conn *conn, size_t input, size_t output
 {
     conn->server->buffered_bytes += input + output - conn->buffered;
     conn->buffered = input + output;
-    if (output == 0)
+    if (output == 0) {
+        conn->server->long_bytes -= conn->long_body;
         conn->long_body = 0;
+    }
     pool_set(conn->server->handler.answers, conn->holder, &conn->output,
              output > conn->long_body ? output : conn->long_body);
 }

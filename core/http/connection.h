@@ -166,8 +166,8 @@ void http__cors_add_fields(const struct exchange *ex, struct evbuffer *out);
 /* For `reading`; the second before `len` more bytes of its body.  False: it waits or is refused. */
 bool http__queue_acquire_slot(struct http_conn *conn);
 bool http__queue_acquire_body(struct http_conn *conn, size_t len);
-/* The answer to a GET has no memory.  False: the request cannot wait. */
-bool http__queue_repeat(struct exchange *ex, size_t len);
+bool http__queue_admits_answer(const struct exchange *ex, size_t len, int64_t headroom);
+void http__queue_reserve_answer(struct exchange *ex, size_t len);
 bool http__queue_is_full(const struct http_server *server);
 void http__queue_leave(struct http_conn *conn);
 /* The first connection whose wait is over, or NULL. */

@@ -48,7 +48,7 @@ void http__exchange_free(struct exchange *ex)
     server->held_bytes -= ex->held;
     http__exchange_uncount(ex);
     pool_set(&server->bodies, ex->request.holder, &ex->reserved, 0);
-    pool_set(server->handler.answers, ex->request.holder, &ex->answer_bytes, 0);
+    http__queue_reserve_answer(ex, 0);
     pool_holder_unref(ex->request.holder);
     if (server->spares_count == HTTP_SPARES_MAX) {
         if (ex->out != NULL)

@@ -186,6 +186,9 @@ struct http_reply_fields {
  * has to wait for memory is handed over again. */
 void http_reply(struct http_request *req, int status, const struct http_reply_fields *fields,
                 const void *body, size_t len);
+/* In place of an answer to a read: the request is handed over again when `len` bytes are reserved for
+ * it.  False: it cannot wait, and still needs an answer. */
+bool http_reply_postpone(struct http_request *req, size_t len);
 /* An error in the style of the server's error body (below). */
 void http_reply_error(struct http_request *req, int status, const char *code, const char *detail);
 

@@ -22,13 +22,31 @@ static bool is_late(const struct http_conn *conn)
                                           server->config.queue_timeout_ms * us_per_ms;
 }
 
+/* Streams may never leave the pool empty, so one answer of about its size passes beside them. */
+bool http__queue_admits_answer(const struct exchange *ex, size_t len, int64_t headroom)
+{
+    struct pool *pool = ex->server->handler.answers;
+
+    return (ex->server->long_bytes == 0 && len <= 2 * pool->limit) ||
+           pool_admits(pool, ex->request.holder, len, headroom);
+}
+
+void http__queue_reserve_answer(struct exchange *ex, size_t len)
+{
+    ex->server->long_bytes += len - ex->answer_bytes;
+    pool_set(ex->server->handler.answers, ex->request.holder, &ex->answer_bytes, len);
+}
+
 static bool is_admitted(struct http_conn *conn, bool has_turn)
 {
     const struct http_server *server = conn->server;
     struct pool *pool = conn->awaited;
     uint64_t headroom = pool == &server->bodies ? server->waiting_bodies.used : 0;
 
-    if (pool_admits(pool, conn->holder, conn->wanted, (int64_t)(has_turn ? headroom : pool->limit)))
+    headroom = has_turn ? headroom : pool->limit;
+    if (pool == server->handler.answers)
+        return http__queue_admits_answer(conn->reading, conn->wanted, (int64_t)headroom);
+    if (pool_admits(pool, conn->holder, conn->wanted, (int64_t)headroom))
         return true;
     return pool == &server->requests && conn->is_urgent &&
            pool->used < pool->limit + pool->limit / POOL_OVERDRAFT_PART + HTTP_URGENT_MAX;
@@ -69,7 +87,7 @@ bool http__queue_acquire_slot(struct http_conn *conn)
 
     if (ex->answer_bytes < ex->wanted_bytes && !pass_or_join(conn, answers, ex->wanted_bytes))
         return false;
-    pool_set(answers, conn->holder, &ex->answer_bytes, ex->wanted_bytes);
+    http__queue_reserve_answer(ex, ex->wanted_bytes);
     return pass_or_join(conn, &conn->server->requests, 1);
 }
 
@@ -92,12 +110,13 @@ bool http__queue_acquire_body(struct http_conn *conn, size_t len)
 }
 
 /* Answers behind it in a pipeline might hold the memory that it waits for. */
-bool http__queue_repeat(struct exchange *ex, size_t len)
+bool http_reply_postpone(struct http_request *req, size_t len)
 {
+    struct exchange *ex = exchange_of(req);
     struct http_conn *conn = ex->conn;
 
-    if (conn->reading != NULL || conn->pipeline.prev != &ex->link || !ex->in_handler ||
-        ex->is_streamed)
+    if (conn == NULL || conn->reading != NULL || conn->pipeline.prev != &ex->link ||
+        !ex->in_handler || ex->is_streamed)
         return false;
     http__exchange_uncount(ex);
     ex->request.on_abort = NULL;

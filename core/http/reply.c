@@ -201,10 +201,10 @@ static void *make_long_body(struct exchange *ex, const void *data, size_t len, s
     bool is_reserved = len <= ex->answer_bytes;
     void *body;
 
-    pool_set(pool, ex->request.holder, &ex->answer_bytes, 0);
-    if (!is_reserved && !pool_admits(pool, ex->request.holder, len, pool_headroom(pool, len)))
+    http__queue_reserve_answer(ex, 0);
+    if (!is_reserved && !http__queue_admits_answer(ex, len, pool_headroom(pool, len)))
         return NULL;
-    pool_set(pool, ex->request.holder, &ex->answer_bytes, len);
+    http__queue_reserve_answer(ex, len);
     if (owner == NULL)
         return memcpy(xmalloc(len), data, len);
     dkv_assert(owner->data == data);
@@ -237,7 +237,7 @@ void http_reply(struct http_request *req, int status, const struct http_reply_fi
         fields = &no_fields;
     if (len > REPLY_ROOM && ex->request.method == HTTP_GET && status != 204 && status != 304 &&
         (lent = make_long_body(ex, body, len, fields->body_owner)) == NULL) {
-        if (http__queue_repeat(ex, len))
+        if (http_reply_postpone(req, len))
             return;
         ex->server->stats.shed++;
         http_reply_error(req, 429, "overloaded",
@@ -370,7 +370,7 @@ bool http_reply_has_room(const struct http_request *req, size_t len)
     const struct exchange *ex = exchange_of(req);
     struct pool *pool = ex->server->handler.answers;
 
-    return ex->conn == NULL || !pool_is_scarce(pool) ||
+    return ex->conn == NULL || ex->answer_bytes > 0 || !pool_is_scarce(pool) ||
            (!ex->conn->is_writing && len <= pool->limit / 4 &&
             pool_admits(pool, req->holder, len, (int64_t)(pool->limit / 4 + len)));
 }
@@ -419,6 +419,7 @@ static void release_pipeline(struct http_conn *conn)
             return;
         conn->outstanding--;
         if (ex->answer_bytes > 0) {
+            conn->server->long_bytes += ex->answer_bytes - conn->long_body;
             conn->long_body = ex->answer_bytes;
             http__conn_count_buffered(conn);
         }

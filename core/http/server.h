@@ -34,6 +34,7 @@ struct http_server {
     uint32_t spares_count;
     uint64_t held_bytes;     /* of requests */
     uint64_t buffered_bytes; /* in the connections' buffers, both ways, when last counted */
+    uint64_t long_bytes;     /* of whole answers, as opposed to streams, in `answers` */
     struct pool connections, requests, bodies, answers, waiting, waiting_bodies;
     uint32_t queued[POOL_KINDS];
     struct list queue; /* by http_conn.in_queue, the oldest first */

@@ -8,6 +8,7 @@ import concurrent.futures
 import contextlib
 import ctypes
 import http.client
+import json
 import random
 import re
 import resource
@@ -24,6 +25,7 @@ from raw import WINDOW_DEFAULT, WINDOW_LARGE, framed
 
 GOOD, BAD = "192.0.2.1", "192.0.2.2"
 KEYS = 20
+GETS = json.dumps({"then": [{"get": {"key": f"list/{key}"}} for key in range(KEYS)]}).encode()
 ANY_ADDRESS = "max_connections_per_ip = 0"
 FEW = "max_connections = 100"
 
@@ -97,6 +99,7 @@ def check_served(good: Client, lease: str) -> None:
     good.ask("POST /v3/kv/put", b'{"key":"Yg==","value":"%s"}' % (b"A" * 400_000))
     equal(len(good.call(connection, "Range", LIST).kvs), KEYS)
     assert len(good.ask("GET /kv/?prefix=list/")) > 2**20
+    assert len(good.ask("POST /txn", GETS)) > 2**21
     equal(good.call(connection, "LeaseKeepAlive", framed(pb.LeaseKeepAliveRequest(ID=int(lease, 16)))).TTL, 3600)
     for line in f"POST /leases/{lease}/renew", "GET /readyz", "GET /health":
         good.ask(line)
@@ -155,6 +158,8 @@ def test_capacity(workers: int) -> None:
         client.call(connections[39], "Range", framed(pb.RangeRequest(key=b"list/", range_end=b"list0", keys_only=True)))
         with concurrent.futures.ThreadPoolExecutor(40) as readers:
             list(readers.map(read_list, range(40)))
+            sent = [client.send("POST /txn", GETS, to=rest) for rest in sockets[:40]]
+            assert min(readers.map(lambda rest: len(client.response(rest).read()), sent)) > 2**21
 
 
 def main() -> None:

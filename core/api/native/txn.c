@@ -8,6 +8,7 @@
 #include "api/rest/json_bytes.h"
 #include "api/native/txn_body.h"
 #include "api/rest/params.h"
+#include "base/minmax.h"
 
 enum {
     PAGE_BYTES = 1 << 20,
@@ -25,6 +26,7 @@ struct txn_state {
     struct evbuffer *spilled; /* the start of a long answer, or NULL */
     struct buf answer;
     bool is_shed;        /* The results are long, and there is no room for them. */
+    size_t item_bytes;   /* also of those that were shed */
     struct buf last_key; /* that a get has shown */
     uint64_t granted;    /* the lease of the put with a ttl that follows; else 0 */
     char place[FIELDS_PLACE_SIZE];
@@ -81,6 +83,7 @@ static bool add_item(void *ctx, const struct kv_txn_op *op, struct dkv_slice key
     (void)op;
     /* The server sheds long answers only to GET, because any other request may have written. */
     s->is_shed |= len > SHORT_ANSWER_BYTES && !http_reply_has_room(s->request, len);
+    s->item_bytes += key.len + record->value.len;
     if (s->is_shed)
         return true;
     json_bytes_separate(&s->answer);
@@ -120,6 +123,14 @@ static void end_result(void *ctx, const struct kv_txn_op *op, const struct kv_op
     buf_add_u8(&s->answer, '}');
 }
 
+/* A read that lacks memory waits for it.  If it was cut short, a page is the estimate. */
+static bool postpone(struct call *call, const struct txn_state *s)
+{
+    return !call->op.is_write && !service_op_is_overdue(&call->op) &&
+           http_request_delay_us(call->request) < service_stall_max_us(call->op.service) &&
+           http_reply_postpone(call->request, max_u64(s->item_bytes, PAGE_BYTES));
+}
+
 static void txn_done(struct service_op *op, int status)
 {
     struct call *call = call_of(op);
@@ -128,6 +139,11 @@ static void txn_done(struct service_op *op, int status)
     struct http_reply_fields fields = {.content_type = "application/json",
                                        .body_start = has_results ? s->spilled : NULL};
 
+    if ((status == DKV_OK ? s->is_shed : status == DKV_ENOMEM) && postpone(call, s)) {
+        call->request = NULL;
+        call_free(call);
+        return;
+    }
     if (status != DKV_OK) {
         call->place = txn_body_place(&s->body, &s->txn, status, s->place);
         reply_status(call, status);

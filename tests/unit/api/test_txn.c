@@ -147,7 +147,11 @@ static void long_results_are_shed_while_answers_are_unread(void **state)
         (void)ask_turn(&c->world->ask);
     }
     send_to(c, TXN, "{'then':[{'get':{'key':'m00000'}}]}");
-    assert_problem(c, 429, "overloaded", "answers");
+    assert_has(c, "'key':'m00000'");
+    send_to(c, TXN,
+            "{'then':[{'get':{'key':'m00000'}},{'get':{'key':'m00000'}},"
+            "{'get':{'key':'m00001'}},{'get':{'key':'m00001'}},{'get':{'key':'m00001'}}]}");
+    assert_problem(c, 429, "overloaded", "in flight");
     send_to(c, TXN, "{'then':[{'delete':{'key':'b'}},{'get':{'prefix':'m','limit':1}}]}");
     assert_body(c, "{'revision':14,'succeeded':true,'results':null}");
     send_to(c, TXN, "{'then':[{'get':{'key':'a'}}]}");

@@ -97,6 +97,32 @@ static void test_answers_that_nobody_reads_have_a_limit(void **state)
     free(big);
 }
 
+static void test_the_longest_answer_passes_beside_a_slow_stream(void **state)
+{
+    size_t len = 3u << 20;
+    char *big = xcalloc(1, len);
+    int fd[2];
+
+    (void)state;
+    the->config.in_flight_bytes_max = len;
+    restart();
+    for (unsigned i = 0; i < 2; i++) {
+        fd[i] = client_new();
+        client_send(fd[i], GET("/later"));
+        await(the->kept_count == i + 1);
+    }
+    http_reply_start(the->kept[0], 200, NULL);
+    assert_int_equal(http_reply_chunk(the->kept[0], big, len / 3), DKV_PENDING);
+    await(the->server->answers.used > 0);
+    http_reply(the->kept[1], 200, NULL, big, len);
+    await(the->server->answers.used > len);
+    http_reply_end(the->kept[0]);
+    close(fd[0]);
+    close(fd[1]);
+    await(the->server->long_bytes == 0);
+    free(big);
+}
+
 static void test_nothing_more_is_taken_from_a_client_that_does_not_read(void **state)
 {
     size_t len = 2u << 20, left = len;
@@ -223,6 +249,7 @@ int main(void)
         RUN(test_a_client_that_does_not_read_is_closed),
         RUN(test_a_client_that_sends_far_ahead_does_not_keep_the_loop),
         RUN(test_answers_that_nobody_reads_have_a_limit),
+        RUN(test_the_longest_answer_passes_beside_a_slow_stream),
         RUN(test_nothing_more_is_taken_from_a_client_that_does_not_read),
         RUN(test_many_short_answers_that_nobody_reads_have_the_same_limit),
         RUN(test_a_server_ends_before_its_answers_are_read),
