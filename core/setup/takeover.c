@@ -47,7 +47,7 @@ static int is_worth_keeping(void *ctx, const char *name)
     return strcmp(name, "FORMAT") != 0 && is_significant(NULL, name);
 }
 
-/* A node that serves etcd's API proposes empty transactions by itself.  Their trailers differ. */
+/* A node that serves etcd's API proposes ADVANCE, or empty transactions whose trailers differ. */
 static bool is_no_write(void *ctx, const struct raft_entry *entry)
 {
     const struct blob *empty_txn = ctx;
@@ -55,9 +55,12 @@ static bool is_no_write(void *ctx, const struct raft_entry *entry)
 
     if (entry->type != RAFT_ENTRY_DATA)
         return true;
+    if (kv_command_decode(entry->data, entry->len, &found) != DKV_OK)
+        return false;
+    if (found.op == KV_OP_ADVANCE)
+        return true;
     return kv_command_decode(empty_txn->bytes, empty_txn->len, &empty) == DKV_OK &&
-           kv_command_decode(entry->data, entry->len, &found) == DKV_OK && found.op == empty.op &&
-           found.payload.len == empty.payload.len &&
+           found.op == empty.op && found.payload.len == empty.payload.len &&
            memcmp(found.payload.data, empty.payload.data, empty.payload.len) == 0;
 }
 
