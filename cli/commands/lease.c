@@ -72,7 +72,8 @@ int run_lease_revoke(struct ctl *ctl)
         exit = client_do(&ctl->client, &call);
     keys = keys_of(call.json);
     if (exit == CTL_OK)
-        exit = confirm(keys == 0, "This deletes the %" PRIu64 " key%s of the lease %s.", keys,
+        exit = confirm(keys == 0 || ctl->args.has[FLAG_YES],
+                       "This deletes the %" PRIu64 " key%s of the lease %s.", keys,
                        human_plural(keys), ctl->args.operands[0]);
     call.method = "DELETE";
     /* An idempotency key would take the lease's place in cluster.max_deadlines. */
