@@ -194,6 +194,7 @@ static bool follow_blob(struct watchers *w, struct blob *blob)
     size_t offset = 0;
 
     while (watch__has_budget(w)) {
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the run has a reference of its own. */
         uint64_t revision = watch__match_begin(w, blob, &offset);
 
         if (revision == 0)
