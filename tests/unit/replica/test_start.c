@@ -104,8 +104,8 @@ static void test_rot_in_a_write_that_is_30_ms_old_is_damage(void **state)
 {
     struct replicas *all = *state;
 
+    replicas_skip_checks(all, CHECK_DISKS); /* The test corrupts the log. */
     for (unsigned i = 0; i < 12; i++) {
-        struct dkv_error err = {0};
         struct client_write w;
         uint8_t *byte;
 
@@ -119,8 +119,10 @@ static void test_rot_in_a_write_that_is_30_ms_old_is_damage(void **state)
         replicas_kill(all, 0);
         byte = newest_byte(all);
         *byte ^= 1;
-        assert_int_equal(replicas_try_start(all, 0, &err), 70);
-        assert_non_null(strstr(err.text, "does not match its checksum"));
+        /* The storage has applied the entry, so the node starts. */
+        replicas_start(all, 0);
+        assert_int_equal(replicas_view(all, 0).damaged_entries, 1);
+        replicas_kill(all, 0);
         *byte ^= 1;
         replicas_start(all, 0);
     }
@@ -380,6 +382,24 @@ static void test_a_storage_that_is_ahead_of_the_log_is_refused(void **state)
     replicas_start(all, 0);
 }
 
+static bool is_intact(void *ctx)
+{
+    (void)ctx;
+    return true;
+}
+
+/* After a refused start, the daemon checks the storage again.  The simulated host cannot. */
+static void pass_second_check(struct replicas *all, uint32_t n, struct replica_config *config)
+{
+    static struct replica_ops ops;
+
+    (void)all;
+    (void)n;
+    ops = *config->ops;
+    ops.is_storage_intact = is_intact;
+    config->ops = &ops;
+}
+
 static void test_a_storage_that_is_behind_the_log_is_refused(void **state)
 {
     struct replicas *all = *state;
@@ -395,6 +415,7 @@ static void test_a_storage_that_is_behind_the_log_is_refused(void **state)
     assert_non_null(strstr(err.text, "incomplete"));
     fake_store_free(all->nodes[0].store);
     all->nodes[0].store = whole;
+    all->adapt = pass_second_check;
     replicas_start(all, 0);
 }
 
