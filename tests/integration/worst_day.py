@@ -84,8 +84,12 @@ def small_disk(path, mib=128):
 
 
 def leave_free(path, size):
-    with open(path + "/filler", "wb") as file:
-        os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(path).free - size)
+    """A node can allocate a segment between the measurement and the allocation."""
+    def fill():
+        with open(path + "/filler", "wb") as file, contextlib.suppress(OSError):
+            os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(path).free - size)
+            return True
+    wait_for(fill, "the filler")
 
 
 @contextlib.contextmanager
