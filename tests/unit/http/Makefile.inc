@@ -9,6 +9,10 @@ check_PROGRAMS += tests/unit/http/test_server
 tests_unit_http_test_server_SOURCES = tests/unit/http/test_server.c \
     tests/unit/http/fixture.h tests/unit/http/fixture.c
 tests_unit_http_test_server_LDADD = $(UNIT_LIBS)
+check_PROGRAMS += tests/unit/http/test_timeouts
+tests_unit_http_test_timeouts_SOURCES = tests/unit/http/test_timeouts.c \
+    tests/unit/http/fixture.h tests/unit/http/fixture.c
+tests_unit_http_test_timeouts_LDADD = $(UNIT_LIBS)
 check_PROGRAMS += tests/unit/http/test_unread
 tests_unit_http_test_unread_SOURCES = tests/unit/http/test_unread.c \
     tests/unit/http/fixture.h tests/unit/http/fixture.c
