@@ -230,9 +230,10 @@ def node_a_retry_outlives_the_call_that_it_replaces(_, client):
     call = start(client, "Lock", name=b"retry", lease=lease)
     wait_for(lambda: len(queue(client, b"retry")) == 2)
     Waiter(client, b"retry")
-    retry, revision = Waiter(client, b"retry", lease=lease), client.revision()
+    retry, index = Waiter(client, b"retry", lease=lease), client.call("Status").raftAppliedIndex
     call.close()
-    wait_for(lambda: client.revision() > revision)
+    # The withdrawal changes no key, so it does not raise the header's revision.
+    wait_for(lambda: client.call("Status").raftAppliedIndex > index)
     retry.wins_after(client.call("Unlock", key=key))
 
 
