@@ -132,7 +132,7 @@ static bool is_small(const struct pool *pool, uint64_t held, uint64_t amount, ui
     return others > 0 && (held + amount) * others <= pool->limit / SMALL_PART;
 }
 
-/* Beside a leak one large amount may exceed the overdraft.  A crowd would do that all the time. */
+/* Beside a leak one large amount may exceed the overdraft.  Many clients would always do so. */
 static bool is_below_fair_share(const struct pool *pool, uint64_t held, uint64_t amount)
 {
     bool may_exceed = max_u64(pool->refused, pool->refused_before) <= FEW_CLIENTS &&

@@ -119,7 +119,7 @@ static void keep(struct pass *p, struct dkv_slice key, struct dkv_slice stored)
         (void)kv_state_add(&p->kept, key, stored);
 }
 
-/* Attachments are made anew, because a key that has lost its own would never expire. */
+/* Attachments are rebuilt, because a key that has lost its own would never expire. */
 static void attach(struct pass *p, struct dkv_slice key, const struct kv_record *of)
 {
     uint8_t name[1 + KV_ATTACHMENT_KEY_BYTES_MAX] = {KV_SPACE_OWN}, size[sizeof(uint32_t)];

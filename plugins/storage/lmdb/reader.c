@@ -251,7 +251,7 @@ static int scan_once(struct dkv_reader *base, struct dkv_scan *scan, enum merge_
     return status;
 }
 
-/* Rows that were emitted cannot be taken back, so a scan that has some is repeated without output. */
+/* Rows must not be emitted twice, so a scan that has emitted some is repeated without output. */
 static int scan_run(struct dkv_reader *base, struct dkv_scan *scan, enum merge_output output)
 {
     uint64_t rows = 0;
