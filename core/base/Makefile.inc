@@ -16,7 +16,7 @@ libdkvcore_a_SOURCES += \
     core/base/human.h core/base/human.c \
     core/base/exposure.h \
     core/base/job_thread.h core/base/job_thread.c \
-    core/base/list.h core/base/name.h core/base/scratch.h \
+    core/base/list.h core/base/name.h plugins/common/scratch.h \
     core/base/log.h core/base/log.c \
     core/base/limits.h \
     core/base/log_line.h core/base/log_line.c \

@@ -4,7 +4,7 @@
 
 #include "base/assert.h"
 #include "base/clock.h"
-#include "base/scratch.h"
+#include "common/scratch.h"
 #include "node/node_private.h"
 
 /* --- REST on the raft thread --- */

@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/rng.h"
 #include "dkv/types.h"
-#include "base/scratch.h"
+#include "common/scratch.h"
 #include "raft/quorum.h"
 #include "raft/raft.h"
 #include "raft/tail.h"

@@ -1,6 +1,6 @@
 #include "raft/quorum.h"
 
-#include "base/scratch.h"
+#include "common/scratch.h"
 
 /* Insertion sort over at most 64 values, every time: incremental schemes have been wrong before. */
 static uint64_t majority_value(uint64_t mask, const uint64_t *value)

@@ -6,7 +6,7 @@
 #include "base/buf.h"
 #include "base/codec.h"
 #include "base/minmax.h"
-#include "base/scratch.h"
+#include "common/scratch.h"
 #include "raft/raft.h"
 #include "replica/client/peer.h"
 #include "replica/relay.h"

@@ -9,7 +9,7 @@
 
 cat >"$scratch/table" <<'TABLE'
 core/base    base/ common/siphash.h common/xxh3.h dkv/types.h
-core/raft    base/ raft/ dkv/types.h
+core/raft    base/ common/scratch.h raft/ dkv/types.h
 core/wal     base/ wal/ raft/types.h dkv/types.h xxhash.h
 core/conf    base/ common/aws.h conf/ dkv/plugin.h dkv/types.h jansson.h
 core/plugin  base/ plugin/ conf/ dkv/ event2/
@@ -18,7 +18,7 @@ core/kv/files base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h openssl/evp.
 core/kv/machine base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h
 core/access  base/ access/ kv/txn.h conf/units.h dkv/types.h jansson.h openssl/crypto.h openssl/sha.h openssl/err.h openssl/pem.h
 core/trust   base/ common/bisect.h trust/ access/timestamp.h dkv/certificate.h
-core/replica base/ replica/ raft/message.h raft/raft.h raft/types.h wal/wal.h kv/ net/claim.h net/frame.h history/files.h history/history.h history/disk/disk.h archive/view.h archive/fingerprints.h
+core/replica base/ common/scratch.h replica/ raft/message.h raft/raft.h raft/types.h wal/wal.h kv/ net/claim.h net/frame.h history/files.h history/history.h history/disk/disk.h archive/view.h archive/fingerprints.h
 core/replica/archive archive/
 core/replica/purge archive/format.h
 core/history base/ common/bisect.h kv/machine/arena.h history/ kv/changes.h kv/log_time.h kv/machine/machine.h kv/txn.h kv/value.h
@@ -37,7 +37,7 @@ core/service/read base/ service/ history/counts/counts.h history/files.h history
 core/service/txn base/ service/ access/secret.h access/users.h kv/lease.h kv/machine/arena.h kv/txn.h kv/txn_run.h
 core/service/watch base/ service/ kv/changes.h kv/txn.h
 core/api     base/ api/exposition.h api/json_large.h api/meter.h api/origins.h dkv/types.h jansson.h api/buf_move.h api/watch_encoder.h service/watch/watch.h event2/buffer.h
-core/api/rest base/ service/conflict.h access/timestamp.h service/read/changelog.h service/watch/watch.h conf/units.h kv/lease.h service/read/revisions.h service/txn/txn.h api/ http/ service/service.h service/op.h service/barrier.h service/keys.h service/members.h service/auth/rights.h access/secret.h replica/request.h dkv/ event2/buffer.h jansson.h
+core/api/rest base/ common/scratch.h service/conflict.h access/timestamp.h service/read/changelog.h service/watch/watch.h conf/units.h kv/lease.h service/read/revisions.h service/txn/txn.h api/ http/ service/service.h service/op.h service/barrier.h service/keys.h service/members.h service/auth/rights.h access/secret.h replica/request.h dkv/ event2/buffer.h jansson.h
 core/api/etcd base/ api/etcd/ api/meter.h service/ event2/event.h
 core/api/etcd/errors.c base/ api/etcd/errors.h service/
 core/api/etcd/server.c api/etcd/server.h event2/event.h
@@ -47,11 +47,11 @@ core/api/etcd/wire base/ api/etcd/wire/ api/etcd/errors.h api/etcd/limit_log.h a
 core/api/hraftd base/ api/hraftd/ api/rest/ api/native/members.h service/ jansson.h
 core/api/native base/ service/warnings.h common/commit_times.h trust/ event2/buffer.h service/read/revisions.h service/lock/lock.h service/lock/lock_list.h service/watch/watch.h service/watch/stream.h service/txn/leases.h service/txn/txn.h replica/stats.h api/ http/ service/service.h service/op.h service/barrier.h service/keys.h service/members.h service/auth/rights.h access/guard.h access/table_json.h service/auth/limits.h service/auth/users.h dkv/ jansson.h service/backup.h service/purge.h access/timestamp.h service/health.h
 core/os base/ os/ access/jwt.h access/secret.h conf/conf.h dkv/types.h replica/stats.h
-core/node base/ setup/files.h setup/lineage.h service/warnings.h trust/trust.h archive/store/bucket.h admission/admission.h conf/ raft/ wal/ plugin/ kv/ replica/ datadir/ net/ api/ access/ node/ dkv/ event2/ history/history.h os/addresses.h os/core_dumps.h os/descriptors.h os/disk_space.h os/first_token.h os/jwt_file.h os/notify.h os/system_stats.h
+core/node base/ common/scratch.h setup/files.h setup/lineage.h service/warnings.h trust/trust.h archive/store/bucket.h admission/admission.h conf/ raft/ wal/ plugin/ kv/ replica/ datadir/ net/ api/ access/ node/ dkv/ event2/ history/history.h os/addresses.h os/core_dumps.h os/descriptors.h os/disk_space.h os/first_token.h os/jwt_file.h os/notify.h os/system_stats.h
 core/node/migration base/ admission/identity.h conf/conf.h conf/scratch.h datadir/mount.h datadir/ownership.h datadir/removal.h datadir/storage_file.h kv/ plugin/storage.h replica/snapshot/folder.h node/migration/ event2/
 core/node/storage base/ node/migration/backend.h node/migration/migration.h datadir/archive_file.h datadir/mount.h conf/ kv/ plugin/ replica/apply_job.h node/storage/ dkv/ event2/ archive/extract.h archive/store/bucket.h history/disk/disk.h history/files.h node/node_private.h os/disk_space.h os/free_memory.h replica/backup/folder.h replica/request_backup.h
 core/node/serve base/ trust/trust.h conf/ http/ api/ service/backend.h service/service.h node/serve/ dkv/ event2/ plugin/
-core/node/peers base/ trust/lines.h node/ conf/conf.h datadir/datadir.h datadir/exposure.h datadir/identity_file.h dkv/transport.h os/disk_space.h replica/wire.h setup/setup.h wal/inspect.h
+core/node/peers base/ common/scratch.h trust/lines.h node/ conf/conf.h datadir/datadir.h datadir/exposure.h datadir/identity_file.h dkv/transport.h os/disk_space.h replica/wire.h setup/setup.h wal/inspect.h
 core/tools   base/ kv/files/salvage.h access/timestamp.h node/storage/archive_scratch.h archive/catalogue.h archive/verdict.h archive/store/bucket.h conf/ wal/ plugin/ datadir/ replica/snapshot/folder.h admission/identity.h os/addresses.h os/disk_space.h os/first_token.h node/node.h node/start_wait.h node/migration/backend.h node/migration/migration.h node/plugins.h tools/ dkv/ event2/ jansson.h
 core/setup   access/fingerprint.h access/secret.h archive/store/bucket.h archive/store/key_file.h base/ setup/ conf/ admission/identity.h datadir/ kv/command.h kv/txn.h os/first_token.h node/plugins.h wal/inspect.h openssl/
 core/main.c  os/notify.h setup/setup.h tools/ archive/store/bucket.h base/ conf/ datadir/ node/ dkv/ event2/ os/core_dumps.h os/first_token.h os/free_memory.h os/jwt_file.h

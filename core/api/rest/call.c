@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/slice.h"
+#include "common/scratch.h"
 #include "service/keys.h"
 #include "service/txn/txn.h"
 
@@ -141,7 +142,7 @@ bool call_has_control_bytes(struct dkv_slice key)
 bool call_take_key(struct call *call, struct dkv_slice rest)
 {
     uint32_t key_max = service_key_max(call->op.service);
-    uint8_t key[KV_KEY_BYTES_MAX * 3];
+    SCRATCH uint8_t key[KV_KEY_BYTES_MAX * 3];
     size_t len = 0;
     int status;
 

@@ -3,7 +3,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
-#include "base/scratch.h"
+#include "common/scratch.h"
 #include "datadir/identity_file.h"
 #include "node/node_private.h"
 

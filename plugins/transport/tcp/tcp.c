@@ -18,6 +18,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/scratch.h"
 #include "common/socket.h"
 #include "dkv/transport.h"
 
@@ -88,7 +89,7 @@ static void read_more(struct evbuffer *input, evutil_socket_t fd, size_t room)
 /* Returns as recv does.  The first bytes are copied, so that a short message gets a short buffer. */
 static ssize_t read_input(struct evbuffer *input, evutil_socket_t fd, size_t room)
 {
-    char first[FIRST_READ_BYTES];
+    SCRATCH char first[FIRST_READ_BYTES];
     ssize_t got = recv(fd, first, room < sizeof(first) ? room : sizeof(first), 0);
 
     if (got <= 0)

@@ -2,8 +2,8 @@
  * function that runs in every turn this takes longer than the function itself.  SCRATCH before its
  * type leaves it out.  Use it only where a profile shows the cost, and where it is plain to see that
  * everything is written before it is read. */
-#ifndef BASE_SCRATCH_H
-#define BASE_SCRATCH_H
+#ifndef COMMON_SCRATCH_H
+#define COMMON_SCRATCH_H
 
 #if __has_attribute(uninitialized)
 #define SCRATCH __attribute__((uninitialized))
