@@ -34,10 +34,10 @@ void kv_state_encode(uint8_t *to, const struct kv_state *state, const struct kv_
     dkv_assert(state->is_v2 || !state->needs_version_4);
     dkv_assert(state->needs_version_4 || !state->needs_version_5);
     dkv_assert(state->needs_version_5 || !state->needs_version_6);
-    dkv_assert(state->needs_version_6 || state->key_revision == 0);
+    dkv_assert(state->needs_version_6 || state->version_7_since_ms == 0);
     to[0] = (uint8_t)(1 + state->is_v2);
     if (state->needs_version_6)
-        to[0] = (uint8_t)((state->key_revision != 0 ? NEEDS_7 : NEEDS_6) + state->large);
+        to[0] = (uint8_t)((state->version_7_since_ms != 0 ? NEEDS_7 : NEEDS_6) + state->large);
     else if (state->needs_version_4)
         to[0] = (uint8_t)((state->needs_version_5 ? NEEDS_5 : NEEDS_4) + state->large);
     kv_state_move(to, home->directory);
@@ -65,8 +65,10 @@ void kv_state_encode(uint8_t *to, const struct kv_state *state, const struct kv_
     put_u64(to + 144, state->leap_to_ms);
     put_u64(to + 152, state->forgotten);
     put_u64(to + 160, state->purged);
-    if (state->key_revision != 0)
-        put_u64(to + 168, state->key_revision);
+    if (state->version_7_since_ms == 0)
+        return;
+    put_u64(to + 168, state->key_revision);
+    put_u64(to + 176, state->version_7_since_ms);
 }
 
 /* Zero: it was stored before there was an id, or by a test that does not care. */
@@ -102,13 +104,14 @@ static void decode_v2(struct dkv_slice value, struct kv_state *state_out)
     state_out->forgotten = state_out->needs_version_5 ? decoder_u64(&d) : state_out->compacted;
     state_out->purged = decoder_u64(&d);
     state_out->key_revision = decoder_u64(&d);
+    state_out->version_7_since_ms = decoder_u64(&d);
 }
 
 static size_t size_of_version(uint8_t version)
 {
     return kv_state_size(&(struct kv_state){.is_v2 = version > 1,
                                             .needs_version_5 = version >= NEEDS_5,
-                                            .key_revision = version >= NEEDS_7});
+                                            .version_7_since_ms = version >= NEEDS_7});
 }
 
 int kv_state_decode(struct dkv_slice value, const struct kv_home *home, struct kv_state *state_out)

@@ -18,7 +18,9 @@
  * has_time is 3 with has_transactions.  Release 0.5 only compares it with 0.
  *
  * Version 11, plus those bits, has the same fields, and follows the first command of version 6.
- * Version 15, plus those bits, follows the first ADVANCE, and goes on with u64 key_revision.
+ * Version 15, plus those bits, follows the first command of version 7, and goes on:
+ *
+ *   | u64 key_revision | u64 version_7_since_ms
  *
  * All is the same on every node but the id of the data directory, which tells a storage outside of it that was
  * left behind by an earlier node of the same name: its content is that of another log, whatever the indexes
@@ -33,7 +35,7 @@
 #include "dkv/types.h"
 #include "kv/record.h"
 
-enum { KV_STATE_BYTES = 56 /* of version 1 */, KV_STATE_V2_BYTES = 112, KV_STATE_BYTES_MAX = 176 };
+enum { KV_STATE_BYTES = 56 /* of version 1 */, KV_STATE_V2_BYTES = 112, KV_STATE_BYTES_MAX = 184 };
 
 /* A user's key, or its value, beyond the default limits of release 0.3. */
 enum { KV_LARGE_KEY = 1, KV_LARGE_VALUE = 2 };
@@ -68,6 +70,8 @@ struct kv_state {
     uint64_t version_5_since; /* the revision of the first such command, or of the last restore */
     uint64_t purged;          /* the revision of the last PURGE; it outlasts a restore */
     bool needs_version_6;     /* Values may be compressed. */
+
+    uint64_t version_7_since_ms; /* the clock at the first such command, and at least 1; 0: none */
     /* For etcd's headers: the last revision that changed a user's key, or a later one if a history
      * has lost that change.  It is 0 until the first ADVANCE, also after a restore. */
     uint64_t key_revision;
@@ -101,7 +105,7 @@ static inline uint64_t kv_state_mark(const struct kv_state *state)
 
     for (size_t i = 0; state->is_v2 && i < sizeof(fields) / sizeof(fields[0]); i++)
         mixed = (mixed + fields[i]) * 0x9e3779b97f4a7c15u;
-    mark += mixed + state->purged + state->key_revision;
+    mark += mixed + state->purged + state->key_revision + state->version_7_since_ms;
     if (state->needs_version_5)
         mark += state->compacted - state->forgotten;
     return mark == 0 ? 1 : mark;
@@ -113,7 +117,7 @@ bool kv_state_is_at(struct dkv_slice key);
 static inline size_t kv_state_size(const struct kv_state *state)
 {
     if (state->needs_version_5)
-        return KV_STATE_BYTES_MAX - (state->key_revision == 0 ? sizeof(state->key_revision) : 0);
+        return KV_STATE_BYTES_MAX - (state->version_7_since_ms == 0 ? 2 * sizeof(uint64_t) : 0);
     return state->is_v2 ? KV_STATE_V2_BYTES : KV_STATE_BYTES;
 }
 

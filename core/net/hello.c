@@ -101,7 +101,7 @@ int net_hello_decode(const uint8_t *data, size_t len, struct net_hello *hello_ou
     if (decoder_left(&d) > 0)
         decode_sizes(&d, &h);
     if (decoder_left(&d) > 0)
-        h.remembers_renewals = decoder_u8(&d);
+        h.remembers_renewals = decoder_u8(&d) != 0;
     if (d.failed)
         return DKV_EINVAL;
     *hello_out = h;

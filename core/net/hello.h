@@ -57,7 +57,7 @@ struct net_hello {
     struct net_sizes capacity, limits; /* what the sender can hold, and what it has in force */
     bool is_capacity_unsure;           /* its storage is not open yet */
     /* Since 0.6. */
-    uint8_t remembers_renewals; /* 1: yes; 2, since 0.7: only those that are near the log */
+    bool remembers_renewals;
 };
 
 enum net_verdict { /* append-only: on the wire */

@@ -16,8 +16,6 @@
 #include "replica/wire.h"
 #include "wal/wal.h"
 
-enum peer_renewals { RENEWALS_BOUNDED, RENEWALS_UNBOUNDED /* 0.6 */, RENEWALS_LOGGED /* older */ };
-
 /* What this node knows of a member besides Raft's own view. */
 struct replica_peer {
     struct replica_member member;
@@ -46,7 +44,7 @@ struct replica_peer {
     struct snapshot_sender *sender; /* a snapshot is on its way there */
     struct buf results;             /* of relayed writes, sent at the end of a turn */
 
-    enum peer_renewals renewals;
+    bool lacks_renewal_memory; /* Its hello was of 0.5 or older. */
 
     bool is_asked_for_entry; /* the damaged one that is being repaired */
     enum repair_answer repair_answer;

@@ -235,7 +235,7 @@ void replica_remembered(struct replica *replica, const struct replica_acknowledg
 void replica_peer_http(struct replica *replica, raft_id peer, const char *http,
                        const char *storage);
 void replica_peer_etcd(struct replica *replica, raft_id peer, const char *url);
-void replica_peer_remembers_renewals(struct replica *replica, raft_id peer, uint8_t level);
+void replica_peer_remembers_renewals(struct replica *replica, raft_id peer, bool remembers);
 
 void replica_peer_reads(struct replica *replica, raft_id peer, unsigned entry_version);
 /* The newest version of entries that every member reads, as far as this node knows. */

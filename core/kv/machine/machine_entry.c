@@ -311,6 +311,8 @@ int machine__carry_out(struct kv_machine *m, const struct raft_entry *entry,
     }
     if (version >= KV_COMMAND_VERSION_6)
         m->next_state.needs_version_6 = true;
+    if (version >= KV_COMMAND_VERSION_7 && m->next_state.version_7_since_ms == 0)
+        m->next_state.version_7_since_ms = max_u64(m->next_state.clock_ms, 1);
     /* Release 0.3 must arrive at the same state. */
     if (!m->next_state.needs_version_4)
         m->next_state.large = 0;

@@ -63,6 +63,17 @@ uint64_t lease__projected_ms(const struct replica *r)
     return r->state.clock_ms + unapplied_ms + c->counted_us / 1000;
 }
 
+/* Version 7 records that 0.6 cannot lead again, which limits what restarts add to a lease. */
+static struct blob *encode_tick(const struct replica *r, uint64_t elapsed_ms)
+{
+    struct blob *tick = kv_tick_encode(elapsed_ms);
+
+    if (tick != NULL && r->state.version_7_since_ms == 0 && r->state.leases > 0 &&
+        replica_common_version(r) >= KV_COMMAND_VERSION_7)
+        kv_command_require_version(tick, KV_COMMAND_VERSION_7);
+    return tick;
+}
+
 /* Less than a millisecond stays behind.  That is why a timer is due only after its deadline. */
 bool lease__flush_clock(struct replica *r)
 {
@@ -72,7 +83,7 @@ bool lease__flush_clock(struct replica *r)
 
     if (elapsed_ms == 0)
         return true;
-    index = replica__propose_command(r, kv_tick_encode(elapsed_ms));
+    index = replica__propose_command(r, encode_tick(r, elapsed_ms));
     if (index == 0)
         return false;
     if (!has_unapplied_tick(r)) {

@@ -179,7 +179,7 @@ static bool read_members(struct replica *r)
         if (id == r->config.self)
             *source = (struct renewal_source){.is_read = true,
                                               .missing_ms = r->lease->memory.forgotten_ms};
-        else if (r->peers[i].renewals == RENEWALS_LOGGED)
+        else if (r->peers[i].lacks_renewal_memory)
             source->is_read = has_answered(r, id);
         else
             ask_for_page(r, source, id);
@@ -240,7 +240,7 @@ static void collect_from_leader(struct replica *r)
     if (leader == NULL || !knows_recent_term(r))
         return;
     source = &r->lease->collection.sources[leader - r->peers];
-    if (source->is_read || leader->renewals == RENEWALS_LOGGED)
+    if (source->is_read || leader->lacks_renewal_memory)
         catch_up(r->lease, source->missing_ms);
     else
         ask_for_page(r, source, r->leader);

@@ -69,16 +69,6 @@ void lease__remember(struct replica *r, struct kv_timer lease, uint64_t time_ms)
         drop_oldest(m);
 }
 
-/* What it announced before this node's start counts too, because it may have crashed as well. */
-static bool last_ran_0_6(const struct replica *r, const struct replica_peer *peer)
-{
-    unsigned version = 0;
-
-    if (peer->member.id != r->config.self && r->config.ops->recall_version != NULL)
-        (void)r->config.ops->recall_version(r->config.ctx, peer->member.id, &version);
-    return peer->renewals == RENEWALS_UNBOUNDED || version == KV_COMMAND_VERSION_6;
-}
-
 void lease__age_memory(struct replica *r)
 {
     struct renewal_memory *m = &r->lease->memory;
@@ -86,17 +76,22 @@ void lease__age_memory(struct replica *r)
 
     for (size_t i = 0; i < DROP_SLICE && timers_has_due(&m->renewed, oldest_ms); i++)
         drop_oldest(m);
-    for (size_t i = 0; i < r->peers_count; i++) {
-        if (last_ran_0_6(r, &r->peers[i]))
-            m->unbounded_ms = lease__time_of_age(r, 0);
-    }
+}
+
+/* Until this time, a leader of 0.6 may have renewed leases in memory however overdue they were. */
+static uint64_t unbounded_until_ms(const struct replica *r)
+{
+    uint64_t since_ms = r->state.version_7_since_ms;
+    uint64_t age_ms = since_ms != 0 ? max_u64(r->state.clock_ms, since_ms) - since_ms : 0;
+
+    return lease__time_of_age(r, (uint32_t)min_u64(age_ms, KV_MEMORY_TTL_MAX_MS));
 }
 
 struct kv_renewal_ages lease__renewal_ages(const struct replica *r, struct kv_timer lease)
 {
     const struct lease_state *s = r->lease;
     uint64_t lost_ms = s->collection.unknown_ms;
-    uint64_t any_ms = max_u64(s->memory.dropped_ms, min_u64(lost_ms, s->memory.unbounded_ms));
+    uint64_t any_ms = max_u64(s->memory.dropped_ms, min_u64(lost_ms, unbounded_until_ms(r)));
 
     return (struct kv_renewal_ages){
         .known_ms = lease__age_of_time(r, max_u64(renewed_ms(r, &lease), any_ms)),
@@ -120,8 +115,7 @@ bool lease__all_have_memory(const struct replica *r)
     for (const struct replica_peer *peer = r->peers; peer < r->peers + r->peers_count; peer++) {
         bool is_unknown_voter = peer->entry_version == 0 && !peer->member.is_learner;
 
-        if (peer->member.id != r->config.self &&
-            (peer->renewals == RENEWALS_LOGGED || is_unknown_voter))
+        if (peer->member.id != r->config.self && (peer->lacks_renewal_memory || is_unknown_voter))
             return false;
     }
     return true;

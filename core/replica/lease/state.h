@@ -51,7 +51,6 @@ struct renewal_memory {
     struct timers renewed; /* The deadline of each is the time of its last renewal. */
     uint64_t forgotten_ms; /* No leader may count on this node for renewals up to then. */
     uint64_t dropped_ms;   /* The newest time that has left the table. */
-    uint64_t unbounded_ms; /* Until then a member ran 0.6, which renews however late the log is. */
 };
 
 /* A member whose memory this node reads. */

@@ -44,7 +44,7 @@ void members__recall_hello(const struct replica *r, struct replica_peer *peer)
     memcpy(peer->etcd, hello->etcd, sizeof(peer->etcd));
     memcpy(peer->storage, hello->storage, sizeof(peer->storage));
     peer->entry_version = hello->entry_version;
-    peer->renewals = hello->renewals;
+    peer->lacks_renewal_memory = hello->lacks_renewal_memory;
 }
 
 static void pass_on(struct replica *r, raft_id id)
@@ -74,11 +74,9 @@ void replica_peer_etcd(struct replica *replica, raft_id peer, const char *url)
     pass_on(replica, peer);
 }
 
-void replica_peer_remembers_renewals(struct replica *replica, raft_id peer, uint8_t level)
+void replica_peer_remembers_renewals(struct replica *replica, raft_id peer, bool remembers)
 {
-    find_or_add(replica->members, peer)->renewals = level == 0   ? RENEWALS_LOGGED
-                                                    : level == 1 ? RENEWALS_UNBOUNDED
-                                                                 : RENEWALS_BOUNDED;
+    find_or_add(replica->members, peer)->lacks_renewal_memory = !remembers;
     pass_on(replica, peer);
 }
 

@@ -43,7 +43,7 @@ struct hello {
     char etcd[MEMBER_URL_MAX];
     char storage[MEMBER_STORAGE_MAX];
     unsigned entry_version;
-    enum peer_renewals renewals;
+    bool lacks_renewal_memory;
 };
 
 struct members_state {

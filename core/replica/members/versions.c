@@ -47,7 +47,7 @@ static unsigned presumed_version(const struct replica *r, raft_id member)
 /* What a node must read to hold the present state. */
 static unsigned version_in_use(const struct replica *r)
 {
-    if (r->state.key_revision != 0)
+    if (r->state.version_7_since_ms != 0)
         return KV_COMMAND_VERSION_7;
     if (r->state.needs_version_6)
         return KV_COMMAND_VERSION_6;
@@ -67,7 +67,7 @@ static bool uses_transactions(const struct replica *r)
     if (!r->state.needs_version_5)
         return r->state.is_v2;
     return r->state.has_transactions || r->state.leases + r->state.receipts > 0 ||
-           r->state.base != 0 || r->state.key_revision != 0;
+           r->state.base != 0 || r->state.version_7_since_ms != 0;
 }
 
 static bool forbids_transactions(const struct replica *r, const struct replica_peer *peer)

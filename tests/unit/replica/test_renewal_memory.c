@@ -280,7 +280,7 @@ static void test_older_members_get_renewals_by_the_log_and_extend_nothing(void *
     all->drops[FRAME_RENEWALS_WANTED] = true;
     for (uint32_t i = 1; i < 3; i++)
         replica_peer_remembers_renewals(all->nodes[leader].replica, REPLICA_ID((leader + i) % 3),
-                                        0);
+                                        false);
     assert_int_equal(renew_only_by_commit(all, prepare(all), 1), DKV_OK);
     assert_ends(all, leader, 2, end_us, 500);
 }
@@ -378,50 +378,37 @@ static void test_a_power_cut_keeps_the_renewal_of_an_overdue_lease(void **state)
     assert_ends(all, 0, 1, promised_us, ANSWER_MS + LATE_MS);
 }
 
-/* Release 0.6 may have renewed it in memory, however overdue it was. */
-static void test_beside_release_0_6_each_restart_extends_a_lease(void **state)
+/* Returns the new leader. */
+static uint32_t restart_all_as(struct replicas *all, unsigned entry_version)
 {
-    struct replicas *all = *state;
-    uint64_t started_us = 0;
-
-    (void)prepare(all);
-    for (int restarts = 0; restarts < 5; restarts++) {
-        started_us = all->now_us;
-        for (uint32_t n = 0; n < 3; n++)
-            restart(all, n);
-        (void)replicas_leader(all);
-        for (uint32_t n = 0; n < 3; n++)
-            replica_peer_remembers_renewals(all->nodes[n].replica, REPLICA_ID((n + 1) % 3), 1);
-        replicas_run(all, MS(TTL_MS / 2));
+    for (uint32_t n = 0; n < all->count; n++)
+        replicas_kill(all, n);
+    for (uint32_t n = 0; n < all->count; n++) {
+        all->nodes[n].entry_version = entry_version;
+        replicas_start(all, n);
     }
-    assert_ends(all, replicas_leader(all), 1, started_us + MS(TTL_MS), ANSWER_MS + LATE_MS);
+    return replicas_leader(all);
 }
 
-static bool recall_release_0_6(void *ctx, raft_id member, unsigned *version_out)
-{
-    (void)ctx;
-    (void)member;
-    *version_out = KV_COMMAND_VERSION_6;
-    return true;
-}
-
-/* No hello tells of that release, because its nodes stay down or return upgraded. */
-static void test_a_crash_on_release_0_6_extends_an_overdue_lease(void **state)
+/* Release 0.6 may have renewed it in memory just before its last crash, however overdue it was. */
+static void test_crashes_in_the_upgrade_from_0_6_end_no_lease_early(void **state)
 {
     struct replicas *all = *state;
-    uint64_t started_us = 0;
+    uint32_t leader = restart_all_as(all, KV_COMMAND_VERSION_6);
 
-    (void)prepare(all);
-    for (int restarts = 0; restarts < 4; restarts++) {
-        started_us = all->now_us;
-        all->ops.recall_version = recall_release_0_6;
-        for (uint32_t n = 0; n < 3; n++)
-            restart(all, n);
-        (void)replicas_leader(all);
-        all->ops.recall_version = NULL;
+    grant(all, leader, 1, TTL_MS);
+    for (int restarts = 0; restarts < 7; restarts++) {
+        leader = restart_all_as(all, KV_COMMAND_VERSION_6);
         replicas_run(all, MS(TTL_MS / 2));
+        assert_true(exists(all, leader, 1));
     }
-    assert_ends(all, replicas_leader(all), 1, started_us + MS(TTL_MS), ANSWER_MS + LATE_MS);
+    for (uint64_t served_ms = 0; exists(all, leader, 1); served_ms += TTL_MS / 4) {
+        assert_true(served_ms <= TTL_MS);
+        leader = restart_all_as(all, KV_COMMAND_VERSION);
+        replicas_run(all, MS(TTL_MS / 4) - T_US / 2); /* It has led for the rest. */
+        assert_true(exists(all, leader, 1) || served_ms + TTL_MS / 4 >= TTL_MS);
+    }
+    assert_false(replica_admits_version(all->nodes[leader].replica, KV_COMMAND_VERSION_6));
 }
 
 static void test_every_node_tells_of_a_restart_that_extends_leases(void **state)
@@ -541,8 +528,8 @@ int main(void)
         BOTH(test_a_power_cut_of_all_nodes_ends_no_lease_early),
         ONE_DURABLE(test_a_power_cut_of_all_nodes_ends_no_lease_early),
         ONE_DURABLE(test_a_power_cut_keeps_the_renewal_of_an_overdue_lease),
-        DURABLE(test_beside_release_0_6_each_restart_extends_a_lease),
-        DURABLE(test_a_crash_on_release_0_6_extends_an_overdue_lease),
+        BOTH(test_crashes_in_the_upgrade_from_0_6_end_no_lease_early),
+        ONE_DURABLE(test_crashes_in_the_upgrade_from_0_6_end_no_lease_early),
         DURABLE(test_every_node_tells_of_a_restart_that_extends_leases),
         DURABLE(test_leaders_that_crash_in_turn_keep_no_lease_alive),
         DURABLE(test_a_renewal_does_not_lengthen_a_later_lease_of_its_id),
