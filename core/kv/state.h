@@ -73,7 +73,7 @@ struct kv_state {
 
     uint64_t version_7_since_ms; /* the clock at the first such command, and at least 1; 0: none */
     /* For etcd's headers: the last revision that changed a user's key, or a later one if a history
-     * has lost that change.  It is 0 until the first ADVANCE, also after a restore. */
+     * has lost that change.  It is 0 until the first ADVANCE. */
     uint64_t key_revision;
 };
 

@@ -123,6 +123,18 @@ def test_the_history_loses_the_last_change() -> None:
             check_exact(cluster, change(node))
 
 
+def test_a_running_watch_learns_of_a_header_without_an_event() -> None:
+    with EtcdCluster(1, "lmdb", "[etcd]\nprogress_interval = 100ms\n") as cluster:
+        node, = cluster.nodes
+        stream = watch(node, start_revision=change(node) + 1, progress_notify=True)
+        must(node, "POST", "/purge")
+        revision = revision_of(node, "Range", key=b"k")
+        wait_for(lambda: stream.receive().header.revision >= revision)
+        await_done(node)
+        back_up_and_restore(node)
+        wait_for(lambda: stream.receive().canceled)
+
+
 def test_the_last_change_expires() -> None:
     with EtcdCluster(1, "lmdb", "[history]\nretain = 6s\n") as cluster:
         node, = cluster.nodes

@@ -338,6 +338,10 @@ int kv_restore_make_snapshot(struct fs *fs, const char *from, const char *to,
         c.state.version_5_since = restore->revision;
         c.state.purged = restore->purged;
     }
+    if (restore->version >= KV_COMMAND_VERSION_7) {
+        c.state.version_7_since_ms = 1;
+        c.state.key_revision = restore->revision;
+    }
     status = put_all(&c, err);
     /* A lack of file descriptors or memory passes, and says nothing about the file. */
     if (status == DKV_ECANCELED || status == DKV_EUNAVAIL || status == DKV_ENOMEM)

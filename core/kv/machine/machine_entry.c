@@ -198,11 +198,14 @@ static enum kv_txn_outcome compact(struct kv_machine *m, enum kv_op op, uint64_t
     return KV_OUTCOME_SUCCEEDED;
 }
 
-/* Until the first ADVANCE, headers name the revision of any entry, and they must not fall. */
+/* Until the first ADVANCE, headers name the revision of any entry, and they must not fall.  A later
+ * one goes to its own revision, so that concurrent ones of other nodes have no effect. */
 static void advance(struct kv_machine *m, uint64_t least)
 {
-    if (m->next_state.key_revision < least)
+    if (m->next_state.key_revision == 0)
         m->next_state.key_revision = max_u64(least, m->revision - 1);
+    else if (m->next_state.key_revision < least)
+        m->next_state.key_revision = m->revision;
 }
 
 static int carry_out_v3(struct kv_machine *m, const struct kv_command *command,

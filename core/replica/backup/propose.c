@@ -186,6 +186,8 @@ static void propose(struct replica *r)
     /* The log and the history may still have compressed values, whatever the backup holds. */
     if (p->order.is_compressed || r->state.needs_version_6)
         kv_command_require_version(command, KV_COMMAND_VERSION_6);
+    if (r->state.key_revision != 0)
+        kv_command_require_version(command, KV_COMMAND_VERSION_7);
     p->index = replica__propose_command(r, command);
     if (p->index != 0) {
         dkv_assert(raft_term_at(r->raft, p->index) == p->order.term);

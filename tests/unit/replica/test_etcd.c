@@ -286,6 +286,44 @@ static void test_headers_follow_the_log_until_the_last_upgrade(void **state)
     assert_int_equal(header_after_empty_txn(all), changed);
 }
 
+/* A client that has listed at one of these headers would wait in vain for the next. */
+static void test_headers_do_not_follow_the_log_after_a_restore(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = start_with_etcd(all);
+    struct buf file = restores_make_file("new", 3, 10, NULL);
+    struct client_backup restore;
+
+    /* The next ADVANCE is late. */
+    for (uint32_t n = 0; n < all->count; n++)
+        all->nodes[n].replica->config.etcd_url = "";
+    assert_int_equal(restores_run(all, leader, &restore, &file), DKV_OK);
+    replicas_run(all, T_US);
+    assert_int_equal(header_after_empty_txn(all), floor_of(all, 0));
+    buf_fini(&file);
+}
+
+static uint64_t header_after_advance(struct replicas *all, uint64_t least)
+{
+    struct request_write write = {.head = {.kind = REQUEST_WRITE, .done = ignore_answer},
+                                  .command = kv_command_encode_revision(KV_OP_ADVANCE, least)};
+
+    replica_ask(all->nodes[replicas_leader(all)].replica, &write.head);
+    return header_after_empty_txn(all);
+}
+
+/* One node has proposed its entry before an empty transaction, and another one after it. */
+static void test_concurrent_advances_move_the_header_once(void **state)
+{
+    struct replicas *all = *state;
+    uint64_t changed = put(all, start_with_etcd(all)), shown;
+
+    assert_int_equal(header_after_empty_txn(all), changed);
+    shown = header_after_advance(all, changed + 1);
+    assert_true(shown > changed);
+    assert_int_equal(header_after_advance(all, changed + 2), shown);
+}
+
 static void test_the_first_transaction_works_with_a_member_down(void **state)
 {
     struct replicas *all = *state;
@@ -331,6 +369,8 @@ int main(void)
         DURABLE(test_a_node_without_the_api_proposes_nothing),
         DURABLE(test_nothing_is_proposed_beside_an_older_member),
         DURABLE(test_headers_follow_the_log_until_the_last_upgrade),
+        BOTH(test_headers_do_not_follow_the_log_after_a_restore),
+        DURABLE(test_concurrent_advances_move_the_header_once),
         BOTH(test_the_first_transaction_works_with_a_member_down),
         DURABLE(test_the_first_transaction_waits_for_a_late_hello),
     };
