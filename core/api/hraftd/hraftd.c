@@ -15,6 +15,7 @@
 #include "api/rest/write.h"
 #include "base/blob.h"
 #include "base/mem.h"
+#include "base/slice.h"
 #include "service/keys.h"
 #include "service/txn/txn.h"
 
@@ -163,7 +164,7 @@ static bool are_acceptable(const struct call *call, json_t *pairs)
         struct dkv_slice text = {json_string_value(value), json_string_length(value)};
 
         if (service_check_write(call->op.service, name, text) != DKV_OK ||
-            call_has_control_bytes(name))
+            slice_find_control(name) != NULL)
             return false;
     }
     return true;

@@ -32,7 +32,7 @@ static bool read_key(const struct fields *f, struct kv_range *range_out)
     if (range_out->key.data == NULL)
         return fields_refuse(f, "key", &problem_bad_body, "it is missing");
     /* In text a control byte is most likely a mistake, but etcd's clients can make such keys. */
-    if (body_get(f->object, "key_b64") == NULL && call_has_control_bytes(range_out->key))
+    if (body_get(f->object, "key_b64") == NULL && slice_find_control(range_out->key) != NULL)
         return fields_refuse(f, "key", &problem_bad_key,
                              "it has a control byte (below 0x20, or 0x7f); if that is meant, use "
                              "key_b64");

@@ -12,6 +12,7 @@
 #include "api/rest/params.h"
 #include "api/rest/reply.h"
 #include "api/watch_encoder.h"
+#include "base/slice.h"
 #include "service/watch/stream.h"
 
 /* Their sum is the index of the encoding that watches with these options share. */
@@ -258,7 +259,7 @@ static bool take_keys(struct call *call, struct kv_range *keys_out)
     else if (is_bad)
         reply_problem(call, &problem_bad_query,
                       "key and prefix take up to %u percent-encoded bytes", KV_KEY_BYTES_MAX);
-    else if (has_key && (call->key_len == 0 || call_has_control_bytes(call_key(call))))
+    else if (has_key && (call->key_len == 0 || slice_find_control(call_key(call)) != NULL))
         reply_problem(call, &problem_bad_key, "the key is empty or has a control byte");
     else
         return true;

@@ -134,11 +134,6 @@ void call_set_key(struct call *call, struct dkv_slice key)
     call->key_len = key.len;
 }
 
-bool call_has_control_bytes(struct dkv_slice key)
-{
-    return slice_find_control(key) != NULL;
-}
-
 bool call_take_key(struct call *call, struct dkv_slice rest)
 {
     uint32_t key_max = service_key_max(call->op.service);
@@ -167,7 +162,7 @@ bool call_take_key(struct call *call, struct dkv_slice rest)
         reply_problem(call, &problem_bad_key, "the key is empty; write /kv/KEY");
         return false;
     }
-    if (call_has_control_bytes((struct dkv_slice){key, len})) {
+    if (slice_find_control((struct dkv_slice){key, len}) != NULL) {
         reply_problem(
             call, &problem_bad_key,
             "the key has a control byte (below 0x20, or 0x7f); use printable characters or "

@@ -62,7 +62,6 @@ void call_set_key(struct call *call, struct dkv_slice key); /* copies */
 /* Decodes the rest of the path after a literal prefix into call->key, exactly once.  On a bad key
  * answers 400 and returns false. */
 bool call_take_key(struct call *call, struct dkv_slice rest);
-bool call_has_control_bytes(struct dkv_slice key); /* which no key may have */
 
 /* From ?consistency.  On a bad one answers 400 and returns false. */
 bool call_take_consistency(struct call *call, enum service_consistency *consistency_out);
