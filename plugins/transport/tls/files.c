@@ -328,7 +328,7 @@ int files_trust(const char *option, const char *path, X509_STORE *store, struct 
 }
 
 struct lists {
-    X509_STORE *store;
+    STACK_OF(X509_CRL) * all;
     int64_t first_due;
 };
 
@@ -338,23 +338,23 @@ static bool add_list(BIO *pem, const unsigned char **der, long der_len, void *to
     X509_CRL *crl = pem != NULL ? PEM_read_bio_X509_CRL(pem, NULL, no_password, NULL)
                                 : d2i_X509_CRL(NULL, der, der_len);
     int64_t due;
-    bool is_added;
 
     if (crl == NULL)
         return false;
     due = files_time(X509_CRL_get0_nextUpdate(crl));
     if (due != 0 && (lists->first_due == 0 || due < lists->first_due))
         lists->first_due = due;
-    is_added = X509_STORE_add_crl(lists->store, crl) == 1;
+    if (sk_X509_CRL_push(lists->all, crl) > 0)
+        return true;
     X509_CRL_free(crl);
-    return is_added;
+    return false;
 }
 
-int files_revoked(const char *option, const char *path, X509_STORE *store, int64_t *next_out,
+int files_revoked(const char *option, const char *path, STACK_OF(X509_CRL) * to, int64_t *next_out,
                   struct dkv_error *err)
 {
     static const struct kind kind = {"revocation list", "X509 CRL", add_list};
-    struct lists lists = {.store = store};
+    struct lists lists = {.all = to};
     int status = read_objects(option, path, &kind, &lists, err);
 
     if (status == DKV_OK)

@@ -19,7 +19,7 @@ int files_key(const char *option, const char *path, EVP_PKEY **key_out, struct d
 int files_trust(const char *option, const char *path, X509_STORE *store, struct dkv_error *err);
 /* Adds the revocation lists; *next_out is when the first of them should have been replaced, in seconds since
  * 1970, or 0. */
-int files_revoked(const char *option, const char *path, X509_STORE *store, int64_t *next_out,
+int files_revoked(const char *option, const char *path, STACK_OF(X509_CRL) * to, int64_t *next_out,
                   struct dkv_error *err);
 
 /* In seconds since 1970. */

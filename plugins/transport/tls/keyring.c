@@ -21,22 +21,19 @@ bool keyring_serves(const struct keyring *keyring, int role)
 /* --- the files --- */
 
 /* A list for one of the CAs at least: with another list nobody at all would be let in. */
-static bool has_list(X509_STORE *store)
+static bool has_list(X509_STORE *store, const STACK_OF(X509_CRL) * lists)
 {
-    const STACK_OF(X509_OBJECT) *all = X509_STORE_get0_objects(store);
+    STACK_OF(X509) *cas = X509_STORE_get1_all_certs(store);
+    bool is_found = false;
 
-    for (int i = 0; i < sk_X509_OBJECT_num(all); i++) {
-        const X509_CRL *list = X509_OBJECT_get0_X509_CRL(sk_X509_OBJECT_value(all, i));
+    for (int i = 0; i < sk_X509_CRL_num(lists); i++) {
+        const X509_NAME *issuer = X509_CRL_get_issuer(sk_X509_CRL_value(lists, i));
 
-        for (int j = 0; list != NULL && j < sk_X509_OBJECT_num(all); j++) {
-            const X509 *ca = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(all, j));
-
-            if (ca != NULL &&
-                X509_NAME_cmp(X509_CRL_get_issuer(list), X509_get_subject_name(ca)) == 0)
-                return true;
-        }
+        for (int j = 0; j < sk_X509_num(cas) && !is_found; j++)
+            is_found = X509_NAME_cmp(issuer, X509_get_subject_name(sk_X509_value(cas, j))) == 0;
     }
-    return false;
+    sk_X509_pop_free(cas, X509_free);
+    return is_found;
 }
 
 static int refuse_lists(const char *crl, const char *option, const char *path,
@@ -50,42 +47,41 @@ static int refuse_lists(const char *crl, const char *option, const char *path,
 
 /* OpenSSL sorts a store and a list at their first use, which may be a handshake on another thread.
  * So describe.c gets the lists apart from the store, and sorted already. */
-static int collect_lists(struct keyring *keyring, struct dkv_error *err)
+static int collect_lists(struct keyring *keyring, const char *path, struct dkv_error *err)
 {
-    const STACK_OF(X509_OBJECT) *all = X509_STORE_get0_objects(keyring->nodes);
+    int status;
 
-    keyring->lists = sk_X509_CRL_new_reserve(NULL, sk_X509_OBJECT_num(all));
+    keyring->lists = sk_X509_CRL_new_null();
     if (keyring->lists == NULL)
         return error_set(err, DKV_ENOMEM, "out of memory");
-    for (int i = 0; i < sk_X509_OBJECT_num(all); i++) {
-        X509_CRL *list = X509_OBJECT_get0_X509_CRL(sk_X509_OBJECT_value(all, i));
+    status = files_revoked("crl", path, keyring->lists, &keyring->crl_next, err);
+    for (int i = 0; status == DKV_OK && i < sk_X509_CRL_num(keyring->lists); i++) {
+        X509_CRL *list = sk_X509_CRL_value(keyring->lists, i);
 
-        if (list != NULL) {
-            sk_X509_REVOKED_sort(X509_CRL_get_REVOKED(list));
-            (void)sk_X509_CRL_push(keyring->lists, list);
-        }
+        sk_X509_REVOKED_sort(X509_CRL_get_REVOKED(list));
+        if (X509_STORE_add_crl(keyring->nodes, list) != 1 ||
+            X509_STORE_add_crl(keyring->clients, list) != 1)
+            status = error_set(err, DKV_ENOMEM, "out of memory");
     }
-    return DKV_OK;
+    return status;
 }
 
 static int read_lists(struct keyring *keyring, const struct tls_options *o, struct dkv_error *err)
 {
     bool has_clients = keyring_serves(keyring, DKV_ROLE_HTTP_SERVER) &&
                        (keyring->client_certs != CLIENT_CERTS_OFF || o->client_ca != NULL);
-    int status = files_revoked("crl", o->crl, keyring->nodes, &keyring->crl_next, err);
+    int status = collect_lists(keyring, o->crl, err);
 
-    if (status == DKV_OK)
-        status = files_revoked("crl", o->crl, keyring->clients, &keyring->crl_next, err);
     if (status != DKV_OK)
         return status;
-    if (keyring_serves(keyring, DKV_ROLE_PEER_SERVER) && !has_list(keyring->nodes))
+    if (keyring_serves(keyring, DKV_ROLE_PEER_SERVER) && !has_list(keyring->nodes, keyring->lists))
         return refuse_lists(o->crl, "ca", o->ca, err);
-    if (has_clients && !has_list(keyring->clients))
+    if (has_clients && !has_list(keyring->clients, keyring->lists))
         return o->client_ca == NULL ? refuse_lists(o->crl, "ca", o->ca, err)
                                     : refuse_lists(o->crl, "client_ca", o->client_ca, err);
     (void)X509_STORE_set_flags(keyring->nodes, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
     (void)X509_STORE_set_flags(keyring->clients, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
-    return collect_lists(keyring, err);
+    return DKV_OK;
 }
 
 static int check_options(const struct keyring *keyring, const struct tls_options *o,
@@ -263,7 +259,7 @@ void keyring_unref(struct keyring *keyring)
         return;
     for (size_t i = 0; i < sizeof(keyring->contexts) / sizeof(keyring->contexts[0]); i++)
         SSL_CTX_free(keyring->contexts[i]);
-    sk_X509_CRL_free(keyring->lists);
+    sk_X509_CRL_pop_free(keyring->lists, X509_CRL_free);
     X509_STORE_free(keyring->nodes);
     X509_STORE_free(keyring->clients);
     X509_free(keyring->own);

@@ -15,7 +15,7 @@ struct keyring {
     struct socket_options socket; /* no file, but of the same moment */
     SSL_CTX *contexts[4];         /* by role: DKV_ROLE_* - 1; NULL if it is not served */
     X509_STORE *nodes, *clients;  /* who signs them, and what was revoked */
-    STACK_OF(X509_CRL) * lists;   /* borrowed from `nodes`; NULL if there are none */
+    STACK_OF(X509_CRL) * lists;   /* shared with both stores; NULL if there are none */
     int (*is_revoked)(void *ctx, const struct dkv_certificate_id *id); /* the daemon's, or NULL */
     void *revoked_ctx;
     int64_t client_certs; /* enum client_certs */
