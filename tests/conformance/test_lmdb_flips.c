@@ -1,226 +1,25 @@
 /* One bit is flipped in a real data.mdb, in every kind of page, before the store opens or while it
  * is open.  Then every answer is right or DKV_ECORRUPT: gets of present and absent keys, scans, a
- * snapshot, and all of them again after two commits.  A signal fails the test.
+ * snapshot, and all of them again after two commits.  A signal fails the test.  What any of them
+ * finds in a file, the node's check (an open and a snapshot) and the salvage must find too.
  *
  * LMDB_FLIPS is the number of flips for each kind of page, LMDB_FLIP_SEED their seed. */
 /* stages: main gcc full:asan */
-#include "lmdb_fixture.h"
+#include "lmdb_image.h"
 
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "plugins/storage/lmdb/format/guard.h"
 
-enum { KEYS = 160, KEY_MAX = 1200, VALUE_MAX = 9000, ROUNDS = 8, FLIPS = 420, PAGES_MAX = 4096 };
-enum kind { META, CATALOG, BRANCH, LEAF, OVERFLOW, FREE_LIST, KINDS };
+enum { FLIPS = 280, FULL_FLIPS = 1000 };
 
 static const char *const kind_names[KINDS] = {"meta", "catalog",  "branch",
                                               "leaf", "overflow", "free list"};
 
-/* The index of each key's newest put; 0: it is absent. */
-struct content {
-    uint64_t index;
-    uint64_t written[KEYS];
-};
-
-struct image {
-    uint8_t *bytes;
-    size_t size;
-    struct map map;
-    struct content newest, previous; /* what the two meta pages lead to */
-    uint64_t pages[KINDS][PAGES_MAX];
-    size_t counts[KINDS];
-    unsigned depth;
-};
-
 static struct sigaction guard_action;
 static char trial_name[128];
-static char keys[KEYS][KEY_MAX];
-static char noise[VALUE_MAX + 256];
-
-/* Thousands of commits would take minutes on a disk, so the store is in memory where possible. */
-static int setup(void **state)
-{
-    char path[] = "/dev/shm/dkv-lmdb-test-XXXXXX";
-    struct fixture *f;
-
-    assert_int_equal(fixture_setup(state), 0);
-    f = *state;
-    if (mkdtemp(path) == NULL)
-        return 0;
-    assert_int_equal(rmdir(f->path), 0);
-    memcpy(f->path, path, sizeof(path));
-    return 0;
-}
-
-static uint64_t dice_roll(uint64_t *dice)
-{
-    *dice = *dice * 6364136223846793005u + 1442695040888963407u;
-    return *dice >> 33;
-}
-
-static size_t dice_below(uint64_t *dice, size_t limit)
-{
-    return (size_t)(dice_roll(dice) * limit >> 31);
-}
-
-/* Long keys make a deep tree of few pages.  Some exceed the limit of LMDB. */
-static void keys_make(void)
-{
-    uint64_t dice = 1;
-
-    for (unsigned i = 0; i < KEYS; i++)
-        (void)snprintf(keys[i], KEY_MAX, "k%03u-%0*d", i,
-                       i % 5 == 0   ? 1
-                       : i % 7 == 0 ? 1100
-                                    : 371,
-                       0);
-    for (size_t i = 0; i < sizeof(noise); i++)
-        noise[i] = (char)dice_roll(&dice);
-}
-
-/* A key keeps its size, so that an old copy of a page differs in nothing but the values. */
-static struct dkv_slice value_at(unsigned key, uint64_t index)
-{
-    size_t len = key % 16 == 3 ? 3000 + key * 6000 / KEYS : key % 2 == 0 ? 120 : key;
-
-    return (struct dkv_slice){noise + (index * 7 + key) % 256, len};
-}
-
-static int commit_round(struct fixture *f, struct content *content, uint64_t seed)
-{
-    struct dkv_mutation mutations[KEYS];
-    struct content next = *content;
-    unsigned cleared = (unsigned)(dice_roll(&seed) % KEYS);
-    size_t count = 0;
-    uint64_t durable;
-    int status;
-
-    next.index++;
-    for (unsigned i = 0; i < KEYS; i++) {
-        uint64_t roll = dice_roll(&seed) % 16;
-        bool deletes = roll == 0 || (i >= cleared && i < cleared + 12);
-
-        if (!deletes && roll > (next.index == 1 ? 14 : 4))
-            continue;
-        next.written[i] = deletes ? 0 : next.index;
-        mutations[count++] = (struct dkv_mutation){.kind = deletes ? DKV_DELETE : DKV_PUT,
-                                                   .key = {keys[i], strlen(keys[i])},
-                                                   .value = value_at(i, next.index)};
-    }
-    status = apply_many(f, next.index, mutations, count);
-    if (status != DKV_OK)
-        return status;
-    *content = next;
-    return sync_status(f, &durable);
-}
-
-/* --- the image, and which pages are what --- */
-
-static void page_note(struct image *image, enum kind kind, uint64_t number)
-{
-    assert_true(image->counts[kind] < PAGES_MAX);
-    image->pages[kind][image->counts[kind]++] = number;
-}
-
-/* `kind` is LEAF for the content, whose other pages have kinds of their own. */
-/* NOLINTNEXTLINE(misc-no-recursion): the tree is a few pages deep. */
-static void tree_note(struct image *image, enum kind kind, uint64_t number, unsigned depth)
-{
-    struct page page;
-
-    if (depth == 0)
-        return;
-    assert_true(page_open(&image->map, number, depth == 1, &page));
-    page_note(image, kind == LEAF && depth > 1 ? BRANCH : kind, number);
-    for (uint32_t i = 0; i < page.count; i++) {
-        struct node node = {0};
-        struct tree tree;
-        struct dkv_slice value;
-        struct extent extent;
-
-        assert_true(page_node(&page, i, &node));
-        if (depth > 1) {
-            tree_note(image, kind, node_child(&node), depth - 1);
-        } else if (node_tree(&node, &tree)) {
-            image->depth = tree.depth > image->depth ? tree.depth : image->depth;
-            tree_note(image, i + 1 < page.count ? LEAF : CATALOG, tree.root, tree.depth);
-        } else {
-            assert_true(node_value(&image->map, &node, &value, &extent));
-            for (uint32_t j = 0; j < extent.count; j++)
-                page_note(image, kind == LEAF ? OVERFLOW : kind, extent.first + j);
-        }
-    }
-}
-
-static int file_open(const struct fixture *f)
-{
-    char name[128];
-    int fd;
-
-    (void)snprintf(name, sizeof(name), "%s/data.mdb", f->path);
-    fd = open(name, O_RDWR | O_CLOEXEC);
-    assert_true(fd >= 0);
-    return fd;
-}
-
-static void image_make(struct fixture *f, struct image *image)
-{
-    struct stat info;
-    struct meta meta;
-    int fd;
-
-    store_reopen(f);
-    for (unsigned round = 0; round < ROUNDS; round++) {
-        image->previous = image->newest;
-        assert_int_equal(commit_round(f, &image->newest, round), DKV_OK);
-    }
-    store_shut(f);
-    fd = file_open(f);
-    assert_int_equal(fstat(fd, &info), 0);
-    image->size = (size_t)info.st_size;
-    image->bytes = malloc(image->size);
-    assert_int_equal(pread(fd, image->bytes, image->size, 0), image->size);
-    (void)close(fd);
-    assert_true(meta_read(image->bytes, image->size, &meta));
-    image->map = (struct map){image->bytes, image->size / meta.free_list.page_size,
-                              meta.free_list.page_size};
-    page_note(image, META, 0);
-    page_note(image, META, 1);
-    tree_note(image, CATALOG, meta.catalog.root, meta.catalog.depth);
-    tree_note(image, FREE_LIST, meta.free_list.root, meta.free_list.depth);
-    assert_true(image->depth >= (image->map.page_size == 4096 ? 3 : 2));
-}
-
-/* Most bytes of a page are data or unused, so most flips aim at sizes, offsets and page numbers. */
-static size_t offset_pick(const struct image *image, enum kind kind, uint64_t *dice)
-{
-    uint64_t number = image->pages[kind][dice_below(dice, image->counts[kind])];
-    size_t start = number * image->map.page_size;
-    uint64_t aim = dice_roll(dice) % 8, roll = dice_roll(dice);
-    struct page page;
-    struct node node = {0};
-
-    if (kind == META)
-        return start + roll % (PAGE_HEADER + sizeof(struct meta));
-    if (aim == 0)
-        return start + roll % image->map.page_size;
-    if (!page_open(&image->map, number, true, &page) &&
-        !page_open(&image->map, number, false, &page))
-        return start + roll % (aim < 5 ? PAGE_HEADER + 8 : image->map.page_size);
-    if (aim < 3)
-        return start + roll % (PAGE_HEADER + 2 * page.count);
-    assert_true(page_node(&page, (uint32_t)(dice_roll(dice) % page.count), &node));
-    if (aim < 6)
-        return start + node.offset + roll % (aim == 3 ? 1 : NODE_HEADER + 4);
-    if (aim == 6 && page.is_leaf)
-        return (size_t)(node.data - image->bytes) +
-               (kind == LEAF ? 0 : dice_below(dice, node.data_size));
-    return start + node.offset + dice_below(dice, node.end - node.offset);
-}
 
 /* --- answers --- */
 
@@ -358,6 +157,47 @@ static unsigned store_check(struct fixture *f, struct content content, uint64_t 
     return found + reads_check(f, &content);
 }
 
+struct remains {
+    struct dkv_read read;
+    const struct content *content;
+    unsigned differences; /* The daemon sees them in its digest. */
+};
+
+static int remains_add(struct dkv_read *read, struct dkv_slice key, struct dkv_slice value)
+{
+    struct remains *remains = (struct remains *)read;
+
+    if (key.len > 0) {
+        unsigned i = (unsigned)strtoul((const char *)key.data + 1, NULL, 10);
+
+        if (remains->content->written[i] != 0 && is_value(remains->content, i, value))
+            remains->differences--;
+        else
+            remains->differences++;
+    }
+    return 0;
+}
+
+/* Whether the tools would call the file intact.  Some attempt must lose at most one key; an old
+ * value counts as two differences, and only more than one flipped bit may lead to it. */
+static bool salvage_check(const struct fixture *f, const struct image *image, uint8_t mask)
+{
+    for (uint32_t attempt = 0;; attempt++) {
+        struct remains remains = {.read.emit = remains_add, .content = &image->newest};
+        uint64_t index = 0;
+        int status;
+
+        for (unsigned i = 0; i < KEYS; i++)
+            remains.differences += image->newest.written[i] != 0;
+        status = lmdb_salvage(f->path, attempt, &remains.read, &index);
+        if (status == DKV_ENOENT)
+            fail_msg("%s: the salvage loses more than one key", trial_name);
+        if (index == image->newest.index &&
+            remains.differences <= ((mask & (mask - 1)) == 0 ? 1u : 2u))
+            return status == DKV_OK && remains.differences == 0;
+    }
+}
+
 /* --- one flip --- */
 
 struct flip {
@@ -379,6 +219,7 @@ static bool trial(struct fixture *f, const struct image *image, struct flip flip
     const struct content *content = &image->newest;
     struct dkv_error err = {0};
     int status, fd = file_open(f);
+    bool passes_salvage, passes_check;
     unsigned found;
 
     (void)snprintf(trial_name, sizeof(trial_name), "page %zu, byte %zu ^ %#x, %s",
@@ -388,20 +229,26 @@ static bool trial(struct fixture *f, const struct image *image, struct flip flip
     assert_int_equal(ftruncate(fd, (off_t)image->size), 0);
     if (!flip.is_while_open)
         flip_write(fd, image, flip);
+    passes_salvage = !flip.is_while_open && salvage_check(f, image, flip.mask);
     status = store_try_open(f, &f->store, &err);
     if (status == DKV_OK)
         assert_int_equal(f->store->ops->reader_open(f->store, NULL, &f->reader, &err), DKV_OK);
     if (flip.is_while_open)
         flip_write(fd, image, flip);
     (void)close(fd);
+    if (status != DKV_OK && passes_salvage)
+        fail_msg("%s: the salvage misses that %s", trial_name, err.text);
     if (status != DKV_OK)
         return outcome(status, false, err.text) != 0;
     /* A wrong transaction number can select the older meta page, as after a crash. */
     if (flip.offset < 2 * (size_t)image->map.page_size && applied_now(f) == image->previous.index)
         content = &image->previous;
     assert_int_equal(applied_now(f), content->index);
+    passes_check = !flip.is_while_open && snapshot_check(f, content) == 0;
     found = store_check(f, *content, flip.offset);
     store_shut(f);
+    if (found != 0 && (passes_check || passes_salvage))
+        fail_msg("%s: the %s misses it", trial_name, passes_check ? "check" : "salvage");
     return found != 0;
 }
 
@@ -410,6 +257,13 @@ static uint64_t setting(const char *name, uint64_t fallback)
     const char *text = getenv(name);
 
     return text != NULL ? strtoull(text, NULL, 10) : fallback;
+}
+
+static bool is_full(void)
+{
+    const char *text = getenv("TEST_FULL");
+
+    return text != NULL && text[0] != 0;
 }
 
 static struct image *image_new(struct fixture *f)
@@ -438,7 +292,8 @@ static void test_no_flip_gives_a_wrong_answer(void **state)
 {
     struct fixture *f = *state;
     struct image *image = image_new(f);
-    uint64_t dice = setting("LMDB_FLIP_SEED", 1), flips = setting("LMDB_FLIPS", FLIPS);
+    uint64_t dice = setting("LMDB_FLIP_SEED", 1),
+             flips = setting("LMDB_FLIPS", is_full() ? FULL_FLIPS : FLIPS);
 
     for (enum kind kind = META; kind < KINDS; kind++) {
         unsigned found = 0;
@@ -537,6 +392,55 @@ static void test_a_pointer_to_an_old_copy_is_reported(void **state)
     image_free(image);
 }
 
+/* Only a commit would notice this, by overwriting the end of the value. */
+static void test_a_free_page_within_a_value_is_reported(void **state)
+{
+    struct fixture *f = *state;
+    struct image *image = image_new(f);
+    struct page page;
+    struct node node = {.data = image->bytes};
+
+    assert_true(page_open(&image->map, image->pages[FREE_LIST][0], true, &page));
+    assert_true(page_node(&page, 0, &node));
+    for (size_t i = 0; i < image->counts[OVERFLOW]; i++) {
+        uint64_t used = image->pages[OVERFLOW][i];
+        const uint8_t *at = node.data + 8, *last = node.data + 8 * load_u64(node.data);
+
+        while (at < last && load_u64(at) > used)
+            at += 8;
+        assert_true(trial(
+            f, image, (struct flip){(size_t)(at - image->bytes), (uint8_t)(*at ^ used), false}));
+    }
+    image_free(image);
+}
+
+static void flip_each_bit(struct fixture *f, const struct image *image, uint64_t page, size_t from,
+                          size_t to)
+{
+    for (size_t bit = 8 * from; bit < 8 * to; bit++)
+        (void)trial(
+            f, image,
+            (struct flip){page * image->map.page_size + bit / 8, (uint8_t)(1u << bit % 8), false});
+}
+
+/* All keys depend on these few bytes.  The short form takes only the header of the state's node. */
+static void test_each_bit_of_the_roots(void **state)
+{
+    struct fixture *f = *state;
+    struct image *image = image_new(f);
+    struct page page;
+
+    assert_true(page_open(&image->map, image->pages[CATALOG][1], true, &page));
+    flip_each_bit(f, image, page.number, page.upper, page.upper + NODE_HEADER + 1);
+    for (unsigned i = 0; i < 2 && is_full(); i++) {
+        flip_each_bit(f, image, i, 0, PAGE_HEADER + sizeof(struct meta));
+        assert_true(page_open(&image->map, image->pages[CATALOG][i], true, &page));
+        flip_each_bit(f, image, page.number, 0, PAGE_HEADER + 2 * page.count);
+        flip_each_bit(f, image, page.number, page.upper, page.size);
+    }
+    image_free(image);
+}
+
 /* Splits, merges and reused pages must never look like damage. */
 static void test_an_intact_file_is_never_reported(void **state)
 {
@@ -581,7 +485,7 @@ static void test_every_thread_survives_unreadable_pages(void **state)
     image_free(image);
 }
 
-#define T(test) cmocka_unit_test_setup_teardown(test, setup, fixture_teardown)
+#define T(test) cmocka_unit_test_setup_teardown(test, image_setup, fixture_teardown)
 
 int main(void)
 {
@@ -590,6 +494,8 @@ int main(void)
         T(test_no_flip_gives_a_wrong_answer),
         T(test_writes_do_not_hide_a_key_that_is_out_of_order),
         T(test_a_pointer_to_an_old_copy_is_reported),
+        T(test_a_free_page_within_a_value_is_reported),
+        T(test_each_bit_of_the_roots),
         T(test_every_thread_survives_unreadable_pages),
     };
 

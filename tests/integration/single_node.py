@@ -295,6 +295,18 @@ def test_flipped_bits_in_the_storage() -> None:
             lost = missing(node)
             assert len({key[:500] for key in lost}) <= 1, where + report  # Long keys share a record.
             assert_reported(lost, report, where)
+            node.stop()  # It commits.
+
+
+def test_the_check_finds_what_only_a_commit_would_meet() -> None:
+    with filled(conf=SHORT_LOG) as node:
+        node.stop()
+        path = Path(node.path, DATA)
+        path.write_bytes(path.read_bytes().replace(b"\0\0\5\0state", b"\2\0\5\0state"))  # LMDB's F_SUBDATA
+        assert not starts(node)
+        equal(checks(node), (70, 78))
+        recover(node)
+        equal(missing(node), [])
 
 
 def test_zeroed_pages_in_the_storage() -> None:

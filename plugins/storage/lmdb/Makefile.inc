@@ -36,6 +36,7 @@ if HAVE_CMOCKA
 # The plugin's sources with the points where tests stop it, compiled once for all of them.
 check_LIBRARIES += liblmdbtest.a
 liblmdbtest_a_SOURCES = tests/conformance/lmdb_fixture.c tests/conformance/lmdb_fixture.h \
+    tests/conformance/lmdb_image.c tests/conformance/lmdb_image.h \
     $(lmdb_sources) plugins/storage/lmdb/fault.c
 liblmdbtest_a_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir) -I$(top_srcdir)/plugins/storage/lmdb -DLMDB_FAULTS \
     $(LMDB_CFLAGS) $(XXHASH_CFLAGS) $(CMOCKA_CFLAGS)

@@ -24,8 +24,6 @@
 
 #define STATE_MAGIC 0x6274736c766b64u /* "dkvlstb", little-endian */
 
-static const char state_key[] = "state";
-
 const char *const env_content_names[ENV_TREES] = {"content0", "content1", "long0", "long1"};
 
 struct state_record {
@@ -159,7 +157,7 @@ bool env_state_read(struct dkv_slice stored, struct env_state *state_out)
 static int state_load(struct env *env, MDB_txn *txn, const char *path, struct env_state *state_out,
                       struct dkv_error *err)
 {
-    MDB_val key = {sizeof(state_key) - 1, (void *)(uintptr_t)state_key}, value;
+    MDB_val key = {sizeof(ENV_STATE_KEY) - 1, (void *)(uintptr_t)ENV_STATE_KEY}, value;
     struct state_record record = {0};
     int code = mdb_get(txn, env->meta, &key, &value);
 
@@ -196,7 +194,7 @@ static int state_store(const struct env *env, MDB_txn *txn, const struct env_sta
                                   .format = has_long_databases(env, txn) ? ENV_FORMAT : 1,
                                   .active = state->active,
                                   .index = state->index};
-    MDB_val key = {sizeof(state_key) - 1, (void *)(uintptr_t)state_key};
+    MDB_val key = {sizeof(ENV_STATE_KEY) - 1, (void *)(uintptr_t)ENV_STATE_KEY};
     MDB_val value = {sizeof(record), &record};
 
     record.checksum = state_checksum(&record);

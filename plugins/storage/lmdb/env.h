@@ -25,6 +25,7 @@
 #define ENV_VALUE_MAX ((uint64_t)16 * 1024 * 1024)
 
 #define ENV_META_NAME   "meta"
+#define ENV_STATE_KEY   "state"
 #define ENV_KNOWN_WORDS ((size_t)1 << 19)
 
 /* The long keys of content i are in database ENV_LONG + i. */

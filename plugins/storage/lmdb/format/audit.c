@@ -18,6 +18,7 @@ struct audit {
     struct map map;
     struct meta meta;
     uint64_t digest;     /* of the meta page, the catalog and the free list */
+    uint64_t anchor;     /* see audit_file() */
     uint64_t free_count; /* of pages */
     uint64_t *free_bits; /* one bit for each page up to meta.last_page; NULL if not asked for */
     uint64_t *used_bits;
@@ -38,6 +39,7 @@ static uint64_t bitmap_words(uint64_t last_page)
 
 struct walk {
     struct audit *audit;
+    enum audit_scope scope;
     uint64_t txn_id; /* of the last record of the free list */
     /* Checks a node of a leaf.  NULL: leaves are claimed, but not read. */
     bool (*visit)(struct walk *walk, const struct node *node);
@@ -133,33 +135,25 @@ static bool visit_free_list(struct walk *walk, const struct node *node)
     return list_claim(audit, list);
 }
 
-static bool visit_nothing(struct walk *walk, const struct node *node)
+/* LMDB reads a record that is marked as a database, but refuses to overwrite it. */
+static bool visit_state(struct walk *walk, const struct node *node)
 {
     (void)walk;
-    (void)node;
-    return true;
+    return node->flags != NODE_TREE;
 }
 
 /* Every commit rewrites the leaf with the state record, so that one is always read. */
 static bool visit_catalog(struct walk *walk, const struct node *node)
 {
-    struct walk inner = {.audit = walk->audit, .visit = visit_nothing};
+    bool has_state = node->key.len == sizeof(ENV_META_NAME) - 1 &&
+                     memcmp(node->key.data, ENV_META_NAME, node->key.len) == 0;
+    struct walk inner = {.audit = walk->audit, .visit = has_state ? visit_state : NULL};
     struct tree tree;
 
-    if (!node_tree(node, &tree))
-        return false;
-    if (node->key.len != sizeof(ENV_META_NAME) - 1 ||
-        memcmp(node->key.data, ENV_META_NAME, node->key.len) != 0)
-        return true;
-    return walk_tree(&inner, tree.root, tree.depth);
-}
-
-static bool visit_branches(struct walk *walk, const struct node *node)
-{
-    struct walk inner = {.audit = walk->audit};
-    struct tree tree;
-
-    return node_tree(node, &tree) && walk_tree(&inner, tree.root, tree.depth);
+    if (walk->audit->anchor == 0)
+        walk->audit->anchor = (uint64_t)(node->data - walk->audit->map.base);
+    return node_tree(node, &tree) && (!(has_state || walk->scope == AUDIT_BRANCHES) ||
+                                      walk_tree(&inner, tree.root, tree.depth));
 }
 
 static int bitmaps_new(struct audit *audit)
@@ -182,7 +176,7 @@ static bool tail_is_free(const struct audit *audit)
 static int run(struct audit *audit, const uint8_t *base, uint64_t size, enum audit_scope scope)
 {
     const struct meta *meta = &audit->meta;
-    struct walk walk = {.audit = audit, .visit = visit_free_list};
+    struct walk walk = {.audit = audit, .scope = scope, .visit = visit_free_list};
     uint32_t page_size;
 
     if (scope == AUDIT_BRANCHES && meta_is_of_other_version(base, size))
@@ -203,7 +197,7 @@ static int run(struct audit *audit, const uint8_t *base, uint64_t size, enum aud
     audit->has_free_list = true;
     audit->fault = scope == AUDIT_BRANCHES ? "a branch page, a root page or the free list"
                                            : "a root page or the free list";
-    walk.visit = scope == AUDIT_BRANCHES ? visit_branches : visit_catalog;
+    walk.visit = visit_catalog;
     if (!walk_tree(&walk, meta->catalog.root, meta->catalog.depth))
         return MDB_CORRUPTED;
     audit->fault = "its last pages";
@@ -229,7 +223,6 @@ static void audit_free(struct audit *audit)
 {
     free(audit->free_bits);
     free(audit->used_bits);
-    audit->free_bits = audit->used_bits = NULL;
 }
 
 bool audit_remains(const uint8_t *base, uint64_t size, struct meta *meta_out, uint64_t **free_out)
@@ -247,23 +240,7 @@ bool audit_remains(const uint8_t *base, uint64_t size, struct meta *meta_out, ui
     return code == 0;
 }
 
-static int anchor_find(const struct audit *audit, uint64_t *anchor_out)
-{
-    struct guard guard;
-    struct page page;
-    struct node node;
-
-    if (audit->meta.catalog.depth == 0)
-        return 0;
-    if (!GUARD_ENTERED(&guard))
-        return MDB_CORRUPTED;
-    if (page_open(&audit->map, audit->meta.catalog.root, true, &page) && page_node(&page, 0, &node))
-        *anchor_out = (uint64_t)(node.data - audit->map.base);
-    guard_leave(&guard);
-    return *anchor_out != 0 ? 0 : MDB_CORRUPTED;
-}
-
-static int audit_mapped(int fd, struct audit *audit, uint64_t *anchor_out)
+static int audit_mapped(int fd, struct audit *audit)
 {
     struct stat file;
     void *base;
@@ -279,8 +256,6 @@ static int audit_mapped(int fd, struct audit *audit, uint64_t *anchor_out)
     /* Branch pages are scattered, and read-ahead would fetch the whole file. */
     (void)madvise(base, (size_t)file.st_size, MADV_RANDOM);
     code = audit_run(base, (uint64_t)file.st_size, AUDIT_BRANCHES, audit);
-    if (code == 0)
-        code = anchor_find(audit, anchor_out);
     audit_free(audit);
     (void)munmap(base, (size_t)file.st_size);
     return code;
@@ -305,12 +280,10 @@ int audit_file(const char *path, uint64_t *anchor_out, struct dkv_error *err)
     char name[PATH_MAX];
     int fd, code;
 
-    *anchor_out = 0;
     (void)snprintf(name, sizeof(name), "%s/data.mdb", path);
     fd = open(name, O_RDONLY | O_CLOEXEC);
-    if (fd < 0 && errno == ENOENT)
-        return DKV_OK;
-    code = fd < 0 ? errno : audit_mapped(fd, &audit, anchor_out);
+    code = fd < 0 ? errno : audit_mapped(fd, &audit);
+    *anchor_out = audit.anchor;
     if (fd >= 0)
         (void)close(fd);
     if (code == MDB_VERSION_MISMATCH)
@@ -318,8 +291,9 @@ int audit_file(const char *path, uint64_t *anchor_out, struct dkv_error *err)
     if (code == MDB_CORRUPTED)
         return error_set(err, DKV_ECORRUPT, "%s is corrupted in %s%s", name, audit.fault,
                          audit.meta.last_page >= audit.map.pages ? ", or was cut short" : "");
-    return code == 0 ? DKV_OK
-                     : error_set(err, lmdb_status(code), "read %s: %s", name, strerror(code));
+    return code == 0 || code == ENOENT
+               ? DKV_OK
+               : error_set(err, lmdb_status(code), "read %s: %s", name, strerror(code));
 }
 
 /* LMDB does not say where its map is, but `anchor` is the file offset of a record that it shows. */

@@ -48,7 +48,7 @@ static bool level_open(struct cursor *cursor, unsigned depth)
     level->is_verified = false;
     if (!page_open(&cursor->view->map, number, depth + 1 == cursor->tree->depth, &level->page))
         return view_damaged(cursor->view, number, "its header, or the pointer to it, is invalid");
-    if (view_page_is_free(cursor->view, number))
+    if (view_is_any_free(cursor->view, number, 1))
         return view_damaged(cursor->view, number, "it is both free and in use");
     return true;
 }
@@ -285,7 +285,7 @@ static bool row_read(const struct cursor *cursor, const struct level *leaf, uint
         return true;
     if (row_out->extent.count != (row_out->stored.len + PAGE_HEADER - 1) / view->map.page_size + 1)
         return view_damaged(view, row_out->extent.first, "the size of a value is invalid");
-    if (view_page_is_free(view, row_out->extent.first))
+    if (view_is_any_free(view, row_out->extent.first, row_out->extent.count))
         return view_damaged(view, row_out->extent.first, "it is both free and in use");
     return true;
 }

@@ -17,18 +17,22 @@
 #include "storage/lmdb/store.h"
 #include "storage/lmdb/value.h"
 
-enum { WAYS = META_PAGES + 1, CORRECTIONS_MAX = 64 };
+enum { OLDER_META = 1, WAYS = META_PAGES + 1, FILES = 3, CORRECTIONS_MAX = 64 };
 
 struct salvage {
     struct map map;
     struct dkv_read *read; /* While it is NULL, only links are collected. */
-    bool is_ordered;
+    bool is_ordered, is_at_state;
+    uint64_t *free_bits, last_page; /* The bitmap is NULL if it is not known for this commit. */
+    uint64_t branches; /* If a walk enters more than the file has pages, it is in a cycle. */
     unsigned faults;
     struct env_state state;
     const uint8_t **links; /* A hash table of the rows that link long keys, by their child. */
     size_t slots;          /* The file cannot hold as many links. */
     struct page page;
-    struct dkv_slice key, stored, previous, separator;
+    struct node node;
+    struct extent extent;
+    struct dkv_slice stored, previous, separator;
 };
 
 static bool is_readable(const volatile uint8_t *bytes, size_t len)
@@ -62,22 +66,55 @@ static bool correct(struct salvage *s, const void *data, size_t len,
     return false;
 }
 
-static bool page_passes(struct salvage *s)
+static bool is_free(const struct salvage *s, uint64_t number)
 {
-    return page_open(&s->map, s->page.number, s->page.is_leaf, &s->page) && page_is_sound(&s->page);
+    return s->free_bits != NULL &&
+           (number > s->last_page || (s->free_bits[number / 64] >> number % 64 & 1) != 0);
+}
+
+static bool value_load(struct salvage *s)
+{
+    uint64_t first = s->node.flags == NODE_OVERFLOW ? load_u64(s->node.data) : 0;
+    const uint8_t *overflow = s->map.base + first % s->map.pages * s->map.page_size;
+
+    return is_readable(overflow, first != 0) &&
+           node_value(&s->map, &s->node, &s->stored, &s->extent) &&
+           is_readable(overflow, (size_t)s->extent.count * s->map.page_size);
 }
 
 static bool row_passes(struct salvage *s)
 {
-    return value_is_intact(NULL, s->key, s->stored) || env_state_read(s->stored, &s->state);
+    return value_is_intact(NULL, s->node.key, s->stored) || env_state_read(s->stored, &s->state);
+}
+
+/* Several bits can make a page sound, and with the wrong one the state would be lost. */
+static bool page_passes(struct salvage *s)
+{
+    const struct dkv_slice key = {ENV_STATE_KEY, sizeof(ENV_STATE_KEY) - 1};
+
+    return page_open(&s->map, s->page.number, s->page.is_leaf, &s->page) &&
+           page_is_sound(&s->page) &&
+           (!s->is_at_state ||
+            (page_node(&s->page, 0, &s->node) && key_compare(s->node.key, key) == 0 &&
+             value_load(s) && row_passes(s)));
+}
+
+/* A value in free pages is an old copy, unless the free list is wrong. */
+static bool pointer_passes(struct salvage *s)
+{
+    bool passes = value_load(s) &&
+                  s->extent.count == (PAGE_HEADER + s->stored.len - 1) / s->map.page_size + 1;
+
+    for (uint32_t i = 0; passes && i < s->extent.count; i++)
+        passes = !is_free(s, s->extent.first + i);
+    return passes && row_passes(s);
 }
 
 static void report_gap(struct salvage *s, struct dkv_slice unverified_key)
 {
-    if (!s->is_ordered)
-        return;
-    s->faults++;
-    (void)s->read->emit(s->read, (struct dkv_slice){"", 0}, unverified_key);
+    s->faults += s->is_ordered;
+    if (s->is_ordered)
+        (void)s->read->emit(s->read, (struct dkv_slice){"", 0}, unverified_key);
 }
 
 static const uint8_t **link_to(const struct salvage *s, uint64_t child)
@@ -93,10 +130,10 @@ static const uint8_t **link_to(const struct salvage *s, uint64_t child)
 static void emit_long(struct salvage *s)
 {
     uint8_t bytes[ENV_KEY_MAX], *end = bytes + sizeof(bytes);
-    uint64_t node = key_head(s->key);
-    uint8_t *at = end - (s->key.len - sizeof(node));
+    uint64_t node = key_head(s->node.key);
+    uint8_t *at = end - (s->node.key.len - sizeof(node));
 
-    memcpy(at, (const uint8_t *)s->key.data + sizeof(node), (size_t)(end - at));
+    memcpy(at, (const uint8_t *)s->node.key.data + sizeof(node), (size_t)(end - at));
     while (node != 0) {
         const uint8_t *edge = *link_to(s, node);
 
@@ -112,35 +149,29 @@ static void emit_long(struct salvage *s)
 
 static bool row_load(struct salvage *s, const struct node *node)
 {
-    uint64_t first = node->flags == NODE_OVERFLOW ? load_u64(node->data) : 0;
-    const uint8_t *overflow = s->map.base + first % s->map.pages * s->map.page_size;
-    struct extent extent;
-
-    s->key = node->key;
-    if (!is_readable(overflow, first != 0) || !node_value(&s->map, node, &s->stored, &extent))
-        return false;
-    s->faults +=
-        first != 0 && extent.count != (PAGE_HEADER + s->stored.len - 1) / s->map.page_size + 1;
-    return is_readable(overflow, (size_t)extent.count * s->map.page_size) &&
-           (correct(s, s->key.data, s->key.len, row_passes) ||
+    s->node = *node;
+    if (node->flags == NODE_OVERFLOW)
+        (void)correct(s, node->data, sizeof(uint64_t), pointer_passes);
+    return value_load(s) &&
+           (correct(s, s->node.key.data, s->node.key.len, row_passes) ||
             correct(s, s->stored.data, s->stored.len, row_passes)) &&
-           (!s->is_ordered || key_compare(s->previous, s->key) < 0);
+           (!s->is_ordered || key_compare(s->previous, s->node.key) < 0);
 }
 
 /* The edges of long keys begin with a zero byte, and no key of the daemon does. */
 static void row_emit(struct salvage *s)
 {
-    bool is_edge = s->key.len > sizeof(uint64_t) && *(const uint8_t *)s->key.data == 0;
+    bool is_edge = s->node.key.len > sizeof(uint64_t) && *(const uint8_t *)s->node.key.data == 0;
 
-    s->faults += s->separator.len > 0 && key_compare(s->key, s->separator) < 0;
+    s->faults += s->separator.len > 0 && key_compare(s->node.key, s->separator) < 0;
     s->separator.len = 0;
-    s->previous = s->key;
-    if (is_edge && edge_is_link(s->key))
-        *link_to(s, load_u64(value_of(s->stored).data)) = s->key.data;
+    s->previous = s->node.key;
+    if (is_edge && edge_is_link(s->node.key))
+        *link_to(s, load_u64(value_of(s->stored).data)) = s->node.key.data;
     else if (s->read != NULL && is_edge)
         emit_long(s);
     else if (s->read != NULL && !env_state_read(s->stored, &s->state))
-        (void)s->read->emit(s->read, s->key, value_of(s->stored));
+        (void)s->read->emit(s->read, s->node.key, value_of(s->stored));
 }
 
 static bool page_load(struct salvage *s, uint64_t number, bool is_leaf, struct page *page_out)
@@ -160,7 +191,7 @@ static void walk(struct salvage *s, uint64_t number, unsigned depth)
 {
     struct page page;
 
-    if (!page_load(s, number, depth == 1, &page)) {
+    if ((depth > 1 && ++s->branches > s->map.pages) || !page_load(s, number, depth == 1, &page)) {
         report_gap(s, (struct dkv_slice){"", 0});
         return;
     }
@@ -203,17 +234,18 @@ static void read_trees(struct salvage *s, const uint8_t *meta_page)
             return;
         s->faults += key_compare(node.key, (struct dkv_slice){name, strlen(name)}) != 0;
         s->previous = (struct dkv_slice){"", 0};
+        s->is_at_state = i == 0;
         if ((i == 0 || (i - 1) % 2 == s->state.active) && node_tree(&node, &tree) && tree.depth > 0)
             walk(s, tree.root, tree.depth);
     }
 }
 
-static void read_used_pages(struct salvage *s, const uint64_t *free_bits, uint64_t last_page)
+static void read_used_pages(struct salvage *s, struct dkv_read *read)
 {
-    for (uint64_t number = META_PAGES; number <= last_page; number++) {
-        if ((free_bits[number / 64] >> number % 64 & 1) == 0)
+    s->read = read;
+    for (uint64_t number = META_PAGES; number <= s->last_page; number++)
+        if (!is_free(s, number))
             walk(s, number, 1);
-    }
 }
 
 static void read_file(struct salvage *s, uint64_t size, uint32_t way, struct dkv_read *read)
@@ -225,13 +257,14 @@ static void read_file(struct salvage *s, uint64_t size, uint32_t way, struct dkv
     s->faults += !audit_remains(s->map.base, size, &meta, &free_bits);
     s->map.page_size = meta.free_list.page_size;
     s->map.pages = size / s->map.page_size;
+    s->free_bits = way != OLDER_META ? free_bits : NULL;
+    s->last_page = meta.last_page;
     if (way < META_PAGES) {
         s->read = read;
         read_trees(s, s->map.base + (meta.txn_id + way) % META_PAGES * s->map.page_size);
     } else if (free_bits != NULL) {
-        read_used_pages(s, free_bits, meta.last_page);
-        s->read = read;
-        read_used_pages(s, free_bits, meta.last_page);
+        read_used_pages(s, NULL);
+        read_used_pages(s, read);
     }
     free(free_bits);
 }

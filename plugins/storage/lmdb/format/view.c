@@ -106,7 +106,7 @@ bool view_load(struct view *view)
     if (mdb_get(view->txn, env->catalog, &name, &record) != 0)
         return view_damaged(view, 0, "the list of databases is not found");
     number = ((uintptr_t)record.mv_data - (uintptr_t)env->base) / env->page_size;
-    if (!page_open(&view->map, number, true, &catalog) || view_page_is_free(view, number) ||
+    if (!page_open(&view->map, number, true, &catalog) || view_is_any_free(view, number, 1) ||
         !page_is_sound(&catalog) || !contents_load(view, &catalog))
         return view_damaged(view, number, "the list of databases is invalid");
     view->txn_id = txn_id;
@@ -114,20 +114,20 @@ bool view_load(struct view *view)
 }
 
 /* The page numbers follow their count, in descending order. */
-static bool list_has(const MDB_val *list, uint64_t number)
+static bool list_has(const MDB_val *list, uint64_t first, uint32_t count)
 {
     const uint8_t *bytes = list->mv_data;
     uint64_t low = 1, high = load_u64(bytes) + 1;
 
-    if (high > list->mv_size / sizeof(number))
+    if (high > list->mv_size / sizeof(first))
         return true;
     while (low < high) {
         uint64_t middle = low + (high - low) / 2;
-        uint64_t found = load_u64(bytes + middle * sizeof(number));
+        uint64_t found = load_u64(bytes + middle * sizeof(first));
 
-        if (found == number)
+        if (found >= first && found < first + count)
             return true;
-        if (found > number)
+        if (found > first)
             low = middle + 1;
         else
             high = middle;
@@ -136,7 +136,7 @@ static bool list_has(const MDB_val *list, uint64_t number)
 }
 
 /* A free list that cannot be read counts as a yes, so that the caller reports damage. */
-bool view_free_list_has(const struct view *view, uint64_t number)
+bool view_free_list_has(const struct view *view, uint64_t first, uint32_t count)
 {
     MDB_cursor *cursor;
     MDB_val key, list;
@@ -146,7 +146,7 @@ bool view_free_list_has(const struct view *view, uint64_t number)
         return false; /* Lack of memory is no damage. */
     do
         code = mdb_cursor_get(cursor, &key, &list, MDB_NEXT);
-    while (code == 0 && !list_has(&list, number));
+    while (code == 0 && !list_has(&list, first, count));
     mdb_cursor_close(cursor);
     return code != MDB_NOTFOUND;
 }

@@ -25,15 +25,17 @@ void view_end(struct view *view);
 /* Reads the catalog, unless the transaction sees the same commit as the one before. */
 bool view_load(struct view *view);
 
-bool view_free_list_has(const struct view *view, uint64_t number);
+bool view_free_list_has(const struct view *view, uint64_t first, uint32_t count);
 
 /* A free page still holds old rows with valid checksums, so only this tells it from a live one.
  * The bitmap may be of another commit than the view, whose own free list then decides. */
-static inline bool view_page_is_free(const struct view *view, uint64_t number)
+static inline bool view_is_any_free(const struct view *view, uint64_t first, uint32_t count)
 {
-    uint64_t word = atomic_load_explicit(&view->env->free_bits[number / 64], memory_order_relaxed);
-
-    return (word >> number % 64 & 1) != 0 && (view->is_writer || view_free_list_has(view, number));
+    for (uint64_t at = first; at < first + count; at++)
+        if (atomic_load_explicit(&view->env->free_bits[at / 64], memory_order_relaxed) >> at % 64 &
+            1)
+            return view->is_writer || view_free_list_has(view, first, count);
+    return false;
 }
 
 struct totals {
