@@ -134,3 +134,12 @@ tests_fuzz_fuzz_grpc_LDADD = $(FUZZ_ETCD_LIBS)
 $(tests_fuzz_fuzz_etcd_messages_OBJECTS) $(tests_fuzz_fuzz_gateway_OBJECTS) \
     $(tests_fuzz_fuzz_grpc_OBJECTS): core/api/etcd/etcd.pb-c.h
 endif
+
+if PLUGIN_STORAGE_LMDB
+if HAVE_CMOCKA
+fuzz_programs += tests/fuzz/fuzz_salvage
+tests_fuzz_fuzz_salvage_SOURCES = tests/fuzz/fuzz_salvage.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_salvage_CPPFLAGS = $(liblmdbtest_a_CPPFLAGS)
+tests_fuzz_fuzz_salvage_LDADD = $(lmdb_test_libs) $(FUZZ_LIBS)
+endif
+endif

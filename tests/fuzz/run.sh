@@ -48,7 +48,7 @@ export ASAN_OPTIONS=clear_shadow_mmap_threshold=16777216${ASAN_OPTIONS:+:$ASAN_O
 # longest NAME: the longest input, in bytes
 longest() {
     case $1 in
-    wal) echo 65 ;;
+    salvage | wal) echo 65 ;;
     query | gateway) echo 2000 ;;
     grpc | etcd_messages) echo 1000 ;;
     certificate | snapshot) echo 1500 ;;
