@@ -191,7 +191,7 @@ static int write_files(struct survivor *s, struct dkv_error *err)
     int status;
 
     if (s->found.needs_salvage) {
-        /* A plugin that is short of space removes what it has set aside. */
+        /* The start restores the data twice, beside the old files. */
         unsigned long long needed = 2 * removal_tree_bytes(s->found.storage.folder);
 
         (void)fs->ops->mkdir(fs, SNAPSHOT_DIR);
@@ -203,6 +203,7 @@ static int write_files(struct survivor *s, struct dkv_error *err)
             return dkv_error_set(err, DKV_ENOSPC,
                                  "the storage needs %llu bytes of free space, beside a snapshot",
                                  needed);
+        (void)s->found.storage.plugin.salvage(s->found.storage.folder, 0, NULL, NULL);
     }
     s->found.who.dir.alone_term = s->found.log.hard.term + 1;
     status = datadir_write_identity(fs, &s->found.who.dir);

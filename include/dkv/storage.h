@@ -336,7 +336,7 @@ struct dkv_storage_ops {
      * key marks a gap, with the unverified key as its value.  Each attempt, from 0 on, may take another
      * way, or read what was set aside; the daemon chooses by its digest, and repeats that attempt.
      * DKV_OK: open() would show these records.  DKV_ECORRUPT: it would not, or only in part.
-     * DKV_ENOENT: there is no such attempt. */
+     * DKV_ENOENT: no such attempt.  A NULL `read` only asks never to remove these files for space. */
     int (*salvage)(const char *folder, uint32_t attempt, struct dkv_read *read,
                    uint64_t *index_out);
 };

@@ -216,7 +216,17 @@ def test_a_tight_disk_does_not_cost_the_old_file_behind_a_cache() -> None:
             code, report = dkvd("--recover-alone", node.path)
             assert code != 0 and "free space" in report, report
             (disk / "ballast").unlink()
-            recover(node)
+            equal(dkvd("--recover-alone", node.path)[0], 0)
+            (disk / "ballast").write_bytes(bytes(shutil.disk_usage(disk).free - 50_000))
+            before = len(log_of(node))
+            node.start()
+            wait_for(lambda: node.process.poll() is not None
+                     or "space" in log_of(node)[before:].partition("node.restoring")[2])
+            node.process.terminate()
+            node.process.wait()
+            node.process = None
+            (disk / "ballast").unlink()
+            assert starts(node)
             equal(missing(node), ["key010"])
             assert (disk / "lmdb/damaged.mdb").exists()
     finally:

@@ -45,10 +45,9 @@ void aside_make_room(const char *path, const struct dkv_host *host)
     char name[PATH_MAX];
 
     name_of(name, path, "damaged.mdb");
-    if (stat(name, &file) != 0 || statvfs(path, &disk) != 0 ||
-        (uint64_t)file.st_blocks * 512 < (uint64_t)disk.f_bavail * disk.f_frsize)
-        return;
-    if (aside_remove(path) == 0)
+    if (stat(name, &file) == 0 && (file.st_mode & S_ISVTX) == 0 && statvfs(path, &disk) == 0 &&
+        (uint64_t)file.st_blocks * 512 >= (uint64_t)disk.f_bavail * disk.f_frsize &&
+        aside_remove(path) == 0)
         host_log(host, LOG_LEVEL_WARNING, "lmdb: %s is removed, to free space for the new data",
                  name);
 }

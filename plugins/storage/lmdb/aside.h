@@ -7,7 +7,7 @@
 /* Before the environment in the folder `path` is opened, which is empty then. */
 int aside_put(const char *path, const struct dkv_host *host, struct dkv_error *err);
 
-/* Something complete takes its place: it goes if the disk would be short of room with both. */
+/* Removes it if the disk lacks space for both, unless a salvage has set its sticky bit. */
 void aside_make_room(const char *path, const struct dkv_host *host);
 
 /* Removes it durably.  Returns an errno. */

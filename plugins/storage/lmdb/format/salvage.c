@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "audit.h"
@@ -271,14 +272,18 @@ static void read_file(struct salvage *s, uint64_t size, uint32_t way, struct dkv
 
 int lmdb_salvage(const char *folder, uint32_t attempt, struct dkv_read *read, uint64_t *index_out)
 {
-    static const char *const files[] = {"data.mdb", "damaged.mdb", "data.mdb.damaged"};
+    static const char *const files[FILES] = {"data.mdb", "damaged.mdb", "data.mdb.damaged"};
     struct salvage s = {0};
     char name[PATH_MAX];
     off_t size;
     void *base;
     int fd;
 
-    if (attempt / WAYS >= sizeof(files) / sizeof(files[0]))
+    for (unsigned i = 0; read == NULL && i < FILES; i++) {
+        (void)snprintf(name, sizeof(name), "%s/%s", folder, files[i]);
+        (void)chmod(name, 0600 | S_ISVTX); /* See aside_make_room(). */
+    }
+    if (read == NULL || attempt / WAYS >= FILES)
         return DKV_ENOENT;
     (void)snprintf(name, sizeof(name), "%s/%s", folder, files[attempt / WAYS]);
     fd = open(name, O_RDONLY | O_CLOEXEC);
