@@ -93,7 +93,8 @@ static int check_members(struct survivor *s, FILE *to)
             "node that is left.");
     if (needs_nobody(s))
         return refuse(to, EXIT_CODE_OK,
-                      "This node is the only member already.  It needs no other node: start it.");
+                      "This node is the only member already.  It needs no other node: start it.\n"
+                      "If that fails and this answer stays the same, restore a backup.");
     return EXIT_CODE_OK;
 }
 
