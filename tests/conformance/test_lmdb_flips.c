@@ -392,6 +392,24 @@ static void test_a_pointer_to_an_old_copy_is_reported(void **state)
     image_free(image);
 }
 
+/* No separator bounds the last child, and the rows of short keys have valid checksums too. */
+static void test_a_pointer_from_long_keys_to_short_ones_is_reported(void **state)
+{
+    struct fixture *f = *state;
+    struct image *image = image_new(f);
+    uint64_t number = image->pages[BRANCH][image->counts[BRANCH] - 1];
+    struct flip flip = {.is_while_open = true};
+    struct page page;
+    struct node node = {0};
+
+    assert_true(page_open(&image->map, number, false, &page));
+    assert_true(page_node(&page, page.count - 1, &node));
+    flip.offset = number * page.size + node.offset;
+    flip.mask = (uint8_t)(node_child(&node) ^ image->pages[LEAF][0]);
+    assert_true(trial(f, image, flip));
+    image_free(image);
+}
+
 /* Only a commit would notice this, by overwriting the end of the value. */
 static void test_a_free_page_within_a_value_is_reported(void **state)
 {
@@ -494,6 +512,7 @@ int main(void)
         T(test_no_flip_gives_a_wrong_answer),
         T(test_writes_do_not_hide_a_key_that_is_out_of_order),
         T(test_a_pointer_to_an_old_copy_is_reported),
+        T(test_a_pointer_from_long_keys_to_short_ones_is_reported),
         T(test_a_free_page_within_a_value_is_reported),
         T(test_each_bit_of_the_roots),
         T(test_every_thread_survives_unreadable_pages),

@@ -173,7 +173,9 @@ bool cursor_verify(struct cursor *cursor)
 
         if (level->is_verified)
             continue;
-        level->low = level->high = (struct dkv_slice){"", 0};
+        /* The edges of long keys begin with a zero byte, which tells them from the other trees. */
+        level->low = (struct dkv_slice){"", 0};
+        level->high = (struct dkv_slice){"\1", cursor->tree >= &cursor->view->content[ENV_LONG]};
         if (!page_is_sound(&level->page) || (depth > 0 && !bounds_inherit(level, level - 1)))
             return bad_layout(cursor, level);
         if (!is_within_bounds(level) || (cursor->view->is_writer && !is_sorted(&level->page)))
@@ -281,9 +283,8 @@ static bool row_read(const struct cursor *cursor, const struct level *leaf, uint
     row_out->key = node.key;
     if (!node_value(&view->map, &node, &row_out->stored, &row_out->extent))
         return view_damaged(view, row_out->page, "the place of a value is invalid");
-    if (row_out->extent.count == 0)
-        return true;
-    if (row_out->extent.count != (row_out->stored.len + PAGE_HEADER - 1) / view->map.page_size + 1)
+    if (row_out->extent.count != 0 &&
+        row_out->extent.count != (row_out->stored.len + PAGE_HEADER - 1) / view->map.page_size + 1)
         return view_damaged(view, row_out->extent.first, "the size of a value is invalid");
     if (view_is_any_free(view, row_out->extent.first, row_out->extent.count))
         return view_damaged(view, row_out->extent.first, "it is both free and in use");
