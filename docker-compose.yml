@@ -6,13 +6,17 @@
 x-dkv: &dkv
   image: "dkv:${DKV_IMAGE_TAG:-latest}"
   pull_policy: never # n1 builds it
+  entrypoint: [dkvd, --config, /etc/dkv-compose/dkv.conf]
+  healthcheck:
+    test: [CMD, dkvd, --config, /etc/dkv-compose/dkv.conf, --health]
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   stop_grace_period: 30s
 
-x-conf: &conf "./conf/compose/dkv.conf:/etc/dkv/dkv.conf:ro,z"
+# In /etc/dkv, the shared file would hide a node's own.
+x-conf: &conf "./conf/compose/dkv.conf:/etc/dkv-compose/dkv.conf:ro,z"
 
 # Each of these overrides the file if you set it.
 x-environment: &environment
@@ -20,8 +24,7 @@ x-environment: &environment
   DKV_STORAGE_REDIS_SERVER:
   DKV_TRANSPORT_PLUGIN:
 
-# Only root can write to a node's TLS volume. It is mounted twice, because the shared dkv.conf
-# hides the node's own.
+# Only root can write to a node's TLS volume. If it were read-only, no file could be mounted in it.
 services:
   n1:
     <<: *dkv
@@ -32,7 +35,7 @@ services:
       DKV_NODE_NAME: n1
       DKV_ETCD_ADVERTISE: "127.0.0.1:8371"
     ports: ["127.0.0.1:8501:8500", "127.0.0.1:8371:2379"]
-    volumes: ["n1:/var/lib/dkv", "n1-tls:/etc/dkv", "n1-tls:/run/dkv-tls:ro", *conf]
+    volumes: ["n1:/var/lib/dkv", "n1-tls:/etc/dkv", *conf]
     networks:
       clients:
       peers:
@@ -45,7 +48,7 @@ services:
       DKV_NODE_NAME: n2
       DKV_ETCD_ADVERTISE: "127.0.0.1:8372"
     ports: ["127.0.0.1:8502:8500", "127.0.0.1:8372:2379"]
-    volumes: ["n2:/var/lib/dkv", "n2-tls:/etc/dkv", "n2-tls:/run/dkv-tls:ro", *conf]
+    volumes: ["n2:/var/lib/dkv", "n2-tls:/etc/dkv", *conf]
     networks:
       clients:
       peers:
@@ -58,7 +61,7 @@ services:
       DKV_NODE_NAME: n3
       DKV_ETCD_ADVERTISE: "127.0.0.1:8373"
     ports: ["127.0.0.1:8503:8500", "127.0.0.1:8373:2379"]
-    volumes: ["n3:/var/lib/dkv", "n3-tls:/etc/dkv", "n3-tls:/run/dkv-tls:ro", *conf]
+    volumes: ["n3:/var/lib/dkv", "n3-tls:/etc/dkv", *conf]
     networks:
       clients:
       peers:
@@ -71,7 +74,7 @@ services:
       DKV_NODE_NAME: n4
       DKV_ETCD_ADVERTISE: "127.0.0.1:8374"
     ports: ["127.0.0.1:8504:8500", "127.0.0.1:8374:2379"]
-    volumes: ["n4:/var/lib/dkv", "n4-tls:/etc/dkv", "n4-tls:/run/dkv-tls:ro", *conf]
+    volumes: ["n4:/var/lib/dkv", "n4-tls:/etc/dkv", *conf]
     networks:
       clients:
       peers:
@@ -88,7 +91,7 @@ services:
       DKV_PEER_ADVERTISE: "n5-peer:8300"
       DKV_ETCD_ADVERTISE: "127.0.0.1:8375"
     ports: ["127.0.0.1:8505:8500", "127.0.0.1:8375:2379"]
-    volumes: ["n5:/var/lib/dkv", "n5-tls:/etc/dkv", "n5-tls:/run/dkv-tls:ro", *conf]
+    volumes: ["n5:/var/lib/dkv", "n5-tls:/etc/dkv", *conf]
     networks:
       clients:
       peers:
@@ -141,7 +144,9 @@ services:
     entrypoint: ["sh", "-ec"]
     command:
       - |
-        if [ ! -e /ca/ca.pem ] && ! dkvd --dump-config --set node.name=n1 | grep -q '^plugin = tls '; then
+        if [ ! -e /ca/ca.pem ] &&
+          ! dkvd --config /etc/dkv-compose/dkv.conf --dump-config --set node.name=n1 |
+            grep -q '^plugin = tls '; then
           echo "The nodes have started without TLS. Choose it in conf/compose/dkv.conf."
           exit 1
         fi

@@ -306,6 +306,21 @@ check "until the file chooses tcp" wait_for 60 serves lmdb tcp
 DKV_STORAGE_PLUGIN=redis DKV_STORAGE_REDIS_SERVER=redis:6379 DKV_TRANSPORT_PLUGIN=tls \
     run_compose --profile redis --profile tls up -d || give_up "the nodes start with variables"
 check "the variables override the file" wait_for 60 serves redis tls
+
+install -d -m 755 "$work/own" "$work/own/conf.d"
+printf '[log]\nlevel = debug\n' >"$work/own/dkv.conf"
+printf '[storage]\nplugin = trie\n' >"$work/own/conf.d/local.conf"
+chmod -R a+r "$work/own"
+# reads_mount MOUNT LINE: with that mount, the line is in force on n1.
+reads_mount() {
+    echo "services: {n1: {volumes: ['$1']}}" >"$work/own.yml"
+    "${compose[@]}" --project-directory "$lib_srcdir" -f "$compose_file" -f "$work/own.yml" \
+        run --rm -T n1 --dump-config >"$work/own.dump" 2>>"$work/compose.log" </dev/null &&
+        grep -q "^$2 " "$work/own.dump" && grep -q n4-peer "$work/own.dump"
+}
+check "a node reads a directory at /etc/dkv too" reads_mount "$work/own:/etc/dkv:ro" 'level = debug'
+check "and its conf.d" reads_mount "$work/own:/etc/dkv:ro" 'plugin = trie'
+check "or one mounted file" reads_mount "$work/own/dkv.conf:/etc/dkv/dkv.conf:ro" 'level = debug'
 check "these nodes stop cleanly" on_nodes stop_cleanly
 run_compose --profile redis --profile tls down -v --timeout 20 || give_up "that cluster is removed"
 
