@@ -30,7 +30,7 @@ static uint64_t timeout_of(const struct client *client, const struct call *call)
 
 static bool may_repeat(const struct call *call)
 {
-    return call->repeat == REPEAT_ALWAYS ||
+    return call->repeat == REPEAT_ALWAYS || call->repeat == REPEAT_DELETE ||
            (attempts_send_key(call->attempts) && clock_now_us() - call->started_us < RECEIPT_US);
 }
 
@@ -192,6 +192,8 @@ static bool end_attempt(struct client *client, struct call *call, CURLcode resul
     stop_attempt(client, call);
     if (client->args->has[FLAG_DEBUG])
         debug_result(call);
+    if (call->repeat == REPEAT_DELETE && attempts->is_uncertain && call->status == 404)
+        verdict->exit = CTL_OK;
     is_result =
         verdict->exit == CTL_OK || verdict->exit == CTL_NOT_FOUND || verdict->exit == CTL_CONDITION;
     attempts->is_uncertain |= verdict->is_uncertain && call->repeat != REPEAT_ALWAYS;

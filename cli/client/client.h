@@ -17,6 +17,7 @@
 enum repeat {
     REPEAT_ALWAYS,   /* it is a read, or idempotent */
     REPEAT_WITH_KEY, /* only if the cluster takes an Idempotency-Key */
+    REPEAT_DELETE,   /* always, and "not found" is then a success */
     REPEAT_NEVER
 };
 

@@ -68,17 +68,17 @@ int run_lease_revoke(struct ctl *ctl)
     int exit = address_lease(ctl, &call);
     uint64_t keys;
 
-    if (exit == CTL_OK)
+    if (exit == CTL_OK && !ctl->args.has[FLAG_YES])
         exit = client_do(&ctl->client, &call);
     keys = keys_of(call.json);
     if (exit == CTL_OK)
-        exit = confirm(keys == 0 || ctl->args.has[FLAG_YES],
-                       "This deletes the %" PRIu64 " key%s of the lease %s.", keys,
+        exit = confirm(keys == 0, "This deletes the %" PRIu64 " key%s of the lease %s.", keys,
                        human_plural(keys), ctl->args.operands[0]);
     call.method = "DELETE";
     /* An idempotency key would take the lease's place in cluster.max_deadlines. */
-    if (exit == CTL_OK && client_try(&ctl->client, &call) != CTL_OK && call.status != 404)
-        exit = call_report(&call);
+    call.repeat = REPEAT_DELETE;
+    if (exit == CTL_OK)
+        exit = client_do(&ctl->client, &call);
     if (exit == CTL_OK && ctl->output == OUTPUT_JSON)
         ctl_print_new(json_pack("{s:s}", "id", ctl->args.operands[0]));
     else if (exit == CTL_OK && term_is_terminal(stderr))

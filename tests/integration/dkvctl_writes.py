@@ -7,6 +7,7 @@ import threading
 import dkvctl
 from nodes import Cluster, Tap, equal, tests_of, wait_for
 from text_values import document
+from users_lib import UsersCluster
 
 SMALL_STORAGE = '[storage "lmdb"]\nmap_size = 4MiB\ncommit_interval = 10ms\n'
 
@@ -46,6 +47,24 @@ def test_every_retry_has_the_same_key():
                 proxy.keys = []
                 assert "warning" not in dkvctl.run([proxy], *command.split(), stdin=stdin).stderr
                 equal(proxy.keys, [proxy.keys[0]] * 3)
+        proxy.shutdown()
+
+
+class LosesDeletes(Faults):
+    def answer(self, status: int, *rest: object) -> None:
+        if status != 204:
+            super().answer(status, *rest)
+
+
+def test_a_user_revokes_a_lease_that_it_may_not_read_although_the_answer_is_lost() -> None:
+    with UsersCluster(1) as cluster, http.server.HTTPServer(("127.0.0.1", 0), LosesDeletes) as proxy:
+        proxy.node, proxy.url, proxy.keys = cluster.leader(), f"http://127.0.0.1:{proxy.server_port}", []
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        api = cluster.gateway()
+        api.add_user("app", ("READWRITE", b"app"))
+        api.enable().must("lease/grant", ID=1, TTL=3600)
+        for code in 0, 3:
+            dkvctl.run([proxy], "lease", "revoke", f"{1:016x}", token=api.login("app").token, code=code)
         proxy.shutdown()
 
 
