@@ -59,12 +59,12 @@ static void enqueue(struct http_conn *conn, struct exchange *ex)
 
 void http__conn_refuse(struct http_conn *conn, int status, const char *code, const char *detail)
 {
-    struct exchange *ex = conn->reading;
+    struct exchange *ex = list_is_empty(&conn->in_queue) ? conn->reading : conn->waiter;
 
     if (ex == NULL)
         ex = http__exchange_new(conn);
     enqueue(conn, ex);
-    conn->reading = NULL;
+    conn->reading = conn->reading == ex ? NULL : conn->reading;
     http__queue_leave(conn);
     conn->state = CONN_NOTHING;
     conn->head_since_us = 0;
@@ -119,7 +119,7 @@ static bool is_read(const struct exchange *ex)
  * is first in line, so what is under way before this request is the first, or reads alone. */
 static bool has_to_wait(const struct http_conn *conn, const struct exchange *ex)
 {
-    const struct exchange *first = container_of(conn->pipeline.next, struct exchange, link);
+    const struct exchange *first = http__conn_first(conn);
 
     /* After a stall its age depends on what follows it, so its own bytes must leave the input first. */
     if (conn->stall_us != 0 && conn->state != CONN_WHOLE)
@@ -127,18 +127,21 @@ static bool has_to_wait(const struct http_conn *conn, const struct exchange *ex)
     return first != ex && !(is_read(first) && is_read(ex));
 }
 
-static void dispatch(struct http_conn *conn, struct exchange *ex)
+void http__conn_dispatch(struct http_conn *conn, struct exchange *ex)
 {
     struct http_server *server = conn->server;
     uint64_t id = ex->request.id;
-    bool is_early = has_to_wait(conn, ex), has_slot = !is_early && http__queue_acquire_slot(conn);
+    bool is_new = ex == conn->reading, is_early = is_new && has_to_wait(conn, ex);
+    bool has_slot = !is_early && http__queue_acquire_slot(conn, ex);
 
     if (is_early || !list_is_empty(&conn->in_queue)) {
-        conn->state = CONN_WHOLE;
+        conn->state = is_new ? CONN_WHOLE : conn->state;
         return;
     }
-    conn->reading = NULL;
-    conn->state = ex->is_last || server->is_draining ? CONN_NOTHING : CONN_HEAD;
+    if (is_new) {
+        conn->reading = NULL;
+        conn->state = ex->is_last || server->is_draining ? CONN_NOTHING : CONN_HEAD;
+    }
     ex->state = EXCHANGE_WAITING;
     ex->request.body.data = ex->body_bytes;
     if (ex->is_streamed)
@@ -209,7 +212,7 @@ static void take_head(struct http_conn *conn, const uint8_t *data, size_t len, b
     if (ex->head.chunked || ex->head.content_length > 0)
         begin_body(conn, ex, more_is_here);
     else
-        dispatch(conn, ex);
+        http__conn_dispatch(conn, ex);
 }
 
 static size_t take_body(struct http_conn *conn, const uint8_t *data, size_t len)
@@ -221,7 +224,7 @@ static size_t take_body(struct http_conn *conn, const uint8_t *data, size_t len)
     if (http__exchange_body_add(ex, data, take) != DKV_OK)
         refuse_memory(conn);
     else if (take == left)
-        dispatch(conn, ex);
+        http__conn_dispatch(conn, ex);
     return take;
 }
 
@@ -246,7 +249,7 @@ static size_t take_chunks(struct http_conn *conn, const uint8_t *data, size_t le
         return len;
     }
     if (status == DKV_OK)
-        dispatch(conn, ex);
+        http__conn_dispatch(conn, ex);
     return used;
 }
 
@@ -348,7 +351,7 @@ void http__conn_input(struct http_conn *conn)
 
         if (conn->state == CONN_WHOLE) {
             http__stall_update(conn, 0);
-            dispatch(conn, conn->reading);
+            http__conn_dispatch(conn, conn->reading);
             continue;
         }
         if (evbuffer_peek(in, -1, NULL, &first, 1) < 1 || first.iov_len == 0)
@@ -483,7 +486,7 @@ void http__conn_drop_pipeline(struct http_conn *conn, enum http_abort why)
     while ((node = list_pop(&conn->pipeline)) != NULL) {
         struct exchange *ex = container_of(node, struct exchange, link);
 
-        if (ex->state == EXCHANGE_DONE) {
+        if (ex->state == EXCHANGE_DONE || ex->state == EXCHANGE_POSTPONED) {
             http__exchange_free(ex);
             continue;
         }

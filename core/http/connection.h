@@ -30,6 +30,7 @@ struct http_source;
 enum exchange_state {
     EXCHANGE_READING,
     EXCHANGE_WAITING,   /* for the handler's answer */
+    EXCHANGE_POSTPONED, /* until it is first in line, and its answer has memory */
     EXCHANGE_ANSWERING, /* its head is written */
     EXCHANGE_DONE,      /* complete, but answers before it are not */
 };
@@ -92,8 +93,9 @@ struct http_conn {
     struct bufferevent *bev;
     struct list link;     /* the server's open or dead ones */
     struct list dirty;    /* in the server's list of those to flush */
-    struct list in_queue; /* while `reading` waits for a limit */
+    struct list in_queue; /* while `waiter` waits for a limit */
     struct pool *awaited; /* then, and until it has had its turn */
+    struct exchange *waiter;
     uint64_t wanted, queued_us;
     struct list pipeline;     /* exchanges, oldest first */
     struct exchange *reading; /* in the pipeline once its head is complete */
@@ -135,12 +137,18 @@ static inline struct exchange *exchange_of(const struct http_request *req)
     return container_of(req, struct exchange, request);
 }
 
+static inline struct exchange *http__conn_first(const struct http_conn *conn)
+{
+    return container_of(conn->pipeline.next, struct exchange, link);
+}
+
 /* connection.c */
 struct http_conn *http__conn_new(struct http_server *server, const struct http_transport *transport,
                                  struct bufferevent *bev);
 /* Sets the server's callbacks on the bufferevent, and reads. */
 void http__conn_attach(struct http_conn *conn);
 void http__conn_input(struct http_conn *conn);
+void http__conn_dispatch(struct http_conn *conn, struct exchange *ex);
 void http__conn_kill(struct http_conn *conn);
 /* The requests still in line will not be answered: they become orphans. */
 void http__conn_drop_pipeline(struct http_conn *conn, enum http_abort why);
@@ -163,8 +171,8 @@ bool http__cors_allows_preflight(const struct exchange *ex);
 void http__cors_add_fields(const struct exchange *ex, struct evbuffer *out);
 
 /* queue.c */
-/* For `reading`; the second before `len` more bytes of its body.  False: it waits or is refused. */
-bool http__queue_acquire_slot(struct http_conn *conn);
+/* The second comes before `len` more bytes of `reading`.  False: it waits or is refused. */
+bool http__queue_acquire_slot(struct http_conn *conn, struct exchange *ex);
 bool http__queue_acquire_body(struct http_conn *conn, size_t len);
 bool http__queue_admits_answer(const struct exchange *ex, size_t len, int64_t headroom);
 void http__queue_reserve_answer(struct exchange *ex, size_t len);

@@ -16,9 +16,9 @@ bool http__queue_is_full(const struct http_server *server)
 static bool is_late(const struct http_conn *conn)
 {
     const struct http_server *server = conn->server;
-    uint64_t us_per_ms = conn->reading->request.method == HTTP_GET ? 1000 : 500;
+    uint64_t us_per_ms = conn->waiter->request.method == HTTP_GET ? 1000 : 500;
 
-    return !server->handler.queues && conn->reading->waited_us + server->now_us - conn->queued_us >=
+    return !server->handler.queues && conn->waiter->waited_us + server->now_us - conn->queued_us >=
                                           server->config.queue_timeout_ms * us_per_ms;
 }
 
@@ -45,24 +45,26 @@ static bool is_admitted(struct http_conn *conn, bool has_turn)
 
     headroom = has_turn ? headroom : pool->limit;
     if (pool == server->handler.answers)
-        return http__queue_admits_answer(conn->reading, conn->wanted, (int64_t)headroom);
+        return http__queue_admits_answer(conn->waiter, conn->wanted, (int64_t)headroom);
     if (pool_admits(pool, conn->holder, conn->wanted, (int64_t)headroom))
         return true;
     return pool == &server->requests && conn->is_urgent &&
            pool->used < pool->limit + pool->limit / POOL_OVERDRAFT_PART + HTTP_URGENT_MAX;
 }
 
-static bool pass_or_join(struct http_conn *conn, struct pool *pool, size_t amount)
+static bool pass_or_join(struct exchange *ex, struct pool *pool, size_t amount)
 {
+    struct http_conn *conn = ex->conn;
     struct http_server *server = conn->server;
     const struct http_handler *handler = &server->handler;
     bool has_turn = conn->awaited == pool || server->queued[pool->kind] == 0, passes;
 
+    conn->waiter = ex;
     conn->awaited = pool;
     conn->wanted = amount;
     conn->queued_us = server->now_us;
     conn->is_urgent = (!has_turn || pool->used >= pool->limit) && handler->is_urgent != NULL &&
-                      handler->is_urgent(handler->ctx, &conn->reading->request);
+                      handler->is_urgent(handler->ctx, &conn->waiter->request);
     passes = is_admitted(conn, has_turn);
     if (passes || (pool == &server->bodies && http__queue_is_full(server)) || is_late(conn)) {
         conn->awaited = NULL;
@@ -80,15 +82,14 @@ void http__queue_leave(struct http_conn *conn)
     list_remove(&conn->in_queue);
 }
 
-bool http__queue_acquire_slot(struct http_conn *conn)
+bool http__queue_acquire_slot(struct http_conn *conn, struct exchange *ex)
 {
     struct pool *answers = conn->server->handler.answers;
-    struct exchange *ex = conn->reading;
 
-    if (ex->answer_bytes < ex->wanted_bytes && !pass_or_join(conn, answers, ex->wanted_bytes))
+    if (ex->answer_bytes < ex->wanted_bytes && !pass_or_join(ex, answers, ex->wanted_bytes))
         return false;
     http__queue_reserve_answer(ex, ex->wanted_bytes);
-    return pass_or_join(conn, &conn->server->requests, 1);
+    return pass_or_join(ex, &conn->server->requests, 1);
 }
 
 bool http__queue_acquire_body(struct http_conn *conn, size_t len)
@@ -99,7 +100,7 @@ bool http__queue_acquire_body(struct http_conn *conn, size_t len)
     if (ex->reserved > 0 || most <= HTTP_SHORT_BODY ||
         ex->request.body.len + len <= HTTP_SHORT_BODY)
         return true;
-    if (pass_or_join(conn, &conn->server->bodies, most)) {
+    if (pass_or_join(ex, &conn->server->bodies, most)) {
         pool_set(&conn->server->bodies, conn->holder, &ex->reserved, most);
         return true;
     }
@@ -109,22 +110,17 @@ bool http__queue_acquire_body(struct http_conn *conn, size_t len)
     return false;
 }
 
-/* Answers behind it in a pipeline might hold the memory that it waits for. */
 bool http_reply_postpone(struct http_request *req, size_t len)
 {
     struct exchange *ex = exchange_of(req);
-    struct http_conn *conn = ex->conn;
 
-    if (conn == NULL || conn->reading != NULL || conn->pipeline.prev != &ex->link ||
-        !ex->in_handler || ex->is_streamed)
+    if (ex->conn == NULL || !ex->in_handler || ex->is_streamed)
         return false;
     http__exchange_uncount(ex);
     ex->request.on_abort = NULL;
-    ex->state = EXCHANGE_READING;
+    ex->state = EXCHANGE_POSTPONED;
     ex->wanted_bytes = len;
-    conn->reading = ex;
-    conn->state = CONN_WHOLE;
-    http__server_mark(conn->server, conn);
+    http__server_mark(ex->server, ex->conn);
     return true;
 }
 
@@ -146,7 +142,7 @@ void http__queue_run(struct http_server *server, uint64_t until_us)
 
     while ((conn = http__queue_next(server)) != NULL) {
         http__queue_leave(conn);
-        conn->reading->waited_us += server->now_us - conn->queued_us;
+        conn->waiter->waited_us += server->now_us - conn->queued_us;
         http__conn_settle(conn);
         if (server->config.turn_max_us > 0 && http__now(server) >= until_us)
             return;

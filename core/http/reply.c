@@ -202,7 +202,9 @@ static void *make_long_body(struct exchange *ex, const void *data, size_t len, s
     void *body;
 
     http__queue_reserve_answer(ex, 0);
-    if (!is_reserved && !http__queue_admits_answer(ex, len, pool_headroom(pool, len)))
+    /* It must not take the memory that an answer before it waits for. */
+    if ((!is_turn(ex) && http__conn_first(ex->conn)->wanted_bytes > 0) ||
+        (!is_reserved && !http__queue_admits_answer(ex, len, pool_headroom(pool, len))))
         return NULL;
     http__queue_reserve_answer(ex, len);
     if (owner == NULL)
@@ -411,7 +413,7 @@ void http_reply_abort(struct http_request *req)
 static void release_pipeline(struct http_conn *conn)
 {
     while (!list_is_empty(&conn->pipeline)) {
-        struct exchange *ex = container_of(conn->pipeline.next, struct exchange, link);
+        struct exchange *ex = http__conn_first(conn);
 
         if (ex->out != NULL && evbuffer_get_length(ex->out) > 0)
             evbuffer_add_buffer(bufferevent_get_output(conn->bev), ex->out);
@@ -462,7 +464,7 @@ void http__drain_streams(struct http_conn *conn)
 
     if (list_is_empty(&conn->pipeline))
         return;
-    ex = container_of(conn->pipeline.next, struct exchange, link);
+    ex = http__conn_first(conn);
     if (!ex->wants_drain ||
         evbuffer_get_length(bufferevent_get_output(conn->bev)) > HTTP_OUTPUT_LOW)
         return;

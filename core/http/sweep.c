@@ -43,7 +43,7 @@ static uint32_t write_timeout_ms(const struct http_conn *conn)
 
     if (list_is_empty(&conn->pipeline))
         return config->write_timeout_ms;
-    req = &container_of(conn->pipeline.next, struct exchange, link)->request;
+    req = &http__conn_first(conn)->request;
     if (!req->allows_slow_reader || pool_is_scarce(conn->server->handler.answers))
         return config->write_timeout_ms;
     return (uint32_t)max_u64(config->write_timeout_ms, config->idle_timeout_ms);

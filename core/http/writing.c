@@ -88,6 +88,9 @@ void http__conn_settle(struct http_conn *conn)
         watch_writing(conn);
     else
         stop_writing(conn);
+    if (!conn->is_writing && list_is_empty(&conn->in_queue) && !list_is_empty(&conn->pipeline) &&
+        http__conn_first(conn)->state == EXCHANGE_POSTPONED)
+        http__conn_dispatch(conn, http__conn_first(conn));
     http__drain_streams(conn);
     if (!conn->is_dead &&
         (conn->state == CONN_WHOLE || evbuffer_get_length(bufferevent_get_input(conn->bev)) > 0))

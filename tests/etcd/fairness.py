@@ -135,6 +135,20 @@ def test_leases(workers: int) -> None:
         wait_for(lambda: not warning_of(node, "leases_low"), "the end of the warning")
 
 
+def test_probes(workers: int) -> None:
+    """Beyond their limit, probes share a result. So nobody is refused, and there is no warning."""
+    with serving(workers, "max_pipelined = 128") as node, Leaker(node, BAD, node.cluster.token) as leaker:
+        leaker.probe_flood()
+        with Client(node, GOOD, leaker.token) as good:
+            check_served(good, good.grant())
+
+
+def test_pipelined_lists(workers: int) -> None:
+    with serving(workers) as node, Client(node, GOOD, node.cluster.token) as client:
+        for answer in client.pipeline([client.dial(node.port)], "GET /kv/?prefix=list/", 40):
+            assert len(answer) > 2**20, answer
+
+
 def test_capacity(workers: int) -> None:
     """One client has 1,000 connections on each API and 50,000 watches, and lists 40 times at once on each."""
     def read_list(number: int) -> None:
@@ -143,13 +157,7 @@ def test_capacity(workers: int) -> None:
         assert len(client.response(sockets[number]).read()) > 2**20
 
     with serving(workers) as node, Client(node, GOOD, node.cluster.token) as client:
-        connections = [client.grpc(WINDOW_DEFAULT) for _ in range(1000)]
-        sockets = [client.dial(node.port) for _ in connections]
-        for connection, rest in zip(connections, sockets):
-            watches = client.open(connection, "Watch", watch_of(b"none") * 50)
-            connection.read_until(lambda: watches.ended or len(watches.messages()) == 50)
-            equal([answer.canceled for answer in watches.messages()], [False] * 50)
-            assert b"revision" in client.response(client.send("GET /revision", to=rest)).read()
+        connections, sockets = client.open_quiet(WINDOW_DEFAULT)
         equal(warning_of(node, "pool_full"), "")
         lists = [client.open(connection, "Range", LIST, end=True) for connection in connections[:40]]
         for rest in sockets[:40]:
@@ -176,6 +184,8 @@ def main() -> None:
             tap.run(test_leak, row, workers, shares_address,
                     name=f"{row.leak.__name__}_{workers}_workers_by_{'identity' if shares_address else 'address'}")
         tap.run(test_leases, workers, name=f"leases_{workers}_workers")
+        tap.run(test_probes, workers, name=f"probes_{workers}_workers")
+        tap.run(test_pipelined_lists, workers, name=f"pipelined_lists_{workers}_workers")
         tap.run(test_capacity, workers, name=f"capacity_{workers}_workers")
     tap.finish()
 

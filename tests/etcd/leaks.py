@@ -5,7 +5,7 @@ import json
 import socket
 import ssl
 import threading
-from typing import Any, Callable
+from typing import Any, Callable, Iterator
 
 from client import Status, prefix
 from messages import pb
@@ -59,8 +59,30 @@ class Client(contextlib.ExitStack):
             assert response.status < 300, (line, response.read())
             return response.read()
 
+    def pipeline(self, connections: list[socket.socket], line: str, count: int) -> Iterator[bytes]:
+        request = f"{line} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {self.token}\r\n\r\n".encode()
+        for connection in connections:
+            connection.sendall(request * count)
+        for connection in connections:
+            with connection.makefile("rb") as answers:
+                for _ in range(count):
+                    answers.readline()
+                    yield answers.read(int(http.client.parse_headers(answers)["Content-Length"]))
+
     def grant(self) -> str:
         return json.loads(self.ask("POST /leases", b'{"ttl":"1h"}'))["id"]
+
+    def open_quiet(self, window: int = WINDOW_LARGE) -> tuple[list[Connection], list[socket.socket]]:
+        """Opens what a node with 256 MiB must hold: 1,000 connections on each API, and 50,000 watches."""
+        connections, sockets = [], []
+        for _ in range(1000):
+            connections.append(self.grpc(window))
+            watches = self.open(connections[-1], "Watch", watch_of(b"none") * 50)
+            connections[-1].read_until(lambda: watches.ended or len(watches.messages()) == 50)
+            equal([answer.canceled for answer in watches.messages()], [False] * 50)
+            sockets.append(self.send("GET /revision"))
+            assert b"revision" in self.response(sockets[-1]).read()
+        return connections, sockets
 
 
 class Leaker(Client):
@@ -153,6 +175,14 @@ class Leaker(Client):
                     response.read()
 
         connections = [self.dial(self.node.port) for _ in range(60)]
+        self.flood(burst)
+
+    def probe_flood(self) -> None:
+        def burst() -> None:
+            list(self.pipeline(connections, "GET /readyz", 128))
+
+        connections = [self.dial(self.node.port) for _ in range(20)]
+        burst()
         self.flood(burst)
 
     def grpc_flood(self) -> None:

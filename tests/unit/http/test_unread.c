@@ -97,6 +97,30 @@ static void test_answers_that_nobody_reads_have_a_limit(void **state)
     free(big);
 }
 
+static void test_pipelined_answers_wait_for_memory(void **state)
+{
+    size_t len = 1u << 20;
+    char *big = xcalloc(1, len);
+    int fd;
+
+    (void)state;
+    the->config.in_flight_bytes_max = len;
+    restart();
+    fd = client_new();
+    client_send(fd, GET("/later") GET("/later") GET("/later") "GET /");
+    await(the->kept_count == 3);
+    for (unsigned i = 0; i < 3; i++)
+        http_reply(the->kept[i], 200, NULL, big, len);
+    assert_int_equal(http_server_stats(the->server)->shed, 0);
+    await(read(fd, big, len) < 0 && the->kept_count == 4);
+    assert_ptr_equal(the->kept[3], the->kept[1]);
+    http_reply(the->kept[3], 200, NULL, big, len);
+    close(fd);
+    await(http_server_stats(the->server)->connections == 0);
+    assert_true(list_is_empty(&the->server->orphans));
+    free(big);
+}
+
 static void test_the_longest_answer_passes_beside_a_slow_stream(void **state)
 {
     size_t len = 3u << 20;
@@ -249,6 +273,7 @@ int main(void)
         RUN(test_a_client_that_does_not_read_is_closed),
         RUN(test_a_client_that_sends_far_ahead_does_not_keep_the_loop),
         RUN(test_answers_that_nobody_reads_have_a_limit),
+        RUN(test_pipelined_answers_wait_for_memory),
         RUN(test_the_longest_answer_passes_beside_a_slow_stream),
         RUN(test_nothing_more_is_taken_from_a_client_that_does_not_read),
         RUN(test_many_short_answers_that_nobody_reads_have_the_same_limit),
