@@ -9,8 +9,12 @@
 #include <sys/mman.h>
 
 #include "base/minmax.h"
+#include "base/pressure.h"
 
 enum { MAPPED_BYTES = 32 << 20 /* the most that glibc takes */, KEPT_BYTES = 64 << 20 };
+
+atomic_bool mem_is_short;
+_Atomic uint64_t mem_spare_bytes = UINT64_MAX, mem_contested_until_us;
 
 static _Noreturn void out_of_memory(size_t size)
 {

@@ -2,7 +2,6 @@
 
 #include <pthread.h>
 #include <search.h>
-#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -11,10 +10,12 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/minmax.h"
+#include "base/pressure.h"
 #include "base/slice.h"
 
 enum { SWEEP_US = 450 * 1000, FULL_SWEEPS = 3, WARNING_US = 10 * 1000 * 1000, SMALL_PART = 8 };
-enum { LARGE_VALUE_BYTES = 3 << 20 /* 2 MiB in base64 */, FEW_CLIENTS = 3 };
+enum { LARGE_VALUE_BYTES = 3 << 20 /* 2 MiB in base64 */, FEW_CLIENTS = 3, LONG_BYTES = 64 << 10 };
+enum { CONTESTED_US = 3 * SWEEP_US };
 
 static const char *const NAMES[POOL_KINDS] = {
     [POOL_CONNECTIONS] = "connections (http.max_connections)",
@@ -47,6 +48,9 @@ static void *tree;
 static struct list accounts = {&accounts, &accounts};
 static char warnings[POOL_KINDS][POOL_TEXT_SIZE];
 static uint64_t warn_until_us[POOL_KINDS];
+_Atomic uint64_t pool_totals[POOL_KINDS];
+/* The sweep_due_us of the pool whose turn is next, which names it and ends its claim; or 0. */
+static _Atomic uint64_t turns[POOL_KINDS];
 
 static void set_locked(const struct pool *pool, bool is_locked)
 {
@@ -122,6 +126,30 @@ void pool_add(struct pool *pool, struct pool_holder *holder, int64_t amount)
     pool->holders += joined;
     atomic_store_explicit(&pool->used, pool->used + after - before, memory_order_relaxed);
     set_locked(pool, false);
+    if (pool->kind == POOL_BODIES || pool->kind == POOL_ANSWERS || pool->kind == POOL_MESSAGES)
+        pool_totals[pool->kind] += after - before;
+    if (amount > LONG_BYTES)
+        atomic_compare_exchange_strong(&turns[pool->kind], &(uint64_t){pool->sweep_due_us}, 0);
+}
+
+/* While memory is short, a long amount waits until other pools of its kind have had their turn.  If
+ * many clients compete, it also waits for its own pool.  One client at a time passes a leak. */
+static bool must_yield(const struct pool *pool, uint64_t held, uint64_t amount)
+{
+    uint64_t turn = turns[pool->kind], total = max_u64(pool_totals[pool->kind], pool->used);
+    bool passes_leak = pool->clients <= 1 && amount < pool->limit / POOL_OVERDRAFT_PART;
+    bool is_contested;
+
+    if (max_u64(pool->clients, pool->refused) > FEW_CLIENTS)
+        mem_contested_until_us = pool->sweep_due_us + CONTESTED_US;
+    is_contested = pool->sweep_due_us < mem_contested_until_us;
+    if (held == 0 && (is_contested ? passes_leak : amount < LARGE_VALUE_BYTES))
+        return false;
+    if (total - (is_contested ? 0 : pool->used) <= pool->limit / 2)
+        return turn != 0 && turn != pool->sweep_due_us;
+    if (pool->used == 0 && turn == 0)
+        turns[pool->kind] = pool->sweep_due_us;
+    return true;
 }
 
 /* This share does not depend on how much the others hold, so that they cannot use it up. */
@@ -147,14 +175,16 @@ bool pool_admits(struct pool *pool, struct pool_holder *holder, uint64_t amount,
 {
     uint64_t held = holder->held[pool->kind];
     struct pool_account *client;
-    bool is_admitted;
+    bool may_yield = amount > LONG_BYTES && headroom >= 0 && mem_is_short;
+    bool is_admitted =
+        pool->used == 0 || (int64_t)(pool->used + amount) + headroom <= (int64_t)pool->limit;
 
-    if (held + amount <= pool->allowance || pool->used == 0 ||
-        (int64_t)(pool->used + amount) + headroom <= (int64_t)pool->limit)
+    if (held + amount <= pool->allowance || (is_admitted && !may_yield))
         return true;
     client = account_of(pool, holder);
     set_locked(pool, true);
-    is_admitted = is_below_fair_share(pool, client->held, amount) ||
+    is_admitted = (!(may_yield && must_yield(pool, client->held, amount)) &&
+                   (is_admitted || is_below_fair_share(pool, client->held, amount))) ||
                   is_small(pool, client->held, amount, pool->clients) ||
                   is_small(pool, counted(pool, held), amount, pool->holders);
     if (!is_admitted && client->refused_until_us <= pool->sweep_due_us) {
@@ -284,6 +314,8 @@ void pool_sweep(struct pool *pool, uint64_t now_us)
 
     if (now_us < pool->sweep_due_us)
         return;
+    if (now_us >= turns[pool->kind])
+        turns[pool->kind] = 0;
     pool->sweep_due_us = now_us + SWEEP_US;
     set_locked(pool, true);
     was_full = pool->full_sweeps > 0;

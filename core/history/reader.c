@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/pressure.h"
 #include "kv/txn.h"
 #include "history/disk/format.h"
 #include "history/private.h"
@@ -87,6 +88,10 @@ void history_reader_rest(struct history_reader *reader)
 {
     for (size_t i = 0; i < HISTORY_READER_FILES; i++)
         close_file(reader, &reader->open[i]);
+    if (mem_is_short) {
+        forget_block(&reader->changes);
+        history_buffer_fini(&reader->changes.buffer);
+    }
 }
 
 void history_reader_free(struct history_reader **reader)

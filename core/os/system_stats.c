@@ -3,27 +3,32 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/pressure.h"
 #include "os/disk_space.h"
 
-static void read_memory(struct system_stats *stats)
+enum { SMALL_HEAP_BYTES = 512 << 20 };
+
+uint64_t system_stats_read_memory(struct system_stats *stats)
 {
     uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE);
     int fd = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
     char text[128] = "", *rest = text;
 
     if (fd < 0)
-        return;
+        return 0;
     if (read(fd, text, sizeof(text) - 1) > 0) {
         stats->virtual_bytes = strtoull(text, &rest, 10) * page;
-        stats->resident_bytes = strtoull(rest, NULL, 10) * page;
+        stats->resident_bytes = strtoull(rest, &rest, 10) * page;
     }
     (void)close(fd);
+    return stats->resident_bytes - strtoull(rest, NULL, 10) * page;
 }
 
 static uint64_t count_descriptors(void)
@@ -93,7 +98,12 @@ void system_stats_read(const char *data_dir, const char *storage_dir,
     struct rlimit limit;
 
     *stats_out = (struct system_stats){.open_fds = count_descriptors()};
-    read_memory(stats_out);
+    if (system_stats_read_memory(stats_out) < SMALL_HEAP_BYTES && mem_is_short) {
+#ifdef __GLIBC__
+        /* Long blocks are mapped, and cannot reuse holes.  A large heap would be locked too long. */
+        (void)malloc_trim(0);
+#endif
+    }
     read_disk(storage_dir, &stats_out->storage_disk_bytes,
               &stats_out->storage_disk_available_bytes);
     read_fullest_disk(data_dir, stats_out);

@@ -2,16 +2,18 @@
 
 The test makes cgroups below its own, and removes them. With cgroup v2 they are beside its own.
 """
-# needs: module:grpc module:etcd3 module:hpack plugin:lmdb
+# needs: module:grpc module:etcd3 module:hpack plugin:lmdb plugin:tls
 # stages: full:gcc
 import os
 import random
 import re
+import resource
 import signal
 import subprocess
 from pathlib import Path
 
 from cgroup import LIMIT
+from leaks import Client
 from limited import LimitedNode, limited, why_not
 from memory_load import KEYS, LARGEST_TXN, VALUE
 from messages import pb
@@ -21,6 +23,7 @@ from raw import framed
 WRITERS = {"rest_put": 60, "grpc_put": 60, "grpc_txn": 6, "gateway_put": 30}
 READERS = {"rest_list": 100, "rest_get": 60, "rest_txn": 20, "grpc_list": 60, "grpc_get": 10, "gateway_list": 20}
 WATCHERS = {"rest_watch": 140, "grpc_watch": 150, "gateway_watch": 40}
+WORKERS = "[threads]\nworkers = 4\napply = on\n"
 
 
 def fill(node: LimitedNode) -> None:
@@ -62,6 +65,15 @@ def test_alone(storage: str, conf: str = "") -> None:
         cluster.load("a crowd", [node], rest_put=450, gateway_put=450)
         check_largest_requests(node)
         cluster.check("the largest requests")
+
+
+def test_beside_quiet_connections(conf: str) -> None:
+    with limited(1, "lmdb", conf, tls=True) as cluster, Client(cluster.nodes[0], "127.0.0.100", "") as quiet:
+        fill(quiet.node)
+        quiet.open_quiet()
+        cluster.check("quiet connections")
+        cluster.load("all", cluster.nodes, **WATCHERS, **WRITERS, **READERS)
+        cluster.load("deletes", cluster.nodes, **WATCHERS, rest_delete=60, **WRITERS)
 
 
 def test_small_keys_all_over_a_large_tree() -> None:
@@ -118,9 +130,12 @@ tap = Tap()
 if reason := why_not():
     tap.skip("a memory limit", reason)
     tap.finish()
+resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
 tap.run(test_the_limit_is_shown_and_outlasts_a_reload)
 tap.run(test_alone, "lmdb", name="alone_on_lmdb")
-tap.run(test_alone, "lmdb", "[threads]\nworkers = 4\napply = on\n", name="alone_with_workers")
+tap.run(test_alone, "lmdb", WORKERS, name="alone_with_workers")
+tap.run(test_beside_quiet_connections, "", name="quiet_connections_without_workers")
+tap.run(test_beside_quiet_connections, WORKERS, name="quiet_connections_with_workers")
 if all(Path(os.environ["DKV_PLUGIN_PATH"], name).exists() for name in ("rocksdb.so", "cache.so")):
     tap.run(test_alone, "cache", '[storage "cache"]\nwraps = rocksdb\n', name="alone_on_cached_rocksdb")
 tap.run(test_small_keys_all_over_a_large_tree)

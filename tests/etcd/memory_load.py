@@ -7,6 +7,7 @@ import itertools
 import json
 import random
 import socket
+import ssl
 import threading
 from typing import Any, Callable
 
@@ -44,12 +45,13 @@ class Load(contextlib.ExitStack):
         self.results: dict[str, collections.Counter] = {}
         self.hosts = itertools.cycle(range(1, 100))
         self.sockets: set[socket.socket] = set()
+        self.tls = node.cluster.certs and ssl.create_default_context(cafile=node.cluster.certs + "/ca.pem")
 
     def __exit__(self, *failure: Any) -> None:
         self.is_over.set()
         for each in list(self.sockets):
             with contextlib.suppress(OSError):
-                each.shutdown(socket.SHUT_RDWR)
+                socket.socket.shutdown(each, socket.SHUT_RDWR)
         super().__exit__(*failure)
 
     def start(self, **counts: int) -> None:
@@ -75,19 +77,18 @@ class Load(contextlib.ExitStack):
             if result != "ok":
                 self.is_over.wait(1 + 2 * rng.random())
 
-    def source(self) -> tuple[str, int]:
+    def dial(self, stack: contextlib.ExitStack, port: int) -> socket.socket:
         """Clients on many hosts get more memory than those on one."""
-        return f"127.0.0.{next(self.hosts)}", 0
-
-    def track(self, stack: contextlib.ExitStack, client: socket.socket) -> None:
+        client = socket.create_connection(("127.0.0.1", port), PATIENCE, (f"127.0.0.{next(self.hosts)}", 0))
+        if self.tls:
+            client = self.tls.wrap_socket(client, server_hostname="127.0.0.1")
         self.sockets.add(client)
         stack.callback(self.sockets.discard, client)
+        return client
 
     def http(self, stack: contextlib.ExitStack, port: int, *request: Any, pause_s: float = 0) -> str:
-        client = stack.enter_context(contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)))
-        client.source_address = self.source()
-        client.connect()
-        self.track(stack, client.sock)
+        client = stack.enter_context(contextlib.closing(http.client.HTTPConnection("127.0.0.1", port)))
+        client.sock = self.dial(stack, port)
         client.request(*request)
         response = client.getresponse()
         while response.read1(65536) and not self.is_over.wait(pause_s):
@@ -95,9 +96,7 @@ class Load(contextlib.ExitStack):
         return "ok" if response.status < 300 else str(response.status)
 
     def grpc(self, stack: contextlib.ExitStack, name: str, *requests: bytes, reads: bool = True) -> str:
-        connected = socket.create_connection(("127.0.0.1", self.node.etcd_port), PATIENCE, self.source())
-        client = stack.enter_context(Connection(self.node.etcd, connected=connected))
-        self.track(stack, client.socket)
+        client = stack.enter_context(Connection(self.node.etcd, connected=self.dial(stack, self.node.etcd_port)))
         streams = [client.open(name, request, end=name != "Watch") for request in requests]
         if not reads:
             self.is_over.wait(12)

@@ -14,10 +14,12 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/minmax.h"
+#include "base/pressure.h"
 #include "base/slowlog.h"
 #include "http/http.h"
 #include "node/serve/client_port.h"
 #include "node/serve/offload.h"
+#include "os/system_stats.h"
 
 struct rest {
     struct rest_config config;
@@ -35,6 +37,7 @@ struct rest {
     atomic_bool is_drained;
     struct offload *offload; /* NULL until it is needed */
     bool is_closing;
+    uint64_t sample_due_us;
     struct event *turn, *sweep;
     uint64_t turn_us; /* not before */
 };
@@ -44,7 +47,7 @@ struct rest {
  * pause of the event loop is a millisecond. */
 enum { TURN_LONG_US = 8 * 1000, TURN_PAUSE_MAX_US = 25 * 1000 };
 /* Requests of many clients at once: what does not fit waits for the next turn. */
-enum { READ_TURN_US = 2 * 1000, SWEEP_US = 250 * 1000 };
+enum { READ_TURN_US = 2 * 1000, SWEEP_US = 250 * 1000, SAMPLE_US = 10 * 1000 };
 
 /* A timer, because libevent runs an event that is made active still within the same turn. */
 static void arm_turn(struct rest *rest)
@@ -448,8 +451,17 @@ static uint32_t flush_etcd(struct rest *rest)
 
 void rest_flush(struct rest *rest)
 {
-    uint64_t connections;
+    enum { KERNEL_BYTES = 32 << 20 };
+    uint64_t connections, limit_bytes = rest->config.settings->memory.limit_bytes;
 
+    /* The other half is for work that has been admitted, the largest revision and the kernel. */
+    if (limit_bytes != 0 && clock_now_us() >= rest->sample_due_us) {
+        uint64_t used = system_stats_read_memory(&(struct system_stats){0});
+
+        rest->sample_due_us = clock_now_us() + SAMPLE_US;
+        mem_is_short = used > limit_bytes / 2;
+        mem_spare_bytes = limit_bytes - min_u64(used + KERNEL_BYTES, limit_bytes);
+    }
     service_follow_history(rest->service);
     connections = flush_etcd(rest);
     http_server_flush(rest->server);

@@ -2,16 +2,16 @@
 
 #include <event2/event.h>
 #include <semaphore.h>
-#include <stdatomic.h>
 #include <stdlib.h>
 
 #include "base/assert.h"
 #include "base/error.h"
 #include "base/mailbox.h"
 #include "base/mem.h"
+#include "base/pressure.h"
 #include "base/thread.h"
 
-enum { THREADS = 4, UNTAKEN_BYTES_MAX = 4 << 20 };
+enum { THREADS = 4, UNTAKEN_BYTES_MAX = 4 << 20, LONG_BYTES = 256 << 10 };
 
 struct read_thread {
     struct read_pool *pool;
@@ -81,7 +81,8 @@ static struct read_queue *next_queue(const struct read_pool *pool)
     FOR_EACH (read_queue, queue, &pool->queues, link) {
         take_submitted(queue);
         if (!list_is_empty(&queue->waiting) &&
-            atomic_load(&queue->untaken_bytes) < UNTAKEN_BYTES_MAX)
+            (mem_is_short ? queue->running == 0 && queue->untaken_bytes < LONG_BYTES
+                          : queue->untaken_bytes < UNTAKEN_BYTES_MAX))
             return queue;
     }
     return NULL;
@@ -206,7 +207,7 @@ static void on_finished(evutil_socket_t fd, short what, void *arg)
     (void)what;
     list_init(&jobs);
     (void)mailbox_drain(&queue->finished, &jobs);
-    if (atomic_exchange(&queue->untaken_bytes, 0) >= UNTAKEN_BYTES_MAX)
+    if (atomic_exchange(&queue->untaken_bytes, 0) >= LONG_BYTES)
         wake_thread(queue->pool);
     end_jobs(&jobs, false);
     mailbox_rearm(&queue->finished);

@@ -6,10 +6,11 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/pressure.h"
 #include "service/read/history_jobs.h"
 #include "service/watch/watch_private.h"
 
-enum { PASS_WATCHES = 1024, RANGE_CHANGES = 4096 };
+enum { PASS_WATCHES = 1024, RANGE_CHANGES = 4096, PASS_BYTES_MAX = 2 * KV_CHANGE_BYTES_MAX };
 
 struct watch_replay {
     struct service_op op;
@@ -20,6 +21,8 @@ struct watch_replay {
     bool is_read;
     int status;
 };
+
+static atomic_uint passes; /* of all threads */
 
 /* --- the front end of its own reads --- */
 
@@ -37,6 +40,7 @@ static void release(struct service_op *op)
     free(ranges);
     free(replay->members);
     free(replay);
+    passes--;
 }
 
 static const struct service_front_end front_end = {.is_connected = is_connected,
@@ -92,6 +96,7 @@ static void read_for(struct watchers *w, struct service_watch **watches, size_t 
     struct watch_replay *replay = xcalloc(1, sizeof(*replay));
     struct history_pass *pass = &replay->read.pass;
 
+    passes++;
     w->replay = replay;
     replay->watchers = w;
     replay->members = xreallocarray(NULL, count, sizeof(*replay->members));
@@ -189,6 +194,9 @@ void watch__replay(struct watchers *w)
             watch__want_turn(w);
         watch__forget_encodings(w);
     }
-    if (w->replay == NULL && !(list_is_empty(&w->far) && list_is_empty(&w->far_due)))
+    if (w->replay == NULL && !(list_is_empty(&w->far) && list_is_empty(&w->far_due)) &&
+        (!mem_is_short || passes == 0) &&
+        (mem_spare_bytes >= PASS_BYTES_MAX ||
+         service__now_us(w->service) >= mem_contested_until_us))
         begin_pass(w);
 }

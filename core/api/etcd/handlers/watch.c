@@ -12,6 +12,8 @@
 #include "api/etcd/methods.h"
 #include "base/mem.h"
 #include "base/table.h"
+#include "base/minmax.h"
+#include "base/pressure.h"
 #include "kv/txn.h"
 #include "service/auth/rights.h"
 #include "service/barrier.h"
@@ -114,6 +116,7 @@ static void remove_watch(struct stream *s, struct watch *watch)
     service_watch_cancel(&watch->base);
     pool_add(&etcd_watches, s->rpc->holder, -1);
     watch_encoder_reset(&watch->encoder);
+    rpc_set_state_bytes(s->rpc, s->batch.bytes);
     free(watch);
 }
 
@@ -271,15 +274,20 @@ static enum service_delivery on_changes(struct service_watch *base, struct servi
     struct watch *watch = watch_of(base);
     struct stream *s = stream_of(watch);
     bool may_fragment = (base->options & MAY_FRAGMENT) != 0;
+    bool fits = (base->options & EVENTS_PREVIOUS) == 0 ||
+                changes->bytes <= max_u64(mem_spare_bytes, KV_TXN_BYTES_MAX);
     struct events events;
 
     if (s->rpc->has_ended)
         return SERVICE_TAKEN_PAUSE;
-    if (watch->encoder.fragments == NULL && !has_room(s->rpc, changes->bytes)) {
+    if (watch->encoder.fragments == NULL && (!fits || !has_room(s->rpc, changes->bytes))) {
         send_batch_of(s, watch);
         move_to(&s->unchecked, watch);
         return SERVICE_NOT_TAKEN;
     }
+    /* Other threads must not count on the memory that the encoding is about to take. */
+    if (changes->bytes > RPC_OUTPUT_HIGH)
+        rpc_set_state_bytes(s->rpc, s->batch.bytes + changes->bytes);
     if (!events_pack(&watch->encoder, changes, base->options % EVENTS_FORMS, &events))
         return SERVICE_UNFINISHED;
     if (!service_watch_is_synced(base) &&
@@ -290,6 +298,8 @@ static enum service_delivery on_changes(struct service_watch *base, struct servi
         events_send(s->rpc, watch->id, changes->revision, events, may_fragment);
     }
     watch_encoder_reset(&watch->encoder);
+    if (changes->bytes > RPC_OUTPUT_HIGH)
+        rpc_set_state_bytes(s->rpc, s->batch.bytes);
     if (s->rpc->has_ended || !rpc_is_output_full(s->rpc))
         return SERVICE_TAKEN;
     move_to(&s->paused, watch);

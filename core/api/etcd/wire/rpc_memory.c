@@ -4,6 +4,7 @@
 
 #include "api/etcd/wire/rpc.h"
 #include "base/minmax.h"
+#include "base/pressure.h"
 
 enum {
     /* The struct, and what nghttp2 has for a stream. */
@@ -50,6 +51,7 @@ static size_t response_bytes(const struct rpc *rpc)
 void rpc__count_bytes(struct rpc *rpc)
 {
     size_t request = rpc->reserved_bytes > 0 ? 0 : rpc->input.cap + rpc->arena.bytes;
+    size_t in_flight = rpc->is_in_flight ? request : 0;
     bool is_open = rpc->lane == NULL && (rpc->transport != NULL || !rpc->is_released);
     size_t response = max_u64(response_bytes(rpc), rpc->has_ended ? 0 : rpc->granted_bytes);
 
@@ -60,7 +62,9 @@ void rpc__count_bytes(struct rpc *rpc)
     /* The HTTP server counts what waits on the gateway. */
     pool_set(&rpc->server->queued, rpc->holder, &rpc->queued_bytes,
              rpc->lane != NULL && rpc->share != NULL ? CALL_BYTES + request : 0);
-    recount(&rpc->server->request_bytes, &rpc->request_bytes, rpc->is_in_flight ? request : 0);
+    if (in_flight != rpc->request_bytes)
+        pool_totals[POOL_MESSAGES] += in_flight - rpc->request_bytes;
+    recount(&rpc->server->request_bytes, &rpc->request_bytes, in_flight);
     recount(&rpc->holder->lease_streams, &rpc->lease_streams,
             is_open && rpc->method != NULL && rpc->method->needs == NEEDS_LEASES);
 }

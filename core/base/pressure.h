@@ -1,0 +1,13 @@
+/* Each thread has its own limits, which always admit one request of the largest size.  While memory
+ * is short, the threads take turns with large work instead.  For any thread. */
+#ifndef BASE_PRESSURE_H
+#define BASE_PRESSURE_H
+
+#include <stdatomic.h>
+#include <stdint.h>
+
+extern atomic_bool mem_is_short;
+extern _Atomic uint64_t mem_spare_bytes, mem_contested_until_us;
+extern _Atomic uint64_t pool_totals[]; /* Bytes of each pool_kind that threads do not share. */
+
+#endif
