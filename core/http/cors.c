@@ -1,16 +1,9 @@
 /* Cross-origin resource sharing, as the Fetch standard defines it.  It is here and not in a
  * handler, because a page must also be able to read the errors that the server gives by itself. */
-#include <string.h>
-
 #include <event2/buffer.h>
 
 #include "http/connection.h"
 #include "http/server.h"
-
-static void add_text(struct evbuffer *out, const char *text)
-{
-    evbuffer_add(out, text, strlen(text));
-}
 
 /* The parser has refused values with line breaks. */
 static void add_field(struct evbuffer *out, const char *name, struct dkv_slice value)
@@ -43,14 +36,14 @@ void http__cors_add_fields(const struct exchange *ex, struct evbuffer *out)
     const struct http_cors *cors = &ex->server->config.cors;
 
     if (cors->shares != NULL)
-        add_text(out, "Vary: Origin\r\n");
+        evbuffer_add_printf(out, "Vary: Origin\r\n");
     if (!is_shared(ex))
         return;
     add_field(out, "Access-Control-Allow-Origin", http_request_field(req, HTTP_ORIGIN));
-    add_text(out, "Access-Control-Allow-Credentials: true\r\n");
+    evbuffer_add_printf(out, "Access-Control-Allow-Credentials: true\r\n");
     if (http__cors_allows_preflight(ex)) {
-        add_text(out, "Access-Control-Allow-Methods: GET, HEAD, PUT, POST, DELETE\r\n"
-                      "Access-Control-Max-Age: 600\r\n");
+        evbuffer_add_printf(out, "Access-Control-Allow-Methods: GET, HEAD, PUT, POST, DELETE\r\n"
+                                 "Access-Control-Max-Age: 600\r\n");
         add_field(out, "Access-Control-Allow-Headers",
                   http_request_header(req, "Access-Control-Request-Headers"));
     } else {

@@ -247,10 +247,3 @@ uint64_t http_request_delay_us(const struct http_request *req)
 {
     return exchange_of(req)->handed_us - exchange_of(req)->arrived_us;
 }
-
-const char *http_method_text(enum http_method method)
-{
-    static const char *const texts[] = {"GET", "HEAD", "PUT", "POST", "DELETE", "OPTIONS"};
-
-    return texts[method];
-}

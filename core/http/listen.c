@@ -93,11 +93,8 @@ void http__listeners_resume(struct http_server *server)
 
 void http__listeners_free(struct http_server *server)
 {
-    struct list *node;
-
-    while ((node = list_pop(&server->listeners)) != NULL) {
-        struct listener *listener = container_of(node, struct listener, link);
-
+    FOR_EACH (listener, listener, &server->listeners, link) {
+        list_remove(&listener->link);
         evconnlistener_free(listener->events);
         free(listener);
     }

@@ -38,17 +38,7 @@ static struct http_span span(size_t at, size_t end)
 /* Whether they are equal but for the case of ASCII letters; lower is in lower case. */
 static bool text_is(const void *text, size_t len, const char *lower)
 {
-    const uint8_t *p = text;
-
-    for (size_t i = 0; i < len; i++) {
-        uint8_t c = p[i];
-
-        if (c >= 'A' && c <= 'Z')
-            c |= 0x20;
-        if (c != (uint8_t)lower[i])
-            return false; /* also where lower ends, because no text holds NUL */
-    }
-    return lower[len] == '\0';
+    return strlen(lower) == len && strncasecmp(text, lower, len) == 0;
 }
 
 /* Eight bytes at a time; a word with a suspect is looked at byte by byte, because a tab is fine.
@@ -73,20 +63,19 @@ static bool text_is_clean(const void *text, size_t len)
 
 /* ---- Request line ---- */
 
+const char *http_method_text(enum http_method method)
+{
+    static const char *const texts[] = {"GET", "HEAD", "PUT", "POST", "DELETE", "OPTIONS"};
+
+    return texts[method];
+}
+
 static int method_of(const uint8_t *p, size_t len)
 {
-    switch (len) {
-    case 3:
-        return memcmp(p, "GET", 3) == 0 ? HTTP_GET : memcmp(p, "PUT", 3) == 0 ? HTTP_PUT : -1;
-    case 4:
-        return memcmp(p, "POST", 4) == 0 ? HTTP_POST : memcmp(p, "HEAD", 4) == 0 ? HTTP_HEAD : -1;
-    case 6:
-        return memcmp(p, "DELETE", 6) == 0 ? HTTP_DELETE : -1;
-    case 7:
-        return memcmp(p, "OPTIONS", 7) == 0 ? HTTP_OPTIONS : -1;
-    default:
-        return -1;
-    }
+    for (enum http_method m = HTTP_GET; m <= HTTP_OPTIONS; m++)
+        if (strlen(http_method_text(m)) == len && memcmp(p, http_method_text(m), len) == 0)
+            return (int)m;
+    return -1;
 }
 
 bool http_begins(const void *data, size_t len, enum http_method *method_out)
@@ -195,46 +184,26 @@ static int parse_request_line(struct http_head *head, const uint8_t *data, size_
 
 /* ---- Header fields ---- */
 
-static enum http_field field_if(const uint8_t *p, size_t len, const char *lower,
-                                enum http_field field)
-{
-    return text_is(p, len, lower) ? field : HTTP_FIELD_OTHER;
-}
-
 static enum http_field field_of(const uint8_t *p, size_t len)
 {
-    switch (len) {
-    case 4:
-        return field_if(p, len, "host", HTTP_HOST);
-    case 6:
-        return (p[0] | 0x20) == 'e' ? field_if(p, len, "expect", HTTP_EXPECT)
-                                    : field_if(p, len, "origin", HTTP_ORIGIN);
-    case 7:
-        return field_if(p, len, "trailer", HTTP_TRAILER);
-    case 8:
-        return field_if(p, len, "if-match", HTTP_IF_MATCH);
-    case 10:
-        return field_if(p, len, "connection", HTTP_CONNECTION);
-    case 13:
-        switch (p[0] | 0x20) {
-        case 'a':
-            return field_if(p, len, "authorization", HTTP_AUTHORIZATION);
-        case 'c':
-            return field_if(p, len, "content-range", HTTP_CONTENT_RANGE);
-        default:
-            return field_if(p, len, "if-none-match", HTTP_IF_NONE_MATCH);
-        }
-    case 14:
-        return field_if(p, len, "content-length", HTTP_CONTENT_LENGTH);
-    case 15:
-        return field_if(p, len, "idempotency-key", HTTP_IDEMPOTENCY_KEY);
-    case 16:
-        return field_if(p, len, "content-encoding", HTTP_CONTENT_ENCODING);
-    case 17:
-        return field_if(p, len, "transfer-encoding", HTTP_TRANSFER_ENCODING);
-    default:
-        return HTTP_FIELD_OTHER;
-    }
+    static const char *const names[] = {[HTTP_HOST] = "host",
+                                        [HTTP_EXPECT] = "expect",
+                                        [HTTP_ORIGIN] = "origin",
+                                        [HTTP_TRAILER] = "trailer",
+                                        [HTTP_IF_MATCH] = "if-match",
+                                        [HTTP_CONNECTION] = "connection",
+                                        [HTTP_AUTHORIZATION] = "authorization",
+                                        [HTTP_CONTENT_RANGE] = "content-range",
+                                        [HTTP_IF_NONE_MATCH] = "if-none-match",
+                                        [HTTP_CONTENT_LENGTH] = "content-length",
+                                        [HTTP_IDEMPOTENCY_KEY] = "idempotency-key",
+                                        [HTTP_CONTENT_ENCODING] = "content-encoding",
+                                        [HTTP_TRANSFER_ENCODING] = "transfer-encoding"};
+
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+        if (names[i] != NULL && names[i][0] == (p[0] | 0x20) && text_is(p, len, names[i]))
+            return (enum http_field)i;
+    return HTTP_FIELD_OTHER;
 }
 
 static int parse_content_length(struct http_head *head, const uint8_t *p, size_t len)

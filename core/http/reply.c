@@ -84,28 +84,16 @@ static struct evbuffer *target_of(struct exchange *ex)
 
 /* ---- The head ---- */
 
-struct line_writer {
-    char *at;
-};
-
-static void put_text(struct line_writer *w, const char *text, size_t len)
-{
-    memcpy(w->at, text, len);
-    w->at += len;
-}
-
-#define put_literal(w, literal) put_text(w, literal, sizeof(literal) - 1)
-
-static void put_number(struct line_writer *w, uint64_t value)
+static inline char *put_number(char *at, uint64_t value, unsigned base)
 {
     char digits[20];
     size_t n = 0;
 
     do {
-        digits[sizeof(digits) - ++n] = (char)('0' + value % 10);
-        value /= 10;
+        digits[sizeof(digits) - ++n] = "0123456789abcdef"[value % base];
+        value /= base;
     } while (value > 0);
-    put_text(w, digits + sizeof(digits) - n, n);
+    return mempcpy(at, digits + sizeof(digits) - n, n);
 }
 
 /* Decides whether the connection ends with this answer, which its head has to say. */
@@ -122,46 +110,42 @@ static bool closes_after(struct exchange *ex, const struct http_reply_fields *fi
 static size_t write_head(struct exchange *ex, char *room, int status,
                          const struct http_reply_fields *fields, uint64_t length)
 {
-    struct line_writer w = {room};
-    const char *line = status_line(status);
+    char *at = stpcpy(room, status_line(status));
 
-    put_text(&w, line, strlen(line));
-    put_text(&w, ex->server->common, ex->server->common_len);
+    at = mempcpy(at, ex->server->common, ex->server->common_len);
     if (fields->is_cacheable)
-        put_literal(&w, "Cache-Control: no-cache\r\nX-Content-Type-Options: nosniff\r\n");
+        at = stpcpy(at, "Cache-Control: no-cache\r\nX-Content-Type-Options: nosniff\r\n");
     else
-        put_literal(&w, "Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n");
+        at = stpcpy(at, "Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n");
     if (length == LENGTH_UNKNOWN) {
         if (ex->out_chunked)
-            put_literal(&w, "Transfer-Encoding: chunked\r\n");
+            at = stpcpy(at, "Transfer-Encoding: chunked\r\n");
     } else if (status != 204 && status != 304) {
-        put_literal(&w, "Content-Length: ");
-        put_number(&w, length);
-        put_literal(&w, "\r\n");
+        at = stpcpy(at, "Content-Length: ");
+        at = put_number(at, length, 10);
+        at = stpcpy(at, "\r\n");
     }
     if (fields->has_etag) {
-        put_literal(&w, "ETag: \"");
-        put_number(&w, fields->etag);
-        put_literal(&w, "\"\r\n");
+        at = stpcpy(at, "ETag: \"");
+        at = put_number(at, fields->etag, 10);
+        at = stpcpy(at, "\"\r\n");
     }
     if (fields->content_type != NULL) {
-        size_t len = strlen(fields->content_type);
-
-        dkv_assert(len <= 100);
-        put_literal(&w, "Content-Type: ");
-        put_text(&w, fields->content_type, len);
-        put_literal(&w, "\r\n");
+        dkv_assert(strlen(fields->content_type) <= 100);
+        at = stpcpy(at, "Content-Type: ");
+        at = stpcpy(at, fields->content_type);
+        at = stpcpy(at, "\r\n");
     }
     if (fields->retry_after_s > 0) {
-        put_literal(&w, "Retry-After: ");
-        put_number(&w, fields->retry_after_s);
-        put_literal(&w, "\r\n");
+        at = stpcpy(at, "Retry-After: ");
+        at = put_number(at, fields->retry_after_s, 10);
+        at = stpcpy(at, "\r\n");
     }
     if (ex->is_last)
-        put_literal(&w, "Connection: close\r\n");
+        at = stpcpy(at, "Connection: close\r\n");
     else if (ex->head.minor == 0)
-        put_literal(&w, "Connection: keep-alive\r\n");
-    return (size_t)(w.at - room);
+        at = stpcpy(at, "Connection: keep-alive\r\n");
+    return (size_t)(at - room);
 }
 
 /* Sets the exchange's flags from its answer's and returns the length of the head's first part. */
@@ -254,14 +238,14 @@ void http_reply(struct http_request *req, int status, const struct http_reply_fi
     out = target_of(ex);
     if (start_len == 0 && head_len + extra_len + 2 + len <= sizeof(room) &&
         ex->server->config.cors.shares == NULL) {
-        struct line_writer w = {room + head_len};
+        char *at = room + head_len;
 
         if (extra_len > 0)
-            put_text(&w, fields->extra, extra_len);
-        put_literal(&w, "\r\n");
+            at = mempcpy(at, fields->extra, extra_len);
+        at = mempcpy(at, "\r\n", 2);
         if (len > 0)
-            put_text(&w, body, len);
-        evbuffer_add(out, room, (size_t)(w.at - room));
+            at = mempcpy(at, body, len);
+        evbuffer_add(out, room, (size_t)(at - room));
     } else {
         evbuffer_add(out, room, head_len);
         evbuffer_add(out, fields->extra, extra_len);
@@ -322,23 +306,11 @@ void http_reply_start(struct http_request *req, int status, const struct http_re
     evbuffer_add(out, "\r\n", 2);
 }
 
-static void add_chunk_size(struct evbuffer *out, size_t len)
-{
-    static const char hex[] = "0123456789abcdef";
-    char size[18];
-    size_t n = sizeof(size), left = len;
-
-    size[--n] = '\n';
-    size[--n] = '\r';
-    for (; left > 0; left >>= 4)
-        size[--n] = hex[left & 15];
-    evbuffer_add(out, size + n, sizeof(size) - n);
-}
-
 int http_reply_chunk_after(struct http_request *req, struct evbuffer *first, const void *data,
                            size_t len)
 {
     size_t total = len + (first != NULL ? evbuffer_get_length(first) : 0);
+    char size[sizeof("ffffffffffffffff\r\n")];
     struct exchange *ex = exchange_of(req);
     struct evbuffer *out;
 
@@ -349,7 +321,7 @@ int http_reply_chunk_after(struct http_request *req, struct evbuffer *first, con
         return DKV_OK; /* a chunk without data would be the last */
     out = target_of(ex);
     if (ex->out_chunked)
-        add_chunk_size(out, total);
+        evbuffer_add(out, size, (size_t)(stpcpy(put_number(size, total, 16), "\r\n") - size));
     if (first != NULL)
         evbuffer_add_buffer(out, first);
     evbuffer_add(out, data, len);

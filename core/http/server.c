@@ -86,10 +86,8 @@ void http__server_mark(struct http_server *server, struct http_conn *conn)
 
 static void free_dead(struct http_server *server)
 {
-    struct list *node;
-
-    while ((node = list_pop(&server->dead)) != NULL)
-        http__conn_free(container_of(node, struct http_conn, link));
+    FOR_EACH (http_conn, conn, &server->dead, link)
+        http__conn_free(conn);
 }
 
 static void tell_drained(struct http_server *server)

@@ -86,17 +86,13 @@ static void on_turn(evutil_socket_t fd, short what, void *arg)
 }
 
 /* The storage may keep the answers to reads for itself. */
-static void arm_sweep(struct rest *rest)
+static void sweep_wanted(struct service_backend *backend)
 {
+    struct rest *rest = container_of(backend, struct rest, backend);
     const struct timeval pause = {.tv_usec = SWEEP_US};
 
     if (!evtimer_pending(rest->sweep, NULL))
         (void)event_add(rest->sweep, &pause);
-}
-
-static void sweep_wanted(struct service_backend *backend)
-{
-    arm_sweep(container_of(backend, struct rest, backend));
 }
 
 static void on_sweep(evutil_socket_t fd, short what, void *arg)
@@ -106,9 +102,9 @@ static void on_sweep(evutil_socket_t fd, short what, void *arg)
     (void)fd;
     (void)what;
     if (service_sweep(rest->service))
-        arm_sweep(rest);
+        sweep_wanted(&rest->backend);
     if (service_sweep_watches(rest->service))
-        arm_sweep(rest);
+        sweep_wanted(&rest->backend);
 }
 
 static uint64_t monotonic_us(struct service_backend *backend)

@@ -31,19 +31,28 @@ struct worker {
 struct order {
     struct request head;
     struct worker *worker;
+    enum { ORDER_WAKE, ORDER_LIMITS, ORDER_DRAIN } kind;
     struct rest_limits limits;
 };
 
-static void give_order(struct worker *w, void (*carry_out)(struct request *request),
-                       const struct rest_limits *limits)
+static void carry_out(struct request *request)
 {
-    struct order *order = xcalloc(1, sizeof(*order));
+    struct order *order = container_of(request, struct order, head);
 
-    order->head.done = carry_out;
-    order->worker = w;
-    if (limits != NULL)
-        order->limits = *limits;
-    mailbox_post(&w->mail, &order->head.link);
+    if (order->kind == ORDER_LIMITS)
+        rest_set_limits(order->worker->rest, &order->limits);
+    else if (order->kind == ORDER_DRAIN)
+        rest_drain(order->worker->rest);
+    free(order);
+}
+
+static void give_order(struct order order)
+{
+    struct order *copy = xmalloc(sizeof(*copy));
+
+    *copy = order;
+    copy->head.done = carry_out;
+    mailbox_post(&order.worker->mail, &copy->head.link);
 }
 
 /* Raft thread. */
@@ -57,13 +66,11 @@ static void give_back(struct request_origin *origin, struct request *request)
 static void take_mail(struct worker *w)
 {
     struct list mail;
-    struct list *node;
 
     list_init(&mail);
     (void)mailbox_drain(&w->mail, &mail);
-    while ((node = list_pop(&mail)) != NULL) {
-        struct request *request = container_of(node, struct request, link);
-
+    FOR_EACH (request, request, &mail, link) {
+        list_remove(&request->link);
         request->done(request);
     }
 }
@@ -167,17 +174,9 @@ int worker_open(const struct rest_config *config, int number, struct worker **wo
     return DKV_OK;
 }
 
-static void take_limits(struct request *request)
-{
-    struct order *order = container_of(request, struct order, head);
-
-    rest_set_limits(order->worker->rest, &order->limits);
-    free(order);
-}
-
 void worker_set_limits(struct worker *worker, const struct rest_limits *limits)
 {
-    give_order(worker, take_limits, limits);
+    give_order((struct order){.worker = worker, .kind = ORDER_LIMITS, .limits = *limits});
 }
 
 static void take_history_mail(struct request *request)
@@ -193,17 +192,9 @@ void worker_history_moved(struct worker *worker)
     mailbox_post(&worker->mail, &worker->history_mail.link);
 }
 
-static void begin_to_drain(struct request *request)
-{
-    struct order *order = container_of(request, struct order, head);
-
-    rest_drain(order->worker->rest);
-    free(order);
-}
-
 void worker_drain(struct worker *worker)
 {
-    give_order(worker, begin_to_drain, NULL);
+    give_order((struct order){.worker = worker, .kind = ORDER_DRAIN});
 }
 
 bool worker_is_drained(const struct worker *worker)
@@ -212,15 +203,10 @@ bool worker_is_drained(const struct worker *worker)
 }
 
 /* The order only wakes the loop, which looks whether it has to stop after each pass. */
-static void wake_up(struct request *request)
-{
-    free(container_of(request, struct order, head));
-}
-
 void worker_halt(struct worker *worker)
 {
     thread_request_stop(&worker->thread);
-    give_order(worker, wake_up, NULL);
+    give_order((struct order){.worker = worker, .kind = ORDER_WAKE});
     wait_until(&worker->halted);
 }
 

@@ -83,18 +83,11 @@ struct conn *conn_alloc(struct keyring *keyring, int role, const char *peer_name
 }
 
 /* If it fails, libevent has freed what it was given. */
-static struct bufferevent *bev_new(struct event_base *base, evutil_socket_t fd, SSL *ssl,
-                                   bool is_server)
+struct bufferevent *conn_own(SSL *ssl, struct event_base *base, evutil_socket_t fd, bool is_server)
 {
     return bufferevent_openssl_socket_new(
         base, fd, ssl, is_server ? BUFFEREVENT_SSL_ACCEPTING : BUFFEREVENT_SSL_CONNECTING,
         BEV_OPT_CLOSE_ON_FREE);
-}
-
-struct bufferevent *conn_own(struct conn *conn, struct event_base *base, evutil_socket_t fd,
-                             bool is_server)
-{
-    return bev_new(base, fd, conn->ssl, is_server);
 }
 
 /* When libevent frees a bufferevent, it closes the socket and frees the SSL.  A thread of the pool may use both at that
@@ -108,7 +101,7 @@ struct bufferevent *conn_own_with_job(struct conn *conn, struct event_base *base
 
     if (stand_in != NULL && socket != NULL &&
         SSL_set_ex_data(stand_in, stand_in_index, conn) == 1) {
-        bev = bev_new(base, -1, stand_in, true);
+        bev = conn_own(stand_in, base, -1, true);
     } else {
         SSL_free(stand_in);
         pool_detach(&conn->job);

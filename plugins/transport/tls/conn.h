@@ -46,8 +46,7 @@ struct conn {
 struct conn *conn_alloc(struct keyring *keyring, int role, const char *peer_name);
 /* Each of these takes the connection, and gives the bufferevent that owns it from now on, or NULL without memory.
  * The first is for any connection, and fd may be -1.  The second is for an accepted one whose job is attached. */
-struct bufferevent *conn_own(struct conn *conn, struct event_base *base, evutil_socket_t fd,
-                             bool is_server);
+struct bufferevent *conn_own(SSL *ssl, struct event_base *base, evutil_socket_t fd, bool is_server);
 struct bufferevent *conn_own_with_job(struct conn *conn, struct event_base *base,
                                       evutil_socket_t fd);
 

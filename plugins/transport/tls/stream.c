@@ -505,7 +505,7 @@ struct conn *conn_new(struct keyring *keyring, struct pool *pool, struct event_b
     if (role == DKV_ROLE_HTTP_SERVER && fd >= 0 && pool_attach(pool, base, &conn->job))
         bev = conn_own_with_job(conn, base, fd);
     else
-        bev = conn_own(conn, base, fd, is_server);
+        bev = conn_own(conn->ssl, base, fd, is_server);
     if (bev == NULL)
         return NULL;
     conn->bev = bev;

@@ -129,36 +129,6 @@ static int read_keyring(const struct dkv_transport_args *args, struct keyring **
     return status;
 }
 
-static int tls_open(const struct dkv_transport_args *args, struct dkv_transport **transport_out,
-                    struct dkv_error *err)
-{
-    struct tls_transport *t = calloc(1, sizeof(*t));
-    int status;
-
-    if (t == NULL || (t->pool = pool_new()) == NULL) {
-        free(t);
-        return error_set(err, DKV_ENOMEM, "out of memory");
-    }
-    /* Before the files are read: one that changes meanwhile is read again. */
-    t->stamp = stamp_of(args->options);
-    t->lists_stamp = stamp_of_lists(args->options);
-    status = read_keyring(args, &t->keyring, err);
-    if (status != DKV_OK) {
-        pool_close(t->pool);
-        free(t->stamp);
-        free(t->lists_stamp);
-        free(t);
-        return status;
-    }
-    t->host = args->host;
-    t->options = args->options;
-    (void)pthread_mutex_init(&t->lock, NULL);
-    t->base.caps = DKV_CAP_ENCRYPTED | DKV_CAP_PEER_NAME | DKV_CAP_GRPC;
-    look_at_the_date(t, t->keyring);
-    *transport_out = &t->base;
-    return DKV_OK;
-}
-
 static void tls_close(struct dkv_transport *base)
 {
     struct tls_transport *t = transport_of(base);
@@ -170,6 +140,33 @@ static void tls_close(struct dkv_transport *base)
     free(t->newer_crl);
     (void)pthread_mutex_destroy(&t->lock);
     free(t);
+}
+
+static int tls_open(const struct dkv_transport_args *args, struct dkv_transport **transport_out,
+                    struct dkv_error *err)
+{
+    struct tls_transport *t = calloc(1, sizeof(*t));
+    int status;
+
+    if (t == NULL || (t->pool = pool_new()) == NULL) {
+        free(t);
+        return error_set(err, DKV_ENOMEM, "out of memory");
+    }
+    (void)pthread_mutex_init(&t->lock, NULL);
+    /* Before the files are read: one that changes meanwhile is read again. */
+    t->stamp = stamp_of(args->options);
+    t->lists_stamp = stamp_of_lists(args->options);
+    status = read_keyring(args, &t->keyring, err);
+    if (status != DKV_OK) {
+        tls_close(&t->base);
+        return status;
+    }
+    t->host = args->host;
+    t->options = args->options;
+    t->base.caps = DKV_CAP_ENCRYPTED | DKV_CAP_PEER_NAME | DKV_CAP_GRPC;
+    look_at_the_date(t, t->keyring);
+    *transport_out = &t->base;
+    return DKV_OK;
 }
 
 /* Only reload changes t->keyring, so there it is read without the lock. */
