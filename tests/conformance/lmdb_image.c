@@ -135,17 +135,12 @@ int file_open(const struct fixture *f)
     return fd;
 }
 
-void image_make(struct fixture *f, struct image *image)
+void image_read(struct fixture *f, struct image *image)
 {
     struct stat info;
     struct meta meta;
     int fd;
 
-    store_reopen(f);
-    for (unsigned round = 0; round < ROUNDS; round++) {
-        image->previous = image->newest;
-        assert_int_equal(commit_round(f, &image->newest, round), DKV_OK);
-    }
     store_shut(f);
     fd = file_open(f);
     assert_int_equal(fstat(fd, &info), 0);
@@ -160,6 +155,16 @@ void image_make(struct fixture *f, struct image *image)
     page_note(image, META, 1);
     tree_note(image, CATALOG, meta.catalog.root, meta.catalog.depth);
     tree_note(image, FREE_LIST, meta.free_list.root, meta.free_list.depth);
+}
+
+void image_make(struct fixture *f, struct image *image)
+{
+    store_reopen(f);
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        image->previous = image->newest;
+        assert_int_equal(commit_round(f, &image->newest, round), DKV_OK);
+    }
+    image_read(f, image);
     assert_true(image->depth >= (image->map.page_size == 4096 ? 3 : 2));
 }
 

@@ -32,6 +32,7 @@ int commit_round(struct fixture *f, struct content *content, uint64_t seed);
 int file_open(const struct fixture *f);
 /* Fills a zeroed image, whose bytes the caller frees, and leaves the store closed. */
 void image_make(struct fixture *f, struct image *image);
+void image_read(struct fixture *f, struct image *image); /* the same, of the open store as it is */
 uint64_t dice_roll(uint64_t *dice);
 size_t offset_pick(const struct image *image, enum kind kind, uint64_t *dice);
 

@@ -459,6 +459,43 @@ static void test_each_bit_of_the_roots(void **state)
     image_free(image);
 }
 
+/* A free list that names a value in place of its old copy looks like a pointer to an old copy. */
+static void test_a_flipped_free_list_brings_no_old_value_back(void **state)
+{
+    enum { LARGE = 3 };
+    struct fixture *f = *state;
+
+    for (uint64_t index = 1; index <= ROUNDS; index++) {
+        struct dkv_mutation put = {.kind = DKV_PUT,
+                                   .key = {keys[LARGE], strlen(keys[LARGE])},
+                                   .value = value_at(LARGE, index)};
+        struct image *image = calloc(1, sizeof(*image));
+        struct page page;
+        int fd;
+
+        assert_non_null(image);
+        store_reopen(f);
+        assert_int_equal(apply_many(f, index, &put, 1), DKV_OK);
+        assert_int_equal(sync_status(f, &image->newest.index), DKV_OK);
+        image->newest.written[LARGE] = index;
+        image_read(f, image);
+        fd = file_open(f);
+        assert_true(page_open(&image->map, image->pages[FREE_LIST][0], true, &page));
+        for (size_t bit = 8 * (size_t)page.upper; bit < 8 * (size_t)page.size; bit++) {
+            struct flip flip = {page.number * page.size + bit / 8, (uint8_t)(1u << bit % 8), false};
+
+            if ((image->bytes[flip.offset] ^ flip.mask) != image->pages[OVERFLOW][0])
+                continue;
+            (void)snprintf(trial_name, sizeof(trial_name), "bit %zu of the free list", bit);
+            flip_write(fd, image, flip);
+            (void)salvage_check(f, image, flip.mask);
+            flip_write(fd, image, (struct flip){.offset = flip.offset});
+        }
+        (void)close(fd);
+        image_free(image);
+    }
+}
+
 /* Splits, merges and reused pages must never look like damage. */
 static void test_an_intact_file_is_never_reported(void **state)
 {
@@ -515,6 +552,7 @@ int main(void)
         T(test_a_pointer_from_long_keys_to_short_ones_is_reported),
         T(test_a_free_page_within_a_value_is_reported),
         T(test_each_bit_of_the_roots),
+        T(test_a_flipped_free_list_brings_no_old_value_back),
         T(test_every_thread_survives_unreadable_pages),
     };
 

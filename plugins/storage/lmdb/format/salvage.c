@@ -69,8 +69,7 @@ static bool correct(struct salvage *s, const void *data, size_t len,
 
 static bool is_free(const struct salvage *s, uint64_t number)
 {
-    return s->free_bits != NULL &&
-           (number > s->last_page || (s->free_bits[number / 64] >> number % 64 & 1) != 0);
+    return number > s->last_page || (s->free_bits[number / 64] >> number % 64 & 1) != 0;
 }
 
 static bool value_load(struct salvage *s)
@@ -151,7 +150,8 @@ static void emit_long(struct salvage *s)
 static bool row_load(struct salvage *s, const struct node *node)
 {
     s->node = *node;
-    if (node->flags == NODE_OVERFLOW)
+    /* A wrong free list can lead to an old copy, so the other ways take the pointer as it is. */
+    if (node->flags == NODE_OVERFLOW && s->is_ordered && s->free_bits != NULL)
         (void)correct(s, node->data, sizeof(uint64_t), pointer_passes);
     return value_load(s) &&
            (correct(s, s->node.key.data, s->node.key.len, row_passes) ||
