@@ -82,9 +82,8 @@ static int restore_storage(struct replica *r, const struct wal_recovery *recover
         return DKV_OK;
     }
     if (file.index == 0) {
-        /* The checks then look at the storage, which may have been set aside. */
-        if (r->config.storage_is_durable)
-            snapshot__write_note(r->env->fs, SNAPSHOT_CORRUPTION_NOTE);
+        /* The tools cannot read every storage, and this one may have been set aside. */
+        snapshot__write_note(r->env->fs, SNAPSHOT_CORRUPTION_NOTE);
         return dkv_error_set(
             err, DKV_ECORRUPT,
             "the storage ends at entry %llu, the log begins after %llu, "

@@ -1,5 +1,5 @@
 """Corruption costs a single node only what it has hit, and the tools say what that is."""
-# needs: plugin:lmdb plugin:rocksdb strace namespace:mount
+# needs: plugin:lmdb plugin:rocksdb plugin:redis redis-server strace namespace:mount
 # stages: gcc full:asan
 import json
 import os
@@ -189,6 +189,30 @@ def test_a_zeroed_storage_is_not_called_recovered() -> None:
         node.stop()
         Path(node.path, DATA).write_bytes(bytes(65536))
         equal(dkvd("--recover-alone", node.path)[0], 70)
+
+
+@contextmanager
+def redis(file: str) -> Iterator[None]:
+    with subprocess.Popen(["redis-server", "--port", "0", "--unixsocket", WORK + "/redis", "--dir", WORK,
+                           "--dbfilename", file], stdout=subprocess.DEVNULL) as server:
+        try:
+            wait_for(Path(WORK, "redis").exists)
+            yield
+        finally:
+            server.terminate()  # It saves its data.
+
+
+def test_an_empty_redis_is_not_called_recovered() -> None:
+    with redis("full.rdb"), filled("redis", SHORT_LOG + f'[storage "redis"]\nserver = {WORK}/redis\n') as node:
+        node.stop()
+    shutil.rmtree(node.path + "/snap")
+    with redis("empty.rdb"):
+        assert not starts(node)
+        equal((checks(node), dkvd("--recover-alone", node.path)[0]), ((70, 78), 70))
+    with redis("full.rdb"), node.cluster:
+        equal(missing(node), [])
+        node.stop()
+        equal(checks(node), (0, 0))
 
 
 def test_rocksdb_is_not_called_intact_and_its_only_copy_stays() -> None:
