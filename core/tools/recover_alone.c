@@ -192,8 +192,8 @@ static int write_files(struct survivor *s, struct dkv_error *err)
     int status;
 
     if (s->found.needs_salvage) {
-        /* The start restores the data twice, beside the old files. */
-        unsigned long long needed = 2 * removal_tree_bytes(s->found.storage.folder);
+        /* The start restores the data twice, and copies it three times to raise the revisions. */
+        unsigned long long needed = 5 * removal_tree_bytes(s->found.storage.folder);
 
         (void)fs->ops->mkdir(fs, SNAPSHOT_DIR);
         (void)fs->ops->remove(fs, SNAPSHOT_SAVE_TMP);

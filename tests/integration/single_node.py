@@ -236,7 +236,8 @@ def test_a_tight_disk_does_not_cost_the_old_file_behind_a_cache() -> None:
         with filled("cache", SHORT_LOG + conf) as node:
             node.stop()
             overwrite(node, "../../disk/lmdb/data.mdb", b"value-010")
-            (disk / "ballast").write_bytes(bytes(shutil.disk_usage(disk).free - 50_000))
+            four_copies = 4 * (disk / "lmdb/data.mdb").stat().st_size
+            (disk / "ballast").write_bytes(bytes(shutil.disk_usage(disk).free - four_copies))
             code, report = dkvd("--recover-alone", node.path)
             assert code != 0 and "free space" in report, report
             (disk / "ballast").unlink()
