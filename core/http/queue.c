@@ -44,8 +44,10 @@ static bool is_admitted(struct http_conn *conn, bool has_turn)
     uint64_t headroom = pool == &server->bodies ? server->waiting_bodies.used : 0;
 
     headroom = has_turn ? headroom : pool->limit;
+    /* Answers behind it in the pipeline cannot leave before it, so it does not wait for those. */
     if (pool == server->handler.answers)
-        return http__queue_admits_answer(conn->waiter, conn->wanted, (int64_t)headroom);
+        return pool->used < conn->holder->held[pool->kind] ||
+               http__queue_admits_answer(conn->waiter, conn->wanted, (int64_t)headroom);
     if (pool_admits(pool, conn->holder, conn->wanted, (int64_t)headroom))
         return true;
     return pool == &server->requests && conn->is_urgent &&

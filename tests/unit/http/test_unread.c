@@ -123,6 +123,27 @@ static void test_pipelined_answers_wait_for_memory(void **state)
     free(big);
 }
 
+static void test_an_answer_does_not_wait_for_those_behind_it(void **state)
+{
+    size_t len = 1u << 20;
+    char *big = xcalloc(1, len);
+    int fd;
+
+    (void)state;
+    the->config.in_flight_bytes_max = len;
+    restart();
+    fd = client_new();
+    client_send(fd, GET("/later") GET("/later"));
+    await(the->kept_count == 2);
+    http_reply(the->kept[1], 200, NULL, big, len);
+    http_reply(the->kept[0], 200, NULL, big, len);
+    await(the->kept_count == 3 || http_server_stats(the->server)->shed > 0);
+    assert_int_equal(the->kept_count, 3);
+    http_reply(the->kept[2], 200, NULL, big, len);
+    close(fd);
+    free(big);
+}
+
 static void test_the_longest_answer_passes_beside_a_slow_stream(void **state)
 {
     size_t len = 3u << 20;
@@ -304,6 +325,7 @@ int main(void)
         RUN(test_a_client_that_sends_far_ahead_does_not_keep_the_loop),
         RUN(test_answers_that_nobody_reads_have_a_limit),
         RUN(test_pipelined_answers_wait_for_memory),
+        RUN(test_an_answer_does_not_wait_for_those_behind_it),
         RUN(test_the_longest_answer_passes_beside_a_slow_stream),
         RUN(test_nothing_more_is_taken_from_a_client_that_does_not_read),
         RUN(test_many_short_answers_that_nobody_reads_have_the_same_limit),
