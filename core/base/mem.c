@@ -14,6 +14,7 @@
 enum { MAPPED_BYTES = 32 << 20 /* the most that glibc takes */, KEPT_BYTES = 64 << 20 };
 
 atomic_bool mem_is_short;
+_Thread_local bool mem_is_awaited;
 _Atomic uint64_t mem_spare_bytes = UINT64_MAX, mem_contested_until_us;
 
 static _Noreturn void out_of_memory(size_t size)

@@ -140,7 +140,7 @@ static bool must_yield(const struct pool *pool, uint64_t held, uint64_t amount)
     bool passes_leak = pool->clients <= 1 && amount < pool->limit / POOL_OVERDRAFT_PART;
     bool is_contested;
 
-    if (max_u64(pool->clients, pool->refused) > FEW_CLIENTS)
+    if (total > pool->limit / 2 && max_u64(pool->clients, pool->refused) > FEW_CLIENTS)
         mem_contested_until_us = pool->sweep_due_us + CONTESTED_US;
     is_contested = pool->sweep_due_us < mem_contested_until_us;
     if (held == 0 && (is_contested ? passes_leak : amount < LARGE_VALUE_BYTES))
@@ -192,6 +192,7 @@ bool pool_admits(struct pool *pool, struct pool_holder *holder, uint64_t amount,
         pool->refused++;
     }
     set_locked(pool, false);
+    mem_is_awaited |= may_yield && !is_admitted;
     return is_admitted;
 }
 

@@ -4,10 +4,13 @@
 #define BASE_PRESSURE_H
 
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stdint.h>
 
 extern atomic_bool mem_is_short;
-extern _Atomic uint64_t mem_spare_bytes, mem_contested_until_us;
+extern _Thread_local bool mem_is_awaited;       /* Set it, and this thread soon tries again. */
+extern _Atomic uint64_t mem_contested_until_us; /* Many clients queue for short memory. */
+extern _Atomic uint64_t mem_spare_bytes;        /* Else UINT64_MAX, as no wait would help. */
 extern _Atomic uint64_t pool_totals[]; /* Bytes of each pool_kind that threads do not share. */
 
 #endif

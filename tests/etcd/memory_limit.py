@@ -4,6 +4,7 @@ The test makes cgroups below its own, and removes them. With cgroup v2 they are 
 """
 # needs: module:grpc module:etcd3 module:hpack plugin:lmdb plugin:tls
 # stages: full:gcc
+import itertools
 import os
 import random
 import re
@@ -13,12 +14,13 @@ import subprocess
 from pathlib import Path
 
 from cgroup import LIMIT
+from client import prefix
 from leaks import Client
 from limited import LimitedNode, limited, why_not
-from memory_load import KEYS, LARGEST_TXN, VALUE
+from memory_load import KEYS, LARGEST_TXN, MIB, VALUE
 from messages import pb
 from nodes import Tap, wait_for
-from raw import framed
+from raw import Connection, framed
 
 WRITERS = {"rest_put": 60, "grpc_put": 60, "grpc_txn": 6, "gateway_put": 30}
 READERS = {"rest_list": 100, "rest_get": 60, "rest_txn": 20, "grpc_list": 60, "grpc_get": 10, "gateway_list": 20}
@@ -74,6 +76,21 @@ def test_beside_quiet_connections(conf: str) -> None:
         cluster.check("quiet connections")
         cluster.load("all", cluster.nodes, **WATCHERS, **WRITERS, **READERS)
         cluster.load("deletes", cluster.nodes, **WATCHERS, rest_delete=60, **WRITERS)
+
+
+def test_a_long_event_does_not_wait_for_the_memory_of_data() -> None:
+    with limited(1, "memory") as cluster, Connection(cluster.nodes[0].etcd) as connection:
+        node = cluster.nodes[0]
+        for number in itertools.takewhile(lambda _: node.cgroup.usage()[0] < LIMIT - 30 * MIB, itertools.count()):
+            node.put(f"{number // 5}/{number}", VALUE)
+        request = pb.WatchRequest(create_request={**prefix(b"0/"), "prev_kv": True})
+        watch = connection.open("Watch", framed(request), end=False)
+        connection.read_until(watch.messages)
+        # The node keeps the limit of its start, and the kernel cannot kill it at the edge.
+        node.cgroup.set_limit(2 * LIMIT)
+        node.ask("DELETE", "/kv/?prefix=0/")
+        connection.read_until(lambda: len(watch.messages()) == 2)
+        assert [event.prev_kv.value == VALUE for event in watch.messages()[1].events] == [True] * 5
 
 
 def test_small_keys_all_over_a_large_tree() -> None:
@@ -138,6 +155,7 @@ tap.run(test_beside_quiet_connections, "", name="quiet_connections_without_worke
 tap.run(test_beside_quiet_connections, WORKERS, name="quiet_connections_with_workers")
 if all(Path(os.environ["DKV_PLUGIN_PATH"], name).exists() for name in ("rocksdb.so", "cache.so")):
     tap.run(test_alone, "cache", '[storage "cache"]\nwraps = rocksdb\n', name="alone_on_cached_rocksdb")
+tap.run(test_a_long_event_does_not_wait_for_the_memory_of_data)
 tap.run(test_small_keys_all_over_a_large_tree)
 tap.run(test_a_long_log_is_replayed)
 tap.run(test_leader_and_followers)

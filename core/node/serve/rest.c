@@ -37,9 +37,8 @@ struct rest {
     atomic_bool is_drained;
     struct offload *offload; /* NULL until it is needed */
     bool is_closing;
-    uint64_t sample_due_us;
-    struct event *turn, *sweep;
-    uint64_t turn_us; /* not before */
+    struct event *turn, *sweep, *retry;
+    uint64_t turn_us, sample_due_us; /* not before */
 };
 
 /* A list or a long body may take long to answer.  If Raft runs on the same thread, it gets as much time
@@ -53,10 +52,8 @@ enum { READ_TURN_US = 2 * 1000, SWEEP_US = 250 * 1000, SAMPLE_US = 10 * 1000 };
 static void arm_turn(struct rest *rest)
 {
     uint64_t now_us = clock_now_us();
-    struct timeval wait = {0, 0};
+    struct timeval wait = {.tv_usec = (suseconds_t)(max_u64(rest->turn_us, now_us) - now_us)};
 
-    if (rest->turn_us > now_us)
-        wait.tv_usec = (suseconds_t)(rest->turn_us - now_us);
     (void)event_add(rest->turn, &wait);
 }
 
@@ -98,12 +95,11 @@ static void sweep_wanted(struct service_backend *backend)
 static void on_sweep(evutil_socket_t fd, short what, void *arg)
 {
     struct rest *rest = arg;
+    bool has_reads = service_sweep(rest->service);
 
     (void)fd;
     (void)what;
-    if (service_sweep(rest->service))
-        sweep_wanted(&rest->backend);
-    if (service_sweep_watches(rest->service))
+    if (service_sweep_watches(rest->service) || has_reads)
         sweep_wanted(&rest->backend);
 }
 
@@ -356,7 +352,8 @@ int rest_open(const struct rest_config *config, struct rest **rest_out, struct d
     r->api = api_new(r->service, r->access);
     r->turn = evtimer_new(config->base, on_turn, r);
     r->sweep = evtimer_new(config->base, on_sweep, r);
-    dkv_assert(r->turn != NULL && r->sweep != NULL); /* libevent got xmalloc, or memory is out */
+    r->retry = evtimer_new(config->base, on_turn, r);
+    dkv_assert(r->turn != NULL && r->sweep != NULL && r->retry != NULL); /* or memory is out */
     handler.ctx = r->api;
     api_set_transports(r->api, config->trust, config->settings->peer.transport,
                        config->settings->http.transport, settings_etcd_transport(config->settings));
@@ -411,13 +408,11 @@ static int listen_for_metrics(struct rest *rest, struct dkv_error *err)
 static int listen_on(struct http_server *server, const struct conf_address_list *listen,
                      struct dkv_error *err)
 {
-    for (size_t i = 0; i < listen->count; i++) {
-        int status = http_server_listen(server, listen->items[i].text, err);
+    int status = DKV_OK;
 
-        if (status != DKV_OK)
-            return status;
-    }
-    return DKV_OK;
+    for (size_t i = 0; i < listen->count && status == DKV_OK; i++)
+        status = http_server_listen(server, listen->items[i].text, err);
+    return status;
 }
 
 int rest_listen(struct rest *rest, struct dkv_error *err)
@@ -447,16 +442,17 @@ static uint32_t flush_etcd(struct rest *rest)
 
 void rest_flush(struct rest *rest)
 {
-    enum { KERNEL_BYTES = 32 << 20 };
+    enum { KERNEL_BYTES = 32 << 20, RETRY_US = 2 * 1000 };
     uint64_t connections, limit_bytes = rest->config.settings->memory.limit_bytes;
 
-    /* The other half is for work that has been admitted, the largest revision and the kernel. */
+    /* The reserve is for work that has been admitted, the largest revision and the kernel. */
     if (limit_bytes != 0 && clock_now_us() >= rest->sample_due_us) {
         uint64_t used = system_stats_read_memory(&(struct system_stats){0});
+        uint64_t spare = limit_bytes - min_u64(used + KERNEL_BYTES, limit_bytes);
 
         rest->sample_due_us = clock_now_us() + SAMPLE_US;
-        mem_is_short = used > limit_bytes / 2;
-        mem_spare_bytes = limit_bytes - min_u64(used + KERNEL_BYTES, limit_bytes);
+        mem_is_short = used + min_u64(limit_bytes / 2, SETTINGS_MEMORY_MIN) > limit_bytes;
+        mem_spare_bytes = clock_now_us() < mem_contested_until_us ? spare : UINT64_MAX;
     }
     service_follow_history(rest->service);
     connections = flush_etcd(rest);
@@ -464,6 +460,9 @@ void rest_flush(struct rest *rest)
     if (rest->metrics_server != NULL)
         http_server_flush(rest->metrics_server);
     api_count_connections(rest->api, connections + http_server_stats(rest->server)->connections);
+    if (mem_is_awaited && !evtimer_pending(rest->retry, NULL))
+        (void)event_add(rest->retry, &(struct timeval){.tv_usec = RETRY_US});
+    mem_is_awaited = false;
 }
 
 static void on_server_drained(void *ctx)
@@ -516,6 +515,7 @@ void rest_close(struct rest **rest)
     }
     event_free(r->turn);
     event_free(r->sweep);
+    event_free(r->retry);
     http_server_free(&r->server);
     if (r->metrics_server != NULL)
         http_server_free(&r->metrics_server);

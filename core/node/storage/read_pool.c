@@ -81,8 +81,8 @@ static struct read_queue *next_queue(const struct read_pool *pool)
     FOR_EACH (read_queue, queue, &pool->queues, link) {
         take_submitted(queue);
         if (!list_is_empty(&queue->waiting) &&
-            (mem_is_short ? queue->running == 0 && queue->untaken_bytes < LONG_BYTES
-                          : queue->untaken_bytes < UNTAKEN_BYTES_MAX))
+            (queue->running == 0 || mem_spare_bytes == UINT64_MAX) &&
+            queue->untaken_bytes < (mem_is_short ? LONG_BYTES : UNTAKEN_BYTES_MAX))
             return queue;
     }
     return NULL;

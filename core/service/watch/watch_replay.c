@@ -22,7 +22,8 @@ struct watch_replay {
     int status;
 };
 
-static atomic_uint passes; /* of all threads */
+static atomic_uint passes;                    /* of all threads */
+static struct watchers *_Atomic next_in_line; /* Its thread renews the claim in each turn. */
 
 /* --- the front end of its own reads --- */
 
@@ -194,9 +195,14 @@ void watch__replay(struct watchers *w)
             watch__want_turn(w);
         watch__forget_encodings(w);
     }
-    if (w->replay == NULL && !(list_is_empty(&w->far) && list_is_empty(&w->far_due)) &&
-        (!mem_is_short || passes == 0) &&
-        (mem_spare_bytes >= PASS_BYTES_MAX ||
-         service__now_us(w->service) >= mem_contested_until_us))
+    if (next_in_line == w)
+        next_in_line = NULL;
+    if (w->replay != NULL || (list_is_empty(&w->far) && list_is_empty(&w->far_due)))
+        return;
+    if (mem_is_short && (passes > 0 || next_in_line != NULL || mem_spare_bytes < PASS_BYTES_MAX)) {
+        atomic_compare_exchange_strong(&next_in_line, &(struct watchers *){NULL}, w);
+        mem_is_awaited = true;
+    } else {
         begin_pass(w);
+    }
 }

@@ -301,6 +301,7 @@ static void test_threads_take_turns_while_memory_is_short(void **state)
     assert_true(pool_admits(&two, b, LIMIT, 0));
     mem_is_short = true;
     assert_false(pool_admits(&two, b, LIMIT, 0));
+    assert_true(mem_is_awaited);
     assert_true(pool_admits(&two, b, LIMIT / 2, 0));
     two.refused = 10;
     assert_false(pool_admits(&two, b, LIMIT / 2, 0));

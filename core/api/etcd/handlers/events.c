@@ -111,8 +111,7 @@ bool events_batch_add(struct rpc *rpc, struct events_batch *batch, int64_t watch
     if (batch->watch_id != watch_id || !fits(rpc, batch, len))
         events_batch_send(rpc, batch);
     /* Batches are optional, so they leave half of the memory to other answers. */
-    if (rpc->has_ended || pool_is_scarce(&etcd_responses) ||
-        rpc->server->now_us < mem_contested_until_us)
+    if (rpc->has_ended || pool_is_scarce(&etcd_responses) || mem_spare_bytes != UINT64_MAX)
         return false;
     if (len == 0)
         return true;

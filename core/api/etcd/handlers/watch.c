@@ -11,9 +11,9 @@
 #include "api/etcd/handlers/keys.h"
 #include "api/etcd/methods.h"
 #include "base/mem.h"
-#include "base/table.h"
 #include "base/minmax.h"
 #include "base/pressure.h"
+#include "base/table.h"
 #include "kv/txn.h"
 #include "service/auth/rights.h"
 #include "service/barrier.h"
@@ -133,14 +133,6 @@ static void end_if_exhausted(struct stream *s)
 
 /* --- progress --- */
 
-/* Clients resume after the revision of a notice, so it is never below the start of a watch. */
-static bool has_reached(const struct watch *watch, uint64_t least, uint64_t newest)
-{
-    uint64_t position = service_watch_position(&watch->base);
-
-    return position > 0 && position >= least && position <= newest;
-}
-
 static void send_notice(struct stream *s, int64_t id, uint64_t revision)
 {
     Pb__WatchResponse notice = PB__WATCH_RESPONSE__INIT;
@@ -151,12 +143,14 @@ static void send_notice(struct stream *s, int64_t id, uint64_t revision)
     rpc_respond(s->rpc, revision, &notice, NULL);
 }
 
+/* Clients resume after the revision of a notice, so it is never below the start of a watch. */
 static void tell_progress(struct watch *watch)
 {
     struct stream *s = stream_of(watch);
+    uint64_t at = service_watch_position(&watch->base);
 
-    if (has_reached(watch, s->notice_revision, service_newest_revision(s->rpc->op.service)))
-        send_notice(s, watch->id, service_watch_position(&watch->base));
+    if (at > 0 && at >= s->notice_revision && at <= service_newest_revision(s->rpc->op.service))
+        send_notice(s, watch->id, at);
 }
 
 static void on_progress(struct service_watch *base, uint64_t revision)
