@@ -73,8 +73,7 @@ def test_sample_the_data_opens_also_from_its_log_and_in_another_backend(release)
         with cluster:
             check(node)
             equal([must(node, "GET", f"/kv/k?revision={revision}").body for revision in revisions], VALUES)
-            backup = backup_of(node)
-            equal((version_of(backup), LEASED in backup), (BACKUP_VERSIONS[release], release == "0.5.0"))
+            equal(LEASED in backup_of(node), release == "0.5.0")
 
 
 def test_sample_the_backup_and_the_archive_are_restored(release):
@@ -89,7 +88,9 @@ def test_sample_the_backup_and_the_archive_are_restored(release):
             expect(dkvctl(node, "snapshot", "verify", file), 0)
             must(node, "PUT", "/snapshot", file.read_bytes())
             check(node, value)
-            equal({version_of(file.read_bytes()), version_of(backup_of(node))}, {BACKUP_VERSIONS[release]})
+            equal(version_of(file.read_bytes()), BACKUP_VERSIONS[release])
+            # The lease's first TICK raises the state's version, and with it that of a backup.
+            wait_for(lambda: version_of(backup_of(node)) == 2)
 
 
 def test_new_an_old_dkvctl_gets_plain_values_and_their_restore_keeps_the_version():
