@@ -56,12 +56,13 @@ stages_of() { awk -v test="tests/$1" '$2 == test { print $1 }' "$work/output" | 
 is "--failed needs an earlier run" 64 "$(run --failed | cut -d ' ' -f 1)"
 is "the default passes" '0 1 passed, 0 failed, 0 skipped' "$(run)"
 is "and is one build and one stage" 'build-gcc main' "$(xargs <"$work/ran")"
-is "--ci adds up its stages" '0 8 passed, 0 failed, 0 skipped' "$(run --ci)"
-is "and runs each once" 'asan clients etcd gcc lint page tidy upgrade' "$(stages_run)"
+is "--ci adds up its stages" '0 9 passed, 0 failed, 0 skipped' "$(run --ci)"
+is "and runs each once" 'asan clients etcd gcc lint page slow tidy upgrade' "$(stages_run)"
 is "after all builds" 'build-asan build-gcc build-releases' "$(head -n 3 "$work/ran" | sort | xargs)"
 is "--full passes" 0 "$(run --full | cut -d ' ' -f 1)"
-is "and runs each stage of --help once, with main as part of gcc" \
-    "$("$work/scripts/test" --help | awk '/^  [a-z]/ && $1 != "main" { print $1 }' | sort | xargs)" "$(stages_run)"
+is "and runs each stage of --help once, with main and slow as parts of gcc" \
+    "$("$work/scripts/test" --help | awk '/^  [a-z]/ && $1 !~ /^(main|slow)$/ { print $1 }' | sort | xargs)" \
+    "$(stages_run)"
 is "each build is made once, before any stage" '1 2 3 4 5 6 7 8 9 10' "$(sed -n '/^build-/=' "$work/ran" | xargs)"
 run --quick --distcheck >/dev/null
 is "--quick with --distcheck" 'distcheck gcc lint' "$(stages_run)"
