@@ -112,6 +112,9 @@ static void add_to_piece(struct machine_scan *s, struct dkv_slice key, struct dk
 
     if (item->state != OVERLAY_KNOWN && overlay_fill(overlay, item, stored, s->is_delete) != DKV_OK)
         s->is_damaged = true;
+    /* A key that was read ahead needs its place too, or the whole draft would be copied. */
+    if (item->state == OVERLAY_KNOWN && item->exists && s->is_delete)
+        (void)kv_draft_add(&overlay->draft, key, &stored);
     ARRAY_PUSH(&s->piece, item);
     s->piece_bytes += key.len + stored.len;
 }
@@ -227,8 +230,7 @@ static int start_scan(struct machine_scan *s, struct dkv_slice after)
         return DKV_OK;
     s->scan = (struct dkv_scan){.read = {.op = {.done = scan_done}, .emit = scan_emit},
                                 .prefix = overlay_stored_key(&m->overlay, prefix)};
-    if (after.len > key_max)
-        after.len = key_max;
+    after.len = min_u64(after.len, key_max);
     if (after.len > 0 && !kv_key_is_own(after))
         s->scan.after = overlay_stored_key(&m->overlay, after);
     if (m->store->caps & DKV_CAP_ORDERED)
@@ -248,13 +250,11 @@ static size_t expected_bytes_per_key(const struct kv_machine *m)
     return bytes / max_u64(m->effects.write_count, m->progress.run.old_bytes / share);
 }
 
-/* The deletes to come are expected behind the changes of the part and the writes of the entry. */
+/* The deletes to come are expected behind the writes of the entry, which begins its part. */
 static void open_draft(struct kv_machine *m)
 {
     size_t bytes = 0;
 
-    for (size_t i = 0; i < m->part.changes.count; i++)
-        bytes += kv_draft_change_bytes(&m->part.changes.at[i]);
     for (size_t i = 0; i < m->effects.write_count; i++) {
         const struct kv_write *write = &m->effects.writes[i];
 
@@ -274,14 +274,14 @@ static int read_piece(struct machine_scan *s)
     const struct known_range *known = &s->known;
     struct dkv_slice after = known->last;
     struct overlay_item *item = NULL;
+    bool needs_draft = s->is_delete && m->progress.run.old_bytes >= DRAFT_BYTES_MIN;
     int status;
 
     if (budget_is_spent(&m->budget))
         return KV_EYIELD;
-    if (machine__is_full(m, MACHINE__OVERLAY_BYTES))
+    if (machine__is_full(m, needs_draft ? 0 : MACHINE__OVERLAY_BYTES))
         return MACHINE__EFULL;
-    if (s->is_delete && m->overlay.draft.blob == NULL &&
-        m->progress.run.old_bytes >= DRAFT_BYTES_MIN)
+    if (needs_draft && m->overlay.draft.blob == NULL)
         open_draft(m);
     /* The bound of a scan is exclusive, so the first key of such a range takes a get. */
     if (after.len == 0 && known->range->kind == KV_RANGE_BETWEEN) {

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "kv/check.h"
+#include "kv/machine/machine_private.h"
 
 static void on_append(void *ctx, struct blob *changes)
 {
@@ -15,6 +16,7 @@ static void on_append(void *ctx, struct blob *changes)
     assert_true(kv_changes_first(changes) >
                 kv_machine_state(rig->machine)->base + rig->store->index);
     assert_true(rig->blob_count < RIG_BLOBS_MAX);
+    rig->copied_drafts += rig->machine->overlay.draft.blob != NULL;
     rig->appended = kv_changes_last(changes);
     rig->blobs[rig->blob_count++] = blob_ref(changes);
 }

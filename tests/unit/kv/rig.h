@@ -36,6 +36,7 @@ struct rig {
 
     struct blob *blobs[RIG_BLOBS_MAX]; /* all that were ever appended */
     size_t blob_count;
+    size_t copied_drafts;
     uint64_t appended, visible, floor;
     bool is_closed;
     uint64_t tokens_revision;

@@ -74,6 +74,21 @@ static void test_a_large_delete_keeps_its_old_records_among_other_changes(void *
     }
 }
 
+static void test_writes_into_the_range_do_not_double_the_memory_of_a_delete(void **state)
+{
+    struct rig *rig = *state;
+
+    for (int late = 0; late < 2; late++) {
+        put_distinct_values(rig);
+        rig->store->late = late;
+        rig_add(rig, encode_txn(TXN(put("ka", "changed", 0), put("kbb", "created", 0))));
+        rig_add(rig, encode_txn(TXN(delete_prefix("k", 0))));
+        (void)rig_run(rig, encode_txn(TXN(put("kd", "read ahead", 0))));
+        assert_int_equal(rig->copied_drafts, 0);
+        rig_check(rig);
+    }
+}
+
 static void test_records_may_outgrow_the_draft(void **state)
 {
     struct kv_draft draft = {0};
@@ -113,6 +128,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_records_may_outgrow_the_draft),
         WITH(test_a_large_delete_keeps_its_old_records_among_other_changes),
+        WITH(test_writes_into_the_range_do_not_double_the_memory_of_a_delete),
         WITH(test_a_draft_takes_only_changes_that_fit),
     };
 
