@@ -266,8 +266,7 @@ bool http__server_sweep(struct http_server *server)
     sweep_some(server, work, now_us);
     is_done = http__arrivals_sweep(server, work) < work && server->sweep_left == 0;
     http__listeners_resume(server);
-    if (crowd > server->sweep_crowd)
-        server->sweep_crowd = crowd;
+    server->sweep_crowd = max_u64(server->sweep_crowd, crowd);
     if (is_done)
         server->sweep_crowd = 0;
     server->swept_us = now_us;

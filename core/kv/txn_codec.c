@@ -331,8 +331,7 @@ static void add_traits(struct kv_command_traits *traits, const struct kv_txn_op 
         traits->new_deadlines++;
     } else if (op->kind == KV_TXN_PUT) {
         traits->adds_data = true;
-        if (op->range.key.len > traits->key_max)
-            traits->key_max = op->range.key.len;
+        traits->key_max = max_u64(traits->key_max, op->range.key.len);
         traits->value_max = max_u64(traits->value_max, max_u64(op->value.len, op->plain_len));
         traits->has_compressed_value |= op->plain_len != 0;
     }

@@ -136,8 +136,7 @@ int raft__on_append(struct raft *r, const struct raft_message *m)
     }
     raft__hear_leader(r, m->from);
     r->leader_is_careful = (m->flags & RAFT_KNOWS_PARTIAL) != 0;
-    if (m->read_seq > r->receipt_seq)
-        r->receipt_seq = m->read_seq;
+    r->receipt_seq = max_u64(r->receipt_seq, m->read_seq);
     if (r->receipt_seq > r->receipt_sent)
         r->receipt_due = true;
     if (!previous_matches(r, m)) {
@@ -169,12 +168,9 @@ void raft__on_heartbeat(struct raft *r, const struct raft_message *m)
     commit = m->commit < known ? m->commit : known;
     if ((m->flags & RAFT_WHOLE) != 0)
         raft__recovery_ends(r, m);
-    if (commit > r->commit)
-        r->commit = commit;
-    if (r->matched < r->commit)
-        r->matched = r->commit;
-    if (m->read_seq > r->receipt_seq)
-        r->receipt_seq = m->read_seq;
+    r->commit = max_u64(r->commit, commit);
+    r->matched = max_u64(r->matched, r->commit);
+    r->receipt_seq = max_u64(r->receipt_seq, m->read_seq);
     if ((m->flags & RAFT_NO_RECEIPT) == 0 || r->receipt_seq > r->receipt_sent)
         r->receipt_due = true;
 }

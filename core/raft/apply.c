@@ -77,8 +77,7 @@ int raft__on_applied(struct raft *r, raft_index index)
 {
     if (index > r->apply_handed)
         return DKV_EINVAL;
-    if (index > r->applied)
-        r->applied = index;
+    r->applied = max_u64(r->applied, index);
     if (r->apply_stash.count > 0 && stash_at(r, r->applied + 1) == NULL)
         raft__stash_free(&r->apply_stash);
     return DKV_OK;

@@ -2,8 +2,6 @@
  * (check-quorum, dissertation 6.2).  timing.c says how long either waits. */
 #include "raft/core.h"
 
-#include "base/minmax.h"
-
 /* Silence during a local pause says nothing about the peers, so they get another timeout to be heard.
  * The limit lets a node that keeps pausing still detect a failure. */
 static uint64_t with_grace(const struct raft *r, uint64_t due_us)

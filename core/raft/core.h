@@ -8,6 +8,7 @@
 #include "base/rng.h"
 #include "dkv/types.h"
 #include "common/scratch.h"
+#include "base/minmax.h"
 #include "raft/quorum.h"
 #include "raft/raft.h"
 #include "raft/tail.h"

@@ -13,8 +13,6 @@
  * candidate still counts the votes of its term while it asks for pre-votes again. */
 #include "raft/core.h"
 
-#include "base/minmax.h"
-
 /* A node that cannot win may keep asking, so others yield to it only so often in a term. */
 enum { YIELDS_MAX = 4 };
 

@@ -2,8 +2,6 @@
  * needs one, whether one that came is of use, and what becomes of the log. */
 #include "raft/core.h"
 
-#include "base/minmax.h"
-
 /* Is it from the leader of this term? */
 static int check_sender(struct raft *r, const struct raft_event *event)
 {
@@ -86,14 +84,12 @@ int raft__on_snapshot_received(struct raft *r, const struct raft_event *event)
         return DKV_EINVAL;
     r->ack_due = true;
     if (index <= r->commit) { /* nothing new; the leader learns how far we are */
-        if (r->matched < r->commit)
-            r->matched = r->commit;
+        r->matched = max_u64(r->matched, r->commit);
         return RAFT_ESTALE;
     }
     if (raft__tail_term(&r->tail, index) == term) { /* the log has it all: no need to install */
         r->commit = index;
-        if (r->matched < index)
-            r->matched = index;
+        r->matched = max_u64(r->matched, index);
         return RAFT_ESTALE;
     }
     replace_log(r, index, term, event->snapshot.members);
@@ -182,8 +178,7 @@ raft_index raft_retain_from(const struct raft *r)
     for (uint32_t i = 0; i < r->peers_count; i++) {
         raft_index needs = raft_retain_for(r, r->peers[i].id);
 
-        if (needs < from)
-            from = needs;
+        from = min_u64(from, needs);
     }
     return from;
 }

@@ -69,8 +69,7 @@ void raft__lease_extend(struct raft *r, struct raft_peer *p, const struct raft_m
     if (round == NULL || m->read_seq > r->read_seq || promise_us > RAFT_PROMISE_MAX_US)
         return;
     until_us = round->begun_us + promise_us / 2;
-    if (until_us > p->lease_until_us)
-        p->lease_until_us = until_us;
+    p->lease_until_us = max_u64(p->lease_until_us, until_us);
 }
 
 /* The election of a hand-over ignores promises.  Its messages may arrive at any later time, also when the

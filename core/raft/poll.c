@@ -50,8 +50,7 @@ static void tell_lists(const struct raft *r, struct raft_output *out)
 
 void raft__wake_at(struct raft *r, uint64_t at_us)
 {
-    if (at_us < r->wake_at_us)
-        r->wake_at_us = at_us;
+    r->wake_at_us = min_u64(r->wake_at_us, at_us);
 }
 
 static void lead(struct raft *r)

@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "base/minmax.h"
 #include "raft/core.h"
 
 static void forget_inflight(struct raft_peer *p)

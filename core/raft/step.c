@@ -411,8 +411,7 @@ int raft_step(struct raft *r, const struct raft_event *event)
         return DKV_EINVAL;
     if (r->polled)
         raft__drop_results(r);
-    if (event->now_us > r->now_us)
-        r->now_us = event->now_us;
+    r->now_us = max_u64(r->now_us, event->now_us);
     rc = dispatch(r, event);
     if (r->started)
         raft__check_invariants(r);

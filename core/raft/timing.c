@@ -4,8 +4,6 @@
  * Safety depends on none of this, and the promises of lease.c keep their configured length. */
 #include "raft/core.h"
 
-#include "base/minmax.h"
-
 /* All in election timeouts. */
 enum {
     PEAK_PERIOD = 20,

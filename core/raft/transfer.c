@@ -2,8 +2,6 @@
  * log, tell it to start an election at once.  Each of the two steps has a deadline. */
 #include "raft/core.h"
 
-#include "base/minmax.h"
-
 /* The target needs two syncs to catch up, and two for its vote.  Each step gets one to spare. */
 enum { STEP_SYNCS = 3 };
 

@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/buf.h"
 #include "base/list.h"
+#include "base/minmax.h"
 #include "wal/format.h"
 #include "wal/residue.h"
 #include "wal/vote.h"

@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "base/file.h"
-#include "base/minmax.h"
 #include "base/site.h"
 #include "wal/internal.h"
 

@@ -22,10 +22,8 @@ void wal_purge_end(struct wal *wal)
 /* A compaction must not name an empty segment as the first before it is on disk. */
 bool wal__awaits_clean_segment(const struct wal *w)
 {
-    for (struct list *at = w->jobs.next; w->is_purging && at != &w->jobs; at = at->next) {
-        const struct wal__job *job = container_of(at, struct wal__job, link);
-
-        if (job->opens_segment)
+    FOR_EACH (wal__job, job, &w->jobs, link) {
+        if (w->is_purging && job->opens_segment)
             return true;
     }
     return false;

@@ -76,8 +76,7 @@ static int scan_segment(struct scan *s, const wal__names *names, size_t i, struc
         status =
             wal__scan_records(s, is_last, is_last ? UINT64_MAX : names->at[i + 1].first_index - 1);
     }
-    if (super.vote_gen > s->vote_gen)
-        s->vote_gen = super.vote_gen;
+    s->vote_gen = max_u64(s->vote_gen, super.vote_gen);
     wal__view_close(&s->view);
     return status;
 }

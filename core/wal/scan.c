@@ -170,8 +170,7 @@ static void take_record(struct scan *s, const struct wal__record *r, const void 
     s->residue = r->residue;
     s->batch_seq = r->batch_seq;
     s->batch_left = (uint16_t)(r->batch_count - r->batch_pos - 1);
-    if (r->durable_mark > s->mark)
-        s->mark = r->durable_mark;
+    s->mark = max_u64(s->mark, r->durable_mark);
     s->out->is_sealed = r->type == WAL__RECORD_SEAL;
     if (r->type < WAL__RECORD_MARK) {
         wal__segment_add(s->segment, r->index, s->at);
@@ -216,8 +215,7 @@ static bool lacks_a_mark(const struct scan *s, const struct beyond *b, raft_inde
 
 static void note_torn(struct scan *s, raft_index index)
 {
-    if (index > s->out->torn_index)
-        s->out->torn_index = index;
+    s->out->torn_index = max_u64(s->out->torn_index, index);
 }
 
 /* Every header says how many records its batch has, and they are consecutive entries. */
@@ -353,8 +351,7 @@ void wal__scan_begin(struct scan *s, const struct wal__super *super)
 {
     if (s->mark >= super->first_index)
         s->mark = super->first_index - 1;
-    if (super->durable > s->mark)
-        s->mark = super->durable;
+    s->mark = max_u64(s->mark, super->durable);
     forget_from(s, super->first_index);
     s->segment = wal__add_segment(s->w, super);
     s->at = wal__data_offset(s->view.size);
