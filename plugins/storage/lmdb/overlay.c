@@ -66,9 +66,9 @@ struct entry *entry_new(struct chunk **chunks, struct chunk_pool *pool,
 
     if (entry == NULL)
         return NULL;
-    entry->value_len = mutation->kind == DKV_PUT ? mutation->value.len : 0;
-    entry->key_len = (uint32_t)mutation->key.len;
-    entry->kind = mutation->kind;
+    entry->value_len = mutation->kind == DKV_PUT ? (uint32_t)mutation->value.len : 0;
+    entry->key_len = (uint16_t)mutation->key.len;
+    entry->kind = (uint16_t)mutation->kind;
     memcpy(entry->bytes, mutation->key.data, mutation->key.len);
     if (entry->value_len != 0)
         memcpy(entry->bytes + entry->key_len, mutation->value.data, entry->value_len);

@@ -25,9 +25,9 @@ struct entry {
     const struct entry *previous; /* published before this one, in the same generation */
     uint64_t hash;
     uint64_t sequence; /* grows with every mutation of the store */
-    size_t value_len;
-    uint32_t key_len;
-    uint32_t kind;         /* DKV_PUT or DKV_DELETE */
+    uint32_t value_len;
+    uint16_t key_len;
+    uint16_t kind;         /* DKV_PUT or DKV_DELETE */
     unsigned char bytes[]; /* key, value */
 };
 

@@ -9,7 +9,7 @@ enum {
     BURST_MS = 6000,  /* Shorter periods would write the same pages too often. */
     PAUSE_SHARE = 60, /* of commit_interval */
     TREE_BYTES_MIN = 2 << 20,
-    TREE_MULTIPLE = 4,      /* A generation this many times the tree's size is worth its rewrite. */
+    TREE_MULTIPLE = 3,      /* A generation this many times the tree's size is worth its rewrite. */
     TOMBSTONES_PER_KEY = 16 /* Scans pass about so many in the time that a key takes to commit. */
 };
 
