@@ -94,6 +94,14 @@ void mem_free_secret(void *p, size_t size)
     free(p);
 }
 
+bool mem_await_turn(struct mem_turn *turn, const void *waiter, uint64_t bytes)
+{
+    if (turn->in_progress == 0 && turn->next == NULL && bytes <= mem_spare_bytes)
+        return false;
+    atomic_compare_exchange_strong(&turn->next, &(const void *){NULL}, waiter);
+    return mem_is_awaited = true;
+}
+
 void mem_keep_freed(size_t block_bytes_max, size_t arenas_max)
 {
 #ifdef __GLIBC__

@@ -126,10 +126,17 @@ void pool_add(struct pool *pool, struct pool_holder *holder, int64_t amount)
     pool->holders += joined;
     atomic_store_explicit(&pool->used, pool->used + after - before, memory_order_relaxed);
     set_locked(pool, false);
-    if (pool->kind == POOL_BODIES || pool->kind == POOL_ANSWERS || pool->kind == POOL_MESSAGES)
+    if (pool->kind >= POOL_BODIES && pool->kind != POOL_CALLS && pool->kind != POOL_QUEUED)
         pool_totals[pool->kind] += after - before;
     if (amount > LONG_BYTES)
         atomic_compare_exchange_strong(&turns[pool->kind], &(uint64_t){pool->sweep_due_us}, 0);
+}
+
+bool pool_lacks_memory(uint64_t amount)
+{
+    return amount > max_u64(LONG_BYTES, mem_spare_bytes) &&
+           LARGE_VALUE_BYTES < pool_totals[POOL_BODIES] + pool_totals[POOL_ANSWERS] +
+                                   pool_totals[POOL_MESSAGES] + pool_totals[POOL_RESPONSES];
 }
 
 /* While memory is short, a long amount waits until other pools of its kind have had their turn.  If
@@ -143,6 +150,8 @@ static bool must_yield(const struct pool *pool, uint64_t held, uint64_t amount)
     if (total > pool->limit / 2 && max_u64(pool->clients, pool->refused) > FEW_CLIENTS)
         mem_contested_until_us = pool->sweep_due_us + CONTESTED_US;
     is_contested = pool->sweep_due_us < mem_contested_until_us;
+    if (pool_lacks_memory(amount))
+        return true;
     if (held == 0 && (is_contested ? passes_leak : amount < LARGE_VALUE_BYTES))
         return false;
     if (total - (is_contested ? 0 : pool->used) <= pool->limit / 2)

@@ -442,13 +442,13 @@ static uint32_t flush_etcd(struct rest *rest)
 
 void rest_flush(struct rest *rest)
 {
-    enum { KERNEL_BYTES = 32 << 20, RETRY_US = 2 * 1000 };
+    enum { RESERVE_BYTES = 96 << 20, RETRY_US = 2 * 1000 };
     uint64_t connections, limit_bytes = rest->config.settings->memory.limit_bytes;
 
-    /* The reserve is for work that has been admitted, the largest revision and the kernel. */
+    /* The reserve is for the kernel, and for the two revisions that a large delete holds at once. */
     if (limit_bytes != 0 && clock_now_us() >= rest->sample_due_us) {
         uint64_t used = system_stats_read_memory(&(struct system_stats){0});
-        uint64_t spare = limit_bytes - min_u64(used + KERNEL_BYTES, limit_bytes);
+        uint64_t spare = limit_bytes - min_u64(used + RESERVE_BYTES, limit_bytes);
 
         rest->sample_due_us = clock_now_us() + SAMPLE_US;
         mem_is_short = used + min_u64(limit_bytes / 2, SETTINGS_MEMORY_MIN) > limit_bytes;

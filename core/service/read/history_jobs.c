@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/pressure.h"
 
 enum {
     /* A get weighs 1.  The others hold a few megabytes, and take milliseconds. */
@@ -11,6 +12,8 @@ enum {
     WAITING_MAX = 4096,
     AMPLE_BYTES = 256 << 20 /* With so much memory, reads need no further limit. */
 };
+
+static struct mem_turn reads;
 
 /* --- admission --- */
 
@@ -29,6 +32,8 @@ static bool has_room(const struct service *service)
 
     if (!history_jobs_lack_memory(service))
         return weight < WEIGHT_MAX;
+    if (mem_spare_bytes == 0)
+        return weight == 0 && !mem_await_turn(&reads, service, 0);
     return weight / RANGE_WEIGHT * max_u64(backend->value_max, BUDGET_STEP) <
            backend->read_bytes_max;
 }
@@ -39,14 +44,17 @@ static void release_weight(struct service *service, size_t weight)
 
     dkv_assert(jobs->weight >= weight);
     jobs->weight -= weight;
+    reads.in_progress -= weight;
     if (jobs->waiting.count > 0)
         service->backend->turn_wanted(service->backend);
 }
 
 void history_jobs_begin_read(struct service *service)
 {
-    if (history_jobs_lack_memory(service))
-        service->history_jobs.weight += RANGE_WEIGHT;
+    if (!history_jobs_lack_memory(service))
+        return;
+    service->history_jobs.weight += RANGE_WEIGHT;
+    reads.in_progress += RANGE_WEIGHT;
 }
 
 void history_jobs_end_read(struct service *service)
@@ -84,7 +92,7 @@ bool history_jobs_admit(struct service_op *op, void (*retry)(struct service_op *
 {
     struct service_history_jobs *jobs = &op->service->history_jobs;
 
-    if (jobs->admitted == op || (has_room(op->service) && jobs->waiting.count == 0)) {
+    if (jobs->admitted == op || (jobs->waiting.count == 0 && has_room(op->service))) {
         jobs->admitted = NULL;
         return true;
     }
@@ -102,6 +110,8 @@ void history_jobs__turn(struct service *service)
 {
     struct service_history_jobs *jobs = &service->history_jobs;
 
+    if (reads.next == service)
+        reads.next = NULL;
     while (jobs->waiting.count > 0 && has_room(service)) {
         if (service_is_turn_full(service)) {
             service->backend->turn_wanted(service->backend);
@@ -209,6 +219,7 @@ void history_job_submit(struct history_job *job, history_work_fn *work, history_
     list_push(&jobs->running.ops, &op->link);
     jobs->running.count++;
     jobs->weight += job->weight;
+    reads.in_progress += job->weight;
     atomic_fetch_add(&jobs->unfinished, 1);
     backend->sweep_wanted(backend);
     status = backend->offload(backend, &job->base);

@@ -10,7 +10,7 @@
 #include "service/read/history_jobs.h"
 #include "service/watch/watch_private.h"
 
-enum { PASS_WATCHES = 1024, RANGE_CHANGES = 4096, PASS_BYTES_MAX = 2 * KV_CHANGE_BYTES_MAX };
+enum { PASS_WATCHES = 1024, RANGE_CHANGES = 4096 };
 
 struct watch_replay {
     struct service_op op;
@@ -22,8 +22,7 @@ struct watch_replay {
     int status;
 };
 
-static atomic_uint passes;                    /* of all threads */
-static struct watchers *_Atomic next_in_line; /* Its thread renews the claim in each turn. */
+static struct mem_turn passes;
 
 /* --- the front end of its own reads --- */
 
@@ -41,7 +40,7 @@ static void release(struct service_op *op)
     free(ranges);
     free(replay->members);
     free(replay);
-    passes--;
+    passes.in_progress--;
 }
 
 static const struct service_front_end front_end = {.is_connected = is_connected,
@@ -97,7 +96,7 @@ static void read_for(struct watchers *w, struct service_watch **watches, size_t 
     struct watch_replay *replay = xcalloc(1, sizeof(*replay));
     struct history_pass *pass = &replay->read.pass;
 
-    passes++;
+    passes.in_progress++;
     w->replay = replay;
     replay->watchers = w;
     replay->members = xreallocarray(NULL, count, sizeof(*replay->members));
@@ -195,14 +194,10 @@ void watch__replay(struct watchers *w)
             watch__want_turn(w);
         watch__forget_encodings(w);
     }
-    if (next_in_line == w)
-        next_in_line = NULL;
+    if (passes.next == w)
+        passes.next = NULL;
     if (w->replay != NULL || (list_is_empty(&w->far) && list_is_empty(&w->far_due)))
         return;
-    if (mem_is_short && (passes > 0 || next_in_line != NULL || mem_spare_bytes < PASS_BYTES_MAX)) {
-        atomic_compare_exchange_strong(&next_in_line, &(struct watchers *){NULL}, w);
-        mem_is_awaited = true;
-    } else {
+    if (!mem_is_short || !mem_await_turn(&passes, w, BUDGET_STEP))
         begin_pass(w);
-    }
 }

@@ -317,6 +317,31 @@ static void test_threads_take_turns_while_memory_is_short(void **state)
     pool_holder_unref(b);
 }
 
+static void test_long_work_waits_for_all_pools_once_no_memory_is_spare(void **state)
+{
+    enum { LIMIT = 16 << 20 };
+    struct pool responses = {.kind = POOL_RESPONSES, .limit = LIMIT};
+    struct pool bodies = {.kind = POOL_BODIES, .limit = LIMIT};
+    const struct sockaddr from = {.sa_family = AF_INET};
+    struct pool_holder *a = pool_holder_new(&from), *b = pool_holder_new(&from);
+
+    (void)state;
+    mem_is_short = true;
+    mem_spare_bytes = LIMIT / 16;
+    pool_add(&responses, a, LIMIT / 4);
+    assert_true(pool_admits(&bodies, b, LIMIT / 16, 0));
+    assert_false(pool_admits(&bodies, b, LIMIT / 8, 0));
+    mem_spare_bytes = 0;
+    assert_true(pool_admits(&bodies, b, 1000, 0));
+    /* If data takes the memory, no wait would free any. */
+    pool_add(&responses, a, -LIMIT / 4);
+    assert_true(pool_admits(&bodies, b, LIMIT / 8, 0));
+    mem_is_short = false;
+    mem_spare_bytes = UINT64_MAX;
+    pool_holder_unref(a);
+    pool_holder_unref(b);
+}
+
 #define RUN(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -333,6 +358,7 @@ int main(void)
         RUN(test_a_server_ends_before_its_answers_are_read),
         RUN(test_the_last_answers_of_a_server_are_written),
         RUN(test_threads_take_turns_while_memory_is_short),
+        RUN(test_long_work_waits_for_all_pools_once_no_memory_is_spare),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

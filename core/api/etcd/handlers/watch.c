@@ -12,7 +12,6 @@
 #include "api/etcd/methods.h"
 #include "base/mem.h"
 #include "base/minmax.h"
-#include "base/pressure.h"
 #include "base/table.h"
 #include "kv/txn.h"
 #include "service/auth/rights.h"
@@ -268,13 +267,11 @@ static enum service_delivery on_changes(struct service_watch *base, struct servi
     struct watch *watch = watch_of(base);
     struct stream *s = stream_of(watch);
     bool may_fragment = (base->options & MAY_FRAGMENT) != 0;
-    bool fits = (base->options & EVENTS_PREVIOUS) == 0 ||
-                changes->bytes <= max_u64(mem_spare_bytes, KV_TXN_BYTES_MAX);
     struct events events;
 
     if (s->rpc->has_ended)
         return SERVICE_TAKEN_PAUSE;
-    if (watch->encoder.fragments == NULL && (!fits || !has_room(s->rpc, changes->bytes))) {
+    if (watch->encoder.fragments == NULL && !has_room(s->rpc, changes->bytes)) {
         send_batch_of(s, watch);
         move_to(&s->unchecked, watch);
         return SERVICE_NOT_TAKEN;
