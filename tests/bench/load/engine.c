@@ -252,7 +252,7 @@ static uint64_t start_due(struct engine *engine, uint64_t now)
             move_on(engine, c);
         if (c->wire.fd < 0 && now >= c->retry_ns && !engine->ended)
             connect_next(engine, c, now);
-        else if (c->wire.fd < 0 && c->retry_ns < wake)
+        else if (c->wire.fd < 0 && !engine->ended && c->retry_ns < wake)
             wake = c->retry_ns;
         if (c->wire.fd >= 0 && !c->connecting && !c->busy)
             start_next(engine, c, now, &wake);
