@@ -132,11 +132,14 @@ void pool_add(struct pool *pool, struct pool_holder *holder, int64_t amount)
         atomic_compare_exchange_strong(&turns[pool->kind], &(uint64_t){pool->sweep_due_us}, 0);
 }
 
-bool pool_lacks_memory(uint64_t amount)
+/* A single value waits only for its own kind, so that a stalled reader stops no writer. */
+bool pool_lacks_memory(const struct pool *pool, uint64_t amount)
 {
-    return amount > max_u64(LONG_BYTES, mem_spare_bytes) &&
-           LARGE_VALUE_BYTES < pool_totals[POOL_BODIES] + pool_totals[POOL_ANSWERS] +
-                                   pool_totals[POOL_MESSAGES] + pool_totals[POOL_RESPONSES];
+    uint64_t in_flight = 0;
+
+    for (enum pool_kind kind = POOL_BODIES; kind < POOL_KINDS && amount > mem_spare_bytes; kind++)
+        in_flight += kind == pool->kind || amount / 2 > LARGE_VALUE_BYTES ? pool_totals[kind] : 0;
+    return amount > LONG_BYTES && in_flight > LARGE_VALUE_BYTES;
 }
 
 /* While memory is short, a long amount waits until other pools of its kind have had their turn.  If
@@ -150,12 +153,10 @@ static bool must_yield(const struct pool *pool, uint64_t held, uint64_t amount)
     if (total > pool->limit / 2 && max_u64(pool->clients, pool->refused) > FEW_CLIENTS)
         mem_contested_until_us = pool->sweep_due_us + CONTESTED_US;
     is_contested = pool->sweep_due_us < mem_contested_until_us;
-    if (pool_lacks_memory(amount))
-        return true;
     if (held == 0 && (is_contested ? passes_leak : amount < LARGE_VALUE_BYTES))
         return false;
     if (total - (is_contested ? 0 : pool->used) <= pool->limit / 2)
-        return turn != 0 && turn != pool->sweep_due_us;
+        return pool_lacks_memory(pool, amount) || (turn != 0 && turn != pool->sweep_due_us);
     if (pool->used == 0 && turn == 0)
         turns[pool->kind] = pool->sweep_due_us;
     return true;

@@ -75,8 +75,8 @@ static inline void pool_set(struct pool *pool, struct pool_holder *holder, size_
 /* Whether the holder may take so much more.  Unless it holds little, `headroom` must stay free.  That
  * is the whole limit while others wait before it, and negative for work that must not wait. */
 bool pool_admits(struct pool *pool, struct pool_holder *holder, uint64_t amount, int64_t headroom);
-/* Whether so much exceeds the spare memory, and must wait for what any pool has in flight. */
-bool pool_lacks_memory(uint64_t amount);
+/* Whether so much exceeds the spare memory, and must wait for work in flight on any thread. */
+bool pool_lacks_memory(const struct pool *pool, uint64_t amount);
 /* The headroom with which short responses pass long ones. */
 static inline int64_t pool_headroom(const struct pool *pool, uint64_t len)
 {

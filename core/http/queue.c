@@ -27,7 +27,8 @@ bool http__queue_admits_answer(const struct exchange *ex, size_t len, int64_t he
 {
     struct pool *pool = ex->server->handler.answers;
 
-    return (ex->server->long_bytes == 0 && len <= 2 * pool->limit && !pool_lacks_memory(len)) ||
+    return (ex->server->long_bytes == 0 && len <= 2 * pool->limit &&
+            !pool_lacks_memory(pool, len)) ||
            pool_admits(pool, ex->request.holder, len, headroom);
 }
 

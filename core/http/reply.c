@@ -345,7 +345,7 @@ bool http_reply_has_room(const struct http_request *req, size_t len)
     struct pool *pool = ex->server->handler.answers;
 
     return ex->conn == NULL || ex->answer_bytes > 0 ||
-           (!pool_is_scarce(pool) && !pool_lacks_memory(len)) ||
+           (!pool_is_scarce(pool) && !pool_lacks_memory(pool, len)) ||
            (!ex->conn->is_writing && len <= pool->limit / 4 &&
             pool_admits(pool, req->holder, len, (int64_t)(pool->limit / 4 + len)));
 }

@@ -327,15 +327,17 @@ static void test_long_work_waits_for_all_pools_once_no_memory_is_spare(void **st
 
     (void)state;
     mem_is_short = true;
-    mem_spare_bytes = LIMIT / 16;
+    mem_spare_bytes = LIMIT / 2;
     pool_add(&responses, a, LIMIT / 4);
-    assert_true(pool_admits(&bodies, b, LIMIT / 16, 0));
-    assert_false(pool_admits(&bodies, b, LIMIT / 8, 0));
+    assert_true(pool_admits(&bodies, b, LIMIT / 2, 0));
     mem_spare_bytes = 0;
-    assert_true(pool_admits(&bodies, b, 1000, 0));
+    assert_false(pool_admits(&bodies, b, LIMIT / 2, 0));
+    assert_false(pool_admits(&responses, a, LIMIT / 8, 0));
+    /* Responses that nobody reads must not stop a put. */
+    assert_true(pool_admits(&bodies, b, LIMIT / 8, 0));
     /* If data takes the memory, no wait would free any. */
     pool_add(&responses, a, -LIMIT / 4);
-    assert_true(pool_admits(&bodies, b, LIMIT / 8, 0));
+    assert_true(pool_admits(&bodies, b, LIMIT / 2, 0));
     mem_is_short = false;
     mem_spare_bytes = UINT64_MAX;
     pool_holder_unref(a);
