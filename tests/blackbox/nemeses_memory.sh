@@ -41,8 +41,10 @@ lead_with() {
     node_stop "$1" && node_start "$1" && make_leader "$1"
 }
 
-# Requests pile up only if the disks are slower than the clients.
+# Requests pile up only if the disks are slower than the clients. Each attempt gets a new process, because the
+# history window keeps the writes of earlier ones.
 sheds_flood() {
+    lead_with "$1" env DKV_HTTP_MAX_BYTES_IN_FLIGHT=6MiB || return 1
     slow_all_disks
     flood "$1"
     rm "$faults"/?
@@ -55,7 +57,7 @@ nemesis_overload() { # the leader gets ten times as many bytes as it may hold; i
     needs_bad_disk || return 2
     node=$(follower)
     : >"$work/flood.log"
-    lead_with "$node" env DKV_HTTP_MAX_BYTES_IN_FLIGHT=6MiB && wait_for 60 sheds_flood "$node" || return 1
+    wait_for 60 sheds_flood "$node" || return 1
     peak=$(memory_mib "$node" VmHWM)
     bitten="n$node refused $(sed -n 's/^error 429: //p' "$work/flood.log") writes, and had $peak MiB at most"
     node_stop "$node" && restart "$node" && [ "$peak" -le $((6 + 64)) ]
