@@ -21,7 +21,8 @@ struct service_reads {
 /* history_jobs.c */
 struct service_history_jobs {
     struct service_reads running, waiting;
-    size_t weight;                 /* of the running ones */
+    struct list short_ops;         /* They count in `waiting`, and get most of the turns. */
+    size_t turns, weight;          /* The weight is that of the running ones. */
     struct service_op *admitted;   /* It has just left `waiting`. */
     atomic_size_t unfinished;      /* whose work() has not ended */
     struct history_reader *reader; /* NULL until the first job */

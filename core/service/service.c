@@ -21,6 +21,7 @@ struct service *service_new(struct service_backend *backend)
     list_init(&service->lists.ops);
     list_init(&service->history_jobs.running.ops);
     list_init(&service->history_jobs.waiting.ops);
+    list_init(&service->history_jobs.short_ops);
     list_init(&service->listeners);
     list_init(&service->awaiting);
     list_init(&service->edits);
@@ -52,7 +53,7 @@ void service_op_init(struct service_op *op, struct service *service,
     op->front_end = front_end;
     list_init(&op->link);
     op->done = NULL;
-    op->is_write = false;
+    op->is_write = op->may_be_short = false;
     op->may_catch_up = true;
     op->barrier = (struct request_barrier){0};
     op->is_stale = false;
@@ -289,8 +290,7 @@ struct storage_size service_storage_size(const struct service *service)
 
     service_storage_stats(service, service_note_storage_size, &size);
     service_node_stats(service, &stats);
-    if (size.total_bytes < size.bytes)
-        size.total_bytes = size.bytes;
+    size.total_bytes = max_u64(size.total_bytes, size.bytes);
     size.disk_bytes = stats.system.storage_disk_bytes;
     size.quota_bytes = size.limit_bytes;
     fitting_bytes = size.total_bytes + stats.system.storage_disk_available_bytes;

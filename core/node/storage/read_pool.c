@@ -207,9 +207,9 @@ static void on_finished(evutil_socket_t fd, short what, void *arg)
     (void)what;
     list_init(&jobs);
     (void)mailbox_drain(&queue->finished, &jobs);
+    end_jobs(&jobs, false);
     if (atomic_exchange(&queue->untaken_bytes, 0) >= LONG_BYTES)
         wake_thread(queue->pool);
-    end_jobs(&jobs, false);
     mailbox_rearm(&queue->finished);
 }
 

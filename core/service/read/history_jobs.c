@@ -75,8 +75,12 @@ void history_jobs_admit_next(struct service_op *op, void (*proceed)(struct servi
 
 static struct service_op *first_waiting(const struct service_history_jobs *jobs)
 {
+    bool is_long = list_is_empty(&jobs->short_ops) ||
+                   (jobs->turns % RANGE_WEIGHT == 0 && !list_is_empty(&jobs->waiting.ops));
+
     dkv_assert(jobs->waiting.count > 0);
-    return container_of(jobs->waiting.ops.next, struct service_op, link);
+    return container_of((is_long ? jobs->waiting.ops : jobs->short_ops).next, struct service_op,
+                        link);
 }
 
 static struct service_op *pop_waiting(struct service_history_jobs *jobs)
@@ -85,6 +89,7 @@ static struct service_op *pop_waiting(struct service_history_jobs *jobs)
 
     list_remove(&op->link);
     jobs->waiting.count--;
+    jobs->turns++;
     return op;
 }
 
@@ -101,7 +106,7 @@ bool history_jobs_admit(struct service_op *op, void (*retry)(struct service_op *
         return false;
     }
     op->proceed = retry;
-    list_push(&jobs->waiting.ops, &op->link);
+    list_push(op->may_be_short ? &jobs->short_ops : &jobs->waiting.ops, &op->link);
     jobs->waiting.count++;
     return false;
 }

@@ -12,6 +12,7 @@
 enum {
     PIECE_KEYS = 1001, /* a full page of a list, and the key that shows that there is another */
     PIECE_BYTES = 1 << 20,
+    SHORT_BYTES = 32 << 10,
     PAGE_PIECES = 8, /* A longer read is hardly that of one page. */
     /* A storage may verify the checksums of values that nobody wants. */
     PIECE_STORED_BYTES = 16 << 20,
@@ -299,8 +300,15 @@ static void end_piece(struct range_state *s, int status)
 {
     struct service_op *op = s->op;
     struct history_past *past = NULL;
-    bool goes_on;
+    bool goes_on, proves_long = op->may_be_short && s->piece_bytes > SHORT_BYTES;
 
+    op->may_be_short = false;
+    if (status == DKV_OK && proves_long) {
+        buf_fini(&s->piece);
+        s->pieces = 0;
+        service__defer(op, scan_piece);
+        return;
+    }
     if (status == DKV_OK && op->past.revision != 0) {
         struct history_keys keys = keys_of_piece(s);
 
@@ -341,7 +349,7 @@ static int on_item(struct kv_list *scan, struct dkv_slice key, const struct kv_r
     /* A storage that answers later fetches the values even if they are not wanted. */
     s->piece_bytes +=
         key.len + max_u64(s->op->is_held ? record->value.len : 0, kv_record_value_len(&kept));
-    return s->is_cut;
+    return s->is_cut || (s->op->may_be_short && s->piece_bytes > SHORT_BYTES);
 }
 
 static void on_scan_done(struct kv_list *scan, int status)
@@ -395,6 +403,8 @@ static void begin_range(struct service_op *op, struct service_range *range)
     dkv_assert(range->keys.key.len <= KV_KEY_BYTES_MAX && range->keys.end.len <= KV_KEY_BYTES_MAX);
     op->query = range;
     op->is_list = true;
+    op->may_be_short =
+        history_jobs_lack_memory(op->service) && op->service->history_jobs.waiting.count > 0;
     range->state = s;
     range->has_more = false;
     s->op = op;

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "service/read/changelog.h"
+#include "service/read/history_jobs.h"
 #include "service/watch/watch_private.h"
 
 enum { KEYS = 10, REVISIONS = 1500, WATCHES = 200, READERS = 4200 };
@@ -222,6 +223,59 @@ static void test_the_queue_is_bounded_and_ends_with_the_node(void **state)
     free(readers);
 }
 
+struct lister {
+    struct caller caller;
+    struct service_range range;
+    unsigned items, place; /* in the order of their ends */
+};
+
+static bool count_listed(struct service_range *range, struct dkv_slice key,
+                         const struct kv_record *record)
+{
+    (void)key;
+    (void)record;
+    container_of(range, struct lister, range)->items++;
+    return true;
+}
+
+static void on_listed(struct service_op *op, int status)
+{
+    static unsigned places;
+
+    assert_int_equal(status, DKV_OK);
+    container_of(op, struct lister, caller.op)->place = ++places;
+}
+
+static void test_a_short_list_passes_long_ones_under_a_memory_limit(void **state)
+{
+    enum { LONG_LISTS = 40 };
+    static struct lister listers[LONG_LISTS + 1];
+    static char value[40000];
+
+    (void)state;
+    (void)put("l1", "short");
+    (void)put("l2", memset(value, 'v', sizeof(value) - 1));
+    (void)put("l3", "short");
+    world.backend->read_bytes_max = 1;
+    history_jobs_begin_read(world.service);
+    for (size_t i = 0; i <= LONG_LISTS; i++) {
+        listers[i].range = (struct service_range){
+            .keys = {.kind = KV_RANGE_PREFIX, .key = slice_of(i < LONG_LISTS ? "l" : "k")},
+            .item = count_listed};
+        caller_admit(&listers[i].caller, "app");
+        service_read_range(&listers[i].caller.op, &listers[i].range, on_listed);
+        settle();
+    }
+    history_jobs_end_read(world.service);
+    run_jobs();
+    assert_in_range(listers[LONG_LISTS].place, 1, LONG_LISTS / 4);
+    for (size_t i = 0; i <= LONG_LISTS; i++) {
+        assert_int_equal(listers[i].items, i < LONG_LISTS ? 3 : KEYS);
+        service_op_close(&listers[i].caller.op);
+        service_range_fini(&listers[i].range);
+    }
+}
+
 #define RUN(name) cmocka_unit_test_setup_teardown(name, begin_test, teardown)
 
 int main(void)
@@ -231,6 +285,7 @@ int main(void)
         RUN(test_watches_pause_and_leave_during_passes),
         RUN(test_pages_have_each_change_once_the_newest_first),
         RUN(test_the_queue_is_bounded_and_ends_with_the_node),
+        RUN(test_a_short_list_passes_long_ones_under_a_memory_limit),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
