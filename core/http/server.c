@@ -1,7 +1,6 @@
 #include "http/server.h"
 
 #include <stdlib.h>
-#include <string.h>
 #include <time.h>
 
 #include <event2/buffer.h>

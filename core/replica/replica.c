@@ -4,7 +4,6 @@
 
 #include "base/exit_codes.h"
 #include "base/log.h"
-#include "base/minmax.h"
 #include "base/site.h"
 #include "replica/apply.h"
 #include "replica/client/api.h"

@@ -1,6 +1,5 @@
 /* Recovery that writes nothing, for `dkvd --check-recovery` and `--setup`. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/blob.h"
 #include "base/mem.h"

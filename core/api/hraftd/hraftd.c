@@ -13,7 +13,6 @@
 #include "api/rest/reply.h"
 #include "base/text.h"
 #include "api/rest/write.h"
-#include "base/blob.h"
 #include "base/mem.h"
 #include "base/slice.h"
 #include "service/keys.h"

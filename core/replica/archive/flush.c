@@ -58,8 +58,7 @@ raft_index flush__index(const struct replica *r)
     raft_index index = r->now_us < a->writer.flush_until_us ? a->writer.flush_index : 0;
 
     FOR_EACH (request_flush, flush, &a->flushes, head.link) {
-        if (flush->barrier.index > index)
-            index = flush->barrier.index;
+        index = max_u64(index, flush->barrier.index);
     }
     return index > a->progress.index ? index : 0;
 }

@@ -2,8 +2,6 @@
  * leader, and answered when they are applied, or when their time is up. */
 #include "replica/client/state.h"
 
-#include <string.h>
-
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/site.h"

@@ -1,6 +1,5 @@
 #include "service/read/reads.h"
 
-#include "base/minmax.h"
 #include "service/auth/limits.h"
 #include "service/auth/passwords.h"
 #include "service/read/history_jobs.h"
@@ -83,9 +82,7 @@ bool reads_end(struct service_op *op)
 
 static void refuse_older(const struct service_reads *reads, uint64_t since_us)
 {
-    for (struct list *at = reads->ops.next; at != &reads->ops; at = at->next) {
-        struct service_op *op = container_of(at, struct service_op, link);
-
+    FOR_EACH (service_op, op, &reads->ops, link) {
         if (op->read_since_us > since_us)
             break;
         if (op->done != NULL)

@@ -1,7 +1,6 @@
 /* Following the history window, and choosing the revision of a read. */
 #include "service/read/revisions.h"
 
-#include "base/minmax.h"
 #include "history/files.h"
 #include "service/private.h"
 

@@ -217,8 +217,7 @@ static bool follow_run(struct watchers *w)
     if (history_read(service_history(w->service), w->position, &run) != DKV_OK) {
         uint64_t newest = service_newest_revision(w->service);
 
-        if (newest > w->position)
-            w->position = newest;
+        w->position = max_u64(w->position, newest);
         return false;
     }
     /* A revocation is published before its revision is visible, so this order cannot miss one. */

@@ -11,7 +11,6 @@
 #include "api/etcd/handlers/keys.h"
 #include "api/etcd/methods.h"
 #include "base/mem.h"
-#include "base/minmax.h"
 #include "base/table.h"
 #include "kv/txn.h"
 #include "service/auth/rights.h"
