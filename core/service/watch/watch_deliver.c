@@ -217,7 +217,8 @@ static bool follow_run(struct watchers *w)
     if (history_read(service_history(w->service), w->position, &run) != DKV_OK) {
         uint64_t newest = service_newest_revision(w->service);
 
-        w->position = max_u64(w->position, newest);
+        if (newest > w->position)
+            w->position = newest;
         return false;
     }
     /* A revocation is published before its revision is visible, so this order cannot miss one. */
