@@ -131,8 +131,8 @@ static void advise_without_leader(struct advice *advice)
                 "Only if no majority can ever start again, see \"A majority is lost\" "
                 "in recovery.md.");
     } else {
-        add(advice->steps, "Too many voters are recovering; see \"The log is corrupted\" in "
-                           "recovery.md.");
+        add(advice->steps, "Too many voters are starting or recovering. If that lasts, see "
+                           "\"The log is corrupted\" in recovery.md.");
     }
     buf_fini(&missing);
 }
