@@ -51,8 +51,8 @@ static void test_a_generation_waits_until_it_is_large(void **state)
     assert_int_equal(delay_ms(1000000, 31 * MIB, 90 * MIB), 0);
     assert_int_equal(delay_ms(12000, 10 * MIB, 100 * MIB), INTERVAL_MS);
     assert_int_equal(delay_ms(13000, 10 * MIB, 100 * MIB), BURST_MS);
-    assert_int_equal(delay_ms(1000, 7 * MIB, MIB), INTERVAL_MS);
-    assert_int_equal(delay_ms(1000, 8 * MIB, MIB), 0);
+    assert_int_equal(delay_ms(1000, 5 * MIB, MIB), INTERVAL_MS);
+    assert_int_equal(delay_ms(1000, 6 * MIB, MIB), 0);
     assert_int_equal(delay_ms(12000, 10 * MIB, 1024 * MIB), INTERVAL_MS);
     assert_int_equal(delay_ms(13000, 10 * MIB, 1024 * MIB), 0);
 }
