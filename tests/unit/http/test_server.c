@@ -263,19 +263,28 @@ static int probe(const char *address, struct dkv_error *err)
     return status;
 }
 
+/* The server can also listen on an address that the machine lacks. */
+static bool has_ipv6_loopback(void)
+{
+    const struct sockaddr_in6 address = {.sin6_family = AF_INET6, .sin6_addr = in6addr_loopback};
+    int fd = socket(AF_INET6, SOCK_STREAM, 0);
+    bool is_bound = fd >= 0 && bind(fd, (const struct sockaddr *)&address, sizeof(address)) == 0;
+
+    if (fd >= 0)
+        close(fd);
+    return is_bound;
+}
+
 static void test_it_listens_on_ipv4_and_ipv6(void **state)
 {
     static const char *const addresses[] = {"127.0.0.1:0", "localhost:0", "[::1]:0"};
 
     (void)state;
-    for (size_t i = 0; i < 3; i++) {
+    for (size_t i = 0; i < (has_ipv6_loopback() ? 3U : 2U); i++) {
         struct dkv_error err = {0};
         int fd;
 
-        if (http_server_listen(the->server, addresses[i], &err) != DKV_OK) {
-            assert_true(i == 2); /* a machine without IPv6 */
-            continue;
-        }
+        assert_int_equal(http_server_listen(the->server, addresses[i], &err), DKV_OK);
         forget();
         fd = client_connect();
         client_send(fd, GET("/"));

@@ -1,6 +1,7 @@
 /* A link on a bad line.  Filters on the listener's sockets drop packets as a firewall would. */
 #include "net_fixture.h"
 
+#include <errno.h>
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>
 #include <event2/listener.h>
@@ -74,8 +75,12 @@ static void pass_between(int fd, uint16_t field, uint32_t least, uint32_t most)
                                  BPF_JUMP(BPF_JMP | BPF_JGT, most, 1, 0),
                                  BPF_STMT(BPF_RET, UINT32_MAX), BPF_STMT(BPF_RET, 0)};
     struct sock_fprog program = {.len = sizeof(code) / sizeof(code[0]), .filter = code};
+    int result = setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof(program));
 
-    assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof(program)), 0);
+    /* Some kernels let only a privileged user filter a TCP socket. */
+    if (result != 0 && errno == EPERM)
+        skip();
+    assert_int_equal(result, 0);
 }
 
 static void drop_packets_above(int fd, uint32_t bytes)
