@@ -1,18 +1,21 @@
 """The events of a transaction follow its operations on etcd's API, and its keys on the REST API."""
 # needs: module:grpc module:etcd3 plugin:lmdb
 import json
+import urllib.request
 
 from client import Grpc
 from grpc_cluster import GrpcCluster
-from nodes import Tap, equal
+from nodes import Tap, equal, wait_for
 
 # The values make the revision longer than one fragment.
 KEYS, VALUE = ["app/green", "app/blue/1", "app/blue/2", "app/done", "app/a"], "x" * 450_000
 
 
 def check_rest(node, revision):
-    lines = node.ask("GET", f"/watch?prefix=app/&previous=1&since={revision - 1}", lines=2).body.splitlines()
-    equal([event["key"] for event in json.loads(lines[1])["events"]], sorted(KEYS))
+    # On a busy machine a heartbeat may come before the events.
+    with urllib.request.urlopen(f"{node.url}/watch?prefix=app/&previous=1&since={revision - 1}") as stream:
+        events = wait_for(lambda: json.loads(stream.readline()).get("events"), "the events")
+    equal([event["key"] for event in events], sorted(KEYS))
     changes = node.ask_settled("GET", f"/history/?prefix=app/&keys=1&since={revision - 1}").json()["changes"]
     equal([change["key"] for change in changes], sorted(KEYS))
 

@@ -252,7 +252,7 @@ node_stop() {
 node_kill() {
     local rc=0
     [ -n "${pids[$1]}" ] || return 0
-    kill -9 "${pids[$1]}" 2>/dev/null
+    ! lib_is_child "${pids[$1]}" || kill -9 "${pids[$1]}" 2>/dev/null
     wait "${pids[$1]}" 2>/dev/null || rc=$?
     lib_check_exit "$work/n$1.log" "$rc" 137
     pids[$1]=
