@@ -132,7 +132,8 @@ function stepsWithoutLeader(node, rows, hasQuorum) {
       'that the nodes reach each other\'s peer ports; "dkvctl health" says what each waits for.'];
   }
   if (missing.length === 0) {
-    return ['Too many voters are starting or recovering. If that lasts, see "The log is corrupted" in recovery.md.'];
+    return ['Too many voters are starting or recovering. If that lasts, ' +
+        'see "The log is corrupted" in recovery.md.'];
   }
   return [
     `Start dkvd on ${names(missing)}, or repair the network. Nothing is lost meanwhile. ` +
