@@ -51,7 +51,7 @@ sheds_flood() {
     grep -q '^error 429' "$work/flood.log"
 }
 
-# The limit is http.max_bytes_in_flight, and 64 MiB for everything else.
+# The limit is http.max_bytes_in_flight, 16 KiB for each request that waits, and 64 MiB for everything else.
 nemesis_overload() { # the leader gets ten times as many bytes as it may hold; its memory must stay within its limit
     local node peak
     needs_bad_disk || return 2
@@ -60,7 +60,7 @@ nemesis_overload() { # the leader gets ten times as many bytes as it may hold; i
     wait_for 60 sheds_flood "$node" || return 1
     peak=$(memory_mib "$node" VmHWM)
     bitten="n$node refused $(sed -n 's/^error 429: //p' "$work/flood.log") writes, and had $peak MiB at most"
-    node_stop "$node" && restart "$node" && [ "$peak" -le $((6 + 64)) ]
+    node_stop "$node" && restart "$node" && [ "$peak" -le $((6 + 15 + 64)) ]
 }
 
 # The new group lies within the one of this process, so that its limits still hold. Version 2 does not allow that
