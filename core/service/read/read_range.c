@@ -277,10 +277,11 @@ static void leave_piece(struct range_state *s, int status, bool goes_on)
     }
     s->piece_limit = next_piece_limit(s);
     /* Pages that took turns would all hold their values at once. */
-    if (history_jobs_lack_memory(s->op->service) && s->pieces < PAGE_PIECES)
+    if (history_jobs_lack_memory(s->op->service) && s->pieces < PAGE_PIECES && !s->op->may_be_short)
         history_jobs_admit_next(s->op, scan_piece);
     else
         service__defer(s->op, scan_piece);
+    s->op->may_be_short = false; /* Passing others with each piece would starve them. */
 }
 
 static void on_files_read(struct history_job *job, int status)
@@ -300,10 +301,10 @@ static void end_piece(struct range_state *s, int status)
 {
     struct service_op *op = s->op;
     struct history_past *past = NULL;
-    bool goes_on, proves_long = op->may_be_short && s->piece_bytes > SHORT_BYTES;
+    bool goes_on;
 
-    op->may_be_short = false;
-    if (status == DKV_OK && proves_long) {
+    if (status == DKV_OK && op->may_be_short && s->piece_bytes > SHORT_BYTES) {
+        op->may_be_short = false;
         buf_fini(&s->piece);
         s->pieces = 0;
         service__defer(op, scan_piece);

@@ -246,6 +246,38 @@ static void on_listed(struct service_op *op, int status)
     container_of(op, struct lister, caller.op)->place = ++places;
 }
 
+static void begin_list(struct lister *lister, const char *prefix, uint64_t expected)
+{
+    lister->range =
+        (struct service_range){.keys = {.kind = KV_RANGE_PREFIX, .key = slice_of(prefix)},
+                               .expected = expected,
+                               .item = count_listed};
+    caller_admit(&lister->caller, "app");
+    service_read_range(&lister->caller.op, &lister->range, on_listed);
+    settle();
+}
+
+static void test_a_list_passes_others_only_with_its_first_piece(void **state)
+{
+    enum { LISTS = 4 };
+    static struct lister listers[LISTS];
+
+    (void)state;
+    world.backend->read_bytes_max = 1;
+    world.service->history_jobs.turns = 1;
+    history_jobs_begin_read(world.service);
+    for (size_t i = 0; i < LISTS; i++)
+        begin_list(&listers[i], "k", i);
+    history_jobs_end_read(world.service);
+    run_jobs();
+    for (size_t i = 0; i < LISTS; i++) {
+        assert_true(listers[0].place <= listers[i].place);
+        assert_int_equal(listers[i].items, KEYS);
+        service_op_close(&listers[i].caller.op);
+        service_range_fini(&listers[i].range);
+    }
+}
+
 static void test_a_short_list_passes_long_ones_under_a_memory_limit(void **state)
 {
     enum { LONG_LISTS = 40 };
@@ -258,14 +290,8 @@ static void test_a_short_list_passes_long_ones_under_a_memory_limit(void **state
     (void)put("l3", "short");
     world.backend->read_bytes_max = 1;
     history_jobs_begin_read(world.service);
-    for (size_t i = 0; i <= LONG_LISTS; i++) {
-        listers[i].range = (struct service_range){
-            .keys = {.kind = KV_RANGE_PREFIX, .key = slice_of(i < LONG_LISTS ? "l" : "k")},
-            .item = count_listed};
-        caller_admit(&listers[i].caller, "app");
-        service_read_range(&listers[i].caller.op, &listers[i].range, on_listed);
-        settle();
-    }
+    for (size_t i = 0; i <= LONG_LISTS; i++)
+        begin_list(&listers[i], i < LONG_LISTS ? "l" : "k", 0);
     history_jobs_end_read(world.service);
     run_jobs();
     assert_in_range(listers[LONG_LISTS].place, 1, LONG_LISTS / 4);
@@ -286,6 +312,7 @@ int main(void)
         RUN(test_pages_have_each_change_once_the_newest_first),
         RUN(test_the_queue_is_bounded_and_ends_with_the_node),
         RUN(test_a_short_list_passes_long_ones_under_a_memory_limit),
+        RUN(test_a_list_passes_others_only_with_its_first_piece),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
