@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/blob.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 
 #define RING_MIN 64
 
@@ -163,16 +164,14 @@ raft_term raft__tail_term(const struct raft_tail *t, raft_index index)
 
 raft_index raft__tail_find(const struct raft_tail *t, raft_index index, raft_term term)
 {
-    if (index > t->last)
-        index = t->last;
+    index = min_u64(index, t->last);
     while (index > t->base) {
         const struct raft_run *run = &t->runs[find_run(t, index)];
 
         if (run->term <= term)
             return index;
         index = run->first - 1;
-        if (index < t->base)
-            index = t->base;
+        index = max_u64(index, t->base);
     }
     return t->base;
 }
