@@ -134,7 +134,7 @@ reap() {
 # Unlike that of lib.sh, it accepts the exit codes that a nemesis has put into $expected_exits.
 node_kill() {
     [ -n "${pids[$1]}" ] || return 0
-    kill -9 "${pids[$1]}" 2>/dev/null
+    ! lib_is_child "${pids[$1]}" || kill -9 "${pids[$1]}" 2>/dev/null
     reap "$1"
     lib_check_exit "$work/n$1.log" $? 137 "${expected_exits[@]}"
 }
