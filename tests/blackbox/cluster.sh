@@ -160,7 +160,10 @@ states_converge() {
         index=$(wait_for 60 field applied_index "$i") || return 1
         highest=$((index > highest ? index : highest))
     done
-    wait_for 60 digests_agree_from "$highest"
+    # Receipts expire for another five minutes, faster than a busy machine asks all nodes.
+    ! wait_for 420 digests_agree_from "$highest" || return 0
+    for ((i = 1; i <= nodes; i++)); do note "n$i: $(state_of "$i")"; done
+    return 1
 }
 
 digests_agree_from() { # digests_agree_from INDEX
