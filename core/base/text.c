@@ -134,9 +134,19 @@ static inline uint8_t *put_escape(uint8_t *out, unsigned unit, const char *digit
 }
 
 /* Room for the worst case is reserved piece by piece, because most strings need a sixth of it. */
-static size_t piece_end(size_t at, size_t len)
+/* Writes the character at *at, and moves *at past it. */
+typedef uint8_t *put_fn(uint8_t *out, const uint8_t *bytes, size_t len, size_t *at);
+
+static inline void add_in_pieces(struct buf *to, const void *data, size_t len, put_fn *put)
 {
-    return len - at < ESCAPE_PIECE_BYTES ? len : at + ESCAPE_PIECE_BYTES;
+    for (size_t at = 0; at < len;) {
+        size_t until = len - at < ESCAPE_PIECE_BYTES ? len : at + ESCAPE_PIECE_BYTES;
+        uint8_t *out = buf_reserve(to, (until - at) * ESCAPE_BYTES_MAX);
+
+        while (at < until)
+            out = put(out, data, len, &at);
+        to->len = (size_t)(out - to->data);
+    }
 }
 
 /* Copies the byte at *at, or escapes the line break of Unicode that begins there. */
@@ -159,41 +169,31 @@ static inline uint8_t *put_within_line(uint8_t *out, const uint8_t *bytes, size_
 
 void text_add_json_line(struct buf *to, const char *json, size_t len)
 {
-    for (size_t at = 0; at < len;) {
-        size_t until = piece_end(at, len);
-        uint8_t *out = buf_reserve(to, (until - at) * ESCAPE_BYTES_MAX);
+    add_in_pieces(to, json, len, put_within_line);
+}
 
-        while (at < until)
-            out = put_within_line(out, (const uint8_t *)json, len, &at);
-        to->len = (size_t)(out - to->data);
-    }
+static inline uint8_t *put_json(uint8_t *out, const uint8_t *bytes, size_t len, size_t *at)
+{
+    if (needs_escape(bytes[*at]))
+        return put_escape(out, bytes[(*at)++], upper_digits);
+    return put_within_line(out, bytes, len, at);
 }
 
 void text_add_json_string(struct buf *to, const void *data, size_t len)
 {
-    const uint8_t *bytes = data;
-
     buf_add_u8(to, '"');
-    for (size_t at = 0; at < len;) {
-        size_t until = piece_end(at, len);
-        uint8_t *out = buf_reserve(to, (until - at) * ESCAPE_BYTES_MAX);
-
-        while (at < until) {
-            if (needs_escape(bytes[at]))
-                out = put_escape(out, bytes[at++], upper_digits);
-            else
-                out = put_within_line(out, bytes, len, &at);
-        }
-        to->len = (size_t)(out - to->data);
-    }
+    add_in_pieces(to, data, len, put_json);
     buf_add_u8(to, '"');
 }
 
-/* A length of 0 stands for a byte that is not UTF-8. */
-static uint8_t *put_go_character(uint8_t *out, const uint8_t *at, size_t len)
+static inline uint8_t *put_go(uint8_t *out, const uint8_t *bytes, size_t end, size_t *offset)
 {
     static const char digits[] = "0123456789abcdef";
+    const uint8_t *at = bytes + *offset;
+    size_t len = *at < 0x80 ? 1 : utf8_len(at, end - *offset);
 
+    /* A length of 0 stands for a byte that is not UTF-8. */
+    *offset += len > 0 ? len : 1;
     if (len == 0)
         return put_escape(out, 0xfffd, digits);
     if (needs_escape(*at) || *at == '<' || *at == '>' || *at == '&')
@@ -208,20 +208,7 @@ static uint8_t *put_go_character(uint8_t *out, const uint8_t *at, size_t len)
 
 void text_add_go_string(struct buf *to, const void *data, size_t len)
 {
-    const uint8_t *bytes = data;
-
     buf_add_u8(to, '"');
-    for (size_t at = 0; at < len;) {
-        size_t until = piece_end(at, len);
-        uint8_t *out = buf_reserve(to, (until - at) * ESCAPE_BYTES_MAX);
-
-        while (at < until) {
-            size_t step = bytes[at] < 0x80 ? 1 : utf8_len(bytes + at, len - at);
-
-            out = put_go_character(out, bytes + at, step);
-            at += step > 0 ? step : 1;
-        }
-        to->len = (size_t)(out - to->data);
-    }
+    add_in_pieces(to, data, len, put_go);
     buf_add_u8(to, '"');
 }
