@@ -94,9 +94,9 @@ void mem_free_secret(void *p, size_t size)
     free(p);
 }
 
-bool mem_await_turn(struct mem_turn *turn, const void *waiter, uint64_t bytes)
+bool mem_await_turn(struct mem_turn *turn, const void *waiter)
 {
-    if (turn->in_progress == 0 && turn->next == NULL && bytes <= mem_spare_bytes)
+    if (turn->in_progress == 0 && turn->next == NULL)
         return false;
     atomic_compare_exchange_strong(&turn->next, &(const void *){NULL}, waiter);
     return mem_is_awaited = true;

@@ -19,6 +19,6 @@ struct mem_turn {
 };
 
 /* False: the waiter may begin.  Otherwise it claims the next turn, and its thread tries again. */
-bool mem_await_turn(struct mem_turn *turn, const void *waiter, uint64_t bytes);
+bool mem_await_turn(struct mem_turn *turn, const void *waiter);
 
 #endif

@@ -219,13 +219,22 @@ static bool add_events(struct collector *c, struct span *span, struct history_pa
                        const struct selection *s)
 {
     const struct match *matches = s->matches.at;
+    size_t first = 0, bytes_before = c->bytes; /* of the current revision */
 
     for (size_t i = 0; i < s->matches.count; i++) {
+        if (matches[i].revision != matches[first].revision) {
+            first = i;
+            bytes_before = c->bytes;
+        }
         if ((i >= s->limit || c->bytes >= STEP_BYTES) &&
             may_end_before(c->pass, range, range->events.count, matches[i].revision))
             return false;
         if (!add_event(c, span, range, &matches[i]))
             return false;
+        if (c->pass->revision_bytes != 0 && c->bytes - bytes_before > c->pass->revision_bytes) {
+            range->dropped = i + 1 - first;
+            return false;
+        }
     }
     return s->order_max == UINT64_MAX;
 }
@@ -245,7 +254,7 @@ static void collect_range(struct collector *c, struct span *span, struct history
         return;
     range->is_full = range->events.count >= range->limit;
     if (!has_all) {
-        keep_first_events(c->pass, range, range->events.count);
+        keep_first_events(c->pass, range, range->events.count - range->dropped);
     } else if (c->pass->is_backward) {
         range->until = span->after > range->after ? span->after : range->after;
         range->after_key.len = 0;

@@ -46,9 +46,10 @@ struct history_pass_range {
     size_t limit;               /* of changes; forward, a revision is never split for it */
 
     /* Results.  A pass that is not done has moved `after`, or backward `until` and `after_key`, past
-     * the changes that it gives.  At least one range moves or is done. */
+     * the changes that it gives.  At least one range moves, is done or drops changes. */
     struct blob *changes; /* as in kv/changes.h, but in the order of the pass; NULL: none */
     bool is_done;         /* Forward, `after` is then at most the visible revision. */
+    size_t dropped;       /* changes of the next revision, which exceeds `revision_bytes` */
 
     /* The pass's own. */
     ARRAY(struct history_event) events;
@@ -69,6 +70,7 @@ struct history_pass {
      * keys are sorted. */
     bool is_backward;
     bool keys_only, deletes_only;
+    uint64_t revision_bytes; /* Forward, step 1 stops before a larger revision; 0: no limit. */
 
     struct kv_arena arena; /* The caller may keep the keys of its ranges here. */
     uint64_t epoch;

@@ -116,8 +116,8 @@ static void on_written(struct request *request)
     service__finish(container_of(request, struct service_op, write.head), request->status);
 }
 
-/* HTTP/1.1 needs a connection for each concurrent write, so there the host is the client. */
-static uint32_t client_hash(const struct service_op *op)
+/* HTTP/1.1 needs a connection for each concurrent request, so there the host is the client. */
+uint32_t service__client_hash(const struct service_op *op)
 {
     const struct service_front_end *front_end = op->front_end;
     uintptr_t connection = front_end->connection != NULL ? (uintptr_t)front_end->connection(op) : 0;
@@ -135,7 +135,7 @@ void service__propose(struct service_op *op, struct blob *command, struct servic
     op->write = (struct request_write){
         .head = {.kind = REQUEST_WRITE, .tokens_revision = op->tokens_revision, .done = on_written},
         .command = command,
-        .client_hash = client_hash(op)};
+        .client_hash = service__client_hash(op)};
     /* Further entries of a request cost nothing, and have the whole timeout again. */
     op->write.head.deadline_us = service__now_us(op->service) +
                                  op->service->backend->request_timeout_us -

@@ -115,6 +115,7 @@ void service__succeed(struct service_op *op);
  * starts the next one, whose done() calls this again, or returns false if there is none.  True is
  * returned once, to the call that has seen that. */
 bool service__loop(struct service_loop *loop, bool (*step)(struct service_loop *loop));
+uint32_t service__client_hash(const struct service_op *op);
 /* Takes the command, which is NULL if memory was out, for an operation that has begun. */
 void service__propose(struct service_op *op, struct blob *command, struct service_cost cost);
 /* Runs proceed() in a later turn, or fails the operation as service_defer says. */

@@ -16,5 +16,5 @@ endif
 endif
 EXTRA_DIST += tests/etcd/lib.sh tests/etcd/client.py tests/etcd/messages.py tests/etcd/raw.py \
     tests/etcd/grpc_cluster.py tests/etcd/generator.py tests/etcd/check_gateway.py tests/etcd/check_keys.py \
-    tests/etcd/check_watches.py tests/etcd/memory_load.py \
+    tests/etcd/check_watches.py tests/etcd/memory_load.py tests/etcd/small_client.py \
     tests/etcd/leaks.py tests/etcd/limited.py tests/etcd/cgroup.py

@@ -4,7 +4,7 @@ import json
 import os
 import threading
 import time
-from typing import Any, Iterator
+from typing import Any, Callable, Iterator
 
 from cgroup import LIMIT, Cgroup
 from client import Status
@@ -45,13 +45,14 @@ class LimitedCluster(EtcdCluster):
             assert sum(node.peak) < LIMIT, f"{node.name} exceeds the limit with its sockets"
             node.peak = (0, 0)
 
-    def load(self, what: str, nodes: list[LimitedNode], **clients: int) -> None:
+    def load(self, what: str, nodes: list[LimitedNode], at_end: Callable = lambda: None, **clients: int) -> None:
         with contextlib.ExitStack() as stack:
             loads = [stack.enter_context(Load(node)) for node in nodes]
             for load in loads:
                 load.start(**clients)
             time.sleep(LOAD_S)
             wait_for(lambda: all(load.has_answers() or load.node.process.poll() for load in loads), "answers")
+            at_end()
         self.check(what)
         for load in loads:
             note(json.dumps(load.results))

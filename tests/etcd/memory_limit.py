@@ -21,6 +21,7 @@ from memory_load import KEYS, LARGEST_TXN, MIB, VALUE
 from messages import pb
 from nodes import Tap, wait_for
 from raw import Connection, framed
+from small_client import small_client
 
 WRITERS = {"rest_put": 60, "grpc_put": 60, "grpc_txn": 6, "gateway_put": 30}
 READERS = {"rest_list": 100, "rest_get": 60, "rest_txn": 20, "grpc_list": 60, "grpc_get": 10, "gateway_list": 20}
@@ -74,8 +75,9 @@ def test_beside_quiet_connections(conf: str) -> None:
         fill(quiet.node)
         quiet.open_quiet()
         cluster.check("quiet connections")
-        cluster.load("all", cluster.nodes, **WATCHERS, **WRITERS, **READERS)
-        cluster.load("deletes", cluster.nodes, **WATCHERS, rest_delete=60, **WRITERS)
+        with small_client(quiet.node) as await_round:
+            cluster.load("all", cluster.nodes, await_round, **WATCHERS, **WRITERS, **READERS)
+            cluster.load("deletes", cluster.nodes, await_round, **WATCHERS, rest_delete=60, **WRITERS)
 
 
 def test_a_long_event_does_not_wait_for_the_memory_of_data() -> None:

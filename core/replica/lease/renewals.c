@@ -45,9 +45,7 @@ struct timer_node *lease__find(const struct replica *r, const struct request_ren
 
 static bool needs_entry(const struct replica *r, const struct timer_node *lease)
 {
-    uint64_t clock_ms = lease__projected_ms(r);
-
-    return lease != NULL && lease->deadline_ms < clock_ms + lease->ttl_ms;
+    return lease != NULL && lease->deadline_ms < lease__projected_ms(r) + lease->ttl_ms;
 }
 
 static uint32_t now_ms(const struct replica *r)

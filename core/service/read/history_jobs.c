@@ -33,7 +33,7 @@ static bool has_room(const struct service *service)
     if (!history_jobs_lack_memory(service))
         return weight < WEIGHT_MAX;
     if (mem_spare_bytes == 0)
-        return weight == 0 && !mem_await_turn(&reads, service, 0);
+        return weight == 0 && !mem_await_turn(&reads, service);
     return weight / RANGE_WEIGHT * max_u64(backend->value_max, BUDGET_STEP) <
            backend->read_bytes_max;
 }
@@ -93,6 +93,23 @@ static struct service_op *pop_waiting(struct service_history_jobs *jobs)
     return op;
 }
 
+/* A round has one read of each client and of each range, so that neither can hold up the rest. */
+static struct list *place_among(struct list *ops, struct service_op *op)
+{
+    op->client_hash = service__client_hash(op);
+    op->round = 0;
+    FOR_EACH (service_op, other, ops, link) {
+        /* The round under way takes no more reads, or it might never end. */
+        if (&other->link == ops->next)
+            op->round = other->round + 1;
+        if ((int32_t)(other->round - op->round) > 0)
+            return &other->link;
+        if (other->client_hash == op->client_hash || other->range_hash == op->range_hash)
+            op->round = other->round + 1;
+    }
+    return ops;
+}
+
 bool history_jobs_admit(struct service_op *op, void (*retry)(struct service_op *op))
 {
     struct service_history_jobs *jobs = &op->service->history_jobs;
@@ -106,7 +123,8 @@ bool history_jobs_admit(struct service_op *op, void (*retry)(struct service_op *
         return false;
     }
     op->proceed = retry;
-    list_push(op->may_be_short ? &jobs->short_ops : &jobs->waiting.ops, &op->link);
+    list_insert_before(op->may_be_short ? place_among(&jobs->short_ops, op) : &jobs->waiting.ops,
+                       &op->link);
     jobs->waiting.count++;
     return false;
 }

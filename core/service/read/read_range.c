@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/xxh3.h"
 #include "service/read/history_jobs.h"
 
 enum {
@@ -250,12 +251,10 @@ static void scan_piece(struct service_op *op);
  * which content the storage shows. */
 static bool may_mix_contents(const struct range_state *s)
 {
-    struct history_status now;
-
     if (s->pieces == 1)
         return false;
-    now = history_get_status(service_history(s->op->service));
-    return !s->window.is_open || now.epoch != s->window.epoch;
+    return !s->window.is_open ||
+           history_get_status(service_history(s->op->service)).epoch != s->window.epoch;
 }
 
 static size_t next_piece_limit(const struct range_state *s)
@@ -406,6 +405,7 @@ static void begin_range(struct service_op *op, struct service_range *range)
     op->is_list = true;
     op->may_be_short =
         history_jobs_lack_memory(op->service) && op->service->history_jobs.waiting.count > 0;
+    op->range_hash = (uint32_t)XXH3_64bits(range->keys.key.data, range->keys.key.len);
     range->state = s;
     range->has_more = false;
     s->op = op;

@@ -89,8 +89,10 @@ static struct watchers *watchers_new(struct service *service)
     list_init(&w->pending);
     list_init(&w->catching_up);
     list_init(&w->stalled);
-    list_init(&w->far);
-    list_init(&w->far_due);
+    for (size_t i = 0; i < 2; i++) {
+        list_init(&w->far[i]);
+        list_init(&w->far_due[i]);
+    }
     list_init(&w->replaying);
     list_init(&w->timed);
     list_init(&w->timers_due);
@@ -191,6 +193,7 @@ int service_watch_start(struct service_watch *watch, const struct service_watch_
     watch->group = watch__group_join(&w->index, &scope->keys);
     watch->position = after;
     watch->is_far = after < w->position && w->position - after > WATCH_NEAR_REVISIONS;
+    watch->is_long = false;
     watch->failed_probes = w->failed_probes;
     watch->progress_ms = (uint32_t)(service__now_us(w->service) / 1000);
     list_init(&watch->link);

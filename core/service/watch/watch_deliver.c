@@ -215,10 +215,7 @@ static bool follow_run(struct watchers *w)
     bool is_done = true;
 
     if (history_read(service_history(w->service), w->position, &run) != DKV_OK) {
-        uint64_t newest = service_newest_revision(w->service);
-
-        if (newest > w->position)
-            w->position = newest;
+        w->position = max_u64(w->position, service_newest_revision(w->service));
         return false;
     }
     /* A revocation is published before its revision is visible, so this order cannot miss one. */
@@ -313,7 +310,7 @@ static void leave_to_replay(struct watchers *w, struct service_watch *watch)
     watch->is_far = true;
     if (status == DKV_OK) {
         watch->state = WATCH_REPLAYING;
-        list_push(&w->far, &watch->link);
+        list_push(&w->far[watch->is_long], &watch->link);
     } else if (status == HISTORY_EFETCHING && !skips_gaps) {
         watch__stall(w, watch);
     } else {

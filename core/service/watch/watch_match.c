@@ -65,10 +65,8 @@ static bool measure(struct watchers *w, const struct kv_range *range)
     match->end = match->bytes = 0;
     for (size_t i = match->next_key; i < match->key_count && kv_range_contains(range, keys[i].key);
          i++) {
-        if (keys[i].begin < match->begin)
-            match->begin = keys[i].begin;
-        if (keys[i].end > match->end)
-            match->end = keys[i].end;
+        match->begin = min_u64(match->begin, keys[i].begin);
+        match->end = max_u64(match->end, keys[i].end);
         match->bytes += keys[i].bytes;
         w->spent += WATCH_LOOK_COST;
     }

@@ -65,9 +65,10 @@ struct watchers {
     int64_t now_s;
 
     /* watch_replay.c */
-    struct list far_due, far;    /* wait for a pass in this round, and in the next */
-    struct watch_replay *replay; /* the pass under way, or NULL */
-    struct list replaying;       /* get the changes of one of its ranges */
+    struct list far_due[2], far[2]; /* by is_long: wait for a pass in this round, and the next */
+    bool is_long_turn;              /* The two kinds alternate. */
+    struct watch_replay *replay;    /* the pass under way, or NULL */
+    struct list replaying;          /* get the changes of one of its ranges */
 
     /* watch_sweep.c */
     struct list timed, timers_due;

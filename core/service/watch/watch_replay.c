@@ -2,15 +2,16 @@
  *
  * They share one pass at a time.  Within it, those of one range and of about the same position share
  * their changes.  A pass serves the oldest revisions first, so the watches take turns in rounds: one
- * that has moved waits until all others have. */
+ * that has moved waits until all others have.  Watches with long results have their own rounds. */
 #include <stdlib.h>
 
+#include "base/blob.h"
 #include "base/mem.h"
 #include "base/pressure.h"
 #include "service/read/history_jobs.h"
 #include "service/watch/watch_private.h"
 
-enum { PASS_WATCHES = 1024, RANGE_CHANGES = 4096 };
+enum { PASS_WATCHES = 1024, RANGE_CHANGES = 4096, SHORT_BYTES = 256 << 10 };
 
 struct watch_replay {
     struct service_op op;
@@ -109,21 +110,29 @@ static void read_for(struct watchers *w, struct service_watch **watches, size_t 
         list_push(&replay->members[pass->count - 1], &watches[i]->link);
     }
     service_op_init(&replay->op, w->service, &front_end);
+    replay->op.may_be_short = true;
+    /* The encoding is a second copy. */
+    pass->revision_bytes = max_u64(mem_spare_bytes / 2, SHORT_BYTES);
     service__read_changes(&replay->op, &replay->read, on_read);
 }
 
-static void begin_pass(struct watchers *w)
+static bool has_waiting(const struct watchers *w, bool is_long)
+{
+    return !list_is_empty(&w->far[is_long]) || !list_is_empty(&w->far_due[is_long]);
+}
+
+static void begin_pass(struct watchers *w, bool is_long)
 {
     struct service_watch *watches[PASS_WATCHES];
-    struct history_reach reach;
+    struct history_reach reach = history_get_reach(service_history(w->service));
+    struct list *due = &w->far_due[is_long];
     size_t count = 0;
 
-    if (list_is_empty(&w->far_due))
-        list_splice(&w->far_due, &w->far);
-    reach = history_get_reach(service_history(w->service));
-    for (size_t i = 0; i < PASS_WATCHES && !list_is_empty(&w->far_due); i++) {
-        struct service_watch *watch =
-            container_of(list_pop(&w->far_due), struct service_watch, link);
+    w->is_long_turn = !is_long;
+    if (list_is_empty(due))
+        list_splice(due, &w->far[is_long]);
+    for (size_t i = 0; i < PASS_WATCHES && !list_is_empty(due); i++) {
+        struct service_watch *watch = container_of(list_pop(due), struct service_watch, link);
 
         /* After the stall, watch__catch_up ends it unless the gap is still being filled. */
         if (watch->position < reach.oldest)
@@ -146,6 +155,8 @@ static void deliver(struct watchers *w, struct service_watch *watch,
         .blobs = {range->changes}, .count = range->changes != NULL, .through = range->after};
     bool moves = watch->position < run.through;
 
+    if (range->dropped > 0 || range->changes != NULL)
+        watch->is_long = range->dropped > 0 || range->changes->len > SHORT_BYTES;
     if (moves && !watch__deliver_run(w, watch, &run))
         return;
     if (watch->position < run.through) {
@@ -153,8 +164,10 @@ static void deliver(struct watchers *w, struct service_watch *watch,
     } else if (range->is_done) {
         watch->is_far = false;
         watch__place(w, watch);
+    } else if (range->dropped > 0 && watch->position == run.through) {
+        watch__stall(w, watch);
     } else {
-        list_push(moves ? &w->far : &w->far_due, &watch->link);
+        list_push(&(moves ? w->far : w->far_due)[watch->is_long], &watch->link);
     }
 }
 
@@ -196,8 +209,8 @@ void watch__replay(struct watchers *w)
     }
     if (passes.next == w)
         passes.next = NULL;
-    if (w->replay != NULL || (list_is_empty(&w->far) && list_is_empty(&w->far_due)))
+    if (w->replay != NULL || (!has_waiting(w, false) && !has_waiting(w, true)))
         return;
-    if (!mem_is_short || !mem_await_turn(&passes, w, BUDGET_STEP))
-        begin_pass(w);
+    if (!mem_is_short || !mem_await_turn(&passes, w))
+        begin_pass(w, w->is_long_turn ? has_waiting(w, true) : !has_waiting(w, false));
 }

@@ -2,6 +2,7 @@
 #include "fixture.h"
 
 #include "base/mem.h"
+#include "base/pressure.h"
 #include "base/rng.h"
 #include "service/read/changelog.h"
 #include "service/read/history_jobs.h"
@@ -10,7 +11,8 @@
 enum { KEYS = 10, REVISIONS = 1500, WATCHES = 200, READERS = 4200 };
 
 static struct rng rng;
-static uint16_t changed[REVISIONS + 1]; /* one bit for each key */
+static unsigned places;
+static uint16_t changed[2 * REVISIONS]; /* one bit for each key */
 static const char names[] = "k0k1k2k3k4k5k6k7k8k9";
 
 static bool run_job(void)
@@ -44,6 +46,7 @@ static int begin_test(void **state)
     world.hooks->holds_jobs = true;
     history_set_max_bytes(world.backend->history, 32 << 20);
     rng_init(&rng, 1);
+    places = 0;
     for (uint64_t revision = SOLO_BASE_REVISION + 1; revision <= REVISIONS; revision++) {
         struct kv_txn_op ops[KEYS];
         size_t count = 0;
@@ -129,6 +132,46 @@ static void test_resumed_watches_share_one_pass(void **state)
         start(&watchers[i], i % KEYS, 1000 + i);
     check_caught_up(WATCHES);
     assert_int_equal(world.serving->offloaded, 2);
+}
+
+static uint64_t change_first_keys(size_t count, struct dkv_slice value)
+{
+    struct kv_txn_op ops[KEYS];
+    uint64_t revision;
+
+    for (size_t key = 0; key < count; key++)
+        ops[key] = (struct kv_txn_op){.kind = KV_TXN_PUT, .range = range_of(key), .value = value};
+    revision = apply_ops(ops, count, "app");
+    changed[revision] = (uint16_t)((1U << count) - 1);
+    return revision;
+}
+
+static void test_only_a_long_revision_waits_for_memory(void **state)
+{
+    static char value[40000];
+    uint64_t longest = change_first_keys(KEYS, (struct dkv_slice){value, sizeof(value)}), last = 0;
+
+    (void)state;
+    for (size_t i = 0; i < WATCH_NEAR_REVISIONS + 10; i++)
+        last = change_first_keys(1, slice_of("v"));
+    mem_is_short = true;
+    mem_spare_bytes = 0;
+    start(&watchers[0], KEYS, longest - 10);
+    start(&watchers[1], KEYS, longest);
+    start(&watchers[2], 0, 1000);
+    for (size_t sweeps = 0; sweeps < 2; sweeps++) {
+        run_jobs();
+        assert_int_equal(watchers[0].seen, longest - 1);
+        assert_int_equal(watchers[1].seen, last);
+        assert_int_equal(watchers[2].seen, last);
+        run_ms(500);
+    }
+    mem_is_short = false;
+    mem_spare_bytes = UINT64_MAX;
+    run_jobs();
+    run_ms(500);
+    run_jobs();
+    assert_int_equal(watchers[0].seen, last);
 }
 
 static void test_watches_pause_and_leave_during_passes(void **state)
@@ -226,6 +269,7 @@ static void test_the_queue_is_bounded_and_ends_with_the_node(void **state)
 struct lister {
     struct caller caller;
     struct service_range range;
+    unsigned host;
     unsigned items, place; /* in the order of their ends */
 };
 
@@ -240,8 +284,6 @@ static bool count_listed(struct service_range *range, struct dkv_slice key,
 
 static void on_listed(struct service_op *op, int status)
 {
-    static unsigned places;
-
     assert_int_equal(status, DKV_OK);
     container_of(op, struct lister, caller.op)->place = ++places;
 }
@@ -253,6 +295,7 @@ static void begin_list(struct lister *lister, const char *prefix, uint64_t expec
                                .expected = expected,
                                .item = count_listed};
     caller_admit(&lister->caller, "app");
+    (void)snprintf(lister->caller.address, sizeof(lister->caller.address), "::%x", lister->host);
     service_read_range(&lister->caller.op, &lister->range, on_listed);
     settle();
 }
@@ -302,17 +345,44 @@ static void test_a_short_list_passes_long_ones_under_a_memory_limit(void **state
     }
 }
 
+static void test_a_list_passes_the_many_of_one_client_or_of_one_range(void **state)
+{
+    enum { MANY = 40, HALF = MANY / 2 };
+    static struct lister listers[MANY + 1];
+    static const char prefixes[HALF + 1] = "abcdefghijklmnopqrst";
+
+    (void)state;
+    world.backend->read_bytes_max = 1;
+    history_jobs_begin_read(world.service);
+    for (unsigned i = 0; i <= MANY; i++) {
+        const char *prefix = i < MANY ? "k1" : "k2";
+
+        listers[i].host = i < HALF ? 0 : i;
+        begin_list(&listers[i], i < HALF ? prefixes + i : prefix, 0);
+    }
+    history_jobs_end_read(world.service);
+    run_jobs();
+    assert_in_range(listers[MANY].place, 1, 5);
+    for (size_t i = 0; i <= MANY; i++) {
+        assert_true(listers[i].place > 0);
+        service_op_close(&listers[i].caller.op);
+        service_range_fini(&listers[i].range);
+    }
+}
+
 #define RUN(name) cmocka_unit_test_setup_teardown(name, begin_test, teardown)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         RUN(test_resumed_watches_share_one_pass),
+        RUN(test_only_a_long_revision_waits_for_memory),
         RUN(test_watches_pause_and_leave_during_passes),
         RUN(test_pages_have_each_change_once_the_newest_first),
         RUN(test_the_queue_is_bounded_and_ends_with_the_node),
         RUN(test_a_short_list_passes_long_ones_under_a_memory_limit),
         RUN(test_a_list_passes_others_only_with_its_first_piece),
+        RUN(test_a_list_passes_the_many_of_one_client_or_of_one_range),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
