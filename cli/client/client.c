@@ -1,6 +1,5 @@
 /* Runs calls, and decides where and when each is tried again. */
 #include <stdlib.h>
-#include <string.h>
 #include <sys/random.h>
 
 #include "base/assert.h"

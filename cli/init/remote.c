@@ -1,7 +1,6 @@
 #include "cli/init/remote.h"
 
 #include <inttypes.h>
-#include <string.h>
 
 #include "base/assert.h"
 #include "base/clock.h"

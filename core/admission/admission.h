@@ -103,8 +103,6 @@ bool admission_must_record_cluster(const struct admission *a);
 /* After ADMISSION_EXIT_REMOVED: false if the removal came before this node's start. */
 bool admission_has_had_leader(const struct admission *a);
 
-/* The peers that are dialed; 0 after the last one. */
-raft_id admission_peer_at(const struct admission *a, uint32_t i);
 /* Borrows the record of a node in PEERS until the next call; NULL if it has none. */
 const struct datadir_peer *admission_known_peer(const struct admission *a, raft_id id);
 /* Whether members are refused because PEERS has lost their lines. */

@@ -10,11 +10,6 @@
  * be room for all members, for strangers that call before the next turn, and for the leader. */
 enum { GUESTS_MAX = ADMISSION_PEERS_MAX - MEMBERS_MAX - ADMISSION_STRANGERS_MAX - 1 };
 
-raft_id admission_peer_at(const struct admission *a, uint32_t i)
-{
-    return i < a->peers_count ? a->peers[i].id : 0;
-}
-
 struct admission_peer *admission__find_peer(struct admission *a, raft_id id)
 {
     for (uint32_t i = 0; i < a->peers_count; i++) {

@@ -5,7 +5,6 @@
 #include "base/assert.h"
 #include "base/error.h"
 #include "base/minmax.h"
-#include "kv/files/backup_io.h"
 #include "archive/time_search.h"
 
 int archive__progress(struct archive_extraction *x, enum archive_phase phase, uint64_t done,

@@ -351,8 +351,6 @@ void http_server_set_limits(struct http_server *server, const struct http_config
 /* As address_listen (base/address.h), on all that the text stands for; port 0 lets the system choose.
  * May be called for several addresses. */
 int http_server_listen(struct http_server *server, const char *address, struct dkv_error *err);
-/* The address of the last listener with its real port, as text; "" without one. */
-const char *http_server_address(const struct http_server *server);
 /* Takes a connected socket as if it had been accepted; owns fd from here on. */
 void http_server_adopt(struct http_server *server, evutil_socket_t fd);
 

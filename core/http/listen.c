@@ -147,8 +147,3 @@ int http_server_listen(struct http_server *server, const char *address, struct d
         server->reserve_fd = take_reserve();
     return DKV_OK;
 }
-
-const char *http_server_address(const struct http_server *server)
-{
-    return server->address;
-}

@@ -24,9 +24,7 @@ struct pruning {
 
 static bool is_recent(const struct pruning *p, uint64_t time_s)
 {
-    uint64_t retain_s = p->settings->retain_us / 1000000;
-
-    return p->settings->retain_us == 0 || time_s + retain_s >= p->now_s;
+    return p->settings->retain_us == 0 || time_s + p->settings->retain_us / 1000000 >= p->now_s;
 }
 
 static const char *find_why_kept(const struct pruning *p, const struct archive_timeline *t)

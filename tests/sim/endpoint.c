@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "admission/private.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "clusters.h"
@@ -99,7 +100,8 @@ raft_id endpoint_peer_at(const struct node *n, uint32_t place)
 {
     raft_id found = 0, id;
 
-    for (uint32_t i = 0; (id = admission_peer_at(admission_of(n), i)) != 0; i++) {
+    for (uint32_t i = 0; i < admission_of(n)->peers_count; i++) {
+        id = admission_of(n)->peers[i].id;
         if (place_of(id) == place && found != n->world->nodes[place]->id)
             found = id;
     }

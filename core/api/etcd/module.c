@@ -6,7 +6,6 @@
 #include "api/etcd/wire/grpc.h"
 #include "api/etcd/methods.h"
 #include "base/mem.h"
-#include "service/service.h"
 #include "service/watch/watch.h"
 
 static void on_turn(evutil_socket_t fd, short what, void *arg)

@@ -2,7 +2,6 @@
 
 #include <strings.h>
 
-#include "api/rest/reply.h"
 #include "service/auth/rights.h"
 #include "service/keys.h"
 

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "admission/admission.h"
+#include "admission/private.h"
 #include "kv/command.h"
 #include "replica/identity/identity.h"
 #include "replicas.h"
@@ -389,7 +389,7 @@ static void test_a_member_outside_the_peers_forbids_the_bootstrap(void **state)
     hello_of(4)->claim.has_data = true;
     assert_int_equal(judge(&f.hello), NET_LATER);
     for (uint32_t i = 0; i < 3; i++)
-        assert_int_equal(asked_by(admission_peer_at(f.admission, i), false), ADMISSION_CONTINUE);
+        assert_int_equal(asked_by(f.admission->peers[i].id, false), ADMISSION_CONTINUE);
     assert_true(admission_must_record_cluster(f.admission));
 }
 

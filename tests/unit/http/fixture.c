@@ -163,9 +163,8 @@ int client_connect(void)
     struct sockaddr_storage ss;
     int len = sizeof(ss), fd;
 
-    assert_int_equal(
-        evutil_parse_sockaddr_port(http_server_address(the->server), (struct sockaddr *)&ss, &len),
-        0);
+    assert_int_equal(evutil_parse_sockaddr_port(the->server->address, (struct sockaddr *)&ss, &len),
+                     0);
     fd = socket(ss.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     assert_int_equal(connect(fd, (struct sockaddr *)&ss, (socklen_t)len), 0);
     evutil_make_socket_nonblocking(fd);

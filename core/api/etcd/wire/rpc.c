@@ -10,13 +10,11 @@
 #include "api/etcd/wire/routes.h"
 #include "api/etcd/limit_log.h"
 #include "base/mem.h"
-#include "api/meter.h"
 #include "api/rest/api.h"
 #include "base/slowlog.h"
 #include "http/http.h"
 #include "service/op.h"
 #include "service/read/revisions.h"
-#include "service/auth/rights.h"
 #include "service/service.h"
 #include "service/watch/watch.h"
 
