@@ -133,10 +133,10 @@ static inline uint8_t *put_escape(uint8_t *out, unsigned unit, const char *digit
     return out + ESCAPE_BYTES_MAX;
 }
 
-/* Room for the worst case is reserved piece by piece, because most strings need a sixth of it. */
 /* Writes the character at *at, and moves *at past it. */
 typedef uint8_t *put_fn(uint8_t *out, const uint8_t *bytes, size_t len, size_t *at);
 
+/* Room for the worst case is reserved piece by piece, because most strings need a sixth of it. */
 static inline void add_in_pieces(struct buf *to, const void *data, size_t len, put_fn *put)
 {
     for (size_t at = 0; at < len;) {

@@ -255,13 +255,3 @@ void http__server_admit(struct http_server *server, evutil_socket_t fd, const st
                                 server->now_us);
     }
 }
-
-void http_server_adopt(struct http_server *server, evutil_socket_t fd)
-{
-    struct sockaddr_storage ss = {0};
-    socklen_t len = sizeof(ss);
-
-    http__now(server);
-    (void)getpeername(fd, (struct sockaddr *)&ss, &len);
-    http__server_admit(server, fd, (struct sockaddr *)&ss);
-}

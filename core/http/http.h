@@ -351,8 +351,6 @@ void http_server_set_limits(struct http_server *server, const struct http_config
 /* As address_listen (base/address.h), on all that the text stands for; port 0 lets the system choose.
  * May be called for several addresses. */
 int http_server_listen(struct http_server *server, const char *address, struct dkv_error *err);
-/* Takes a connected socket as if it had been accepted; owns fd from here on. */
-void http_server_adopt(struct http_server *server, evutil_socket_t fd);
 
 /* Writes what the answers of this turn of the loop have queued, one write per connection.  The
  * owner of the loop calls it at the end of its turn; what it does not, an event of the server

@@ -13,11 +13,6 @@
 #include "base/mem.h"
 #include "http/server.h"
 
-struct listener {
-    struct list link;
-    struct evconnlistener *events;
-};
-
 #define BACKLOG      511
 #define ACCEPTED_MAX 32 /* in one turn of the loop */
 
@@ -104,15 +99,6 @@ void http__listeners_free(struct http_server *server)
 
 /* ---- Listening ---- */
 
-static void remember_address(struct http_server *server, evutil_socket_t fd)
-{
-    struct sockaddr_storage ss = {0};
-    socklen_t len = sizeof(ss);
-
-    (void)getsockname(fd, (struct sockaddr *)&ss, &len);
-    address_format((struct sockaddr *)&ss, server->address);
-}
-
 static int listen_on(struct http_server *server, evutil_socket_t fd)
 {
     struct listener *listener = xcalloc(1, sizeof(*listener));
@@ -126,7 +112,6 @@ static int listen_on(struct http_server *server, evutil_socket_t fd)
     }
     evconnlistener_set_error_cb(listener->events, on_accept_error);
     list_push(&server->listeners, &listener->link);
-    remember_address(server, fd);
     return DKV_OK;
 }
 

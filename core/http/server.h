@@ -22,6 +22,11 @@ struct http_source {
     uint8_t ip[16], ip_len;
 };
 
+struct listener {
+    struct list link;
+    struct evconnlistener *events;
+};
+
 struct http_server {
     struct http_config config;
     struct http_handler handler;
@@ -47,7 +52,6 @@ struct http_server {
     uint64_t swept_us;    /* when its last step was */
 
     struct list listeners;
-    char address[ADDRESS_TEXT_SIZE];
     int reserve_fd; /* given up to refuse a connection when there are no descriptors left */
     bool is_accepting;
     bool accepts_after_flush; /* the listeners are paused until the end of this turn */

@@ -8,6 +8,7 @@
 
 #include <event2/event.h>
 
+#include "../lib/http_adopt.h"
 #include "base/mem.h"
 
 enum { TURNS_MAX = 100000, QUIET_TURNS = 2, TICK_US = 10 };

@@ -1,7 +1,7 @@
 # What several tests share, compiled once. A program takes from it what it uses.
 check_LIBRARIES += libdkvtest.a
 libdkvtest_a_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir) -I$(top_srcdir)/tests/lib $(XXHASH_CFLAGS)
-libdkvtest_a_SOURCES = tests/lib/env_test.c tests/lib/env_test.h \
+libdkvtest_a_SOURCES = tests/lib/env_test.c tests/lib/env_test.h tests/lib/http_adopt.h \
     tests/lib/fs_mem.c tests/lib/fs_mem.h tests/lib/fs_mem_private.h tests/lib/fs_mem_faults.c \
     tests/lib/fs_mem_image.c tests/lib/fs_mem_states.c tests/lib/fs_mem_states.h \
     tests/lib/fake_store.c tests/lib/fake_store.h tests/sim/host.c tests/sim/host.h \

@@ -55,7 +55,7 @@ lint_result "no function is longer than $FUNCTION_LINES lines"
 
 # Tests reach into a running module through these. Any other function needs a caller that ships.
 for_tests='hraftd_knows_status reply_knows_status snapshot_knows_status
-log_capture http_server_adopt'
+log_capture'
 
 # A function without a caller is named twice: by its declaration and by its definition.
 # shellcheck disable=SC2016

@@ -11,11 +11,6 @@
 #include "replica/members/api.h"
 #include "replica/space.h"
 
-static struct request_write *write_at(struct list *link)
-{
-    return container_of(link, struct request_write, head.link);
-}
-
 static unsigned version_of(const struct request_write *write)
 {
     return kv_command_version(write->command->bytes, write->command->len);
@@ -253,7 +248,9 @@ bool client__admit_writes(struct replica *r, bool *sets_deadlines_out)
     dkv_assert(r->role == RAFT_LEADER);
     *sets_deadlines_out = false;
     while (is_restoring(r) && !list_is_empty(&r->client->writes_new))
-        replica__fail_write(r, write_at(r->client->writes_new.next), REQUEST_ERESTORING);
+        replica__fail_write(
+            r, container_of(r->client->writes_new.next, struct request_write, head.link),
+            REQUEST_ERESTORING);
     replica__refuse_outdated(r);
     if (hooks__ask(r, ADDON_IS_FREEING_SPACE) || (lacks_log_space(r) && hooks__free_space(r)))
         return false;

@@ -26,11 +26,6 @@ static const struct {
     {"Shutdown in progress", DKV_ECANCELED},
 };
 
-static bool begins_with(const char *text, const char *start)
-{
-    return strncmp(text, start, strlen(start)) == 0;
-}
-
 static bool ends_with(const char *text, const char *end)
 {
     size_t len = strlen(text), end_len = strlen(end);
@@ -50,7 +45,7 @@ static int classify(const char *text)
     if (ends_with(text, strerror(ENOENT)) || ends_with(text, "(create_if_missing is false)"))
         return DKV_ECORRUPT;
     for (size_t i = 0; i < sizeof(classes) / sizeof(classes[0]); i++) {
-        if (begins_with(text, classes[i].start))
+        if (strncmp(text, classes[i].start, strlen(classes[i].start)) == 0)
             return classes[i].status;
     }
     return DKV_EIO;

@@ -9,6 +9,7 @@
 
 #include <event2/event.h>
 
+#include "../../lib/http_adopt.h"
 #include "base/assert.h"
 #include "base/buf.h"
 #include "base/clock.h"

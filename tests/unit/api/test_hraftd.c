@@ -12,6 +12,7 @@
 #include <cmocka.h>
 #include <event2/event.h>
 
+#include "../../lib/http_adopt.h"
 #include "ask.h"
 
 enum client { STAYS, HALF_CLOSES, LEAVES };

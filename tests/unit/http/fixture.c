@@ -1,5 +1,8 @@
 #include "fixture.h"
 
+#include <event2/listener.h>
+
+#include "../../lib/http_adopt.h"
 #include "base/buf.h"
 
 struct fixture *the;
@@ -158,13 +161,25 @@ int client_from(const char *address)
     return fds[0];
 }
 
+const char *server_address(void)
+{
+    static char text[ADDRESS_TEXT_SIZE];
+    const struct listener *last = container_of(the->server->listeners.prev, struct listener, link);
+    struct sockaddr_storage ss = {0};
+    socklen_t len = sizeof(ss);
+
+    assert_int_equal(getsockname(evconnlistener_get_fd(last->events), (struct sockaddr *)&ss, &len),
+                     0);
+    address_format((struct sockaddr *)&ss, text);
+    return text;
+}
+
 int client_connect(void)
 {
     struct sockaddr_storage ss;
     int len = sizeof(ss), fd;
 
-    assert_int_equal(evutil_parse_sockaddr_port(the->server->address, (struct sockaddr *)&ss, &len),
-                     0);
+    assert_int_equal(evutil_parse_sockaddr_port(server_address(), (struct sockaddr *)&ss, &len), 0);
     fd = socket(ss.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     assert_int_equal(connect(fd, (struct sockaddr *)&ss, (socklen_t)len), 0);
     evutil_make_socket_nonblocking(fd);

@@ -53,6 +53,7 @@ int teardown(void **state);
 void restart(void);
 int client_new(void);
 int client_from(const char *address); /* the server takes it for one from "192.0.2.1:80" */
+const char *server_address(void);     /* of the last listener, with its real port */
 int client_connect(void);             /* to where the server listens */
 void client_send(int fd, const char *text);
 void client_send_bytes(int fd, const void *data, size_t len);

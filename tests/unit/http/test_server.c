@@ -300,7 +300,7 @@ static void test_an_address_in_use_is_told_with_its_owner(void **state)
 
     (void)state;
     assert_int_equal(http_server_listen(the->server, "127.0.0.1:0", &err), DKV_OK);
-    snprintf(address, sizeof(address), "%s", the->server->address);
+    snprintf(address, sizeof(address), "%s", server_address());
     assert_int_equal(http_server_listen(the->server, address, &err), DKV_EUNAVAIL);
     assert_non_null(strstr(err.text, address));
     assert_non_null(strstr(err.text, "in use"));
