@@ -364,11 +364,12 @@ void history_pass_supply(struct history_pass *pass, const struct kv_record *reco
     struct history_event *event = &pass->ranges[pass->range_at].events.at[pass->event_at++];
 
     dkv_assert(event->lacks_new);
+    /* A record of another revision was as costly to read. */
+    pass->supplied_bytes += record != NULL && !pass->keys_only ? kv_record_value_len(record) : 0;
     if (record == NULL || record->revision != event->change.revision)
         return;
     event->change.new_record = copy_record(pass, *record);
     event->lacks_new = false;
-    pass->supplied_bytes += kv_record_value_len(&event->change.new_record);
 }
 
 static bool encode(struct history_pass_range *range)

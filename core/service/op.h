@@ -140,7 +140,7 @@ struct service_op {
     bool is_list, may_be_short; /* The latter passes long reads, until it proves long itself. */
     bool is_held;               /* by the storage */
     bool is_closed;
-    uint32_t client_hash, range_hash, round; /* order the reads that may be short */
+    uint64_t range_hash, round; /* for service__enqueue */
     uint64_t read_since_us;
 
     bool is_free;                      /* The request needs no authentication. */

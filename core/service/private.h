@@ -18,10 +18,13 @@ struct service_reads {
     size_t count;
 };
 
+enum { SERVICE_ROUND_BUCKETS = 512 };
+
 /* history_jobs.c */
 struct service_history_jobs {
     struct service_reads running, waiting;
-    struct list short_ops;         /* They count in `waiting`, and get most of the turns. */
+    struct list short_ops; /* They count in `waiting`, and get most of the turns. */
+    uint64_t rounds[SERVICE_ROUND_BUCKETS];
     size_t turns, weight;          /* The weight is that of the running ones. */
     struct service_op *admitted;   /* It has just left `waiting`. */
     atomic_size_t unfinished;      /* whose work() has not ended */
@@ -31,7 +34,8 @@ struct service_history_jobs {
 struct service {
     struct service_backend *backend;
     struct list deferred; /* operations whose proceed() is due in a later turn */
-    size_t turn_bytes;    /* of values read since the last service_turn */
+    uint64_t rounds[SERVICE_ROUND_BUCKETS], last_round; /* The last is of all queues. */
+    size_t turn_bytes; /* of values read since the last service_turn */
     struct service_values values;
     struct service_reads gets, lists;
     struct service_history_jobs history_jobs;
@@ -116,6 +120,9 @@ void service__succeed(struct service_op *op);
  * returned once, to the call that has seen that. */
 bool service__loop(struct service_loop *loop, bool (*step)(struct service_loop *loop));
 uint32_t service__client_hash(const struct service_op *op);
+/* Fair queueing: a round has one op of each client, and one read of each range that may be short.
+ * `rounds` belongs to the queue, and has the last round of each hash. */
+void service__enqueue(struct list *queue, uint64_t *rounds, struct service_op *op);
 /* Takes the command, which is NULL if memory was out, for an operation that has begun. */
 void service__propose(struct service_op *op, struct blob *command, struct service_cost cost);
 /* Runs proceed() in a later turn, or fails the operation as service_defer says. */

@@ -121,13 +121,32 @@ bool service__loop(struct service_loop *loop, bool (*step)(struct service_loop *
 
 /* --- turns --- */
 
+void service__enqueue(struct list *queue, uint64_t *rounds, struct service_op *op)
+{
+    uint64_t *client = &rounds[service__client_hash(op) % SERVICE_ROUND_BUCKETS];
+    uint64_t *range = op->may_be_short ? &rounds[op->range_hash % SERVICE_ROUND_BUCKETS] : client;
+    uint64_t current = list_is_empty(queue)
+                           ? op->service->last_round
+                           : container_of(queue->next, struct service_op, link)->round;
+    struct list *at = queue->prev;
+
+    /* The current round takes no more, or it might never end. */
+    op->round = max_u64(current, max_u64(*client, *range)) + 1;
+    *client = op->round;
+    *range = op->round;
+    op->service->last_round = max_u64(op->service->last_round, op->round);
+    while (at != queue && container_of(at, struct service_op, link)->round > op->round)
+        at = at->prev;
+    list_insert_before(at->next, &op->link);
+}
+
 void service__defer(struct service_op *op, void (*proceed)(struct service_op *op))
 {
     struct service *service = op->service;
 
     dkv_assert(op->done != NULL && !op->is_held);
     op->proceed = proceed;
-    list_push(&service->deferred, &op->link);
+    service__enqueue(&service->deferred, service->rounds, op);
     service->backend->turn_wanted(service->backend);
 }
 
@@ -141,7 +160,7 @@ void service__pause(struct service_op *op, service_done_fn *done)
 {
     service__begin(op, done);
     op->proceed = service__succeed;
-    list_push(&op->service->deferred, &op->link);
+    service__enqueue(&op->service->deferred, op->service->rounds, op);
     op->service->backend->sweep_wanted(op->service->backend);
 }
 

@@ -27,6 +27,12 @@ WRITERS = {"rest_put": 60, "grpc_put": 60, "grpc_txn": 6, "gateway_put": 30}
 READERS = {"rest_list": 100, "rest_get": 60, "rest_txn": 20, "grpc_list": 60, "grpc_get": 10, "gateway_list": 20}
 WATCHERS = {"rest_watch": 140, "grpc_watch": 150, "gateway_watch": 40}
 WORKERS = "[threads]\nworkers = 4\napply = on\n"
+COMPARES = [{"key": b"big/%d" % key, "target": "VALUE", "result": "NOT_EQUAL", "value": b"x"} for key in range(3)]
+REPLAYS = [{"key": b"big/", "range_end": b"big0%d" % number, "start_revision": 1} for number in range(5000)]
+FLOODS = {"old_gets": ("Range", [framed(pb.RangeRequest(key=b"big/0", revision=15))] * 2500),
+          "lists": ("Range", [framed(pb.RangeRequest(**prefix(b"big/"), limit=2))] * 2500),
+          "compares": ("Txn", [framed(pb.TxnRequest(compare=COMPARES))] * 2500),
+          "replays": ("Watch", [b"".join(framed(pb.WatchRequest(create_request=each)) for each in REPLAYS)])}
 
 
 def fill(node: LimitedNode) -> None:
@@ -78,6 +84,20 @@ def test_beside_quiet_connections(conf: str) -> None:
         with small_client(quiet.node) as await_round:
             cluster.load("all", cluster.nodes, await_round, **WATCHERS, **WRITERS, **READERS)
             cluster.load("deletes", cluster.nodes, await_round, **WATCHERS, rest_delete=60, **WRITERS)
+
+
+def test_one_client_asks_thousands_of_times(name: str, requests: list[bytes]) -> None:
+    with limited(1, "lmdb", tls=True) as cluster, Client(cluster.nodes[0], "127.0.0.100", "") as leaker:
+        for number in range(340):
+            leaker.node.put(*((f"big/{number % 20}", VALUE[:MIB]) if number < 40 else ("other", b"")))
+        with small_client(leaker.node) as await_round:
+            connection = leaker.grpc(window=0)
+            for request in requests:
+                leaker.open(connection, name, request, end=name != "Watch")
+            connection.ping()
+            for _ in range(10):
+                await_round()
+        cluster.check(name)
 
 
 def test_a_long_event_does_not_wait_for_the_memory_of_data() -> None:
@@ -157,6 +177,8 @@ tap.run(test_beside_quiet_connections, "", name="quiet_connections_without_worke
 tap.run(test_beside_quiet_connections, WORKERS, name="quiet_connections_with_workers")
 if all(Path(os.environ["DKV_PLUGIN_PATH"], name).exists() for name in ("rocksdb.so", "cache.so")):
     tap.run(test_alone, "cache", '[storage "cache"]\nwraps = rocksdb\n', name="alone_on_cached_rocksdb")
+for flood, call in FLOODS.items():
+    tap.run(test_one_client_asks_thousands_of_times, *call, name="thousands_of_" + flood)
 tap.run(test_a_long_event_does_not_wait_for_the_memory_of_data)
 tap.run(test_small_keys_all_over_a_large_tree)
 tap.run(test_a_long_log_is_replayed)

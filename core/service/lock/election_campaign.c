@@ -236,7 +236,6 @@ static void on_key(struct service_op *op, int status)
     }
     c->create_revision = op->record->create_revision;
     c->ahead = 0;
-    buf_fini(&op->past.value);
     service_range_fini(&c->range);
     c->range = (struct service_range){
         .keys = candidates(c), .revision = c->revision, .keys_only = true, .item = count_key};

@@ -177,8 +177,6 @@ void service_observe_next(struct service_observer *observer, service_done_fn *do
     dkv_assert(done != NULL && observer->done == NULL);
     observer->done = done;
     observer->is_following = true;
-    /* No limit counts the last value while the observer waits. */
-    buf_fini(&observer->watch.op->past.value);
     await_change(observer);
 }
 

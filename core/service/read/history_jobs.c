@@ -73,41 +73,16 @@ void history_jobs_admit_next(struct service_op *op, void (*proceed)(struct servi
     op->service->backend->turn_wanted(op->service->backend);
 }
 
-static struct service_op *first_waiting(const struct service_history_jobs *jobs)
+static struct service_op *pop_waiting(struct service_history_jobs *jobs)
 {
     bool is_long = list_is_empty(&jobs->short_ops) ||
                    (jobs->turns % RANGE_WEIGHT == 0 && !list_is_empty(&jobs->waiting.ops));
 
     dkv_assert(jobs->waiting.count > 0);
-    return container_of((is_long ? jobs->waiting.ops : jobs->short_ops).next, struct service_op,
-                        link);
-}
-
-static struct service_op *pop_waiting(struct service_history_jobs *jobs)
-{
-    struct service_op *op = first_waiting(jobs);
-
-    list_remove(&op->link);
     jobs->waiting.count--;
     jobs->turns++;
-    return op;
-}
-
-/* A round has one read of each client and of each range, so that neither can hold up the rest. */
-static struct list *place_among(struct list *ops, struct service_op *op)
-{
-    op->client_hash = service__client_hash(op);
-    op->round = 0;
-    FOR_EACH (service_op, other, ops, link) {
-        /* The round under way takes no more reads, or it might never end. */
-        if (&other->link == ops->next)
-            op->round = other->round + 1;
-        if ((int32_t)(other->round - op->round) > 0)
-            return &other->link;
-        if (other->client_hash == op->client_hash || other->range_hash == op->range_hash)
-            op->round = other->round + 1;
-    }
-    return ops;
+    return container_of(list_pop(is_long ? &jobs->waiting.ops : &jobs->short_ops),
+                        struct service_op, link);
 }
 
 bool history_jobs_admit(struct service_op *op, void (*retry)(struct service_op *op))
@@ -123,8 +98,10 @@ bool history_jobs_admit(struct service_op *op, void (*retry)(struct service_op *
         return false;
     }
     op->proceed = retry;
-    list_insert_before(op->may_be_short ? place_among(&jobs->short_ops, op) : &jobs->waiting.ops,
-                       &op->link);
+    if (op->may_be_short)
+        service__enqueue(&jobs->short_ops, jobs->rounds, op);
+    else
+        list_push(&jobs->waiting.ops, &op->link);
     jobs->waiting.count++;
     return false;
 }
@@ -147,12 +124,24 @@ void history_jobs__turn(struct service *service)
     }
 }
 
+/* Neither queue is in the order of age. */
+static void refuse_overdue(struct service_history_jobs *jobs, struct list *ops)
+{
+    FOR_EACH (service_op, op, ops, link) {
+        if (service_op_is_overdue(op)) {
+            list_remove(&op->link);
+            jobs->waiting.count--;
+            service__finish(op, DKV_ENOMEM);
+        }
+    }
+}
+
 bool history_jobs_sweep(struct service *service)
 {
     struct service_history_jobs *jobs = &service->history_jobs;
 
-    while (jobs->waiting.count > 0 && service_op_is_overdue(first_waiting(jobs)))
-        service__finish(pop_waiting(jobs), DKV_ENOMEM);
+    refuse_overdue(jobs, &jobs->short_ops);
+    refuse_overdue(jobs, &jobs->waiting.ops);
     return jobs->running.count > 0;
 }
 

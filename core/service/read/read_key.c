@@ -37,13 +37,19 @@ static int decompress_kept(struct service_op *op)
     return status;
 }
 
+/* No limit counts the value, so it must not stay while the request waits.  done() may free the op. */
 static void finish_get(struct service_op *op, int status)
 {
+    struct buf value;
+
     if (status == DKV_OK && op->record == NULL)
         status = DKV_ENOENT;
     if (status == DKV_OK && op->record->plain_len != 0)
         status = decompress_kept(op);
+    value = op->past.value;
+    op->past.value = (struct buf){0};
     service__finish(op, status == DKV_EUNAVAIL ? SERVICE_EAWAY : status);
+    buf_fini(&value);
 }
 
 static void on_files_read(struct history_job *job, int status)

@@ -291,11 +291,6 @@ static void on_files_read(struct history_job *job, int status)
     leave_piece(s, status, goes_on);
 }
 
-static enum history_detail detail_of(const struct service_range *range)
-{
-    return range->keys_only ? HISTORY_HEADERS : HISTORY_VALUES;
-}
-
 static void end_piece(struct range_state *s, int status)
 {
     struct service_op *op = s->op;
@@ -315,7 +310,9 @@ static void end_piece(struct range_state *s, int status)
         status = history_past_open(service_history(op->service), op->past.revision, op->past.epoch,
                                    &keys, &past);
         if (status == HISTORY_ECOMPACTED) {
-            history_jobs_undo(op, &keys, s->piece_limit, detail_of(s->range), on_files_read);
+            history_jobs_undo(op, &keys, s->piece_limit,
+                              s->range->keys_only ? HISTORY_HEADERS : HISTORY_VALUES,
+                              on_files_read);
             return;
         }
     } else if (status == DKV_OK && may_mix_contents(s)) {
@@ -405,7 +402,7 @@ static void begin_range(struct service_op *op, struct service_range *range)
     op->is_list = true;
     op->may_be_short =
         history_jobs_lack_memory(op->service) && op->service->history_jobs.waiting.count > 0;
-    op->range_hash = (uint32_t)XXH3_64bits(range->keys.key.data, range->keys.key.len);
+    op->range_hash = XXH3_64bits(range->keys.key.data, range->keys.key.len);
     range->state = s;
     range->has_more = false;
     s->op = op;

@@ -70,7 +70,7 @@ void service_await_settled(struct service_op *op, service_done_fn *done);
 
 /* One key, which is borrowed until done(), and may be an own key (kv_key_is_own).  Revision 0 reads
  * what the storage has now.  The past of a lease says whether it existed, but not its deadline.
- * DKV_OK: op->record is valid until the next read; unlike after service_get, done() may start one.
+ * DKV_OK: op->record is valid until done() returns or, unlike after service_get, starts a read.
  * DKV_ENOENT: there was no such key. */
 void service_read_key(struct service_op *op, struct dkv_slice key, uint64_t revision,
                       service_done_fn *done);

@@ -26,6 +26,8 @@ static int get(struct kv_source *base, const struct kv_source_read *read,
     if (s->record == NULL)
         return DKV_ENOENT;
     *record_out = *s->record;
+    if (s->value.len > 0)
+        record_out->value = reads_slice(&s->value);
     if (!read->needs_values)
         record_out->value.len = 0;
     if (read->op != NULL && (read->op->flags & KV_PUT_IGNORE_VALUE))
@@ -121,6 +123,8 @@ int txn_source_fetched(struct txn_source *source, int status)
     }
     source->key = source->wanted.range->key;
     source->record = status == DKV_OK ? source->op->record : NULL;
+    if (status == DKV_OK)
+        buf_set(&source->value, source->record->value);
     return status == DKV_ENOENT ? DKV_OK : status;
 }
 

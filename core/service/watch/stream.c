@@ -109,8 +109,6 @@ static void on_key(struct service_op *op, int status)
     struct service_range *range = &stream->range;
 
     range->has_more = status == DKV_OK && !on_item(range, range->keys.key, op->record);
-    /* The op lasts as long as the watch, and would keep its copy of the value. */
-    buf_fini(&op->past.value);
     on_page(op, status == DKV_ENOENT ? DKV_OK : status);
 }
 

@@ -66,6 +66,7 @@ struct watchers {
 
     /* watch_replay.c */
     struct list far_due[2], far[2]; /* by is_long: wait for a pass in this round, and the next */
+    uint32_t served_client;         /* the hash of the last that got changes */
     bool is_long_turn;              /* The two kinds alternate. */
     struct watch_replay *replay;    /* the pass under way, or NULL */
     struct list replaying;          /* get the changes of one of its ranges */

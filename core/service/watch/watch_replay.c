@@ -11,7 +11,7 @@
 #include "service/read/history_jobs.h"
 #include "service/watch/watch_private.h"
 
-enum { PASS_WATCHES = 1024, RANGE_CHANGES = 4096, SHORT_BYTES = 256 << 10 };
+enum { PASS_WATCHES = 1024, RANGE_CHANGES = 4096, FEW_RANGES = 64, SHORT_BYTES = 256 << 10 };
 
 struct watch_replay {
     struct service_op op;
@@ -154,9 +154,15 @@ static void deliver(struct watchers *w, struct service_watch *watch,
     const struct history_run run = {
         .blobs = {range->changes}, .count = range->changes != NULL, .through = range->after};
     bool moves = watch->position < run.through;
+    uint32_t client = service__client_hash(watch->op);
+    /* One pass is the turn of all of a client's many ranges, or they would fill the round. */
+    bool had_turn =
+        moves || (client == w->served_client && w->replay->read.pass.count > FEW_RANGES);
 
-    if (range->dropped > 0 || range->changes != NULL)
+    if (range->dropped > 0 || range->changes != NULL) {
         watch->is_long = range->dropped > 0 || range->changes->len > SHORT_BYTES;
+        w->served_client = client;
+    }
     if (moves && !watch__deliver_run(w, watch, &run))
         return;
     if (watch->position < run.through) {
@@ -167,7 +173,7 @@ static void deliver(struct watchers *w, struct service_watch *watch,
     } else if (range->dropped > 0 && watch->position == run.through) {
         watch__stall(w, watch);
     } else {
-        list_push(&(moves ? w->far : w->far_due)[watch->is_long], &watch->link);
+        list_push(&(had_turn ? w->far : w->far_due)[watch->is_long], &watch->link);
     }
 }
 

@@ -370,6 +370,25 @@ static void test_a_list_passes_the_many_of_one_client_or_of_one_range(void **sta
     }
 }
 
+static void test_clients_take_turns_with_deferred_work(void **state)
+{
+    enum { MANY = 40 };
+    static struct lister listers[MANY + 1];
+
+    (void)state;
+    for (unsigned i = 0; i <= MANY; i++) {
+        caller_admit(&listers[i].caller, "app");
+        if (i == MANY)
+            memcpy(listers[i].caller.address, "::1", sizeof("::1"));
+        service_defer(&listers[i].caller.op, on_listed);
+    }
+    settle();
+    for (unsigned i = 0; i <= MANY; i++) {
+        assert_int_equal(listers[i].place, i == MANY ? 3 : i + 1 + (i >= 2));
+        service_op_close(&listers[i].caller.op);
+    }
+}
+
 #define RUN(name) cmocka_unit_test_setup_teardown(name, begin_test, teardown)
 
 int main(void)
@@ -383,6 +402,7 @@ int main(void)
         RUN(test_a_short_list_passes_long_ones_under_a_memory_limit),
         RUN(test_a_list_passes_others_only_with_its_first_piece),
         RUN(test_a_list_passes_the_many_of_one_client_or_of_one_range),
+        RUN(test_clients_take_turns_with_deferred_work),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

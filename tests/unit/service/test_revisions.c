@@ -136,12 +136,19 @@ static void check_range(uint64_t revision)
     } while (client.range.has_more);
 }
 
+static void on_key(struct service_op *op, int status)
+{
+    if (status == DKV_OK)
+        assert_record(op->record, model[op->past.revision][client.next_key], true);
+    done(op, status);
+}
+
 static void check_key(uint64_t revision, uint64_t key)
 {
-    service_read_key(&client.caller.op, key_at(key), revision, done);
+    client.next_key = (unsigned)key;
+    service_read_key(&client.caller.op, key_at(key), revision, on_key);
     assert_int_equal(finish(write_at_random), model[revision][key] != 0 ? DKV_OK : DKV_ENOENT);
-    if (model[revision][key] != 0)
-        assert_record(client.caller.op.record, model[revision][key], true);
+    assert_null(client.caller.op.past.value.data);
 }
 
 static void test_reads_show_the_model_whatever_the_storage_shows(void **state)
