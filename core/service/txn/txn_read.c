@@ -122,9 +122,11 @@ static int step(struct txn_reader *r)
     if (r->status != DKV_OK)
         return r->status;
     status = kv_txn_run(&r->run, &result);
-    /* No limit counts the last value, so it must not stay while the run waits. */
-    buf_fini(&r->source.value);
-    r->source.key.len = 0;
+    /* No limit counts the last value, so only the run whose turn is next may keep it. */
+    if (status != KV_EYIELD || !list_is_empty(&r->service->deferred)) {
+        buf_fini(&r->source.value);
+        r->source.key.len = 0;
+    }
     service_spend(r->service, r->budget.spent - spent);
     if (r->status == DKV_OK)
         r->status = account_memory(r);

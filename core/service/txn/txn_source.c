@@ -149,5 +149,6 @@ void txn_source_fini(struct txn_source *source)
     service_range_fini(&source->range);
     service_range_count_fini(&source->total);
     buf_fini(&source->piece);
+    buf_fini(&source->value);
     kv_arena_fini(&source->kept);
 }

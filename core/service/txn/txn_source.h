@@ -19,7 +19,7 @@ struct txn_source {
 
     struct dkv_slice key;           /* that was read last */
     const struct kv_record *record; /* NULL if that key is absent */
-    struct buf value;               /* of that record; the owner frees it after each step */
+    struct buf value;               /* of that record; the owner frees it before a long wait */
 
     struct service_range range;
     struct buf piece;
