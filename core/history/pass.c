@@ -209,11 +209,6 @@ static bool add_event(struct collector *c, struct span *span, struct history_pas
     return true;
 }
 
-static bool is_spent(const struct collector *c)
-{
-    return c->bytes >= STEP_BYTES || c->timeline.work >= STEP_WORK;
-}
-
 /* False: some of the span's changes were left out. */
 static bool add_events(struct collector *c, struct span *span, struct history_pass_range *range,
                        const struct selection *s)
@@ -276,7 +271,8 @@ static bool collect_spans(struct collector *c)
             if (r->is_full || r->after >= r->until || r->after >= span->through ||
                 r->until <= span->after)
                 continue;
-            if (c->timeline.status != DKV_OK || (c->has_moved && is_spent(c)))
+            if (c->timeline.status != DKV_OK ||
+                (c->has_moved && (c->bytes >= STEP_BYTES || c->timeline.work >= STEP_WORK)))
                 return false;
             collect_range(c, span, r);
         }

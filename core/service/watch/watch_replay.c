@@ -11,7 +11,8 @@
 #include "service/read/history_jobs.h"
 #include "service/watch/watch_private.h"
 
-enum { PASS_WATCHES = 1024, RANGE_CHANGES = 4096, FEW_RANGES = 64, SHORT_BYTES = 256 << 10 };
+enum { PASS_GROUPS = 1024, PASS_WATCHES = 16384 }; /* More watches of a group cost no more reads. */
+enum { RANGE_CHANGES = 4096, FEW_RANGES = 64, SHORT_BYTES = 256 << 10 };
 
 struct watch_replay {
     struct service_op op;
@@ -123,17 +124,18 @@ static bool has_waiting(const struct watchers *w, bool is_long)
 
 static void begin_pass(struct watchers *w, bool is_long)
 {
-    struct service_watch *watches[PASS_WATCHES];
+    struct service_watch **watches = xcalloc(min_u64(w->count, PASS_WATCHES), sizeof(void *));
     struct history_reach reach = history_get_reach(service_history(w->service));
     struct list *due = &w->far_due[is_long];
-    size_t count = 0;
+    size_t count = 0, groups = 0;
 
     w->is_long_turn = !is_long;
     if (list_is_empty(due))
         list_splice(due, &w->far[is_long]);
-    for (size_t i = 0; i < PASS_WATCHES && !list_is_empty(due); i++) {
+    while (groups < PASS_GROUPS && count < PASS_WATCHES && !list_is_empty(due)) {
         struct service_watch *watch = container_of(list_pop(due), struct service_watch, link);
 
+        groups += count == 0 || watch->group != watches[count - 1]->group;
         /* After the stall, watch__catch_up ends it unless the gap is still being filled. */
         if (watch->position < reach.oldest)
             watch__stall(w, watch);
@@ -144,6 +146,7 @@ static void begin_pass(struct watchers *w, bool is_long)
         read_for(w, watches, count);
     else
         watch__want_turn(w);
+    free((void *)watches);
 }
 
 /* --- its results --- */

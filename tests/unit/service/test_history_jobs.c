@@ -8,7 +8,7 @@
 #include "service/read/history_jobs.h"
 #include "service/watch/watch_private.h"
 
-enum { KEYS = 10, REVISIONS = 1500, WATCHES = 200, READERS = 4200 };
+enum { KEYS = 10, REVISIONS = 1500, WATCHES = 200, CROWD = 5000, READERS = 4200 };
 
 static struct rng rng;
 static unsigned places;
@@ -68,7 +68,7 @@ static struct watcher {
     struct service_watch watch;
     unsigned bits;
     uint64_t seen;
-} watchers[WATCHES];
+} watchers[CROWD];
 static bool is_erratic;
 
 static void check_quiet_until(const struct watcher *w, uint64_t revision)
@@ -132,6 +132,15 @@ static void test_resumed_watches_share_one_pass(void **state)
         start(&watchers[i], i % KEYS, 1000 + i);
     check_caught_up(WATCHES);
     assert_int_equal(world.serving->offloaded, 2);
+}
+
+static void test_a_crowd_on_one_key_needs_few_passes(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < CROWD; i++)
+        start(&watchers[i], 0, 1200);
+    check_caught_up(CROWD);
+    assert_in_range(world.serving->offloaded, 2, 4);
 }
 
 static uint64_t change_first_keys(size_t count, struct dkv_slice value)
@@ -395,6 +404,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         RUN(test_resumed_watches_share_one_pass),
+        RUN(test_a_crowd_on_one_key_needs_few_passes),
         RUN(test_only_a_long_revision_waits_for_memory),
         RUN(test_watches_pause_and_leave_during_passes),
         RUN(test_pages_have_each_change_once_the_newest_first),
