@@ -209,7 +209,7 @@ stage_trixie() {
 make_distcheck() {
     local tests
     tests=$(tests_of distcheck gcc)
-    XZ_OPT=-1 make -C "$work/gcc" -j"$jobs" distcheck TESTS="$(xargs <<<"$tests")" check_LIBRARIES=libdkvtest.a \
+    XZ_OPT=-1 make -C "$work/gcc" -j"$jobs" distcheck TESTS="$(xargs <<<"$tests")" \
         DISTCHECK_CONFIGURE_FLAGS='--disable-dependency-tracking CFLAGS=-O0' \
         check_PROGRAMS="$(programs_among <<<"$tests")"
 }
