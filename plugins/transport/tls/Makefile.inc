@@ -29,8 +29,6 @@ endif
 if PLUGIN_TRANSPORT_TLS
 # The plugin is compiled once more, for all its tests and its fuzz target.
 check_LIBRARIES += libtlstest.a
-# A run of selected tests may build it as a prerequisite, with check_LIBRARIES overridden.
-CLEANFILES += libtlstest.a
 tls_test_cppflags = $(AM_CPPFLAGS) -I$(top_srcdir)/plugins $(OPENSSL_CFLAGS) $(CMOCKA_CFLAGS)
 libtlstest_a_SOURCES = $(tls_sources)
 libtlstest_a_CPPFLAGS = $(tls_test_cppflags)
