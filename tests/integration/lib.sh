@@ -21,7 +21,8 @@ DKVD=${DKVD:-$lib_builddir/dkvd}
 DKVCTL=${DKVCTL:-$lib_builddir/dkvctl}
 # Debian's modules are installed for this interpreter, whichever is first in the PATH.
 PYTHON=${PYTHON:-/usr/bin/python3}
-# The developer's own file may name a real cluster.
+# The developer's own variables and file may name a real cluster.
+unset "${!DKVCTL_@}" "${!ETCDCTL_@}"
 export DKVCTL_CONFIG=/dev/null
 LOAD=${LOAD:-$lib_builddir/tests/bench/load/load}
 # make alone leaves each plugin in its folder; make check gathers them in one folder.

@@ -102,4 +102,8 @@ is "and no stacked storage" '' "$(stages_of conformance/storage_delay_lmdb.sh)"
 run --full --list >/dev/null
 is "--full has that too" 'asan gcc tsan' "$(stages_of conformance/storage_delay_lmdb.sh)"
 is "and a program on both builds" 'asan gcc' "$(stages_of unit/test_new)"
+# shellcheck disable=SC2016
+is "a test inherits no client's variables" DKVCTL_CONFIG=/dev/null \
+    "$(ETCDCTL_ENDPOINTS=127.0.0.1:1 DKVCTL_TOKEN=secret bash -c '. "$0" && env' \
+        "$lib_srcdir/tests/integration/lib.sh" | grep -E '^(DKV|ETCD)CTL_')"
 finish
