@@ -193,7 +193,6 @@ int service_watch_start(struct service_watch *watch, const struct service_watch_
     watch->group = watch__group_join(&w->index, &scope->keys);
     watch->position = after;
     watch->is_far = after < w->position && w->position - after > WATCH_NEAR_REVISIONS;
-    watch->is_long = false;
     watch->failed_probes = w->failed_probes;
     watch->progress_ms = (uint32_t)(service__now_us(w->service) / 1000);
     list_init(&watch->link);

@@ -89,8 +89,7 @@ struct service_watch {
     uint8_t options; /* the front end's own */
 
     /* The service's own. */
-    unsigned state : 6;
-    bool is_long : 1;         /* Its last pass had many bytes for it. */
+    unsigned state : 7;
     bool is_far : 1;          /* It catches up through the indexes. */
     uint8_t failed_probes;    /* the low byte of the thread's count when it started */
     uint32_t progress_ms;     /* the low half of the clock at its last notice */

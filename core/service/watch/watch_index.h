@@ -16,6 +16,7 @@ struct watch_group {
     uint32_t references;
     uint16_t key_len, end_len;
     uint8_t height;
+    bool is_long;   /* Its last replay had many bytes in one pass. */
     uint8_t kind;   /* enum kv_range_kind */
     uint8_t text[]; /* key and end; a prefix has its end too */
 };

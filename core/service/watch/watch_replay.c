@@ -2,7 +2,7 @@
  *
  * They share one pass at a time.  Within it, those of one range and of about the same position share
  * their changes.  A pass serves the oldest revisions first, so the watches take turns in rounds: one
- * that has moved waits until all others have.  Watches with long results have their own rounds. */
+ * that has moved waits until all others have.  Ranges with long results have their own rounds. */
 #include <stdlib.h>
 
 #include "base/blob.h"
@@ -11,7 +11,7 @@
 #include "service/read/history_jobs.h"
 #include "service/watch/watch_private.h"
 
-enum { PASS_GROUPS = 1024, PASS_WATCHES = 16384 }; /* More watches of a group cost no more reads. */
+enum { PASS_GROUPS = 1024, PASS_WATCHES = 65536 }; /* More watches of a group cost no more reads. */
 enum { RANGE_CHANGES = 4096, FEW_RANGES = 64, SHORT_BYTES = 256 << 10 };
 
 struct watch_replay {
@@ -62,13 +62,14 @@ static int by_range_then_position(const void *left, const void *right)
 {
     const struct service_watch *a = *(struct service_watch *const *)left;
     const struct service_watch *b = *(struct service_watch *const *)right;
-    int order = kv_key_compare(watch__keys(a->group).key, watch__keys(b->group).key);
+    int order;
 
+    if (a->group == b->group)
+        return (a->position > b->position) - (a->position < b->position);
+    order = kv_key_compare(watch__keys(a->group).key, watch__keys(b->group).key);
     if (order != 0)
         return order;
-    if (a->group != b->group)
-        return (uintptr_t)a->group < (uintptr_t)b->group ? -1 : 1;
-    return (a->position > b->position) - (a->position < b->position);
+    return (uintptr_t)a->group < (uintptr_t)b->group ? -1 : 1;
 }
 
 /* The keys are copied, because a group ends with its last watch. */
@@ -163,7 +164,7 @@ static void deliver(struct watchers *w, struct service_watch *watch,
         moves || (client == w->served_client && w->replay->read.pass.count > FEW_RANGES);
 
     if (range->dropped > 0 || range->changes != NULL) {
-        watch->is_long = range->dropped > 0 || range->changes->len > SHORT_BYTES;
+        watch->group->is_long = range->dropped > 0 || range->changes->len > SHORT_BYTES;
         w->served_client = client;
     }
     if (moves && !watch__deliver_run(w, watch, &run))
@@ -176,7 +177,7 @@ static void deliver(struct watchers *w, struct service_watch *watch,
     } else if (range->dropped > 0 && watch->position == run.through) {
         watch__stall(w, watch);
     } else {
-        list_push(&(had_turn ? w->far : w->far_due)[watch->is_long], &watch->link);
+        list_push(&(had_turn ? w->far : w->far_due)[watch->group->is_long], &watch->link);
     }
 }
 

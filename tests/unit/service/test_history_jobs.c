@@ -183,6 +183,28 @@ static void test_only_a_long_revision_waits_for_memory(void **state)
     assert_int_equal(watchers[0].seen, last);
 }
 
+static void test_a_new_watch_on_a_long_range_shares_no_pass_with_short_ones(void **state)
+{
+    static char value[40000];
+    uint64_t last = 0;
+
+    (void)state;
+    (void)change_first_keys(KEYS, (struct dkv_slice){value, sizeof(value)});
+    for (size_t i = 0; i < WATCH_NEAR_REVISIONS + 10; i++)
+        last = change_first_keys(1, slice_of("v"));
+    start(&watchers[0], KEYS, REVISIONS);
+    run_jobs();
+    start(&watchers[1], KEYS, REVISIONS);
+    start(&watchers[2], 0, REVISIONS);
+    while (watchers[1].seen == REVISIONS && watchers[2].seen == REVISIONS) {
+        assert_true(run_job());
+        settle();
+    }
+    assert_true(watchers[1].seen == REVISIONS || watchers[2].seen == REVISIONS);
+    run_jobs();
+    assert_true(watchers[1].seen == last && watchers[2].seen == last);
+}
+
 static void test_watches_pause_and_leave_during_passes(void **state)
 {
     enum { COUNT = 20 };
@@ -406,6 +428,7 @@ int main(void)
         RUN(test_resumed_watches_share_one_pass),
         RUN(test_a_crowd_on_one_key_needs_few_passes),
         RUN(test_only_a_long_revision_waits_for_memory),
+        RUN(test_a_new_watch_on_a_long_range_shares_no_pass_with_short_ones),
         RUN(test_watches_pause_and_leave_during_passes),
         RUN(test_pages_have_each_change_once_the_newest_first),
         RUN(test_the_queue_is_bounded_and_ends_with_the_node),
