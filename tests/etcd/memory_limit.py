@@ -77,6 +77,8 @@ def test_alone(storage: str, conf: str = "") -> None:
 
 
 def test_beside_quiet_connections(conf: str) -> None:
+    # On a busy machine, a handshake waits behind those of the load for longer than the default.
+    conf += "[http]\nheader_timeout = 2m\n"
     with limited(1, "lmdb", conf, tls=True) as cluster, Client(cluster.nodes[0], "127.0.0.100", "") as quiet:
         fill(quiet.node)
         quiet.open_quiet()
