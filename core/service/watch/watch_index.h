@@ -13,10 +13,10 @@ struct watch_group {
     struct list synced;
     struct watch_group *child[2];
     const struct watch_group *max_end; /* the group of this subtree whose range ends last */
+    uint64_t long_until;               /* A replay from before this revision has long results. */
     uint32_t references;
     uint16_t key_len, end_len;
     uint8_t height;
-    bool is_long;   /* Its last replay had many bytes in one pass. */
     uint8_t kind;   /* enum kv_range_kind */
     uint8_t text[]; /* key and end; a prefix has its end too */
 };

@@ -2,7 +2,7 @@
  *
  * They share one pass at a time.  Within it, those of one range and of about the same position share
  * their changes.  A pass serves the oldest revisions first, so the watches take turns in rounds: one
- * that has moved waits until all others have.  Ranges with long results have their own rounds. */
+ * that has moved waits until all others have.  Watches with long results have their own rounds. */
 #include <stdlib.h>
 
 #include "base/blob.h"
@@ -163,10 +163,10 @@ static void deliver(struct watchers *w, struct service_watch *watch,
     bool had_turn =
         moves || (client == w->served_client && w->replay->read.pass.count > FEW_RANGES);
 
-    if (range->dropped > 0 || range->changes != NULL) {
-        watch->group->is_long = range->dropped > 0 || range->changes->len > SHORT_BYTES;
+    if (range->dropped > 0 || range->changes != NULL)
         w->served_client = client;
-    }
+    if (range->dropped > 0 || (range->changes != NULL && range->changes->len > SHORT_BYTES))
+        watch->group->long_until = max_u64(watch->group->long_until, run.through + 1);
     if (moves && !watch__deliver_run(w, watch, &run))
         return;
     if (watch->position < run.through) {
@@ -177,7 +177,8 @@ static void deliver(struct watchers *w, struct service_watch *watch,
     } else if (range->dropped > 0 && watch->position == run.through) {
         watch__stall(w, watch);
     } else {
-        list_push(&(had_turn ? w->far : w->far_due)[watch->group->is_long], &watch->link);
+        list_push(&(had_turn ? w->far : w->far_due)[watch->position < watch->group->long_until],
+                  &watch->link);
     }
 }
 

@@ -194,6 +194,15 @@ static void test_a_new_watch_on_a_long_range_shares_no_pass_with_short_ones(void
         last = change_first_keys(1, slice_of("v"));
     start(&watchers[0], KEYS, REVISIONS);
     run_jobs();
+    /* A later position of that range is short, and says nothing about earlier ones. */
+    for (size_t i = 0; i < WATCH_NEAR_REVISIONS + 10; i++)
+        last = change_first_keys(1, slice_of("v"));
+    run_jobs();
+    start(&watchers[3], KEYS, last - WATCH_NEAR_REVISIONS - 5);
+    start(&watchers[4], 0, last - WATCH_NEAR_REVISIONS - 5);
+    world.serving->offloaded = 0;
+    run_jobs();
+    assert_int_equal(world.serving->offloaded, 2);
     start(&watchers[1], KEYS, REVISIONS);
     start(&watchers[2], 0, REVISIONS);
     while (watchers[1].seen == REVISIONS && watchers[2].seen == REVISIONS) {
