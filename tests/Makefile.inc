@@ -63,6 +63,7 @@ tests/plugindir/.stamp: $(plugins_PROGRAMS) $(test_plugins)
 
 # `make unit T=replica/test_change` builds and runs tests/unit/replica/test_change, and links no other test.
 .PHONY: unit
+if HAVE_CMOCKA
 unit: tests/unit/$(T)
 	@test -f 'tests/unit/$(T)' || { echo 'usage: make unit T=DIRECTORY/test_NAME, as in tests/unit' >&2; exit 64; }
 	@! grep -q -w -e plugin_folder -e cache_fixture '$(srcdir)/tests/unit/$(T).c' || \
@@ -70,6 +71,10 @@ unit: tests/unit/$(T)
 	@$(AM_TESTS_ENVIRONMENT) unset CMOCKA_MESSAGE_OUTPUT; log='tests/unit/$(T).log'; \
 	  'tests/unit/$(T)' >"$$log" 2>&1; rc=$$?; grep -a -v '^[0-9-]*T[0-9:.]*Z ' "$$log"; \
 	  [ $$rc = 0 ] || echo "the output with the nodes' log lines is in $$PWD/$$log"; exit $$rc
+else
+unit:
+	@echo 'unit tests need cmocka: install libcmocka-dev, and run configure again' >&2; exit 1
+endif
 
 CLEANFILES += $(EXTRA_PROGRAMS)
 clean-local:
