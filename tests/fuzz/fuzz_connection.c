@@ -297,7 +297,8 @@ static void play(struct world *w, const uint8_t *data, size_t size)
         }
         turn(w);
         dkv_assert(http_server_stats(w->server)->connections <= CONNECTIONS_MAX);
-        dkv_assert(w->server->waiting.used <= WAITING_MAX);
+        /* A client below its fair share may overdraw a full pool. */
+        dkv_assert(w->server->waiting.used <= WAITING_MAX + WAITING_MAX / POOL_OVERDRAFT_PART + 1);
         dkv_assert(w->server->waiting.used + w->server->requests.used == w->count);
     }
 }

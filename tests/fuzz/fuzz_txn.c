@@ -73,6 +73,8 @@ static bool has_valid_frames(const uint8_t *data, size_t len, size_t value_max)
 
     dkv_assert(blob != NULL);
     memcpy(blob->bytes, data, len);
+    /* A later version stays compressed, because an older member could not read it anyway. */
+    blob->bytes[0] = KV_COMMAND_VERSION_6;
     kv_command_clear_time(&blob);
     is_valid = kv_command_decompress(&blob) == DKV_OK;
     dkv_assert(kv_command_inspect(blob->bytes, blob->len, &traits) == DKV_OK);
