@@ -42,6 +42,7 @@ settle || give_up "all nodes have it"
 left=$(leader) || give_up "a node leads"
 logged=$(wc -l <"$work/n$left.log")
 since() { tail -n "+$((logged + 1))" "$work/n$left.log" | grep -c "$1"; }
+killed_at=$SECONDS
 for i in $(others "$left"); do node_kill "$i"; done
 wait_for 10 has_no_leader "$left" || give_up "the node that is left knows that it leads nobody"
 ask "$left" PUT /kv/none --data-binary x
@@ -88,7 +89,8 @@ check "the log says what the node waits for" wait_for 10 says_why
 is "how many there are" 1 "$(since 'event=raft.no_majority .*reachable=1 members=3')"
 refusals() { [ "$(since 'Connection refused')" -ge 2 ]; }
 check "that nobody listens" wait_for 10 refusals
-is "once of each" 2 "$(since 'Connection refused')"
+repeats=$(since 'Connection refused')
+check "at most once a minute for each peer" test "$repeats" -le $((2 * (1 + (SECONDS - killed_at) / 60)))
 logged=$(wc -l <"$work/n$left.log")
 for i in $(others "$left"); do node_start "$i"; done
 settle || give_up "the cluster is back"
