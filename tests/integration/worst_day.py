@@ -433,6 +433,9 @@ def test_retries_of_a_backup_without_room_write_nothing():
         leave_free(node.path, 35 * MIB)
         wait_for_status(node, "must stay free for the log")
         wait_for(retry_leaves_directory_alone)
+        # With one more page the bytes of the refused piece would fit, but the file's last page is not full.
+        leave_free(node.path, 35 * MIB + os.statvfs(node.path).f_frsize)
+        wait_for(retry_leaves_directory_alone)
 
 
 def test_scheduled_backups_may_fill_a_disk_of_their_own():

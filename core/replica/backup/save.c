@@ -76,7 +76,7 @@ static int check_growth(struct backup_saver *s, uint64_t bytes, uint64_t more_by
     if (host->check_growth == NULL || !s->leaves_reserve)
         return DKV_OK;
     status = host->check_growth(host->ctx, place, bytes, more_bytes, &s->err);
-    s->refused_bytes = status == DKV_OK ? 0 : bytes + more_bytes;
+    s->refused_bytes = status == DKV_OK ? 0 : bytes + more_bytes + (bytes > 0 ? PIECE_BYTES : 0);
     return status;
 }
 

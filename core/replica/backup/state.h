@@ -65,7 +65,7 @@ struct backup_saver {
     struct kv_footprint incoming; /* of the content that replaces it */
     const char *copy_path;        /* If set, the file goes there in the data directory instead. */
     uint64_t bytes;
-    uint64_t refused_bytes, refused_until_us; /* the size at which the last try lacked room */
+    uint64_t refused_bytes, refused_until_us; /* what did not fit, with slack for partial blocks */
     uint32_t keep;
     struct replica_job job;
     char name[BACKUP_NAME_MAX];
