@@ -6,7 +6,8 @@
 set -u
 
 dkvd="${DKV_BUILDDIR:?}/dkvd"
-dir=$(mktemp -d) || exit 99
+# A data directory is refused on tmpfs, which /tmp often is.
+dir=$(mktemp -d "${TEST_TMP:-/var/tmp}/dkv-cmdline.XXXXXX") || exit 99
 trap 'rm -rf "$dir"' EXIT
 cd "$dir" || exit 99
 n=0
