@@ -107,7 +107,7 @@ systemd-sysusers dkv.conf && systemd-tmpfiles --create dkv.conf || :
 %endif
 
 %changelog
-* Fri Jan 01 2027 dkv maintainers <dkv@example.org> - 0.7.0-1
+* Sat Jan 02 2027 dkv maintainers <dkv@example.org> - 0.7.0-1
 - See NEWS.md for the changes of this release.
 
 * Thu Dec 31 2026 dkv maintainers <dkv@example.org> - 0.6.0-1
