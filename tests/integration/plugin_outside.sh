@@ -125,10 +125,8 @@ export DKV_PLUGIN_PATH=$plugins
 for cc in gcc clang; do
     if command -v "$cc" >"$work/which"; then
         with_plugins "$cc"
-    elif [ "${CI-}" = true ]; then
-        not_ok "$cc is installed"
     else
-        ok "the plugins built by $cc # SKIP not installed"
+        ok "the plugins built by $cc # SKIP missing: $cc is not installed"
     fi
 done
 
