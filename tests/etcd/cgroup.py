@@ -41,9 +41,20 @@ class Cgroup:
         if self.is_v1:
             (self.inner / "memory.kmem.tcp.limit_in_bytes").write_text(str(16 * LIMIT))
 
+    def anonymous_bytes(self) -> int:
+        """Asks the processes, because memory.stat can lag by seconds."""
+        pages = 0
+        for pid in set((self.inner / "cgroup.procs").read_text().split()):
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                resident, shared = Path("/proc", pid, "statm").read_text().split()[1:3]
+                pages += int(resident) - int(shared)
+        return pages * os.sysconf("SC_PAGE_SIZE")
+
+    def socket_bytes(self) -> int:
+        if self.is_v1:
+            return int((self.inner / "memory.kmem.tcp.usage_in_bytes").read_text())
+        return int(dict(line.split() for line in (self.path / "memory.stat").read_text().splitlines())["sock"])
+
     def usage(self) -> tuple[int, int]:
         """Anonymous memory and socket buffers, which the kernel cannot reclaim."""
-        stat = dict(line.split() for line in (self.path / "memory.stat").read_text().splitlines())
-        if self.is_v1:
-            return int(stat["total_rss"]), int((self.inner / "memory.kmem.tcp.usage_in_bytes").read_text())
-        return int(stat["anon"]), int(stat["sock"])
+        return self.anonymous_bytes(), self.socket_bytes()
