@@ -484,7 +484,7 @@ each_filler() {
 }
 
 nemesis_slow_follower() { # a follower is away until the log is cut; its snapshot comes slowly, and is interrupted twice
-    local node lead before index
+    local node lead before index other
     random_bytes 40000 >"$work/filler"
     each_filler PUT --data-binary "@$work/filler"
     lead=$(leader)
@@ -492,10 +492,12 @@ nemesis_slow_follower() { # a follower is away until the log is cut; its snapsho
     before=$(told "$node" snapshot.receiving)
     cut_off "$node" "$(others "$node")"
     cut_off "$(others "$node")" "$node"
-    nap 0.5 # what it has got already is applied
-    index=$(field applied_index "$node")
+    # The follower may hold every entry so far, and whoever leads later must lack the next one.
+    index=$(field last_log_index "$lead")
     bitten="n$node is away, and the log is not cut"
-    wait_for 60 log_begins_after "$lead" "$index" || return 1
+    for other in $(others "$node"); do
+        wait_for 60 log_begins_after "$other" $((index + 1)) || return 1
+    done
     tell_switch heal
     tell_switch set '*' "$node" rate 8000
     bitten="n$node gets no snapshot"
