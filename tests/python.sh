@@ -1,6 +1,6 @@
 #!/bin/bash
-# Runs a test or benchmark that is written in Python on tests/integration/nodes.py. It provides the work directory,
-# the ports and the programs.
+# Runs a test or benchmark that is written in Python on tests/integration/harness/nodes.py. It provides the work
+# directory, the ports and the programs.
 #
 # usage: python.sh FILE [ARGUMENT...]
 #
@@ -26,8 +26,8 @@ if [ -z "${INSIDE_NAMESPACES:-}" ] && [[ $needs = *namespace:* ]]; then
     fi
 fi
 
-# shellcheck source=tests/integration/lib.sh
-. "$(dirname "$0")/integration/lib.sh"
+# shellcheck source=tests/integration/harness/lib.sh
+. "$(dirname "$0")/integration/harness/lib.sh"
 
 # need WORD
 need() {
@@ -59,6 +59,6 @@ need_tool "$PYTHON"
 for word in $needs; do need "$word"; done
 make_work
 ports=$(free_ports 60) || give_up "no free ports"
+modules=$(printf '%s:' "$lib_srcdir"/tests/integration/*/)$lib_srcdir/tests/page:$lib_srcdir/tests/etcd
 TEST_WORK=$work TEST_PORTS=$ports TEST_DKVD=$DKVD TEST_DKVCTL=$DKVCTL TEST_SRCDIR=$lib_srcdir \
-    TEST_BUILDDIR=$lib_builddir PYTHONPATH=$lib_srcdir/tests/integration:$lib_srcdir/tests/page:$lib_srcdir/tests/etcd \
-    "$PYTHON" -B "$@"
+    TEST_BUILDDIR=$lib_builddir PYTHONPATH=$modules "$PYTHON" -B "$@"

@@ -106,7 +106,7 @@ build_releases() {
     [ "$mode" = ci ] || versions+=(0.2.0 0.3.0 0.4.0 0.5.0)
     for version in "${versions[@]}"; do
         GLIBC_TUNABLES=glibc.malloc.hugetlb=1 \
-            tests/integration/build_release.sh "$version" "$work/release-$version" || [ $? = 77 ] || return 1
+            tests/integration/upgrade/build_release.sh "$version" "$work/release-$version" || [ $? = 77 ] || return 1
     done
 }
 

@@ -74,26 +74,26 @@ stage_etcd() {
 
 stage_etcd37() {
     ETCD=$work/etcd37/etcd SEEDS=$(seq 20) run_script etcd37 tests/etcd/differential.py
-    REFERENCE=$work/etcd37/etcd run_script etcd37 tests/integration/etcd_services.py
-    REFERENCE=$work/etcd37/etcd run_script etcd37 tests/integration/identities.py
-    REFERENCE=$work/etcd37/etcd run_script etcd37 tests/integration/etcd_metrics.py
+    REFERENCE=$work/etcd37/etcd run_script etcd37 tests/integration/etcd/etcd_services.py
+    REFERENCE=$work/etcd37/etcd run_script etcd37 tests/integration/security/identities.py
+    REFERENCE=$work/etcd37/etcd run_script etcd37 tests/integration/monitoring/etcd_metrics.py
     REFERENCE=$work/etcd37/etcd CLIENTV3=$work/etcd37/clientv3 run_script etcd37 tests/etcd/programs/clientv3.py
     ETCDCTL=$work/etcd37/etcdctl run_script etcd37 tests/etcd/programs/etcdctl37.py
     COREDNS=$work/etcd37/coredns run_script etcd37 tests/etcd/programs/coredns.py
     run_script etcd37 tests/etcd/programs/rabbitmq.py
-    ETCD=$work/etcd37/etcd ETCDUTL=$work/etcd37/etcdutl run_script etcd37 tests/integration/to_etcd.sh
+    ETCD=$work/etcd37/etcd ETCDUTL=$work/etcd37/etcdutl run_script etcd37 tests/integration/etcd/to_etcd.sh
     ETCD=$work/etcd37/etcd ETCDCTL=$work/etcd37/etcdctl ETCDUTL=$work/etcd37/etcdutl \
-        run_script etcd37 tests/integration/from_etcd_file.py
+        run_script etcd37 tests/integration/etcd/from_etcd_file.py
     ETCDUTL=$work/etcd37/etcdutl run_script etcd37 tests/etcd/programs/patroni_migration.sh
 }
 
 stage_archive() {
-    VERSITYGW=$work/versitygw/versitygw run_script archive tests/integration/archive_s3.py
-    run_script archive tests/integration/archive_packages.py
+    VERSITYGW=$work/versitygw/versitygw run_script archive tests/integration/archive/archive_s3.py
+    run_script archive tests/integration/archive/archive_packages.py
 }
 
 stage_noetcd() {
-    script_build=noetcd run_script noetcd tests/integration/without_etcd.py
+    script_build=noetcd run_script noetcd tests/integration/etcd/without_etcd.py
 }
 
 stage_nemeses() {
@@ -101,7 +101,7 @@ stage_nemeses() {
 }
 
 stage_demo() {
-    run_script demo tests/integration/first_steps.sh
+    run_script demo tests/integration/install/first_steps.sh
 }
 
 stage_page() {
@@ -126,19 +126,19 @@ stage_helm() {
 }
 
 stage_monitoring() {
-    run_script monitoring tests/integration/monitoring.sh
-    run_script monitoring tests/integration/etcd_alerts.py
+    run_script monitoring tests/integration/monitoring/monitoring.sh
+    run_script monitoring tests/integration/monitoring/etcd_alerts.py
 }
 
 stage_upgrade() {
     local version
-    run_script upgrade tests/integration/rolling_upgrade.py 0.6.0 "$work/release-0.6.0"
+    run_script upgrade tests/integration/upgrade/rolling_upgrade.py 0.6.0 "$work/release-0.6.0"
     [ "$mode" != ci ] || return 0
     for version in 0.3.0 0.4.0 0.5.0; do
-        run_script upgrade tests/integration/rolling_upgrade.py "$version" "$work/release-$version"
+        run_script upgrade tests/integration/upgrade/rolling_upgrade.py "$version" "$work/release-$version"
     done
-    run_script upgrade tests/integration/history_model.py "$work/release-0.4.0"
-    run_script upgrade tests/integration/rolling_upgrade_0.2.sh "$work/release-0.2.0"
+    run_script upgrade tests/integration/history/history_model.py "$work/release-0.4.0"
+    run_script upgrade tests/integration/upgrade/rolling_upgrade_0.2.sh "$work/release-0.2.0"
 }
 
 stage_slow() {
@@ -146,17 +146,17 @@ stage_slow() {
 }
 
 stage_packages() {
-    run_script packages tests/integration/packages.sh
-    run_script packages tests/integration/packages_watch.sh
+    run_script packages tests/integration/cluster/packages.sh
+    run_script packages tests/integration/cluster/packages_watch.sh
 }
 
 stage_containers() {
     # The script needs no plugins from a build.
-    TEST_DEBS=$work/debs DKV_PLUGIN_PATH=/nonexistent run_script containers tests/integration/containers.sh
+    TEST_DEBS=$work/debs DKV_PLUGIN_PATH=/nonexistent run_script containers tests/integration/install/containers.sh
 }
 
 stage_distros() {
-    DKV_PLUGIN_PATH=/nonexistent run_script distros tests/integration/distribution.sh "$work/debs" \
+    DKV_PLUGIN_PATH=/nonexistent run_script distros tests/integration/install/distribution.sh "$work/debs" \
         "$work"/debs/dkv-*.tar.xz
 }
 

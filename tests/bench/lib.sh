@@ -2,8 +2,8 @@
 # shellcheck shell=bash
 
 bench_dir=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-# shellcheck source=tests/integration/lib.sh
-. "$bench_dir/../integration/lib.sh"
+# shellcheck source=tests/integration/harness/lib.sh
+. "$bench_dir/../integration/harness/lib.sh"
 # shellcheck source=scripts/lib/options.sh
 . "$bench_dir/../../scripts/lib/options.sh"
 

@@ -1,4 +1,4 @@
-/* A burst of TLS handshakes, for tests/integration/storm.sh. */
+/* A burst of TLS handshakes, for tests/integration/security/storm.sh. */
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>

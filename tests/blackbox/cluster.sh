@@ -4,7 +4,7 @@
 # Node N has the address 198.18.0.N; the clients, and this shell, have 198.18.0.100. Where the machine allows it,
 # each node has a file system of its own, whose power can be cut: see disks.sh.
 
-faults=$work/faults # what the disk of node N does: $faults/N, see tests/integration/bad_disk.c
+faults=$work/faults # what the disk of node N does: $faults/N, see tests/integration/harness/bad_disk.c
 has_bad_disk=0 # 1: the disks can be spoilt
 has_grpc=0     # 1: the nodes serve etcd's API, and some clients use it
 

@@ -154,7 +154,7 @@ needs_disks() {
     [ "$has_disks" = "$nodes" ]
 }
 
-# spoil_disk NODE FAULT...: from now on; see tests/integration/bad_disk.c
+# spoil_disk NODE FAULT...: from now on; see tests/integration/harness/bad_disk.c
 spoil_disk() {
     rm -f "$faults/$1.hits"
     echo "${*:2}" >"$faults/$1.new"

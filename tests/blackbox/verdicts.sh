@@ -4,8 +4,8 @@
 # It leaves out some checks under a sanitizer.
 # stages: gcc full:asan
 set -u
-# shellcheck source=tests/integration/lib.sh
-. "$(dirname "$0")/../integration/lib.sh"
+# shellcheck source=tests/integration/harness/lib.sh
+. "$(dirname "$0")/../integration/harness/lib.sh"
 data=${DKV_SHARED_DATA:-$(cd "$lib_srcdir/.." && pwd)/shared/data}/linearizability
 [ -f "$data/verdicts.tsv" ] || skip_all "outside vectors linearizability: set DKV_SHARED_DATA"
 

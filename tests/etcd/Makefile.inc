@@ -1,16 +1,16 @@
-EXTRA_DIST += tests/etcd/election_messages.py tests/integration/etcd_cluster.py
-EXTRA_DIST += tests/integration/data_advance.tar.xz
+EXTRA_DIST += tests/etcd/election_messages.py tests/integration/harness/etcd_cluster.py
+EXTRA_DIST += tests/integration/samples/data_advance.tar.xz
 if ETCD_MODULE
 dist_check_SCRIPTS += tests/etcd/headers.py
-dist_check_SCRIPTS += tests/integration/etcd_services.py tests/integration/identities.py
-dist_check_SCRIPTS += tests/integration/etcd_metrics.py tests/integration/compressed_values.py
+dist_check_SCRIPTS += tests/integration/etcd/etcd_services.py tests/integration/security/identities.py
+dist_check_SCRIPTS += tests/integration/monitoring/etcd_metrics.py tests/integration/storage/compressed_values.py
 dist_check_SCRIPTS += tests/etcd/results.py tests/etcd/memory_limit.py tests/etcd/example_plugins.py
 dist_check_SCRIPTS += tests/etcd/fairness.py
 dist_check_SCRIPTS += tests/etcd/differential.py tests/etcd/methods.py tests/etcd/cluster.py \
     tests/etcd/access.py tests/etcd/limits.py tests/etcd/flow.py tests/etcd/frozen.py
 if PLUGIN_STORAGE_REDIS
 if PLUGIN_STORAGE_CACHE
-dist_check_SCRIPTS += tests/integration/write_limits.py
+dist_check_SCRIPTS += tests/integration/rest/write_limits.py
 endif
 endif
 endif

@@ -16,7 +16,7 @@ from mixed_cluster import back_up_and_restore, grant, log_of, must
 from nodes import SRCDIR, Node, Tap, equal, tests_of, wait_for
 from purge import await_done
 
-SAMPLE = SRCDIR + "/tests/integration/data_advance.tar.xz"
+SAMPLE = SRCDIR + "/tests/integration/samples/data_advance.tar.xz"
 FAST = "[raft]\nelection_timeout = 1s\n"
 FUTURE = etcd_error(11, "mvcc: required revision is a future revision")
 LOST_SWAP = {"compare": [{"key": b"absent", "target": "VERSION", "version": 1}],

@@ -2,8 +2,8 @@
 # Helpers for tests of etcd's API: nodes with that listener, and a real etcd to compare them with.
 
 lib_etcd_dir=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-# shellcheck source=tests/integration/lib.sh
-. "$lib_etcd_dir/../integration/lib.sh"
+# shellcheck source=tests/integration/harness/lib.sh
+. "$lib_etcd_dir/../integration/harness/lib.sh"
 
 ETCD=${ETCD:-etcd}
 etcd=()

@@ -14,7 +14,7 @@ tests/platforms/musl_headers.sh "$headers"
 {
     find core plugins cli tests/conformance/*/ tests/bench tests/blackbox tests/sim -name '*.c' \
         -exec grep -L '<cmocka.h>' {} +
-    echo tests/integration/newer_snapshot.c tests/integration/impostor.c
+    echo tests/integration/recovery/newer_snapshot.c tests/integration/security/impostor.c
 } | if [ -e "$headers/hiredis" ]; then cat; else grep -v redis; fi |
     if [ -e "$headers/rocksdb" ]; then cat; else grep -v rocksdb; fi |
     if [ -e "$builddir/core/api/etcd/etcd.pb-c.h" ]; then cat; else grep -v api/etcd/; fi |

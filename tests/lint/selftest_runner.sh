@@ -5,8 +5,8 @@
 # It tests a tool of the tests, not the product.
 # stages: full:lint
 set -u
-# shellcheck source=tests/integration/lib.sh
-. "$(dirname "$0")/../integration/lib.sh"
+# shellcheck source=tests/integration/harness/lib.sh
+. "$(dirname "$0")/../integration/harness/lib.sh"
 make_work
 mkdir "$work/scripts"
 cp -r "$lib_srcdir/scripts/test" "$lib_srcdir/scripts/lib" "$work/scripts/"
@@ -105,5 +105,5 @@ is "and a program on both builds" 'asan gcc' "$(stages_of unit/test_new)"
 # shellcheck disable=SC2016
 is "a test inherits no client's variables" DKVCTL_CONFIG=/dev/null \
     "$(ETCDCTL_ENDPOINTS=127.0.0.1:1 DKVCTL_TOKEN=secret bash -c '. "$0" && env' \
-        "$lib_srcdir/tests/integration/lib.sh" | grep -E '^(DKV|ETCD)CTL_')"
+        "$lib_srcdir/tests/integration/harness/lib.sh" | grep -E '^(DKV|ETCD)CTL_')"
 finish

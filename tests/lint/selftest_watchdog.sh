@@ -1,8 +1,8 @@
 #!/bin/bash
 # A test that hangs, or leaves a process behind, does not keep the suite from ending.
 set -u
-# shellcheck source=tests/integration/lib.sh
-. "$(dirname "$0")/../integration/lib.sh"
+# shellcheck source=tests/integration/harness/lib.sh
+. "$(dirname "$0")/../integration/harness/lib.sh"
 
 # run SCRIPT: like automake, its callers read until the last process has closed the output.
 run() {

@@ -1,9 +1,9 @@
 # What the page needs of the API, without a browser.
-dist_check_SCRIPTS += tests/integration/browsers.sh tests/integration/separator.py tests/integration/openapi.py
-EXTRA_DIST += tests/integration/nodes.py
-noinst_PROGRAMS += tests/integration/routes
-tests_integration_routes_SOURCES = tests/integration/routes.c
-tests_integration_routes_LDADD = $(CORE_LIBS)
+dist_check_SCRIPTS += tests/integration/rest/browsers.sh tests/integration/rest/separator.py tests/integration/rest/openapi.py
+EXTRA_DIST += tests/integration/harness/nodes.py
+noinst_PROGRAMS += tests/integration/rest/routes
+tests_integration_rest_routes_SOURCES = tests/integration/rest/routes.c
+tests_integration_rest_routes_LDADD = $(CORE_LIBS)
 
 # Not part of `make check`, because it needs a browser. scripts/test --ci runs it.
 EXTRA_DIST += tests/page/main.py tests/page/browser.py tests/page/test_access.py tests/page/test_catching_up.py \

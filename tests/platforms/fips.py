@@ -48,8 +48,8 @@ def test_the_encrypted_archive():
 
 
 def test_passwords_and_signed_tokens():
-    expect(run(SRCDIR + "/tests/python.sh", SRCDIR + "/tests/integration/signed_tokens.py", "RS256", "PS384", "ES256",
-               "EdDSA", OPENSSL_CONF=CONF), 0, "ok 4")
+    expect(run(SRCDIR + "/tests/python.sh", SRCDIR + "/tests/integration/security/signed_tokens.py",
+               "RS256", "PS384", "ES256", "EdDSA", OPENSSL_CONF=CONF), 0, "ok 4")
 
 
 tap = Tap()

@@ -1,5 +1,5 @@
 nobase_dist_doc_DATA += plugins/storage/rocksdb/README.md
-EXTRA_DIST += tests/integration/data_rocksdb_1.tar.xz
+EXTRA_DIST += tests/integration/samples/data_rocksdb_1.tar.xz
 
 if PLUGIN_STORAGE_ROCKSDB
 plugins_PROGRAMS += plugins/storage/rocksdb/rocksdb.so
@@ -22,8 +22,8 @@ plugins_storage_rocksdb_rocksdb_so_CFLAGS = $(PLUGIN_CFLAGS) $(ROCKSDB_CFLAGS)
 plugins_storage_rocksdb_rocksdb_so_LDFLAGS = $(PLUGIN_LINK)
 plugins_storage_rocksdb_rocksdb_so_LDADD = $(ROCKSDB_LIBS) $(LIBEVENT_LIBS)
 
-dist_check_SCRIPTS += tests/conformance/storage_rocksdb.sh tests/integration/rocksdb.py \
-    tests/integration/rocksdb_long.py
+dist_check_SCRIPTS += tests/conformance/storage_rocksdb.sh tests/integration/storage/rocksdb.py \
+    tests/integration/storage/rocksdb_long.py
 if PLUGIN_STORAGE_CACHE
 dist_check_SCRIPTS += tests/conformance/storage_cache_rocksdb.sh
 endif

@@ -1,7 +1,7 @@
 /* What a storage plugin is checked with.
  *
  * The numbers are those of a longer list of what a replicated store needs.  Missing here is what one plugin
- * alone can't show, such as replicas that stay equal (tests/integration/backends.sh), and what only the
+ * alone can't show, such as replicas that stay equal (tests/integration/storage/backends.sh), and what only the
  * plugin's own tests know how to do, such as damage to its pages (tests/conformance/test_lmdb_damage.c). */
 #include <stdlib.h>
 #include <unistd.h>

@@ -5,8 +5,8 @@
 # shellcheck disable=SC2317
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
-# shellcheck source=tests/integration/lib.sh
-. "$here/../lib.sh"
+# shellcheck source=tests/integration/harness/lib.sh
+. "$here/../harness/lib.sh"
 need_tool curl
 PATH=$PATH:/usr/sbin
 

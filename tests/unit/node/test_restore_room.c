@@ -1,4 +1,4 @@
-/* The memory for a restore. tests/integration/worst_day.py has disks and the limits of storages. */
+/* The memory for a restore. tests/integration/recovery/worst_day.py has disks and the limits of storages. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,0 +1,348 @@
+#!/bin/bash
+# The image and the compose file on a real container engine: four nodes, the leader's container is
+# killed, one node loses the inner network and finds it again, everything is restarted, and the data
+# is there. Where the base image is not, it is made with debootstrap, since a registry may be out of
+# reach. All that was made is removed, also after a failure.
+#
+# The files of `dkvctl init` run with the same image. If TEST_DEBS names a directory, its
+# packages are installed too.
+# shellcheck disable=SC2317
+set -u
+here=$(cd "$(dirname "$0")" && pwd)
+# shellcheck source=tests/integration/harness/lib.sh
+. "$here/../harness/lib.sh"
+# shellcheck source=tests/integration/install/containers_lib.sh
+. "$here/containers_lib.sh"
+base=debian:bookworm-slim
+project=dkvtest$$
+export DKV_IMAGE_TAG=test$$
+export COMPOSE_PROJECT_NAME=$project
+made_base=
+made_redis=
+
+command -v docker >/dev/null || skip_all "no container engine: docker is not installed"
+timeout 20 docker info >/dev/null 2>&1 || skip_all "no container engine answers"
+if timeout 20 docker compose version >/dev/null 2>&1; then
+    compose=(docker compose)
+elif command -v docker-compose >/dev/null; then
+    compose=(docker-compose)
+else
+    skip_all "no container engine with compose: neither docker compose nor docker-compose is installed"
+fi
+for tool in curl jq; do
+    command -v "$tool" >/dev/null || skip_all "missing: $tool is not installed"
+done
+make_work
+of_build=(--filter dangling=true --filter label=dkv.stage=build)
+before=$(docker images -q "${of_build[@]}")
+
+# The test edits a copy of the nodes' file.
+conf=$work/dkv.conf compose_file=$work/compose.yml
+install -m 644 "$lib_srcdir/conf/compose/dkv.conf" "$conf"
+sed "s|\./conf/compose/dkv.conf:|$conf:|" "$lib_srcdir/docker-compose.yml" >"$compose_file"
+
+run_compose() {
+    (cd "$lib_srcdir" && "${compose[@]}" --project-directory . -f "$compose_file" "$@") >>"$work/compose.log" 2>&1 </dev/null
+}
+
+remove_all() {
+    local id
+    [ "$BASHPID" = "$lib_shell" ] || return 0
+    run_compose --profile redis --profile tls --profile more --profile n5 down -v --remove-orphans --timeout 5
+    docker rm -f -v "$project-alone" >/dev/null 2>&1
+    docker rmi -f "dkv:$DKV_IMAGE_TAG" >/dev/null 2>&1
+    # What the build stage left behind, by its label: other images are other people's.
+    for id in $(docker images -q "${of_build[@]}"); do
+        case $before in
+        *"$id"*) ;;
+        *)
+            # A step that fails leaves its container.
+            docker ps -aq --filter "ancestor=$id" | xargs -r docker rm -f >/dev/null 2>&1
+            docker rmi "$id" >/dev/null 2>&1
+            ;;
+        esac
+    done
+    [ -z "$made_redis" ] || docker rmi -f redis:7 >/dev/null 2>&1
+    [ -z "$made_base" ] || docker rmi -f "$base" >/dev/null 2>&1
+    lib_cleanup
+}
+trap remove_all EXIT
+
+if ! docker image inspect "$base" >/dev/null 2>&1; then
+    command -v debootstrap >/dev/null || skip_all "missing: debootstrap is not installed, and there is no $base"
+    [ "$(id -u)" = 0 ] || skip_all "missing: there is no $base, and debootstrap needs root"
+    note "making $base with debootstrap"
+    debootstrap --variant=minbase bookworm "$work/base" >"$work/debootstrap.log" 2>&1 ||
+        give_up "debootstrap makes the base image"
+    rm -rf "$work"/base/var/cache/apt/archives/*.deb
+    made_base=1
+    tar -C "$work/base" -c . | docker import - "$base" >/dev/null || give_up "docker imports the base image"
+    rm -rf "$work/base"
+fi
+run_compose config -q || give_up "the compose file is valid"
+ok "the compose file is valid for ${compose[*]}"
+run_compose build || give_up "the image builds"
+ok "the image builds, $(docker image inspect -f '{{.Size}}' "dkv:$DKV_IMAGE_TAG" | awk '{printf "%.0f MB", $1 / 1e6}')"
+is "one service builds it" 1 "$(grep -c -E 'Successfully tagged|naming to .* done' "$work/compose.log")"
+check "the image does not run as root" \
+    test "$(docker image inspect -f '{{.Config.User}}' "dkv:$DKV_IMAGE_TAG")" = 10001:10001
+
+# It has no network but its own loopback.
+docker run -d --name "$project-alone" --network none --read-only --sysctl net.ipv6.conf.lo.disable_ipv6=0 \
+    -e DKV_NODE_NAME=n1 -e DKV_STORAGE_PLUGIN=rocksdb "dkv:$DKV_IMAGE_TAG" >/dev/null ||
+    give_up "a container starts with rocksdb"
+alone() { docker exec "$project-alone" dkvctl --endpoints "$@" 2>>"$work/compose.log"; }
+check "a node with rocksdb takes a write over IPv4" wait_for 60 alone 127.0.0.1:8500 put key value
+is "and gives it over IPv6" value "$(alone '[::1]:8500' get key)"
+check "it stops cleanly" stop_cleanly "$project-alone"
+docker rm -f -v "$project-alone" >/dev/null
+
+for port in 8501 8502 8503 8504 8505 8371 8372 8373 8374 8375; do
+    port_is_free "$port" || give_up "port $port, which docker-compose.yml publishes, is taken"
+done
+
+for i in 1 2 3 4; do
+    http[i]=127.0.0.1:850$i
+    pids[i]=up
+done
+nodes=4
+
+container() {
+    docker ps -aq --filter "label=com.docker.compose.project=$project" \
+        --filter "label=com.docker.compose.service=n$1"
+}
+
+healthy() {
+    [ "$(docker inspect -f '{{.State.Health.Status}}' "$(container "$1")")" = healthy ]
+}
+
+all_healthy() {
+    local i
+    for i in 1 2 3 4; do healthy "$i" || return 1; done
+}
+
+put() { # put NODE KEY VALUE
+    case $(status_of -X PUT --data-binary "$3" "http://${http[$1]}/kv/$2") in
+    201 | 204) return 0 ;;
+    *) return 1 ;;
+    esac
+}
+
+has() { # has NODE KEY VALUE
+    [ "$(get "${http[$1]}" "/kv/$2")" = "$3" ]
+}
+
+run_compose up -d || give_up "four containers start"
+if ! wait_for 60 all_ready; then
+    run_compose logs
+    give_up "four nodes are ready"
+fi
+ok "four nodes are ready"
+wait_for 30 all_healthy
+check "the health checks succeed" all_healthy
+id=$(container 1)
+check "the root file system is read-only, no capability is left" \
+    test "$(docker inspect -f '{{.HostConfig.ReadonlyRootfs}} {{.HostConfig.CapDrop}}' "$id")" = "true [ALL]"
+check "peers are on an internal network" \
+    test "$(docker network inspect -f '{{.Internal}}' "${project}_peers")" = true
+
+put 1 first one || give_up "a write through n1"
+check "what n1 took, n3 gives" has 3 first one
+gateway() { curl -s -m 30 --data "$2" "http://127.0.0.1:8372/v3/$1"; }
+is "and so does n2 through etcd's API" b25l "$(gateway kv/range '{"key":"Zmlyc3Q="}' | jq -r '.kvs[].value')"
+lists_published_ports() {
+    [ "$(gateway cluster/member/list '{}' | jq -r '.members[].clientURLs[]?' | sort | xargs)" = \
+        "$(echo http://127.0.0.1:837{1..4})" ]
+}
+check "whose member list has the published ports" wait_for 60 lists_published_ports
+is "the image serves the web page" 200 "$(status_of "http://${http[1]}/ui/")"
+old=$(leader) || give_up "a node leads"
+check "no node has ended so far" on_nodes ran_cleanly
+docker kill "$(container "$old")" >/dev/null || give_up "the leader's container is killed"
+pids[old]=
+other=$((old % 4 + 1))
+check "after the leader's death writes go on" wait_for 20 put "$other" second two
+last=$((other % 4 + 1))
+[ "$last" != "$old" ] || last=$((last % 4 + 1))
+check "another node reads it" has "$last" second two
+docker start "$(container "$old")" >/dev/null
+pids[old]=up
+check "the killed node comes back" wait_for 60 all_ready
+
+off=$((old % 4 + 1))
+id=$(container "$off")
+docker network disconnect "${project}_peers" "$id" || give_up "n$off is taken off the inner network"
+refuses_reads() {
+    [ "$(status_of "http://${http[$off]}/kv/first")" = 503 ]
+}
+check "a node without peers refuses linearizable reads" wait_for 20 refuses_reads
+check "the others go on" wait_for 20 put "$old" third three
+docker network connect --alias "n$off-peer" "${project}_peers" "$id"
+check "back on the network it catches up" wait_for 60 has "$off" third three
+
+check "the nodes stop cleanly" on_nodes stop_cleanly
+run_compose restart --timeout 20 || give_up "everything is restarted"
+wait_for 60 all_ready || give_up "everything is ready after the restart"
+for key in first=one second=two third=three; do
+    for i in 1 2 3 4; do
+        has "$i" "${key%=*}" "${key#*=}" || give_up "n$i has ${key%=*} after the restart"
+    done
+done
+ok "after a restart all data is there, on every node"
+wait_for 20 states_equal
+check "digests are equal" states_equal
+
+# --- more nodes ---
+
+voters() { curl -s -m 10 "http://${http[1]}/cluster/members" | jq '[.members[]? | select(.role != "learner" and .role != "joining" and .state == "ok")] | length'; }
+votes() { [ "$(voters)" = "$1" ]; }
+run_compose --profile n5 --profile more up -d --scale more=2 || give_up "three more containers start"
+if ! wait_for 60 votes 7; then
+    curl -s -m 10 "http://${http[1]}/cluster/members" | jq -c '.members[]'
+    docker logs "$(docker ps -q --filter "label=com.docker.compose.service=more" | head -n 1)" 2>&1 | tail -n 20
+fi
+check "a fifth service and two copies of another one join by themselves" wait_for 60 votes 7
+id=$(docker ps -q --filter "label=com.docker.compose.project=$project" \
+    --filter "label=com.docker.compose.service=more" | head -n 1)
+http[5]=$(docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' "$id"):8500
+check "one of them has all data" wait_for 60 has 5 first one
+check "none of the seven has ended" on_nodes ran_cleanly
+is_removed() { [[ $(status_of -X DELETE "http://${http[1]}/cluster/members/$1") =~ 200|404 ]]; }
+for name in $(curl -s "http://${http[1]}/cluster/members" | jq -r '.members[].name' | grep -v '^n[1-4]$'); do
+    check "$name is removed" wait_for 60 is_removed "$name"
+    # It would restart and join again. The copies are named after their containers.
+    [ "$name" != n5 ] || name=$(container 5)
+    docker stop "$name" >/dev/null
+    docker rm -v "$name" >/dev/null
+done
+check "four are left" wait_for 60 votes 4
+check "and stop cleanly" on_nodes stop_cleanly
+
+# --- other plugins, by dkv.conf ---
+
+# serves STORAGE TRANSPORT: all nodes run these plugins, and have the first key.
+serves() {
+    local i scheme=http ask=(curl -s -f -m 30)
+    if [ "$2" = tls ]; then
+        docker exec "$(container 1)" cat /etc/dkv/ca.pem >"$work/ca.pem" 2>>"$work/compose.log" || return 1
+        scheme=https ask+=(--cacert "$work/ca.pem")
+    fi
+    for i in 1 2 3 4; do
+        [ "$("${ask[@]}" "$scheme://${http[i]}/node" | jq -r '.storage + " " + .transport')" = "$1 $2" ] &&
+            [ "$("${ask[@]}" "$scheme://${http[i]}/kv/first")" = one ] || return 1
+    done
+}
+
+# reconfigure SED_SCRIPT [--profile NAME]
+reconfigure() {
+    sed -i "$1" "$conf" && run_compose "${@:2}" up -d && run_compose restart && return 0
+    give_up "the nodes restart after $1"
+}
+
+run_compose up -d || give_up "the nodes start again"
+check "the shipped file chooses lmdb and tcp" wait_for 60 serves lmdb tcp
+reconfigure 's/^plugin = lmdb/plugin = memory/'
+check "the file moves the keys to memory" wait_for 60 serves memory tcp
+if ! docker image inspect redis:7 >/dev/null 2>&1; then
+    note "making redis:7"
+    made_redis=1
+    printf '%s\n' "FROM $base" 'RUN apt-get update -q && apt-get install -y -q --no-install-recommends redis-server' |
+        docker build -t redis:7 - >>"$work/compose.log" 2>&1 || give_up "an image with Redis is made"
+fi
+reconfigure 's/^plugin = memory/plugin = redis/; /^#\[storage "redis"/,/^$/s/^#//' --profile redis
+check "and on to Redis" wait_for 60 serves redis tcp
+put 2 kept "in Redis" || give_up "a write through n2"
+check "what n2 took is in Redis, and n4 gives it" has 4 kept "in Redis"
+redis=$(docker ps -q --filter "label=com.docker.compose.project=$project" --filter label=com.docker.compose.service=redis)
+docker restart "$redis" >/dev/null || give_up "Redis is started again, without content"
+check "an empty Redis is filled again" wait_for 60 has 4 kept "in Redis"
+check "no node with Redis has ended" on_nodes ran_cleanly
+
+# --- the profile with TLS ---
+
+reconfigure 's/^#plugin = tls/plugin = tls/' --profile tls
+check "the file moves the cluster to TLS" wait_for 60 serves redis tls
+if ! wait_for 60 all_healthy; then
+    run_compose --profile tls logs
+    give_up "four nodes with TLS are healthy"
+fi
+ok "four nodes with TLS are healthy"
+https() { # https NODE KEY [ARGUMENT...]
+    local node=$1 key=$2
+    shift 2
+    curl -s -f -m 30 --cacert "$work/ca.pem" "$@" "https://${http[node]}/kv/$key"
+}
+check "a write over HTTPS" https 1 sealed -X PUT --data-binary letter
+is "what n1 took, n3 gives" letter "$(https 3 sealed)"
+check "plain HTTP is refused" test "$(status_of "http://${http[1]}/kv/sealed")" = 400
+is "a node has its own key, and no other" "ca.pem dkv.conf n2.key n2.pem" \
+    "$(docker exec "$(container 2)" ls /etc/dkv | xargs)"
+
+check "no node with TLS has ended" on_nodes ran_cleanly
+run_compose --profile tls --profile n5 up -d || give_up "a fifth node starts with TLS"
+http[5]=127.0.0.1:8505
+fifth_votes() {
+    [ "$(curl -s -m 10 --cacert "$work/ca.pem" "https://${http[1]}/cluster/members" |
+        jq '.members[]? | select(.name == "n5") | .role == "voter" or .role == "leader"')" = true ]
+}
+fifth_has_data() { [ "$(https 5 sealed)" = letter ]; }
+check "a fifth node joins with TLS" wait_for 60 fifth_votes
+check "and gives the data over HTTPS" wait_for 60 fifth_has_data
+check "the nodes with TLS stop cleanly" on_nodes stop_cleanly
+run_compose --profile redis --profile tls --profile n5 down -v --timeout 20 || give_up "the cluster with TLS is removed"
+
+# --- the volumes and variables of release 0.6 ---
+
+install -m 644 "$lib_srcdir/conf/compose/dkv.conf" "$conf"
+git -C "$lib_srcdir" show 5f225605:docker-compose.yml >"$work/0.6.yml" || give_up "git has the compose file of 0.6"
+DKV_TRANSPORT_PLUGIN=tls compose_file=$work/0.6.yml run_compose --profile tls up -d || give_up "that file starts"
+check "the compose file of 0.6 runs this image with TLS" \
+    wait_for 60 https 1 first --insecure -X PUT --data-binary one
+run_compose --profile tls down || give_up "its containers are removed"
+run_compose up -d || give_up "the nodes start on its volumes"
+check "its volumes keep their keys and TLS" wait_for 60 serves lmdb tls
+reconfigure 's/^#plugin = tls/plugin = tcp/'
+check "until the file chooses tcp" wait_for 60 serves lmdb tcp
+DKV_STORAGE_PLUGIN=redis DKV_STORAGE_REDIS_SERVER=redis:6379 DKV_TRANSPORT_PLUGIN=tls \
+    run_compose --profile redis --profile tls up -d || give_up "the nodes start with variables"
+check "the variables override the file" wait_for 60 serves redis tls
+
+install -d -m 755 "$work/own" "$work/own/conf.d"
+printf '[log]\nlevel = debug\n' >"$work/own/dkv.conf"
+printf '[storage]\nplugin = trie\n' >"$work/own/conf.d/local.conf"
+chmod -R a+r "$work/own"
+# reads_mount MOUNT LINE: with that mount, the line is in force on n1.
+reads_mount() {
+    echo "services: {n1: {volumes: ['$1']}}" >"$work/own.yml"
+    "${compose[@]}" --project-directory "$lib_srcdir" -f "$compose_file" -f "$work/own.yml" \
+        run --rm -T n1 --dump-config >"$work/own.dump" 2>>"$work/compose.log" </dev/null &&
+        grep -q "^$2 " "$work/own.dump" && grep -q n4-peer "$work/own.dump"
+}
+check "a node reads a directory at /etc/dkv too" reads_mount "$work/own:/etc/dkv:ro" 'level = debug'
+check "and its conf.d" reads_mount "$work/own:/etc/dkv:ro" 'plugin = trie'
+check "or one mounted file" reads_mount "$work/own/dkv.conf:/etc/dkv/dkv.conf:ro" 'level = debug'
+check "these nodes stop cleanly" on_nodes stop_cleanly
+run_compose --profile redis --profile tls down -v --timeout 20 || give_up "that cluster is removed"
+
+# --- other tests that need the images ---
+
+# run_part SCRIPT ARGUMENT...: its results count as this script's.
+run_part() {
+    local line rc=0
+    "$here/$1" "${@:2}" >"$work/part.tap" 2>&1 </dev/null || rc=$?
+    while IFS= read -r line; do
+        case $line in
+        'ok '*) ok "$1: ${line#* - }" ;;
+        'not ok '*) not_ok "$1: ${line#* - }" ;;
+        '1..0 # SKIP '*) ok "$1 ${line#1..0 }" ;;
+        1..*) ;;
+        *) note "${line#\# }" ;;
+        esac
+    done <"$work/part.tap"
+    is "$1 ends without an error" 0 "$rc"
+}
+
+run_part containers_init.sh "dkv:$DKV_IMAGE_TAG" "${compose[@]}"
+[ -z "${TEST_DEBS:-}" ] || run_part debian_install.sh "$base" "$TEST_DEBS"
+[ -z "${TEST_DEBS:-}" ] || run_part containers_readme.sh "$base" "$TEST_DEBS"
+finish

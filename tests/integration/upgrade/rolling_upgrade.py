@@ -1,0 +1,425 @@
+"""A cluster of an earlier release upgrades node by node, and each version leads the other on the way.
+
+The arguments are a release since 0.3.0, and the prefix where it is installed. If it is not there, it is built from git.
+The clients of tests/blackbox run transactions, contend for a lock and watch on all nodes meanwhile.
+From 0.4.0 on, clients of etcd's API run too. Peers and clients use TLS.
+"""
+# needs: module:grpc module:etcd3 openssl plugin:tls plugin:lmdb
+import contextlib
+import functools
+import itertools
+import os
+import pathlib
+import re
+import subprocess
+import sys
+
+import grpc
+
+import buckets
+from client import Grpc, Status
+from etcd_cluster import EtcdNode
+from mixed_cluster import MixedCluster, log_of
+from nodes import BUILDDIR, PATIENCE_S, SRCDIR, WORK, Cluster, Node, Tap, equal, note, wait_for
+from text_values import backup_of, document, stores_compressed, version_of
+
+VERSION = sys.argv.pop(1) if sys.argv[2:] else sys.exit("usage: rolling_upgrade.py VERSION PREFIX")
+RELEASE = os.path.realpath(sys.argv.pop(1))
+STORAGES = {"n1": "lmdb", "n2": "memory", "n3": "trie"}
+HAS_ETCD, COMPRESSES = (tuple(map(int, VERSION.split("."))) >= first for first in ((0, 4), (0, 6)))
+serial = itertools.count()
+texts = {}
+headers: list[int] = []
+
+
+class OldCluster(Cluster):
+    node_class = EtcdNode
+
+    def configuration(self, node):
+        self.storage = STORAGES[node.name]
+        return super().configuration(node) + (f"[etcd]\nlisten = {node.etcd}\n" if HAS_ETCD else "")
+
+    def __enter__(self):
+        for node in self.nodes:
+            node.start(release=RELEASE)
+        return super().__enter__()
+
+
+class Load:
+    """Clients of tests/blackbox. `progress` says how many more of each text their history must get."""
+
+    def __init__(self, cluster, program, *arguments):
+        self.history = pathlib.Path(WORK, program + ".history")
+        with self.history.open("w") as output:
+            self.process = subprocess.Popen([sys.executable, "-u", f"{SRCDIR}/tests/blackbox/{program}", *arguments],
+                                            stdout=output, env={**os.environ, "TEST_CA": cluster.certs + "/ca.pem"})
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.process.kill()
+        self.process.wait()
+
+    def count(self, text):
+        return self.history.read_text().count(text)
+
+    def await_progress(self):
+        goals = {text: self.count(text) + more for text, more in self.progress.items()}
+        wait_for(lambda: all(self.count(text) >= goal for text, goal in goals.items()), "progress of the clients")
+
+    def check(self):
+        self.process.terminate()
+        equal(self.process.wait(PATIENCE_S), 0)
+        result = subprocess.run([*self.checker, self.history], capture_output=True, text=True)
+        note(result.stdout + result.stderr)
+        equal(result.returncode, 0)
+
+
+class RestLoad(Load):
+    claim = "transactions, watches and locks agree with one log"
+    checker = [sys.executable, SRCDIR + "/tests/blackbox/txn_check.py"]
+    progress = {'"kind": "txn"': 30, '"kind": "lock"': 3, '"kind": "watch"': 30}
+
+    def __init__(self, cluster):
+        super().__init__(cluster, "txn_clients.py", "100", *(f"127.0.0.1:{node.port}" for node in cluster.nodes))
+
+
+class EtcdLoad(Load):
+    claim = "the history of etcd's API is linearizable"
+    checker = [BUILDDIR + "/tests/blackbox/lincheck"]
+    progress = {" get ": 10, " done": 10}
+
+    def __init__(self, cluster):
+        super().__init__(cluster, "grpc_clients.py", "3", "50", "10", *(node.etcd for node in cluster.nodes))
+
+
+def expect(status, node, *request):
+    answer = node.ask_settled(*request)
+    assert answer.status == status, f"{node.name}: {request[:2]}: {answer.status} {answer.body}"
+    return answer
+
+
+class Session:
+    """A lease with a key and a lock, and the receipt of that key's write."""
+
+    def __init__(self, node):
+        self.name = f"session{next(serial)}"
+        self.lease = expect(201, node, "POST", "/leases", {"ttl": "1h"}).json()["id"]
+        self.fence, self.etag = self.lock(node), self.write(node)
+
+    def lock(self, node):
+        return expect(200, node, "POST", f"/lock/{self.name}/lock?lease={self.lease}", b"").json()["fence"]
+
+    def write(self, node):
+        path = f"/kv/{self.name}/key?lease={self.lease}"
+        return expect(201, node, "PUT", path, b"x", {"Idempotency-Key": self.name}).headers["ETag"]
+
+    def check(self, node):
+        expect(200, node, "POST", f"/leases/{self.lease}/renew")
+        expect(409, node, "POST", f"/lock/{self.name}/lock?ttl=1h", b"")
+        equal((self.lock(node), self.write(node)), (self.fence, self.etag))
+
+    def revoke(self, node):
+        node.ask_settled("DELETE", f"/leases/{self.lease}")
+        equal(node.get(self.name + "/key"), None)
+        assert expect(200, node, "POST", f"/lock/{self.name}/lock?ttl=1h", b"",
+                      {"Idempotency-Key": self.name + "-next"}).json()["fence"] > self.fence
+
+
+def connect(node):
+    trust = grpc.ssl_channel_credentials(pathlib.Path(node.cluster.certs, "ca.pem").read_bytes())
+    return Grpc(node.etcd, credentials=trust)
+
+
+def call_settled(client, method, **fields):
+    """Repeats the call while there is no leader, as Node.ask_settled does."""
+    def attempt():
+        try:
+            return client.call(method, **fields)
+        except Status as status:
+            assert status.code == grpc.StatusCode.UNAVAILABLE.value[0], status
+    return wait_for(attempt, f"an answer to {method}")
+
+
+class EtcdSession:
+    """A lease of etcd's API with a key, and the watch event of that key's write."""
+
+    def __init__(self, node):
+        self.key = b"etcd%d" % next(serial)
+        with connect(node) as client:
+            self.lease = call_settled(client, "LeaseGrant", TTL=3600).ID
+            call_settled(client, "Put", key=self.key, value=b"x", lease=self.lease)
+            self.record, = call_settled(client, "Range", key=self.key).kvs
+
+    def check(self, node):
+        with connect(node) as client:
+            equal(list(call_settled(client, "Range", key=self.key).kvs), [self.record])
+            equal(list(call_settled(client, "LeaseTimeToLive", ID=self.lease, keys=True).keys), [self.key])
+            with contextlib.closing(client.watch(key=self.key, start_revision=self.record.mod_revision)) as watch:
+                assert watch.receive().created
+                equal([event.kv for event in watch.receive().events], [self.record])
+
+    def revoke(self, node):
+        with connect(node) as client:
+            call_settled(client, "LeaseRevoke", ID=self.lease)
+            equal(call_settled(client, "Range", key=self.key).count, 0)
+
+
+def check_headers(cluster: Cluster) -> None:
+    """Up to 0.6, a call that changed no key raised the revision in a header."""
+    for node in cluster.nodes:
+        with connect(node) as client:
+            for method in "Range", "DeleteRange", "Range":
+                headers.append(call_settled(client, method, key=b"absent").header.revision)
+                call_settled(client, "Range", key=b"absent", revision=headers[-1])
+    equal(headers, sorted(headers))
+
+
+def headers_of_an_idle_cluster_do_not_fall() -> None:
+    def has_settled() -> bool:
+        check_headers(cluster)
+        return len(set(headers[-9:])) == 1
+
+    with OldCluster(3, tls=True) as cluster:
+        cluster.leader().put("k", "")
+        for node in cluster.nodes:
+            check_headers(cluster)
+            node.stop()
+            cluster.start()
+        wait_for(has_settled)
+        with connect(node) as client, contextlib.closing(client.watch(key=b"k", start_revision=headers[-1])) as watch:
+            assert watch.receive().created
+            node.put("k", "")
+            check_headers(cluster)
+            equal(watch.receive().events[0].kv.mod_revision, headers[-1])
+
+
+def digests(cluster):
+    return {node.ask("GET", "/node").json()["digest"] for node in cluster.nodes}
+
+
+def upgrade(cluster, node):
+    assert node.process.args[0].startswith(RELEASE)
+    node.put("brief", b"x", "?ttl=1s")
+    node.stop()
+    cluster.start()
+    assert not node.process.args[0].startswith(RELEASE)
+    wait_for(lambda: node.get("brief") is None, "the expiry of a key")
+
+
+def make_leader(leader, cluster):
+    wait_for(lambda: leader.ask("POST", "/cluster/leader", {"name": leader.name}) and cluster.leader() is leader,
+             f"{leader.name} to lead")
+
+
+def write_texts(cluster):
+    """Large values are compressed once no member runs a release before 0.6."""
+    is_plain = not COMPRESSES and any(node.process.args[0].startswith(RELEASE) for node in cluster.nodes)
+    for node in cluster.nodes:
+        key = f"text{next(serial)}"
+        texts[key] = document(key)
+        if is_plain:
+            assert not stores_compressed(node, key, texts[key]), node.name
+        else:
+            wait_for(functools.partial(stores_compressed, node, key, texts[key]), f"{node.name} to compress")
+        equal(version_of(backup_of(node)), 1 if is_plain else 2)
+    check_texts(cluster)
+
+
+def check_texts(cluster):
+    for node, key in itertools.product(cluster.nodes, texts):
+        equal(node.get(key), texts[key], f"{key} on {node.name}")
+
+
+def serve_under(leader, cluster, loads, sessions):
+    make_leader(leader, cluster)
+    for load in loads:
+        load.await_progress()
+    write_texts(cluster)
+    sessions.extend(Session(node) for node in cluster.nodes)
+    if HAS_ETCD:
+        sessions.append(EtcdSession(cluster.follower()))
+    for session, node in itertools.product(sessions, cluster.nodes):
+        session.check(node)
+
+
+def sessions_survive_a_crash_and_end_with_their_leases(cluster, sessions):
+    for node in cluster.nodes:
+        node.kill()
+    cluster.start()
+    for session, node in zip(sessions, itertools.cycle(cluster.nodes)):
+        session.check(node)
+        session.revoke(node)
+
+
+def all_nodes_have_the_same_content(cluster):
+    wait_for(lambda: len(digests(cluster)) == 1, "equal digests")
+    for node in cluster.nodes:
+        log = pathlib.Path(node.path + ".log").read_text()
+        equal(re.findall(r"event=(?:digest\.|storage\.damaged|storage\.lost).*", log), [])
+
+
+def a_time_means_the_same_on_all_nodes(cluster):
+    cluster.nodes[0].put("timed", b"x")
+    change = expect(200, cluster.nodes[0], "GET", "/history/timed").json()["changes"][0]
+    path = "/revision?time=" + change["time"]
+    for node in cluster.nodes:
+        equal(expect(200, node, "GET", "/history/timed").json()["changes"][0], change)
+        assert expect(200, node, "GET", path).json()["revision"] >= change["revision"]
+
+
+def an_entry_that_exceeds_a_segment_waits_for_the_last_upgrade():
+    body = {"if": [{"key": "a", "value": "x" * 200000}], "else": [{"put": {"key": "a", "value": "b"}}]}
+    cluster = MixedCluster(2, {"cluster.value_max": "1KiB", "wal.segment_size": "128KiB"})
+    new, old = cluster.nodes
+    old.start(release=RELEASE)
+    with cluster:
+        make_leader(new, cluster)
+        for node in cluster.nodes:
+            equal(expect(501, node, "POST", "/txn", body).json()["code"], "upgrade_first")
+        upgrade(cluster, old)
+        expect(200, old, "POST", "/txn", body)
+
+
+def the_new_sizes_wait_for_the_last_upgrade():
+    key, wide = "k" * 4096, {"then": [{"delete": {"key": "a"}}] * 129}
+    cluster = MixedCluster(2, own={"n1": {"cluster.max_txn_ops": 129}})
+    new, old = cluster.nodes
+    old.start(release=RELEASE)
+    with cluster:
+        for leader in cluster.nodes:
+            make_leader(leader, cluster)
+            expect(400, new, "PUT", "/kv/" + key[:501], b"v")
+            expect(501, new, "POST", "/txn", wide)
+        upgrade(cluster, old)
+        new.put(key, bytes(2 << 20))
+        expect(200, new, "POST", "/txn", wide)
+        equal(old.get(key), bytes(2 << 20))
+        old.stop()
+        old.start(release=RELEASE)
+        equal(old.process.wait(PATIENCE_S), 65)
+        assert "has format 2" in log_of(old)
+        old.kill()
+        cluster.start()
+        cluster.await_agreement()
+
+
+def limits_of_writes_wait_for_the_last_upgrade():
+    changes = (("PUT", "/access/tokens/app/limit", {"max_writes": 5}),
+               ("POST", "/access/users", {"name": "app", "max_writes": 5}))
+    backup = pathlib.Path(SRCDIR, "tests/integration/samples/limits_0.5.backup").read_bytes()
+    cluster = MixedCluster(2, tokens=True)
+    new, old = cluster.nodes
+    old.start(release=RELEASE)
+    with cluster:
+        for leader in cluster.nodes:
+            make_leader(leader, cluster)
+            expect(201, new, "PUT", "/access/tokens/app", {"rules": []})
+            expect(204, new, "DELETE", "/access/tokens/app/limit")
+            for change in *changes, ("PUT", "/access/tokens/app", {"rules": [], "max_writes": 5}):
+                equal(expect(501, new, *change).json()["code"], "upgrade_first")
+            assert b"dkv 0.5" in expect(409, new, "PUT", "/snapshot?tokens=backup", backup).body
+        upgrade(cluster, old)
+        for change in changes:
+            expect(204, old, *change)
+        assert "access.unreadable" not in log_of(old)
+
+
+def compressed_values_never_reach_the_old_release():
+    text = document(0)
+    with Cluster(1) as source:
+        wait_for(lambda: stores_compressed(source.leader(), "text", text))
+        backup = backup_of(source.leader())
+    cluster = MixedCluster(2)
+    new, old = cluster.nodes
+    old.start(release=RELEASE)
+    with cluster:
+        for leader in cluster.nodes:
+            make_leader(leader, cluster)
+            assert b"dkv 0.6 on all members" in expect(409, new, "PUT", "/snapshot", backup).body
+            equal(expect(400, old, "PUT", "/snapshot", backup).json()["code"], "backup_too_new")
+        upgrade(cluster, old)
+        expect(200, old, "PUT", "/snapshot", backup)
+        joiner = Node(cluster, "n3")
+        joiner.start(release=RELEASE)
+        wait_for(lambda: "needs dkvd 0.6" in log_of(joiner), "the refusal of the old release")
+        joiner.kill()
+        old.stop()
+        old.start(release=RELEASE)
+        equal(old.process.wait(PATIENCE_S), 65)
+        note(log_of(old).splitlines()[-1])
+        old.kill()
+        cluster.start()
+        equal(old.get("text"), text)
+
+
+def a_refused_downgrade_leaves_the_history():
+    with Cluster(1, "lmdb") as cluster:
+        node = cluster.leader()
+        wait_for(lambda: stores_compressed(node, "text", document(0)))
+        node.put("text", document(1))
+        changes = expect(200, node, "GET", "/history/text").json()["changes"]
+        node.stop()
+        node.start(release=RELEASE)
+        equal(node.process.wait(PATIENCE_S), 65)
+        node.kill()
+        cluster.start()
+        assert expect(200, node, "GET", "/history/text").json()["changes"] == changes
+
+
+def a_recovery_has_every_flushed_write(cluster, archive):
+    key, path = f"flushed{next(serial)}", buckets.new_directory() / "backup"
+    leader = cluster.leader()
+    leader.put(key, b"x")
+    revision = int(leader.ask_settled("GET", "/kv/" + key).headers["ETag"].strip('"'))
+    buckets.flush(leader)
+    output = buckets.expect(archive.dkvd("--archive-extract", path), 0)
+    assert int(re.findall(r"revision (\d+), \d+ keys", output)[-1]) >= revision, output
+
+
+def install_release():
+    built = subprocess.run([SRCDIR + "/tests/integration/upgrade/build_release.sh", VERSION, RELEASE], text=True,
+                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    if built.returncode == 77:
+        print(f"1..0 # SKIP git's history lacks release {VERSION}")
+        sys.exit()
+    assert built.returncode == 0, f"release {VERSION} cannot be built:\n" + built.stdout[-2000:]
+
+
+def main():
+    install_release()
+    tap, sessions = Tap(), []
+    archive = buckets.Archive() if VERSION != "0.3.0" else None
+    if VERSION == "0.6.0":
+        tap.run(headers_of_an_idle_cluster_do_not_fall)
+    if VERSION == "0.5.0":
+        tap.run(compressed_values_never_reach_the_old_release)
+        tap.run(a_refused_downgrade_leaves_the_history)
+    if VERSION == "0.4.0":
+        tap.run(limits_of_writes_wait_for_the_last_upgrade)
+    if VERSION == "0.3.0":
+        tap.run(an_entry_that_exceeds_a_segment_waits_for_the_last_upgrade)
+        tap.run(the_new_sizes_wait_for_the_last_upgrade)
+    conf = "[cluster]\nidempotency_ttl = 1h\n" + (archive.conf() if archive else "")
+    with OldCluster(3, conf=conf, tls=True) as cluster, contextlib.ExitStack() as clients:
+        kinds = [RestLoad, EtcdLoad] if HAS_ETCD else [RestLoad]
+        loads = [clients.enter_context(kind(cluster)) for kind in kinds]
+        last = cluster.nodes[-1]
+        for node in cluster.nodes:
+            tap.run(serve_under, last, cluster, loads, sessions, name=f"an old leader serves before {node.name} stops")
+            tap.run(upgrade, cluster, node, name=f"{node.name} is upgraded, and a TTL from before runs out")
+            tap.run(serve_under, node, cluster, loads, sessions, name=f"{node.name} serves as the leader")
+            if archive:
+                tap.run(a_recovery_has_every_flushed_write, cluster, archive, name=f"{node.name} continues the archive")
+        for load in loads:
+            tap.run(load.check, name=load.claim)
+        # A restart would hide a difference, because the new version then applies the log again.
+        tap.run(all_nodes_have_the_same_content, cluster)
+        tap.run(a_time_means_the_same_on_all_nodes, cluster)
+        tap.run(sessions_survive_a_crash_and_end_with_their_leases, cluster, sessions)
+        tap.run(check_texts, cluster, name="large values from all stages survive the crash")
+    tap.finish()
+
+
+main()
