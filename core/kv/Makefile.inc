@@ -22,7 +22,7 @@ libdkvcore_a_SOURCES += \
     core/kv/files/backup_io.h core/kv/files/backup_io.c \
     core/kv/files/backup_read.c \
     core/kv/files/backup_write.c \
-    core/kv/files/footprint.h \
+    core/kv/files/footprint.h plugins/common/space.h \
     core/kv/progress.h core/kv/rewrite.h core/kv/rewrite.c \
     core/kv/files/restore.h core/kv/files/restore.c \
     core/kv/files/salvage.h core/kv/files/salvage.c \

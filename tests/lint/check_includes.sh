@@ -14,11 +14,11 @@ core/wal     base/ wal/ raft/types.h dkv/types.h xxhash.h
 core/conf    base/ common/aws.h conf/ dkv/plugin.h dkv/types.h jansson.h
 core/plugin  base/ plugin/ conf/ dkv/ event2/
 core/kv      base/ common/bisect.h kv/ raft/types.h plugin/storage.h dkv/ xxhash.h openssl/evp.h
-core/kv/files base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h openssl/evp.h
+core/kv/files base/ common/space.h kv/ raft/types.h plugin/storage.h dkv/ xxhash.h openssl/evp.h
 core/kv/machine base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h
 core/access  base/ access/ kv/txn.h conf/units.h dkv/types.h jansson.h openssl/crypto.h openssl/sha.h openssl/err.h openssl/pem.h
 core/trust   base/ common/bisect.h trust/ access/timestamp.h dkv/certificate.h
-core/replica base/ common/scratch.h replica/ raft/message.h raft/raft.h raft/types.h wal/wal.h kv/ net/claim.h net/frame.h history/files.h history/history.h history/disk/disk.h archive/view.h archive/fingerprints.h
+core/replica base/ common/scratch.h common/space.h replica/ raft/message.h raft/raft.h raft/types.h wal/wal.h kv/ net/claim.h net/frame.h history/files.h history/history.h history/disk/disk.h archive/view.h archive/fingerprints.h
 core/replica/archive archive/
 core/replica/purge archive/format.h
 core/history base/ common/bisect.h kv/machine/arena.h history/ kv/changes.h kv/log_time.h kv/machine/machine.h kv/txn.h kv/value.h
@@ -52,7 +52,7 @@ core/node/migration base/ admission/identity.h conf/conf.h conf/scratch.h datadi
 core/node/storage base/ node/migration/backend.h node/migration/migration.h datadir/archive_file.h datadir/mount.h conf/ kv/ plugin/ replica/apply_job.h node/storage/ dkv/ event2/ archive/extract.h archive/store/bucket.h history/disk/disk.h history/files.h node/node_private.h os/disk_space.h os/free_memory.h replica/backup/folder.h replica/request_backup.h
 core/node/serve base/ trust/trust.h conf/ http/ api/ service/backend.h service/service.h node/serve/ dkv/ event2/ plugin/ os/system_stats.h
 core/node/peers base/ common/scratch.h trust/lines.h node/ conf/conf.h datadir/datadir.h datadir/exposure.h datadir/identity_file.h dkv/transport.h os/disk_space.h replica/wire.h setup/setup.h wal/inspect.h
-core/tools   base/ kv/files/salvage.h access/timestamp.h node/storage/archive_scratch.h archive/catalogue.h archive/verdict.h archive/store/bucket.h conf/ wal/ plugin/ datadir/ replica/snapshot/folder.h admission/identity.h os/addresses.h os/disk_space.h os/first_token.h node/node.h node/start_wait.h node/migration/backend.h node/migration/migration.h node/plugins.h tools/ dkv/ event2/ jansson.h
+core/tools   base/ common/space.h kv/files/footprint.h kv/files/salvage.h access/timestamp.h node/storage/archive_scratch.h archive/catalogue.h archive/verdict.h archive/store/bucket.h conf/ wal/ plugin/ datadir/ replica/snapshot/folder.h admission/identity.h os/addresses.h os/disk_space.h os/first_token.h node/node.h node/start_wait.h node/migration/backend.h node/migration/migration.h node/plugins.h tools/ dkv/ event2/ jansson.h
 core/setup   access/fingerprint.h access/secret.h archive/store/bucket.h archive/store/key_file.h base/ setup/ conf/ admission/identity.h datadir/ kv/command.h kv/txn.h os/first_token.h node/plugins.h wal/inspect.h openssl/
 core/main.c  os/notify.h setup/setup.h tools/ archive/store/bucket.h base/ conf/ datadir/ node/ dkv/ event2/ os/core_dumps.h os/first_token.h os/free_memory.h os/jwt_file.h
 cli          base/ common/bisect.h cli/ access/edit.h access/secret.h access/timestamp.h access/users.h conf/conf.h conf/suggest.h conf/units.h kv/files/backup.h kv/files/footprint.h kv/files/restore.h kv/lease.h kv/record.h kv/txn.h kv/value.h setup/bundle.h setup/files.h setup/pem.h setup/secrets.h archive/store/fingerprints.h archive/store/key_file.h dkv/types.h curl/ jansson.h openssl/ xxhash.h

@@ -5,6 +5,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/space.h"
+
 struct kv_footprint {
     uint64_t records, key_bytes, value_bytes;
     /* In a B-tree whose leaves are full, and which keeps each large value in pages of its own. */
@@ -26,6 +28,16 @@ static inline void kv_footprint_add(struct kv_footprint *sum, uint64_t key_len, 
         node = NODE_HEADER + key_len + PAGE_NUMBER;
     }
     sum->leaf_bytes += node;
+}
+
+/* For space_estimate(). LMDB's rows also have a checksum each. */
+static inline struct live_data kv_footprint_live_data(const struct kv_footprint *sum)
+{
+    return (struct live_data){.records = sum->records,
+                              .record_bytes = sum->key_bytes + sum->value_bytes,
+                              .stored_bytes = sum->leaf_bytes + sum->overflow_bytes +
+                                              sum->records * sizeof(uint64_t),
+                              .leaf_bytes = sum->leaf_bytes};
 }
 
 /* Redis has each key twice, and its allocator rounds sizes up by as much as a quarter. */
