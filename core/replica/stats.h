@@ -28,7 +28,8 @@ struct peer_stats {
     uint64_t id;
     char name[MEMBER_NAME_MAX];
     bool is_connected;
-    bool has_lag; /* Only a leader knows it. */
+    bool is_silent; /* It is connected, but sends nothing. */
+    bool has_lag;   /* Only a leader knows it. */
     uint64_t lag;
     uint64_t snapshot_sent_bytes, snapshot_bytes, snapshot_us; /* snapshot_bytes 0: no transfer */
     /* core/node fills in the rest. */
