@@ -55,10 +55,13 @@ need() {
     esac
 }
 
+# Debian installs servers where only root looks for programs.
+PATH=$PATH:/usr/sbin
 need_tool "$PYTHON"
 for word in $needs; do need "$word"; done
 make_work
 ports=$(free_ports 60) || give_up "no free ports"
-modules=$(printf '%s:' "$lib_srcdir"/tests/integration/*/)$lib_srcdir/tests/page:$lib_srcdir/tests/etcd
+# tests/etcd comes first, because its module client.py has the name of a program in tests/integration/clients.
+modules=$lib_srcdir/tests/etcd:$(printf '%s:' "$lib_srcdir"/tests/integration/*/)$lib_srcdir/tests/page
 TEST_WORK=$work TEST_PORTS=$ports TEST_DKVD=$DKVD TEST_DKVCTL=$DKVCTL TEST_SRCDIR=$lib_srcdir \
     TEST_BUILDDIR=$lib_builddir PYTHONPATH=$modules "$PYTHON" -B "$@"
