@@ -160,6 +160,26 @@ int ownership_check_snapshots(const char *data_dir, struct dkv_error *err)
     return ownership_check_files(data_dir, (struct file_use[2]){{"snap", W_OK | X_OK}}, err);
 }
 
+bool ownership_is_read_only(const char *data_dir)
+{
+    static const char *const written[] = {"LOCK", "wal/vote", "wal/base"};
+    bool has_any = false;
+
+    for (size_t i = 0; i < sizeof(written) / sizeof(written[0]); i++) {
+        char path[PATH_MAX];
+        struct stat st;
+
+        (void)snprintf(path, sizeof(path), "%s/%s", data_dir, written[i]);
+        if (stat(path, &st) != 0)
+            continue;
+        /* A read-only mount gives EROFS, and an immutable file EPERM. */
+        if (access(path, W_OK) == 0 || (errno == EACCES && (st.st_mode & S_IWUSR) != 0))
+            return false;
+        has_any = true;
+    }
+    return has_any;
+}
+
 static bool is_closed(const char *path, const struct stat *st)
 {
     return st->st_uid != geteuid() && faccessat(AT_FDCWD, path, R_OK | W_OK, AT_EACCESS) != 0;

@@ -31,6 +31,10 @@ int ownership_check_data(const char *data_dir, struct dkv_error *err);
 /* Its error is meant as a warning, because a node starts although it cannot write snapshots. */
 int ownership_check_snapshots(const char *data_dir, struct dkv_error *err);
 
+/* Whether the log was write-protected on purpose, by its mount or by its modes. Files that are
+ * closed to this user only, or a few that are, do not count. */
+bool ownership_is_read_only(const char *data_dir);
+
 /* If err is DKV_EPERM and another user's file explains it, err says which, whose and what to do. */
 void ownership_explain(const char *data_dir, struct dkv_error *err);
 

@@ -161,13 +161,19 @@ static int read_log(struct check *c, const struct datadir_identity *dir, struct 
     return status;
 }
 
-/* Root may look at another user's data, but cannot tell what that user may do. */
+/* Root may look at another user's data, but cannot tell what that user may do. A read-only copy is
+ * judged as if it had been put back, unless a configuration names it for a start. */
 static int check_permissions(const struct check *c, struct dkv_error *err)
 {
     const struct backend *backend = c->configured != NULL ? c->configured : c->last;
     struct stat st;
     int status;
 
+    if (c->configured == NULL && ownership_is_read_only(c->data_dir)) {
+        buf_add_text(c->report, "not checked permissions: this copy is read-only, and no node can "
+                                "start on it\n            The verdict is for a writable copy.\n");
+        return DKV_OK;
+    }
     if (stat(c->data_dir, &st) == 0 &&
         !ownership_allows(c->data_dir, &st, &(struct dkv_error){0})) {
         buf_add_text(c->report, "not checked permissions; run this as the directory's owner\n");
@@ -231,7 +237,8 @@ int check_recovery(const char *data_dir, FILE *to)
                  "not checked the configuration, " CHECK_OMISSIONS "\n",
                  dir.node_name, dir.cluster_name);
         if (fs_kind_check_local(data_dir, &err) != DKV_OK ||
-            ownership_check_snapshots(data_dir, &err) != DKV_OK)
+            (!ownership_is_read_only(data_dir) &&
+             ownership_check_snapshots(data_dir, &err) != DKV_OK))
             buf_addf(&report, "warning     %s\n", err.text);
         status = check_recovery_data(fs, data_dir, &dir, NULL, &report, &err);
     }

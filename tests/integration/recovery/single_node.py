@@ -1,5 +1,5 @@
 """Corruption costs a single node only what it has hit, and the tools say what that is."""
-# needs: plugin:lmdb plugin:rocksdb plugin:redis redis-server strace namespace:mount
+# needs: plugin:lmdb plugin:rocksdb plugin:redis redis-server setpriv strace namespace:mount
 # stages: gcc full:asan
 import json
 import os
@@ -16,7 +16,7 @@ from nodes import PATIENCE_S, WORK, Cluster, Node, Tap, equal, tests_of, wait_fo
 
 FLIPS = int(os.environ.get("FLIPS", 60 if os.environ.get("TEST_FULL") else 2))
 SEED = int(os.environ.get("SEED", 1))
-QUICK_TESTS = "flipped|rebuilt|lost_tokens|leases|next_start"
+QUICK_TESTS = "flipped|rebuilt|lost_tokens|leases|next_start|read_only"
 SHORT_LOG = "[snapshot]\nlog_size = 4KiB\nkeep_size = 0\n"
 DATA, NOTE = "store/lmdb/data.mdb", "snap/storage-is-damaged"
 VALUES = {f"key{i:03}": b"value-%03d-" % i + random.Random(i).randbytes(5000 if i % 50 == 7 else 100)
@@ -133,6 +133,21 @@ def assert_closed_until_enabled(node: Node) -> None:
     enable_auth(node)
     node.ask_settled("PUT", "/access/auth", {"enabled": False})
     equal(node.ask_settled("GET", "/kv/key000", token=None).status, 200)
+
+
+def test_a_read_only_copy_is_checked() -> None:
+    mounted = ("unshare", "--mount", "sh", "-ec", 'mount --bind -o ro "$0" "$0"; exec "$@"')
+    bound_by_modes = ("setpriv", "--bounding-set=-dac_override", "--inh-caps=-dac_override")
+    with filled() as node:
+        node.stop()
+        for number in copies(node, 2):
+            launcher = ((*mounted, node.path), bound_by_modes)[number]
+            subprocess.run(["chmod", "-R", ("u+w", "a-w")[number], node.path], check=True)
+            code, report = dkvd("--check-recovery", node.path, launcher=launcher)
+            assert code == 0 and "this copy is read-only" in report and "warning" not in report, report
+            equal(dkvd("--check-config", "--config", node.path + ".conf", launcher=launcher)[0], 78)
+            overwrite(node, "wal/base", b"DKVBASE")
+            equal(dkvd("--check-recovery", node.path, launcher=launcher)[0], 70)
 
 
 def test_an_applied_entry_is_not_needed() -> None:
