@@ -1,5 +1,6 @@
-/* Who may connect: so many clients in all and so many from one address.  At a limit, the client with
- * the most connections loses one or is refused. */
+/* Who may connect: so many clients in all and so many from one address.  At a limit, the connection
+ * that has been idle longest makes room.  If there is none, or one client holds nearly all, the client
+ * with the most connections loses one or is refused. */
 #include <poll.h>
 #include <search.h>
 #include <stdlib.h>
@@ -90,6 +91,55 @@ bool http__is_silent(evutil_socket_t fd)
     return poll(&input, 1, 0) == 0 || recv(fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) <= 0;
 }
 
+/* A request that has arrived, but has not been read yet, is not lost. */
+static bool may_close(const struct http_conn *conn)
+{
+    return !pool_holder_is_busy(conn->holder) && !conn->is_lingering &&
+           http__is_silent(bufferevent_getfd(conn->bev));
+}
+
+/* The descriptor of a connection is free at the end of this turn.  Until then nobody else is
+ * accepted, so that there is never more than one too many for each listener. */
+static void close_for_newcomer(struct http_conn *conn)
+{
+    struct http_server *server = conn->server;
+
+    http__server_warn(server, "closed an idle connection for a new one: a limit is reached");
+    http__conn_part(conn);
+    http__listeners_pause(server);
+    server->accepts_after_flush = true;
+}
+
+/* Whether one client leaves the others less than an eighth of the limit. */
+static bool is_monopolized(struct http_server *server, const struct pool *pool,
+                           const struct pool_holder *newcomer)
+{
+    enum { OTHERS_PART = 8 };
+    uint64_t most = pool_client_held(pool, newcomer);
+
+    FOR_EACH (http_conn, conn, &server->open, link)
+        most = max_u64(most, pool_client_held(pool, conn->holder));
+    return most > pool->limit - pool->limit / OTHERS_PART;
+}
+
+/* The size of a client does not count here.  A proxy is the largest, and its connections are idle
+ * only for the moment before a request, which a close would lose. */
+static bool close_longest_idle(struct http_server *server, struct pool *pool)
+{
+    struct http_conn *found = NULL;
+
+    FOR_EACH (http_conn, conn, &server->open, link) {
+        if ((found == NULL || conn->idle_since_us < found->idle_since_us) &&
+            pool_client_held(pool, conn->holder) > 0 && http__conn_is_idle(conn) && may_close(conn))
+            found = conn;
+    }
+    if (found == NULL)
+        return false;
+    if (!http__arrivals_close_one(server, pool, 1, found->idle_since_us))
+        close_for_newcomer(found);
+    return true;
+}
+
 /* The pause keeps watchers that reconnect at once from replacing each other at full speed. */
 static bool is_replaceable(const struct http_conn *conn, const struct pool *pool)
 {
@@ -111,8 +161,7 @@ static struct http_conn *find_quietest(struct http_server *server, struct pool *
 
         if (has < *held ||
             (has == *held && found != NULL && conn->idle_since_us >= found->idle_since_us) ||
-            (must_be_idle && !is_replaceable(conn, pool)) || pool_holder_is_busy(conn->holder) ||
-            conn->is_lingering || !http__is_silent(bufferevent_getfd(conn->bev)))
+            (must_be_idle && !is_replaceable(conn, pool)) || !may_close(conn))
             continue;
         found = conn;
         *held = has;
@@ -120,25 +169,22 @@ static struct http_conn *find_quietest(struct http_server *server, struct pool *
     return found;
 }
 
-/* Age decides between an arrival and an idle connection, because the first bytes of a new client are still on
- * their way when the next one comes.  The descriptor of a connection is free at the end of this turn.  Until then
- * nobody else is accepted, so that there is never more than one too many for each listener. */
+/* Among clients of one size, age decides between an arrival and an idle connection, because the first
+ * bytes of a new client are still on their way when the next one comes. */
 static bool close_one(struct http_server *server, struct pool_holder *newcomer, uint64_t held,
                       bool must_be_idle)
 {
     struct pool *pool = newcomer->overdrawn;
     struct http_conn *conn = find_quietest(server, pool, &held, must_be_idle);
 
-    if (http__arrivals_close_one(server, pool, held,
+    if (http__arrivals_close_one(server, pool, held + 1, UINT64_MAX) ||
+        http__arrivals_close_one(server, pool, held,
                                  conn != NULL ? conn->idle_since_us : UINT64_MAX))
         return true;
     if (conn == NULL)
         return false;
     newcomer->overdrawn = conn->holder->overdrawn != NULL ? pool : NULL;
-    http__server_warn(server, "closed an idle connection for a new one: a limit is reached");
-    http__conn_part(conn);
-    http__listeners_pause(server);
-    server->accepts_after_flush = true;
+    close_for_newcomer(conn);
     return true;
 }
 
@@ -166,6 +212,8 @@ static bool make_room(struct http_server *server, struct pool *pool, struct pool
     const struct pool *all = &server->connections;
     bool is_small;
 
+    if (!is_monopolized(server, pool, holder) && close_longest_idle(server, pool))
+        return true;
     holder->overdrawn = pool;
     if (close_one(server, holder, large, true))
         return true;

@@ -108,7 +108,7 @@ bool http__arrivals_close_one(struct http_server *server, struct pool *pool, uin
                               uint64_t until_us)
 {
     FOR_EACH (arrival, arrival, &server->arrivals, link) {
-        if (pool_client_held(pool, arrival->holder) >= held + (arrival->since_us > until_us) &&
+        if (arrival->since_us <= until_us && pool_client_held(pool, arrival->holder) >= held &&
             http__is_silent(arrival->fd)) {
             turn_away(arrival);
             return true;

@@ -98,8 +98,8 @@ bool http__is_silent(evutil_socket_t fd);
 /* arrivals.c: owns fd and its place until the client has said something. */
 void http__arrival_add(struct http_server *server, evutil_socket_t fd, struct pool_holder *holder,
                        struct http_source *source);
-/* Closes a silent one whose client has more than `held` of the pool, or as much if it was accepted by
- * until_us.  False: there is none. */
+/* Closes the oldest silent one that was accepted by until_us, and whose client has at least `held` of
+ * the pool.  False: there is none. */
 bool http__arrivals_close_one(struct http_server *server, struct pool *pool, uint64_t held,
                               uint64_t until_us);
 uint32_t http__arrivals_sweep(struct http_server *server, uint32_t most); /* how many it ended */

@@ -265,6 +265,29 @@ static void test_idle_connections_make_room_for_several_who_come_at_once(void **
     }
 }
 
+static void test_idle_connections_make_room_for_the_handshakes_of_a_larger_client(void **state)
+{
+    int idle[2], proxied[4];
+
+    (void)state;
+    the->config.connections_max = 4;
+    restart();
+    for (int i = 0; i < 2; i++)
+        idle[i] = idle_client();
+    for (int i = 0; i < 4; i++) {
+        proxied[i] = client_from("192.0.2.1:1");
+        turn();
+    }
+    for (int i = 0; i < 4; i++) {
+        assert_true(is_open(proxied[i]));
+        close(proxied[i]);
+    }
+    for (int i = 0; i < 2; i++) {
+        assert_false(is_open(idle[i]));
+        close(idle[i]);
+    }
+}
+
 static void test_the_one_who_is_silent_longest_makes_room(void **state)
 {
     int silent, idle, third;
@@ -535,6 +558,9 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(
             test_idle_connections_make_room_for_several_who_come_at_once, encrypted_setup,
+            teardown),
+        cmocka_unit_test_setup_teardown(
+            test_idle_connections_make_room_for_the_handshakes_of_a_larger_client, encrypted_setup,
             teardown),
         cmocka_unit_test_setup_teardown(test_the_one_who_is_silent_longest_makes_room,
                                         encrypted_setup, teardown),

@@ -217,6 +217,70 @@ static void test_the_oldest_idle_connection_gives_way(void **state)
     close(late);
 }
 
+static void ask(int fd)
+{
+    forget();
+    client_send(fd, GET("/"));
+    expect(fd, "\r\n\r\nok");
+}
+
+static int idle_client_from(const char *address)
+{
+    int fd = client_from(address);
+
+    ask(fd);
+    pass_time(SECOND / 100);
+    return fd;
+}
+
+/* The proxy becomes the largest client, and has sent nothing yet when its next connection comes. */
+static void test_idle_hosts_give_way_to_a_proxy(void **state)
+{
+    enum { MAX = 16, PROXIED = 12 };
+    int hosts[MAX], proxied[PROXIED];
+    char address[32];
+
+    (void)state;
+    the->config.connections_max = MAX;
+    restart();
+    for (int i = 0; i < MAX; i++) {
+        (void)snprintf(address, sizeof(address), "192.0.2.%d:1", 1 + i);
+        hosts[i] = idle_client_from(address);
+    }
+    for (int i = 0; i < PROXIED; i++) {
+        proxied[i] = client_from("192.0.2.100:1");
+        turn();
+    }
+    for (int i = 0; i < PROXIED; i++) {
+        ask(proxied[i]);
+        expect_end(hosts[i]);
+    }
+    for (int i = PROXIED; i < MAX; i++)
+        ask(hosts[i]);
+    for (int i = 0; i < MAX; i++)
+        close(hosts[i]);
+    for (int i = 0; i < PROXIED; i++)
+        close(proxied[i]);
+}
+
+static void test_a_leak_of_idle_connections_ends_only_its_own(void **state)
+{
+    enum { MAX = 16, LEAKED = 2 * MAX };
+    int other, leaked[LEAKED];
+
+    (void)state;
+    the->config.connections_max = MAX;
+    restart();
+    other = idle_client_from("192.0.2.1:1");
+    for (int i = 0; i < LEAKED; i++)
+        leaked[i] = idle_client_from("192.0.2.2:1");
+    expect_end(leaked[0]);
+    ask(other);
+    close(other);
+    for (int i = 0; i < LEAKED; i++)
+        close(leaked[i]);
+}
+
 static uint32_t most_open;
 
 static int wrap_and_count(void *ctx, struct event_base *base, evutil_socket_t fd,
@@ -408,6 +472,8 @@ int main(void)
         RUN(test_too_many_bytes_in_flight_are_429),
         RUN(test_too_many_connections_are_refused),
         RUN(test_the_oldest_idle_connection_gives_way),
+        RUN(test_idle_hosts_give_way_to_a_proxy),
+        RUN(test_a_leak_of_idle_connections_ends_only_its_own),
         RUN(test_a_crowd_of_idle_connections_keeps_nobody_out),
         RUN(test_it_listens_on_ipv4_and_ipv6),
         RUN(test_an_address_in_use_is_told_with_its_owner),
