@@ -174,6 +174,7 @@ void http__cors_add_fields(const struct exchange *ex, struct evbuffer *out);
 /* The second comes before `len` more bytes of `reading`.  False: it waits or is refused. */
 bool http__queue_acquire_slot(struct http_conn *conn, struct exchange *ex);
 bool http__queue_acquire_body(struct http_conn *conn, size_t len);
+void http__queue_reserve_body(struct exchange *ex, size_t len);
 bool http__queue_admits_answer(const struct exchange *ex, size_t len, int64_t headroom);
 void http__queue_reserve_answer(struct exchange *ex, size_t len);
 bool http__queue_is_full(const struct http_server *server);

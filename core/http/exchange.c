@@ -47,7 +47,7 @@ void http__exchange_free(struct exchange *ex)
         free(ex->body_bytes);
     server->held_bytes -= ex->held;
     http__exchange_uncount(ex);
-    pool_set(&server->bodies, ex->request.holder, &ex->reserved, 0);
+    http__queue_reserve_body(ex, 0);
     http__queue_reserve_answer(ex, 0);
     pool_holder_unref(ex->request.holder);
     if (server->spares_count == HTTP_SPARES_MAX) {
@@ -182,7 +182,7 @@ bool http_request_park(struct http_request *req)
     ex->handed_us = http__now(server);
     pool_add(&server->waiting, req->holder, 1);
     pool_add(&server->waiting_bodies, req->holder, (int64_t)ex->held);
-    pool_set(&server->bodies, req->holder, &ex->reserved, 0);
+    http__queue_reserve_body(ex, 0);
     if (ex->conn != NULL && ex->conn->pipeline.prev == &ex->link)
         ex->conn->has_parked = true;
     return true;

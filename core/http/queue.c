@@ -1,9 +1,20 @@
 /* A request beyond the limits in flight waits for its turn, and gets 429 if that comes too late.  Its
  * connection is not read meanwhile, so TCP holds the client back, and connections_max limits the queue.
  *
- * A long body waits for memory for all of it, so that half-received bodies never wait for each other. */
+ * A long body with a Content-Length waits for memory for all of it.  A chunked body counts with what has
+ * arrived, so partial ones can fill the limit.  One of them at a time then overflows: it is read to its
+ * end without being counted further, so that they never deadlock. */
+#include <sys/ioctl.h>
+
+#include <event2/buffer.h>
+#include <event2/bufferevent.h>
+
+#include "base/minmax.h"
+#include "base/pressure.h"
 #include "http/connection.h"
 #include "http/server.h"
+
+static atomic_uint overflows; /* in all threads */
 
 /* A body that waits or is discarded fills its socket's buffer, which a memory limit counts too. */
 bool http__queue_is_full(const struct http_server *server)
@@ -38,13 +49,58 @@ void http__queue_reserve_answer(struct exchange *ex, size_t len)
     pool_set(ex->server->handler.answers, ex->request.holder, &ex->answer_bytes, len);
 }
 
+/* A body that grows is judged like a new one of that size, so that a client's only body passes a leak.
+ * It does not wait for its turn, because those before it may need the memory that its end frees. */
+static bool admits_body(const struct exchange *ex, size_t len, bool has_turn)
+{
+    struct pool *pool = &ex->server->bodies;
+    uint64_t headroom =
+        has_turn || ex->reserved > 0 ? ex->server->waiting_bodies.used : pool->limit;
+    bool admits;
+
+    pool_add(pool, ex->request.holder, -(int64_t)ex->reserved);
+    admits = pool_admits(pool, ex->request.holder, len, (int64_t)headroom);
+    pool_add(pool, ex->request.holder, (int64_t)ex->reserved);
+    return admits;
+}
+
+/* While memory is short, the threads take turns. */
+static bool may_overflow(const struct exchange *ex)
+{
+    const struct exchange *overflowing = ex->server->overflowing;
+
+    if (overflowing != NULL)
+        return overflowing == ex;
+    return ex->reserved > 0 && (!mem_is_short || overflows == 0);
+}
+
+static void set_overflowing(struct exchange *ex, bool is_overflowing)
+{
+    struct http_server *server = ex->server;
+
+    if (is_overflowing && server->overflowing == NULL) {
+        server->overflowing = ex;
+        overflows++;
+    } else if (!is_overflowing && server->overflowing == ex) {
+        server->overflowing = NULL;
+        overflows--;
+    }
+}
+
+void http__queue_reserve_body(struct exchange *ex, size_t len)
+{
+    set_overflowing(ex, false);
+    pool_set(&ex->server->bodies, ex->request.holder, &ex->reserved, len);
+}
+
 static bool is_admitted(struct http_conn *conn, bool has_turn)
 {
     const struct http_server *server = conn->server;
     struct pool *pool = conn->awaited;
-    uint64_t headroom = pool == &server->bodies ? server->waiting_bodies.used : 0;
+    uint64_t headroom = has_turn ? 0 : pool->limit;
 
-    headroom = has_turn ? headroom : pool->limit;
+    if (pool == &server->bodies)
+        return admits_body(conn->waiter, conn->wanted, has_turn);
     /* Answers behind it in the pipeline cannot leave before it, so it does not wait for those. */
     if (pool == server->handler.answers)
         return pool->used < conn->holder->held[pool->kind] ||
@@ -60,7 +116,8 @@ static bool pass_or_join(struct exchange *ex, struct pool *pool, size_t amount)
     struct http_conn *conn = ex->conn;
     struct http_server *server = conn->server;
     const struct http_handler *handler = &server->handler;
-    bool has_turn = conn->awaited == pool || server->queued[pool->kind] == 0, passes;
+    bool has_waited = conn->awaited == pool;
+    bool has_turn = has_waited || server->queued[pool->kind] == 0, passes;
 
     conn->waiter = ex;
     conn->awaited = pool;
@@ -74,7 +131,11 @@ static bool pass_or_join(struct exchange *ex, struct pool *pool, size_t amount)
         return passes;
     }
     server->queued[pool->kind]++;
-    list_push(&server->queue, &conn->in_queue);
+    /* A body that has grown during its wait keeps its place. */
+    if (has_waited && pool == &server->bodies)
+        list_push_front(&server->queue, &conn->in_queue);
+    else
+        list_push(&server->queue, &conn->in_queue);
     return false;
 }
 
@@ -95,16 +156,32 @@ bool http__queue_acquire_slot(struct http_conn *conn, struct exchange *ex)
     return pass_or_join(ex, &conn->server->requests, 1);
 }
 
+/* The socket's bytes count too.  In steps of one read, a burst of bodies would share the limit evenly,
+ * and none of them could end within it. */
+static size_t unread_bytes(const struct http_conn *conn)
+{
+    int in_socket = 0;
+
+    (void)ioctl(bufferevent_getfd(conn->bev), FIONREAD, &in_socket);
+    return evbuffer_get_length(bufferevent_get_input(conn->bev)) + (size_t)in_socket;
+}
+
 bool http__queue_acquire_body(struct http_conn *conn, size_t len)
 {
     struct exchange *ex = conn->reading;
     size_t most = (size_t)(ex->head.chunked ? conn->body_limit : ex->head.content_length);
+    size_t wanted;
 
-    if (ex->reserved > 0 || most <= HTTP_SHORT_BODY ||
-        ex->request.body.len + len <= HTTP_SHORT_BODY)
+    if (min_u64(ex->request.body.len + len, most) <= max_u64(ex->reserved, HTTP_SHORT_BODY))
         return true;
-    if (pass_or_join(ex, &conn->server->bodies, most)) {
-        pool_set(&conn->server->bodies, conn->holder, &ex->reserved, most);
+    wanted = ex->head.chunked ? min_u64(ex->request.body.len + unread_bytes(conn), most) : most;
+    if (may_overflow(ex) && !admits_body(ex, wanted, true)) {
+        set_overflowing(ex, true);
+        conn->awaited = NULL;
+        return true;
+    }
+    if (pass_or_join(ex, &conn->server->bodies, wanted)) {
+        http__queue_reserve_body(ex, wanted);
         return true;
     }
     if (list_is_empty(&conn->in_queue))
@@ -132,7 +209,8 @@ struct http_conn *http__queue_next(struct http_server *server)
     bool is_blocked[POOL_KINDS] = {false};
 
     FOR_EACH (http_conn, conn, &server->queue, in_queue) {
-        if (is_late(conn) || is_admitted(conn, !is_blocked[conn->awaited->kind]))
+        if (is_late(conn) || is_admitted(conn, !is_blocked[conn->awaited->kind]) ||
+            (conn->awaited == &server->bodies && may_overflow(conn->waiter)))
             return conn;
         is_blocked[conn->awaited->kind] = true;
     }

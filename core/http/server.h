@@ -14,6 +14,7 @@
 
 struct http_conn;
 struct event;
+struct exchange;
 struct sockaddr;
 
 /* The clients of one address, while there are any. */
@@ -41,6 +42,7 @@ struct http_server {
     uint64_t buffered_bytes; /* in the connections' buffers, both ways, when last counted */
     uint64_t long_bytes;     /* of whole answers, as opposed to streams, in `answers` */
     struct pool connections, requests, bodies, answers, waiting, waiting_bodies;
+    struct exchange *overflowing; /* whose body exceeds `bodies`, or NULL; see queue.c */
     uint32_t queued[POOL_KINDS];
     struct list queue; /* by http_conn.in_queue, the oldest first */
     uint64_t next_id;

@@ -37,3 +37,7 @@ check_PROGRAMS += tests/unit/http/test_tunnel
 tests_unit_http_test_tunnel_SOURCES = tests/unit/http/test_tunnel.c \
     tests/unit/http/fixture.h tests/unit/http/fixture.c
 tests_unit_http_test_tunnel_LDADD = $(UNIT_LIBS)
+check_PROGRAMS += tests/unit/http/test_bodies
+tests_unit_http_test_bodies_SOURCES = tests/unit/http/test_bodies.c \
+    tests/unit/http/fixture.h tests/unit/http/fixture.c
+tests_unit_http_test_bodies_LDADD = $(UNIT_LIBS)

@@ -1,0 +1,192 @@
+/* What bodies that come in chunks hold of in_flight_bytes_max. */
+#include "fixture.h"
+
+#include "base/pressure.h"
+
+#define CHUNKED(path) "PUT " path " HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n"
+#define LAST_CHUNK    "0\r\n\r\n"
+
+enum { CHUNK = 10000, LIMIT = 10 * CHUNK, BODY_MAX = 2 * LIMIT };
+
+static int setup_limits(void **state)
+{
+    setup(state);
+    the->config.in_flight_bytes_max = LIMIT;
+    the->config.queue_timeout_ms = 5000;
+    the->body_limit = BODY_MAX;
+    restart();
+    return 0;
+}
+
+static int teardown_limits(void **state)
+{
+    mem_is_short = false;
+    return teardown(state);
+}
+
+/* The socket takes what the server leaves unread. */
+static void write_chunk(int fd)
+{
+    static const char data[CHUNK];
+
+    (void)setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &(int){2 * BODY_MAX}, sizeof(int));
+    client_send(fd, "2710\r\n");
+    client_send_bytes(fd, data, sizeof(data));
+    client_send(fd, "\r\n");
+}
+
+static void send_chunks(int fd, int count)
+{
+    for (int i = 0; i < count; i++) {
+        write_chunk(fd);
+        for (int reads = 0; reads < 4; reads++)
+            turn();
+    }
+}
+
+static int begin_upload(const char *address, const char *head, int chunks)
+{
+    int fd = client_from(address);
+
+    client_send(fd, head);
+    send_chunks(fd, chunks);
+    return fd;
+}
+
+static void finish_upload(int fd)
+{
+    forget();
+    client_send(fd, LAST_CHUNK);
+    expect(fd, "HTTP/1.1 ");
+    assert_int_equal(count_received("HTTP/1.1 200 "), 1);
+    close(fd);
+}
+
+static void test_slow_uploads_hold_only_what_has_arrived(void **state)
+{
+    enum { UPLOADS = 8 };
+    int fds[UPLOADS];
+
+    (void)state;
+    for (int i = 0; i < UPLOADS; i++)
+        fds[i] = begin_upload("192.0.2.1:1", CHUNKED("/"), 1);
+    assert_in_range(the->server->bodies.used, UPLOADS * CHUNK, LIMIT);
+    pass_time(4 * SECOND);
+    for (int i = 0; i < UPLOADS; i++)
+        finish_upload(fds[i]);
+    await(the->server->bodies.used == 0);
+}
+
+static void test_a_burst_fills_the_limit_with_whole_bodies(void **state)
+{
+    enum { UPLOADS = 12, CHUNKS = 2 };
+    int fds[UPLOADS];
+
+    (void)state;
+    for (int i = 0; i < UPLOADS; i++) {
+        fds[i] = begin_upload("192.0.2.1:1", CHUNKED("/later"), 0);
+        for (int chunk = 0; chunk < CHUNKS; chunk++)
+            write_chunk(fds[i]);
+        client_send(fds[i], LAST_CHUNK);
+    }
+    await(the->kept_count >= LIMIT / (CHUNKS * CHUNK) - 1);
+    for (int i = 0; i < UPLOADS; i++)
+        close(fds[i]);
+}
+
+/* The clock stands still, so no time-out ends a wait. */
+static void test_partial_bodies_that_fill_the_limit_all_end(void **state)
+{
+    enum { UPLOADS = 8, CHUNKS = 7 };
+    int fds[UPLOADS];
+
+    (void)state;
+    for (int i = 0; i < UPLOADS; i++)
+        fds[i] = begin_upload("192.0.2.1:1", CHUNKED("/later"), 1);
+    for (int i = 0; i < UPLOADS; i++) {
+        send_chunks(fds[i], CHUNKS - 1);
+        client_send(fds[i], LAST_CHUNK);
+    }
+    for (unsigned i = 0; i < UPLOADS; i++) {
+        await(the->kept_count > i);
+        assert_int_equal(the->kept[i]->body.len, CHUNKS * CHUNK);
+        /* The limit holds one such body, and one more may exceed it. */
+        assert_in_range(the->kept_count - i, 1, 2);
+        assert_in_range(the->server->bodies.used, 0, LIMIT + LIMIT / POOL_OVERDRAFT_PART);
+        http_reply(the->kept[i], 200, NULL, NULL, 0);
+    }
+    for (int i = 0; i < UPLOADS; i++)
+        close(fds[i]);
+    await(the->server->held_bytes == 0 && the->server->bodies.used == 0);
+}
+
+static void test_a_client_that_leaves_lets_the_next_body_exceed_the_limit(void **state)
+{
+    int holding = begin_upload("192.0.2.1:1", CHUNKED("/"), 7);
+    int leaving = begin_upload("192.0.2.1:1", CHUNKED("/"), 1);
+    int next = begin_upload("192.0.2.1:1", CHUNKED("/"), 1);
+
+    (void)state;
+    send_chunks(leaving, 5);
+    send_chunks(next, 5);
+    assert_int_equal(the->server->queued[POOL_BODIES], 1);
+    close(leaving);
+    finish_upload(next);
+    finish_upload(holding);
+}
+
+static void test_another_client_passes_unfinished_bodies(void **state)
+{
+    int leaked[3];
+
+    (void)state;
+    for (int i = 0; i < 3; i++)
+        leaked[i] = begin_upload("192.0.2.2:1", CHUNKED("/"), 1);
+    for (int i = 0; i < 3; i++)
+        send_chunks(leaked[i], 7);
+    assert_int_equal(the->server->queued[POOL_BODIES], 2);
+    finish_upload(begin_upload("192.0.2.1:1", CHUNKED("/"), 9));
+    for (int i = 0; i < 3; i++)
+        close(leaked[i]);
+}
+
+/* Both servers run on one loop here, as they would on two threads. */
+static void test_one_body_in_all_threads_exceeds_the_limit_while_memory_is_short(void **state)
+{
+    struct http_server *first = the->server;
+    int holding[2], exceeding[2];
+
+    (void)state;
+    mem_is_short = true;
+    for (int i = 0; i < 2; i++) {
+        if (i == 1) {
+            the->server = NULL; /* So the first one is not freed. */
+            restart();
+        }
+        holding[i] = begin_upload("192.0.2.1:1", CHUNKED("/"), 5);
+        exceeding[i] = begin_upload("192.0.2.1:1", CHUNKED("/"), 6);
+        assert_int_equal(the->server->queued[POOL_BODIES], i);
+    }
+    finish_upload(exceeding[0]);
+    pass_time(SECOND);
+    finish_upload(exceeding[1]);
+    close(holding[0]);
+    close(holding[1]);
+    http_server_free(&first);
+}
+
+#define RUN(name) cmocka_unit_test_setup_teardown(name, setup_limits, teardown_limits)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        RUN(test_slow_uploads_hold_only_what_has_arrived),
+        RUN(test_a_burst_fills_the_limit_with_whole_bodies),
+        RUN(test_partial_bodies_that_fill_the_limit_all_end),
+        RUN(test_a_client_that_leaves_lets_the_next_body_exceed_the_limit),
+        RUN(test_another_client_passes_unfinished_bodies),
+        RUN(test_one_body_in_all_threads_exceeds_the_limit_while_memory_is_short),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
