@@ -12,22 +12,16 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from nodes import PATIENCE_S, WORK, Cluster, Node, Tap, equal, tests_of, wait_for
+from lone_node import (DATA, NOTE, SHORT_LOG, checks, copies, dkvd, log_base, log_of, overwrite, recover,
+                       starts)
+from nodes import WORK, Cluster, Node, Tap, equal, tests_of, wait_for
 
 FLIPS = int(os.environ.get("FLIPS", 60 if os.environ.get("TEST_FULL") else 2))
 SEED = int(os.environ.get("SEED", 1))
 QUICK_TESTS = "flipped|rebuilt|lost_tokens|leases|next_start|read_only"
-SHORT_LOG = "[snapshot]\nlog_size = 4KiB\nkeep_size = 0\n"
-DATA, NOTE = "store/lmdb/data.mdb", "snap/storage-is-damaged"
 VALUES = {f"key{i:03}": b"value-%03d-" % i + random.Random(i).randbytes(5000 if i % 50 == 7 else 100)
           for i in range(150)}
 VALUES.update({"long" * 300 + str(i): b"under-long-%d" % i for i in range(3)})
-
-
-def dkvd(*args: str, answer: str = "yes", launcher: tuple[str, ...] = ()) -> tuple[int, str]:
-    done = subprocess.run([*launcher, os.environ["TEST_DKVD"], *args], input=answer + "\n", text=True,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=PATIENCE_S)
-    return done.returncode, done.stdout
 
 
 @contextmanager
@@ -41,59 +35,10 @@ def filled(storage: str = "lmdb", conf: str = "") -> Iterator[Node]:
         yield node
 
 
-def log_base(node: Node) -> int:
-    return int.from_bytes(Path(node.path, "wal/base").read_bytes()[56:64], "little")
-
-
-def log_of(node: Node) -> str:
-    return Path(node.path + ".log").read_text(errors="replace")
-
-
-def starts(node: Node) -> bool:
-    """Whether the node serves after its check of the storage.  If not, it has exited with 70."""
-    before = len(log_of(node))
-    node.start()
-    wait_for(lambda: node.process.poll() is not None
-             or ("storage.checked" in log_of(node)[before:] and node.is_ready()))
-    if node.process.poll() is not None:
-        equal(node.process.wait(), 70)
-        node.process = None
-    return node.process is not None
-
-
-def checks(node: Node) -> tuple[int, int]:
-    return dkvd("--check-recovery", node.path)[0], dkvd("--check-config", "--config", node.path + ".conf")[0]
-
-
-def recover(node: Node) -> str:
-    code, report = dkvd("--recover-alone", node.path)
-    equal(code, 0, report)
-    equal(checks(node), (0, 0), report)
-    assert starts(node), report
-    return report
-
-
 def missing(node: Node) -> list[str]:
     found = {key: node.get(key) for key in VALUES}
     equal([key for key, value in found.items() if value not in (None, VALUES[key])], [], "wrong values")
     return [key for key, value in found.items() if value is None]
-
-
-def overwrite(node: Node, files: str, text: bytes) -> None:
-    paths = [path for path in Path(node.path).glob(files) if text in path.read_bytes()]
-    assert paths, text
-    for path in paths:
-        path.write_bytes(path.read_bytes().replace(text, b"?" * len(text)))
-
-
-def copies(node: Node, count: int) -> Iterator[int]:
-    """Gives each round the data directory that the stopped node has now."""
-    shutil.copytree(node.path, node.path + ".copy", ignore=shutil.ignore_patterns("*.spare"))
-    for number in range(count):
-        node.kill()
-        shutil.rmtree(node.path)
-        shutil.copytree(node.path + ".copy", node.path)
-        yield number
 
 
 def flip(path: Path, rng: random.Random) -> str:
