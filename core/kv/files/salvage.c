@@ -158,13 +158,17 @@ static int keep_record(struct dkv_read *read, struct dkv_slice key, struct dkv_s
     return 0;
 }
 
-static int read_again(struct pass *p)
+int kv_salvage_read(const struct kv_salvage *salvage, struct dkv_read *read)
 {
-    const struct kv_salvage *s = p->salvage;
     uint64_t index = 0;
 
-    (void)s->plugin.salvage(s->folder, s->attempt, &p->read, &index);
-    return index == s->index ? DKV_OK : DKV_EIO;
+    (void)salvage->plugin.salvage(salvage->folder, salvage->attempt, read, &index);
+    return index == salvage->index ? DKV_OK : DKV_EIO;
+}
+
+static int read_again(struct pass *p)
+{
+    return kv_salvage_read(p->salvage, &p->read);
 }
 
 static int fill(void *ctx, struct snapshot__writer *writer)

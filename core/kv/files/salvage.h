@@ -19,7 +19,17 @@ struct kv_salvage {
     bool is_intact;   /* out */
 };
 
+/* The entries that a start will apply to the snapshot. read() visits them in order, each time that it
+ * is called, and returns the first error. */
+struct kv_salvage_log {
+    int (*read)(void *ctx, int (*visit)(void *visit_ctx, const struct raft_entry *entry),
+                void *visit_ctx);
+    void *ctx;
+};
+
 int kv_salvage_choose(struct kv_salvage *salvage);
+/* Emits the chosen records and gaps again. DKV_EIO if it no longer finds them. */
+int kv_salvage_read(const struct kv_salvage *salvage, struct dkv_read *read);
 /* Appends lines for people to `report`, and writes the file unless `path` is NULL.  `info` has the
  * snapshot's index, term and members. */
 int kv_salvage_save(const struct kv_salvage *salvage, struct fs *fs, const char *path,
