@@ -96,10 +96,15 @@ struct request_write {
 /* Renews a lease.  It travels as a write does, and ends with the same statuses.  DKV_OK: the lease
  * lives for at least `ttl_ms` from the time of the request.  DKV_ENOENT: it does not exist.  Both
  * answers are linearizable.  After any other status the lease may have been renewed all the same.
- * The caller checks who owns the lease. */
+ * The caller checks who owns the lease.
+ *
+ * A node that is cut off holds it until a quarter of the TTL after its last contact with a leader.
+ * Then it refuses, so that the client can try another node in time. */
 struct request_renew {
     struct request_write write; /* Only its head is the caller's; the kind is REQUEST_RENEW. */
     uint64_t lease;
+    bool is_polled;  /* in: such a node does not hold it, because the caller asks again */
+    bool may_wait;   /* out, with DKV_EUNAVAIL: it would still have held it otherwise */
     uint64_t ttl_ms; /* out */
 };
 

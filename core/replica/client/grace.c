@@ -2,9 +2,12 @@
  * Without a leader, or with a storage that hangs, nothing advances, and they end on time. */
 #include "replica/client/state.h"
 
+#include "replica/lease/api.h"
+
 enum {
     GRACE_TIMEOUTS_MAX = 2,
     SLOW_APPLY_SHARE = 5, /* An entry is slow if it takes this share of the timeout. */
+    OUTAGE_TTL_SHARE = 4, /* A renewal waits out an outage of this share of its TTL. */
     /* A value may cross a line of 1 Mbit/s to the leader, and then once for each of four followers. */
     TRANSFER_US_PER_BYTE = 40
 };
@@ -107,14 +110,28 @@ static bool is_cut_off(const struct replica *r)
            r->now_us >= heard_us + 2 * raft_timeout_us(r->raft) + election_us;
 }
 
+bool client__renewal_may_wait(const struct replica *r, const struct request_renew *renewal)
+{
+    uint64_t outage_max_us = lease__ttl_ms(r, renewal->lease) * 1000 / OUTAGE_TTL_SHARE;
+
+    return is_cut_off(r) && r->now_us < replica__leader_contact_us(r) + outage_max_us;
+}
+
+/* Another leader may be counting the TTL, so the client must be able to try another node in time. */
+static bool must_return(const struct replica *r, const struct request_renew *renewal)
+{
+    return is_cut_off(r) && (renewal->is_polled || !client__renewal_may_wait(r, renewal));
+}
+
 uint64_t client__write_deadline_us(const struct replica *r, const struct request_write *write)
 {
     const struct grace *g = &r->client->grace;
     uint64_t deadline_us = write->head.deadline_us + g->us;
 
-    /* Another leader may be counting the TTL, so the client must try another node. */
-    if (write->head.kind == REQUEST_RENEW && is_cut_off(r))
-        return 0;
+    /* A caller may ask again from its callback, and that request must last until the next tick. */
+    if (write->head.kind == REQUEST_RENEW &&
+        must_return(r, container_of(write, const struct request_renew, write)))
+        return write->accepted_us + 1;
     if (g->is_transferring)
         deadline_us += (uint64_t)write->command->len * TRANSFER_US_PER_BYTE;
     return min_u64(deadline_us, write->give_up_us);

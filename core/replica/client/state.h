@@ -104,6 +104,10 @@ void client__queue_write(struct replica *r, struct request_write *write);
 void client__pace_writes(struct replica *r);
 void client__release_writes(struct replica *r); /* All held writes become new ones. */
 
+/* grace.c */
+/* This node is cut off, but only for so short a time that the lease is in no danger. */
+bool client__renewal_may_wait(const struct replica *r, const struct request_renew *renewal);
+
 /* slow.c */
 bool replica__tell_if_slow(struct replica *r, const struct request_write *write, raft_index index);
 

@@ -40,10 +40,14 @@ void replica__complete_write(struct replica *r, struct request_write *write, int
     write->result = result;
     r->client->writes_count--;
     r->client->new_deadlines -= write->new_deadlines;
-    if (write->head.kind == REQUEST_RENEW)
-        container_of(write, struct request_renew, write)->ttl_ms = result.revision;
-    else if (status != DKV_OK)
+    if (write->head.kind == REQUEST_RENEW) {
+        struct request_renew *renewal = container_of(write, struct request_renew, write);
+
+        renewal->ttl_ms = result.revision;
+        renewal->may_wait = status == DKV_EUNAVAIL && client__renewal_may_wait(r, renewal);
+    } else if (status != DKV_OK) {
         r->counters.proposals_failed[failure_of(status)]++;
+    }
     request_answer(&write->head, status);
 }
 

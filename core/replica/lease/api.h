@@ -22,6 +22,8 @@ void lease__end_turn(struct replica *r);
 void lease__content_replaced(struct replica *r);
 /* Takes the report of an apply job, and leaves it empty. */
 void lease__take_report(struct replica *r, struct kv_deadlines *report);
+/* Returns 0 if this node does not know the lease. */
+uint64_t lease__ttl_ms(const struct replica *r, uint64_t lease);
 uint64_t lease__expired(const struct replica *r); /* leases, since the start */
 
 /* clock.c */

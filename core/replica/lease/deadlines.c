@@ -12,6 +12,14 @@ bool lease__is_current(const struct replica *r)
     return !r->lease->awaits_report && r->lease->backlog.bytes.len == 0;
 }
 
+uint64_t lease__ttl_ms(const struct replica *r, uint64_t lease)
+{
+    struct kv_timer timer = kv_timer_of_lease(lease);
+    const struct timer_node *node = timers_find(&r->lease->timers, &timer);
+
+    return node != NULL ? node->ttl_ms : 0;
+}
+
 uint64_t lease__expired(const struct replica *r)
 {
     return r->lease->expired;

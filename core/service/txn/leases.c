@@ -126,6 +126,7 @@ static void on_renewed(struct request *request)
         container_of(request, struct service_renewal, request.write.head);
 
     renewal->ttl_ms = renewal->request.ttl_ms;
+    renewal->may_wait = renewal->request.may_wait;
     renewal->status = request->status == DKV_ENOENT ? SERVICE_ENO_LEASE : request->status;
     count_answer(renewal->lease);
 }
@@ -147,7 +148,8 @@ static void ask_renewals(struct service_lease *lease)
         if (renewal->status != DKV_OK)
             continue;
         renewal->lease = lease;
-        renewal->request = (struct request_renew){.write.head = head, .lease = renewal->id};
+        renewal->request = (struct request_renew){
+            .write.head = head, .lease = renewal->id, .is_polled = renewal->is_polled};
         lease->unanswered++;
         service__ask(op->service, &renewal->request.write.head);
     }
@@ -230,6 +232,7 @@ void service_lease_renew_all(struct service_op *op, struct service_lease *lease,
         return;
     for (size_t i = 0; i < count; i++) {
         renewals[i].status = renewals[i].id == 0 ? SERVICE_ENO_LEASE : DKV_OK;
+        renewals[i].may_wait = false;
         renewals[i].ttl_ms = 0;
     }
     lease->renewals = renewals;

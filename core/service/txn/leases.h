@@ -11,8 +11,10 @@
 
 struct service_renewal {
     uint64_t id;
+    bool is_polled; /* as in struct request_renew */
     /* Results. */
     int status;
+    bool may_wait; /* as in struct request_renew */
     uint64_t ttl_ms;
 
     /* The service's own. */

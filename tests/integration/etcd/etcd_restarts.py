@@ -20,6 +20,7 @@ END = client.Status(0, "")
 NO_LEADER = client.etcd_error(14, "no leader")
 HASLEADER = {"Grpc-Metadata-Hasleader": "true"}
 TIMED = bool(os.environ.get("TEST_FULL"))
+PATIENT = "[raft]\nelection_timeout = 1s\n[http]\nrequest_timeout = 10m\n"
 IMPATIENT = "[raft]\nelection_timeout = 1s\n[http]\nrequest_timeout = 2s\n"
 
 
@@ -96,16 +97,64 @@ def test_hasleader_on_a_node_that_was_idle_when_it_lost_its_leader():
         wait_for(is_refused)
 
 
-def test_a_node_that_is_cut_off_sends_renewals_on():
-    """on both APIs, a node that is cut off refuses a renewal before its timeout"""
-    with EtcdCluster(2, "lmdb", "[raft]\nelection_timeout = 1s\n[http]\nrequest_timeout = 10m\n") as cluster:
+def grant(node, ttl_s):
+    return wait_for(lambda: getattr(outcome(node, "LeaseGrant", TTL=ttl_s), "ID", None), "a lease")
+
+
+def renewal(lease):
+    return client.METHODS["LeaseKeepAlive"].request(ID=lease)
+
+
+def wait_until_cut_off(node):
+    """Only a node that is cut off refuses to renew a lease that it does not know."""
+    wait_for(lambda: node.ask("POST", "/leases/00000000000000ff/renew").status == 503, "a node that is cut off")
+
+
+def test_renewals_of_a_long_lease_outlast_an_outage():
+    """on a stream, the gateway and the REST API, through the leader and a follower"""
+    with EtcdCluster(2, "lmdb", PATIENT) as cluster, concurrent.futures.ThreadPoolExecutor(2) as pool:
+        for choose in cluster.leader, cluster.follower:
+            node = choose()
+            other = next(other for other in cluster.nodes if other is not node)
+            leases = [grant(node, 3600), grant(node, 7200)]
+            with client.Grpc(node.etcd) as grpc:
+                other.pause()
+                stream = grpc.stream("LeaseKeepAlive", renewal(leases[0]))
+                wait_until_cut_off(node)
+                stream.send(renewal(leases[1]))
+                gateway = pool.submit(outcome, node, "LeaseKeepAlive", ID=leases[0])
+                rest = pool.submit(node.ask, "POST", f"/leases/{leases[0]:016x}/renew")
+                for _ in range(3):
+                    wait_until_cut_off(node)
+                other.resume()
+                answers, status = stream.finish()
+            equal(([(answer.ID, answer.TTL) for answer in answers], status), (list(zip(leases, (3600, 7200))), END))
+            equal((getattr(gateway.result(), "TTL", gateway.result()), rest.result().status), (3600, 200))
+
+
+def test_a_node_that_is_cut_off_sends_short_leases_on():
+    """on both APIs, also if the renewal is behind that of a long lease"""
+    with EtcdCluster(2, "lmdb", PATIENT) as cluster:
         node = cluster.leader()
-        lease = wait_for(lambda: getattr(outcome(node, "LeaseGrant", TTL=3600), "ID", None), "a lease")
+        long, short = grant(node, 3600), grant(node, 10)
         next(other for other in cluster.nodes if other is not node).kill()
         with client.Grpc(node.etcd) as grpc:
-            status = grpc.outcome("LeaseKeepAlive", ID=lease)
-        assert status == client.etcd_error(14, "server stopped") or (status == NO_LEADER and not TIMED), status
-        equal(node.ask("POST", f"/leases/{lease:016x}/renew").status, 503)
+            mixed = grpc.stream("LeaseKeepAlive", renewal(long))
+            wait_until_cut_off(node)
+            mixed.send(renewal(short))
+            statuses = [mixed.receive(), grpc.outcome("LeaseKeepAlive", ID=short)]
+        for status in *statuses, outcome(node, "LeaseKeepAlive", ID=short):
+            assert status == client.etcd_error(14, "server stopped") or (status == NO_LEADER and not TIMED), status
+        equal(node.ask("POST", f"/leases/{short:016x}/renew").status, 503)
+
+
+def test_the_renewal_of_a_long_lease_ends_with_the_request_timeout():
+    with EtcdCluster(2, "lmdb", IMPATIENT) as cluster:
+        node, other = cluster.nodes
+        lease = grant(node, 3600)
+        other.kill()
+        wait_until_cut_off(node)
+        equal(outcome(node, "LeaseKeepAlive", ID=lease).code, 14)
 
 
 def test_the_remaining_time_includes_what_a_restart_adds():

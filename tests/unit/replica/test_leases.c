@@ -258,25 +258,58 @@ static void test_a_deposed_leader_answers_no_renewal_from_memory(void **state)
     assert_int_equal(status_of(&unknown), DKV_OK);
 }
 
-static void test_a_node_that_is_cut_off_refuses_renewals(void **state)
+static void test_a_node_that_is_cut_off_refuses_renewals_of_short_leases(void **state)
 {
     struct replicas *all = *state;
-    struct client_renewal waiting, later;
+    struct client_renewal waiting, later, unknown;
 
-    grant(all, replicas_leader(all), 1, 60000);
     for (uint32_t is_follower = 0; is_follower < 2; is_follower++) {
         uint32_t n = (replicas_leader(all) + is_follower) % 3;
+        uint64_t lease = 1 + is_follower;
 
+        grant(all, n, lease, 8 * T_US / 1000);
         replicas_cut(all, n, true);
-        ask_renewal(all, n, &waiting, 1);
+        ask_renewal(all, n, &waiting, lease);
         replicas_run(all, (2 + is_follower) * T_US + MS(LATE_MS));
         assert_int_not_equal(status_of(&waiting), DKV_OK);
-        ask_renewal(all, n, &later, 1);
+        ask_renewal(all, n, &later, lease);
+        ask_renewal(all, n, &unknown, 7);
         replicas_run(all, MS(LATE_MS));
         assert_int_equal(status_of(&later), DKV_EUNAVAIL);
+        assert_int_equal(status_of(&unknown), DKV_EUNAVAIL);
+        assert_false(later.renew.may_wait || unknown.renew.may_wait);
         replicas_cut(all, n, false);
         replicas_run(all, 2 * T_US);
-        assert_int_equal(renew(all, n, 1), 60000);
+        assert_int_equal(renew(all, n, lease), 8 * T_US / 1000);
+    }
+}
+
+static void test_a_node_that_is_cut_off_holds_a_renewal_for_a_quarter_of_its_ttl(void **state)
+{
+    struct replicas *all = *state;
+    struct client_renewal shorter, longer, polled;
+
+    for (uint32_t is_follower = 0; is_follower < 2; is_follower++) {
+        uint32_t n = (replicas_leader(all) + is_follower) % 3;
+        uint64_t lease = 1 + 2 * is_follower;
+
+        grant(all, n, lease, 4 * 5 * T_US / 1000);
+        grant(all, n, lease + 1, 60000);
+        replicas_cut(all, n, true);
+        replicas_run(all, 4 * T_US);
+        ask_renewal(all, n, &longer, lease + 1);
+        ask_renewal(all, n, &shorter, lease);
+        replicas_run(all, T_US / 2);
+        assert_int_equal(shorter.done, 0);
+        ask_renewal(all, n, &polled, lease + 1);
+        polled.renew.is_polled = true;
+        replicas_run(all, T_US / 2 + MS(LATE_MS));
+        assert_true(status_of(&polled) == DKV_EUNAVAIL && polled.renew.may_wait);
+        assert_int_equal(status_of(&shorter), DKV_EUNAVAIL);
+        assert_int_equal(longer.done, 0);
+        replicas_cut(all, n, false);
+        replicas_run(all, 2 * T_US);
+        assert_int_equal(status_of(&longer), DKV_OK);
     }
 }
 
@@ -547,7 +580,8 @@ int main(void)
         DURABLE(test_the_renewals_of_a_turn_share_an_entry),
         DURABLE(test_frequent_renewals_need_few_entries),
         DURABLE(test_a_deposed_leader_answers_no_renewal_from_memory),
-        DURABLE(test_a_node_that_is_cut_off_refuses_renewals),
+        DURABLE(test_a_node_that_is_cut_off_refuses_renewals_of_short_leases),
+        DURABLE(test_a_node_that_is_cut_off_holds_a_renewal_for_a_quarter_of_its_ttl),
         DURABLE(test_a_renewal_waits_for_an_election),
         ONE_DURABLE(test_renewals_end_when_their_time_is_up_or_the_node_stops),
         DURABLE(test_a_snapshot_replaces_the_deadlines),

@@ -5,6 +5,7 @@
 #include "api/etcd/handlers/write.h"
 #include "api/etcd/methods.h"
 #include "base/array.h"
+#include "base/minmax.h"
 #include "service/txn/leases.h"
 #include "service/read/revisions.h"
 
@@ -111,17 +112,48 @@ static size_t batch_max(void)
     return half < BATCH_MAX ? half : BATCH_MAX;
 }
 
-/* A renewal may be repeated.  As with etcd, a stream then outlasts the loss of the leader. */
-static bool must_repeat(const struct rpc *rpc)
+static void add_renewal(struct rpc *rpc)
+{
+    struct lease *lease = rpc->state;
+    const Pb__Lease *request = rpc->request;
+    const struct service_renewal renewal = {.id = (uint64_t)request->id, .is_polled = true};
+
+    ARRAY_PUSH(&lease->renewals, renewal);
+    atomic_fetch_add(&renewals_in_flight, 1);
+    rpc_set_state_bytes(rpc, lease->renewals.count * sizeof(renewal));
+}
+
+/* A request that is left behind a batch that waits could be that of a short lease.  So this returns
+ * false if the batch has no room for all that have arrived, and the stream must end. */
+static bool take_all_arrived(struct rpc *rpc)
 {
     const struct lease *lease = rpc->state;
+    size_t most = min_u64(lease->renewals.count + batch_max(), BATCH_MAX);
 
+    while (rpc_take_another(rpc)) {
+        if (lease->renewals.count == most)
+            return false;
+        add_renewal(rpc);
+    }
+    return true;
+}
+
+/* A renewal may be repeated.  As with etcd, a stream then outlasts the loss of the leader, and an
+ * outage that is short for each of its leases. */
+static bool prepare_repetition(struct rpc *rpc)
+{
+    const struct lease *lease = rpc->state;
+    size_t unavailable = 0, waiting = 0;
+
+    if (rpc->has_ended || rpc->server->draining_us != 0 || service_op_is_overdue(&rpc->op))
+        return false;
     for (size_t i = 0; i < lease->renewals.count; i++) {
         if (lease->renewals.at[i].status == DKV_EUNCERTAIN)
-            return !rpc->has_ended && rpc->server->draining_us == 0 &&
-                   !service_op_is_overdue(&rpc->op);
+            return true;
+        unavailable += lease->renewals.at[i].status == DKV_EUNAVAIL;
+        waiting += lease->renewals.at[i].may_wait;
     }
-    return false;
+    return waiting > 0 && waiting == unavailable && take_all_arrived(rpc);
 }
 
 static void send_renewals(struct rpc *rpc, const struct service_renewal *renewals, size_t count)
@@ -149,7 +181,7 @@ static void on_renewed(struct service_op *op, int status)
     struct rpc *rpc = rpc_of(op);
     struct lease *lease = rpc->state;
 
-    if (status == DKV_OK && must_repeat(rpc)) {
+    if (status == DKV_OK && prepare_repetition(rpc)) {
         service_lease_renew_all(op, &lease->base, lease->renewals.at, lease->renewals.count,
                                 on_renewed);
         return;
@@ -172,12 +204,8 @@ void etcd_lease_keep_alive(struct rpc *rpc)
 
     dkv_assert(lease->renewals.count == 0);
     do {
-        const struct service_renewal renewal = {.id = (uint64_t)((Pb__Lease *)rpc->request)->id};
-
-        ARRAY_PUSH(&lease->renewals, renewal);
+        add_renewal(rpc);
     } while (lease->renewals.count < most && rpc_take_another(rpc));
-    atomic_fetch_add(&renewals_in_flight, lease->renewals.count);
-    rpc_set_state_bytes(rpc, lease->renewals.count * sizeof(struct service_renewal));
     service_lease_renew_all(&rpc->op, &lease->base, lease->renewals.at, lease->renewals.count,
                             on_renewed);
 }
