@@ -26,6 +26,9 @@ libdkvcore_a_SOURCES += \
     core/kv/progress.h core/kv/rewrite.h core/kv/rewrite.c \
     core/kv/files/restore.h core/kv/files/restore.c \
     core/kv/files/salvage.h core/kv/files/salvage.c \
+    core/kv/files/salvage_doubts.h core/kv/files/salvage_doubts.c \
+    core/kv/files/salvage_items.h core/kv/files/salvage_items.c \
+    core/kv/files/salvage_losses.h core/kv/files/salvage_losses.c \
     core/kv/files/snapshot.h \
     core/kv/files/snapshot_format.h \
     core/kv/files/snapshot_load.c \

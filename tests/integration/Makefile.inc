@@ -91,6 +91,7 @@ EXTRA_DIST += \
     tests/integration/harness/dkvctl_lib.sh \
     tests/integration/harness/etcd_member.py \
     tests/integration/harness/lib.sh \
+    tests/integration/harness/lone_node.py \
     tests/integration/harness/manual.sh \
     tests/integration/harness/mixed_cluster.py \
     tests/integration/harness/moving_clock.c \

@@ -14,7 +14,7 @@ core/wal     base/ wal/ raft/types.h dkv/types.h xxhash.h
 core/conf    base/ common/aws.h common/unreadable.h conf/ dkv/plugin.h dkv/types.h jansson.h
 core/plugin  base/ plugin/ conf/ dkv/ event2/
 core/kv      base/ common/bisect.h kv/ raft/types.h plugin/storage.h dkv/ xxhash.h openssl/evp.h
-core/kv/files base/ common/space.h kv/ raft/types.h plugin/storage.h dkv/ xxhash.h openssl/evp.h
+core/kv/files base/ common/bisect.h common/space.h kv/ raft/types.h plugin/storage.h dkv/ xxhash.h openssl/evp.h
 core/kv/machine base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h
 core/access  base/ access/ kv/txn.h conf/units.h dkv/types.h jansson.h openssl/crypto.h openssl/sha.h openssl/err.h openssl/pem.h
 core/trust   base/ common/bisect.h trust/ access/timestamp.h dkv/certificate.h
