@@ -111,7 +111,7 @@ interface Member {
 }
 
 interface Peer {
-  name: string; connected: boolean; rtt_us: number | null;
+  name: string; connected: boolean; silent?: boolean; rtt_us: number | null;
   snapshot: { sent_bytes: number, total_bytes: number, elapsed_ms: number } | null;
 }
 

@@ -38,6 +38,7 @@ struct replica_peer {
     uint64_t round_us;
     uint32_t steady_rounds; /* in a row, each within the time of a request */
     uint64_t sending_us;    /* when a part of a frame last came from it */
+    uint64_t heard_us;      /* when a whole frame did, or it connected */
     struct replica_acknowledged acknowledged, acknowledged_reported; /* to this node, when it led */
     struct client_peer client;
     struct compare_peer compare;

@@ -441,9 +441,18 @@ static frame_handler_fn *const FRAME_HANDLERS[UINT8_MAX + 1] = {
     [FRAME_CLOCK] = time__on_answer,
 };
 
+static void note_heard(struct replica *r, raft_id id)
+{
+    struct replica_peer *peer = replica__peer(r, id);
+
+    if (peer != NULL)
+        peer->heard_us = r->now_us;
+}
+
 void replica_frame(struct replica *replica, raft_id from, uint8_t type, struct blob *payload)
 {
     (void)replica__now(replica);
+    note_heard(replica, from);
     if (identity__is_foreign(replica, from))
         return;
     if (FRAME_HANDLERS[type] != NULL)
@@ -469,6 +478,7 @@ void replica_peer_sending(struct replica *replica, raft_id peer)
 void replica_peer_ready(struct replica *replica, raft_id peer)
 {
     (void)replica__now(replica);
+    note_heard(replica, peer);
     identity__peer_ready(replica, peer);
     if (raft_resume_peer(replica->raft, peer))
         replica->needs_poll = true;

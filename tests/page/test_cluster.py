@@ -103,6 +103,24 @@ def test_a_killed_leader_and_then_no_leader(browser, cluster):
     browser.expect_gone("#banner p")
 
 
+def test_hung_members_do_not_count_as_voters(browser, cluster):
+    node = cluster.follower()
+    hung = [other for other in cluster.nodes if other is not node]
+    browser.open(node)
+    browser.expect("#verdict", "is healthy")
+    try:
+        for other in hung:
+            other.pause()
+        browser.expect("#verdict", "is unavailable.No leader: 1 of 3 voters can vote")
+        for other in hung:
+            browser.expect(row(other), "unreachable")
+        assert "A quorum answers" not in browser.expect("#advice", f"{hung[0].name}, {hung[1].name}")
+    finally:
+        for other in hung:
+            other.resume()
+    browser.expect("#health", "healthy")
+
+
 def is_learner(node):
     with contextlib.suppress(OSError):
         return node.ask("GET", "/node").json().get("only_learns")

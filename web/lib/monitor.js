@@ -31,9 +31,15 @@ export function observe(signal, f) {
   f();
 }
 
+/**
+ * A hung process keeps its connections.
+ * @param {Peer} peer
+ */
+export const answers = peer => peer.connected && !peer.silent;
+
 /** @param {NodeStatus} node */
 export const hasLeader = node => node.leader !== null &&
-  !node.peers.some(peer => peer.name === node.leader && !peer.connected);
+  !node.peers.some(peer => peer.name === node.leader && !answers(peer));
 
 export const isLeaderless = () => monitor.node !== null && !hasLeader(monitor.node);
 

@@ -1,6 +1,6 @@
 // Judges the cluster from one node's view, as dkvctl does: see tests/page/verdicts.json.
 import { duration, plural, roughCount } from './format.js';
-import { hasLeader } from './monitor.js';
+import { answers, hasLeader } from './monitor.js';
 
 const FAR_BEHIND = 10000;
 // The page sees only one log, and the command depends on how the nodes are run.
@@ -61,7 +61,7 @@ function describe(node, listed) {
   const { version, storage, access, only_learns } = node;
   const isSelf = listed.name === node.name;
   const member = isSelf ? { version, storage, access, only_learns, ...listed } : listed;
-  const isConnected = isSelf || Boolean(peer && peer.connected);
+  const isConnected = isSelf || Boolean(peer && answers(peer));
   let state = member.state || (isConnected ? 'connected' : 'unreachable');
   // A new leader calls a member ok before it has heard from it.
   const isUnheard = member.match_index === 0;

@@ -38,9 +38,9 @@ static json_t *peers(const struct replica_stats *stats)
     json_t *list = json_array();
 
     for (const struct peer_stats *p = stats->peers; p < stats->peers + stats->peers_count; p++)
-        json_array_append_new(list, json_pack("{ss sb so so}", "name", p->name, "connected",
-                                              p->is_connected, "rtt_us", number_or_null(p->rtt_us),
-                                              "snapshot", transfer(p)));
+        json_array_append_new(list, json_pack("{ss sb sb so so}", "name", p->name, "connected",
+                                              p->is_connected, "silent", p->is_silent, "rtt_us",
+                                              number_or_null(p->rtt_us), "snapshot", transfer(p)));
     return list;
 }
 

@@ -39,6 +39,8 @@ void status__timing_tick(struct replica *r);
 void status__on_timing(struct replica *r, const struct peer_frame *frame);
 /* False if the member is down, has just started, or runs release 0.5. */
 bool status__timing(const struct replica *r, raft_id member, struct member_timing *timing_out);
+/* The peer is connected, but has stopped sending. The kernel keeps a hung process's connections. */
+bool status__is_silent(const struct replica *r, const struct replica_peer *peer);
 
 /* slowness.c */
 /* Why this node is slow. The text has the figures, and is empty with SLOW_NONE. */

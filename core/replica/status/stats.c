@@ -15,6 +15,7 @@ static void add_peer(const struct replica *r, const struct replica_peer *peer,
     to->id = peer->member.id;
     (void)snprintf(to->name, sizeof(to->name), "%s", peer->member.name);
     to->is_connected = replica__can_reach(r, to->id);
+    to->is_silent = status__is_silent(r, peer);
     to->has_lag = progress != NULL;
     if (progress != NULL && raft->commit > progress->match)
         to->lag = raft->commit - progress->match;

@@ -52,6 +52,15 @@ bool status__timing(const struct replica *r, raft_id member, struct member_timin
     return timed != NULL;
 }
 
+/* Even an idle member sends something in each interval. */
+bool status__is_silent(const struct replica *r, const struct replica_peer *peer)
+{
+    uint64_t grace_us = 2 * max_u64(raft_timeout_us(r->raft), status__timing_scale_us(r));
+
+    return peer->member.id != r->config.self && replica__can_reach(r, peer->member.id) &&
+           r->now_us >= max_u64(peer->heard_us, peer->sending_us) + TIMING_INTERVAL_US + grace_us;
+}
+
 /* A peer without CPU time answers late, which is not the network's fault. Its own questions leave
  * while it runs, so the shorter of both directions counts, less its loop delay. */
 static uint64_t network_trip_us(const struct replica *r, const struct timed_member *peer)

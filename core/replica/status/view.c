@@ -422,10 +422,10 @@ static uint32_t count_reachable(const struct replica *r)
 {
     uint32_t count = 0;
 
-    for (size_t i = 0; i < r->peers_count; i++) {
-        raft_id id = r->peers[i].member.id;
-
-        count += !r->peers[i].member.is_learner && replica__can_reach(r, id);
+    for (const struct replica_peer *p = r->peers; p < r->peers + r->peers_count; p++) {
+        if (!p->member.is_learner && replica__can_reach(r, p->member.id) &&
+            !status__is_silent(r, p))
+            count++;
     }
     return count;
 }

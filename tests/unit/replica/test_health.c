@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "replica/internal.h"
+#include "replica/stats.h"
 #include "slow_world.h"
 
 /* docs/operations.md promises three request timeouts and five seconds. */
@@ -194,6 +195,33 @@ static void test_a_member_that_comes_and_goes_leaves_the_others_ok(void **state)
     assert_false(w->was_unhealthy[a] || w->was_unhealthy[b]);
 }
 
+static unsigned count_silent_peers(uint32_t n)
+{
+    static struct replica_stats stats;
+    unsigned count = 0;
+
+    replica_stats(w->all->nodes[n].replica, &stats);
+    for (uint32_t i = 0; i < stats.peers_count; i++)
+        count += stats.peers[i].is_connected && stats.peers[i].is_silent;
+    return count;
+}
+
+static void test_a_connected_peer_is_silent_only_while_it_sends_nothing(void **state)
+{
+    (void)state;
+    w->write_interval_ms = 0;
+    for (unsigned i = 0; i < STATED_S; i++) {
+        slow_world_run(1);
+        assert_int_equal(count_silent_peers(a) + count_silent_peers(b), 0);
+    }
+    w->all->cut[a][b] = w->all->cut[c][b] = true;
+    slow_world_run(5);
+    assert_int_equal(count_silent_peers(b), 2);
+    w->all->cut[a][b] = w->all->cut[c][b] = false;
+    assert_recovery();
+    assert_int_equal(count_silent_peers(b), 0);
+}
+
 #define WITH(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
 
 int main(void)
@@ -208,6 +236,7 @@ int main(void)
         WITH(test_an_idle_follower_that_cannot_send_is_not_ok),
         WITH(test_followers_that_could_elect_no_leader_are_not_ok),
         WITH(test_a_member_that_comes_and_goes_leaves_the_others_ok),
+        WITH(test_a_connected_peer_is_silent_only_while_it_sends_nothing),
     };
 
     return cmocka_run_group_tests_name("health", tests, NULL, NULL);
