@@ -31,6 +31,20 @@ tests:
               summary: A dkv node does not answer scrapes.
   - interval: 1m
     input_series:
+      - series: 'up{job="dkv",instance="n1"}'
+        values: 1 0x200
+      - series: 'dkv_raft_has_leader{job="dkv",instance="n1"}'
+        values: 1 stale
+    alert_rule_test:
+      - {eval_time: 1m, alertname: DkvClusterDown}
+      - eval_time: 40m
+        alertname: DkvClusterDown
+        exp_alerts:
+          - exp_labels: {job: dkv, severity: critical}
+            exp_annotations:
+              summary: No node of a dkv cluster answers scrapes.
+  - interval: 1m
+    input_series:
       - series: 'dkv_raft_has_leader{job="dkv",instance="n1"}'
         values: 1 0x200
     alert_rule_test:

@@ -49,6 +49,8 @@ def test_optional_objects_have_their_values():
     equal(found["PrometheusRule"]["spec"], yaml.safe_load(ALERTS.read_text()))
     equal(found["ConfigMap"]["data"], {"no.json": DASHBOARD.read_text()})
     equal(pod_of(found)["metadata"]["labels"][found["PodMonitor"]["spec"]["jobLabel"]], "dkv")
+    assert {"action": "replace", "replacement": found["StatefulSet"]["metadata"]["name"],
+            "targetLabel": "dkv_cluster"} in found["PodMonitor"]["spec"]["podMetricsEndpoints"][0]["relabelings"]
     equal(found["Certificate"]["spec"]["ipAddresses"], ["127.0.0.1", "::1"])
     equal(found["Job"]["spec"]["template"]["spec"]["containers"][0]["args"][:2], ["--token", "--archive"])
     equal(pod_of(found)["spec"]["nodeSelector"], {"disk": "ssd"})

@@ -93,4 +93,9 @@ node_kill 3
 check "DkvMemberDown fires for the node that was killed" \
     wait_for 120 finds "ALERTS{alertname=\"DkvMemberDown\",alertstate=\"firing\",instance=\"${http[3]}\"}"
 check "its peers report it too" finds 'count(ALERTS{alertname="DkvPeerDisconnected",peer="n3"}) == 2'
+check "the cluster is not reported down" finds 'absent(ALERTS{alertname="DkvClusterDown"})'
+node_kill 1
+node_kill 2
+check "DkvClusterDown fires when no node runs" \
+    wait_for 180 finds 'ALERTS{alertname="DkvClusterDown",alertstate="firing",job="dkv"}'
 finish

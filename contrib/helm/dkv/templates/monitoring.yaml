@@ -18,6 +18,8 @@ spec:
       relabelings:
         # A pod's address changes at each restart, and would begin new series.
         - {action: replace, sourceLabels: [namespace, pod], separator: /, targetLabel: instance}
+        # The alerts must not take the releases of one namespace for one cluster.
+        - {action: replace, replacement: {{ quote $name }}, targetLabel: dkv_cluster}
 {{- end }}
 {{- with .Values.monitoring.rules }}
 ---
