@@ -32,6 +32,15 @@ static int find_backups(struct ctl *ctl, const json_t *nodes, json_t *purge)
     return exit;
 }
 
+/* A node before 0.8 does not say whether the bucket keeps versions. */
+static void add_listing(json_t *purge, const json_t *listing)
+{
+    json_t *keeps = json_object_get(listing, "keeps_versions");
+
+    json_object_set(purge, "archive", json_object_get(listing, "objects"));
+    json_object_set(purge, "archive_keeps_versions", keeps != NULL ? keeps : json_null());
+}
+
 static int find_objects(struct ctl *ctl, json_t *purge)
 {
     struct call call = {.wait_us = LISTING_US};
@@ -42,7 +51,7 @@ static int find_objects(struct ctl *ctl, json_t *purge)
     if (exit == CTL_OK && field_u64(call.json, "revision") < field_u64(purge, "revision"))
         exit = say_error(CTL_FAILED, "the archive is not listed, because the node is behind");
     else if (exit == CTL_OK)
-        json_object_set(purge, "archive", json_object_get(call.json, "objects"));
+        add_listing(purge, call.json);
     else if (call_failed_with(&call, "no_archive"))
         exit = CTL_OK;
     else
@@ -97,12 +106,28 @@ static void print_objects(const json_t *folders)
          "the nodes one by one. When \"dkvctl archive flush\" succeeds, delete the old objects.");
 }
 
+/* Old versions are in no listing, so this matters most when no object is left to name. */
+static void print_versions(const json_t *keeps)
+{
+    if (json_is_true(keeps))
+        puts("\nThe archive's bucket keeps old versions, so its deleted objects may still hold old "
+             "values.");
+    else if (json_is_null(keeps))
+        puts("\nThe node cannot tell whether the archive's bucket keeps old versions. If it does, "
+             "its deleted\nobjects may still hold old values.");
+    else
+        return;
+    puts("Delete the noncurrent versions, or let a lifecycle rule expire them; see \"Versioned "
+         "buckets\"\nin archive.md.");
+}
+
 void copies_print(const json_t *purge)
 {
     if (json_array_size(json_object_get(purge, "backups")) > 0)
         print_backups(json_object_get(purge, "backups"));
     if (json_array_size(json_object_get(purge, "archive")) > 0)
         print_objects(json_object_get(purge, "archive"));
+    print_versions(json_object_get(purge, "archive_keeps_versions"));
     puts("\nAlso replace older backups that you keep elsewhere, and erase the data of former "
          "members.\nA purge does not reach a Redis that a member has used before; erase its keys.");
 }

@@ -39,6 +39,9 @@ struct archive_store_ops {
                 archive_name_fn *each, void *ctx, struct dkv_error *err);
     /* A missing object is no error. */
     int (*remove)(struct archive_store *store, const char *name, struct dkv_error *err);
+    /* Optional. Says whether the bucket may keep the content of removed objects. An error only means
+     * that this is unknown, because credentials need not allow the question. */
+    int (*keeps_versions)(struct archive_store *store, bool *keeps_out, struct dkv_error *err);
     /* Optional. Begins to fetch these objects for later gets, and does not block. It discards what
      * was fetched for other names. */
     void (*read_ahead)(struct archive_store *store, const struct archive_read_ahead *next);

@@ -42,14 +42,18 @@ struct purge_objects {
     uint64_t count, bytes;
 };
 
+/* Whether the archive's bucket keeps the content of deleted objects. */
+enum purge_versions { PURGE_VERSIONS_UNKNOWN, PURGE_VERSIONS_NONE, PURGE_VERSIONS_KEPT };
+
 struct request_purge {
     struct request head;
     enum purge_action action;
 
     /* Out. */
-    uint64_t revision;         /* of the newest PURGE that this node has applied; 0: none */
-    struct buf data;           /* The caller frees it. */
-    char why[PURGE_ERROR_MAX]; /* with an error: a sentence for people, or "" */
+    uint64_t revision;            /* of the newest PURGE that this node has applied; 0: none */
+    struct buf data;              /* The caller frees it. */
+    enum purge_versions versions; /* of PURGE_LIST_ARCHIVE */
+    char why[PURGE_ERROR_MAX];    /* with an error: a sentence for people, or "" */
 };
 
 #endif

@@ -23,6 +23,10 @@
     "run on the original: dkvctl archive takeover"
 /* Only a running cluster knows whether it has the archive's data. */
 #define CONTEST_ADVICE "If the cluster runs, \"dkvctl status\" names the next step."
+#define VERSIONS_WARNING                                                                           \
+    "warning: the bucket keeps old versions, so deleted objects still take space and hold purged " \
+    "values. Unless it has one, add a lifecycle rule that expires noncurrent versions; see "       \
+    "\"Versioned buckets\" in archive.md."
 
 enum { GET_RETRIES = 2 };
 
@@ -79,12 +83,24 @@ static int try_list(struct check *c, struct dkv_error *err)
     return status;
 }
 
+/* An unknown answer needs no warning, because S3 would have named a version of the probe. */
+static void warn_of_versions(struct check *c)
+{
+    struct dkv_error ignored;
+    bool keeps;
+
+    if (c->store->ops->keeps_versions(c->store, &keeps, &ignored) == DKV_OK && keeps)
+        (void)snprintf(c->remark, sizeof(c->remark), "%s", VERSIONS_WARNING);
+}
+
 static int try_delete(struct check *c, struct dkv_error *err)
 {
     int status = c->store->ops->remove(c->store, c->probe, err);
 
     if (status == DKV_OK && read_object(c, c->probe, err) == DKV_OK)
         return dkv_error_set(err, DKV_EIO, "bucket: the deleted object is still there");
+    if (status == DKV_OK)
+        warn_of_versions(c);
     return status;
 }
 

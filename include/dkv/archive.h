@@ -46,7 +46,7 @@ struct dkv_archive_args {
 typedef bool dkv_archive_data_fn(void *ctx, struct dkv_slice piece);
 typedef bool dkv_archive_name_fn(void *ctx, const char *name, uint64_t size);
 
-/* Every slot is required. */
+/* Every slot is required, unless it says otherwise. */
 struct dkv_archive_ops {
     uint32_t size; /* sizeof(struct dkv_archive_ops) */
     uint32_t reserved;
@@ -73,6 +73,9 @@ struct dkv_archive_ops {
                 dkv_archive_name_fn *each, void *ctx, struct dkv_error *err);
     /* Also returns DKV_OK if there is no such object. */
     int (*remove)(struct dkv_archive *archive, const char *name, struct dkv_error *err);
+    /* Optional; since 1.5.  Says whether the store may keep the content of removed and replaced
+     * objects, as a versioned bucket does.  An error only means that this is unknown. */
+    int (*keeps_versions)(struct dkv_archive *archive, bool *keeps_out, struct dkv_error *err);
 };
 
 #endif

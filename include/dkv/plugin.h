@@ -36,9 +36,9 @@
  *      dkv_peer.certificate, dkv_storage_ops.rewrite and .scan_sizes
  * 1.4  dkv 0.7.0: DKV_OPTION_MEMORY, DKV_OPTION_AT_LEAST_PREVIOUS, a filter from wrap(),
  *      dkv_storage_ops.salvage
- */
+ * 1.5  dkv 0.8.0: dkv_archive_ops.keeps_versions */
 #define DKV_ABI_MAJOR    1u
-#define DKV_ABI_MINOR    4u
+#define DKV_ABI_MINOR    5u
 #define DKV_PLUGIN_MAGIC 0x31564b44u /* "DKV1" */
 
 enum dkv_plugin_kind { DKV_PLUGIN_STORAGE = 1, DKV_PLUGIN_TRANSPORT = 2, DKV_PLUGIN_ARCHIVE = 3 };

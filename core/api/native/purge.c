@@ -101,6 +101,13 @@ void route_purge(struct call *call, struct dkv_slice rest)
     ask(call, PURGE_LIST_MEMBERS, on_first_look);
 }
 
+static json_t *describe_versions(enum purge_versions versions)
+{
+    if (versions == PURGE_VERSIONS_UNKNOWN)
+        return json_null();
+    return json_boolean(versions == PURGE_VERSIONS_KEPT);
+}
+
 static void on_objects(struct service_op *op, int status)
 {
     struct call *call = call_of(op);
@@ -118,8 +125,8 @@ static void on_objects(struct service_op *op, int status)
                               json_pack("{ss ss sI sI}", "first", folders[i].first, "last",
                                         folders[i].last, "count", (json_int_t)folders[i].count,
                                         "size_bytes", (json_int_t)folders[i].bytes));
-    reply_json(call,
-               json_pack("{sI so}", "revision", (json_int_t)request->revision, "objects", list));
+    reply_json(call, json_pack("{sI so so}", "revision", (json_int_t)request->revision, "objects",
+                               list, "keeps_versions", describe_versions(request->versions)));
 }
 
 void route_purge_archive(struct call *call, struct dkv_slice rest)

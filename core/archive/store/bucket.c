@@ -232,6 +232,21 @@ static int remove_object(struct archive_store *store, const char *name, struct d
     return run_call(bucket_of(store), &call, err);
 }
 
+static int keeps_versions(struct archive_store *store, bool *keeps_out, struct dkv_error *err)
+{
+    struct io_thread *thread = bucket_of(store)->threads[MAIN];
+    struct io_call call = {.verb = IO_VERSIONS};
+    struct buf answer = {0};
+    int status = io_thread_begin(thread, &call, err);
+
+    if (status == DKV_OK)
+        status = io_thread_wait(thread, &answer, err);
+    dkv_assert(status != DKV_OK || answer.len == 1);
+    *keeps_out = status == DKV_OK && answer.data[0] != 0;
+    buf_fini(&answer);
+    return status;
+}
+
 /* --- opening and closing --- */
 
 int bucket_open(struct conf *conf, const char *url, struct archive_store **store_out,
@@ -241,6 +256,7 @@ int bucket_open(struct conf *conf, const char *url, struct archive_store **store
                                                  .get = get_object,
                                                  .list = list_objects,
                                                  .remove = remove_object,
+                                                 .keeps_versions = keeps_versions,
                                                  .read_ahead = read_ahead};
     struct bucket *b = xmalloc(sizeof(*b));
 

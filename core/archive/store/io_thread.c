@@ -79,6 +79,18 @@ static bool take_name(void *ctx, const char *name, uint64_t size)
     return is_awaited;
 }
 
+static int ask_for_versions(struct io_thread *t, struct dkv_error *err)
+{
+    bool keeps = false;
+    int status;
+
+    if (t->plugin.ops.keeps_versions == NULL)
+        return DKV_ENOTSUP;
+    status = t->plugin.ops.keeps_versions(t->plugin.instance, &keeps, err);
+    buf_add_u8(&t->call.object, keeps);
+    return status;
+}
+
 static int call_plugin(struct io_thread *t, struct dkv_error *err)
 {
     const struct dkv_archive_ops *ops = &t->plugin.ops;
@@ -92,6 +104,8 @@ static int call_plugin(struct io_thread *t, struct dkv_error *err)
         return ops->get(archive, c->name, take_data, t, err);
     case IO_LIST:
         return ops->list(archive, c->name, c->after, take_name, t, err);
+    case IO_VERSIONS:
+        return ask_for_versions(t, err);
     case IO_REMOVE:
         break;
     }

@@ -11,12 +11,12 @@
 struct conf;
 struct io_thread;
 
-enum io_verb { IO_PUT, IO_GET, IO_LIST, IO_REMOVE };
+enum io_verb { IO_PUT, IO_GET, IO_LIST, IO_REMOVE, IO_VERSIONS };
 
 struct io_call {
     enum io_verb verb;
     char name[DKV_ARCHIVE_NAME_MAX + 1]; /* the prefix of a list */
-    struct buf object;                   /* of a put */
+    struct buf object;                   /* of a put; IO_VERSIONS gives one bool */
     /* The rest is for a list.  each() runs on the thread, and only while the caller waits. */
     char after[DKV_ARCHIVE_NAME_MAX + 1];
     archive_name_fn *each;

@@ -52,6 +52,17 @@ static void note_object(void *ctx, const char *name, uint64_t bytes)
     folder->bytes += bytes;
 }
 
+static enum purge_versions find_versions(struct archive_store *store)
+{
+    struct dkv_error ignored;
+    bool keeps;
+
+    if (store->ops->keeps_versions == NULL ||
+        store->ops->keeps_versions(store, &keeps, &ignored) != DKV_OK)
+        return PURGE_VERSIONS_UNKNOWN;
+    return keeps ? PURGE_VERSIONS_KEPT : PURGE_VERSIONS_NONE;
+}
+
 static void list_objects(struct replica_job *job)
 {
     struct purge_listing *l = container_of(job, struct purge_listing, run.job);
@@ -62,14 +73,17 @@ static void list_objects(struct replica_job *job)
     if (l->folders.len == PURGE_FOLDERS_MAX * sizeof(struct purge_objects))
         l->run.status =
             dkv_error_set(&l->run.err, DKV_ETOOBIG, "it has too many old base backups to list");
+    l->versions = l->run.status == DKV_OK ? find_versions(store) : PURGE_VERSIONS_UNKNOWN;
 }
 
 static void on_listed(struct replica_job *job)
 {
     struct purge_listing *l = container_of(job, struct purge_listing, run.job);
 
-    FOR_EACH (request_purge, request, &l->served, head.link)
+    FOR_EACH (request_purge, request, &l->served, head.link) {
         buf_set(&request->data, (struct dkv_slice){l->folders.data, l->folders.len});
+        request->versions = l->versions;
+    }
     buf_fini(&l->folders);
     purge__answer_all(job->replica, &l->served, l->run.status == DKV_OK ? DKV_OK : DKV_EUNAVAIL,
                       l->run.err.text);

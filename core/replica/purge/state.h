@@ -52,6 +52,7 @@ struct purge_listing {
     raft_index index;            /* of the PURGE */
     uint8_t timeline[16];
     struct buf folders; /* of struct purge_objects */
+    enum purge_versions versions;
 };
 
 struct purge_state {

@@ -275,13 +275,22 @@ static void file_close(struct dkv_archive *archive)
     free(archive);
 }
 
+static int file_keeps_versions(struct dkv_archive *archive, bool *keeps_out, struct dkv_error *err)
+{
+    (void)archive;
+    (void)err;
+    *keeps_out = false;
+    return DKV_OK;
+}
+
 static const struct dkv_archive_ops file_ops = {.size = sizeof(struct dkv_archive_ops),
                                                 .open = file_open,
                                                 .close = file_close,
                                                 .put = file_put,
                                                 .get = file_get,
                                                 .list = file_list,
-                                                .remove = file_remove};
+                                                .remove = file_remove,
+                                                .keeps_versions = file_keeps_versions};
 
 DKV_PLUGIN_DECLARE(.name = "file", .version = PACKAGE_VERSION, .kind = DKV_PLUGIN_ARCHIVE,
                    .abi_minor = 2, .summary = "a directory on a local or network disk",

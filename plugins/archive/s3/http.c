@@ -5,11 +5,13 @@
 #include <string.h>
 #include <strings.h>
 
-#define DATE_HEADER   "date:"
-#define ETAG_HEADER   "etag:"
-#define REGION_HEADER "x-amz-bucket-region:"
-#define ID_HEADER     "x-amz-request-id:"
-#define PROXY_TRACE   "Uses proxy env variable "
+#define DATE_HEADER    "date:"
+#define ETAG_HEADER    "etag:"
+#define REGION_HEADER  "x-amz-bucket-region:"
+#define ID_HEADER      "x-amz-request-id:"
+#define VERSION_HEADER "x-amz-version-id:"
+#define MARKER_HEADER  "x-amz-delete-marker:"
+#define PROXY_TRACE    "Uses proxy env variable "
 
 enum {
     BODY_BYTES_MAX = 17 << 20, /* more than any object or page */
@@ -91,6 +93,9 @@ static size_t take_header(char *data, size_t size, size_t count, void *ctx)
         (void)sscanf(line + strlen(REGION_HEADER), "%63s", r->region);
     else if (strncasecmp(line, ID_HEADER, strlen(ID_HEADER)) == 0)
         (void)sscanf(line + strlen(ID_HEADER), "%127s", r->request_id);
+    else if (strncasecmp(line, VERSION_HEADER, strlen(VERSION_HEADER)) == 0 ||
+             strncasecmp(line, MARKER_HEADER, strlen(MARKER_HEADER)) == 0)
+        r->has_version = true;
     return len;
 }
 

@@ -30,8 +30,9 @@ struct http_response {
     long tunnel_status; /* of the proxy's answer to CONNECT, or 0 */
     char request_id[128];
     bool has_etag;
-    time_t date;     /* of the server; not positive if it is unknown */
-    char region[64]; /* from x-amz-bucket-region, or "" */
+    bool has_version; /* It names a version of the object, or a delete marker. */
+    time_t date;      /* of the server; not positive if it is unknown */
+    char region[64];  /* from x-amz-bucket-region, or "" */
     char *body;
     size_t len, capacity;
 };

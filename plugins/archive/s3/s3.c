@@ -1,4 +1,5 @@
-/* An archive in an S3 bucket.  It needs only PutObject, GetObject, ListObjectsV2 and DeleteObject. */
+/* An archive in an S3 bucket.  It needs only PutObject, GetObject, ListObjectsV2 and DeleteObject,
+ * and uses GetBucketVersioning if it may. */
 #include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -10,6 +11,7 @@
 #include "listing.h"
 #include "request.h"
 #include "sign.h"
+#include "xml.h"
 
 struct s3_options {
     const char *profile, *kms_key_id;
@@ -24,6 +26,7 @@ struct s3_archive {
     struct dkv_archive base;
     struct s3_client client;
     char page_size[16];
+    bool has_seen_version; /* Versioning can be suspended, but its versions stay. */
 };
 
 static struct s3_client *client_of(struct dkv_archive *archive)
@@ -31,12 +34,23 @@ static struct s3_client *client_of(struct dkv_archive *archive)
     return &((struct s3_archive *)archive)->client;
 }
 
+static int run_on_object(struct dkv_archive *archive, const struct s3_request *request,
+                         struct http_response *response_out, struct dkv_error *err)
+{
+    struct s3_archive *a = (struct s3_archive *)archive;
+    int status = request_run(&a->client, request, response_out, err);
+
+    if (response_out->has_version)
+        a->has_seen_version = true;
+    return status;
+}
+
 static int s3_put(struct dkv_archive *archive, const char *name, struct dkv_slice content,
                   struct dkv_error *err)
 {
     const struct s3_request request = {.method = "PUT", .name = name, .query = "", .body = content};
     struct http_response response;
-    int status = request_run(client_of(archive), &request, &response, err);
+    int status = run_on_object(archive, &request, &response, err);
 
     http_response_fini(&response);
     /* A web console or a portal may answer 200 to anything. */
@@ -52,7 +66,7 @@ static int s3_get(struct dkv_archive *archive, const char *name, dkv_archive_dat
 {
     const struct s3_request request = {.method = "GET", .name = name, .query = ""};
     struct http_response response;
-    int status = request_run(client_of(archive), &request, &response, err);
+    int status = run_on_object(archive, &request, &response, err);
 
     if (status == DKV_OK)
         (void)data(ctx, (struct dkv_slice){response.body, response.len});
@@ -64,7 +78,7 @@ static int s3_remove(struct dkv_archive *archive, const char *name, struct dkv_e
 {
     const struct s3_request request = {.method = "DELETE", .name = name, .query = ""};
     struct http_response response;
-    int status = request_run(client_of(archive), &request, &response, err);
+    int status = run_on_object(archive, &request, &response, err);
 
     http_response_fini(&response);
     return status == DKV_ENOENT ? DKV_OK : status;
@@ -116,6 +130,50 @@ static int s3_list(struct dkv_archive *archive, const char *prefix, const char *
         status = list_page(a, whole_prefix, whole_after, &listing, err);
     } while (status == DKV_OK && listing.token[0] != '\0');
     return status;
+}
+
+struct versioning {
+    bool is_answer, has_status;
+};
+
+/* The status is Enabled or Suspended, and a bucket that never had versioning has none. */
+static void read_versioning(void *ctx, const char *path, const char *text)
+{
+    struct versioning *v = ctx;
+
+    if (strcmp(path, "/VersioningConfiguration") == 0)
+        v->is_answer = true;
+    else if (strcmp(path, "/VersioningConfiguration/Status") == 0)
+        v->has_status = strcmp(text, "Enabled") == 0 || strcmp(text, "Suspended") == 0;
+}
+
+static int ask_for_versioning(struct s3_client *client, bool *keeps_out, struct dkv_error *err)
+{
+    const struct s3_request request = {.method = "GET", .query = "versioning="};
+    struct versioning v = {0};
+    struct http_response response;
+    int status = request_run(client, &request, &response, err);
+    struct dkv_slice body = {response.body, response.len};
+
+    if (status == DKV_OK && (!xml_read(body, read_versioning, &v) || !v.is_answer))
+        status = error_set(err, DKV_EIO, "server: it does not say whether the bucket is versioned");
+    http_response_fini(&response);
+    *keeps_out = v.has_status;
+    return status;
+}
+
+/* The headers of objects need no permission, but are the weaker sign: a server may name the version
+ * "null" on a bucket that never had versioning. */
+static int s3_keeps_versions(struct dkv_archive *archive, bool *keeps_out, struct dkv_error *err)
+{
+    struct s3_archive *a = (struct s3_archive *)archive;
+    int status = ask_for_versioning(&a->client, keeps_out, err);
+
+    if (status == DKV_OK || !a->has_seen_version)
+        return status;
+    *err = (struct dkv_error){0};
+    *keeps_out = true;
+    return DKV_OK;
 }
 
 static void s3_close(struct dkv_archive *archive)
@@ -272,7 +330,8 @@ static const struct dkv_archive_ops s3_ops = {.size = sizeof(struct dkv_archive_
                                               .put = s3_put,
                                               .get = s3_get,
                                               .list = s3_list,
-                                              .remove = s3_remove};
+                                              .remove = s3_remove,
+                                              .keeps_versions = s3_keeps_versions};
 
 DKV_PLUGIN_DECLARE(.name = "s3", .version = PACKAGE_VERSION, .kind = DKV_PLUGIN_ARCHIVE,
                    .abi_minor = 2, .summary = "a bucket of Amazon S3 or a compatible server",

@@ -2,12 +2,13 @@
 # needs: curl openssl module:swift
 # stages: main full:gcc asan tsan
 import email.utils
+import json
 import os
 import time
 
-from buckets import (BUCKET, KEY, KEY_ID, SECRET, Archive, Proxy, Request, Server, credentials, expect, new_directory,
-                     new_file, refusal, run, unused_port)
-from nodes import BUILDDIR, SRCDIR, Tap, equal, quote, tests_of
+from buckets import (BUCKET, KEY, KEY_ID, SECRET, Archive, Proxy, Request, Server, credentials, dkvctl, expect, flush,
+                     new_directory, new_file, refusal, run, unused_port)
+from nodes import BUILDDIR, SRCDIR, Cluster, Tap, equal, quote, tests_of, wait_for
 from providers import Container, Sts
 
 USAGE, UNAVAILABLE, IO, PERMISSION, CONFIG = 64, 69, 74, 77, 78
@@ -137,6 +138,74 @@ def test_server_side_encryption(server):
 def test_each_missing_permission_is_found(server):
     proxy = Proxy(server, lambda r: (r.command == "DELETE" or "list-type" in r.path) and refusal(403, "AccessDenied"))
     expect(check(proxy), PERMISSION, "put     ok", "get     ok", "list    FAILED: cred", "delete  FAILED: cred")
+
+
+def new_bucket(server, name, *states):
+    """Returns the URL of a bucket whose versioning has gone through these states."""
+    server.ask("PUT", "/" + name)
+    for state in states:
+        set_versioning(server, name, state)
+    return f"s3://{name}/prod"
+
+
+def set_versioning(server, name, state):
+    server.ask("PUT", f"/{name}?versioning=",
+               '<VersioningConfiguration xmlns="http://s3.amazonaws.com/doc/2006-03-01/">'
+               f"<Status>{state}</Status></VersioningConfiguration>")
+
+
+def deny_versioning(request):
+    return "versioning" in request.path and refusal(403, "AccessDenied")
+
+
+def test_the_check_warns_of_old_versions_and_needs_no_permission_for_it(server):
+    plain, enabled = new_bucket(server, "plain"), new_bucket(server, "enabled", "Enabled")
+    suspended = new_bucket(server, "suspended", "Enabled", "Suspended")
+    for endpoint in server, Proxy(server, deny_versioning):
+        assert "version" not in expect(check(endpoint, url=plain), 0)
+        for url in enabled, suspended:
+            expect(check(endpoint, url=url), 0, "keeps old versions", "noncurrent", "the archive works")
+    assert "<DeleteMarker>" in server.ask("GET", "/enabled?versions=")
+
+
+def test_odd_answers_about_versions_neither_fail_nor_warn(server):
+    def with_null_version(request):
+        status, headers, body = request.forward()
+        return status, {**headers, "x-amz-version-id": "null"}, body
+
+    assert "version" not in expect(check(Proxy(server, with_null_version)), 0)
+    for answer in refusal(501, "NotImplemented"), refusal(404, "NoSuchKey"), (200, {}, b"<Status>Enabled"):
+        assert "version" not in expect(check(Proxy(server, lambda r: "versioning" in r.path and answer)), 0)
+
+
+def test_a_purge_says_when_old_versions_may_remain(server):
+    proxy = Proxy(server)
+    archive = Archive(proxy, url=new_bucket(server, "purged"), retain="1s", base_interval="1s")
+    with Cluster(1, conf=archive.conf()) as cluster:
+        node = cluster.nodes[0]
+
+        def status():
+            return expect(dkvctl(node, "purge", "status"), 0)
+
+        def has_expired():
+            node.put("other", "value")
+            return not node.ask("GET", "/purge/archive").json()["objects"]
+
+        flush(node)
+        assert "version" not in expect(dkvctl(node, "purge", "--yes"), 0)
+        proxy.fault = deny_versioning
+        assert "cannot tell whether the archive's bucket keeps old versions" in status()
+        set_versioning(server, "purged", "Enabled")
+        node.put("password", "leaked")
+        flush(node)
+        node.ask_settled("DELETE", "/kv/password")
+        expect(dkvctl(node, "purge", "--yes"), 0, "The archive's bucket keeps old versions")
+        wait_for(has_expired, "the retention")
+        assert "<DeleteMarker>" in server.ask("GET", "/purged?versions=")
+        assert "The archive's bucket keeps old versions" in status()
+        report, _ = json.JSONDecoder().raw_decode("{" + expect(dkvctl(node, "purge", "status", "-o", "json"), 0)
+                                                  .partition("{")[2])
+        equal((report["archive"], report["archive_keeps_versions"]), ([], True))
 
 
 def test_credentials_from_the_environment_and_from_a_profile(server):

@@ -17,6 +17,7 @@ from nodes import BUILDDIR, PATIENCE_S, SRCDIR, WORK, equal, wait_for
 BUCKET = "dkv-test"
 KEY_ID, SECRET = "dkv:archiver", "s3cr3t/of+the/bucket"
 KEY, OTHER_KEY = "5a1f" * 16, "C0DE" * 16
+VERSION_HEADERS = "x-amz-version-id", "x-amz-delete-marker"
 
 # No request may use the proxy or the credentials of whoever runs the tests.
 for variable in [name for name in os.environ if name.startswith("AWS_") or name.lower().endswith("_proxy")]:
@@ -109,7 +110,7 @@ class Server:
                    str(self.port), KEY_ID, SECRET]
         if "VERSITYGW" in os.environ:
             command = [os.environ["VERSITYGW"], "--port", f"127.0.0.1:{self.port}", "--access", KEY_ID,
-                       "--secret", SECRET, "--quiet", "posix", directory]
+                       "--secret", SECRET, "--quiet", "posix", "--versioning-dir", new_directory(), directory]
         self.log = Path(f"{directory}.log")
         with self.log.open("w") as log:
             self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
@@ -131,12 +132,18 @@ class Server:
         with socket.socket() as probe:
             return probe.connect_ex(("127.0.0.1", self.port)) == 0
 
-    def put_empty(self, path):
+    def ask(self, method, path, body=""):
         """curl signs this request, so it does not depend on the plugin.  Only a URL lets a user have a colon."""
         user = KEY_ID.replace(":", "%3A") + ":" + SECRET.replace("/", "%2F")
-        equal(run("curl", "-q", "-sS", "--aws-sigv4", "aws:amz:us-east-1:s3", "-X", "PUT", "-H", "Content-Length: 0",
-                  "-H", "x-amz-content-sha256: " + hashlib.sha256().hexdigest(), "-w", "%{http_code}",
-                  f"http://{user}@127.0.0.1:{self.port}/{BUCKET}{path}"), (0, "200"))
+        code, output = run("curl", "-q", "-sS", "--aws-sigv4", "aws:amz:us-east-1:s3", "-X", method,
+                           *(["--data-binary", body] if body else ["-H", "Content-Length: 0"]),
+                           "-H", "x-amz-content-sha256: " + hashlib.sha256(body.encode()).hexdigest(),
+                           "-w", "%{http_code}", f"http://{user}@127.0.0.1:{self.port}{path}")
+        equal((code, output[-3:]), (0, "200"), output)
+        return output[:-3]
+
+    def put_empty(self, path):
+        self.ask("PUT", f"/{BUCKET}{path}")
 
 
 def refusal(status, code, message="", **headers):
@@ -154,7 +161,8 @@ class Request(http.server.BaseHTTPRequestHandler):
         try:
             connection.request(self.command, self.path, self.body, dict(self.headers))
             answer = connection.getresponse()
-            return answer.status, {"ETag": answer.headers.get("ETag", "")}, answer.read()
+            versions = {name: answer.headers[name] for name in VERSION_HEADERS if name in answer.headers}
+            return answer.status, {"ETag": answer.headers.get("ETag", ""), **versions}, answer.read()
         finally:
             connection.close()
 

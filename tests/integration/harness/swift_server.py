@@ -13,7 +13,7 @@ from swift.common import ring, utils, wsgi
 
 LOOPBACK = "127.0.0.1"
 DEVICE = "disk"
-MIDDLEWARE = "listing_formats", "s3api", "tempauth", "slo"
+MIDDLEWARE = "listing_formats", "s3api", "tempauth", "slo", "versioned_writes", "symlink"
 
 
 class EmptyCache:
@@ -61,6 +61,7 @@ class Swift:
         conf = self.configuration("proxy", MIDDLEWARE)
         conf["app:proxy-server"].update(account_autocreate="true", conn_timeout="120", node_timeout="120")
         conf["filter:tempauth"]["user_" + key_id.replace(":", "_")] = secret + " .admin"
+        conf["filter:versioned_writes"]["allow_object_versioning"] = "true"
         self.run("proxy", conf, eventlet.listen((LOOPBACK, port)))
 
 
