@@ -143,6 +143,7 @@ dist_check_SCRIPTS += \
 
 # monitoring
 dist_check_SCRIPTS += \
+    tests/integration/monitoring/critical_alerts.py \
     tests/integration/monitoring/member_warnings.py \
     tests/integration/monitoring/metrics.sh \
     tests/integration/monitoring/stalled_loop.py \
