@@ -93,7 +93,15 @@ def failure_of(reply: Reply) -> Failure:
 
 class Transport:
     def __init__(self, config: Config) -> None:
-        self.config, self.token = config, config.token()
+        self.__setstate__((config, config.token()))
+
+    def __getstate__(self) -> tuple[Config, str]:
+        """A pickled or copied client shares no connection, thread or wait with the original."""
+        return self.config, self.token
+
+    def __setstate__(self, state: tuple[Config, str]) -> None:
+        config, self.token = state
+        self.config = config
         self.endpoints = [Endpoint(url, config.settings) for url in dict.fromkeys(config.endpoints)]
         random.shuffle(self.endpoints)
         self.latency = 0.0

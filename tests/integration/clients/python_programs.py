@@ -2,11 +2,14 @@
 # needs: module:urllib3
 # stages: main gcc
 import concurrent.futures
+import copy
 import os
+import pickle
 import queue
 import shutil
 import signal
 import socket
+import subprocess
 import sys
 import threading
 from pathlib import Path
@@ -102,6 +105,46 @@ def test_a_forked_child_holds_and_releases_nothing():
     finally:
         if child == 0:
             os._exit(code)
+
+
+def test_a_copy_of_a_busy_client_has_its_own_connections_and_mirrors():
+    own = connect(f"localhost:{node.port}")
+    states = own.mirror("copied/")
+    next(states)
+    with own.lock("copying", ttl=600):
+        for other in pickle.loads(pickle.dumps(own)), copy.deepcopy({"store": own})["store"]:
+            with other:
+                revision = other.put("copied/key", "x")
+            equal(dict(next(states)), {"copied/key": b"x"})
+            equal(copy.copy(own).get("copied/key").revision, revision)
+    own.close()
+
+
+def test_a_client_passes_to_process_pools():
+    # A spawned process would run this file again.
+    program = """if True:
+        import functools, multiprocessing, pickle, sys
+        client = pickle.load(sys.stdin.buffer)
+        client.put("pool/parent", "x")
+        for method in "fork", "spawn":
+            with multiprocessing.get_context(method).Pool(2) as pool:
+                pool.map(functools.partial(client.put, value="x"), [f"pool/{method}/{i}" for i in range(3)])
+    """
+    with Cluster(1, tokens=True, tls=True) as secure:
+        own = dkv.Client(f"localhost:{secure.nodes[0].port}", cacert=secure.certs + "/ca.pem", token=secure.token,
+                         timeout=PATIENCE_S)
+        subprocess.run([sys.executable, "-B", "-c", program], input=pickle.dumps(own), cwd=SRCDIR + "/contrib/python",
+                       check=True, timeout=PATIENCE_S)
+        equal(len(own.list("pool/")), 7)
+
+
+def test_a_copy_keeps_the_token_while_its_file_is_away():
+    path = Path(WORK, "copied.token")
+    path.write_text(cluster.token)
+    with mock.patch.dict(os.environ, DKVCTL_TOKEN_FILE=str(path)):
+        own = dkv.Client(node.url, timeout=PATIENCE_S)
+    path.unlink()
+    equal(pickle.loads(pickle.dumps(own)).get("absent"), None)
 
 
 def test_an_interrupted_acquisition_leaves_no_lock():
