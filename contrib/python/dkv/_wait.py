@@ -28,9 +28,9 @@ class Waiter:
             return
         self.cancelled.set()
         for each in list(self.sockets):
-            # SSLSocket's own method would drop the TLS state under the thread that reads.
-            with contextlib.suppress(OSError, TypeError):
-                socket.socket.shutdown(each, socket.SHUT_RDWR)
+            # A duplicate is a plain socket. SSLSocket's shutdown would drop the TLS state under the thread that reads.
+            with contextlib.suppress(OSError), socket.fromfd(each.fileno(), each.family, each.type) as duplicate:
+                duplicate.shutdown(socket.SHUT_RDWR)
 
     def add(self, connection: socket.socket) -> None:
         self.sockets.append(connection)
