@@ -9,15 +9,18 @@
 
 /* --- before the start --- */
 
-static void probe(const char *key, const struct conf_address *at, addresses_say_fn *say, void *ctx)
+static void probe(const char *key, const struct conf_address *at, addresses_failure_fn *say,
+                  void *ctx)
 {
     struct dkv_error err = {0};
 
-    if (at->host != NULL && address_probe(at->text, &err) != DKV_OK)
-        say(ctx, dkv_error_wrap(&err, "%s", key), err.text);
+    if (at->host == NULL || address_probe(at->text, &err) == DKV_OK)
+        return;
+    (void)dkv_error_wrap(&err, "%s", key);
+    say(ctx, at, &err);
 }
 
-void addresses_probe_each(const struct conf *conf, addresses_say_fn *say, void *ctx)
+void addresses_probe_each(const struct conf *conf, addresses_failure_fn *say, void *ctx)
 {
     const struct settings *s = conf_settings(conf);
     bool is_derived = conf_origin(conf, "peer.listen")->layer == CONF_DEFAULT;
@@ -30,10 +33,13 @@ void addresses_probe_each(const struct conf *conf, addresses_say_fn *say, void *
     probe(is_derived ? "cluster.peers" : "peer.listen", &s->peer.listen, say, ctx);
 }
 
-static void keep_first(void *err, int status, const char *text)
+static void keep_first(void *ctx, const struct conf_address *at, const struct dkv_error *failure)
 {
-    if (((struct dkv_error *)err)->status == DKV_OK)
-        (void)dkv_error_set(err, status, "%s", text);
+    struct dkv_error *first = ctx;
+
+    (void)at;
+    if (first->status == DKV_OK)
+        *first = *failure;
 }
 
 int addresses_probe(const struct conf *conf, struct dkv_error *err)

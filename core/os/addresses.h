@@ -16,8 +16,10 @@ int addresses_probe(const struct conf *conf, struct dkv_error *err);
  * the key and a colon. */
 typedef void addresses_say_fn(void *ctx, int status, const char *text);
 
-/* Reports every failure of addresses_probe, with the statuses of that. */
-void addresses_probe_each(const struct conf *conf, addresses_say_fn *say, void *ctx);
+/* Reports every failure of addresses_probe. Its text begins with the key and a colon. */
+typedef void addresses_failure_fn(void *ctx, const struct conf_address *at,
+                                  const struct dkv_error *failure);
+void addresses_probe_each(const struct conf *conf, addresses_failure_fn *say, void *ctx);
 
 /* Any thread; waits for the resolver, name by name, until *is_over (may be NULL).  Nothing of what it
  * says keeps a node from starting. */

@@ -10,4 +10,6 @@ libdkvcore_a_SOURCES += \
     core/tools/commands.h \
     core/tools/found_storage.c \
     core/tools/health_probe.c \
-    core/tools/recover_alone.c
+    core/tools/recover_alone.c \
+    core/tools/running_node.c \
+    core/tools/running_node.h

@@ -18,6 +18,7 @@
 #include "node/node.h"
 #include "node/start_wait.h"
 #include "tools/check_recovery.h"
+#include "tools/running_node.h"
 
 static bool has_been_used(const struct settings *s)
 {
@@ -147,11 +148,29 @@ static void warn(void *conf, int status, const char *text)
     conf_warning(conf, origin_of(conf, text), "%s", text);
 }
 
-/* A start waits for a name, of which addresses_check warns. */
-static void refuse_address(void *conf, int status, const char *text)
+/* A restart frees the ports of the node that it replaces, also if that has another data directory. */
+static void report_port_in_use(struct conf *conf, const struct conf_address *at, const char *text)
 {
-    if (status != DKV_ENOENT && !(status == DKV_EUNAVAIL && may_be_running(conf_settings(conf))))
+    const struct settings *s = conf_settings(conf);
+    enum port_owner_match owner = s->dev ? PORT_OWNER_NONE : running_node_holds(s, at);
+
+    if (owner != PORT_OWNER_OTHER && may_be_running(s))
+        return;
+    if (owner == PORT_OWNER_WANTED)
+        conf_warning(conf, origin_of(conf, text), "%s; that must stop before this node starts",
+                     text);
+    else
         conf_error(conf, origin_of(conf, text), "%s", text);
+}
+
+/* A start waits for a name, of which addresses_check warns. */
+static void report_address(void *conf, const struct conf_address *at,
+                           const struct dkv_error *failure)
+{
+    if (failure->status == DKV_EUNAVAIL)
+        report_port_in_use(conf, at, failure->text);
+    else if (failure->status != DKV_ENOENT)
+        conf_error(conf, origin_of(conf, failure->text), "%s", failure->text);
 }
 
 static void check_backups(struct conf *conf)
@@ -186,12 +205,13 @@ void check_config_places(struct conf *conf, FILE *to)
     check_folders(conf);
     check_backups(conf);
     check_wait(conf);
-    addresses_probe_each(conf, refuse_address, conf);
+    addresses_probe_each(conf, report_address, conf);
     addresses_check(s, warn, conf, NULL);
     if (conf_failed(conf))
         return;
     (void)fputs("dkvd: the configuration is good\ndkvd: not checked: " CHECK_OMISSIONS "\n", to);
     if (may_be_running(s))
-        (void)fprintf(to, "dkvd: not checked: ports in use%s\n",
-                      s->dev ? "" : ", log and snapshots, because a dkvd uses the data directory");
+        (void)fprintf(
+            to, "dkvd: not checked: ports in use%s\n",
+            s->dev ? "" : " by dkvd, log and snapshots, because a dkvd uses the data directory");
 }

@@ -193,6 +193,35 @@ def test_a_start_discards_a_recycled_segment_that_it_cannot_write():
     assert not recycled.exists()
 
 
+def test_only_the_node_that_is_replaced_may_hold_a_port():
+    def check(*settings, user=AS_USER):
+        return run([BIN / "dkvd", "--config", HOME / "new.conf", CONFIG,
+                    *(word for each in settings for word in ("--set", each))], **user)
+
+    def is_refused(*settings, **more):
+        result = check(*settings, **more)
+        return result.returncode == 78 and "error: http.listen" in result.stdout and "in use" in result.stdout
+    node, moved = prepare(Case(SERVES)), f"node.data_dir={HOME}/new"
+    shutil.copy(HOME / "dkv.conf", HOME / "new.conf")
+    equal(start(node, [BIN / "dkvd", "--config", HOME / "dkv.conf"])[0], SERVES)
+    try:
+        for listen in f"127.0.0.1:{node.port}", node.port:
+            result = check(moved, f"http.listen={listen}")
+            assert result.returncode == 0 and "must stop before this node starts" in result.stdout, result.stdout
+        # Only root can tell this dkvd from those of other tests.
+        if IS_ROOT:
+            elsewhere = f"node.data_dir={WORK}/new"
+            equal(check(elsewhere, user={}).returncode, 0)
+            assert is_refused(elsewhere, "node.name=n2", f"cluster.peers=n2={node.peer}", user={})
+        assert is_refused(moved, f"http.listen={TAKEN}") and is_refused(f"http.listen={TAKEN}")
+        with socket.create_server(("127.0.0.2", node.port)):
+            equal(check(moved).returncode, 0)
+            assert is_refused(moved, f"http.listen=127.0.0.2:{node.port}")
+            assert is_refused(moved, f"http.listen={node.port}")
+    finally:
+        node.kill()
+
+
 def test_a_backend_without_files_is_named():
     prepare(Case(70, "rm -r snap store/lmdb/data.mdb"))
     assert "holds no storage" in run([BIN / "dkvd", RECOVERY, DATA], **AS_USER).stdout
@@ -231,6 +260,7 @@ for row in (each for each in CASES if each.data in nodes):
         tap.run(agree, row, name=title, title=title)
 if os.environ.get("TEST_FULL"):
     tap.run(test_a_member_needs_no_data_until_it_recovers_alone)
+tap.run(test_only_the_node_that_is_replaced_may_hold_a_port)
 tap.run(test_a_backend_without_files_is_named)
 tap.run(test_a_start_discards_a_recycled_segment_that_it_cannot_write)
 if IS_ROOT:

@@ -26,12 +26,18 @@ static _Noreturn void hold(int fd, int ready)
         (void)pause();
 }
 
+static bool is_process(pid_t pid, const void *wanted)
+{
+    return pid == *(const pid_t *)wanted;
+}
+
 static void test_a_process_that_hides_its_descriptors_is_named(void **state)
 {
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     socklen_t len = sizeof(address);
     char told[96], wanted[96], byte;
     int fd, ready[2];
+    enum port_owner_match as_wanted, as_other;
     pid_t owner;
 
     (void)state;
@@ -49,10 +55,16 @@ static void test_a_process_that_hides_its_descriptors_is_named(void **state)
     assert_int_equal(read(ready[0], &byte, 1), 1);
 
     port_owner_find((struct sockaddr *)&address, told, sizeof(told));
+    as_wanted = port_owner_match((struct sockaddr *)&address, is_process, &owner);
+    as_other = port_owner_match((struct sockaddr *)&address, is_process, &(pid_t){0});
     (void)kill(owner, SIGKILL);
     assert_int_equal(waitpid(owner, NULL, 0), owner);
     (void)snprintf(wanted, sizeof(wanted), "process %d (test_port_owner)", (int)owner);
     assert_string_equal(told, wanted);
+    assert_int_equal(as_wanted, PORT_OWNER_WANTED);
+    assert_int_equal(as_other, PORT_OWNER_OTHER);
+    assert_int_equal(port_owner_match((struct sockaddr *)&address, is_process, &owner),
+                     PORT_OWNER_NONE);
     port_owner_find((struct sockaddr *)&address, told, sizeof(told));
     assert_string_equal(told, "");
     (void)close(ready[0]);
