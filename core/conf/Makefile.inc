@@ -21,4 +21,5 @@ libdkvcore_a_SOURCES += \
     core/conf/suggest.h core/conf/suggest.c \
     core/conf/typos.c \
     core/conf/units.h core/conf/units.c \
-    core/conf/value.c
+    core/conf/value.c \
+    plugins/common/unreadable.h

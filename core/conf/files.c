@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "common/unreadable.h"
 #include "conf/internal.h"
 
 /* Every complaint begins with its origin: what that is need not be named again. */
@@ -53,7 +54,8 @@ char *conf__slurp(struct conf *conf, const char *path, const struct conf_origin 
     char *text;
 
     if (fd < 0) {
-        conf_error(conf, origin, "cannot open %s: %s", called(path, origin), strerror(errno));
+        conf_error(conf, origin, "cannot open %s: %s", called(path, origin),
+                   unreadable_explain(path, errno).text);
         return NULL;
     }
     text = slurp_fd(conf, fd, path, origin, len_out);
@@ -141,16 +143,31 @@ static void read_all(struct conf *conf, const char *dir, const char *pattern,
     globfree(&found);
 }
 
+/* In a directory that this user may not list, a pattern matches nothing. */
+static void warn_of_closed_directory(struct conf *conf, const char *dir,
+                                     const struct conf_item *pattern)
+{
+    const char *literal = conf__strndup(conf, pattern->text, strcspn(pattern->text, "*?["));
+    const char *path = conf__printf(conf, "%s%s", dir, dir_of(conf, literal));
+
+    if (access(path, R_OK | X_OK) != 0 && errno == EACCES)
+        conf_warning(conf, &pattern->origin, "include: no file of %s is read: %s", path,
+                     unreadable_explain(path, EACCES).text);
+}
+
 void conf__include(struct conf *conf, const struct conf_item *pattern,
                    const struct conf_reading *reading)
 {
     const char *dir = pattern->text[0] == '/' ? "" : dir_of(conf, reading->file);
     size_t files_before = conf->files_count;
+    bool is_pattern = strpbrk(pattern->text, "*?[") != NULL;
 
+    if (is_pattern)
+        warn_of_closed_directory(conf, dir, pattern);
     if (reading->depth == CONF_INCLUDE_DEPTH)
         conf_error(conf, &pattern->origin, "files include each other more than %u deep",
                    CONF_INCLUDE_DEPTH);
-    else if (strpbrk(pattern->text, "*?[") != NULL)
+    else if (is_pattern)
         read_all(conf, dir, pattern->text, &pattern->origin, &reading->scope, reading);
     else
         read_one(conf, conf__printf(conf, "%s%s", dir, pattern->text), &pattern->origin,
@@ -174,7 +191,8 @@ void conf__read_files(struct conf *conf, const char *path, bool may_be_absent)
         conf->main_file = conf->files[0];
     }
     if (access(drop_ins, R_OK | X_OK) != 0 && errno != ENOENT)
-        conf_error(conf, &origin, "cannot read the directory: %s", strerror(errno));
+        conf_error(conf, &origin, "cannot read the directory: %s",
+                   unreadable_explain(drop_ins, errno).text);
     else
         read_all(conf, drop_ins, "/*.conf", NULL, &scope, NULL);
 }

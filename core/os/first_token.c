@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "base/mem.h"
 #include "base/typed.h"
+#include "common/unreadable.h"
 
 enum { FILE_BYTES_MAX = 4096 };
 
@@ -81,11 +82,14 @@ int first_token_read_file(const char *path, struct access_hash *hash_out, struct
     if (fd < 0 && errno == ENOENT)
         return dkv_error_set(err, DKV_ENOENT, "there is no %s; dkvd --make-token %s makes it", path,
                              path);
-    if (fd < 0)
-        return dkv_error_set(err, errno == EACCES ? DKV_EPERM : DKV_EIO,
-                             "open %s: %s; the user that runs dkvd has to own it, or be in a group "
-                             "that may read it (Kubernetes: fsGroup)",
-                             path, strerror(errno));
+    if (fd < 0) {
+        int error = errno;
+
+        return dkv_error_set(err, error == EACCES ? DKV_EPERM : DKV_EIO,
+                             "open %s: %s; dkvd must own it, or be in a group that may read it "
+                             "(Kubernetes: fsGroup)",
+                             path, unreadable_explain(path, error).text);
+    }
     status = read_open(fd, path, hash_out, err);
     (void)close(fd);
     return status;

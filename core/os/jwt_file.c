@@ -2,10 +2,10 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/error.h"
+#include "common/unreadable.h"
 
 enum { FILE_BYTES_MAX = 12288 };
 
@@ -14,7 +14,7 @@ static int read_key(const char *path, struct jwt_key **key_out, struct dkv_error
     char pem[FILE_BYTES_MAX];
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     ssize_t got = fd < 0 ? -1 : read(fd, pem, sizeof(pem));
-    int status = got < 0 ? dkv_error_set(err, DKV_EIO, "%s", strerror(errno))
+    int status = got < 0 ? dkv_error_set(err, DKV_EIO, "%s", unreadable_explain(path, errno).text)
                          : jwt_key_new((struct dkv_slice){pem, (size_t)got}, key_out, err);
 
     if (fd >= 0)

@@ -11,6 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/unreadable.h"
 #include "tls.h"
 
 enum { FILE_MIB_MAX = 256 };
@@ -94,10 +95,8 @@ static int open_file(struct file *file, struct dkv_error *err)
                          file->option);
     fd = open(file->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0 && errno == EACCES)
-        return error_set(
-            err, DKV_EPERM,
-            "%s = %s: %s; the user that runs dkvd must be able to read it, and its directories",
-            file->option, file->path, strerror(EACCES));
+        return error_set(err, DKV_EPERM, "%s = %s: %s", file->option, file->path,
+                         unreadable_explain(file->path, EACCES).text);
     if (fd < 0)
         return lacks_content(file, strerror(errno), err);
     status = read_content(file, fd, err);

@@ -1,5 +1,5 @@
 """--check-config and --check-recovery agree with a start on the same input, and change nothing."""
-# needs: cc prlimit plugin:lmdb
+# needs: cc prlimit plugin:lmdb plugin:tls
 # stages: gcc full:asan
 import os
 import shutil
@@ -222,6 +222,33 @@ def test_only_the_node_that_is_replaced_may_hold_a_port():
         node.kill()
 
 
+def test_an_unreadable_file_is_explained():
+    def output(*settings):
+        return run([BIN / "dkvd", "--config", HOME / "dkv.conf", CONFIG,
+                    *(word for each in settings for word in ("--set", each))], **AS_USER).stdout
+
+    def explains(text, what, *settings):
+        owner = f"{what} has mode 0200 and owner {uid}:"
+        found = output(*settings)
+        assert any(text in line and f"denied for user {uid}" in line and owner in line
+                   for line in found.splitlines()), found
+    uid, file = AS_USER.get("user", os.geteuid()), HOME / "file"
+    prepare(Case(SERVES, "cd ..; touch file; mkdir closed; chmod 200 file closed"))
+    explains("access.token_file", "it", "access.mode=token", f"access.token_file={file}")
+    explains("access.token_file", f"{HOME}/closed", "access.mode=token", f"access.token_file={HOME}/closed/a/token")
+    explains("access.jwt_key_file", "it", f"access.jwt_key_file={file}")
+    explains("key:", "it", f"archive.url=file://{HOME}/archive", f"archive.key_file={file}")
+    tls = (f"transport.tls.{key}={file}" for key in ("ca", "cert", "key"))
+    explains(f"= {file}", "it", "transport.plugin=tls", *tls)
+    with open(HOME / "dkv.conf", "a") as conf:
+        conf.write("include = closed/*.conf\n")
+    explains("warning: include", "it")
+    (HOME / "closed").rename(HOME / "conf.d")
+    explains("error: cannot read the directory", "it")
+    (HOME / "dkv.conf").chmod(0o200)
+    explains("error: cannot open the file", "it")
+
+
 def test_a_backend_without_files_is_named():
     prepare(Case(70, "rm -r snap store/lmdb/data.mdb"))
     assert "holds no storage" in run([BIN / "dkvd", RECOVERY, DATA], **AS_USER).stdout
@@ -242,7 +269,7 @@ shutil.copy(os.environ["TEST_DKVD"], BIN / "dkvd")
 storages = ["lmdb", "memory"]
 if os.environ.get("TEST_FULL") and Path(os.environ["DKV_PLUGIN_PATH"], "rocksdb.so").exists():
     storages.append("rocksdb")
-for plugin in storages + ["tcp"]:
+for plugin in storages + ["tcp", "tls", "file"]:
     shutil.copy(f"{os.environ['DKV_PLUGIN_PATH']}/{plugin}.so", BIN)
 os.environ["DKV_PLUGIN_PATH"] = str(BIN)
 run(["cc", "-shared", "-fPIC", "-o", BIN / "shim.so", SRCDIR + "/tests/platforms/shim.c"], check=True)
@@ -261,6 +288,7 @@ for row in (each for each in CASES if each.data in nodes):
 if os.environ.get("TEST_FULL"):
     tap.run(test_a_member_needs_no_data_until_it_recovers_alone)
 tap.run(test_only_the_node_that_is_replaced_may_hold_a_port)
+tap.run(test_an_unreadable_file_is_explained)
 tap.run(test_a_backend_without_files_is_named)
 tap.run(test_a_start_discards_a_recycled_segment_that_it_cannot_write)
 if IS_ROOT:

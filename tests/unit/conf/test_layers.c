@@ -148,8 +148,9 @@ static void test_missing_and_unreadable_files_are_errors(void **state)
         return; /* root may read everything */
     write_text("dkv.conf", "");
     assert_int_equal(chmod("dkv.conf", 0), 0);
-    expect_report(f, "dkv.conf: error: cannot open the file: Permission denied\n"
-                     "dkvd: 1 error, 0 warnings in 1 file\n");
+    load(f);
+    assert_non_null(strstr(f->report, "error: cannot open the file: Permission denied for user "));
+    assert_non_null(strstr(f->report, "; it has mode 0000 and owner "));
 }
 
 static void test_the_default_file_may_be_absent_if_something_else_configures(void **state)
