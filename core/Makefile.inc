@@ -22,6 +22,7 @@ include core/archive/Makefile.inc
 include core/replica/Makefile.inc
 include core/datadir/Makefile.inc
 include core/admission/Makefile.inc
+include core/overload/Makefile.inc
 include core/service/Makefile.inc
 include core/http/Makefile.inc
 include core/api/Makefile.inc

@@ -24,7 +24,6 @@ libdkvcore_a_SOURCES += \
     core/base/mailbox.h core/base/mailbox.c \
     core/base/mem.h core/base/mem.c \
     core/base/port_owner.h core/base/port_owner.c \
-    core/base/pool.h core/base/pool.c core/base/pressure.h \
     core/base/recent.h core/base/recent.c \
     core/base/redact.h core/base/redact.c \
     core/base/refusals.h core/base/refusals.c \

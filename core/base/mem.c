@@ -9,13 +9,8 @@
 #include <sys/mman.h>
 
 #include "base/minmax.h"
-#include "base/pressure.h"
 
 enum { MAPPED_BYTES = 32 << 20 /* the most that glibc takes */, KEPT_BYTES = 64 << 20 };
-
-atomic_bool mem_is_short;
-_Thread_local bool mem_is_awaited;
-_Atomic uint64_t mem_spare_bytes = UINT64_MAX, mem_contested_until_us;
 
 static _Noreturn void out_of_memory(size_t size)
 {
@@ -92,14 +87,6 @@ void mem_free_secret(void *p, size_t size)
     if (p != NULL)
         explicit_bzero(p, size);
     free(p);
-}
-
-bool mem_await_turn(struct mem_turn *turn, const void *waiter)
-{
-    if (turn->in_progress == 0 && turn->next == NULL)
-        return false;
-    atomic_compare_exchange_strong(&turn->next, &(const void *){NULL}, waiter);
-    return mem_is_awaited = true;
 }
 
 void mem_keep_freed(size_t block_bytes_max, size_t arenas_max)

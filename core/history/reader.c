@@ -5,7 +5,6 @@
 #include "base/assert.h"
 #include "base/file.h"
 #include "base/mem.h"
-#include "base/pressure.h"
 #include "kv/txn.h"
 #include "history/disk/format.h"
 #include "history/private.h"
@@ -88,10 +87,12 @@ void history_reader_rest(struct history_reader *reader)
 {
     for (size_t i = 0; i < HISTORY_READER_FILES; i++)
         close_file(reader, &reader->open[i]);
-    if (mem_is_short) {
-        forget_block(&reader->changes);
-        history_buffer_fini(&reader->changes.buffer);
-    }
+}
+
+void history_reader_drop_block(struct history_reader *reader)
+{
+    forget_block(&reader->changes);
+    history_buffer_fini(&reader->changes.buffer);
 }
 
 void history_reader_free(struct history_reader **reader)

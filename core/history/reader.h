@@ -21,6 +21,8 @@ struct history_reader *history_reader_new(struct history *history, struct fs *fs
 void history_reader_free(struct history_reader **reader);
 /* Closes its files.  Call it when no work waits, since a removed file takes space while it is open. */
 void history_reader_rest(struct history_reader *reader);
+/* Frees the block of changes that it keeps for the next read. */
+void history_reader_drop_block(struct history_reader *reader);
 
 /* --- by key --- */
 

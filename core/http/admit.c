@@ -52,7 +52,7 @@ static int by_ip(const void *a, const void *b)
 /* NULL where connections of this address are not counted. */
 static struct http_source *source_of(struct http_server *server, const struct sockaddr *sa)
 {
-    struct http_source wanted = {.connections.kind = POOL_ADDRESS}, *source;
+    struct http_source wanted = {0}, *source;
     void *found;
 
     wanted.ip_len = address_of(sa, wanted.ip);
@@ -63,7 +63,7 @@ static struct http_source *source_of(struct http_server *server, const struct so
         return *(struct http_source **)found;
     source = xcalloc(1, sizeof(*source));
     *source = wanted;
-    source->connections.limit = server->config.connections_per_ip_max;
+    pool_init(&source->connections, POOL_ADDRESS, server->config.connections_per_ip_max);
     found = tsearch(source, &server->per_ip, by_ip);
     dkv_assert(found != NULL); /* there is memory for a node of the tree */
     return source;
@@ -218,7 +218,7 @@ static bool make_room(struct http_server *server, struct pool *pool, struct pool
     if (close_one(server, holder, large, true))
         return true;
     pool_add(pool, holder, -1);
-    is_small = pool_admits(pool, holder, 1, 0);
+    is_small = pool_admits(pool, holder, 1);
     pool_add(pool, holder, 1);
     if ((is_small || pool->used <= pool->limit + pool->limit / EXCESS_PART) &&
         all->used <= all->limit + server->config.spare_descriptors)
@@ -282,7 +282,7 @@ void http__server_admit(struct http_server *server, evutil_socket_t fd, const st
 {
     struct sockaddr_storage room;
     struct http_source *source = source_of(server, address_plain(sa, &room));
-    struct pool_holder *holder = pool_holder_new(sa);
+    struct pool_holder *holder = pool_holder_new(server->config.overload, sa);
     struct pool *pool = &server->connections;
 
     pool_add(pool, holder, 1);

@@ -9,6 +9,7 @@
 
 #include "base/list.h"
 #include "http/parser.h"
+#include "overload/decision.h"
 
 #define EXCHANGE_ROOM   1536u         /* head and body up to here need no allocation */
 #define HTTP_SHORT_BODY 8192u         /* So much of a body never waits for memory. */
@@ -175,7 +176,7 @@ void http__cors_add_fields(const struct exchange *ex, struct evbuffer *out);
 bool http__queue_acquire_slot(struct http_conn *conn, struct exchange *ex);
 bool http__queue_acquire_body(struct http_conn *conn, size_t len);
 void http__queue_reserve_body(struct exchange *ex, size_t len);
-bool http__queue_admits_answer(const struct exchange *ex, size_t len, int64_t headroom);
+bool http__queue_admits_answer(const struct exchange *ex, struct overload_request request);
 void http__queue_reserve_answer(struct exchange *ex, size_t len);
 bool http__queue_is_full(const struct http_server *server);
 void http__queue_leave(struct http_conn *conn);

@@ -174,8 +174,8 @@ bool http_request_park(struct http_request *req)
         return true;
     }
     /* Bodies that wait for minutes must leave memory for the writes that they wait for. */
-    if (!pool_admits(&server->waiting, req->holder, 1, 0) ||
-        !pool_admits(&server->waiting_bodies, req->holder, ex->held, 0))
+    if (!pool_admits(&server->waiting, req->holder, 1) ||
+        !pool_admits(&server->waiting_bodies, req->holder, ex->held))
         return false;
     http__exchange_uncount(ex);
     ex->in_handler = ex->is_parked = true;

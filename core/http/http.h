@@ -298,6 +298,8 @@ struct http_cors {
     const char *exposed; /* the names of the headers that a page may read, with commas */
 };
 
+struct overload_thread;
+
 /* Defaults are those of http_config_init; a size, count or time of 0 means "no limit" only where
  * said so. */
 struct http_config {
@@ -322,7 +324,8 @@ struct http_config {
     bool reuse_port;        /* several servers on one address */
     bool get_may_have_body; /* false: such a request is malformed */
 
-    struct http_transport transport; /* http_transport_plain */
+    struct overload_thread *overload; /* of this thread; borrowed, and has no default */
+    struct http_transport transport;  /* http_transport_plain */
     struct http_cors cors;
     /* Monotonic; NULL: the system's. */
     uint64_t (*now_us)(void *clock_ctx);

@@ -10,11 +10,8 @@
 #include <event2/bufferevent.h>
 
 #include "base/minmax.h"
-#include "base/pressure.h"
 #include "http/connection.h"
 #include "http/server.h"
-
-static atomic_uint overflows; /* in all threads */
 
 /* A body that waits or is discarded fills its socket's buffer, which a memory limit counts too. */
 bool http__queue_is_full(const struct http_server *server)
@@ -34,13 +31,14 @@ static bool is_late(const struct http_conn *conn)
 }
 
 /* Streams may never leave the pool empty, so one answer of about its size passes beside them. */
-bool http__queue_admits_answer(const struct exchange *ex, size_t len, int64_t headroom)
+bool http__queue_admits_answer(const struct exchange *ex, struct overload_request request)
 {
     struct pool *pool = ex->server->handler.answers;
+    uint64_t len = request.amount;
 
     return (ex->server->long_bytes == 0 && len <= 2 * pool->limit &&
-            !pool_lacks_memory(pool, len)) ||
-           pool_admits(pool, ex->request.holder, len, headroom);
+            !pool_lacks_memory(pool, ex->request.holder, len)) ||
+           pool_admits_request(pool, ex->request.holder, &request);
 }
 
 void http__queue_reserve_answer(struct exchange *ex, size_t len)
@@ -51,27 +49,31 @@ void http__queue_reserve_answer(struct exchange *ex, size_t len)
 
 /* A body that grows is judged like a new one of that size, so that a client's only body passes a leak.
  * It does not wait for its turn, because those before it may need the memory that its end frees. */
-static bool admits_body(const struct exchange *ex, size_t len, bool has_turn)
+static bool admits_body(const struct exchange *ex, size_t len, bool is_first)
 {
     struct pool *pool = &ex->server->bodies;
-    uint64_t headroom =
-        has_turn || ex->reserved > 0 ? ex->server->waiting_bodies.used : pool->limit;
+    const struct overload_request request = {.amount = len,
+                                             .headroom = ex->server->waiting_bodies.used,
+                                             .is_behind_others = !is_first && ex->reserved == 0};
     bool admits;
 
     pool_add(pool, ex->request.holder, -(int64_t)ex->reserved);
-    admits = pool_admits(pool, ex->request.holder, len, (int64_t)headroom);
+    admits = pool_admits_request(pool, ex->request.holder, &request);
     pool_add(pool, ex->request.holder, (int64_t)ex->reserved);
     return admits;
 }
 
-/* While memory is short, the threads take turns. */
+/* While memory is short, only one body overflows on the whole node. */
 static bool may_overflow(const struct exchange *ex)
 {
     const struct exchange *overflowing = ex->server->overflowing;
+    struct pressure_thread *pressure = &ex->server->config.overload->pressure;
 
     if (overflowing != NULL)
         return overflowing == ex;
-    return ex->reserved > 0 && (!mem_is_short || overflows == 0);
+    if (ex->reserved == 0)
+        return false;
+    return !pressure_is_short(pressure->node) || pressure_may_run_alone(pressure, WORK_OVERFLOWS);
 }
 
 static void set_overflowing(struct exchange *ex, bool is_overflowing)
@@ -80,10 +82,10 @@ static void set_overflowing(struct exchange *ex, bool is_overflowing)
 
     if (is_overflowing && server->overflowing == NULL) {
         server->overflowing = ex;
-        overflows++;
+        pressure_add(&server->config.overload->pressure, WORK_OVERFLOWS, 1);
     } else if (!is_overflowing && server->overflowing == ex) {
         server->overflowing = NULL;
-        overflows--;
+        pressure_add(&server->config.overload->pressure, WORK_OVERFLOWS, -1);
     }
 }
 
@@ -93,22 +95,22 @@ void http__queue_reserve_body(struct exchange *ex, size_t len)
     pool_set(&ex->server->bodies, ex->request.holder, &ex->reserved, len);
 }
 
-static bool is_admitted(struct http_conn *conn, bool has_turn)
+static bool is_admitted(struct http_conn *conn, bool is_first)
 {
     const struct http_server *server = conn->server;
     struct pool *pool = conn->awaited;
-    uint64_t headroom = has_turn ? 0 : pool->limit;
+    const struct overload_request request = {.amount = conn->wanted, .is_behind_others = !is_first};
 
     if (pool == &server->bodies)
-        return admits_body(conn->waiter, conn->wanted, has_turn);
+        return admits_body(conn->waiter, conn->wanted, is_first);
     /* Answers behind it in the pipeline cannot leave before it, so it does not wait for those. */
     if (pool == server->handler.answers)
         return pool->used < conn->holder->held[pool->kind] ||
-               http__queue_admits_answer(conn->waiter, conn->wanted, (int64_t)headroom);
-    if (pool_admits(pool, conn->holder, conn->wanted, (int64_t)headroom))
+               http__queue_admits_answer(conn->waiter, request);
+    if (pool_admits_request(pool, conn->holder, &request))
         return true;
     return pool == &server->requests && conn->is_urgent &&
-           pool->used < pool->limit + pool->limit / POOL_OVERDRAFT_PART + HTTP_URGENT_MAX;
+           pool->used < pool->limit + pool->limit / OVERLOAD_OVERDRAFT_PART + HTTP_URGENT_MAX;
 }
 
 static bool pass_or_join(struct exchange *ex, struct pool *pool, size_t amount)
@@ -117,15 +119,15 @@ static bool pass_or_join(struct exchange *ex, struct pool *pool, size_t amount)
     struct http_server *server = conn->server;
     const struct http_handler *handler = &server->handler;
     bool has_waited = conn->awaited == pool;
-    bool has_turn = has_waited || server->queued[pool->kind] == 0, passes;
+    bool is_first = has_waited || server->queued[pool->kind] == 0, passes;
 
     conn->waiter = ex;
     conn->awaited = pool;
     conn->wanted = amount;
     conn->queued_us = server->now_us;
-    conn->is_urgent = (!has_turn || pool->used >= pool->limit) && handler->is_urgent != NULL &&
+    conn->is_urgent = (!is_first || pool->used >= pool->limit) && handler->is_urgent != NULL &&
                       handler->is_urgent(handler->ctx, &conn->waiter->request);
-    passes = is_admitted(conn, has_turn);
+    passes = is_admitted(conn, is_first);
     if (passes || (pool == &server->bodies && http__queue_is_full(server)) || is_late(conn)) {
         conn->awaited = NULL;
         return passes;

@@ -182,13 +182,15 @@ static void long_body_sent(const void *data, size_t len, void *body)
 static void *make_long_body(struct exchange *ex, const void *data, size_t len, struct buf *owner)
 {
     struct pool *pool = ex->server->handler.answers;
+    const struct overload_request request = {.amount = len,
+                                             .is_short = pool_is_short_response(pool, len)};
     bool is_reserved = len <= ex->answer_bytes;
     void *body;
 
     http__queue_reserve_answer(ex, 0);
     /* It must not take the memory that an answer before it waits for. */
     if ((!is_turn(ex) && http__conn_first(ex->conn)->wanted_bytes > 0) ||
-        (!is_reserved && !http__queue_admits_answer(ex, len, pool_headroom(pool, len))))
+        (!is_reserved && !http__queue_admits_answer(ex, request)))
         return NULL;
     http__queue_reserve_answer(ex, len);
     if (owner == NULL)
@@ -343,11 +345,12 @@ bool http_reply_has_room(const struct http_request *req, size_t len)
 {
     const struct exchange *ex = exchange_of(req);
     struct pool *pool = ex->server->handler.answers;
+    const struct overload_request request = {.amount = len, .headroom = pool->limit / 4 + len};
 
     return ex->conn == NULL || ex->answer_bytes > 0 ||
-           (!pool_is_scarce(pool) && !pool_lacks_memory(pool, len)) ||
+           (!pool_is_scarce(pool) && !pool_lacks_memory(pool, req->holder, len)) ||
            (!ex->conn->is_writing && len <= pool->limit / 4 &&
-            pool_admits(pool, req->holder, len, (int64_t)(pool->limit / 4 + len)));
+            pool_admits_request(pool, req->holder, &request));
 }
 
 void http_reply_end(struct http_request *req)

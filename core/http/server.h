@@ -4,8 +4,8 @@
 
 #include "base/address.h"
 #include "base/list.h"
-#include "base/pool.h"
 #include "http/http.h"
+#include "overload/pool.h"
 
 #define HTTP_SWEEP_MS   250
 #define HTTP_STALL_US   (UINT64_C(2000) * HTTP_SWEEP_MS)

@@ -483,6 +483,7 @@ int node_run(struct conf *conf, const struct node_source *source)
     struct life life = {.source = source,
                         .conf = conf,
                         .access = access_board_new(),
+                        .overload = overload_new(conf_settings(conf)->memory.limit_bytes),
                         .is_first = true,
                         .begins_again = true};
     int exit_code = EXIT_CODE_OK;
@@ -502,6 +503,7 @@ int node_run(struct conf *conf, const struct node_source *source)
     if (life.conf != conf)
         conf_free(&life.conf);
     access_board_free(&life.access);
+    overload_free(&life.overload);
     notify_extend_end();
     return exit_code;
 }

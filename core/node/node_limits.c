@@ -4,10 +4,10 @@
 #include <stdio.h>
 
 #include "base/log.h"
-#include "base/pool.h"
 #include "os/descriptors.h"
 #include "os/disk_space.h"
 #include "node/node_private.h"
+#include "overload/decision.h"
 
 static struct etcd_limits etcd_limits_of(const struct node *n, const struct settings *s)
 {
@@ -145,7 +145,7 @@ int node__reserve_descriptors(struct node *n, struct dkv_error *err)
     uint64_t servers = s->etcd.listen.count > 0 ? 2 * threads : threads;
     uint64_t wanted = s->http.max_connections * servers, got;
     int status = node_raise_file_limit(n->conf, n->identity.members_count,
-                                       wanted + wanted / POOL_OVERDRAFT_PART, &got, err);
+                                       wanted + wanted / OVERLOAD_OVERDRAFT_PART, &got, err);
 
     if (status != DKV_OK)
         return status;

@@ -8,11 +8,11 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/mem.h"
-#include "base/pool.h"
 #include "os/notify.h"
 #include "node/node_private.h"
 #include "os/system_stats.h"
 #include "history/history.h"
+#include "overload/warning.h"
 #include "service/warnings.h"
 
 enum { PUBLISH_US = 100 * 1000, SAMPLE_US = 1000 * 1000, RATE_SAMPLES = 11 };
@@ -69,7 +69,8 @@ void node__measure(const struct node *n, struct node_stats *stats_out)
                    n->settings->cluster.name);
     stats_out->system.memory_limit_bytes = n->settings->memory.limit_bytes;
     stats_out->deadlines_max = node__replica_limits(n).deadlines_max;
-    pool_describe_full(clock_now_us(), sizeof(stats_out->full_pools), stats_out->full_pools);
+    overload_describe_full(n->life->overload, clock_now_us(), sizeof(stats_out->full_pools),
+                           stats_out->full_pools);
     stats_out->corrupted_file = n->corrupted_file;
     stats_out->has_lost_peers = n->admission != NULL && admission_has_lost_peers(n->admission);
     if (failing != NULL) {
@@ -133,6 +134,8 @@ uint64_t node__storage_bytes(void *ctx)
 
 static void read_system(struct node *n)
 {
+    if (pressure_is_short(overload_pressure(n->life->overload)))
+        system_stats_trim_heap();
     system_stats_read(n->monitor->data_dir, n->monitor->storage_dir, &n->monitor->fresh);
     /* A plugin may wait for a lock here, so the Raft thread does not ask. */
     if (n->store->ops->stats != NULL)

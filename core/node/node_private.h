@@ -22,6 +22,7 @@
 #include "node/node.h"
 #include "node/storage/opener.h"
 #include "node/plugins.h"
+#include "overload/overload.h"
 #include "replica/identity/identity.h"
 #include "replica/replica.h"
 #include "replica/stats.h"
@@ -71,6 +72,7 @@ struct life {
     const struct node_source *source;
     struct conf *conf; /* in force: that of the start, or its own from the last reload */
     struct access_board *access;
+    struct overload *overload;
     struct plugins plugins; /* the transports, with their reloaded options and files */
     struct node_keys_trouble keys_trouble[NODE_TRANSPORTS];
     struct node_keys_trouble token_trouble;

@@ -63,6 +63,7 @@ int node__open_rest(struct node *n, struct dkv_error *err)
                                  .ops = &node__local_ops,
                                  .access = n->life->access,
                                  .trust = n->life->trust,
+                                 .overload = n->life->overload,
                                  .serves_metrics = true,
                                  .connections_max = n->connections_max,
                                  .ctx = n};

@@ -10,7 +10,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/pressure.h"
 #include "os/disk_space.h"
 
 enum { SMALL_HEAP_BYTES = 512 << 20 };
@@ -98,12 +97,7 @@ void system_stats_read(const char *data_dir, const char *storage_dir,
     struct rlimit limit;
 
     *stats_out = (struct system_stats){.open_fds = count_descriptors()};
-    if (system_stats_read_memory(stats_out) < SMALL_HEAP_BYTES && mem_is_short) {
-#ifdef __GLIBC__
-        /* Long blocks are mapped, and cannot reuse holes.  A large heap would be locked too long. */
-        (void)malloc_trim(0);
-#endif
-    }
+    (void)system_stats_read_memory(stats_out);
     read_disk(storage_dir, &stats_out->storage_disk_bytes,
               &stats_out->storage_disk_available_bytes);
     read_fullest_disk(data_dir, stats_out);
@@ -111,4 +105,13 @@ void system_stats_read(const char *data_dir, const char *storage_dir,
         stats_out->cpu_us = microseconds(usage.ru_utime) + microseconds(usage.ru_stime);
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0)
         stats_out->max_fds = limit.rlim_cur;
+}
+
+/* Long blocks are mapped, and cannot reuse holes.  A large heap would be locked too long. */
+void system_stats_trim_heap(void)
+{
+#ifdef __GLIBC__
+    if (system_stats_read_memory(&(struct system_stats){0}) < SMALL_HEAP_BYTES)
+        (void)malloc_trim(0);
+#endif
 }

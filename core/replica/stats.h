@@ -80,7 +80,7 @@ struct node_stats {
     const char *unwritable_file, *unwritable_why, *corrupted_file;
     bool has_lost_peers;
     uint64_t deadlines_max;
-    char full_pools[640]; /* from pool_describe_full */
+    char full_pools[640]; /* from overload_describe_full */
 };
 
 /* Fills in all but what core/node knows of the peers. */

@@ -10,6 +10,7 @@
 #include "access/password.h"
 #include "base/env.h"
 #include "kv/reader.h"
+#include "overload/pressure.h"
 #include "replica/request.h"
 
 struct node_stats;
@@ -48,6 +49,7 @@ struct service_backend {
     void (*random)(struct service_backend *backend, void *bytes_out, size_t len);
     struct kv_reader *reader; /* of this thread */
     struct history *history;
+    struct pressure_thread *pressure; /* of this thread */
     /* Runs the job's work() on one other thread, and then done() or drop() on this one.  After an
      * error nothing runs. */
     int (*offload)(struct service_backend *backend, struct env_job *job);

@@ -298,7 +298,8 @@ static void play(struct world *w, const uint8_t *data, size_t size)
         turn(w);
         dkv_assert(http_server_stats(w->server)->connections <= CONNECTIONS_MAX);
         /* A client below its fair share may overdraw a full pool. */
-        dkv_assert(w->server->waiting.used <= WAITING_MAX + WAITING_MAX / POOL_OVERDRAFT_PART + 1);
+        dkv_assert(w->server->waiting.used <=
+                   WAITING_MAX + WAITING_MAX / OVERLOAD_OVERDRAFT_PART + 1);
         dkv_assert(w->server->waiting.used + w->server->requests.used == w->count);
     }
 }
@@ -338,11 +339,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct world w = {
         .now_us = 1000 * SECOND, .base = event_base_new(), .clients = {-1, -1, -1, -1}};
     struct http_handler handler = {.ctx = &w, .request = on_request, .body_limit = on_body_limit};
+    struct overload_thread overload;
     struct http_config config;
 
     signal(SIGPIPE, SIG_IGN);
     watch_log();
+    overload_thread_init(&overload, overload_new(0));
     http_config_init(&config);
+    config.overload = &overload;
     config.in_flight_bytes_max = 100000; /* reached, by some scripts */
     config.connections_max = CONNECTIONS_MAX;
     config.connections_per_ip_max = 2;
@@ -356,5 +360,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     connect_from(&w, &w.clients[0], 0);
     play(&w, data, size);
     end(&w);
+    overload_free(&overload.node);
     return 0;
 }

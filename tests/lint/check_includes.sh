@@ -29,28 +29,29 @@ core/archive/store base/ access/fingerprint.h archive/fingerprints.h setup/files
 core/archive base/ archive/ dkv/storage.h kv/files/backup_io.h kv/machine/arena.h kv/machine/machine.h kv/command.h kv/log_time.h raft/types.h xxhash.h
 core/admission base/ admission/ conf/settings.h datadir/datadir.h datadir/known_peers.h kv/command.h net/hello.h replica/replica.h replica/identity/identity.h xxhash.h
 core/net     base/ net/ plugin/transport.h dkv/ event2/ xxhash.h
-core/http    base/ http/ plugin/transport.h dkv/ event2/
-core/service base/ access/timestamp.h replica/warnings.h trust/report.h history/files.h history/history.h history/value.h replica/stats.h service/ access/password.h access/guard.h access/rule.h kv/changes.h kv/lease.h kv/value.h kv/reader.h replica/request.h replica/request_purge.h replica/request_backup.h
+core/overload base/ overload/
+core/http    base/ overload/ http/ plugin/transport.h dkv/ event2/
+core/service base/ overload/pressure.h access/timestamp.h replica/warnings.h trust/report.h history/files.h history/history.h history/value.h replica/stats.h service/ access/password.h access/guard.h access/rule.h kv/changes.h kv/lease.h kv/value.h kv/reader.h replica/request.h replica/request_purge.h replica/request_backup.h
 core/service/auth base/ service/ access/edit.h access/logins.h access/table.h access/users.h access/writers.h kv/changes.h kv/trailer.h kv/txn.h
 core/service/lock base/ common/bisect.h service/ access/secret.h kv/changes.h kv/lease.h kv/txn.h
 core/service/read base/ service/ history/counts/counts.h history/files.h history/history.h history/query.h history/times.h kv/txn.h
 core/service/txn base/ service/ access/secret.h access/users.h kv/lease.h kv/machine/arena.h kv/txn.h kv/txn_run.h
 core/service/watch base/ service/ kv/changes.h kv/txn.h
 core/api     base/ api/exposition.h api/json_large.h api/meter.h api/origins.h dkv/types.h jansson.h api/buf_move.h api/watch_encoder.h service/watch/watch.h event2/buffer.h
-core/api/rest base/ common/scratch.h service/conflict.h access/timestamp.h service/read/changelog.h service/watch/watch.h conf/units.h kv/lease.h service/read/revisions.h service/txn/txn.h api/ http/ service/service.h service/op.h service/barrier.h service/keys.h service/members.h service/auth/rights.h access/secret.h replica/request.h dkv/ event2/buffer.h jansson.h
+core/api/rest base/ overload/ common/scratch.h service/conflict.h access/timestamp.h service/read/changelog.h service/watch/watch.h conf/units.h kv/lease.h service/read/revisions.h service/txn/txn.h api/ http/ service/service.h service/op.h service/barrier.h service/keys.h service/members.h service/auth/rights.h access/secret.h replica/request.h dkv/ event2/buffer.h jansson.h
 core/api/etcd base/ api/etcd/ api/meter.h service/ event2/event.h
 core/api/etcd/errors.c base/ api/etcd/errors.h service/
 core/api/etcd/server.c api/etcd/server.h event2/event.h
-core/api/etcd/server.h base/ api/etcd/module.h service/service.h
-core/api/etcd/handlers base/ api/etcd/handlers/ api/etcd/errors.h api/etcd/methods.h api/etcd/wire/message.h api/etcd/wire/rpc.h service/ kv/txn.h event2/buffer.h openssl/evp.h api/watch_encoder.h api/buf_move.h
-core/api/etcd/wire base/ api/etcd/wire/ api/etcd/errors.h api/etcd/limit_log.h api/etcd/etcd.pb-c.h api/etcd/server.h api/rest/api.h api/json_large.h api/meter.h http/http.h service/op.h service/read/revisions.h service/auth/rights.h service/service.h service/txn/txn.h service/watch/watch.h event2/
+core/api/etcd/server.h base/ overload/ api/etcd/module.h service/service.h
+core/api/etcd/handlers base/ overload/ api/etcd/handlers/ api/etcd/errors.h api/etcd/methods.h api/etcd/wire/message.h api/etcd/wire/rpc.h service/ kv/txn.h event2/buffer.h openssl/evp.h api/watch_encoder.h api/buf_move.h
+core/api/etcd/wire base/ overload/ api/etcd/wire/ api/etcd/errors.h api/etcd/limit_log.h api/etcd/etcd.pb-c.h api/etcd/server.h api/rest/api.h api/json_large.h api/meter.h http/http.h service/op.h service/read/revisions.h service/auth/rights.h service/service.h service/txn/txn.h service/watch/watch.h event2/
 core/api/hraftd base/ api/hraftd/ api/rest/ api/native/members.h service/ jansson.h
 core/api/native base/ service/warnings.h common/commit_times.h trust/ event2/buffer.h service/read/revisions.h service/lock/lock.h service/lock/lock_list.h service/watch/watch.h service/watch/stream.h service/txn/leases.h service/txn/txn.h replica/stats.h api/ http/ service/service.h service/op.h service/barrier.h service/keys.h service/members.h service/auth/rights.h access/guard.h access/table_json.h service/auth/limits.h service/auth/users.h dkv/ jansson.h service/backup.h service/purge.h access/timestamp.h service/health.h
 core/os base/ os/ access/jwt.h access/secret.h common/unreadable.h conf/conf.h dkv/types.h replica/stats.h
-core/node base/ common/scratch.h setup/files.h setup/lineage.h service/warnings.h trust/trust.h archive/store/bucket.h admission/admission.h conf/ raft/ wal/ plugin/ kv/ replica/ datadir/ net/ api/ access/ node/ dkv/ event2/ history/history.h os/addresses.h os/core_dumps.h os/descriptors.h os/disk_space.h os/first_token.h os/jwt_file.h os/notify.h os/system_stats.h
+core/node base/ overload/ common/scratch.h setup/files.h setup/lineage.h service/warnings.h trust/trust.h archive/store/bucket.h admission/admission.h conf/ raft/ wal/ plugin/ kv/ replica/ datadir/ net/ api/ access/ node/ dkv/ event2/ history/history.h os/addresses.h os/core_dumps.h os/descriptors.h os/disk_space.h os/first_token.h os/jwt_file.h os/notify.h os/system_stats.h
 core/node/migration base/ admission/identity.h conf/conf.h conf/scratch.h datadir/mount.h datadir/ownership.h datadir/removal.h datadir/storage_file.h kv/ plugin/storage.h replica/snapshot/folder.h node/migration/ event2/
-core/node/storage base/ node/migration/backend.h node/migration/migration.h datadir/archive_file.h datadir/mount.h conf/ kv/ plugin/ replica/apply_job.h node/storage/ dkv/ event2/ archive/extract.h archive/store/bucket.h history/disk/disk.h history/files.h node/node_private.h os/disk_space.h os/free_memory.h replica/backup/folder.h replica/request_backup.h
-core/node/serve base/ trust/trust.h conf/ http/ api/ service/backend.h service/service.h node/serve/ dkv/ event2/ plugin/ os/system_stats.h
+core/node/storage base/ overload/ node/migration/backend.h node/migration/migration.h datadir/archive_file.h datadir/mount.h conf/ kv/ plugin/ replica/apply_job.h node/storage/ dkv/ event2/ archive/extract.h archive/store/bucket.h history/disk/disk.h history/files.h node/node_private.h os/disk_space.h os/free_memory.h replica/backup/folder.h replica/request_backup.h
+core/node/serve base/ overload/ trust/trust.h conf/ http/ api/ service/backend.h service/service.h node/serve/ dkv/ event2/ plugin/ os/system_stats.h
 core/node/peers base/ common/scratch.h trust/lines.h node/ conf/conf.h datadir/datadir.h datadir/exposure.h datadir/identity_file.h dkv/transport.h os/disk_space.h replica/wire.h setup/setup.h wal/inspect.h
 core/tools   base/ common/space.h kv/files/footprint.h kv/files/salvage.h access/timestamp.h node/storage/archive_scratch.h archive/catalogue.h archive/verdict.h archive/store/bucket.h conf/ wal/ plugin/ datadir/ replica/snapshot/folder.h admission/identity.h os/addresses.h os/disk_space.h os/first_token.h node/node.h node/start_wait.h node/migration/backend.h node/migration/migration.h node/plugins.h tools/ dkv/ event2/ jansson.h
 core/setup   access/fingerprint.h access/secret.h archive/store/bucket.h archive/store/key_file.h base/ setup/ conf/ admission/identity.h datadir/ kv/command.h kv/txn.h os/first_token.h node/plugins.h wal/inspect.h openssl/

@@ -10,7 +10,8 @@
 pure='core/raft/*.o core/wal/*.o core/kv/*.o core/history/*.o core/replica/*.o core/admission/*.o
 core/archive/*.o core/service/*.o core/access/*.o core/datadir/known_peers.o core/datadir/files.o
 core/datadir/checksum.o core/datadir/state_file.o core/node/token_sync.o
-core/trust/report.o core/trust/revoked.o core/trust/lines.o'
+core/trust/report.o core/trust/revoked.o core/trust/lines.o core/overload/decision.o
+core/overload/pressure.o'
 pure_base='address_parse assert blob buf cluster_identity codec compress error file list map mem panic redact rng
 human site table text typed utf8'
 # The log takes lines and decides nothing; a simulator captures them.
@@ -82,4 +83,13 @@ awk '{ print $NF }' "$scratch/named" | sort -u | comm -23 - "$scratch/allowed" |
         grep " names $symbol\$" "$scratch/named"
     done >>"$findings"
 lint_result "the pure parts name nothing of the world"
+
+# The simulator would not set a variable that another part writes, so such state must be passed in.
+# shellcheck disable=SC2046
+nm --defined-only --format=sysv $(cat "$scratch/pure" "$scratch/base") | tr -d ' ' |
+    awk -F '|' '$3 ~ /^[BCD]$/ && $7 !~ /^[.]data[.]rel[.]ro/ { print $1 }' >"$scratch/variables"
+while IFS= read -r symbol; do
+    grep " names $symbol\$" "$scratch/named"
+done <"$scratch/variables" >>"$findings"
+lint_result "the pure parts share no global variable"
 lint_done

@@ -370,11 +370,13 @@ void host_service_open(struct host_service *s, const struct replica_config *conf
     s->tokens = (struct token_sync){.env = &h->e.env, .replica = h->replica, .board = s->board};
     s->store = (struct dkv_store){.ops = &store_ops,
                                   .caps = DKV_CAP_SCAN | DKV_CAP_ORDERED | DKV_CAP_ASYNC};
+    s->pressure_thread.node = &s->pressure;
     s->backend = (struct service_backend){.ops = &ops,
                                           .now_us = now_us,
                                           .wall_s = wall_s,
                                           .random = fill_random,
                                           .history = h->history,
+                                          .pressure = &s->pressure_thread,
                                           .offload = offload,
                                           .header = &s->header,
                                           .turn_wanted = turn_wanted,

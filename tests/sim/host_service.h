@@ -44,6 +44,8 @@ struct host_service {
     struct service *service; /* NULL while the host does not run */
     /* A test may change its limits, and the board's mode.  Both are new after each start. */
     struct service_backend backend;
+    struct pressure pressure; /* Memory has no limit unless a test sets one. */
+    struct pressure_thread pressure_thread;
     struct access_board *board;
     struct node_header header;
     atomic_int verdict; /* of the storage, as in kv_reader_open */

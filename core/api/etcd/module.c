@@ -52,9 +52,9 @@ static struct etcd_server *open_server(const struct etcd_config *config,
     server->routes = &etcd_routes;
     server->clock_us = config->clock_us;
     server->opened_us = config->clock_us();
-    server->calls.kind = POOL_CALLS;
-    server->messages.kind = POOL_MESSAGES;
-    server->queued.kind = POOL_QUEUED;
+    pool_init(&server->calls, POOL_CALLS, 0);
+    pool_init(&server->messages, POOL_MESSAGES, 0);
+    pool_init(&server->queued, POOL_QUEUED, 0);
     rpc_set_limits(server, &config->limits);
     server->turn = evtimer_new(config->base, on_turn, server);
     server->sweep = evtimer_new(config->base, on_sweep, server);

@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/budget.h"
 #include "base/list.h"
-#include "base/pool.h"
+#include "overload/pool.h"
 #include "service/service.h"
 
 #define ETCD_VERSION "3.7.0"

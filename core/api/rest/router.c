@@ -11,7 +11,7 @@
 #include "api/rest/reply.h"
 #include "api/rest/routes.h"
 #include "base/mem.h"
-#include "base/pool.h"
+#include "overload/pool.h"
 #include "service/watch/watch.h"
 
 enum {

@@ -14,7 +14,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/minmax.h"
-#include "base/pressure.h"
 #include "base/slowlog.h"
 #include "http/http.h"
 #include "node/serve/client_port.h"
@@ -23,6 +22,7 @@
 
 struct rest {
     struct rest_config config;
+    struct overload_thread overload;
     struct service_backend backend;
     struct service *service;
     struct api *api;
@@ -38,7 +38,7 @@ struct rest {
     struct offload *offload; /* NULL until it is needed */
     bool is_closing;
     struct event *turn, *sweep, *retry;
-    uint64_t turn_us, sample_due_us; /* not before */
+    uint64_t turn_us; /* not before */
 };
 
 /* A list or a long body may take long to answer.  If Raft runs on the same thread, it gets as much time
@@ -46,7 +46,7 @@ struct rest {
  * pause of the event loop is a millisecond. */
 enum { TURN_LONG_US = 8 * 1000, TURN_PAUSE_MAX_US = 25 * 1000 };
 /* Requests of many clients at once: what does not fit waits for the next turn. */
-enum { READ_TURN_US = 2 * 1000, SWEEP_US = 250 * 1000, SAMPLE_US = 10 * 1000 };
+enum { READ_TURN_US = 2 * 1000, SWEEP_US = 250 * 1000 };
 
 /* A timer, because libevent runs an event that is made active still within the same turn. */
 static void arm_turn(struct rest *rest)
@@ -80,6 +80,14 @@ static void on_turn(evutil_socket_t fd, short what, void *arg)
         rest->turn_us = now_us + (took_us < TURN_PAUSE_MAX_US ? took_us : TURN_PAUSE_MAX_US);
     if (evtimer_pending(rest->turn, NULL))
         arm_turn(rest); /* after the pause */
+}
+
+static void on_retry(evutil_socket_t fd, short what, void *arg)
+{
+    struct rest *rest = arg;
+
+    pressure_begin_retry(&rest->overload.pressure);
+    on_turn(fd, what, rest);
 }
 
 /* The storage may keep the answers to reads for itself. */
@@ -216,9 +224,9 @@ static void limit_service(struct service_backend *backend, const struct rest_lim
     backend->reads_max = limits->requests_in_flight_max / 2;
 }
 
-static void configure(const struct rest_config *config, struct client_port *port,
-                      struct http_config *http)
+static void configure(struct rest *rest, struct client_port *port, struct http_config *http)
 {
+    const struct rest_config *config = &rest->config;
     const struct settings_http *s = &config->settings->http;
 
     http_config_init(http);
@@ -231,6 +239,7 @@ static void configure(const struct rest_config *config, struct client_port *port
     http->socket_bytes = config->settings->memory.socket_bytes;
     http->reuse_port = config->origin != NULL;
     http->turn_max_us = config->origin == NULL ? READ_TURN_US : 0;
+    http->overload = &rest->overload;
     http->warn = warn;
     http->transport = client_port_transport(port);
 }
@@ -303,7 +312,7 @@ static void open_etcd(struct rest *rest)
     rest->etcd = config->etcd_module->open(&etcd, &handler);
     dkv_assert(rest->etcd != NULL);
     rest->etcd_port = (struct client_port){config->etcd_transport, config->trust, true};
-    configure(config, &rest->etcd_port, &http);
+    configure(rest, &rest->etcd_port, &http);
     /* Patroni sends "{}" with GET /version. */
     http.get_may_have_body = true;
     http.cors = api_cors(rest->access);
@@ -324,6 +333,7 @@ int rest_open(const struct rest_config *config, struct rest **rest_out, struct d
     int status;
 
     r->config = *config;
+    overload_thread_init(&r->overload, config->overload);
     r->backend = (struct service_backend){.ops = config->ops,
                                           .now_us = monotonic_us,
                                           .wall_s = wall_s,
@@ -331,6 +341,7 @@ int rest_open(const struct rest_config *config, struct rest **rest_out, struct d
                                           .history = config->history,
                                           .offload = offload,
                                           .header = config->header,
+                                          .pressure = &r->overload.pressure,
                                           .turn_wanted = turn_wanted,
                                           .sweep_wanted = sweep_wanted,
                                           .hash = hash_password,
@@ -352,14 +363,14 @@ int rest_open(const struct rest_config *config, struct rest **rest_out, struct d
     r->api = api_new(r->service, r->access);
     r->turn = evtimer_new(config->base, on_turn, r);
     r->sweep = evtimer_new(config->base, on_sweep, r);
-    r->retry = evtimer_new(config->base, on_turn, r);
+    r->retry = evtimer_new(config->base, on_retry, r);
     dkv_assert(r->turn != NULL && r->sweep != NULL && r->retry != NULL); /* or memory is out */
     handler.ctx = r->api;
     api_set_transports(r->api, config->trust, config->settings->peer.transport,
                        config->settings->http.transport, settings_etcd_transport(config->settings));
     api_set_etcd_metrics(r->api, config->settings->metrics.etcd);
     r->port = (struct client_port){config->transport, config->trust, false};
-    configure(config, &r->port, &http);
+    configure(r, &r->port, &http);
     http.cors = api_cors(r->access);
     r->server = http_server_new(&http, config->base, &handler);
     if (config->etcd_module != NULL)
@@ -399,6 +410,7 @@ static int listen_for_metrics(struct rest *rest, struct dkv_error *err)
     http.body_max = BODY_MAX;
     http.in_flight_bytes_max = BYTES_MAX;
     http.turn_max_us = READ_TURN_US;
+    http.overload = &rest->overload;
     http.warn = warn;
     http.cors = api_cors(rest->access);
     rest->metrics_server = http_server_new(&http, rest->config.base, &handler);
@@ -440,29 +452,27 @@ static uint32_t flush_etcd(struct rest *rest)
     return http_server_stats(rest->etcd_server)->connections;
 }
 
+static void sample_memory(struct pressure *pressure)
+{
+    if (pressure->limit_bytes != 0 && pressure_take_sample_due(pressure, clock_now_us()))
+        pressure_sample(pressure, system_stats_read_memory(&(struct system_stats){0}),
+                        clock_now_us());
+}
+
 void rest_flush(struct rest *rest)
 {
-    enum { RESERVE_BYTES = 96 << 20, RETRY_US = 2 * 1000 };
-    uint64_t connections, limit_bytes = rest->config.settings->memory.limit_bytes;
+    enum { RETRY_US = 2 * 1000 };
+    uint64_t connections;
 
-    /* The reserve is for the kernel, and for the two revisions that a large delete holds at once. */
-    if (limit_bytes != 0 && clock_now_us() >= rest->sample_due_us) {
-        uint64_t used = system_stats_read_memory(&(struct system_stats){0});
-        uint64_t spare = limit_bytes - min_u64(used + RESERVE_BYTES, limit_bytes);
-
-        rest->sample_due_us = clock_now_us() + SAMPLE_US;
-        mem_is_short = used + min_u64(limit_bytes / 2, SETTINGS_MEMORY_MIN) > limit_bytes;
-        mem_spare_bytes = clock_now_us() < mem_contested_until_us ? spare : UINT64_MAX;
-    }
+    sample_memory(rest->overload.pressure.node);
     service_follow_history(rest->service);
     connections = flush_etcd(rest);
     http_server_flush(rest->server);
     if (rest->metrics_server != NULL)
         http_server_flush(rest->metrics_server);
     api_count_connections(rest->api, connections + http_server_stats(rest->server)->connections);
-    if (mem_is_awaited && !evtimer_pending(rest->retry, NULL))
+    if (pressure_must_retry(&rest->overload.pressure) && !evtimer_pending(rest->retry, NULL))
         (void)event_add(rest->retry, &(struct timeval){.tv_usec = RETRY_US});
-    mem_is_awaited = false;
 }
 
 static void on_server_drained(void *ctx)
@@ -523,5 +533,6 @@ void rest_close(struct rest **rest)
     service_free(&r->service);
     api_access_free(&r->access);
     access_guard_free(&r->backend.guard);
+    overload_thread_fini(&r->overload);
     free(r);
 }

@@ -6,6 +6,7 @@
 #include "api/etcd/module.h"
 #include "conf/settings.h"
 #include "dkv/transport.h"
+#include "overload/overload.h"
 #include "service/backend.h"
 
 struct rest;
@@ -34,6 +35,7 @@ struct rest_config {
     const struct service_backend_ops *ops;
     struct access_board *access; /* borrowed */
     struct trust *trust;         /* borrowed; NULL if no transport has certificates */
+    struct overload *overload;   /* borrowed */
     void *ctx;                   /* rest_ctx gives it back */
     /* Where the Raft thread returns requests.  NULL: Raft runs on this thread too. */
     struct request_origin *origin;

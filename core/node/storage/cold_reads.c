@@ -460,7 +460,7 @@ static void cold_close(struct dkv_store *base)
     free(base);
 }
 
-struct dkv_store *cold_reads_wrap(struct dkv_store *inner)
+struct dkv_store *cold_reads_wrap(struct dkv_store *inner, const struct pressure *pressure)
 {
     struct cold_store *store = xcalloc(1, sizeof(*store));
 
@@ -492,6 +492,6 @@ struct dkv_store *cold_reads_wrap(struct dkv_store *inner)
     store->wrap.base.ops = &store->ops;
     store->wrap.base.caps |= DKV_CAP_ASYNC;
     store->wrap.base.host = inner->host;
-    store->pool = read_pool_new(inner);
+    store->pool = read_pool_new(inner, pressure);
     return &store->wrap.base;
 }

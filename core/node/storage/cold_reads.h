@@ -12,9 +12,10 @@
 #define NODE_STORAGE_COLD_READS_H
 
 #include "dkv/storage.h"
+#include "overload/pressure.h"
 
-/* Borrows `inner`, which close() leaves open. */
-struct dkv_store *cold_reads_wrap(struct dkv_store *inner);
+/* Borrows both, and close() leaves `inner` open. */
+struct dkv_store *cold_reads_wrap(struct dkv_store *inner, const struct pressure *pressure);
 /* Ends the threads: after the readers are closed, and before `inner` is.  The decorator itself is
  * closed last, because operations that end with `inner` may still call it. */
 void cold_reads_stop(struct dkv_store *store);

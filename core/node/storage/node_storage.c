@@ -83,8 +83,9 @@ int node__find_storage(struct node *n, struct dkv_error *err)
     if (status != DKV_OK && status != DKV_PENDING)
         return status;
     n->is_storage_away = status == DKV_PENDING;
-    n->store =
-        n->is_storage_away ? absent_store_new() : cold_reads_wrap(opener_store(n->life->opener));
+    n->store = n->is_storage_away ? absent_store_new()
+                                  : cold_reads_wrap(opener_store(n->life->opener),
+                                                    overload_pressure(n->life->overload));
     n->base =
         n->is_storage_away || n->settings->threads.apply ? node__new_base() : n->life->storage_base;
     /* A storage that never answers later has no thread from which it would call before_commit. */

@@ -8,10 +8,11 @@
 #include "base/error.h"
 #include "base/mailbox.h"
 #include "base/mem.h"
-#include "base/pressure.h"
 #include "base/thread.h"
 
-enum { THREADS = 4, UNTAKEN_BYTES_MAX = 4 << 20, LONG_BYTES = 256 << 10 };
+enum { THREADS = 4 };
+/* The results that a queue's loop has not taken yet: usually, and while memory is short. */
+enum { UNTAKEN_BYTES_MAX = 4 << 20, UNTAKEN_BYTES_MAX_IF_SHORT = 256 << 10 };
 
 struct read_thread {
     struct read_pool *pool;
@@ -22,6 +23,7 @@ struct read_thread {
 
 struct read_pool {
     struct dkv_store *store;
+    const struct pressure *pressure;
     sem_t has_work;        /* Unlike a condition, it never blocks the thread that posts it. */
     atomic_bool is_posted; /* One post serves all jobs that come before a thread has woken. */
     pthread_mutex_t lock;  /* guards all below; a loop takes it only to open and close its queue */
@@ -76,13 +78,21 @@ static void take_submitted(struct read_queue *queue)
     list_splice(&queue->waiting, &jobs);
 }
 
+static bool may_read_more(const struct read_queue *queue)
+{
+    const struct pressure *pressure = queue->pool->pressure;
+
+    if (queue->running > 0 && pressure_is_contested(pressure))
+        return false;
+    return queue->untaken_bytes <
+           (pressure_is_short(pressure) ? UNTAKEN_BYTES_MAX_IF_SHORT : UNTAKEN_BYTES_MAX);
+}
+
 static struct read_queue *next_queue(const struct read_pool *pool)
 {
     FOR_EACH (read_queue, queue, &pool->queues, link) {
         take_submitted(queue);
-        if (!list_is_empty(&queue->waiting) &&
-            (queue->running == 0 || mem_spare_bytes == UINT64_MAX) &&
-            queue->untaken_bytes < (mem_is_short ? LONG_BYTES : UNTAKEN_BYTES_MAX))
+        if (!list_is_empty(&queue->waiting) && may_read_more(queue))
             return queue;
     }
     return NULL;
@@ -158,11 +168,12 @@ static int start_threads(struct read_pool *pool, struct dkv_error *err)
     return DKV_OK;
 }
 
-struct read_pool *read_pool_new(struct dkv_store *store)
+struct read_pool *read_pool_new(struct dkv_store *store, const struct pressure *pressure)
 {
     struct read_pool *pool = xcalloc(1, sizeof(*pool));
 
     pool->store = store;
+    pool->pressure = pressure;
     (void)pthread_mutex_init(&pool->lock, NULL);
     (void)sem_init(&pool->has_work, 0, 0);
     (void)pthread_cond_init(&pool->job_ended, NULL);
@@ -208,7 +219,7 @@ static void on_finished(evutil_socket_t fd, short what, void *arg)
     list_init(&jobs);
     (void)mailbox_drain(&queue->finished, &jobs);
     end_jobs(&jobs, false);
-    if (atomic_exchange(&queue->untaken_bytes, 0) >= LONG_BYTES)
+    if (atomic_exchange(&queue->untaken_bytes, 0) >= UNTAKEN_BYTES_MAX_IF_SHORT)
         wake_thread(queue->pool);
     mailbox_rearm(&queue->finished);
 }

@@ -7,6 +7,7 @@
 
 #include "base/list.h"
 #include "dkv/storage.h"
+#include "overload/pressure.h"
 
 struct read_pool;
 struct read_queue;
@@ -23,7 +24,7 @@ struct read_job {
 };
 
 /* Borrows the store. */
-struct read_pool *read_pool_new(struct dkv_store *store);
+struct read_pool *read_pool_new(struct dkv_store *store, const struct pressure *pressure);
 /* After all its queues are closed. */
 void read_pool_free(struct read_pool *pool);
 

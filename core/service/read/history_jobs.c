@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "base/pressure.h"
 
 enum {
     /* A get weighs 1.  The others hold a few megabytes, and take milliseconds. */
@@ -12,8 +11,6 @@ enum {
     WAITING_MAX = 4096,
     AMPLE_BYTES = 256 << 20 /* With so much memory, reads need no further limit. */
 };
-
-static struct mem_turn reads;
 
 /* --- admission --- */
 
@@ -28,12 +25,13 @@ bool history_jobs_lack_memory(const struct service *service)
 static bool has_room(const struct service *service)
 {
     const struct service_backend *backend = service->backend;
+    const struct pressure *pressure = backend->pressure->node;
     size_t weight = service->history_jobs.weight;
 
     if (!history_jobs_lack_memory(service))
         return weight < WEIGHT_MAX;
-    if (mem_spare_bytes == 0)
-        return weight == 0 && !mem_await_turn(&reads, service);
+    if (pressure_is_contested(pressure) && pressure_spare_bytes(pressure) == 0)
+        return weight == 0 && pressure_may_run_alone(backend->pressure, WORK_READS);
     return weight / RANGE_WEIGHT * max_u64(backend->value_max, BUDGET_STEP) <
            backend->read_bytes_max;
 }
@@ -44,7 +42,7 @@ static void release_weight(struct service *service, size_t weight)
 
     dkv_assert(jobs->weight >= weight);
     jobs->weight -= weight;
-    reads.in_progress -= weight;
+    pressure_add(service->backend->pressure, WORK_READS, -(int64_t)weight);
     if (jobs->waiting.count > 0)
         service->backend->turn_wanted(service->backend);
 }
@@ -54,7 +52,7 @@ void history_jobs_begin_read(struct service *service)
     if (!history_jobs_lack_memory(service))
         return;
     service->history_jobs.weight += RANGE_WEIGHT;
-    reads.in_progress += RANGE_WEIGHT;
+    pressure_add(service->backend->pressure, WORK_READS, RANGE_WEIGHT);
 }
 
 void history_jobs_end_read(struct service *service)
@@ -110,8 +108,6 @@ void history_jobs__turn(struct service *service)
 {
     struct service_history_jobs *jobs = &service->history_jobs;
 
-    if (reads.next == service)
-        reads.next = NULL;
     while (jobs->waiting.count > 0 && has_room(service)) {
         if (service_is_turn_full(service)) {
             service->backend->turn_wanted(service->backend);
@@ -165,8 +161,11 @@ static void on_work(struct env_job *base)
     struct history_job *job = container_of(base, struct history_job, base);
 
     job->status = job->work(job);
-    if (atomic_fetch_sub(&job->service->history_jobs.unfinished, 1) == 1)
-        history_reader_rest(job->reader);
+    if (atomic_fetch_sub(&job->service->history_jobs.unfinished, 1) > 1)
+        return;
+    history_reader_rest(job->reader);
+    if (pressure_is_short(job->service->backend->pressure->node))
+        history_reader_drop_block(job->reader);
 }
 
 static void end_job(struct history_job *job, int status)
@@ -231,7 +230,7 @@ void history_job_submit(struct history_job *job, history_work_fn *work, history_
     list_push(&jobs->running.ops, &op->link);
     jobs->running.count++;
     jobs->weight += job->weight;
-    reads.in_progress += job->weight;
+    pressure_add(backend->pressure, WORK_READS, (int64_t)job->weight);
     atomic_fetch_add(&jobs->unfinished, 1);
     backend->sweep_wanted(backend);
     status = backend->offload(backend, &job->base);

@@ -7,7 +7,6 @@
 
 #include "base/blob.h"
 #include "base/mem.h"
-#include "base/pressure.h"
 #include "service/read/history_jobs.h"
 #include "service/watch/watch_private.h"
 
@@ -24,8 +23,6 @@ struct watch_replay {
     int status;
 };
 
-static struct mem_turn passes;
-
 /* --- the front end of its own reads --- */
 
 static bool is_connected(const struct service_op *op)
@@ -38,11 +35,11 @@ static void release(struct service_op *op)
     struct watch_replay *replay = container_of(op, struct watch_replay, op);
     struct history_pass_range *ranges = replay->read.pass.ranges;
 
+    pressure_add(op->service->backend->pressure, WORK_REPLAYS, -1);
     history_pass_fini(&replay->read.pass);
     free(ranges);
     free(replay->members);
     free(replay);
-    passes.in_progress--;
 }
 
 static const struct service_front_end front_end = {.is_connected = is_connected,
@@ -94,12 +91,20 @@ static void on_read(struct service_op *op, int status)
     watch__want_turn(replay->watchers);
 }
 
+/* A larger revision waits, but only while that can free memory.  Its encoding is a second copy. */
+static uint64_t revision_bytes_max(const struct pressure *pressure)
+{
+    if (!pressure_is_contested(pressure))
+        return UINT64_MAX / 2;
+    return max_u64(pressure_spare_bytes(pressure) / 2, SHORT_BYTES);
+}
+
 static void read_for(struct watchers *w, struct service_watch **watches, size_t count)
 {
     struct watch_replay *replay = xcalloc(1, sizeof(*replay));
     struct history_pass *pass = &replay->read.pass;
 
-    passes.in_progress++;
+    pressure_add(w->service->backend->pressure, WORK_REPLAYS, 1);
     w->replay = replay;
     replay->watchers = w;
     replay->members = xreallocarray(NULL, count, sizeof(*replay->members));
@@ -113,8 +118,7 @@ static void read_for(struct watchers *w, struct service_watch **watches, size_t 
     }
     service_op_init(&replay->op, w->service, &front_end);
     replay->op.may_be_short = true;
-    /* The encoding is a second copy. */
-    pass->revision_bytes = max_u64(mem_spare_bytes / 2, SHORT_BYTES);
+    pass->revision_bytes = revision_bytes_max(w->service->backend->pressure->node);
     service__read_changes(&replay->op, &replay->read, on_read);
 }
 
@@ -211,6 +215,8 @@ static bool serve_members(struct watchers *w, struct watch_replay *replay)
 
 void watch__replay(struct watchers *w)
 {
+    struct pressure_thread *pressure = w->service->backend->pressure;
+
     if (w->replay != NULL && w->replay->is_read) {
         if (serve_members(w, w->replay))
             watch__close_replay(w);
@@ -218,10 +224,8 @@ void watch__replay(struct watchers *w)
             watch__want_turn(w);
         watch__forget_encodings(w);
     }
-    if (passes.next == w)
-        passes.next = NULL;
     if (w->replay != NULL || (!has_waiting(w, false) && !has_waiting(w, true)))
         return;
-    if (!mem_is_short || !mem_await_turn(&passes, w))
+    if (!pressure_is_short(pressure->node) || pressure_may_run_alone(pressure, WORK_REPLAYS))
         begin_pass(w, w->is_long_turn ? has_waiting(w, true) : !has_waiting(w, false));
 }

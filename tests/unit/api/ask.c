@@ -28,6 +28,7 @@ static uint64_t now_us(void *ask)
 void ask_http_config(struct ask *ask, struct http_config *config_out)
 {
     http_config_init(config_out);
+    config_out->overload = &ask->overload;
     config_out->now_us = now_us;
     config_out->clock_ctx = ask;
 }
@@ -73,6 +74,7 @@ void ask_init_with(struct ask *ask, struct dkv_slice value)
 
     (void)signal(SIGPIPE, SIG_IGN); /* as in the daemon */
     memset(ask, 0, sizeof(*ask));
+    overload_thread_init(&ask->overload, overload_new(0));
     start_node(ask);
     for (const char *key = "ab"; *key != '\0'; key++) {
         const struct kv_command put = {.op = KV_OP_PUT, .key = {key, 1}, .value = value};
@@ -96,6 +98,7 @@ void ask_fini(struct ask *ask)
     solo_fini(&ask->solo);
     api_access_free(&ask->access);
     event_base_free(ask->base);
+    overload_free(&ask->overload.node);
 }
 
 void ask_set_mode(struct ask *ask, bool only_tokens)

@@ -6,6 +6,7 @@
 #include "../../sim/solo.h"
 #include "api/rest/api.h"
 #include "http/http.h"
+#include "overload/overload.h"
 
 struct ask {
     struct solo solo;
@@ -17,6 +18,7 @@ struct ask {
     struct event_base *base;
     struct api_access *access;
     struct api *api;
+    struct overload_thread overload;
     struct http_server *server;
     void (*closing)(struct ask *ask); /* closes a further front end; or NULL */
 

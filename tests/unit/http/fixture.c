@@ -122,6 +122,8 @@ int setup(void **state)
     the->now_us = 1000 * SECOND;
     the->body_limit = UINT64_MAX;
     http_config_init(&the->config);
+    overload_thread_init(&the->overload, overload_new(0));
+    the->config.overload = &the->overload;
     the->config.now_us = fixture_now;
     the->config.clock_ctx = the;
     the->config.warn = fixture_warn;
@@ -136,6 +138,7 @@ int teardown(void **state)
     (void)state;
     http_server_free(&the->server);
     event_base_free(the->base);
+    overload_free(&the->overload.node);
     free(the);
     return 0;
 }

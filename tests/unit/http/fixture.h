@@ -29,6 +29,7 @@
 
 struct fixture {
     struct event_base *base;
+    struct overload_thread overload;
     struct http_server *server;
     struct http_config config;
     uint64_t now_us;

@@ -1,8 +1,6 @@
 /* What bodies that come in chunks hold of in_flight_bytes_max. */
 #include "fixture.h"
 
-#include "base/pressure.h"
-
 #define CHUNKED(path) "PUT " path " HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n"
 #define LAST_CHUNK    "0\r\n\r\n"
 
@@ -16,12 +14,6 @@ static int setup_limits(void **state)
     the->body_limit = BODY_MAX;
     restart();
     return 0;
-}
-
-static int teardown_limits(void **state)
-{
-    mem_is_short = false;
-    return teardown(state);
 }
 
 /* The socket takes what the server leaves unread. */
@@ -112,7 +104,7 @@ static void test_partial_bodies_that_fill_the_limit_all_end(void **state)
         assert_int_equal(the->kept[i]->body.len, CHUNKS * CHUNK);
         /* The limit holds one such body, and one more may exceed it. */
         assert_in_range(the->kept_count - i, 1, 2);
-        assert_in_range(the->server->bodies.used, 0, LIMIT + LIMIT / POOL_OVERDRAFT_PART);
+        assert_in_range(the->server->bodies.used, 0, LIMIT + LIMIT / OVERLOAD_OVERDRAFT_PART);
         http_reply(the->kept[i], 200, NULL, NULL, 0);
     }
     for (int i = 0; i < UPLOADS; i++)
@@ -153,11 +145,13 @@ static void test_another_client_passes_unfinished_bodies(void **state)
 /* Both servers run on one loop here, as they would on two threads. */
 static void test_one_body_in_all_threads_exceeds_the_limit_while_memory_is_short(void **state)
 {
+    struct pressure *pressure = overload_pressure(the->overload.node);
     struct http_server *first = the->server;
     int holding[2], exceeding[2];
 
     (void)state;
-    mem_is_short = true;
+    pressure->limit_bytes = 256 << 20;
+    pressure_sample(pressure, 129 << 20, 0);
     for (int i = 0; i < 2; i++) {
         if (i == 1) {
             the->server = NULL; /* So the first one is not freed. */
@@ -175,7 +169,7 @@ static void test_one_body_in_all_threads_exceeds_the_limit_while_memory_is_short
     http_server_free(&first);
 }
 
-#define RUN(name) cmocka_unit_test_setup_teardown(name, setup_limits, teardown_limits)
+#define RUN(name) cmocka_unit_test_setup_teardown(name, setup_limits, teardown)
 
 int main(void)
 {

@@ -6,6 +6,7 @@
 #include <sys/resource.h>
 
 #include "base/error.h"
+#include "overload/warning.h"
 
 #define GET(path) "GET " path " HTTP/1.1\r\nHost: a\r\n\r\n"
 
@@ -60,7 +61,7 @@ static void test_a_request_waits_for_its_turn_and_a_small_client_passes(void **s
 static void test_small_clients_take_the_places_of_the_largest(void **state)
 {
     enum { MAX = 16, SMALL = 4 };
-    char text[POOL_TEXT_SIZE];
+    char text[OVERLOAD_WARNING_SIZE];
     int fds[MAX + SMALL];
 
     (void)state;
@@ -77,7 +78,7 @@ static void test_small_clients_take_the_places_of_the_largest(void **state)
     for (int i = 0; i < 6; i++)
         pass_time(SECOND);
     await(http_server_stats(the->server)->connections == MAX);
-    pool_describe_full(the->server->now_us, sizeof(text), text);
+    overload_describe_full(the->overload.node, the->server->now_us, sizeof(text), text);
     assert_non_null(strstr(text, "(http.max_connections), 192.0.2.1 holds the most: 12."));
     for (unsigned i = 0; i < MAX + SMALL; i++) {
         assert_true(http_request_has_client(the->kept[i]) || (i > 0 && i < MAX));

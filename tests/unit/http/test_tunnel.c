@@ -165,7 +165,7 @@ static void test_half_a_preface_times_out(void **state)
 
 static void test_it_has_no_time_out_and_keeps_its_place_while_it_has_streams(void **state)
 {
-    struct pool streams = {.kind = POOL_STREAMS};
+    struct pool streams;
     int fd, other;
 
     (void)state;
@@ -174,6 +174,7 @@ static void test_it_has_no_time_out_and_keeps_its_place_while_it_has_streams(voi
     fd = open_tunnel();
     assert_string_equal(http_tunnel_client(seen.tunnel).address, "192.0.2.1");
     assert_string_equal(http_tunnel_client(seen.tunnel).identity, "");
+    pool_init(&streams, POOL_STREAMS, 1);
     pool_add(&streams, http_tunnel_holder(seen.tunnel), 1);
     pass_time(1000 * SECOND);
     other = client_from("192.0.2.1:81");

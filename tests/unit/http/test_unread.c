@@ -3,8 +3,6 @@
 
 #include <event2/bufferevent.h>
 
-#include "base/pressure.h"
-
 #define GET(path) "GET " path " HTTP/1.1\r\nHost: a\r\n\r\n"
 
 static void test_a_client_that_does_not_read_is_closed(void **state)
@@ -288,62 +286,6 @@ static void test_the_last_answers_of_a_server_are_written(void **state)
     close(fd);
 }
 
-static void test_threads_take_turns_while_memory_is_short(void **state)
-{
-    enum { LIMIT = 4 << 20 };
-    struct pool one = {.kind = POOL_MESSAGES, .limit = LIMIT, .sweep_due_us = 1};
-    struct pool two = {.kind = POOL_MESSAGES, .limit = LIMIT, .sweep_due_us = 2};
-    const struct sockaddr from = {.sa_family = AF_INET};
-    struct pool_holder *a = pool_holder_new(&from), *b = pool_holder_new(&from);
-
-    (void)state;
-    pool_add(&one, a, LIMIT);
-    assert_true(pool_admits(&two, b, LIMIT, 0));
-    mem_is_short = true;
-    assert_false(pool_admits(&two, b, LIMIT, 0));
-    assert_true(mem_is_awaited);
-    assert_true(pool_admits(&two, b, LIMIT / 2, 0));
-    two.refused = 10;
-    assert_false(pool_admits(&two, b, LIMIT / 2, 0));
-    assert_true(pool_admits(&two, b, LIMIT / 8, 0));
-    pool_add(&one, a, -LIMIT);
-    assert_false(pool_admits(&one, a, LIMIT, 0));
-    assert_true(pool_admits(&two, b, LIMIT, 0));
-    /* A turn that is not used expires. */
-    pool_sweep(&one, 2);
-    assert_true(pool_admits(&one, a, LIMIT, 0));
-    mem_is_short = false;
-    pool_holder_unref(a);
-    pool_holder_unref(b);
-}
-
-static void test_long_work_waits_for_all_pools_once_no_memory_is_spare(void **state)
-{
-    enum { LIMIT = 16 << 20 };
-    struct pool responses = {.kind = POOL_RESPONSES, .limit = LIMIT};
-    struct pool bodies = {.kind = POOL_BODIES, .limit = LIMIT};
-    const struct sockaddr from = {.sa_family = AF_INET};
-    struct pool_holder *a = pool_holder_new(&from), *b = pool_holder_new(&from);
-
-    (void)state;
-    mem_is_short = true;
-    mem_spare_bytes = LIMIT / 2;
-    pool_add(&responses, a, LIMIT / 4);
-    assert_true(pool_admits(&bodies, b, LIMIT / 2, 0));
-    mem_spare_bytes = 0;
-    assert_false(pool_admits(&bodies, b, LIMIT / 2, 0));
-    assert_false(pool_admits(&responses, a, LIMIT / 8, 0));
-    /* Responses that nobody reads must not stop a put. */
-    assert_true(pool_admits(&bodies, b, LIMIT / 8, 0));
-    /* If data takes the memory, no wait would free any. */
-    pool_add(&responses, a, -LIMIT / 4);
-    assert_true(pool_admits(&bodies, b, LIMIT / 2, 0));
-    mem_is_short = false;
-    mem_spare_bytes = UINT64_MAX;
-    pool_holder_unref(a);
-    pool_holder_unref(b);
-}
-
 #define RUN(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -359,8 +301,6 @@ int main(void)
         RUN(test_many_short_answers_that_nobody_reads_have_the_same_limit),
         RUN(test_a_server_ends_before_its_answers_are_read),
         RUN(test_the_last_answers_of_a_server_are_written),
-        RUN(test_threads_take_turns_while_memory_is_short),
-        RUN(test_long_work_waits_for_all_pools_once_no_memory_is_spare),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

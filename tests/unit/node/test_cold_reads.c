@@ -124,12 +124,13 @@ static int setup(void **state)
                                                .scan = slow_scan,
                                                .restore_open = slow_restore_open,
                                                .restore_commit = slow_restore_commit};
+    static const struct pressure unlimited;
     struct fixture *f = xcalloc(1, sizeof(*f));
 
     f->inner = (struct dkv_store){.ops = &ops, .caps = DKV_CAP_SCAN | DKV_CAP_ORDERED};
     f->loop_thread = pthread_self();
     f->base = event_base_new();
-    f->store = cold_reads_wrap(&f->inner);
+    f->store = cold_reads_wrap(&f->inner, &unlimited);
     *state = f;
     return f->store->ops->reader_open(f->store, f->base, &f->reader, NULL);
 }

@@ -2,7 +2,6 @@
 #include "fixture.h"
 
 #include "base/mem.h"
-#include "base/pressure.h"
 #include "base/rng.h"
 #include "service/read/changelog.h"
 #include "service/read/history_jobs.h"
@@ -158,13 +157,15 @@ static uint64_t change_first_keys(size_t count, struct dkv_slice value)
 static void test_only_a_long_revision_waits_for_memory(void **state)
 {
     static char value[40000];
+    struct pressure *pressure = &world.serving->pressure;
     uint64_t longest = change_first_keys(KEYS, (struct dkv_slice){value, sizeof(value)}), last = 0;
 
     (void)state;
     for (size_t i = 0; i < WATCH_NEAR_REVISIONS + 10; i++)
         last = change_first_keys(1, slice_of("v"));
-    mem_is_short = true;
-    mem_spare_bytes = 0;
+    pressure->limit_bytes = 256 << 20;
+    pressure_contest(pressure);
+    pressure_sample(pressure, 200 << 20, 0);
     start(&watchers[0], KEYS, longest - 10);
     start(&watchers[1], KEYS, longest);
     start(&watchers[2], 0, 1000);
@@ -175,8 +176,8 @@ static void test_only_a_long_revision_waits_for_memory(void **state)
         assert_int_equal(watchers[2].seen, last);
         run_ms(500);
     }
-    mem_is_short = false;
-    mem_spare_bytes = UINT64_MAX;
+    /* Once nobody waits, it is data that fills the memory. */
+    pressure_sample(pressure, 200 << 20, UINT32_MAX);
     run_jobs();
     run_ms(500);
     run_jobs();

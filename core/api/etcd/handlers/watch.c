@@ -11,6 +11,7 @@
 #include "api/etcd/handlers/keys.h"
 #include "api/etcd/methods.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "base/table.h"
 #include "kv/txn.h"
 #include "service/auth/rights.h"
@@ -254,11 +255,13 @@ static void request_progress(struct stream *s)
 static bool has_room(const struct rpc *rpc, size_t len)
 {
     size_t half = etcd_responses.limit / 2, unsent = evbuffer_get_length(rpc->output);
-    size_t backlog = pool_is_scarce(&etcd_responses) ? rpc->holder->held[POOL_RESPONSES] : 0;
+    const struct overload_request request = {
+        .amount = min_u64(len, half),
+        .headroom = pool_is_scarce(&etcd_responses) ? rpc->holder->held[POOL_RESPONSES] : 0};
 
-    return unsent + len <= RPC_SHORT_RESPONSE_BYTES ||
-           (unsent < OUTPUT_BYTES_MAX &&
-            pool_admits(&etcd_responses, rpc->holder, len < half ? len : half, (int64_t)backlog));
+    if (unsent + len <= RPC_SHORT_RESPONSE_BYTES)
+        return true;
+    return unsent < OUTPUT_BYTES_MAX && pool_admits_request(&etcd_responses, rpc->holder, &request);
 }
 
 static enum service_delivery on_changes(struct service_watch *base, struct service_changes *changes)
@@ -482,7 +485,7 @@ static bool create(struct stream *s, Pb__WatchCreate *request)
     struct kv_range keys = etcd_keys(&request->key, &request->range_end, KV_KEY_BYTES_MAX);
     int status = service_watch_authorize(&(struct service_watch){.op = &rpc->op}, &keys);
 
-    if (status == DKV_OK && !pool_admits(&etcd_watches, rpc->holder, 1, 0))
+    if (status == DKV_OK && !pool_admits(&etcd_watches, rpc->holder, 1))
         status = ETCD_ETOO_MANY_WATCHES;
     if (rpc->op.is_stale && service_doubts_refusal(&rpc->op, status))
         status = SERVICE_ETOKENS_BEHIND;

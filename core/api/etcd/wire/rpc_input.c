@@ -42,7 +42,7 @@ static void move_stream_window(struct rpc *rpc)
 static bool has_room_for_response(const struct rpc *rpc)
 {
     return evbuffer_get_length(rpc->output) < RPC_SHORT_RESPONSE_BYTES ||
-           (!rpc_is_output_full(rpc) && pool_admits(&etcd_responses, rpc->holder, 0, 0));
+           (!rpc_is_output_full(rpc) && pool_admits(&etcd_responses, rpc->holder, 0));
 }
 
 static bool may_take(const struct rpc *rpc)

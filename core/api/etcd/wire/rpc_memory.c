@@ -4,7 +4,6 @@
 
 #include "api/etcd/wire/rpc.h"
 #include "base/minmax.h"
-#include "base/pressure.h"
 
 enum {
     /* The struct, and what nghttp2 has for a stream. */
@@ -16,10 +15,10 @@ enum {
     FEW_CANCELLATIONS = 1000
 };
 
-struct pool etcd_streams = {.kind = POOL_STREAMS, .is_shared = true};
-struct pool etcd_stream_input = {.kind = POOL_STREAM_INPUT, .is_shared = true};
-struct pool etcd_responses = {.kind = POOL_RESPONSES, .is_shared = true};
-struct pool etcd_watches = {.kind = POOL_WATCHES, .is_shared = true};
+struct pool etcd_streams = POOL_SHARED(etcd_streams, POOL_STREAMS);
+struct pool etcd_stream_input = POOL_SHARED(etcd_stream_input, POOL_STREAM_INPUT);
+struct pool etcd_responses = POOL_SHARED(etcd_responses, POOL_RESPONSES);
+struct pool etcd_watches = POOL_SHARED(etcd_watches, POOL_WATCHES);
 
 void rpc_set_limits(struct etcd_server *server, const struct etcd_limits *limits)
 {
@@ -62,8 +61,8 @@ void rpc__count_bytes(struct rpc *rpc)
     /* The HTTP server counts what waits on the gateway. */
     pool_set(&rpc->server->queued, rpc->holder, &rpc->queued_bytes,
              rpc->lane != NULL && rpc->share != NULL ? CALL_BYTES + request : 0);
-    if (in_flight != rpc->request_bytes)
-        pool_totals[POOL_MESSAGES] += in_flight - rpc->request_bytes;
+    pool_holder_add_work(rpc->holder, WORK_GRPC_REQUESTS,
+                         (int64_t)(in_flight - rpc->request_bytes));
     recount(&rpc->server->request_bytes, &rpc->request_bytes, in_flight);
     recount(&rpc->holder->lease_streams, &rpc->lease_streams,
             is_open && rpc->method != NULL && rpc->method->needs == NEEDS_LEASES);
@@ -75,10 +74,12 @@ bool rpc_may_hold(struct rpc *rpc, size_t len)
     size_t all = response_bytes(rpc) + len, limit = etcd_responses.limit;
     bool can_wait = !rpc->op.is_write && !rpc->has_begun_response && !rpc->is_parked;
     bool fits = all <= max_u64(limit, etcd_responses.allowance);
+    const struct overload_request request = {
+        .amount = len, .is_short = !can_wait || pool_is_short_response(&etcd_responses, all)};
 
-    if (all <= max_u64(rpc->granted_bytes, RPC_SHORT_RESPONSE_BYTES) ||
-        (fits && pool_admits(&etcd_responses, rpc->holder, len,
-                             pool_headroom(&etcd_responses, can_wait ? all : 0))))
+    if (all <= max_u64(rpc->granted_bytes, RPC_SHORT_RESPONSE_BYTES))
+        return true;
+    if (fits && pool_admits_request(&etcd_responses, rpc->holder, &request))
         return true;
     rpc->wanted_bytes = fits && can_wait ? min_u64(all + min_u64(all, limit / 16), limit) : 0;
     return false;
@@ -95,9 +96,9 @@ bool rpc__may_keep_input(const struct rpc *rpc)
     if (rpc->share == NULL || rpc->reserved_bytes > 0)
         return true;
     if (rpc->lane != NULL)
-        return pool_admits(&rpc->server->queued, rpc->holder, 0, 0);
+        return pool_admits(&rpc->server->queued, rpc->holder, 0);
     return rpc->input.cap <= RPC_SHORT_REQUEST_BYTES ||
-           pool_admits(&etcd_stream_input, rpc->holder, 0, 0);
+           pool_admits(&etcd_stream_input, rpc->holder, 0);
 }
 
 bool rpc__may_open(const struct etcd_server *server, const struct rpc_share *share,
@@ -112,5 +113,5 @@ bool rpc__may_open(const struct etcd_server *server, const struct rpc_share *sha
     if (holder->held[POOL_STREAMS] >= ANONYMOUS_STREAMS_MAX && !share->is_authenticated &&
         service_requires_tokens(server->service))
         return false;
-    return pool_admits(&etcd_streams, holder, 1, 0);
+    return pool_admits(&etcd_streams, holder, 1);
 }

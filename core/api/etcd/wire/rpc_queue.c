@@ -49,21 +49,31 @@ static size_t message_bytes_of(const struct rpc *rpc)
     return RPC_PREFIX_BYTES + rpc_message_len(rpc->input.data);
 }
 
-static bool is_admitted(const struct rpc *rpc, enum rpc_wait what, bool has_turn)
+/* A short call needs no reservation, and takes hardly any memory. */
+static bool has_memory_for_slot(const struct rpc *rpc)
+{
+    bool is_short = rpc->input_received <= RPC_SHORT_REQUEST_BYTES && rpc->encoding == RPC_IDENTITY;
+
+    return is_short || rpc->server->request_bytes < rpc->server->messages.limit;
+}
+
+static bool is_admitted(const struct rpc *rpc, enum rpc_wait what, bool is_first)
 {
     struct etcd_server *server = rpc->server;
-    uint64_t reserved = rpc->holder->held[POOL_MESSAGES];
-    int64_t headroom = has_turn ? 0 : INT64_MAX / 2;
+    struct overload_request request = {.is_behind_others = !is_first};
 
-    if (what == RPC_FOR_RESPONSE)
-        return pool_admits(&etcd_responses, rpc->holder, rpc->wanted_bytes, headroom);
-    if (what == RPC_FOR_REQUEST)
-        return pool_admits(&server->messages, rpc->holder, message_bytes_of(rpc),
-                           headroom +
-                               (int64_t)(server->request_bytes + RESERVATION_HEADROOM * reserved));
-    return (server->request_bytes < server->messages.limit ||
-            (rpc->input_received <= RPC_SHORT_REQUEST_BYTES && rpc->encoding == RPC_IDENTITY)) &&
-           pool_admits(&server->calls, rpc->holder, 1, headroom);
+    if (what == RPC_FOR_RESPONSE) {
+        request.amount = rpc->wanted_bytes;
+        return pool_admits_request(&etcd_responses, rpc->holder, &request);
+    }
+    if (what == RPC_FOR_REQUEST) {
+        request.amount = message_bytes_of(rpc);
+        request.headroom =
+            server->request_bytes + RESERVATION_HEADROOM * rpc->holder->held[POOL_MESSAGES];
+        return pool_admits_request(&server->messages, rpc->holder, &request);
+    }
+    request.amount = 1;
+    return has_memory_for_slot(rpc) && pool_admits_request(&server->calls, rpc->holder, &request);
 }
 
 static void grant(struct rpc *rpc, enum rpc_wait what)
@@ -108,7 +118,7 @@ bool rpc_park(struct rpc *rpc)
     rpc_note_progress(rpc);
     if (rpc->is_parked || rpc->transport == NULL)
         return true;
-    if (!pool_admits(&etcd_stream_input, rpc->holder, rpc->request_bytes, 0) ||
+    if (!pool_admits(&etcd_stream_input, rpc->holder, rpc->request_bytes) ||
         (rpc->transport->park != NULL && !rpc->transport->park(rpc)))
         return false;
     rpc->is_parked = true;
@@ -124,14 +134,15 @@ bool rpc_park(struct rpc *rpc)
 static struct rpc *find_next(struct etcd_server *server, enum rpc_wait *what_out)
 {
     for (*what_out = 0; *what_out < RPC_WAITS; ++*what_out) {
-        bool has_turn = true;
+        bool is_first = true;
 
         FOR_EACH (rpc_lane, lane, &server->queues[*what_out], link) {
             struct rpc *rpc = container_of(lane->calls.next, struct rpc, in_lane);
 
-            if (is_admitted(rpc, *what_out, has_turn))
+            if (is_admitted(rpc, *what_out, is_first))
                 return rpc;
-            has_turn &= rpc->holder->held[POOL_MESSAGES] > 0;
+            if (rpc->holder->held[POOL_MESSAGES] == 0)
+                is_first = false;
         }
     }
     return NULL;

@@ -1,0 +1,136 @@
+#include "overload/decision.h"
+
+#include "base/minmax.h"
+
+enum {
+    /* The part of a limit that those who hold little always share. */
+    GUARANTEED_PART = 8,
+    /* The part of a limit by which short responses may exceed it. */
+    SHORT_PART = 8,
+    /* A value of 2 MiB in base64. */
+    LARGE_VALUE_BYTES = 3 << 20,
+    FEW_CLIENTS = 3
+};
+
+/* --- the guarantee --- */
+
+/* This share does not depend on how much the others hold, so that they cannot use it up. */
+static bool holds_little(uint64_t limit, uint64_t held, uint64_t amount, uint64_t holders)
+{
+    uint64_t others = held > 0 && holders > 0 ? holders - 1 : holders;
+
+    return others > 0 && (held + amount) * others <= limit / GUARANTEED_PART;
+}
+
+/* Programs behind one proxy are one client, so each connection has a guarantee too. */
+static bool is_within_guarantee(const struct overload_usage *usage, uint64_t amount)
+{
+    uint64_t counted = usage->connection_held - min_u64(usage->connection_held, usage->allowance);
+
+    return holds_little(usage->limit, usage->client_held, amount, usage->clients) ||
+           holds_little(usage->limit, counted, amount, usage->connections);
+}
+
+/* --- memory --- */
+
+static bool may_wait_for_memory(const struct overload_request *request)
+{
+    return request->amount > OVERLOAD_LONG_BYTES && !request->is_short;
+}
+
+bool overload_is_contested(const struct overload_usage *usage, const struct overload_memory *memory)
+{
+    return max_u64(memory->kind_bytes, usage->used) > usage->limit / 2 &&
+           max_u64(usage->clients, usage->refused) > FEW_CLIENTS;
+}
+
+bool overload_lacks_memory(const struct overload_memory *memory, uint64_t amount)
+{
+    uint64_t in_flight = amount / 2 > LARGE_VALUE_BYTES ? memory->all_bytes : memory->kind_bytes;
+
+    return amount > memory->spare_bytes && amount > OVERLOAD_LONG_BYTES &&
+           in_flight > LARGE_VALUE_BYTES;
+}
+
+/* A client that holds nothing may take up to a quarter of the pool, if at most one other uses it. */
+static bool is_exempt_from_memory(const struct overload_usage *usage, uint64_t amount,
+                                  bool is_contested)
+{
+    if (usage->client_held > 0)
+        return false;
+    if (!is_contested)
+        return amount < LARGE_VALUE_BYTES;
+    return usage->clients <= 1 && amount < usage->limit / OVERLOAD_OVERDRAFT_PART;
+}
+
+/* --- the share --- */
+
+static bool fits(const struct overload_request *request, const struct overload_usage *usage,
+                 uint64_t limit)
+{
+    return !request->is_behind_others && usage->used + request->amount + request->headroom <= limit;
+}
+
+static bool is_within_equal_share(const struct overload_usage *usage, uint64_t amount)
+{
+    if (usage->client_held == 0)
+        return true;
+    return usage->clients > 1 && (usage->client_held + amount) * usage->clients <= usage->limit;
+}
+
+/* Beside a leak one large amount may exceed the overdraft.  Many clients would always do so. */
+static bool has_overdraft_left(const struct overload_usage *usage, uint64_t amount)
+{
+    bool may_exceed = max_u64(usage->refused, usage->refused_before) <= FEW_CLIENTS &&
+                      amount < max_u64(usage->limit / 2, LARGE_VALUE_BYTES);
+
+    return usage->used + (may_exceed ? 0 : amount) <=
+           usage->limit + usage->limit / OVERLOAD_OVERDRAFT_PART;
+}
+
+enum overload_verdict overload_decide(const struct overload_request *request,
+                                      const struct overload_usage *usage,
+                                      const struct overload_memory *memory)
+{
+    uint64_t amount = request->amount;
+    bool is_contested = memory->is_contested || overload_is_contested(usage, memory);
+
+    if (usage->connection_held + amount <= usage->allowance)
+        return ADMIT_ALLOWANCE;
+    if (is_within_guarantee(usage, amount))
+        return ADMIT_GUARANTEED;
+    if (memory->is_short && may_wait_for_memory(request) &&
+        !is_exempt_from_memory(usage, amount, is_contested)) {
+        uint64_t total = max_u64(memory->kind_bytes, usage->used);
+        uint64_t others = is_contested ? total : total - usage->used;
+
+        if (others > usage->limit / 2 || overload_lacks_memory(memory, amount))
+            return WAIT_FOR_MEMORY;
+        if (memory->is_claimed)
+            return WAIT_FOR_THREAD;
+    }
+    if (usage->used == 0)
+        return ADMIT_ALONE;
+    if (fits(request, usage, usage->limit))
+        return ADMIT_FITS;
+    if (request->is_short && fits(request, usage, usage->limit + usage->limit / SHORT_PART))
+        return ADMIT_SHORT;
+    if (!is_within_equal_share(usage, amount))
+        return WAIT_FOR_SHARE;
+    return has_overdraft_left(usage, amount) ? ADMIT_OVERDRAFT : WAIT_FOR_OVERDRAFT;
+}
+
+/* --- verdicts --- */
+
+static const struct {
+    bool admits;
+} VERDICTS[OVERLOAD_VERDICTS] = {
+    [ADMIT_ALLOWANCE] = {.admits = true}, [ADMIT_GUARANTEED] = {.admits = true},
+    [ADMIT_ALONE] = {.admits = true},     [ADMIT_FITS] = {.admits = true},
+    [ADMIT_SHORT] = {.admits = true},     [ADMIT_OVERDRAFT] = {.admits = true},
+};
+
+bool overload_admits(enum overload_verdict verdict)
+{
+    return VERDICTS[verdict].admits;
+}

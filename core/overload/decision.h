@@ -1,0 +1,67 @@
+/* Decides whether a connection may take more of a shared limit, and says why.
+ *
+ * It is a pure function of what pool.c has counted.  docs/internals/decisions/0080-overload.md
+ * explains each rule. */
+#ifndef OVERLOAD_DECISION_H
+#define OVERLOAD_DECISION_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum {
+    /* Only a larger amount ever waits for memory. */
+    OVERLOAD_LONG_BYTES = 64 << 10,
+    /* A pool may exceed its limit by this part of it. */
+    OVERLOAD_OVERDRAFT_PART = 4
+};
+
+/* In the order in which the rules apply.  A caller that cannot wait refuses its request instead. */
+enum overload_verdict {
+    ADMIT_ALLOWANCE,
+    ADMIT_GUARANTEED,
+    WAIT_FOR_MEMORY,
+    WAIT_FOR_THREAD,
+    ADMIT_ALONE,
+    ADMIT_FITS,
+    ADMIT_SHORT,
+    ADMIT_OVERDRAFT,
+    WAIT_FOR_SHARE,
+    WAIT_FOR_OVERDRAFT,
+    OVERLOAD_VERDICTS
+};
+
+struct overload_request {
+    uint64_t amount;
+    uint64_t headroom;     /* that must stay free beside it */
+    bool is_behind_others; /* that wait for the same pool */
+    bool is_short;         /* a short response, or one that cannot wait */
+};
+
+/* One pool.  Only `connection_held` includes the allowances of connections. */
+struct overload_usage {
+    uint64_t limit, used;
+    uint64_t allowance; /* of each connection */
+    uint64_t connection_held, client_held;
+    uint64_t connections, clients;    /* that count in `used` */
+    uint64_t refused, refused_before; /* clients, since the last sweep and the one before */
+};
+
+/* The work of the request's kind, on all threads. */
+struct overload_memory {
+    bool is_short, is_contested;
+    uint64_t spare_bytes;
+    uint64_t kind_bytes, all_bytes; /* in flight */
+    bool is_claimed;                /* by another thread */
+};
+
+enum overload_verdict overload_decide(const struct overload_request *request,
+                                      const struct overload_usage *usage,
+                                      const struct overload_memory *memory);
+bool overload_admits(enum overload_verdict verdict);
+/* Whether many clients compete for the pool while memory is short. */
+bool overload_is_contested(const struct overload_usage *usage,
+                           const struct overload_memory *memory);
+/* Whether so much exceeds the spare memory, and must wait for work in flight on any thread. */
+bool overload_lacks_memory(const struct overload_memory *memory, uint64_t amount);
+
+#endif

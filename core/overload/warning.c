@@ -1,0 +1,43 @@
+#include "overload/warning.h"
+
+#include <stdio.h>
+
+#include "overload/private.h"
+
+/* A warning outlasts its cause for so long, and is logged again only after it has ended. */
+enum { WARNING_US = 10 * 1000 * 1000 };
+
+void overload__warn(const struct pool_account *largest, uint64_t now_us)
+{
+    struct overload *overload = largest->client->node;
+    const struct pool *pool = largest->pool;
+    const char *name = POOL_PROPERTIES[pool->kind].name;
+    uint64_t limit = pool->limit, held = largest->held;
+    bool is_new;
+
+    pthread_mutex_lock(&overload->lock);
+    is_new = now_us >= overload->warnings[pool->kind].until_us;
+    overload->warnings[pool->kind].until_us = now_us + WARNING_US;
+    (void)snprintf(overload->warnings[pool->kind].text, OVERLOAD_WARNING_SIZE,
+                   " Of %llu %s, %s holds the most: %llu.", (unsigned long long)limit, name,
+                   largest->client->name, (unsigned long long)held);
+    pthread_mutex_unlock(&overload->lock);
+    if (is_new)
+        log_warn("http", "http.pool_full", "clients have reached a limit that they share",
+                 LOG_STR("pool", name), LOG_U64("limit", limit),
+                 LOG_STR("client", largest->client->name), LOG_U64("held", held), LOG_END);
+}
+
+void overload_describe_full(struct overload *overload, uint64_t now_us, size_t size, char *text_out)
+{
+    size_t len = 0;
+
+    text_out[0] = '\0';
+    pthread_mutex_lock(&overload->lock);
+    for (enum pool_kind kind = 0; kind < POOL_KINDS && len < size; kind++) {
+        if (now_us < overload->warnings[kind].until_us)
+            len +=
+                (size_t)snprintf(text_out + len, size - len, "%s", overload->warnings[kind].text);
+    }
+    pthread_mutex_unlock(&overload->lock);
+}

@@ -1,0 +1,13 @@
+/* Tells the operator which limit clients have reached.  Any thread; nothing fails. */
+#ifndef OVERLOAD_WARNING_H
+#define OVERLOAD_WARNING_H
+
+#include "overload/pool.h"
+
+enum { OVERLOAD_WARNING_SIZE = 320 };
+
+/* Writes a sentence for each pool that was full in the last seconds.  Each names a client. */
+void overload_describe_full(struct overload *overload, uint64_t now_us, size_t size,
+                            char *text_out);
+
+#endif
