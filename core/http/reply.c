@@ -345,12 +345,15 @@ bool http_reply_has_room(const struct http_request *req, size_t len)
 {
     const struct exchange *ex = exchange_of(req);
     struct pool *pool = ex->server->handler.answers;
-    const struct overload_request request = {.amount = len, .headroom = pool->limit / 4 + len};
+    const struct overload_request request = {
+        .amount = len, .headroom = pool->limit / 4 + len, .is_alone = !pool_is_scarce(pool)};
 
-    return ex->conn == NULL || ex->answer_bytes > 0 ||
-           (!pool_is_scarce(pool) && !pool_lacks_memory(pool, req->holder, len)) ||
-           (!ex->conn->is_writing && len <= pool->limit / 4 &&
-            pool_admits_request(pool, req->holder, &request));
+    if (ex->conn == NULL || ex->answer_bytes > 0)
+        return true;
+    /* A stream leaves scarce memory to whole answers, which have a client that waits for them. */
+    if (pool_is_scarce(pool) && (ex->conn->is_writing || len > pool->limit / 4))
+        return false;
+    return pool_admits_request(pool, req->holder, &request);
 }
 
 void http_reply_end(struct http_request *req)

@@ -9,6 +9,8 @@ enum {
     SHORT_PART = 8,
     /* A value of 2 MiB in base64. */
     LARGE_VALUE_BYTES = 3 << 20,
+    /* Small requests keep less than this in flight, and a wait for their end might never end. */
+    BUSY_BYTES = 2 << 20,
     FEW_CLIENTS = 3
 };
 
@@ -38,29 +40,16 @@ static bool may_wait_for_memory(const struct overload_request *request)
     return request->amount > OVERLOAD_LONG_BYTES && !request->is_short;
 }
 
-bool overload_is_contested(const struct overload_usage *usage, const struct overload_memory *memory)
+/* What is in flight is in the sample of memory too.  Counting it again allows for its copies. */
+static bool lacks_memory(const struct overload_memory *memory, uint64_t amount)
 {
-    return max_u64(memory->kind_bytes, usage->used) > usage->limit / 2 &&
-           max_u64(usage->clients, usage->refused) > FEW_CLIENTS;
+    return memory->all_bytes + amount > memory->spare_bytes && memory->kind_bytes >= BUSY_BYTES;
 }
 
-bool overload_lacks_memory(const struct overload_memory *memory, uint64_t amount)
+/* The one other client may never release what it holds. */
+static bool is_beside_one_client(const struct overload_memory *memory, uint64_t amount)
 {
-    uint64_t in_flight = amount / 2 > LARGE_VALUE_BYTES ? memory->all_bytes : memory->kind_bytes;
-
-    return amount > memory->spare_bytes && amount > OVERLOAD_LONG_BYTES &&
-           in_flight > LARGE_VALUE_BYTES;
-}
-
-/* A client that holds nothing may take up to a quarter of the pool, if at most one other uses it. */
-static bool is_exempt_from_memory(const struct overload_usage *usage, uint64_t amount,
-                                  bool is_contested)
-{
-    if (usage->client_held > 0)
-        return false;
-    if (!is_contested)
-        return amount < LARGE_VALUE_BYTES;
-    return usage->clients <= 1 && amount < usage->limit / OVERLOAD_OVERDRAFT_PART;
+    return memory->client_bytes == 0 && memory->clients == 1 && amount <= LARGE_VALUE_BYTES;
 }
 
 /* --- the share --- */
@@ -93,23 +82,18 @@ enum overload_verdict overload_decide(const struct overload_request *request,
                                       const struct overload_memory *memory)
 {
     uint64_t amount = request->amount;
-    bool is_contested = memory->is_contested || overload_is_contested(usage, memory);
 
     if (usage->connection_held + amount <= usage->allowance)
         return ADMIT_ALLOWANCE;
     if (is_within_guarantee(usage, amount))
         return ADMIT_GUARANTEED;
-    if (memory->is_short && may_wait_for_memory(request) &&
-        !is_exempt_from_memory(usage, amount, is_contested)) {
-        uint64_t total = max_u64(memory->kind_bytes, usage->used);
-        uint64_t others = is_contested ? total : total - usage->used;
-
-        if (others > usage->limit / 2 || overload_lacks_memory(memory, amount))
-            return WAIT_FOR_MEMORY;
-        if (memory->is_claimed)
-            return WAIT_FOR_THREAD;
-    }
-    if (usage->used == 0)
+    if (is_beside_one_client(memory, amount))
+        return ADMIT_BESIDE_ONE;
+    if (may_wait_for_memory(request) && lacks_memory(memory, amount))
+        return WAIT_FOR_MEMORY;
+    if (may_wait_for_memory(request) && memory->is_claimed)
+        return WAIT_FOR_THREAD;
+    if (usage->used == 0 || request->is_alone)
         return ADMIT_ALONE;
     if (fits(request, usage, usage->limit))
         return ADMIT_FITS;
@@ -125,9 +109,10 @@ enum overload_verdict overload_decide(const struct overload_request *request,
 static const struct {
     bool admits;
 } VERDICTS[OVERLOAD_VERDICTS] = {
-    [ADMIT_ALLOWANCE] = {.admits = true}, [ADMIT_GUARANTEED] = {.admits = true},
-    [ADMIT_ALONE] = {.admits = true},     [ADMIT_FITS] = {.admits = true},
-    [ADMIT_SHORT] = {.admits = true},     [ADMIT_OVERDRAFT] = {.admits = true},
+    [ADMIT_ALLOWANCE] = {.admits = true},  [ADMIT_GUARANTEED] = {.admits = true},
+    [ADMIT_BESIDE_ONE] = {.admits = true}, [ADMIT_ALONE] = {.admits = true},
+    [ADMIT_FITS] = {.admits = true},       [ADMIT_SHORT] = {.admits = true},
+    [ADMIT_OVERDRAFT] = {.admits = true},
 };
 
 bool overload_admits(enum overload_verdict verdict)

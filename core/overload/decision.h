@@ -19,6 +19,7 @@ enum {
 enum overload_verdict {
     ADMIT_ALLOWANCE,
     ADMIT_GUARANTEED,
+    ADMIT_BESIDE_ONE,
     WAIT_FOR_MEMORY,
     WAIT_FOR_THREAD,
     ADMIT_ALONE,
@@ -35,6 +36,7 @@ struct overload_request {
     uint64_t headroom;     /* that must stay free beside it */
     bool is_behind_others; /* that wait for the same pool */
     bool is_short;         /* a short response, or one that cannot wait */
+    bool is_alone;         /* It counts as the first, because streams never leave the pool empty. */
 };
 
 /* One pool.  Only `connection_held` includes the allowances of connections. */
@@ -46,22 +48,20 @@ struct overload_usage {
     uint64_t refused, refused_before; /* clients, since the last sweep and the one before */
 };
 
-/* The work of the request's kind, on all threads. */
+/* The bytes in flight on all threads.  Without a memory limit, or for a pool that does not count as
+ * memory, it is all zero. */
 struct overload_memory {
-    bool is_short, is_contested;
     uint64_t spare_bytes;
-    uint64_t kind_bytes, all_bytes; /* in flight */
-    bool is_claimed;                /* by another thread */
+    uint64_t all_bytes;
+    /* The rest is about the request's kind of work. */
+    uint64_t kind_bytes, client_bytes;
+    uint64_t clients;
+    bool is_claimed; /* Another thread goes first. */
 };
 
 enum overload_verdict overload_decide(const struct overload_request *request,
                                       const struct overload_usage *usage,
                                       const struct overload_memory *memory);
 bool overload_admits(enum overload_verdict verdict);
-/* Whether many clients compete for the pool while memory is short. */
-bool overload_is_contested(const struct overload_usage *usage,
-                           const struct overload_memory *memory);
-/* Whether so much exceeds the spare memory, and must wait for work in flight on any thread. */
-bool overload_lacks_memory(const struct overload_memory *memory, uint64_t amount);
 
 #endif

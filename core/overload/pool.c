@@ -228,26 +228,19 @@ static struct overload_memory memory_of(const struct pool *pool, const struct po
     const struct pool_properties *properties = &POOL_PROPERTIES[pool->kind];
     const struct pressure_thread *thread = &holder->thread->pressure;
     const struct pressure *pressure = thread->node;
-    struct overload_memory memory = {.spare_bytes = UINT64_MAX};
+    enum pressure_work work = properties->work;
+    struct overload_memory memory = {0};
 
     if (!properties->counts_as_memory || pressure->limit_bytes == 0)
         return memory;
-    memory.is_short = pressure_is_short(pressure);
-    memory.is_contested = pressure_is_contested(pressure);
-    if (memory.is_contested)
-        memory.spare_bytes = pressure_spare_bytes(pressure);
-    memory.kind_bytes = pressure->in_flight[properties->work];
-    for (int work = 0; work < WORK_KINDS_IN_BYTES; work++)
-        memory.all_bytes += pressure->in_flight[work];
-    memory.is_claimed = pressure_is_claimed(thread, properties->work);
+    memory.spare_bytes = pressure_spare_bytes(pressure);
+    for (int each = 0; each < WORK_KINDS_IN_BYTES; each++)
+        memory.all_bytes += pressure->in_flight[each];
+    memory.kind_bytes = pressure->in_flight[work];
+    memory.client_bytes = holder->client->in_flight[work];
+    memory.clients = holder->thread->node->clients_at_work[work];
+    memory.is_claimed = pressure_is_claimed(thread, work);
     return memory;
-}
-
-bool pool_lacks_memory(const struct pool *pool, const struct pool_holder *holder, uint64_t amount)
-{
-    struct overload_memory memory = memory_of(pool, holder);
-
-    return overload_lacks_memory(&memory, amount);
 }
 
 static void note_wait(struct pool *pool, struct pool_holder *holder, enum overload_verdict verdict)
@@ -260,6 +253,8 @@ static void note_wait(struct pool *pool, struct pool_holder *holder, enum overlo
         pool->refused++;
     }
     unlock_pool(pool);
+    if (verdict == WAIT_FOR_MEMORY)
+        pressure_contest(holder->thread->pressure.node);
     if (verdict == WAIT_FOR_MEMORY || verdict == WAIT_FOR_THREAD)
         pressure_wait(&holder->thread->pressure, POOL_PROPERTIES[pool->kind].work);
 }
@@ -271,9 +266,6 @@ bool pool_admits_request(struct pool *pool, struct pool_holder *holder,
     struct overload_memory memory = memory_of(pool, holder);
     enum overload_verdict verdict = overload_decide(request, &usage, &memory);
 
-    if (memory.is_short && request->amount > OVERLOAD_LONG_BYTES &&
-        overload_is_contested(&usage, &memory))
-        pressure_contest(holder->thread->pressure.node);
     if (!overload_admits(verdict)) {
         note_wait(pool, holder, verdict);
         return false;

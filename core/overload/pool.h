@@ -87,9 +87,6 @@ static inline bool pool_admits(struct pool *pool, struct pool_holder *holder, ui
     return pool_admits_request(pool, holder, &(struct overload_request){.amount = amount});
 }
 
-/* Whether so much exceeds the spare memory, and must wait for work in flight on any thread. */
-bool pool_lacks_memory(const struct pool *pool, const struct pool_holder *holder, uint64_t amount);
-
 /* Whether a response of that length may pass long ones. */
 static inline bool pool_is_short_response(const struct pool *pool, uint64_t len)
 {

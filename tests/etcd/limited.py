@@ -32,6 +32,7 @@ class LimitedNode(EtcdNode):
 
 class LimitedCluster(EtcdCluster):
     node_class = LimitedNode
+    hosts = 99
 
     def measure(self, is_over: threading.Event) -> None:
         while not is_over.wait(0.02):
@@ -47,7 +48,7 @@ class LimitedCluster(EtcdCluster):
 
     def load(self, what: str, nodes: list[LimitedNode], at_end: Callable = lambda: None, **clients: int) -> None:
         with contextlib.ExitStack() as stack:
-            loads = [stack.enter_context(Load(node)) for node in nodes]
+            loads = [stack.enter_context(Load(node, self.hosts)) for node in nodes]
             for load in loads:
                 load.start(**clients)
             time.sleep(LOAD_S)

@@ -4,6 +4,7 @@ The test makes cgroups below its own, and removes them. With cgroup v2 they are 
 """
 # needs: module:grpc module:etcd3 module:hpack plugin:lmdb plugin:tls
 # stages: full:gcc
+import contextlib
 import itertools
 import os
 import random
@@ -76,14 +77,16 @@ def test_alone(storage: str, conf: str = "") -> None:
         cluster.check("the largest requests")
 
 
-def test_beside_quiet_connections(conf: str) -> None:
+def test_beside_quiet_connections(conf: str, hosts: int) -> None:
+    """Another client must be served beside one that floods, but not beside many."""
     # On a busy machine, a handshake waits behind those of the load for longer than the default.
     conf += "[http]\nheader_timeout = 2m\n"
-    with limited(1, "lmdb", conf, tls=True) as cluster, Client(cluster.nodes[0], "127.0.0.100", "") as quiet:
+    with limited(1, "lmdb", conf, tls=True) as cluster, Client(cluster.nodes[0], "127.0.0.1", "") as quiet:
+        cluster.hosts = hosts
         fill(quiet.node)
         quiet.open_quiet()
         cluster.check("quiet connections")
-        with small_client(quiet.node) as await_round:
+        with small_client(quiet.node) if hosts == 1 else contextlib.nullcontext(lambda: None) as await_round:
             cluster.load("all", cluster.nodes, await_round, **WATCHERS, **WRITERS, **READERS)
             cluster.load("deletes", cluster.nodes, await_round, **WATCHERS, rest_delete=60, **WRITERS)
 
@@ -175,8 +178,9 @@ resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_N
 tap.run(test_the_limit_is_shown_and_outlasts_a_reload)
 tap.run(test_alone, "lmdb", name="alone_on_lmdb")
 tap.run(test_alone, "lmdb", WORKERS, name="alone_with_workers")
-tap.run(test_beside_quiet_connections, "", name="quiet_connections_without_workers")
-tap.run(test_beside_quiet_connections, WORKERS, name="quiet_connections_with_workers")
+for who, hosts in ("one_client", 1), ("many_clients", 99):
+    tap.run(test_beside_quiet_connections, "", hosts, name=f"quiet_connections_and_{who}_without_workers")
+    tap.run(test_beside_quiet_connections, WORKERS, hosts, name=f"quiet_connections_and_{who}_with_workers")
 if all(Path(os.environ["DKV_PLUGIN_PATH"], name).exists() for name in ("rocksdb.so", "cache.so")):
     tap.run(test_alone, "cache", '[storage "cache"]\nwraps = rocksdb\n', name="alone_on_cached_rocksdb")
 for flood, call in FLOODS.items():

@@ -37,13 +37,16 @@ READING_TXN = json.dumps({"then": [{"get": {"key": f"big/{i}"}} for i in range(7
 
 
 class Load(contextlib.ExitStack):
-    """Its clients run until the context ends. Each method from rest_put on is one attempt of a client."""
+    """Its clients run until the context ends. Each method from rest_put on is one attempt of a client.
 
-    def __init__(self, node: Any) -> None:
+    They connect from `hosts` addresses, beginning with 127.0.0.1. The node takes each address for one client.
+    """
+
+    def __init__(self, node: Any, hosts: int) -> None:
         super().__init__()
         self.node, self.is_over = node, threading.Event()
         self.results: dict[str, collections.Counter] = {}
-        self.hosts = itertools.cycle(range(1, 100))
+        self.hosts = itertools.cycle(range(1, hosts + 1))
         self.sockets: set[socket.socket] = set()
         self.tls = node.cluster.certs and ssl.create_default_context(cafile=node.cluster.certs + "/ca.pem")
 
@@ -78,7 +81,6 @@ class Load(contextlib.ExitStack):
                 self.is_over.wait(1 + 2 * rng.random())
 
     def dial(self, stack: contextlib.ExitStack, port: int) -> socket.socket:
-        """Clients on many hosts get more memory than those on one."""
         client = socket.create_connection(("127.0.0.1", port), PATIENCE, (f"127.0.0.{next(self.hosts)}", 0))
         if self.tls:
             client = self.tls.wrap_socket(client, server_hostname="127.0.0.1")
