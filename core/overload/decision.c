@@ -10,8 +10,7 @@ enum {
     /* A value of 2 MiB in base64. */
     LARGE_VALUE_BYTES = 3 << 20,
     /* Small requests keep less than this in flight, and a wait for their end might never end. */
-    BUSY_BYTES = 2 << 20,
-    FEW_CLIENTS = 3
+    BUSY_BYTES = 2 << 20
 };
 
 /* --- the guarantee --- */
@@ -67,14 +66,10 @@ static bool is_within_equal_share(const struct overload_usage *usage, uint64_t a
     return usage->clients > 1 && (usage->client_held + amount) * usage->clients <= usage->limit;
 }
 
-/* Beside a leak one large amount may exceed the overdraft.  Many clients would always do so. */
-static bool has_overdraft_left(const struct overload_usage *usage, uint64_t amount)
+/* The amount is left out, or small requests would keep a large one out for ever. */
+static bool has_overdraft_left(const struct overload_usage *usage)
 {
-    bool may_exceed = max_u64(usage->refused, usage->refused_before) <= FEW_CLIENTS &&
-                      amount < max_u64(usage->limit / 2, LARGE_VALUE_BYTES);
-
-    return usage->used + (may_exceed ? 0 : amount) <=
-           usage->limit + usage->limit / OVERLOAD_OVERDRAFT_PART;
+    return usage->used <= usage->limit + usage->limit / OVERLOAD_OVERDRAFT_PART;
 }
 
 enum overload_verdict overload_decide(const struct overload_request *request,
@@ -101,7 +96,7 @@ enum overload_verdict overload_decide(const struct overload_request *request,
         return ADMIT_SHORT;
     if (!is_within_equal_share(usage, amount))
         return WAIT_FOR_SHARE;
-    return has_overdraft_left(usage, amount) ? ADMIT_OVERDRAFT : WAIT_FOR_OVERDRAFT;
+    return has_overdraft_left(usage) ? ADMIT_OVERDRAFT : WAIT_FOR_OVERDRAFT;
 }
 
 /* --- verdicts --- */

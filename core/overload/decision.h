@@ -44,8 +44,7 @@ struct overload_usage {
     uint64_t limit, used;
     uint64_t allowance; /* of each connection */
     uint64_t connection_held, client_held;
-    uint64_t connections, clients;    /* that count in `used` */
-    uint64_t refused, refused_before; /* clients, since the last sweep and the one before */
+    uint64_t connections, clients; /* that count in `used` */
 };
 
 /* The bytes in flight on all threads.  Without a memory limit, or for a pool that does not count as

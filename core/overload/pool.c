@@ -218,9 +218,7 @@ static struct overload_usage usage_of(struct pool *pool, struct pool_holder *hol
                                    .connection_held = holder->held[pool->kind],
                                    .client_held = account_of(pool, holder)->held,
                                    .connections = pool->holders,
-                                   .clients = pool->clients,
-                                   .refused = pool->refused,
-                                   .refused_before = pool->refused_before};
+                                   .clients = pool->clients};
 }
 
 static struct overload_memory memory_of(const struct pool *pool, const struct pool_holder *holder)
@@ -245,14 +243,7 @@ static struct overload_memory memory_of(const struct pool *pool, const struct po
 
 static void note_wait(struct pool *pool, struct pool_holder *holder, enum overload_verdict verdict)
 {
-    struct pool_account *account = account_of(pool, holder);
-
-    lock_pool(pool);
-    if (account->refused_until_us <= pool->sweep_due_us) {
-        account->refused_until_us = pool->sweep_due_us + 1;
-        pool->refused++;
-    }
-    unlock_pool(pool);
+    atomic_store_explicit(&pool->had_wait, true, memory_order_relaxed);
     if (verdict == WAIT_FOR_MEMORY)
         pressure_contest(holder->thread->pressure.node);
     if (verdict == WAIT_FOR_MEMORY || verdict == WAIT_FOR_THREAD)
@@ -413,11 +404,9 @@ void pool_sweep(struct pool *pool, uint64_t now_us)
     lock_pool(pool);
     pool->sweep_due_us = now_us + SWEEP_US;
     was_full = pool->full_sweeps > 0;
-    is_full = pool->refused > 0 ||
+    is_full = atomic_exchange(&pool->had_wait, false) ||
               pool->used + (was_full ? pool->limit / TOLERANCE_PART : 0) >= pool->limit;
     pool->full_sweeps = is_full ? pool->full_sweeps + 1 : 0;
-    pool->refused_before = pool->refused;
-    pool->refused = 0;
     if (was_full)
         blame_largest(pool, now_us);
     unlock_pool(pool);

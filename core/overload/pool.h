@@ -26,10 +26,10 @@ struct pool {
     /* A shared pool writes the counts below under its lock.  The atomic ones are read without it. */
     pthread_mutex_t lock;
     _Atomic uint64_t used;
-    _Atomic uint64_t clients, holders;        /* that count in `used` */
-    struct list accounts;                     /* of those clients */
-    _Atomic unsigned refused, refused_before; /* clients, since the last sweep and the one before */
-    unsigned full_sweeps;                     /* in a row */
+    _Atomic uint64_t clients, holders; /* that count in `used` */
+    struct list accounts;              /* of those clients */
+    atomic_bool had_wait;              /* since the last sweep */
+    unsigned full_sweeps;              /* in a row */
     _Atomic uint64_t sweep_due_us;
 };
 

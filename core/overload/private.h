@@ -39,7 +39,7 @@ struct pool_account {
 
     /* These are written like the counts of its pool. */
     _Atomic uint64_t held;
-    uint64_t holders, refused_until_us;
+    uint64_t holders;
     _Atomic uint64_t excess; /* that it has to give up, as of the last sweep */
     struct list in_pool;     /* while it holds something */
 };
