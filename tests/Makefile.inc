@@ -24,6 +24,7 @@ include tests/unit/memory/Makefile.inc
 include tests/unit/kv/Makefile.inc
 include tests/unit/access/Makefile.inc
 include tests/unit/net/Makefile.inc
+include tests/unit/overload/Makefile.inc
 include tests/unit/http/Makefile.inc
 include tests/unit/service/Makefile.inc
 include tests/unit/api/Makefile.inc

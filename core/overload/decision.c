@@ -103,14 +103,27 @@ enum overload_verdict overload_decide(const struct overload_request *request,
 
 static const struct {
     bool admits;
+    const char *reason;
 } VERDICTS[OVERLOAD_VERDICTS] = {
-    [ADMIT_ALLOWANCE] = {.admits = true},  [ADMIT_GUARANTEED] = {.admits = true},
-    [ADMIT_BESIDE_ONE] = {.admits = true}, [ADMIT_ALONE] = {.admits = true},
-    [ADMIT_FITS] = {.admits = true},       [ADMIT_SHORT] = {.admits = true},
-    [ADMIT_OVERDRAFT] = {.admits = true},
+    [ADMIT_ALLOWANCE] = {true, "the connection is within its allowance"},
+    [ADMIT_GUARANTEED] = {true, "the client or its connection holds little"},
+    [ADMIT_BESIDE_ONE] = {true, "only one other client has such work in flight"},
+    [WAIT_FOR_MEMORY] = {false, "the node is near its memory limit"},
+    [WAIT_FOR_THREAD] = {false, "the node is near its memory limit, and another thread goes first"},
+    [ADMIT_ALONE] = {true, "nothing else uses the pool"},
+    [ADMIT_FITS] = {true, "it fits within the limit"},
+    [ADMIT_SHORT] = {true, "the response is short"},
+    [ADMIT_OVERDRAFT] = {true, "the client is within an equal share"},
+    [WAIT_FOR_SHARE] = {false, "the limit is reached, and the client has more than an equal share"},
+    [WAIT_FOR_OVERDRAFT] = {false, "the limit is exceeded by a quarter"},
 };
 
 bool overload_admits(enum overload_verdict verdict)
 {
     return VERDICTS[verdict].admits;
+}
+
+const char *overload_reason(enum overload_verdict verdict)
+{
+    return VERDICTS[verdict].reason;
 }

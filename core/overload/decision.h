@@ -62,5 +62,7 @@ enum overload_verdict overload_decide(const struct overload_request *request,
                                       const struct overload_usage *usage,
                                       const struct overload_memory *memory);
 bool overload_admits(enum overload_verdict verdict);
+/* A static text for the log. */
+const char *overload_reason(enum overload_verdict verdict);
 
 #endif

@@ -243,6 +243,8 @@ static struct overload_memory memory_of(const struct pool *pool, const struct po
 
 static void note_wait(struct pool *pool, struct pool_holder *holder, enum overload_verdict verdict)
 {
+    holder->last_waits[pool->kind] = verdict;
+    atomic_store_explicit(&pool->last_wait, verdict, memory_order_relaxed);
     atomic_store_explicit(&pool->had_wait, true, memory_order_relaxed);
     if (verdict == WAIT_FOR_MEMORY)
         pressure_contest(holder->thread->pressure.node);

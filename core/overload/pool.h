@@ -28,8 +28,9 @@ struct pool {
     _Atomic uint64_t used;
     _Atomic uint64_t clients, holders; /* that count in `used` */
     struct list accounts;              /* of those clients */
-    atomic_bool had_wait;              /* since the last sweep */
-    unsigned full_sweeps;              /* in a row */
+    _Atomic(enum overload_verdict) last_wait;
+    atomic_bool had_wait; /* since the last sweep */
+    unsigned full_sweeps; /* in a row */
     _Atomic uint64_t sweep_due_us;
 };
 
@@ -47,6 +48,7 @@ struct pool_holder {
     uint64_t held[POOL_KINDS];
     struct pool_account *accounts[POOL_KINDS]; /* of its client; NULL until needed */
     uint64_t in_flight[WORK_KINDS_IN_BYTES];
+    enum overload_verdict last_waits[POOL_KINDS];
     size_t references;
     size_t lease_streams;
     struct pool *overdrawn; /* which let it connect before its identity was known, or NULL */

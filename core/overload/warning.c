@@ -7,6 +7,12 @@
 /* A warning outlasts its cause for so long, and is logged again only after it has ended. */
 enum { WARNING_US = 10 * 1000 * 1000 };
 
+/* A caller may refuse a request for a full pool without having asked. */
+static const char *reason_of(enum overload_verdict last_wait)
+{
+    return overload_admits(last_wait) ? "the limit is reached" : overload_reason(last_wait);
+}
+
 void overload__warn(const struct pool_account *largest, uint64_t now_us)
 {
     struct overload *overload = largest->client->node;
@@ -25,7 +31,8 @@ void overload__warn(const struct pool_account *largest, uint64_t now_us)
     if (is_new)
         log_warn("http", "http.pool_full", "clients have reached a limit that they share",
                  LOG_STR("pool", name), LOG_U64("limit", limit),
-                 LOG_STR("client", largest->client->name), LOG_U64("held", held), LOG_END);
+                 LOG_STR("client", largest->client->name), LOG_U64("held", held),
+                 LOG_STR("reason", reason_of(pool->last_wait)), LOG_END);
 }
 
 void overload_describe_full(struct overload *overload, uint64_t now_us, size_t size, char *text_out)
@@ -40,4 +47,18 @@ void overload_describe_full(struct overload *overload, uint64_t now_us, size_t s
                 (size_t)snprintf(text_out + len, size - len, "%s", overload->warnings[kind].text);
     }
     pthread_mutex_unlock(&overload->lock);
+}
+
+void overload_log_refusal(const struct pool *pool, const struct pool_holder *holder)
+{
+    struct log_site *site = &holder->thread->node->refusal_sites[pool->kind];
+    const struct log_field fields[] = {
+        LOG_STR("pool", POOL_PROPERTIES[pool->kind].name), LOG_U64("limit", pool->limit),
+        LOG_STR("client", holder->client->name),
+        LOG_STR("reason", reason_of(holder->last_waits[pool->kind]))};
+
+    if (log_is_on(LOG_WARN))
+        log__event(site, LOG_WARN, "http", "http.overloaded",
+                   "a request is refused at a limit that clients share", fields,
+                   sizeof(fields) / sizeof(fields[0]));
 }

@@ -9,5 +9,8 @@ enum { OVERLOAD_WARNING_SIZE = 320 };
 /* Writes a sentence for each pool that was full in the last seconds.  Each names a client. */
 void overload_describe_full(struct overload *overload, uint64_t now_us, size_t size,
                             char *text_out);
+/* Logs that a request ends because the pool did not admit it, at once or in time, and the reason of
+ * the holder's last wait.  Each kind of pool has its own rate limit in the log. */
+void overload_log_refusal(const struct pool *pool, const struct pool_holder *holder);
 
 #endif
