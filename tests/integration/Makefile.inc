@@ -25,6 +25,7 @@ dist_check_SCRIPTS += \
     tests/integration/clients/dkvctl_scripts.py \
     tests/integration/clients/dkvctl_writes.py \
     tests/integration/clients/python_client.py \
+    tests/integration/clients/python_greenlets.py \
     tests/integration/clients/python_package.py \
     tests/integration/clients/python_programs.py
 if PLUGIN_TRANSPORT_TLS
