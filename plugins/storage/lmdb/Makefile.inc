@@ -9,6 +9,7 @@ lmdb_sources = plugins/storage/lmdb/lmdb.c plugins/storage/lmdb/store.h \
     plugins/storage/lmdb/room.c plugins/storage/lmdb/snapshot.c plugins/storage/lmdb/status.c \
     plugins/storage/lmdb/format/audit.c plugins/storage/lmdb/format/audit.h \
     plugins/storage/lmdb/chunk.c plugins/storage/lmdb/chunk.h plugins/storage/lmdb/file.c \
+    plugins/storage/lmdb/pacer.c plugins/storage/lmdb/pacer.h \
     plugins/storage/lmdb/schedule.c plugins/storage/lmdb/schedule.h \
     plugins/storage/lmdb/format/readahead.c plugins/storage/lmdb/format/readahead.h \
     plugins/storage/lmdb/format/cursor.c plugins/storage/lmdb/format/cursor.h \
@@ -20,7 +21,7 @@ lmdb_sources = plugins/storage/lmdb/lmdb.c plugins/storage/lmdb/store.h \
     plugins/storage/lmdb/format/salvage.c \
     plugins/storage/lmdb/format/view.c plugins/storage/lmdb/format/view.h \
     plugins/storage/lmdb/write.c plugins/storage/lmdb/write.h
-lmdb_libs = $(LMDB_LIBS) $(XXHASH_LIBS) $(LIBEVENT_LIBS)
+lmdb_libs = $(LMDB_LIBS) $(XXHASH_LIBS) $(LIBEVENT_LIBS) -lrt
 nobase_dist_doc_DATA += plugins/storage/lmdb/README.md
 
 if PLUGIN_STORAGE_LMDB
@@ -62,6 +63,9 @@ tests_conformance_test_lmdb_costs_LDADD = $(lmdb_test_libs)
 check_PROGRAMS += tests/conformance/test_lmdb_commits
 tests_conformance_test_lmdb_commits_CPPFLAGS = $(liblmdbtest_a_CPPFLAGS)
 tests_conformance_test_lmdb_commits_LDADD = $(lmdb_test_libs)
+check_PROGRAMS += tests/conformance/test_lmdb_pacer
+tests_conformance_test_lmdb_pacer_CPPFLAGS = $(liblmdbtest_a_CPPFLAGS)
+tests_conformance_test_lmdb_pacer_LDADD = $(lmdb_test_libs)
 check_PROGRAMS += tests/conformance/test_lmdb_crash
 tests_conformance_test_lmdb_crash_CPPFLAGS = $(liblmdbtest_a_CPPFLAGS)
 tests_conformance_test_lmdb_crash_LDADD = $(lmdb_test_libs)

@@ -25,6 +25,7 @@ static int insert(struct lmdb_store *store, const struct dkv_apply *apply)
 {
     struct generation *current = store->current;
     bool was_empty = current->count == 0;
+    uint64_t due_ms;
     int status = generation_stage(current, &store->pool, store->hash_key, store->sequence,
                                   apply->mutations, apply->count);
 
@@ -41,7 +42,10 @@ static int insert(struct lmdb_store *store, const struct dkv_apply *apply)
     current->written_ms = store__now_ms();
     if (was_empty)
         current->born_ms = current->looked_ms = current->written_ms;
-    if (schedule_due_ms(store) < store->wake_ms) {
+    due_ms = schedule_due_ms(store);
+    if (due_ms <= current->written_ms)
+        atomic_store(&store->is_urgent, true);
+    if (due_ms < store->wake_ms) {
         store->wake_ms = 0;
         pthread_cond_signal(&store->wake);
     }
@@ -76,6 +80,7 @@ int apply_try(struct lmdb_store *store, const struct dkv_apply *apply)
         status = DKV_ENOSPC;
     } else if (!has_room(store, cost, apply->count)) {
         store->pressed = true;
+        atomic_store(&store->is_urgent, true);
         pthread_cond_signal(&store->wake);
         status = DKV_PENDING;
     } else {

@@ -236,6 +236,7 @@ static void round_commit(struct lmdb_store *store)
     int code = generation_take(store);
 
     if (code == 0) {
+        atomic_store(&store->is_urgent, store->pressed || store->stop);
         store->busy = true;
         pthread_mutex_unlock(&store->lock);
         code = commit(store, store->committing);
@@ -411,6 +412,7 @@ void committer_stop(struct lmdb_store *store)
 {
     pthread_mutex_lock(&store->lock);
     store->stop = true;
+    atomic_store(&store->is_urgent, true);
     pthread_cond_signal(&store->wake);
     pthread_mutex_unlock(&store->lock);
     (void)pthread_join(store->committer, NULL);

@@ -221,10 +221,22 @@ int env_long_open(struct env *env, MDB_txn *txn, unsigned content, MDB_dbi *dbi_
     return code == 0 ? mdb_dbi_open(txn, env_content_names[ENV_LONG + content], 0, dbi_out) : code;
 }
 
+/* This clock stands still during the pacer's rests, which would make the disk look slower. */
+static uint64_t working_time_us(const struct env *env)
+{
+    uint64_t rested_us, now_us;
+
+    do {
+        rested_us = atomic_load(&env->pacer.rested_us);
+        now_us = commit_times_now_us();
+    } while (rested_us != atomic_load(&env->pacer.rested_us));
+    return now_us - rested_us;
+}
+
 int env_commit(struct env *env, MDB_txn *txn, const struct env_state *state)
 {
     int code = state != NULL ? state_store(env, txn, state) : 0;
-    uint64_t began_us = commit_times_now_us();
+    uint64_t began_us = working_time_us(env);
 
     if (code != 0) {
         mdb_txn_abort(txn);
@@ -234,7 +246,7 @@ int env_commit(struct env *env, MDB_txn *txn, const struct env_state *state)
     atomic_fetch_add(&env->commits_begun, 1);
     errno = 0;
     code = env_written(mdb_txn_commit(txn));
-    commit_times_observe(&env->commit_times, commit_times_now_us() - began_us);
+    commit_times_observe(&env->commit_times, working_time_us(env) - began_us);
     fault_point("committed");
     return code;
 }
@@ -374,7 +386,8 @@ int env_open(struct env *env, const struct env_config *config, struct env_state 
     *env = (struct env){.lock_fd = -1,
                         .host = config->host,
                         .path = config->path,
-                        .write_lock = PTHREAD_MUTEX_INITIALIZER};
+                        .write_lock = PTHREAD_MUTEX_INITIALIZER,
+                        .pacer.is_urgent = config->is_urgent};
     status = directory_make(config->path, err);
     if (status == DKV_OK)
         status = directory_lock(config->path, &env->lock_fd, err);

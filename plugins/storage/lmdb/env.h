@@ -19,6 +19,7 @@
 #include "common/error.h"
 #include "dkv/storage.h"
 #include "format/format.h"
+#include "pacer.h"
 
 #define ENV_FORMAT    2u
 #define ENV_KEY_MAX   5000u
@@ -70,6 +71,7 @@ struct env {
     pthread_mutex_t write_lock; /* held from the check before a write to the audit after it */
     bool is_audited;            /* `digest` is that of the newest commit */
     uint64_t digest;
+    struct pacer pacer;
 };
 
 struct env_config {
@@ -79,7 +81,8 @@ struct env_config {
     uint64_t disk_reserve; /* taken of the disk in advance, at most */
     unsigned max_readers;
     const struct dkv_host *host;
-    bool is_anew; /* what is there is damaged and is set aside */
+    const atomic_bool *is_urgent; /* see struct pacer */
+    bool is_anew;                 /* what is there is damaged and is set aside */
 };
 
 enum { LOG_LEVEL_INFO = 1, LOG_LEVEL_WARNING = 2, LOG_LEVEL_ERROR = 3 }; /* of dkv_host.log */

@@ -78,7 +78,8 @@ static int flush(struct lmdb_store *store, struct lmdb_restore *restore)
 {
     struct write write = {.content = restore->target,
                           .generation = restore->batch,
-                          .appends = !restore->is_unordered};
+                          .appends = !restore->is_unordered,
+                          .is_unpaced = true};
     struct generation *fresh;
     int code;
 
@@ -146,6 +147,7 @@ static void pause_committer(struct lmdb_store *store)
 {
     pthread_mutex_lock(&store->lock);
     store->paused = true;
+    atomic_store(&store->is_urgent, true);
     while (store->busy)
         pthread_cond_wait(&store->settled, &store->lock);
     pthread_mutex_unlock(&store->lock);

@@ -88,6 +88,7 @@ struct lmdb_store {
     uint64_t hash_key[2];
     char full_text[200];   /* what lmdb_full() says */
     atomic_bool is_stuck;  /* a commit found no room, and waits for it */
+    atomic_bool is_urgent; /* Something waits for the running commit, or the next one is due. */
     uint64_t commit_limit; /* commit_bytes, or less while the reserve is small */
     size_t overlay_limit;  /* what the overlay may hold while commits find room */
 

@@ -164,6 +164,8 @@ static int transact(struct attempt *attempt)
         return env_written(code);
     /* Readers see the commit before it is audited, and its pages may lie anywhere in the map. */
     atomic_store(&env->pages, env->map_bytes / env->page_size);
+    if (write->generation != NULL && !write->is_unpaced)
+        pacer_start(&env->pacer, env->path);
     code = env_commit(env, attempt->txn, write->state);
     attempt->txn = NULL;
     return code;
@@ -189,6 +191,8 @@ static int write_locked(struct attempt *attempt)
     if (code != 0)
         return code;
     code = transact_guarded(attempt);
+    /* A fault may have jumped out of the commit. */
+    pacer_stop(&env->pacer);
     /* This touches the heap only, and releases LMDB's writer lock. */
     if (attempt->txn != NULL)
         mdb_txn_abort(attempt->txn);

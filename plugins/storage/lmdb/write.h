@@ -8,8 +8,9 @@
 
 struct write {
     unsigned content;
-    bool clears;  /* removes every row of the content */
-    bool appends; /* Keys past the end fill their pages.  There are only puts. */
+    bool clears;     /* removes every row of the content */
+    bool appends;    /* Keys past the end fill their pages.  There are only puts. */
+    bool is_unpaced; /* The host's thread waits for it, and is not interrupted. */
     const struct generation *generation; /* its newest value of each key is written; or NULL */
     const struct dkv_slice *last_key;    /* Greater keys are left out, unless it is NULL. */
     const struct env_state *state;       /* NULL leaves the state record as it is */

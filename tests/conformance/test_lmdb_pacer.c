@@ -1,0 +1,236 @@
+/* The steps in which the lmdb plugin writes a commit back, on a disk whose delays and errors are
+ * simulated. */
+#include "lmdb_fixture.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/magic.h>
+#include <poll.h>
+#include <stdio.h>
+#include <sys/syscall.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+enum { MIB = 1 << 20, SMALL_KEYS = 8000, SMALL_BYTES = 900, LARGE_KEYS = 24, SLOW_MS = 6 };
+
+static struct {
+    atomic_long type;
+    atomic_int error, delay_ms;
+    atomic_int writebacks, ranges, rests, restarts, last_fd;
+    /* While it is set, a sync takes 20 ms, and each signal restarts it. */
+    atomic_bool restarts_syncs;
+} disk;
+
+/* These four take the place of the C library's functions. */
+
+int fstatfs(int fildes, struct statfs *buf)
+{
+    (void)fildes;
+    *buf = (struct statfs){.f_type = disk.type};
+    return 0;
+}
+
+int sync_file_range(int fd, off_t offset, off_t count, unsigned flags)
+{
+    (void)offset, (void)flags;
+    disk.last_fd = fd;
+    disk.writebacks++;
+    disk.ranges += count > 0 && count <= (off_t)2 * MIB;
+    /* Only the first few are slow, to keep the test short. */
+    if (disk.delay_ms > 0 && disk.writebacks <= 20)
+        (void)poll(NULL, 0, disk.delay_ms);
+    errno = disk.error;
+    return errno == 0 ? 0 : -1;
+}
+
+int nanosleep(const struct timespec *requested_time, struct timespec *remaining)
+{
+    disk.rests++;
+    return clock_nanosleep(CLOCK_MONOTONIC, 0, requested_time, remaining) == 0 ? 0 : -1;
+}
+
+__attribute__((visibility("default"))) int fdatasync(int fildes)
+{
+    while (disk.restarts_syncs && poll(NULL, 0, 20) != 0)
+        disk.restarts++;
+    return (int)syscall(SYS_fdatasync, fildes);
+}
+
+static struct fixture *open_store(void **state, long type, int delay_ms)
+{
+    struct fixture *f = *state;
+
+    disk.type = type;
+    disk.delay_ms = delay_ms;
+    disk.error = disk.writebacks = disk.ranges = disk.rests = disk.restarts = 0;
+    disk.restarts_syncs = false;
+    f->options.commit_bytes = f->options.overlay_max = (uint64_t)64 * MIB;
+    store_reopen(f);
+    return f;
+}
+
+static const struct dkv_mutation *puts_of(unsigned count, size_t value_len)
+{
+    static char value[MIB], keys[SMALL_KEYS][8];
+    static struct dkv_mutation puts[SMALL_KEYS];
+
+    for (unsigned i = 0; i < count; i++) {
+        int len = snprintf(keys[i], sizeof(keys[i]), "%05u", i);
+
+        puts[i] = (struct dkv_mutation){
+            .kind = DKV_PUT, .key = {keys[i], (size_t)len}, .value = {value, value_len}};
+    }
+    return puts;
+}
+
+static void commit_puts(struct fixture *f, unsigned count, size_t value_len)
+{
+    assert_int_equal(apply_many(f, 1, puts_of(count, value_len), count), DKV_OK);
+    assert_int_equal(sync_now(f), 1);
+}
+
+/* Lets the pacer run on this thread until it has written back so often. */
+static void run_pacer(const struct fixture *f, bool is_urgent, int writebacks)
+{
+    static atomic_bool urgency;
+    static struct pacer pacer = {.is_urgent = &urgency};
+
+    urgency = is_urgent;
+    pacer_start(&pacer, f->path);
+    assert_true(pacer.is_running);
+    while (disk.writebacks < writebacks)
+        (void)getppid();
+    pacer_stop(&pacer);
+}
+
+static void test_a_commit_rests_between_its_steps_on_a_slow_disk(void **state)
+{
+    struct fixture *f = open_store(state, EXT4_SUPER_MAGIC, SLOW_MS);
+    mdb_filehandle_t fd;
+
+    commit_puts(f, SMALL_KEYS, SMALL_BYTES);
+    assert_in_range(disk.writebacks, 2, INT32_MAX);
+    assert_in_range(disk.rests, 2, disk.writebacks);
+    /* A writeback through LMDB's descriptor would take the error of a lost page from its sync. */
+    assert_int_equal(mdb_env_get_fd(store_of(f->store)->env.mdb, &fd), 0);
+    assert_int_not_equal(disk.last_fd, fd);
+}
+
+static void test_one_long_write_is_written_back_in_ranges(void **state)
+{
+    commit_puts(open_store(state, XFS_SUPER_MAGIC, 0), LARGE_KEYS, MIB);
+    assert_in_range(disk.ranges, LARGE_KEYS / 2, INT32_MAX);
+}
+
+static void test_an_urgent_commit_does_not_rest(void **state)
+{
+    run_pacer(open_store(state, EXT4_SUPER_MAGIC, SLOW_MS), true, 5);
+    assert_int_equal(disk.rests, 0);
+}
+
+static void test_a_commit_becomes_urgent_when_the_next_is_due(void **state)
+{
+    struct fixture *f = *state;
+    struct lmdb_store *store;
+
+    f->options.commit_interval_ms = 3600000;
+    store = store_of(open_store(state, EXT4_SUPER_MAGIC, 0)->store);
+    /* A paused committer begins no commit, which would reset the flag. */
+    pthread_mutex_lock(&store->lock);
+    store->paused = true;
+    pthread_mutex_unlock(&store->lock);
+    assert_int_equal(put(f, 1, "key", "value", 5), DKV_OK);
+    assert_false(store->is_urgent);
+    assert_int_equal(apply_many(f, 2, puts_of(1000, 1), 1000), DKV_OK);
+    assert_true(store->is_urgent);
+    pthread_mutex_lock(&store->lock);
+    store->paused = false;
+    pthread_mutex_unlock(&store->lock);
+    assert_int_equal(sync_now(f), 2);
+    assert_false(store->is_urgent);
+}
+
+static void test_a_commit_succeeds_where_writebacks_are_forbidden(void **state)
+{
+    struct fixture *f = open_store(state, EXT4_SUPER_MAGIC, 0);
+
+    disk.error = EPERM;
+    commit_puts(f, SMALL_KEYS, SMALL_BYTES);
+    assert_in_range(disk.writebacks, 1, INT32_MAX);
+}
+
+static void test_a_sync_that_signals_restart_ends(void **state)
+{
+    struct fixture *f = open_store(state, EXT4_SUPER_MAGIC, 0);
+
+    disk.restarts_syncs = true;
+    commit_puts(f, 1, 1);
+    assert_in_range(disk.restarts, 0, 1000);
+}
+
+static void test_no_signal_interrupts_a_commit_on_fuse(void **state)
+{
+    enum { FUSE_MAGIC = 0x65735546 };
+
+    commit_puts(open_store(state, FUSE_MAGIC, 0), SMALL_KEYS, SMALL_BYTES);
+    assert_int_equal(disk.writebacks, 0);
+}
+
+static void test_no_signal_interrupts_a_restore(void **state)
+{
+    struct fixture *f = open_store(state, EXT4_SUPER_MAGIC, 0);
+    struct dkv_restore_write write = {.puts = puts_of(SMALL_KEYS, SMALL_BYTES),
+                                      .count = SMALL_KEYS};
+    struct dkv_restore *restore;
+
+    assert_int_equal(lmdb_restore_open(f->store, 1, &restore), DKV_OK);
+    assert_int_equal(lmdb_restore_write(restore, &write), DKV_OK);
+    assert_int_equal(lmdb_restore_commit(restore, NULL), DKV_OK);
+    assert_int_equal(disk.writebacks, 0);
+}
+
+static void test_a_blocked_signal_is_blocked_again_and_not_pending(void **state)
+{
+    struct fixture *f = open_store(state, EXT4_SUPER_MAGIC, 0);
+    sigset_t signals, before;
+
+    (void)sigemptyset(&signals);
+    (void)sigaddset(&signals, PACER_SIGNAL);
+    assert_int_equal(pthread_sigmask(SIG_BLOCK, &signals, &before), 0);
+    run_pacer(f, false, 3);
+    (void)poll(NULL, 0, 2);
+    assert_int_equal(sigpending(&signals), 0);
+    assert_false(sigismember(&signals, PACER_SIGNAL));
+    assert_int_equal(pthread_sigmask(SIG_SETMASK, &before, &signals), 0);
+    assert_true(sigismember(&signals, PACER_SIGNAL));
+}
+
+static void test_a_signal_from_elsewhere_is_ignored(void **state)
+{
+    int writebacks;
+
+    run_pacer(open_store(state, EXT4_SUPER_MAGIC, 0), false, 1);
+    writebacks = disk.writebacks;
+    assert_int_equal(raise(PACER_SIGNAL), 0);
+    assert_int_equal(disk.writebacks, writebacks);
+}
+
+#define T(name) cmocka_unit_test_setup_teardown(name, fixture_setup, fixture_teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        T(test_a_commit_rests_between_its_steps_on_a_slow_disk),
+        T(test_one_long_write_is_written_back_in_ranges),
+        T(test_an_urgent_commit_does_not_rest),
+        T(test_a_commit_becomes_urgent_when_the_next_is_due),
+        T(test_a_commit_succeeds_where_writebacks_are_forbidden),
+        T(test_a_sync_that_signals_restart_ends),
+        T(test_no_signal_interrupts_a_commit_on_fuse),
+        T(test_no_signal_interrupts_a_restore),
+        T(test_a_blocked_signal_is_blocked_again_and_not_pending),
+        T(test_a_signal_from_elsewhere_is_ignored),
+    };
+
+    return cmocka_run_group_tests_name("lmdb/pacer", tests, NULL, NULL);
+}
