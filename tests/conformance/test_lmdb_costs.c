@@ -8,12 +8,13 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "format/readahead.h"
 #include "order.h"
 #include "schedule.h"
 
 #define MIB ((uint64_t)1 << 20)
 
-enum { BORN_MS = 5000, INTERVAL_MS = 60000, SOON_MS = 1000, BURST_MS = 6000 };
+enum { BORN_MS = 5000, INTERVAL_MS = 60000, SOON_MS = 1000, EARLY_MS = 6000 };
 
 static struct generation current;
 static struct lmdb_store store = {
@@ -47,24 +48,34 @@ static void test_a_generation_waits_until_it_is_large(void **state)
     assert_int_equal(schedule_due_ms(&store), BORN_MS + INTERVAL_MS);
     current.bytes = 64 * MIB;
     assert_int_equal(schedule_due_ms(&store), 0);
-    assert_int_equal(delay_ms(300000, 32 * MIB, 90 * MIB), 0);
+    assert_int_equal(delay_ms(30000, 32 * MIB, 90 * MIB), 0);
     assert_int_equal(delay_ms(1000000, 31 * MIB, 90 * MIB), 0);
     assert_int_equal(delay_ms(12000, 10 * MIB, 100 * MIB), INTERVAL_MS);
-    assert_int_equal(delay_ms(13000, 10 * MIB, 100 * MIB), BURST_MS);
+    assert_int_equal(delay_ms(13000, 10 * MIB, 100 * MIB), EARLY_MS);
     assert_int_equal(delay_ms(1000, 5 * MIB, MIB), INTERVAL_MS);
     assert_int_equal(delay_ms(1000, 6 * MIB, MIB), 0);
     assert_int_equal(delay_ms(12000, 10 * MIB, 1024 * MIB), INTERVAL_MS);
     assert_int_equal(delay_ms(13000, 10 * MIB, 1024 * MIB), 0);
 }
 
+/* A tree of 150 MiB has 38,400 pages. */
+static void test_keys_that_copy_the_whole_tree_wait_for_commit_bytes(void **state)
+{
+    (void)state;
+    assert_int_equal(delay_ms(76000, 12 * MIB, 150 * MIB), EARLY_MS);
+    assert_int_equal(delay_ms(77000, 12 * MIB, 150 * MIB), INTERVAL_MS);
+    assert_int_equal(delay_ms(350000, 63 * MIB, 150 * MIB), INTERVAL_MS);
+    assert_int_equal(delay_ms(360000, 64 * MIB, 150 * MIB), 0);
+}
+
 static void test_a_commit_takes_a_part_of_the_last_room(void **state)
 {
     (void)state;
     atomic_store(&store.env.room, 512 * MIB);
-    assert_int_equal(delay_ms(30000, MIB, 200 * MIB), BURST_MS);
+    assert_int_equal(delay_ms(30000, MIB, 200 * MIB), EARLY_MS);
     assert_int_equal(delay_ms(33000, MIB, 200 * MIB), 0);
     atomic_store(&store.env.room, 100 * MIB);
-    assert_int_equal(delay_ms(15000, MIB, 200 * MIB), BURST_MS);
+    assert_int_equal(delay_ms(15000, MIB, 200 * MIB), EARLY_MS);
     assert_int_equal(delay_ms(17000, MIB, 200 * MIB), 0);
     atomic_store(&store.env.room, UINT64_MAX);
 }
@@ -262,7 +273,28 @@ static void test_overwritten_values_do_not_extend_the_file(void **state)
     assert_in_range(data_file_bytes(f), 3 * MIB, 5 * MIB);
 }
 
-/* Release 0.6 left such files. */
+static void test_new_pages_are_read_ahead_within_the_reserve(void **state)
+{
+    struct fixture *f = *state;
+    struct env *env;
+    mdb_filehandle_t fd;
+    struct stat before;
+
+    store_reopen(f);
+    env = &store_of(f->store)->env;
+    assert_int_equal(mdb_env_get_fd(env->mdb, &fd), 0);
+    assert_int_equal(fstat(fd, &before), 0);
+    if ((uint64_t)before.st_blocks * 512 < 2 * MIB)
+        skip(); /* The file system reserves no space. */
+    readahead_new_pages(env, env->free_bytes + MIB);
+    assert_int_equal(data_file_bytes(f), env->file_bytes + MIB);
+    readahead_new_pages(env, MIB / 2);
+    assert_int_equal(data_file_bytes(f), env->file_bytes + MIB);
+    readahead_new_pages(env, 1024 * MIB);
+    assert_in_range(data_file_bytes(f), 2 * MIB, (uint64_t)before.st_blocks * 512 + MIB);
+}
+
+/* Reading ahead leaves such files. */
 static void test_a_file_that_is_extended_beyond_its_last_page_opens(void **state)
 {
     struct fixture *f = *state;
@@ -417,6 +449,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_generation_waits_until_it_is_large),
+        cmocka_unit_test(test_keys_that_copy_the_whole_tree_wait_for_commit_bytes),
         cmocka_unit_test(test_a_commit_takes_a_part_of_the_last_room),
         cmocka_unit_test(test_a_pause_of_the_writes_ends_the_wait),
         cmocka_unit_test(test_a_store_that_may_be_full_commits_soon),
@@ -436,6 +469,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_scan_of_a_large_overlay_merges_its_runs,
                                         fixture_setup, fixture_teardown),
         cmocka_unit_test_setup_teardown(test_overwritten_values_do_not_extend_the_file,
+                                        fixture_setup, fixture_teardown),
+        cmocka_unit_test_setup_teardown(test_new_pages_are_read_ahead_within_the_reserve,
                                         fixture_setup, fixture_teardown),
         cmocka_unit_test_setup_teardown(test_a_file_that_is_extended_beyond_its_last_page_opens,
                                         fixture_setup, fixture_teardown),

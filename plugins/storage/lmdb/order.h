@@ -13,8 +13,12 @@
 
 struct change {
     union {
-        uint64_t digit;   /* scratch of changes_sort */
-        bool is_past_end; /* preflight_changes found its key greater than all in the tree. */
+        uint64_t digit; /* scratch of changes_sort */
+        /* preflight_changes sets these. */
+        struct {
+            uint32_t page_bytes; /* an estimate of the pages that it adds to the commit */
+            bool is_past_end;    /* Its key is greater than all in the tree. */
+        };
     };
     const struct entry *entry;
 };

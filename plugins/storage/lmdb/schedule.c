@@ -6,7 +6,7 @@
 
 enum {
     SOON_MS = 1000,
-    BURST_MS = 6000,  /* Shorter periods would write the same pages too often. */
+    EARLY_MS = 6000,  /* Shorter periods would write the same pages too often. */
     PAUSE_SHARE = 60, /* of commit_interval */
     TREE_BYTES_MIN = 2 << 20,
     TREE_MULTIPLE = 3,      /* A generation this many times the tree's size is worth its rewrite. */
@@ -16,7 +16,7 @@ enum {
 enum {
     SMALL_BYTES = 16 << 20,       /* A node with such an overlay can spare only as much again. */
     COPIED_BYTES_MAX = 256 << 20, /* From twice as much on, a commit of LMDB 0.9.24 leaks memory. */
-    BURST_BYTES = 48 << 20,       /* The log's syncs wait behind the pages of a commit. */
+    EARLY_BYTES = 48 << 20,       /* LMDB keeps the heap of its largest commit. */
     LIVE_BYTES_MAX = 32 << 20,    /* New rows take pages on the heap too. */
     LATE_SHARE = 8,               /* Writes go on until the committer has woken up. */
     RETRY_BYTES = 64 << 20        /* A commit without space also has to take deletes. */
@@ -60,16 +60,26 @@ static uint64_t page_bytes_max(const struct env *env)
     return MIN(reserve, MAX(room, reserve) / ROOM_SHARE);
 }
 
-/* Keys share few pages of a tree that one commit cannot copy, so waiting only makes a longer burst. */
+/* With two keys for each page, further ones copy hardly any more.  An early commit would then save
+ * little heap, and write the whole tree once more. */
+static bool copies_whole_tree(const struct lmdb_store *store, uint64_t tree_bytes)
+{
+    enum { KEYS_PER_PAGE = 2 };
+
+    return (uint64_t)store->current->used * store->env.page_size >= KEYS_PER_PAGE * tree_bytes;
+}
+
+/* Keys share few pages of a tree that one commit cannot copy, so waiting only takes more heap. */
 static bool is_large(const struct lmdb_store *store, uint64_t tree_bytes)
 {
     const struct generation *current = store->current;
     uint64_t copied = copied_bytes(store, current->used), limit = copied_bytes_max(store);
 
     return current->count >= (size_t)store->options.commit_ops ||
-           current->bytes >= store->commit_limit || current->live_bytes >= LIVE_BYTES_MAX ||
+           current->bytes >= store->commit_limit ||
+           (current->live_bytes >= LIVE_BYTES_MAX && !copies_whole_tree(store, tree_bytes)) ||
            current->bytes >= TREE_MULTIPLE * MAX(tree_bytes, TREE_BYTES_MIN) ||
-           (tree_bytes >= limit && copied >= MIN(limit, BURST_BYTES)) ||
+           (tree_bytes >= limit && copied >= MIN(limit, EARLY_BYTES)) ||
            current->live_bytes + copied >= page_bytes_max(&store->env);
 }
 
@@ -92,8 +102,9 @@ uint64_t schedule_due_ms(const struct lmdb_store *store)
     if (may_be_full(store, tree_bytes) ||
         atomic_load(&current->passed_tombstones) >= TOMBSTONES_PER_KEY * current->used)
         return current->born_ms + MIN(interval_ms, SOON_MS);
-    if (tree_bytes / 2 >= BURST_BYTES && copied_bytes(store, current->used) >= BURST_BYTES)
-        interval_ms = MIN(interval_ms, BURST_MS);
+    if (tree_bytes / 2 >= EARLY_BYTES && copied_bytes(store, current->used) >= EARLY_BYTES &&
+        !copies_whole_tree(store, tree_bytes))
+        interval_ms = MIN(interval_ms, EARLY_MS);
     /* Once the writes have stopped, waiting only holds memory and keeps the sizes out of date. */
     return MIN(current->born_ms + interval_ms, current->written_ms + pause_ms);
 }

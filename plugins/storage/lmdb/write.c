@@ -7,6 +7,7 @@
 #include "format/audit.h"
 #include "format/guard.h"
 #include "format/preflight.h"
+#include "format/readahead.h"
 #include "long_key.h"
 #include "value.h"
 
@@ -112,6 +113,15 @@ static int long_rows_prepare(struct attempt *attempt, const struct view *view)
                                                                                    : MDB_CORRUPTED;
 }
 
+static uint64_t changes_page_bytes(const struct change *changes, size_t count)
+{
+    uint64_t bytes = 0;
+
+    for (size_t i = 0; i < count; i++)
+        bytes += changes[i].page_bytes;
+    return bytes;
+}
+
 static int content_change(struct attempt *attempt, const struct view *view)
 {
     const struct long_rows *rows = &attempt->long_rows;
@@ -123,6 +133,10 @@ static int content_change(struct attempt *attempt, const struct view *view)
         return code;
     if (!preflight_changes(view, content, attempt->changes, attempt->count))
         return MDB_CORRUPTED;
+    /* A restore and a rewrite have no state yet.  They only append, so zeros would slow them down. */
+    if (attempt->write->state != NULL)
+        readahead_new_pages(attempt->env, changes_page_bytes(attempt->changes, attempt->count) +
+                                              changes_page_bytes(rows->changes, rows->count));
     errno = 0;
     code = changes_write(attempt, dbi, attempt->changes, attempt->count);
     if (code != 0 || rows->count == 0)

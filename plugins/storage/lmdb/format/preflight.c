@@ -1,10 +1,12 @@
 #include "preflight.h"
 
+#include <sys/param.h>
 #include <sys/resource.h>
 
 #include "cursor.h"
 #include "page.h"
 #include "readahead.h"
+#include "storage/lmdb/value.h"
 
 enum { WINDOW_CHANGES = 16 };
 
@@ -22,6 +24,7 @@ struct preflight {
     uint32_t gap_index;
     bool is_past_end; /* That gap has no row after it. */
     long read_blocks; /* by this thread, before the last window */
+    uint64_t counted_leaf;
 };
 
 static struct loss *loss_at(struct preflight *preflight, unsigned depth)
@@ -130,16 +133,38 @@ static bool read_window_ahead(struct preflight *preflight, const struct change *
     return true;
 }
 
-static bool change_verify(struct preflight *preflight, const struct entry *entry, bool is_first)
+static bool change_verify(struct preflight *preflight, const struct entry *entry, bool is_first,
+                          bool *is_found_out)
 {
     struct cursor *cursor = &preflight->cursor;
     struct dkv_slice key = entry_key(entry);
-    bool is_found;
 
-    return (is_first ? cursor_seek(cursor, key, &is_found)
-                     : cursor_seek_forward(cursor, key, &is_found)) &&
+    return (is_first ? cursor_seek(cursor, key, is_found_out)
+                     : cursor_seek_forward(cursor, key, is_found_out)) &&
            cursor_verify(cursor) &&
-           (is_found ? hit_verify(preflight, entry) : miss_verify(preflight, key));
+           (*is_found_out ? hit_verify(preflight, entry) : miss_verify(preflight, key));
+}
+
+/* The first put in a leaf copies it. */
+static uint32_t copied_leaf_bytes(struct preflight *preflight)
+{
+    const struct page *leaf = &cursor_leaf(&preflight->cursor)->page;
+
+    if (leaf->number == preflight->counted_leaf)
+        return 0;
+    preflight->counted_leaf = leaf->number;
+    return leaf->size;
+}
+
+/* A large value always takes new overflow pages.  Splits leave a third of each leaf empty. */
+static uint32_t new_row_bytes(const struct entry *put, bool is_found, uint32_t page_size)
+{
+    uint32_t value_bytes = VALUE_HEADER + (uint32_t)put->value_len;
+    uint32_t row_bytes = NODE_HEADER + put->key_len + value_bytes;
+
+    if (row_bytes > (page_size - PAGE_HEADER) / 2)
+        return roundup(PAGE_HEADER + value_bytes, page_size);
+    return is_found ? 0 : row_bytes / 2 * 3;
 }
 
 bool preflight_changes(const struct view *view, unsigned content, struct change *changes,
@@ -150,11 +175,19 @@ bool preflight_changes(const struct view *view, unsigned content, struct change 
 
     cursor_init(&preflight.cursor, view, content);
     for (size_t i = 0; i < count; i++) {
+        const struct entry *entry = changes[i].entry;
+        bool is_found = false;
+
         if (i % WINDOW_CHANGES == 0 && !read_window_ahead(&preflight, changes, i, count))
             return false;
-        if (!is_empty && !change_verify(&preflight, changes[i].entry, i == 0))
+        if (!is_empty && !change_verify(&preflight, entry, i == 0, &is_found))
             return false;
         changes[i].is_past_end = preflight.is_past_end;
+        /* A delete may free its leaf, and too low an estimate does no harm. */
+        changes[i].page_bytes = entry->kind == DKV_DELETE
+                                    ? 0
+                                    : new_row_bytes(entry, is_found, view->map.page_size) +
+                                          (is_empty ? 0 : copied_leaf_bytes(&preflight));
     }
     return true;
 }

@@ -3,6 +3,9 @@
 #include <assert.h>
 #include <fcntl.h>
 #include <sys/mman.h>
+#include <sys/param.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "page.h"
 
@@ -42,6 +45,26 @@ void readahead_extent(const struct env *env, struct extent extent)
         (void)posix_fadvise(fd, (off_t)(offset + at),
                             (off_t)(bytes - at < CALL_BYTES ? bytes - at : CALL_BYTES),
                             POSIX_FADV_WILLNEED);
+}
+
+/* A long write to pages that are not cached creates a large folio. When later commits replace single
+ * pages of it, the kernel walks all its blocks, and counts them all as dirty. Reading ahead creates
+ * small folios instead, but only up to the end of the file. */
+void readahead_new_pages(const struct env *env, uint64_t commit_bytes)
+{
+    uint64_t from = atomic_load(&env->file_bytes), reused = atomic_load(&env->free_bytes), to;
+    mdb_filehandle_t fd;
+    struct stat file;
+
+    if (commit_bytes < reused + CALL_BYTES || mdb_env_get_fd(env->mdb, &fd) != 0 ||
+        fstat(fd, &file) != 0)
+        return;
+    to = MIN(from + commit_bytes - reused, (uint64_t)file.st_blocks * 512);
+    to -= to % env->page_size;
+    if (to <= from || (to > (uint64_t)file.st_size && ftruncate(fd, (off_t)to) != 0))
+        return;
+    readahead_extent(
+        env, (struct extent){from / env->page_size, (uint32_t)((to - from) / env->page_size)});
 }
 
 static bool extent_of(const struct page *page, uint32_t index, struct extent *extent_out)
