@@ -45,6 +45,7 @@ include tests/blackbox/Makefile.inc
 include tests/bench/etcd/Makefile.inc
 include tests/etcd/Makefile.inc
 include tests/etcd/clients/Makefile.inc
+include tests/ordinary/Makefile.inc
 include tests/kubernetes/Makefile.inc
 include tests/page/Makefile.inc
 include tests/platforms/Makefile.inc

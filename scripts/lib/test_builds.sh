@@ -119,6 +119,7 @@ build_etcd37() (
         echo 'require go.etcd.io/etcd/etcdctl/v3 v3.7.5' >>go.mod &&
         go build -mod=mod -buildvcs=false -o etcdctl go.etcd.io/etcd/etcdctl/v3 &&
         go build -mod=mod -buildvcs=false -o clientv3 "$srcdir/tests/etcd/programs/clientv3/main.go" &&
+        go build -mod=mod -buildvcs=false -o clientv3-driver "$srcdir/tests/ordinary/clientv3/main.go" &&
         go -C "$srcdir/tests/etcd/programs/coredns" build -buildvcs=false -o "$PWD/coredns" . &&
         go build -mod=mod -buildvcs=false -o etcd go.etcd.io/etcd/server/v3
 )

@@ -63,6 +63,7 @@ stage_fuzz() {
 
 stage_clients() {
     run_script clients tests/integration/clients/clients.sh
+    run_script clients tests/ordinary/main.py
 }
 
 stage_etcd() {
@@ -79,6 +80,8 @@ stage_etcd37() {
     REFERENCE=$work/etcd37/etcd run_script etcd37 tests/integration/monitoring/etcd_metrics.py
     REFERENCE=$work/etcd37/etcd CLIENTV3=$work/etcd37/clientv3 run_script etcd37 tests/etcd/programs/clientv3.py
     ETCDCTL=$work/etcd37/etcdctl run_script etcd37 tests/etcd/programs/etcdctl37.py
+    ETCDCTL=$work/etcd37/etcdctl CLIENTV3_DRIVER=$work/etcd37/clientv3-driver \
+        run_script etcd37 tests/ordinary/main.py clientv3 restart outage
     COREDNS=$work/etcd37/coredns run_script etcd37 tests/etcd/programs/coredns.py
     run_script etcd37 tests/etcd/programs/rabbitmq.py
     ETCD=$work/etcd37/etcd ETCDUTL=$work/etcd37/etcdutl run_script etcd37 tests/integration/etcd/to_etcd.sh
