@@ -137,10 +137,10 @@ struct service_op {
     void *query;                            /* the struct service_range that is read */
     void *compound; /* the transaction or lease request whose operations run in turn */
     struct dkv_slice key;
-    bool is_list, may_be_short; /* The latter passes long reads, until it proves long itself. */
-    bool is_held;               /* by the storage */
+    bool is_list;
+    bool is_held; /* by the storage */
     bool is_closed;
-    uint64_t range_hash, round; /* for service__enqueue */
+    uint64_t round; /* for service__enqueue */
     uint64_t read_since_us;
 
     bool is_free;                      /* The request needs no authentication. */

@@ -23,9 +23,9 @@ enum { SERVICE_ROUND_BUCKETS = 512 };
 /* history_jobs.c */
 struct service_history_jobs {
     struct service_reads running, waiting;
-    struct list short_ops; /* They count in `waiting`, and get most of the turns. */
+    struct list new_ops; /* They count in `waiting`, whose own list has reads that have begun. */
     uint64_t rounds[SERVICE_ROUND_BUCKETS];
-    size_t turns, weight;          /* The weight is that of the running ones. */
+    size_t weight;                 /* of the running ones */
     struct service_op *admitted;   /* It has just left `waiting`. */
     atomic_size_t unfinished;      /* whose work() has not ended */
     struct history_reader *reader; /* NULL until the first job */
@@ -120,7 +120,7 @@ void service__succeed(struct service_op *op);
  * returned once, to the call that has seen that. */
 bool service__loop(struct service_loop *loop, bool (*step)(struct service_loop *loop));
 uint32_t service__client_hash(const struct service_op *op);
-/* Fair queueing: a round has one op of each client, and one read of each range that may be short.
+/* Fair queueing: a round has one op of each client.
  * `rounds` belongs to the queue, and has the last round of each hash. */
 void service__enqueue(struct list *queue, uint64_t *rounds, struct service_op *op);
 /* Takes the command, which is NULL if memory was out, for an operation that has begun. */

@@ -21,7 +21,7 @@ struct service *service_new(struct service_backend *backend)
     list_init(&service->lists.ops);
     list_init(&service->history_jobs.running.ops);
     list_init(&service->history_jobs.waiting.ops);
-    list_init(&service->history_jobs.short_ops);
+    list_init(&service->history_jobs.new_ops);
     list_init(&service->listeners);
     list_init(&service->awaiting);
     list_init(&service->edits);
@@ -53,7 +53,7 @@ void service_op_init(struct service_op *op, struct service *service,
     op->front_end = front_end;
     list_init(&op->link);
     op->done = NULL;
-    op->is_write = op->may_be_short = false;
+    op->is_write = false;
     op->may_catch_up = true;
     op->barrier = (struct request_barrier){0};
     op->is_stale = false;
@@ -124,16 +124,14 @@ bool service__loop(struct service_loop *loop, bool (*step)(struct service_loop *
 void service__enqueue(struct list *queue, uint64_t *rounds, struct service_op *op)
 {
     uint64_t *client = &rounds[service__client_hash(op) % SERVICE_ROUND_BUCKETS];
-    uint64_t *range = op->may_be_short ? &rounds[op->range_hash % SERVICE_ROUND_BUCKETS] : client;
     uint64_t current = list_is_empty(queue)
                            ? op->service->last_round
                            : container_of(queue->next, struct service_op, link)->round;
     struct list *at = queue->prev;
 
     /* The current round takes no more, or it might never end. */
-    op->round = max_u64(current, max_u64(*client, *range)) + 1;
+    op->round = max_u64(current, *client) + 1;
     *client = op->round;
-    *range = op->round;
     op->service->last_round = max_u64(op->service->last_round, op->round);
     while (at != queue && container_of(at, struct service_op, link)->round > op->round)
         at = at->prev;

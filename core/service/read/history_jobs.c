@@ -73,13 +73,11 @@ void history_jobs_admit_next(struct service_op *op, void (*proceed)(struct servi
 
 static struct service_op *pop_waiting(struct service_history_jobs *jobs)
 {
-    bool is_long = list_is_empty(&jobs->short_ops) ||
-                   (jobs->turns % RANGE_WEIGHT == 0 && !list_is_empty(&jobs->waiting.ops));
+    bool has_begun = !list_is_empty(&jobs->waiting.ops);
 
     dkv_assert(jobs->waiting.count > 0);
     jobs->waiting.count--;
-    jobs->turns++;
-    return container_of(list_pop(is_long ? &jobs->waiting.ops : &jobs->short_ops),
+    return container_of(list_pop(has_begun ? &jobs->waiting.ops : &jobs->new_ops),
                         struct service_op, link);
 }
 
@@ -96,10 +94,7 @@ bool history_jobs_admit(struct service_op *op, void (*retry)(struct service_op *
         return false;
     }
     op->proceed = retry;
-    if (op->may_be_short)
-        service__enqueue(&jobs->short_ops, jobs->rounds, op);
-    else
-        list_push(&jobs->waiting.ops, &op->link);
+    service__enqueue(&jobs->new_ops, jobs->rounds, op);
     jobs->waiting.count++;
     return false;
 }
@@ -136,7 +131,7 @@ bool history_jobs_sweep(struct service *service)
 {
     struct service_history_jobs *jobs = &service->history_jobs;
 
-    refuse_overdue(jobs, &jobs->short_ops);
+    refuse_overdue(jobs, &jobs->new_ops);
     refuse_overdue(jobs, &jobs->waiting.ops);
     return jobs->running.count > 0;
 }

@@ -7,13 +7,11 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "base/xxh3.h"
 #include "service/read/history_jobs.h"
 
 enum {
     PIECE_KEYS = 1001, /* a full page of a list, and the key that shows that there is another */
     PIECE_BYTES = 1 << 20,
-    SHORT_BYTES = 32 << 10,
     PAGE_PIECES = 8, /* A longer read is hardly that of one page. */
     /* A storage may verify the checksums of values that nobody wants. */
     PIECE_STORED_BYTES = 16 << 20,
@@ -276,11 +274,10 @@ static void leave_piece(struct range_state *s, int status, bool goes_on)
     }
     s->piece_limit = next_piece_limit(s);
     /* Pages that took turns would all hold their values at once. */
-    if (history_jobs_lack_memory(s->op->service) && s->pieces < PAGE_PIECES && !s->op->may_be_short)
+    if (history_jobs_lack_memory(s->op->service) && s->pieces < PAGE_PIECES)
         history_jobs_admit_next(s->op, scan_piece);
     else
         service__defer(s->op, scan_piece);
-    s->op->may_be_short = false; /* Passing others with each piece would starve them. */
 }
 
 static void on_files_read(struct history_job *job, int status)
@@ -297,13 +294,6 @@ static void end_piece(struct range_state *s, int status)
     struct history_past *past = NULL;
     bool goes_on;
 
-    if (status == DKV_OK && op->may_be_short && s->piece_bytes > SHORT_BYTES) {
-        op->may_be_short = false;
-        buf_fini(&s->piece);
-        s->pieces = 0;
-        service__defer(op, scan_piece);
-        return;
-    }
     if (status == DKV_OK && op->past.revision != 0) {
         struct history_keys keys = keys_of_piece(s);
 
@@ -346,7 +336,7 @@ static int on_item(struct kv_list *scan, struct dkv_slice key, const struct kv_r
     /* A storage that answers later fetches the values even if they are not wanted. */
     s->piece_bytes +=
         key.len + max_u64(s->op->is_held ? record->value.len : 0, kv_record_value_len(&kept));
-    return s->is_cut || (s->op->may_be_short && s->piece_bytes > SHORT_BYTES);
+    return s->is_cut;
 }
 
 static void on_scan_done(struct kv_list *scan, int status)
@@ -400,9 +390,6 @@ static void begin_range(struct service_op *op, struct service_range *range)
     dkv_assert(range->keys.key.len <= KV_KEY_BYTES_MAX && range->keys.end.len <= KV_KEY_BYTES_MAX);
     op->query = range;
     op->is_list = true;
-    op->may_be_short =
-        history_jobs_lack_memory(op->service) && op->service->history_jobs.waiting.count > 0;
-    op->range_hash = XXH3_64bits(range->keys.key.data, range->keys.key.len);
     range->state = s;
     range->has_more = false;
     s->op = op;

@@ -117,7 +117,6 @@ static void read_for(struct watchers *w, struct service_watch **watches, size_t 
         list_push(&replay->members[pass->count - 1], &watches[i]->link);
     }
     service_op_init(&replay->op, w->service, &front_end);
-    replay->op.may_be_short = true;
     pass->revision_bytes = revision_bytes_max(w->service->backend->pressure->node);
     service__read_changes(&replay->op, &replay->read, on_read);
 }

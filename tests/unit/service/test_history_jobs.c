@@ -341,71 +341,23 @@ static void begin_list(struct lister *lister, const char *prefix, uint64_t expec
     settle();
 }
 
-static void test_a_list_passes_others_only_with_its_first_piece(void **state)
+static void test_a_list_passes_the_many_of_another_client(void **state)
 {
-    enum { LISTS = 4 };
-    static struct lister listers[LISTS];
-
-    (void)state;
-    world.backend->read_bytes_max = 1;
-    world.service->history_jobs.turns = 1;
-    history_jobs_begin_read(world.service);
-    for (size_t i = 0; i < LISTS; i++)
-        begin_list(&listers[i], "k", i);
-    history_jobs_end_read(world.service);
-    run_jobs();
-    for (size_t i = 0; i < LISTS; i++) {
-        assert_true(listers[0].place <= listers[i].place);
-        assert_int_equal(listers[i].items, KEYS);
-        service_op_close(&listers[i].caller.op);
-        service_range_fini(&listers[i].range);
-    }
-}
-
-static void test_a_short_list_passes_long_ones_under_a_memory_limit(void **state)
-{
-    enum { LONG_LISTS = 40 };
-    static struct lister listers[LONG_LISTS + 1];
-    static char value[40000];
-
-    (void)state;
-    (void)put("l1", "short");
-    (void)put("l2", memset(value, 'v', sizeof(value) - 1));
-    (void)put("l3", "short");
-    world.backend->read_bytes_max = 1;
-    history_jobs_begin_read(world.service);
-    for (size_t i = 0; i <= LONG_LISTS; i++)
-        begin_list(&listers[i], i < LONG_LISTS ? "l" : "k", 0);
-    history_jobs_end_read(world.service);
-    run_jobs();
-    assert_in_range(listers[LONG_LISTS].place, 1, LONG_LISTS / 4);
-    for (size_t i = 0; i <= LONG_LISTS; i++) {
-        assert_int_equal(listers[i].items, i < LONG_LISTS ? 3 : KEYS);
-        service_op_close(&listers[i].caller.op);
-        service_range_fini(&listers[i].range);
-    }
-}
-
-static void test_a_list_passes_the_many_of_one_client_or_of_one_range(void **state)
-{
-    enum { MANY = 40, HALF = MANY / 2 };
+    enum { MANY = 40 };
     static struct lister listers[MANY + 1];
-    static const char prefixes[HALF + 1] = "abcdefghijklmnopqrst";
 
     (void)state;
     world.backend->read_bytes_max = 1;
     history_jobs_begin_read(world.service);
     for (unsigned i = 0; i <= MANY; i++) {
-        const char *prefix = i < MANY ? "k1" : "k2";
-
-        listers[i].host = i < HALF ? 0 : i;
-        begin_list(&listers[i], i < HALF ? prefixes + i : prefix, 0);
+        listers[i].host = i == MANY;
+        begin_list(&listers[i], "k", 0);
     }
     history_jobs_end_read(world.service);
     run_jobs();
-    assert_in_range(listers[MANY].place, 1, 5);
+    assert_in_range(listers[MANY].place, 1, 3);
     for (size_t i = 0; i <= MANY; i++) {
-        assert_true(listers[i].place > 0);
+        assert_int_equal(listers[i].items, KEYS);
         service_op_close(&listers[i].caller.op);
         service_range_fini(&listers[i].range);
     }
@@ -442,9 +394,7 @@ int main(void)
         RUN(test_watches_pause_and_leave_during_passes),
         RUN(test_pages_have_each_change_once_the_newest_first),
         RUN(test_the_queue_is_bounded_and_ends_with_the_node),
-        RUN(test_a_short_list_passes_long_ones_under_a_memory_limit),
-        RUN(test_a_list_passes_others_only_with_its_first_piece),
-        RUN(test_a_list_passes_the_many_of_one_client_or_of_one_range),
+        RUN(test_a_list_passes_the_many_of_another_client),
         RUN(test_clients_take_turns_with_deferred_work),
     };
 
