@@ -43,6 +43,10 @@ libdkvcore_a_SOURCES += \
     core/service/read/changelog.c \
     core/service/read/changelog.h \
     core/service/read/count.c \
+    core/service/queue.c \
+    core/service/queue.h \
+    core/service/read/admission.c \
+    core/service/read/admission.h \
     core/service/read/history_jobs.c \
     core/service/read/history_jobs.h \
     core/service/read/list.c \

@@ -125,7 +125,7 @@ uint32_t service__client_hash(const struct service_op *op)
 
     if (connection != 0)
         return (uint32_t)XXH3_64bits(&connection, sizeof(connection));
-    host = front_end->peer != NULL ? front_end->peer(op) : "";
+    host = service__peer(op);
     return (uint32_t)XXH3_64bits(host, strlen(host));
 }
 

@@ -140,7 +140,6 @@ struct service_op {
     bool is_list;
     bool is_held; /* by the storage */
     bool is_closed;
-    uint64_t round; /* for service__enqueue */
     uint64_t read_since_us;
 
     bool is_free;                      /* The request needs no authentication. */

@@ -5,6 +5,8 @@
 #include "base/assert.h"
 #include "base/minmax.h"
 #include "service/backend.h"
+#include "service/queue.h"
+#include "service/read/admission.h"
 #include "service/read/revisions.h"
 #include "service/values.h"
 
@@ -18,26 +20,20 @@ struct service_reads {
     size_t count;
 };
 
-enum { SERVICE_ROUND_BUCKETS = 512 };
-
 /* history_jobs.c */
 struct service_history_jobs {
-    struct service_reads running, waiting;
-    struct list new_ops; /* They count in `waiting`, whose own list has reads that have begun. */
-    uint64_t rounds[SERVICE_ROUND_BUCKETS];
-    size_t weight;                 /* of the running ones */
-    struct service_op *admitted;   /* It has just left `waiting`. */
+    struct service_reads running;
     atomic_size_t unfinished;      /* whose work() has not ended */
     struct history_reader *reader; /* NULL until the first job */
 };
 
 struct service {
     struct service_backend *backend;
-    struct list deferred; /* operations whose proceed() is due in a later turn */
-    uint64_t rounds[SERVICE_ROUND_BUCKETS], last_round; /* The last is of all queues. */
-    size_t turn_bytes; /* of values read since the last service_turn */
+    struct service_queue deferred; /* operations whose proceed() is due in a later turn */
+    size_t turn_bytes;             /* of values read since the last service_turn */
     struct service_values values;
     struct service_reads gets, lists;
+    struct read_admission read_admission;
     struct service_history_jobs history_jobs;
     struct list listeners;
     size_t listener_count;
@@ -80,6 +76,12 @@ static inline void service__ask(const struct service *service, struct request *r
     service->backend->ops->ask(service->backend, request);
 }
 
+/* The client's address.  It is empty for the service's own operations. */
+static inline const char *service__peer(const struct service_op *op)
+{
+    return op->front_end->peer != NULL ? op->front_end->peer(op) : "";
+}
+
 static inline bool service__park(struct service_op *op)
 {
     return op->front_end->park(op);
@@ -120,9 +122,6 @@ void service__succeed(struct service_op *op);
  * returned once, to the call that has seen that. */
 bool service__loop(struct service_loop *loop, bool (*step)(struct service_loop *loop));
 uint32_t service__client_hash(const struct service_op *op);
-/* Fair queueing: a round has one op of each client.
- * `rounds` belongs to the queue, and has the last round of each hash. */
-void service__enqueue(struct list *queue, uint64_t *rounds, struct service_op *op);
 /* Takes the command, which is NULL if memory was out, for an operation that has begun. */
 void service__propose(struct service_op *op, struct blob *command, struct service_cost cost);
 /* Runs proceed() in a later turn, or fails the operation as service_defer says. */
@@ -151,8 +150,6 @@ void service__write_tokens(struct service_op *op, struct dkv_slice text, bool is
 void users__run_edits(struct service *service);
 
 /* history_jobs.c */
-void history_jobs__turn(struct service *service);
-void history_jobs__cancel(struct service *service);
 void history_jobs__free(struct service *service);
 
 /* watch.c, lock_queue.c */

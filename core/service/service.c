@@ -3,11 +3,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "replica/stats.h"
 #include "service/auth/limits.h"
 #include "service/auth/passwords.h"
 #include "service/private.h"
+#include "service/read/admission.h"
 #include "service/watch/watch.h"
 
 struct service *service_new(struct service_backend *backend)
@@ -16,12 +18,10 @@ struct service *service_new(struct service_backend *backend)
 
     dkv_assert(backend->key_max <= KV_KEY_BYTES_MAX);
     service->backend = backend;
-    list_init(&service->deferred);
     list_init(&service->gets.ops);
     list_init(&service->lists.ops);
     list_init(&service->history_jobs.running.ops);
-    list_init(&service->history_jobs.waiting.ops);
-    list_init(&service->history_jobs.new_ops);
+    list_init(&service->read_admission.continuing);
     list_init(&service->listeners);
     list_init(&service->awaiting);
     list_init(&service->edits);
@@ -121,30 +121,13 @@ bool service__loop(struct service_loop *loop, bool (*step)(struct service_loop *
 
 /* --- turns --- */
 
-void service__enqueue(struct list *queue, uint64_t *rounds, struct service_op *op)
-{
-    uint64_t *client = &rounds[service__client_hash(op) % SERVICE_ROUND_BUCKETS];
-    uint64_t current = list_is_empty(queue)
-                           ? op->service->last_round
-                           : container_of(queue->next, struct service_op, link)->round;
-    struct list *at = queue->prev;
-
-    /* The current round takes no more, or it might never end. */
-    op->round = max_u64(current, *client) + 1;
-    *client = op->round;
-    op->service->last_round = max_u64(op->service->last_round, op->round);
-    while (at != queue && container_of(at, struct service_op, link)->round > op->round)
-        at = at->prev;
-    list_insert_before(at->next, &op->link);
-}
-
 void service__defer(struct service_op *op, void (*proceed)(struct service_op *op))
 {
     struct service *service = op->service;
 
     dkv_assert(op->done != NULL && !op->is_held);
     op->proceed = proceed;
-    service__enqueue(&service->deferred, service->rounds, op);
+    service_queue_push(&service->deferred, op);
     service->backend->turn_wanted(service->backend);
 }
 
@@ -158,7 +141,7 @@ void service__pause(struct service_op *op, service_done_fn *done)
 {
     service__begin(op, done);
     op->proceed = service__succeed;
-    service__enqueue(&op->service->deferred, op->service->rounds, op);
+    service_queue_push(&op->service->deferred, op);
     op->service->backend->sweep_wanted(op->service->backend);
 }
 
@@ -177,33 +160,37 @@ bool service_is_turn_full(const struct service *service)
     return service->turn_bytes >= SERVICE_TURN_BYTES_MAX;
 }
 
+static void refuse_overdue(struct service_op *op)
+{
+    log_warn("http", "http.overloaded", "a request is refused at a limit that clients share",
+             LOG_STR("pool", "the time of a serving thread (threads.workers)"),
+             LOG_STR("client", service__peer(op)),
+             LOG_STR("reason", "it has waited for http.request_timeout"), LOG_END);
+    service__finish(op, DKV_ENOMEM);
+}
+
 void service_turn(struct service *service)
 {
-    struct list *node;
-
     values__turn(service);
     lock__turn(service);
     watch__turn(service);
     service->turn_bytes = 0;
-    history_jobs__turn(service);
+    read_admission_turn(service);
     service->turn_bytes = 0;
-    while (service->turn_bytes < SERVICE_TURN_BYTES_MAX &&
-           (node = list_pop(&service->deferred)) != NULL) {
-        struct service_op *op = container_of(node, struct service_op, link);
+    while (!service_is_turn_full(service) && service->deferred.count > 0) {
+        struct service_op *op = service_queue_pop(&service->deferred);
 
         if (service_op_is_overdue(op))
-            service__finish(op, DKV_ENOMEM);
+            refuse_overdue(op);
         else
             op->proceed(op);
     }
-    if (!list_is_empty(&service->deferred))
+    if (service->deferred.count > 0)
         service->backend->turn_wanted(service->backend);
 }
 
 void service_cancel(struct service *service)
 {
-    struct list *node;
-
     do
         service_drain(service);
     while (service_watch_count(service) > 0);
@@ -211,9 +198,9 @@ void service_cancel(struct service *service)
     limits__send_refusals(service);
     users__run_edits(service);
     service__cancel_waits(service);
-    history_jobs__cancel(service);
-    while ((node = list_pop(&service->deferred)) != NULL)
-        service__finish(container_of(node, struct service_op, link), DKV_ECANCELED);
+    read_admission_cancel(service);
+    while (service->deferred.count > 0)
+        service__finish(service_queue_pop(&service->deferred), DKV_ECANCELED);
     values__cancel(service);
 }
 

@@ -32,18 +32,13 @@ struct history_job {
     int status;
 };
 
-/* Before an operation takes memory for a job.  False: it has failed, or retry() runs later. */
-bool history_jobs_admit(struct service_op *op, void (*retry)(struct service_op *op));
-/* Gives a job, which history_job_submit takes. */
+/* Gives a job for an op that read_admission_admit has admitted.  history_job_submit takes it. */
 struct history_job *history_job_new(struct service_op *op, void *ctx);
 void history_job_submit(struct history_job *job, history_work_fn *work, history_done_fn *done);
 history_done_fn history_job_finish; /* It ends the operation. */
 /* Fills job->undo for the revision and the epoch of the op's read.  It copies the keys. */
 void history_jobs_undo(struct service_op *op, const struct history_keys *keys, size_t limit,
                        enum history_detail detail, history_done_fn *done);
-
-/* Fails the operations that have waited too long for admission.  True while there are jobs. */
-bool history_jobs_sweep(struct service *service);
 
 /* --- read_changes.c --- */
 
@@ -56,13 +51,5 @@ struct changes_read {
 
 /* An operation that runs the three steps of read->pass. */
 void service__read_changes(struct service_op *op, struct changes_read *read, service_done_fn *done);
-
-/* Under a low memory limit every scan needs admission too, and an admitted read counts as a job from
- * begin_read to end_read, while the storage has it.  The answer never changes. */
-bool history_jobs_lack_memory(const struct service *service);
-void history_jobs_begin_read(struct service *service);
-void history_jobs_end_read(struct service *service);
-/* Runs proceed() before the reads that wait for admission. */
-void history_jobs_admit_next(struct service_op *op, void (*proceed)(struct service_op *op));
 
 #endif

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "service/read/admission.h"
 
 enum { GET_WORK = 4 * BUDGET_KEY, BATCH_GETS_MAX = 64, BATCH_BYTES = 1 << 20 };
 
@@ -156,7 +157,7 @@ static void on_completed(struct service_op *op, int status)
 {
     const struct changes_read *read = op->compound;
 
-    history_jobs_end_read(op->service);
+    read_admission_end_scan(op->service);
     read->done(op, status);
 }
 
@@ -168,7 +169,7 @@ static void on_collected(struct service_op *op, int status)
         read->done(op, status);
         return;
     }
-    history_jobs_begin_read(op->service);
+    read_admission_begin_scan(op->service);
     service__begin(op, on_completed);
     op->is_list = false;
     read->batch_size = 1;
@@ -184,7 +185,7 @@ static void begin(struct service_op *op)
 {
     struct changes_read *read = op->compound;
 
-    if (reads_have_client(op) && history_jobs_admit(op, begin))
+    if (reads_have_client(op) && read_admission_admit(op, begin))
         history_job_submit(history_job_new(op, &read->pass), collect, history_job_finish);
 }
 

@@ -1,4 +1,5 @@
 /* One key at a revision: what the storage has, unless the history knows a later change. */
+#include "service/read/admission.h"
 #include "service/read/history_jobs.h"
 #include "service/keys.h"
 #include "service/read/reads.h"
@@ -119,7 +120,7 @@ static void on_get_done(struct kv_get *get, int status)
 
 static void on_admitted_get_done(struct kv_get *get, int status)
 {
-    history_jobs_end_read(container_of(get, struct service_op, get)->service);
+    read_admission_end_scan(container_of(get, struct service_op, get)->service);
     on_get_done(get, status);
 }
 
@@ -129,7 +130,7 @@ static bool counts_as_job(const struct service_op *op)
     bool is_on_disk = false;
     uint64_t epoch;
 
-    if (op->past.revision != 0 && history_jobs_lack_memory(op->service))
+    if (op->past.revision != 0 && read_admission_limits_scans(op->service))
         (void)reads_check_past(op, &epoch, &is_on_disk);
     return is_on_disk;
 }
@@ -152,7 +153,7 @@ static void get_now(struct service_op *op)
     status = op->past.is_own ? kv_reader_get_own(reader, &op->get, op->key)
                              : kv_reader_get(reader, &op->get, op->key);
     if (status == DKV_PENDING && op->get.done == on_admitted_get_done)
-        history_jobs_begin_read(op->service);
+        read_admission_begin_scan(op->service);
     if (status == DKV_PENDING)
         reads_wait(op);
     else

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "service/read/admission.h"
 #include "service/read/history_jobs.h"
 
 enum {
@@ -274,8 +275,8 @@ static void leave_piece(struct range_state *s, int status, bool goes_on)
     }
     s->piece_limit = next_piece_limit(s);
     /* Pages that took turns would all hold their values at once. */
-    if (history_jobs_lack_memory(s->op->service) && s->pieces < PAGE_PIECES)
-        history_jobs_admit_next(s->op, scan_piece);
+    if (read_admission_limits_scans(s->op->service) && s->pieces < PAGE_PIECES)
+        read_admission_continue(s->op, scan_piece);
     else
         service__defer(s->op, scan_piece);
 }
@@ -343,7 +344,7 @@ static void on_scan_done(struct kv_list *scan, int status)
 {
     struct range_state *s = container_of(scan, struct range_state, scan);
 
-    history_jobs_end_read(s->op->service);
+    read_admission_end_scan(s->op->service);
     if (reads_end(s->op))
         end_piece(s, status);
 }
@@ -373,7 +374,7 @@ static void scan_piece(struct service_op *op)
     if (status == DKV_PENDING || service__now_us(op->service) - begun_us >= SLOW_SCAN_US)
         service_fill_turn(op->service);
     if (status == DKV_PENDING) {
-        history_jobs_begin_read(op->service);
+        read_admission_begin_scan(op->service);
         reads_wait(op);
         return;
     }

@@ -2,6 +2,7 @@
 
 #include "service/auth/limits.h"
 #include "service/auth/passwords.h"
+#include "service/read/admission.h"
 #include "service/read/history_jobs.h"
 
 enum {
@@ -95,19 +96,19 @@ bool service_sweep(struct service *service)
     uint64_t now_us = service__now_us(service),
              most_us = service->backend->request_timeout_us + GRACE_US;
     bool has_lock_waiters = lock__sweep(service);
-    bool has_jobs = history_jobs_sweep(service);
     bool has_logins = passwords__sweep(service);
 
+    read_admission_sweep(service);
     limits__send_refusals(service);
-    if (!list_is_empty(&service->deferred))
+    if (service->deferred.count > 0)
         service->backend->turn_wanted(service->backend);
     if (now_us > most_us) {
         refuse_older(&service->gets, now_us - most_us);
         refuse_older(&service->lists, now_us - most_us);
         refuse_older(&service->history_jobs.running, now_us - most_us);
     }
-    return service__sweep_waits(service) || has_lock_waiters || has_jobs || has_logins ||
-           service->gets.count + service->lists.count > 0;
+    return service__sweep_waits(service) || has_lock_waiters || has_logins ||
+           service->gets.count + service->lists.count + service->history_jobs.running.count > 0;
 }
 
 void reads_begin_past(struct service_op *op, uint64_t revision)
@@ -137,10 +138,10 @@ bool reads_prepare_past(struct service_op *op, void (*retry)(struct service_op *
 {
     struct history *history = service_history(op->service);
     struct service_past *past = &op->past;
-    bool is_on_disk, is_limited = op->is_list && history_jobs_lack_memory(op->service);
+    bool is_on_disk, is_limited = op->is_list && read_admission_limits_scans(op->service);
     int status;
 
-    if (is_limited && !history_jobs_admit(op, retry))
+    if (is_limited && !read_admission_admit(op, retry))
         return false;
     if (past->revision == 0)
         return true;
@@ -150,7 +151,7 @@ bool reads_prepare_past(struct service_op *op, void (*retry)(struct service_op *
         return false;
     }
     if (is_on_disk)
-        return is_limited || history_jobs_admit(op, retry);
+        return is_limited || read_admission_admit(op, retry);
     if (past->index_until <= past->revision ||
         !history_build_indexes(history, past->revision, past->index_until))
         return true;

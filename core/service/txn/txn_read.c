@@ -123,7 +123,7 @@ static int step(struct txn_reader *r)
         return r->status;
     status = kv_txn_run(&r->run, &result);
     /* No limit counts the last value, so only the run whose turn is next may keep it. */
-    if (status != KV_EYIELD || !list_is_empty(&r->service->deferred)) {
+    if (status != KV_EYIELD || r->service->deferred.count > 0) {
         buf_fini(&r->source.value);
         r->source.key.len = 0;
     }

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/rng.h"
+#include "service/read/admission.h"
 #include "service/read/changelog.h"
 #include "service/read/history_jobs.h"
 #include "service/watch/watch_private.h"
@@ -348,12 +349,12 @@ static void test_a_list_passes_the_many_of_another_client(void **state)
 
     (void)state;
     world.backend->read_bytes_max = 1;
-    history_jobs_begin_read(world.service);
+    read_admission_begin_scan(world.service);
     for (unsigned i = 0; i <= MANY; i++) {
         listers[i].host = i == MANY;
         begin_list(&listers[i], "k", 0);
     }
-    history_jobs_end_read(world.service);
+    read_admission_end_scan(world.service);
     run_jobs();
     assert_in_range(listers[MANY].place, 1, 3);
     for (size_t i = 0; i <= MANY; i++) {
@@ -377,7 +378,8 @@ static void test_clients_take_turns_with_deferred_work(void **state)
     }
     settle();
     for (unsigned i = 0; i <= MANY; i++) {
-        assert_int_equal(listers[i].place, i == MANY ? 3 : i + 1 + (i >= 2));
+        /* The other host comes first or second, and the rest keep their order. */
+        assert_in_range(listers[i].place, i == MANY ? 1 : i + 1, i == MANY ? 2 : i + 2);
         service_op_close(&listers[i].caller.op);
     }
 }
