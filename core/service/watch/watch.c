@@ -89,11 +89,7 @@ static struct watchers *watchers_new(struct service *service)
     list_init(&w->pending);
     list_init(&w->catching_up);
     list_init(&w->stalled);
-    for (size_t i = 0; i < 2; i++) {
-        list_init(&w->far[i]);
-        list_init(&w->far_due[i]);
-    }
-    list_init(&w->replaying);
+    watch__init_replays(w);
     list_init(&w->timed);
     list_init(&w->timers_due);
     return w;

@@ -310,7 +310,7 @@ static void leave_to_replay(struct watchers *w, struct service_watch *watch)
     watch->is_far = true;
     if (status == DKV_OK) {
         watch->state = WATCH_REPLAYING;
-        list_push(&w->far[watch->position < watch->group->long_until], &watch->link);
+        watch__enqueue_replay(w, watch, REPLAY_NEXT_ROUND);
     } else if (status == HISTORY_EFETCHING && !skips_gaps) {
         watch__stall(w, watch);
     } else {

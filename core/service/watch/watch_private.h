@@ -23,7 +23,7 @@ enum watch_state {
     WATCH_INACTIVE,
     WATCH_SYNCED,      /* in its group or in `pending`; it shares the thread's position */
     WATCH_CATCHING_UP, /* in `catching_up`; it reads the window by itself */
-    WATCH_REPLAYING,   /* in `far`, `far_due`, `replaying` or a list of `replay` */
+    WATCH_REPLAYING,   /* in a replay_queue, `replaying` or a list of `replay` */
     WATCH_PAUSED,      /* in no list */
     WATCH_STALLED      /* in `stalled` until the next sweep, and then in `catching_up` */
 };
@@ -41,6 +41,13 @@ struct watch_match {
     struct watch_group *group; /* the last that was looked at, with a reference; or NULL */
     size_t begin, end, bytes;  /* of its changes, as in struct service_changes */
 };
+
+/* The watches that wait for a pass. */
+struct replay_queue {
+    struct list this_round, next_round;
+};
+
+enum replay_round { REPLAY_THIS_ROUND, REPLAY_NEXT_ROUND };
 
 struct watchers {
     struct service *service;
@@ -65,11 +72,11 @@ struct watchers {
     int64_t now_s;
 
     /* watch_replay.c */
-    struct list far_due[2], far[2]; /* by is_long: wait for a pass in this round, and the next */
-    uint32_t served_client;         /* the hash of the last that got changes */
-    bool is_long_turn;              /* The two kinds alternate. */
-    struct watch_replay *replay;    /* the pass under way, or NULL */
-    struct list replaying;          /* get the changes of one of its ranges */
+    struct replay_queue short_replays, long_replays;
+    uint32_t served_client;      /* the hash of the last that got changes */
+    bool was_pass_long;          /* The two queues alternate. */
+    struct watch_replay *replay; /* the pass under way, or NULL */
+    struct list replaying;       /* get the changes of one of its ranges */
 
     /* watch_sweep.c */
     struct list timed, timers_due;
@@ -114,6 +121,10 @@ void watch__forget_encodings(struct watchers *w);
 void watch__release_changes(struct watchers *w);
 
 /* watch_replay.c */
+void watch__init_replays(struct watchers *w);
+/* For a watch that is in no list. */
+void watch__enqueue_replay(struct watchers *w, struct service_watch *watch,
+                           enum replay_round round);
 void watch__replay(struct watchers *w);
 void watch__close_replay(struct watchers *w);
 

@@ -1,8 +1,11 @@
 /* Watches that are far behind get their changes through the indexes of the history.
  *
  * They share one pass at a time.  Within it, those of one range and of about the same position share
- * their changes.  A pass serves the oldest revisions first, so the watches take turns in rounds: one
- * that has moved waits until all others have.  Watches with long results have their own rounds. */
+ * their changes.  A pass serves the oldest revisions first, so the watches are served in rounds: one
+ * that has moved waits until all others have.  Watches with long results have their own rounds.
+ *
+ * They do not wait in a service_queue, which serves one client at a time: a crowd that resumes would
+ * then read the same files once for each client. */
 #include <stdlib.h>
 
 #include "base/blob.h"
@@ -22,6 +25,41 @@ struct watch_replay {
     bool is_read;
     int status;
 };
+
+/* --- the watches that wait --- */
+
+void watch__init_replays(struct watchers *w)
+{
+    list_init(&w->short_replays.this_round);
+    list_init(&w->short_replays.next_round);
+    list_init(&w->long_replays.this_round);
+    list_init(&w->long_replays.next_round);
+    list_init(&w->replaying);
+}
+
+void watch__enqueue_replay(struct watchers *w, struct service_watch *watch, enum replay_round round)
+{
+    bool is_long = watch->position < watch->group->long_until;
+    struct replay_queue *queue = is_long ? &w->long_replays : &w->short_replays;
+
+    list_push(round == REPLAY_THIS_ROUND ? &queue->this_round : &queue->next_round, &watch->link);
+}
+
+static bool has_waiting(const struct replay_queue *queue)
+{
+    return !list_is_empty(&queue->this_round) || !list_is_empty(&queue->next_round);
+}
+
+/* NULL if no watch waits. */
+static struct replay_queue *next_queue(struct watchers *w)
+{
+    struct replay_queue *first = w->was_pass_long ? &w->short_replays : &w->long_replays;
+    struct replay_queue *second = w->was_pass_long ? &w->long_replays : &w->short_replays;
+
+    if (has_waiting(first))
+        return first;
+    return has_waiting(second) ? second : NULL;
+}
 
 /* --- the front end of its own reads --- */
 
@@ -121,25 +159,21 @@ static void read_for(struct watchers *w, struct service_watch **watches, size_t 
     service__read_changes(&replay->op, &replay->read, on_read);
 }
 
-static bool has_waiting(const struct watchers *w, bool is_long)
-{
-    return !list_is_empty(&w->far[is_long]) || !list_is_empty(&w->far_due[is_long]);
-}
-
-static void begin_pass(struct watchers *w, bool is_long)
+static void begin_pass(struct watchers *w, struct replay_queue *queue)
 {
     struct service_watch **watches = xcalloc(min_u64(w->count, PASS_WATCHES), sizeof(void *));
     struct history_reach reach = history_get_reach(service_history(w->service));
-    struct list *due = &w->far_due[is_long];
+    struct list *due = &queue->this_round;
     size_t count = 0, groups = 0;
 
-    w->is_long_turn = !is_long;
+    w->was_pass_long = queue == &w->long_replays;
     if (list_is_empty(due))
-        list_splice(due, &w->far[is_long]);
+        list_splice(due, &queue->next_round);
     while (groups < PASS_GROUPS && count < PASS_WATCHES && !list_is_empty(due)) {
         struct service_watch *watch = container_of(list_pop(due), struct service_watch, link);
 
-        groups += count == 0 || watch->group != watches[count - 1]->group;
+        if (count == 0 || watch->group != watches[count - 1]->group)
+            groups++;
         /* After the stall, watch__catch_up ends it unless the gap is still being filled. */
         if (watch->position < reach.oldest)
             watch__stall(w, watch);
@@ -162,8 +196,8 @@ static void deliver(struct watchers *w, struct service_watch *watch,
         .blobs = {range->changes}, .count = range->changes != NULL, .through = range->after};
     bool moves = watch->position < run.through;
     uint32_t client = service__client_hash(watch->op);
-    /* One pass is the turn of all of a client's many ranges, or they would fill the round. */
-    bool had_turn =
+    /* One pass serves all of a client's many ranges, or they would fill the round. */
+    bool was_served =
         moves || (client == w->served_client && w->replay->read.pass.count > FEW_RANGES);
 
     if (range->dropped > 0 || range->changes != NULL)
@@ -180,8 +214,7 @@ static void deliver(struct watchers *w, struct service_watch *watch,
     } else if (range->dropped > 0 && watch->position == run.through) {
         watch__stall(w, watch);
     } else {
-        list_push(&(had_turn ? w->far : w->far_due)[watch->position < watch->group->long_until],
-                  &watch->link);
+        watch__enqueue_replay(w, watch, was_served ? REPLAY_NEXT_ROUND : REPLAY_THIS_ROUND);
     }
 }
 
@@ -215,6 +248,7 @@ static bool serve_members(struct watchers *w, struct watch_replay *replay)
 void watch__replay(struct watchers *w)
 {
     struct pressure_thread *pressure = w->service->backend->pressure;
+    struct replay_queue *queue;
 
     if (w->replay != NULL && w->replay->is_read) {
         if (serve_members(w, w->replay))
@@ -223,8 +257,9 @@ void watch__replay(struct watchers *w)
             watch__want_turn(w);
         watch__forget_encodings(w);
     }
-    if (w->replay != NULL || (!has_waiting(w, false) && !has_waiting(w, true)))
+    queue = w->replay == NULL ? next_queue(w) : NULL;
+    if (queue == NULL)
         return;
     if (!pressure_is_short(pressure->node) || pressure_may_run_alone(pressure, WORK_REPLAYS))
-        begin_pass(w, w->is_long_turn ? has_waiting(w, true) : !has_waiting(w, false));
+        begin_pass(w, queue);
 }
