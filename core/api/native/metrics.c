@@ -151,9 +151,10 @@ static void add_storage(struct exposition *to, const struct service *service,
 }
 
 /* The label comes from the route table, so that no key gets into it. */
-static const char *route_label(char to[ROUTE_LABEL_SIZE], unsigned label)
+static const char *route_label(const struct api *api, char to[ROUTE_LABEL_SIZE], unsigned label)
 {
-    const struct route *route = label == 0 ? NULL : route_at(label - 1);
+    const struct route *route =
+        label == 0 || label > api->routes_count ? NULL : &api->routes[label - 1];
 
     if (route == NULL)
         return "none";
@@ -178,7 +179,8 @@ static void add_requests(struct exposition *to, const char *route, const struct 
     }
 }
 
-static void add_clients(struct exposition *to, const struct replica_stats *stats)
+static void add_clients(struct exposition *to, const struct api *api,
+                        const struct replica_stats *stats)
 {
     char route[ROUTE_LABEL_SIZE];
     struct meter_route sum;
@@ -186,13 +188,13 @@ static void add_clients(struct exposition *to, const struct replica_stats *stats
     exposition_family(to, "dkv_http_requests_total", "counter", "Requests that have ended.");
     for (unsigned i = 0; i < METER_ROUTES; i++) {
         if (meter_sum_route(i, &sum))
-            add_requests(to, route_label(route, i), &sum);
+            add_requests(to, route_label(api, route, i), &sum);
     }
     exposition_family(to, "dkv_http_request_duration_seconds", "histogram",
                       "Time from a complete request to its answer.");
     for (unsigned i = 0; i < METER_ROUTES; i++) {
         if (meter_sum_route(i, &sum))
-            exposition_histogram(to, LABEL("route", route_label(route, i)), &sum.duration);
+            exposition_histogram(to, LABEL("route", route_label(api, route, i)), &sum.duration);
     }
     exposition_gauge(to, "dkv_http_connections", "Open client connections.",
                      meter_sum_totals().connections);
@@ -333,7 +335,7 @@ void route_metrics(struct call *call, struct dkv_slice rest)
     add_timings(&out, &stats.replica);
     add_disk(&out, &stats);
     add_storage(&out, service, &view, &stats.replica);
-    add_clients(&out, &stats.replica);
+    add_clients(&out, call->api, &stats.replica);
     add_etcd_calls(&out);
     add_state(&out, &view, &stats);
     add_history(&out, service);

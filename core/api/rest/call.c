@@ -76,6 +76,7 @@ struct call *call_new(struct api *api, struct http_request *request)
     call->wants_etcd_metrics = false;
     call->place = NULL;
     call->end_stream = NULL;
+    call->dispatch_again = NULL;
     call->state = NULL;
     call->state_fini = NULL;
     service_op_init(&call->op, api->service, &front_end);
@@ -118,6 +119,18 @@ static void release(struct service_op *op)
     }
     api->free_count++;
     list_push_front(&api->free_calls, &call->link);
+}
+
+bool call_retries(struct call *call, int status)
+{
+    struct service_op *op = &call->op;
+
+    if (!service_awaits_tokens(op, status) || !op->is_write || !op->may_catch_up || op->is_held)
+        return false;
+    if (call->dispatch_again == NULL || http_request_is_streamed(call->request))
+        return false;
+    service_barrier(op, call->dispatch_again);
+    return true;
 }
 
 struct dkv_slice call_key(const struct call *call)

@@ -15,6 +15,8 @@
 struct api {
     struct service *service;
     const struct api_access *origins;
+    const struct route *routes; /* the router's table */
+    size_t routes_count;
     struct meter *meter;
     struct trust *trust;           /* NULL if no transport has certificates */
     struct embedded_file *openapi; /* made at the first request for it */
@@ -39,7 +41,8 @@ struct call {
     const char *place;    /* in the body, with which the detail of a problem begins; or NULL */
     /* Set once a streamed answer has begun: a problem document then goes here, and ends the stream. */
     void (*end_stream)(struct call *call, const void *document, size_t len);
-    void *state; /* from call_new_state */
+    service_done_fn *dispatch_again; /* from the router; NULL if the call cannot begin again */
+    void *state;                     /* from call_new_state */
     void (*state_fini)(void *state);
     bool wants_etcd_metrics;
 };

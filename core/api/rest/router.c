@@ -138,15 +138,12 @@ static const struct route routes[] = {
 enum { ROUTES = sizeof(routes) / sizeof(routes[0]) };
 _Static_assert((int)ROUTES < (int)METER_ROUTES, "each route has a label, and 0 stands for none");
 
-const struct route *route_at(size_t i)
-{
-    return i < ROUTES ? &routes[i] : NULL;
-}
-
 static bool is_for_all(const struct route *route)
 {
     return route != NULL && route->reading == NEEDS_NOTHING;
 }
+
+static void on_caught_up(struct service_op *op, int status);
 
 static int admit(struct call *call, const struct route *route)
 {
@@ -155,6 +152,7 @@ static int admit(struct call *call, const struct route *route)
 
     op->is_write = (route->writes >> call->request->method & 1) != 0;
     call->request->label = (uint8_t)(route - routes + 1);
+    call->dispatch_again = route->streams_put ? NULL : on_caught_up;
     if (route->takes_anonymous && auth_credentials(call->request).kind == CREDENTIALS_NONE)
         return service_admit(op, NEEDS_NOTHING);
     status = service_admit(op, op->is_write ? route->writing : route->reading);
@@ -163,8 +161,6 @@ static int admit(struct call *call, const struct route *route)
     return pool_holder_identify(call->request->holder, service_caller_name(op)) ? DKV_OK
                                                                                 : DKV_ENOMEM;
 }
-
-static void on_caught_up(struct service_op *op, int status);
 
 static struct dkv_slice rest_of_path(const struct call *call, const struct route *route)
 {
@@ -201,16 +197,6 @@ static void on_caught_up(struct service_op *op, int status)
         reply_confirmed(op, status == DKV_EUNCERTAIN ? SERVICE_ETOKENS_BEHIND : status);
 }
 
-bool call_retries(struct call *call, int status)
-{
-    if (!service_awaits_tokens(&call->op, status) || !call->op.is_write || !call->op.may_catch_up ||
-        call->op.is_held || http_request_is_streamed(call->request) ||
-        routes[call->request->label - 1].streams_put)
-        return false;
-    service_barrier(&call->op, on_caught_up);
-    return true;
-}
-
 static bool matches(const struct route *route, struct dkv_slice path)
 {
     size_t len = strlen(route->path);
@@ -237,6 +223,8 @@ struct api *api_new(struct service *service, const struct api_access *origins)
 
     api->service = service;
     api->origins = origins;
+    api->routes = routes;
+    api->routes_count = ROUTES;
     api->meter = meter_acquire();
     list_init(&api->free_calls);
     return api;

@@ -25,8 +25,6 @@ struct route {
     bool streams_put;     /* The handler reads the body of a PUT, which has no limit. */
 };
 
-const struct route *route_at(size_t i); /* NULL behind the last */
-
 /* Answers a GET of one key.  The record counts only with DKV_OK. */
 void route_key_reply(struct call *call, int status, const struct kv_record *record);
 /* Whether that answer is 304 for a key with this revision. */

@@ -1,14 +1,16 @@
 /* Prints the router's table for openapi.py: each path, whether it is exact, and whether it is open. */
 #include <stdio.h>
 
+#include "api/rest/api.h"
 #include "api/rest/routes.h"
 
 int main(void)
 {
-    const struct route *route;
+    struct api *api = api_new(NULL, NULL);
 
-    for (size_t i = 0; (route = route_at(i)) != NULL; i++)
+    for (const struct route *route = api->routes; route < api->routes + api->routes_count; route++)
         printf("%s %s %s\n", route->path, route->kind == ROUTE_EXACT ? "exact" : "prefix",
                route->reading == NEEDS_NOTHING ? "open" : "token");
+    api_free(&api);
     return 0;
 }

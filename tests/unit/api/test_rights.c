@@ -56,7 +56,8 @@ static void test_every_route_asks_for_what_its_row_says(void **state)
     const struct route *route;
     size_t count = 0;
 
-    for (; (route = route_at(count)) != NULL; count++) {
+    for (; count < w->ask.api->routes_count; count++) {
+        route = &w->ask.api->routes[count];
         for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++) {
             if (strcmp(route->path, "*") != 0 || strcmp(methods[i], "OPTIONS") == 0)
                 check_route(w, route, methods[i], nobody);
