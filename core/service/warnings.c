@@ -2,6 +2,7 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "access/timestamp.h"
 #include "base/human.h"
@@ -282,6 +283,21 @@ struct warning_list service_list_warnings(const struct warning_facts *facts)
         RULES[i].check(&l);
     }
     return l.list;
+}
+
+/* It goes by the text, because that is all that other members send. */
+void service_warning_hide_clients(struct warning *warning)
+{
+    static const char CLIENT_CERTIFICATE[] = TRUST_CLIENT_SUBJECT " \"";
+
+    if (strcmp(warning->kind, "pool_full") == 0)
+        (void)snprintf(warning->text, sizeof(warning->text),
+                       "Clients have reached a limit of %s. An administrator can see which.",
+                       warning->member);
+    else if (strncmp(warning->text, CLIENT_CERTIFICATE, sizeof(CLIENT_CERTIFICATE) - 1) == 0)
+        (void)snprintf(warning->text, sizeof(warning->text),
+                       "The certificate of a client expires soon, or has expired. An administrator "
+                       "can see which.");
 }
 
 const char *service_warning_kind(size_t index)

@@ -23,6 +23,8 @@ struct warning_facts {
 
 /* Gives the list. */
 struct warning_list service_list_warnings(const struct warning_facts *facts);
+/* Removes the names and addresses of clients from a warning of any member. */
+void service_warning_hide_clients(struct warning *warning);
 /* Returns the kinds of this version, and NULL after the last. */
 const char *service_warning_kind(size_t index);
 

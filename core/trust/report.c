@@ -143,7 +143,7 @@ static void format_warning(const struct trust_row *row, const char *node,
         [TRUST_ISSUER] = {"The intermediate CA", "renew the certificates below it"},
         [TRUST_OWN] = {"The certificate of node", "renew it"},
         [TRUST_PEER] = {"The certificate of node", "renew it"},
-        [TRUST_CLIENT] = {"The certificate of client", "give it a new one, or revoke it"},
+        [TRUST_CLIENT] = {TRUST_CLIENT_SUBJECT, "give it a new one, or revoke it"},
     };
     const char *verb = row->state == TRUST_EXPIRED ? "expired at " : "expires at ";
     char date[ACCESS_TIME_SIZE] = "";

@@ -40,6 +40,9 @@ struct trust_rows {
     size_t count;
 };
 
+/* So begins each warning that names a client, also in older releases. */
+#define TRUST_CLIENT_SUBJECT "The certificate of client"
+
 /* Adds the uses to an equal row, or else appends one, up to TRUST_ROWS_MAX. */
 void trust_rows_add(struct trust_rows *list, enum trust_kind kind,
                     const struct dkv_certificate *certificate, unsigned uses);

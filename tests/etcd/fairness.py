@@ -116,6 +116,8 @@ def test_leak(row: Row, workers: int, shares_address: bool) -> None:
                     row.leak(leaker)
             wait_for(lambda: re.search(rf"\d {re.escape(row.pool)}[^,]*, {BAD} as leaker ",
                                        warning_of(node, "pool_full")), "the warning")
+            seen = good.ask("GET /node") + good.ask("GET /cluster")
+            assert b"pool_full" in seen and b"leaker" not in seen and BAD.encode() not in seen, seen
             check_served(good, lease)
             good.call(earlier, "Put", LONG_PUT)
             log, line = Path(node.path + ".log"), rf'pool_full.*pool="{re.escape(row.pool)}.*{BAD} as leaker'

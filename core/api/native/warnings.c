@@ -7,6 +7,7 @@
 #include "api/rest/routes.h"
 #include "base/clock.h"
 #include "base/human.h"
+#include "service/auth/rights.h"
 #include "service/read/revisions.h"
 #include "service/warnings.h"
 #include "trust/trust.h"
@@ -40,15 +41,24 @@ static json_t *describe_text(const struct warning *w)
                         human_duration((double)w->age_s).text, w->text);
 }
 
-json_t *warnings_describe(const struct call *call, const struct node_view *view)
+/* The tokens may have changed while the call waited for the leader. */
+static bool may_read_writers(struct call *call)
+{
+    return service_refresh_caller(&call->op) == DKV_OK && service_is_admin_of_all(&call->op);
+}
+
+json_t *warnings_describe(struct call *call, const struct node_view *view)
 {
     struct warning_list list = list_own(call, view);
+    bool may_see_clients = may_read_writers(call);
     json_t *array = json_array();
 
     service_add_peer_warnings(call->op.service, &list);
     for (size_t i = 0; i < list.count; i++) {
-        const struct warning *w = &list.items[i];
+        struct warning *w = &list.items[i];
 
+        if (!may_see_clients)
+            service_warning_hide_clients(w);
         json_array_append_new(array,
                               json_pack("{ss ss so sb}", "member", w->member, "kind", w->kind,
                                         "text", describe_text(w), "stale", w->is_stale));

@@ -9,7 +9,7 @@ struct exposition;
 struct node_view;
 
 /* Gives an array. */
-json_t *warnings_describe(const struct call *call, const struct node_view *view);
+json_t *warnings_describe(struct call *call, const struct node_view *view);
 void warnings_add_metrics(const struct call *call, const struct node_view *view,
                           struct exposition *to);
 

@@ -132,9 +132,39 @@ static void test_failures_of_the_node(void **state)
     assert_only("certificate_expiring", "expires at 1970-01-02");
 }
 
+static void check_hidden(const char *kind, const char *text, const char *wanted)
+{
+    struct warning_list list = {0};
+
+    warning_list_add(&list, "n3", kind, text);
+    service_warning_hide_clients(&list.items[0]);
+    assert_string_equal(list.items[0].text, wanted);
+    warning_list_fini(&list);
+}
+
+/* The texts are those that a member of 0.7 sends. */
+static void test_clients_can_be_hidden(void **state)
+{
+    static const char of_node[] = "The certificate of node \"n3\" was revoked; renew it.";
+
+    (void)state;
+    check_hidden(
+        "pool_full",
+        "Clients have reached a limit of n3. Of 8 watches (etcd.max_watches), 192.0.2.7 as "
+        "payroll holds the most: 8.",
+        "Clients have reached a limit of n3. An administrator can see which.");
+    check_hidden("certificate_expiring",
+                 "The certificate of client \"payroll\" expires at 2027-01-01T00:00:00Z; give it a "
+                 "new one, or revoke it.",
+                 "The certificate of a client expires soon, or has expired. An administrator can "
+                 "see which.");
+    check_hidden("certificate_expiring", of_node, of_node);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_clients_can_be_hidden),
         cmocka_unit_test_setup(test_resources_warn_above_80_percent, reset),
         cmocka_unit_test_setup(test_a_backup_is_old_after_two_intervals, reset),
         cmocka_unit_test_setup(test_slowness_has_its_cause_in_the_kind, reset),
