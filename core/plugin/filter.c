@@ -53,7 +53,8 @@ static void on_changed(evutil_socket_t fd, short what, void *arg)
     struct adapter *a = arg;
     bufferevent_event_cb owner;
 
-    (void)fd, (void)what;
+    (void)fd;
+    (void)what;
     bufferevent_getcb(a->top, NULL, NULL, &owner, NULL);
     if (owner == NULL)
         return; /* It has been freed, and waits for its finalizer. */
@@ -70,7 +71,8 @@ static void on_changed(evutil_socket_t fd, short what, void *arg)
 
 static void activate(struct evbuffer *buffer, const struct evbuffer_cb_info *info, void *event)
 {
-    (void)buffer, (void)info;
+    (void)buffer;
+    (void)info;
     event_active(event, 0, 0);
 }
 
@@ -78,7 +80,11 @@ static enum bufferevent_filter_result hold(struct evbuffer *from, struct evbuffe
                                            ev_ssize_t max, enum bufferevent_flush_mode mode,
                                            void *arg)
 {
-    (void)from, (void)to, (void)max, (void)mode, (void)arg;
+    (void)from;
+    (void)to;
+    (void)max;
+    (void)mode;
+    (void)arg;
     return BEV_NEED_MORE;
 }
 

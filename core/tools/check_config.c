@@ -85,9 +85,14 @@ static void check_wait(struct conf *conf)
 {
     struct start_wait wait = {0};
 
-    if (!conf_failed(conf) && start_must_wait(&wait, conf) && wait.cause.status != DKV_ENOENT)
-        (has_been_used(conf_settings(conf)) ? conf_warning : conf_error)(
-            conf, conf_origin(conf, "node.data_dir"), "a start would wait: %s", wait.cause.text);
+    if (conf_failed(conf) || !start_must_wait(&wait, conf) || wait.cause.status == DKV_ENOENT)
+        return;
+    if (has_been_used(conf_settings(conf)))
+        conf_warning(conf, conf_origin(conf, "node.data_dir"), "a start would wait: %s",
+                     wait.cause.text);
+    else
+        conf_error(conf, conf_origin(conf, "node.data_dir"), "a start would wait: %s",
+                   wait.cause.text);
 }
 
 static void check_log_file(struct conf *conf)

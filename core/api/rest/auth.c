@@ -2,6 +2,7 @@
 
 #include <strings.h>
 
+#include "api/rest/reply.h"
 #include "service/auth/rights.h"
 #include "service/keys.h"
 

@@ -198,7 +198,8 @@ void history_builder_add(struct history_builder *b, const struct kv_change *chan
     history_index_add(&b->index, &row);
     history_change_encode(&b->out, b->head.after, change);
     b->last_revision = change->revision;
-    b->has_long_change |= !b->is_bulk_delete && (len >= LONG_CHANGE_BYTES || old.plain_len != 0);
+    if (!b->is_bulk_delete && (len >= LONG_CHANGE_BYTES || old.plain_len != 0))
+        b->has_long_change = true;
     if (b->is_bulk_delete || old.plain_len != 0 ||
         (len >= LONG_CHANGE_BYTES && !compress_may_pay(old.value)))
         b->opaque_bytes += old.value.len;

@@ -65,7 +65,8 @@ static int scratch_open(struct archive_scratch *base, struct dkv_store **store_o
         return dkv_error_set(err, DKV_ENOMEM, "the scratch storage gets no event loop");
     if (storage_open(s->storage, &config, err) != DKV_OK) {
         scratch_close(base);
-        return err->status = DKV_EIO;
+        err->status = DKV_EIO;
+        return DKV_EIO;
     }
     *store_out = storage_store(s->storage);
     *home_out = s->home;

@@ -1,5 +1,6 @@
 #include "service/read/reads.h"
 
+#include "base/minmax.h"
 #include "service/auth/limits.h"
 #include "service/auth/passwords.h"
 #include "service/read/admission.h"

@@ -1,6 +1,7 @@
 /* Following the history window, and choosing the revision of a read. */
 #include "service/read/revisions.h"
 
+#include "base/minmax.h"
 #include "history/files.h"
 #include "service/private.h"
 

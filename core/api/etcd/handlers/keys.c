@@ -1,4 +1,5 @@
 #include "api/etcd/handlers/keys.h"
+#include "kv/txn.h"
 
 /* Makes it the first key after all that begin with it.  False: there is none. */
 static bool step_over(ProtobufCBinaryData *prefix)

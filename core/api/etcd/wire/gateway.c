@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "api/rest/api.h"
 #include "base/text.h"
+#include "http/http.h"
 #include "service/service.h"
 
 enum { PIECE_BYTES = 256 << 10, TXN_BODY_ROOM = 512 << 10, STREAM_REQUESTS_MAX = 1024 };

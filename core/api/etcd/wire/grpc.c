@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "http/http.h"
 
 enum {
     STREAMS_MAX = 4096,

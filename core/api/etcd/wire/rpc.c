@@ -9,6 +9,7 @@
 
 #include "api/etcd/wire/routes.h"
 #include "api/etcd/limit_log.h"
+#include "api/meter.h"
 #include "base/mem.h"
 #include "api/rest/api.h"
 #include "base/slowlog.h"
@@ -480,7 +481,10 @@ void rpc_run_queued(struct etcd_server *server)
     while (server->clock_us() < until_us && (rpc = rpc__dequeue(server)) != NULL) {
         /* The wait does not count against the client. */
         rpc->since_us = rpc->input_us = server->now_us;
-        (rpc->must_restart ? rpc__restart : rpc__take_input)(rpc);
+        if (rpc->must_restart)
+            rpc__restart(rpc);
+        else
+            rpc__take_input(rpc);
     }
 }
 
