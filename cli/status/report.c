@@ -68,6 +68,14 @@ static void gather(struct facts *facts, const json_t *survey)
 
 /* --- members --- */
 
+/* A node knows that before its leader does. Before 0.7, it is ok without its history. */
+static bool fetches_history(const json_t *node)
+{
+    if (strverscmp(field_text(node, "version"), "0.7") >= 0)
+        return field_is(node, "state", "fetching_history");
+    return field_is_true(json_object_get(node, "history"), "fetching");
+}
+
 static const char *state_of(const struct facts *facts, const json_t *member, const json_t *node)
 {
     const json_t *failure =
@@ -92,8 +100,7 @@ static const char *state_of(const struct facts *facts, const json_t *member, con
         return "unreachable";
     if (facts->cluster == NULL)
         return "no_leader";
-    /* Before 0.7, a member is ok without its history. */
-    return field_is_true(json_object_get(node, "history"), "fetching") ? "fetching_history" : "ok";
+    return fetches_history(node) ? "fetching_history" : "ok";
 }
 
 static json_t *note_on(const struct facts *facts, const json_t *member, const json_t *node,

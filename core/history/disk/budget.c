@@ -11,6 +11,7 @@ enum {
     /* These are shares of what would be free without the history. */
     FREE_SHARE = 4,
     GROWTH_SHARE = 2,
+    GAIN_SHARE = 4, /* Free space that has grown by less is not worth another attempt. */
     PERIOD_MIN_S = 600,
     /* Files are dropped whole, so the budget holds several; a read may ask each, so not too many. */
     FILES_MIN = 8,
@@ -25,7 +26,7 @@ uint64_t disk__used_bytes(const struct history_disk *d)
     return d->files_bytes + (d->open == NULL ? 0 : d->open->written);
 }
 
-static uint64_t free_bytes(const struct history_disk *d)
+uint64_t disk__free_bytes(const struct history_disk *d)
 {
     return d->config.free_bytes == NULL ? UINT64_MAX : d->config.free_bytes(d->config.ctx);
 }
@@ -52,7 +53,7 @@ static void publish_budget(struct history_disk *d)
 /* Beyond GROWTH_SHARE the files stay, and have space for few more. */
 static uint64_t share_of_disk(struct history_disk *d)
 {
-    uint64_t available = free_bytes(d), used = disk__used_bytes(d), space, share;
+    uint64_t available = disk__free_bytes(d), used = disk__used_bytes(d), space, share;
     uint64_t kept = min_u64(d->budget, used + used / 2);
 
     if (available == UINT64_MAX)
@@ -81,6 +82,22 @@ void disk__set_budget(struct history_disk *d, bool is_disk_full)
         history_builder_discard(&d->open);
     }
     publish_budget(d);
+}
+
+/* One revision, such as a large delete, can exceed any budget. It stays in the window until later
+ * writes displace it. */
+bool disk__would_overflow(struct history_disk *d)
+{
+    struct history *h = d->config.history;
+    bool is_in_window;
+
+    history__lock(h);
+    is_in_window = d->overflow_revision > h->sealed;
+    history__unlock(h);
+    if (!is_in_window ||
+        disk__free_bytes(d) > d->overflow_free_bytes + d->overflow_free_bytes / GAIN_SHARE)
+        d->overflow_revision = 0;
+    return d->overflow_revision != 0;
 }
 
 /* The last process had a budget for its files and for the next one, even if it stored no peak. */
@@ -131,7 +148,7 @@ void history_disk_forget_peak(struct history_disk *disk)
 
 bool history_disk_is_tight(const struct history_disk *disk)
 {
-    return free_bytes(disk) < TIGHT_BYTES;
+    return disk__free_bytes(disk) < TIGHT_BYTES;
 }
 
 void history_disk_set_max_bytes(struct history_disk *disk, uint64_t max_bytes)

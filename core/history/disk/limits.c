@@ -15,15 +15,20 @@ enum { FILES_MAX = 8192 };
 /* The window still has the changes of the open file, so the next attempt writes them again. */
 void disk__fail(struct history_disk *d, int status)
 {
+    /* Under a quota the disk is not tight, and its free space does not say when to try again. */
+    bool has_filled_disk = status == DKV_ENOSPC && d->open != NULL && history_disk_is_tight(d);
+
+    d->overflow_revision = has_filled_disk ? d->open->through : 0;
     if (!d->has_reported_failure)
         log_error("storage", "history.write_failed",
-                  "the history cannot be written; it is tried again every second",
+                  "the history cannot be written; it is tried again",
                   LOG_STR("err", status_text(status)), LOG_END);
     d->has_reported_failure = true;
     d->failure = status;
     history_builder_discard(&d->open);
     disk__set_budget(d, status == DKV_ENOSPC);
     disk__drop_excess(d);
+    d->overflow_free_bytes = disk__free_bytes(d);
 }
 
 void disk__give_up_through(struct history_disk *d, uint64_t revision)
@@ -217,7 +222,7 @@ void history_disk_maintain(struct history_disk *disk, bool is_disk_full)
     if (disk->failure != DKV_OK)
         disk->failure = disk__make_folder(disk);
     disk__age_budget(disk);
-    disk__set_budget(disk, is_disk_full);
+    disk__set_budget(disk, is_disk_full || disk__would_overflow(disk));
     /* Free space varies all the time, so only a clear gain brings dropped changes back. */
     if (disk->loss_budget != 0 && disk->budget / 2 >= disk->loss_budget)
         disk__reopen_gap(disk);

@@ -22,6 +22,8 @@ struct history_disk {
     uint64_t loss_budget; /* at which changes were last dropped; 0: none wait for more space */
     uint64_t period_s;    /* counts the calls of history_disk_maintain, so it needs no clock */
     int failure; /* of a write; nothing more is written until the next history_disk_maintain */
+    /* A write up to this revision has filled the disk, which had so much free without it. */
+    uint64_t overflow_revision, overflow_free_bytes;
     char state_path[2 * HISTORY_PATH_MAX]; /* all zeros if there is no such file */
     bool has_reported_failure, is_distrusted, is_receiving;
 };
@@ -51,6 +53,9 @@ uint64_t disk__used_bytes(const struct history_disk *d);
 void disk__begin_budget(struct history_disk *d); /* when the files are loaded */
 void disk__age_budget(struct history_disk *d);   /* by a second */
 void disk__set_budget(struct history_disk *d, bool is_disk_full);
+/* The last write that has filled the disk would be repeated, and would do so again. */
+bool disk__would_overflow(struct history_disk *d);
+uint64_t disk__free_bytes(const struct history_disk *d);
 /* The budget costs the changes up to this revision, which has this time, or 0. */
 void disk__note_loss(struct history_disk *d, uint64_t through, uint64_t time_ms);
 

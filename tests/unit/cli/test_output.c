@@ -120,6 +120,18 @@ static void status_needs_neither_a_leader_nor_new_fields(void **state)
     assert_has(report, "Give all nodes in --endpoints");
 }
 
+static void status_believes_a_node_that_knows_about_its_history(void **state)
+{
+#define SURVEY(node)                                                                               \
+    "{'cluster':{'leader':'a','members':[{'name':'a','role':'leader','state':'ok'}]},"             \
+    " 'nodes':[{'name':'a','history':{'fetching':true}," node "}]}"
+    (void)state;
+    assert_has(report_of(SURVEY("'version':'0.7.0','state':'ok'")), "\"health\":\"healthy\"");
+    assert_has(report_of(SURVEY("'version':'0.10.0','state':'ok'")), "\"health\":\"healthy\"");
+    assert_has(report_of(SURVEY("'version':'0.7.0','state':'fetching_history'")), "has reached a");
+    assert_has(report_of(SURVEY("'version':'0.6.0','state':'ok'")), "has reached a");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -127,6 +139,7 @@ int main(void)
         cmocka_unit_test(figures_are_rounded),
         cmocka_unit_test(progress_has_rate_and_time_left),
         cmocka_unit_test(status_warns_before_something_fails),
+        cmocka_unit_test(status_believes_a_node_that_knows_about_its_history),
         cmocka_unit_test(status_needs_neither_a_leader_nor_new_fields),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);

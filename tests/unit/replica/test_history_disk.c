@@ -1,4 +1,6 @@
 /* The files of the history on a disk in memory, fed as the machine feeds them. */
+#include <stdlib.h>
+
 #include "history_disk_fixture.h"
 
 #include "base/log.h"
@@ -249,6 +251,53 @@ static void test_only_a_lasting_lack_of_space_costs_changes(void **state)
     assert_int_equal(reach().shortage, HISTORY_NO_SHORTAGE);
 }
 
+static void apply_large_delete(size_t bytes)
+{
+    uint64_t revision = ++applied.index;
+    uint8_t *value = malloc(bytes);
+    struct kv_change change = {.revision = revision, .key = {"k", 1}, .has_old = true};
+    struct kv_changes_encoder encoder;
+    struct rng rng;
+
+    rng_init(&rng, 1);
+    for (size_t i = 0; i < bytes; i++)
+        value[i] = (uint8_t)rng_below(&rng, 256);
+    change.old_record = (struct kv_record){1, false, 1, 1, {value, bytes}, 0, 0};
+    assert_true(kv_changes_begin(&encoder, &change, 1));
+    assert_true(kv_changes_encode(&encoder, &change, &(struct budget){0}));
+    hooks.append(hooks.ctx, encoder.blob);
+    blob_unref(encoder.blob);
+    hooks.next_state(hooks.ctx, &applied);
+    hooks.publish(hooks.ctx, revision);
+    free(value);
+}
+
+static void set_capacity(uint64_t bytes)
+{
+    capacity = bytes;
+    fs_mem_set_capacity(fs, bytes);
+}
+
+/* Each attempt would fill the disk, and make the history seem to be fetching for a moment. */
+static void test_a_change_that_has_filled_the_disk_waits_for_more_space(void **state)
+{
+    uint64_t ops;
+
+    (void)state;
+    set_capacity(DISK / 8);
+    apply_large_delete(DISK / 4);
+    maintain_for(2);
+    assert_int_equal(reach().disk_bytes_max, 0);
+    ops = fs_mem_ops(fs);
+    maintain_for(1);
+    ops = fs_mem_ops(fs) - ops;
+    assert_in_range(ops, 0, 2); /* It only looks for its folder. */
+
+    set_capacity(64 * (uint64_t)DISK);
+    maintain_for(1);
+    assert_true(reach().disk_bytes > DISK / 4);
+}
+
 static void test_a_restart_beside_a_temporary_file_costs_no_changes(void **state)
 {
     (void)state;
@@ -414,6 +463,7 @@ int main(void)
         WITH(test_an_import_that_the_disk_fails_can_be_repeated),
         WITH(test_a_purge_lets_an_import_begin_again),
         WITH(test_only_a_lasting_lack_of_space_costs_changes),
+        WITH(test_a_change_that_has_filled_the_disk_waits_for_more_space),
         WITH(test_a_restart_beside_a_temporary_file_costs_no_changes),
         WITH(test_a_storage_that_commits_at_once_leaves_no_gap),
         WITH(test_a_gap_waits_until_it_is_given_up),
