@@ -75,11 +75,27 @@ static bool can_stand_in(const struct replica_peer *peer, enum view_health leavi
            peer->report.health == leaving;
 }
 
+static const char *remark_on(enum view_health health)
+{
+    switch (health) {
+    case VIEW_HEALTH_FETCHING_HISTORY:
+        return " (it runs, but lacks history: wait until it has fetched it)";
+    case VIEW_HEALTH_FULL:
+        return " (it runs, but is full: free space there)";
+    case VIEW_HEALTH_LAGGING:
+        return " (it runs, but lags: wait until it has caught up)";
+    case VIEW_HEALTH_RESTORING:
+        return " (it runs, but restores a snapshot: wait for that)";
+    default:
+        return " (it runs, but is not ok: see dkvctl status)";
+    }
+}
+
 int replica__check_quorum(struct replica *r, const struct raft_change *changes, uint32_t count,
                           char *why, size_t size)
 {
     struct raft_members *next;
-    uint32_t voters = 0, there = 0, not_ok = 0;
+    uint32_t voters = 0, there = 0, not_ok = 0, recovering = 0;
     char missing[200] = "";
     struct raft_status status;
     int rc;
@@ -98,23 +114,24 @@ int replica__check_quorum(struct replica *r, const struct raft_change *changes, 
             continue;
         voters++;
         /* The leader itself has recovered before Raft takes a change from it. */
-        if (id != r->config.self && (progress == NULL || !replica__is_in_contact(r, progress)))
+        if (id != r->config.self && (progress == NULL || !replica__is_in_contact(r, progress))) {
             add_name(missing, sizeof(missing), name, "");
-        else if (progress != NULL && progress->has_lost_votes)
+        } else if (progress != NULL && progress->has_lost_votes) {
             add_name(missing, sizeof(missing), name, " (it runs: wait until it has recovered)");
-        else if (can_stand_in(replica__peer(r, id), find_leaving(r, &status, changes, count)))
+            recovering++;
+        } else if (can_stand_in(replica__peer(r, id), find_leaving(r, &status, changes, count))) {
             there++;
-        else {
-            add_name(missing, sizeof(missing), name, " (it runs: wait until its state is ok)");
+        } else {
+            add_name(missing, sizeof(missing), name,
+                     remark_on(replica__peer(r, id)->report.health));
             not_ok++;
         }
     }
     free(next);
     if (rc != DKV_OK || 2 * there > voters)
         return DKV_OK; /* what cannot be at all is refused by Raft */
-    snprintf(why, size,
-             "%u of %u voters would be left that can be reached, which is no majority; missing: %s",
-             there, voters, missing);
+    snprintf(why, size, "%u of %u voters would be left that %s, which is no majority; missing: %s",
+             there, voters, not_ok + recovering == 0 ? "can be reached" : "are ok", missing);
     return 2 * (there + not_ok) > voters ? DKV_PENDING : DKV_EPERM;
 }
 

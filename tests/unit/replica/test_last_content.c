@@ -233,6 +233,30 @@ static void test_history_is_fetched_when_its_only_holder_returns(void **state)
     assert_int_equal(history_files_check(all->nodes[1].history, 10), DKV_OK);
 }
 
+static void ignore_answer(struct request *request)
+{
+    (void)request;
+}
+
+static void test_a_refused_removal_names_the_missing_history(void **state)
+{
+    enum { SECOND_US = 1000 * 1000 };
+    struct replicas *all = *state;
+    struct request_members q = {.head = {.kind = REQUEST_MEMBERS, .done = ignore_answer},
+                                .action = MEMBER_REMOVE};
+
+    make_one_holder(all);
+    all->drops[FRAME_HISTORY] = true;
+    replicas_start(all, 1);
+    replicas_run(all, 20 * SECOND_US);
+    memcpy(q.name, all->members[0].name, sizeof(q.name));
+    replica_ask(all->nodes[replicas_leader(all)].replica, &q.head);
+    replicas_run(all, 60 * SECOND_US);
+    assert_int_equal(q.head.status, DKV_EPERM);
+    assert_non_null(strstr(q.why, "lacks history"));
+    assert_null(strstr(q.why, "reached"));
+}
+
 #define WITH(test) cmocka_unit_test_setup_teardown(test, replicas_setup, replicas_teardown)
 
 int main(void)
@@ -244,6 +268,7 @@ int main(void)
         WITH(test_a_snapshot_is_read_before_anything_relies_on_it),
         WITH(test_history_is_fetched_when_its_holder_answers_again),
         WITH(test_history_is_fetched_when_its_only_holder_returns),
+        WITH(test_a_refused_removal_names_the_missing_history),
         WITH(test_a_lost_answer_delays_the_history_only_briefly),
         WITH(test_damage_is_kept_if_the_only_known_member_is_another),
     };
