@@ -4,18 +4,20 @@
 #include "store.h"
 
 #include <assert.h>
+#include <sys/param.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "aside.h"
+#include "common/space.h"
 #include "successor.h"
 
 enum {
     MIB = 1 << 20,
     WORTHWHILE_SHARE = 4,
     GAIN_BYTES_MIN = 256 << 10, /* A new file has some free pages too. */
-    SPARE_BYTES = 16 * MIB,     /* for the new file's reserve, and for the log meanwhile */
-    LEFT_BYTES_MIN = 2 * MIB,   /* The copy gives up before it fills the disk. */
     PAUSE_NS = 2000 * 1000,     /* between steps, which leaves the disk to the log */
 };
 
@@ -31,16 +33,38 @@ static uint64_t estimate_new_bytes(struct lmdb_store *store)
 
 /* --- the committer's steps, without the lock; DKV_PENDING: there are more --- */
 
-static int check_space(const struct lmdb_store *store, uint64_t bytes, struct dkv_error *err)
+/* Free pages serve deletes as well as the reserve behind the end of the file does. With enough of
+ * them the copy may have the reserve, which may be all that a full disk has left. */
+static uint64_t spare_reserve_bytes(const struct env *env, mdb_filehandle_t fd)
 {
-    struct statvfs disk;
+    struct stat file;
 
-    if (statvfs(store->options.path, &disk) != 0 || disk.f_blocks == 0 ||
-        (uint64_t)disk.f_bavail * disk.f_frsize >= bytes)
+    if (atomic_load(&env->free_bytes) < atomic_load(&env->disk_reserve) || fstat(fd, &file) != 0 ||
+        file.st_blocks * 512 < file.st_size)
+        return 0;
+    return (uint64_t)(file.st_blocks * 512 - file.st_size);
+}
+
+/* Each commit takes the reserve again, so this precedes each write to the copy. */
+static int make_room(const struct lmdb_store *store, uint64_t bytes, struct dkv_error *err)
+{
+    mdb_filehandle_t fd;
+    struct statvfs disk;
+    struct stat file;
+    uint64_t available;
+
+    if (mdb_env_get_fd(store->env.mdb, &fd) != 0 || fstatvfs(fd, &disk) != 0 || disk.f_blocks == 0)
         return DKV_OK;
-    return error_set(err, DKV_ENOSPC, "a copy of the data needs %llu MiB of free space in %s",
-                     (unsigned long long)store->rewrite.needed_bytes / MIB + 1,
-                     store->options.path);
+    available = (uint64_t)disk.f_bavail * disk.f_frsize;
+    if (available >= bytes)
+        return DKV_OK;
+    available += spare_reserve_bytes(&store->env, fd);
+    if (available >= bytes && fstat(fd, &file) == 0 && ftruncate(fd, file.st_size) == 0)
+        return DKV_OK;
+    return error_set(err, DKV_ENOSPC,
+                     "a copy of the data needs %llu MiB of free space in %s; free %llu MiB more",
+                     (unsigned long long)store->rewrite.needed_bytes / MIB + 1, store->options.path,
+                     (unsigned long long)(bytes - MIN(bytes, available)) / MIB + 1);
 }
 
 static int begin(struct lmdb_store *store)
@@ -52,21 +76,23 @@ static int begin(struct lmdb_store *store)
     if (!w->purges && (new_bytes + old_bytes / WORTHWHILE_SHARE > old_bytes ||
                        new_bytes + GAIN_BYTES_MIN > old_bytes))
         return DKV_OK;
-    w->needed_bytes = new_bytes + SPARE_BYTES;
-    status = check_space(store, w->needed_bytes, &w->err);
+    w->needed_bytes =
+        space_estimate(SPACE_DEFRAGMENT, &(struct live_data){.stored_bytes = new_bytes}, 0)
+            .storage_bytes;
+    status = make_room(store, w->needed_bytes, &w->err);
     if (status == DKV_OK)
         status = successor_open(store, &w->successor, &w->err);
     w->phase = REWRITE_COPY;
     return status == DKV_OK ? DKV_PENDING : status;
 }
 
-/* If others take the space meanwhile, the copy ends before it takes the rest from the log. */
+/* If others take the space meanwhile, the copy ends before it takes the rest from the log. A copy
+ * that has outgrown its estimate goes on while there is space for another piece. */
 static uint64_t bytes_still_needed(const struct rewrite *w)
 {
-    const struct env *env = &w->successor->env;
-    uint64_t taken = atomic_load(&env->file_bytes) + atomic_load(&env->disk_reserve) + SPARE_BYTES;
+    uint64_t taken = atomic_load(&w->successor->env.file_bytes);
 
-    return LEFT_BYTES_MIN + (w->needed_bytes > taken ? w->needed_bytes - taken : 0);
+    return MAX(w->needed_bytes - MIN(w->needed_bytes, taken), MIN(w->needed_bytes / 4, 2 * MIB));
 }
 
 static int copy(struct lmdb_store *store)
@@ -76,7 +102,7 @@ static int copy(struct lmdb_store *store)
     int status;
 
     do {
-        status = check_space(store, bytes_still_needed(w), &w->err);
+        status = make_room(store, bytes_still_needed(w), &w->err);
         if (status == DKV_OK)
             status = successor_copy_piece(successor, store);
     } while (status == DKV_OK && !successor->is_complete && successor->bytes < w->due_bytes);
@@ -143,6 +169,7 @@ void rewrite_follow(struct lmdb_store *store, const struct generation *committed
     /* A copy that is twice as fast as the writes ends, even if they all add keys ahead of it. */
     w->due_bytes += 2 * (uint64_t)committed->live_bytes;
     pthread_mutex_unlock(&store->lock);
+    (void)make_room(store, bytes_still_needed(w) + committed->live_bytes, &(struct dkv_error){0});
     status = successor_follow(w->successor, store, committed);
     pthread_mutex_lock(&store->lock);
     if (status != DKV_OK)

@@ -48,6 +48,7 @@ int successor_open(struct lmdb_store *store, struct successor **successor_out,
     config.path = successor->path;
     config.map_size = store->env.limit;
     config.reserve = store->env.map_reserve;
+    config.disk_reserve = 0; /* It is taken once the old file has given up its own. */
     status = env_open(&successor->env, &config, &empty, err);
     if (status == DKV_OK && successor->env.limit != config.map_size)
         status = error_set(err, DKV_ENOMEM, "no address space for a second map; lower map_size");
@@ -203,6 +204,7 @@ int successor_install(struct successor *successor, struct lmdb_store *store)
         status = write_to(successor, &(struct write){.state = &state});
     if (status != DKV_OK)
         return status;
+    env_reserve(&successor->env, successor->path, store->env.disk_reserve_max);
     code = move_up(store, "data.mdb");
     if (lmdb_status(code) == DKV_ENOSPC)
         return DKV_ENOSPC;

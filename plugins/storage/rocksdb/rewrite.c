@@ -2,6 +2,7 @@
  * So a rewrite restores the content into a new database. */
 #include <inttypes.h>
 
+#include "common/space.h"
 #include "reclaim.h"
 #include "status.h"
 #include "store.h"
@@ -10,7 +11,6 @@ enum {
     MIB = 1 << 20,
     WORTHWHILE_SHARE = 4,
     FILE_BYTES_MIN = 256 << 10,
-    SPARE_BYTES = 8 * MIB,
     /* A view holds the old database until it is next read. The daemon asks ten times a second. */
     POLLS_MAX = 1200
 };
@@ -35,6 +35,14 @@ static bool is_worthwhile(struct database *database, uint64_t keys)
     return blob_garbage_bytes(database) >= database_file_bytes(database) / WORTHWHILE_SHARE;
 }
 
+static uint64_t needed_bytes(const struct database *database)
+{
+    uint64_t files = database_file_bytes(database), garbage = blob_garbage_bytes(database);
+    const struct live_data live = {.stored_bytes = garbage < files ? files - garbage : files};
+
+    return space_estimate(SPACE_DEFRAGMENT, &live, 0).storage_bytes;
+}
+
 static int replace_database(struct store *store, struct dkv_rewrite *rewrite, struct dkv_error *err)
 {
     struct database *database = store_acquire(store);
@@ -43,7 +51,7 @@ static int replace_database(struct store *store, struct dkv_rewrite *rewrite, st
     bool is_wanted = status == DKV_OK && ((rewrite->flags & DKV_REWRITE_PURGE) != 0 ||
                                           is_worthwhile(database, rewrite->keys));
 
-    bytes = database_file_bytes(database) + SPARE_BYTES;
+    bytes = needed_bytes(database);
     store_release(database);
     if (!is_wanted)
         return status;
