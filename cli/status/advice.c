@@ -155,6 +155,40 @@ static void advise_on_restores(struct advice *advice)
         add(advice->steps, "Wait until backup.restore_from or the archive has been restored.");
 }
 
+static bool awaits_snapshot(const char *state)
+{
+    return strcmp(state, "syncing") == 0 || strcmp(state, "restoring") == 0;
+}
+
+/* The kind is that of core/service/warnings.c. */
+static bool lacks_snapshot_space(const json_t *row)
+{
+    FOR_EACH_JSON (warning, json_object_get(row, "warnings")) {
+        if (field_is(warning, "kind", "snapshot_lacks_space") && !field_is_true(warning, "stale"))
+            return true;
+    }
+    return false;
+}
+
+/* Returns whether a snapshot waits for that space: on the leader, or on a member that needs it. */
+static bool advise_on_space(struct advice *advice)
+{
+    struct buf names = {0};
+    bool is_stalled = false;
+
+    FOR_EACH_JSON (row, advice->rows) {
+        if (!lacks_snapshot_space(row))
+            continue;
+        buf_addf(&names, "%s%s", names.len == 0 ? "" : ", ", field_text(row, "name"));
+        is_stalled |= field_is(row, "role", "leader") || awaits_snapshot(field_text(row, "state"));
+    }
+    if (names.len > 0)
+        add(advice->steps, "Free disk space for a snapshot on %s; the warnings say how much.",
+            buf_to_text(&names));
+    buf_fini(&names);
+    return is_stalled;
+}
+
 static void advise_by_state(struct advice *advice)
 {
     static const struct {
@@ -178,6 +212,7 @@ static void advise_by_state(struct advice *advice)
         {"stopping", "Wait for the stop of ", ", and start dkvd again."},
         {"not_ready", "Run \"dkvctl health\" against ", " for the reason."},
     };
+    bool is_stalled = advise_on_space(advice);
     struct buf names = {0};
 
     /* Without a leader, the missing nodes have their own advice. */
@@ -185,6 +220,8 @@ static void advise_by_state(struct advice *advice)
          i++) {
         /* A start ends only under a leader. */
         if (strcmp(steps[i].state, "starting") == 0 && !field_exists(advice->report, "leader"))
+            continue;
+        if (is_stalled && awaits_snapshot(steps[i].state))
             continue;
         if (name_those(advice->rows, "state", steps[i].state, &names) > 0)
             add(advice->steps, "%s%s%s", steps[i].before, buf_to_text(&names), steps[i].after);

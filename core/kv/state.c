@@ -169,6 +169,7 @@ int kv_state_add(struct kv_state *sum, struct dkv_slice stored_key, struct dkv_s
     if (!kv_space_is_replicated(*space))
         return DKV_OK;
     kv_digest_add(&sum->digest, kv_digest_of(key, stored));
+    sum->record_bytes += kv_record_bytes(key, stored.len);
     sum->keys += *space == KV_SPACE_USER;
     return *space == KV_SPACE_OWN ? count_own(sum, key, stored) : DKV_OK;
 }

@@ -75,6 +75,9 @@ struct kv_state {
     /* For etcd's headers: the last revision that changed a user's key, or a later one if a history
      * has lost that change.  It is 0 until the first ADVANCE. */
     uint64_t key_revision;
+
+    /* Of keys and values.  It is not stored, so a machine counts the change since it was loaded. */
+    int64_t record_bytes;
 };
 
 static inline uint64_t kv_state_revision(const struct kv_state *state)
@@ -129,8 +132,14 @@ int kv_state_decode(struct dkv_slice value, const struct kv_home *home, struct k
 /* Makes a state that another node has encoded, in its snapshot, that of this directory. */
 void kv_state_move(uint8_t *bytes, uint64_t directory);
 
-/* Adds a stored record to the digest and the numbers of keys, leases, attachments and receipts.  The
- * key has its name-space byte.  DKV_ECORRUPT: it is one of the last three, and is malformed. */
+/* A record's part in record_bytes.  The key lacks its name-space byte, which counts too. */
+static inline int64_t kv_record_bytes(struct dkv_slice key, size_t stored_len)
+{
+    return (int64_t)(1 + key.len + stored_len);
+}
+
+/* Adds a stored record to the digest, the bytes, and the numbers of keys, leases, attachments and
+ * receipts.  The key has its name-space byte.  DKV_ECORRUPT: it is one of the last three, and is malformed. */
 int kv_state_add(struct kv_state *sum, struct dkv_slice stored_key, struct dkv_slice stored);
 bool kv_state_has_counts(const struct kv_state *state, const struct kv_state *counts);
 

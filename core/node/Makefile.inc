@@ -16,6 +16,7 @@ libdkvcore_a_SOURCES += \
     core/node/token_sync.h \
     core/node/node_backend.c \
     core/node/node_certificates.c \
+    core/node/node_disk.c \
     core/node/node_limits.c \
     core/node/node_loop.c \
     core/node/node_monitor.c \

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "os/notify.h"
 #include "node/node_private.h"
 #include "os/system_stats.h"
@@ -82,6 +83,7 @@ void node__measure(const struct node *n, struct node_stats *stats_out)
         stats_out->archive_fingerprints = bucket_get_fingerprints(n->archive.store);
     add_rates(n->monitor, stats_out);
     replica_stats(n->replica, replica);
+    stats_out->snapshot_shortage = replica_snapshot_shortage(n->replica);
     for (uint32_t i = 0; n->links != NULL && i < replica->peers_count; i++) {
         struct peer_stats *peer = &replica->peers[i];
         struct links_traffic traffic;
@@ -130,6 +132,15 @@ uint64_t node__storage_bytes(void *ctx)
     const struct node *n = ctx;
 
     return n->monitor == NULL ? 0 : n->monitor->storage.bytes;
+}
+
+bool node__storage_has_files(void *ctx, uint64_t *spare_bytes_out)
+{
+    const struct node *n = ctx;
+    struct storage_size size = n->monitor == NULL ? (struct storage_size){0} : n->monitor->storage;
+
+    *spare_bytes_out = max_u64(size.total_bytes, size.bytes) - size.bytes + size.reserve_bytes;
+    return size.has_files;
 }
 
 static void read_system(struct node *n)

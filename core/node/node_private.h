@@ -311,9 +311,13 @@ extern const struct replica_ops node__replica_ops;
 int node__open_peers(struct node *n, struct dkv_error *err);
 void node__follow_members(struct node *n); /* connects to who came, forgets who went */
 
+/* node_disk.c; as in struct replica_ops. */
+void node__measure_disk(void *ctx, struct replica_disk *disk_out);
+
 /* node_monitor.c */
 /* As in struct replica_ops. */
 uint64_t node__storage_bytes(void *ctx);
+bool node__storage_has_files(void *ctx, uint64_t *spare_bytes_out);
 void node__open_monitor(struct node *n);  /* free() closes it, after the workers and the env */
 void node__monitor(struct node *n);       /* each turn of the loop */
 void node__report_status(struct node *n); /* to the service manager, if it has changed */

@@ -2,6 +2,7 @@
 #ifndef OS_DISK_SPACE_H
 #define OS_DISK_SPACE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 /* If the file system does not tell, total_bytes is 0 and available_bytes is UINT64_MAX. */
@@ -10,5 +11,9 @@ struct disk_space {
 };
 
 struct disk_space disk_space_of(const char *path);
+/* Both are on one file system, or that cannot be told. */
+bool disk_is_shared(const char *path, const char *other_path);
+/* A file may take less space there than its size. */
+bool disk_may_compress(const char *path);
 
 #endif

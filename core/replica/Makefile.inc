@@ -140,6 +140,8 @@ libdkvcore_a_SOURCES += \
     core/replica/snapshot/folder.h \
     core/replica/snapshot/purge.c \
     core/replica/snapshot/receive.c \
+    core/replica/snapshot/fit.c \
+    core/replica/snapshot/install.c \
     core/replica/snapshot/retention.c \
     core/replica/snapshot/send.c \
     core/replica/snapshot/snapshot.c \

@@ -18,6 +18,7 @@
 #include "replica/client/api.h"
 #include "replica/lease/api.h"
 #include "replica/repair/api.h"
+#include "replica/snapshot/api.h"
 #include "replica/status/api.h"
 
 enum { LOOK_US = 1000 * 1000, DECOMPRESSED_BYTES_MAX = 4 << 20 };
@@ -149,6 +150,7 @@ void apply__content_replaced(struct replica *r, const struct kv_state *state)
         r->storage_is_full = false;
     status__publish_header(r);
     lease__content_replaced(r);
+    snapshot__content_replaced(r);
     NOTIFY_ADDONS(r, content_replaced, r);
     if (r->state.is_v2)
         r->apply->look_us = 0;

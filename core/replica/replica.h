@@ -24,6 +24,15 @@ struct replica;
 struct replica_member;
 struct slow_entry;
 
+/* The disk of the snapshot files.  Free space that is not known is UINT64_MAX. */
+struct replica_disk {
+    uint64_t available_bytes; /* with what unfinished snapshots have taken */
+    uint64_t snapshot_bytes;  /* of the finished ones */
+    bool may_compress;
+    bool has_storage; /* The storage's files are on this disk too. */
+    uint64_t storage_available_bytes, storage_disk_bytes;
+};
+
 /* What a member had on its disk, as it reported to the leader of `term`: its log, up to this entry. */
 struct replica_acknowledged {
     raft_id member;
@@ -63,6 +72,10 @@ struct replica_ops {
     uint64_t (*free_disk_bytes)(void *ctx);
     /* The recent size of the storage, or 0 if it is not known; optional. */
     uint64_t (*storage_bytes)(void *ctx);
+    /* In a job; optional.  With it, storage_bytes and storage_has_files are required. */
+    void (*measure_disk)(void *ctx, struct replica_disk *disk_out);
+    /* If so, it gives their recent free pages and reserve. */
+    bool (*storage_has_files)(void *ctx, uint64_t *spare_bytes_out);
     /* Fails if the data directory has files of a storage that is not in use; in a job; optional. */
     int (*check_unused_storages)(void *ctx, struct dkv_error *err);
     void (*slow_write)(const struct slow_entry *entry); /* for the slow log; optional */

@@ -65,8 +65,15 @@ struct system_stats {
     uint64_t memory_limit_bytes; /* of the cgroup, at the start */
 };
 
+/* The space to free so that a snapshot fits, and the history can stay. */
+struct snapshot_shortage {
+    uint64_t bytes;   /* 0: it fits */
+    bool is_incoming; /* It is the leader's, and not the next one of this node. */
+};
+
 struct node_stats {
     struct replica_stats replica;
+    struct snapshot_shortage snapshot_shortage;
     struct system_stats system;
     char cluster_name[MEMBER_NAME_MAX];
     uint64_t start_time_s, uptime_s; /* of the process */
@@ -86,5 +93,6 @@ struct node_stats {
 /* Fills in all but what core/node knows of the peers. */
 struct replica;
 void replica_stats(const struct replica *replica, struct replica_stats *stats_out);
+struct snapshot_shortage replica_snapshot_shortage(const struct replica *replica);
 
 #endif

@@ -10,6 +10,9 @@
 /* These are limits of the frame too. */
 enum { WARNINGS_PER_MEMBER_MAX = 32, WARNING_KIND_SIZE = 32, WARNING_TEXT_SIZE = 768 };
 
+/* A leader reads this kind in the lists of its peers. */
+#define WARNING_SNAPSHOT_SPACE "snapshot_lacks_space"
+
 struct warning {
     char member[MEMBER_NAME_MAX];
     char kind[WARNING_KIND_SIZE]; /* It is a name, so that kinds of later versions show too. */

@@ -283,6 +283,8 @@ void service_note_storage_size(void *ctx, const char *name, uint64_t value)
     } else if (strcmp(name, "file_bytes") == 0) {
         size->total_bytes = value;
         size->has_files = true;
+    } else if (strcmp(name, "reserve_bytes") == 0) {
+        size->reserve_bytes = value;
     }
 }
 

@@ -69,10 +69,11 @@ void service_storage_stats(const struct service *service,
 
 /* 0 stands for what the storage plugin does not report. */
 struct storage_size {
-    uint64_t bytes;       /* in use */
-    uint64_t total_bytes; /* with the free space in its files */
-    uint64_t limit_bytes; /* as configured */
-    uint64_t quota_bytes; /* that limit, or less if its files would fill the disk first */
+    uint64_t bytes;         /* in use */
+    uint64_t total_bytes;   /* with the free space in its files */
+    uint64_t limit_bytes;   /* as configured */
+    uint64_t quota_bytes;   /* that limit, or less if its files would fill the disk first */
+    uint64_t reserve_bytes; /* taken of the disk in advance, for deletes */
     uint64_t disk_bytes;
     bool has_files;
 };

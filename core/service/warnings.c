@@ -9,7 +9,11 @@
 #include "base/minmax.h"
 #include "service/conflict.h"
 
-enum { FULL_PERCENT = 80, BACKUP_OLD_MIN_S = 10 };
+enum { FULL_PERCENT = 80, BACKUP_OLD_MIN_S = 10, MIB = 1 << 20, WORTHWHILE_SHARE = 4 };
+
+struct remedy {
+    char text[128];
+};
 
 struct listing {
     const struct warning_facts *facts;
@@ -81,14 +85,41 @@ static void check_slow_storage(struct listing *l)
     check_slowness(l, SLOW_STORAGE);
 }
 
+/* Deletes leave free pages, so without this an operator would delete keys in vain. */
+static struct remedy suggest_defragmentation(const struct listing *l)
+{
+    const struct storage_size *size = &l->facts->storage;
+    uint64_t unused = max_u64(size->total_bytes, size->bytes) - size->bytes;
+    struct remedy remedy = {""};
+
+    if (unused >= MIB && unused > size->total_bytes / WORTHWHILE_SHARE)
+        (void)snprintf(remedy.text, sizeof(remedy.text),
+                       " `etcdctl defrag` would return %s that its storage does not use.",
+                       human_size((double)unused).text);
+    return remedy;
+}
+
 static void check_disk_space(struct listing *l)
 {
     uint64_t size = l->stats->system.disk_bytes;
     uint64_t available = min_u64(l->stats->system.disk_available_bytes, size);
 
     if (is_almost_full(size - available, size))
-        add(l, "The disk of %s is %.0f%% full; %s are left.", l->name,
-            (double)(size - available) * 100 / (double)size, human_size((double)available).text);
+        add(l, "The disk of %s is %.0f%% full; %s are left.%s", l->name,
+            (double)(size - available) * 100 / (double)size, human_size((double)available).text,
+            suggest_defragmentation(l).text);
+}
+
+static void check_snapshot_space(struct listing *l)
+{
+    const struct snapshot_shortage *shortage = &l->stats->snapshot_shortage;
+
+    if (shortage->bytes != 0)
+        add(l, "%s lacks %llu MiB of disk space %s.%s", l->name,
+            (unsigned long long)(shortage->bytes + MIB - 1) / MIB,
+            shortage->is_incoming ? "for the leader's snapshot, and cannot catch up without it"
+                                  : "for a snapshot, which a new member would need",
+            suggest_defragmentation(l).text);
 }
 
 static void check_storage_space(struct listing *l)
@@ -253,6 +284,7 @@ static const struct {
     {"slow_network", check_slow_network},
     {"slow_storage", check_slow_storage},
     {"disk_almost_full", check_disk_space},
+    {WARNING_SNAPSHOT_SPACE, check_snapshot_space},
     {"storage_almost_full", check_storage_space},
     {"storage_full", check_storage_full},
     {"descriptors_low", check_descriptors},

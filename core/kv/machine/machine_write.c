@@ -97,14 +97,17 @@ static struct kv_digest put_unread(struct kv_machine *m, struct dkv_slice key,
     struct kv_digest digest = kv_digest_of(key, stored);
 
     kv_digest_add(&m->next_state.digest, digest);
+    m->next_state.record_bytes += kv_record_bytes(key, stored.len);
     machine__mutate(m, m->revision, overlay_stored_key(&m->overlay, key), &stored);
     count_write(m, key);
     return digest;
 }
 
-static void delete_unread(struct kv_machine *m, struct dkv_slice key, struct kv_digest digest)
+static void delete_unread(struct kv_machine *m, struct dkv_slice key, size_t stored_len,
+                          struct kv_digest digest)
 {
     kv_digest_subtract(&m->next_state.digest, digest);
+    m->next_state.record_bytes -= kv_record_bytes(key, stored_len);
     machine__mutate(m, m->revision, overlay_stored_key(&m->overlay, key), NULL);
     count_write(m, key);
 }
@@ -136,7 +139,7 @@ static void detach(struct kv_machine *m, struct kv_lease_member *member)
     if (lease->ends_when_empty)
         ARRAY_PUSH(&m->emptied, lease->id);
     delete_unread(m, kv_attachment_key(name, lease->id, kv_lease_member_key(member)),
-                  member->digest);
+                  KV_RECORD_HEADER_BYTES + sizeof(member->size), member->digest);
     kv_lease_table_detach(&m->leases, member);
     m->next_state.attachments--;
 }
@@ -181,6 +184,8 @@ static void write_lease(struct kv_machine *m, struct kv_lease_entry *entry)
     entry->digest = put_unread(m, key, &record);
     if (is_new)
         add_change(m, kv_arena_copy(&m->overlay.arena, key), NULL, &record);
+    else /* It replaces a record of the same size. */
+        m->next_state.record_bytes -= kv_record_bytes(key, kv_record_size(&record));
     machine__report_lease(m, &entry->lease);
 }
 
@@ -251,7 +256,7 @@ int machine__end_lease(struct kv_machine *m, struct kv_lease_entry *entry)
     dkv_assert(m->next_state.leases > 0);
     if (delete_keys_of(m, entry) != DKV_OK)
         return KV_EYIELD;
-    delete_unread(m, key, entry->digest);
+    delete_unread(m, key, kv_record_size(&record), entry->digest);
     record.value = kv_arena_copy(&m->overlay.arena, record.value);
     add_change(m, kv_arena_copy(&m->overlay.arena, key), &record, NULL);
     machine__report(m, &(struct kv_deadline){.timer = kv_timer_of_lease(entry->lease.id)});
@@ -285,6 +290,7 @@ void machine__write(struct kv_machine *m, struct overlay_item *item, const struc
         machine__note_created(m, item);
     if (existed) {
         kv_digest_subtract(&state->digest, kv_digest_of(item->key, item->stored));
+        state->record_bytes -= kv_record_bytes(item->key, item->stored.len);
         state->keys -= !is_own;
         count_bytes(m, item->stored.len);
     }
@@ -292,6 +298,7 @@ void machine__write(struct kv_machine *m, struct overlay_item *item, const struc
         item->record = *record;
         item->stored = store_record(m, &item->record);
         kv_digest_add(&state->digest, kv_digest_of(item->key, item->stored));
+        state->record_bytes += kv_record_bytes(item->key, item->stored.len);
         state->keys += !is_own;
         if (!is_own)
             state->large |= kv_large_bits(item->key.len, kv_record_value_len(record));

@@ -1,18 +1,16 @@
 #include "node/storage/restore_room.h"
 
 #include <string.h>
-#include <sys/stat.h>
 
 #include "base/error.h"
+#include "common/space.h"
 #include "os/disk_space.h"
 #include "os/free_memory.h"
 #include "history/disk/disk.h"
 
 enum {
     MIB = 1 << 20,
-    /* What each record takes besides its key and value. */
-    SNAPSHOT_OVERHEAD = 8,
-    MEMORY_OVERHEAD = 64
+    MEMORY_OVERHEAD = 64 /* what each record takes besides its key and value */
 };
 
 struct storage_sizes {
@@ -60,17 +58,10 @@ static int check_disk(const char *path, uint64_t bytes, uint64_t reclaimable, st
                          mib(needed - available), path);
 }
 
-static bool share_a_disk(const char *path, const char *other_path)
-{
-    struct stat one, other;
-
-    return stat(path, &one) != 0 || stat(other_path, &other) != 0 || one.st_dev == other.st_dev;
-}
-
 static int make_room(const struct restore_room *room, const char *path, uint64_t bytes,
                      struct dkv_error *err)
 {
-    uint64_t reclaimable = share_a_disk(path, room->data_dir) ? room->history_bytes : 0;
+    uint64_t reclaimable = disk_is_shared(path, room->data_dir) ? room->history_bytes : 0;
     int status = check_disk(path, bytes, reclaimable, err);
 
     if (status != DKV_OK || room->history == NULL || reclaimable == 0)
@@ -104,7 +95,7 @@ static int check_durable(const struct restore_room *room, const struct storage_s
 
     if (status != DKV_OK)
         return status;
-    if (share_a_disk(room->data_dir, room->storage_dir))
+    if (disk_is_shared(room->data_dir, room->storage_dir))
         return make_room(room, room->data_dir, file_bytes + growth, err);
     status = make_room(room, room->storage_dir, growth, err);
     return status == DKV_OK ? make_room(room, room->data_dir, file_bytes, err) : status;
@@ -141,7 +132,9 @@ static int check_memory(const struct storage_sizes *sizes, const struct kv_footp
 int restore_room_check(const struct restore_room *room, const struct kv_footprint *content,
                        uint64_t unwritten_bytes, struct dkv_error *err)
 {
-    uint64_t file_bytes = unwritten_bytes + size_with(content, SNAPSHOT_OVERHEAD);
+    const struct live_data live = kv_footprint_live_data(content);
+    uint64_t file_bytes =
+        unwritten_bytes + space_estimate(SPACE_MAKE_SNAPSHOT, &live, 0).data_dir_bytes;
     struct storage_sizes sizes = {0};
     int status;
 

@@ -1,5 +1,5 @@
-/* Looks for damage in the storage before somebody reads it: soon after each start, then once a day, all
- * records are read and compared with the digest that was kept while they were written.
+/* Looks for damage in the storage before somebody reads it: soon after each start or restore, then once
+ * a day, all records are read and compared with the digest that was kept while they were written.
  *
  * The view is read in the background, a part in each interval, so that neither the disk nor a core is
  * busy with it alone. */
@@ -9,6 +9,7 @@
 #include "kv/check.h"
 #include "replica/addon.h"
 #include "replica/repair/state.h"
+#include "replica/snapshot/api.h"
 
 enum { AGAIN_US = 600 * 1000 * 1000, HASTE_MAX = 64 };
 
@@ -76,6 +77,8 @@ static void slice_done(struct replica_job *job)
 {
     struct storage_check *c = container_of(job, struct storage_check, job);
 
+    if (c->status == DKV_OK)
+        snapshot__counted(c->replica, &c->check.expected, &c->check.sum);
     if (c->status != DKV_PENDING)
         finish(c, c->status);
 }
@@ -105,6 +108,7 @@ static void pinned(struct apply_job *job)
     c->reported.index = job->state.index;
     c->reported.keys = job->state.keys;
     kv_check_begin(&c->check, job->view, &job->state);
+    snapshot__count_begins(c->replica);
 }
 
 /* A storage may have only one view at a time, and a backup is more urgent. */
@@ -112,6 +116,13 @@ static bool may_check(const struct replica *r)
 {
     return r->state.index != 0 && !r->lacks_content && !r->is_restoring && !r->is_damaged &&
            !hooks__ask(r, ADDON_WAITS_FOR_VIEW);
+}
+
+/* New content has not been counted. A check that has failed gets its rest all the same. */
+static bool is_due(const struct replica *r, const struct storage_check *c)
+{
+    return r->now_us >= c->next_us ||
+           (c->reported.result != VIEW_CHECK_FAILED && snapshot__needs_count(r));
 }
 
 void replica__check_storage(struct replica *r)
@@ -126,7 +137,7 @@ void replica__check_storage(struct replica *r)
         c->haste = 1;
     }
     if (c->is_pinning || c->job.is_busy ||
-        (c->pin.view == NULL && (r->now_us < c->next_us || !may_check(r))))
+        (c->pin.view == NULL && (!is_due(r, c) || !may_check(r))))
         return;
     if (c->pin.view == NULL) {
         c->is_pinning = true;

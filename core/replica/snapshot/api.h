@@ -33,9 +33,6 @@ const atomic_bool *snapshot__stop_flag(const struct replica *r);
 /* snapshot.c */
 void replica__snapshots_stop(struct replica *r); /* nobody waits for a file any more */
 void replica__maybe_compact(struct replica *r);
-void replica__retry_restore(struct replica *r);
-void replica__install(struct replica *r, const struct raft_install *install);
-void replica__log_was_reset(struct replica *r); /* A reset of the log is durable. */
 void snapshot__note_startable(struct replica *r, raft_index index);
 /* It was found damaged or cannot be read: another is made. */
 void snapshot__distrust(struct replica *r, const struct snapshot_file *file);
@@ -48,6 +45,18 @@ void snapshot__describe(const struct replica *r, raft_index index,
                         struct kv_snapshot_info *info_out);
 /* Another module has published a file of an entry that is durable in the log. */
 void snapshot__adopt(struct replica *r, const struct snapshot_file *file);
+
+/* install.c */
+void replica__retry_restore(struct replica *r);
+void replica__install(struct replica *r, const struct raft_install *install);
+void replica__log_was_reset(struct replica *r); /* A reset of the log is durable. */
+
+/* fit.c */
+void snapshot__content_replaced(struct replica *r);
+/* A check of the storage counts the bytes of the content that it has pinned, whose state is `state`. */
+bool snapshot__needs_count(const struct replica *r);
+void snapshot__count_begins(struct replica *r);
+void snapshot__counted(struct replica *r, const struct kv_state *state, const struct kv_state *sum);
 
 /* purge.c; repeat these after DKV_PENDING or false. */
 /* DKV_OK once a start can do without the log up to `cut`. */

@@ -93,6 +93,11 @@ static void write_work(struct replica_job *job)
     in->status = DKV_OK;
     if (offset == 0) {
         discard(in);
+        in->verdict = snapshot__judge_space(job->replica, in->batch_total, &in->err);
+        if (in->verdict != SNAPSHOT_FITS) {
+            in->status = DKV_ENOSPC;
+            return;
+        }
         in->status =
             fs->ops->open(fs, SNAPSHOT_RECV_TMP, FS_WRITE | FS_CREATE | FS_BULK, &in->file);
     }
@@ -101,8 +106,11 @@ static void write_work(struct replica_job *job)
             in->status = file_write_paced(in->file, chunk->data, chunk->len, offset, false);
         offset += chunk->len;
     }
-    if (in->status != DKV_OK)
-        discard(in);
+    if (in->status == DKV_OK)
+        return;
+    (void)dkv_error_set(&in->err, in->status, "%s", status_text(in->status));
+    in->verdict = snapshot__judge_failure(job->replica, in->batch_total, in->batch_offset);
+    discard(in);
 }
 
 /* Everything is checked before anything is replaced. */
@@ -210,10 +218,12 @@ static void write_done(struct replica_job *job)
         write_next(r);
         return;
     }
-    if (in->status == DKV_ENOSPC)
+    if (in->status == DKV_ENOSPC && in->verdict == SNAPSHOT_FITS_WITHOUT_HISTORY)
         (void)hooks__free_space(r);
+    else if (in->status == DKV_ENOSPC)
+        in->refused_us = r->now_us;
     if (in->status != DKV_OK) {
-        give_up(r, RELAY_REFUSED, status_text(in->status));
+        give_up(r, RELAY_REFUSED, in->err.text);
         return;
     }
     in->written += len;
@@ -243,6 +253,7 @@ static void write_next(struct replica *r)
     /* A batch may be large and may sync, so it must not hold up the short jobs. */
     list_splice(&in->batch, &in->chunks);
     in->batch_offset = in->written;
+    in->batch_total = in->total;
     replica__submit(r, ENV_QUEUE_SNAPSHOTS, &in->job, write_work, write_done);
 }
 
@@ -258,7 +269,7 @@ static void begin(struct replica *r, raft_id from, const struct relay_chunk *chu
     in->from = from;
     in->what = (struct snapshot_file){chunk->index, chunk->snapshot_term};
     in->total = chunk->total;
-    in->queued = in->written = in->age_us = in->completed = 0;
+    in->queued = in->written = in->age_us = in->completed = in->refused_us = 0;
 }
 
 static bool is_from_leader(struct replica *r, raft_id from, const struct relay_chunk *chunk)
@@ -299,6 +310,15 @@ static bool is_possible(const struct relay_chunk *chunk)
            chunk->snapshot_term <= chunk->term;
 }
 
+/* Another refusal would only bring another offer, while silence brings short probes. */
+static bool still_lacks_space(const struct replica *r, const struct relay_chunk *chunk)
+{
+    const struct snapshots *s = r->snapshots;
+
+    return s->receiver.refused_us != 0 && r->now_us < s->receiver.refused_us + SNAPSHOT_RETRY_US &&
+           s->fit.is_measured && chunk->total > s->fit.disk.available_bytes;
+}
+
 /* False if the chunk neither continues the transfer nor begins another. */
 static bool admit_chunk(struct replica *r, raft_id from, const struct relay_chunk *chunk)
 {
@@ -320,6 +340,8 @@ static bool admit_chunk(struct replica *r, raft_id from, const struct relay_chun
     if (!continues) {
         if (in->is_finishing || (in->is_restarted && in->job.is_busy))
             return false; /* A job of an older transfer is under way, and the chunk comes again. */
+        if (still_lacks_space(r, chunk))
+            return false;
         begin(r, from, chunk);
     }
     if (is_leader)

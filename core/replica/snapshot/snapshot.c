@@ -10,9 +10,9 @@
 #include "base/assert.h"
 #include "base/error.h"
 #include "base/exit_codes.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/site.h"
 #include "replica/addon.h"
 #include "replica/apply.h"
 #include "replica/client/api.h"
@@ -20,8 +20,6 @@
 #include "replica/log.h"
 #include "replica/repair/api.h"
 #include "replica/space.h"
-
-enum { RETRY_US = 5 * 1000 * 1000 };
 
 void snapshot__note_startable(struct replica *r, raft_index index)
 {
@@ -82,7 +80,7 @@ void snapshot__leave_storage(struct replica *r)
 _Static_assert(RAFT_MEMBERS_BYTES_MAX <= KV_SNAPSHOT_MEMBERS_MAX, "the members fit in a snapshot");
 _Static_assert(RAFT_MEMBERS_BYTES_MAX <= WAL_BASE_DATA_MAX, "the members fit in the base");
 
-static uint32_t encode_members(const struct raft_members *members, uint8_t **to)
+uint32_t snapshot__encode_members(const struct raft_members *members, uint8_t **to)
 {
     size_t size = raft_members_size(members);
 
@@ -201,7 +199,7 @@ void snapshot__compact_log(struct replica *r, raft_index cut)
 
     event.compacted.index = cut;
     event.compacted.term = raft_term_at(r->raft, cut);
-    members_len = encode_members(raft_members_at(r->raft, cut), &members);
+    members_len = snapshot__encode_members(raft_members_at(r->raft, cut), &members);
     wal_compact(r->wal, cut, event.compacted.term, members, members_len);
     free(members);
     if (replica__step(r, &event) != DKV_OK)
@@ -229,11 +227,16 @@ static void cut_log(struct replica *r, raft_index safe)
 
 /* --- making a file: pin on the home thread, write in the background --- */
 
-static void made_nothing(struct replica *r, const char *why)
+static void postpone(struct replica *r, const char *why)
 {
     r->snapshots->making = MAKING_NOTHING;
-    r->snapshots->retry_us = replica__now(r) + RETRY_US;
+    r->snapshots->retry_us = replica__now(r) + SNAPSHOT_RETRY_US;
     (void)dkv_error_set(&r->snapshots->failure, DKV_EUNAVAIL, "make a snapshot: %s", why);
+}
+
+static void made_nothing(struct replica *r, const char *why)
+{
+    postpone(r, why);
     log_warn("snapshot", "snapshot.failed", "no snapshot could be made; trying again later",
              LOG_STR("err", why), LOG_END);
 }
@@ -244,14 +247,32 @@ static void note_space(struct replica *r, int status)
     struct snapshots *s = r->snapshots;
 
     s->lacks_space = status == DKV_ENOSPC && (s->file_wanted || !r->config.storage_is_durable);
-    if (status == DKV_ENOSPC) {
+    if (status == DKV_ENOSPC)
         s->noted_us = r->now_us;
-        (void)hooks__free_space(r);
-    }
     if (!s->lacks_space || r->role == RAFT_LEADER || !r->config.storage_is_durable ||
         s->newest_is_bad)
         return;
     s->file_wanted = s->lacks_space = false;
+}
+
+static int write_file(const struct replica *r, struct snapshots *s)
+{
+    struct fs *fs = r->env->fs;
+    uint64_t written = 0;
+    int status;
+
+    (void)fs->ops->remove(fs, SNAPSHOT_SAVE_TMP);
+    s->verdict = snapshot__judge_space(r, s->save_bytes, &s->err);
+    s->has_begun = s->verdict == SNAPSHOT_FITS;
+    if (!s->has_begun)
+        return DKV_ENOSPC;
+    status = kv_snapshot_save(fs, SNAPSHOT_SAVE_TMP, s->info, s->apply_job.view,
+                              &s->is_file_unwanted, &s->err);
+    if (status == DKV_ENOSPC) {
+        (void)file_size(fs, SNAPSHOT_SAVE_TMP, &written);
+        s->verdict = snapshot__judge_failure(r, s->save_bytes, written);
+    }
+    return status;
 }
 
 static void save_work(struct replica_job *job)
@@ -261,9 +282,7 @@ static void save_work(struct replica_job *job)
     struct fs *fs = r->env->fs;
     struct snapshot_file file = {s->info->index, s->info->term};
 
-    (void)fs->ops->remove(fs, SNAPSHOT_SAVE_TMP);
-    s->status = kv_snapshot_save(fs, SNAPSHOT_SAVE_TMP, s->info, s->apply_job.view,
-                                 &s->is_file_unwanted, &s->err);
+    s->status = write_file(r, s);
     apply_job_close_view(&s->apply_job);
     if (s->status != DKV_OK) {
         (void)fs->ops->remove(fs, SNAPSHOT_SAVE_TMP);
@@ -277,6 +296,27 @@ static void save_work(struct replica_job *job)
                             status_text(s->status));
 }
 
+static void wait_for_space(struct replica *r)
+{
+    struct snapshots *s = r->snapshots;
+
+    if (s->has_begun) {
+        made_nothing(r, s->err.text);
+    } else {
+        postpone(r, s->err.text);
+        if (!s->has_reported_space)
+            log_warn("snapshot", "snapshot.lacks_space",
+                     "a snapshot would not fit, so none is begun", LOG_STR("err", s->err.text),
+                     LOG_END);
+        s->has_reported_space = true;
+    }
+    /* The history fetches its files again after a few seconds, so the next attempt comes sooner. */
+    if (s->verdict == SNAPSHOT_FITS_WITHOUT_HISTORY && hooks__free_space(r))
+        s->retry_us = r->now_us + SNAPSHOT_RETRY_SOON_US;
+    else
+        note_space(r, DKV_ENOSPC);
+}
+
 static void save_done(struct replica_job *job)
 {
     struct snapshots *s = container_of(job, struct snapshots, save_job);
@@ -287,6 +327,11 @@ static void save_done(struct replica_job *job)
         s->making = MAKING_NOTHING;
         return;
     }
+    if (s->verdict != SNAPSHOT_FITS) {
+        wait_for_space(r);
+        return;
+    }
+    s->has_reported_space = false;
     note_space(r, s->status);
     if (s->status != DKV_OK) {
         made_nothing(r, s->err.text);
@@ -337,6 +382,7 @@ static void pin_done(struct apply_job *job)
     s->info->keys = job->state.keys;
     s->making = MAKING_FILE;
     s->save_keep_from = s->startable;
+    s->save_bytes = snapshot__file_bytes(r, &job->state);
     atomic_store(&s->is_file_unwanted, false);
     replica__submit(r, ENV_QUEUE_SNAPSHOTS, &s->save_job, save_work, save_done);
 }
@@ -346,7 +392,7 @@ static void sync_done(struct apply_job *job)
     struct replica *r = job->owner;
 
     r->snapshots->making = MAKING_NOTHING;
-    r->snapshots->retry_us = replica__now(r) + RETRY_US / 5;
+    r->snapshots->retry_us = replica__now(r) + SNAPSHOT_RETRY_SOON_US;
     if (job->status == DKV_ECORRUPT)
         replica_storage_damaged(r, "a commit found a corrupted page");
     r->snapshots->sync_wanted = false;
@@ -436,18 +482,23 @@ static void sweep_work(struct replica_job *job)
 }
 
 /* Beside a durable storage, a file that the log no longer continues is of no use, and as large as
- * the data.  A start does not know of such files, so there is one sweep after each. */
+ * the data. */
+bool snapshot__sweeps_files(const struct replica *r)
+{
+    return r->config.storage_is_durable && r->config.limits.snapshot_interval_us == 0;
+}
+
+/* A start does not know of such files, so there is one sweep after each. */
 static void sweep_files(struct replica *r)
 {
     struct snapshots *s = r->snapshots;
     SCRATCH struct raft_status status;
 
-    if (s->swept > s->newest.index || s->synced <= s->newest.index ||
-        !r->config.storage_is_durable || r->config.limits.snapshot_interval_us != 0 ||
+    if (s->swept > s->newest.index || s->synced <= s->newest.index || !snapshot__sweeps_files(r) ||
         s->sweep_job.is_busy || replica__lacks_valid_state(r) || wal_is_cutting(r->wal))
         return;
     for (size_t i = 0; i < r->peers_count; i++) {
-        if (r->peers[i].sender != NULL)
+        if (r->peers[i].sender != NULL && r->peers[i].sender->what.index != 0)
             return;
     }
     raft_status(r->raft, &status);
@@ -474,96 +525,10 @@ void replica__maybe_compact(struct replica *r)
     s->pinned = r->state.index;
     is_needed = s->file_wanted || (is_long && !r->config.storage_is_durable);
     /* The schedule comes last: the log is cut also where its snapshots fail. */
-    if (is_needed)
+    if (is_needed && !snapshot__awaits_count(r))
         post(r, APPLY_PIN, MAKING_PIN, pin_done);
-    else if (is_long || s->sync_wanted)
+    else if ((is_long && r->config.storage_is_durable) || s->sync_wanted)
         post(r, APPLY_SYNC, MAKING_SYNC, sync_done);
-    else if (is_due(r))
+    else if (is_due(r) && !snapshot__awaits_count(r))
         post(r, APPLY_PIN, MAKING_PIN, pin_done);
-}
-
-/* --- installing one that came from the leader --- */
-
-static void restore_done(struct apply_job *job)
-{
-    struct replica *r = job->owner;
-    struct snapshots *s = r->snapshots;
-    struct raft_event event = {.type = RAFT_SNAPSHOT_INSTALLED};
-
-    if (job->status == DKV_ECANCELED)
-        return; /* the node stops; its next start does it */
-    if (replica__may_pass(job->status)) {
-        log_error("snapshot", "snapshot.restore_failed",
-                  "the storage cannot take the leader's snapshot; it is tried again",
-                  LOG_STR("err", job->err.text), LOG_END);
-        r->storage_is_full = job->status == DKV_ENOSPC;
-        s->restore_again_us = replica__now(r) + RETRY_US / 5;
-        return;
-    }
-    if (job->status == KV_EDAMAGED) {
-        /* The snapshot is complete on this disk, and the restart restores it. */
-        replica_storage_damaged(r, "the restore of a snapshot found a corrupted page");
-        replica__begin_anew(r);
-        return;
-    }
-    if (job->status != DKV_OK) {
-        replica__fail(r, EXIT_CODE_IO, "%s", job->err.text);
-        return;
-    }
-    apply__content_replaced(r, &job->state);
-    r->is_restoring = false;
-    site_pass("install.restored");
-    event.index = s->install.index;
-    s->install.index = 0;
-    log_info("snapshot", "snapshot.installed", "the leader's snapshot is in place",
-             LOG_U64("index", event.index), LOG_U64("keys", r->state.keys), LOG_END);
-    (void)replica__step(r, &event);
-    replica__answer_overtaken(r);
-    replica__release_barriers(r);
-}
-
-void replica__retry_restore(struct replica *r)
-{
-    struct snapshots *s = r->snapshots;
-
-    if (s->restore_again_us == 0 || s->restore_again_us > r->now_us)
-        return;
-    s->restore_again_us = 0;
-    r->config.ops->apply(r->config.ctx, &s->restore_job);
-}
-
-void replica__log_was_reset(struct replica *r)
-{
-    struct snapshots *s = r->snapshots;
-    struct snapshot_file file = {s->install.index, s->install.term};
-    struct raft_event event = {.type = RAFT_SNAPSHOT_STORED, .index = file.index};
-
-    /* The one before was at the start, for a storage that was ahead of the log. */
-    if (file.index == 0 || wal_is_resetting(r->wal))
-        return;
-    site_pass("install.log_reset");
-    snapshot__note_startable(r, file.index);
-    (void)replica__step(r, &event);
-    if (r->is_damaged) { /* nothing is written into it: the next start restores the snapshot */
-        replica__begin_anew(r);
-        return;
-    }
-    snapshot__restore(r, &file, &s->restore_job, restore_done);
-}
-
-/* First the log, in one atomic step, then the storage: a crash in between leaves a log that begins
- * after the snapshot, and a start that finds the storage behind restores it from the file.  So the log
- * takes entries while the storage is restored. */
-void replica__install(struct replica *r, const struct raft_install *install)
-{
-    struct snapshots *s = r->snapshots;
-
-    dkv_assert(s->install.index == 0);
-    s->install = *install;
-    r->is_restoring = true;
-    snapshot__abandon_file(r);
-    replica__abandon_retry(r); /* the snapshot has those entries, and Raft goes on behind it */
-    s->install_members_len = encode_members(install->members, &s->install_members);
-    wal_submit_reset(r->wal, install->index, install->term, s->install_members,
-                     s->install_members_len);
 }

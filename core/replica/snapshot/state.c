@@ -12,6 +12,7 @@ void snapshots__open(struct replica *r)
     r->snapshots = xcalloc(1, sizeof(*r->snapshots));
     list_init(&r->snapshots->receiver.chunks);
     list_init(&r->snapshots->receiver.batch);
+    snapshot__content_replaced(r);
 }
 
 void snapshots__close(struct replica *r)
@@ -41,6 +42,7 @@ void snapshot__tick(struct replica *r)
     snapshot__senders_tick(r);
     snapshot__receiver_tick(r);
     snapshot__retention_tick(r);
+    snapshot__fit_tick(r);
 }
 
 const struct snapshot_file *snapshot__newest(const struct replica *r)

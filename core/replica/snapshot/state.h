@@ -8,11 +8,25 @@
 
 #define SNAPSHOT_BYTES_MAX (1ull << 46) /* a peer that says more is not to be believed */
 enum {
-    SNAPSHOT_UNWRITTEN_MAX = 32 << 20,     /* bytes that a receiver holds while its disk syncs */
+    SNAPSHOT_UNWRITTEN_MAX = 32 << 20,   /* bytes that a receiver holds while its disk syncs */
+    SNAPSHOT_RETRY_US = 5 * 1000 * 1000, /* after a file could not be written */
+    SNAPSHOT_RETRY_SOON_US = 1000 * 1000,
     SNAPSHOT_GIVE_UP_US = 60 * 1000 * 1000 /* so long the other side of a transfer may be silent */
 };
 
 enum snapshot_making { MAKING_NOTHING, MAKING_SYNC, MAKING_PIN, MAKING_FILE };
+
+enum snapshot_verdict { SNAPSHOT_FITS, SNAPSHOT_FITS_WITHOUT_HISTORY, SNAPSHOT_CANNOT_FIT };
+
+struct snapshot_fit {
+    enum { COUNT_UNKNOWN, COUNT_RUNNING, COUNT_KNOWN } count;
+    int64_t uncounted_bytes; /* of the records that the machine began with */
+    bool is_measured;
+    struct replica_disk disk;
+    uint64_t measure_us; /* when the job is due */
+    struct replica_job job;
+    struct replica_disk fresh; /* the job's */
+};
 
 /* The side of a transfer that has the file.  It began as the leader. */
 struct snapshot_sender {
@@ -60,6 +74,7 @@ struct snapshot_receiver {
     uint32_t round; /* of the last chunk */
     /* How long the transfer has run, and its sender been silent, without this node's own pauses. */
     uint64_t age_us, silence_us, ticked_us;
+    uint64_t refused_us;  /* for lack of space, of the last transfer; 0: it was not */
     raft_index completed; /* of the last transfer, until another begins; 0: none */
     struct replica_job job;
     raft_index keep_from; /* startable when the finishing job was submitted */
@@ -68,9 +83,11 @@ struct snapshot_receiver {
     struct fs_file *file;
     struct list batch;     /* the chunks that are being written, */
     uint64_t batch_offset; /* at this place; `written` may be another transfer's by then */
+    uint64_t batch_total;
     struct kv_snapshot_info *info;
     struct dkv_error err;
     int status;
+    enum snapshot_verdict verdict;
 };
 
 /* FRAME_RETAIN: the log that a node needs, for itself or for a member that it brings up to date. */
@@ -96,8 +113,9 @@ struct snapshots {
     raft_index synced;    /* a storage that is durable has everything up to here for certain */
 
     enum snapshot_making making;
-    bool file_wanted;   /* a peer needs one */
-    bool lacks_space;   /* the last one could not be made for lack of it */
+    bool file_wanted; /* a peer needs one */
+    bool lacks_space; /* the last one could not be made for lack of it */
+    bool has_reported_space;
     uint64_t noted_us;  /* when the newest came, or the node began: the schedule counts from then */
     bool is_impossible; /* the storage plugin has no snapshots */
     raft_index pinned;  /* what the file that is made has, at least */
@@ -110,9 +128,14 @@ struct snapshots {
     atomic_bool is_file_unwanted; /* the one that is being written */
     atomic_bool is_stopping;      /* files that are verified or restored are left as they are */
     raft_index save_keep_from;    /* startable when the job was submitted */
+    uint64_t save_bytes;          /* as estimated; 0: unknown */
     struct kv_snapshot_info *info;
     struct dkv_error err;
     int status;
+    enum snapshot_verdict verdict; /* on that job's file */
+    bool has_begun;                /* It was not refused beforehand. */
+
+    struct snapshot_fit fit;
 
     struct replica_job sweep_job;
     raft_index swept; /* The files before this index are removed, or that job removes them. */
@@ -129,8 +152,25 @@ struct snapshots {
 };
 
 /* snapshot.c */
+/* Reallocates *to, and returns the length. */
+uint32_t snapshot__encode_members(const struct raft_members *members, uint8_t **to);
 void snapshot__compact_log(struct replica *r, raft_index cut);
 void snapshot__note_newest(struct replica *r, const struct snapshot_file *file);
+/* Files are removed once the log no longer continues them. */
+bool snapshot__sweeps_files(const struct replica *r);
+
+/* fit.c */
+/* The size of a snapshot of this state, or 0 while the live data has not been counted. */
+uint64_t snapshot__file_bytes(const struct replica *r, const struct kv_state *state);
+/* The next file may not fit, and a count that will tell is under way. */
+bool snapshot__awaits_count(const struct replica *r);
+void snapshot__fit_tick(struct replica *r);
+/* These two are for a job.  The first fills err unless the file fits. */
+enum snapshot_verdict snapshot__judge_space(const struct replica *r, uint64_t file_bytes,
+                                            struct dkv_error *err);
+/* For a file that has run out of space although it seemed to fit, as under a quota. */
+enum snapshot_verdict snapshot__judge_failure(const struct replica *r, uint64_t file_bytes,
+                                              uint64_t written_bytes);
 
 /* retention.c */
 /* The first entry that this node or a member that catches up still needs. */

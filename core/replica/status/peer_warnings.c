@@ -109,6 +109,17 @@ void status__repeat_warnings(struct replica *r, raft_id id)
     peer->reconnected_us = r->now_us;
 }
 
+bool status__peer_warns_of(const struct replica *r, raft_id id, const char *kind)
+{
+    const struct peer_warnings *peer = find_peer(r, id);
+
+    for (size_t i = 0; peer != NULL && i < peer->list.count; i++) {
+        if (strcmp(peer->list.items[i].kind, kind) == 0)
+            return true;
+    }
+    return false;
+}
+
 static void add_list(const struct replica *r, const struct peer_warnings *peer,
                      struct warning_list *list)
 {

@@ -20,6 +20,8 @@ struct warning_exchange {
 
 /* The connection to the peer was made or lost. */
 void status__repeat_warnings(struct replica *r, raft_id id);
+/* The peer's last list has this kind. */
+bool status__peer_warns_of(const struct replica *r, raft_id id, const char *kind);
 void status__close_warnings(struct replica *r);
 
 #endif

@@ -175,10 +175,11 @@ static const struct replica_peer *find_better_storage(struct replica *r)
     return replica__is_stuck(r) ? to : NULL;
 }
 
-/* It takes writes, and is not the one that waits for the snapshot. */
+/* It takes writes, is not the one that waits for the snapshot, and does not lack the space too. */
 static bool can_make_a_snapshot(const struct heir_candidate *c)
 {
-    return can_take_writes(c) && c->peer->sender == NULL;
+    return can_take_writes(c) && c->peer->sender == NULL &&
+           !status__peer_warns_of(c->replica, c->peer->member.id, WARNING_SNAPSHOT_SPACE);
 }
 
 static void hand_over(struct replica *r, const struct replica_peer *to)
@@ -187,7 +188,7 @@ static void hand_over(struct replica *r, const struct replica_peer *to)
     (void)replica__transfer_leadership(r, to);
 }
 
-/* Whether the others can make one is known when they try. */
+/* Whether another's plugin can make one is known when it tries. */
 static void give_way_for_snapshot(struct replica *r)
 {
     const struct replica_peer *to;

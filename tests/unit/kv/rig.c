@@ -82,6 +82,7 @@ int rig_reopen(struct rig *rig)
     struct dkv_error err = {0};
 
     kv_machine_close(&rig->machine);
+    rig->began_empty = rig->store->index == 0;
     return kv_machine_open(&rig->store->base, NULL, &config, &rig->machine, &err);
 }
 
@@ -214,6 +215,8 @@ void rig_check(const struct rig *rig)
     store->ops->snapshot_close(view);
     if (status != DKV_OK)
         fail_msg("%s", err.text);
+    if (rig->began_empty)
+        assert_int_equal(check.sum.record_bytes, check.expected.record_bytes);
 }
 
 struct blob *encode_txn(const struct kv_txn *txn)

@@ -24,6 +24,7 @@ struct rig {
     struct fake_store *store;
     struct dkv_storage_ops ops;
     struct kv_machine *machine;
+    bool began_empty; /* So the machine has counted all bytes. */
 
     struct raft_entry entries[RIG_BATCH_MAX];
     struct kv_result results[RIG_BATCH_MAX];

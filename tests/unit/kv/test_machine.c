@@ -393,6 +393,7 @@ static void test_state_survives_a_restart(void **state)
     put(f, "b", "2");
     assert_int_equal(apply(f), DKV_OK);
     before = *kv_machine_state(f->machine);
+    before.record_bytes = 0; /* It is not stored. */
     kv_machine_close(&f->machine);
     open_machine(f);
     assert_memory_equal(kv_machine_state(f->machine), &before, sizeof(before));
@@ -487,6 +488,7 @@ static void test_the_state_may_come_late(void **state)
     put(f, "a", "1");
     assert_int_equal(apply(f), DKV_OK);
     before = *kv_machine_state(f->machine);
+    before.record_bytes = 0; /* It is not stored. */
     kv_machine_close(&f->machine);
     f->store->late = true;
     late.wait = run_store;

@@ -57,6 +57,18 @@ static void test_resources_warn_above_80_percent(void **state)
     assert_only("descriptors_low", "81 of its 100");
 }
 
+static void test_a_snapshot_that_cannot_fit_names_the_missing_space(void **state)
+{
+    (void)state;
+    stats.snapshot_shortage.bytes = (20 << 20) + 1;
+    assert_only("snapshot_lacks_space", "n3 lacks 21 MiB of disk space for a snapshot");
+    stats.snapshot_shortage = (struct snapshot_shortage){.bytes = 1, .is_incoming = true};
+    assert_only("snapshot_lacks_space", "1 MiB of disk space for the leader's snapshot");
+    stats.snapshot_shortage.bytes = 1;
+    facts.storage = (struct storage_size){.bytes = 10 << 20, .total_bytes = 40 << 20};
+    assert_only("snapshot_lacks_space", "`etcdctl defrag` would return 30 MiB");
+}
+
 static void test_a_backup_is_old_after_two_intervals(void **state)
 {
     (void)state;
@@ -166,6 +178,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_clients_can_be_hidden),
         cmocka_unit_test_setup(test_resources_warn_above_80_percent, reset),
+        cmocka_unit_test_setup(test_a_snapshot_that_cannot_fit_names_the_missing_space, reset),
         cmocka_unit_test_setup(test_a_backup_is_old_after_two_intervals, reset),
         cmocka_unit_test_setup(test_slowness_has_its_cause_in_the_kind, reset),
         cmocka_unit_test_setup(test_failures_of_backup_and_archive, reset),

@@ -1,0 +1,204 @@
+/* Whether a snapshot fits on this node's disk. A job asks before it writes one, and the answer for
+ * the next snapshot is renewed every second, for the warning.
+ *
+ * The size of a storage says little about that of its snapshot, so the records' bytes are counted.
+ * The machine counts how they change, and a check of the storage gives the sum to begin with. */
+#include "replica/snapshot/state.h"
+
+#include "base/error.h"
+#include "common/space.h"
+#include "history/files.h"
+#include "replica/repair/api.h"
+#include "replica/stats.h"
+
+enum {
+    MEASURE_US = 1000 * 1000,
+    /* A leader that still has a snapshot for this node offers it again within this time. */
+    OFFER_US = 3 * SNAPSHOT_RETRY_US,
+    /* With less than this left, the history gives up its files and the log may be full. */
+    HEADROOM_BYTES = 8 << 20
+};
+
+static uint64_t excess(uint64_t bytes, uint64_t over)
+{
+    return bytes > over ? bytes - over : 0;
+}
+
+/* --- the live data --- */
+
+void snapshot__content_replaced(struct replica *r)
+{
+    /* The first content is there before this module. */
+    if (r->snapshots == NULL)
+        return;
+    r->snapshots->fit.count = r->state.index == 0 ? COUNT_KNOWN : COUNT_UNKNOWN;
+    r->snapshots->fit.uncounted_bytes = 0;
+}
+
+void snapshot__count_begins(struct replica *r)
+{
+    if (r->snapshots->fit.count == COUNT_UNKNOWN)
+        r->snapshots->fit.count = COUNT_RUNNING;
+}
+
+void snapshot__counted(struct replica *r, const struct kv_state *state, const struct kv_state *sum)
+{
+    struct snapshot_fit *fit = &r->snapshots->fit;
+
+    if (fit->count != COUNT_RUNNING)
+        return;
+    fit->count = COUNT_KNOWN;
+    fit->uncounted_bytes = sum->record_bytes - state->record_bytes;
+}
+
+bool snapshot__needs_count(const struct replica *r)
+{
+    return r->config.ops->measure_disk != NULL && r->snapshots->fit.count != COUNT_KNOWN;
+}
+
+uint64_t snapshot__file_bytes(const struct replica *r, const struct kv_state *state)
+{
+    const struct snapshot_fit *fit = &r->snapshots->fit;
+    int64_t bytes = fit->uncounted_bytes + state->record_bytes;
+    const struct live_data live = {.records = state->keys + state->leases + state->attachments +
+                                              state->receipts,
+                                   .record_bytes = (uint64_t)bytes};
+
+    if (fit->count != COUNT_KNOWN || bytes < 0)
+        return 0;
+    return space_estimate(SPACE_MAKE_SNAPSHOT, &live, 0).data_dir_bytes;
+}
+
+/* Where a copy of the whole storage would fit, the count is not worth waiting for. */
+bool snapshot__awaits_count(const struct replica *r)
+{
+    const struct snapshot_fit *fit = &r->snapshots->fit;
+    struct storage_check_view check;
+
+    if (!snapshot__needs_count(r))
+        return false;
+    replica__check_view(r, &check);
+    return check.result == VIEW_CHECK_RUNNING &&
+           (!fit->is_measured ||
+            r->config.ops->storage_bytes(r->config.ctx) > fit->disk.available_bytes);
+}
+
+/* --- in the job that writes a file --- */
+
+static uint64_t history_bytes(const struct replica *r)
+{
+    return r->config.history_disk == NULL ? 0 : history_get_reach(r->config.history).disk_bytes;
+}
+
+static enum snapshot_verdict judge_missing(const struct replica *r, uint64_t missing_bytes)
+{
+    return missing_bytes <= history_bytes(r) ? SNAPSHOT_FITS_WITHOUT_HISTORY : SNAPSHOT_CANNOT_FIT;
+}
+
+enum snapshot_verdict snapshot__judge_space(const struct replica *r, uint64_t file_bytes,
+                                            struct dkv_error *err)
+{
+    struct replica_disk disk;
+    uint64_t missing;
+
+    if (r->config.ops->measure_disk == NULL)
+        return SNAPSHOT_FITS;
+    r->config.ops->measure_disk(r->config.ctx, &disk);
+    missing = excess(file_bytes, disk.available_bytes);
+    if (missing == 0 || disk.may_compress)
+        return SNAPSHOT_FITS;
+    (void)dkv_error_set(err, DKV_ENOSPC, "the disk of node.data_dir lacks %llu bytes for it",
+                        (unsigned long long)missing);
+    return judge_missing(r, missing);
+}
+
+enum snapshot_verdict snapshot__judge_failure(const struct replica *r, uint64_t file_bytes,
+                                              uint64_t written_bytes)
+{
+    return judge_missing(r, max_u64(excess(file_bytes, written_bytes), 1));
+}
+
+/* --- the warning --- */
+
+static void measure_work(struct replica_job *job)
+{
+    const struct replica_config *config = &job->replica->config;
+
+    config->ops->measure_disk(config->ctx, &container_of(job, struct snapshot_fit, job)->fresh);
+}
+
+static void measure_done(struct replica_job *job)
+{
+    struct snapshot_fit *fit = container_of(job, struct snapshot_fit, job);
+
+    fit->disk = fit->fresh;
+    fit->is_measured = true;
+}
+
+void snapshot__fit_tick(struct replica *r)
+{
+    struct snapshot_fit *fit = &r->snapshots->fit;
+
+    if (r->config.ops->measure_disk == NULL || r->config.is_volatile || r->is_stopping ||
+        fit->job.is_busy || r->now_us < fit->measure_us)
+        return;
+    fit->measure_us = r->now_us + MEASURE_US;
+    replica__submit(r, ENV_QUEUE_BACKGROUND, &fit->job, measure_work, measure_done);
+}
+
+static uint64_t missing_for_making(const struct replica *r)
+{
+    const struct snapshots *s = r->snapshots;
+    uint64_t file_bytes = snapshot__file_bytes(r, &r->state);
+    uint64_t missing = excess(file_bytes, s->fit.disk.available_bytes);
+
+    /* A file that is there serves a new member, or else is removed before the next is made. */
+    if (snapshot__sweeps_files(r) && !s->lacks_space)
+        missing = excess(missing, s->fit.disk.snapshot_bytes);
+    return missing > history_bytes(r) ? missing : 0;
+}
+
+/* Only the file's size is known. Pages can make the data twice as large, which counts once a
+ * restore has failed. */
+static uint64_t missing_for_installing(const struct replica *r)
+{
+    const struct snapshots *s = r->snapshots;
+    const struct replica_disk *disk = &s->fit.disk;
+    struct live_data live = {.record_bytes = s->receiver.total};
+    uint64_t spare_bytes = 0, missing;
+    struct space_need need;
+
+    if (r->config.ops->storage_has_files(r->config.ctx, &spare_bytes))
+        live.stored_bytes = live.record_bytes * (r->is_restoring && r->storage_is_full ? 2 : 1);
+    need = space_estimate(SPACE_INSTALL_SNAPSHOT, &live, disk->storage_disk_bytes);
+    need.storage_bytes = excess(need.storage_bytes, spare_bytes);
+    if (r->is_restoring)
+        need.data_dir_bytes = 0;
+    if (disk->has_storage)
+        missing = excess(need.data_dir_bytes + need.storage_bytes, disk->available_bytes);
+    else
+        missing = excess(need.data_dir_bytes, disk->available_bytes) +
+                  excess(need.storage_bytes, disk->storage_available_bytes);
+    return missing > history_bytes(r) ? missing : 0;
+}
+
+static bool is_installing(const struct replica *r)
+{
+    const struct snapshot_receiver *in = &r->snapshots->receiver;
+
+    return r->is_restoring || snapshot__has_live_source(r) ||
+           (in->refused_us != 0 && r->now_us < in->refused_us + OFFER_US);
+}
+
+struct snapshot_shortage replica_snapshot_shortage(const struct replica *replica)
+{
+    struct snapshot_shortage shortage = {.is_incoming = is_installing(replica)};
+
+    if (!replica->snapshots->fit.is_measured)
+        return shortage;
+    shortage.bytes =
+        shortage.is_incoming ? missing_for_installing(replica) : missing_for_making(replica);
+    if (shortage.bytes != 0)
+        shortage.bytes += HEADROOM_BYTES;
+    return shortage;
+}

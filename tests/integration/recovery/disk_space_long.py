@@ -1,0 +1,141 @@
+"""Three small disks go from half full to full and back, and a dead node is replaced on the way."""
+# needs: plugin:lmdb namespace:mount
+# stages: full:gcc full:asan
+import contextlib
+import itertools
+import re
+import shutil
+import threading
+
+import dkvctl
+from nodes import Tap, equal, note, tests_of, wait_for
+from small_disks import MIB, SmallCluster
+
+DISK_MIB = 192
+
+
+class Operator:
+    """Does what `dkvctl status` says, and nothing else."""
+
+    def __init__(self, cluster):
+        self.cluster, self.done = cluster, []
+
+    def node(self, name):
+        return next(node for node in self.cluster.nodes if node.name == name)
+
+    def running(self):
+        return [node for node in self.cluster.nodes if node.process]
+
+    def start_empty(self, name):
+        if not self.node(name).process:
+            self.node(name).start()
+            wait_for(self.node(name).answers, "the new node")
+
+    def replace(self, name):
+        dkvctl.run(self.running(), "members", "replace", name)
+
+    def delete_keys(self):
+        dkvctl.run(self.running(), "del", "--prefix", "bulk/")
+
+    def free_space(self, name, mib):
+        self.node(name).free(int(mib) * MIB)
+        wait_for(lambda: self.node(name).missing_mib() < int(mib), "a smaller shortage")
+
+    def defragment(self, name):
+        answer = self.node(name).defragment()
+        if answer != {}:
+            self.node(name).free(int(re.search(r"free (\d+) MiB more", answer[1])[1]) * MIB)
+
+    def step(self):
+        """Follows the first advice that asks for more than waiting. True once there is none left."""
+        status = self.cluster.status()
+        remedies = [(r"Check that dkvd runs on (\w+)", self.start_empty),
+                    (r'run "dkvctl members replace (\w+)"', self.replace),
+                    (r"or delete keys; see", self.delete_keys),
+                    (r"The disk of (\w+) .*`etcdctl defrag` would return", self.defragment),
+                    (r"^(\w+) lacks (\d+) MiB of disk space", self.free_space)]
+        acted = set()
+        for (pattern, remedy), text in itertools.product(remedies, status["next_steps"] + status["warnings"]):
+            if (match := re.search(pattern, text)) and acted <= {self.start_empty}:
+                if text not in self.done:
+                    note(text)
+                self.done.append(text)
+                remedy(*match.groups())
+                acted.add(remedy)
+        return status["health"] == "healthy" and not acted
+
+    def follow_status(self):
+        self.done.clear()
+        wait_for(self.step, "a healthy cluster")
+        return "\n".join(self.done)
+
+
+@contextlib.contextmanager
+def steady_writer(node):
+    """Gives the keys whose puts were acknowledged."""
+    acknowledged, has_ended = [], threading.Event()
+
+    def write():
+        for i in itertools.count():
+            if has_ended.wait(0.05):
+                return
+            if node.ask("PUT", f"/kv/steady/{i}", f"steady/{i}").status in (201, 204):
+                acknowledged.append(f"steady/{i}")
+    thread = threading.Thread(target=write)
+    thread.start()
+    try:
+        yield acknowledged
+    finally:
+        has_ended.set()
+        thread.join()
+
+
+def lose(node):
+    """The files of other programs stay."""
+    node.kill()
+    shutil.rmtree(node.path + "/data")
+
+
+def test_following_the_status_leads_from_half_full_to_full_and_back():
+    with SmallCluster(3, DISK_MIB, has_etcd=True) as cluster:
+        first, _, last = cluster.nodes
+        operator = Operator(cluster)
+        first.fill("kept/", 50)
+        kept = {f"kept/{i}": first.get(f"kept/{i}") for i in range(50)}
+        for node in cluster.nodes:
+            node.leave_free(DISK_MIB * MIB // 2)
+        equal(operator.follow_status(), "")
+
+        with steady_writer(first) as acknowledged:
+            for batch in itertools.count():
+                first.fill(f"bulk/{batch}/", 20)
+                if all(node.missing_mib() for node in cluster.nodes):
+                    break
+            equal(cluster.status()["health"], "healthy")
+
+            lose(last)
+            wait_for(lambda: cluster.status()["health"] != "healthy", "the loss")
+            done = operator.follow_status()
+            assert "members replace n3" in done and "lacks" in done, done
+            assert not any("snapshot.failed" in node.log() for node in cluster.nodes)
+
+            first.fill_disk("bulk/last/")
+            done = operator.follow_status()
+            assert "delete keys" in done, done
+            wait_for(lambda: operator.step() and all(node.percent_used() < 65 for node in cluster.nodes), "the space")
+            count = len(acknowledged)
+            wait_for(lambda: len(acknowledged) > count, "another write")
+
+        note(f"{len(acknowledged)} writes; in use: {[round(node.percent_used()) for node in cluster.nodes]} %")
+        for node in cluster.nodes:
+            node.kill()
+        cluster.start()
+        for node in cluster.nodes:
+            equal([key for key in acknowledged if node.get(key) != key.encode()], [])
+            equal([key for key, value in kept.items() if node.get(key) != value], [])
+
+
+tap = Tap()
+for test in tests_of(dict(globals())):
+    tap.run(test)
+tap.finish()
