@@ -3,11 +3,15 @@ import contextlib
 import re
 import shutil
 from pathlib import Path
-from typing import Any, Iterator, Optional
+from typing import Any, Iterator, Optional, Protocol
 
-from cgroup import Cgroup
 from etcd_cluster import EtcdCluster, EtcdNode
 from nodes import wait_for
+
+
+class Cgroup(Protocol):
+    def command(self, *words: str) -> list[str]:
+        """Returns a command that runs these words in the cgroup."""
 
 
 class InstalledNode(EtcdNode):
@@ -33,18 +37,22 @@ class InstalledCluster(EtcdCluster):
     def configuration(self, node: InstalledNode) -> str:
         return re.sub(r"(segment_size|election_timeout) = .*\n", "", super().configuration(node))
 
+    def start_installed(self, prefix: str) -> None:
+        for node in self.nodes:
+            node.start(release=prefix)
+        wait_for(lambda: all(node.is_ready() for node in self.nodes), "ready nodes")
+
     def memory_mib(self, field: str) -> float:
         return max(node.memory_mib(field) for node in self.nodes)
 
 
 @contextlib.contextmanager
-def running(prefix: str, count: int, storage: str, cgroup: Optional[Cgroup] = None) -> Iterator[InstalledCluster]:
-    cluster = InstalledCluster(count, storage)
+def running(prefix: str, count: int, storage: str, cgroup: Optional[Cgroup] = None,
+            conf: str = "") -> Iterator[InstalledCluster]:
+    cluster = InstalledCluster(count, storage, conf)
     cluster.cgroup = cgroup
     try:
-        for node in cluster.nodes:
-            node.start(release=prefix)
-        wait_for(lambda: all(node.is_ready() for node in cluster.nodes), "ready nodes")
+        cluster.start_installed(prefix)
         yield cluster
     finally:
         for node in cluster.nodes:

@@ -10,6 +10,7 @@ from functools import partial
 
 import capacity
 import disk_bytes
+import limited_disk
 import rates
 import rounds
 import values
@@ -50,6 +51,8 @@ def measurements_of(options: argparse.Namespace) -> list[Measurement]:
         bytes_of("small", values.small, 50),
         bytes_of("similar", values.similar, 20),
         bytes_of("random", values.incompressible, 20),
+        Measurement(partial(disk_bytes.large_store, options.storage), [Row("disk bytes for a put, large store")]),
+        Measurement(partial(limited_disk.measure, options.storage), [Row("longest put on a limited disk, ms")]),
         Measurement(partial(pauses, options.storage),
                     [Row(f"pause after a {fault} of the leader, ms") for fault in ("crash", "partition")]),
         capacity_of("connections", capacity.Connections),
