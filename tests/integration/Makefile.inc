@@ -97,6 +97,7 @@ EXTRA_DIST += \
     tests/integration/harness/mixed_cluster.py \
     tests/integration/harness/moving_clock.c \
     tests/integration/harness/providers.py \
+    tests/integration/harness/small_disks.py \
     tests/integration/harness/swift_server.py \
     tests/integration/harness/text_values.py \
     tests/integration/harness/users_lib.py \
@@ -177,6 +178,11 @@ dist_check_SCRIPTS += \
     tests/integration/recovery/recovery.sh \
     tests/integration/recovery/single_node.py \
     tests/integration/recovery/worst_day.py
+if ETCD_MODULE
+dist_check_SCRIPTS += \
+    tests/integration/recovery/disk_space.py \
+    tests/integration/recovery/disk_space_long.py
+endif
 
 # rest
 dist_check_SCRIPTS += \

@@ -172,6 +172,13 @@ function warningsOf(node, rows) {
   ].flatMap(text => text ? [text] : []);
 }
 
+/** @param {string} state */
+const awaitsSnapshot = state => state === 'syncing' || state === 'restoring';
+
+/** @param {NodeStatus} node @param {MemberRow} row */
+const lacksSnapshotSpace = (node, row) => (node.warnings || []).some(warning =>
+  warning.member === row.name && !warning.stale && warning.kind === 'snapshot_lacks_space');
+
 /** @param {MemberRow} row */
 const isFine = row => row.state === 'ok' ||
   (row.role === 'learner' && !row.becomes_voter && ['syncing', 'restoring'].includes(row.state));
@@ -208,11 +215,17 @@ export function judge(node, members) {
     health = 'unknown';
     text = `Waiting for the leader, ${node.leader}, to report on the members.`;
   }
+  const short = rows.filter(row => lacksSnapshotSpace(node, row));
+  const isStalled = short.some(row => row.role === 'leader' || awaitsSnapshot(row.state));
   const steps = Object.entries(STEPS).flatMap(([state, step]) => {
     const those = rows.filter(row => row.state === state);
-    const applies = isLed || !['unreachable', 'starting'].includes(state);
+    const applies = (isLed || !['unreachable', 'starting'].includes(state)) &&
+      !(isStalled && awaitsSnapshot(state));
     return those.length > 0 && applies ? [step(names(those))] : [];
   });
+  if (short.length > 0) {
+    steps.unshift(`Free disk space for a snapshot on ${names(short)}; the warnings say how much.`);
+  }
   steps.unshift(...stepsOfRestore(node));
   if (!isLed) steps.unshift(...stepsWithoutLeader(node, rows, voting >= quorum));
   if (node.conflict) steps.push('See "Two clusters" in recovery.md.');
