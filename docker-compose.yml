@@ -6,7 +6,11 @@
 x-dkv: &dkv
   image: "dkv:${DKV_IMAGE_TAG:-latest}"
   pull_policy: never # n1 builds it
-  entrypoint: [dkvd, --config, /etc/dkv-compose/dkv.conf]
+  # Only root can read a private clone. The script then starts dkvd as user 10001, without capabilities.
+  entrypoint: [sh, /usr/local/bin/compose-node]
+  user: "0:10001"
+  cap_add: [DAC_OVERRIDE, KILL, SETGID, SETUID]
+  tmpfs: ["/run/dkv-compose:mode=755"]
   healthcheck:
     test: [CMD, dkvd, --config, /etc/dkv-compose/dkv.conf, --health]
   restart: unless-stopped
@@ -16,7 +20,8 @@ x-dkv: &dkv
   stop_grace_period: 30s
 
 # In /etc/dkv, the shared file would hide a node's own.
-x-conf: &conf "./conf/compose/dkv.conf:/etc/dkv-compose/dkv.conf:ro,z"
+x-conf: &conf "./conf/compose:/etc/dkv-compose:ro,z"
+x-script: &script "./scripts/compose-node:/usr/local/bin/compose-node:ro,z"
 
 # Each of these overrides the file if you set it.
 x-environment: &environment
@@ -35,7 +40,7 @@ services:
       DKV_NODE_NAME: n1
       DKV_ETCD_ADVERTISE: "127.0.0.1:8371"
     ports: ["127.0.0.1:8501:8500", "127.0.0.1:8371:2379"]
-    volumes: ["n1:/var/lib/dkv", "n1-tls:/etc/dkv", *conf]
+    volumes: ["n1:/var/lib/dkv", "n1-tls:/etc/dkv", *conf, *script]
     networks:
       clients:
       peers:
@@ -48,7 +53,7 @@ services:
       DKV_NODE_NAME: n2
       DKV_ETCD_ADVERTISE: "127.0.0.1:8372"
     ports: ["127.0.0.1:8502:8500", "127.0.0.1:8372:2379"]
-    volumes: ["n2:/var/lib/dkv", "n2-tls:/etc/dkv", *conf]
+    volumes: ["n2:/var/lib/dkv", "n2-tls:/etc/dkv", *conf, *script]
     networks:
       clients:
       peers:
@@ -61,7 +66,7 @@ services:
       DKV_NODE_NAME: n3
       DKV_ETCD_ADVERTISE: "127.0.0.1:8373"
     ports: ["127.0.0.1:8503:8500", "127.0.0.1:8373:2379"]
-    volumes: ["n3:/var/lib/dkv", "n3-tls:/etc/dkv", *conf]
+    volumes: ["n3:/var/lib/dkv", "n3-tls:/etc/dkv", *conf, *script]
     networks:
       clients:
       peers:
@@ -74,7 +79,7 @@ services:
       DKV_NODE_NAME: n4
       DKV_ETCD_ADVERTISE: "127.0.0.1:8374"
     ports: ["127.0.0.1:8504:8500", "127.0.0.1:8374:2379"]
-    volumes: ["n4:/var/lib/dkv", "n4-tls:/etc/dkv", *conf]
+    volumes: ["n4:/var/lib/dkv", "n4-tls:/etc/dkv", *conf, *script]
     networks:
       clients:
       peers:
@@ -91,7 +96,7 @@ services:
       DKV_PEER_ADVERTISE: "n5-peer:8300"
       DKV_ETCD_ADVERTISE: "127.0.0.1:8375"
     ports: ["127.0.0.1:8505:8500", "127.0.0.1:8375:2379"]
-    volumes: ["n5:/var/lib/dkv", "n5-tls:/etc/dkv", *conf]
+    volumes: ["n5:/var/lib/dkv", "n5-tls:/etc/dkv", *conf, *script]
     networks:
       clients:
       peers:
@@ -103,7 +108,7 @@ services:
     <<: *dkv
     profiles: [more]
     environment: *environment
-    volumes: [*conf]
+    volumes: [*conf, *script]
     networks: [peers]
 
   # No persistence: the nodes refill it from their snapshots and logs.
@@ -126,6 +131,24 @@ services:
     ports: ["127.0.0.1:9090:9090"]
     volumes: ["./contrib/monitoring:/etc/prometheus:ro", "prometheus:/prometheus"]
     networks: [clients, peers]
+    # Prometheus runs as nobody. If that user cannot read the clone, each start gives it a copy.
+    user: root
+    cap_add: [DAC_OVERRIDE, SETGID, SETUID]
+    tmpfs: ["/run/prometheus:mode=755"]
+    entrypoint:
+      - sh
+      - -ec
+      - |
+        if su -s /bin/sh -c 'cat /etc/prometheus/*.yml' nobody >/dev/null 2>&1; then
+          ln -s /etc/prometheus /run/prometheus/conf
+        else
+          echo "Prometheus reads a copy of contrib/monitoring. An edit needs a restart, not SIGHUP."
+          cp -R /etc/prometheus /run/prometheus/conf
+          chmod -R a+rX /run/prometheus/conf
+        fi
+        exec su -s /bin/prometheus -- nobody "$$@"
+      - sh
+    command: [--config.file=/run/prometheus/conf/prometheus.yml, --storage.tsdb.path=/prometheus]
 
   # Creates a CA and certificates, and renews them 30 days before they expire. Each node gets only
   # its own key, and no node gets the CA's.
@@ -133,6 +156,7 @@ services:
     <<: *dkv
     profiles: [tls]
     user: "0:10001" # the files are root's, and the nodes can read them
+    cap_add: [DAC_OVERRIDE]
     network_mode: none
     healthcheck: {disable: true}
     stop_signal: SIGKILL

@@ -19,6 +19,8 @@ export DKV_IMAGE_TAG=test$$
 export COMPOSE_PROJECT_NAME=$project
 made_base=
 made_redis=
+made_prometheus=
+prometheus=$(sed -n 's|.*"\(prom/prometheus:.*\)"|\1|p' "$lib_srcdir/docker-compose.yml")
 
 command -v docker >/dev/null || skip_all "no container engine: docker is not installed"
 timeout 20 docker info >/dev/null 2>&1 || skip_all "no container engine answers"
@@ -36,19 +38,23 @@ make_work
 of_build=(--filter dangling=true --filter label=dkv.stage=build)
 before=$(docker images -q "${of_build[@]}")
 
-# The test edits a copy of the nodes' file.
-conf=$work/dkv.conf compose_file=$work/compose.yml
-install -m 644 "$lib_srcdir/conf/compose/dkv.conf" "$conf"
-sed "s|\./conf/compose/dkv.conf:|$conf:|" "$lib_srcdir/docker-compose.yml" >"$compose_file"
+# The image is built and the nodes run in a copy of the tree, as another user would clone it with umask 077.
+clone=$work/clone
+conf=$clone/conf/compose/dkv.conf compose_file=$clone/docker-compose.yml
+mkdir "$clone"
+git -C "$lib_srcdir" ls-files -z --cached --others --exclude-standard |
+    tar -C "$lib_srcdir" --null --ignore-failed-read -T - -c | tar -C "$clone" -x || give_up "the tree is copied"
+chmod -R go= "$clone"
+[ "$(id -u)" != 0 ] || chown -R 1000:1000 "$clone"
 
-run_compose() {
-    (cd "$lib_srcdir" && "${compose[@]}" --project-directory . -f "$compose_file" "$@") >>"$work/compose.log" 2>&1 </dev/null
-}
+in_clone() { (cd "$clone" && "${compose[@]}" --project-directory . -f "$compose_file" "$@") 2>>"$work/compose.log"; }
+run_compose() { in_clone "$@" >>"$work/compose.log" </dev/null; }
 
 remove_all() {
     local id
     [ "$BASHPID" = "$lib_shell" ] || return 0
-    run_compose --profile redis --profile tls --profile more --profile n5 down -v --remove-orphans --timeout 5
+    run_compose --profile redis --profile tls --profile more --profile n5 --profile monitoring \
+        down -v --remove-orphans --timeout 5
     docker rm -f -v "$project-alone" >/dev/null 2>&1
     docker rmi -f "dkv:$DKV_IMAGE_TAG" >/dev/null 2>&1
     # What the build stage left behind, by its label: other images are other people's.
@@ -63,6 +69,7 @@ remove_all() {
         esac
     done
     [ -z "$made_redis" ] || docker rmi -f redis:7 >/dev/null 2>&1
+    [ -z "$made_prometheus" ] || docker rmi -f "$prometheus" >/dev/null 2>&1
     [ -z "$made_base" ] || docker rmi -f "$base" >/dev/null 2>&1
     lib_cleanup
 }
@@ -97,7 +104,7 @@ is "and gives it over IPv6" value "$(alone '[::1]:8500' get key)"
 check "it stops cleanly" stop_cleanly "$project-alone"
 docker rm -f -v "$project-alone" >/dev/null
 
-for port in 8501 8502 8503 8504 8505 8371 8372 8373 8374 8375; do
+for port in 8501 8502 8503 8504 8505 8371 8372 8373 8374 8375 9090; do
     port_is_free "$port" || give_up "port $port, which docker-compose.yml publishes, is taken"
 done
 
@@ -141,8 +148,14 @@ ok "four nodes are ready"
 wait_for 30 all_healthy
 check "the health checks succeed" all_healthy
 id=$(container 1)
-check "the root file system is read-only, no capability is left" \
-    test "$(docker inspect -f '{{.HostConfig.ReadonlyRootfs}} {{.HostConfig.CapDrop}}' "$id")" = "true [ALL]"
+is "the root file system is read-only" true "$(docker inspect -f '{{.HostConfig.ReadonlyRootfs}}' "$id")"
+# is_unprivileged CONTAINER PROGRAM USER
+is_unprivileged() {
+    docker exec "$1" sh -c "cat \$(grep -l -x $2 /proc/[0-9]*/comm | sed s/comm/status/)" >"$work/status" 2>&1 &&
+        grep -q -P "^Uid:(\t$3){4}" "$work/status" && grep -q -P '^CapPrm:\t0+$' "$work/status" &&
+        grep -q -P '^NoNewPrivs:\t1' "$work/status"
+}
+check "dkvd runs as user 10001, without capabilities" wait_for 60 is_unprivileged "$id" dkvd 10001
 check "peers are on an internal network" \
     test "$(docker network inspect -f '{{.Internal}}' "${project}_peers")" = true
 
@@ -191,6 +204,43 @@ done
 ok "after a restart all data is there, on every node"
 wait_for 20 states_equal
 check "digests are equal" states_equal
+
+# --- a reload, and the profile monitoring ---
+
+# reloads LEVEL: n1 takes it from an edit that replaces the file, as most editors do.
+reloads() {
+    local before
+    before=$(count_reloads)
+    sed -i "/^\[log\]/,\$d" "$conf" && printf '[log]\nlevel = %s\n' "$1" >>"$conf" &&
+        docker exec "$(container 1)" sh -c 'kill -s HUP 1' && wait_for 60 has_reloaded_since "$before"
+}
+count_reloads() { docker logs "$(container 1)" 2>&1 | grep -c 'conf\.reloaded.*log\.level'; }
+has_reloaded_since() { [ "$(count_reloads)" -gt "$1" ]; }
+check "SIGHUP applies an edit" reloads debug
+check "and the next one" reloads info
+echo 'no_such_key = 1' >>"$conf"
+in_clone run --rm -T n1 --check-config </dev/null >/dev/null
+is "a mistake in the file gives dkvd's exit code" 78 $?
+sed -i '$d' "$conf"
+
+if ! docker image inspect "$prometheus" >/dev/null 2>&1; then
+    note "making $prometheus"
+    made_prometheus=1
+    # As in the real image, the shell and su are BusyBox's.
+    printf '%s\n' "FROM $base" \
+        'RUN apt-get update -q && apt-get install -y -q --no-install-recommends prometheus busybox-static' \
+        'RUN ln -s /bin/busybox /usr/local/bin/sh && ln -s /bin/busybox /usr/local/bin/su' \
+        'RUN install -d -o nobody /prometheus' 'USER nobody' |
+        docker build -t "$prometheus" - >>"$work/compose.log" 2>&1 || give_up "an image with Prometheus is made"
+fi
+is_monitored() {
+    [ "$(get 127.0.0.1:9090 '/api/v1/query?query=sum(up)' | jq -r '.data.result[0].value[1]')" = 4 ] &&
+        get 127.0.0.1:9090 /api/v1/rules | jq -e '.data.groups[0]' >/dev/null
+}
+run_compose --profile monitoring up -d prometheus || give_up "Prometheus starts"
+check "Prometheus reads its rules, and all nodes" wait_for 60 is_monitored
+check "it runs as nobody" is_unprivileged "$(in_clone --profile monitoring ps -q prometheus)" prometheus 65534
+run_compose --profile monitoring rm --stop --force prometheus
 
 # --- more nodes ---
 
@@ -293,7 +343,9 @@ run_compose --profile redis --profile tls --profile n5 down -v --timeout 20 || g
 
 # --- the volumes and variables of release 0.6 ---
 
-install -m 644 "$lib_srcdir/conf/compose/dkv.conf" "$conf"
+# From here on, the clone has the modes of umask 022.
+cat "$lib_srcdir/conf/compose/dkv.conf" >"$conf"
+chmod -R go+rX "$clone"
 git -C "$lib_srcdir" show 5f225605:docker-compose.yml >"$work/0.6.yml" || give_up "git has the compose file of 0.6"
 DKV_TRANSPORT_PLUGIN=tls compose_file=$work/0.6.yml run_compose --profile tls up -d || give_up "that file starts"
 check "the compose file of 0.6 runs this image with TLS" \
@@ -303,6 +355,9 @@ run_compose up -d || give_up "the nodes start on its volumes"
 check "its volumes keep their keys and TLS" wait_for 60 serves lmdb tls
 reconfigure 's/^#plugin = tls/plugin = tcp/'
 check "until the file chooses tcp" wait_for 60 serves lmdb tcp
+check "dkvd is unprivileged here too" wait_for 60 is_unprivileged "$(container 1)" dkvd 10001
+is "and no process of root remains" dkvd "$(docker exec "$(container 1)" cat /proc/1/comm)"
+check "SIGHUP applies an edit here too" reloads debug
 DKV_STORAGE_PLUGIN=redis DKV_STORAGE_REDIS_SERVER=redis:6379 DKV_TRANSPORT_PLUGIN=tls \
     run_compose --profile redis --profile tls up -d || give_up "the nodes start with variables"
 check "the variables override the file" wait_for 60 serves redis tls
@@ -314,8 +369,7 @@ chmod -R a+r "$work/own"
 # reads_mount MOUNT LINE: with that mount, the line is in force on n1.
 reads_mount() {
     echo "services: {n1: {volumes: ['$1']}}" >"$work/own.yml"
-    "${compose[@]}" --project-directory "$lib_srcdir" -f "$compose_file" -f "$work/own.yml" \
-        run --rm -T n1 --dump-config >"$work/own.dump" 2>>"$work/compose.log" </dev/null &&
+    in_clone -f "$work/own.yml" run --rm -T n1 --dump-config >"$work/own.dump" </dev/null &&
         grep -q "^$2 " "$work/own.dump" && grep -q n4-peer "$work/own.dump"
 }
 check "a node reads a directory at /etc/dkv too" reads_mount "$work/own:/etc/dkv:ro" 'level = debug'
@@ -323,6 +377,19 @@ check "and its conf.d" reads_mount "$work/own:/etc/dkv:ro" 'plugin = trie'
 check "or one mounted file" reads_mount "$work/own/dkv.conf:/etc/dkv/dkv.conf:ro" 'level = debug'
 check "these nodes stop cleanly" on_nodes stop_cleanly
 run_compose --profile redis --profile tls down -v --timeout 20 || give_up "that cluster is removed"
+
+# --- the volumes of release 0.7 ---
+
+sed 's/^#plugin = tls/plugin = tls/' "$lib_srcdir/conf/compose/dkv.conf" >"$conf"
+git -C "$lib_srcdir" show 7d206972:docker-compose.yml >"$work/0.7.yml" || give_up "git has the compose file of 0.7"
+compose_file=$work/0.7.yml run_compose --profile tls up -d || give_up "that file starts"
+check "the compose file of 0.7 runs this image with TLS" \
+    wait_for 60 https 1 first --insecure -X PUT --data-binary one
+chmod -R o= "$clone"
+run_compose --profile tls up -d || give_up "this file replaces its containers"
+check "its volumes keep their keys and TLS, with the modes of umask 027" wait_for 60 serves lmdb tls
+check "the nodes on them stop cleanly" on_nodes stop_cleanly
+run_compose --profile tls down -v --timeout 20 || give_up "they are removed"
 
 # --- other tests that need the images ---
 
