@@ -259,11 +259,12 @@ check "one of them has all data" wait_for 60 has 5 first one
 check "none of the seven has ended" on_nodes ran_cleanly
 is_removed() { [[ $(status_of -X DELETE "http://${http[1]}/cluster/members/$1") =~ 200|404 ]]; }
 for name in $(curl -s "http://${http[1]}/cluster/members" | jq -r '.members[].name' | grep -v '^n[1-4]$'); do
+    # A removed node that runs would join again. The copies are named after their containers.
+    id=$name
+    [ "$name" != n5 ] || id=$(container 5)
+    docker stop "$id" >/dev/null
+    docker rm -v "$id" >/dev/null
     check "$name is removed" wait_for 60 is_removed "$name"
-    # It would restart and join again. The copies are named after their containers.
-    [ "$name" != n5 ] || name=$(container 5)
-    docker stop "$name" >/dev/null
-    docker rm -v "$name" >/dev/null
 done
 check "four are left" wait_for 60 votes 4
 check "and stop cleanly" on_nodes stop_cleanly
