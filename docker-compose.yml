@@ -151,7 +151,7 @@ services:
     command: [--config.file=/run/prometheus/conf/prometheus.yml, --storage.tsdb.path=/prometheus]
 
   # Creates a CA and certificates, and renews them 30 days before they expire. Each node gets only
-  # its own key, and no node gets the CA's.
+  # its own key, and no node gets the CA's. dkvctl status asks the members at their peer names.
   certs:
     <<: *dkv
     profiles: [tls]
@@ -174,7 +174,7 @@ services:
           echo "The nodes have started without TLS. Choose it in conf/compose/dkv.conf."
           exit 1
         fi
-        while make-certs --if-needed /ca n1 n2 n3 n4 n5; do
+        while make-certs --if-needed /ca n1=n1-peer n2=n2-peer n3=n3-peer n4=n4-peer n5=n5-peer; do
           for n in n1 n2 n3 n4 n5; do
             install -C -m 640 /ca/$$n.key /ca/$$n.pem /ca/ca.pem /nodes/$$n
             printf '%s\n' '[transport]' 'plugin = tls' '[transport "tls"]' 'ca = /etc/dkv/ca.pem' \

@@ -329,6 +329,12 @@ check "plain HTTP is refused" test "$(status_of "http://${http[1]}/kv/sealed")" 
 is "a node has its own key, and no other" "ca.pem dkv.conf n2.key n2.pem" \
     "$(docker exec "$(container 2)" ls /etc/dkv | xargs)"
 
+has_clean_status() {
+    in_clone exec -T n1 dkvctl status --cacert /etc/dkv/ca.pem -o json >"$work/status.log" </dev/null &&
+        [ "$(jq -c .warnings "$work/status.log")" = '[]' ]
+}
+check "dkvctl status has no warning" wait_for 60 has_clean_status
+
 check "no node with TLS has ended" on_nodes ran_cleanly
 run_compose --profile tls --profile n5 up -d || give_up "a fifth node starts with TLS"
 http[5]=127.0.0.1:8505
@@ -339,6 +345,7 @@ fifth_votes() {
 fifth_has_data() { [ "$(https 5 sealed)" = letter ]; }
 check "a fifth node joins with TLS" wait_for 60 fifth_votes
 check "and gives the data over HTTPS" wait_for 60 fifth_has_data
+check "dkvctl status can ask it too" wait_for 60 has_clean_status
 check "the nodes with TLS stop cleanly" on_nodes stop_cleanly
 run_compose --profile redis --profile tls --profile n5 down -v --timeout 20 || give_up "the cluster with TLS is removed"
 
@@ -389,6 +396,7 @@ check "the compose file of 0.7 runs this image with TLS" \
 chmod -R o= "$clone"
 run_compose --profile tls up -d || give_up "this file replaces its containers"
 check "its volumes keep their keys and TLS, with the modes of umask 027" wait_for 60 serves lmdb tls
+check "their certificates are replaced, so dkvctl status has no warning" wait_for 60 has_clean_status
 check "the nodes on them stop cleanly" on_nodes stop_cleanly
 run_compose --profile tls down -v --timeout 20 || give_up "they are removed"
 
