@@ -11,6 +11,7 @@
 #include "replica/client/api.h"
 #include "replica/repair/api.h"
 #include "replica/snapshot/api.h"
+#include "replica/snapshot/folder.h"
 
 struct log_state {
     struct raft_entry *appended; /* scratch of replica__log */
@@ -47,8 +48,33 @@ static void on_reset(void *ctx)
     replica__log_was_reset(r);
 }
 
+/* Any other node fetches the entries, because they may have changed the members. */
+static bool find_applied(void *ctx, raft_index needed, struct wal_applied *applied_out)
+{
+    const struct replica *r = ctx;
+    const struct replica_config *c = &r->config;
+    struct snapshot_file file;
+
+    if (c->storage_is_away || (!replica__is_alone(c) && c->alone_term == 0))
+        return false;
+    /* What a killed process has left in the storage may not be synced yet. */
+    if (c->state.index >= needed &&
+        (!c->storage_is_durable || c->ops->sync_storage(c->ctx) >= c->state.index)) {
+        *applied_out = (struct wal_applied){c->state.index, c->state.term};
+        return true;
+    }
+    file = snapshot__find_from(r->env->fs, needed);
+    *applied_out = (struct wal_applied){file.index, file.term};
+    return file.index != 0;
+}
+
 static void tell_losses(const struct wal_recovery *found)
 {
+    if (found->skipped[0] != '\0')
+        log_warn("wal", "wal.skipped",
+                 "a file of the log is missing or corrupted, but its entries are applied, and the "
+                 "log now begins after them; look for errors of the disk",
+                 LOG_STR("err", found->skipped), LOG_U64("index", found->base_index), LOG_END);
     if (found->cut[0] != '\0')
         log_error("wal", "wal.cut",
                   "the log is corrupted, and ends before the corruption until a leader has sent "
@@ -82,6 +108,7 @@ int replica__open_log(struct replica *r, struct wal_recovery *recovery_out, stru
                                 .storage_index = c->state.index,
                                 .storage_term = c->state.term,
                                 .ctx = r,
+                                .find_applied = find_applied,
                                 .on_durable = on_durable,
                                 .on_vote = on_vote,
                                 .on_reset = on_reset};

@@ -15,6 +15,7 @@ libdkvcore_a_SOURCES += \
     core/wal/renew.c \
     core/wal/residue.h core/wal/residue.c \
     core/wal/scan.h core/wal/scan.c \
+    core/wal/skip.c \
     core/wal/spare.c \
     core/wal/view.h core/wal/view.c \
     core/wal/vote.h core/wal/vote.c

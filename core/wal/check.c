@@ -6,6 +6,8 @@
 #include "wal/inspect.h"
 #include "wal/internal.h"
 
+enum { READ_BYTES = 1 << 20 };
+
 static uint64_t no_time(struct env *env)
 {
     (void)env;
@@ -31,6 +33,9 @@ static void describe(const struct wal *w, const struct wal_recovery *r, struct b
         buf_addf(report, "corrupted   %u of the entries, the first is %llu%s\n", r->holes_count,
                  (unsigned long long)r->first_hole,
                  w->config.is_alone ? "" : ": a start gets them from the other nodes");
+    if (r->skipped[0] != '\0')
+        buf_addf(report, "corrupted   %s: the entries up to there are applied, so none is needed\n",
+                 r->skipped);
     if (r->cut[0] != '\0')
         buf_addf(report, "corrupted   %s: a start gets the rest of the log from a leader\n",
                  r->cut);
@@ -40,20 +45,26 @@ static void describe(const struct wal *w, const struct wal_recovery *r, struct b
                      "off\n");
 }
 
-static struct wal *new_reader(struct env *env, const struct wal_identity *identity, bool is_alone)
+static struct wal *new_reader(struct env *env, const struct wal_inspection *inspection)
 {
     struct wal *w = xcalloc(1, sizeof(*w));
 
-    w->config = (struct wal_config){.env = env, .identity = *identity, .is_alone = is_alone};
+    *env = (struct env){.ops = &check_ops, .fs = inspection->fs};
+    w->config = (struct wal_config){.env = env,
+                                    .identity = inspection->identity,
+                                    .is_alone = inspection->is_alone,
+                                    .find_applied = inspection->find_applied,
+                                    .ctx = inspection->ctx};
+    w->undone_cut = inspection->undone_cut;
     list_init(&w->jobs);
     return w;
 }
 
-int wal_check(struct fs *fs, const struct wal_identity *identity, bool is_alone, struct buf *report,
-              struct wal_recovery *recovery_out)
+int wal_inspect(const struct wal_inspection *inspection, struct buf *report,
+                struct wal_recovery *recovery_out)
 {
-    struct env env = {.ops = &check_ops, .fs = fs};
-    struct wal *w = new_reader(&env, identity, is_alone);
+    struct env env;
+    struct wal *w = new_reader(&env, inspection);
     struct dkv_error err = {0};
     int status;
 
@@ -67,23 +78,73 @@ int wal_check(struct fs *fs, const struct wal_identity *identity, bool is_alone,
     return status;
 }
 
-bool wal_check_all(struct fs *fs, const struct wal_identity *identity,
-                   bool (*passes)(void *ctx, const struct raft_entry *entry), void *ctx)
+int wal_check(struct fs *fs, const struct wal_identity *identity, bool is_alone, struct buf *report,
+              struct wal_recovery *recovery_out)
 {
-    struct env env = {.ops = &check_ops, .fs = fs};
-    struct wal *w = new_reader(&env, identity, true);
-    struct wal_recovery log = {0};
-    struct dkv_error err = {0};
-    bool all_pass =
-        wal__recover(w, false, &log, &err) == DKV_OK && log.base_index == 0 && !log.tail_unknown;
+    const struct wal_inspection inspection = {
+        .fs = fs, .identity = *identity, .is_alone = is_alone};
 
-    for (raft_index index = 1; all_pass && index <= log.last_index; index++) {
-        struct wal_read read = {.first = index, .last = index, .bytes_max = WAL_ENTRY_BYTES_MAX};
+    return wal_inspect(&inspection, report, recovery_out);
+}
 
-        all_pass = wal__read_now(w, &read) == DKV_OK && passes(ctx, &read.entries[0]);
+static int visit_entries(struct wal *w, raft_index first, raft_index last,
+                         int (*visit)(void *ctx, const struct raft_entry *entry), void *ctx)
+{
+    int status = DKV_OK;
+
+    while (status == DKV_OK && first <= last) {
+        struct wal_read read = {.first = first, .last = last, .bytes_max = READ_BYTES};
+
+        status = wal__read_now(w, &read);
+        for (uint32_t i = 0; i < read.count && status == DKV_OK; i++)
+            status = visit(ctx, &read.entries[i]);
+        first += read.count;
         blob_unref(read.payload);
         free(read.entries);
     }
+    return status;
+}
+
+int wal_inspect_entries(const struct wal_inspection *inspection, raft_index after,
+                        int (*visit)(void *ctx, const struct raft_entry *entry), void *ctx)
+{
+    struct env env;
+    struct wal *w = new_reader(&env, inspection);
+    struct wal_recovery log = {0};
+    int status = wal__recover(w, false, &log, &(struct dkv_error){0});
+    raft_index hole = wal_hole_from(w, after + 1);
+
+    if (status == DKV_OK)
+        status = visit_entries(w, after + 1, hole != 0 ? hole - 1 : log.last_index, visit, ctx);
+    wal_recovery_fini(&log);
+    wal_close(&w);
+    return status;
+}
+
+struct test {
+    bool (*passes)(void *ctx, const struct raft_entry *entry);
+    void *ctx;
+};
+
+static int test_entry(void *ctx, const struct raft_entry *entry)
+{
+    const struct test *test = ctx;
+
+    return test->passes(test->ctx, entry) ? DKV_OK : DKV_ECANCELED;
+}
+
+bool wal_check_all(struct fs *fs, const struct wal_identity *identity,
+                   bool (*passes)(void *ctx, const struct raft_entry *entry), void *ctx)
+{
+    const struct wal_inspection inspection = {.fs = fs, .identity = *identity, .is_alone = true};
+    struct env env;
+    struct wal *w = new_reader(&env, &inspection);
+    struct wal_recovery log = {0};
+    bool all_pass =
+        wal__recover(w, false, &log, &(struct dkv_error){0}) == DKV_OK && log.base_index == 0 &&
+        !log.tail_unknown &&
+        visit_entries(w, 1, log.last_index, test_entry, &(struct test){passes, ctx}) == DKV_OK;
+
     wal_recovery_fini(&log);
     wal_close(&w);
     return all_pass;

@@ -37,6 +37,7 @@ struct wal__super {
     uint64_t durable;     /* everything up to here was on disk then */
     uint64_t file_bytes;
     uint64_t reach; /* nothing was ever written behind it; 0 = not known */
+    bool is_cut;    /* Not in the header: the file's name ends in .cut (loss.c). */
 };
 
 struct wal__record {

@@ -173,6 +173,7 @@ struct wal {
     struct wal__filling *filling; /* under way */
     bool base_is_lost;            /* at this start */
     bool keeps_cut_files;         /* until the node has all again that was in them */
+    raft_index undone_cut;        /* as in struct wal_inspection */
 };
 
 /* On such a disk the log saves syncs, at the price of more bytes in each and a longer start. */
@@ -275,6 +276,9 @@ int wal__recover(struct wal *w, bool may_write, struct wal_recovery *recovery_ou
 /* Only seq and first_index are set, and they are sorted by seq.  The caller frees `at`. */
 typedef ARRAY(struct wal__super) wal__names;
 int wal__list_segments(struct fs *fs, uint64_t first_seq, wal__names *names_out);
+/* Also those that a start has set aside when it cut the log at this index, unless that is 0. */
+int wal__list_with_cut_files(struct fs *fs, uint64_t first_seq, raft_index cut_index,
+                             wal__names *names_out);
 int wal__is_new(struct fs *fs, bool *is_new_out); /* no segment and no base */
 
 /* compact.c */

@@ -27,8 +27,8 @@ static int set_aside(struct fs *fs, uint64_t first_seq)
         char from[WAL__PATH_MAX], to[WAL__PATH_MAX];
 
         wal__segment_path(from, &names.at[i - 1]);
+        names.at[i - 1].is_cut = true;
         wal__segment_path(to, &names.at[i - 1]);
-        memcpy(strrchr(to, '.'), ".cut", sizeof(".cut"));
         status = fs->ops->rename(fs, from, to);
         site_pass("loss.segment_set_aside");
         if (status == DKV_OK)
@@ -36,6 +36,25 @@ static int set_aside(struct fs *fs, uint64_t first_seq)
     }
     free(names.at);
     return status;
+}
+
+int wal_undo_cut(struct fs *fs, raft_index cut_index)
+{
+    wal__names names;
+    int status = wal__list_with_cut_files(fs, 0, cut_index, &names);
+
+    for (size_t i = 0; i < names.count && status == DKV_OK; i++) {
+        char from[WAL__PATH_MAX], to[WAL__PATH_MAX];
+
+        if (!names.at[i].is_cut)
+            continue;
+        wal__segment_path(from, &names.at[i]);
+        names.at[i].is_cut = false;
+        wal__segment_path(to, &names.at[i]);
+        status = fs->ops->rename(fs, from, to);
+    }
+    free(names.at);
+    return status == DKV_OK ? fs->ops->sync_dir(fs, WAL__DIR) : status;
 }
 
 /* Both copies of the vote are written in any case, so that both are good after a start. */

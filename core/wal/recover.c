@@ -1,7 +1,7 @@
 /* What a start makes of the files of the log: which there are, whether they fit each other, and what is lost.
  *
- * Damage that scan.c cannot pass ends the start of a node that is alone.  For any other the log ends there, and
- * its hard state says how far it once went. */
+ * Damage that neither scan.c nor skip.c can pass ends the start of a node that is alone.  For any other the log
+ * ends there, and its hard state says how far it once went. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,9 +17,10 @@ static int note_name(void *ctx, const char *name)
     char tail[8];
 
     if (strlen(name) != 37 || sscanf(name, "%16llx-%16llx.%4s", &seq, &first, tail) != 3 ||
-        strcmp(tail, "seg") != 0)
+        (strcmp(tail, "seg") != 0 && strcmp(tail, "cut") != 0))
         return 0;
-    ARRAY_PUSH(names, (struct wal__super){.seq = seq, .first_index = first});
+    ARRAY_PUSH(names,
+               (struct wal__super){.seq = seq, .first_index = first, .is_cut = tail[0] == 'c'});
     return 0;
 }
 
@@ -27,7 +28,7 @@ static int by_seq(const void *a, const void *b)
 {
     const struct wal__super *x = a, *y = b;
 
-    return x->seq < y->seq ? -1 : x->seq > y->seq;
+    return x->seq == y->seq ? y->is_cut - x->is_cut : x->seq < y->seq ? -1 : 1;
 }
 
 static int read_super(struct scan *s, uint64_t seq, struct wal__super *super_out,
@@ -51,10 +52,20 @@ static int read_super(struct scan *s, uint64_t seq, struct wal__super *super_out
     if (super_out->file_bytes != s->view.size)
         return wal__scan_fault(s, s->out->last_index + 1,
                                "the file has another length than it says");
-    if (super_out->first_index > s->out->last_index + 1)
-        return wal__scan_fault(s, s->out->last_index + 1,
-                               "entries before this segment are missing");
     return DKV_OK;
+}
+
+static int check_predecessor(struct scan *s, const struct wal__super *super)
+{
+    const struct wal__segment *before = wal__last_segment(s->w);
+    const char *fault = NULL;
+
+    if (super->first_index > s->out->last_index + 1)
+        fault = "entries before this segment are missing";
+    else if (before != NULL && super->seq != before->super.seq + 1)
+        fault = "the segment before this one is missing";
+    s->is_fault_before = fault != NULL;
+    return fault == NULL ? DKV_OK : wal__scan_fault(s, s->out->last_index + 1, fault);
 }
 
 static int scan_segment(struct scan *s, const wal__names *names, size_t i, struct dkv_error *err)
@@ -68,9 +79,9 @@ static int scan_segment(struct scan *s, const wal__names *names, size_t i, struc
     if (status != DKV_OK)
         return dkv_error_set(err, status, "%s: %s", s->path, status_text(status));
     status = read_super(s, super.seq, &super, err);
-    if (status == DKV_OK && i > 0 && super.seq != names->at[i - 1].seq + 1)
-        status =
-            wal__scan_fault(s, s->out->last_index + 1, "the segment before this one is missing");
+    super.is_cut = names->at[i].is_cut;
+    if (status == DKV_OK)
+        status = check_predecessor(s, &super);
     if (status == DKV_OK) {
         wal__scan_begin(s, &super);
         status =
@@ -174,18 +185,34 @@ static void end_early(struct scan *s, const struct survey *all)
         free(w->segments[--w->segments_count].offsets);
 }
 
+static void describe_fault(const struct scan *s, char *text_out, size_t size)
+{
+    if (s->w->base_is_lost && s->out->skipped[0] == '\0')
+        snprintf(text_out, size, WAL__BASE_PATH ": missing or corrupted");
+    else if (s->path[0] == '\0')
+        snprintf(text_out, size, WAL__DIR ": %s", s->fault);
+    else
+        snprintf(text_out, size, "%s: offset %llu: %s", s->path, (unsigned long long)s->at,
+                 s->fault);
+}
+
+static bool skip_fault(struct scan *s, const wal__names *names, size_t next)
+{
+    char why[sizeof(s->out->skipped)];
+
+    describe_fault(s, why, sizeof(why));
+    if (next >= names->count || !wal__skip_to(s, &names->at[next]))
+        return false;
+    memcpy(s->out->skipped, why, sizeof(why));
+    return true;
+}
+
 static int judge_damage(struct scan *s, const wal__names *names, size_t first,
                         struct dkv_error *err)
 {
     struct survey all;
 
-    if (s->w->base_is_lost)
-        snprintf(s->out->cut, sizeof(s->out->cut), WAL__BASE_PATH ": missing or corrupted");
-    else if (s->path[0] == '\0')
-        snprintf(s->out->cut, sizeof(s->out->cut), WAL__DIR ": %s", s->fault);
-    else
-        snprintf(s->out->cut, sizeof(s->out->cut), "%s: offset %llu: %s", s->path,
-                 (unsigned long long)s->at, s->fault);
+    describe_fault(s, s->out->cut, sizeof(s->out->cut));
     all = survey(s, names, first);
     if (s->w->config.is_alone)
         return tell_damage(s, &all, err);
@@ -261,9 +288,22 @@ static void note_torn_end(struct wal *w, const struct wal_recovery *found)
 
 /* --- all of it --- */
 
-int wal__list_segments(struct fs *fs, uint64_t first_seq, wal__names *names_out)
+/* The position of the files that the cut at this index has set aside, which follow all segments. */
+static size_t find_cut_files(const wal__names *names, raft_index cut_index)
+{
+    size_t at = names->count;
+
+    while (cut_index != 0 && at > 0 && names->at[at - 1].is_cut &&
+           names->at[at - 1].first_index >= cut_index)
+        at--;
+    return at;
+}
+
+int wal__list_with_cut_files(struct fs *fs, uint64_t first_seq, raft_index cut_index,
+                             wal__names *names_out)
 {
     uint32_t kept = 0;
+    size_t first_cut;
     int status;
 
     *names_out = (wal__names){0};
@@ -271,12 +311,18 @@ int wal__list_segments(struct fs *fs, uint64_t first_seq, wal__names *names_out)
     if (status != DKV_OK || names_out->count == 0)
         return status;
     qsort(names_out->at, names_out->count, sizeof(names_out->at[0]), by_seq);
+    first_cut = find_cut_files(names_out, cut_index);
     for (size_t i = 0; i < names_out->count; i++) {
-        if (names_out->at[i].seq >= first_seq)
+        if (names_out->at[i].seq >= first_seq && (!names_out->at[i].is_cut || i >= first_cut))
             names_out->at[kept++] = names_out->at[i];
     }
     names_out->count = kept;
     return DKV_OK;
+}
+
+int wal__list_segments(struct fs *fs, uint64_t first_seq, wal__names *names_out)
+{
+    return wal__list_with_cut_files(fs, first_seq, 0, names_out);
 }
 
 int wal__is_new(struct fs *fs, bool *is_new_out)
@@ -312,18 +358,34 @@ static int read_base(struct scan *s, struct dkv_error *err)
     return DKV_OK;
 }
 
+static int scan_or_skip_segment(struct scan *s, const wal__names *names, size_t i,
+                                struct dkv_error *err)
+{
+    int status;
+
+    s->is_fault_before = false;
+    status = scan_segment(s, names, i, err);
+    if (status == DKV_ECORRUPT && s->is_fault_before && skip_fault(s, names, i))
+        status = scan_segment(s, names, i, err);
+    if (status == DKV_ECORRUPT && s->fault != NULL && skip_fault(s, names, i + 1))
+        status = DKV_OK;
+    return status;
+}
+
 static int read_segments(struct scan *s, struct dkv_error *err)
 {
     wal__names names;
     size_t i = 0;
-    int status = wal__list_segments(s->w->config.env->fs, s->w->base_first_seq, &names);
+    int status = wal__list_with_cut_files(s->w->config.env->fs, s->w->base_first_seq,
+                                          s->w->undone_cut, &names);
 
     if (status != DKV_OK)
         (void)dkv_error_set(err, status, WAL__DIR ": %s", status_text(status));
-    else if (s->w->base_is_lost)
+    else if (s->w->base_is_lost && !skip_fault(s, &names, 0))
         status = wal__scan_fault(s, 1, "nobody knows where the log begins");
     for (; i < names.count && status == DKV_OK; i++)
-        status = scan_segment(s, &names, i, err);
+        status = scan_or_skip_segment(s, &names, i, err);
+    wal__skip_finish(s);
     if (status == DKV_OK && lacks_newest(s, &names)) {
         s->path[0] = '\0';
         status = wal__scan_fault(s, s->out->last_index + 1, "the newest segment is missing");
@@ -352,6 +414,7 @@ int wal__recover(struct wal *w, bool may_write, struct wal_recovery *recovery_ou
         return status;
     note_torn_end(w, recovery_out);
     recovery_out->hard = w->vote.hard;
+    recovery_out->has_lost_base = w->base_is_lost;
     recovery_out->holes_count = wal_holes_count(w);
     recovery_out->first_hole = wal_hole_from(w, 0);
     recovery_out->last_hole = wal_hole_until(w, UINT64_MAX);

@@ -22,6 +22,8 @@ struct scan {
     uint64_t vote_gen;       /* highest of all segments */
     const char *fault;       /* the first damage that was found, */
     raft_index fault_from;   /* and the first entry it concerns */
+    bool is_fault_before;    /* It is a gap before the segment at hand. */
+    bool is_base_term_open;  /* See wal__skip_finish. */
 };
 
 /* The headers that verify behind a place that the walk does not get past. */
@@ -43,5 +45,9 @@ int wal__scan_records(struct scan *s, bool is_last, raft_index last_needed);
 /* After the last segment: is an entry missing that a mark or the base calls durable? */
 bool wal__scan_ends_early(const struct scan *s);
 struct beyond wal__scan_beyond(struct scan *s, const struct wal__super *super);
+
+/* skip.c. After a fault: whether the walk may go on at this segment, without all before it. */
+bool wal__skip_to(struct scan *s, const struct wal__super *next);
+void wal__skip_finish(struct scan *s); /* after the last segment */
 
 #endif

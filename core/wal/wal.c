@@ -16,8 +16,8 @@
 
 void wal__segment_path(char to[WAL__PATH_MAX], const struct wal__super *super)
 {
-    snprintf(to, WAL__PATH_MAX, WAL__DIR "/%016llx-%016llx.seg", (unsigned long long)super->seq,
-             (unsigned long long)super->first_index);
+    snprintf(to, WAL__PATH_MAX, WAL__DIR "/%016llx-%016llx.%s", (unsigned long long)super->seq,
+             (unsigned long long)super->first_index, super->is_cut ? "cut" : "seg");
 }
 
 void wal__fail(struct wal *w, const char *what, int status)

@@ -10,8 +10,8 @@
  * end and damage are kept apart by the durable mark that every header carries.  Any failed write or sync
  * ends the node (env->fail_stop, 74), and nothing is retried.
  *
- * A node that is alone does not start on a damaged log.  Any other does, and learns what it has to get from the
- * others (docs/internals/decisions/0032-repair.md). */
+ * A node that is alone starts on a damaged log only if it needs nothing of what is lost.  Any other does, and
+ * learns what it has to get from the others (docs/internals/decisions/0032-repair.md). */
 #ifndef WAL_WAL_H
 #define WAL_WAL_H
 
@@ -30,6 +30,16 @@ struct wal_identity {
     uint64_t incarnation;
 };
 
+/* The last entry of a storage or a snapshot. */
+struct wal_applied {
+    raft_index index;
+    raft_term term;
+};
+
+/* Asked when segments are missing or corrupted, and later ones follow entry `needed`. True if the node
+ * has applied at least that entry durably, and the log shall begin after it. It may block. */
+typedef bool wal_find_applied_fn(void *ctx, raft_index needed, struct wal_applied *applied_out);
+
 struct wal_config {
     struct env *env;
     struct wal_identity identity;
@@ -47,6 +57,7 @@ struct wal_config {
         storage_term; /* of the last applied entry: a vote file that is made anew has no lower one */
     raft_index storage_index; /* of that entry */
     void *ctx;
+    wal_find_applied_fn *find_applied; /* optional */
     /* All tickets up to this one are on disk. */
     void (*on_durable)(void *ctx, uint64_t ticket);
     /* The hard state of this ticket is, ahead of entries that wait for space. */
@@ -75,6 +86,9 @@ struct wal_recovery {
     /* The last entry that what was cut off is known to have had; 0 if no header can be read there. */
     raft_index torn_index;
 
+    char skipped[256]; /* why the log begins later than it did; "": it does not */
+    bool has_lost_base;
+
     /* Damage that other nodes can repair.  `hard` says what the last two mean for this node's vote. */
     uint32_t holes_count; /* entries whose payload is missing: wal_hole_from */
     raft_index first_hole, last_hole;
@@ -98,6 +112,10 @@ raft_term wal_recovery_term(const struct wal_recovery *recovery, raft_index inde
 struct buf;
 int wal_check(struct fs *fs, const struct wal_identity *identity, bool is_alone, struct buf *report,
               struct wal_recovery *recovery_out);
+
+/* Blocking, while the log is not open.  Puts back the segments that a start has set aside when it cut the
+ * log at this index.  The log must still end there.  The next start judges them again. */
+int wal_undo_cut(struct fs *fs, raft_index cut_index);
 
 struct wal_batch {
     uint64_t ticket;                    /* above all before */

@@ -202,3 +202,15 @@ struct snapshot_file snapshot__find_behind(struct fs *fs, const struct wal_recov
     }
     return (struct snapshot_file){0};
 }
+
+struct snapshot_file snapshot__find_from(struct fs *fs, raft_index index)
+{
+    struct folder folder;
+
+    (void)read_folder(fs, &folder);
+    for (size_t i = 0; i < folder.count && folder.files[i].index >= index; i++) {
+        if (snapshot__verify(fs, &folder.files[i], NULL, &(struct dkv_error){0}) == DKV_OK)
+            return folder.files[i];
+    }
+    return (struct snapshot_file){0};
+}

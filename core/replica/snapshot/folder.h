@@ -52,5 +52,7 @@ void snapshot__write_note(struct fs *fs, const char *path);
 
 /* The newest intact file that has more than the log, and with which the log can begin anew; index 0: none. */
 struct snapshot_file snapshot__find_behind(struct fs *fs, const struct wal_recovery *log);
+/* The newest intact file, if it has at least this entry; index 0: none. */
+struct snapshot_file snapshot__find_from(struct fs *fs, raft_index index);
 
 #endif

@@ -4,8 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/buf.h"
 #include "tests/unit/wal/log_fixture.h"
 #include "wal/format.h"
+#include "wal/inspect.h"
 
 /* Entries 1 to count, each a batch of its own: header of entry i in block i - 1, copy in slot i - 1. */
 enum { DATA = 8192 + SEGMENT / 4, ZONE = 8192, HEADER = WAL__RECORD_HEADER };
@@ -283,6 +285,69 @@ static void test_r_p10_an_older_vote_of_the_same_term_is_refused(void **state)
     assert_refused(f, "wal/vote: older than the log says it was");
 }
 
+static bool has_applied(void *ctx, raft_index needed, struct wal_applied *applied_out)
+{
+    *applied_out = *(const struct wal_applied *)ctx;
+    return applied_out->index >= needed;
+}
+
+static int inspect(struct fixture *f, struct wal_applied applied)
+{
+    const struct wal_inspection inspection = {.fs = f->fs,
+                                              .identity = f->identity,
+                                              .is_alone = true,
+                                              .find_applied = has_applied,
+                                              .ctx = &applied};
+    struct buf report = {0};
+    int status;
+
+    wal_recovery_fini(&f->found);
+    status = wal_inspect(&inspection, &report, &f->found);
+    buf_fini(&report);
+    return status;
+}
+
+/* A segment that is too long to be renewed, with a term of its own, which begins with members. */
+static void write_term(struct fixture *f, raft_term term, const char *members)
+{
+    const struct raft_entry config = {
+        .index = ++f->last, .term = term, .type = RAFT_ENTRY_CONFIG, .len = 1, .data = members};
+
+    f->term = term;
+    wal_submit(f->wal, &(struct wal_batch){.ticket = ++f->ticket,
+                                           .hard = &(struct raft_hard_state){.term = term},
+                                           .entries = &config,
+                                           .count = 1});
+    log_write(f, 99);
+    log_open_again(f);
+}
+
+static void test_the_log_begins_after_a_missing_segment_that_is_applied(void **state)
+{
+    struct fixture *f = *state;
+    const struct wal_recovery *log = &f->found;
+    char path[64];
+
+    write_term(f, 1, "a");
+    write_term(f, 2, "b");
+    write_term(f, 3, "c");
+    log_close(f);
+    (void)snprintf(path, sizeof(path), "wal/%s", log_files(f, ".seg").items[1]);
+    assert_int_equal(f->fs->ops->remove(f->fs, path), DKV_OK);
+    assert_int_equal(inspect(f, (struct wal_applied){199, 2}), DKV_ECORRUPT);
+
+    assert_int_equal(inspect(f, (struct wal_applied){200, 2}), DKV_OK);
+    assert_true(log->base_index == 200 && log->base_term == 2 && log->last_index == 300);
+    assert_true(log->configs_count == 1 && log->runs_count == 1 && log->runs[0].first == 201);
+    assert_memory_equal(log->base_data, "a", 1);
+
+    /* The term of entry 200 is not known then. */
+    assert_int_equal(inspect(f, (struct wal_applied){250, 3}), DKV_OK);
+    assert_true(log->base_index == 201 && log->base_term == 3 && log->last_index == 300);
+    assert_true(log->configs_count == 0 && log->runs_count == 1 && log->runs[0].first == 202);
+    assert_memory_equal(log->base_data, "c", 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -301,6 +366,7 @@ int main(void)
         WITH_LOG(test_something_behind_the_seal_is_damage),
         WITH_LOG(test_what_is_left_of_the_copies_behind_the_seal_is_no_damage),
         WITH_LOG(test_r_p10_an_older_vote_of_the_same_term_is_refused),
+        WITH_LOG(test_the_log_begins_after_a_missing_segment_that_is_applied),
     };
 
     return cmocka_run_group_tests_name("wal verdict", tests, NULL, NULL);
