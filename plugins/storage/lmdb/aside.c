@@ -27,10 +27,13 @@ int aside_put(const char *path, const struct dkv_host *host, struct dkv_error *e
         return errno == ENOENT
                    ? DKV_OK
                    : error_set(err, lmdb_status(errno), "open %s: %s", from, strerror(errno));
-    if (stat(to, &before) == 0 && file.st_blocks < before.st_blocks)
+    if (stat(to, &before) == 0 && file.st_size < before.st_size)
         name_of(to, path, "data.mdb.damaged");
     if (rename(from, to) != 0)
         return error_set(err, lmdb_status(errno), "set %s aside: %s", from, strerror(errno));
+    /* The reserve behind its end holds no data, and the new file needs that space. */
+    if (truncate(to, file.st_size) != 0)
+        host_log(host, LOG_LEVEL_WARNING, "lmdb: free the reserve of %s: %s", to, strerror(errno));
     host_log(host, LOG_LEVEL_WARNING,
              "lmdb: the corrupted file is kept as %s; keep it until this node is ready and has the "
              "same digest as the others",

@@ -23,7 +23,8 @@ enum { OLDER_META = 1, WAYS = META_PAGES + 1, FILES = 3, CORRECTIONS_MAX = 64 };
 struct salvage {
     struct map map;
     struct dkv_read *read; /* While it is NULL, only links are collected. */
-    bool is_ordered, is_at_state;
+    bool is_ordered, is_at_state, is_at_long_keys;
+    bool has_enough;                /* The reader wants no more. */
     uint64_t *free_bits, last_page; /* The bitmap is NULL if it is not known for this commit. */
     uint64_t branches; /* If a walk enters more than the file has pages, it is in a cycle. */
     unsigned faults;
@@ -110,11 +111,33 @@ static bool pointer_passes(struct salvage *s)
     return passes && row_passes(s);
 }
 
-static void report_gap(struct salvage *s, struct dkv_slice unverified_key)
+static void emit(struct salvage *s, struct dkv_slice key, struct dkv_slice value)
 {
+    if (!s->has_enough)
+        s->has_enough = s->read->emit(s->read, key, value) != 0;
+}
+
+/* The lost records may have any key of more than so many bytes. */
+static void report_unordered_gap(struct salvage *s, size_t key_len)
+{
+    static const uint8_t zeros[NODE_KEY_MAX];
+
     s->faults += s->is_ordered;
     if (s->is_ordered)
-        (void)s->read->emit(s->read, (struct dkv_slice){"", 0}, unverified_key);
+        emit(s, (struct dkv_slice){"", 0}, (struct dkv_slice){zeros, key_len});
+}
+
+static void report_gap(struct salvage *s, struct dkv_slice unverified_key)
+{
+    if (s->is_at_long_keys) {
+        report_unordered_gap(s, NODE_KEY_MAX);
+        return;
+    }
+    if (unverified_key.len > 0 && *(const uint8_t *)unverified_key.data == 0)
+        unverified_key.len = 0;
+    s->faults += s->is_ordered;
+    if (s->is_ordered)
+        emit(s, (struct dkv_slice){"", 0}, unverified_key);
 }
 
 static const uint8_t **link_to(const struct salvage *s, uint64_t child)
@@ -144,7 +167,7 @@ static void emit_long(struct salvage *s)
         at = memcpy(at - SEGMENT_BYTES, edge + sizeof(node), SEGMENT_BYTES);
         node = be64toh(load_u64(edge));
     }
-    (void)s->read->emit(s->read, (struct dkv_slice){at, (size_t)(end - at)}, value_of(s->stored));
+    emit(s, (struct dkv_slice){at, (size_t)(end - at)}, value_of(s->stored));
 }
 
 static bool row_load(struct salvage *s, const struct node *node)
@@ -153,10 +176,8 @@ static bool row_load(struct salvage *s, const struct node *node)
     /* A wrong free list can lead to an old copy, so the other ways take the pointer as it is. */
     if (node->flags == NODE_OVERFLOW && s->is_ordered && s->free_bits != NULL)
         (void)correct(s, node->data, sizeof(uint64_t), pointer_passes);
-    return value_load(s) &&
-           (correct(s, s->node.key.data, s->node.key.len, row_passes) ||
-            correct(s, s->stored.data, s->stored.len, row_passes)) &&
-           (!s->is_ordered || key_compare(s->previous, s->node.key) < 0);
+    return value_load(s) && (correct(s, s->node.key.data, s->node.key.len, row_passes) ||
+                             correct(s, s->stored.data, s->stored.len, row_passes));
 }
 
 /* The edges of long keys begin with a zero byte, and no key of the daemon does. */
@@ -172,7 +193,7 @@ static void row_emit(struct salvage *s)
     else if (s->read != NULL && is_edge)
         emit_long(s);
     else if (s->read != NULL && !env_state_read(s->stored, &s->state))
-        (void)s->read->emit(s->read, s->node.key, value_of(s->stored));
+        emit(s, s->node.key, value_of(s->stored));
 }
 
 static bool page_load(struct salvage *s, uint64_t number, bool is_leaf, struct page *page_out)
@@ -196,7 +217,7 @@ static void walk(struct salvage *s, uint64_t number, unsigned depth)
         report_gap(s, (struct dkv_slice){"", 0});
         return;
     }
-    for (uint32_t i = 0; i < page.count; i++) {
+    for (uint32_t i = 0; i < page.count && !s->has_enough; i++) {
         struct node node;
 
         if (!page_node(&page, i, &node)) {
@@ -210,10 +231,12 @@ static void walk(struct salvage *s, uint64_t number, unsigned depth)
         }
         if (depth > 1)
             walk(s, node_child(&node), depth - 1);
-        else if (row_load(s, &node))
-            row_emit(s);
-        else
+        else if (!row_load(s, &node))
             report_gap(s, node.key);
+        else if (!s->is_ordered || key_compare(s->previous, s->node.key) < 0)
+            row_emit(s);
+        else /* An intact row is out of order, so some page is an old one. */
+            report_unordered_gap(s, s->is_at_long_keys ? NODE_KEY_MAX : 1);
     }
 }
 
@@ -231,12 +254,19 @@ static void read_trees(struct salvage *s, const uint8_t *meta_page)
     for (uint32_t i = 0; i < catalog.count && i <= ENV_TREES; i++) {
         const char *name = i == 0 ? ENV_META_NAME : env_content_names[i - 1];
 
-        if (!page_node(&catalog, (i == 0 ? catalog.count : i) - 1, &node))
+        if (!page_node(&catalog, (i == 0 ? catalog.count : i) - 1, &node)) {
+            report_unordered_gap(s, 1);
             return;
+        }
         s->faults += key_compare(node.key, (struct dkv_slice){name, strlen(name)}) != 0;
         s->previous = (struct dkv_slice){"", 0};
         s->is_at_state = i == 0;
-        if ((i == 0 || (i - 1) % 2 == s->state.active) && node_tree(&node, &tree) && tree.depth > 0)
+        s->is_at_long_keys = i > ENV_LONG;
+        if (i > 0 && (i - 1) % 2 != s->state.active)
+            continue;
+        if (!node_tree(&node, &tree))
+            report_gap(s, (struct dkv_slice){"", 0});
+        else if (tree.depth > 0)
             walk(s, tree.root, tree.depth);
     }
 }
