@@ -15,28 +15,34 @@
 #include "datadir/state_check.h"
 #include "node/migration/backend.h"
 
-static bool is_alone(const struct identity *who)
+bool found_is_alone(const struct identity *who)
 {
     return who->members_count < 2 && !who->dir.has_company;
 }
 
 int found_data_read(struct fs *fs, const char *data_dir, const struct datadir_identity *dir,
-                    struct found_data *found_out, struct buf *report, struct dkv_error *err)
+                    raft_index undone_cut, struct found_data *found_out, struct buf *report,
+                    struct dkv_error *err)
 {
     struct found_data *found = found_out;
-    struct wal_identity identity = {.incarnation = dir->incarnation};
+    struct wal_inspection *inspection = &found->inspection;
     size_t start = report->len;
     int status;
 
-    *found = (struct found_data){.who = {.dir = *dir}};
+    *found = (struct found_data){.data_dir = data_dir, .who = {.dir = *dir}, .inspection.fs = fs};
     found->has_failed_check = file_size(fs, SNAPSHOT_CORRUPTION_NOTE, &(uint64_t){0}) == DKV_OK;
     status = identity_adopt_members(&found->who, data_dir, err);
     if (status != DKV_OK)
         return status;
-    identity.node_id = found->who.self;
-    memcpy(identity.cluster_id, dir->cluster_id, sizeof(identity.cluster_id));
-    status = wal_check(fs, &identity, is_alone(&found->who) && dir->alone_term == 0, report,
-                       &found->log);
+    inspection->identity.node_id = found->who.self;
+    inspection->identity.incarnation = dir->incarnation;
+    memcpy(inspection->identity.cluster_id, dir->cluster_id, sizeof(dir->cluster_id));
+    inspection->is_alone = found_is_alone(&found->who) && dir->alone_term == 0;
+    if (found_is_alone(&found->who) || dir->alone_term != 0)
+        inspection->find_applied = found_storage_find_applied;
+    inspection->ctx = found;
+    inspection->undone_cut = undone_cut;
+    status = wal_inspect(inspection, report, &found->log);
     if (status != DKV_OK) {
         const char *line = buf_to_text(report) + start;
 
@@ -95,6 +101,25 @@ static int judge_without_snapshot(const struct check *c, unsigned long long base
     return DKV_OK;
 }
 
+/* Whether a start of a node without peers fails, because neither log nor snapshot continues it. */
+static bool misses_log(const struct found_data *f, raft_index applied, raft_index needed)
+{
+    bool is_replaced = applied < f->log.base_index && f->snapshots.newest.index >= needed;
+
+    return applied > f->log.last_index || (applied < needed && !is_replaced);
+}
+
+static bool is_storage_in_doubt(struct found_data *f, raft_index needed)
+{
+    raft_index applied;
+
+    if (f->log.holes_count > 0 || f->log.tail_unknown || f->log.skipped[0] != '\0' ||
+        f->has_failed_check)
+        return true;
+    applied = found_is_alone(&f->who) ? found_storage_peek(f) : 0;
+    return applied != 0 && misses_log(f, applied, needed);
+}
+
 /* Reading it takes long, so that is done only where a start has no peer and a reason for doubt. */
 static int judge_storage(struct check *c, raft_index needed, bool begins_alone,
                          struct dkv_error *err)
@@ -102,14 +127,22 @@ static int judge_storage(struct check *c, raft_index needed, bool begins_alone,
     struct found_data *f = &c->found;
 
     if (f->members_count == 0 || (f->members_count > 1 && !begins_alone) ||
-        (f->log.holes_count == 0 && !f->log.tail_unknown && !f->has_failed_check) ||
         (c->configured != NULL && c->last != NULL &&
-         !backend_is_same(c->data_dir, c->last, c->configured)))
+         !backend_is_same(c->data_dir, c->last, c->configured)) ||
+        !is_storage_in_doubt(f, needed))
         return DKV_OK;
-    if (found_storage_read(c->fs, c->data_dir, f, err) != DKV_OK)
+    if (found_storage_read(f, err) != DKV_OK)
         return err->status;
-    if (f->needs_salvage || (f->storage.is_intact && is_alone(&f->who) && !begins_alone &&
-                             (f->storage.index < needed || f->storage.index > f->log.last_index)))
+    if (f->storage.is_intact && f->storage.index > f->log.last_index && found_is_alone(&f->who) &&
+        !begins_alone)
+        return dkv_error_set(err, DKV_ECORRUPT,
+                             "the storage has everything up to entry %llu, but the log ends at "
+                             "%llu; put back the log and the storage of one copy, or run dkvd "
+                             "--recover-alone",
+                             (unsigned long long)f->storage.index,
+                             (unsigned long long)f->log.last_index);
+    if (f->needs_salvage || (f->storage.is_intact && found_is_alone(&f->who) && !begins_alone &&
+                             misses_log(f, f->storage.index, needed)))
         return dkv_error_set(err, DKV_ECORRUPT,
                              "the %s is corrupted or incomplete; put back a copy of the data "
                              "directory, or run dkvd --recover-alone",
@@ -121,7 +154,7 @@ static int judge(struct check *c, struct dkv_error *err)
 {
     const struct wal_recovery *log = &c->found.log;
     bool begins_alone = c->found.who.dir.alone_term > wal_recovery_term(log, log->last_index);
-    raft_index hole = is_alone(&c->found.who) && !begins_alone ? log->last_hole : 0;
+    raft_index hole = found_is_alone(&c->found.who) && !begins_alone ? log->last_hole : 0;
     raft_index needed = hole > log->base_index ? hole : log->base_index;
     bool has_later_snapshot = begins_alone && snapshot__find_behind(c->fs, log).index != 0;
 
@@ -130,7 +163,7 @@ static int judge(struct check *c, struct dkv_error *err)
     if (c->found.snapshots.newest.index >= needed || has_later_snapshot)
         buf_addf(c->report, "verdict     a start would succeed; persistent storage must belong to "
                             "this log\n");
-    else if (is_alone(&c->found.who) || begins_alone)
+    else if (found_is_alone(&c->found.who) || begins_alone)
         return judge_without_snapshot(c, needed, err);
     else
         buf_addf(c->report,
@@ -143,8 +176,13 @@ static int judge(struct check *c, struct dkv_error *err)
 static int read_log(struct check *c, const struct datadir_identity *dir, struct dkv_error *err)
 {
     struct found_data *found = &c->found;
-    int status = found_data_read(c->fs, c->data_dir, dir, found, c->report, err);
+    int status = found_data_read(c->fs, c->data_dir, dir, 0, found, c->report, err);
 
+    if (found->unverified_index != 0)
+        buf_addf(c->report,
+                 "not checked whether the storage has applied the entries up to %llu; if so, a "
+                 "start does\n            without them\n",
+                 (unsigned long long)found->unverified_index);
     if (found->snapshots.damaged[0] != '\0')
         buf_addf(c->report, "corrupted   %s\n", found->snapshots.damage.text);
     if (found->snapshots.newest.index > 0)

@@ -10,7 +10,7 @@
 #include "datadir/storage_file.h"
 #include "kv/files/salvage.h"
 #include "replica/snapshot/folder.h"
-#include "wal/wal.h"
+#include "wal/inspect.h"
 
 /* Only a start finds out about these. */
 #define CHECK_OMISSIONS "the backend's data and server, the archive, peers, free space and memory"
@@ -20,28 +20,46 @@ int check_recovery(const char *data_dir, FILE *to);
 
 /* What is in a data directory. */
 struct found_data {
+    const char *data_dir; /* borrowed */
     struct identity who;
+    struct wal_inspection inspection;
     struct wal_recovery log; /* wal_recovery_fini, also after an error */
     struct snapshot_found snapshots;
     struct replica_member members[MEMBERS_MAX]; /* The newest in the log. */
     size_t members_count;
     bool has_failed_check; /* The last start found the storage corrupted or empty. */
 
-    /* Only found_storage_read fills these. */
+    /* Only found_storage.c fills these. */
     struct kv_salvage storage;
     char storage_folder[PATH_MAX];
-    bool needs_salvage; /* No start can use or rebuild the storage. */
+    bool is_located;
+    bool is_in_memory;          /* The storage has nothing while the node is stopped. */
+    bool needs_salvage;         /* No start can use or rebuild the storage. */
+    struct wal_applied applied; /* The last answer of found_storage_find_applied. */
+    /* Entries up to here are missing, and only a start can tell whether the storage has them. */
+    raft_index unverified_index;
 };
 
-/* Appends lines for people to `report`, which say what there is. */
+/* Whether the node has never had another member. */
+bool found_is_alone(const struct identity *who);
+/* Appends lines for people to `report`, which say what there is.  `undone_cut` is as in struct
+ * wal_inspection. */
 int found_data_read(struct fs *fs, const char *data_dir, const struct datadir_identity *dir,
-                    struct found_data *found_out, struct buf *report, struct dkv_error *err);
-/* After found_data_read.  It reads every record, and fails if a single node has none left. */
-int found_storage_read(struct fs *fs, const char *data_dir, struct found_data *found,
-                       struct dkv_error *err);
-/* Like kv_salvage_save, for a snapshot that the log continues. */
-int found_storage_save(struct fs *fs, const struct found_data *found, const char *path,
-                       struct snapshot_file *file_out, struct buf *report, struct dkv_error *err);
+                    raft_index undone_cut, struct found_data *found_out, struct buf *report,
+                    struct dkv_error *err);
+wal_find_applied_fn found_storage_find_applied; /* Its context is the found_data. */
+
+/* These come after found_data_read. */
+
+/* The applied index of the storage, without reading its records; 0 if that is not known. */
+raft_index found_storage_peek(struct found_data *found);
+/* It reads every record, and fails if a single node has none left. */
+int found_storage_read(struct found_data *found, struct dkv_error *err);
+/* Like kv_salvage_report and kv_salvage_save, for a snapshot that the log continues. */
+int found_storage_report(struct found_data *found, struct buf *report, struct dkv_error *err);
+int found_storage_save(const struct found_data *found, const char *path,
+                       struct snapshot_file *file_out, struct dkv_error *err);
+
 /* What both checks do with a directory that has been used. `configured` is NULL if the backend is
  * not known. Beside a running node, it reads neither log nor snapshots. */
 int check_recovery_data(struct fs *fs, const char *data_dir, const struct datadir_identity *dir,

@@ -2,12 +2,14 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/buf_text.h"
 #include "base/error.h"
 #include "base/exit_codes.h"
+#include "base/human.h"
 #include "base/mem.h"
-#include "datadir/removal.h"
+#include "common/space.h"
 #include "os/disk_space.h"
 #include "tools/check_recovery.h"
 
@@ -29,27 +31,39 @@ static int refuse(FILE *to, int exit_code, const char *why)
 
 static int read_storage(struct survivor *s, struct dkv_error *err)
 {
-    struct fs *fs = datadir_fs(s->dir);
     struct found_data *f = &s->found;
     bool has_failed = f->snapshots.newest.index < f->log.base_index && f->has_failed_check;
 
-    if (found_storage_read(fs, s->path, f, err) != DKV_OK)
+    if (found_storage_read(f, err) != DKV_OK)
         return err->status;
     f->needs_salvage = (f->needs_salvage || has_failed) && f->storage.index != 0;
-    return f->needs_salvage
-               ? found_storage_save(fs, f, NULL, &(struct snapshot_file){0}, &s->losses, err)
-               : DKV_OK;
+    return f->needs_salvage ? found_storage_report(f, &s->losses, err) : DKV_OK;
+}
+
+/* An earlier start may have set aside intact segments, expecting their entries from a leader. */
+static int read_log(struct survivor *s, struct buf *report, struct dkv_error *err)
+{
+    struct datadir_identity dir = s->found.who.dir;
+    struct fs *fs = datadir_fs(s->dir);
+    raft_index cut;
+    int status;
+
+    dir.alone_term = 1; /* The log is read as the start after the answer will read it. */
+    status = found_data_read(fs, s->path, &dir, 0, &s->found, report, err);
+    cut = s->found.log.hard.cut_index;
+    if (status != DKV_OK || cut != s->found.log.last_index + 1)
+        return status;
+    wal_recovery_fini(&s->found.log);
+    buf_reset(report);
+    return found_data_read(fs, s->path, &dir, cut, &s->found, report, err);
 }
 
 static int read_data(struct survivor *s, FILE *to)
 {
-    struct datadir_identity dir = s->found.who.dir;
     struct dkv_error err = {0};
     struct buf report = {0};
-    int status;
+    int status = read_log(s, &report, &err);
 
-    dir.alone_term = 1; /* The log is read as the start after the answer will read it. */
-    status = found_data_read(datadir_fs(s->dir), s->path, &dir, &s->found, &report, &err);
     if (status == DKV_OK)
         status = read_storage(s, &err);
     if (status != DKV_OK)
@@ -65,8 +79,11 @@ static int read_data(struct survivor *s, FILE *to)
 
 static bool needs_nobody(const struct survivor *s)
 {
-    return s->found.members_count == 1 && s->found.log.hard.cut_index == 0 &&
-           s->found.log.holes_count == 0 && !s->found.log.tail_unknown && !s->found.needs_salvage &&
+    bool starts_after_gap = found_is_alone(&s->found.who) && !s->found.log.has_lost_base;
+
+    return s->found.members_count == 1 && (s->found.log.skipped[0] == '\0' || starts_after_gap) &&
+           s->found.log.hard.cut_index == 0 && s->found.log.holes_count == 0 &&
+           !s->found.log.tail_unknown && !s->found.needs_salvage &&
            s->found.storage.index <= s->found.log.last_index;
 }
 
@@ -111,12 +128,26 @@ static void explain_data(const struct survivor *s, FILE *to)
         fprintf(to,
                 "            CAREFUL: it lacks entries that it once had.  Another node may have "
                 "them.\n");
+    if (log->skipped[0] != '\0')
+        fprintf(to,
+                "            CAREFUL: %s\n            The entries up to there are applied, and the "
+                "later ones are kept.\n",
+                log->skipped);
     if (log->cut[0] != '\0')
-        fprintf(to, "            CAREFUL: %s\n", log->cut);
+        fprintf(to,
+                "            CAREFUL: %s\n            Later writes, which may be to any key, are "
+                "lost unless the storage or a\n            snapshot has them.\n",
+                log->cut);
+    if (s->found.unverified_index != 0)
+        fprintf(to,
+                "            If the storage has entry %llu, the start also keeps the log after "
+                "it.\n",
+                (unsigned long long)s->found.unverified_index);
     if (log->holes_count > 0)
         fprintf(to,
                 "            CAREFUL: entry %llu is corrupted.  If neither the storage nor a "
-                "snapshot has it,\n            it is lost with all entries behind it.\n",
+                "snapshot has it,\n            it is lost with all entries behind it, which may be "
+                "to any key.\n",
                 (unsigned long long)log->first_hole);
     if (s->found.snapshots.damaged[0] != '\0')
         fprintf(to, "            CAREFUL: %s\n", s->found.snapshots.damage.text);
@@ -124,7 +155,7 @@ static void explain_data(const struct survivor *s, FILE *to)
         fprintf(
             to,
             "storage     CAREFUL: it has failed a check.  The start sets its file aside in %s,\n"
-            "            and applies the log after entry %llu to what is left.%.*s",
+            "            and applies the log after entry %llu to what is left.\n%.*s",
             s->found.storage.folder, (unsigned long long)s->found.storage.index, (int)s->losses.len,
             s->losses.data);
     else if (log->base_index > s->found.snapshots.newest.index)
@@ -133,6 +164,67 @@ static void explain_data(const struct survivor *s, FILE *to)
             "            Only its storage has what was before entry %llu.  If that is lost too, "
             "the start says so.\n",
             (unsigned long long)log->base_index + 1);
+}
+
+/* Returns whether the disk of `path` has so many bytes. */
+static bool explain_disk(const char *path, uint64_t needed, FILE *to)
+{
+    uint64_t available = disk_space_of(path).available_bytes;
+
+    fprintf(to, "space       The recovery needs up to %s of free space in %s",
+            human_size((double)needed).text, path);
+    if (available != UINT64_MAX)
+        fprintf(to, ", which has %s", human_size((double)available).text);
+    fputs(".\n", to);
+    if (available < needed)
+        fprintf(to, "            CAREFUL: %s are missing.\n",
+                human_size((double)(needed - available)).text);
+    return available >= needed;
+}
+
+static bool is_one_disk(const char *path, const char *other)
+{
+    struct stat a, b;
+
+    return stat(path, &a) == 0 && stat(other, &b) == 0 && a.st_dev == b.st_dev;
+}
+
+/* Returns false if space is known to be missing. */
+static bool explain_space(const struct survivor *s, FILE *to)
+{
+    const struct kv_salvage *storage = &s->found.storage;
+    struct space_need need;
+    bool fits;
+
+    if (storage->index == 0) {
+        fputs(
+            "space       The recovery needs free space for several copies of the data, whose size "
+            "only\n            a start can tell with this storage.\n",
+            to);
+        return true;
+    }
+    need =
+        space_estimate(SPACE_SALVAGE, &storage->live, disk_space_of(storage->folder).total_bytes);
+    if (is_one_disk(s->path, storage->folder))
+        return explain_disk(s->path, need.data_dir_bytes + need.storage_bytes, to);
+    fits = explain_disk(s->path, need.data_dir_bytes, to);
+    return explain_disk(storage->folder, need.storage_bytes, to) && fits;
+}
+
+/* Returns false if the recovery cannot succeed. Intact data is served even without the restore. */
+static bool explain_restore(const struct survivor *s, FILE *to)
+{
+    fputs(
+        "history     The history of all keys is deleted: earlier revisions can no longer be read,\n"
+        "            watched or undone.\n",
+        to);
+    if (explain_space(s, to))
+        return true;
+    if (!s->found.needs_salvage)
+        fputs("            Without them the node serves, but may issue the revisions and fencing "
+              "tokens of\n            lost writes again.\n",
+              to);
+    return !s->found.needs_salvage;
 }
 
 static void explain(const struct survivor *s, FILE *to)
@@ -189,21 +281,17 @@ static int write_files(struct survivor *s, struct dkv_error *err)
 {
     struct fs *fs = datadir_fs(s->dir);
     struct snapshot_file file = {0};
-    int status;
+    raft_index cut = s->found.inspection.undone_cut;
+    int status = cut != 0 ? wal_undo_cut(fs, cut) : DKV_OK;
 
+    if (status != DKV_OK)
+        return dkv_error_set(err, status, "wal: %s", status_text(status));
     if (s->found.needs_salvage) {
-        /* The start restores the data twice, and copies it three times to raise the revisions. */
-        unsigned long long needed = 5 * removal_tree_bytes(s->found.storage.folder);
-
         (void)fs->ops->mkdir(fs, SNAPSHOT_DIR);
         (void)fs->ops->remove(fs, SNAPSHOT_SAVE_TMP);
         snapshot__write_note(fs, SNAPSHOT_CORRUPTION_NOTE);
-        if (found_storage_save(fs, &s->found, SNAPSHOT_SAVE_TMP, &file, &s->losses, err) != DKV_OK)
+        if (found_storage_save(&s->found, SNAPSHOT_SAVE_TMP, &file, err) != DKV_OK)
             return err->status;
-        if (disk_space_of(s->found.storage.folder).available_bytes < needed)
-            return dkv_error_set(err, DKV_ENOSPC,
-                                 "the storage needs %llu bytes of free space, beside a snapshot",
-                                 needed);
         (void)s->found.storage.plugin.salvage(s->found.storage.folder, 0, NULL, NULL);
     }
     s->found.who.dir.alone_term = s->found.log.hard.term + 1;
@@ -248,6 +336,10 @@ static int decide(struct survivor *s, FILE *in, FILE *to)
     if (code != EXIT_CODE_OK || needs_nobody(s))
         return code;
     explain(s, to);
+    if (!explain_restore(s, to))
+        return refuse(to, exit_code_of(DKV_ENOSPC),
+                      "\nThere is too little free space.  Grow the file system, or move the data "
+                      "directory to a\nlarger one, and run this again.");
     fprintf(to, "\nType yes if node %s shall go on alone: ", s->found.who.dir.node_name);
     fflush(to);
     if (!reads_yes(in))

@@ -5,7 +5,7 @@
 #include "base/codec.h"
 #include "base/error.h"
 #include "base/minmax.h"
-#include "base/text.h"
+#include "kv/files/salvage_doubts.h"
 #include "kv/files/snapshot_format.h"
 #include "kv/machine/lease_table.h"
 #include "kv/txn.h"
@@ -16,8 +16,9 @@ struct pass {
     struct kv_state stored, found, kept;
     struct kv_lease_table leases;
     struct snapshot__writer *writer;
-    struct buf *report, previous; /* The latter is the last user's key. */
-    bool is_foreign, is_in_gap, has_tokens;
+    struct kv_footprint footprint;
+    struct buf *report; /* NULL: nobody asks. */
+    bool has_lease_table, is_foreign, has_tokens;
 };
 
 static struct dkv_slice without_space(struct dkv_slice key)
@@ -38,8 +39,10 @@ static int count_record(struct dkv_read *read, struct dkv_slice key, struct dkv_
     if (key.len == 0 || kv_record_decode(stored, &record) != DKV_OK)
         return 0;
     (void)kv_state_add(&p->found, key, stored);
+    kv_footprint_add(&p->footprint, key.len, stored.len);
+    p->has_tokens |= kv_key_is_tokens(without_space(key));
     p->found.changed = max_u64(p->found.changed, record.revision);
-    if (p->report != NULL && kv_lease_decode(without_space(key), record.value, &lease) == DKV_OK &&
+    if (p->has_lease_table && kv_lease_decode(without_space(key), record.value, &lease) == DKV_OK &&
         kv_lease_table_find(&p->leases, lease.id) == NULL) {
         (void)kv_lease_table_add(&p->leases, &lease);
         /* A renewal adds less than twice the TTL, so the clock was at least there. */
@@ -52,6 +55,23 @@ static int count_record(struct dkv_read *read, struct dkv_slice key, struct dkv_
 static bool is_whole(const struct pass *p)
 {
     return p->stored.term != 0 && kv_digest_equal(p->stored.digest, p->found.digest);
+}
+
+static int stop_reading(struct dkv_read *read, struct dkv_slice key, struct dkv_slice stored)
+{
+    (void)read;
+    (void)key;
+    (void)stored;
+    return 1;
+}
+
+raft_index kv_salvage_peek(const struct kv_salvage *salvage)
+{
+    uint64_t index = 0;
+
+    (void)salvage->plugin.salvage(salvage->folder, 0, &(struct dkv_read){.emit = stop_reading},
+                                  &index);
+    return index;
 }
 
 /* Whole data that the log continues is best, then the newest, then the one with most keys. */
@@ -76,6 +96,7 @@ int kv_salvage_choose(struct kv_salvage *salvage)
         salvage->index = index;
         salvage->term = p.stored.term;
         salvage->is_intact = is_final && status == DKV_OK;
+        salvage->live = kv_footprint_live_data(&p.footprint);
         if (is_final)
             return DKV_OK;
     }
@@ -83,32 +104,17 @@ int kv_salvage_choose(struct kv_salvage *salvage)
 
 /* --- what is kept --- */
 
-static void report_key(const struct pass *p, const char *text, struct dkv_slice key)
+int kv_salvage_read(const struct kv_salvage *salvage, struct dkv_read *read)
 {
-    buf_add_text(p->report, text);
-    text_add_go_string(p->report, key.data, key.len);
+    uint64_t index = 0;
+
+    (void)salvage->plugin.salvage(salvage->folder, salvage->attempt, read, &index);
+    return index == salvage->index ? DKV_OK : DKV_EIO;
 }
 
-static bool is_users(struct dkv_slice key)
+static bool lacks_entries(const struct pass *p)
 {
-    return key.len > 0 && *(const uint8_t *)key.data == KV_SPACE_USER;
-}
-
-static void report_gaps(struct pass *p, struct dkv_slice key, struct dkv_slice unverified_key)
-{
-    if (key.len == 0) {
-        if (!p->is_in_gap)
-            report_key(p, "\nlost        records after ",
-                       (struct dkv_slice){p->previous.data, p->previous.len});
-        if (is_users(unverified_key))
-            report_key(p, ", probably ", without_space(unverified_key));
-    } else if (is_users(key)) {
-        if (p->is_in_gap)
-            report_key(p, ", before ", without_space(key));
-        buf_reset(&p->previous);
-        buf_add(&p->previous, without_space(key).data, key.len - 1);
-    }
-    p->is_in_gap = key.len == 0;
+    return p->salvage->index < p->kept.index;
 }
 
 static void keep(struct pass *p, struct dkv_slice key, struct dkv_slice stored)
@@ -137,38 +143,25 @@ static int keep_record(struct dkv_read *read, struct dkv_slice key, struct dkv_s
     struct pass *p = container_of(read, struct pass, read);
     struct kv_record record;
 
-    report_gaps(p, key, stored);
     if (key.len == 0 || key.len > 1 + KV_KEY_BYTES_MAX || kv_state_is_at(key) ||
         kv_record_decode(stored, &record) != DKV_OK ||
         kv_key_has_own_prefix(without_space(key), KV_ATTACHMENT_PREFIX))
         return 0;
-    if (kv_key_is_tokens(without_space(key))) {
-        /* Entries that are missing may have revoked some. */
-        if (p->salvage->index < p->kept.index)
-            return 0;
-        p->has_tokens = true;
-    }
+    /* Entries that are missing may have revoked some. */
+    if (kv_key_is_tokens(without_space(key)) && lacks_entries(p))
+        return 0;
     if (record.lease != 0 && kv_lease_table_find(&p->leases, record.lease) == NULL) {
-        report_key(p, "\nlost        with its lease: ", without_space(key));
+        if (p->report != NULL && *(const uint8_t *)key.data == KV_SPACE_USER) {
+            buf_add_text(p->report, "lost        with its lease: ");
+            kv_losses_report_key(p->report, key);
+            buf_add_text(p->report, "\n");
+        }
         return 0;
     }
     if (record.lease != 0)
         attach(p, without_space(key), &record);
     keep(p, key, stored);
     return 0;
-}
-
-int kv_salvage_read(const struct kv_salvage *salvage, struct dkv_read *read)
-{
-    uint64_t index = 0;
-
-    (void)salvage->plugin.salvage(salvage->folder, salvage->attempt, read, &index);
-    return index == salvage->index ? DKV_OK : DKV_EIO;
-}
-
-static int read_again(struct pass *p)
-{
-    return kv_salvage_read(p->salvage, &p->read);
 }
 
 static int fill(void *ctx, struct snapshot__writer *writer)
@@ -179,7 +172,8 @@ static int fill(void *ctx, struct snapshot__writer *writer)
     p->writer = writer;
     kv_state_encode(state, &p->kept, &p->salvage->home);
     keep(p, kv_state_key(), (struct dkv_slice){state, kv_state_size(&p->kept)});
-    return read_again(p) == DKV_OK ? snapshot__sync_if_much(writer) : DKV_EIO;
+    return kv_salvage_read(p->salvage, &p->read) == DKV_OK ? snapshot__sync_if_much(writer)
+                                                           : DKV_EIO;
 }
 
 static void begin_state(struct pass *p, const struct kv_snapshot_info *info)
@@ -198,11 +192,43 @@ static void begin_state(struct pass *p, const struct kv_snapshot_info *info)
     kept->keys = kept->leases = kept->attachments = kept->receipts = 0;
 }
 
+/* Finds the leases, and then the state of what is kept. The caller frees the table of leases. */
+static int prepare(struct pass *p, const struct kv_snapshot_info *info, struct dkv_error *err)
+{
+    const struct kv_salvage *salvage = p->salvage;
+    int status;
+
+    kv_lease_table_init(&p->leases, (uint64_t[2]){salvage->home.directory, info->index});
+    p->has_lease_table = true;
+    p->read.emit = count_record;
+    status = kv_salvage_read(salvage, &p->read);
+    begin_state(p, info);
+    p->read.emit = keep_record;
+    if (status != DKV_OK || kv_salvage_read(salvage, &p->read) != DKV_OK)
+        return dkv_error_set(err, DKV_EIO, "%s cannot be read again", salvage->folder);
+    return DKV_OK;
+}
+
+int kv_salvage_save(const struct kv_salvage *salvage, struct fs *fs, const char *path,
+                    struct kv_snapshot_info *info, struct dkv_error *err)
+{
+    struct pass p = {.salvage = salvage};
+    int status = prepare(&p, info, err);
+
+    memcpy(info->cluster_id, salvage->home.cluster_id, sizeof(info->cluster_id));
+    info->digest = p.kept.digest;
+    info->keys = p.kept.keys;
+    if (status == DKV_OK)
+        status = snapshot__write(fs, path, info, fill, &p, err);
+    kv_lease_table_fini(&p.leases);
+    return status;
+}
+
+/* --- the report --- */
+
 static void report_sums(const struct pass *p)
 {
-    buf_addf(p->report, "\nkept        %" PRIu64 " keys and %" PRIu64 " leases, %s\n", p->kept.keys,
-             p->kept.leases, p->has_tokens ? "and the tokens and users" : "but no tokens or users");
-    if (p->salvage->index < p->kept.index)
+    if (lacks_entries(p))
         buf_addf(p->report, "lost        all writes of entries %" PRIu64 " to %" PRIu64 "\n",
                  p->salvage->index + 1, p->kept.index);
     if (p->stored.term == 0)
@@ -210,27 +236,47 @@ static void report_sums(const struct pass *p)
     else if (!is_whole(p))
         buf_addf(p->report, "lost        %" PRId64 " of %" PRIu64 " keys, and the digest differs\n",
                  (int64_t)(p->stored.keys - p->kept.keys), p->stored.keys);
+    buf_addf(p->report, "kept        %" PRIu64 " keys and %" PRIu64 " leases, %s\n", p->kept.keys,
+             p->kept.leases,
+             p->has_tokens && !lacks_entries(p) ? "and the tokens and users"
+                                                : "but no tokens or users");
 }
 
-int kv_salvage_save(const struct kv_salvage *salvage, struct fs *fs, const char *path,
-                    struct kv_snapshot_info *info, struct buf *report, struct dkv_error *err)
+static int report_doubts(const struct pass *p, const struct kv_losses *losses,
+                         const struct kv_salvage_log *log)
 {
-    struct pass p = {.read.emit = count_record, .salvage = salvage, .report = report};
-    int status;
+    bool has_state = p->stored.term != 0;
+    bool has_small_values = p->stored.needs_version_4 && !(p->stored.large & KV_LARGE_VALUE);
+    const struct kv_doubts_start start = {
+        .salvage = p->salvage,
+        .losses = losses,
+        .leases = &p->leases,
+        .is_clock_estimated = !has_state || lacks_entries(p),
+        .are_revisions_estimated = !has_state && p->kept.base != 0,
+        .value_bytes_max = has_small_values ? 1u << 20 : KV_VALUE_BYTES_MAX};
 
-    kv_lease_table_init(&p.leases, (uint64_t[2]){salvage->home.directory, info->index});
-    status = read_again(&p);
-    begin_state(&p, info);
-    p.read.emit = keep_record;
-    if (status != DKV_OK || read_again(&p) != DKV_OK)
-        status = dkv_error_set(err, DKV_EIO, "%s cannot be read again", salvage->folder);
-    report_sums(&p);
-    memcpy(info->cluster_id, salvage->home.cluster_id, sizeof(info->cluster_id));
-    info->digest = p.kept.digest;
-    info->keys = p.kept.keys;
-    if (status == DKV_OK && path != NULL)
-        status = snapshot__write(fs, path, info, fill, &p, err);
+    return kv_doubts_report(&start, log, p->report);
+}
+
+int kv_salvage_report(const struct kv_salvage *salvage, const struct kv_snapshot_info *info,
+                      const struct kv_salvage_log *log, struct buf *report, struct dkv_error *err)
+{
+    struct pass p = {.salvage = salvage, .report = report};
+    struct kv_losses losses = {0};
+    int status = prepare(&p, info, err);
+
+    if (status == DKV_OK && !is_whole(&p))
+        status = kv_losses_find(salvage, &p.stored, &p.found, p.has_tokens, &losses);
+    losses.is_anywhere |= lacks_entries(&p);
+    if (status == DKV_OK) {
+        kv_losses_report(&losses, report);
+        report_sums(&p);
+    }
+    if (status == DKV_OK && (!is_whole(&p) || lacks_entries(&p)))
+        status = report_doubts(&p, &losses, log);
+    kv_losses_fini(&losses);
     kv_lease_table_fini(&p.leases);
-    buf_fini(&p.previous);
-    return status;
+    return status == DKV_OK ? DKV_OK
+                            : dkv_error_set(err, status, "find out what %s has lost: %s",
+                                            salvage->folder, status_text(status));
 }

@@ -1,9 +1,10 @@
 /* Makes a snapshot file of the records that a plugin can still verify in a corrupted storage, and
- * says what is lost.  Both calls block, and read the storage several times. */
+ * says what is lost.  All calls block, and most read the storage several times. */
 #ifndef KV_FILES_SALVAGE_H
 #define KV_FILES_SALVAGE_H
 
 #include "base/buf.h"
+#include "kv/files/footprint.h"
 #include "kv/files/snapshot.h"
 #include "kv/state.h"
 
@@ -13,10 +14,11 @@ struct kv_salvage {
     struct kv_home home;
     raft_index log_from; /* The log can replay all that follows this index, or a later one. */
 
-    uint32_t attempt; /* out: the plugin's best */
-    raft_index index; /* out: of that attempt; 0 if nothing was found */
-    raft_term term;   /* out: 0 if the state is lost */
-    bool is_intact;   /* out */
+    uint32_t attempt;      /* out: the plugin's best */
+    raft_index index;      /* out: of that attempt; 0 if nothing was found */
+    raft_term term;        /* out: 0 if the state is lost */
+    bool is_intact;        /* out */
+    struct live_data live; /* out */
 };
 
 /* The entries that a start will apply to the snapshot. read() visits them in order, each time that it
@@ -27,12 +29,18 @@ struct kv_salvage_log {
     void *ctx;
 };
 
+/* The applied index that a start would find, or 0. It reads only the first record. */
+raft_index kv_salvage_peek(const struct kv_salvage *salvage);
 int kv_salvage_choose(struct kv_salvage *salvage);
-/* Emits the chosen records and gaps again. DKV_EIO if it no longer finds them. */
+
+/* The rest is for the chosen attempt. `info` has the snapshot's index, term and members. */
+
+/* Emits its records and gaps again. DKV_EIO if it no longer finds them. */
 int kv_salvage_read(const struct kv_salvage *salvage, struct dkv_read *read);
-/* Appends lines for people to `report`, and writes the file unless `path` is NULL.  `info` has the
- * snapshot's index, term and members. */
+/* Appends lines for people: what is lost and kept, and what the log may then change differently. */
+int kv_salvage_report(const struct kv_salvage *salvage, const struct kv_snapshot_info *info,
+                      const struct kv_salvage_log *log, struct buf *report, struct dkv_error *err);
 int kv_salvage_save(const struct kv_salvage *salvage, struct fs *fs, const char *path,
-                    struct kv_snapshot_info *info, struct buf *report, struct dkv_error *err);
+                    struct kv_snapshot_info *info, struct dkv_error *err);
 
 #endif

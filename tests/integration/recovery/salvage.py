@@ -1,0 +1,359 @@
+"""After a recovery, each key is as its clients were told, or the report has named it."""
+# needs: plugin:lmdb namespace:mount
+# stages: gcc full:asan
+import json
+import os
+import random
+import re
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from lone_node import DATA, SHORT_LOG, checks, copies, dkvd, log_base, log_of, overwrite, recover, starts
+from nodes import WORK, Cluster, Node, Tap, equal, tests_of, wait_for
+
+SEEDS = range(1, 11 if os.environ.get("TEST_FULL") else 2)
+QUICK_TESTS = "depends|random|missing_file|newer_than|without_its_branch|survivor"
+NO_COMMITS = '[storage "lmdb"]\ncommit_interval = 1h\n'
+KEYS = [f"app/{i:03}" for i in range(300)]
+LOST, MARK = KEYS[150], b"on the lost page"
+LONG = "a" * 600
+
+
+def txn(node: Node, conditions=(), then=(), otherwise=(), headers=()):
+    body = {"if": list(conditions), "then": list(then), "else": list(otherwise)}
+    return node.ask_settled("POST", "/txn", body, headers)
+
+
+def put(key: str, value: str = "new", **more) -> dict:
+    return {"put": {"key": key, "value": value, **more}}
+
+
+def exists(key: str, wanted: bool = True) -> list[dict]:
+    return [{"key": key, "exists": wanted}]
+
+
+def grant(node: Node, ttl: str = "1h") -> str:
+    return node.ask_settled("POST", "/leases", {"ttl": ttl}).json()["id"]
+
+
+def content(node: Node) -> dict[str, tuple]:
+    page = node.ask_settled("GET", "/kv/?leases=1&limit=1000").json()
+    assert not page.get("next"), page
+    return {item["key"]: (item["value"], item.get("lease")) for item in page["items"]}
+
+
+@contextmanager
+def filled() -> Iterator[Node]:
+    with Cluster(1, "lmdb", SHORT_LOG) as cluster:
+        node = cluster.nodes[0]
+        for at in range(0, len(KEYS), 100):
+            txn(node, then=[put(key, "x" * 100) for key in KEYS[at:at + 100]])
+        node.put(LOST, MARK)
+        yield node
+
+
+def begin_tail(node: Node) -> None:
+    """Only the storage has the writes so far, and only the log will have the next ones."""
+    applied = node.ask("GET", "/node").json()["applied_index"]
+    wait_for(lambda: node.put("zzz", "x" * 1000) or log_base(node) > applied)
+    node.stop()
+    node.cluster.conf = NO_COMMITS
+    assert starts(node)
+
+
+def has(page: bytes, text: bytes) -> bool:
+    """The free part of a page may have the bytes of any other page."""
+    return text in page[int.from_bytes(page[14:16], "little"):]
+
+
+def zero_pages(node: Node, is_hit) -> None:
+    path = Path(node.path, DATA)
+    data = path.read_bytes()
+    pages = [data[at:at + 4096] for at in range(0, len(data), 4096)]
+    assert any(map(is_hit, pages[2:]))
+    path.write_bytes(b"".join(pages[:2] + [bytes(4096) if is_hit(page) else page for page in pages[2:]]))
+
+
+def named(report: str) -> set[str]:
+    return {json.loads(key) for key in re.findall(r'^doubtful +key (".*")$', report, re.M)}
+
+
+def is_reported(key: str, report: str) -> bool:
+    gaps = re.findall(r'^lost +records after ("[^"]*").*?(?:, before ("[^"]*")|at least (\d+) bytes)?$', report, re.M)
+    return key in named(report) or f"with its lease: {json.dumps(key)}" in report or any(
+        json.loads(after) < key < json.loads(before or '"~"') and len(key) >= int(length or 0)
+        for after, before, length in gaps)
+
+
+def lose_and_recover(node: Node, corrupt) -> tuple[str, set[str]]:
+    """Returns the report, and the keys that have changed."""
+    told = content(node)
+    node.kill()
+    corrupt()
+    report = recover(node)
+    found = content(node)
+    changed = {key for key in told.keys() | found.keys() if told.get(key) != found.get(key)}
+    equal(sorted(key for key in changed if not is_reported(key, report)), [], report)
+    return report, changed
+
+
+def test_each_write_that_depends_on_a_lost_key_is_named() -> None:
+    with filled() as node:
+        lease = grant(node)
+        txn(node, then=[put("leased/old", lease=lease), put("dir/a"), put("dir/b"), put("kept/a"), put("gone/a")])
+        equal(node.ask_settled("POST", f"/lock/{LOST}-lock?ttl=1h").status, 200)
+        begin_tail(node)
+        guarded, once = exists(LOST), {"Idempotency-Key": "once"}
+        txn(node, guarded, [put("then")], [put("else")])
+        txn(node, exists(LOST, False), [put("refused")])
+        txn(node, exists("then"), [put("second")])
+        txn(node, [{"key": "second", "value": "new"}], [put("third")])
+        equal(node.ask_settled("PUT", "/kv/else", "mine", {"If-None-Match": "*"}).status, 201)
+        equal(node.ask_settled("PUT", f"/kv/{KEYS[151]}", "next", {"If-Match": "*"}).status, 204)
+        node.put("dir/c", "only in the log")
+        txn(node, guarded, [{"delete": {"prefix": "dir/"}}])
+        equal(node.ask_settled("POST", f"/lock/{LOST}-lock?ttl=1h").status, 409)
+        late = txn(node, guarded, [put("leased/first", ttl="1h")]).json()["results"][0]["lease"]
+        node.put("leased/second", "new", f"?lease={late}")
+        txn(node, guarded, [put("repeated")], headers=once)
+        # None of these depends on a lost record.
+        txn(node, exists("kept/a"), [put("kept/b")], [put("kept/c")])
+        txn(node, then=[put(KEYS[149]), put("kept/d", lease=lease), {"delete": {"prefix": "gone/"}}])
+        node.put(LOST, "again")
+        txn(node, [{"key": LOST, "value": "again"}], [put("kept/e")])
+        report, changed = lose_and_recover(node, lambda: zero_pages(node, lambda page: has(page, MARK)))
+        expected = {"then", "else", "refused", "second", "third", "dir/a", "dir/b", "dir/c", "leased/first",
+                    "leased/second", "repeated", KEYS[151], LOST + "-lock"}
+        equal(named(report), expected, report)
+        equal(expected - changed, set())
+        assert f"doubtful    lease {late}" in report, report
+
+
+def test_each_write_that_depends_on_a_lost_lease_or_idempotency_key_is_named() -> None:
+    with filled() as node:
+        lease, once = grant(node), {"Idempotency-Key": "once"}
+        node.put("holder", "old", f"?lease={lease}")
+        txn(node, then=[put("repeated", "first")], headers=once)
+        node.put("repeated", "second")
+        begin_tail(node)
+        txn(node, then=[put("repeated", "first")], headers=once)
+        node.put("attached", "new", f"?lease={lease}")
+        txn(node, exists("holder"), [put("guarded")])
+
+        def corrupt() -> None:
+            overwrite(node, DATA, b"o\0l" + bytes.fromhex(lease))
+            overwrite(node, DATA, re.search(rb"\x13\0(o\0i.{16})", Path(node.path, DATA).read_bytes(), re.S)[1])
+        report, changed = lose_and_recover(node, corrupt)
+        equal((named(report), changed - named(report)), ({"repeated", "attached", "guarded"}, {"holder"}), report)
+        assert "lost        leases" in report and "lost        idempotency keys" in report, report
+        assert "records after" not in report, report
+
+
+def write_at_random(node: Node, rng: random.Random, leases: list[str]) -> None:
+    def key() -> str:
+        return rng.choice([rng.choice(KEYS[100:200]), f"new/{rng.randrange(60):02}"])
+
+    def op() -> dict:
+        value = str(rng.random())
+        return rng.choice([put(key(), value), put(key(), value), put(key(), value, lease=rng.choice(leases)),
+                           put(key(), value, ttl="1h"), {"delete": {"key": key()}},
+                           {"delete": {"prefix": f"new/{rng.randrange(6)}"}}])
+    kind = rng.randrange(20)
+    if kind == 0:
+        node.ask_settled("DELETE", f"/leases/{rng.choice(leases)}")
+        leases.append(grant(node))
+    elif kind < 4:
+        node.ask_settled("PUT", f"/kv/{key()}", "plain", rng.choice([{}, {"If-Match": "*"}, {"If-None-Match": "*"}]))
+    elif kind < 6:
+        node.ask_settled("POST", f"/lock/{key()}?lease={rng.choice(leases)}")
+    else:
+        condition = rng.choice([{"exists": True}, {"exists": False}, {"value": "x" * 100}, {"created": 0},
+                                {"lease": rng.choice(leases)}])
+        txn(node, [{"key": key(), **condition}], [op()], [op()])
+
+
+def test_random_writes_over_a_lost_page() -> None:
+    for seed in SEEDS:
+        rng = random.Random(seed)
+        with filled() as node:
+            leases = [grant(node) for _ in range(4)]
+            txn(node, then=[put(key, "x" * 100, lease=rng.choice(leases)) for key in KEYS[101:200:7] if key != LOST])
+            begin_tail(node)
+            for _ in range(150):
+                write_at_random(node, rng, leases)
+            mark = MARK if seed % 3 else b"mstate"
+            report, changed = lose_and_recover(node, lambda: zero_pages(node, lambda page: has(page, mark)))
+            assert changed and not named(report) & set(KEYS[:100]), report
+
+
+def is_branch(page: bytes) -> bool:
+    return page[10:12] == b"\1\0"
+
+
+def test_a_page_that_is_lost_without_its_branch_has_a_range() -> None:
+    with filled() as node:
+        begin_tail(node)
+        txn(node, exists(LOST), [put("guarded")])
+        txn(node, exists(KEYS[0]), [put("independent")])
+        report, changed = lose_and_recover(
+            node, lambda: zero_pages(node, lambda page: has(page, MARK) or is_branch(page)))
+        assert LOST in changed and len(changed) < 50, report
+        equal(named(report), {"guarded"}, report)
+
+
+def test_a_lost_long_key_has_a_range() -> None:
+    with filled() as node:
+        node.put(LONG, "of a long key")
+        begin_tail(node)
+        txn(node, exists(LONG), [put("guarded")])
+        txn(node, exists("absent", False), [put("independent")])
+        report, changed = lose_and_recover(node, lambda: overwrite(node, DATA, b"of a long key"))
+        equal((changed, named(report)), ({LONG, "guarded"}, {"guarded"}), report)
+
+
+def test_a_key_that_is_no_text_is_named_exactly() -> None:
+    with filled() as node:
+        begin_tail(node)
+        txn(node, exists(LOST), [{"put": {"key_b64": "G/8K", "value": "new"}}])
+        node.kill()
+        overwrite(node, DATA, MARK)
+        assert 'doubtful    key "\\u001b\\ufffd\\n" (base64 G/8K)\n' in dkvd("--recover-alone", node.path, answer="no")[1]
+
+
+def write_segments(node: Node, count: int) -> list[str]:
+    """Each start begins a file, of which the storage lacks the last one."""
+    keys = [f"file{number}" for number in range(count)]
+    for key in keys:
+        node.stop()
+        assert starts(node)
+        node.put(key, os.urandom(200_000))
+    node.kill()
+    return keys
+
+
+def segment_with(node: Node, key: str) -> Path:
+    return next(path for path in Path(node.path).glob("wal/*.seg") if key.encode() in path.read_bytes())
+
+
+def test_a_missing_file_of_applied_entries_costs_nothing() -> None:
+    faults = [("file0", Path.unlink), ("file2", Path.unlink), ("file1", lambda path: path.write_bytes(b""))]
+    with Cluster(1, "lmdb", NO_COMMITS) as cluster:
+        node = cluster.nodes[0]
+        identity = wait_for(lambda: node.ask("GET", "/node").json().get("identity"))
+        keys = write_segments(node, 4)
+        assert b"file3" not in Path(node.path, DATA).read_bytes()
+        for number in copies(node, len(faults)):
+            key, fault = faults[number]
+            fault(segment_with(node, key))
+            equal(checks(node), (0, 0), key)
+            assert "start it" in dkvd("--recover-alone", node.path)[1]
+            for _ in range(2):
+                assert starts(node), key
+                equal([key for key in keys if node.get(key) is None], [])
+                equal(node.ask("GET", "/node").json()["identity"], identity)
+                node.put("later", "value")
+                node.kill()
+            equal(log_of(node).count("wal.skipped"), number + 1)
+
+
+def test_a_missing_file_of_unapplied_entries_stops_the_start() -> None:
+    with Cluster(1, "memory") as cluster:
+        node = cluster.nodes[0]
+        write_segments(node, 2)
+        segment_with(node, "file0").unlink()
+        equal(checks(node), (70, 78))
+        assert not starts(node)
+
+
+def test_a_snapshot_stands_in_for_a_lost_segment() -> None:
+    with Cluster(1, "memory", "[snapshot]\nlog_size = 300KiB\nkeep_size = 64MiB\n") as cluster:
+        node = cluster.nodes[0]
+        keys = write_segments(node, 2)
+        assert starts(node)
+        wait_for(lambda: node.put("more", os.urandom(100_000)) or list(Path(node.path).glob("snap/*.snap")))
+        node.put("last", "value")
+        node.kill()
+        segment_with(node, "file0").unlink()
+        equal(checks(node), (0, 0))
+        assert starts(node)
+        equal([key for key in keys + ["last"] if node.get(key) is None], [])
+
+
+def test_a_survivor_keeps_the_log_after_a_lost_segment_or_base() -> None:
+    with Cluster(2, "lmdb", NO_COMMITS) as cluster:
+        node, other = cluster.nodes
+        for key in ("file0", "file1", "file2"):
+            node.stop()
+            cluster.start()
+            node.put(key, os.urandom(200_000))
+        node.kill()
+        other.kill()
+        for number in copies(node, 4):
+            (Path(node.path, "wal/base") if number % 2 else segment_with(node, "file1")).unlink()
+            for _ in range(number // 2 * 2):  # Such a start cuts the log, and waits for a leader.
+                started = log_of(node).count("node.started")
+                node.start()
+                wait_for(lambda: log_of(node).count("node.started") > started)
+                node.kill()
+            recover(node)
+            equal(sorted(node.ask_settled("GET", "/kv/?keys=1").json()["keys"]), ["file0", "file1", "file2"])
+
+
+def test_a_storage_that_is_newer_than_its_log_fails_the_check() -> None:
+    with filled() as node:
+        node.stop()
+        shutil.copytree(node.path + "/wal", node.path + ".wal")
+        assert starts(node)
+        node.put("later", "value")
+        node.stop()
+        shutil.rmtree(node.path + "/wal")
+        shutil.move(node.path + ".wal", node.path + "/wal")
+        equal(checks(node), (70, 78))
+        assert not starts(node)
+        recover(node)
+        equal(node.get("later"), b"value")
+
+
+def test_the_space_that_it_asks_for_is_enough() -> None:
+    disk = Path(WORK, "disk")
+    disk.mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=400m,mode=700", "none", disk], check=True)
+    cluster = Cluster(1, "lmdb", SHORT_LOG)
+    node = cluster.nodes[0]
+    node.path = f"{disk}/n1"
+    try:
+        with cluster:
+            for at in range(0, 2000, 100):
+                txn(node, then=[put(f"key{i}", os.urandom(2500).hex()) for i in range(at, at + 100)])
+            node.put(LOST, MARK)
+            begin_tail(node)
+            node.stop()
+            overwrite(node, DATA, MARK)
+            question = dkvd("--recover-alone", node.path, answer="no")[1].partition("Type yes")[0]
+            assert "The history of all keys is deleted" in question, question
+            needed = float(re.search(r"needs up to ([\d.]+) MiB of free space", question)[1]) * 2**20
+
+            def leave(free: float) -> None:
+                (disk / "ballast").write_bytes(b"")
+                with open(disk / "ballast", "wb") as file:
+                    os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(disk).free - int(free))
+            leave(needed - 2**21)
+            code, report = dkvd("--recover-alone", node.path)
+            assert code == 74 and "are missing" in report and "Type yes" not in report, report
+            leave(needed + 2**20)
+            recover(node)
+            equal(node.ask_settled("GET", "/kv/?count=1").json()["count"], 2001)
+            assert "restore.survivor_failed" not in log_of(node) and "restore.stalled" not in log_of(node)
+    finally:
+        subprocess.run(["umount", "-l", disk], check=True)
+
+
+tap = Tap()
+for test in tests_of(dict(globals())):
+    if os.environ.get("TEST_FULL") or sys.argv[1:] or re.search(QUICK_TESTS, test.__name__):
+        tap.run(test)
+tap.finish()
