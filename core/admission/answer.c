@@ -71,8 +71,10 @@ enum admission_action admission_judge_refusal(struct admission *a, raft_id id,
     dkv_assert(answer->verdict != NET_WELCOME);
     if (answer->verdict == NET_CONFLICT && !a->identity->is_joining)
         replica_hear_conflict(a->replica, answer->name, &answer->claim);
-    if (id == 0)
-        return admission__judge_probe_answer(a, answer);
+    if (id == 0) {
+        admission__judge_probe_answer(a, answer);
+        return ADMISSION_CONTINUE;
+    }
     if (a->is_stopping)
         return ADMISSION_CONTINUE;
     dkv_assert(peer != NULL);

@@ -267,13 +267,6 @@ static enum admission_action judge_as_member(struct admission *a, const struct n
     return admission__join_instead(a, why);
 }
 
-/* After a reset for any other empty caller, both nodes would wait for a cluster forever. */
-static bool can_bootstrap_with(const struct admission *a, const struct net_hello *hello)
-{
-    return admission__is_probed(a, hello->name) &&
-           memcmp(hello->cluster_id, a->identity->bootstrap_id, sizeof(hello->cluster_id)) == 0;
-}
-
 enum admission_action admission_judge_hello(struct admission *a, const struct net_hello *hello,
                                             struct net_hello_answer *answer_out)
 {
@@ -294,11 +287,6 @@ enum admission_action admission_judge_hello(struct admission *a, const struct ne
     } else if (hello->to == NET_NOBODY && hello->claim.is_present && !hello->claim.has_data) {
         answer_out->verdict = NET_LATER;
         answer_out->probe_flags = is_meant ? admission__probe_flags(a, hello->name) : 0;
-    } else if (is_meant && admission__may_reset(a) &&
-               (hello->claim.has_data || can_bootstrap_with(a, hello))) {
-        /* The caller must neither join this cluster nor be fenced by it. */
-        answer_out->verdict = NET_LATER;
-        action = admission__reset(a);
     } else {
         action = judge_as_member(a, hello, answer_out);
     }

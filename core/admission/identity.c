@@ -144,11 +144,9 @@ int identity_init(struct identity *identity, const struct settings *settings, ui
     dir->is_joining = settings->cluster.join.count > 0 ||
                       settings->cluster.self == settings->cluster.peers.count ||
                       (settings->cluster.bootstrap == SETTINGS_BOOTSTRAP_NO && !settings->dev);
-    identity->only_joins = dir->is_joining;
     if (dir->is_joining)
         return DKV_OK; /* it learns later which cluster it is in */
     make_cluster_id(identity);
-    memcpy(identity->bootstrap_id, dir->cluster_id, sizeof(identity->bootstrap_id));
     /* The data directory keeps this text, and a list that was cut would be another cluster's. */
     if (identity_write_members(dir->members, identity->members, identity->members_count) != DKV_OK)
         return dkv_error_set(

@@ -11,8 +11,6 @@ struct identity {
     raft_id self;
     bool is_joining;           /* no cluster has this node yet */
     bool may_resume_bootstrap; /* It stops joining once all of cluster.peers are empty. */
-    bool only_joins;           /* Its configuration allows no bootstrap. */
-    uint8_t bootstrap_id[16];  /* The cluster id that its configuration gives, or else zeros. */
     bool was_unwritten;        /* It started alone and without a write, but lists other nodes. */
     struct replica_member members[MEMBERS_MAX];
     size_t members_count;

@@ -96,11 +96,8 @@ void admission__follow_members(struct admission *a);
 
 /* probe.c */
 bool admission__is_probed(const struct admission *a, const char *name);
-bool admission__may_reset(const struct admission *a);
-enum admission_action admission__reset(struct admission *a);
 uint8_t admission__probe_flags(const struct admission *a, const char *peer);
-enum admission_action admission__judge_probe_answer(struct admission *a,
-                                                    const struct net_hello_answer *answer);
+void admission__judge_probe_answer(struct admission *a, const struct net_hello_answer *answer);
 
 /* joiner.c */
 void admission__ask_to_join(struct admission *a);

@@ -259,6 +259,22 @@ void node__configure_replica(struct node *n, struct replica_config *c)
     memcpy(c->cluster_id, n->identity.dir.cluster_id, sizeof(c->cluster_id));
 }
 
+/* This follows the replica's checks, so that a lost log does not pass for an unwritten one.  No port
+ * is open yet, so neither clients nor peers ever meet the cluster that is given up. */
+static bool must_reset(const struct node *n)
+{
+    return n->identity.was_unwritten && !n->is_storage_away &&
+           replica_was_always_single(n->replica) && replica_is_empty(n->replica);
+}
+
+static int end_life_to_reset(struct node *n)
+{
+    node__hear_signals(n);
+    n->life->begins_again = n->life->resets = n->stop == NODE_RUNNING;
+    n->stop = NODE_STOPPED;
+    return DKV_ECANCELED;
+}
+
 static int open_replica(struct node *n)
 {
     struct replica_config config;
@@ -277,6 +293,8 @@ static int open_replica(struct node *n)
         return fail(n, status, &err);
     if (n->datadir == NULL || n->identity.is_joining)
         return DKV_OK;
+    if (must_reset(n))
+        return end_life_to_reset(n);
     tell_unknown_peer(n);
     status = datadir_note_log(n->datadir, &n->identity.dir);
     if (status == DKV_OK)

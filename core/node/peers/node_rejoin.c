@@ -1,11 +1,15 @@
 /* A removed node stops. With cluster.auto_join, its next start sets the data aside and joins again.
- * A single node that was never written to resets itself in the same way when it meets its peers. */
+ * A single node that was never written to resets itself in the same way once it lists peers. */
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/exit_codes.h"
 #include "base/log.h"
+#include "base/mem.h"
 #include "datadir/identity_file.h"
 #include "node/node_private.h"
 #include "os/disk_space.h"
@@ -94,7 +98,37 @@ static int clear_mark(struct node *n, struct dkv_error *err)
     return explain(n, removal_mark_clear(datadir_fs(n->datadir)), "remove REJOIN", err);
 }
 
-/* No write can race with this check. An earlier copy prevents a reset, which would replace it. */
+static bool is_unwritten_single(struct fs *fs, const struct identity *who)
+{
+    const struct datadir_identity *dir = &who->dir;
+
+    return dir->has_log && !dir->has_company && dir->alone_term == 0 &&
+           strchr(dir->members, ',') == NULL && setup_is_unwritten(fs, who);
+}
+
+/* A reset replaces an earlier copy, which must therefore be as worthless as the present data. */
+static bool may_replace_copy(const struct node *n)
+{
+    char path[PATH_MAX];
+    struct fs *fs;
+    bool is_unwritten = false;
+
+    if (removal_copy_bytes(n->datadir) == 0)
+        return true;
+    if (snprintf(path, sizeof(path), "%s/" REMOVAL_FOLDER, datadir_path(n->datadir)) < PATH_MAX &&
+        fs_posix_open(path, &fs, NULL) == DKV_OK) {
+        struct identity *who = xcalloc(1, sizeof(*who));
+
+        who->self = n->identity.self;
+        is_unwritten =
+            datadir_read_identity(fs, &who->dir) == DKV_OK && is_unwritten_single(fs, who);
+        free(who);
+        fs->ops->free(fs);
+    }
+    return is_unwritten;
+}
+
+/* The log is closed, so no write can race with this check. */
 int node__check_unwritten(struct node *n, struct dkv_error *err)
 {
     const struct datadir_identity *dir = &n->identity.dir;
@@ -103,10 +137,8 @@ int node__check_unwritten(struct node *n, struct dkv_error *err)
     bool resets = n->life->resets;
 
     n->life->resets = false;
-    n->identity.was_unwritten = names_others(n) && dir->has_log && !dir->has_company &&
-                                dir->alone_term == 0 && strchr(dir->members, ',') == NULL &&
-                                removal_copy_bytes(n->datadir) == 0 &&
-                                setup_is_unwritten(fs, &n->identity);
+    n->identity.was_unwritten =
+        names_others(n) && is_unwritten_single(fs, &n->identity) && may_replace_copy(n);
     if (!resets || !n->identity.was_unwritten)
         return DKV_OK;
     memcpy(mark.cluster_id, dir->cluster_id, sizeof(mark.cluster_id));

@@ -86,9 +86,8 @@ bool identity__must_wait(const struct replica *r)
 {
     if (replica_is_fenced(r))
         return false; /* clients are refused, and the node's own barriers must pass */
-    /* A node that resets itself has met another cluster, so it must not serve while it stops. */
     if (r->identity->awaits_probes && replica_is_single(r) &&
-        (r->was_refused || r->now_us < r->leader_since_us + PROBES_US))
+        (r->now_us < r->leader_since_us + PROBES_US))
         return true;
     for (size_t i = 0; i < RIVALS_MAX; i++) {
         const struct rival *rival = &r->identity->rivals[i];

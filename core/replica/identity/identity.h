@@ -54,6 +54,7 @@ bool replica_has_member(const struct replica *r, const char *name);
 bool replica_was_ever_member(const struct replica *r, const char *name);
 bool replica_is_single(const struct replica *r); /* This node is the only member. */
 bool replica_is_empty(const struct replica *r);  /* The applied state has no key and no lease. */
+bool replica_was_always_single(const struct replica *r);
 /* Of a caller that replica_was_removed takes for removed: this history really had it as a member. */
 bool replica_confirms_removal(const struct replica *replica, const struct replica_contact *caller);
 /* Whether "you were removed" or "your data directory is the wrong one" from that node counts. */

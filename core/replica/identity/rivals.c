@@ -43,6 +43,11 @@ bool replica_is_single(const struct replica *r)
     return r->peers_count == 1 && r->peers[0].member.id == r->config.self;
 }
 
+bool replica_was_always_single(const struct replica *r)
+{
+    return replica_is_single(r) && r->identity->record.former_count == 0;
+}
+
 bool replica_is_empty(const struct replica *r)
 {
     return r->state.keys == 0 && r->state.leases == 0;

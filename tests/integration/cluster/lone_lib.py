@@ -22,7 +22,8 @@ class Singles(Cluster):
 
     def start(self) -> None:
         for node in self.nodes:
-            node.start()
+            if not node.process:
+                node.start()
             wait_for(lambda: node.is_ready() and view(node).get("identity"), "a single node")
 
     def restart(self, nodes: list[Single], peers: list[Single], key: str = "peers", bootstrap: str = "all") -> None:
@@ -48,6 +49,13 @@ def conflict(node: Node) -> dict:
 def expect_fence(node: Node) -> None:
     wait_for(lambda: conflict(node).get("fenced"), "a fence on " + node.name)
     equal(node.ask("POST", "/lock/job?ttl=5m", node.name).status, 503)
+    assert not node.is_ready()
+
+
+def expect_wait(node: Node) -> None:
+    """The node has given up its own cluster, and is in no other yet."""
+    wait_for(lambda: view(node), "an answer of " + node.name)
+    equal(view(node).get("identity"), None)
     assert not node.is_ready()
 
 

@@ -1,13 +1,16 @@
 """Nodes that have run alone get one cluster.peers, and do not serve as several clusters."""
 # needs: plugin:lmdb
 # stages: gcc full:asan
-from lone_lib import Singles, conflict, expect_fence, expect_one_cluster, let_in
+from lone_lib import Singles, conflict, expect_fence, expect_one_cluster, expect_wait, let_in
 from nodes import Tap, equal, tests_of, wait_for
 
 
-def test_unwritten_nodes_form_one_cluster() -> None:
+def test_unwritten_nodes_wait_for_all_and_form_one_cluster() -> None:
     with Singles(3) as cluster:
-        cluster.restart(cluster.nodes, cluster.nodes)
+        for node in cluster.nodes[:2]:
+            cluster.restart([node], cluster.nodes)
+            expect_wait(node)
+        cluster.restart(cluster.nodes[2:], cluster.nodes)
         expect_one_cluster(cluster.nodes)
 
 

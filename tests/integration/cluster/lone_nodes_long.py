@@ -7,7 +7,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from lone_lib import Singles, conflict, expect_fence, expect_one_cluster, let_in, view
+from lone_lib import Singles, conflict, expect_fence, expect_one_cluster, expect_wait, let_in, view
 from nodes import Tap, equal, tests_of, wait_for
 
 
@@ -34,52 +34,83 @@ def test_an_unwritten_node_comes_late_to_fresh_ones() -> None:
             equal([conflict(node) for node in cluster.nodes], [{}] * 3)
 
 
-def test_any_write_before_the_first_contact_is_kept() -> None:
+def test_any_write_is_kept() -> None:
     for writes in ([("PUT", "/kv/key", "value"), ("DELETE", "/kv/key")],
                    [("POST", "/leases", {"ttl": "1h"})],
                    [("PUT", "/access/tokens/app", {"rules": ["allow write app/"]})]):
         with Singles(2, "lmdb", tokens=True) as cluster:
             other, written = cluster.nodes
             identity = view(written)["identity"]
-            cluster.restart([written], cluster.nodes)
-            wait_for(written.is_ready)
             for write in writes:
                 answer = written.ask_settled(*write)
                 assert answer.status < 300, answer.body
+            cluster.restart([written], cluster.nodes)
+            wait_for(written.is_ready)
             cluster.restart([other], cluster.nodes)
             wait_for(lambda: "node.joins_instead" in Path(other.path + ".log").read_text())
             let_in(written, other)
             equal(view(other)["identity"], identity)
 
 
-def test_an_unwritten_node_grows_by_those_that_join() -> None:
+def test_unwritten_nodes_join_a_written_one() -> None:
     with Singles(3) as cluster:
-        unwritten, first, fresh = cluster.nodes
+        by_join, first, by_peers = cluster.nodes
+        first.put("key", "value")
+        cluster.restart([by_join], [first], key="join")
+        cluster.restart([by_peers], cluster.nodes, bootstrap="no")
+        expect_wait(by_join)
+        expect_wait(by_peers)
+        cluster.restart([first], [first])
+        let_in(first, by_join)
+        let_in(first, by_peers)
+        equal(by_peers.get("key"), b"value")
+
+
+def test_an_unwritten_node_may_go_back_and_forth() -> None:
+    with Singles(2, "lmdb") as cluster:
+        node = cluster.nodes[0]
+        for _ in range(2):
+            cluster.restart([node], cluster.nodes)
+            expect_wait(node)
+            cluster.restart([node], [node])
+            wait_for(lambda: node.is_ready() and view(node).get("identity"))
+
+
+def test_a_reset_replaces_no_copy_with_data() -> None:
+    with Singles(2, "lmdb") as cluster:
+        node = cluster.nodes[0]
+        node.put("key", "value")
+        node.stop()
+        shutil.move(node.path, node.path + ".old")
+        cluster.start()
+        shutil.move(node.path + ".old", node.path + "/removed")
+        kept = Path(node.path, "removed/NODE").read_text()
+        cluster.restart([node], cluster.nodes)
+        wait_for(lambda: view(node))
+        equal(Path(node.path, "removed/NODE").read_text(), kept)
+
+
+def test_an_unwritten_node_that_has_had_another_member_stays() -> None:
+    with Singles(2) as cluster:
+        first, other = cluster.nodes
         identity = view(first)["identity"]
-        fresh.wipe()
+        cluster.restart([first], [first])
+        cluster.restart([other], [first], key="join")
+        wait_for(first.is_ready)
+        wait_for(lambda: first.ask("POST", "/cluster/members", {"name": other.name}).status == 200)
+        wait_for(lambda: first.ask("DELETE", "/cluster/members/" + other.name).status in (200, 404))
+        equal(other.process.wait(), 0)
+        other.kill()
         cluster.restart([first], cluster.nodes)
-        cluster.restart([unwritten, fresh], [first], key="join")
-        let_in(first, unwritten)
-        let_in(first, fresh)
+        wait_for(first.is_ready)
         equal(view(first)["identity"], identity)
 
 
-def test_an_unwritten_node_grows_by_one_that_it_cannot_bootstrap_with() -> None:
-    for bootstrap, listed in (("no", 3), ("all", 2)):
-        with Singles(3) as cluster:
-            first, fresh, _ = cluster.nodes
-            fresh.wipe()
-            cluster.restart([first], cluster.nodes[:listed], bootstrap=bootstrap)
-            wait_for(first.is_ready)
-            cluster.restart([fresh], cluster.nodes)
-            let_in(first, fresh)
-
-
-def is_held_lock_refused(is_written: bool, is_stopped: bool) -> bool:
+def is_held_lock_refused() -> bool:
     with Singles(2) as cluster, ThreadPoolExecutor() as pool:
         holder, late = cluster.nodes
-        if is_written:
-            late.put("key", "value")
+        for node in cluster.nodes:
+            node.put("key", "value")
         cluster.restart([holder], cluster.nodes)
         wait_for(holder.is_ready)
         assert holder.ask_settled("POST", "/lock/job?ttl=5m", "n1").status in (200, 201)
@@ -88,17 +119,16 @@ def is_held_lock_refused(is_written: bool, is_stopped: bool) -> bool:
         wait_for(lambda: view(late))
         lock = pool.submit(late.ask, "POST", "/lock/job?ttl=5m", "n2")
         time.sleep(0.2)
-        stop = pool.submit(late.stop if is_stopped else lambda: None)
+        stop = pool.submit(late.stop)
         time.sleep(0.2)
         holder.resume()
         stop.result()
         return not lock.exception() and lock.result().status == 503
 
 
-def test_a_node_that_resets_or_stops_grants_no_lock_that_it_has_held() -> None:
+def test_a_node_that_stops_grants_no_lock_that_it_has_held() -> None:
     # On a busy machine the hold can end before the peer answers, so the attempt is repeated.
-    for is_written, is_stopped in ((False, False), (False, True), (True, True)):
-        wait_for(lambda: is_held_lock_refused(is_written, is_stopped), f"a refusal: {is_written=} {is_stopped=}")
+    wait_for(is_held_lock_refused, "a refusal")
 
 
 def test_an_older_single_node_does_not_stop_several() -> None:
