@@ -282,7 +282,7 @@ enum admission_action admission_judge_hello(struct admission *a, const struct ne
     } else if (a->identity->is_joining) {
         admission__note_sponsor(a, hello);
         answer_out->verdict = NET_LATER;
-    } else if (a->restarts_as_joiner) {
+    } else if (a->restarts_as_joiner || (is_meant && admission__yields_to_caller(a, hello))) {
         answer_out->verdict = NET_LATER;
     } else if (hello->to == NET_NOBODY && hello->claim.is_present && !hello->claim.has_data) {
         answer_out->verdict = NET_LATER;

@@ -98,6 +98,9 @@ void admission__follow_members(struct admission *a);
 bool admission__is_probed(const struct admission *a, const char *name);
 uint8_t admission__probe_flags(const struct admission *a, const char *peer);
 void admission__judge_probe_answer(struct admission *a, const struct net_hello_answer *answer);
+/* A single node without keys must not fence a younger cluster that calls it as a member.  If this
+ * returns true, the caller is to try later, and this node is fenced if the caller has a quorum. */
+bool admission__yields_to_caller(struct admission *a, const struct net_hello *hello);
 
 /* joiner.c */
 void admission__ask_to_join(struct admission *a);

@@ -89,7 +89,8 @@ enum {
     NET_PROBE_MUTUAL = 4,      /* It probes the sender too. */
     NET_PROBE_EMPTY = 8,       /* It has no data that would justify a fence. */
     NET_PROBE_ONLY_JOINS = 16, /* Only 0.7 says this: it may not bootstrap after a reset. */
-    NET_PROBE_MEMBER = 32      /* One of its members has the sender's name. */
+    NET_PROBE_MEMBER = 32,     /* One of its members has the sender's name. */
+    NET_PROBE_KEYLESS = 64     /* Since 0.8: it is EMPTY and MUTUAL, but will not reset itself. */
 };
 
 struct net_hello_answer {

@@ -430,6 +430,7 @@ static int recover(struct replica *r, replica_restore_fn *restore, struct dkv_er
         status = replay_for_history(r, &recovery, restore, err);
     repair__note_shown(r, &recovery);
     client__note_start(r, recovery.is_sealed);
+    identity__note_start(r, recovery.last_index);
     if (status == DKV_OK && is_storage_ahead(r, &recovery) && recovery.configs_count > 0)
         status = raft_members_decode(recovery.configs[recovery.configs_count - 1].data,
                                      recovery.configs[recovery.configs_count - 1].len, members);

@@ -8,6 +8,7 @@
 void identity__open(struct replica *r);
 void identity__close(struct replica *r);
 
+void identity__note_start(struct replica *r, raft_index last_index); /* of the recovered log */
 /* The newest configuration in the log has changed. */
 void identity__follow(struct replica *r, const struct raft_members *members);
 /* Gives `alone`, the configuration that --recover-alone forces, a new identity. */

@@ -42,6 +42,13 @@ void identity__note_turn(struct replica *r)
     if (has_stood_still(r, r->now_us))
         r->identity->doubts_until_us = r->now_us + DOUBT_TIMEOUTS * raft_timeout_us(r->raft);
     r->identity->turned_us = r->now_us;
+    if (!replica_has_replayed(r))
+        r->identity->replaying_us = r->now_us;
+}
+
+void identity__note_start(struct replica *r, raft_index last_index)
+{
+    r->identity->recovered_index = last_index;
 }
 
 static bool has_quorum(const struct replica *r)
@@ -86,8 +93,9 @@ bool identity__must_wait(const struct replica *r)
 {
     if (replica_is_fenced(r))
         return false; /* clients are refused, and the node's own barriers must pass */
+    /* Probes decide nothing until the log is applied, so their time counts from then too. */
     if (r->identity->awaits_probes && replica_is_single(r) &&
-        (r->now_us < r->leader_since_us + PROBES_US))
+        r->now_us < max_u64(r->leader_since_us + PROBES_US, r->identity->replaying_us + PROBES_US))
         return true;
     for (size_t i = 0; i < RIVALS_MAX; i++) {
         const struct rival *rival = &r->identity->rivals[i];

@@ -55,6 +55,9 @@ bool replica_was_ever_member(const struct replica *r, const char *name);
 bool replica_is_single(const struct replica *r); /* This node is the only member. */
 bool replica_is_empty(const struct replica *r);  /* The applied state has no key and no lease. */
 bool replica_was_always_single(const struct replica *r);
+bool replica_has_keys(const struct replica *r); /* in the applied state */
+/* Whether a single node has applied all that its log held at the start. */
+bool replica_has_replayed(const struct replica *r);
 /* Of a caller that replica_was_removed takes for removed: this history really had it as a member. */
 bool replica_confirms_removal(const struct replica *replica, const struct replica_contact *caller);
 /* Whether "you were removed" or "your data directory is the wrong one" from that node counts. */

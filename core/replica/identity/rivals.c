@@ -48,9 +48,21 @@ bool replica_was_always_single(const struct replica *r)
     return replica_is_single(r) && r->identity->record.former_count == 0;
 }
 
+bool replica_has_keys(const struct replica *r)
+{
+    return r->state.keys > 0;
+}
+
 bool replica_is_empty(const struct replica *r)
 {
-    return r->state.keys == 0 && r->state.leases == 0;
+    return !replica_has_keys(r) && r->state.leases == 0;
+}
+
+/* The end of a log may be replaced, so an entry of the present term counts too. */
+bool replica_has_replayed(const struct replica *r)
+{
+    return r->state.index >= r->identity->recovered_index ||
+           (r->role == RAFT_LEADER && r->state.term == r->term);
 }
 
 static bool is_at(const struct replica_contact *contact, const char *name, const char *address)

@@ -58,6 +58,8 @@ struct identity_state {
     uint32_t pending_fences_lifted;
     bool reported_fenced;
     bool awaits_probes;
+    raft_index recovered_index; /* the end of the log at the start */
+    uint64_t replaying_us;      /* the last turn in which it was not applied yet */
 
     struct buf context; /* scratch */
 };

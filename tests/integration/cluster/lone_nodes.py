@@ -30,6 +30,19 @@ def test_the_older_data_serves_and_an_unwritten_node_joins_it() -> None:
         equal(younger.get("key"), b"younger")
 
 
+def test_an_older_node_without_keys_yields() -> None:
+    with Singles(2) as cluster:
+        spare, real = cluster.nodes
+        spare.put("key", "spare")
+        spare.ask_settled("DELETE", "/kv/key")
+        spare.ask_settled("POST", "/leases", {"ttl": "1h"})
+        real.put("key", "real")
+        cluster.restart([real, spare], cluster.nodes)
+        expect_fence(spare)
+        wait_for(lambda: conflict(real).get("other_state") == "fenced")
+        equal(real.get("key"), b"real")
+
+
 tap = Tap()
 for test in tests_of(dict(globals())):
     tap.run(test)

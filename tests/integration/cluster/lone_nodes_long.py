@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from lone_lib import Singles, conflict, expect_fence, expect_one_cluster, expect_wait, let_in, view
-from nodes import Tap, equal, tests_of, wait_for
+from nodes import PATIENCE_S, Tap, equal, tests_of, wait_for
 
 
 def test_only_one_of_three_with_data_grants_a_lock_on_tls() -> None:
@@ -98,8 +98,9 @@ def test_an_unwritten_node_that_has_had_another_member_stays() -> None:
         cluster.restart([other], [first], key="join")
         wait_for(first.is_ready)
         wait_for(lambda: first.ask("POST", "/cluster/members", {"name": other.name}).status == 200)
+        wait_for(other.is_ready)
         wait_for(lambda: first.ask("DELETE", "/cluster/members/" + other.name).status in (200, 404))
-        equal(other.process.wait(), 0)
+        equal(other.process.wait(PATIENCE_S), 0)
         other.kill()
         cluster.restart([first], cluster.nodes)
         wait_for(first.is_ready)
@@ -141,6 +142,19 @@ def test_an_older_single_node_does_not_stop_several() -> None:
             cluster.restart(cluster.nodes if is_listed else [single], cluster.nodes)
             expect_fence(single)
             expect_one_cluster(pair)
+
+
+def test_an_older_node_without_keys_does_not_stop_a_cluster_that_has_it_as_a_member() -> None:
+    with Singles(3, "lmdb") as cluster:
+        spare, *pair = cluster.nodes
+        spare.put("key", "spare")
+        spare.ask_settled("DELETE", "/kv/key")
+        cluster.restart(pair, cluster.nodes, bootstrap="yes")
+        expect_one_cluster(pair)
+        cluster.restart([spare], cluster.nodes)
+        expect_fence(spare)
+        wait_for(lambda: conflict(pair[0]).get("other_state") == "fenced")
+        expect_one_cluster(pair)
 
 
 def test_an_older_node_does_not_stop_one_that_does_not_list_it() -> None:
