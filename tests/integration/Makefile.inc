@@ -176,6 +176,7 @@ dist_check_SCRIPTS += \
     tests/integration/recovery/flipped_files.py \
     tests/integration/recovery/lost.sh \
     tests/integration/recovery/recovery.sh \
+    tests/integration/recovery/salvage.py \
     tests/integration/recovery/single_node.py \
     tests/integration/recovery/worst_day.py
 if ETCD_MODULE
