@@ -16,7 +16,7 @@ struct change {
         uint64_t digit; /* scratch of changes_sort */
         /* preflight_changes sets these. */
         struct {
-            uint32_t page_bytes; /* an estimate of the pages that it adds to the commit */
+            uint32_t leaf_bytes; /* an estimate of the leaves that it adds to the commit */
             bool is_past_end;    /* Its key is greater than all in the tree. */
         };
     };

@@ -19,11 +19,15 @@
 #endif
 
 enum {
-    STEP_US = 100,      /* LMDB writes some dozens of scattered pages in this time. */
-    STEP_US_MAX = 3200, /* This applies to an urgent commit. */
+    STEP_US = 100, /* LMDB writes some dozens of scattered pages in this time. */
+    STEP_US_MAX = 3200,
+    GROWTH_SHARE = 16,
+    URGENT_GROWTH_SHARE = 2,
     STEP_CALLS = 8,
     OVERRUN_US = 500, /* A step that takes so much more CPU time has ended with a long write. */
+    CLEAN_US = 20,    /* A writeback that takes less has found no dirty page. */
     SLOW_US = 5000,   /* A writeback that takes less holds up the log too little to need a rest. */
+    URGENT_SLOW_US = 40000,
     REST_US_MAX = 100000,
     RANGE_BYTES_MIN = 2 << 20,
     RANGES_MAX = 2048
@@ -103,15 +107,18 @@ static void step_begin(struct pacer *pacer, uint64_t step_us)
     (void)timer_settime(pacer->timer, 0, &once, NULL);
 }
 
+/* Long steps cost less CPU time, and use the bandwidth of a disk with a high latency.  They grow
+ * slowly, because a limited disk is fast too until its allowance is used up. */
 static uint64_t next_step_us(const struct pacer *pacer, uint64_t cpu_us, uint64_t took_us)
 {
-    /* The thread has only waited, maybe in a call that each signal restarts, as under seccomp. */
-    if (cpu_us + took_us < STEP_US / 2)
-        return 2 * pacer->step_us;
-    if (!atomic_load(pacer->is_urgent))
-        return STEP_US;
-    /* Each step waits for the disk, so short ones leave the bandwidth of a distant disk unused. */
-    return MIN(took_us < SLOW_US ? 2 * pacer->step_us : MAX(pacer->step_us / 2, STEP_US),
+    bool is_urgent = atomic_load(pacer->is_urgent);
+
+    /* If LMDB has neither written nor computed, each signal may restart a call, as under seccomp. */
+    if (took_us < CLEAN_US)
+        return cpu_us < STEP_US / 2 ? 2 * pacer->step_us : pacer->step_us;
+    if (took_us >= (is_urgent ? URGENT_SLOW_US : SLOW_US))
+        return MAX(pacer->step_us / 2, STEP_US);
+    return MIN(pacer->step_us + pacer->step_us / (is_urgent ? URGENT_GROWTH_SHARE : GROWTH_SHARE),
                STEP_US_MAX);
 }
 

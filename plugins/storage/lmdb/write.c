@@ -113,12 +113,12 @@ static int long_rows_prepare(struct attempt *attempt, const struct view *view)
                                                                                    : MDB_CORRUPTED;
 }
 
-static uint64_t changes_page_bytes(const struct change *changes, size_t count)
+static uint64_t changes_leaf_bytes(const struct change *changes, size_t count)
 {
     uint64_t bytes = 0;
 
     for (size_t i = 0; i < count; i++)
-        bytes += changes[i].page_bytes;
+        bytes += changes[i].leaf_bytes;
     return bytes;
 }
 
@@ -135,8 +135,8 @@ static int content_change(struct attempt *attempt, const struct view *view)
         return MDB_CORRUPTED;
     /* A restore and a rewrite have no state yet.  They only append, so zeros would slow them down. */
     if (attempt->write->state != NULL)
-        readahead_new_pages(attempt->env, changes_page_bytes(attempt->changes, attempt->count) +
-                                              changes_page_bytes(rows->changes, rows->count));
+        readahead_new_pages(attempt->env, changes_leaf_bytes(attempt->changes, attempt->count) +
+                                              changes_leaf_bytes(rows->changes, rows->count));
     errno = 0;
     code = changes_write(attempt, dbi, attempt->changes, attempt->count);
     if (code != 0 || rows->count == 0)

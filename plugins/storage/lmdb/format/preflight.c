@@ -1,6 +1,5 @@
 #include "preflight.h"
 
-#include <sys/param.h>
 #include <sys/resource.h>
 
 #include "cursor.h"
@@ -156,15 +155,12 @@ static uint32_t copied_leaf_bytes(struct preflight *preflight)
     return leaf->size;
 }
 
-/* A large value always takes new overflow pages.  Splits leave a third of each leaf empty. */
+/* Splits leave a third of each leaf empty.  A large value goes to overflow pages instead. */
 static uint32_t new_row_bytes(const struct entry *put, bool is_found, uint32_t page_size)
 {
-    uint32_t value_bytes = VALUE_HEADER + (uint32_t)put->value_len;
-    uint32_t row_bytes = NODE_HEADER + put->key_len + value_bytes;
+    uint32_t row_bytes = (uint32_t)(NODE_HEADER + put->key_len + VALUE_HEADER + put->value_len);
 
-    if (row_bytes > (page_size - PAGE_HEADER) / 2)
-        return roundup(PAGE_HEADER + value_bytes, page_size);
-    return is_found ? 0 : row_bytes / 2 * 3;
+    return is_found || row_bytes > (page_size - PAGE_HEADER) / 2 ? 0 : row_bytes / 2 * 3;
 }
 
 bool preflight_changes(const struct view *view, unsigned content, struct change *changes,
@@ -184,7 +180,7 @@ bool preflight_changes(const struct view *view, unsigned content, struct change 
             return false;
         changes[i].is_past_end = preflight.is_past_end;
         /* A delete may free its leaf, and too low an estimate does no harm. */
-        changes[i].page_bytes = entry->kind == DKV_DELETE
+        changes[i].leaf_bytes = entry->kind == DKV_DELETE
                                     ? 0
                                     : new_row_bytes(entry, is_found, view->map.page_size) +
                                           (is_empty ? 0 : copied_leaf_bytes(&preflight));

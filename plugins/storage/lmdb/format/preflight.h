@@ -11,7 +11,7 @@
 #include "storage/lmdb/order.h"
 #include "view.h"
 
-/* The changes are sorted.  It also sets their `page_bytes` and `is_past_end`. */
+/* The changes are sorted.  It also sets their `leaf_bytes` and `is_past_end`. */
 bool preflight_changes(const struct view *view, unsigned content, struct change *changes,
                        size_t count);
 bool preflight_clear(const struct view *view, unsigned content);

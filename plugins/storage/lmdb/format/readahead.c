@@ -50,16 +50,16 @@ void readahead_extent(const struct env *env, struct extent extent)
 /* A long write to pages that are not cached creates a large folio. When later commits replace single
  * pages of it, the kernel walks all its blocks, and counts them all as dirty. Reading ahead creates
  * small folios instead, but only up to the end of the file. */
-void readahead_new_pages(const struct env *env, uint64_t commit_bytes)
+void readahead_new_pages(const struct env *env, uint64_t leaf_bytes)
 {
     uint64_t from = atomic_load(&env->file_bytes), reused = atomic_load(&env->free_bytes), to;
     mdb_filehandle_t fd;
     struct stat file;
 
-    if (commit_bytes < reused + CALL_BYTES || mdb_env_get_fd(env->mdb, &fd) != 0 ||
+    if (leaf_bytes < reused + CALL_BYTES || mdb_env_get_fd(env->mdb, &fd) != 0 ||
         fstat(fd, &file) != 0)
         return;
-    to = MIN(from + commit_bytes - reused, (uint64_t)file.st_blocks * 512);
+    to = MIN(from + leaf_bytes - reused, (uint64_t)file.st_blocks * 512);
     to -= to % env->page_size;
     if (to <= from || (to > (uint64_t)file.st_size && ftruncate(fd, (off_t)to) != 0))
         return;

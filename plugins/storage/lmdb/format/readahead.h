@@ -23,9 +23,10 @@ static inline bool readahead_is_manual(const struct env *env)
 
 void readahead_extent(const struct env *env, struct extent extent);
 
-/* Puts zeros into the page cache where a commit of so many bytes will append to the file, which
- * grows within the space that is reserved for it. Only the writer calls it. */
-void readahead_new_pages(const struct env *env, uint64_t commit_bytes);
+/* Puts zeros into the page cache where a commit with so many bytes of leaves will append to the file,
+ * which grows within the space that is reserved for it. Large values do not count, because they are
+ * written faster to large folios. Only the writer calls it. */
+void readahead_new_pages(const struct env *env, uint64_t leaf_bytes);
 
 /* Announces the children of a branch, or the values of a leaf, for the nodes in [from, to). */
 void readahead_nodes(const struct env *env, const struct page *page, uint32_t from, uint32_t to);
