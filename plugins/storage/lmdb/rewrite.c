@@ -53,7 +53,8 @@ static int make_room(const struct lmdb_store *store, uint64_t bytes, struct dkv_
     struct stat file;
     uint64_t available;
 
-    if (mdb_env_get_fd(store->env.mdb, &fd) != 0 || fstatvfs(fd, &disk) != 0 || disk.f_blocks == 0)
+    if (statvfs(store->options.path, &disk) != 0 || disk.f_blocks == 0 ||
+        mdb_env_get_fd(store->env.mdb, &fd) != 0)
         return DKV_OK;
     available = (uint64_t)disk.f_bavail * disk.f_frsize;
     if (available >= bytes)
