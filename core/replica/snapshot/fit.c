@@ -152,6 +152,9 @@ static uint64_t missing_for_making(const struct replica *r)
     uint64_t file_bytes = snapshot__file_bytes(r, &r->state);
     uint64_t missing = excess(file_bytes, s->fit.disk.available_bytes);
 
+    /* Free space can mislead, as under a quota. */
+    if (s->lacks_space && s->fit.unwritten_bytes != 0)
+        return max_u64(missing, s->fit.unwritten_bytes);
     /* A file that is there serves a new member, or else is removed before the next is made. */
     if (snapshot__sweeps_files(r) && !s->lacks_space)
         missing = excess(missing, s->fit.disk.snapshot_bytes);

@@ -258,7 +258,6 @@ static void note_space(struct replica *r, int status)
 static int write_file(const struct replica *r, struct snapshots *s)
 {
     struct fs *fs = r->env->fs;
-    uint64_t written = 0;
     int status;
 
     (void)fs->ops->remove(fs, SNAPSHOT_SAVE_TMP);
@@ -269,8 +268,9 @@ static int write_file(const struct replica *r, struct snapshots *s)
     status = kv_snapshot_save(fs, SNAPSHOT_SAVE_TMP, s->info, s->apply_job.view,
                               &s->is_file_unwanted, &s->err);
     if (status == DKV_ENOSPC) {
-        (void)file_size(fs, SNAPSHOT_SAVE_TMP, &written);
-        s->verdict = snapshot__judge_failure(r, s->save_bytes, written);
+        if (file_size(fs, SNAPSHOT_SAVE_TMP, &s->written_bytes) != DKV_OK)
+            s->written_bytes = 0;
+        s->verdict = snapshot__judge_failure(r, s->save_bytes, s->written_bytes);
     }
     return status;
 }
@@ -300,7 +300,9 @@ static void wait_for_space(struct replica *r)
 {
     struct snapshots *s = r->snapshots;
 
+    s->fit.unwritten_bytes = 0;
     if (s->has_begun) {
+        s->fit.unwritten_bytes = max_u64(s->save_bytes, s->written_bytes + 1) - s->written_bytes;
         made_nothing(r, s->err.text);
     } else {
         postpone(r, s->err.text);

@@ -20,7 +20,8 @@ enum snapshot_verdict { SNAPSHOT_FITS, SNAPSHOT_FITS_WITHOUT_HISTORY, SNAPSHOT_C
 
 struct snapshot_fit {
     enum { COUNT_UNKNOWN, COUNT_RUNNING, COUNT_KNOWN } count;
-    int64_t uncounted_bytes; /* of the records that the machine began with */
+    int64_t uncounted_bytes;  /* of the records that the machine began with */
+    uint64_t unwritten_bytes; /* of the last file, if it ran out of space after it had begun */
     bool is_measured;
     struct replica_disk disk;
     uint64_t measure_us; /* when the job is due */
@@ -129,6 +130,7 @@ struct snapshots {
     atomic_bool is_stopping;      /* files that are verified or restored are left as they are */
     raft_index save_keep_from;    /* startable when the job was submitted */
     uint64_t save_bytes;          /* as estimated; 0: unknown */
+    uint64_t written_bytes;       /* when the space ran out */
     struct kv_snapshot_info *info;
     struct dkv_error err;
     int status;
