@@ -110,11 +110,11 @@ def each_client_on_one_node(tap, setup, scenario, clients):
 
 
 @contextlib.contextmanager
-def services_at(placements):
+def services_at(placements, meets_elections=False):
     """Yields a service for each client. `placements` gives the nodes of one after the other."""
     with contextlib.ExitStack() as stack:
         clients = [stack.enter_context(make(nodes)) for make, nodes in zip(CLIENTS.values(), placements)]
-        services = [Service(name, client) for name, client in zip(CLIENTS, clients)]
+        services = [Service(name, client, meets_elections) for name, client in zip(CLIENTS, clients)]
         for service in services:
             stack.enter_context(service)
         await_progress(services)
@@ -150,7 +150,7 @@ def leases_outlast_a_short_outage(setup, role):
     with setup.cluster(3, "[raft]\nelection_timeout = 500ms\n") as cluster:
         node = getattr(cluster, role)()
         others = [other for other in cluster.nodes if other is not node]
-        with services_at(itertools.repeat([node])) as services:
+        with services_at(itertools.repeat([node]), meets_elections=True) as services:
             for other in others:
                 other.pause()
             wait_for(lambda: not node.ask("GET", "/node").json()["leader"], "the loss of the leader")

@@ -4,7 +4,7 @@ import threading
 import traceback
 
 from deployment import IS_FULL
-from nodes import equal
+from nodes import equal, note
 
 # A node gives up on a renewal after a part of the TTL, which is an upper bound on time.
 TTL_S = 60 if IS_FULL else 300
@@ -16,6 +16,7 @@ class Failed(Exception):
     def __init__(self, text, upstream=None):
         super().__init__(text)
         self.upstream = upstream
+        self.has_unknown_outcome = '"outcome":"unknown"' in text or "etcdserver: request timed out" in text
 
 
 class Stopped(Exception):
@@ -29,14 +30,32 @@ def pieces_of(key, count):
 class Service:
     """A context manager. `failures` has the requests that have failed at a node that was not down."""
 
-    def __init__(self, name, client):
+    def __init__(self, name, client, meets_elections):
         self.name, self.client, self.stem = name, client, name + "/"
         self.failures, self.is_stopping = [], threading.Event()
         self.written, self.watched = set(), set()
-        self.revision = client.nodes[0].ask_settled("GET", "/node").json()["revision"]
-        self.lease = client.grant(TTL_S)
-        client.put(name + ".owner", name, self.lease)
+        self.meets_elections, self.excused_terms = meets_elections, {}
+        self.revision, self.first_term = self.node_state("revision"), self.node_state("term")
+        self.lease = self.commit(client.grant, TTL_S)
+        self.commit(client.put, name + ".owner", name, self.lease)
         self.rounds = dict.fromkeys([self.write, self.upload, self.read, self.renew], 0)
+
+    def node_state(self, field):
+        return self.client.nodes[0].ask("GET", "/node").json()[field]
+
+    def commit(self, write, *arguments):
+        """Raft cannot tell the outcome of a write whose leader is deposed. A new term excuses one in each thread."""
+        while True:
+            try:
+                return self.repeat(write, *arguments)
+            except Failed as failure:
+                if not (self.meets_elections and failure.has_unknown_outcome):
+                    raise
+                thread, term = threading.current_thread(), self.node_state("term")
+                if term == self.excused_terms.get(thread, self.first_term):
+                    raise
+                self.excused_terms[thread] = term
+                note(f"{self.name} repeats a write, whose outcome an election has left unknown")
 
     def write(self, number):
         self.store(self.client.put, f"{self.stem}small/{number}", str(number))
@@ -46,7 +65,7 @@ class Service:
         self.store(self.client.upload, key, pieces_of(key, 4))
 
     def store(self, send, key, value):
-        self.repeat(send, key, value)
+        self.commit(send, key, value)
         self.written.add(key)
         equal(self.repeat(self.client.get, key), "".join(value))
 

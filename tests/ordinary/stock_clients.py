@@ -48,7 +48,7 @@ class Rest(Client):
             head = next(response)
             try:
                 if head.status not in statuses:
-                    raise Failed(f"{head.status} {''.join(response)[:300]}")
+                    raise Failed(f"{head.status} {''.join(response)[:600]}")
                 yield head
                 yield from response
             except Failed as failure:
