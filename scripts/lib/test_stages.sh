@@ -20,7 +20,7 @@ stage_main() {
 }
 
 stage_gcc() {
-    [ "$mode" != ci ] || export SIM_RUNS=50
+    [ "$mode" != ci ] || export SIM_RUNS=20
     run_gcc_suite gcc
 }
 

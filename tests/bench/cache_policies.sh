@@ -1,7 +1,7 @@
 #!/bin/sh
 # The policy of the cache plugin keeps its hit rates on seeded traces.
 #
-# stages: gcc full:asan
+# stages: full:gcc full:asan
 set -u
 
 out=$(mktemp) || exit 99

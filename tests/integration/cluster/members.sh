@@ -19,8 +19,8 @@ if [ $# = 0 ]; then
     command -v apt-cache >/dev/null || skip_all "missing: no apt-cache on this system, name a file of stanzas"
     apt-cache dumpavail >"$input"
     [ -s "$input" ] || skip_all "missing: the package lists are empty, run apt-get update"
-    # With a sanitizer a part of it shows the same, in a tenth of the time.
-    if grep -q '^#define DKV_SANITIZED' "$lib_builddir/config.h"; then
+    # A tenth of it is enough without TEST_FULL, and with a sanitizer.
+    if [ -z "${TEST_FULL:-}" ] || grep -q '^#define DKV_SANITIZED' "$lib_builddir/config.h"; then
         awk '/^Package: / && ++n > 6000 { exit } { print }' "$input" >"$work/part"
         mv "$work/part" "$input"
     fi

@@ -1,7 +1,7 @@
 #!/bin/bash
 # A test in shell or Python fails on an exit or a sanitizer's report that it did not ask for.
 #
-# stages: gcc full:asan
+# stages: full:gcc full:asan
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/harness/lib.sh

@@ -3,6 +3,7 @@
 # all nodes, logs that are cut all the time, a leader that is killed and comes back behind the cut.
 # What this must show shows under the thread sanitizer.
 #
+# stages: full:gcc full:asan tsan
 # order: first
 # shellcheck disable=SC2317
 set -u

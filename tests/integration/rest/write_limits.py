@@ -4,7 +4,7 @@ them is refused with the limit's name.  No node exits, also after a restart with
 TEST_SEEDS="$(seq 100)" tries more configurations.
 """
 # needs: module:grpc module:etcd3 redis-server
-# stages: gcc full:asan tsan
+# stages: full:gcc full:asan tsan
 import concurrent.futures
 import json
 import os

@@ -4,6 +4,8 @@
 #
 # On a busy machine only a long time-out of elections is safe, so this test does not show that the loop stays free.
 # tests/conformance/test_tls_pool.c shows that without a clock.
+#
+# stages: full:gcc full:asan tsan
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/harness/lib.sh

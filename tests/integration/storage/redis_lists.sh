@@ -2,7 +2,7 @@
 # Keys with large values in Redis are listed and counted while clients write, and many lists at once do not
 # take the server away from everybody else.
 #
-# stages: gcc full:asan tsan
+# stages: full:gcc full:asan tsan
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/harness/lib.sh
