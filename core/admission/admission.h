@@ -28,7 +28,6 @@ enum admission_action {
     ADMISSION_RESTART_AS_JOINER,    /* This node is empty, and its cluster exists already. */
     ADMISSION_RESTART_AS_MEMBER,    /* First store the cluster that the answer describes. */
     ADMISSION_RESTART_TO_BOOTSTRAP, /* The cluster that this node wanted to join is gone. */
-    ADMISSION_RESTART_TO_RESET,     /* Start as an empty node, unless the log has a write. */
     ADMISSION_EXIT_REMOVED,
     ADMISSION_EXIT_REFUSED
 };

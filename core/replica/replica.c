@@ -8,7 +8,6 @@
 #include "replica/apply.h"
 #include "replica/client/api.h"
 #include "replica/identity/api.h"
-#include "replica/identity/identity.h"
 #include "replica/lease/api.h"
 #include "replica/log.h"
 #include "replica/members/api.h"
@@ -243,7 +242,7 @@ void replica_turn(struct replica *replica)
     if (r->is_failed)
         return;
     (void)replica__now(r);
-    if (r->was_refused && (r->leader == 0 || replica_is_single(r)))
+    if (r->was_refused && r->leader == 0)
         replica_cancel(r);
     r->needs_turn = false; /* but for what this turn leaves to the next */
     replica__repair(r);

@@ -209,10 +209,6 @@ static void carry_out(struct node *n, enum admission_action action,
         n->life->resumes_bootstrap = true;
         node__begin_again(n);
         break;
-    case ADMISSION_RESTART_TO_RESET:
-        n->life->resets = true;
-        node__begin_again(n);
-        break;
     case ADMISSION_RESTART_AS_MEMBER:
         restart_as_member(n, answer);
         break;
