@@ -61,7 +61,7 @@ const struct problem problem_behind = {503, "behind", "This node is behind", OUT
 static const struct problem problem_away = {503, "storage_away",
                                             "This node's storage does not answer", OUTCOME_NONE};
 static const struct problem problem_conflict = {503, "cluster_conflict",
-                                                "An older cluster has this name", OUTCOME_NONE};
+                                                "Another cluster has this name", OUTCOME_NONE};
 static const struct problem problem_restoring = {503, "restoring", "A backup is being restored",
                                                  OUTCOME_NONE};
 const struct problem problem_stopping = {503, "stopping", "The node is stopping", OUTCOME_NONE};
