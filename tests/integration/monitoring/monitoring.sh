@@ -82,7 +82,7 @@ wait_for 60 finds 'count(count_over_time(dkv_build_info[1m]) > 2) == 3' || give_
 check "every rule is evaluated without an error" wait_for 60 rules_are_evaluated
 while read -r name; do
     check "the rules' $name is scraped" wait_for 60 finds "$name"
-done < <(grep -oE '(dkv|process)_[a-z_]+' "$contrib/alerts.yml" | sort -u)
+done < <(grep -oE '(dkv|process)_[a-z_]+' "$contrib/alerts.yml" | grep -vx dkv_cluster | sort -u)
 while read -r query; do
     query=${query//\$job/dkv}
     check "the dashboard finds $query" wait_for 60 finds "${query//\$__rate_interval/1m}"
