@@ -7,6 +7,8 @@
 
 #include <stdint.h>
 
+#include "base/log.h"
+
 enum refusal {
     REFUSED_PEER,    /* a connection with somebody who is no node of this cluster */
     REFUSED_CLIENT,  /* a connection to the REST API */
@@ -25,5 +27,12 @@ uint64_t refusals_sum(enum refusal what); /* since the start */
 /* The same as refusals_add, with a line in the log.  Not for REFUSED_FILE, which has lines of its own.  Neither text
  * may hold a secret, a key or a value. */
 void refusals_tell(enum refusal what, const char *who, const char *why);
+
+/* Logs a refusal at a shared limit that core/overload does not count.  `pool` says what is limited,
+ * and by which setting.  The log limits the rate of each call site, so with a macro one limit cannot
+ * hide another.  Further fields follow, and then LOG_END. */
+#define LOG_OVERLOADED(pool, reason, ...)                                                          \
+    log_warn("http", "http.overloaded", "a request is refused at a limit that clients share",      \
+             LOG_STR("pool", pool), LOG_STR("reason", reason), __VA_ARGS__)
 
 #endif

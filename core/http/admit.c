@@ -20,6 +20,7 @@
 #include "base/refusals.h"
 #include "http/connection.h"
 #include "http/server.h"
+#include "overload/warning.h"
 
 /* Loopback is exempt: a program on this machine has other ways to hurt it, and a proxy or a load
  * generator there is many clients. */
@@ -100,11 +101,12 @@ static bool may_close(const struct http_conn *conn)
 
 /* The descriptor of a connection is free at the end of this turn.  Until then nobody else is
  * accepted, so that there is never more than one too many for each listener. */
-static void close_for_newcomer(struct http_conn *conn)
+static void close_for_newcomer(struct http_conn *conn, const struct pool *pool)
 {
     struct http_server *server = conn->server;
 
     http__server_warn(server, "closed an idle connection for a new one: a limit is reached");
+    overload_log_close(pool, conn->holder, "a new connection takes its place");
     http__conn_part(conn);
     http__listeners_pause(server);
     server->accepts_after_flush = true;
@@ -136,7 +138,7 @@ static bool close_longest_idle(struct http_server *server, struct pool *pool)
     if (found == NULL)
         return false;
     if (!http__arrivals_close_one(server, pool, 1, found->idle_since_us))
-        close_for_newcomer(found);
+        close_for_newcomer(found, pool);
     return true;
 }
 
@@ -184,7 +186,7 @@ static bool close_one(struct http_server *server, struct pool_holder *newcomer, 
     if (conn == NULL)
         return false;
     newcomer->overdrawn = conn->holder->overdrawn != NULL ? pool : NULL;
-    close_for_newcomer(conn);
+    close_for_newcomer(conn, pool);
     return true;
 }
 
@@ -291,6 +293,7 @@ void http__server_admit(struct http_server *server, evutil_socket_t fd, const st
     if (source != NULL && source->connections.used > source->connections.limit)
         pool = &source->connections;
     if (pool->used > pool->limit && !make_room(server, pool, holder)) {
+        overload_log_refusal(pool, holder);
         http__server_turn_away(server, fd,
                                pool->kind == POOL_ADDRESS
                                    ? "refused a connection: http.max_connections_per_ip is reached"

@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "http/connection.h"
 #include "http/server.h"
+#include "overload/warning.h"
 
 #define HANDSHAKES_MAX 2 /* that begin in one turn of the loop */
 
@@ -110,6 +111,7 @@ bool http__arrivals_close_one(struct http_server *server, struct pool *pool, uin
     FOR_EACH (arrival, arrival, &server->arrivals, link) {
         if (arrival->since_us <= until_us && pool_client_held(pool, arrival->holder) >= held &&
             http__is_silent(arrival->fd)) {
+            overload_log_close(pool, arrival->holder, "a new connection takes its place");
             turn_away(arrival);
             return true;
         }

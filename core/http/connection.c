@@ -132,7 +132,7 @@ void http__conn_dispatch(struct http_conn *conn, struct exchange *ex)
     struct http_server *server = conn->server;
     uint64_t id = ex->request.id;
     bool is_new = ex == conn->reading, is_early = is_new && has_to_wait(conn, ex);
-    bool has_slot = !is_early && http__queue_acquire_slot(conn, ex);
+    const struct pool *full = is_early ? NULL : http__queue_acquire_slot(conn, ex);
 
     if (is_early || !list_is_empty(&conn->in_queue)) {
         conn->state = is_new ? CONN_WHOLE : conn->state;
@@ -150,10 +150,8 @@ void http__conn_dispatch(struct http_conn *conn, struct exchange *ex)
         http_reply(&ex->request, 204, NULL, NULL, 0);
         return;
     }
-    if (!has_slot) {
-        server->stats.shed++;
-        http_reply_error(&ex->request, 429, "overloaded",
-                         "too many requests or unread answers are in flight");
+    if (full != NULL) {
+        http__queue_refuse(ex, full);
         return;
     }
     server->stats.requests++;

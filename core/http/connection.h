@@ -172,9 +172,12 @@ bool http__cors_allows_preflight(const struct exchange *ex);
 void http__cors_add_fields(const struct exchange *ex, struct evbuffer *out);
 
 /* queue.c */
-/* The second comes before `len` more bytes of `reading`.  False: it waits or is refused. */
-bool http__queue_acquire_slot(struct http_conn *conn, struct exchange *ex);
+/* NULL, or the pool for which the request waits or has to be refused. */
+const struct pool *http__queue_acquire_slot(struct http_conn *conn, struct exchange *ex);
+/* It comes before `len` more bytes of `reading`.  False: it waits or is refused. */
 bool http__queue_acquire_body(struct http_conn *conn, size_t len);
+/* Answers 429, and names the pool's limit there and in the log. */
+void http__queue_refuse(struct exchange *ex, const struct pool *pool);
 void http__queue_reserve_body(struct exchange *ex, size_t len);
 bool http__queue_admits_answer(const struct exchange *ex, struct overload_request request);
 void http__queue_reserve_answer(struct exchange *ex, size_t len);

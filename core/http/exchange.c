@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "http/connection.h"
 #include "http/server.h"
+#include "overload/warning.h"
 
 /* A freshly used exchange is the one whose memory is still in the cache. */
 struct exchange *http__exchange_new(struct http_conn *conn)
@@ -174,8 +175,8 @@ bool http_request_park(struct http_request *req)
         return true;
     }
     /* Bodies that wait for minutes must leave memory for the writes that they wait for. */
-    if (!pool_admits(&server->waiting, req->holder, 1) ||
-        !pool_admits(&server->waiting_bodies, req->holder, ex->held))
+    if (!overload_admit_or_log(&server->waiting, req->holder, 1) ||
+        !overload_admit_or_log(&server->waiting_bodies, req->holder, ex->held))
         return false;
     http__exchange_uncount(ex);
     ex->in_handler = ex->is_parked = true;

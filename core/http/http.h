@@ -202,6 +202,9 @@ int http_reply_chunk_after(struct http_request *req, struct evbuffer *first, con
                            size_t len);
 /* For streams that can wait, and so leave memory to other answers.  No on_drain follows. */
 bool http_reply_has_room(const struct http_request *req, size_t len);
+enum { HTTP_REFUSAL_SIZE = 192 };
+/* For a handler that refuses a request for lack of that room: logs the limit, and describes it. */
+void http_report_no_room(const struct http_request *req, char detail_out[HTTP_REFUSAL_SIZE]);
 /* The request is gone after this. */
 void http_reply_end(struct http_request *req);
 /* Gives up an answer that has started: the connection is closed, because there is no other way

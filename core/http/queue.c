@@ -12,6 +12,7 @@
 #include "base/minmax.h"
 #include "http/connection.h"
 #include "http/server.h"
+#include "overload/warning.h"
 
 /* A body that waits or is discarded fills its socket's buffer, which a memory limit counts too. */
 bool http__queue_is_full(const struct http_server *server)
@@ -143,14 +144,35 @@ void http__queue_leave(struct http_conn *conn)
     list_remove(&conn->in_queue);
 }
 
-bool http__queue_acquire_slot(struct http_conn *conn, struct exchange *ex)
+const struct pool *http__queue_acquire_slot(struct http_conn *conn, struct exchange *ex)
 {
-    struct pool *answers = conn->server->handler.answers;
+    struct pool *answers = conn->server->handler.answers, *requests = &conn->server->requests;
 
     if (ex->answer_bytes < ex->wanted_bytes && !pass_or_join(ex, answers, ex->wanted_bytes))
-        return false;
+        return answers;
     http__queue_reserve_answer(ex, ex->wanted_bytes);
-    return pass_or_join(ex, &conn->server->requests, 1);
+    return pass_or_join(ex, requests, 1) ? NULL : requests;
+}
+
+static void report_refusal(const struct pool *pool, const struct pool_holder *holder,
+                           char detail_out[HTTP_REFUSAL_SIZE])
+{
+    overload_log_refusal(pool, holder);
+    overload_describe_refusal(pool, holder, HTTP_REFUSAL_SIZE, detail_out);
+}
+
+void http_report_no_room(const struct http_request *req, char detail_out[HTTP_REFUSAL_SIZE])
+{
+    report_refusal(exchange_of(req)->server->handler.answers, req->holder, detail_out);
+}
+
+void http__queue_refuse(struct exchange *ex, const struct pool *pool)
+{
+    char detail[HTTP_REFUSAL_SIZE];
+
+    ex->server->stats.shed++;
+    report_refusal(pool, ex->request.holder, detail);
+    http_reply_error(&ex->request, 429, "overloaded", detail);
 }
 
 /* The socket's bytes count too.  In steps of one read, a burst of bodies would share the limit evenly,
@@ -181,9 +203,12 @@ bool http__queue_acquire_body(struct http_conn *conn, size_t len)
         http__queue_reserve_body(ex, wanted);
         return true;
     }
-    if (list_is_empty(&conn->in_queue))
-        http__conn_refuse(conn, 429, "overloaded",
-                          "too many bytes of requests are in flight (http.max_bytes_in_flight)");
+    if (list_is_empty(&conn->in_queue)) {
+        char detail[HTTP_REFUSAL_SIZE];
+
+        report_refusal(&conn->server->bodies, conn->holder, detail);
+        http__conn_refuse(conn, 429, "overloaded", detail);
+    }
     return false;
 }
 

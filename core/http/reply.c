@@ -225,11 +225,8 @@ void http_reply(struct http_request *req, int status, const struct http_reply_fi
         fields = &no_fields;
     if (len > REPLY_ROOM && ex->request.method == HTTP_GET && status != 204 && status != 304 &&
         (lent = make_long_body(ex, body, len, fields->body_owner)) == NULL) {
-        if (http_reply_postpone(req, len))
-            return;
-        ex->server->stats.shed++;
-        http_reply_error(req, 429, "overloaded",
-                         "too many bytes of answers wait for their clients to read them");
+        if (!http_reply_postpone(req, len))
+            http__queue_refuse(ex, ex->server->handler.answers);
         return;
     }
     start_len = fields->body_start == NULL ? 0 : evbuffer_get_length(fields->body_start);

@@ -362,8 +362,11 @@ bool pool_holder_must_close(const struct pool_holder *holder)
 
         if (account == NULL || account->excess == 0 || pool_holder_is_busy(holder))
             continue;
-        if (pays_excess(account, holder->held[kind]))
+        if (pays_excess(account, holder->held[kind])) {
+            overload_log_close(account->pool, holder,
+                               "the limit stays exceeded, and the client holds the most");
             return true;
+        }
     }
     return false;
 }

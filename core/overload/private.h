@@ -9,7 +9,8 @@ struct overload {
     struct pressure pressure;
     /* How many clients have each kind of work in flight. */
     _Atomic uint64_t clients_at_work[WORK_KINDS];
-    struct log_site refusal_sites[POOL_KINDS]; /* so that one limit cannot hide another */
+    /* The log limits the rate of each site, so one pool cannot hide another. */
+    struct log_site refusal_sites[POOL_KINDS], close_sites[POOL_KINDS];
 
     /* It guards what follows, and the references and lists of clients and accounts.  The lock of a
      * shared pool is taken before it. */

@@ -49,16 +49,43 @@ void overload_describe_full(struct overload *overload, uint64_t now_us, size_t s
     pthread_mutex_unlock(&overload->lock);
 }
 
-void overload_log_refusal(const struct pool *pool, const struct pool_holder *holder)
+static void log_overloaded_at(struct log_site *site, const char *message, const struct pool *pool,
+                              const struct pool_holder *holder, const char *reason)
 {
-    struct log_site *site = &holder->thread->node->refusal_sites[pool->kind];
     const struct log_field fields[] = {
         LOG_STR("pool", POOL_PROPERTIES[pool->kind].name), LOG_U64("limit", pool->limit),
-        LOG_STR("client", holder->client->name),
-        LOG_STR("reason", reason_of(holder->last_waits[pool->kind]))};
+        LOG_STR("client", holder->client->name), LOG_STR("reason", reason)};
 
     if (log_is_on(LOG_WARN))
-        log__event(site, LOG_WARN, "http", "http.overloaded",
-                   "a request is refused at a limit that clients share", fields,
+        log__event(site, LOG_WARN, "http", "http.overloaded", message, fields,
                    sizeof(fields) / sizeof(fields[0]));
+}
+
+void overload_log_refusal(const struct pool *pool, const struct pool_holder *holder)
+{
+    log_overloaded_at(&holder->thread->node->refusal_sites[pool->kind],
+                      "a request is refused at a limit that clients share", pool, holder,
+                      reason_of(holder->last_waits[pool->kind]));
+}
+
+bool overload_admit_or_log(struct pool *pool, struct pool_holder *holder, uint64_t amount)
+{
+    if (pool_admits(pool, holder, amount))
+        return true;
+    overload_log_refusal(pool, holder);
+    return false;
+}
+
+void overload_describe_refusal(const struct pool *pool, const struct pool_holder *holder,
+                               size_t size, char *text_out)
+{
+    (void)snprintf(text_out, size, "no room for more %s: %s", POOL_PROPERTIES[pool->kind].name,
+                   reason_of(holder->last_waits[pool->kind]));
+}
+
+void overload_log_close(const struct pool *pool, const struct pool_holder *holder,
+                        const char *reason)
+{
+    log_overloaded_at(&holder->thread->node->close_sites[pool->kind],
+                      "a connection is closed at a limit that clients share", pool, holder, reason);
 }

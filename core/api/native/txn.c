@@ -150,8 +150,10 @@ static void txn_done(struct service_op *op, int status)
         return;
     }
     if (s->is_shed && !op->is_write) {
-        reply_problem(call, &problem_overload,
-                      "too many bytes of answers wait for their clients to read them");
+        char detail[HTTP_REFUSAL_SIZE];
+
+        http_report_no_room(call->request, detail);
+        reply_problem(call, &problem_overload, "%s", detail);
         return;
     }
     if (!has_results)

@@ -398,7 +398,8 @@ static const struct reply_row rows[] = {
     {DKV_ENOTSUP, &problem_not_supported, .detail = "ask a node with another storage plugin"},
     {SERVICE_EUNORDERED, &problem_not_supported,
      .detail = "this node's storage plugin cannot list keys in order"},
-    {DKV_ENOMEM, &problem_overload, .detail = "wait a moment and send less at once"},
+    {DKV_ENOMEM, &problem_overload,
+     .detail = "wait a moment and send less at once; the node logs the limit as http.overloaded"},
     {SERVICE_EPROBES, &problem_overload,
      .detail = "too many health checks wait already; try again"},
     {DKV_ECANCELED, &problem_stopping, .detail = "ask another node"},
@@ -420,7 +421,8 @@ static const struct reply_row rows[] = {
     {SERVICE_ETXN_TOO_LARGE, &problem_too_large,
      .detail = "keys and values of one transaction may have 8 MiB together; split it"},
     {SERVICE_ETTL, &problem_bad_ttl, .detail = "the TTL is 0, or too long"},
-    {SERVICE_ETOO_MANY_OPS, &problem_too_many_ops, .detail = "split the transaction"},
+    {SERVICE_ETOO_MANY_OPS, &problem_too_many_ops,
+     .detail = "split the transaction, or raise cluster.max_txn_ops"},
     {SERVICE_ETOO_DEEP, &problem_too_deep, .detail = "nest fewer transactions"},
     {SERVICE_ENO_LEASE, &problem_no_lease,
      .detail =
@@ -428,9 +430,10 @@ static const struct reply_row rows[] = {
     {SERVICE_ENOT_OWNER, &problem_not_owner,
      .detail = "only the token that made the lease may use it, or one with \"allow admin *\""},
     {SERVICE_ETOO_MANY_CHANGES, &problem_too_many_changes,
-     .detail =
-         "one revision changes at most 10000 keys and 32 MiB of old records; split the request, "
-         "or use DELETE /kv/?prefix= without Idempotency-Key, which goes in steps"},
+     .detail = "one revision changes at most 10000 keys and 32 MiB of old records, reads at most "
+               "40000 keys "
+               "and 96 MiB, and grants or revokes at most 256 leases; split the request, "
+               "or use DELETE /kv/?prefix= without Idempotency-Key, which goes in steps"},
     {SERVICE_ELEASE_FULL, &problem_too_many_changes,
      .detail = "a lease takes at most 10000 keys and 32 MiB; take another lease"},
     {SERVICE_EANSWER_TOO_LARGE, &problem_answer_too_large,

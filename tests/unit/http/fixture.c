@@ -4,6 +4,7 @@
 
 #include "../../lib/http_adopt.h"
 #include "base/buf.h"
+#include "base/log.h"
 
 struct fixture *the;
 
@@ -16,6 +17,21 @@ static void fixture_warn(void *ctx, const char *text)
 {
     (void)text;
     ((struct fixture *)ctx)->warnings++;
+}
+
+static void keep_line(void *ctx, enum log_level level, const char *line)
+{
+    struct fixture *fixture = ctx;
+    size_t len = strlen(fixture->logged);
+
+    (void)level;
+    snprintf(fixture->logged + len, sizeof(fixture->logged) - len, "%s\n", line);
+}
+
+void expect_logged(const char *text)
+{
+    if (strstr(the->logged, text) == NULL)
+        fail_msg("the log lacks '%s':\n%s", text, the->logged);
 }
 
 static void on_abort(struct http_request *req, enum http_abort why)
@@ -128,6 +144,7 @@ int setup(void **state)
     the->config.clock_ctx = the;
     the->config.warn = fixture_warn;
     the->config.warn_ctx = the;
+    log_capture(keep_line, the);
     restart();
     *state = the;
     return 0;
@@ -139,6 +156,7 @@ int teardown(void **state)
     http_server_free(&the->server);
     event_base_free(the->base);
     overload_free(&the->overload.node);
+    log_capture(NULL, NULL);
     free(the);
     return 0;
 }

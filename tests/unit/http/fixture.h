@@ -44,6 +44,7 @@ struct fixture {
     size_t last_body_len;
     char received[1 << 16];
     size_t received_len;
+    char logged[1 << 14]; /* the first lines of the log */
 };
 
 extern struct fixture *the;
@@ -64,6 +65,7 @@ void expect(int fd, const char *text);
 void expect_end(int fd);
 void forget(void);
 unsigned count_received(const char *text);
+void expect_logged(const char *text);
 void pass_time(uint64_t us);
 /* On a busy machine anything may take long. */
 #define PATIENCE (120 * SECOND)

@@ -37,6 +37,7 @@ static void test_parked_requests_have_their_own_limit(void **state)
     assert_true(http_request_park(first));
     second = kept_after(two, GET("/later"));
     assert_false(http_request_park(second));
+    expect_logged("waiting requests (http.max_waiting)");
     assert_int_equal(the->server->requests.used, 1);
     assert_int_equal(the->server->waiting.used, 1);
     pass_time(1000 * SECOND);
@@ -68,6 +69,7 @@ static void test_parked_bodies_leave_room_for_writes(void **state)
     first = kept_after(one, request);
     assert_true(http_request_park(first));
     assert_false(http_request_park(kept_after(two, request)));
+    expect_logged("bytes of waiting requests (http.max_bytes_in_flight)");
     http_reply(first, 204, NULL, NULL, 0);
     assert_true(http_request_park(the->kept[1]));
     close(one);

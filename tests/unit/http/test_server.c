@@ -24,6 +24,9 @@ static void test_too_many_requests_in_flight_are_429(void **state)
     http_reply(the->kept[0], 200, NULL, "one", 3);
     expect(fd, "HTTP/1.1 429 Too Many Requests\r\n");
     expect(fd, "Retry-After: 1\r\n");
+    expect(fd,
+           "no room for more HTTP requests (http.max_requests_in_flight): the limit is reached");
+    expect_logged("http.overloaded");
     forget();
     client_send(fd, GET("/"));
     expect(fd, "\r\n\r\nok");
@@ -51,8 +54,12 @@ static void test_a_request_waits_for_its_turn_and_a_small_client_passes(void **s
     await(the->kept_count == 2);
     client_send(first, GET("/"));
     await(!list_is_empty(&the->server->queue));
+    assert_null(strstr(the->logged, "http.overloaded")); /* A wait is no refusal. */
     pass_time(5 * SECOND);
     expect(first, "HTTP/1.1 429 ");
+    expect_logged("a request is refused");
+    expect_logged("HTTP requests (http.max_requests_in_flight)");
+    expect_logged("192.0.2.1");
     close(first);
     close(second);
     close(other);
@@ -80,6 +87,7 @@ static void test_small_clients_take_the_places_of_the_largest(void **state)
     await(http_server_stats(the->server)->connections == MAX);
     overload_describe_full(the->overload.node, the->server->now_us, sizeof(text), text);
     assert_non_null(strstr(text, "(http.max_connections), 192.0.2.1 holds the most: 12."));
+    expect_logged("the limit stays exceeded, and the client holds the most");
     for (unsigned i = 0; i < MAX + SMALL; i++) {
         assert_true(http_request_has_client(the->kept[i]) || (i > 0 && i < MAX));
         close(fds[i]);
@@ -150,6 +158,8 @@ static void test_too_many_bytes_in_flight_are_429(void **state)
     for (int i = 0; i < 8; i++)
         client_send_bytes(fd, block, sizeof(block));
     expect(fd, "HTTP/1.1 429 ");
+    expect(fd, "bytes of HTTP requests (http.max_bytes_in_flight)");
+    expect_logged("bytes of HTTP requests (http.max_bytes_in_flight)");
     expect_end(fd);
     close(fd);
     close(alone);
@@ -171,6 +181,7 @@ static void test_too_many_connections_are_refused(void **state)
     expect_end(fd2);
     assert_int_equal(http_server_stats(the->server)->refused, 1);
     assert_int_equal(the->warnings, 1);
+    expect_logged("connections (http.max_connections)");
     forget();
     http_reply(the->kept[0], 200, NULL, "ok", 2);
     expect(fd, "\r\n\r\nok");
@@ -412,12 +423,14 @@ static void test_one_address_has_so_many_connections_but_loopback_has_more(void 
     await(the->kept_count == 1);
     fd2 = client_from("192.0.2.1:1");
     expect(fd2, "HTTP/1.1 503 ");
+    expect_logged("(http.max_connections_per_ip)");
     close(fd2);
     forget();
     http_reply(the->kept[0], 200, NULL, "ok", 2);
     expect(fd, "\r\n\r\nok");
     fd2 = client_from("192.0.2.1:1");
     expect_end(fd); /* idle, it gives way to another of its address */
+    expect_logged("a new connection takes its place");
     close(fd);
     fd = fd2;
     close(fd);

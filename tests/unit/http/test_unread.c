@@ -84,6 +84,8 @@ static void test_answers_that_nobody_reads_have_a_limit(void **state)
     assert_true(the->server->answers.used <= 3u << 20);
     assert_int_equal(http_server_stats(the->server)->shed, 1);
     expect(fd[3], "HTTP/1.1 429 ");
+    expect(fd[3], "(http.max_bytes_in_flight)");
+    expect_logged("responses (");
     for (int i = 0; i < 4; i++)
         close(fd[i]);
     await(the->server->answers.used == 0);
