@@ -246,6 +246,7 @@ def test_tokens_streams_without_token(node):
             connection.ping()
             connection.ping()
             assert least <= sum(not stream.reset for stream in streams) <= most
+    node.await_log("etcd.limit", "streams on a connection before a login")
 
 
 def test_tokens_revocation(node):

@@ -6,6 +6,7 @@ import pathlib
 from client import Gateway, Grpc
 from etcd_cluster import EtcdCluster, EtcdNode
 from messages import pb
+from nodes import wait_for
 
 
 class GrpcNode(EtcdNode):
@@ -22,6 +23,14 @@ class GrpcNode(EtcdNode):
 
     def state(self):
         return json.loads(self.rest("GET", "/node")[1])
+
+    def await_log(self, *texts):
+        """Waits for a line of the log that has all these texts, and returns it."""
+        def lines():
+            log = pathlib.Path(self.path + ".log").read_text(errors="replace")
+            return [line for line in log.splitlines() if all(text in line for text in texts)]
+        wait_for(lines)
+        return lines()[0]
 
     def peak_memory(self):
         status = pathlib.Path(f"/proc/{self.process.pid}/status").read_text()

@@ -4,6 +4,7 @@
 # stages: gcc full:asan
 import functools
 import gzip
+import re
 import resource
 import socket
 import struct
@@ -179,13 +180,24 @@ def test_bad_frames(node):
 
 @check
 def test_too_many_streams(node):
-    """streams beyond the announced limit are refused"""
+    """streams beyond the node's limit are refused, and the log names its setting"""
     with Connection(node.etcd) as connection:
         streams, frames = zip(*(connection.opening("Watch")
-                                for _ in range(connection.settings[MAX_CONCURRENT_STREAMS] + 1)))
+                                for _ in range(connection.settings[MAX_CONCURRENT_STREAMS])))
         connection.write(b"".join(frames))
-        connection.finish(streams[-1])
-        assert streams[-1].reset or connection.goaway or streams[-1].status().code == 8
+        assert connection.finish(streams[-1]).reset
+        node.await_log("http.overloaded", "open streams (etcd.max_response_bytes)")
+
+
+@check
+def test_defaults_all_streams(node):
+    """the log tells when a connection has all the streams that it was offered, and further ones are refused"""
+    with Connection(node.etcd) as connection:
+        limit = connection.settings[MAX_CONCURRENT_STREAMS]
+        connection.write(b"".join(connection.opening("Watch")[1] for _ in range(limit)))
+        node.await_log("etcd.limit", "streams on a connection", f"streams={limit}", "client=127.")
+        stream = connection.finish(connection.open("Watch", end=False))
+        assert stream.reset or connection.goaway or stream.status().code == 8
 
 
 @check
@@ -227,6 +239,7 @@ def test_too_many_watches(node):
         stream, answers = create_watches(connection, MAX_WATCHES + 1)
         equal([answer.canceled for answer in answers], [False] * MAX_WATCHES + [True])
         assert "max_watches" in answers[-1].cancel_reason, answers[-1]
+        node.await_log("http.overloaded", "(etcd.max_watches)", f"limit={MAX_WATCHES}")
         created(gateway.watch(key=b"many")).close()
         connection.send(stream, framed(pb.WatchRequest(cancel_request={"watch_id": 0})))
         connection.read_until(lambda: len(stream.messages()) > len(answers))
@@ -248,6 +261,8 @@ def test_response_bytes(node):
             equal(client.outcome("Range", **prefix(b"large/")).code, 8)
             equal(client.outcome("Range", **prefix(b"large/"), sort_order="DESCEND").code, 8)
             equal(client.outcome("Txn", success=[{"request_range": half}] * 128).code, 8)
+    line = node.await_log("etcd.limit", "limit=etcd.max_response_bytes", f"bytes={MAX_RESPONSE_BYTES}", "method=Range")
+    assert int(re.search(r"needs_at_least=(\d+)", line)[1]) > MAX_RESPONSE_BYTES, line
     pieces = node.grpc.pieces("RangeStream", **prefix(b"large/"))
     equal(sum(len(piece.range_response.kvs) for piece in pieces), len(keys))
     with Connection(node.etcd, window=1000) as connection:
@@ -256,11 +271,23 @@ def test_response_bytes(node):
         txn = framed(pb.TxnRequest(success=[{"request_range": half}]))
         waiting = connection.open("Txn", txn)
         equal(connection.call("Txn", txn, headers={"grpc-timeout": "500m"}).status().code, 4)
+        node.await_log("http.overloaded", "bytes of etcd responses (etcd.max_response_bytes)")
         serves(connection)
         equal(waiting.headers, {})
         for stream in unread, waiting:
             connection.grant(stream.number, WINDOW_LARGE)
             equal(connection.finish(stream).status(), OK)
+
+
+@check
+def test_gives_up_waiting(node):
+    """the log names the limit for which a call has waited when its client cancels it"""
+    with Connection(node.etcd) as connection:
+        # Each announces 8 MiB and sends none, so the later ones wait for a reservation.
+        streams = [connection.open("Put", struct.pack(">BI", 0, 8 * MIB), end=False) for _ in range(5)]
+        node.await_log("http.pool_full", "bytes of gRPC requests")
+        connection.write(frame(RST_STREAM, 0, streams[-1].number, CANCEL))
+        node.await_log("http.overloaded", "bytes of gRPC requests (http.max_bytes_in_flight)")
 
 
 @check
@@ -317,13 +344,16 @@ def test_blocked_stream(node):
 
 def main():
     tap = Tap()
+    with_defaults = tests_of(globals(), "defaults")
     # The time-outs outlast every wait, so that no case passes because the node has dropped a client.
     conf = (f"[etcd]\nmax_watches = {MAX_WATCHES}\nmax_response_bytes = {MAX_RESPONSE_BYTES // MIB}MiB\n"
             "[http]\nmax_bytes_in_flight = 32MiB\nbody_timeout = 1h\nwrite_timeout = 1h")
     with GrpcCluster(tap, 1, "memory", conf) as cluster:
         if PEAK_MAX:
             resource.prlimit(cluster.nodes[0].process.pid, resource.RLIMIT_DATA, (768 * MIB, 768 * MIB))
-        cluster.run(tests_of(globals()))
+        cluster.run([test for test in tests_of(globals()) if test not in with_defaults])
+    with GrpcCluster(tap, 1, "memory", "") as cluster:
+        cluster.run(with_defaults)
     tap.finish()
 
 

@@ -3,11 +3,18 @@
 #ifndef API_ETCD_LIMIT_LOG_H
 #define API_ETCD_LIMIT_LOG_H
 
+#include "base/log.h"
+
 struct service;
 
-/* Logs nothing if the status stands for no limit. */
+/* `limit` is a setting, or a row of docs/reference/limits.md.  Further fields follow, and then
+ * LOG_END.  The log limits the rate of each call site, so with a macro one limit cannot hide
+ * another. */
+#define ETCD_LOG_LIMIT(limit, ...)                                                                 \
+    log_warn("http", "etcd.limit", "a request to etcd's API exceeds a limit, and is refused",      \
+             LOG_STR("limit", limit), __VA_ARGS__)
+
+/* Logs nothing if the status stands for no limit, or if its cause has logged it, as for DKV_ENOMEM. */
 void etcd_log_limit(const struct service *service, int status);
-/* The HTTP server has refused a body on the gateway. */
-void etcd_log_body_limit(void);
 
 #endif

@@ -14,6 +14,7 @@
 #include "base/minmax.h"
 #include "base/table.h"
 #include "kv/txn.h"
+#include "overload/warning.h"
 #include "service/auth/rights.h"
 #include "service/barrier.h"
 #include "service/read/revisions.h"
@@ -485,7 +486,7 @@ static bool create(struct stream *s, Pb__WatchCreate *request)
     struct kv_range keys = etcd_keys(&request->key, &request->range_end, KV_KEY_BYTES_MAX);
     int status = service_watch_authorize(&(struct service_watch){.op = &rpc->op}, &keys);
 
-    if (status == DKV_OK && !pool_admits(&etcd_watches, rpc->holder, 1))
+    if (status == DKV_OK && !overload_admit_or_log(&etcd_watches, rpc->holder, 1))
         status = ETCD_ETOO_MANY_WATCHES;
     if (rpc->op.is_stale && service_doubts_refusal(&rpc->op, status))
         status = SERVICE_ETOKENS_BEHIND;

@@ -71,7 +71,8 @@ const char *gateway_error_body(void *server, const struct http_error *error, str
 
     (void)server;
     if (error->status == 413)
-        etcd_log_body_limit();
+        ETCD_LOG_LIMIT("JSON body size", LOG_STR("setting", "cluster.value_max"),
+                       LOG_STR("err", error->detail), LOG_END);
     if (error->status == 413 || error->status == 429)
         said = etcd_error_of(error->status == 413 ? DKV_ETOOBIG : DKV_ENOMEM);
     add_error(body, said.code, said.text, false);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/etcd/limit_log.h"
 #include "base/mem.h"
 #include "http/http.h"
 
@@ -86,12 +87,32 @@ static void offer_large_windows(struct grpc_connection *c)
     c->wants_large_windows = false;
 }
 
+/* --- streams --- */
+
+/* Clients know the limit, and hold further calls back, so the node never sees one to refuse. */
+void grpc__attach(struct grpc_connection *c, struct rpc *rpc)
+{
+    list_push(&c->rpcs, &rpc->in_channel);
+    if (++c->rpc_count == STREAMS_MAX)
+        log_warn("http", "etcd.limit",
+                 "a connection has no stream left, so its further calls wait in the client",
+                 LOG_STR("limit", "streams on a connection"), LOG_U64("streams", STREAMS_MAX),
+                 LOG_STR("client", rpc->holder->address), LOG_END);
+}
+
+void grpc__detach(struct grpc_connection *c, struct rpc *rpc)
+{
+    dkv_assert(c->rpc_count > 0);
+    c->rpc_count--;
+    rpc_detach(rpc);
+}
+
 /* --- the end of a connection --- */
 
 static void free_connection(struct grpc_connection *c)
 {
     while (!list_is_empty(&c->rpcs))
-        rpc_detach(container_of(c->rpcs.next, struct rpc, in_channel));
+        grpc__detach(c, container_of(c->rpcs.next, struct rpc, in_channel));
     pool_set(&etcd_responses, http_tunnel_holder(c->tunnel), &c->held_bytes, 0);
     c->server->large_windows -= c->has_large_windows;
     nghttp2_session_del(c->session);
@@ -324,8 +345,11 @@ static bool is_overdue(struct grpc_connection *c)
     c->written = written;
     if (!list_is_empty(&c->rpcs))
         c->active_us = now_us;
-    if (now_us - c->written_us >= limits->write_timeout_us)
+    if (now_us - c->written_us >= limits->write_timeout_us) {
+        ETCD_LOG_LIMIT("http.write_timeout",
+                       LOG_STR("client", http_tunnel_holder(c->tunnel)->address), LOG_END);
         return true;
+    }
     if (!c->has_settings || c->server->draining_us != 0)
         return now_us - c->active_us >= limits->header_timeout_us;
     return now_us - c->active_us >= limits->idle_timeout_us;

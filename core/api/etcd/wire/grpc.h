@@ -44,6 +44,7 @@ struct grpc_connection {
     nghttp2_session *session;
     struct list link, in_dirty, in_unparsed;
     struct list rpcs;
+    size_t rpc_count;
     struct rpc_share share;
     struct grpc_headers headers;
     bool has_settings;        /* The client has sent its preface. */
@@ -59,6 +60,9 @@ struct grpc_connection {
     size_t held_bytes;           /* of the socket's buffer, as last counted */
 };
 
+/* A call is among the connection's from the opening of its stream until it detaches. */
+void grpc__attach(struct grpc_connection *c, struct rpc *rpc);
+void grpc__detach(struct grpc_connection *c, struct rpc *rpc);
 void grpc__mark(struct grpc_connection *connection);
 /* Returns an error of nghttp2 if too many answers wait for the client to read them. */
 int grpc__on_ping(struct grpc_connection *c, const nghttp2_ping *ping);

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/etcd/limit_log.h"
 #include "api/etcd/wire/grpc.h"
 #include "api/etcd/wire/routes.h"
 #include "http/http.h"
@@ -167,7 +168,7 @@ static void reset(struct rpc *rpc)
     (void)nghttp2_submit_rst_stream(c->session, NGHTTP2_FLAG_NONE, rpc->stream_id,
                                     NGHTTP2_INTERNAL_ERROR);
     grpc__mark(c);
-    rpc_detach(rpc);
+    grpc__detach(c, rpc);
 }
 
 static struct http_client client(const struct rpc *rpc)
@@ -198,7 +199,7 @@ static int on_stream_closed(nghttp2_session *session, int32_t stream_id, uint32_
     if (rpc == NULL)
         return 0;
     c->active_us = c->server->now_us;
-    rpc_detach(rpc);
+    grpc__detach(c, rpc);
     return 0;
 }
 
@@ -224,7 +225,7 @@ static int on_headers_begin(nghttp2_session *session, const nghttp2_frame *frame
         return nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id,
                                          NGHTTP2_REFUSED_STREAM);
     rpc->stream_id = frame->hd.stream_id;
-    list_push(&c->rpcs, &rpc->in_channel);
+    grpc__attach(c, rpc);
     return nghttp2_session_set_stream_user_data(session, rpc->stream_id, rpc);
 }
 
@@ -283,6 +284,8 @@ static void begin_call(struct rpc *rpc)
     const struct grpc_headers *headers = &connection_of(rpc)->headers;
 
     if (headers->bytes > GRPC_METADATA_MAX) {
+        ETCD_LOG_LIMIT("metadata of a call", LOG_U64("bytes", GRPC_METADATA_MAX),
+                       LOG_STR("client", rpc->holder->address), LOG_END);
         rpc_fail(rpc, GRPC_RESOURCE_EXHAUSTED, "dkv: the metadata is longer than %d bytes",
                  GRPC_METADATA_MAX);
     } else if (!headers->is_grpc) {

@@ -320,7 +320,7 @@ static bool begin_message(struct rpc *rpc, const void *message, size_t rest_len)
     size_t len = rest_len + (message != NULL ? protobuf_c_message_get_packed_size(message) : 0);
     uint8_t prefix[RPC_PREFIX_BYTES];
 
-    if (!rpc_goes_on(rpc, len <= INT32_MAX ? DKV_OK : DKV_ENOMEM))
+    if (!rpc_goes_on(rpc, rpc__may_send(rpc, len) ? DKV_OK : DKV_ENOMEM))
         return false;
     if (evbuffer_get_length(rpc->output) == 0)
         rpc->output_us = rpc->server->now_us;
@@ -490,18 +490,6 @@ void rpc_run_queued(struct etcd_server *server)
 
 /* --- time --- */
 
-/* A watcher may pause as long as it likes, unless memory is scarce. */
-static bool is_output_late(const struct rpc *rpc, enum rpc_kind kind)
-{
-    const struct etcd_server *server = rpc->server;
-
-    if (evbuffer_get_length(rpc->output) == 0 ||
-        server->now_us - rpc->output_us < server->limits.write_timeout_us)
-        return false;
-    return rpc->has_ended || kind != RPC_BIDIRECTIONAL || pool_is_scarce(&etcd_responses) ||
-           !list_is_empty(&server->queues[RPC_FOR_RESPONSE]);
-}
-
 /* Watches get their last progress notices over several turns. */
 static bool is_stream_drained(const struct rpc *rpc)
 {
@@ -518,7 +506,7 @@ static void sweep_call(struct rpc *rpc, bool is_leaderless)
 
     if (rpc->transport == NULL)
         return;
-    if (is_output_late(rpc, kind) || (is_drained && rpc->has_ended))
+    if (rpc__must_drop_output(rpc) || (is_drained && rpc->has_ended))
         rpc->transport->reset(rpc);
     else if (rpc->has_ended)
         return;

@@ -127,6 +127,7 @@ struct rpc {
     struct rpc_lane *lane;    /* in which it waits, or NULL */
     struct rpc_lane own_lane; /* for a call without a share */
     struct list in_lane;
+    enum rpc_wait awaited;              /* while it is in a lane */
     size_t wanted_bytes, granted_bytes; /* for a response that has found no memory */
     size_t reserved_bytes;              /* for its request, until that is in flight */
     size_t held_bytes, request_bytes, queued_bytes, input_bytes, streams,
@@ -213,7 +214,7 @@ void rpc_respond(struct rpc *rpc, uint64_t revision, void *message, struct evbuf
 void rpc_send_header(struct rpc *rpc, uint64_t revision);
 
 /* Whether the call may hold so many more bytes (etcd.max_response_bytes).  If not, a read that gives
- * DKV_ENOMEM to rpc_goes_on waits for them, and begins again. */
+ * DKV_ENOMEM to rpc_goes_on waits for them, and begins again.  Where no wait helps, the limit is logged. */
 bool rpc_may_hold(struct rpc *rpc, size_t len);
 void rpc_set_state_bytes(struct rpc *rpc, size_t len);
 bool rpc_is_output_full(const struct rpc *rpc);
@@ -255,13 +256,17 @@ void rpc__keep_certificate(struct rpc *rpc);
 
 /* Brings the sums of memory up to date. */
 void rpc__count_bytes(struct rpc *rpc);
+/* These log the limit that refuses or ends the call. */
 bool rpc__may_open(const struct etcd_server *server, const struct rpc_share *share,
                    struct pool_holder *holder);
 bool rpc__may_keep_input(const struct rpc *rpc);
+bool rpc__may_send(const struct rpc *rpc, size_t len);
+bool rpc__must_drop_output(const struct rpc *rpc);
 
 /* False: the call has joined a queue.  When rpc__dequeue gives it, the same function says true. */
 bool rpc__acquire(struct rpc *rpc, enum rpc_wait what);
 struct rpc *rpc__dequeue(struct etcd_server *server);
+/* The call ends.  If it has waited in vain, this logs for what. */
 void rpc__leave_queue(struct rpc *rpc);
 void rpc__set_in_flight(struct rpc *rpc, bool is_in_flight);
 

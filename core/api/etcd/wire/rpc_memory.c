@@ -2,8 +2,11 @@
  * their own, so that a leak of one kind stops no other, and unread responses end no lease. */
 #include <event2/buffer.h>
 
+#include "api/etcd/limit_log.h"
 #include "api/etcd/wire/rpc.h"
 #include "base/minmax.h"
+#include "base/refusals.h"
+#include "overload/warning.h"
 
 enum {
     /* The struct, and what nghttp2 has for a stream. */
@@ -82,7 +85,43 @@ bool rpc_may_hold(struct rpc *rpc, size_t len)
     if (fits && pool_admits_request(&etcd_responses, rpc->holder, &request))
         return true;
     rpc->wanted_bytes = fits && can_wait ? min_u64(all + min_u64(all, limit / 16), limit) : 0;
+    if (!fits)
+        ETCD_LOG_LIMIT("etcd.max_response_bytes", LOG_U64("bytes", limit),
+                       LOG_U64("needs_at_least", all), LOG_STR("method", rpc->method->name),
+                       LOG_STR("client", rpc->holder->address), LOG_END);
+    else if (!can_wait)
+        overload_log_refusal(&etcd_responses, rpc->holder);
     return false;
+}
+
+bool rpc__may_send(const struct rpc *rpc, size_t len)
+{
+    if (len <= INT32_MAX)
+        return true;
+    ETCD_LOG_LIMIT("response size", LOG_U64("bytes", INT32_MAX), LOG_U64("needs_at_least", len),
+                   LOG_STR("client", rpc->holder->address), LOG_END);
+    return false;
+}
+
+/* A watcher may pause as long as it likes, unless memory is scarce. */
+bool rpc__must_drop_output(const struct rpc *rpc)
+{
+    const struct etcd_server *server = rpc->server;
+
+    if (evbuffer_get_length(rpc->output) == 0 ||
+        server->now_us - rpc->output_us < server->limits.write_timeout_us)
+        return false;
+    if (rpc->has_ended || rpc->method == NULL || rpc->method->kind != RPC_BIDIRECTIONAL) {
+        ETCD_LOG_LIMIT("http.write_timeout", LOG_STR("client", rpc->holder->address), LOG_END);
+        return true;
+    }
+    if (!pool_is_scarce(&etcd_responses) && list_is_empty(&server->queues[RPC_FOR_RESPONSE]))
+        return false;
+    LOG_OVERLOADED(POOL_PROPERTIES[POOL_RESPONSES].name,
+                   "they are scarce, and the client has not read a stream for http.write_timeout",
+                   LOG_U64("limit", etcd_responses.limit), LOG_STR("client", rpc->holder->address),
+                   LOG_END);
+    return true;
 }
 
 void rpc_set_state_bytes(struct rpc *rpc, size_t len)
@@ -96,9 +135,9 @@ bool rpc__may_keep_input(const struct rpc *rpc)
     if (rpc->share == NULL || rpc->reserved_bytes > 0)
         return true;
     if (rpc->lane != NULL)
-        return pool_admits(&rpc->server->queued, rpc->holder, 0);
+        return overload_admit_or_log(&rpc->server->queued, rpc->holder, 0);
     return rpc->input.cap <= RPC_SHORT_REQUEST_BYTES ||
-           pool_admits(&etcd_stream_input, rpc->holder, 0);
+           overload_admit_or_log(&etcd_stream_input, rpc->holder, 0);
 }
 
 bool rpc__may_open(const struct etcd_server *server, const struct rpc_share *share,
@@ -107,11 +146,18 @@ bool rpc__may_open(const struct etcd_server *server, const struct rpc_share *sha
     if (share == NULL)
         return true;
     /* A canceled call frees its stream at once, but may still wait for the cluster. */
-    if (server->canceled >= CANCELED_MAX && share->cancellations > FEW_CANCELLATIONS)
+    if (server->canceled >= CANCELED_MAX && share->cancellations > FEW_CANCELLATIONS) {
+        ETCD_LOG_LIMIT("canceled calls that have not ended", LOG_U64("calls", CANCELED_MAX),
+                       LOG_STR("client", holder->address), LOG_END);
         return false;
+    }
     /* Clients without a token must not take the memory of those that have one. */
     if (holder->held[POOL_STREAMS] >= ANONYMOUS_STREAMS_MAX && !share->is_authenticated &&
-        service_requires_tokens(server->service))
+        service_requires_tokens(server->service)) {
+        ETCD_LOG_LIMIT("streams on a connection before a login",
+                       LOG_U64("streams", ANONYMOUS_STREAMS_MAX),
+                       LOG_STR("client", holder->address), LOG_END);
         return false;
-    return pool_admits(&etcd_streams, holder, 1);
+    }
+    return overload_admit_or_log(&etcd_streams, holder, 1);
 }

@@ -9,8 +9,12 @@
  * Connections take turns, so that a burst on one delays a call on another by one call. */
 #include "api/etcd/wire/rpc.h"
 
+#include "overload/warning.h"
+
 /* A connection may send slowly, so it leaves this many times its reservations free. */
 enum { RESERVATION_HEADROOM = 3 };
+/* A client that cancels a waiting call sooner has not given up because of the wait. */
+enum { NOTICEABLE_WAIT_US = 100 * 1000 };
 
 /* Watches and renewals must not wait behind a burst, and probes ask just when the node is full. */
 static bool is_exempt(const struct rpc *rpc)
@@ -29,10 +33,11 @@ static void join(struct rpc *rpc, enum rpc_wait what)
         list_push(&rpc->server->queues[what], &rpc->lane->link);
     }
     list_push(&rpc->lane->calls, &rpc->in_lane);
+    rpc->awaited = what;
     rpc__count_bytes(rpc);
 }
 
-void rpc__leave_queue(struct rpc *rpc)
+static void leave(struct rpc *rpc)
 {
     list_remove(&rpc->in_lane);
     if (rpc->lane != NULL && --rpc->lane->count == 0)
@@ -118,7 +123,7 @@ bool rpc_park(struct rpc *rpc)
     rpc_note_progress(rpc);
     if (rpc->is_parked || rpc->transport == NULL)
         return true;
-    if (!pool_admits(&etcd_stream_input, rpc->holder, rpc->request_bytes) ||
+    if (!overload_admit_or_log(&etcd_stream_input, rpc->holder, rpc->request_bytes) ||
         (rpc->transport->park != NULL && !rpc->transport->park(rpc)))
         return false;
     rpc->is_parked = true;
@@ -128,6 +133,31 @@ bool rpc_park(struct rpc *rpc)
 }
 
 /* --- the end of a wait --- */
+
+static const struct pool *awaited_pool(const struct rpc *rpc)
+{
+    if (rpc->awaited == RPC_FOR_RESPONSE)
+        return &etcd_responses;
+    if (rpc->awaited == RPC_FOR_SLOT && has_memory_for_slot(rpc))
+        return &rpc->server->calls;
+    return &rpc->server->messages;
+}
+
+/* Most clients cancel a call at its deadline, before a sweep finds it. */
+static bool has_waited_in_vain(const struct rpc *rpc)
+{
+    if (rpc->lane == NULL || rpc->server->draining_us != 0)
+        return false;
+    return rpc__is_past_deadline(rpc) ||
+           rpc->server->clock_us() >= rpc->began_us + NOTICEABLE_WAIT_US;
+}
+
+void rpc__leave_queue(struct rpc *rpc)
+{
+    if (has_waited_in_vain(rpc))
+        overload_log_refusal(awaited_pool(rpc), rpc->holder);
+    leave(rpc);
+}
 
 /* A short call must not overtake a long one for ever, unless its client holds little, or the long
  * one waits for its own connection. */
@@ -162,7 +192,9 @@ struct rpc *rpc__dequeue(struct etcd_server *server)
         return NULL;
     list_remove(&rpc->lane->link);
     list_push(&server->queues[what], &rpc->lane->link);
-    rpc__leave_queue(rpc);
+    if (rpc__is_past_deadline(rpc))
+        overload_log_refusal(awaited_pool(rpc), rpc->holder);
+    leave(rpc);
     grant(rpc, what);
     return rpc;
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "api/etcd/wire/rpc.h"
+#include "overload/warning.h"
 #include "service/read/revisions.h"
 
 /* A write has a revision of its own.  Streams decide for each request, and clients need the member
@@ -35,8 +36,10 @@ int rpc__admit(struct rpc *rpc)
         (is_optional || rpc->method->needs != NEEDS_NOTHING)) {
         if (rpc->share != NULL)
             rpc->share->is_authenticated = true;
-        if (!pool_holder_identify(rpc->holder, service_caller_name(&rpc->op)))
+        if (!pool_holder_identify(rpc->holder, service_caller_name(&rpc->op))) {
+            overload_log_refusal(rpc->holder->overdrawn, rpc->holder);
             return DKV_ENOMEM;
+        }
     }
     if (is_optional)
         status = service_admit(&rpc->op, NEEDS_NOTHING);
