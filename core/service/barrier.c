@@ -1,5 +1,6 @@
 #include "service/barrier.h"
 
+#include "base/refusals.h"
 #include "service/private.h"
 #include "service/read/revisions.h"
 
@@ -149,6 +150,9 @@ void service_probe(struct service_op *op, service_done_fn *done)
                service__now_us(service) - service->probe_us < PROBE_RESULT_AGE_MAX_US) {
         service__finish(op, service->probe_status);
     } else {
+        LOG_OVERLOADED("probes that wait for the cluster (fixed)",
+                       "the limit is reached, and the node has no recent result",
+                       LOG_U64("limit", PROBES_WAITING_MAX), LOG_END);
         service__finish(op, SERVICE_EPROBES);
     }
 }

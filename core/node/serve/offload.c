@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/job_thread.h"
 #include "base/mem.h"
+#include "base/refusals.h"
 
 struct offload {
     struct job_thread thread;
@@ -47,9 +48,13 @@ bool offload_submit(struct offload **offload, struct event_base *base, const cha
 {
     if (*offload == NULL)
         *offload = open_offload(base, name);
-    if (*offload != NULL)
-        job_thread_submit(&(*offload)->thread, job);
-    return *offload != NULL;
+    if (*offload == NULL) {
+        LOG_OVERLOADED("open files or threads (ulimit -n, ulimit -u)", "a thread cannot start",
+                       LOG_STR("thread", name), LOG_END);
+        return false;
+    }
+    job_thread_submit(&(*offload)->thread, job);
+    return true;
 }
 
 void offload_close(struct offload **offload)

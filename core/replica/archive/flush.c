@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/refusals.h"
 #include "replica/client/api.h"
 
 enum { FLUSHES_MAX = 1024 };
@@ -30,6 +31,8 @@ static void on_barrier(struct request *request)
     } else if (request->status != DKV_OK) {
         answer(flush, request->status);
     } else if (r->archive->flushes_count > FLUSHES_MAX) {
+        LOG_OVERLOADED("waiting flushes of the archive (fixed)", "the limit is reached",
+                       LOG_U64("limit", FLUSHES_MAX), LOG_END);
         answer(flush, DKV_ENOMEM);
     } else {
         flush->round = r->archive->inquiry.round;

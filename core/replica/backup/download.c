@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "base/refusals.h"
 
 /* A view keeps old pages of the storage alive, so a client must not hold one for ever. */
 enum { BYTES_PER_SECOND_MIN = 256 << 10 };
@@ -40,6 +41,8 @@ void download__ask(struct replica *r, struct request_backup *request)
     struct backup_download *d = find(r, request->session);
 
     if (d == NULL && request->session == 0) {
+        LOG_OVERLOADED("backups that are being sent (fixed)", "the limit is reached",
+                       LOG_U64("limit", DOWNLOADS_MAX), LOG_END);
         backup__answer(request, DKV_ENOMEM, "this node is sending too many backups already");
         return;
     }

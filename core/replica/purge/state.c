@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/refusals.h"
 
 enum { TICK_US = 100 * 1000, REQUESTS_MAX = 64 };
 
@@ -92,6 +93,8 @@ static void take_request(struct replica *r, struct request_purge *request)
         purge__list_members(r, &request->data);
         purge__answer_all(r, &one, r->lacks_content ? SERVICE_EREBUILDING : DKV_OK, "");
     } else if (p->requests_count > REQUESTS_MAX) {
+        LOG_OVERLOADED("waiting requests of purges and defragmentations (fixed)",
+                       "the limit is reached", LOG_U64("limit", REQUESTS_MAX), LOG_END);
         purge__answer_all(r, &one, DKV_ENOMEM, "");
     } else {
         list_splice(request->action == PURGE_DEFRAGMENT ? &p->defragments_waiting

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/refusals.h"
 #include "base/siphash.h"
 #include "service/private.h"
 
@@ -161,7 +162,11 @@ static int check_still_wanted(const struct service_password *job)
         return DKV_ECANCELED;
     if (!job->op->front_end->is_connected(job->op))
         return SERVICE_EGONE;
-    return job->user != NULL && service_op_is_overdue(job->op) ? SERVICE_EPASSWORDS_BUSY : DKV_OK;
+    if (job->user == NULL || !service_op_is_overdue(job->op))
+        return DKV_OK;
+    LOG_OVERLOADED("password checks (one at a time)", "a login has waited for http.request_timeout",
+                   LOG_STR("client", job->op->front_end->peer(job->op)), LOG_END);
+    return SERVICE_EPASSWORDS_BUSY;
 }
 
 static void drop_unwanted(struct passwords *p)
@@ -265,6 +270,8 @@ static void on_hashed(struct env_job *job)
 
 static void refuse(struct passwords *p, struct service_password *job)
 {
+    LOG_OVERLOADED("waiting password checks (a quarter of http.max_requests_in_flight, up to 256)",
+                   "the limit is reached", LOG_U64("limit", p->count), LOG_END);
     if (!job->may_linger || p->refused_count == REFUSED_MAX || p->service->is_draining) {
         service__finish(job->op, SERVICE_EPASSWORDS_BUSY);
         return;

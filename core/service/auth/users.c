@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/refusals.h"
 #include "service/keys.h"
 #include "service/auth/passwords.h"
 #include "service/private.h"
@@ -108,13 +109,23 @@ static void on_turn(struct service_op *op, int status)
     service_barrier(op, attempt);
 }
 
+/* Logs why a change ends without effect, and returns its status. */
+static int give_up(void)
+{
+    LOG_OVERLOADED("changes of users and roles (one at a time)",
+                   "other changes have kept it waiting for http.request_timeout", LOG_END);
+    return DKV_ENOMEM;
+}
+
 void users__run_edits(struct service *service)
 {
     while (!list_is_empty(&service->edits) && (!service->is_editing || service->is_draining)) {
         struct service_edit *e = container_of(list_pop(&service->edits), struct service_edit, link);
-        int status = service__now_us(service) < e->deadline_us ? DKV_OK : DKV_ENOMEM;
 
-        service__finish(e->op, service->is_draining ? DKV_ECANCELED : status);
+        if (service->is_draining)
+            service__finish(e->op, DKV_ECANCELED);
+        else
+            service__finish(e->op, service__now_us(service) < e->deadline_us ? DKV_OK : give_up());
     }
 }
 
@@ -208,7 +219,7 @@ static void on_written(struct service_op *op, int status)
     if (has_lost && service__now_us(op->service) < e->deadline_us && !op->service->is_draining)
         service_barrier(op, attempt);
     else if (has_lost)
-        end_turn(op, e->done, DKV_ENOMEM);
+        end_turn(op, e->done, give_up());
     else if (outcome == KV_OUTCOME_NONE)
         end_turn(op, e->done, status == DKV_OK ? DKV_EUNCERTAIN : status);
     else

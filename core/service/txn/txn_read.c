@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/refusals.h"
 #include "service/txn/txn_private.h"
 #include "service/txn/txn_source.h"
 
@@ -91,7 +92,12 @@ static int account_memory(struct txn_reader *r)
         return SERVICE_EANSWER_TOO_LARGE;
     if (others_max == 0 || others_max > OTHER_READERS_BYTES_MAX)
         others_max = OTHER_READERS_BYTES_MAX;
-    return r->held_bytes > SMALL_READER_BYTES && others > others_max ? DKV_ENOMEM : DKV_OK;
+    if (r->held_bytes <= SMALL_READER_BYTES || others <= others_max)
+        return DKV_OK;
+    LOG_OVERLOADED("bytes of transactions' results (48 MiB, less under a memory limit)",
+                   "others hold them; a transaction that only reads may run again",
+                   LOG_U64("limit", others_max), LOG_END);
+    return DKV_ENOMEM;
 }
 
 /* An error such as "too large" depends on the keys too, so it needs the same rights as results. */
