@@ -5,6 +5,7 @@
 #include <event2/bufferevent.h>
 #include <poll.h>
 
+#include "base/log.h"
 #include "base/minmax.h"
 #include "base/refusals.h"
 #include "http/server.h"
@@ -96,6 +97,22 @@ bool http__conn_is_idle(const struct http_conn *conn)
            conn->holder->held[POOL_STREAMS] == 0 && list_is_empty(&conn->dirty);
 }
 
+/* The log limits the rate of each call site, so with a macro one setting cannot hide another. */
+#define LOG_TIMEOUT(conn, setting)                                                                 \
+    log_warn("http", "http.timeout", "a client is too slow, and its connection is closed",         \
+             LOG_STR("setting", setting), LOG_STR("client", (conn)->holder->address), LOG_END)
+
+static void check_body(struct http_conn *conn, uint64_t now_us)
+{
+    if (!is_body_too_slow(conn, now_us))
+        return;
+    LOG_TIMEOUT(conn, "http.body_timeout");
+    if (conn->state == CONN_UPLOAD)
+        http__upload_time_out(conn);
+    else
+        http__conn_refuse(conn, 408, "request_timeout", "the body took too long to arrive");
+}
+
 static void check_time_outs(struct http_conn *conn, uint64_t now_us)
 {
     const struct http_config *config = &conn->server->config;
@@ -107,6 +124,7 @@ static void check_time_outs(struct http_conn *conn, uint64_t now_us)
             conn->head_since_us = now_us;
     }
     if (conn->is_writing && is_reader_too_slow(conn, now_us)) {
+        LOG_TIMEOUT(conn, "http.write_timeout");
         conn->server->stats.timeouts++;
         http__conn_kill(conn);
     } else if (conn->is_lingering) {
@@ -119,14 +137,15 @@ static void check_time_outs(struct http_conn *conn, uint64_t now_us)
             http__conn_refuse(conn, 503, "stopping",
                               "the node stops, and has not begun this request");
     } else if (conn->head_since_us != 0) {
-        if (is_over(conn->head_since_us, config->header_timeout_ms, now_us))
+        if (is_over(conn->head_since_us, config->header_timeout_ms, now_us)) {
+            LOG_TIMEOUT(conn, "http.header_timeout");
             http__conn_refuse(conn, 408, "request_timeout", "the head took too long to arrive");
+        }
     } else if (conn->state == CONN_BODY || conn->state == CONN_CHUNKS) {
-        if (is_body_too_slow(conn, now_us))
-            http__conn_refuse(conn, 408, "request_timeout", "the body took too long to arrive");
+        check_body(conn, now_us);
     } else if (conn->state == CONN_UPLOAD) {
-        if (conn->upload.is_awaited && is_body_too_slow(conn, now_us))
-            http__upload_time_out(conn);
+        if (conn->upload.is_awaited)
+            check_body(conn, now_us);
     } else if (http__conn_is_idle(conn)) {
         if (is_over(conn->idle_since_us, idle_timeout_ms(conn), now_us))
             http__conn_part(conn);

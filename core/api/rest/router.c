@@ -12,6 +12,7 @@
 #include "api/rest/routes.h"
 #include "base/mem.h"
 #include "overload/pool.h"
+#include "overload/warning.h"
 #include "service/watch/watch.h"
 
 enum {
@@ -158,8 +159,10 @@ static int admit(struct call *call, const struct route *route)
     status = service_admit(op, op->is_write ? route->writing : route->reading);
     if (status != DKV_OK || is_for_all(route))
         return status;
-    return pool_holder_identify(call->request->holder, service_caller_name(op)) ? DKV_OK
-                                                                                : DKV_ENOMEM;
+    if (pool_holder_identify(call->request->holder, service_caller_name(op)))
+        return DKV_OK;
+    overload_log_refusal(call->request->holder->overdrawn, call->request->holder);
+    return DKV_ENOMEM;
 }
 
 static struct dkv_slice rest_of_path(const struct call *call, const struct route *route)

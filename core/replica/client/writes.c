@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/refusals.h"
 #include "base/site.h"
 #include "kv/timer.h"
 #include "replica/identity/identity.h"
@@ -31,9 +32,35 @@ static enum proposal_failure failure_of(int status)
     }
 }
 
+/* Every write that ends with DKV_ENOMEM comes here, while it still counts and has its command. */
+static void log_overload(const struct replica *r, const struct request_write *write)
+{
+    bool is_accepted = write->command != NULL;
+
+    if (!is_accepted && r->client->writes_count > r->config.requests_pending_max)
+        LOG_OVERLOADED("writes at the leader (fixed)", "a follower has sent one more",
+                       LOG_U64("limit", r->config.requests_pending_max), LOG_END);
+    else if (!is_accepted)
+        LOG_OVERLOADED("bytes of followers' writes at the leader (a 16th of its memory limit)",
+                       "a follower has sent one more",
+                       LOG_U64("limit", r->config.forwarded_bytes_max), LOG_END);
+    else if (r->role != RAFT_LEADER)
+        LOG_OVERLOADED(
+            "writes on their way to the leader",
+            "the link had no room within http.request_timeout, or the leader logs a limit",
+            LOG_END);
+    else
+        LOG_OVERLOADED(
+            "bytes of uncommitted writes (64 MiB, less under a memory limit)",
+            "disks, links or the CPU were too slow to take it within http.request_timeout",
+            LOG_U64("limit", r->config.uncommitted_bytes_max), LOG_END);
+}
+
 void replica__complete_write(struct replica *r, struct request_write *write, int status,
                              struct kv_result result)
 {
+    if (status == DKV_ENOMEM)
+        log_overload(r, write);
     list_remove(&write->head.link);
     blob_unref(write->command);
     write->command = NULL;

@@ -16,6 +16,7 @@ static void test_a_head_that_takes_too_long_is_408(void **state)
     assert_int_equal(http_server_stats(the->server)->timeouts, 0);
     pass_time(SECOND);
     expect(fd, "HTTP/1.1 408 Request Timeout\r\n");
+    expect_logged("http.header_timeout");
     expect(fd, "Connection: close\r\n");
     expect_end(fd);
     close(fd);
@@ -36,6 +37,7 @@ static void test_a_body_that_stalls_or_drips_is_408(void **state)
     pass_time(SECOND);
     assert_int_equal(http_server_stats(the->server)->timeouts, 2);
     expect(fd2, "HTTP/1.1 408 ");
+    expect_logged("http.body_timeout");
     close(fd);
     close(fd2);
 }

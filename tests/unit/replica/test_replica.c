@@ -179,6 +179,13 @@ static void test_a_shorter_timeout_holds_for_new_writes(void **state)
     assert_answer(&waiting[0], DKV_EUNAVAIL);
 }
 
+static void count_overloads(void *count, enum log_level level, const char *line)
+{
+    (void)level;
+    if (strstr(line, "http.overloaded") != NULL && strstr(line, "uncommitted writes") != NULL)
+        ++*(unsigned *)count;
+}
+
 /* There is a leader: it takes no more before something is committed. */
 static void test_a_write_beyond_what_may_be_uncommitted_is_one_too_many(void **state)
 {
@@ -186,6 +193,7 @@ static void test_a_write_beyond_what_may_be_uncommitted_is_one_too_many(void **s
     static char big[60000];
     struct client_write proposed[18], held;
     uint32_t leader = replicas_leader(all);
+    unsigned overloads = 0;
 
     memset(big, 'x', sizeof(big) - 1);
     for (uint32_t n = 0; n < 3; n++)
@@ -195,10 +203,13 @@ static void test_a_write_beyond_what_may_be_uncommitted_is_one_too_many(void **s
         replicas_settle(all);
     }
     replicas_write(all, leader, &held, "k", big);
+    log_capture(count_overloads, &overloads);
     replicas_run(all, TIMEOUT_US + T_US);
+    log_capture(NULL, NULL);
     assert_int_equal(replicas_view(all, leader).role, VIEW_ROLE_LEADER);
     assert_answer(&proposed[0], DKV_EUNCERTAIN);
     assert_answer(&held, DKV_ENOMEM);
+    assert_true(overloads > 0);
 }
 
 static void test_a_leader_that_is_cut_off_does_not_know_what_became_of_its_writes(void **state)
