@@ -23,7 +23,7 @@ const struct pool_properties POOL_PROPERTIES[POOL_KINDS] = {
                        .is_in_progress = true,
                        .counts_as_memory = true,
                        .work = WORK_GRPC_REQUESTS},
-    [POOL_QUEUED] = {.name = "bytes of queued etcd calls (256 MiB, less under a memory limit)",
+    [POOL_QUEUED] = {.name = "bytes of queued etcd calls (256 MiB; less under a memory limit)",
                      .is_in_progress = true},
     [POOL_RESPONSES] = {.name = "bytes of etcd responses (etcd.max_response_bytes)",
                         .is_in_progress = true,
