@@ -185,11 +185,12 @@ def test_the_history_gives_its_space_to_a_snapshot():
     cluster = Cluster(1, conf="[snapshot]\nlog_size = 16MiB\n")
     node = cluster.nodes[0]
     with small_disk(node.path), cluster, log_apart(node):
-        make_history(node, 1)
-        leave_free(node.path, 10 * MIB)
-        for i in range(30):
+        make_history(node, 8)
+        leave_free(node.path, 6 * MIB)
+        for i in range(20):
             node.put(f"k{i}", VALUE)
-        wait_for(lambda: "history.disk_full" in Path(node.path + ".log").read_text(), "the removal")
+        wait_for(lambda: "snapshot.made" in Path(node.path + ".log").read_text(), "the snapshot")
+        assert "history.disk_full" in Path(node.path + ".log").read_text()
 
 
 def test_the_history_reads_redis_in_batches():
