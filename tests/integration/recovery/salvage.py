@@ -221,7 +221,8 @@ def test_a_key_that_is_no_text_is_named_exactly() -> None:
         txn(node, exists(LOST), [{"put": {"key_b64": "G/8K", "value": "new"}}])
         node.kill()
         overwrite(node, DATA, MARK)
-        assert 'doubtful    key "\\u001b\\ufffd\\n" (base64 G/8K)\n' in dkvd("--recover-alone", node.path, answer="no")[1]
+        report = dkvd("--recover-alone", node.path, answer="no")[1]
+        assert 'doubtful    key "\\u001b\\ufffd\\n" (base64 G/8K)\n' in report, report
 
 
 def write_segments(node: Node, count: int) -> list[str]:
@@ -263,10 +264,14 @@ def test_a_missing_file_of_applied_entries_costs_nothing() -> None:
 def test_a_missing_file_of_unapplied_entries_stops_the_start() -> None:
     with Cluster(1, "memory") as cluster:
         node = cluster.nodes[0]
-        write_segments(node, 2)
-        segment_with(node, "file0").unlink()
+        keys = write_segments(node, 2)
+        segment = segment_with(node, "file0")
+        aside = segment.rename(node.path + ".aside")
         equal(checks(node), (70, 78))
         assert not starts(node)
+        aside.rename(segment)
+        assert starts(node)
+        equal([key for key in keys if node.get(key) is None], [])
 
 
 def test_a_snapshot_stands_in_for_a_lost_segment() -> None:
