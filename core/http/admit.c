@@ -128,6 +128,7 @@ static bool is_monopolized(struct http_server *server, const struct pool *pool,
  * only for the moment before a request, which a close would lose. */
 static bool close_longest_idle(struct http_server *server, struct pool *pool)
 {
+    enum { IDLE_MIN_US = 1000 * 1000 };
     struct http_conn *found = NULL;
 
     FOR_EACH (http_conn, conn, &server->open, link) {
@@ -135,7 +136,7 @@ static bool close_longest_idle(struct http_server *server, struct pool *pool)
             pool_client_held(pool, conn->holder) > 0 && http__conn_is_idle(conn) && may_close(conn))
             found = conn;
     }
-    if (found == NULL)
+    if (found == NULL || server->now_us < found->idle_since_us + IDLE_MIN_US)
         return false;
     if (!http__arrivals_close_one(server, pool, 1, found->idle_since_us))
         close_for_newcomer(found, pool);

@@ -274,6 +274,7 @@ static void test_idle_connections_make_room_for_the_handshakes_of_a_larger_clien
     restart();
     for (int i = 0; i < 2; i++)
         idle[i] = idle_client();
+    pass_time(SECOND);
     for (int i = 0; i < 4; i++) {
         proxied[i] = client_from("192.0.2.1:1");
         turn();

@@ -259,6 +259,7 @@ static void test_idle_hosts_give_way_to_a_proxy(void **state)
         (void)snprintf(address, sizeof(address), "192.0.2.%d:1", 1 + i);
         hosts[i] = idle_client_from(address);
     }
+    pass_time(SECOND);
     for (int i = 0; i < PROXIED; i++) {
         proxied[i] = client_from("192.0.2.100:1");
         turn();
@@ -273,6 +274,34 @@ static void test_idle_hosts_give_way_to_a_proxy(void **state)
         close(hosts[i]);
     for (int i = 0; i < PROXIED; i++)
         close(proxied[i]);
+}
+
+/* The service's connections are the only idle ones, but their requests are on the way. */
+static void test_a_service_connects_beside_hosts_that_watch(void **state)
+{
+    enum { MAX = 16, SERVICE = 3 };
+    int watching[MAX], service[SERVICE];
+
+    (void)state;
+    the->config.connections_max = MAX;
+    the->config.spare_descriptors = SERVICE;
+    restart();
+    for (unsigned i = 0; i < MAX; i++) {
+        watching[i] = client_from(i % 2 == 0 ? "192.0.2.1:1" : "192.0.2.2:1");
+        client_send(watching[i], GET("/later"));
+        await(the->kept_count == i + 1);
+        assert_true(http_request_park(the->kept[i]));
+    }
+    for (int i = 0; i < SERVICE; i++) {
+        service[i] = client_from("192.0.2.100:1");
+        turn();
+    }
+    for (int i = 0; i < SERVICE; i++)
+        ask(service[i]);
+    for (int i = 0; i < SERVICE; i++)
+        close(service[i]);
+    for (int i = 0; i < MAX; i++)
+        close(watching[i]);
 }
 
 static void test_a_leak_of_idle_connections_ends_only_its_own(void **state)
@@ -487,6 +516,7 @@ int main(void)
         RUN(test_too_many_connections_are_refused),
         RUN(test_the_oldest_idle_connection_gives_way),
         RUN(test_idle_hosts_give_way_to_a_proxy),
+        RUN(test_a_service_connects_beside_hosts_that_watch),
         RUN(test_a_leak_of_idle_connections_ends_only_its_own),
         RUN(test_a_crowd_of_idle_connections_keeps_nobody_out),
         RUN(test_it_listens_on_ipv4_and_ipv6),
