@@ -29,8 +29,10 @@ class Waiter:
         self.cancelled.set()
         for each in list(self.sockets):
             # A duplicate is a plain socket. SSLSocket's shutdown would drop the TLS state under the thread that reads.
-            with contextlib.suppress(OSError), socket.fromfd(each.fileno(), each.family, each.type) as duplicate:
-                duplicate.shutdown(socket.SHUT_RDWR)
+            # The socket of pyOpenSSL does not tell its family, which a shutdown does not need.
+            with contextlib.suppress(OSError):
+                with socket.fromfd(each.fileno(), socket.AF_INET, socket.SOCK_STREAM) as duplicate:
+                    duplicate.shutdown(socket.SHUT_RDWR)
 
     def add(self, connection: socket.socket) -> None:
         self.sockets.append(connection)
