@@ -1,4 +1,4 @@
-/* A request beyond the limits in flight waits for its turn, and gets 429 if that comes too late.  Its
+/* A request beyond the limits in flight waits in a queue, and gets 429 if that takes too long.  Its
  * connection is not read meanwhile, so TCP holds the client back, and connections_max limits the queue.
  *
  * A long body with a Content-Length waits for memory for all of it.  A chunked body counts with what has
@@ -44,7 +44,7 @@ void http__queue_reserve_answer(struct exchange *ex, size_t len)
 }
 
 /* A body that grows is judged like a new one of that size, so that a client's only body passes a leak.
- * It does not wait for its turn, because those before it may need the memory that its end frees. */
+ * It keeps no order, because those before it may need the memory that its end frees. */
 static bool admits_body(const struct exchange *ex, size_t len, bool is_first)
 {
     struct pool *pool = &ex->server->bodies;

@@ -8,7 +8,7 @@ enum {
     /* The part of a limit by which short responses may exceed it. */
     SHORT_PART = 8,
     /* A value of 2 MiB in base64. */
-    LARGE_VALUE_BYTES = 3 << 20,
+    BESIDE_ONE_BYTES_MAX = 3 << 20,
     /* Small requests keep less than this in flight, and a wait for their end might never end. */
     BUSY_BYTES = 2 << 20
 };
@@ -36,7 +36,7 @@ static bool is_within_guarantee(const struct overload_usage *usage, uint64_t amo
 
 static bool may_wait_for_memory(const struct overload_request *request)
 {
-    return request->amount > OVERLOAD_LONG_BYTES && !request->is_short;
+    return request->begun + request->amount > OVERLOAD_LONG_BYTES && !request->is_short;
 }
 
 /* What is in flight is in the sample of memory too.  Counting it again allows for its copies. */
@@ -48,7 +48,7 @@ static bool lacks_memory(const struct overload_memory *memory, uint64_t amount)
 /* The one other client may never release what it holds. */
 static bool is_beside_one_client(const struct overload_memory *memory, uint64_t amount)
 {
-    return memory->client_bytes == 0 && memory->clients == 1 && amount <= LARGE_VALUE_BYTES;
+    return memory->client_bytes == 0 && memory->clients == 1 && amount <= BESIDE_ONE_BYTES_MAX;
 }
 
 /* --- the share --- */
@@ -76,15 +76,15 @@ enum overload_verdict overload_decide(const struct overload_request *request,
                                       const struct overload_usage *usage,
                                       const struct overload_memory *memory)
 {
-    uint64_t amount = request->amount;
+    uint64_t amount = request->amount, size = request->begun + amount;
 
     if (usage->connection_held + amount <= usage->allowance)
         return ADMIT_ALLOWANCE;
     if (is_within_guarantee(usage, amount))
         return ADMIT_GUARANTEED;
-    if (is_beside_one_client(memory, amount))
+    if (is_beside_one_client(memory, size))
         return ADMIT_BESIDE_ONE;
-    if (may_wait_for_memory(request) && lacks_memory(memory, amount))
+    if (may_wait_for_memory(request) && lacks_memory(memory, size))
         return WAIT_FOR_MEMORY;
     if (may_wait_for_memory(request) && memory->is_claimed)
         return WAIT_FOR_THREAD;

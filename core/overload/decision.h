@@ -33,7 +33,8 @@ enum overload_verdict {
 
 struct overload_request {
     uint64_t amount;
-    uint64_t headroom;     /* that must stay free beside it */
+    uint64_t begun;    /* What it holds already, if it grows.  The rules of memory judge both. */
+    uint64_t headroom; /* that must stay free beside it */
     bool is_behind_others; /* that wait for the same pool */
     bool is_short;         /* a short response, or one that cannot wait */
     bool is_alone;         /* It counts as the first, because streams never leave the pool empty. */
@@ -47,7 +48,7 @@ struct overload_usage {
     uint64_t connections, clients; /* that count in `used` */
 };
 
-/* The bytes in flight on all threads.  Without a memory limit, or for a pool that does not count as
+/* The bytes in flight on all threads, apart from what the request has `begun`.  Without a memory limit, or for a pool that does not count as
  * memory, it is all zero. */
 struct overload_memory {
     uint64_t spare_bytes;

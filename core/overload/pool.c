@@ -179,6 +179,8 @@ void pool_holder_add_work(struct pool_holder *holder, enum pressure_work work, i
     holder->in_flight[work] += (uint64_t)bytes;
     add_to_client_work(holder, work, bytes);
     pressure_add(&holder->thread->pressure, work, bytes);
+    if (bytes > OVERLOAD_LONG_BYTES)
+        pressure_release_claim(&holder->thread->pressure, work);
 }
 
 void pool_add(struct pool *pool, struct pool_holder *holder, int64_t amount)
@@ -241,6 +243,20 @@ static struct overload_memory memory_of(const struct pool *pool, const struct po
     return memory;
 }
 
+/* A request that grows must not wait for itself. */
+static void leave_out(struct overload_memory *memory, uint64_t begun)
+{
+    uint64_t own = min_u64(begun, memory->client_bytes);
+
+    if (own == 0)
+        return;
+    memory->all_bytes -= min_u64(own, memory->all_bytes);
+    memory->kind_bytes -= min_u64(own, memory->kind_bytes);
+    memory->client_bytes -= own;
+    if (memory->client_bytes == 0 && memory->clients > 0)
+        memory->clients--;
+}
+
 static void note_wait(struct pool *pool, struct pool_holder *holder, enum overload_verdict verdict)
 {
     holder->last_waits[pool->kind] = verdict;
@@ -257,15 +273,13 @@ bool pool_admits_request(struct pool *pool, struct pool_holder *holder,
 {
     struct overload_usage usage = usage_of(pool, holder);
     struct overload_memory memory = memory_of(pool, holder);
-    enum overload_verdict verdict = overload_decide(request, &usage, &memory);
+    enum overload_verdict verdict;
 
-    if (!overload_admits(verdict)) {
+    leave_out(&memory, request->begun);
+    verdict = overload_decide(request, &usage, &memory);
+    if (!overload_admits(verdict))
         note_wait(pool, holder, verdict);
-        return false;
-    }
-    if (request->amount > OVERLOAD_LONG_BYTES && POOL_PROPERTIES[pool->kind].counts_as_memory)
-        pressure_release_claim(&holder->thread->pressure, POOL_PROPERTIES[pool->kind].work);
-    return true;
+    return overload_admits(verdict);
 }
 
 /* --- holders --- */
@@ -400,13 +414,10 @@ static void blame_largest(struct pool *pool, uint64_t now_us)
     overload__warn(largest, now_us);
 }
 
-void pool_sweep(struct pool *pool, uint64_t now_us)
+static void sweep(struct pool *pool, uint64_t now_us)
 {
     bool was_full, is_full;
 
-    if (now_us < pool->sweep_due_us)
-        return;
-    lock_pool(pool);
     pool->sweep_due_us = now_us + SWEEP_US;
     was_full = pool->full_sweeps > 0;
     is_full = atomic_exchange(&pool->had_wait, false) ||
@@ -414,5 +425,15 @@ void pool_sweep(struct pool *pool, uint64_t now_us)
     pool->full_sweeps = is_full ? pool->full_sweeps + 1 : 0;
     if (was_full)
         blame_largest(pool, now_us);
+}
+
+void pool_sweep(struct pool *pool, uint64_t now_us)
+{
+    if (now_us < pool->sweep_due_us)
+        return;
+    lock_pool(pool);
+    /* Another thread may have swept it meanwhile. */
+    if (now_us >= pool->sweep_due_us)
+        sweep(pool, now_us);
     unlock_pool(pool);
 }

@@ -1,6 +1,6 @@
 /* Private to core/service: operations that wait, in an order that lets no client shut out another.
  *
- * Hosts take turns, and within a host its gRPC connections do.  Only the operations of one
+ * It serves hosts round-robin, and within a host its gRPC connections.  Only the operations of one
  * connection, or the REST requests of one host, keep their order.
  *
  * It belongs to the thread of its service, and starts zeroed.  It borrows each op and its link. */

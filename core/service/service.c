@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/log.h"
 #include "base/mem.h"
+#include "base/refusals.h"
 #include "replica/stats.h"
 #include "service/auth/limits.h"
 #include "service/auth/passwords.h"
@@ -162,10 +162,9 @@ bool service_is_turn_full(const struct service *service)
 
 static void refuse_overdue(struct service_op *op)
 {
-    log_warn("http", "http.overloaded", "a request is refused at a limit that clients share",
-             LOG_STR("pool", "the time of a serving thread (threads.workers)"),
-             LOG_STR("client", service__peer(op)),
-             LOG_STR("reason", "it has waited for http.request_timeout"), LOG_END);
+    LOG_OVERLOADED("the time of a serving thread (threads.workers)",
+                   "it has waited for http.request_timeout", LOG_STR("client", service__peer(op)),
+                   LOG_END);
     service__finish(op, DKV_ENOMEM);
 }
 

@@ -1,21 +1,21 @@
 #include "service/read/admission.h"
 
 #include "base/budget.h"
-#include "base/log.h"
 #include "base/minmax.h"
+#include "base/refusals.h"
 #include "service/private.h"
 
 enum {
     WEIGHT_MAX = 32,
     WAITING_MAX = 4096,
-    AMPLE_BYTES = 256 << 20 /* With so much memory for reads, scans need no limit. */
+    UNLIMITED_READ_BYTES = 256 << 20 /* With so much memory for reads, scans need no limit. */
 };
 
 bool read_admission_limits_scans(const struct service *service)
 {
     size_t bytes = service->backend->read_bytes_max;
 
-    return bytes != 0 && bytes < AMPLE_BYTES;
+    return bytes != 0 && bytes < UNLIMITED_READ_BYTES;
 }
 
 /* Under a low limit every read weighs as a range, because it may find the largest value. */
@@ -77,9 +77,7 @@ static void refuse(struct service_op *op, const char *reason)
                             ? "lists and reads of the history (the memory limit)"
                             : "reads of the history (four for each of threads.workers)";
 
-    log_warn("http", "http.overloaded", "a request is refused at a limit that clients share",
-             LOG_STR("pool", limit), LOG_STR("client", service__peer(op)),
-             LOG_STR("reason", reason), LOG_END);
+    LOG_OVERLOADED(limit, reason, LOG_STR("client", service__peer(op)), LOG_END);
     service__finish(op, DKV_ENOMEM);
 }
 

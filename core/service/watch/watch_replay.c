@@ -129,12 +129,16 @@ static void on_read(struct service_op *op, int status)
     watch__want_turn(replay->watchers);
 }
 
-/* A larger revision waits, but only while that can free memory.  Its encoding is a second copy. */
-static uint64_t revision_bytes_max(const struct pressure *pressure)
+/* A larger revision waits, but only while that can free memory.  Its encoding is a second copy.  The
+ * change of one key always passes, or a single busy writer would hold up ordinary watches.  0 is no limit. */
+static uint64_t revision_bytes_max(const struct service_backend *backend)
 {
+    const struct pressure *pressure = backend->pressure->node;
+    uint64_t change_bytes = 2 * (uint64_t)backend->value_max + SHORT_BYTES;
+
     if (!pressure_is_contested(pressure))
-        return UINT64_MAX / 2;
-    return max_u64(pressure_spare_bytes(pressure) / 2, SHORT_BYTES);
+        return 0;
+    return max_u64(pressure_spare_bytes(pressure) / 2, change_bytes);
 }
 
 static void read_for(struct watchers *w, struct service_watch **watches, size_t count)
@@ -155,7 +159,7 @@ static void read_for(struct watchers *w, struct service_watch **watches, size_t 
         list_push(&replay->members[pass->count - 1], &watches[i]->link);
     }
     service_op_init(&replay->op, w->service, &front_end);
-    pass->revision_bytes = revision_bytes_max(w->service->backend->pressure->node);
+    pass->revision_bytes = revision_bytes_max(w->service->backend);
     service__read_changes(&replay->op, &replay->read, on_read);
 }
 

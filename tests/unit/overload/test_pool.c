@@ -260,6 +260,22 @@ static void test_a_claim_ends_with_its_request(void **state)
     assert_true(pool_admits(first->pool, first->holder, first->amount));
 }
 
+static void test_a_growing_request_waits_only_for_others(void **state)
+{
+    struct connection *first = connect_to(0, 1, MIB(4), NEVER);
+    struct connection *second = connect_to(1, 1, MIB(1), NEVER);
+
+    (void)state;
+    pressure_sample(overload_pressure(node.overload), node.data_bytes, 0);
+    for (struct connection *c = first; c <= second; c++) {
+        const struct overload_request grown = {.begun = c->amount};
+
+        c->pool->limit = MIB(24);
+        pool_set(c->pool, c->holder, &c->held, c->amount);
+        assert_int_equal(pool_admits_request(c->pool, c->holder, &grown), c == first);
+    }
+}
+
 static void test_an_identity_takes_its_connection_to_another_client(void **state)
 {
     struct connection *first = connect_to(0, 1, MIB(8), NEVER);
@@ -285,6 +301,7 @@ int main(void)
         RUN(test_spare_memory_lets_all_threads_work),
         RUN(test_a_value_passes_a_leak_on_any_thread),
         RUN(test_a_claim_ends_with_its_request),
+        RUN(test_a_growing_request_waits_only_for_others),
         RUN(test_an_identity_takes_its_connection_to_another_client),
     };
 

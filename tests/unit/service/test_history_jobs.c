@@ -164,6 +164,7 @@ static void test_only_a_long_revision_waits_for_memory(void **state)
     (void)state;
     for (size_t i = 0; i < WATCH_NEAR_REVISIONS + 10; i++)
         last = change_first_keys(1, slice_of("v"));
+    world.backend->value_max = sizeof(value);
     pressure->limit_bytes = 256 << 20;
     pressure_contest(pressure);
     pressure_sample(pressure, 200 << 20, 0);

@@ -50,6 +50,12 @@ static size_t response_bytes(const struct rpc *rpc)
     return rpc->share == NULL ? len + len / 3 : len;
 }
 
+/* A busy client always has some small call running, which must not count as its large work. */
+static size_t only_long(size_t bytes)
+{
+    return bytes > OVERLOAD_LONG_BYTES ? bytes : 0;
+}
+
 void rpc__count_bytes(struct rpc *rpc)
 {
     size_t request = rpc->reserved_bytes > 0 ? 0 : rpc->input.cap + rpc->arena.bytes;
@@ -65,7 +71,7 @@ void rpc__count_bytes(struct rpc *rpc)
     pool_set(&rpc->server->queued, rpc->holder, &rpc->queued_bytes,
              rpc->lane != NULL && rpc->share != NULL ? CALL_BYTES + request : 0);
     pool_holder_add_work(rpc->holder, WORK_GRPC_REQUESTS,
-                         (int64_t)(in_flight - rpc->request_bytes));
+                         (int64_t)(only_long(in_flight) - only_long(rpc->request_bytes)));
     recount(&rpc->server->request_bytes, &rpc->request_bytes, in_flight);
     recount(&rpc->holder->lease_streams, &rpc->lease_streams,
             is_open && rpc->method != NULL && rpc->method->needs == NEEDS_LEASES);
@@ -78,7 +84,9 @@ bool rpc_may_hold(struct rpc *rpc, size_t len)
     bool can_wait = !rpc->op.is_write && !rpc->has_begun_response && !rpc->is_parked;
     bool fits = all <= max_u64(limit, etcd_responses.allowance);
     const struct overload_request request = {
-        .amount = len, .is_short = !can_wait || pool_is_short_response(&etcd_responses, all)};
+        .amount = len,
+        .begun = response_bytes(rpc),
+        .is_short = !can_wait || pool_is_short_response(&etcd_responses, all)};
 
     if (all <= max_u64(rpc->granted_bytes, RPC_SHORT_RESPONSE_BYTES))
         return true;
@@ -103,7 +111,15 @@ bool rpc__may_send(const struct rpc *rpc, size_t len)
     return false;
 }
 
-/* A watcher may pause as long as it likes, unless memory is scarce. */
+/* Events that wait for memory are in no queue, but they contest it. */
+static bool are_responses_awaited(const struct rpc *rpc)
+{
+    return pool_is_scarce(&etcd_responses) ||
+           !list_is_empty(&rpc->server->queues[RPC_FOR_RESPONSE]) ||
+           pressure_is_contested(rpc->holder->thread->pressure.node);
+}
+
+/* A watcher may pause as long as it likes, unless others need its memory. */
 bool rpc__must_drop_output(const struct rpc *rpc)
 {
     const struct etcd_server *server = rpc->server;
@@ -115,7 +131,7 @@ bool rpc__must_drop_output(const struct rpc *rpc)
         ETCD_LOG_LIMIT("http.write_timeout", LOG_STR("client", rpc->holder->address), LOG_END);
         return true;
     }
-    if (!pool_is_scarce(&etcd_responses) && list_is_empty(&server->queues[RPC_FOR_RESPONSE]))
+    if (!are_responses_awaited(rpc))
         return false;
     LOG_OVERLOADED(POOL_PROPERTIES[POOL_RESPONSES].name,
                    "they are scarce, and the client has not read a stream for http.write_timeout",
