@@ -333,8 +333,10 @@ struct dkv_storage_ops {
 
     /* Optional; since 1.4; without an open store.  Emits each record that it can verify in the
      * directory of DKV_OPTION_FOLDER, gives their applied index or 0, and changes nothing.  An empty
-     * key marks a gap, with the unverified key as its value.  Each attempt, from 0 on, may take another
-     * way, or read what was set aside; the daemon chooses by its digest, and repeats that attempt.
+     * key marks a gap, with the unverified key as its value.  An attempt that marks gaps emits the keys
+     * of up to 511 bytes in order; a value of N zero bytes says that the gap may have any key of more
+     * than N bytes.  Each attempt, from 0 on, may take another way, or read what was set aside; the
+     * daemon chooses by its digest, and repeats that attempt.
      * DKV_OK: open() would show these records.  DKV_ECORRUPT: it would not, or only in part.
      * DKV_ENOENT: no such attempt.  A NULL `read` only asks never to remove these files for space. */
     int (*salvage)(const char *folder, uint32_t attempt, struct dkv_read *read,
