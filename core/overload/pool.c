@@ -172,7 +172,7 @@ static void add_to_client_work(struct pool_holder *holder, enum pressure_work wo
 
 void pool_holder_add_work(struct pool_holder *holder, enum pressure_work work, int64_t bytes)
 {
-    dkv_assert((int)work < WORK_KINDS_IN_BYTES);
+    dkv_assert(work < WORK_KINDS_IN_BYTES);
     /* Without a limit nothing waits for memory, and the threads need not share these counts. */
     if (bytes == 0 || holder->thread->pressure.node->limit_bytes == 0)
         return;
@@ -234,7 +234,7 @@ static struct overload_memory memory_of(const struct pool *pool, const struct po
     if (!properties->counts_as_memory || pressure->limit_bytes == 0)
         return memory;
     memory.spare_bytes = pressure_spare_bytes(pressure);
-    for (int each = 0; each < WORK_KINDS_IN_BYTES; each++)
+    for (enum pressure_work each = 0; each < WORK_KINDS_IN_BYTES; each++)
         memory.all_bytes += pressure->in_flight[each];
     memory.kind_bytes = pressure->in_flight[work];
     memory.client_bytes = holder->client->in_flight[work];
@@ -317,11 +317,11 @@ static void change_client(struct pool_holder *holder)
         if (counted[kind] > 0)
             recount(holder->accounts[kind], counted[kind], 0);
     }
-    for (int work = 0; work < WORK_KINDS_IN_BYTES; work++)
+    for (enum pressure_work work = 0; work < WORK_KINDS_IN_BYTES; work++)
         add_to_client_work(holder, work, -(int64_t)holder->in_flight[work]);
     leave_client(holder);
     join_client(holder);
-    for (int work = 0; work < WORK_KINDS_IN_BYTES; work++)
+    for (enum pressure_work work = 0; work < WORK_KINDS_IN_BYTES; work++)
         add_to_client_work(holder, work, (int64_t)holder->in_flight[work]);
     for (enum pool_kind kind = 0; kind < POOL_KINDS; kind++) {
         if (counted[kind] > 0)

@@ -25,7 +25,7 @@ enum pressure_work {
 };
 
 /* The kinds before this one are counted in bytes, and the others in operations. */
-enum { WORK_KINDS_IN_BYTES = WORK_READS };
+#define WORK_KINDS_IN_BYTES WORK_READS
 
 /* It starts zeroed, which means that memory is not limited. */
 struct pressure {
