@@ -125,6 +125,11 @@ tests_unit_replica_test_snapshot_repair_SOURCES = tests/unit/replica/test_snapsh
 tests_unit_replica_test_snapshot_repair_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_snapshot_repair_LDADD = $(UNIT_LIBS)
 
+check_PROGRAMS += tests/unit/replica/test_snapshot_space
+tests_unit_replica_test_snapshot_space_SOURCES = tests/unit/replica/test_snapshot_space.c $(replica_world)
+tests_unit_replica_test_snapshot_space_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
+tests_unit_replica_test_snapshot_space_LDADD = $(UNIT_LIBS)
+
 check_PROGRAMS += tests/unit/replica/test_large
 tests_unit_replica_test_large_SOURCES = tests/unit/replica/test_large.c $(replica_world)
 tests_unit_replica_test_large_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
