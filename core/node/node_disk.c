@@ -22,13 +22,14 @@ void node__measure_disk(void *ctx, struct replica_disk *disk_out)
     const char *data_dir = n->settings->node.data_dir, *storage_dir = node__storage_dir(n);
     uint64_t unfinished =
         bytes_of(data_dir, SNAPSHOT_SAVE_TMP) + bytes_of(data_dir, SNAPSHOT_RECV_TMP);
-    struct disk_space storage = disk_space_of(storage_dir), own;
+    struct disk_space storage = disk_space_of(storage_dir);
+    uint64_t writable;
     char folder[PATH_MAX];
 
     (void)snprintf(folder, sizeof(folder), "%s/" SNAPSHOT_DIR, data_dir);
-    own = disk_space_of(folder);
+    writable = disk_writable_bytes(folder);
     *disk_out = (struct replica_disk){
-        .available_bytes = own.total_bytes == 0 ? UINT64_MAX : own.available_bytes + unfinished,
+        .available_bytes = writable == UINT64_MAX ? UINT64_MAX : writable + unfinished,
         .snapshot_bytes = max_u64(removal_tree_bytes(folder), unfinished) - unfinished,
         .may_compress = disk_may_compress(folder),
         .has_storage = disk_is_shared(folder, storage_dir),

@@ -11,6 +11,8 @@ struct disk_space {
 };
 
 struct disk_space disk_space_of(const char *path);
+/* What this process can still write there.  Root may use the blocks that ext4 reserves for it. */
+uint64_t disk_writable_bytes(const char *path);
 /* Both are on one file system, or that cannot be told. */
 bool disk_is_shared(const char *path, const char *other_path);
 /* A file may take less space there than its size. */
