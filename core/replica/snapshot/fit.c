@@ -185,6 +185,11 @@ static uint64_t missing_for_installing(const struct replica *r)
     return missing > history_bytes(r) ? missing : 0;
 }
 
+bool snapshot__history_frees_enough(const struct replica *r)
+{
+    return !r->snapshots->fit.is_measured || missing_for_installing(r) == 0;
+}
+
 static bool is_installing(const struct replica *r)
 {
     const struct snapshot_receiver *in = &r->snapshots->receiver;

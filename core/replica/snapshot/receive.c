@@ -190,6 +190,15 @@ static void tell_raft(struct replica *r)
     free(members);
 }
 
+/* The history goes only if the whole installation can then succeed. */
+static void make_space_or_warn(struct replica *r, bool would_file_fit)
+{
+    if (would_file_fit && snapshot__history_frees_enough(r))
+        (void)hooks__free_space(r);
+    else
+        r->snapshots->receiver.refused_us = r->now_us;
+}
+
 static void finish_done(struct replica_job *job)
 {
     struct snapshot_receiver *in = container_of(job, struct snapshot_receiver, job);
@@ -199,7 +208,7 @@ static void finish_done(struct replica_job *job)
     if (in->what.index == 0 || in->status == DKV_ECANCELED)
         return;
     if (in->status == DKV_ENOSPC)
-        (void)hooks__free_space(r);
+        make_space_or_warn(r, true);
     if (in->status != DKV_OK) {
         give_up(r, in->status == DKV_ECORRUPT ? RELAY_DAMAGED : RELAY_REFUSED, in->err.text);
         return;
@@ -218,10 +227,8 @@ static void write_done(struct replica_job *job)
         write_next(r);
         return;
     }
-    if (in->status == DKV_ENOSPC && in->verdict == SNAPSHOT_FITS_WITHOUT_HISTORY)
-        (void)hooks__free_space(r);
-    else if (in->status == DKV_ENOSPC)
-        in->refused_us = r->now_us;
+    if (in->status == DKV_ENOSPC)
+        make_space_or_warn(r, in->verdict == SNAPSHOT_FITS_WITHOUT_HISTORY);
     if (in->status != DKV_OK) {
         give_up(r, RELAY_REFUSED, in->err.text);
         return;

@@ -173,6 +173,8 @@ enum snapshot_verdict snapshot__judge_space(const struct replica *r, uint64_t fi
 /* For a file that has run out of space although it seemed to fit, as under a quota. */
 enum snapshot_verdict snapshot__judge_failure(const struct replica *r, uint64_t file_bytes,
                                               uint64_t written_bytes);
+/* Whether the incoming file, and the storage made from it, would fit without the history. */
+bool snapshot__history_frees_enough(const struct replica *r);
 
 /* retention.c */
 /* The first entry that this node or a member that catches up still needs. */

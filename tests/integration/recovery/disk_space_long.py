@@ -135,6 +135,20 @@ def test_following_the_status_leads_from_half_full_to_full_and_back():
             equal([key for key, value in kept.items() if node.get(key) != value], [])
 
 
+def test_a_follower_keeps_its_history_if_only_the_file_would_fit_without_it():
+    with SmallCluster(3, 512, conf="[snapshot]\ncatch_up_size = 0\n") as cluster:
+        leader, follower = cluster.leader(), cluster.follower()
+        for _ in range(350):
+            leader.fill("setting", 1)
+        wait_for(lambda: follower.info()["history"]["disk_bytes"] > 25 * MIB, "files of the history")
+        follower.stop()
+        leader.fill("data/", 1000)
+        follower.leave_free(78 * MIB)
+        follower.start()
+        wait_for(lambda: follower.log().count("lacks") > 1 or "history.disk_full" in follower.log(), "two offers")
+        assert "history.disk_full" not in follower.log() and follower.missing_mib() > 0
+
+
 tap = Tap()
 for test in tests_of(dict(globals())):
     tap.run(test)
