@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "replica/space.h"
 
 enum {
     RECENT_US = 3 * 1000 * 1000,  /* nodes call each other at least once a second */
@@ -274,6 +275,15 @@ static void report(struct replica *r, const struct fence *fence)
               LOG_STR("peer", fence->node), LOG_STR("other_identity", other), LOG_END);
 }
 
+/* A node that is alone may skip any lost segment of its log but the newest. */
+static bool may_lose_fence(const struct replica *r)
+{
+    raft_index skippable = wal_cut_for(r->wal, 0);
+
+    return replica__is_alone(&r->config) && skippable != 0 && r->members_index <= skippable &&
+           !replica__is_full(r);
+}
+
 void identity__record_fence(struct replica *r)
 {
     struct identity_state *s = r->identity;
@@ -282,9 +292,13 @@ void identity__record_fence(struct replica *r)
 
     if (s->reported_fenced != (fence != NULL))
         report(r, fence);
-    if (fence != &s->pending_fence || r->role != RAFT_LEADER || !s->record.is_confirmed)
+    if (fence == NULL || r->role != RAFT_LEADER || !s->record.is_confirmed ||
+        (fence != &s->pending_fence && !may_lose_fence(r)))
         return;
     record = identity__copy_record(r);
+    /* Raft appends no unchanged record, so a fence that stays counts as lifted and set again. */
+    if (record->fence.is_set)
+        record->fences_lifted++;
     record->fence = *fence;
     (void)identity__propose(r, record); /* the next turn tries again */
     free(record);

@@ -212,6 +212,23 @@ bool identity__is_founding(const struct replica *r)
            has_only_empty_entries(r);
 }
 
+/* A single node may have skipped the segments of its log that had the record. */
+static bool has_lost_record(const struct replica *r)
+{
+    return cluster_identity_is_set(&r->identity->own) &&
+           !cluster_identity_is_set(&r->identity->record.identity) && replica_is_single(r);
+}
+
+static void record_own_identity(struct replica *r)
+{
+    struct cluster_record *record = identity__copy_record(r);
+
+    record->identity = r->identity->own;
+    record->is_confirmed = true;
+    (void)identity__propose(r, record); /* the next turn tries again */
+    free(record);
+}
+
 /* Raft takes a change only when the one before is committed, and that makes the confirmation true. */
 static void establish(struct replica *r)
 {
@@ -241,8 +258,12 @@ void identity__turn(struct replica *r)
     /* Release 0.2 refuses a log that has an identity. */
     if (r->identity->record.is_confirmed)
         wal_keep_old_records(r->wal);
-    if (r->role == RAFT_LEADER && !r->identity->record.is_confirmed && !replica__is_full(r))
-        establish(r);
+    if (r->role == RAFT_LEADER && !r->identity->record.is_confirmed && !replica__is_full(r)) {
+        if (has_lost_record(r))
+            record_own_identity(r);
+        else
+            establish(r);
+    }
     identity__record_fence(r);
 }
 
