@@ -77,6 +77,21 @@ static bool is_backend_empty(const struct check *c, bool has_store)
            (c->configured != NULL && backend_is_gone(c->data_dir, c->last));
 }
 
+/* Only a start can compare such a storage with the log, and a single node ends if they differ. */
+static bool is_storage_unreadable(const struct check *c)
+{
+    return found_is_alone(&c->found.who) && c->found.is_located &&
+           c->found.storage.folder == NULL && c->last != NULL && backend_has_folder(c->last);
+}
+
+static void add_open_verdict(const struct check *c)
+{
+    buf_addf(c->report,
+             "verdict     the log and the snapshots are usable; whether the storage matches the "
+             "log\n            was not checked, because only a start can read %s\n",
+             c->last->plugin);
+}
+
 static int judge_without_snapshot(const struct check *c, unsigned long long base,
                                   struct dkv_error *err)
 {
@@ -90,10 +105,13 @@ static int judge_without_snapshot(const struct check *c, unsigned long long base
                              "no storage was found; put either back, or see RECOVERY in dkvd(8)",
                              base == c->found.log.base_index ? "begins after" : "is corrupted at",
                              base);
-    buf_addf(c->report,
-             "verdict     a start would succeed with the storage of this log; only that has the "
-             "entries up to %llu\n",
-             base);
+    if (is_storage_unreadable(c))
+        add_open_verdict(c);
+    else
+        buf_addf(c->report,
+                 "verdict     a start would succeed with the storage of this log; only that has "
+                 "the entries up to %llu\n",
+                 base);
     if (!has_store || (c->last != NULL && backend_is_gone(c->data_dir, c->last)))
         buf_add_text(c->report,
                      "            CAREFUL: this directory holds no storage.  Unless it is "
@@ -150,6 +168,25 @@ static int judge_storage(struct check *c, raft_index needed, bool begins_alone,
     return DKV_OK;
 }
 
+/* This may read most of the storage, which would delay a check of the configuration. */
+static int judge_term(struct check *c, struct dkv_error *err)
+{
+    struct found_data *f = &c->found;
+    raft_index applied = c->configured == NULL ? found_storage_peek(f) : 0;
+    raft_term term, logged = wal_recovery_term(&f->log, applied);
+
+    if (applied == 0 || applied < f->log.base_index || applied > f->log.last_index)
+        return DKV_OK;
+    term = kv_salvage_peek_term(&f->storage);
+    if (term == 0 || term == logged)
+        return DKV_OK;
+    return dkv_error_set(err, STATUS_EFOREIGN,
+                         "the storage's last entry, %llu, is of term %llu, and that of the log of "
+                         "term %llu; put back the log and the storage of one copy",
+                         (unsigned long long)applied, (unsigned long long)term,
+                         (unsigned long long)logged);
+}
+
 static int judge(struct check *c, struct dkv_error *err)
 {
     const struct wal_recovery *log = &c->found.log;
@@ -160,7 +197,12 @@ static int judge(struct check *c, struct dkv_error *err)
 
     if (!has_later_snapshot && judge_storage(c, needed, begins_alone, err) != DKV_OK)
         return err->status;
-    if (c->found.snapshots.newest.index >= needed || has_later_snapshot)
+    if (c->found.members_count > 0 && found_is_alone(&c->found.who) && !begins_alone &&
+        judge_term(c, err) != DKV_OK)
+        return err->status;
+    if (c->found.snapshots.newest.index >= needed && is_storage_unreadable(c))
+        add_open_verdict(c);
+    else if (c->found.snapshots.newest.index >= needed || has_later_snapshot)
         buf_addf(c->report, "verdict     a start would succeed; persistent storage must belong to "
                             "this log\n");
     else if (found_is_alone(&c->found.who) || begins_alone)
@@ -270,8 +312,8 @@ int check_recovery(const char *data_dir, FILE *to)
     if (status == DKV_OK) {
         buf_addf(&report,
                  "node        %s of cluster %s\n"
-                 "looked at   state files, the vote, the log and the snapshots; not the storage, "
-                 "unless it is in doubt\n"
+                 "looked at   state files, the vote, the log and the snapshots; of the storage "
+                 "only a single\n            node's last entry, unless it is in doubt\n"
                  "not checked the configuration, " CHECK_OMISSIONS "\n",
                  dir.node_name, dir.cluster_name);
         if (fs_kind_check_local(data_dir, &err) != DKV_OK ||
@@ -284,7 +326,7 @@ int check_recovery(const char *data_dir, FILE *to)
         ownership_explain(data_dir, &err);
         buf_addf(&report, "%s\nverdict     a start would fail\n", err.text);
     }
-    fwrite(report.data, 1, report.len, to);
+    (void)fwrite(report.data, 1, report.len, to);
     buf_fini(&report);
     if (fs != NULL)
         fs->ops->free(fs);

@@ -1,14 +1,19 @@
 #include "tools/commands.h"
 
+#include <dirent.h>
+#include <fcntl.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/buf_text.h"
 #include "base/error.h"
 #include "base/exit_codes.h"
 #include "base/human.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "common/space.h"
 #include "os/disk_space.h"
 #include "tools/check_recovery.h"
@@ -19,6 +24,8 @@ struct survivor {
     struct found_data found;
     struct buf others; /* their names, as text */
     struct buf losses; /* of the storage, as text */
+    char history[PATH_MAX];
+    bool needs_history_space;
 };
 
 /* --- may it? --- */
@@ -166,11 +173,67 @@ static void explain_data(const struct survivor *s, FILE *to)
             (unsigned long long)log->base_index + 1);
 }
 
-/* Returns whether the disk of `path` has so many bytes. */
-static bool explain_disk(const char *path, uint64_t needed, FILE *to)
+/* --- space --- */
+
+/* Returns the bytes that the recovery frees of one file. */
+typedef uint64_t file_fn(int folder_fd, const char *name, const struct stat *file);
+
+/* A file with a second name keeps its space, so it is left out. */
+static uint64_t sum_files(const char *folder, file_fn *visit)
+{
+    DIR *dir = opendir(folder);
+    const struct dirent *entry;
+    struct stat file;
+    uint64_t bytes = 0;
+
+    if (dir == NULL)
+        return 0;
+    while ((entry = readdir(dir)) != NULL) {
+        if (fstatat(dirfd(dir), entry->d_name, &file, AT_SYMLINK_NOFOLLOW) == 0 &&
+            S_ISREG(file.st_mode) && file.st_nlink == 1)
+            bytes += visit(dirfd(dir), entry->d_name, &file);
+    }
+    (void)closedir(dir);
+    return bytes;
+}
+
+static uint64_t allocated_bytes(int folder_fd, const char *name, const struct stat *file)
+{
+    (void)folder_fd;
+    (void)name;
+    return (uint64_t)file->st_blocks * 512;
+}
+
+static uint64_t remove_file(int folder_fd, const char *name, const struct stat *file)
+{
+    return unlinkat(folder_fd, name, 0) == 0 ? allocated_bytes(folder_fd, name, file) : 0;
+}
+
+/* A file gives up the space behind its end when it is set aside, and never later. */
+static uint64_t reserve_bytes(int folder_fd, const char *name, const struct stat *file)
+{
+    uint64_t allocated = allocated_bytes(folder_fd, name, file);
+
+    if (strstr(name, "damaged") != NULL)
+        return 0;
+    return allocated - min_u64(allocated, (uint64_t)file->st_size);
+}
+
+static bool is_one_disk(const char *path, const char *other)
+{
+    struct stat a, b;
+
+    return stat(path, &a) == 0 && stat(other, &b) == 0 && a.st_dev == b.st_dev;
+}
+
+/* Returns whether the disk of `path` has so many bytes, once the history is removed. */
+static bool explain_disk(struct survivor *s, const char *path, uint64_t bytes, FILE *to)
 {
     uint64_t available = disk_space_of(path).available_bytes;
+    uint64_t history = is_one_disk(path, s->history) ? sum_files(s->history, allocated_bytes) : 0;
+    uint64_t needed = bytes - min_u64(bytes, history);
 
+    s->needs_history_space |= history > 0 && available < bytes && available >= needed;
     fprintf(to, "space       The recovery needs up to %s of free space in %s",
             human_size((double)needed).text, path);
     if (available != UINT64_MAX)
@@ -182,15 +245,8 @@ static bool explain_disk(const char *path, uint64_t needed, FILE *to)
     return available >= needed;
 }
 
-static bool is_one_disk(const char *path, const char *other)
-{
-    struct stat a, b;
-
-    return stat(path, &a) == 0 && stat(other, &b) == 0 && a.st_dev == b.st_dev;
-}
-
 /* Returns false if space is known to be missing. */
-static bool explain_space(const struct survivor *s, FILE *to)
+static bool explain_space(struct survivor *s, FILE *to)
 {
     const struct kv_salvage *storage = &s->found.storage;
     struct space_need need;
@@ -205,14 +261,18 @@ static bool explain_space(const struct survivor *s, FILE *to)
     }
     need =
         space_estimate(SPACE_SALVAGE, &storage->live, disk_space_of(storage->folder).total_bytes);
+    /* The start sets the file aside before it makes the new storage, but after the salvage. */
+    if (s->found.needs_salvage)
+        need.storage_bytes -=
+            min_u64(need.storage_bytes, sum_files(storage->folder, reserve_bytes));
     if (is_one_disk(s->path, storage->folder))
-        return explain_disk(s->path, need.data_dir_bytes + need.storage_bytes, to);
-    fits = explain_disk(s->path, need.data_dir_bytes, to);
-    return explain_disk(storage->folder, need.storage_bytes, to) && fits;
+        return explain_disk(s, s->path, need.data_dir_bytes + need.storage_bytes, to);
+    fits = explain_disk(s, s->path, need.data_dir_bytes, to);
+    return explain_disk(s, storage->folder, need.storage_bytes, to) && fits;
 }
 
 /* Returns false if the recovery cannot succeed. Intact data is served even without the restore. */
-static bool explain_restore(const struct survivor *s, FILE *to)
+static bool explain_restore(struct survivor *s, FILE *to)
 {
     fputs(
         "history     The history of all keys is deleted: earlier revisions can no longer be read,\n"
@@ -226,6 +286,8 @@ static bool explain_restore(const struct survivor *s, FILE *to)
               to);
     return !s->found.needs_salvage;
 }
+
+/* --- the question --- */
 
 static void explain(const struct survivor *s, FILE *to)
 {
@@ -282,8 +344,11 @@ static int write_files(struct survivor *s, struct dkv_error *err)
     struct fs *fs = datadir_fs(s->dir);
     struct snapshot_file file = {0};
     raft_index cut = s->found.inspection.undone_cut;
-    int status = cut != 0 ? wal_undo_cut(fs, cut) : DKV_OK;
+    int status;
 
+    if (s->needs_history_space)
+        (void)sum_files(s->history, remove_file);
+    status = cut != 0 ? wal_undo_cut(fs, cut) : DKV_OK;
     if (status != DKV_OK)
         return dkv_error_set(err, status, "wal: %s", status_text(status));
     if (s->found.needs_salvage) {
@@ -341,7 +406,7 @@ static int decide(struct survivor *s, FILE *in, FILE *to)
                       "\nThere is too little free space.  Grow the file system, or move the data "
                       "directory to a\nlarger one, and run this again.");
     fprintf(to, "\nType yes if node %s shall go on alone: ", s->found.who.dir.node_name);
-    fflush(to);
+    (void)fflush(to);
     if (!reads_yes(in))
         return refuse(to, EXIT_CODE_PERMISSION, "\nThe answer was not yes.");
     return write_down(s, to);
@@ -368,6 +433,7 @@ int recover_alone(const char *data_dir, FILE *in, FILE *to)
     int code, status;
 
     s->path = data_dir;
+    (void)snprintf(s->history, sizeof(s->history), "%s/history", data_dir);
     status = open_data(s, &err);
     code = status == DKV_OK ? decide(s, in, to) : refuse(to, exit_code_of(status), err.text);
     wal_recovery_fini(&s->found.log);

@@ -70,9 +70,9 @@ static inline struct space_need space_estimate(enum space_task task, const struc
                                                     space__min(stored, 2 * SPACE_MIB)};
     default:
         /* The start loads the salvaged snapshot, and then restores that data to raise the
-         * revisions. The restore stages a backup, saves what it replaces, makes a snapshot, and
-         * builds a second content beside the first. */
-        return (struct space_need){.data_dir_bytes = 3 * file + space__with_margin(file),
+         * revisions. The restore stages a backup, makes a snapshot, and builds a second content
+         * beside the first. */
+        return (struct space_need){.data_dir_bytes = 2 * file + space__with_margin(file),
                                    .storage_bytes = stored + reserve +
                                                     space__with_margin(stored + live->leaf_bytes)};
     }

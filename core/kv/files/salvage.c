@@ -74,6 +74,24 @@ raft_index kv_salvage_peek(const struct kv_salvage *salvage)
     return index;
 }
 
+static int read_state(struct dkv_read *read, struct dkv_slice key, struct dkv_slice stored)
+{
+    struct pass *p = container_of(read, struct pass, read);
+
+    if (!kv_state_is_at(key))
+        return 0;
+    p->is_foreign = kv_state_decode(stored, &p->salvage->home, &p->stored) != DKV_OK;
+    return 1;
+}
+
+raft_term kv_salvage_peek_term(const struct kv_salvage *salvage)
+{
+    struct pass p = {.read.emit = read_state, .salvage = salvage};
+
+    (void)salvage->plugin.salvage(salvage->folder, 0, &p.read, &(uint64_t){0});
+    return p.is_foreign ? 0 : p.stored.term;
+}
+
 /* Whole data that the log continues is best, then the newest, then the one with most keys. */
 int kv_salvage_choose(struct kv_salvage *salvage)
 {

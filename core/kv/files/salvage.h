@@ -31,6 +31,8 @@ struct kv_salvage_log {
 
 /* The applied index that a start would find, or 0. It reads only the first record. */
 raft_index kv_salvage_peek(const struct kv_salvage *salvage);
+/* The term of that entry, or 0. It reads the records up to the state, which may be most. */
+raft_term kv_salvage_peek_term(const struct kv_salvage *salvage);
 int kv_salvage_choose(struct kv_salvage *salvage);
 
 /* The rest is for the chosen attempt. `info` has the snapshot's index, term and members. */

@@ -220,6 +220,16 @@ static void await_saver(struct replica *r)
     give_up(r, backup__client_status(status), why);
 }
 
+/* A cluster that is being founded has nothing to save, and a survivor restores what it has. */
+static bool replaces_data(const struct replica *r)
+{
+    const struct backup_survivor *survivor = &r->backup->survivor;
+    const struct backup_order *order = &r->backup->proposal.order;
+
+    return !order->is_founding &&
+           (survivor->phase != SURVIVOR_RESTORING || survivor->upload.session != order->id);
+}
+
 void propose__turn(struct replica *r)
 {
     struct backup_proposal *p = &r->backup->proposal;
@@ -238,8 +248,7 @@ void propose__turn(struct replica *r)
     give_up_if_impossible(r);
     if (p->phase == PROPOSAL_NONE || p->phase == PROPOSAL_SAVING || !propose__is_drained(r))
         return;
-    /* A cluster that is being founded has nothing to save. */
-    if (p->phase == PROPOSAL_SAVED || p->order.is_founding) {
+    if (p->phase == PROPOSAL_SAVED || !replaces_data(r)) {
         propose(r);
         return;
     }

@@ -12,15 +12,17 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from lone_lib import Singles, expect_fence, view
 from lone_node import DATA, SHORT_LOG, checks, copies, dkvd, log_base, log_of, overwrite, recover, starts
 from nodes import WORK, Cluster, Node, Tap, equal, tests_of, wait_for
 
 SEEDS = range(1, 11 if os.environ.get("TEST_FULL") else 2)
-QUICK_TESTS = "depends|random|missing_file|newer_than|without_its_branch|survivor"
+QUICK_TESTS = "depends|random|missing_file|newer_than|without_its_branch|survivor|first_segment|quarantine|another_term"
 NO_COMMITS = '[storage "lmdb"]\ncommit_interval = 1h\n'
 KEYS = [f"app/{i:03}" for i in range(300)]
 LOST, MARK = KEYS[150], b"on the lost page"
 LONG = "a" * 600
+RELEASE = os.environ.get("RELEASE")  # The prefix of an installed release, which then reads a log after a skip.
 
 
 def txn(node: Node, conditions=(), then=(), otherwise=(), headers=()):
@@ -261,6 +263,113 @@ def test_a_missing_file_of_applied_entries_costs_nothing() -> None:
             equal(log_of(node).count("wal.skipped"), number + 1)
 
 
+def restart(node: Node, times: int) -> None:
+    for _ in range(times):
+        node.stop()
+        assert starts(node)
+
+
+def segments(node: Node) -> list[Path]:
+    return sorted(Path(node.path).glob("wal/*.seg"))
+
+
+def archive_conf(cluster: Cluster) -> str:
+    Path(cluster.directory, "archive").mkdir(exist_ok=True)
+    return f"[archive]\nurl = file://{cluster.directory}/archive\nencrypt = no\n"
+
+
+def archive(node: Node, *args: str) -> int:
+    return subprocess.run([os.environ["TEST_DKVCTL"], "--endpoints", node.url, "archive", *args],
+                          capture_output=True).returncode
+
+
+def expect_archived(node: Node) -> None:
+    node.put("later", "value")
+    wait_for(lambda: archive(node, "flush") == 0, "an upload")
+    code, report = dkvd("--archive-check", "--config", node.path + ".conf")
+    equal(code, 0, report)
+
+
+def test_a_node_that_has_lost_its_first_segment_claims_an_archive() -> None:
+    with Cluster(1, "lmdb") as cluster:
+        node = cluster.nodes[0]
+        node.put("key", "value")
+        write_segments(node, 2)
+        assert starts(node)
+        identity = node.ask("GET", "/node").json()["identity"]
+        node.stop()
+        segments(node)[0].unlink()
+        cluster.conf = archive_conf(cluster)
+        assert starts(node)
+        expect_archived(node)
+        equal(node.ask("GET", "/node").json()["identity"], identity)
+        if RELEASE:
+            node.stop()
+            node.start(release=RELEASE)
+            wait_for(node.is_ready)
+            equal((node.get("key"), node.ask("GET", "/node").json()["identity"]), (b"value", identity))
+            expect_archived(node)
+
+
+def test_a_node_that_has_lost_its_claim_takes_the_archive_over() -> None:
+    with Cluster(1, "lmdb") as cluster:
+        node = cluster.nodes[0]
+        node.put("before", os.urandom(200_000))
+        cluster.conf = archive_conf(cluster)
+        restart(node, 1)
+        expect_archived(node)
+        node.put("claimed", os.urandom(200_000))
+        cluster.conf = ""  # No later segment has a claim.
+        write_segments(node, 2)
+        segment_with(node, "later").unlink()
+        cluster.conf = archive_conf(cluster)
+        assert starts(node)
+        wait_for(lambda: "archive.unrecoverable" in log_of(node))
+        wait_for(lambda: archive(node, "takeover", "--yes") == 0, "a takeover")
+        expect_archived(node)
+
+
+def test_a_quarantine_outlasts_the_segment_that_has_recorded_it() -> None:
+    with Singles(2, "lmdb") as cluster:
+        older, younger = cluster.nodes
+        for node in cluster.nodes:
+            node.put("key", node.name)
+        older.stop()
+        cluster.restart([younger], cluster.nodes)
+        wait_for(younger.is_ready)
+        younger.put("large", os.urandom(200_000))  # A start would merge a short segment into its own.
+        cluster.restart([older], cluster.nodes)
+        expect_fence(younger)
+        wait_for(lambda: b"\2\0n1" in segments(younger)[-1].read_bytes(), "the fence, which names n1")
+        older.stop()
+        younger.stop()
+        lost = segments(younger)[-1]
+        younger.start()
+        wait_for(lambda: view(younger).get("role") == "leader", "a leader")
+        wait_for(lambda: view(younger)["applied_index"] == view(younger)["last_log_index"])
+        younger.stop()
+        lost.unlink()
+        younger.start()
+        expect_fence(younger)
+        assert "wal.skipped" in log_of(younger)
+        equal(younger.ask_settled("DELETE", "/cluster/conflict").status, 200)
+        equal(younger.get("key"), b"n2")
+
+
+def test_the_last_member_keeps_the_log_after_a_lost_segment_by_a_recovery() -> None:
+    with Cluster(2, "lmdb", NO_COMMITS) as cluster:
+        node, other = cluster.nodes
+        equal(node.ask_settled("DELETE", "/cluster/members/n2").status, 200)
+        equal(other.process.wait(), 0)
+        keys = write_segments(node, 3)
+        segment_with(node, "file1").unlink()
+        node.start()
+        wait_for(lambda: "wal.cut" in log_of(node))
+        node.kill()
+        recover(node)
+        equal([key for key in keys if node.get(key) is None], [])
+
+
 def test_a_missing_file_of_unapplied_entries_stops_the_start() -> None:
     with Cluster(1, "memory") as cluster:
         node = cluster.nodes[0]
@@ -323,6 +432,40 @@ def test_a_storage_that_is_newer_than_its_log_fails_the_check() -> None:
         equal(node.get("later"), b"value")
 
 
+def test_a_storage_of_another_term_fails_the_check() -> None:
+    with Cluster(1, "lmdb") as cluster:
+        node = cluster.nodes[0]
+        node.put("key", "value")
+        node.stop()
+        for number in copies(node, 2):
+            assert starts(node)
+            restart(node, number)
+            for i in range(3 + 7 * number):
+                node.put(f"key{i}", "value")
+            node.stop()
+            if number == 0:
+                shutil.copy(Path(node.path, DATA), node.path + ".mdb")
+        shutil.copy(node.path + ".mdb", Path(node.path, DATA))
+        code, report = dkvd("--check-recovery", node.path)
+        node.start()
+        equal((code, node.process.wait()), (65, 65), report)
+        assert "is of term" in report and "is of term" in log_of(node), report
+
+
+def test_the_check_promises_nothing_of_a_storage_that_it_cannot_read() -> None:
+    with Cluster(1, "rocksdb") as cluster:
+        node = cluster.nodes[0]
+        node.stop()
+        code, report = dkvd("--check-recovery", node.path)
+        assert code == 0 and "would succeed" not in report and "was not checked" in report, report
+
+
+def needed_bytes(node: Node) -> float:
+    question = dkvd("--recover-alone", node.path, answer="no")[1].partition("Type yes")[0]
+    assert "The history of all keys is deleted" in question, question
+    return float(re.search(r"needs up to ([\d.]+) MiB of free space", question)[1]) * 2**20
+
+
 def test_the_space_that_it_asks_for_is_enough() -> None:
     disk = Path(WORK, "disk")
     disk.mkdir()
@@ -332,15 +475,25 @@ def test_the_space_that_it_asks_for_is_enough() -> None:
     node.path = f"{disk}/n1"
     try:
         with cluster:
-            for at in range(0, 2000, 100):
-                txn(node, then=[put(f"key{i}", os.urandom(2500).hex()) for i in range(at, at + 100)])
+            for at in range(0, 6000, 100):  # Two thirds end up in the history.
+                txn(node, then=[put(f"key{i % 2000}", os.urandom(2500).hex()) for i in range(at, at + 100)])
             node.put(LOST, MARK)
             begin_tail(node)
             node.stop()
-            overwrite(node, DATA, MARK)
-            question = dkvd("--recover-alone", node.path, answer="no")[1].partition("Type yes")[0]
-            assert "The history of all keys is deleted" in question, question
-            needed = float(re.search(r"needs up to ([\d.]+) MiB of free space", question)[1]) * 2**20
+            history, data = Path(node.path, "history"), Path(node.path, DATA)
+            with open(data, "r+b") as file:  # A truncation would free the reserve.
+                for match in re.finditer(MARK, file.read()):
+                    os.pwrite(file.fileno(), b"?", match.start())
+            files = sorted(history.iterdir())
+            history_bytes = sum(path.stat().st_size for path in files)
+            reserve = data.stat().st_blocks * 512 - data.stat().st_size
+            assert min(history_bytes, reserve) > 4 * 2**20, (history_bytes, reserve)
+            needed = needed_bytes(node)
+            # A file that has another name frees nothing.
+            subprocess.run(["cp", "-al", history, data, disk], check=True)
+            assert abs(needed_bytes(node) - needed - history_bytes - reserve) < 2**20, (needed, history_bytes, reserve)
+            shutil.rmtree(disk / "history")
+            (disk / data.name).unlink()
 
             def leave(free: float) -> None:
                 (disk / "ballast").write_bytes(b"")
@@ -350,15 +503,19 @@ def test_the_space_that_it_asks_for_is_enough() -> None:
             code, report = dkvd("--recover-alone", node.path)
             assert code == 74 and "are missing" in report and "Type yes" not in report, report
             leave(needed + 2**20)
+            equal(needed_bytes(node), needed)
+            equal(sorted(history.iterdir()), files)
             recover(node)
             equal(node.ask_settled("GET", "/kv/?count=1").json()["count"], 2001)
-            assert "restore.survivor_failed" not in log_of(node) and "restore.stalled" not in log_of(node)
+            equal(re.findall(r"restore\.(?:survivor_failed|stalled|saved)", log_of(node)), [])
     finally:
         subprocess.run(["umount", "-l", disk], check=True)
 
 
 tap = Tap()
 for test in tests_of(dict(globals())):
-    if os.environ.get("TEST_FULL") or sys.argv[1:] or re.search(QUICK_TESTS, test.__name__):
+    if "cannot_read" in test.__name__ and not Path(os.environ["DKV_PLUGIN_PATH"], "rocksdb.so").exists():
+        tap.skip(test.__name__, "the plugin rocksdb is not built")
+    elif os.environ.get("TEST_FULL") or sys.argv[1:] or re.search(QUICK_TESTS, test.__name__):
         tap.run(test)
 tap.finish()

@@ -1,4 +1,5 @@
-/* The memory for a restore. tests/integration/recovery/worst_day.py has disks and the limits of storages. */
+/* The memory for a restore, and the space for a salvage. tests/integration/recovery/worst_day.py has
+ * real disks and the limits of storages. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,6 +11,7 @@
 
 #include <cmocka.h>
 
+#include "common/space.h"
 #include "os/free_memory.h"
 #include "node/storage/restore_room.h"
 #include "replica/request_backup.h"
@@ -122,6 +124,30 @@ static void test_a_volatile_storage_needs_memory(void **state)
     assert_non_null(strstr(err.text, "MiB of memory"));
 }
 
+/* These are the rows of docs/sizing.md. The history and the old reserve are freed, so neither counts. */
+static void test_a_salvage_fits_on_each_recommended_disk(void **state)
+{
+    enum { MB = 1000 * 1000, LOG_BYTES = 240 << 20, EXT4_AVAILABLE_PERCENT = 92 };
+    static const struct {
+        uint64_t data_mb, disk_mb;
+    } rows[] = {{100, 2000}, {2000, 20000}, {10000, 100000}};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        uint64_t disk = rows[i].disk_mb * MB;
+        struct kv_footprint content = {0};
+        struct live_data live;
+        struct space_need need;
+
+        for (uint64_t bytes = 0; bytes < rows[i].data_mb * MB; bytes += 5000)
+            kv_footprint_add(&content, 60, 5040);
+        live = kv_footprint_live_data(&content);
+        need = space_estimate(SPACE_SALVAGE, &live, disk);
+        assert_in_range(need.data_dir_bytes + need.storage_bytes, live.stored_bytes,
+                        disk / 100 * EXT4_AVAILABLE_PERCENT - live.stored_bytes - LOG_BYTES);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -129,6 +155,7 @@ int main(void)
         cmocka_unit_test(test_the_limit_of_cgroup_v2),
         cmocka_unit_test(test_the_limit_of_cgroup_v1),
         cmocka_unit_test(test_a_volatile_storage_needs_memory),
+        cmocka_unit_test(test_a_salvage_fits_on_each_recommended_disk),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
