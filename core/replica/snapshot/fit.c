@@ -149,7 +149,8 @@ void snapshot__fit_tick(struct replica *r)
 static uint64_t missing_for_making(const struct replica *r)
 {
     const struct snapshots *s = r->snapshots;
-    uint64_t file_bytes = snapshot__file_bytes(r, &r->state);
+    const struct kv_state applied = r->state;
+    uint64_t file_bytes = snapshot__file_bytes(r, &applied);
     uint64_t missing = excess(file_bytes, s->fit.disk.available_bytes);
 
     /* Free space can mislead, as under a quota. */
