@@ -89,8 +89,10 @@ static void end(void)
 
 static struct cluster_claim claim_of_n2(enum age age, enum claim_state state)
 {
-    struct cluster_claim claim = {
-        .is_present = true, .has_data = true, .state = state, .identity = *replica_identity(n1())};
+    struct cluster_claim claim = {.is_present = true,
+                                  .has_data = true,
+                                  .state = (uint8_t)state,
+                                  .identity = *replica_identity(n1())};
 
     claim.identity.id[0] ^= 1;
     claim.identity.founded_us = claim.identity.founded_us + (age == YOUNGER) - (age == OLDER);
