@@ -21,7 +21,7 @@ find . \( -name .git -o -path './build*' -o -name _build -o -name _inst -o -name
         done
     c_files >"$scratch/c"
     grep -E '^[^/]+/.*\.[ch]$' "$scratch/all" | grep -v -x -F -f "$scratch/c"
-} | grep -v -E '^((tests|scripts|contrib/python)/.*\.py|tests/.*\.go|web/.*\.(js|ts|css|html)|core/.*\.proto)$' | sort -u | without_legacy_files |
+} | grep -v -E '^((tests|scripts|contrib/python)/.*\.py|tests/.*\.go|tests/ordinary/.*\.mjs|web/.*\.(js|ts|css|html)|core/.*\.proto)$' | sort -u | without_legacy_files |
     sed 's|$| has no linter: add its usual one to tests/lint, and exempt what that covers here|' >>"$findings"
 lint_result "every new source file has a linter"
 lint_done

@@ -1,5 +1,6 @@
 #!/bin/sh
 # The page's JavaScript passes eslint and tsc --checkJs, its HTML tidy, and its CSS the validator of CSSTree.
+# The script of tests/ordinary passes eslint.
 #
 # It is slow, and would find the same in the tarball.
 # stages: lint
@@ -22,6 +23,7 @@ run()
 }
 
 run eslint --format unix --max-warnings 0 web
+run eslint --format unix --max-warnings 0 --no-eslintrc --config tests/lint/eslint_node.json --ext .mjs tests/ordinary
 lint_result "eslint finds nothing"
 
 run tsc --checkJs --skipLibCheck false --project web

@@ -8,16 +8,16 @@ async function send({ id, method, url, body, streams }) {
   const reply = (line) => console.log(JSON.stringify({ id, ...line }));
   if (streams) uploads.set(id, new PassThrough());
   try {
-    const response = await fetch(url, { method, body: uploads.get(id) ?? body, duplex: "half" });
+    const response = await fetch(url, { method, body: uploads.get(id) || body, duplex: "half" });
     reply({ status: response.status });
-    for await (const piece of response.body ?? []) reply({ piece: Buffer.from(piece).toString() });
+    for await (const piece of response.body || []) reply({ piece: Buffer.from(piece).toString() });
     reply({ ends: true });
   } catch (error) {
     reply({ error: `${error}: ${error.cause}` });
   }
 }
 
-for await (const text of readline.createInterface({ input: process.stdin })) {
+function obey(text) {
   const line = JSON.parse(text);
   if (line.method) {
     send(line);
@@ -28,4 +28,5 @@ for await (const text of readline.createInterface({ input: process.stdin })) {
     uploads.get(line.id).write(line.piece);
   }
 }
-process.exit();
+
+readline.createInterface({ input: process.stdin }).on("line", obey).on("close", process.exit);
