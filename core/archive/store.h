@@ -5,6 +5,8 @@
 #ifndef ARCHIVE_STORE_H
 #define ARCHIVE_STORE_H
 
+#include <stdbool.h>
+
 #include "base/buf.h"
 
 enum {
