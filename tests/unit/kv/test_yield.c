@@ -82,6 +82,7 @@ static void test_a_load_yields(void **state)
     rig_add(rig, encode_txn(TXN(grant(1))));
     add_keys(rig, 0, KEYS, 0, 1);
     assert_int_equal(rig_apply(rig), DKV_OK);
+    rig->began_empty = false; /* A load counts the bytes from zero again. */
     assert_int_equal(kv_machine_load(rig->machine, &load), DKV_PENDING);
     for (; rig->has_yielded; yields++) {
         rig->has_yielded = false;
