@@ -31,10 +31,13 @@ static bool is_late(const struct http_conn *conn)
                                           server->config.queue_timeout_ms * us_per_ms;
 }
 
+/* Streams may never leave the pool empty, so one answer of about its size passes beside them. */
 bool http__queue_admits_answer(const struct exchange *ex, struct overload_request request)
 {
-    request.is_alone = ex->server->long_bytes == 0;
-    return pool_admits_request(ex->server->handler.answers, ex->request.holder, &request);
+    struct pool *pool = ex->server->handler.answers;
+
+    request.is_alone = ex->server->long_bytes == 0 && request.amount <= 2 * pool->limit;
+    return pool_admits_request(pool, ex->request.holder, &request);
 }
 
 void http__queue_reserve_answer(struct exchange *ex, size_t len)

@@ -151,7 +151,7 @@ static void long_results_are_shed_while_answers_are_unread(void **state)
     send_to(c, TXN,
             "{'then':[{'get':{'key':'m00000'}},{'get':{'key':'m00000'}},"
             "{'get':{'key':'m00001'}},{'get':{'key':'m00001'}},{'get':{'key':'m00001'}}]}");
-    assert_problem(c, 429, "overloaded", "in flight");
+    assert_problem(c, 429, "overloaded", "http.max_bytes_in_flight");
     send_to(c, TXN, "{'then':[{'delete':{'key':'b'}},{'get':{'prefix':'m','limit':1}}]}");
     assert_body(c, "{'revision':14,'succeeded':true,'results':null}");
     send_to(c, TXN, "{'then':[{'get':{'key':'a'}}]}");
