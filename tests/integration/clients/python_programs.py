@@ -112,11 +112,11 @@ def test_a_copy_of_a_busy_client_has_its_own_connections_and_mirrors():
     states = own.mirror("copied/")
     next(states)
     with own.lock("copying", ttl=600):
-        for other in pickle.loads(pickle.dumps(own)), copy.deepcopy({"store": own})["store"]:
+        for other in pickle.loads(pickle.dumps(own)), copy.deepcopy({"store": own})["store"], copy.copy(own):
             with other:
                 revision = other.put("copied/key", "x")
             equal(dict(next(states)), {"copied/key": b"x"})
-            equal(copy.copy(own).get("copied/key").revision, revision)
+            equal(own.get("copied/key").revision, revision)
     own.close()
 
 
