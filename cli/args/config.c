@@ -13,6 +13,7 @@
 #include "base/typed.h"
 #include "cli/client/endpoint.h"
 #include "cli/fields.h"
+#include "common/unreadable.h"
 #include "conf/suggest.h"
 
 #define SYSTEM_FILE DKV_SYSCONF_DIR "/dkvctl.conf"
@@ -221,7 +222,7 @@ static bool read_file(struct config *config)
     bool is_good;
 
     if (file == NULL)
-        return fail(config, 0, "cannot read it: %s", strerror(errno));
+        return fail(config, 0, "cannot read it: %s", unreadable_explain(config->path, errno).text);
     bytes = xmalloc(FILE_BYTES_MAX + 1);
     len = fread(bytes, 1, FILE_BYTES_MAX + 1, file);
     is_good = ferror(file) ? fail(config, 0, "cannot read it: %s", strerror(errno))

@@ -56,7 +56,7 @@ core/node/peers base/ common/scratch.h trust/lines.h node/ conf/conf.h datadir/d
 core/tools   base/ common/space.h kv/files/footprint.h kv/files/salvage.h access/timestamp.h node/storage/archive_scratch.h archive/catalogue.h archive/verdict.h archive/store/bucket.h conf/ wal/ plugin/ datadir/ replica/snapshot/folder.h admission/identity.h os/addresses.h os/disk_space.h os/first_token.h node/node.h node/start_wait.h node/migration/backend.h node/migration/migration.h node/plugins.h tools/ dkv/ event2/ jansson.h
 core/setup   access/fingerprint.h access/secret.h archive/store/bucket.h archive/store/key_file.h base/ setup/ conf/ admission/identity.h datadir/ kv/command.h kv/txn.h os/first_token.h node/plugins.h wal/inspect.h openssl/
 core/main.c  os/notify.h setup/setup.h tools/ archive/store/bucket.h base/ conf/ datadir/ node/ dkv/ event2/ os/core_dumps.h os/first_token.h os/free_memory.h os/jwt_file.h
-cli          base/ common/bisect.h cli/ access/edit.h access/secret.h access/timestamp.h access/users.h conf/conf.h conf/suggest.h conf/units.h kv/files/backup.h kv/files/footprint.h kv/files/restore.h kv/lease.h kv/record.h kv/txn.h kv/value.h setup/bundle.h setup/files.h setup/pem.h setup/secrets.h archive/store/fingerprints.h archive/store/key_file.h dkv/types.h curl/ jansson.h openssl/ xxhash.h
+cli          base/ common/bisect.h common/unreadable.h cli/ access/edit.h access/secret.h access/timestamp.h access/users.h conf/conf.h conf/suggest.h conf/units.h kv/files/backup.h kv/files/footprint.h kv/files/restore.h kv/lease.h kv/record.h kv/txn.h kv/value.h setup/bundle.h setup/files.h setup/pem.h setup/secrets.h archive/store/fingerprints.h archive/store/key_file.h dkv/types.h curl/ jansson.h openssl/ xxhash.h
 include/dkv  dkv/ event2/
 TABLE
 
