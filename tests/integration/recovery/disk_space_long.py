@@ -141,12 +141,16 @@ def test_a_follower_keeps_its_history_if_only_the_file_would_fit_without_it():
         for _ in range(350):
             leader.fill("setting", 1)
         wait_for(lambda: follower.info()["history"]["disk_bytes"] > 25 * MIB, "files of the history")
+        # A start can free some of the log.
+        follower.stop()
+        cluster.start()
         follower.stop()
         leader.fill("data/", 1000)
-        follower.leave_free(78 * MIB)
+        follower.leave_free(68 * MIB)
         follower.start()
         wait_for(lambda: follower.log().count("lacks") > 1 or "history.disk_full" in follower.log(), "two offers")
-        assert "history.disk_full" not in follower.log() and follower.missing_mib() > 0
+        assert "history.disk_full" not in follower.log()
+        wait_for(follower.missing_mib, "the warning")
 
 
 tap = Tap()
