@@ -92,6 +92,9 @@ static struct remedy suggest_defragmentation(const struct listing *l)
     uint64_t unused = max_u64(size->total_bytes, size->bytes) - size->bytes;
     struct remedy remedy = {""};
 
+    /* A storage that awaits a snapshot cannot be defragmented, and the restore needs its free pages. */
+    if (l->view->is_restoring)
+        return remedy;
     if (unused >= MIB && unused > size->total_bytes / WORTHWHILE_SHARE)
         (void)snprintf(remedy.text, sizeof(remedy.text),
                        " `etcdctl defrag` would return %s that its storage does not use.",

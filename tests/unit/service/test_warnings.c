@@ -59,6 +59,8 @@ static void test_resources_warn_above_80_percent(void **state)
 
 static void test_a_snapshot_that_cannot_fit_names_the_missing_space(void **state)
 {
+    struct warning_list list;
+
     (void)state;
     stats.snapshot_shortage.bytes = (20 << 20) + 1;
     assert_only("snapshot_lacks_space", "n3 lacks 21 MiB of disk space for a snapshot");
@@ -67,6 +69,12 @@ static void test_a_snapshot_that_cannot_fit_names_the_missing_space(void **state
     stats.snapshot_shortage.bytes = 1;
     facts.storage = (struct storage_size){.bytes = 10 << 20, .total_bytes = 40 << 20};
     assert_only("snapshot_lacks_space", "`etcdctl defrag` would return 30 MiB");
+    view.is_restoring = true;
+    stats.snapshot_shortage.bytes = 1;
+    list = service_list_warnings(&facts);
+    assert_int_equal(list.count, 1);
+    assert_null(strstr(list.items[0].text, "defrag"));
+    warning_list_fini(&list);
 }
 
 static void test_a_backup_is_old_after_two_intervals(void **state)
