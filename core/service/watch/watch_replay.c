@@ -4,8 +4,8 @@
  * their changes.  A pass serves the oldest revisions first, so the watches are served in rounds: one
  * that has moved waits until all others have.  Watches with long results have their own rounds.
  *
- * They do not wait in a service_queue, which serves one client at a time: a crowd that resumes would
- * then read the same files once for each client. */
+ * They do not wait in a service_queue, which serves one client at a time: many clients that resume
+ * would then each read the same files. */
 #include <stdlib.h>
 
 #include "base/blob.h"
