@@ -1,5 +1,6 @@
 """A node knows beforehand whether a snapshot or a defragmentation fits on its disk."""
 # needs: plugin:lmdb namespace:mount
+# stages: gcc full:asan
 import shutil
 
 import dkvctl
