@@ -61,6 +61,8 @@ class SmallNode(Node):
         """Another file takes the rest. The node can allocate between the measurement and the allocation."""
         def fill():
             with open(self.path + "/filler", "ab") as file:
+                if shutil.disk_usage(self.path).free <= size:
+                    return True
                 try:
                     os.posix_fallocate(file.fileno(), file.tell(), max(shutil.disk_usage(self.path).free - size, 1))
                 except OSError:

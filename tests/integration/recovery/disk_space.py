@@ -115,10 +115,15 @@ def test_a_full_disk_gets_its_space_back_after_deletes():
         node.put("kept", "for good")
         node.fill_disk("junk/")
         dkvctl.run([node], "del", "--prefix", "junk/")
-        wait_for(lambda: any("etcdctl defrag" in text for text in cluster.status()["warnings"]), "the advice")
-        # Compaction may have freed some of the log.
+
+        def advises_on_a_full_disk():
+            """The log may have filled much of the disk, and compaction frees that by itself."""
+            node.leave_free(0)
+            return any("etcdctl defrag" in text for text in cluster.status()["warnings"])
+        wait_for(advises_on_a_full_disk, "the advice")
+        unused = node.info()["storage_stats"]["file_bytes"]
         node.leave_free(0)
-        wait_for(lambda: node.defragment() == {} and node.percent_used() < 50, "the space")
+        wait_for(lambda: node.defragment() == {} and shutil.disk_usage(node.path).free > unused / 2, "the space")
         restart(node)
         equal(node.get("kept"), b"for good")
         assert node.info()["storage_stats"]["reserve_bytes"] > 0
