@@ -5,6 +5,9 @@
 
 #include "replica/addon.h"
 
+/* The local copy of the base that is being made, in BACKUP_WORK_DIR. */
+#define ARCHIVE_BASE_FILE "archive-base.tmp"
+
 /* state.c */
 extern const struct replica_addon archive__addon;
 
@@ -12,8 +15,14 @@ extern const struct replica_addon archive__addon;
 void archive__batch_applied(struct replica *r, const struct kv_batch *batch);
 void archive__content_replaced(struct replica *r);
 
-/* writer.c; before the leadership is handed over. */
+/* base.c; whether ARCHIVE_BASE_FILE is in use, and the last entry that it is sure to contain. */
+bool archive__has_base_file(const struct replica *r, raft_index *index_out);
+
+/* writer.c */
+/* Call it before the leadership is handed over. */
 void archive__stop(struct replica *r);
+/* False during an outage of the bucket. */
+bool archive__is_advancing(const struct replica *r);
 
 /* flush.c */
 void archive__ask_flush(struct replica *r, struct request *request);

@@ -16,6 +16,14 @@
 /* Less log than so many full segments never causes a base. */
 enum { LOG_OBJECTS_MIN = 64, RETRY_DOUBLINGS_MAX = 9 };
 
+bool archive__has_base_file(const struct replica *r, raft_index *index_out)
+{
+    const struct archive_new_base *b = &r->archive->writer.base;
+
+    *index_out = b->began_index;
+    return b->phase == BASE_SAVING || b->phase == BASE_UPLOADING;
+}
+
 void base__drop(struct replica *r)
 {
     struct archive_new_base *b = &r->archive->writer.base;

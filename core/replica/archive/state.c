@@ -170,7 +170,7 @@ static raft_index archive__harmless_cut(const struct replica *r)
     if (!w->is_chain_open && (w->base.phase == BASE_SAVING || w->base.phase == BASE_UPLOADING))
         cut = w->base.began_index;
     /* The log waits for the first base. A gap would start another one, which takes as long. */
-    if (writer__is_advancing(r))
+    if (archive__is_advancing(r))
         backlog_bytes_max = max_u64(backlog_bytes_max, r->config.limits.log_catch_up_bytes);
     return wal_bytes_after(r->wal, cut) > backlog_bytes_max ? UINT64_MAX : cut;
 }

@@ -20,7 +20,7 @@
 #define SECONDS(n) ((uint64_t)(n)*1000 * 1000)
 /* An idle leader lists the claims so often, to notice copies. */
 #define CLAIMS_US     SECONDS(15 * 60)
-#define BASE_PATH     BACKUP_WORK_DIR "/archive-base.tmp"
+#define BASE_PATH     BACKUP_WORK_DIR "/" ARCHIVE_BASE_FILE
 #define FOUNDING_PATH BACKUP_WORK_DIR "/archive-founding.tmp"
 
 enum { OBJECT_BYTES = 4 << 20, PERIODS_MAX = 16384 };
@@ -220,7 +220,6 @@ bool backlog__oldest_write(const struct replica *r, raft_index last, uint64_t *s
 bool writer__is_active(const struct replica *r);
 void writer__turn(struct replica *r);
 void writer__run(struct replica *r, const struct archive_task *task);
-bool writer__is_advancing(const struct replica *r);
 void writer__fail(struct replica *r, const char *why);
 void writer__succeed(struct replica *r);
 /* The chain reaches this entry; 0: nothing can be extracted. */

@@ -100,7 +100,7 @@ void writer__run(struct replica *r, const struct archive_task *task)
     replica__submit(r, ENV_QUEUE_ARCHIVE, &w->job, work, on_worked);
 }
 
-bool writer__is_advancing(const struct replica *r)
+bool archive__is_advancing(const struct replica *r)
 {
     const struct archive_writer *w = &r->archive->writer;
 

@@ -4,10 +4,12 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/error.h"
 #include "base/file.h"
 #include "history/disk/disk.h"
+#include "replica/archive/api.h"
 #include "replica/backup/folder.h"
 #include "replica/snapshot/folder.h"
 
@@ -58,6 +60,8 @@ static enum file_fate fate_in_restores(const void *ctx, const char *name)
 {
     const struct purge_state *p = ctx;
 
+    if (p->is_base_clean && strcmp(name, ARCHIVE_BASE_FILE) == 0)
+        return FILE_KEEP;
     if (!file_has_ending(name, ".applied"))
         return FILE_REPORT;
     return number_of(name) <= p->cut ? FILE_REMOVE : FILE_KEEP;

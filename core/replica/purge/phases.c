@@ -106,6 +106,22 @@ static bool has_work_under_way(const struct purge_state *p)
            (p->rewrite.phase != REWRITE_IDLE && list_is_empty(&p->defragments_served));
 }
 
+/* An older base leaves the disk when its upload ends, so only an outage of the bucket is a failure. */
+static int write_record(struct replica *r, struct dkv_error *err)
+{
+    struct purge_state *p = r->purge;
+
+    if (!has_work_under_way(p)) {
+        raft_index base_index;
+        bool has_base = archive__has_base_file(r, &base_index);
+
+        p->is_base_clean = has_base && base_index >= p->cut;
+        if (has_base && !p->is_base_clean && archive__is_advancing(r))
+            return DKV_PENDING;
+    }
+    return run_job(r, purge__write_record, err);
+}
+
 static int run_phase(struct replica *r, struct dkv_error *err)
 {
     struct purge_state *p = r->purge;
@@ -130,7 +146,7 @@ static int run_phase(struct replica *r, struct dkv_error *err)
                                                      : DKV_PENDING;
     default:
         dkv_assert(p->phase == PHASE_RECORD);
-        return run_job(r, purge__write_record, err);
+        return write_record(r, err);
     }
 }
 

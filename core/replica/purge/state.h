@@ -67,6 +67,7 @@ struct purge_state {
     uint64_t first_segment;
     struct purge_job files;
     struct backup_folder backups; /* for that job */
+    bool is_base_clean;           /* The base that the archive uploads is newer than the purge. */
     struct request_flush flush;
     bool is_flushing;
     struct purge_rewrite rewrite;

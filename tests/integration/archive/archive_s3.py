@@ -208,6 +208,27 @@ def test_a_purge_says_when_old_versions_may_remain(server):
         equal((report["archive"], report["archive_keeps_versions"]), ([], True))
 
 
+def test_a_purge_succeeds_while_bases_are_uploaded(server):
+    def slow_bases(request):
+        if request.command == "PUT" and "/base/" in request.path:
+            time.sleep(1)
+
+    proxy = Proxy(server)
+    with Cluster(1, conf=Archive(proxy, base_interval="1s").conf()) as cluster:
+        node = cluster.nodes[0]
+
+        def uploads_a_base():
+            node.put("key", "value")
+            return os.path.exists(node.path + "/restore/archive-base.tmp")
+
+        flush(node)
+        proxy.fault = slow_bases
+        wait_for(uploads_a_base, "a base")
+        expect(dkvctl(node, "purge", "--yes"), 0, "All members have purged")
+        with open(node.path + ".log") as log:
+            assert "purge.blocked" not in log.read()
+
+
 def test_credentials_from_the_environment_and_from_a_profile(server):
     environment = {"AWS_ACCESS_KEY_ID": KEY_ID, "AWS_SECRET_ACCESS_KEY": SECRET + "\n"}
     expect(check(server, credentials_file="", environment=environment), 0)
