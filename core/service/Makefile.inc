@@ -25,6 +25,8 @@ libdkvcore_a_SOURCES += \
     core/service/warnings.h \
     core/service/keys.c \
     core/service/keys.h \
+    core/service/lanes.c \
+    core/service/lanes.h \
     core/service/lock/election.h \
     core/service/lock/election_campaign.c \
     core/service/lock/election_observe.c \

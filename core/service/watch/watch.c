@@ -89,7 +89,7 @@ static struct watchers *watchers_new(struct service *service)
     list_init(&w->pending);
     list_init(&w->catching_up);
     list_init(&w->stalled);
-    watch__init_replays(w);
+    list_init(&w->replaying);
     list_init(&w->timed);
     list_init(&w->timers_due);
     return w;

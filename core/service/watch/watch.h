@@ -89,8 +89,9 @@ struct service_watch {
     uint8_t options; /* the front end's own */
 
     /* The service's own. */
-    unsigned state : 7;
+    unsigned state : 6;
     bool is_far : 1;          /* It catches up through the indexes. */
+    bool is_round_odd : 1;    /* of the replay round that it waits for */
     uint8_t failed_probes;    /* the low byte of the thread's count when it started */
     uint32_t progress_ms;     /* the low half of the clock at its last notice */
     uint32_t checked_version; /* the low half of that of the tokens that have allowed it */

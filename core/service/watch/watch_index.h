@@ -13,7 +13,7 @@ struct watch_group {
     struct list synced;
     struct watch_group *child[2];
     const struct watch_group *max_end; /* the group of this subtree whose range ends last */
-    uint64_t long_until;               /* A replay from before this revision has long results. */
+    uint64_t last_pass;                /* the last replay pass that took a member */
     uint32_t references;
     uint16_t key_len, end_len;
     uint8_t height;

@@ -3,6 +3,7 @@
 #define SERVICE_WATCH_WATCH_PRIVATE_H
 
 #include "base/table.h"
+#include "service/lanes.h"
 #include "service/private.h"
 #include "service/read/revisions.h"
 #include "service/watch/watch.h"
@@ -23,7 +24,7 @@ enum watch_state {
     WATCH_INACTIVE,
     WATCH_SYNCED,      /* in its group or in `pending`; it shares the thread's position */
     WATCH_CATCHING_UP, /* in `catching_up`; it reads the window by itself */
-    WATCH_REPLAYING,   /* in a replay_queue, `replaying` or a list of `replay` */
+    WATCH_REPLAYING,   /* in `replays`, `replaying` or a list of `replay` */
     WATCH_PAUSED,      /* in no list */
     WATCH_STALLED      /* in `stalled` until the next sweep, and then in `catching_up` */
 };
@@ -40,11 +41,6 @@ struct watch_match {
     size_t key_count, next_key;
     struct watch_group *group; /* the last that was looked at, with a reference; or NULL */
     size_t begin, end, bytes;  /* of its changes, as in struct service_changes */
-};
-
-/* The watches that wait for a pass. */
-struct replay_queue {
-    struct list this_round, next_round;
 };
 
 enum replay_round { REPLAY_THIS_ROUND, REPLAY_NEXT_ROUND };
@@ -72,11 +68,11 @@ struct watchers {
     int64_t now_s;
 
     /* watch_replay.c */
-    struct replay_queue short_replays, long_replays;
-    uint32_t served_client;      /* the hash of the last that got changes */
-    bool was_pass_long;          /* The two queues alternate. */
-    struct watch_replay *replay; /* the pass under way, or NULL */
-    struct list replaying;       /* get the changes of one of its ranges */
+    struct service_lanes replays; /* the watches that wait for a pass */
+    uint64_t passes;              /* that have begun */
+    bool is_round_odd;            /* The watches that differ wait for the next round. */
+    struct watch_replay *replay;  /* the pass under way, or NULL */
+    struct list replaying;        /* get the changes of one of its ranges */
 
     /* watch_sweep.c */
     struct list timed, timers_due;
@@ -121,7 +117,6 @@ void watch__forget_encodings(struct watchers *w);
 void watch__release_changes(struct watchers *w);
 
 /* watch_replay.c */
-void watch__init_replays(struct watchers *w);
 /* For a watch that is in no list. */
 void watch__enqueue_replay(struct watchers *w, struct service_watch *watch,
                            enum replay_round round);

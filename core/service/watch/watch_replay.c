@@ -1,11 +1,13 @@
 /* Watches that are far behind get their changes through the indexes of the history.
  *
  * They share one pass at a time.  Within it, those of one range and of about the same position share
- * their changes.  A pass serves the oldest revisions first, so the watches are served in rounds: one
- * that has moved waits until all others have.  Watches with long results have their own rounds.
+ * their changes.  A pass serves the oldest revisions first and ends after about a megabyte, so some of
+ * its watches may get nothing.  Two kinds of passes therefore alternate:
  *
- * They do not wait in a service_queue, which serves one client at a time: many clients that resume
- * would then each read the same files. */
+ *  - One is for all clients, so that many who resume do not each read the same files.  It serves the
+ *    watches in rounds: one that has got changes waits until all others have, or are up to date.
+ *  - The other is for the next client in the fair order of service/lanes.h.  It does not depend on a
+ *    round, which one client can fill with thousands of long results. */
 #include <stdlib.h>
 
 #include "base/blob.h"
@@ -14,7 +16,7 @@
 #include "service/watch/watch_private.h"
 
 enum { PASS_GROUPS = 1024, PASS_WATCHES = 65536 }; /* More watches of a group cost no more reads. */
-enum { RANGE_CHANGES = 4096, FEW_RANGES = 64, SHORT_BYTES = 256 << 10 };
+enum { RANGE_CHANGES = 4096, CHANGE_OVERHEAD_BYTES = 256 << 10 };
 
 struct watch_replay {
     struct service_op op;
@@ -26,39 +28,68 @@ struct watch_replay {
     int status;
 };
 
-/* --- the watches that wait --- */
+/* The watches that were taken for the next pass. */
+struct selection {
+    struct service_watch **watches;
+    size_t count, groups;
+};
 
-void watch__init_replays(struct watchers *w)
-{
-    list_init(&w->short_replays.this_round);
-    list_init(&w->short_replays.next_round);
-    list_init(&w->long_replays.this_round);
-    list_init(&w->long_replays.next_round);
-    list_init(&w->replaying);
-}
+/* --- the watches that wait --- */
 
 void watch__enqueue_replay(struct watchers *w, struct service_watch *watch, enum replay_round round)
 {
-    bool is_long = watch->position < watch->group->long_until;
-    struct replay_queue *queue = is_long ? &w->long_replays : &w->short_replays;
-
-    list_push(round == REPLAY_THIS_ROUND ? &queue->this_round : &queue->next_round, &watch->link);
+    watch->is_round_odd = round == REPLAY_THIS_ROUND ? w->is_round_odd : !w->is_round_odd;
+    service_lanes_push(&w->replays, watch->op, &watch->link);
 }
 
-static bool has_waiting(const struct replay_queue *queue)
+static enum replay_round round_of(const struct watchers *w, const struct service_watch *watch)
 {
-    return !list_is_empty(&queue->this_round) || !list_is_empty(&queue->next_round);
+    return watch->is_round_odd == w->is_round_odd ? REPLAY_THIS_ROUND : REPLAY_NEXT_ROUND;
 }
 
-/* NULL if no watch waits. */
-static struct replay_queue *next_queue(struct watchers *w)
+/* The watch stays in its lane if the pass is full. */
+static void take(struct watchers *w, struct selection *s, struct service_watch *watch)
 {
-    struct replay_queue *first = w->was_pass_long ? &w->short_replays : &w->long_replays;
-    struct replay_queue *second = w->was_pass_long ? &w->long_replays : &w->short_replays;
+    bool is_new_group = watch->group->last_pass != w->passes;
 
-    if (has_waiting(first))
-        return first;
-    return has_waiting(second) ? second : NULL;
+    if (s->count == PASS_WATCHES || (is_new_group && s->groups == PASS_GROUPS))
+        return;
+    if (is_new_group)
+        s->groups++;
+    watch->group->last_pass = w->passes;
+    list_remove(&watch->link);
+    s->watches[s->count++] = watch;
+}
+
+static void take_this_round(struct watchers *w, struct selection *s)
+{
+    for (unsigned index = 0; index < SERVICE_LANES; index++) {
+        struct list *lane = service_lanes_at(&w->replays, index);
+
+        if (lane == NULL)
+            continue;
+        FOR_EACH (service_watch, watch, lane, link) {
+            if (round_of(w, watch) == REPLAY_THIS_ROUND)
+                take(w, s, watch);
+        }
+    }
+}
+
+static void take_from_all_clients(struct watchers *w, struct selection *s)
+{
+    take_this_round(w, s);
+    if (s->count > 0)
+        return;
+    w->is_round_odd = !w->is_round_odd;
+    take_this_round(w, s);
+}
+
+static void take_from_next_client(struct watchers *w, struct selection *s)
+{
+    struct list *lane = service_lanes_next(&w->replays);
+
+    FOR_EACH (service_watch, watch, lane, link)
+        take(w, s, watch);
 }
 
 /* --- the front end of its own reads --- */
@@ -134,7 +165,7 @@ static void on_read(struct service_op *op, int status)
 static uint64_t revision_bytes_max(const struct service_backend *backend)
 {
     const struct pressure *pressure = backend->pressure->node;
-    uint64_t change_bytes = 2 * (uint64_t)backend->value_max + SHORT_BYTES;
+    uint64_t change_bytes = 2 * (uint64_t)backend->value_max + CHANGE_OVERHEAD_BYTES;
 
     if (!pressure_is_contested(pressure))
         return 0;
@@ -163,32 +194,38 @@ static void read_for(struct watchers *w, struct service_watch **watches, size_t 
     service__read_changes(&replay->op, &replay->read, on_read);
 }
 
-static void begin_pass(struct watchers *w, struct replay_queue *queue)
+/* After the stall, watch__catch_up ends such a watch unless the gap is still being filled. */
+static void stall_those_before_the_history(struct watchers *w, struct selection *s)
 {
-    struct service_watch **watches = xcalloc(min_u64(w->count, PASS_WATCHES), sizeof(void *));
-    struct history_reach reach = history_get_reach(service_history(w->service));
-    struct list *due = &queue->this_round;
-    size_t count = 0, groups = 0;
+    uint64_t oldest = history_get_reach(service_history(w->service)).oldest;
+    size_t kept = 0;
 
-    w->was_pass_long = queue == &w->long_replays;
-    if (list_is_empty(due))
-        list_splice(due, &queue->next_round);
-    while (groups < PASS_GROUPS && count < PASS_WATCHES && !list_is_empty(due)) {
-        struct service_watch *watch = container_of(list_pop(due), struct service_watch, link);
-
-        if (count == 0 || watch->group != watches[count - 1]->group)
-            groups++;
-        /* After the stall, watch__catch_up ends it unless the gap is still being filled. */
-        if (watch->position < reach.oldest)
-            watch__stall(w, watch);
+    for (size_t i = 0; i < s->count; i++) {
+        if (s->watches[i]->position < oldest)
+            watch__stall(w, s->watches[i]);
         else
-            watches[count++] = watch;
+            s->watches[kept++] = s->watches[i];
     }
-    if (count > 0)
-        read_for(w, watches, count);
+    s->count = kept;
+}
+
+static void begin_pass(struct watchers *w)
+{
+    struct selection s = {.watches = (struct service_watch **)xcalloc(
+                              min_u64(w->count, PASS_WATCHES), sizeof(void *))};
+
+    w->passes++;
+    if (w->passes % 2 == 1)
+        take_from_all_clients(w, &s);
+    else
+        take_from_next_client(w, &s);
+    dkv_assert(s.count > 0);
+    stall_those_before_the_history(w, &s);
+    if (s.count > 0)
+        read_for(w, s.watches, s.count);
     else
         watch__want_turn(w);
-    free((void *)watches);
+    free((void *)s.watches);
 }
 
 /* --- its results --- */
@@ -199,15 +236,8 @@ static void deliver(struct watchers *w, struct service_watch *watch,
     const struct history_run run = {
         .blobs = {range->changes}, .count = range->changes != NULL, .through = range->after};
     bool moves = watch->position < run.through;
-    uint32_t client = service__client_hash(watch->op);
-    /* One pass serves all of a client's many ranges, or they would fill the round. */
-    bool was_served =
-        moves || (client == w->served_client && w->replay->read.pass.count > FEW_RANGES);
+    bool was_served = moves && range->changes != NULL;
 
-    if (range->dropped > 0 || range->changes != NULL)
-        w->served_client = client;
-    if (range->dropped > 0 || (range->changes != NULL && range->changes->len > SHORT_BYTES))
-        watch->group->long_until = max_u64(watch->group->long_until, run.through + 1);
     if (moves && !watch__deliver_run(w, watch, &run))
         return;
     if (watch->position < run.through) {
@@ -218,7 +248,7 @@ static void deliver(struct watchers *w, struct service_watch *watch,
     } else if (range->dropped > 0 && watch->position == run.through) {
         watch__stall(w, watch);
     } else {
-        watch__enqueue_replay(w, watch, was_served ? REPLAY_NEXT_ROUND : REPLAY_THIS_ROUND);
+        watch__enqueue_replay(w, watch, was_served ? REPLAY_NEXT_ROUND : round_of(w, watch));
     }
 }
 
@@ -252,7 +282,6 @@ static bool serve_members(struct watchers *w, struct watch_replay *replay)
 void watch__replay(struct watchers *w)
 {
     struct pressure_thread *pressure = w->service->backend->pressure;
-    struct replay_queue *queue;
 
     if (w->replay != NULL && w->replay->is_read) {
         if (serve_members(w, w->replay))
@@ -261,9 +290,8 @@ void watch__replay(struct watchers *w)
             watch__want_turn(w);
         watch__forget_encodings(w);
     }
-    queue = w->replay == NULL ? next_queue(w) : NULL;
-    if (queue == NULL)
+    if (w->replay != NULL || service_lanes_are_empty(&w->replays))
         return;
     if (!pressure_is_short(pressure->node) || pressure_may_run_alone(pressure, WORK_REPLAYS))
-        begin_pass(w, queue);
+        begin_pass(w);
 }

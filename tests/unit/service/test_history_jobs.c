@@ -8,7 +8,8 @@
 #include "service/read/history_jobs.h"
 #include "service/watch/watch_private.h"
 
-enum { KEYS = 10, REVISIONS = 1500, WATCHES = 200, CROWD = 5000, READERS = 4200 };
+enum { KEYS = 10, REVISIONS = 1500, WATCHES = 200, CROWD = 5000, READERS = 4200, HOSTS = 20 };
+enum { PASS_JOBS = 2 };
 
 static struct rng rng;
 static unsigned places;
@@ -103,17 +104,27 @@ static void on_ended(struct service_watch *watch, int status)
     assert_int_equal(status, DKV_ECANCELED);
 }
 
-static void start(struct watcher *w, size_t key, uint64_t after)
+static void start_on_host(struct watcher *w, size_t host, size_t key, uint64_t after)
 {
     static const struct service_watch_ops ops = {.changes = on_changes, .ended = on_ended};
-    static struct caller app;
+    static struct caller hosts[HOSTS];
 
-    if (service_watch_count(world.service) == 0)
-        caller_admit(&app, "app");
-    *w = (struct watcher){{.op = &app.op, .ops = &ops}, key == KEYS ? ~0U : 1U << key, after};
+    if (service_watch_count(world.service) == 0) {
+        for (size_t i = 0; i < HOSTS; i++) {
+            caller_admit(&hosts[i], "app");
+            (void)snprintf(hosts[i].address, sizeof(hosts[i].address), "::%x", (unsigned)i);
+        }
+    }
+    *w = (struct watcher){
+        {.op = &hosts[host].op, .ops = &ops}, key == KEYS ? ~0U : 1U << key, after};
     assert_int_equal(
         service_watch_start(&w->watch, &(struct service_watch_scope){.keys = range_of(key)}, after),
         DKV_OK);
+}
+
+static void start(struct watcher *w, size_t key, uint64_t after)
+{
+    start_on_host(w, 0, key, after);
 }
 
 static void check_caught_up(size_t count)
@@ -129,7 +140,7 @@ static void test_resumed_watches_share_one_pass(void **state)
 {
     (void)state;
     for (size_t i = 0; i < WATCHES; i++)
-        start(&watchers[i], i % KEYS, 1000 + i);
+        start_on_host(&watchers[i], i % HOSTS, i % KEYS, 1000 + i);
     check_caught_up(WATCHES);
     assert_int_equal(world.serving->offloaded, 2);
 }
@@ -186,35 +197,69 @@ static void test_only_a_long_revision_waits_for_memory(void **state)
     assert_int_equal(watchers[0].seen, last);
 }
 
-static void test_a_new_watch_on_a_long_range_shares_no_pass_with_short_ones(void **state)
+/* Each change of k0 after REVISIONS fills a pass.  The next revision has the only change of k1. */
+static uint64_t write_long_changes(void)
 {
-    static char value[40000];
-    uint64_t last = 0;
+    enum { LONG_CHANGES = 20 };
+    static char value[600000];
+    uint64_t short_revision;
+
+    for (size_t i = 0; i < LONG_CHANGES; i++) {
+        value[0] = (char)i;
+        (void)change_first_keys(1, (struct dkv_slice){value, sizeof(value)});
+    }
+    short_revision = change_first_keys(2, slice_of("v"));
+    for (size_t i = 0; i < WATCH_NEAR_REVISIONS + 10; i++)
+        (void)change_first_keys(1, slice_of("v"));
+    return short_revision;
+}
+
+/* A new watch with long results begins beside each job. */
+static void test_a_short_replay_passes_long_ones_of_its_own_client(void **state)
+{
+    uint64_t short_revision = write_long_changes();
+    size_t jobs = 0;
 
     (void)state;
-    (void)change_first_keys(KEYS, (struct dkv_slice){value, sizeof(value)});
-    for (size_t i = 0; i < WATCH_NEAR_REVISIONS + 10; i++)
-        last = change_first_keys(1, slice_of("v"));
-    start(&watchers[0], KEYS, REVISIONS);
-    run_jobs();
-    /* A later position of that range is short, and says nothing about earlier ones. */
-    for (size_t i = 0; i < WATCH_NEAR_REVISIONS + 10; i++)
-        last = change_first_keys(1, slice_of("v"));
-    run_jobs();
-    start(&watchers[3], KEYS, last - WATCH_NEAR_REVISIONS - 5);
-    start(&watchers[4], 0, last - WATCH_NEAR_REVISIONS - 5);
-    world.serving->offloaded = 0;
-    run_jobs();
-    assert_int_equal(world.serving->offloaded, 2);
-    start(&watchers[1], KEYS, REVISIONS);
-    start(&watchers[2], 0, REVISIONS);
-    while (watchers[1].seen == REVISIONS && watchers[2].seen == REVISIONS) {
+    start(&watchers[1], 0, REVISIONS);
+    start(&watchers[0], 1, REVISIONS);
+    while (watchers[0].seen != short_revision) {
         assert_true(run_job());
         settle();
+        assert_in_range(++jobs, 1, 3 * PASS_JOBS);
+        start(&watchers[1 + jobs], jobs % 2 == 0 ? 0 : KEYS, REVISIONS);
     }
-    assert_true(watchers[1].seen == REVISIONS || watchers[2].seen == REVISIONS);
     run_jobs();
-    assert_true(watchers[1].seen == last && watchers[2].seen == last);
+    for (size_t i = 1; i <= 1 + jobs; i++)
+        assert_true(service_watch_is_synced(&watchers[i].watch));
+}
+
+/* The other client has so many ranges that their round takes long. */
+static void test_a_short_replay_does_not_wait_for_the_round_of_another_client(void **state)
+{
+    static const struct service_watch_ops ops = {.changes = on_changes, .ended = on_ended};
+    uint64_t short_revision = write_long_changes();
+
+    (void)state;
+    start(&watchers[1], 0, REVISIONS);
+    for (size_t i = 2; i < WATCHES; i++) {
+        char end[16];
+        struct service_watch_scope scope = {
+            .keys = {.kind = KV_RANGE_BETWEEN, .key = slice_of("k0")}};
+
+        (void)snprintf(end, sizeof(end), "k0/%u", (unsigned)i);
+        scope.keys.end = slice_of(end);
+        watchers[i] = (struct watcher){{.op = watchers[1].watch.op, .ops = &ops}, 1, REVISIONS};
+        assert_int_equal(service_watch_start(&watchers[i].watch, &scope, REVISIONS), DKV_OK);
+    }
+    start_on_host(&watchers[0], 1, 1, REVISIONS);
+    for (size_t jobs = 0; jobs < 4 * PASS_JOBS; jobs++)
+        assert_true(run_job());
+    settle();
+    assert_int_equal(watchers[0].seen, short_revision);
+    for (size_t i = 0; i < WATCHES; i++)
+        service_watch_cancel(&watchers[i].watch);
+    run_jobs();
 }
 
 static void test_watches_pause_and_leave_during_passes(void **state)
@@ -393,7 +438,8 @@ int main(void)
         RUN(test_resumed_watches_share_one_pass),
         RUN(test_a_crowd_on_one_key_needs_few_passes),
         RUN(test_only_a_long_revision_waits_for_memory),
-        RUN(test_a_new_watch_on_a_long_range_shares_no_pass_with_short_ones),
+        RUN(test_a_short_replay_passes_long_ones_of_its_own_client),
+        RUN(test_a_short_replay_does_not_wait_for_the_round_of_another_client),
         RUN(test_watches_pause_and_leave_during_passes),
         RUN(test_pages_have_each_change_once_the_newest_first),
         RUN(test_the_queue_is_bounded_and_ends_with_the_node),
