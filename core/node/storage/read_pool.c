@@ -82,8 +82,6 @@ static bool may_read_more(const struct read_queue *queue)
 {
     const struct pressure *pressure = queue->pool->pressure;
 
-    if (queue->running > 0 && pressure_is_contested(pressure))
-        return false;
     return queue->untaken_bytes <
            (pressure_is_short(pressure) ? UNTAKEN_BYTES_MAX_IF_SHORT : UNTAKEN_BYTES_MAX);
 }

@@ -6,7 +6,6 @@
 
 #include "api/buf_move.h"
 #include "api/etcd/handlers/keys.h"
-#include "overload/pressure.h"
 #include "service/read/revisions.h"
 #include "service/watch/watch.h"
 
@@ -111,8 +110,7 @@ bool events_batch_add(struct rpc *rpc, struct events_batch *batch, int64_t watch
     if (batch->watch_id != watch_id || !fits(rpc, batch, len))
         events_batch_send(rpc, batch);
     /* Batches are optional, so they leave half of the memory to other answers. */
-    if (rpc->has_ended || pool_is_scarce(&etcd_responses) ||
-        pressure_is_contested(rpc->holder->thread->pressure.node))
+    if (rpc->has_ended || pool_is_scarce(&etcd_responses))
         return false;
     if (len == 0)
         return true;
