@@ -65,7 +65,7 @@ static bool check_self(const struct admission *a, struct net_hello_answer *answe
     if (self->is_joining || !replica_members_are_settled(a->replica, members_index_out) ||
         *members_index_out < self->dir.joined_index)
         return admission__refuse(
-            answer, NET_ASKED, "node %s is in no cluster itself, or knows no leader now%s",
+            answer, NET_ASKED, "node %s is not a member yet, or has no leader%s",
             self->dir.node_name,
             self->is_joining && a->config.cluster->bootstrap == SETTINGS_BOOTSTRAP_NO
                 ? " (it has cluster.bootstrap = no)"
@@ -81,10 +81,9 @@ static void forward_to_leader(struct admission *a, const struct net_hello *hello
     replica_wants_to_join(a->replica, &joiner);
     (void)admission__refuse(
         answer, NET_ASKED,
-        "node %s has heard that node %s asks to join: an operator lets it in (POST "
-        "/cluster/members on any member; /cluster/replace if it was a member before), or "
-        "cluster.auto_join",
-        a->identity->dir.node_name, hello->name);
+        "node %s asks to join, and node %s awaits approval: POST /cluster/members on any member "
+        "(/cluster/replace for a former member), or set cluster.auto_join",
+        hello->name, a->identity->dir.node_name);
 }
 
 /* The joiner may replace a member of the same name, and the text can hold each name only once. */

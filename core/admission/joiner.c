@@ -22,13 +22,11 @@ static void dial_configured(struct admission *a)
                                  cluster->peers.items[i].address.text);
         (void)admission__connect(a, &peer);
     }
-    log_info(
-        "node", "node.joining",
-        cluster->bootstrap != SETTINGS_BOOTSTRAP_NO
-            ? "this node is in no cluster yet, and asks the nodes of the configuration to let it in"
-            : "this node is in no cluster yet, and asks to join one: cluster.bootstrap = no "
-              "forbids a bootstrap",
-        LOG_U64("asked", a->peers_count), LOG_STR("address", a->config.address), LOG_END);
+    log_info("node", "node.joining",
+             cluster->bootstrap != SETTINGS_BOOTSTRAP_NO
+                 ? "not a member of a cluster; sending join requests to the configured peers"
+                 : "not a member of a cluster, and cluster.bootstrap = no; sending join requests",
+             LOG_U64("asked", a->peers_count), LOG_STR("address", a->config.address), LOG_END);
 }
 
 void admission__ask_to_join(struct admission *a)
@@ -152,10 +150,10 @@ bool admission__may_join_instead(const struct admission *a)
 enum admission_action admission__join_instead(struct admission *a, const char *why)
 {
     dkv_assert(admission__may_join_instead(a));
-    log_warn(
-        "node", "node.joins_instead",
-        "there is a cluster already, and this node is not the one that it knows: it asks to join",
-        LOG_STR("err", why), LOG_END);
+    log_warn("node", "node.joins_instead",
+             "found an existing cluster that does not know this node's data directory; sending "
+             "join requests",
+             LOG_STR("err", why), LOG_END);
     a->restarts_as_joiner = true;
     return admission__end_with(a, ADMISSION_RESTART_AS_JOINER);
 }

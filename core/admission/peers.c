@@ -66,7 +66,7 @@ void admission_peer_ready(struct admission *a, raft_id id)
     dkv_assert(peer != NULL);
     peer->is_ready = true;
     peer->verdict = NET_WELCOME;
-    log_info("net", "net.connected", "connected to a peer",
+    log_info("net", "net.connected", "connected to peer",
              LOG_STR("peer", member == NULL ? "" : member->name), LOG_END);
     replica_peer_ready(a->replica, id);
     if (a->is_held && may_bootstrap_now(a)) {
@@ -105,7 +105,7 @@ void admission__dial_stranger(struct admission *a, const struct net_hello *hello
     if (admission__find_peer(a, hello->from) != NULL)
         return;
     log_info("net", "net.stranger",
-             "a node that may have joined while this one was down is admitted",
+             "accepted an unknown peer, which may have joined while this node was down",
              LOG_STR("peer", hello->name), LOG_STR("address", hello->peer), LOG_END);
     admission__connect(a, &stranger)->is_stranger = true;
     a->needs_review = true;

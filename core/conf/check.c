@@ -122,8 +122,8 @@ static void find_self(struct conf *conf)
     if (conf->settings.cluster.join.count == 0)
         conf_warning(
             conf, &conf__value(conf, "cluster", "peers")->origin,
-            "cluster.peers has no node '%s' (node.name, %s), only %s%s: this node asks them "
-            "to let it join; cluster.join in place of cluster.peers says that this is meant",
+            "cluster.peers has no node '%s' (node.name, %s), only %s%s: this node will request "
+            "to join; if that is intended, set cluster.join instead of cluster.peers",
             name->text, conf__origin_text(conf, &name->origin), conf__join(conf, names),
             conf__near(conf, name->text, names));
 }

@@ -68,11 +68,10 @@ int node__start_log(const struct settings *settings, struct dkv_error *err)
 static void tell_alone(const struct node *n)
 {
     if (!n->identity.dir.has_log && conf_origin(n->conf, "cluster.peers")->layer == CONF_DEFAULT)
-        log_warn(
-            "node", "node.alone",
-            "cluster.peers is not set: a cluster of this node alone begins, and no other node can "
-            "reach it",
-            LOG_END);
+        log_warn("node", "node.alone",
+                 "bootstrapping a single-node cluster; cluster.peers is not set, so no other node "
+                 "can reach it",
+                 LOG_END);
 }
 
 static void log_memory_limit(const struct node *n)
@@ -81,7 +80,7 @@ static void log_memory_limit(const struct node *n)
 
     if (limit >= SETTINGS_MEMORY_MIN)
         log_info("node", "node.memory_limit",
-                 "buffers are sized for the cgroup's memory limit; dkvd --dump-config shows them",
+                 "sized buffers for the cgroup's memory limit; see dkvd --dump-config",
                  LOG_U64("bytes", limit), LOG_END);
     else if (limit != 0)
         log_warn("node", "node.little_memory",
@@ -98,11 +97,10 @@ static void tell_unknown_peer(const struct node *n)
     while (i < peers->count && replica_has_member(n->replica, peers->items[i].name))
         i++;
     if (i < peers->count && !replica_has_old_members(n->replica, n->identity.dir.joined_index))
-        log_warn(
-            "node", "node.stranger",
-            "cluster.peers names a node that is no member of this node's cluster: it asks to join "
-            "when it is started, but not if it has data of its own",
-            LOG_STR("peer", peers->items[i].name), LOG_END);
+        log_warn("node", "node.stranger",
+                 "cluster.peers lists a node that is not a member; it will request to join when it "
+                 "starts, unless it already has data",
+                 LOG_STR("peer", peers->items[i].name), LOG_END);
 }
 
 /* No cluster has admitted this node, and its configuration now lets it found one. */
@@ -306,8 +304,8 @@ static int open_replica(struct node *n)
 
 static int stop_early(struct node *n, const struct dkv_error *err)
 {
-    log_info("node", "node.stopping", "asked to stop before the start", LOG_STR("err", err->text),
-             LOG_END);
+    log_info("node", "node.stopping", "shutting down before startup completed",
+             LOG_STR("err", err->text), LOG_END);
     n->stop = NODE_STOPPED;
     return err->status;
 }
@@ -416,7 +414,7 @@ static void close_all(struct node *n)
     datadir_close(&n->datadir);
     pthread_mutex_destroy(&n->published.lock);
     if (n->stop == NODE_STOPPED && n->exit_code == EXIT_CODE_OK && !n->life->begins_again)
-        log_info("node", "node.stopped", "stopped", LOG_END);
+        log_info("node", "node.stopped", "shutdown complete", LOG_END);
     log_stop(1000);
 }
 
@@ -446,9 +444,7 @@ static void await_bootstrap(struct node *n)
         return;
     }
     log_info("node", "node.awaits_peers",
-             "this node is empty, and bootstraps a cluster once all of cluster.peers have answered "
-             "and are empty too",
-             LOG_END);
+             "waiting to bootstrap until all of cluster.peers are reachable and empty", LOG_END);
 }
 
 static int live(struct conf *conf, struct life *life)
@@ -467,7 +463,8 @@ static int live(struct conf *conf, struct life *life)
 
         node__apply_latest_conf(n);
         (void)fs_kind_of(n->settings->node.data_dir, &kind);
-        log_info("node", "node.started", "serving", LOG_STR("version", PACKAGE_VERSION),
+        log_info("node", "node.started", "listening for client requests",
+                 LOG_STR("version", PACKAGE_VERSION),
                  LOG_STR("storage", n->settings->storage.plugin), LOG_STR("filesystem", kind.name),
                  LOG_STR("mount", kind.mount),
                  LOG_STR("http", n->settings->http.listen.items[0].text),

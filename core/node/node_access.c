@@ -53,13 +53,13 @@ static void tell_open(const struct node *n)
 
     if (http != NULL)
         log_warn("access", "access.open",
-                 "everybody who reaches http.listen may read and write everything: set "
-                 "access.mode = token (docs/security.md), or let nobody but clients reach it",
+                 "authentication is disabled, so any client of http.listen has full access; set "
+                 "access.mode = token (docs/security.md), or restrict the port",
                  LOG_STR("listen", http), LOG_END);
     if (etcd != NULL)
         log_warn("access", "access.open",
-                 "everybody who reaches etcd.listen may read and write everything: set "
-                 "access.mode = token (docs/security.md), or let nobody but clients reach it",
+                 "authentication is disabled, so any client of etcd.listen has full access; set "
+                 "access.mode = token (docs/security.md), or restrict the port",
                  LOG_STR("listen", etcd), LOG_END);
 }
 

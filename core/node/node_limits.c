@@ -110,11 +110,11 @@ void node__set_size_limits(void *ctx, uint32_t key_max, uint32_t value_max)
     node__adopt_limits(n);
     if (key_max < n->settings->cluster.key_max || value_max < n->settings->cluster.value_max)
         log_info("node", "node.size_limits",
-                 "lower limits apply until every member is known to hold cluster.key_max and "
-                 "cluster.value_max of this node",
+                 "using lower size limits until all members confirm cluster.key_max and "
+                 "cluster.value_max",
                  LOG_U64("key_max", key_max), LOG_U64("value_max", value_max), LOG_END);
     else if (!is_first)
-        log_info("node", "node.size_limits", "every member holds these limits now",
+        log_info("node", "node.size_limits", "size limits confirmed by all members",
                  LOG_U64("key_max", key_max), LOG_U64("value_max", value_max), LOG_END);
 }
 

@@ -57,7 +57,7 @@ static void go_on_stopping(struct node *n)
     }
     if (n->stop == NODE_DRAINING && (is_late || is_drained(n))) {
         if (!is_drained(n))
-            log_warn("node", "node.stopped_late", "stopping before everything was answered",
+            log_warn("node", "node.stopped_late", "shutting down with requests still in flight",
                      LOG_U64("waited_ms", (DRAIN_US + extra_us) / 1000), LOG_END);
         n->stop = NODE_QUIESCING;
     }
@@ -128,7 +128,7 @@ static void on_stop_signal(evutil_socket_t number, short what, void *arg)
     struct node *n = arg;
 
     (void)what;
-    log_info("node", "node.stopping", "asked to stop", LOG_STR("signal", strsignal((int)number)),
+    log_info("node", "node.stopping", "shutting down", LOG_STR("signal", strsignal((int)number)),
              LOG_END);
     node__stop(n, 0);
 }

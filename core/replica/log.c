@@ -81,8 +81,7 @@ static void tell_losses(const struct wal_recovery *found)
                   "the rest; look for errors of the disk",
                   LOG_STR("err", found->cut), LOG_U64("last_index", found->last_index), LOG_END);
     else if (found->tail_unknown)
-        log_warn("wal", "wal.torn_end",
-                 "the log has a torn end, from a write that was under way, which is cut off",
+        log_warn("wal", "wal.torn_end", "truncated a torn write at the end of the log",
                  LOG_U64("last_index", found->last_index),
                  LOG_U64("cut_off_index", found->torn_index), LOG_END);
     if (found->has_lost_vote)

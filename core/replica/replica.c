@@ -54,17 +54,17 @@ static void log_role(struct replica *r, const struct raft_output *out)
     enum log_level level = status__is_planned(r, out) ? LOG_INFO : LOG_WARN;
 
     if (out->role == RAFT_LEADER && r->role != RAFT_LEADER)
-        log_info("raft", "raft.elected", "this node leads now", LOG_U64("term", out->term),
+        log_info("raft", "raft.elected", "became leader", LOG_U64("term", out->term),
                  LOG_STR("why", raft_why_text(out->why)), LOG_END);
     else if (r->role == RAFT_LEADER && out->role != RAFT_LEADER)
-        log_event(level, "raft", "raft.stepped_down", "this node does not lead any more",
+        log_event(level, "raft", "raft.stepped_down", "stepped down as leader",
                   LOG_U64("term", out->term), LOG_STR("why", raft_why_text(out->why)), LOG_END);
     else if (out->leader != r->leader && out->leader != 0)
-        log_info("raft", "raft.leader_found", "following a leader", LOG_U64("term", out->term),
+        log_info("raft", "raft.leader_found", "following leader", LOG_U64("term", out->term),
                  LOG_STR("leader", replica__name_of(r, out->leader)), LOG_END);
     else if (out->leader == 0 && r->leader != 0)
-        log_event(level, "raft", "raft.leader_lost", "the leader is gone",
-                  LOG_U64("term", out->term), LOG_STR("why", raft_why_text(out->why)), LOG_END);
+        log_event(level, "raft", "raft.leader_lost", "lost leader", LOG_U64("term", out->term),
+                  LOG_STR("why", raft_why_text(out->why)), LOG_END);
 }
 
 static void take_role(struct replica *r, const struct raft_output *out)
@@ -144,7 +144,7 @@ static void tell_recovery(struct replica *r, const struct raft_output *out)
                  "decide until a leader has sent them again",
                  LOG_U64("had_index", had), LOG_U64("commit_index", out->commit), LOG_END);
     else
-        log_info("raft", "raft.recovered", "this node has all again that it had acknowledged",
+        log_info("raft", "raft.recovered", "recovered all acknowledged entries",
                  LOG_U64("commit_index", out->commit), LOG_END);
 }
 

@@ -96,7 +96,7 @@ static int restore_storage(struct replica *r, const struct wal_recovery *recover
                 ? ", start once with the former storage settings, or see --recover-alone"
                 : "");
     }
-    log_info("node", "node.restoring", "bringing the storage up from a snapshot",
+    log_info("node", "node.restoring", "restoring storage from snapshot",
              LOG_U64("index", file.index), LOG_U64("storage_index", r->state.index), LOG_END);
     if (r->config.storage_is_durable && has_company(r)) {
         replica__rebuild_later(r, &file);
@@ -265,7 +265,7 @@ static int replay_for_history(struct replica *r, const struct wal_recovery *reco
     if (recovery->is_sealed && history_get_reach(r->config.history).files == 0)
         return DKV_OK;
     log_info("storage", "history.replaying",
-             "the history lacks the last changes, so the data is rebuilt from snapshot and log",
+             "replaying snapshot and log to recover the end of the history",
              LOG_U64("index", snapshot__newest(r)->index), LOG_END);
     status = restore_file(r, snapshot__newest(r), restore, err);
     if (status != DKV_ENOSPC)
@@ -351,12 +351,10 @@ static void begin_log_after_storage(struct replica *r, const struct wal_recovery
 {
     if (!is_storage_ahead(r, recovery))
         return;
-    log_info(
-        "wal", "wal.behind_storage",
-        "the storage has committed entries that did not reach the log any more; the log begins "
-        "after them",
-        LOG_U64("last_index", recovery->last_index), LOG_U64("storage_index", r->state.index),
-        LOG_END);
+    log_info("wal", "wal.behind_storage",
+             "storage is ahead of the log; restarting the log after the last applied entry",
+             LOG_U64("last_index", recovery->last_index), LOG_U64("storage_index", r->state.index),
+             LOG_END);
     if (recovery->configs_count > 0) {
         const struct raft_entry *newest = &recovery->configs[recovery->configs_count - 1];
 

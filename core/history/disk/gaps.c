@@ -65,7 +65,7 @@ static void report_gap(const struct history *h, const struct history_span *gap)
                  LOG_END);
     else
         log_info("storage", "history.begins",
-                 "no member has supplied older changes, so the history begins at this revision",
+                 "history starts at this revision; no member supplied older changes",
                  LOG_U64("revision", gap->through), LOG_END);
 }
 

@@ -190,7 +190,7 @@ static void restart_as_member(struct node *n, const struct net_hello_answer *ans
         node__stop(n, exit_code_of(status));
         return;
     }
-    log_info("node", "node.joined", "this node is a member of the cluster now", LOG_END);
+    log_info("node", "node.joined", "joined the cluster", LOG_END);
     node__begin_again(n);
 }
 
@@ -300,8 +300,7 @@ static void on_sending(void *ctx, uint64_t from)
 static void on_note(void *ctx, const char *text)
 {
     (void)ctx;
-    log_warn("net", "net.note", "a peer connection failed or was closed", LOG_STR("err", text),
-             LOG_END);
+    log_warn("net", "net.note", "peer connection failed or closed", LOG_STR("err", text), LOG_END);
 }
 
 /* --- the start and the loop --- */

@@ -110,9 +110,8 @@ static void succeed(struct replica *r)
     s->listed = s->saver.folder;
     s->view = (struct backup_view){.result = VIEW_BACKUP_OK, .success_s = info->time_s};
     saver__path(r, s->saver.name, s->view.file);
-    log_info("snapshot", "backup.saved", "a scheduled backup is complete",
-             LOG_STR("file", s->view.file), LOG_U64("revision", info->revision),
-             LOG_U64("keys", info->keys), LOG_END);
+    log_info("snapshot", "backup.saved", "saved scheduled backup", LOG_STR("file", s->view.file),
+             LOG_U64("revision", info->revision), LOG_U64("keys", info->keys), LOG_END);
 }
 
 static void on_barrier(struct request *request)

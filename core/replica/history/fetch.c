@@ -224,8 +224,7 @@ void undo__take_result(struct replica *r, const struct undo_job *job)
     if (job->phase == FETCH_HOPELESS)
         start_over(r, 0);
     if (job->phase == FETCH_RECEIVED && job->import_status == DKV_OK && !job->has_gap)
-        log_info("storage", "history.fetched", "the history has been completed from other members",
-                 LOG_END);
+        log_info("storage", "history.fetched", "fetched missing history from peers", LOG_END);
     if (job->has_gap && f->has_gap && job->gap.base == f->gap.base &&
         job->gap.through == f->gap.through)
         return;

@@ -64,8 +64,8 @@ void identity__follow(struct replica *r, const struct raft_members *members)
         return;
     s->own = s->record.identity;
     cluster_identity_format(&s->own, text);
-    log_info("raft", "cluster.identity", "this node has learned the identity of its cluster",
-             LOG_STR("identity", text), LOG_END);
+    log_info("raft", "cluster.identity", "cluster identity set", LOG_STR("identity", text),
+             LOG_END);
     identity__announce(r);
 }
 

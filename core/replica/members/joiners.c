@@ -131,7 +131,7 @@ static void let_in_done(struct request *request)
     struct request_members *q = container_of(request, struct request_members, head);
 
     if (request->status != DKV_OK && request->status != DKV_ECANCELED)
-        log_warn("raft", "members.not_joined", "a node that asks to join could not be let in",
+        log_warn("raft", "members.not_joined", "failed to add a joining node",
                  LOG_STR("peer", q->name), LOG_STR("err", q->why), LOG_END);
     free(q);
 }
@@ -194,8 +194,8 @@ void replica_wants_to_join(struct replica *replica, const struct replica_member 
             return; /* it asks again */
         *joiner = (struct joiner){.first_seen_us = r->now_us};
         log_info(
-            "raft", "members.asks_to_join", "a node asks to join the cluster",
-            LOG_STR("peer", who->name), LOG_STR("address", who->address),
+            "raft", "members.asks_to_join", "received join request", LOG_STR("peer", who->name),
+            LOG_STR("address", who->address),
             LOG_STR("let_in", r->config.limits.auto_join ? "at once" : "when an operator says so"),
             LOG_END);
     }

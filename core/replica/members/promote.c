@@ -51,9 +51,8 @@ static void promote(struct replica *r, struct replica_peer *peer)
         changes[count++] = (struct raft_change){.id = old->member.id, .to = RAFT_CHANGE_GONE};
     if (replica__check_quorum(r, changes, count, why, sizeof(why)) == DKV_OK &&
         replica__propose_change(r, changes, count) == DKV_OK && !m.stays_learner)
-        log_info("raft", "members.promoted", "a learner has caught up, and votes now",
-                 LOG_STR("peer", m.name), LOG_STR("replaces", old == NULL ? "" : old->member.name),
-                 LOG_END);
+        log_info("raft", "members.promoted", "promoted learner to voter", LOG_STR("peer", m.name),
+                 LOG_STR("replaces", old == NULL ? "" : old->member.name), LOG_END);
     buf_fini(&info);
 }
 

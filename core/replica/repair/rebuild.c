@@ -168,7 +168,7 @@ static void restored(struct apply_job *job)
         return; /* another snapshot is replacing the log, and brings all of it */
     apply__content_replaced(r, &job->state);
     s->content.index = 0;
-    log_info("storage", "storage.rebuilt", "the data is back; the log brings it up to date",
+    log_info("storage", "storage.rebuilt", "storage rebuilt; replaying the log",
              LOG_U64("index", event.index), LOG_U64("keys", r->state.keys), LOG_END);
     (void)replica__step(r, &event);
     replica__tell_followers(r);

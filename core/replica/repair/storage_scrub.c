@@ -54,14 +54,14 @@ static void finish(struct storage_check *c, int status)
     c->reported.duration_us = r->now_us - c->started_us;
     c->next_us = r->now_us + rest_us(c, status);
     if (status == DKV_OK)
-        log_info("storage", "storage.checked", "the storage has what it should have",
+        log_info("storage", "storage.checked", "storage check passed",
                  LOG_U64("index", c->reported.index), LOG_U64("keys", c->reported.keys),
                  LOG_MS("dur_ms", c->reported.duration_us), LOG_END);
     else if (status == DKV_ECORRUPT)
         replica_storage_damaged(r, c->err.text);
     else /* one without snapshots never can be */
         log_event(status == DKV_ENOTSUP ? LOG_INFO : LOG_WARN, "storage", "storage.check_failed",
-                  "the storage could not be checked", LOG_STR("err", c->err.text), LOG_END);
+                  "storage check could not run", LOG_STR("err", c->err.text), LOG_END);
 }
 
 static void read_slice(struct replica_job *job)

@@ -41,7 +41,7 @@ static void restore_done(struct apply_job *job)
     site_pass("install.restored");
     event.index = s->install.index;
     s->install.index = 0;
-    log_info("snapshot", "snapshot.installed", "the leader's snapshot is in place",
+    log_info("snapshot", "snapshot.installed", "installed snapshot from leader",
              LOG_U64("index", event.index), LOG_U64("keys", r->state.keys), LOG_END);
     (void)replica__step(r, &event);
     replica__answer_overtaken(r);

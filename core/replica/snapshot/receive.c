@@ -149,7 +149,7 @@ static void give_up(struct replica *r, enum relay_refusal refusal, const char *w
 {
     struct snapshot_receiver *in = &r->snapshots->receiver;
 
-    log_warn("snapshot", "snapshot.receive_failed", "a snapshot could not be received",
+    log_warn("snapshot", "snapshot.receive_failed", "failed to receive snapshot",
              LOG_STR("err", why), LOG_U64("index", in->what.index), LOG_END);
     acknowledge(r, in->from, in->term, in->what.index, 0, refusal);
     drop_chunks(in);
@@ -268,7 +268,7 @@ static void begin(struct replica *r, raft_id from, const struct relay_chunk *chu
 {
     struct snapshot_receiver *in = &r->snapshots->receiver;
 
-    log_info("snapshot", "snapshot.receiving", "receiving a snapshot from the leader",
+    log_info("snapshot", "snapshot.receiving", "receiving snapshot from leader",
              LOG_U64("index", chunk->index), LOG_U64("bytes", chunk->total), LOG_END);
     snapshot__abandon_file(r);
     drop_chunks(in);

@@ -214,7 +214,7 @@ static void start(struct snapshot_sender *s, const struct snapshot_file *file)
     s->round = 1;
     s->resend_after_us = RESEND_MIN_US;
     snapshot_window_init(&s->window, r->config.chunk_bytes);
-    log_info("snapshot", "snapshot.sending", "sending a snapshot to a follower",
+    log_info("snapshot", "snapshot.sending", "sending snapshot to follower",
              LOG_STR("peer", replica__peer(r, s->peer)->member.name), LOG_U64("index", file->index),
              LOG_END);
     report_start(s);

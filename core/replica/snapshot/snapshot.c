@@ -237,7 +237,7 @@ static void postpone(struct replica *r, const char *why)
 static void made_nothing(struct replica *r, const char *why)
 {
     postpone(r, why);
-    log_warn("snapshot", "snapshot.failed", "no snapshot could be made; trying again later",
+    log_warn("snapshot", "snapshot.failed", "failed to save snapshot; will retry",
              LOG_STR("err", why), LOG_END);
 }
 
@@ -344,8 +344,8 @@ static void save_done(struct replica_job *job)
     s->making = MAKING_NOTHING;
     snapshot__note_newest(r, &file); /* unless the leader's came in the meantime */
     s->file_wanted = s->newest_is_bad;
-    log_info("snapshot", "snapshot.made", "a snapshot is complete",
-             LOG_U64("index", s->info->index), LOG_U64("keys", s->info->keys), LOG_END);
+    log_info("snapshot", "snapshot.made", "saved snapshot", LOG_U64("index", s->info->index),
+             LOG_U64("keys", s->info->keys), LOG_END);
     snapshot__note_startable(r, s->info->index);
     if (!r->config.storage_is_durable)
         cut_log(r, s->older);

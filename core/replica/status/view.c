@@ -475,8 +475,7 @@ void replica__tell_no_leader(struct replica *r)
         return;
     r->status->reported_reachable = reachable;
     if (!has_majority)
-        log_warn("raft", "raft.no_majority",
-                 "no leader: waiting until a majority of the nodes can be reached",
+        log_warn("raft", "raft.no_majority", "no leader; waiting for a quorum",
                  LOG_U64("reachable", reachable), LOG_U64("members", r->voters_count), LOG_END);
     else if (r->is_recovering && reachable == r->voters_count)
         log_warn(
@@ -490,7 +489,6 @@ void replica__tell_no_leader(struct replica *r)
                  "only ones to have it: start them, or see RECOVERY in dkvd(8)",
                  LOG_U64("reachable", reachable), LOG_U64("members", r->voters_count), LOG_END);
     else if (r->held_until_us == 0) /* A majority is not enough for every bootstrap. */
-        log_warn("raft", "raft.no_leader",
-                 "no leader, although a majority of the nodes can be reached",
+        log_warn("raft", "raft.no_leader", "no leader, although a quorum is reachable",
                  LOG_U64("reachable", reachable), LOG_U64("members", r->voters_count), LOG_END);
 }

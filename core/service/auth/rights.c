@@ -405,7 +405,7 @@ void service_audit(const struct service_op *op, const char *action, const char *
     snprintf(by, sizeof(by), "%s", op->is_free ? "" : op->caller->name);
     redact_tokens(shown); /* somebody may have taken the secret for the name */
     redact_tokens(by);
-    log_info("access", "access.audit", "an admin asks for a change", LOG_STR("action", action),
+    log_info("access", "access.audit", "received admin request", LOG_STR("action", action),
              LOG_STR("name", shown), LOG_STR("by", op->is_free ? NULL : by),
              LOG_STR("from", op->front_end->peer(op)), LOG_END);
 }

@@ -226,7 +226,7 @@ check "a data directory of another node" start_fails 65 "belongs to node n1 of c
 check "of another cluster" start_fails 65 "belongs to node n1 of cluster dkv" \
     "${other[@]}" --set cluster.name=other
 check "the first start without cluster.peers said that the node stays alone" \
-    grep -qF "a cluster of this node alone begins" "$work/n1.log"
+    grep -qF "bootstrapping a single-node cluster" "$work/n1.log"
 mv "$work/n1/store" "$work/store"
 mkdir -m 700 "$work/foreign"
 "$DKVD" --config "$work/n1.conf" --set "http.listen=$free" --set "node.data_dir=$work/foreign" \

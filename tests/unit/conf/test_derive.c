@@ -128,8 +128,8 @@ static void test_a_node_that_is_not_among_the_peers_joins_them(void **state)
     assert_string_equal(
         f->report,
         "dkv.conf:4:1: warning: cluster.peers has no node 'n4' (node.name, dkv.conf:2:8), only n1, "
-        "n2, n3 (did you mean 'n1'?): this node asks them to let it join; cluster.join in place of "
-        "cluster.peers says that this is meant\n"
+        "n2, n3 (did you mean 'n1'?): this node will request to join; if that is intended, set "
+        "cluster.join instead of cluster.peers\n"
         "dkvd: 0 errors, 1 warning in 1 file\n");
     s = conf_settings(f->conf);
     assert_int_equal(s->cluster.self, 3);
