@@ -174,6 +174,9 @@ static int lock_directory(struct datadir *dir, struct dkv_error *err)
     /* A lock of the open file, not of the process: it cannot be lost by closing another fd. */
     if (fcntl(dir->lock_fd, F_OFD_SETLK, &lock) == 0)
         return DKV_OK;
+    if (errno != EAGAIN && errno != EACCES)
+        return dkv_error_set(err, DKV_EUNAVAIL, "data directory %s: cannot lock the file LOCK: %s",
+                             dir->path, strerror(errno));
     return dkv_error_set(err, DKV_EUNAVAIL,
                          "data directory %s is used by another dkvd; stop it, or give this node a "
                          "node.data_dir of its own",

@@ -1,4 +1,6 @@
 /* A data directory that is new: what has to be on disk before it counts as used.  And one that is damaged. */
+#include <errno.h>
+#include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -55,6 +57,48 @@ static void test_a_new_directory_is_in_its_parent_before_it_counts_as_used(void 
     assert_int_equal(system(command), 0);
 }
 
+/* The next calls of F_OFD_SETLK fail with this error, unless it is 0. */
+static int lock_error;
+
+/* In place of libc's, as fsync is. */
+int fcntl(int fd, int cmd, ...)
+{
+    va_list arguments;
+    void *argument;
+
+    if (cmd == F_OFD_SETLK && lock_error != 0) {
+        errno = lock_error;
+        return -1;
+    }
+    va_start(arguments, cmd);
+    argument = va_arg(arguments, void *);
+    va_end(arguments);
+    return (int)syscall(SYS_fcntl, fd, cmd, argument);
+}
+
+static void test_only_a_held_lock_is_blamed_on_another_dkvd(void **state)
+{
+    struct datadir_identity identity = {.node_name = "n1", .cluster_name = "c", .incarnation = 7};
+    struct dkv_error err = {0};
+    struct datadir *first, *second;
+    char path[] = "./datadir-test-XXXXXX", command[128];
+
+    (void)state;
+    assert_non_null(mkdtemp(path));
+    assert_int_equal(datadir_open(path, true, &identity, &first, &err), DKV_OK);
+    assert_int_equal(datadir_open(path, true, &identity, &second, &err), DKV_EUNAVAIL);
+    assert_non_null(strstr(err.text, "is used by another dkvd"));
+    datadir_close(&first);
+
+    lock_error = ENOLCK;
+    assert_int_equal(datadir_open(path, true, &identity, &second, &err), DKV_EUNAVAIL);
+    lock_error = 0;
+    assert_non_null(strstr(err.text, strerror(ENOLCK)));
+    assert_null(strstr(err.text, "another dkvd"));
+    (void)snprintf(command, sizeof(command), "rm -rf '%s'", path);
+    assert_int_equal(system(command), 0);
+}
+
 static void write_node(struct fs *fs, const char *text, size_t len)
 {
     struct iovec iov = {.iov_base = (void *)(uintptr_t)text, .iov_len = len};
@@ -98,6 +142,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_new_directory_is_in_its_parent_before_it_counts_as_used),
+        cmocka_unit_test(test_only_a_held_lock_is_blamed_on_another_dkvd),
         cmocka_unit_test(test_a_damaged_identity_is_refused),
     };
 
