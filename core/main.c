@@ -18,6 +18,7 @@
 #include "os/free_memory.h"
 #include "os/jwt_file.h"
 #include "tools/commands.h"
+#include "node/dev_etcd.h"
 #include "node/node.h"
 #include "node/peers/plain_peers.h"
 #include "node/plugins.h"
@@ -32,11 +33,13 @@ static uint64_t memory_limit;
 /* 0, or EXIT_CODE_CONFIG after all that is wrong has been said. */
 static int load(const struct cmdline *cmdline, struct conf **conf_out)
 {
+    bool tries_ports = cmdline->action == CMDLINE_RUN || cmdline->action == CMDLINE_CHECK_CONFIG;
     struct conf_input input;
 
     cmdline_conf_input(cmdline, (const char *const *)environ, &input);
     input.find_name = datadir_find_name;
     input.find_history = plain_peers_find_history;
+    input.can_serve_dev_etcd = tries_ports ? dev_etcd_claim : dev_etcd_is_built;
     input.memory_limit_bytes = memory_limit;
     *conf_out = conf_load(&input);
     return conf_failed(*conf_out) ? EXIT_CODE_CONFIG : EXIT_CODE_OK;

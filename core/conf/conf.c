@@ -13,6 +13,7 @@ static const char *const DEV_PRESET[][3] = {
     {"node", "data_dir", ""},
     {"storage", "plugin", "memory"},
     {"http", "listen", "127.0.0.1:8500"},
+    {"etcd", "listen", "127.0.0.1:2379"},
 };
 
 static void put_preset(struct conf *conf)

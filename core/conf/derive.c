@@ -186,6 +186,16 @@ static void derive_transport(struct conf *conf, const char *section)
         set(conf, section, "transport", conf->settings.transport.plugin, "from transport.plugin");
 }
 
+/* Nobody has asked for the etcd.listen of --dev, so it must not keep the node from starting. */
+static void drop_unusable_dev_etcd(struct conf *conf)
+{
+    if (conf_origin(conf, "etcd.listen")->layer != CONF_PRESET ||
+        conf->input->can_serve_dev_etcd == NULL || conf->input->can_serve_dev_etcd(&conf->settings))
+        return;
+    conf__value(conf, "etcd", "listen")->count = 0;
+    conf->settings.etcd.listen = (struct conf_address_list){0};
+}
+
 /* A node whose clients need TLS must not get an open port beside that one. */
 static void derive_etcd(struct conf *conf)
 {
@@ -235,6 +245,7 @@ void conf__derive(struct conf *conf)
     derive_name(conf);
     derive_peers(conf);
     derive_advertise(conf, "http", &conf->settings.http.listen);
+    drop_unusable_dev_etcd(conf);
     derive_etcd(conf);
     derive_sizes(conf);
     conf__derive_memory(conf);

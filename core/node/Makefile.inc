@@ -1,6 +1,8 @@
 libdkvcore_a_SOURCES += \
     core/node/daemon_env.c \
     core/node/daemon_env.h \
+    core/node/dev_etcd.c \
+    core/node/dev_etcd.h \
     core/node/migration/backend.c \
     core/node/migration/backend.h \
     core/node/migration/copy.c \

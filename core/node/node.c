@@ -19,6 +19,7 @@
 #include "datadir/fs_kind.h"
 #include "datadir/identity_file.h"
 #include "datadir/state_check.h"
+#include "node/dev_etcd.h"
 #include "node/node_private.h"
 #include "node/peers/plain_peers.h"
 #include "datadir/ownership.h"
@@ -316,6 +317,8 @@ static int open_all(struct node *n)
     int status = node__start_log(n->settings, &err);
 
     log_memory_limit(n);
+    if (n->life->is_first)
+        dev_etcd_log_failure();
     /* Before the data directory is made, which holds the members from then on; and two daemons of one
      * user would share a port that workers open with SO_REUSEPORT. */
     if (status == DKV_OK)

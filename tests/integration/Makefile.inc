@@ -62,6 +62,7 @@ EXTRA_DIST += \
 # etcd
 if ETCD_MODULE
 dist_check_SCRIPTS += \
+    tests/integration/etcd/etcd_dev.py \
     tests/integration/etcd/etcd_listener.sh \
     tests/integration/etcd/etcd_members.py \
     tests/integration/etcd/etcd_ranges.sh \
@@ -136,8 +137,11 @@ EXTRA_DIST += \
     tests/integration/install/distribution.sh
 
 # manual
+if ETCD_MODULE
 dist_check_SCRIPTS += \
-    tests/integration/manual/configuration.py \
+    tests/integration/manual/configuration.py
+endif
+dist_check_SCRIPTS += \
     tests/integration/manual/operator.sh \
     tests/integration/manual/recipes.py \
     tests/integration/manual/recovery_manual.sh \

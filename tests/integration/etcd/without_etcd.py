@@ -3,7 +3,8 @@
 import os
 import subprocess
 
-from nodes import PATIENCE_S, Cluster, Tap, equal, tests_of
+from daemons import Daemon
+from nodes import PATIENCE_S, WORK, Cluster, Tap, end_strictly, equal, tests_of, wait_for
 
 DKVD = os.environ["TEST_DKVD"]
 
@@ -22,6 +23,14 @@ def test_it_refuses_etcd_listen():
         result = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S)
         equal(result.returncode, os.EX_CONFIG)
         assert "etcd.listen: this dkvd was built with --without-etcd" in result.stderr, result.stderr
+
+
+def test_dev_starts_and_says_in_one_line_what_it_lacks():
+    node = Daemon([DKVD, "--dev", "--set", "http.listen=127.0.0.1:0"], WORK + "/dev.log")
+    wait_for(lambda: "node.started" in node.log.read_text(), "the start")
+    [line] = [line for line in node.log.read_text().splitlines() if "--without-etcd" in line]
+    assert "node.etcd_off" in line, line
+    end_strictly()
 
 
 def test_it_needs_neither_nghttp2_nor_protobuf():

@@ -100,7 +100,7 @@ printed() {
 }
 
 # This node stands for an etcd that has the usual port.
-"$DKVD" --dev --set "http.listen=127.0.0.1:$((port + 6))" >"$work/other.log" 2>&1 </dev/null &
+"$DKVD" --dev --set "http.listen=127.0.0.1:$((port + 6))" --set etcd.listen= >"$work/other.log" 2>&1 </dev/null &
 pids[1]=$!
 http[1]=127.0.0.1:$((port + 6))
 wait_for 20 is_ready 1 || give_up "another server has the port of etcd"

@@ -1,5 +1,5 @@
 """Runs the files and commands of docs/configuration.md, and the README's file, in a network of their own."""
-# needs: cc make pkg-config redis-cli redis-server namespace:net
+# needs: cc etcdctl make pkg-config redis-cli redis-server namespace:net
 # needs: plugin:lmdb plugin:cache plugin:redis plugin:tls
 # stages: gcc full:asan
 import contextlib
@@ -60,7 +60,7 @@ def check_cluster(text, put, flags):
 def test_the_file_of_the_readme():
     [text] = BLOCK.findall(Path(SRCDIR, "README.md").read_text())
     with running(text):
-        equal(shell(PUT + "dkvctl get hello"), "world")
+        equal(shell(PUT), "hello\nworld\n")
 
 
 def test_one_node_grows_to_three_and_keeps_its_key() -> None:
@@ -112,7 +112,8 @@ def test_one_node_keeps_its_key_on_redis_with_tls_and_on_own_plugins():
         assert "tiny" in shell("dkvctl status || :")
 
 
-os.environ.update(PATH=f"{BUILDDIR}:{os.environ['PATH']}", DKVCTL_TIMEOUT=f"{PATIENCE_S}s")
+os.environ.update(PATH=f"{BUILDDIR}:{os.environ['PATH']}", DKVCTL_TIMEOUT=f"{PATIENCE_S}s",
+                  ETCDCTL_DIAL_TIMEOUT=f"{PATIENCE_S}s", ETCDCTL_COMMAND_TIMEOUT=f"{PATIENCE_S}s")
 shell(f"for i in 1 2 3; do ip address add {NET}$i/32 dev lo; done")
 tap = Tap()
 for test in tests_of(dict(globals())):
