@@ -10,6 +10,7 @@
 #include "replica/snapshot/api.h"
 
 #define FOLLOWERS_US SECONDS(10)
+#define UPLOAD_US    SECONDS(30)
 enum { RETRY_DOUBLINGS_MAX = 8 };
 
 /* --- the log --- */
@@ -106,7 +107,7 @@ static bool has_work_under_way(const struct purge_state *p)
            (p->rewrite.phase != REWRITE_IDLE && list_is_empty(&p->defragments_served));
 }
 
-/* An older base leaves the disk when its upload ends, so only an outage of the bucket is a failure. */
+/* An older base leaves the disk when its upload ends. The wait is bounded, because it keeps the turn. */
 static int write_record(struct replica *r, struct dkv_error *err)
 {
     struct purge_state *p = r->purge;
@@ -116,7 +117,10 @@ static int write_record(struct replica *r, struct dkv_error *err)
         bool has_base = archive__has_base_file(r, &base_index);
 
         p->is_base_clean = has_base && base_index >= p->cut;
-        if (has_base && !p->is_base_clean && archive__is_advancing(r))
+        if (p->upload_until_us == 0)
+            p->upload_until_us = r->now_us + UPLOAD_US;
+        if (has_base && !p->is_base_clean && archive__is_advancing(r) &&
+            r->now_us < p->upload_until_us)
             return DKV_PENDING;
     }
     return run_job(r, purge__write_record, err);
@@ -169,6 +173,7 @@ static void begin(struct replica *r)
     p->revision = r->state.purged;
     p->phase = PHASE_BEGIN;
     p->began_us = p->retry_us = r->now_us;
+    p->upload_until_us = 0;
     p->failures = 0;
     p->error[0] = '\0';
 }

@@ -60,6 +60,7 @@ struct purge_state {
     enum purge_phase phase;
     bool is_active; /* It has its turn. */
     uint64_t began_us, tick_us, retry_us, patience_us;
+    uint64_t upload_until_us; /* 0 before PHASE_RECORD */
     unsigned failures;
     char error[PURGE_ERROR_MAX];
 
