@@ -6,6 +6,7 @@
 
 #include "api/buf_move.h"
 #include "api/etcd/handlers/keys.h"
+#include "overload/pressure.h"
 #include "service/read/revisions.h"
 #include "service/watch/watch.h"
 
@@ -109,8 +110,10 @@ bool events_batch_add(struct rpc *rpc, struct events_batch *batch, int64_t watch
         return false;
     if (batch->watch_id != watch_id || !fits(rpc, batch, len))
         events_batch_send(rpc, batch);
-    /* Batches are optional, so they leave half of the memory to other answers. */
-    if (rpc->has_ended || pool_is_scarce(&etcd_responses))
+    /* Batches are optional, so they leave half of the pool to other answers.  Without spare memory,
+     * the next long event would wait for the batch itself, which is in flight. */
+    if (rpc->has_ended || pool_is_scarce(&etcd_responses) ||
+        pressure_is_contested(rpc->holder->thread->pressure.node))
         return false;
     if (len == 0)
         return true;
