@@ -29,7 +29,9 @@ static unsigned host_of(const struct service_op *op)
 
 void service_lanes_push(struct service_lanes *lanes, const struct service_op *op, struct list *link)
 {
-    unsigned number = host_of(op), lane = service__client_hash(op) % SERVICE_HOST_LANES;
+    unsigned number = host_of(op);
+    /* For REST this is the hash of the host again, whose low bits are spent. */
+    unsigned lane = service__client_hash(op) / SERVICE_HOSTS % SERVICE_HOST_LANES;
     struct service_host_lanes *host = &lanes->hosts[number];
 
     if ((host->used_lanes & bit(lane)) == 0)

@@ -71,6 +71,8 @@ struct watchers {
     struct service_lanes replays; /* the watches that wait for a pass */
     uint64_t passes;              /* that have begun */
     bool is_round_odd;            /* The watches that differ wait for the next round. */
+    bool is_pass_shared;          /* The last pass was for all lanes. */
+    bool is_round_unfinished;     /* It has left a watch without changes. */
     struct watch_replay *replay;  /* the pass under way, or NULL */
     struct list replaying;        /* get the changes of one of its ranges */
 

@@ -2,12 +2,12 @@
  *
  * They share one pass at a time.  Within it, those of one range and of about the same position share
  * their changes.  A pass serves the oldest revisions first and ends after about a megabyte, so some of
- * its watches may get nothing.  Two kinds of passes therefore alternate:
+ * its watches may get nothing.  There are two kinds of passes:
  *
- *  - One is for all clients, so that many who resume do not each read the same files.  It serves the
+ *  - The usual one is for all clients, so that many who resume do not each read the same files.  It serves the
  *    watches in rounds: one that has got changes waits until all others have, or are up to date.
- *  - The other is for the next client in the fair order of service/lanes.h.  It does not depend on a
- *    round, which one client can fill with thousands of long results. */
+ *  - If it does not finish the round, which one client can fill with thousands of long results, the
+ *    next pass is for one lane of service/lanes.h. */
 #include <stdlib.h>
 
 #include "base/blob.h"
@@ -32,6 +32,7 @@ struct watch_replay {
 struct selection {
     struct service_watch **watches;
     size_t count, groups;
+    bool is_full;
 };
 
 /* --- the watches that wait --- */
@@ -52,7 +53,8 @@ static void take(struct watchers *w, struct selection *s, struct service_watch *
 {
     bool is_new_group = watch->group->last_pass != w->passes;
 
-    if (s->count == PASS_WATCHES || (is_new_group && s->groups == PASS_GROUPS))
+    s->is_full = s->count == PASS_WATCHES || (is_new_group && s->groups == PASS_GROUPS);
+    if (s->is_full)
         return;
     if (is_new_group)
         s->groups++;
@@ -71,11 +73,13 @@ static void take_this_round(struct watchers *w, struct selection *s)
         FOR_EACH (service_watch, watch, lane, link) {
             if (round_of(w, watch) == REPLAY_THIS_ROUND)
                 take(w, s, watch);
+            if (s->is_full)
+                return;
         }
     }
 }
 
-static void take_from_all_clients(struct watchers *w, struct selection *s)
+static void take_from_all_lanes(struct watchers *w, struct selection *s)
 {
     take_this_round(w, s);
     if (s->count > 0)
@@ -84,12 +88,12 @@ static void take_from_all_clients(struct watchers *w, struct selection *s)
     take_this_round(w, s);
 }
 
-static void take_from_next_client(struct watchers *w, struct selection *s)
+static void take_from_next_lane(struct watchers *w, struct selection *s)
 {
     struct list *lane = service_lanes_next(&w->replays);
 
-    FOR_EACH (service_watch, watch, lane, link)
-        take(w, s, watch);
+    while (!list_is_empty(lane) && !s->is_full)
+        take(w, s, container_of(lane->next, struct service_watch, link));
 }
 
 /* --- the front end of its own reads --- */
@@ -215,10 +219,12 @@ static void begin_pass(struct watchers *w)
                               min_u64(w->count, PASS_WATCHES), sizeof(void *))};
 
     w->passes++;
-    if (w->passes % 2 == 1)
-        take_from_all_clients(w, &s);
+    w->is_pass_shared = !(w->is_pass_shared && w->is_round_unfinished);
+    if (w->is_pass_shared)
+        take_from_all_lanes(w, &s);
     else
-        take_from_next_client(w, &s);
+        take_from_next_lane(w, &s);
+    w->is_round_unfinished = s.is_full;
     dkv_assert(s.count > 0);
     stall_those_before_the_history(w, &s);
     if (s.count > 0)
@@ -247,8 +253,11 @@ static void deliver(struct watchers *w, struct service_watch *watch,
         watch__place(w, watch);
     } else if (range->dropped > 0 && watch->position == run.through) {
         watch__stall(w, watch);
+    } else if (was_served) {
+        watch__enqueue_replay(w, watch, REPLAY_NEXT_ROUND);
     } else {
-        watch__enqueue_replay(w, watch, was_served ? REPLAY_NEXT_ROUND : round_of(w, watch));
+        w->is_round_unfinished = true;
+        watch__enqueue_replay(w, watch, round_of(w, watch));
     }
 }
 

@@ -9,7 +9,7 @@
 #include "service/watch/watch_private.h"
 
 enum { KEYS = 10, REVISIONS = 1500, WATCHES = 200, CROWD = 5000, READERS = 4200, HOSTS = 20 };
-enum { PASS_JOBS = 2 };
+enum { PASS_JOBS = 2, LONG_CHANGES = 20 };
 
 static struct rng rng;
 static unsigned places;
@@ -200,7 +200,6 @@ static void test_only_a_long_revision_waits_for_memory(void **state)
 /* Each change of k0 after REVISIONS fills a pass.  The next revision has the only change of k1. */
 static uint64_t write_long_changes(void)
 {
-    enum { LONG_CHANGES = 20 };
     static char value[600000];
     uint64_t short_revision;
 
@@ -212,6 +211,18 @@ static uint64_t write_long_changes(void)
     for (size_t i = 0; i < WATCH_NEAR_REVISIONS + 10; i++)
         (void)change_first_keys(1, slice_of("v"));
     return short_revision;
+}
+
+static void test_clients_of_one_range_share_all_passes_of_a_long_replay(void **state)
+{
+    (void)state;
+    (void)write_long_changes();
+    for (size_t host = 0; host < HOSTS; host++)
+        start_on_host(&watchers[host], host, 0, REVISIONS);
+    run_jobs();
+    assert_in_range(world.serving->offloaded, PASS_JOBS, (LONG_CHANGES + 2) * PASS_JOBS);
+    for (size_t host = 0; host < HOSTS; host++)
+        assert_true(service_watch_is_synced(&watchers[host].watch));
 }
 
 /* A new watch with long results begins beside each job. */
@@ -438,6 +449,7 @@ int main(void)
         RUN(test_resumed_watches_share_one_pass),
         RUN(test_a_crowd_on_one_key_needs_few_passes),
         RUN(test_only_a_long_revision_waits_for_memory),
+        RUN(test_clients_of_one_range_share_all_passes_of_a_long_replay),
         RUN(test_a_short_replay_passes_long_ones_of_its_own_client),
         RUN(test_a_short_replay_does_not_wait_for_the_round_of_another_client),
         RUN(test_watches_pause_and_leave_during_passes),
