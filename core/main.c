@@ -4,6 +4,7 @@
 
 #include <event2/event.h>
 
+#include "base/block_cache.h"
 #include "base/exit_codes.h"
 #include "base/mem.h"
 #include "base/thread.h"
@@ -265,7 +266,7 @@ int main(int argc, char **argv)
     core_dumps_allow(false); /* until the configuration says so */
     memory_limit = memory_limit_bytes("");
     /* Where its buffers find no memory, parts of answers would be missing. */
-    event_set_mem_functions(xmalloc, xrealloc, free);
+    event_set_mem_functions(block_cache_alloc, xrealloc, block_cache_free);
     code = cmdline_parse(argc, argv, &cmdline, stderr);
     if (code != EXIT_CODE_OK)
         return code;

@@ -2,6 +2,7 @@ libdkvcore_a_SOURCES += \
     core/base/address.h core/base/address.c core/base/address_parse.c \
     core/base/array.h core/base/assert.h core/base/panic.c \
     core/base/blob.h \
+    core/base/block_cache.h core/base/block_cache.c \
     core/base/budget.h core/base/small_buf.h core/base/buf.h core/base/buf.c core/base/buf_text.h \
     core/base/clock.h core/base/clock.c \
     core/base/cluster_identity.h core/base/cluster_identity.c \

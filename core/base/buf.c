@@ -2,16 +2,15 @@
 
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/block_cache.h"
 #include "base/codec.h"
-#include "base/mem.h"
 
 void buf_fini(struct buf *b)
 {
-    free(b->data);
+    block_cache_free(b->data);
     *b = (struct buf){0};
 }
 
@@ -30,7 +29,7 @@ uint8_t *buf_reserve(struct buf *b, size_t len)
 
         while (cap < need)
             cap = cap > SIZE_MAX / 2 ? need : cap * 2;
-        b->data = xrealloc(b->data, cap);
+        b->data = block_cache_resize(b->data, b->cap, cap);
         b->cap = cap;
     }
     return b->data + b->len;

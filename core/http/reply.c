@@ -5,8 +5,8 @@
 #include <event2/bufferevent.h>
 
 #include "base/assert.h"
+#include "base/block_cache.h"
 #include "base/buf.h"
-#include "base/mem.h"
 #include "http/connection.h"
 #include "http/server.h"
 
@@ -175,7 +175,7 @@ static const struct http_reply_fields no_fields;
 static void long_body_sent(const void *data, size_t len, void *body)
 {
     (void)data, (void)len;
-    free(body);
+    block_cache_free(body);
 }
 
 /* Gives a body that libevent can lend to the socket, or NULL if there is no memory for it now. */
@@ -194,9 +194,9 @@ static void *make_long_body(struct exchange *ex, const void *data, size_t len, s
         return NULL;
     http__queue_reserve_answer(ex, len);
     if (owner == NULL)
-        return memcpy(xmalloc(len), data, len);
+        return memcpy(block_cache_alloc(len), data, len);
     dkv_assert(owner->data == data);
-    body = xrealloc(owner->data, len);
+    body = block_cache_resize(owner->data, owner->cap, len);
     *owner = (struct buf){0};
     return body;
 }

@@ -35,6 +35,8 @@ libdkvcore_a_SOURCES += \
     core/node/plugins.h \
     core/node/serve/client_port.c \
     core/node/serve/client_port.h \
+    core/node/serve/memory_sample.c \
+    core/node/serve/memory_sample.h \
     core/node/serve/offload.c \
     core/node/serve/offload.h \
     core/node/serve/rest.c \

@@ -11,6 +11,8 @@
 #include "base/minmax.h"
 #include "os/notify.h"
 #include "node/node_private.h"
+#include "node/serve/memory_sample.h"
+#include "overload/overload.h"
 #include "plugin/host.h"
 #include "replica/archive/stop.h"
 
@@ -212,8 +214,11 @@ static void flush(struct node *n)
 {
     if (n->links != NULL)
         links_flush(n->links);
+    /* Idle workers take no sample, although replication can fill the memory. */
     if (n->rest != NULL)
         rest_flush(n->rest);
+    else
+        memory_sample_if_due(overload_pressure(n->life->overload), &n->settings->memory);
 }
 
 static bool sleep_on_mail(struct node *n)

@@ -17,8 +17,8 @@
 #include "base/slowlog.h"
 #include "http/http.h"
 #include "node/serve/client_port.h"
+#include "node/serve/memory_sample.h"
 #include "node/serve/offload.h"
-#include "os/system_stats.h"
 
 struct rest {
     struct rest_config config;
@@ -452,19 +452,12 @@ static uint32_t flush_etcd(struct rest *rest)
     return http_server_stats(rest->etcd_server)->connections;
 }
 
-static void sample_memory(struct pressure *pressure)
-{
-    if (pressure->limit_bytes != 0 && pressure_take_sample_due(pressure, clock_now_us()))
-        pressure_sample(pressure, system_stats_read_memory(&(struct system_stats){0}),
-                        clock_now_us());
-}
-
 void rest_flush(struct rest *rest)
 {
     enum { RETRY_US = 2 * 1000 };
     uint64_t connections;
 
-    sample_memory(rest->overload.pressure.node);
+    memory_sample_if_due(rest->overload.pressure.node, &rest->config.settings->memory);
     service_follow_history(rest->service);
     connections = flush_etcd(rest);
     http_server_flush(rest->server);

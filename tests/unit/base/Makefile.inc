@@ -1,6 +1,9 @@
 check_PROGRAMS += tests/unit/base/test_address
 tests_unit_base_test_address_SOURCES = tests/unit/base/test_address.c
 tests_unit_base_test_address_LDADD = $(UNIT_LIBS)
+check_PROGRAMS += tests/unit/base/test_block_cache
+tests_unit_base_test_block_cache_SOURCES = tests/unit/base/test_block_cache.c
+tests_unit_base_test_block_cache_LDADD = $(UNIT_LIBS)
 check_PROGRAMS += tests/unit/base/test_buf
 tests_unit_base_test_buf_SOURCES = tests/unit/base/test_buf.c
 tests_unit_base_test_buf_LDADD = $(UNIT_LIBS)

@@ -19,3 +19,6 @@ tests_unit_node_test_restore_room_LDADD = $(DAEMON_LIBS) $(CMOCKA_LIBS)
 check_PROGRAMS += tests/unit/node/test_cold_reads
 tests_unit_node_test_cold_reads_SOURCES = tests/unit/node/test_cold_reads.c
 tests_unit_node_test_cold_reads_LDADD = $(UNIT_LIBS)
+check_PROGRAMS += tests/unit/node/test_memory_sample
+tests_unit_node_test_memory_sample_SOURCES = tests/unit/node/test_memory_sample.c
+tests_unit_node_test_memory_sample_LDADD = $(UNIT_LIBS)
