@@ -2,17 +2,44 @@
 
 #include <string.h>
 
+#include "base/codec.h"
 #include "base/utf8.h"
 
 static const char base64_digits[] =
     "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+
+/* Text is read a word of eight bytes at a time where that is possible. */
+enum { WORD_BYTES = sizeof(uint64_t) };
+
+static inline uint64_t in_each_byte(uint8_t byte)
+{
+    return byte * UINT64_C(0x0101010101010101);
+}
+
+/* Sets the high bit of each byte that equals `byte`, and no other bit. */
+static inline uint64_t mark_equal(uint64_t word, uint8_t byte)
+{
+    uint64_t difference = word ^ in_each_byte(byte), low_bits = in_each_byte(0x7f);
+
+    return ~(((difference & low_bits) + low_bits) | difference | low_bits);
+}
+
+static inline const uint8_t *skip_ascii(const uint8_t *at, const uint8_t *end)
+{
+    while (end - at >= WORD_BYTES && (get_u64(at) & in_each_byte(0x80)) == 0)
+        at += WORD_BYTES;
+    while (at < end && *at < 0x80)
+        at++;
+    return at;
+}
 
 bool text_is_utf8(const void *data, size_t len)
 {
     const uint8_t *at = data, *end = at + len;
 
     while (at < end) {
-        size_t step = *at < 0x80 ? 1 : utf8_len(at, (size_t)(end - at));
+        size_t step =
+            *at < 0x80 ? (size_t)(skip_ascii(at, end) - at) : utf8_len(at, (size_t)(end - at));
 
         if (step == 0)
             return false;
@@ -106,7 +133,7 @@ bool text_decode_base64(struct buf *to, const char *text, size_t len)
 
 /* --- JSON strings --- */
 
-enum { ESCAPE_BYTES_MAX = 6, ESCAPE_PIECE_BYTES = 512 };
+enum { ESCAPE_BYTES_MAX = 6, ESCAPE_PIECE_BYTES = 64 * WORD_BYTES };
 
 static const char upper_digits[] = "0123456789ABCDEF";
 
@@ -133,10 +160,11 @@ static inline uint8_t *put_escape(uint8_t *out, unsigned unit, const char *digit
     return out + ESCAPE_BYTES_MAX;
 }
 
-/* Writes the character at *at, and moves *at past it. */
+/* Writes the character or the word at *at, and moves *at past it. */
 typedef uint8_t *put_fn(uint8_t *out, const uint8_t *bytes, size_t len, size_t *at);
 
-/* Room for the worst case is reserved piece by piece, because most strings need a sixth of it. */
+/* Room for the worst case is reserved piece by piece, because most strings need a sixth of it.
+ * A word may reach into the next piece, but no more words begin in a piece than fit into it. */
 static inline void add_in_pieces(struct buf *to, const void *data, size_t len, put_fn *put)
 {
     for (size_t at = 0; at < len;) {
@@ -179,10 +207,49 @@ static inline uint8_t *put_json(uint8_t *out, const uint8_t *bytes, size_t len, 
     return put_within_line(out, bytes, len, at);
 }
 
+/* Whether it has no control character, and neither 0xc2 nor 0xe2, which can begin a line break. */
+static inline bool is_printable(uint64_t word)
+{
+    uint64_t controls = mark_equal(word & in_each_byte(0xe0), 0);
+
+    return (controls | mark_equal(word | in_each_byte(0x20), 0xe2)) == 0;
+}
+
+/* Behind each backslash that it inserts, it writes the rest of the word again. */
+static inline uint8_t *put_printable(uint8_t *out, uint64_t word)
+{
+    uint64_t marks = mark_equal(word, '"') | mark_equal(word, '\\');
+
+    put_u64(out, word);
+    for (; marks != 0; marks &= marks - 1) {
+        unsigned index = (unsigned)__builtin_ctzll(marks) / 8;
+
+        out[index] = '\\';
+        out++;
+        put_u64(out + index, word >> 8 * index);
+    }
+    return out + WORD_BYTES;
+}
+
+static inline uint8_t *put_json_word(uint8_t *out, const uint8_t *bytes, size_t len, size_t *at)
+{
+    size_t start = *at, end = start + WORD_BYTES;
+
+    if (end > len)
+        return put_json(out, bytes, len, at);
+    if (is_printable(get_u64(bytes + start))) {
+        *at = end;
+        return put_printable(out, get_u64(bytes + start));
+    }
+    while (*at < end)
+        out = put_json(out, bytes, len, at);
+    return out;
+}
+
 void text_add_json_string(struct buf *to, const void *data, size_t len)
 {
     buf_add_u8(to, '"');
-    add_in_pieces(to, data, len, put_json);
+    add_in_pieces(to, data, len, put_json_word);
     buf_add_u8(to, '"');
 }
 
