@@ -4,7 +4,7 @@
 
 guide=docs/internals/plugin-guide.md
 
-for name in tiny.c tally.c durable.c framed.c; do
+for name in tiny.c tally.c durable.c plain.c framed.c; do
     awk -v name="$name" 'NR == FNR { code = code $0 "\n"; next }
         /^```/ {
             if (inside && !index(code, part)) print FILENAME ":" FNR ": this is not in " name
