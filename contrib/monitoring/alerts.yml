@@ -46,7 +46,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: A dkv node does not serve, or could not stand in for another.
+          summary: A dkv node does not serve, is not caught up, or lacks the history.
       - alert: DkvPeerDisconnected
         expr: dkv_peer_connected == 0
         for: 2m

@@ -82,7 +82,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: dkv, instance: n1, severity: warning}
             exp_annotations:
-              summary: A dkv node does not serve, or could not stand in for another.
+              summary: A dkv node does not serve, is not caught up, or lacks the history.
   - interval: 1m
     input_series:
       - series: 'dkv_peer_connected{job="dkv",instance="n1",peer="n2"}'

@@ -45,7 +45,7 @@ static void add_raft(struct exposition *to, const struct node_view *view,
     exposition_gauge(to, "dkv_raft_is_voter", "Whether this node's vote counts.",
                      !view->only_learns);
     exposition_gauge(to, "dkv_member_ok",
-                     "Whether this node serves, and could stand in for another.",
+                     "Whether this node serves, is caught up, and has the history.",
                      view->health == VIEW_HEALTH_OK);
     exposition_gauge(to, "dkv_takes_writes", "Whether this node leads, and writes succeed.",
                      view->takes_writes);
