@@ -5,7 +5,7 @@ dist_check_SCRIPTS += tests/etcd/headers.py
 dist_check_SCRIPTS += tests/integration/etcd/etcd_services.py tests/integration/security/identities.py
 dist_check_SCRIPTS += tests/integration/monitoring/etcd_metrics.py tests/integration/storage/compressed_values.py
 dist_check_SCRIPTS += tests/etcd/results.py tests/etcd/memory_limit.py tests/etcd/example_plugins.py
-dist_check_SCRIPTS += tests/etcd/fairness.py tests/etcd/memory_reuse.py
+dist_check_SCRIPTS += tests/etcd/fairness.py tests/etcd/memory_reuse.py tests/etcd/lagging.py
 dist_check_SCRIPTS += tests/etcd/differential.py tests/etcd/methods.py tests/etcd/cluster.py \
     tests/etcd/access.py tests/etcd/limits.py tests/etcd/flow.py tests/etcd/frozen.py
 if PLUGIN_STORAGE_REDIS

@@ -27,6 +27,7 @@ libdkvetcd_a_SOURCES += \
     core/api/etcd/handlers/snapshot.c \
     core/api/etcd/handlers/txn.c \
     core/api/etcd/handlers/watch.c \
+    core/api/etcd/handlers/watch_stream.h core/api/etcd/handlers/watch_stream.c \
     core/api/etcd/handlers/write.h core/api/etcd/handlers/write.c
 libdkvetcd_a_SOURCES += \
     core/api/etcd/wire/gateway.h core/api/etcd/wire/gateway.c \

@@ -20,6 +20,7 @@ void etcd_compact(struct rpc *rpc);
 void etcd_txn(struct rpc *rpc);
 /* watch.c */
 void etcd_watch(struct rpc *rpc);
+/* watch_stream.c */
 /* Sends the batches and progress notices of watches that have caught up; before each flush. */
 void etcd_watch_answer_progress(struct etcd_server *server);
 /* lease.c */

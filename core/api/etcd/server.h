@@ -62,7 +62,7 @@ struct etcd_server {
     struct nghttp2_session_callbacks *callbacks;
     struct nghttp2_option *options;
 
-    struct list awaiting_progress; /* watch.c */
+    struct list awaiting_progress; /* watch_stream.c */
     size_t watch_requests;         /* watch.c; since the last flush */
 };
 

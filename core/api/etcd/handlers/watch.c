@@ -1,415 +1,89 @@
-/* Watch/Watch: the watches of one stream.
+/* Watch/Watch: the requests of one stream.
  *
- * They share the op of the call, and have no queue: a stream whose client is slow pauses them.  Each
- * response may end the call, whose watches are then freed over the next turns. */
+ * A watch starts after a read barrier, which keeps earlier writes out of a watch of the present, and
+ * brings the newest rights.  One barrier serves all requests that had arrived when it began.
+ *
+ * Go's client resumes its watches one at a time, each when the last is confirmed.  So a watch with a
+ * start revision is confirmed at once if this node sees no reason to refuse it, and is then held
+ * until a barrier has passed.  Everything else about it is decided when it starts. */
 #include <stdlib.h>
-#include <sys/random.h>
+#include <string.h>
 
-#include <event2/buffer.h>
-
-#include "api/etcd/handlers/events.h"
 #include "api/etcd/handlers/keys.h"
+#include "api/etcd/handlers/watch_stream.h"
 #include "api/etcd/methods.h"
 #include "base/mem.h"
-#include "base/minmax.h"
-#include "base/table.h"
 #include "kv/txn.h"
 #include "overload/warning.h"
-#include "service/auth/rights.h"
 #include "service/barrier.h"
 #include "service/read/revisions.h"
-#include "service/watch/watch.h"
 
 enum {
-    /* Each of the stream's watches may add one revision to an output that is full. */
-    OUTPUT_BYTES_MAX = 16 << 20,
-    PROGRESS_REQUESTS_MAX = 64,
-    /* So many watches of a stream are looked at in one step, and so many are freed. */
-    STEP_WATCHES = 4096,
-    STEP_FREES = 256,
-    TURN_REQUESTS = 1024, /* of all streams */
+    TURN_REQUESTS = 1024, /* of all streams; the start of a held watch counts as one */
     ID_TRIES = 64
 };
 
-/* In service_watch.options, above the form of its events. */
-enum { WANTS_PROGRESS = EVENTS_FORMS, MAY_FRAGMENT = 2 * EVENTS_FORMS };
+/* --- waiting --- */
 
-struct watch {
-    struct service_watch base;
-    struct kv_table_link link;
-    struct list in_stream;
-    struct watch_encoder encoder;
-    int64_t id;
-};
-
-struct stream {
-    struct rpc *rpc;
-    struct kv_table watches; /* by id */
-    int64_t next_id;
-    /* Each watch is in one of these.  A progress request moves the unchecked ones that are synced. */
-    struct list synced, unchecked, paused;
-    uint64_t tokens_version;  /* that allows the synced ones */
-    uint64_t barrier_input;   /* A barrier has followed the requests in so many bytes of input. */
-    uint64_t asked_input;     /* the same for the barrier that is under way */
-    uint64_t notice_revision; /* of the newest progress notice */
-    bool was_admitted;        /* It began without authentication, or has had a watch. */
-
-    struct events_batch batch;
-    struct list in_awaiting; /* while progress requests or a batch wait */
-    unsigned progress_requests;
-    uint64_t progress_revision; /* that all watches must have reached */
-};
-
-static struct watch *watch_of(struct service_watch *base)
+/* The call has one op, for which a request may have to wait while the held watches use it. */
+static bool is_op_in_use(const struct watch_stream *s)
 {
-    return container_of(base, struct watch, base);
+    return s->rpc->op.done != NULL;
 }
 
-static struct stream *stream_of(const struct watch *watch)
+static void serve_held(struct watch_stream *s);
+static bool start_held(struct watch_stream *s);
+
+static void go_on(struct service_op *op, int status)
 {
-    return rpc_of(watch->base.op)->state;
-}
+    struct rpc *rpc = rpc_of(op);
+    struct watch_stream *s = rpc->state;
 
-/* --- the table --- */
-
-static struct dkv_slice id_of(const struct kv_table_link *link)
-{
-    return (struct dkv_slice){&container_of(link, const struct watch, link)->id, sizeof(int64_t)};
-}
-
-static uint64_t hash_of(const struct stream *s, int64_t id)
-{
-    return kv_table_hash(&s->watches, (struct dkv_slice){&id, sizeof(id)});
-}
-
-static struct watch *find(const struct stream *s, int64_t id)
-{
-    struct kv_table_link *link =
-        kv_table_find(&s->watches, hash_of(s, id), (struct dkv_slice){&id, sizeof(id)});
-
-    return link == NULL ? NULL : container_of(link, struct watch, link);
-}
-
-static struct watch *first_of(const struct list *watches)
-{
-    dkv_assert(!list_is_empty(watches));
-    return container_of(watches->next, struct watch, in_stream);
-}
-
-static void move_to(struct list *watches, struct watch *watch)
-{
-    list_remove(&watch->in_stream);
-    list_push(watches, &watch->in_stream);
-}
-
-static void send_batch_of(struct stream *s, const struct watch *watch)
-{
-    if (s->batch.watch_id == watch->id)
-        events_batch_send(s->rpc, &s->batch);
-}
-
-static void remove_watch(struct stream *s, struct watch *watch)
-{
-    send_batch_of(s, watch);
-    kv_table_remove(&s->watches, &watch->link);
-    list_remove(&watch->in_stream);
-    service_watch_cancel(&watch->base);
-    pool_add(&etcd_watches, s->rpc->holder, -1);
-    watch_encoder_reset(&watch->encoder);
-    rpc_set_state_bytes(s->rpc, s->batch.bytes);
-    free(watch);
-}
-
-/* A client of the gateway can send no further request, and Patroni overlooks a cancellation. */
-static void end_if_exhausted(struct stream *s)
-{
-    struct rpc *rpc = s->rpc;
-    bool is_gateway = rpc->share == NULL;
-
-    if (is_gateway && !rpc->has_ended && s->watches.count == 0 && !rpc->is_busy &&
-        rpc->input_taken == rpc->input_received)
-        rpc_end(rpc, DKV_OK);
-}
-
-/* --- progress --- */
-
-static void send_notice(struct stream *s, int64_t id, uint64_t revision)
-{
-    Pb__WatchResponse notice = PB__WATCH_RESPONSE__INIT;
-
-    notice.watch_id = id;
-    events_batch_send(s->rpc, &s->batch);
-    s->notice_revision = revision;
-    rpc_respond(s->rpc, revision, &notice, NULL);
-}
-
-/* Clients resume after the revision of a notice, so it is never below the start of a watch. */
-static void tell_progress(struct watch *watch)
-{
-    struct stream *s = stream_of(watch);
-    uint64_t at = service_watch_position(&watch->base);
-
-    if (at > 0 && at >= s->notice_revision && at <= service_newest_revision(s->rpc->op.service))
-        send_notice(s, watch->id, at);
-}
-
-static void on_progress(struct service_watch *base, uint64_t revision)
-{
-    (void)revision;
-    if ((base->options & WANTS_PROGRESS) != 0 && !rpc_is_output_full(rpc_of(base->op)))
-        tell_progress(watch_of(base));
-}
-
-static void on_fell_behind(struct service_watch *base)
-{
-    move_to(&stream_of(watch_of(base))->unchecked, watch_of(base));
-}
-
-/* Answers if all watches are synced.  Returns the number of steps that it took. */
-static size_t answer_progress(struct stream *s)
-{
-    uint64_t revision = service_synced_revision(s->rpc->op.service);
-    uint64_t tokens_version = service_refresh_watch_rights(s->rpc->op.service);
-    size_t steps = 0;
-
-    /* The answer tells that no watched key has changed, which a revoked client must not learn. */
-    if (tokens_version != s->tokens_version)
-        list_splice(&s->unchecked, &s->synced);
-    s->tokens_version = tokens_version;
-    for (; !list_is_empty(&s->unchecked); steps++) {
-        struct watch *watch = first_of(&s->unchecked);
-
-        if (steps == STEP_WATCHES || !service_watch_is_synced(&watch->base))
-            return steps;
-        if (service_watch_keeps_rights(&watch->base))
-            move_to(&s->synced, watch);
-        else if (s->rpc->has_ended || s->watches.count == 0)
-            return steps;
-    }
-    if (!list_is_empty(&s->paused) || revision == 0 || revision < s->progress_revision ||
-        revision < s->notice_revision)
-        return steps;
-    for (; s->progress_requests > 0; s->progress_requests--, steps++)
-        send_notice(s, NO_WATCH_ID, revision);
-    return steps;
-}
-
-static void await_flush(struct stream *s)
-{
-    if (!s->rpc->has_ended && list_is_empty(&s->in_awaiting))
-        list_push(&s->rpc->server->awaiting_progress, &s->in_awaiting);
-}
-
-static bool is_batch_due(const struct stream *s)
-{
-    const struct watch *watch = s->batch.bytes > 0 ? find(s, s->batch.watch_id) : NULL;
-
-    return watch != NULL && (service_watch_is_synced(&watch->base) ||
-                             s->rpc->server->now_us >= s->batch.deadline_us);
-}
-
-void etcd_watch_answer_progress(struct etcd_server *server)
-{
-    struct list awaiting;
-
-    list_init(&awaiting);
-    list_splice(&awaiting, &server->awaiting_progress);
-    for (size_t steps = 0; !list_is_empty(&awaiting);) {
-        struct stream *s = container_of(list_pop(&awaiting), struct stream, in_awaiting);
-
-        if (is_batch_due(s)) {
-            steps += 1 + s->batch.tail.len / RPC_SHORT_RESPONSE_BYTES;
-            events_batch_send(s->rpc, &s->batch);
-        }
-        /* etcd does not answer for a stream without watches either. */
-        if (s->watches.count == 0)
-            s->progress_requests = 0;
-        else if (s->progress_requests > 0)
-            steps += answer_progress(s);
-        if (s->progress_requests > 0 || s->batch.bytes > 0)
-            await_flush(s);
-        if (steps >= STEP_WATCHES) {
-            etcd_server_want_turn(server);
-            break;
-        }
-    }
-    list_splice(&awaiting, &server->awaiting_progress);
-    list_splice(&server->awaiting_progress, &awaiting);
-}
-
-static void request_progress(struct stream *s)
-{
-    struct etcd_server *server = s->rpc->server;
-
-    if (s->watches.count == 0)
+    if (!rpc_goes_on(rpc, DKV_OK))
         return;
-    if (s->progress_requests == 0)
-        s->progress_revision = service_newest_revision(server->service);
-    await_flush(s);
-    s->progress_requests += s->progress_requests < PROGRESS_REQUESTS_MAX;
-}
-
-/* --- events, and the end of a watch --- */
-
-/* A revision that is larger than the limit must get through too.  A connection leaves as much memory
- * free as its backlog takes, but only while the write time-out ends a stream that blocks the others. */
-static bool has_room(const struct rpc *rpc, size_t len)
-{
-    size_t half = etcd_responses.limit / 2, unsent = evbuffer_get_length(rpc->output);
-    const struct overload_request request = {
-        .amount = min_u64(len, half),
-        .headroom = pool_is_scarce(&etcd_responses) ? rpc->holder->held[POOL_RESPONSES] : 0};
-
-    if (unsent + len <= RPC_SHORT_RESPONSE_BYTES)
-        return true;
-    return unsent < OUTPUT_BYTES_MAX && pool_admits_request(&etcd_responses, rpc->holder, &request);
-}
-
-static enum service_delivery on_changes(struct service_watch *base, struct service_changes *changes)
-{
-    struct watch *watch = watch_of(base);
-    struct stream *s = stream_of(watch);
-    bool may_fragment = (base->options & MAY_FRAGMENT) != 0;
-    struct events events;
-
-    if (s->rpc->has_ended)
-        return SERVICE_TAKEN_PAUSE;
-    if (watch->encoder.fragments == NULL && !has_room(s->rpc, changes->bytes)) {
-        send_batch_of(s, watch);
-        move_to(&s->unchecked, watch);
-        return SERVICE_NOT_TAKEN;
-    }
-    /* Other threads must not count on the memory that the encoding is about to take. */
-    if (changes->bytes > RPC_OUTPUT_HIGH)
-        rpc_set_state_bytes(s->rpc, s->batch.bytes + changes->bytes);
-    if (!events_pack(&watch->encoder, changes, base->options % EVENTS_FORMS, &events))
-        return SERVICE_UNFINISHED;
-    if (!service_watch_is_synced(base) &&
-        events_batch_add(s->rpc, &s->batch, watch->id, changes->revision, events, may_fragment)) {
-        await_flush(s);
-    } else {
-        send_batch_of(s, watch);
-        events_send(s->rpc, watch->id, changes->revision, events, may_fragment);
-    }
-    watch_encoder_reset(&watch->encoder);
-    if (changes->bytes > RPC_OUTPUT_HIGH)
-        rpc_set_state_bytes(s->rpc, s->batch.bytes);
-    if (s->rpc->has_ended || !rpc_is_output_full(s->rpc))
-        return SERVICE_TAKEN;
-    move_to(&s->paused, watch);
-    rpc_await_room(s->rpc);
-    return SERVICE_TAKEN_PAUSE;
-}
-
-static void resume(struct rpc *rpc)
-{
-    struct stream *s = rpc->state;
-
-    for (size_t i = 0; i < STEP_WATCHES && !list_is_empty(&s->paused); i++) {
-        struct watch *watch = first_of(&s->paused);
-
-        move_to(&s->unchecked, watch);
-        service_watch_resume(&watch->base);
-    }
-    if (!list_is_empty(&s->paused))
-        rpc_await_room(rpc);
-}
-
-/* After `no leader` a client gives up its watches, and after `server stopped` it resumes them. */
-static void end_stream(struct rpc *rpc, int status)
-{
-    bool is_leaderless = rpc->requires_leader && etcd_server_is_leaderless(rpc->server);
-
-    if (status != SERVICE_EUNAUTHENTICATED)
-        status = is_leaderless ? DKV_EUNAVAIL : DKV_ECANCELED;
-    rpc_end(rpc, status);
-}
-
-/* A stopping node ends one watch after the other.  The stream ends after the last. */
-static void on_ended(struct service_watch *base, int status)
-{
-    struct watch *watch = watch_of(base);
-    struct stream *s = stream_of(watch);
-    int64_t id = watch->id;
-
-    remove_watch(s, watch);
-    if (s->rpc->has_ended)
-        return;
-    if (status == SERVICE_ECOMPACTED)
-        events_send_canceled(s->rpc, id, true, NULL);
-    else if (status == SERVICE_EFORBIDDEN)
-        events_cancel_for(s->rpc, id, status);
-    else if (status != DKV_ECANCELED || s->watches.count == 0)
-        end_stream(s->rpc, status);
-    end_if_exhausted(s);
-}
-
-/* --- creating a watch --- */
-
-static uint8_t options_of(const Pb__WatchCreate *request)
-{
-    unsigned form = request->prev_kv ? EVENTS_PREVIOUS : 0;
-
-    for (size_t i = 0; i < request->n_filters; i++) {
-        form |= request->filters[i] == PB__WATCH_CREATE__FILTER__NOPUT ? EVENTS_NO_PUT : 0;
-        form |= request->filters[i] == PB__WATCH_CREATE__FILTER__NODELETE ? EVENTS_NO_DELETE : 0;
-    }
-    return (uint8_t)(form | (request->progress_notify ? WANTS_PROGRESS : 0) |
-                     (request->fragment ? MAY_FRAGMENT : 0));
-}
-
-static struct watch *add_watch(struct stream *s, const Pb__WatchCreate *request)
-{
-    /* The sweep of calls ends a stream that requires a leader. */
-    static const struct service_watch_ops ops = {.changes = on_changes,
-                                                 .progress = on_progress,
-                                                 .ended = on_ended,
-                                                 .fell_behind = on_fell_behind,
-                                                 .has_custom_progress = true,
-                                                 .outlives_leader = true};
-    struct watch *watch = xcalloc(1, sizeof(*watch));
-
-    watch->base =
-        (struct service_watch){.op = &s->rpc->op, .ops = &ops, .options = options_of(request)};
-    watch->id = request->watch_id != 0 ? request->watch_id : s->next_id++;
-    list_push(&s->unchecked, &watch->in_stream);
-    kv_table_add(&s->watches, hash_of(s, watch->id), &watch->link);
-    pool_add(&etcd_watches, s->rpc->holder, 1);
-    s->was_admitted = true;
-    return watch;
-}
-
-static void start(struct stream *s, const Pb__WatchCreate *request, struct kv_range keys)
-{
-    struct service *service = s->rpc->op.service;
-    uint64_t newest = service_newest_revision(service);
-    uint64_t after = request->start_revision > 0 ? (uint64_t)request->start_revision - 1 : newest;
-    struct watch *watch = add_watch(s, request);
-    int status =
-        after + 1 < service_compacted_revision(service)
-            ? SERVICE_ECOMPACTED
-            : service_watch_start(&watch->base, &(struct service_watch_scope){.keys = keys},
-                                  service_skip_unchanged(service, after));
-    Pb__WatchResponse response = PB__WATCH_RESPONSE__INIT;
-
-    response.watch_id = watch->id;
     if (status != DKV_OK)
-        remove_watch(s, watch);
-    /* The node stops, and the stream ends with the last of its other watches. */
-    if (status == DKV_ECANCELED && s->watches.count > 0)
-        return;
-    if (status != DKV_OK && status != SERVICE_ECOMPACTED) {
-        end_stream(s->rpc, status);
-        return;
-    }
-    response.created = true;
-    rpc_respond(s->rpc, newest, &response, NULL);
-    if (status == SERVICE_ECOMPACTED)
-        events_send_canceled(s->rpc, response.watch_id, true, NULL);
+        watch_stream_end(s, status);
+    else if (!rpc->is_busy)
+        serve_held(s);
+    else if (start_held(s))
+        etcd_watch(rpc);
 }
+
+/* A watch waits for a leader as long as it takes.  The sweep ends a stream that requires one. */
+static void on_settled(struct service_op *op, int status)
+{
+    rpc_note_progress(rpc_of(op));
+    go_on(op, status == DKV_EUNCERTAIN ? DKV_OK : status);
+}
+
+static void on_barrier(struct service_op *op, int status)
+{
+    struct watch_stream *s = rpc_of(op)->state;
+
+    s->barrier_input = s->asked_input;
+    go_on(op, status);
+}
+
+static void ask_barrier(struct watch_stream *s)
+{
+    s->asked_input = s->rpc->input_received;
+    service_try_barrier(&s->rpc->op, on_barrier);
+}
+
+/* False: go_on follows. */
+static bool take_budget(struct watch_stream *s)
+{
+    if (++s->rpc->server->watch_requests <= TURN_REQUESTS)
+        return true;
+    if (!is_op_in_use(s))
+        rpc_yield(s->rpc, go_on);
+    return false;
+}
+
+/* --- checking a request --- */
 
 /* In etcd's words; NULL if the request is valid. */
-static const char *fault_of(const struct stream *s, const Pb__WatchCreate *request)
+static const char *fault_of(const struct watch_stream *s, const Pb__WatchCreate *request)
 {
     struct dkv_slice end = message_slice(request->range_end);
 
@@ -420,57 +94,156 @@ static const char *fault_of(const struct stream *s, const Pb__WatchCreate *reque
         return "mvcc: watcher range is empty";
     if (request->watch_id == NO_WATCH_ID)
         return "dkv: the watch ID -1 stands for all watches of a stream";
-    if (request->watch_id != 0 && find(s, request->watch_id) != NULL)
+    if (request->watch_id != 0 && watch_stream_find(s, request->watch_id) != NULL)
         return "mvcc: duplicate watch ID provided on the WatchStream";
     return NULL;
 }
 
 /* The client may have chosen the next ids itself.  False: next_id is not known to be free yet. */
-static bool skip_used_ids(struct stream *s)
+static bool skip_used_ids(struct watch_stream *s)
 {
     for (size_t i = 0; i < ID_TRIES; i++, s->next_id++) {
-        if (find(s, s->next_id) == NULL)
+        if (watch_stream_find(s, s->next_id) == NULL)
             return true;
     }
     return false;
 }
 
-static void retry_request(struct service_op *op, int status)
+static int authorize(struct watch_stream *s, const struct kv_range *keys)
 {
-    struct rpc *rpc = rpc_of(op);
+    return service_watch_authorize(&(struct service_watch){.op = &s->rpc->op}, keys);
+}
 
-    if (!rpc_goes_on(rpc, DKV_OK))
-        return;
+/* A refusal stands only if the last barrier has reached a leader. */
+static int authorize_finally(struct watch_stream *s, const struct kv_range *keys)
+{
+    const struct service_op *op = &s->rpc->op;
+    int status = authorize(s, keys);
+
+    return op->is_stale && service_doubts_refusal(op, status) ? SERVICE_ETOKENS_BEHIND : status;
+}
+
+/* --- starting a watch --- */
+
+static int start_watch(struct etcd_watch *watch, struct kv_range keys, uint64_t after)
+{
+    const struct service *service = watch->base.op->service;
+
+    if (after + 1 < service_compacted_revision(service))
+        return SERVICE_ECOMPACTED;
+    return service_watch_start(&watch->base, &(struct service_watch_scope){.keys = keys},
+                               service_skip_unchanged(service, after));
+}
+
+static void send_created(struct watch_stream *s, int64_t id, uint64_t revision)
+{
+    Pb__WatchResponse response = PB__WATCH_RESPONSE__INIT;
+
+    response.watch_id = id;
+    response.created = true;
+    rpc_respond(s->rpc, revision, &response, NULL);
+}
+
+static void start(struct watch_stream *s, const Pb__WatchCreate *request, struct kv_range keys)
+{
+    uint64_t newest = service_newest_revision(s->rpc->op.service);
+    uint64_t after = request->start_revision > 0 ? (uint64_t)request->start_revision - 1 : newest;
+    struct etcd_watch *watch = watch_stream_add(s, request);
+    int status = start_watch(watch, keys, after);
+
+    if (status == DKV_OK || status == SERVICE_ECOMPACTED)
+        send_created(s, watch->id, newest);
+    if (status != DKV_OK)
+        watch_stream_end_watch(s, watch, status);
+}
+
+/* --- held watches --- */
+
+/* A first watch gains nothing, and the gateway sends all its requests with that.  An answer to a
+ * progress request waits for all held watches, so their number must fall meanwhile. */
+static bool may_hold(struct watch_stream *s, const Pb__WatchCreate *request,
+                     const struct kv_range *keys)
+{
+    if (request->start_revision <= 0 || s->barrier_input == 0 || s->progress_requests > 0)
+        return false;
+    return fault_of(s, request) == NULL && pool_admits(&etcd_watches, s->rpc->holder, 1) &&
+           (request->watch_id != 0 || skip_used_ids(s)) && authorize(s, keys) == DKV_OK;
+}
+
+static struct dkv_slice copy_to(uint8_t *bytes, struct dkv_slice from)
+{
+    if (from.len > 0)
+        memcpy(bytes, from.data, from.len);
+    return (struct dkv_slice){bytes, from.len};
+}
+
+static void hold(struct watch_stream *s, const Pb__WatchCreate *request, struct kv_range keys)
+{
+    struct held_request *held = xmalloc(sizeof(*held) + keys.key.len + keys.end.len);
+    struct etcd_watch *watch = watch_stream_add(s, request);
+
+    held->input = s->rpc->input_taken;
+    held->start_revision = (uint64_t)request->start_revision;
+    held->keys = (struct kv_range){keys.kind, copy_to(held->bytes, keys.key),
+                                   copy_to(held->bytes + keys.key.len, keys.end)};
+    watch->held = held;
+    list_remove(&watch->in_stream);
+    list_push(&s->held, &watch->in_stream);
+    send_created(s, watch->id, service_newest_revision(s->rpc->op.service));
+}
+
+static void release(struct watch_stream *s, struct etcd_watch *watch)
+{
+    struct held_request *held = watch->held;
+    int status = authorize_finally(s, &held->keys);
+
+    list_remove(&watch->in_stream);
+    list_push(&s->unchecked, &watch->in_stream);
     if (status == DKV_OK)
-        etcd_watch(rpc);
-    else
-        end_stream(rpc, status);
+        status = start_watch(watch, held->keys, held->start_revision - 1);
+    watch->held = NULL;
+    free(held);
+    if (status != DKV_OK)
+        watch_stream_end_watch(s, watch, status);
 }
 
-/* A watch waits for a leader as long as it takes.  The sweep ends a stream that requires one. */
-static void on_settled(struct service_op *op, int status)
+/* Starts those that a barrier has followed.  False: the call has ended, or go_on follows. */
+static bool start_held(struct watch_stream *s)
 {
-    rpc_note_progress(rpc_of(op));
-    retry_request(op, status == DKV_EUNCERTAIN ? DKV_OK : status);
+    while (!s->rpc->has_ended && !list_is_empty(&s->held)) {
+        struct etcd_watch *watch = container_of(s->held.next, struct etcd_watch, in_stream);
+
+        if (watch->held->input > s->barrier_input)
+            break;
+        if (!service_is_settled(s->rpc->op.service)) {
+            service_await_settled(&s->rpc->op, on_settled);
+            return false;
+        }
+        if (!take_budget(s))
+            return false;
+        release(s, watch);
+    }
+    return !s->rpc->has_ended;
 }
 
-static void on_barrier(struct service_op *op, int status)
+static void serve_held(struct watch_stream *s)
 {
-    struct stream *s = rpc_of(op)->state;
-
-    s->barrier_input = s->asked_input;
-    retry_request(op, status);
+    if (!is_op_in_use(s) && start_held(s) && !list_is_empty(&s->held))
+        ask_barrier(s);
 }
+
+/* --- requests --- */
 
 /* False: the request is tried again when the watch can start. */
-static bool start_or_wait(struct stream *s, const Pb__WatchCreate *request, struct kv_range keys)
+static bool start_or_wait(struct watch_stream *s, const Pb__WatchCreate *request,
+                          struct kv_range keys)
 {
     struct rpc *rpc = s->rpc;
 
     if (!service_is_settled(rpc->op.service) || rpc->input_taken > s->barrier_input) {
         service_await_settled(&rpc->op, on_settled);
     } else if (request->watch_id == 0 && !skip_used_ids(s)) {
-        rpc_yield(rpc, retry_request);
+        rpc_yield(rpc, go_on);
     } else {
         start(s, request, keys);
         return true;
@@ -479,21 +252,19 @@ static bool start_or_wait(struct stream *s, const Pb__WatchCreate *request, stru
 }
 
 /* False: the request waits. */
-static bool create(struct stream *s, Pb__WatchCreate *request)
+static bool start_or_refuse(struct watch_stream *s, const Pb__WatchCreate *request,
+                            struct kv_range keys)
 {
     struct rpc *rpc = s->rpc;
     const char *fault = fault_of(s, request);
-    struct kv_range keys = etcd_keys(&request->key, &request->range_end, KV_KEY_BYTES_MAX);
-    int status = service_watch_authorize(&(struct service_watch){.op = &rpc->op}, &keys);
+    int status = authorize_finally(s, &keys);
 
     if (status == DKV_OK && !overload_admit_or_log(&etcd_watches, rpc->holder, 1))
         status = ETCD_ETOO_MANY_WATCHES;
-    if (rpc->op.is_stale && service_doubts_refusal(&rpc->op, status))
-        status = SERVICE_ETOKENS_BEHIND;
     /* A client sends new credentials only on a new stream. */
     if (status == SERVICE_ETOKENS_BEHIND ||
         (status == SERVICE_EUNAUTHENTICATED && s->was_admitted)) {
-        end_stream(rpc, status);
+        watch_stream_end(s, status);
     } else if (status != DKV_OK) {
         events_cancel_for(rpc, NO_WATCH_ID, status);
     } else if (fault != NULL) {
@@ -504,90 +275,50 @@ static bool create(struct stream *s, Pb__WatchCreate *request)
     return true;
 }
 
-/* --- the stream --- */
-
-static void cancel(struct stream *s, int64_t id)
+/* False: the request waits. */
+static bool create(struct watch_stream *s, Pb__WatchCreate *request)
 {
-    struct watch *watch = find(s, id);
+    struct rpc *rpc = s->rpc;
+    struct kv_range keys = etcd_keys(&request->key, &request->range_end, KV_KEY_BYTES_MAX);
+    bool needs_barrier = rpc->input_taken > s->barrier_input && service_is_settled(rpc->op.service);
+
+    if (needs_barrier && may_hold(s, request, &keys)) {
+        hold(s, request, keys);
+        return true;
+    }
+    if (is_op_in_use(s))
+        return false;
+    if (!needs_barrier)
+        return start_or_refuse(s, request, keys);
+    ask_barrier(s);
+    return false;
+}
+
+static void cancel(struct watch_stream *s, int64_t id)
+{
+    struct etcd_watch *watch = watch_stream_find(s, id);
 
     if (watch == NULL)
         return;
-    remove_watch(s, watch);
+    watch_stream_remove(s, watch);
     events_send_canceled(s->rpc, id, false, NULL);
-}
-
-static void free_some(struct service_op *op, int status)
-{
-    struct stream *s = rpc_of(op)->state;
-
-    (void)status;
-    list_splice(&s->unchecked, &s->synced);
-    list_splice(&s->unchecked, &s->paused);
-    for (size_t i = 0; i < STEP_FREES && s->watches.count > 0; i++)
-        remove_watch(s, first_of(&s->unchecked));
-    rpc_end(s->rpc, SERVICE_EGONE);
-}
-
-/* The call stays until its last watch is freed, because it has an operation under way. */
-static void stop(struct rpc *rpc)
-{
-    struct stream *s = rpc->state;
-
-    list_remove(&s->in_awaiting);
-    if (s->watches.count > 0 && rpc->op.done == NULL)
-        service_defer(&rpc->op, free_some);
-}
-
-static void fini(struct rpc *rpc)
-{
-    struct stream *s = rpc->state;
-
-    dkv_assert(s->watches.count == 0 && s->batch.bytes == 0);
-    kv_table_fini(&s->watches);
-}
-
-static struct stream *open_stream(struct rpc *rpc)
-{
-    static const struct rpc_hooks hooks = {.has_room = resume, .stop = stop, .fini = fini};
-    struct stream *s = rpc_add_state(rpc, sizeof(*s), &hooks);
-    uint64_t hash_key[2];
-    ssize_t got = getrandom(hash_key, sizeof(hash_key), 0);
-
-    dkv_assert(got == sizeof(hash_key));
-    s->rpc = rpc;
-    s->was_admitted = !service_requires_tokens(rpc->op.service);
-    kv_table_init(&s->watches, hash_key, id_of);
-    list_init(&s->synced);
-    list_init(&s->unchecked);
-    list_init(&s->paused);
-    list_init(&s->in_awaiting);
-    return s;
 }
 
 void etcd_watch(struct rpc *rpc)
 {
     const Pb__WatchRequest *request = rpc->request;
-    struct stream *s = rpc->state != NULL ? rpc->state : open_stream(rpc);
+    struct watch_stream *s = rpc->state != NULL ? rpc->state : watch_stream_open(rpc);
 
-    if (++rpc->server->watch_requests > TURN_REQUESTS) {
-        rpc_yield(rpc, retry_request);
+    if (!take_budget(s))
         return;
-    }
-    /* A barrier keeps earlier writes out of a watch of the present, and brings the newest rights.
-     * It serves all requests that have arrived by now. */
-    if (request->kind_case == PB__WATCH_REQUEST__KIND_CREATE_REQUEST &&
-        rpc->input_taken > s->barrier_input && service_is_settled(rpc->op.service)) {
-        s->asked_input = rpc->input_received;
-        service_try_barrier(&rpc->op, on_barrier);
-        return;
-    }
     if (request->kind_case == PB__WATCH_REQUEST__KIND_CANCEL_REQUEST)
         cancel(s, request->cancel_request->watch_id);
     else if (request->kind_case == PB__WATCH_REQUEST__KIND_PROGRESS_REQUEST)
-        request_progress(s);
+        watch_stream_request_progress(s);
     else if (request->kind_case == PB__WATCH_REQUEST__KIND_CREATE_REQUEST &&
              !create(s, request->create_request))
         return;
     rpc_next(rpc);
-    end_if_exhausted(s);
+    serve_held(s);
+    watch_stream_end_if_exhausted(s);
 }
