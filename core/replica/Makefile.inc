@@ -66,6 +66,7 @@ libdkvcore_a_SOURCES += \
     core/replica/history/state.c \
     core/replica/history/state.h \
     core/replica/history/supply.c \
+    core/replica/history/transfer.c \
     core/replica/hooks.c \
     core/replica/identity/api.h \
     core/replica/identity/conflict.c \

@@ -1,18 +1,16 @@
-/* Fetches the newest gap of the history from its end backwards, one chunk at a time.  The gap is
- * given up when every member has said that it lacks it, or none has supplied anything for a while.
+/* Fetches the newest gap of the history from its end backwards, file by file.  The gap is given up
+ * when every member has said that it lacks it, or none has supplied anything for a while.
  *
  * Each start asks for what is older than the oldest file, which mostly no member has.  Clients would
  * wait for nothing, so for that gap a member that is down only gets the time to connect.  Members
  * that have not answered are asked again later. */
 #include "replica/history/state.h"
 
-#include "base/codec.h"
 #include "base/error.h"
 #include "base/log.h"
 #include "kv/command.h"
 
-enum { RETRY_US = 1000 * 1000, ANSWER_US = 5 * 1000 * 1000 };
-enum { CONNECT_US = 2 * 1000 * 1000, PATIENCE_US = 60 * 1000 * 1000 };
+enum { RETRY_US = 1000 * 1000, CONNECT_US = 2 * 1000 * 1000, PATIENCE_US = 60 * 1000 * 1000 };
 
 static bool may_supply(const struct replica *r, const struct replica_peer *peer)
 {
@@ -68,140 +66,100 @@ static raft_id choose_peer(struct replica *r)
     return 0;
 }
 
-/* The next request is for the beginning of a file, and goes to the next peer. */
+/* The next transfer begins a file anew, and goes to the next peer. */
+static void end_transfer(struct replica *r, uint64_t next_in_us)
+{
+    undo__stop_asking(&r->undo->fetch.transfer);
+    r->undo->fetch.due_us = r->now_us + next_in_us;
+}
+
+/* The writer has no use for the chunks that have arrived. */
 static void start_over(struct replica *r, uint64_t in_us)
 {
     struct undo_fetch *f = &r->undo->fetch;
 
-    f->phase = FETCH_IDLE;
-    f->due_us = r->now_us + in_us;
-    f->chunk.offset = 0;
-    buf_fini(&f->chunk.bytes);
+    f->is_hopeless = false;
+    undo__free_chunks(&f->transfer, &f->transfer.arrived);
+    end_transfer(r, in_us);
 }
 
-static void rule_out_peer(struct replica *r)
+static void rule_out_peer(struct undo_fetch *f)
 {
-    struct undo_fetch *f = &r->undo->fetch;
-
     if (f->lacking_count < MEMBERS_MAX)
-        f->lacking[f->lacking_count++] = f->peer;
-    start_over(r, 0);
-}
-
-/* A peer answers on its own connection, which may not be up yet after this node's start.  So the
- * first request for a file is repeated soon, and the wait grows for a link that is merely slow. */
-static uint64_t answer_us(const struct undo_fetch *f)
-{
-    enum { DOUBLINGS = 4 };
-
-    if (f->chunk.offset != 0 || f->timeouts >= DOUBLINGS)
-        return ANSWER_US;
-    return (uint64_t)ANSWER_US >> (DOUBLINGS - f->timeouts);
-}
-
-static void ask(struct replica *r)
-{
-    struct undo_fetch *f = &r->undo->fetch;
-
-    if (f->chunk.offset == 0)
-        f->peer = choose_peer(r);
-    buf_reset(&r->frame);
-    buf_add_u64(&r->frame, ++f->ticket);
-    buf_add_u64(&r->frame, f->gap.base);
-    buf_add_u64(&r->frame, f->gap.through);
-    buf_add_u64(&r->frame, f->chunk.offset);
-    f->phase = FETCH_ASKED;
-    f->due_us = r->now_us + answer_us(f) + replica_extra_wait_us(r);
-    if (f->peer == 0 || !replica__send(r, f->peer, FRAME_HISTORY_WANTED, &r->frame))
-        start_over(r, r->config.heartbeat_us);
+        f->lacking[f->lacking_count++] = f->transfer.peer;
 }
 
 static void give_up(struct replica *r)
 {
     struct undo_fetch *f = &r->undo->fetch;
 
-    f->phase = FETCH_HOPELESS;
+    f->is_hopeless = true;
     f->is_postponed = has_supplier(r, true);
     f->retry_us = has_supplier(r, false) ? r->now_us + PATIENCE_US : 0;
+}
+
+static void begin_transfer(struct replica *r)
+{
+    raft_id peer = choose_peer(r);
+
+    if (peer != 0)
+        undo__begin_transfer(r, peer);
+    else
+        end_transfer(r, r->config.heartbeat_us);
 }
 
 void undo__fetch(struct replica *r)
 {
     struct undo_fetch *f = &r->undo->fetch;
 
-    if (!f->has_gap || f->phase >= FETCH_RECEIVED)
+    if (!f->has_gap || f->is_hopeless)
         return;
     /* A node that is cut off or behind may not even know the members, so it gives nothing up. */
     if (r->leader == 0 || r->state.term != r->term || r->is_damaged || r->is_stopping) {
         f->progress_us = r->now_us;
         return;
     }
-    if (r->now_us < f->due_us)
-        return;
-    if (f->phase == FETCH_ASKED) {
-        if (replica__may_be_answering(r, replica__peer(r, f->peer), f->due_us))
-            return;
-        f->timeouts++;
-        start_over(r, 0);
+    if (undo__is_peer_silent(r))
+        end_transfer(r, 0);
+    if (undo__is_transfer_over(&f->transfer) && r->now_us >= f->due_us) {
+        if (is_hopeless(r))
+            give_up(r);
+        else
+            begin_transfer(r);
     }
-    if (is_hopeless(r))
-        give_up(r);
-    else
-        ask(r);
-}
-
-static void take_chunk(struct replica *r, struct decoder *d)
-{
-    struct undo_fetch *f = &r->undo->fetch;
-    uint64_t after = decoder_u64(d), through = decoder_u64(d), total = decoder_u64(d);
-    size_t len = decoder_left(d);
-
-    if (d->failed || len == 0 || f->chunk.offset + len > total || after >= f->gap.through ||
-        through < f->gap.through) {
-        r->frames_refused++;
-        rule_out_peer(r);
-        return;
-    }
-    /* A compaction or a restart of the peer may have replaced its file. */
-    if (f->chunk.offset != 0 && (after != f->chunk.file.after || through != f->chunk.file.through ||
-                                 total != f->chunk.total)) {
-        start_over(r, 0);
-        return;
-    }
-    f->chunk.file = (struct history_span){f->gap.base, after, through};
-    f->chunk.total = total;
-    buf_reset(&f->chunk.bytes);
-    buf_add(&f->chunk.bytes, d->at, len);
-    f->phase = FETCH_RECEIVED;
+    if (!undo__ask_more(r))
+        end_transfer(r, r->config.heartbeat_us);
 }
 
 void undo__on_chunk(struct replica *r, raft_id from, const struct blob *payload)
 {
-    const struct undo_fetch *f = &r->undo->fetch;
-    uint8_t answer;
-    struct decoder d = decoder_of(payload->bytes, payload->len);
+    struct undo_fetch *f = &r->undo->fetch;
+    enum transfer_outcome outcome = undo__take_answer(r, from, payload);
 
-    if (f->phase != FETCH_ASKED || from != f->peer || decoder_u64(&d) != f->ticket)
-        return;
-    answer = decoder_u8(&d);
-    if (answer == UNDO_CHUNK)
-        take_chunk(r, &d);
-    else if (answer == UNDO_LATER)
-        start_over(r, r->config.heartbeat_us);
-    else
-        rule_out_peer(r);
+    /* A peer that lacks the next file may still have to repeat the present one. */
+    if (outcome == TRANSFER_LACKS && f->transfer.asked[0].position.revision == f->gap.through)
+        rule_out_peer(f);
+    if (outcome != TRANSFER_GOES_ON)
+        end_transfer(r, outcome == TRANSFER_LATER ? r->config.heartbeat_us : 0);
     r->needs_turn = true;
 }
 
-static void take_import(struct replica *r, int status)
+static bool has_same_gap(const struct undo_fetch *f, const struct undo_job *job)
+{
+    return job->has_gap && f->has_gap && job->gap.base == f->gap.base &&
+           job->gap.through == f->gap.through;
+}
+
+static void take_import(struct replica *r, const struct undo_job *job)
 {
     struct undo_fetch *f = &r->undo->fetch;
-    const struct replica_peer *peer = replica__peer(r, f->peer);
+    int status = job->import_status;
 
     if (status == DKV_PENDING) {
-        f->chunk.offset += f->chunk.bytes.len;
-        f->phase = FETCH_IDLE;
-        f->due_us = f->progress_us = r->now_us;
+        f->progress_us = r->now_us;
+    } else if (status == DKV_OK && !has_same_gap(f, job)) {
+        if (!job->has_gap)
+            log_info("storage", "history.fetched", "fetched missing history from peers", LOG_END);
     } else if (status == DKV_OK || status == DKV_ECANCELED) {
         start_over(r, 0);
     } else if (status == DKV_EUNAVAIL) {
@@ -209,34 +167,42 @@ static void take_import(struct replica *r, int status)
     } else {
         log_warn("storage", "history.fetch_failed",
                  "a member's file of the history cannot be used; the next member is asked",
-                 LOG_STR("peer", peer == NULL ? "" : peer->member.name),
+                 LOG_STR("peer", replica__name_of(r, f->transfer.peer)),
                  LOG_STR("err", status_text(status)), LOG_END);
-        rule_out_peer(r);
+        rule_out_peer(f);
+        start_over(r, 0);
     }
 }
 
-void undo__take_result(struct replica *r, const struct undo_job *job)
+static void take_new_gap(struct replica *r, const struct undo_job *job)
 {
     struct undo_fetch *f = &r->undo->fetch;
+    bool is_in_transfer = job->has_gap && job->gap.base == f->gap.base &&
+                          job->gap.through == undo__next_revision(&f->transfer);
 
-    if (job->phase == FETCH_RECEIVED)
-        take_import(r, job->import_status);
-    if (job->phase == FETCH_HOPELESS)
-        start_over(r, 0);
-    if (job->phase == FETCH_RECEIVED && job->import_status == DKV_OK && !job->has_gap)
-        log_info("storage", "history.fetched", "fetched missing history from peers", LOG_END);
-    if (job->has_gap && f->has_gap && job->gap.base == f->gap.base &&
-        job->gap.through == f->gap.through)
-        return;
     if (job->has_gap)
         f->lacking_count = 0;
     else
-        f->timeouts = 0;
+        f->transfer.timeouts = 0;
     f->has_gap = job->has_gap;
     f->gap = job->gap;
     f->progress_us = r->now_us;
     /* Readers wait while the gap is open, so a member that has been silent gets little time. */
     if (job->reopens_gap && f->retry_us != 0)
-        f->progress_us -= PATIENCE_US - ANSWER_US;
-    start_over(r, 0);
+        f->progress_us -= PATIENCE_US - UNDO_ANSWER_US;
+    if (!is_in_transfer)
+        start_over(r, 0);
+}
+
+void undo__take_result(struct replica *r, struct undo_job *job)
+{
+    struct undo_fetch *f = &r->undo->fetch;
+
+    if (!list_is_empty(&job->chunks))
+        take_import(r, job);
+    undo__free_chunks(&f->transfer, &job->chunks);
+    if (job->gives_up)
+        start_over(r, 0);
+    if (!has_same_gap(f, job))
+        take_new_gap(r, job);
 }

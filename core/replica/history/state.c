@@ -20,21 +20,30 @@ static void undo__open(struct replica *r)
 {
     dkv_assert(r->config.history != NULL || r->config.history_disk == NULL);
     r->undo = xcalloc(1, sizeof(*r->undo));
+    list_init(&r->undo->writer.chunks);
+    list_init(&r->undo->fetch.transfer.arrived);
 }
 
 static void undo__close(struct replica *r)
 {
+    struct undo_transfer *t = &r->undo->fetch.transfer;
+
     for (size_t i = 0; i < UNDO_EXPORTS_MAX; i++)
-        buf_fini(&r->undo->exports[i].chunk.bytes);
-    buf_fini(&r->undo->fetch.chunk.bytes);
+        buf_fini(&r->undo->supply.exports[i].chunk.bytes);
+    undo__free_chunks(t, &t->arrived);
+    undo__free_chunks(t, &r->undo->writer.chunks);
     free(r->undo);
     r->undo = NULL;
 }
 
 static void undo__check(const struct replica *r)
 {
-    dkv_assert(r->undo->fetch.has_gap || r->undo->fetch.phase == FETCH_IDLE);
-    dkv_assert(r->undo->fetch.lacking_count <= MEMBERS_MAX);
+    const struct undo_fetch *f = &r->undo->fetch;
+
+    dkv_assert(f->has_gap || !f->is_hopeless);
+    dkv_assert((f->has_gap && !f->is_hopeless) || undo__is_transfer_over(&f->transfer));
+    dkv_assert(f->lacking_count <= MEMBERS_MAX);
+    dkv_assert(f->transfer.asked_count <= f->transfer.asked_max);
 }
 
 static void undo__note_reach(struct replica *r)
@@ -61,7 +70,7 @@ static void undo__recover(struct replica *r, raft_index last)
     if (disk == NULL)
         return;
     /* An answer to the last process must not pass for one to this process. */
-    r->undo->fetch.ticket = r->env->ops->random(r->env);
+    r->undo->fetch.transfer.ticket = r->env->ops->random(r->env);
     history_disk_truncate(disk, last);
     history_disk_presume_time(disk, r->config.wall_clock_us / 1000);
     if (replica__is_alone(&r->config) && !r->lacks_content && history_disk_follow(disk, &gap))
@@ -122,6 +131,17 @@ static void maintain(const struct replica *r, struct undo_job *w)
     w->has_freed_space = is_tight && disk_bytes(r) + FREED_BYTES_MIN <= before;
 }
 
+static int import_chunks(struct history_disk *disk, struct list *chunks)
+{
+    FOR_EACH (fetched_chunk, fetched, chunks, link) {
+        int status = history_disk_import(disk, &fetched->chunk);
+
+        if (status != DKV_PENDING)
+            return status;
+    }
+    return DKV_PENDING;
+}
+
 static void work(struct replica_job *job)
 {
     struct undo_state *s = container_of(job, struct undo_state, writer.job);
@@ -132,9 +152,8 @@ static void work(struct replica_job *job)
         history_disk_distrust(disk);
     if (w->maintains)
         maintain(job->replica, w);
-    if (w->phase == FETCH_RECEIVED)
-        w->import_status = history_disk_import(disk, &s->fetch.chunk);
-    if (w->phase == FETCH_HOPELESS)
+    w->import_status = import_chunks(disk, &w->chunks);
+    if (w->gives_up)
         history_disk_give_up(disk, &s->fetch.gap);
     if (w->reopens_gap)
         history_disk_reopen_gap(disk);
@@ -160,8 +179,9 @@ static void run_writer(struct replica *r)
     enum undo_shortage shortage = find_shortage(r);
     bool retries = r->now_us >= s->fetch.retry_us && undo__can_retry(r);
     bool maintains = retries || r->now_us >= s->maintain_us || shortage != s->shortage;
+    bool is_awaited = s->fetch.is_hopeless || !list_is_empty(&s->fetch.transfer.arrived);
 
-    if (!maintains && s->fetch.phase < FETCH_RECEIVED && reset_floor == s->reset_floor &&
+    if (!maintains && !is_awaited && reset_floor == s->reset_floor &&
         !history_disk_is_due(r->config.history_disk))
         return;
     if (maintains)
@@ -173,7 +193,8 @@ static void run_writer(struct replica *r)
                                   .shortage = shortage,
                                   .differs = r->differs,
                                   .reopens_gap = retries,
-                                  .phase = s->fetch.phase};
+                                  .gives_up = s->fetch.is_hopeless};
+    undo__take_arrived(&s->fetch.transfer, &s->writer.chunks);
     replica__submit(r, ENV_QUEUE_HISTORY, &s->writer.job, work, done);
 }
 

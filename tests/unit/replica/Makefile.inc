@@ -120,6 +120,11 @@ tests_unit_replica_test_snapshot_transfer_SOURCES = tests/unit/replica/test_snap
 tests_unit_replica_test_snapshot_transfer_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_snapshot_transfer_LDADD = $(UNIT_LIBS)
 
+check_PROGRAMS += tests/unit/replica/test_history_transfer
+tests_unit_replica_test_history_transfer_SOURCES = tests/unit/replica/test_history_transfer.c $(replica_world)
+tests_unit_replica_test_history_transfer_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
+tests_unit_replica_test_history_transfer_LDADD = $(UNIT_LIBS)
+
 check_PROGRAMS += tests/unit/replica/test_snapshot_repair
 tests_unit_replica_test_snapshot_repair_SOURCES = tests/unit/replica/test_snapshot_repair.c $(replica_world)
 tests_unit_replica_test_snapshot_repair_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
