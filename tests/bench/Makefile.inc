@@ -105,6 +105,7 @@ bench_programs += tests/bench/degraded/slow_sync
 tests_bench_degraded_slow_sync_SOURCES = tests/bench/degraded/slow_sync.c
 EXTRA_DIST += tests/bench/degraded/main.py tests/bench/degraded/network.py tests/bench/degraded/rows.py \
     tests/bench/degraded/testbed.py tests/bench/degraded/workload.py
+EXTRA_DIST += tests/bench/distance.sh tests/bench/degraded/distance.py
 if ETCD_MODULE
 dist_check_SCRIPTS += tests/bench/degraded/scenarios.py
 endif

@@ -12,10 +12,9 @@ import time
 
 from nodes import Tap, equal, is_sanitized, note, tests_of, wait_for
 from rows import FOLLOWER, LEADER, ROWS
-from testbed import SLOW_SYNC, Server, Testbed, pause
+from testbed import SHORT_LOG, SLOW_SYNC, Server, Testbed, pause
 from workload import Workload
 
-SHORT_LOG = "[wal]\nsegment_size = 4MiB\n[snapshot]\nlog_size = 1MiB\nkeep_size = 0\ncatch_up_size = 4MiB\n"
 MB = 1_000_000
 
 

@@ -20,6 +20,8 @@ from network import Network, client_host, peer_host
 from nodes import BUILDDIR, PATIENCE_S, SRCDIR, WORK, equal, note, wait_for
 
 SLOW_SYNC = BUILDDIR + "/tests/bench/degraded/slow_sync"
+# With this configuration, a node that has missed a few megabytes needs a snapshot.
+SHORT_LOG = "[wal]\nsegment_size = 4MiB\n[snapshot]\nlog_size = 1MiB\nkeep_size = 0\ncatch_up_size = 4MiB\n"
 CHANNEL_OPTIONS = [("grpc.enable_http_proxy", 0), ("grpc.use_local_subchannel_pool", 1), ("grpc.enable_retries", 0),
                    ("grpc.initial_reconnect_backoff_ms", 250), ("grpc.max_reconnect_backoff_ms", 250)]
 

@@ -17,7 +17,7 @@ import (
 )
 
 const usage = `usage: client [OPTION...] COMMAND HOST:PORT
-       client wide|values -help
+       client wide|values|resume -help
 
   fill     writes each key once
   put      writes random keys
@@ -109,12 +109,9 @@ func main() {
 	// 100 it would collect garbage hundreds of times a second.
 	debug.SetGCPercent(800)
 	debug.SetMemoryLimit(2 << 30)
-	if len(os.Args) > 1 && os.Args[1] == "wide" {
-		wideMain(os.Args[2:])
-		return
-	}
-	if len(os.Args) > 1 && os.Args[1] == "values" {
-		valuesMain(os.Args[2:])
+	ownOptions := map[string]func([]string){"wide": wideMain, "values": valuesMain, "resume": resumeMain}
+	if len(os.Args) > 1 && ownOptions[os.Args[1]] != nil {
+		ownOptions[os.Args[1]](os.Args[2:])
 		return
 	}
 	if err := execute(parseOptions()); err != nil {
