@@ -39,6 +39,8 @@ libdkvctl_a_SOURCES = \
     cli/term/progress.h cli/term/term.c cli/term/term.h
 libdkvctl_a_SOURCES += cli/commands/backup_file.c cli/commands/backup_file.h cli/commands/to_etcd.c \
     cli/commands/patient_output.c cli/commands/patient_output.h cli/etcd/load.c cli/etcd/load.h
+libdkvctl_a_SOURCES += cli/export/document.c cli/export/document.h cli/export/env.c cli/export/env.h \
+    cli/export/json_tree.c cli/export/json_tree.h cli/import/env.c cli/import/json_tree.c
 libdkvctl_a_SOURCES += cli/commands/history.c cli/commands/moment.c cli/commands/revert.c \
     cli/revert/apply.c cli/revert/apply.h cli/revert/plan.c cli/revert/plan.h cli/revert/state.c \
     cli/revert/state.h cli/revert/version.c cli/revert/version.h cli/revert/writer.c \

@@ -86,8 +86,10 @@ const struct flag flags[FLAG_COUNT] = {
     [FLAG_WAIT] = {"wait", TYPE_DURATION, "DURATION",
         "Give up after this time; 0 tries once. The default is to wait for ever.",
         .max = DAYS(365)},
-    [FLAG_FORMAT] = {"format", TYPE_CHOICE, "auto|dkv|csv|consul|etcd", "The format of the file.",
-        .fallback = "auto"},
+    [FLAG_FORMAT] = {"format", TYPE_CHOICE, "auto|dkv|csv|consul|etcd|env|json",
+        "The format of the file.", .fallback = "auto"},
+    [FLAG_EXPORT_FORMAT] = {"format", TYPE_CHOICE, "dkv|env|json",
+        "JSON Lines, lines NAME=VALUE, or one JSON object.", .fallback = "dkv"},
     [FLAG_ENCODING] = {"encoding", TYPE_TEXT, "NAME",
         .help = "The encoding of a file that is not Unicode, such as windows-1252."},
     [FLAG_ADD_PREFIX] = {"prefix", TYPE_TEXT, "PREFIX", .help = "Put this before each key."},
@@ -263,17 +265,20 @@ const struct command commands[] = {
 
     {.group = "Import and export",
      .name = "export", .operands = "[PREFIX]", .run = run_export,
-     .flags = FLAG(STALE) | FLAG(REVISION) | FLAG(TIME),
-     .summary = "Write keys and values as JSON Lines",
-     .details = "The export shows one revision. It has neither leases nor tokens; a snapshot has.",
+     .flags = FLAG(EXPORT_FORMAT) | FLAG(STALE) | FLAG(REVISION) | FLAG(TIME),
+     .summary = "Write keys and values as JSON Lines, .env or JSON",
+     .details = "The export shows one revision. It has neither leases nor tokens; a snapshot has. "
+                "The formats env and json leave out PREFIX. If they cannot hold a key, the error "
+                "names it and nothing is written.",
      .example = "dkvctl export config/ > config.jsonl"},
     {.name = "import", .operands = "FILE", .run = run_import,
      .flags = FLAG(FORMAT) | FLAG(ENCODING) | FLAG(DRY_RUN) | FLAG(IGNORE_ROOM) | FLAG(ADD_PREFIX),
      .summary = "Set the keys of a file",
      .details = "FILE, or - for standard input, is an export of dkv, CSV or TSV with the columns "
-                "key and value, or the JSON of consul kv export or etcdctl get -w json. The whole "
-                "file is checked before the first write. Keys of the same name are overwritten, "
-                "and other keys stay.",
+                "key and value, the JSON of consul kv export or etcdctl get -w json, a .env file, "
+                "or one JSON object, whose nested names are joined with /. Variables are not "
+                "expanded. The whole file is checked before the first write. Keys of the same "
+                "name are overwritten, and other keys stay.",
      .example = "etcdctl get --prefix '' -w json | dkvctl import -"},
 
     {.group = "Setup",

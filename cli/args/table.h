@@ -46,6 +46,7 @@ enum flag_id {
     FLAG_LOCK_TTL,
     FLAG_WAIT,
     FLAG_FORMAT,
+    FLAG_EXPORT_FORMAT,
     FLAG_ENCODING,
     FLAG_ADD_PREFIX,
     FLAG_DRY_RUN,

@@ -107,7 +107,10 @@ static int check_file(struct import *import, FILE *file)
                          "import empty values\nNothing was written.",
                          import->name);
     if (reader->count == 0)
-        say_warning("%s has no keys", import->name);
+        say_warning("%s has no keys%s%s", import->name, reader->advice != NULL ? "; " : "",
+                    reader->advice != NULL ? reader->advice : "");
+    else if (reader->advice != NULL)
+        say_warning("%s is read as a table; %s", import->name, reader->advice);
     for (int i = 0; i < IMPORT_LOSS_COUNT; i++) {
         if (reader->warnings[i][0] != '\0')
             say_warning("%s: %s", import->name, reader->warnings[i]);
@@ -126,6 +129,16 @@ static int refuse_line(const struct import *import, uint64_t line, const struct 
                      rest != NULL ? (int)(place - text) : 0, text, rest != NULL ? rest : text);
 }
 
+/* A whole file of JSON may be one line. */
+static int refuse_extreme(const struct import *import, const struct extreme *extreme,
+                          const struct verdict *verdict)
+{
+    int exit = refuse_line(import, extreme->line, verdict);
+
+    say("The key is \"%.*s\".", (int)extreme->key.len, (const char *)extreme->key.data);
+    return exit;
+}
+
 /* A write whose condition cannot hold changes nothing, but meets the cluster's limits and rules. */
 static int check_limit(struct import *import, const struct extreme *extreme)
 {
@@ -140,7 +153,7 @@ static int check_limit(struct import *import, const struct extreme *extreme)
         exit = CTL_OK;
     else if (call_failed_with(&call, "bad_key") || call_failed_with(&call, "value_too_long") ||
              call_failed_with(&call, "right_missing"))
-        exit = refuse_line(import, extreme->line, &call.verdict);
+        exit = refuse_extreme(import, extreme, &call.verdict);
     else
         call_report(&call);
     call_fini(&call);
@@ -215,8 +228,7 @@ static int write_all(struct import *import)
 
 static void show(const struct import *import, double seconds)
 {
-    static const char *const names[] = {"empty", "dkv", "csv", "consul", "etcd"};
-    const char *format = names[import->reader.format];
+    const char *format = import_format_name(import->reader.format);
     uint64_t count = import->reader.count;
 
     if (import->ctl->output == OUTPUT_JSON)
@@ -250,6 +262,7 @@ int run_import(struct ctl *ctl)
     import->name = input_name(ctl->args.operands[0]);
     import->reader.format = (enum import_format)ctl->args.number[FLAG_FORMAT];
     import->reader.encoding = ctl->args.text[FLAG_ENCODING];
+    import->reader.has_prefix = prefix != NULL;
     import->reader.on_record = on_record;
     import->reader.context = import;
     exit = check_file(import, file);

@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "base/clock.h"
 #include "cli/commands/commands.h"
+#include "cli/export/document.h"
 
 enum { PAGE_MAX = 1000, COUNT_AFTER_US = 500000, COUNT_TIMEOUT_US = 2000000 };
 
@@ -13,15 +14,17 @@ struct walk {
     bool has_values, has_leases;
     uint64_t limit;
     void (*on_item)(struct walk *walk, const json_t *item);
-    struct progress *progress; /* or NULL */
-    struct grid *grid;         /* or NULL */
+    struct progress *progress;        /* or NULL */
+    struct grid *grid;                /* or NULL */
+    struct export_document *document; /* or NULL */
 
+    int exit; /* on_item sets it to stop the walk */
     uint64_t count, revision;
     uint64_t leased; /* keys */
     bool is_loose;   /* the node cannot read at a revision */
     bool has_counted;
     struct call call;
-    struct buf after, bytes;
+    struct buf after, bytes, other_bytes;
 };
 
 static int fetch_page(struct walk *walk)
@@ -81,6 +84,8 @@ static void show_page(struct walk *walk)
         walk->count++;
         walk->leased += field_exists(item, "lease");
         json_decref(item);
+        if (walk->exit != CTL_OK)
+            break;
     }
     if (walk->grid != NULL)
         grid_flush(walk->grid);
@@ -112,8 +117,7 @@ static int walk_pages(struct walk *walk)
         show_page(walk);
         if (walk->progress != NULL)
             show_progress(walk);
-        if (ferror(stdout))
-            exit = CTL_FAILED;
+        exit = ferror(stdout) ? CTL_FAILED : walk->exit;
         if (exit != CTL_OK || walk->count >= walk->limit ||
             !field_bytes(walk->call.json, "next", &walk->after))
             break;
@@ -121,6 +125,7 @@ static int walk_pages(struct walk *walk)
     call_fini(&walk->call);
     buf_fini(&walk->after);
     buf_fini(&walk->bytes);
+    buf_fini(&walk->other_bytes);
     return exit;
 }
 
@@ -165,6 +170,14 @@ static void print_record(struct walk *walk, const json_t *item)
     buf_fini(&base64);
 }
 
+static void add_to_document(struct walk *walk, const json_t *item)
+{
+    field_bytes(item, "key", &walk->bytes);
+    field_bytes(item, "value", &walk->other_bytes);
+    walk->exit = export_document_add(walk->document, slice_of_buf(&walk->bytes),
+                                     slice_of_buf(&walk->other_bytes));
+}
+
 int run_list(struct ctl *ctl)
 {
     static const char *const titles[] = {"KEY", ">REVISION", "VALUE", NULL};
@@ -202,8 +215,25 @@ static void warn_of_losses(const struct walk *walk)
         say_warning("tokens are not exported; \"dkvctl snapshot save\" keeps them");
 }
 
+static int export_as(struct walk *walk, enum export_format format)
+{
+    struct export_document document;
+    int exit = export_document_open(&document, format, ctl_operand(walk->ctl, 0).len);
+
+    walk->document = &document;
+    walk->on_item = add_to_document;
+    if (exit == CTL_OK)
+        exit = walk_pages(walk);
+    if (exit == CTL_OK)
+        exit = export_document_print(&document);
+    export_document_close(&document);
+    walk->document = NULL;
+    return exit;
+}
+
 int run_export(struct ctl *ctl)
 {
+    enum export_format format = (enum export_format)ctl->args.number[FLAG_EXPORT_FORMAT];
     struct progress progress;
     struct walk walk = {.ctl = ctl,
                         .has_values = true,
@@ -214,7 +244,7 @@ int run_export(struct ctl *ctl)
     int exit;
 
     progress_start(&progress, "Exporting", "keys", 0);
-    exit = walk_pages(&walk);
+    exit = format == EXPORT_DKV ? walk_pages(&walk) : export_as(&walk, format);
     progress_finish(&progress);
     if (exit == CTL_OK)
         warn_of_losses(&walk);

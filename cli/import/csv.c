@@ -275,9 +275,7 @@ static bool get_field(struct csv *csv, enum role role, struct dkv_slice *field_o
                            name, column + 1);
     text = text_at(csv, column);
     if (!text_is_utf8(text.data, text.len))
-        return source_fail(csv->source, csv->line,
-                           "the %s is not UTF-8; name the file's encoding, such as "
-                           "--encoding windows-1252",
+        return source_fail(csv->source, csv->line, "the %s is not UTF-8; " IMPORT_ENCODING_ADVICE,
                            name);
     if (!csv->cells[column].is_quoted && typed_trim(text).len != text.len) {
         if (!csv->header.is_padded)

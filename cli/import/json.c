@@ -7,12 +7,8 @@
 #include "cli/fields.h"
 #include "cli/import/json_record.h"
 
-enum {
-    /* An escaped byte takes six. */
-    OBJECT_MAX = 6 * IMPORT_VALUE_MAX + 64 * 1024,
-    /* This bounds the tree that jansson builds. */
-    TOKENS_MAX = 1000
-};
+/* This bounds the tree that jansson builds. */
+enum { TOKENS_MAX = 1000 };
 
 struct object {
     struct buf text;
@@ -24,33 +20,36 @@ struct object {
 
 enum cut { CUT_FAILED, CUT_DONE, CUT_AT_RECORDS };
 
-static int skip_space(struct source *source)
-{
-    int c;
-
-    while ((c = source_peek(source)) == ' ' || c == '\n' || c == '\r' || c == '\t')
-        source_take(source);
-    return c;
-}
-
-static bool copy_string(struct source *source, struct object *object)
+bool import_json_copy_string(struct source *source, struct buf *to)
 {
     uint64_t line = source->line;
 
-    object->name_offset = object->text.len;
-    for (bool is_escaped = false; object->text.len < OBJECT_MAX;) {
+    for (bool is_escaped = false; to->len < IMPORT_JSON_TEXT_MAX;) {
         int c = source_take(source);
 
         if (c == EOF || c == '\n' || c == '\r')
             return source_fail(source, line, "a string is not closed; %s",
                                c == EOF ? "the file may be truncated"
                                         : "write \\n for a line break");
-        buf_add_u8(&object->text, (uint8_t)c);
+        buf_add_u8(to, (uint8_t)c);
         if (c == '"' && !is_escaped)
             break;
         is_escaped = c == '\\' && !is_escaped;
     }
     return true;
+}
+
+static bool copy_string(struct source *source, struct object *object)
+{
+    object->name_offset = object->text.len;
+    return import_json_copy_string(source, &object->text);
+}
+
+static void count_token(struct object *object, int c)
+{
+    object->tokens += c == ',' || c == '{' || c == '[';
+    object->depth += c == '{' || c == '[';
+    object->depth -= c == '}' || c == ']';
 }
 
 static bool is_at_records(struct object *object)
@@ -77,20 +76,18 @@ static enum cut cut_object(struct source *source, struct object *object, bool ma
         buf_add_u8(&object->text, (uint8_t)source_take(source));
         if (c == '"' && !copy_string(source, object))
             return CUT_FAILED;
-        if (object->text.len >= OBJECT_MAX) {
+        if (object->text.len >= IMPORT_JSON_TEXT_MAX) {
             source_fail(source, object->line, "the object is longer than any value may be");
             return CUT_FAILED;
         }
-        object->tokens += c == ',' || c == '{' || c == '[';
-        object->depth += c == '{' || c == '[';
-        object->depth -= c == '}' || c == ']';
+        count_token(object, c);
     } while (object->depth > 0);
     return CUT_DONE;
 }
 
 static bool begin_object(struct source *source, struct object *object)
 {
-    int c = skip_space(source);
+    int c = source_skip_space(source);
 
     *object = (struct object){.text = object->text, .line = source->line};
     buf_reset(&object->text);
@@ -114,9 +111,8 @@ static json_t *parse(struct source *source, const struct object *object)
     if (json == NULL)
         source_fail(source, object->line + (uint64_t)(error.line > 1 ? error.line - 1 : 0),
                     "invalid JSON: %s%s", error.text,
-                    json_error_code(&error) == json_error_invalid_utf8
-                        ? "; name the file's encoding, such as --encoding windows-1252"
-                        : "");
+                    json_error_code(&error) == json_error_invalid_utf8 ? "; " IMPORT_ENCODING_ADVICE
+                                                                       : "");
     return json;
 }
 
@@ -142,11 +138,11 @@ static bool read_array(struct json_records *records, bool is_bare)
     dkv_assert(source_peek(source) == '[');
     source_take(source);
     records->is_in_bare_array = is_bare;
-    while (is_good && skip_space(source) != ']') {
+    while (is_good && source_skip_space(source) != ']') {
         is_good = begin_object(source, &element) &&
                   cut_object(source, &element, false) == CUT_DONE &&
                   deliver(records, &element, true);
-        if (is_good && skip_space(source) == ',')
+        if (is_good && source_skip_space(source) == ',')
             source_take(source);
         else if (is_good && source_peek(source) != ']' && source_peek(source) != EOF)
             is_good = source_fail(source, source->line, "expected a comma or ]");
@@ -170,13 +166,52 @@ static bool read_object(struct json_records *records, struct object *object)
     return cut == CUT_DONE && deliver(records, object, false);
 }
 
+/* The text ends with a member's name and a colon, and the value begins with `first`. */
+static bool is_at_mark(const struct object *object, int first)
+{
+    json_t *name = json_loadb((const char *)object->text.data + object->name_offset - 1,
+                              object->text.len - object->name_offset + 1,
+                              JSON_DECODE_ANY | JSON_DISABLE_EOF_CHECK, NULL);
+    bool is_mark = name != NULL && json_record_is_mark(json_string_value(name), first);
+
+    json_decref(name);
+    return is_mark;
+}
+
+/* It looks as far as cut_object would, so it misses the mark of no record that can be read. */
+bool import_json_has_records(struct source *source)
+{
+    struct object object = {0};
+    bool has_mark = false, is_at_colon = false, is_at_value = false;
+    size_t len_max = IMPORT_JSON_TEXT_MAX + SOURCE_WINDOW;
+
+    for (int c; object.tokens <= TOKENS_MAX && object.text.len < len_max &&
+                (c = source_peek(source)) != EOF;) {
+        bool is_space = c == ' ' || c == '\n' || c == '\r' || c == '\t';
+
+        has_mark = is_at_value && !is_space && is_at_mark(&object, c);
+        if (has_mark || (object.depth == 0 && object.tokens > 0))
+            break;
+        buf_add_u8(&object.text, (uint8_t)source_take(source));
+        if (c == '"' && !copy_string(source, &object))
+            break;
+        count_token(&object, c);
+        if (is_space)
+            continue;
+        is_at_value = is_at_colon && c == ':';
+        is_at_colon = c == '"' && object.depth == 1;
+    }
+    source_rewind(source, &object.text);
+    return has_mark;
+}
+
 bool import_json(struct import_reader *reader)
 {
     struct json_records records = {.reader = reader, .wanted = reader->format};
     struct object object = {0};
     bool is_good = true;
 
-    for (int c; is_good && (c = skip_space(&reader->source)) != EOF;)
+    for (int c; is_good && (c = source_skip_space(&reader->source)) != EOF;)
         is_good = c == '[' ? read_array(&records, true) : read_object(&records, &object);
     buf_fini(&object.text);
     buf_fini(&records.key);

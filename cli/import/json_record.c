@@ -130,6 +130,17 @@ bool json_record_deliver(struct json_records *records, json_t *object, uint64_t 
                           slice_of_buf(&records->value), line);
 }
 
+bool json_record_is_mark(const char *name, int first)
+{
+    for (int i = KEY; i <= VALUE_B64; i++) {
+        if (strcasecmp(name, member_names[i]) == 0)
+            return true;
+    }
+    if (first == '[')
+        return strcasecmp(name, "kvs") == 0 || strcasecmp(name, "items") == 0;
+    return first == '{' && text_is(name, "header");
+}
+
 bool json_record_is_empty_result(json_t *object)
 {
     return json_is_object(json_object_get(object, "header")) && !field_exists(object, "kvs") &&

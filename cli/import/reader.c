@@ -2,11 +2,35 @@
 
 #include <inttypes.h>
 #include <stdarg.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/text.h"
 #include "base/assert.h"
+#include "base/mem.h"
 #include "cli/fields.h"
+#include "cli/term/escape.h"
+
+enum { SHOWN_KEY_MAX = 200 };
+
+const char *import_format_name(enum import_format format)
+{
+    static const char *const names[] = {"empty", "dkv", "csv", "consul", "etcd", "env", "json"};
+
+    dkv_assert(format <= IMPORT_JSON);
+    return names[format];
+}
+
+bool import_blame_key(struct import_reader *reader, struct dkv_slice key)
+{
+    struct buf shown = {0};
+
+    escape_line(&shown, key);
+    source_extend_error(&reader->source, " (key \"%.*s%s\")", SHOWN_KEY_MAX, buf_to_text(&shown),
+                        shown.len > SHOWN_KEY_MAX ? "..." : "");
+    buf_fini(&shown);
+    return false;
+}
 
 void import_warn(struct import_reader *reader, enum import_loss loss, uint64_t line,
                  const char *format, ...)
@@ -42,7 +66,7 @@ bool import_deliver(struct import_reader *reader, struct dkv_slice key, bool was
 
     if (source_has_failed(source))
         return false;
-    if (key.len == 0)
+    if (key.len == 0 && !(reader->format == IMPORT_JSON && reader->has_prefix))
         return source_fail(source, line, "the key is empty");
     if (key.len > IMPORT_KEY_MAX)
         return source_fail(source, line, "the key has %zu bytes; no cluster takes more than %d",
@@ -50,12 +74,13 @@ bool import_deliver(struct import_reader *reader, struct dkv_slice key, bool was
     if (value.len > IMPORT_VALUE_MAX)
         return source_fail(source, line, "the value has %zu bytes; no cluster takes more than %d",
                            value.len, IMPORT_VALUE_MAX);
-    if (bytes[0] == 0)
+    if (key.len > 0 && bytes[0] == 0)
         return source_fail(source, line, "the key begins with a zero byte, which dkv reserves");
     if (control != NULL && !was_base64)
         return source_fail(
-            source, line, "the key has the control character 0x%02x; if that is meant, use key_b64",
-            *control);
+            source, line,
+            "the key has the control character 0x%02x; if that is meant, use key_b64%s", *control,
+            reader->format >= IMPORT_ENV ? " in JSON Lines" : "");
     reader->count++;
     return reader->on_record(reader, key, value, line);
 }
@@ -85,6 +110,61 @@ static bool is_json(const struct source *source)
     return second == '"' || second == '{' || !import_csv_has_header(source);
 }
 
+/* The formats of records and tables come first, so that env and json take no file from them.
+ * IMPORT_AUTO stands for JSON records, whose reader tells their formats apart. */
+static enum import_format recognize(struct source *source, const char **advice_out)
+{
+    static const char env_advice[] = "if the file has lines NAME=VALUE, add --format env";
+    static const char json_advice[] = "if the file is one object of settings, add --format json";
+    size_t at = 0;
+    int first = next_visible(source, &at);
+
+    if (import_env_begins_with_assignment(source)) {
+        if (!import_csv_has_header(source))
+            return IMPORT_ENV;
+        *advice_out = env_advice;
+        return IMPORT_CSV;
+    }
+    if (!is_json(source)) {
+        *advice_out = import_csv_has_header(source) ? NULL : env_advice;
+        return IMPORT_CSV;
+    }
+    if (first == '#')
+        *advice_out = env_advice;
+    if (first != '{')
+        return IMPORT_AUTO;
+    if (!import_json_has_records(source))
+        return IMPORT_JSON;
+    *advice_out = json_advice;
+    return IMPORT_AUTO;
+}
+
+bool import_is_recognized_as(FILE *file, enum import_format format)
+{
+    struct source *source = xcalloc(1, sizeof(*source));
+    const char *advice;
+    bool is_recognized = source_open(source, file, NULL) &&
+                         (source->len == 0 || recognize(source, &advice) == format);
+
+    source_close(source);
+    free(source);
+    return is_recognized;
+}
+
+static bool read_records(struct import_reader *reader)
+{
+    switch (reader->format) {
+    case IMPORT_CSV:
+        return import_csv(reader);
+    case IMPORT_ENV:
+        return import_env(reader);
+    case IMPORT_JSON:
+        return import_json_tree(reader);
+    default:
+        return import_json(reader);
+    }
+}
+
 bool import_read(struct import_reader *reader, FILE *file)
 {
     struct source *source = &reader->source;
@@ -93,10 +173,15 @@ bool import_read(struct import_reader *reader, FILE *file)
     if (is_good && source->len >= 3 && memcmp(source->text, "```", 3) == 0)
         is_good =
             source_fail(source, 1, "this is a Markdown fence; remove it and the one at the end");
-    if (is_good && reader->format == IMPORT_AUTO && !is_json(source))
-        reader->format = IMPORT_CSV;
+    if (is_good && reader->format == IMPORT_AUTO)
+        reader->format = recognize(source, &reader->advice);
     if (is_good)
-        is_good = reader->format == IMPORT_CSV ? import_csv(reader) : import_json(reader);
+        is_good = read_records(reader);
+    /* A JSON record settles the format, while any line of a .env file may pass for a row. */
+    if (reader->count > 0 && reader->format != IMPORT_CSV)
+        reader->advice = NULL;
+    if (source_has_failed(source) && reader->advice != NULL)
+        source_extend_error(source, "; %s", reader->advice);
     source_close(source);
     dkv_assert(is_good || source_has_failed(source));
     return !source_has_failed(source);

@@ -1,5 +1,5 @@
-/* Reads the keys and values of a file to import, in constant memory.  It prints nothing.
- * docs/dkvctl.md describes the formats. */
+/* Reads the keys and values of a file to import, and prints nothing.  Its memory is constant, but
+ * for a hash of each key in the format json.  docs/dkvctl.md describes the formats. */
 #ifndef CLI_IMPORT_READER_H
 #define CLI_IMPORT_READER_H
 
@@ -9,7 +9,15 @@
 enum { IMPORT_KEY_MAX = 4096, IMPORT_VALUE_MAX = 8 << 20 };
 
 /* In the order of the choices of --format. */
-enum import_format { IMPORT_AUTO, IMPORT_DKV, IMPORT_CSV, IMPORT_CONSUL, IMPORT_ETCD };
+enum import_format {
+    IMPORT_AUTO,
+    IMPORT_DKV,
+    IMPORT_CSV,
+    IMPORT_CONSUL,
+    IMPORT_ETCD,
+    IMPORT_ENV,
+    IMPORT_JSON
+};
 
 /* What the file has and the import leaves out or changes. */
 enum import_loss {
@@ -19,15 +27,20 @@ enum import_loss {
     IMPORT_LOSS_FLAGS,
     IMPORT_LOSS_LEASE,
     IMPORT_LOSS_PARTIAL,
+    IMPORT_LOSS_VARIABLE,
+    IMPORT_LOSS_BARE_NAME,
+    IMPORT_LOSS_COMMENT,
+    IMPORT_LOSS_BACKSLASH,
     IMPORT_LOSS_COUNT
 };
 
-enum { IMPORT_WARNING_SIZE = 200 };
+enum { IMPORT_WARNING_SIZE = 512 };
 
-/* Zero it, set the first four fields, and call import_read. */
+/* Zero it, set the first five fields, and call import_read. */
 struct import_reader {
     enum import_format format; /* afterwards, the one that the file has */
     const char *encoding;      /* NULL to detect it */
+    bool has_prefix;           /* the caller adds one, so a name in the format json may be empty */
     /* Borrows the record.  To stop, it returns the result of source_fail. */
     bool (*on_record)(struct import_reader *reader, struct dkv_slice key, struct dkv_slice value,
                       uint64_t line);
@@ -35,17 +48,28 @@ struct import_reader {
 
     struct source source;
     uint64_t count;
+    const char *advice; /* names the flag for another format that the file may have, or is NULL */
     char warnings[IMPORT_LOSS_COUNT][IMPORT_WARNING_SIZE]; /* the first of each kind, or empty */
 };
 
 /* False if the file is bad; source.error then names line and cause. */
 bool import_read(struct import_reader *reader, FILE *file);
+/* Whether an import without --format would take the file for this format, or find it empty. */
+bool import_is_recognized_as(FILE *file, enum import_format format);
+const char *import_format_name(enum import_format format);
 
-/* The rest is for csv.c and json.c. */
+/* The rest is for the readers of the formats. */
+
+#define IMPORT_ENCODING_ADVICE "name the file's encoding, such as --encoding windows-1252"
+
+/* An escaped byte takes six. */
+enum { IMPORT_JSON_TEXT_MAX = 6 * IMPORT_VALUE_MAX + 64 * 1024 };
 
 /* In text a control character is most likely a mistake, so only a key in base64 may have one. */
 bool import_deliver(struct import_reader *reader, struct dkv_slice key, bool was_base64,
                     struct dkv_slice value, uint64_t line);
+/* Adds the key to the error, and returns false. */
+bool import_blame_key(struct import_reader *reader, struct dkv_slice key);
 void import_warn(struct import_reader *reader, enum import_loss loss, uint64_t line,
                  const char *format, ...) DKV_PRINTF(4, 5);
 /* Replaces the content of `to`.  `what` names the field for the error. */
@@ -54,6 +78,13 @@ bool import_decode_base64(struct import_reader *reader, struct dkv_slice text, c
 
 bool import_csv_has_header(const struct source *source);
 bool import_csv(struct import_reader *reader);
+bool import_env_begins_with_assignment(const struct source *source);
+bool import_env(struct import_reader *reader);
+/* Whether the first object has a member by which dkv, Consul or etcd mark their records. */
+bool import_json_has_records(struct source *source);
+/* Appends the rest of a string with its closing quote, but stops at IMPORT_JSON_TEXT_MAX. */
+bool import_json_copy_string(struct source *source, struct buf *to);
 bool import_json(struct import_reader *reader);
+bool import_json_tree(struct import_reader *reader);
 
 #endif

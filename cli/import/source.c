@@ -23,6 +23,17 @@ bool source_fail(struct source *source, uint64_t line, const char *format, ...)
     return false;
 }
 
+void source_extend_error(struct source *source, const char *format, ...)
+{
+    size_t len = strlen(source->error);
+    va_list arguments;
+
+    dkv_assert(len > 0);
+    va_start(arguments, format);
+    vsnprintf(source->error + len, sizeof(source->error) - len, format, arguments);
+    va_end(arguments);
+}
+
 bool source_has_failed(const struct source *source)
 {
     return source->error[0] != '\0';
@@ -53,9 +64,20 @@ static void convert(struct source *source)
         source_fail(source, source->line, "the text is not valid %s", source->encoding);
 }
 
+static void repeat_text(struct source *source)
+{
+    size_t left = source->again.len - source->again_at;
+
+    source->len = left < sizeof(source->text) ? left : sizeof(source->text);
+    memcpy(source->text, source->again.data + source->again_at, source->len);
+    source->again_at += source->len;
+}
+
 static void refill(struct source *source)
 {
     source->at = source->len = 0;
+    if (source->again_at < source->again.len && !source_has_failed(source))
+        repeat_text(source);
     while (source->len == 0 && !source_has_failed(source)) {
         read_raw(source);
         if (source->raw_len == 0 || source_has_failed(source))
@@ -140,6 +162,7 @@ void source_close(struct source *source)
     if (source->encoding != NULL)
         iconv_close(source->converter);
     source->encoding = NULL;
+    buf_fini(&source->again);
 }
 
 int source_peek(struct source *source)
@@ -160,4 +183,24 @@ int source_take(struct source *source)
         source->line++;
     source->previous = c;
     return c;
+}
+
+int source_skip_space(struct source *source)
+{
+    int c;
+
+    while ((c = source_peek(source)) == ' ' || c == '\n' || c == '\r' || c == '\t')
+        source_take(source);
+    return c;
+}
+
+void source_rewind(struct source *source, struct buf *taken)
+{
+    dkv_assert(source->again.len == 0);
+    buf_add(taken, source->text + source->at, source->len - source->at);
+    source->again = *taken;
+    *taken = (struct buf){0};
+    source->at = source->len = 0;
+    source->line = 1;
+    source->previous = 0;
 }

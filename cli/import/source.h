@@ -19,6 +19,8 @@ struct source {
     size_t raw_len;
     uint8_t text[SOURCE_WINDOW];
     size_t at, len;
+    struct buf again; /* text that precedes `raw`, after source_rewind */
+    size_t again_at;
     uint64_t bytes_read;
     uint64_t line; /* of the next byte */
     int previous;
@@ -33,9 +35,14 @@ void source_close(struct source *source);
 /* Both return EOF at the end, and after an error. */
 int source_peek(struct source *source);
 int source_take(struct source *source);
+/* Takes JSON's white space, and peeks. */
+int source_skip_space(struct source *source);
+/* Goes back to the beginning, once.  It takes `taken`, which has all the text since then. */
+void source_rewind(struct source *source, struct buf *taken);
 
 /* Records the error, unless there is one already, and returns false.  Line 0 is the whole file. */
 bool source_fail(struct source *source, uint64_t line, const char *format, ...) DKV_PRINTF(3, 4);
+void source_extend_error(struct source *source, const char *format, ...) DKV_PRINTF(2, 3);
 bool source_has_failed(const struct source *source);
 
 #endif

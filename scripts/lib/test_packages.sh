@@ -49,6 +49,7 @@ package_of() {
 
     module:botocore) echo python3-botocore ;;
     module:dns) echo python3-dnspython ;;
+    module:dotenv) echo python3-dotenv ;;
     module:eventlet | module:gevent) echo "python3-${1#*:}" ;;
     module:grpc) echo python3-grpcio ;;
     module:pip | module:setuptools | module:urllib3 | module:wheel) echo "python3-${1#*:}" ;;

@@ -110,6 +110,11 @@ tests_fuzz_fuzz_import_SOURCES = tests/fuzz/fuzz_import.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_import_CPPFLAGS = $(cli_cppflags)
 tests_fuzz_fuzz_import_LDADD = $(CLI_LIBS) $(DKV_FUZZER_LDFLAGS)
 
+fuzz_programs += tests/fuzz/fuzz_settings
+tests_fuzz_fuzz_settings_SOURCES = tests/fuzz/fuzz_settings.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_settings_CPPFLAGS = $(cli_cppflags)
+tests_fuzz_fuzz_settings_LDADD = $(CLI_LIBS) $(DKV_FUZZER_LDFLAGS)
+
 fuzz_programs += tests/fuzz/fuzz_etcd_file
 tests_fuzz_fuzz_etcd_file_SOURCES = tests/fuzz/fuzz_etcd_file.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_etcd_file_CPPFLAGS = $(cli_cppflags)

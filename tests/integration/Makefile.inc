@@ -22,6 +22,7 @@ EXTRA_DIST += \
 # clients
 dist_check_SCRIPTS += \
     tests/integration/clients/dkvctl_cluster.sh \
+    tests/integration/clients/dkvctl_formats.py \
     tests/integration/clients/dkvctl_scripts.py \
     tests/integration/clients/dkvctl_writes.py \
     tests/integration/clients/python_client.py \

@@ -111,7 +111,8 @@ static void completion_follows_the_table(void **state)
     assert_string_equal(complete("snapshot save "), ":files\n");
     assert_string_equal(complete("get --cacert "), ":files\n");
     assert_string_equal(complete("get -o "), "table\njson\nraw\n");
-    assert_string_equal(complete("import --format=e"), "--format=etcd\n");
+    assert_string_equal(complete("import --format=e"), "--format=etcd\n--format=env\n");
+    assert_string_equal(complete("export --format "), "dkv\nenv\njson\n");
     assert_string_equal(complete("completion z"), "zsh\n");
     assert_has(complete("put a --if-a"), "--if-absent\t");
     assert_string_equal(complete("get a --if-a"), "");

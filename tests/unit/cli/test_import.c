@@ -128,7 +128,7 @@ static void a_bad_file_names_line_and_cause(void **state)
         {"{\"key\":\"a\",\"value\":1}", "line 1: \"value\" is not a string"},
         {"{\"key\":\"a\",\"value\":null}", "line 1: \"value\" is not a string"},
         {"{\"key\":\"a\"}", "line 1: the object has no \"value\""},
-        {"{\"a\":\"1\"}", "line 1: the object has no \"key\""},
+        {"{\"value\":\"1\"}", "line 1: the object has no \"key\""},
         {"{\"key\":\"a\",\"Key\":\"b\",\"value\":\"\"}", "has \"key\" twice"},
         {"{\"key\":\"a\",\"value\":\"\",\"value_b64\":\"\"}", "has both"},
         {"{\"key\":\"a\",\"value\":\"\"}\nnonsense\n", "line 2: expected an object"},
@@ -158,6 +158,131 @@ static void options_settle_what_is_ambiguous(void **state)
     assert_string_equal(read_bytes(array, IMPORT_ETCD, NULL), "a=b|");
     assert_string_equal(read_bytes(latin, IMPORT_AUTO, "ISO-8859-1"), "a=café|");
     assert_has(read_bytes(latin, IMPORT_AUTO, "nonsense"), "unknown encoding");
+}
+
+static const char *read_as(enum import_format format, const char *text)
+{
+    return read_bytes(slice_of_text(text), format, NULL);
+}
+
+static const char *read_settings(const char *name)
+{
+    return read_file(open_in_source("tests/fuzz/corpus/settings", name), IMPORT_AUTO, NULL);
+}
+
+static void reads_env(void **state)
+{
+    (void)state;
+    assert_string_equal(read_settings("app.env"),
+                        "HOST=db.example.com|PORT=5432|EMPTY=|COLOR=#fff|NAME=Café \"one\"\\tbar|"
+                        "PASSWORD=p$ss #1 \\n it's|URL=postgres://${HOST}/shop?a=b|"
+                        "CERT=-----BEGIN-----\\nabc\\n-----END-----|log.level=info|");
+    assert_int_equal(reader.format, IMPORT_ENV);
+    assert_string_equal(reader.warnings[IMPORT_LOSS_VARIABLE],
+                        "line 8: variables are not expanded, so $ is stored as written in URL");
+    assert_string_equal(read_settings("crlf.env"), "A=a\\nb|B=it's`|D=\\\\|E=|");
+    assert_has(reader.warnings[IMPORT_LOSS_LINE_ENDS], "line 1: ");
+    assert_has(reader.warnings[IMPORT_LOSS_BARE_NAME], "line 4: C has no =");
+    assert_has(reader.warnings[IMPORT_LOSS_BACKSLASH], "line 5: D keeps both");
+    assert_has(reader.warnings[IMPORT_LOSS_COMMENT], "line 6: E is stored empty");
+    assert_string_equal(read_text("A='1\r\n'\nB=\"\\r\""), "A=1\\r\\n|B=\\r|");
+    assert_string_equal(read_text("A=5$\nB=\"\\$C\"\nC=\"$A\"\nD=$$\n"), "A=5$|B=$C|C=$A|D=$$|");
+    assert_has(reader.warnings[IMPORT_LOSS_VARIABLE], "written in C, D (line 4)");
+}
+
+static void reads_one_json_object(void **state)
+{
+    (void)state;
+    assert_string_equal(read_settings("app.json"),
+                        "name=Café \"one\"\\n|db/host=db.example.com|db/port=5432|db/pool/max=1.50|"
+                        "id=12345678901234567890123|debug=false|proxy=null|"
+                        "tags=[\"a\",{\"b\":[1e3,\"é\"]},[]]|extra={}|");
+    assert_int_equal(reader.format, IMPORT_JSON);
+    assert_string_equal(read_text("{\"\":{\"\":-0},\"a\":1e999,\"a/b\":\"\\u0000\"}"),
+                        "/=-0|a=1e999|a/b=\\x00|");
+    assert_string_equal(read_text(" { }\n"), "");
+}
+
+static void bad_settings_name_line_and_cause(void **state)
+{
+    static const char *const cases[][2] = {
+        {"A=1\nB=\"2\nC=3\n", "line 2: the quote that opens here is never closed (key \"B\")"},
+        {"A='it's'\n", "line 1: text follows the closing quote"},
+        {"A=\"a\"\"b\"\n", "line 1: text follows the closing quote"},
+        {"A=1\nsome words\n", "line 2: expected NAME=VALUE"},
+        {"A=1\n[section]\n", "line 2: expected NAME=VALUE"},
+        {"A=1\n;B=2\n", "line 2: expected NAME=VALUE"},
+        {"A=1\n=2\n", "line 2: the key is empty"},
+        {"A=1\n\ufeffB=2\n", "line 2: the name has the invisible character U+FEFF"},
+        {"A=caf\xe9\n", "line 1: the value is not UTF-8"},
+        {"{\"a\":{\"b\":1},\n\"a/b\":2}", "line 2: the object has this key twice (key \"a/b\")"},
+        {"{\"a\":{\"b\":1},\"a\":{\"c\":2}}", "twice (key \"a\")"},
+        {"{\"\":1}", "line 1: the key is empty"},
+        {"{\"a\\n\":1}", "control character 0x0a"},
+        {"{\"a\":{\"b\":01}}", "01 is no value of JSON; put text in double quotes (key \"a/b\")"},
+        {"{\"a\":NaN}", "NaN is no value of JSON"},
+        {"{\"a\":\"\\ud800\"}", "line 1: invalid JSON"},
+        {"{\"a\":[1,\n]}", "line 1: JSON has no comma before ]"},
+        {"{\"a\":[1}}", "expected a comma or ]"},
+        {"{\"a\":1 // one\n}", "line 1: JSON has no comments"},
+        {"{a:1}", "expected a name in double quotes"},
+        {"{\"a\":{\"b\":1}", "the file may be truncated"},
+        {"{\"a\":1}\n{\"a\":2}\n", "line 2: expected the end of the file"},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+        assert_has(read_text(cases[i][0]), cases[i][1]);
+    assert_has(read_as(IMPORT_JSON, "[1]"), "expected one object");
+    assert_has(read_bytes((struct dkv_slice){"A=1\nB=\0", 7}, IMPORT_ENV, NULL), "line 2: a NUL");
+}
+
+static void records_and_tables_come_before_settings(void **state)
+{
+    static const struct {
+        const char *text, *recognized;
+        enum import_format format;
+        const char *forced;
+    } cases[] = {
+        {"{\"key\":\"a\",\"value\":\"b\"}", "a=b|", IMPORT_JSON, "key=a|value=b|"},
+        {"{\"n\":1,\"K\\u0065y\" :\"a\",\"v\\u0061lue\":\"\"}", "a=|", IMPORT_JSON,
+         "n=1|Key=a|value=|"},
+        {"{\"n\":1,\"items\": []}", "", IMPORT_JSON, "n=1|items=[]|"},
+        {"{\"header\":{\"n\":1}}", "", IMPORT_JSON, "header/n=1|"},
+        {"A='\nkey,value\nb,2'\n", "b=2'|", IMPORT_ENV, "A=\\nkey,value\\nb,2|"},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        assert_string_equal(read_text(cases[i].text), cases[i].recognized);
+        assert_string_equal(read_as(cases[i].format, cases[i].text), cases[i].forced);
+    }
+    assert_string_equal(read_text("{\"items\":1,\"header\":\"key\",\"a\":{\"key\":1}}"),
+                        "items=1|header=key|a/key=1|");
+    assert_string_equal(read_text("# {\nA=1\n"), "A=1|");
+    assert_has(read_text("{\"host\":\"a\",\"key\":\"b\"}"), "add --format json");
+    assert_has(read_text("{\"items\":[1]}"), "add --format json");
+    assert_has(read_text("A=id,key,value\nB=1\n"), "add --format env");
+    assert_has(read_text("A: 1\n"), "add --format env");
+    assert_has(read_text("sep=;\na;1\n"), "add the line key,value");
+}
+
+static void recognition_looks_beyond_the_first_window(void **state)
+{
+    struct buf text = {0};
+
+    (void)state;
+    buf_addf(&text, "{\"note\":\"%*s\",\n\"key\":\"a\",\"value\":\"b\"}\n", 3 * SOURCE_WINDOW, "");
+    assert_string_equal(read_text(buf_to_text(&text)), "a=b|");
+    buf_add_text(&text, "{}");
+    assert_has(read_text(buf_to_text(&text)), "line 3: the object has no \"key\"");
+    buf_reset(&text);
+    for (int i = 0; i < 3000; i++)
+        buf_addf(&text, "%c\"%d\":\"%100s\"", i == 0 ? '{' : ',', i, "");
+    buf_add_text(&text, "}");
+    assert_has(read_text(buf_to_text(&text)), "|2999=");
+    assert_int_equal(reader.count, 3000);
+    buf_fini(&text);
 }
 
 static void add_utf16(struct buf *to, const char *ascii)
@@ -216,6 +341,11 @@ int main(void)
         cmocka_unit_test(every_spelling_of_a_table_gives_the_same_keys),
         cmocka_unit_test(a_bad_file_names_line_and_cause),
         cmocka_unit_test(options_settle_what_is_ambiguous),
+        cmocka_unit_test(reads_env),
+        cmocka_unit_test(reads_one_json_object),
+        cmocka_unit_test(bad_settings_name_line_and_cause),
+        cmocka_unit_test(records_and_tables_come_before_settings),
+        cmocka_unit_test(recognition_looks_beyond_the_first_window),
         cmocka_unit_test(utf16_is_converted_across_windows),
         cmocka_unit_test(a_batch_knows_its_keys),
     };

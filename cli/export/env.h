@@ -1,0 +1,14 @@
+/* Writes statements NAME=VALUE from which an import and a POSIX shell get the same bytes.  Pure. */
+#ifndef CLI_EXPORT_ENV_H
+#define CLI_EXPORT_ENV_H
+
+#include <stdbool.h>
+
+#include "base/buf.h"
+
+/* Appends the statement and returns NULL, or returns why the format cannot hold it. */
+const char *export_env_add(struct buf *to, struct dkv_slice name, struct dkv_slice value);
+/* Whether the value has a quoting on which Compose and python-dotenv agree with a shell. */
+bool export_env_is_portable(struct dkv_slice value);
+
+#endif

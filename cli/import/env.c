@@ -1,0 +1,416 @@
+/* Statements NAME=VALUE, as Compose and the dotenv libraries read them, but without expansion. */
+#include <ctype.h>
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/text.h"
+#include "base/typed.h"
+#include "cli/fields.h"
+#include "cli/import/reader.h"
+
+enum {
+    /* The quoting of an export takes less than four bytes for each of a value. */
+    STATEMENT_MAX = 4 * IMPORT_VALUE_MAX + 64 * 1024,
+    UNEXPANDED_TEXT_MAX = 250
+};
+
+/* Of the lines so far, outside of quotes.  One CR or CRLF settles it. */
+enum line_ends { ENDS_UNKNOWN, ENDS_LF, ENDS_CR };
+
+struct env {
+    struct import_reader *reader;
+    struct source *source;
+    enum line_ends line_ends;
+
+    struct buf text; /* the lines of one statement, with their ends */
+    size_t at;
+    uint64_t line; /* where the statement begins */
+    struct buf name, value;
+    bool has_variable;
+
+    struct buf unexpanded; /* the first names whose values have a variable */
+    uint64_t unexpanded_line, unexpanded_more;
+};
+
+/* --- lines and characters --- */
+
+static int byte_at(struct dkv_slice text, size_t at)
+{
+    return at < text.len ? ((const uint8_t *)text.data)[at] : EOF;
+}
+
+static int peek(const struct env *env)
+{
+    return byte_at(slice_of_buf(&env->text), env->at);
+}
+
+static bool ends_line(int c)
+{
+    return c == EOF || c == '\n' || c == '\r';
+}
+
+static bool is_name_character(int c)
+{
+    return (c < 0x80 && isalnum(c)) || c == '_' || c == '.' || c == '-';
+}
+
+static bool begins_variable_name(int c)
+{
+    return (c < 0x80 && isalpha(c)) || c == '_';
+}
+
+/* The length of the space at this offset, or 0.  The libraries take all of Unicode's. */
+static size_t space_len(struct dkv_slice text, size_t at)
+{
+    static const char *const wide_spaces[] = {"\xc2\x85", "\u00a0", "\u1680", "\u2000", "\u2001",
+                                              "\u2002",   "\u2003", "\u2004", "\u2005", "\u2006",
+                                              "\u2007",   "\u2008", "\u2009", "\u200a", "\u2028",
+                                              "\u2029",   "\u202f", "\u205f", "\u3000"};
+    int c = byte_at(text, at);
+
+    if (c < 0xc2)
+        return c == ' ' || c == '\t' || c == '\v' || c == '\f';
+    text = (struct dkv_slice){(const char *)text.data + at, text.len - at};
+    for (size_t i = 0; i < sizeof(wide_spaces) / sizeof(wide_spaces[0]); i++) {
+        if (slice_begins_with(text, wide_spaces[i]))
+            return strlen(wide_spaces[i]);
+    }
+    return 0;
+}
+
+static size_t after_spaces(struct dkv_slice text, size_t at)
+{
+    for (size_t len; (len = space_len(text, at)) > 0;)
+        at += len;
+    return at;
+}
+
+/* The offset of the name in a statement that begins at `at`. */
+static size_t after_export(struct dkv_slice text, size_t at)
+{
+    size_t end = at + strlen("export"), name = after_spaces(text, end);
+
+    if (name == end || memcmp((const char *)text.data + at, "export", end - at) != 0)
+        return at;
+    return byte_at(text, name) == '=' ? at : name;
+}
+
+/* True if there were any. */
+static bool skip_spaces(struct env *env)
+{
+    size_t begin = env->at;
+
+    env->at = after_spaces(slice_of_buf(&env->text), begin);
+    return env->at > begin;
+}
+
+static bool is_at_statement_end(const struct env *env)
+{
+    return ends_line(peek(env)) || peek(env) == '#';
+}
+
+static bool add_line(struct env *env)
+{
+    struct source *source = env->source;
+
+    for (int c; (c = source_take(source)) != EOF;) {
+        if (c == '\0')
+            return source_fail(source, source->line,
+                               "a NUL byte; name the file's encoding with --encoding");
+        if (env->text.len >= STATEMENT_MAX)
+            return source_fail(source, env->line,
+                               "this is longer than any value may be; is a quote not closed?");
+        buf_add_u8(&env->text, (uint8_t)c);
+        if (c == '\n' || (c == '\r' && source_peek(source) != '\n'))
+            break;
+    }
+    return !source_has_failed(source);
+}
+
+static void note_line_end(struct env *env)
+{
+    struct dkv_slice text = slice_of_buf(&env->text);
+    int last = byte_at(text, text.len - 1);
+
+    if (last == '\r' || (last == '\n' && text.len > 1 && byte_at(text, text.len - 2) == '\r'))
+        env->line_ends = ENDS_CR;
+    else if (last == '\n' && env->line_ends == ENDS_UNKNOWN)
+        env->line_ends = ENDS_LF;
+}
+
+/* --- values --- */
+
+/* Adds the byte at the cursor, in a place where others would expand a variable. */
+static void add_expandable(struct env *env)
+{
+    int c = peek(env), next = byte_at(slice_of_buf(&env->text), ++env->at);
+
+    if (c == '$' && (begins_variable_name(next) || next == '{' || next == '(' || next == '$'))
+        env->has_variable = true;
+    buf_add_u8(&env->value, (uint8_t)c);
+}
+
+static void read_unquoted(struct env *env, bool follows_space)
+{
+    struct dkv_slice text = slice_of_buf(&env->text);
+
+    if (follows_space && peek(env) == '#') {
+        import_warn(env->reader, IMPORT_LOSS_COMMENT, env->line,
+                    "%s is stored empty, though some readers take its comment for the value",
+                    buf_to_text(&env->name));
+        return;
+    }
+    for (;;) {
+        size_t word = after_spaces(text, env->at);
+
+        if (ends_line(byte_at(text, word)) || (word > env->at && byte_at(text, word) == '#'))
+            return;
+        while (env->at <= word)
+            add_expandable(env);
+    }
+}
+
+/* Moves past the closing quote, for which it adds lines to the statement. */
+static bool skip_quoted(struct env *env)
+{
+    int quote = peek(env);
+    bool is_escaped = false;
+
+    for (env->at++;; env->at++) {
+        if (peek(env) == EOF && !add_line(env))
+            return false;
+        if (peek(env) == EOF)
+            return source_fail(env->source, env->line, "the quote that opens here is never closed");
+        if (peek(env) == quote && !is_escaped)
+            break;
+        is_escaped = peek(env) == '\\' && !is_escaped;
+    }
+    env->at++;
+    return true;
+}
+
+/* Within single quotes, a backslash escapes only the quote. */
+static void add_escape(struct env *env, int quote)
+{
+    static const char letters[] = "abfnrtv\\\"'$", meanings[] = "\a\b\f\n\r\t\v\\\"'$";
+    int next = byte_at(slice_of_buf(&env->text), env->at + 1);
+    const char *letter = strchr(letters, next);
+
+    if (quote == '\'' && next == '\\') {
+        import_warn(env->reader, IMPORT_LOSS_BACKSLASH, env->line,
+                    "%s keeps both backslashes of \\\\ in single quotes, though python-dotenv "
+                    "drops one",
+                    buf_to_text(&env->name));
+        buf_add_text(&env->value, "\\\\");
+        env->at += 2;
+    } else if (letter != NULL && (quote == '"' || next == quote)) {
+        buf_add_u8(&env->value, (uint8_t)meanings[letter - letters]);
+        env->at += 2;
+    } else {
+        buf_add_u8(&env->value, '\\');
+        env->at++;
+    }
+}
+
+/* An editor that saves with CRLF converts the line breaks within quotes too. */
+static void add_line_break(struct env *env)
+{
+    import_warn(env->reader, IMPORT_LOSS_LINE_ENDS, env->line,
+                "line breaks within quotes are stored as LF");
+    env->at++;
+    env->at += peek(env) == '\n';
+    buf_add_u8(&env->value, '\n');
+}
+
+/* The statement has the closing quote. */
+static void add_quoted(struct env *env)
+{
+    int quote = peek(env);
+
+    for (env->at++; peek(env) != quote;) {
+        if (peek(env) == '\\')
+            add_escape(env, quote);
+        else if (peek(env) == '\r' && env->line_ends != ENDS_LF)
+            add_line_break(env);
+        else if (quote == '"')
+            add_expandable(env);
+        else
+            buf_add_u8(&env->value, env->text.data[env->at++]);
+    }
+    env->at++;
+}
+
+/* As in a shell, quotes of the other kind continue the value.  An export needs that. */
+static bool read_quoted(struct env *env)
+{
+    size_t begin = env->at, end;
+
+    for (int quote = peek(env); peek(env) == quote; quote = quote == '"' ? '\'' : '"') {
+        if (!skip_quoted(env))
+            return false;
+    }
+    end = env->at;
+    skip_spaces(env);
+    if (!is_at_statement_end(env))
+        return source_fail(env->source, env->line,
+                           "text follows the closing quote; close each quote, and write a "
+                           "backslash before one that is part of the value");
+    note_line_end(env);
+    for (env->at = begin; env->at < end;)
+        add_quoted(env);
+    return true;
+}
+
+static bool read_value(struct env *env)
+{
+    bool follows_space = skip_spaces(env);
+
+    buf_reset(&env->value);
+    env->has_variable = false;
+    if (peek(env) != '"' && peek(env) != '\'')
+        read_unquoted(env, follows_space);
+    else if (!read_quoted(env))
+        return false;
+    return text_is_utf8(buf_to_text(&env->value), env->value.len) ||
+           source_fail(env->source, env->line, "the value is not UTF-8; " IMPORT_ENCODING_ADVICE);
+}
+
+/* --- statements --- */
+
+static bool read_name(struct env *env)
+{
+    struct dkv_slice text = slice_of_buf(&env->text);
+
+    env->at = after_export(text, env->at);
+    if (peek(env) == '\'') {
+        for (env->at++; peek(env) != '\'' && !ends_line(peek(env)); env->at++)
+            buf_add_u8(&env->name, (uint8_t)peek(env));
+        env->at += peek(env) == '\'';
+    } else {
+        for (; !is_at_statement_end(env) && peek(env) != '=' && space_len(text, env->at) == 0;
+             env->at++)
+            buf_add_u8(&env->name, (uint8_t)peek(env));
+    }
+    if (!text_is_utf8(buf_to_text(&env->name), env->name.len))
+        return source_fail(env->source, env->line,
+                           "the name is not UTF-8; " IMPORT_ENCODING_ADVICE);
+    if (typed_find_invisible(slice_of_buf(&env->name)) != 0)
+        return source_fail(env->source, env->line,
+                           "the name has the invisible character U+%04" PRIX32 "; remove it",
+                           typed_find_invisible(slice_of_buf(&env->name)));
+    if (strpbrk(buf_to_text(&env->name), "\";") != NULL)
+        return source_fail(env->source, env->line,
+                           "expected NAME=VALUE, or a comment that begins with #");
+    return true;
+}
+
+/* Compose also takes NAME: VALUE. */
+static bool take_separator(struct env *env)
+{
+    bool has_space = skip_spaces(env);
+
+    if (peek(env) == '=') {
+        env->at++;
+        return true;
+    }
+    if (!has_space || env->name.len == 0 || env->name.data[env->name.len - 1] != ':')
+        return false;
+    env->name.len--;
+    return true;
+}
+
+/* Compose would take the value from its own environment. */
+static bool skip_bare_name(struct env *env)
+{
+    size_t len = 0;
+
+    while (is_name_character(byte_at(slice_of_buf(&env->name), len)))
+        len++;
+    if (len == 0 || len < env->name.len || !is_at_statement_end(env))
+        return source_fail(env->source, env->line,
+                           "expected NAME=VALUE; a value of several lines needs quotes");
+    import_warn(env->reader, IMPORT_LOSS_BARE_NAME, env->line,
+                "%s has no =, and such names are not imported", buf_to_text(&env->name));
+    return true;
+}
+
+static void note_unexpanded(struct env *env)
+{
+    if (env->unexpanded.len == 0) {
+        env->unexpanded_line = env->line;
+        buf_addf(&env->unexpanded, "%.80s", buf_to_text(&env->name));
+    } else if (env->unexpanded.len < UNEXPANDED_TEXT_MAX) {
+        buf_addf(&env->unexpanded, ", %.80s (line %" PRIu64 ")", buf_to_text(&env->name),
+                 env->line);
+    } else {
+        env->unexpanded_more++;
+    }
+}
+
+static void warn_of_unexpanded(struct env *env)
+{
+    if (env->unexpanded_more > 0)
+        buf_addf(&env->unexpanded, " and %" PRIu64 " more", env->unexpanded_more);
+    if (env->unexpanded.len > 0)
+        import_warn(env->reader, IMPORT_LOSS_VARIABLE, env->unexpanded_line,
+                    "variables are not expanded, so $ is stored as written in %s",
+                    buf_to_text(&env->unexpanded));
+}
+
+static bool read_statement(struct env *env)
+{
+    buf_reset(&env->text);
+    buf_reset(&env->name);
+    env->at = 0;
+    env->line = env->source->line;
+    if (!add_line(env))
+        return false;
+    skip_spaces(env);
+    if (is_at_statement_end(env))
+        return true;
+    if (!read_name(env))
+        return false;
+    if (!take_separator(env))
+        return skip_bare_name(env);
+    if (!read_value(env) || !import_deliver(env->reader, slice_of_buf(&env->name), false,
+                                            slice_of_buf(&env->value), env->line))
+        return import_blame_key(env->reader, slice_of_buf(&env->name));
+    if (env->has_variable)
+        note_unexpanded(env);
+    return true;
+}
+
+bool import_env(struct import_reader *reader)
+{
+    struct env env = {.reader = reader, .source = &reader->source};
+
+    while (source_peek(env.source) != EOF && read_statement(&env))
+        note_line_end(&env);
+    warn_of_unexpanded(&env);
+    buf_fini(&env.text);
+    buf_fini(&env.name);
+    buf_fini(&env.value);
+    buf_fini(&env.unexpanded);
+    return !source_has_failed(env.source);
+}
+
+bool import_env_begins_with_assignment(const struct source *source)
+{
+    struct dkv_slice text = {source->text, source->len};
+    size_t at = after_spaces(text, 0);
+
+    /* Excel writes a line such as sep=; above a table. */
+    if (slice_begins_with(text, "sep=") && ends_line(byte_at(text, strlen("sep=;"))))
+        return false;
+    while (at < text.len && (byte_at(text, at) == '#' || ends_line(byte_at(text, at)))) {
+        while (!ends_line(byte_at(text, at)))
+            at++;
+        at = after_spaces(text, at + 1);
+    }
+    at = after_export(text, at);
+    if (!begins_variable_name(byte_at(text, at)))
+        return false;
+    while (is_name_character(byte_at(text, at)))
+        at++;
+    return byte_at(text, after_spaces(text, at)) == '=';
+}

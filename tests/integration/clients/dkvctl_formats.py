@@ -1,0 +1,181 @@
+"""Settings as .env and JSON through dkvctl, a shell and python-dotenv."""
+# needs: module:dotenv
+# stages: gcc full:asan
+import base64
+import json
+import os
+import pathlib
+import random
+import subprocess
+
+import dkvctl
+import dotenv
+from nodes import PATIENCE_S, WORK, Cluster, Tap, equal, note, tests_of
+
+SEED = int(os.environ.get("TEST_SEED") or 1)
+RUNS = ["$(touch ran)", "`touch ran`", "; touch ran;", "\ntouch ran\n", "a[$(touch ran)]"]
+PIECES = RUNS + ["'", '"', "\\", "\\\\", "\\n", "\n", "\r", "\r\n", "\t", " ", "#", " #", "$", "$HOME", "${A:-b}", "$$",
+                 "`", "~", ":~", "*", "!", "&", "=", "{", "}", ",", "a", "1.50", "null", "export B=", "é", "😀", "\x01",
+                 "\x1b", "\x7f", "\x85", "\xa0", "\u2028", "\ufeff"]
+SEGMENTS = ["", "a", "a.b", "a b", "a0", "é", "😀", '"', "\\", "$(x)", "0", " ", "key", "value", "items", "header"]
+
+
+def run(node, *args, code=0, says="", stdin=b""):
+    result = subprocess.run(dkvctl.command([node], *args), input=stdin, env=dkvctl.environment(), capture_output=True,
+                            timeout=PATIENCE_S)
+    result.stderr = result.stderr.decode()
+    assert result.returncode == code and says in result.stderr, (args, result.returncode, result.stderr)
+    return result
+
+
+def as_bytes(text):
+    return text if isinstance(text, bytes) else text.encode()
+
+
+def store(node, prefix, settings):
+    lines = (json.dumps({"key_b64": base64.b64encode(prefix.encode() + as_bytes(name)).decode(),
+                         "value_b64": base64.b64encode(as_bytes(value)).decode()}) for name, value in settings.items())
+    run(node, "import", "-", stdin="\n".join(lines).encode())
+
+
+def stored(node, prefix):
+    records = map(json.loads, run(node, "export", prefix).stdout.splitlines())
+    return {record["key"].removeprefix(prefix): record["value"] for record in records}
+
+
+def expect_same(found, wanted):
+    differences = {name: (found.get(name), wanted.get(name)) for name in found | wanted
+                   if found.get(name) != wanted.get(name)}
+    assert not differences, list(differences.items())[:5]
+
+
+def awkward_text(rng, pieces):
+    return "".join(rng.choices(pieces, k=rng.randrange(7)))
+
+
+def file_of(content):
+    path = pathlib.Path(WORK, "settings.env")
+    path.write_bytes(content)
+    return path
+
+
+def read_by_shell(shell, content, names):
+    script = '. ./settings.env && printf "%s\\0" ' + " ".join(f'"${{{name}?}}"' for name in names)
+    result = subprocess.run([shell, "-ec", script], cwd=file_of(content).parent, capture_output=True,
+                            timeout=PATIENCE_S)
+    equal((result.returncode, result.stderr, os.path.exists(WORK + "/ran")), (0, b"", False))
+    return dict(zip(names, result.stdout.decode().split("\0")))
+
+
+def read_by_dotenv(content):
+    return dotenv.dotenv_values(file_of(content), interpolate=False)
+
+
+def flatten(tree, folder=""):
+    flat = {}
+    for name, value in tree.items():
+        assert "/" not in name, name
+        flat |= flatten(value, f"{folder}{name}/") if isinstance(value, dict) else {folder + name: value}
+    return flat
+
+
+def test_awkward_values_survive_env_and_a_shell(node):
+    rng = random.Random(SEED)
+    settings = {f"{rng.choice(['A', 'a_', '_', 'export'])}{i}": awkward_text(rng, PIECES) for i in range(1200)}
+    settings |= {name: "x y" for name in ("export", "if", "touch", "IFS", "ENV", "sep")}
+    store(node, "env/from/", settings)
+    output = run(node, "export", "--format", "env", "env/from/", says="may misread").stdout
+    for shell in "sh", "bash":
+        expect_same(read_by_shell(shell, output, settings), settings)
+    assert "warning" not in run(node, "import", "--prefix", "env/to/", "-", stdin=output).stderr
+    expect_same(stored(node, "env/to/"), settings)
+
+
+def test_python_dotenv_reads_an_export_that_has_no_warning(node):
+    rng = random.Random(SEED)
+    for prefix, left_out in ("quotes/", "$`\r"), ("dollars/", "'\\\r"):
+        pieces = [piece for piece in PIECES if not set(piece) & set(left_out)]
+        settings = {f"A{i}": awkward_text(rng, pieces).rstrip("\\") for i in range(200)}
+        store(node, prefix, settings)
+        export = run(node, "export", "--format", "env", prefix)
+        assert "warning" not in export.stderr, export.stderr
+        expect_same(read_by_dotenv(export.stdout), settings)
+
+
+def test_awkward_keys_and_values_survive_json(node):
+    rng = random.Random(SEED)
+    names = sorted({"/".join(rng.choices(SEGMENTS, k=rng.randrange(2, 6))) for _ in range(2000)} | {"deep" + "/" * 200})
+    folders = {name[:at] for name in names for at, character in enumerate(name) if character == "/"}
+    settings = {name: awkward_text(rng, PIECES + ["\0"]) for name in names if name not in folders}
+    store(node, "json/from/", settings)
+    output = run(node, "export", "--format", "json", "json/from/").stdout
+    expect_same(flatten(json.loads(output)), settings)
+    run(node, "import", "--format", "json", "--prefix", "json/to/", "-", stdin=output)
+    expect_same(stored(node, "json/to/"), settings)
+
+
+def random_statement(rng, name):
+    """It has nothing on which python-dotenv differs from Compose."""
+    plain = ["a", "é", " ", "\t", "=", "#", " #", "$", "${A}", "`", "\xa0", "\\x"]
+    value = rng.choice([
+        "",
+        "x" + awkward_text(rng, plain + ["'", '"', "\\", "\\n"]),
+        "'" + awkward_text(rng, plain + ['"', "\\'", "\\n", "\n"]) + "'" + rng.choice(["", " ", " # it's", "#"]),
+        '"' + awkward_text(rng, plain + ["'", '\\"', "\\\\a", "\\n", "\\r", "\\t", "\n"]) + rng.choice(['"', '" #'])])
+    return (rng.choice(["", "", "\n", " \t\n", "# A='1\n", "  #\n"]) + rng.choice(["", " ", "export ", "\texport  "]) +
+            name + rng.choice(["=", "=", " = ", "=\t"]) + value + "\n")
+
+
+def test_import_agrees_with_python_dotenv(node):
+    rng = random.Random(SEED)
+    for number, (line_end, encoding) in enumerate((("\n", "utf-8"), ("\r\n", "utf-8-sig"), ("\r", "utf-16"))):
+        names = [rng.choice(["A", "a.b", "a-b", "export_"]) + str(rng.randrange(150)) for _ in range(300)]
+        text = "".join(random_statement(rng, name) for name in names).replace("\n", line_end)
+        run(node, "import", "--prefix", f"dotenv/{number}/", "-", stdin=text.encode(encoding), says="not expanded")
+        expect_same(stored(node, f"dotenv/{number}/"), read_by_dotenv(text.encode()))
+
+
+def test_what_a_format_cannot_hold_is_named_and_nothing_is_written(node):
+    cases = [("env", {"B": b"\xff"}, "B", "binary"), ("env", {"B": "a\0b"}, "B", "binary"),
+             ("env", {"b/c": ""}, "b/c", "variable"), ("env", {"1": ""}, "1", "variable"),
+             ("env", {"B=;x\n": ""}, "B=;x\\n", "variable"), ("env", {"": ""}, "", "empty"),
+             ("env", {"RANDOM": RUNS[-1]}, "RANDOM", "a shell"), ("env", {"UID": "1"}, "UID", "a shell"),
+             ("json", {"b": b"\xff"}, "b", "binary"), ("json", {b"b\xff": ""}, "b\\xff", "binary"),
+             ("json", {"b\n": ""}, "b\\n", "control"), ("json", {"b": "", "b.c/d": "", "b/c": ""}, "b", "folder")]
+    store(node, "bad/", {b"%d/%s" % (number, as_bytes(name)): value
+                         for number, case in enumerate(cases) for name, value in ({"A": "1"} | case[1]).items()})
+    for number, (format_name, _, name, reason) in enumerate(cases):
+        result = run(node, "export", "--format", format_name, f"bad/{number}/", code=1, says=f'"bad/{number}/{name}"')
+        assert result.stdout == b"" and reason in result.stderr, result
+    store(node, "late/", {f"A{i}": "1" for i in range(1100)} | {"B": b"\xff"})
+    for format_name, content in ("env", b"A=1\nB=\xff\n"), ("json", b'{"A":1,"B":"\xff"}'):
+        equal(run(node, "export", "--format", format_name, "late/", code=1, says='"late/B"').stdout, b"")
+        run(node, "import", "--prefix", "none/", "-", stdin=content, code=1, says='(key "B")')
+    too_long = json.dumps({"A": 1, "B": "x" * (3 << 20)}).encode()
+    run(node, "import", "--prefix", "none/", "-", stdin=too_long, code=9, says='"none/B"')
+    equal(stored(node, "none/"), {})
+
+
+def test_small_exports(node):
+    equal(run(node, "export", "--format", "env", "absent/").stdout, b"")
+    equal(run(node, "export", "--format", "json", "absent/").stdout, b"{}\n")
+    settings = {"": "folder", "key": "k", "value": "v"}
+    store(node, "small/", settings)
+    output = run(node, "export", "--format", "json", "small/", says="import it with --format json").stdout
+    equal(output, b'{\n  "": "folder",\n  "key": "k",\n  "value": "v"\n}\n')
+    run(node, "import", "--format", "json", "--prefix", "copy/", "-", stdin=output)
+    equal(stored(node, "copy/"), settings)
+    run(node, "export", "--format", "env", "small", code=1, says="end the prefix with it")
+    run(node, "import", "-", stdin=b'{"header":{"color":"red"}}', says="add --format json")
+
+
+def main():
+    tap = Tap()
+    note(f"seed {SEED}")
+    with Cluster(1) as cluster:
+        for test in tests_of(globals()):
+            tap.run(test, cluster.leader())
+    tap.finish()
+
+
+main()
