@@ -73,6 +73,8 @@ const struct flag flags[FLAG_COUNT] = {
         .help = "Also keys with a lease or TTL, if no client uses them as locks."},
     [FLAG_PLAN_ONLY] = {"dry-run", TYPE_SWITCH, .help = "Only show what would change."},
     [FLAG_VALUES] = {"values", TYPE_SWITCH, .help = "Show revisions and values too."},
+    [FLAG_SEPARATOR] = {"separator", TYPE_TEXT, "TEXT",
+        .help = "List one level: keys that have TEXT after the prefix appear once, cut after it."},
     [FLAG_LIMIT] = {"limit", TYPE_NUMBER, "N", "Show at most N keys or changes.", .min = 1},
     [FLAG_INITIAL] = {"initial", TYPE_SWITCH,
         .help = "Begin with the present keys, and compare them again if changes were missed."},
@@ -186,9 +188,11 @@ const struct command commands[] = {
                 "or 32 MiB takes several revisions.",
      .example = "dkvctl del --prefix cache/"},
     {.name = "list", .operands = "[PREFIX]", .run = run_list,
-     .flags = FLAG(VALUES) | FLAG(LIMIT) | FLAG(STALE) | FLAG(REVISION) | FLAG(TIME),
+     .flags = FLAG(VALUES) | FLAG(SEPARATOR) | FLAG(LIMIT) | FLAG(STALE) | FLAG(REVISION) |
+              FLAG(TIME),
      .summary = "List keys in byte order",
-     .details = "The list shows one revision, however long it is.",
+     .details = "The list shows one revision, however long it is. With --separator, -o json "
+                "has \"prefix\" instead of \"key\" for each group of keys.",
      .example = "dkvctl list --values services/"},
     {.name = "count", .operands = "[PREFIX]", .run = run_count, .flags = FLAG(STALE),
      .summary = "Count keys"},

@@ -39,6 +39,7 @@ enum flag_id {
     FLAG_LEASED,
     FLAG_PLAN_ONLY,
     FLAG_VALUES,
+    FLAG_SEPARATOR,
     FLAG_LIMIT,
     FLAG_INITIAL,
     FLAG_SINCE,

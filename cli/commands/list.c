@@ -1,5 +1,6 @@
 /* list, export and count. */
 #include <inttypes.h>
+#include <string.h>
 
 #include "base/text.h"
 #include "base/clock.h"
@@ -35,6 +36,8 @@ static int fetch_page(struct walk *walk)
     call_path(call, "/kv/", slice_of_text(""));
     call_query(call, "prefix", ctl_operand(walk->ctl, 0));
     call_query_number(call, "limit", left < PAGE_MAX ? left : PAGE_MAX, "");
+    if (walk->ctl->args.has[FLAG_SEPARATOR])
+        call_query(call, "separator", slice_of_text(walk->ctl->args.text[FLAG_SEPARATOR]));
     if (!walk->has_values)
         call_query_number(call, "keys", 1, "");
     if (walk->has_leases)
@@ -74,18 +77,58 @@ static int next_page(struct walk *walk)
     return call_report(&walk->call);
 }
 
+/* Gives the object of a listed key or prefix, which a page has as a string if it can. */
+static json_t *item_at(const json_t *array, size_t index)
+{
+    json_t *item = json_array_get(array, index);
+
+    return json_is_string(item) ? json_pack("{s:O}", "key", item) : json_incref(item);
+}
+
+static bool precedes(struct walk *walk, const json_t *one, const json_t *other)
+{
+    const struct buf *a = &walk->bytes, *b = &walk->other_bytes;
+    int order;
+
+    if (one == NULL || other == NULL)
+        return one != NULL;
+    field_bytes(one, "key", &walk->bytes);
+    field_bytes(other, "key", &walk->other_bytes);
+    order = memcmp(slice_of_buf(a).data, slice_of_buf(b).data, a->len < b->len ? a->len : b->len);
+    return order < 0 || (order == 0 && a->len < b->len);
+}
+
+static void show_prefix(struct walk *walk, const json_t *listed)
+{
+    json_t *item = json_object();
+
+    field_bytes(listed, "key", &walk->bytes);
+    field_set_bytes(item, "prefix", slice_of_buf(&walk->bytes));
+    walk->on_item(walk, item);
+    json_decref(item);
+}
+
+/* A page has its keys and its prefixes apart, so they are merged. */
 static void show_page(struct walk *walk)
 {
     const json_t *items = json_object_get(walk->call.json, walk->has_values ? "items" : "keys");
+    const json_t *prefixes = json_object_get(walk->call.json, "prefixes");
+    size_t total = json_array_size(items) + json_array_size(prefixes), shown_prefixes = 0;
 
-    FOR_EACH_JSON (item, items) {
-        item = json_is_string(item) ? json_pack("{s:O}", "key", item) : json_incref(item);
-        walk->on_item(walk, item);
+    for (size_t i = 0; i < total && walk->exit == CTL_OK; i++) {
+        json_t *item = item_at(items, i - shown_prefixes);
+        json_t *prefix = item_at(prefixes, shown_prefixes);
+
+        if (precedes(walk, prefix, item)) {
+            show_prefix(walk, prefix);
+            shown_prefixes++;
+        } else {
+            walk->on_item(walk, item);
+            walk->leased += field_exists(item, "lease");
+        }
         walk->count++;
-        walk->leased += field_exists(item, "lease");
         json_decref(item);
-        if (walk->exit != CTL_OK)
-            break;
+        json_decref(prefix);
     }
     if (walk->grid != NULL)
         grid_flush(walk->grid);
@@ -131,15 +174,22 @@ static int walk_pages(struct walk *walk)
 
 static void print_key(struct walk *walk, const json_t *item)
 {
-    field_bytes(item, "key", &walk->bytes);
+    if (!field_bytes(item, "key", &walk->bytes))
+        field_bytes(item, "prefix", &walk->bytes);
     print_line(slice_of_buf(&walk->bytes));
 }
 
 static void print_row(struct walk *walk, const json_t *item)
 {
-    field_bytes(item, "key", &walk->bytes);
+    bool is_prefix = field_bytes(item, "prefix", &walk->bytes);
+
+    if (!is_prefix)
+        field_bytes(item, "key", &walk->bytes);
     grid_add_bytes(walk->grid, slice_of_buf(&walk->bytes));
-    grid_add(walk->grid, "%" PRIu64, field_u64(item, "revision"));
+    if (is_prefix)
+        grid_add_text(walk->grid, "");
+    else
+        grid_add(walk->grid, "%" PRIu64, field_u64(item, "revision"));
     field_bytes(item, "value", &walk->bytes);
     grid_add_bytes(walk->grid, slice_of_buf(&walk->bytes));
 }

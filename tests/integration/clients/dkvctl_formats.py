@@ -1,4 +1,4 @@
-"""Settings as .env and JSON through dkvctl, a shell and python-dotenv."""
+"""Settings as .env and JSON through dkvctl, a shell and python-dotenv; and lists of one level."""
 # needs: module:dotenv
 # stages: gcc full:asan
 import base64
@@ -167,6 +167,20 @@ def test_small_exports(node):
     equal(stored(node, "copy/"), settings)
     run(node, "export", "--format", "env", "small", code=1, says="end the prefix with it")
     run(node, "import", "-", stdin=b'{"header":{"color":"red"}}', says="add --format json")
+
+
+def test_a_list_of_one_level(node):
+    store(node, "tree/", {"a": "1", "a.b/c": "", "a/b": "", "a/c/d": "", "b": "2", b"\xff/x": ""})
+    listing = ("list", "--separator", "/", "tree/")
+    equal(run(node, *listing).stdout, b"tree/a\ntree/a.b/\ntree/a/\ntree/b\ntree/\xff/\n")
+    equal(json.loads(run(node, *listing, "-o", "json").stdout),
+          [{"key": "tree/a"}, {"prefix": "tree/a.b/"}, {"prefix": "tree/a/"}, {"key": "tree/b"},
+           {"prefix_b64": "dHJlZS//Lw=="}])
+    rows = run(node, *listing, "--values", "--limit", "2").stdout.splitlines()
+    equal([rows[1].split()[::2], rows[2].split(), len(rows)], [[b"tree/a", b"1"], [b"tree/a.b/", b"-"], 3])
+    names = [f"{i:04}" + "/" * (i % 2) for i in range(1100)]
+    store(node, "pages/", {name + end: "" for name in names for end in (("x", "y") if "/" in name else ("",))})
+    equal(run(node, "list", "--separator", "/", "pages/").stdout.decode().split(), ["pages/" + name for name in names])
 
 
 def main():
