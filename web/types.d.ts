@@ -3,7 +3,10 @@
 /** A string with one character for each byte, so that keys compare and sort as in the store. */
 type Key = string;
 type Entry = { value: Uint8Array, revision: number, lease?: string };
-type Item = { key: Key, isFolder: boolean };
+type Item = { key: Key, isFolder: boolean, value?: Uint8Array };
+/** The beginning of a value as text, and the length of the whole value. A folder has none. */
+type Preview = { text: string, length: number };
+type ValueRow = { key: Key, preview?: Preview };
 type Change = { type: 'put' | 'delete', key: Key };
 /** `previous` is the revision of the value that it has replaced, or 0. */
 type PastWriter = { by?: string, by_kind?: string };

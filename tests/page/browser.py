@@ -80,6 +80,12 @@ class Browser:
         except AssertionError:
             raise AssertionError(f"{selector} lacks {text!r}: {self.texts(selector)!r:.500}") from None
 
+    def place(self, selector):
+        """The position of the element in the window."""
+        self.expect(selector)
+        return self.script("const {x, y} = document.querySelector(arguments[0]).getBoundingClientRect();"
+                           "return [x, y]", selector)
+
     def expect_gone(self, selector):
         wait_for(lambda: not self.texts(selector), f"the end of {selector}")
 
@@ -93,7 +99,7 @@ class Browser:
         wait_for(attempt, selector)
 
     def hit(self, element):
-        """A banner can move the element while the driver aims. A click that misses has no effect, and raises."""
+        """New rows can move the element while the driver aims. A click that misses has no effect, and raises."""
         self.script("""const [element] = arguments, aim = window.aim = new AbortController();
             // The driver selects an option without the pointer.
             if (element.matches('option')) return aim.abort();

@@ -161,6 +161,8 @@ def test_a_restricted_token_sees_only_its_keys(browser, cluster):
     browser.open_key(node, "shop/prices/tea")
     browser.expect("#value", "value of shop/prices/tea")
     equal(browser.texts("#edit, #delete"), [])
+    browser.open(node, "keys/shop/prices/")
+    browser.expect("#values", "value of shop/prices/tea")
     browser.open_key(node, "hidden/key")
     browser.expect("#detail", "No right to read")
     browser.open(node, "members")
@@ -211,6 +213,9 @@ def test_a_weaker_token_sees_nothing_of_the_previous_one(browser, cluster):
     browser.expect("#toast", "discarded")
     browser.expect('[id="key:other/key"]')
     equal(browser.texts('#editor, #save, [id="key:own/key"]'), [])
+    browser.open(node, "keys/other/")
+    browser.expect("#count")
+    equal(browser.texts("#detail .list"), [])
     return "status of 40[13]"
 
 

@@ -1,7 +1,14 @@
 """The earlier values of a key, and the deleted keys of a folder."""
-from nodes import equal, wait_for
+import os
+import subprocess
+
+from nodes import PATIENCE_S, Cluster, equal, wait_for
 from test_keys import MARKUP, b64, stored, transact
 from test_layout import check_layout
+
+LINES = """const range = document.createRange(), element = document.querySelector(arguments[0]);
+    range.selectNodeContents(document.createTreeWalker(element, NodeFilter.SHOW_TEXT).nextNode());
+    return range.getClientRects().length"""
 
 
 def test_an_earlier_value_is_compared_and_restored(browser, cluster):
@@ -28,6 +35,36 @@ def test_an_earlier_value_is_compared_and_restored(browser, cluster):
     browser.confirm("Restore this value?")
     browser.expect("#history", "It equals the present value")
     equal(node.get("past/config"), values[0])
+
+
+def test_a_long_revision_stays_on_one_line_and_suits_dkvctl(browser, _):
+    def dkvctl(*arguments):
+        command = [os.environ["TEST_DKVCTL"], "--endpoints", node.url, f"--timeout={PATIENCE_S}s", *arguments]
+        return subprocess.check_output(command, stdin=subprocess.DEVNULL, text=True)
+
+    def copy(selector):
+        browser.expect(selector)
+        for width in 360, 800, 1200, 1440:
+            browser.resize(width)
+            equal((width, browser.script(LINES, selector)), (width, 1))
+        check_layout(browser, "revision-" + selector.split()[0][1:])
+        return browser.expect(selector)
+
+    with Cluster(1) as cluster:
+        node = cluster.nodes[0]
+        # After a restore, revisions continue from a number that the clock gives.
+        dkvctl("snapshot", "save", cluster.directory + "/backup")
+        dkvctl("snapshot", "restore", "--yes", cluster.directory + "/backup")
+        for value in "first", "second":
+            node.put("key", value)
+        browser.open(node, "keys/key?history")
+        earlier, present = copy("#versions td"), copy("#key-revision")
+        equal([dkvctl("get", "--revision", revision, "key") for revision in (earlier, present)], ["first", "second"])
+        assert len(present) > 12, present
+        browser.open(node)
+        equal(dkvctl("get", "--revision", copy("#revision"), "key"), "second")
+        browser.check_console()
+        browser.reset()
 
 
 def test_a_folder_shows_and_restores_deleted_keys(browser, cluster):

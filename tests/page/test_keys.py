@@ -65,7 +65,45 @@ def test_the_tree_loads_one_level_at_a_time(browser, cluster):
     browser.type("#key-search", "tree/many/063")
     wait_for(lambda: browser.texts("[role=treeitem]") == [f"063{i}" for i in range(10)], "the search")
     lists = [url for url in requests(browser) if "/kv/" in url]
-    assert lists and all("separator=" in url and "keys=1" in url for url in lists), lists
+    assert lists and all("separator=" in url and ("keys=1" in url or "&limit=25&" in url) for url in lists), lists
+
+
+def test_a_folder_shows_the_beginnings_of_its_values(browser, cluster):
+    node = cluster.nodes[0]
+    values = {"binary": b"\xff\x00\x1b", "empty": b"", "json": b'{\n\t"a": 1\n}', "markup": MARKUP,
+              "long": ("x" + "é" * 5000).encode(), "reversed": "abc\u202egnp.exe".encode(), "sub/key": b"below"}
+    transact(node, *({"put": {"key": "shown/" + name, "value_b64": b64(value)}} for name, value in values.items()))
+    browser.open(node, "keys/shown/")
+    browser.expect("#values", "sub/")
+    equal(browser.texts("#values a"), ["binary", "empty", "json", "long", "markup", "reversed", "sub/"])
+    equal(browser.texts("#values td.preview"),
+          [r"\xff\x00\x1b", "empty", '{\n\t"a": 1\n}', "x" + "é" * 99 + "…",
+           MARKUP.decode(), r"abc\xe2\x80\xaegnp.exe", "folder"])
+    assert not browser.script("return window.ran || document.querySelector('main img, main script')")
+    check_layout(browser, "folder")
+    node.put("shown/empty", "filled")
+    browser.expect("#values td.preview", "filled")
+    browser.click('#values [href$="/sub/"]')
+    browser.expect("#values td.preview", "below")
+    browser.click("#values a")
+    browser.expect("#value", "below")
+
+
+def test_a_folder_of_large_values_is_read_a_page_at_a_time(browser, cluster):
+    node = cluster.nodes[0]
+    names = [f"{i}" for i in range(6)]
+    for name in names:
+        node.put("heavy/" + name, name * 600_000)
+    browser.open(node, "keys/heavy/")
+    browser.expect("#values td.preview", "000")
+    first = browser.texts("#values a")
+    assert len(first) <= 2, first
+    browser.click_button("Next")
+    browser.expect("#values td.preview", names[len(first)] * 3)
+    sizes = browser.script("return performance.getEntriesByType('resource').map(entry => entry.decodedBodySize)")
+    assert 600_000 < max(sizes) < 2 << 20, max(sizes)
+    transact(node, {"delete": {"prefix": "heavy/"}})
+    browser.expect("#detail", "No keys")
 
 
 def test_changes_appear_live(browser, cluster):
@@ -140,8 +178,10 @@ def test_a_lost_edit_shows_both_values(browser, cluster):
     node.put("contested", "base")
     browser.open_key(node, "contested")
     edit(browser, Keys.END + " mine")
+    before = browser.place("#save")
     other.put("contested", "theirs")
     browser.expect("#key-news", "changed")
+    equal(browser.place("#save"), before)
     browser.click("#save")
     equal((browser.expect("#conflict-theirs"), browser.expect("#conflict-mine")), ("theirs", "base mine"))
     equal(node.get("contested"), b"theirs")
@@ -165,7 +205,6 @@ def test_a_conflict_keeps_the_lease_or_asks(browser, cluster):
     edit(browser, Keys.END + " mine")
     node.put("leased", "theirs", "?ttl=1h")
     lease = lease_of(node, "leased")
-    # The notice moves the button, so a click before it may miss.
     browser.expect("#key-news", "changed")
     browser.click("#save")
     browser.expect("#conflict .facts", lease)

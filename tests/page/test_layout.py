@@ -4,7 +4,7 @@ import os
 import pathlib
 import threading
 
-from nodes import SRCDIR, equal, free_port, note, quote, wait_for
+from nodes import SRCDIR, Cluster, equal, free_port, note, quote, wait_for
 
 LONG = "wide/" + "w" * 300
 VIEWS = {"overview": "#members", "keys/" + quote(LONG): "#value", "members": "#add-member",
@@ -68,6 +68,41 @@ def test_a_view_that_cannot_be_loaded_says_so(browser, cluster):
     browser.click_button("Reload")
     browser.expect("#roles", "root")
     return "net::ERR_"
+
+
+def check_banner(browser, width):
+    def places():
+        return [browser.place(selector) for selector in ("#nav-keys", "#edit", "#history")]
+
+    browser.resize(width)
+    browser.script("scrollTo(0, 0)")
+    before = places()
+    browser.cut_off("/node")
+    browser.expect("#banner", "does not answer")
+    equal(places(), before)
+    top, bottom = browser.script("const r = document.querySelector('#banner p').getBoundingClientRect();"
+                                 "return [r.top, r.bottom]")
+    assert 0 < top < bottom <= 901, (top, bottom)
+    if "PAGE_SCREENSHOTS" in os.environ:
+        browser.driver.save_screenshot(f"{os.environ['PAGE_SCREENSHOTS']}/banner-{width}.png")
+    browser.script("scrollTo(0, 1e6)")
+    assert browser.script("return document.querySelector('#detail').getBoundingClientRect().bottom") <= top
+    before = places()
+    browser.cut_off(None)
+    browser.expect_gone("#banner p")
+    equal(places(), before)
+
+
+def test_a_banner_moves_nothing_and_can_be_scrolled_past(browser, _):
+    # A single node has no elections, which would bring banners of their own.
+    with Cluster(1) as cluster:
+        cluster.nodes[0].put("steady", "line\n" * 100)
+        browser.open_key(cluster.nodes[0], "steady")
+        browser.expect("#value", "line")
+        for width in 360, 1440:
+            check_banner(browser, width)
+        browser.check_console()
+        browser.reset()
 
 
 def test_each_view_fits_both_widths_and_themes(browser, cluster):

@@ -111,6 +111,9 @@ export const keyText = key => h('span', { class: 'key', dir: 'ltr' },
   escapeKey(key).split(/(\/)/).map(part =>
     part === '/' ? part : part && h('bdi', {}, markEscapes(part))));
 
+/** @param {number} revision shown as dkvctl takes it: only digits, and on one line */
+export const revisionText = revision => h('span', { class: 'nowrap' }, String(revision));
+
 /** @param {Child} label @param {() => unknown} onclick @param {Attrs} [attrs] */
 export const button = (label, onclick, attrs = {}) =>
   h('button', { type: 'button', onclick, ...attrs }, label);

@@ -27,11 +27,11 @@ export function liveList(signal, spec) {
   const search = input({ id: `${id}-search`, type: 'search', placeholder: spec.search,
     'aria-label': spec.search, value: spec.searched, oninput: () => turnTo([]) });
   const pager = h('div', { id: `${id}-pager`, class: 'actions' });
-  const problem = h('div');
+  const problem = h('div', { class: 'news' });
   const card = h('section', { class: 'card ages' }, empty('Loading…'));
   const element = h('div', { class: 'stack list' },
     h('div', { class: 'toolbar' }, spec.search ? search : h('h2', {}, label), pager),
-    problem, card);
+    card, problem);
   /** @type {ListPage<T>[]} the pages before the one that is shown */
   let earlier = [];
   let loads = 0;

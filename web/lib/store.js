@@ -12,19 +12,21 @@ function entryOf(item) {
 }
 
 /**
- * Lists one page of a folder, in byte order.
+ * Lists one page of a folder, in byte order. The node ends a page after about 1 MiB.
  * @param {Key} prefix @param {Key | undefined} after @param {number} limit
+ * @param {boolean} [withValues] which needs the right to read
  * @returns {Promise<{items: Item[], next: Key | undefined}>}
  */
-export async function list(prefix, after, limit) {
+export async function list(prefix, after, limit, withValues = false) {
   const page = await api.json('kv/', { query: {
-    prefix, limit, separator: '/', keys: 1, after_b64: after && btoa(after),
-    consistency: consistency(),
+    prefix, limit, separator: '/', keys: withValues ? undefined : 1,
+    after_b64: after && btoa(after), consistency: consistency(),
   } });
   /** @type {(found: any[], isFolder: boolean) => Item[]} */
-  const itemsOf = (found, isFolder) => found.map(item => ({ key: keyOf(item), isFolder }));
+  const itemsOf = (found, isFolder) => found.map(item => ({ key: keyOf(item), isFolder,
+    value: withValues && !isFolder ? entryOf(item).value : undefined }));
   return {
-    items: [...itemsOf(page.prefixes, true), ...itemsOf(page.keys, false)]
+    items: [...itemsOf(page.prefixes, true), ...itemsOf(withValues ? page.items : page.keys, false)]
       .sort((a, b) => a.key < b.key ? -1 : 1),
     next: bytesOf(page, 'next') || undefined,
   };

@@ -3,9 +3,10 @@ import * as api from '../lib/api.js';
 import { keyOfText } from '../lib/bytes.js';
 import { ask, toast } from '../lib/dialog.js';
 import {
-  badge, button, facts, failure, field, fill, h, heading, notice, patch, saveFile, select,
+  badge, button, facts, failure, field, fill, h, heading, notice, patch, revisionText, saveFile,
+  select,
 } from '../lib/dom.js';
-import { date, duration, exact, plural, size } from '../lib/format.js';
+import { date, duration, plural, size } from '../lib/format.js';
 import { PAGE_ROWS, liveList } from '../lib/list.js';
 import { isLeaderless, monitor, observe } from '../lib/monitor.js';
 import { isAdmin } from '../lib/session.js';
@@ -82,8 +83,8 @@ async function download(progress, signal) {
   const name = `${node ? node.cluster_name : 'dkv'}-${time}-r${revision}.backup`;
   saveFile(blob, name);
   return notice(isStale ? 'warn' : 'good', 'Downloaded ', h('code', {}, name),
-    `: ${plural(Number(headers.get('Dkv-Keys')), 'key')} at revision ${exact(revision)}, `,
-    `${size(blob.size)}.`, isStale && ' There is no leader, so it may lack the newest writes.');
+    `: ${plural(Number(headers.get('Dkv-Keys')), 'key')} at revision `, revisionText(revision),
+    `, ${size(blob.size)}.`, isStale && ' There is no leader, so it may lack the newest writes.');
 }
 
 function downloadCard() {
@@ -103,7 +104,7 @@ const leasesOf = ({ leases, leased_keys: keys }) =>
 /** @param {any} answer of PUT /snapshot */
 const restored = ({ keys, revision, tokens, backup, replaced, ...counts }) => notice('good',
   `Restored ${plural(keys, 'key')} from the backup of ${backup.cluster} at ${date(backup.time)}. `,
-  `The revision is now ${exact(revision)}, and the tokens were ${tokens}.`,
+  'The revision is now ', revisionText(revision), `, and the tokens were ${tokens}.`,
   replaced.leases > 0 &&
     ` Dropped the cluster's ${leasesOf(replaced)}; their holders are not told.`,
   counts.leases > 0 && ` Restored the backup's ${leasesOf(counts)}.`,
@@ -166,7 +167,7 @@ const flush = () => ask({
   async action() {
     const { revision } = await api.json('archive/flush',
       { method: 'POST', query: { wait: '60s' }, isRead: true, timeoutMs: 90000 });
-    toast(`The archive has revision ${exact(revision)}.`);
+    toast('The archive has revision ', revisionText(revision), '.');
   },
 });
 
@@ -180,7 +181,7 @@ const archiveState = ({ archive }) => [
       ['State', archive.error ? badge('failing', 'bad') :
         archive.recoverable === false ? badge('not recoverable', 'bad') :
           archive.behind ? badge('behind', 'warn') : badge('ok', 'good')],
-      ['Revision', archive.revision === null ? 'unknown' : exact(archive.revision)],
+      ['Revision', archive.revision === null ? 'unknown' : revisionText(archive.revision)],
       ['Lag', duration(archive.lag_ms / 1000)],
       ['Recovery', archive.recoverable === null ? 'not checked yet' :
         archive.recoverable ? badge('would work', 'good') : badge('would not work', 'bad')],
@@ -226,7 +227,7 @@ const FILES = {
       backup.other_identity && badge('other cluster, or 0.3', 'warn')], 'wide'],
     ['Size', backup => backup.size_bytes === null ? badge('unreadable', 'bad') :
       size(backup.size_bytes), 'nowrap'],
-    ['Revision', backup => exact(backup.revision), 'nowrap full'],
+    ['Revision', backup => revisionText(backup.revision), 'full'],
     ['File', backup => h('code', {}, backup.file), 'full'],
     ['Actions', backup => backup.size_bytes !== null && (!backup.other_identity || isAdmin()) &&
       h('div', { class: 'actions' }, button('Download', () => downloadFile(backup),

@@ -45,6 +45,19 @@ function banner(view) {
     ` Nothing can be changed, and what ${node.name} shows may be out of date.`);
 }
 
+/**
+ * The banner's space stays until the next view. A page that is scrolled to its end would move if it
+ * became shorter.
+ * @param {string} view
+ */
+function drawBanner(view) {
+  const element = byId('banner');
+  const isSameView = element.dataset.view === view;
+  element.style.minHeight = isSameView ? `${element.getBoundingClientRect().height}px` : '';
+  element.dataset.view = view;
+  patch(element, session.isOpen && banner(view));
+}
+
 /** @param {string} view the name of the one that is shown, or "" */
 export function drawHeader(view) {
   const node = session.isOpen ? monitor.node : null;
@@ -55,7 +68,7 @@ export function drawHeader(view) {
   patch(byId('health'), node && badge(health, `dot ${TONES[level]}`));
   byId('health').hidden = !node;
   patch(byId('account'), session.isOpen && account());
-  patch(byId('banner'), session.isOpen && banner(view));
+  drawBanner(view);
   document.body.classList.toggle('is-old', session.isOpen && monitor.problem !== '');
   const title = node ? reveal(`${node.cluster_name}: ${health} · dkv`) : 'dkv';
   if (document.title !== title) document.title = title;

@@ -1,9 +1,8 @@
 // The key browser: a tree on one side, and the selected key or folder on the other.
 import { escapeKey, percentDecode, unescapeBytes } from '../lib/bytes.js';
-import { button, empty, fill, h, input, keyText, patch } from '../lib/dom.js';
+import { button, fill, h, input, keyText, patch } from '../lib/dom.js';
 import { hasAny, mayAll, scopes } from '../lib/session.js';
-import { folderPanel, keyPanel, newKeyPanel } from './keys/detail.js';
-import { folderHistory } from './keys/history.js';
+import { folderPanel, keyPanel, newKeyPanel, rootPanel } from './keys/detail.js';
 import { folderLink, keyLink, newKeyLink } from './keys/links.js';
 import { keyMatches } from './keys/matches.js';
 import { keyTree } from './keys/tree.js';
@@ -14,10 +13,7 @@ const TYPING_MS = 200;
 function panelOf(key, kind, signal) {
   if (kind === 'new') return newKeyPanel(key);
   if (kind === 'key' || kind === 'history') return keyPanel(key, kind === 'history', signal);
-  if (key !== '') return folderPanel(key);
-  const hint = 'The arrow keys move in the tree, and Enter opens a key. Press / to search.';
-  return { element:
-    h('div', {}, empty('Select a key', hint), mayAll('list', '') && folderHistory('')) };
+  return key === '' ? rootPanel(signal) : folderPanel(key, signal);
 }
 
 /** @param {AbortSignal} signal @returns {View} */

@@ -4,7 +4,7 @@ import { bytesOf, escapeBytes, escapeKey, keyOf } from '../lib/bytes.js';
 import { ask } from '../lib/dialog.js';
 import {
   badge, button, empty, facts, failure, fill, h, heading, keyText, markEscapes, notice, patch,
-  rowActions,
+  revisionText, rowActions,
 } from '../lib/dom.js';
 import { NONE, duration, exact, plural } from '../lib/format.js';
 import { PAGE_ROWS, liveList, pageOf } from '../lib/list.js';
@@ -156,7 +156,8 @@ function valueOf(contender) {
 const showWaiters = ({ name, waiters, waiter_count: count }) => ask({
   title: `${plural(count, 'waiter')}, in order`, confirm: 'Close', cancel: null,
   body: [keyText(name), h('ol', { id: 'waiters', tabindex: 0, 'aria-label': 'Waiters' },
-    waiters.map(waiter => h('li', {}, valueOf(waiter), ` since revision ${exact(waiter.revision)}`,
+    waiters.map(waiter => h('li', {}, valueOf(waiter),
+      ' since revision ', revisionText(waiter.revision),
       waiter.lease && h('small', {}, ` lease ${waiter.lease}`)))),
   count > waiters.length && h('small', {}, `These are the first ${waiters.length}.`)],
 });

@@ -1,5 +1,5 @@
 // The verdict, the main figures, the plots and the members.
-import { h, icon, patch } from '../lib/dom.js';
+import { h, icon, patch, revisionText } from '../lib/dom.js';
 import { NONE, count, duration, exact, latency, size } from '../lib/format.js';
 import { SAMPLE_MS } from '../lib/metrics.js';
 import { hasLeader, monitor, observe } from '../lib/monitor.js';
@@ -27,7 +27,7 @@ const makePlots = () => [
   }),
 ];
 
-/** @param {string} id @param {string} label @param {string} value @param {string} detail */
+/** @param {string} id @param {string} label @param {Child} value @param {Child | Child[]} detail */
 const tile = (id, label, value, detail) => h('div', {},
   h('dt', {}, label), h('dd', { id, class: 'figure' }, value), h('dd', {}, detail));
 
@@ -40,7 +40,7 @@ function tiles(node) {
       `term ${exact(node.term)}${isLed ? `, for ${duration(node.leader_for_s || 0)}` : ''}`),
     tile('key-count', 'Keys', node.keys === null ? NONE : exact(node.keys),
       `${used === null ? '' : `${size(used)} `}in ${node.storage}`),
-    tile('revision', 'Revision', exact(node.revision), `applied on ${node.name}`),
+    tile('revision', 'Revision', revisionText(node.revision), `applied on ${node.name}`),
     node.transport && tile('transport', 'Transport', node.transport,
       node.http_transport === node.transport ? 'peers and REST' : `REST on ${node.http_transport}`),
     tile('disk', `Disk of ${node.name}`,
@@ -50,7 +50,8 @@ function tiles(node) {
       backup.age_s === null ? 'none' : `${duration(backup.age_s)} ago`,
       backup.interval_s > 0 ? `every ${duration(backup.interval_s)}` : 'no schedule'),
     archive && tile('archive-lag', 'Archive lag', duration(archive.lag_ms / 1000),
-      archive.revision === null ? 'no known revision' : `at revision ${exact(archive.revision)}`),
+      archive.revision === null ? 'no known revision' :
+        ['at revision ', revisionText(archive.revision)]),
   ];
 }
 

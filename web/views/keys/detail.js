@@ -3,7 +3,8 @@ import * as api from '../../lib/api.js';
 import { escapeKey } from '../../lib/bytes.js';
 import { ask, toast } from '../../lib/dialog.js';
 import {
-  button, empty, facts, failure, fill, h, keyText, messageOf, notice, patch, saveFile,
+  button, empty, facts, failure, fill, h, keyText, messageOf, notice, patch, revisionText,
+  saveFile,
 } from '../../lib/dom.js';
 import { clock, duration, exact, plural, size } from '../../lib/format.js';
 import { every } from '../../lib/poll.js';
@@ -14,6 +15,7 @@ import { editForm } from './editor.js';
 import { earlierValues, folderHistory } from './history.js';
 import { folderLink, keyLink, leaseLink, newKeyLink } from './links.js';
 import { valueViewer } from './value.js';
+import { folderValues } from './values.js';
 
 const REFRESH_MS = 300;
 const POLL_MS = 2000;
@@ -54,12 +56,12 @@ function leaseClock(id) {
 export function keyPanel(key, showsHistory, signal) {
   const [actions, summary, body] =
     ['actions', 'ages', 'ages'].map(name => h('div', { class: name }));
-  const news = h('div', { id: 'key-news' });
+  const news = h('div', { id: 'key-news', class: 'news' });
   const viewer = valueViewer('value', 'Value');
   const history = may('read', key) && earlierValues(key, showsHistory);
   const element = h('div', { class: 'stack' }, backLink(key),
     h('div', { class: 'heading' }, h('h2', { id: 'key-title' }, keyText(key)), actions),
-    summary, news, body, history && history.element);
+    summary, body, history && history.element, news);
   /** @type {Entry | null | undefined} undefined until it has been read */
   let entry;
   /** @type {ReturnType<typeof editForm> | null} */
@@ -103,7 +105,7 @@ export function keyPanel(key, showsHistory, signal) {
         button('Delete', () => deleteKey(key, found), { id: 'delete', class: 'danger' }),
     ]);
     patch(summary, found && facts([
-      ['Revision', h('span', { id: 'key-revision' }, exact(found.revision))],
+      ['Revision', h('span', { id: 'key-revision' }, revisionText(found.revision))],
       ['Size', size(found.value.length)],
       ['Expires', h('span', { id: 'key-expires' }, found.lease ? expires || 'by lease' : 'never')],
       ['Lease', found.lease && leaseLink(found.lease)],
@@ -197,8 +199,22 @@ function deletePrefix(prefix, count, note) {
   });
 }
 
-/** @param {Key} prefix @returns {View} */
-export function folderPanel(prefix) {
+/**
+ * The values come last, because they arrive late and change, and must not move the controls.
+ * @param {Key} prefix @param {AbortSignal} signal @returns {Child[]}
+ */
+const folderContent = (prefix, signal) => !mayAll('list', prefix) ? [] :
+  [folderHistory(prefix), mayAll('read', prefix) && folderValues(prefix, signal)];
+
+/** @param {AbortSignal} signal @returns {View} */
+export function rootPanel(signal) {
+  const hint = 'The arrow keys move in the tree, and Enter opens a key. Press / to search.';
+  return { element:
+    h('div', { class: 'stack' }, empty('Select a key', hint), folderContent('', signal)) };
+}
+
+/** @param {Key} prefix @param {AbortSignal} signal @returns {View} */
+export function folderPanel(prefix, signal) {
   const result = h('div', { id: 'prefix-count', role: 'status' },
     h('small', {}, 'Counting and deleting cover every key that begins with this prefix.'));
   const mayList = mayAll('list', prefix);
@@ -232,5 +248,5 @@ export function folderPanel(prefix) {
         mayList && button('Count', () => count(false), { id: 'count' }),
         mayList && mayAll('write', prefix) &&
           button('Delete all…', () => count(true), { id: 'delete-prefix', class: 'danger' }))),
-    result, mayList && folderHistory(prefix)) };
+    result, folderContent(prefix, signal)) };
 }

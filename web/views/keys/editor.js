@@ -68,7 +68,7 @@ function comparison(mine, theirs, isNew, expiry) {
         isNew ? 'This key exists already. ' : 'Another writer has changed this key meanwhile. ',
         at < 0 ? 'Both values are the same.' : `The values first differ at byte ${exact(at)}.`]),
     h('div', { class: 'pair' },
-      theirs && side('conflict-theirs', `Stored, revision ${exact(theirs.revision)}`,
+      theirs && side('conflict-theirs', `Stored, revision ${theirs.revision}`,
         theirs.value, mine,
         facts([['Expires', theirs.lease ? `by lease ${theirs.lease}` : 'never']])),
       side('conflict-mine', 'Yours', mine, theirs ? theirs.value : mine, expiry)),

@@ -11,7 +11,8 @@ const REFRESH_MS = 400;
 const HIGHLIGHT_MS = 1500;
 
 /** @param {Key} prefix @param {Key} key @returns {Key} the folder's item that has the key */
-const childOf = (prefix, key) => key.slice(0, key.indexOf('/', prefix.length) + 1 || key.length);
+export const childOf = (prefix, key) =>
+  key.slice(0, key.indexOf('/', prefix.length) + 1 || key.length);
 
 export class Folders {
   /** @param {Key} root @param {AbortSignal} signal @param {() => void} onChange */

@@ -3,8 +3,10 @@ import { codeOf } from '../../lib/api.js';
 import { encode, firstDifference, toKey } from '../../lib/bytes.js';
 import { ask, toast } from '../../lib/dialog.js';
 import { diff } from '../../lib/diff.js';
-import { button, failure, fill, h, input, keyText, notice, patch, table } from '../../lib/dom.js';
-import { date, exact, plural, size } from '../../lib/format.js';
+import {
+  button, failure, fill, h, input, keyText, notice, patch, revisionText, table,
+} from '../../lib/dom.js';
+import { date, plural, size } from '../../lib/format.js';
 import { may } from '../../lib/session.js';
 import * as store from '../../lib/store.js';
 import { historyLink } from './links.js';
@@ -15,9 +17,9 @@ const FOLDER_PAGE = 100;
 const TYPING_MS = 200;
 const DIFF_LINES_MAX = 2000;
 
-/** @param {PastChange} change */
+/** @param {PastChange} change @returns {Child[]} */
 const when = ({ time, late, revision }) =>
-  time ? `${late ? 'before ' : ''}${date(time)}` : `at revision ${exact(revision)}`;
+  time ? [late && 'before ', date(time)] : ['at revision ', revisionText(revision)];
 
 /**
  * No token has a colon or a bracket in its name, so none looks like a user or an expiry.
@@ -64,7 +66,8 @@ function pagedSection(id, title, read, render, below) {
       patch(end, page.next ?
         button('Look further back', () => load(page.next), { class: 'small' }) :
         h('small', {}, changes.length > 0 ? 'That is all' : 'There are none',
-          page.oldest > 0 && ` after revision ${exact(page.oldest)}, where the history begins`,
+          page.oldest > 0 &&
+            [' after revision ', revisionText(page.oldest), ', where the history begins'],
           '.', unknownWriters > 0 &&
             ` The writer of ${plural(unknownWriters, 'other change')} is unknown.`));
     } catch (error) {
@@ -85,8 +88,8 @@ function restore(key, earlier, present) {
   let { lease } = earlier;
   return ask({
     title: 'Restore this value?', confirm: 'Restore',
-    body: [h('p', {}, keyText(key), ` gets its value of revision ${exact(earlier.revision)} `,
-      `(${size(earlier.value.length)}), and ${lease ? 'the lease that it had' : 'no expiry'}.`),
+    body: [h('p', {}, keyText(key), ' gets its value of revision ', revisionText(earlier.revision),
+      ` (${size(earlier.value.length)}), and ${lease ? 'the lease that it had' : 'no expiry'}.`),
     Boolean(lease || (present && present.lease)) && notice('warn',
       'Clients such as Patroni use a key on a lease as a lock. Restore it only if it is none.')],
     async action() {
@@ -130,7 +133,7 @@ export function earlierValues(key, isOpen) {
   function compare() {
     const [entry, shown] = [earlier, present];
     patch(head, entry && h('div', { class: 'heading' },
-      h('h3', {}, `The value of revision ${exact(entry.revision)}`),
+      h('h3', {}, 'The value of revision ', revisionText(entry.revision)),
       may('write', key) &&
         button('Restore…', () => restore(key, entry, shown), { id: 'restore-value' })));
     patch(differences, entry && present && diffView(present.value, entry.value));
@@ -159,8 +162,8 @@ export function earlierValues(key, isOpen) {
 
   /** @type {Column<PastChange>[]} */
   const columns = [
-    ['Revision', change => exact(change.previous), 'title'],
-    ['Until', change => `${change.type === 'put' ? 'replaced' : 'deleted'} ${when(change)}`,
+    ['Revision', change => revisionText(change.previous), 'title'],
+    ['Until', change => [change.type === 'put' ? 'replaced ' : 'deleted ', ...when(change)],
       'full'],
     ['By', who, 'full'],
     ['', change => button('Show', () => choose(change),
@@ -228,7 +231,7 @@ function allChanges(prefix) {
   /** @type {Column<PastChange>[]} */
   const columns = [
     ['Key', linkTo, 'title plain'],
-    ['Change', change => `${change.type === 'put' ? 'written' : 'deleted'} ${when(change)}`,
+    ['Change', change => [change.type === 'put' ? 'written ' : 'deleted ', ...when(change)],
       'full'],
     ['By', who, 'full'],
   ];

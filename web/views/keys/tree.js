@@ -52,7 +52,7 @@ function rootMessage(folders) {
 export function keyTree(signal) {
   const list = h('div', { id: 'tree', role: 'tree', tabindex: 0, 'aria-label': 'Keys',
     onkeydown: onKey });
-  const message = h('div');
+  const message = h('div', { class: 'news' });
   const status = h('div', { id: 'live', class: 'status' });
   let control = new AbortController();
   /** @type {Folders} */
@@ -152,7 +152,7 @@ export function keyTree(signal) {
   };
   signal.addEventListener('abort', () => control.abort());
   return {
-    element: h('div', { class: 'scroller' }, message, list),
+    element: h('div', { class: 'scroller' }, list, message),
     status,
 
     /** @param {Key} root */
