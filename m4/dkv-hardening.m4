@@ -1,3 +1,16 @@
+# _DKV_FORTIFY_LEVEL: sets dkv_fortify_level.  Level 3 needs GCC 12 or clang.  With an older compiler
+# glibc falls back to level 2, and warns of that in every file.
+AC_DEFUN([_DKV_FORTIFY_LEVEL],
+[AC_MSG_CHECKING([for the level of _FORTIFY_SOURCE])
+dkv_saved_CPPFLAGS=$CPPFLAGS
+CPPFLAGS="$CPPFLAGS -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3"
+AC_COMPILE_IFELSE([AC_LANG_PROGRAM([[#include <string.h>
+#if defined __USE_FORTIFY_LEVEL && __USE_FORTIFY_LEVEL == 2
+#error glibc fell back to level 2
+#endif]])], [dkv_fortify_level=3], [dkv_fortify_level=2])
+CPPFLAGS=$dkv_saved_CPPFLAGS
+AC_MSG_RESULT([$dkv_fortify_level])])
+
 # DKV_HARDENING: flags that make memory errors harder to exploit, on unless
 # --disable-hardening or a sanitizer (which does the same job better) asks otherwise.
 AC_DEFUN([DKV_HARDENING],
@@ -10,7 +23,9 @@ AS_IF([test "x$enable_hardening" = xyes && test "x${with_sanitizer:-no}" = xno],
     # A distribution's own level comes later on the command line, where it would be a redefinition.
     AS_CASE([" $CPPFLAGS $CFLAGS "],
         [*" -O0 "* | *-D_FORTIFY_SOURCE*], [],
-        [*" -O"*], [DKV_HARDENING_CPPFLAGS="-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3"])
+        [*" -O"*], [
+            _DKV_FORTIFY_LEVEL
+            DKV_HARDENING_CPPFLAGS="-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=$dkv_fortify_level"])
     DKV_HARDENING_LDFLAGS="-Wl,-z,relro -Wl,-z,now"
     DKV_PIE_CFLAGS="-fPIE"
     DKV_PIE_LDFLAGS="-pie"

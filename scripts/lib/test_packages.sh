@@ -143,7 +143,7 @@ build_packages() {
     asan | tsan | fuzz) echo clang lld 'libclang-rt-14-dev|libclang-rt-dev' ;;
     etcd37 | kubernetes | archive) package_of go ;;
     upgrade | distcheck) echo git ;;
-    platforms) echo clang iproute2 lld musl-tools rsync ;;
+    platforms) echo clang gcc-11 iproute2 lld musl-tools rsync ;;
     trixie) echo iproute2 rsync ;;
     containers | distros) echo debhelper systemd ;;
     esac

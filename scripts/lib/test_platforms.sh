@@ -72,6 +72,16 @@ build_for_debian() {
         "${inside[@]}" make -k -j"$jobs" --eval 'tests/%.o: CFLAGS += -O0 -U_FORTIFY_SOURCE' check TESTS=
 }
 
+# GCC 11 is the compiler of Ubuntu 22.04 and RHEL 9. It uses this machine's libraries, so its build is $work/gcc11.
+# Warnings depend on the optimization, so the unit tests get that of a plain scripts/test.
+build_gcc11() (
+    export GLIBC_TUNABLES=glibc.malloc.hugetlb=1
+    mkdir -p "$work/gcc11" && cd "$work/gcc11" || exit
+    [ -f Makefile ] || "$srcdir/configure" -q --enable-werror CC=gcc-11 CFLAGS=-O2 || exit
+    make -k -j"$jobs" --eval 'tests/unit/%.o: CFLAGS += -O0 -U_FORTIFY_SOURCE' check TESTS= &&
+        make -k -j"$jobs" bench
+)
+
 # build_platform NAME: arm64, musl, or a release of Debian.
 build_platform() (
     local tree=$work/platforms/trees/$1 inside=()

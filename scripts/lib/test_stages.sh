@@ -192,11 +192,12 @@ run_on_platform() {
 # The parts are in test_platforms.sh. A part that fails does not keep the others from running.
 stage_platforms() {
     local part rc=0
-    for part in ${PLATFORMS:-simulated arm64 musl newest}; do
+    for part in ${PLATFORMS:-simulated arm64 musl gcc11 newest}; do
         case $part in
         simulated) built gcc && run_script platforms tests/platforms/simulated.py ;;
         arm64) run_on_platform arm64 tests/platforms/arm64.py ;;
         musl) run_on_platform musl tests/platforms/musl.py ;;
+        gcc11) built_other gcc11 && script_build=gcc11 run_script platforms tests/integration/rest/rest.sh ;;
         newest) built_platform testing && check_on_debian testing ;;
         *) note_failure "PLATFORMS has no part $part; see scripts/test --help" && false ;;
         esac || rc=1

@@ -264,7 +264,7 @@ void order_summary(const struct order *order, struct dkv_slice prefix, uint64_t 
                    uint64_t *revision_out)
 {
     struct probe first = {prefix, BEFORE_KEY}, last = {prefix, AFTER_PREFIX};
-    struct order_at from, to;
+    struct order_at from = {0}, to = {0};
     struct sum sum = {0, 0};
     unsigned level = order->levels;
 
