@@ -12,8 +12,8 @@ AS_IF([test "x$with_$1_$2" != xno], [
     AS_IF([test -z "$dkv_problem"], [with_$1_$2=yes],
         [test "x$with_$1_$2" = xauto], [
             with_$1_$2=no
-            dkv_why_off=" (missing: $4 on Debian, $5 on Fedora)"
-            AC_MSG_WARN([the $1 plugin $2 is left out, because a library is missing: $4 on Debian, $5 on Fedora])],
+            dkv_why_off=" (needs $dkv_problem: $4 on Debian, $5 on Fedora)"
+            AC_MSG_WARN([the $1 plugin $2 is left out, because it needs $dkv_problem: $4 on Debian, $5 on Fedora])],
         [DKV_MISSING([$dkv_problem], [$4], [$5], [--without-$1-$2])])])
 AM_CONDITIONAL(m4_toupper([PLUGIN_$1_$2]), [test "x$with_$1_$2" = xyes])
 AS_IF([test "x$with_$1_$2" = xyes],
