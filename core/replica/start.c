@@ -415,7 +415,9 @@ static int recover(struct replica *r, replica_restore_fn *restore, struct dkv_er
 
     if (status != DKV_OK)
         goto done;
-    status = replica__starting_members(&r->config, &recovery, members, err);
+    status = identity__keep_fence(r, &recovery, err);
+    if (status == DKV_OK)
+        status = replica__starting_members(&r->config, &recovery, members, err);
     if (status == DKV_OK)
         status = find_forced_members(r, &recovery, &forced, err);
     if (status == DKV_OK)

@@ -6,7 +6,9 @@
  * its place: the rename is the one atomic step, and what it replaces becomes a spare. */
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "base/blob.h"
+#include "base/error.h"
 #include "base/site.h"
 #include "wal/internal.h"
 
@@ -115,4 +117,41 @@ int wal__renew_last(struct wal *w)
     free(read.entries);
     blob_unref(read.payload);
     return status;
+}
+
+/* As after a truncation, what earlier segments have from its first entry on is void. */
+static int repeat(struct wal *w, const struct wal_read *read)
+{
+    struct wal__super super = wal__new_super(w, w->next_seq++, read->first, w->ready[0].bytes);
+    int status;
+
+    for (uint32_t i = 0; i < w->segments_count; i++)
+        wal__segment_cut(&w->segments[i], read->first);
+    (void)wal__add_segment(w, &super);
+    status = write_copy(w, read);
+    w->has_segment = true;
+    w->marked_index = w->durable_index;
+    return status;
+}
+
+int wal_repeat_from(struct wal *wal, const struct wal_recovery *found, raft_index index,
+                    struct dkv_error *err)
+{
+    struct wal_read read = {.first = index, .last = wal->last_index};
+    uint64_t count = wal->last_index - index + 1;
+    int status = DKV_OK;
+
+    dkv_assert(index > wal->base_index && index <= wal->last_index);
+    if (wal->has_segment || wal->ready_count == 0 || wal->holes_count > 0 || found->tail_unknown ||
+        found->hard.cut_index != 0 || count > WAL__JOB_RECORDS_MAX ||
+        count * WAL__RECORD_HEADER > wal__reach_first(wal->ready[0].bytes))
+        return DKV_OK;
+    read.bytes_max = (uint32_t)copy_max(wal);
+    if (wal__read_now(wal, &read) == DKV_OK && read.count == count && is_short(wal, &read))
+        status = repeat(wal, &read);
+    free(read.entries);
+    blob_unref(read.payload);
+    if (status != DKV_OK)
+        return dkv_error_set(err, status, WAL__DIR ": open a segment: %s", status_text(status));
+    return DKV_OK;
 }

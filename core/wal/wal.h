@@ -129,6 +129,12 @@ void wal_submit(struct wal *wal, const struct wal_batch *batch);
 /* Writes the hard state and waits for the disk.  Only between wal_open and the first submit. */
 int wal_write_vote(struct wal *wal, const struct raft_hard_state *hard, struct dkv_error *err);
 
+/* Opens this start's segment with a copy of the entries from `index` on, in one atomic step, and
+ * waits for the disk.  It does nothing if they are many, if the log has damage or no space, or if the
+ * segment is open already.  Only between wal_open and the first submit. */
+int wal_repeat_from(struct wal *wal, const struct wal_recovery *found, raft_index index,
+                    struct dkv_error *err);
+
 /* A snapshot was installed: the log begins anew, empty, after index, in one atomic step. */
 void wal_submit_reset(struct wal *wal, raft_index index, raft_term term, const void *base_data,
                       uint32_t base_data_len);

@@ -9,6 +9,9 @@ void identity__open(struct replica *r);
 void identity__close(struct replica *r);
 
 void identity__note_start(struct replica *r, raft_index last_index); /* of the recovered log */
+/* A node that is alone may skip any lost segment but the newest, so the one that this start opens
+ * begins with its fence.  Only right after the log is opened. */
+int identity__keep_fence(struct replica *r, const struct wal_recovery *log, struct dkv_error *err);
 /* The newest configuration in the log has changed. */
 void identity__follow(struct replica *r, const struct raft_members *members);
 /* Gives `alone`, the configuration that --recover-alone forces, a new identity. */

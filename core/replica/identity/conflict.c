@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "base/mem.h"
 #include "replica/space.h"
 
 enum {
@@ -275,7 +276,30 @@ static void report(struct replica *r, const struct fence *fence)
               LOG_STR("peer", fence->node), LOG_STR("other_identity", other), LOG_END);
 }
 
-/* A node that is alone may skip any lost segment of its log but the newest. */
+static bool has_fence(const struct raft_entry *config)
+{
+    struct raft_members *members = xmalloc(sizeof(*members));
+    struct cluster_record *record = xmalloc(sizeof(*record));
+    bool is_set = raft_members_decode(config->data, config->len, members) == DKV_OK &&
+                  cluster_record_decode(members->context, members->context_len, record) &&
+                  record->fence.is_set;
+
+    free(record);
+    free(members);
+    return is_set;
+}
+
+int identity__keep_fence(struct replica *r, const struct wal_recovery *log, struct dkv_error *err)
+{
+    const struct raft_entry *newest;
+
+    if (!replica__is_alone(&r->config) || log->configs_count == 0)
+        return DKV_OK;
+    newest = &log->configs[log->configs_count - 1];
+    return has_fence(newest) ? wal_repeat_from(r->wal, log, newest->index, err) : DKV_OK;
+}
+
+/* This is for a segment that identity__keep_fence could not begin, as after a torn end. */
 static bool may_lose_fence(const struct replica *r)
 {
     raft_index skippable = wal_cut_for(r->wal, 0);

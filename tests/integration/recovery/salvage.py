@@ -12,12 +12,13 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from lone_lib import Singles, expect_fence, view
+from lone_lib import Singles, expect_fence
 from lone_node import DATA, SHORT_LOG, checks, copies, dkvd, log_base, log_of, overwrite, recover, starts
-from nodes import WORK, Cluster, Node, Tap, equal, tests_of, wait_for
+from nodes import BUILDDIR, WORK, Cluster, Node, Tap, equal, tests_of, wait_for
 
 SEEDS = range(1, 11 if os.environ.get("TEST_FULL") else 2)
-QUICK_TESTS = "depends|random|missing_file|newer_than|without_its_branch|survivor|first_segment|quarantine|another_term"
+QUICK_TESTS = ("depends|random|missing_file|newer_than|without_its_branch|survivor|first_segment|quarantine|"
+               "another_term|tokens_that|needless")
 NO_COMMITS = '[storage "lmdb"]\ncommit_interval = 1h\n'
 KEYS = [f"app/{i:03}" for i in range(300)]
 LOST, MARK = KEYS[150], b"on the lost page"
@@ -344,10 +345,11 @@ def test_a_quarantine_outlasts_the_segment_that_has_recorded_it() -> None:
         older.stop()
         younger.stop()
         lost = segments(younger)[-1]
-        younger.start()
-        wait_for(lambda: view(younger).get("role") == "leader", "a leader")
-        wait_for(lambda: view(younger)["applied_index"] == view(younger)["last_log_index"])
-        younger.stop()
+        younger.spawn([BUILDDIR + "/tests/blackbox/dkvd-sites", "--config", younger.path + ".conf"],
+                      env=os.environ | {"DKV_CRASH_AT": "segment.name_synced:1"})
+        equal(younger.process.wait(), 99)
+        younger.process = None
+        assert segments(younger)[-1] != lost
         lost.unlink()
         younger.start()
         expect_fence(younger)

@@ -348,6 +348,23 @@ static void test_the_log_begins_after_a_missing_segment_that_is_applied(void **s
     assert_memory_equal(log->base_data, "c", 1);
 }
 
+static void test_repeated_entries_outlast_the_segment_that_had_them(void **state)
+{
+    struct fixture *f = *state;
+    char path[64];
+
+    write_term(f, 1, "a");
+    assert_int_equal(wal_repeat_from(f->wal, &f->found, 95, &(struct dkv_error){0}), DKV_OK);
+    log_write(f, 2);
+    log_open_again(f);
+    assert_true(f->found.base_index == 0 && f->found.last_index == 102);
+    log_close(f);
+    (void)snprintf(path, sizeof(path), "wal/%s", log_files(f, ".seg").items[0]);
+    assert_int_equal(f->fs->ops->remove(f->fs, path), DKV_OK);
+    assert_int_equal(inspect(f, (struct wal_applied){94, 1}), DKV_OK);
+    assert_true(f->found.base_index == 94 && f->found.last_index == 102);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -367,6 +384,7 @@ int main(void)
         WITH_LOG(test_what_is_left_of_the_copies_behind_the_seal_is_no_damage),
         WITH_LOG(test_r_p10_an_older_vote_of_the_same_term_is_refused),
         WITH_LOG(test_the_log_begins_after_a_missing_segment_that_is_applied),
+        WITH_LOG(test_repeated_entries_outlast_the_segment_that_had_them),
     };
 
     return cmocka_run_group_tests_name("wal verdict", tests, NULL, NULL);
