@@ -294,6 +294,10 @@ int check_recovery_data(struct fs *fs, const char *data_dir, const struct datadi
                      "asks to join one\n");
     else if (status == DKV_OK)
         status = judge(c, err);
+    if (status == DKV_OK && c->found.log.skipped[0] != '\0')
+        buf_add_text(
+            report,
+            "            The entries of the lost log files are applied, so none is needed.\n");
     wal_recovery_fini(&c->found.log);
     free(c);
     return status;

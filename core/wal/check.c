@@ -34,7 +34,7 @@ static void describe(const struct wal *w, const struct wal_recovery *r, struct b
                  (unsigned long long)r->first_hole,
                  w->config.is_alone ? "" : ": a start gets them from the other nodes");
     if (r->skipped[0] != '\0')
-        buf_addf(report, "corrupted   %s: the entries up to there are applied, so none is needed\n",
+        buf_addf(report, "corrupted   %s: the log is read from the next intact file on\n",
                  r->skipped);
     if (r->cut[0] != '\0')
         buf_addf(report, "corrupted   %s: a start gets the rest of the log from a leader\n",

@@ -244,7 +244,17 @@ int kv_salvage_save(const struct kv_salvage *salvage, struct fs *fs, const char 
 
 /* --- the report --- */
 
-static void report_sums(const struct pass *p)
+/* A storage that never had tokens has lost none. */
+static const char *describe_tokens(const struct pass *p, const struct kv_losses *losses)
+{
+    if (p->has_tokens && !lacks_entries(p))
+        return ", and the tokens and users";
+    if (p->has_tokens || losses->lacks[KV_KIND_TOKENS] || losses->is_anywhere)
+        return ", but no tokens or users";
+    return "";
+}
+
+static void report_sums(const struct pass *p, const struct kv_losses *losses)
 {
     if (lacks_entries(p))
         buf_addf(p->report, "lost        all writes of entries %" PRIu64 " to %" PRIu64 "\n",
@@ -254,10 +264,8 @@ static void report_sums(const struct pass *p)
     else if (!is_whole(p))
         buf_addf(p->report, "lost        %" PRId64 " of %" PRIu64 " keys, and the digest differs\n",
                  (int64_t)(p->stored.keys - p->kept.keys), p->stored.keys);
-    buf_addf(p->report, "kept        %" PRIu64 " keys and %" PRIu64 " leases, %s\n", p->kept.keys,
-             p->kept.leases,
-             p->has_tokens && !lacks_entries(p) ? "and the tokens and users"
-                                                : "but no tokens or users");
+    buf_addf(p->report, "kept        %" PRIu64 " keys and %" PRIu64 " leases%s\n", p->kept.keys,
+             p->kept.leases, describe_tokens(p, losses));
 }
 
 static int report_doubts(const struct pass *p, const struct kv_losses *losses,
@@ -288,7 +296,7 @@ int kv_salvage_report(const struct kv_salvage *salvage, const struct kv_snapshot
     losses.is_anywhere |= lacks_entries(&p);
     if (status == DKV_OK) {
         kv_losses_report(&losses, report);
-        report_sums(&p);
+        report_sums(&p, &losses);
     }
     if (status == DKV_OK && (!is_whole(&p) || lacks_entries(&p)))
         status = report_doubts(&p, &losses, log);

@@ -372,6 +372,27 @@ def test_the_last_member_keeps_the_log_after_a_lost_segment_by_a_recovery() -> N
         equal([key for key in keys if node.get(key) is None], [])
 
 
+def test_a_skipped_file_is_not_called_needless_beside_a_corrupted_storage() -> None:
+    with Cluster(1, "lmdb", NO_COMMITS) as cluster:
+        node = cluster.nodes[0]
+        node.put(LOST, MARK)
+        write_segments(node, 3)
+        segment_with(node, "file1").unlink()
+        assert "none is needed" in dkvd("--check-recovery", node.path)[1]
+        overwrite(node, DATA, MARK)
+        code, report = dkvd("--check-recovery", node.path)
+        assert code == 70 and "none is needed" not in report, report
+
+
+def test_tokens_that_never_were_are_not_called_lost() -> None:
+    with filled() as node:
+        begin_tail(node)
+        node.kill()
+        overwrite(node, DATA, MARK)
+        report = dkvd("--recover-alone", node.path, answer="no")[1]
+        assert "keys and 0 leases\n" in report and "tokens or users" not in report, report
+
+
 def test_a_missing_file_of_unapplied_entries_stops_the_start() -> None:
     with Cluster(1, "memory") as cluster:
         node = cluster.nodes[0]
