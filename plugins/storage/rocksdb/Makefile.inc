@@ -13,7 +13,7 @@ plugins_storage_rocksdb_rocksdb_so_SOURCES = \
     plugins/storage/rocksdb/reclaim.c plugins/storage/rocksdb/reclaim.h \
     plugins/storage/rocksdb/reserve.c plugins/storage/rocksdb/reserve.h \
     plugins/storage/rocksdb/restore.c plugins/storage/rocksdb/rewrite.c \
-    plugins/storage/rocksdb/rocksdb.c \
+    plugins/storage/rocksdb/rocksdb.c plugins/storage/rocksdb/salvage.c \
     plugins/storage/rocksdb/scan.c plugins/storage/rocksdb/snapshot.c \
     plugins/storage/rocksdb/status.c plugins/storage/rocksdb/status.h \
     plugins/storage/rocksdb/store.c plugins/storage/rocksdb/store.h \

@@ -334,6 +334,31 @@ int database_open_successor(const struct database *read_only, struct database **
     return open_database(read_only->store, read_only->number, true, database_out, err);
 }
 
+int database_inspect(const char *path, rocksdb_t **db_out, uint64_t *index_out)
+{
+    rocksdb_options_t *options = rocksdb_options_create();
+    rocksdb_readoptions_t *read = database_read_options(TIER_ALL);
+    char *text = NULL, *state = NULL;
+    size_t len = 0;
+    int status;
+
+    rocksdb_options_set_max_open_files(options, RESTORE_OPEN_FILES);
+    *db_out = rocksdb_open_for_read_only(options, path, false, &text);
+    if (text == NULL)
+        state = rocksdb_get(*db_out, read, "", 0, &len, &text);
+    status = status_take(text, NULL);
+    if (status == DKV_OK && state != NULL && len == STATE_BYTES && state[0] == STATE_VERSION)
+        *index_out = state_index(state);
+    else if (status == DKV_OK)
+        status = DKV_ECORRUPT;
+    if (status != DKV_OK && *db_out != NULL)
+        rocksdb_close(*db_out);
+    rocksdb_free(state);
+    rocksdb_readoptions_destroy(read);
+    rocksdb_options_destroy(options);
+    return status;
+}
+
 /* The option takes effect even if RocksDB cannot record it in a file. */
 void database_enable_compaction(struct database *database)
 {

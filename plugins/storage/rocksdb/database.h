@@ -57,6 +57,9 @@ int database_open(struct store *store, uint64_t number, struct database **databa
 /* Opens the files of a read-only database again, for writes, and with compactions off. */
 int database_open_successor(const struct database *read_only, struct database **database_out,
                             struct dkv_error *err);
+/* Opens a database without a store, for reading, and writes no file. Unless it fails, the caller
+ * closes *db_out. */
+int database_inspect(const char *path, rocksdb_t **db_out, uint64_t *index_out);
 void database_enable_compaction(struct database *database);
 /* Drops what is not flushed, and the overlay. */
 void database_close(struct database *database);

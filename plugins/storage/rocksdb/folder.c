@@ -233,6 +233,20 @@ int folder_open(struct folder *folder, struct dkv_error *err)
     return status == DKV_OK ? keep_newest(folder, err) : status;
 }
 
+int folder_inspect(struct folder *folder, struct dkv_error *err)
+{
+    DIR *dir = opendir(folder->path);
+    int status;
+
+    if (dir == NULL)
+        return errno == ENOENT ? DKV_OK : status_of_errno("list", folder->path, err);
+    folder->fd = dirfd(dir);
+    status = find_newest(folder, dir, err);
+    folder->fd = -1;
+    (void)closedir(dir);
+    return status;
+}
+
 void folder_close(struct folder *folder)
 {
     if (folder->fd >= 0)
@@ -279,12 +293,26 @@ int folder_set_aside(struct folder *folder, struct dkv_error *err)
     return DKV_OK;
 }
 
+/* The sticky bit is the mark, because it follows the directory through its rename. */
+void folder_protect(const struct folder *folder)
+{
+    char path[PATH_MAX];
+
+    folder_name(folder, folder->newest, path);
+    (void)chmod(path, 0700 | S_ISVTX);
+    name_damaged(folder, path);
+    (void)chmod(path, 0700 | S_ISVTX);
+}
+
 void folder_make_room(const struct folder *folder)
 {
     char path[PATH_MAX];
     struct statvfs disk;
+    struct stat damaged;
 
     name_damaged(folder, path);
+    if (stat(path, &damaged) != 0 || (damaged.st_mode & S_ISVTX) != 0)
+        return;
     if (fstatvfs(folder->fd, &disk) != 0 || disk.f_blocks == 0 ||
         directory_bytes(path) <= (uint64_t)disk.f_bavail * disk.f_frsize)
         return;

@@ -26,6 +26,8 @@ struct folder {
 /* Creates and locks it, and removes what a crash has left. Close it after a failure too. */
 int folder_open(struct folder *folder, struct dkv_error *err);
 void folder_close(struct folder *folder);
+/* Only sets `newest`. It takes no lock and changes nothing, so the folder needs no closing. */
+int folder_inspect(struct folder *folder, struct dkv_error *err);
 
 void folder_name(const struct folder *folder, uint64_t number, char path_out[PATH_MAX]);
 void folder_remove(const struct folder *folder, uint64_t number);
@@ -34,8 +36,10 @@ int folder_publish(struct folder *folder, struct dkv_error *err);
 
 /* Leaves the folder without a database. */
 int folder_set_aside(struct folder *folder, struct dkv_error *err);
-/* Removes damaged/ if the disk could not hold as much again. */
+/* Removes damaged/ if the disk could not hold as much again, unless it was protected. */
 void folder_make_room(const struct folder *folder);
+/* Protects the newest database for when it is set aside, and what is aside already. */
+void folder_protect(const struct folder *folder);
 
 /* Removes damaged/ durably. DKV_PENDING: a replaced database is still there. */
 int folder_purge(const struct folder *folder, struct dkv_error *err);

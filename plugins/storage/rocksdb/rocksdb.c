@@ -331,6 +331,7 @@ static const struct dkv_storage_ops operations = {
     .scan_keys = reader_scan_keys,
     .descriptors = descriptors,
     .rewrite = store_rewrite,
+    .salvage = store_salvage,
 };
 
 DKV_PLUGIN_DECLARE(.name = "rocksdb", .version = PACKAGE_VERSION, .kind = DKV_PLUGIN_STORAGE,

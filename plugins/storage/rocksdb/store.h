@@ -104,6 +104,9 @@ void restore_abort(struct dkv_restore *base);
 /* Gives the folder its first database. */
 int restore_empty(struct store *store, struct dkv_error *err);
 
+/* salvage.c */
+int store_salvage(const char *path, uint32_t attempt, struct dkv_read *read, uint64_t *index_out);
+
 /* rewrite.c */
 int store_rewrite(struct dkv_store *base, struct dkv_rewrite *rewrite, struct dkv_error *err);
 

@@ -50,8 +50,8 @@ def content(node: Node) -> dict[str, tuple]:
 
 
 @contextmanager
-def filled() -> Iterator[Node]:
-    with Cluster(1, "lmdb", SHORT_LOG) as cluster:
+def filled(storage: str = "lmdb") -> Iterator[Node]:
+    with Cluster(1, storage, SHORT_LOG) as cluster:
         node = cluster.nodes[0]
         for at in range(0, len(KEYS), 100):
             txn(node, then=[put(key, "x" * 100) for key in KEYS[at:at + 100]])
@@ -440,19 +440,31 @@ def test_a_survivor_keeps_the_log_after_a_lost_segment_or_base() -> None:
             equal(sorted(node.ask_settled("GET", "/kv/?keys=1").json()["keys"]), ["file0", "file1", "file2"])
 
 
-def test_a_storage_that_is_newer_than_its_log_fails_the_check() -> None:
-    with filled() as node:
+def files_of(node: Node) -> dict[Path, int]:
+    return {path: path.stat().st_mtime_ns for path in Path(node.path).rglob("*")}
+
+
+def test_a_storage_that_is_newer_than_its_log_fails_the_check(storage: str = "lmdb") -> None:
+    with filled(storage) as node:
         node.stop()
         shutil.copytree(node.path + "/wal", node.path + ".wal")
         assert starts(node)
         node.put("later", "value")
         node.stop()
+        equal(checks(node), (0, 0))
         shutil.rmtree(node.path + "/wal")
         shutil.move(node.path + ".wal", node.path + "/wal")
+        files = files_of(node)
+        equal(dkvd("--check-recovery", node.path)[0], 70)
+        equal(files_of(node), files)
         equal(checks(node), (70, 78))
         assert not starts(node)
         recover(node)
         equal(node.get("later"), b"value")
+
+
+def test_a_rocksdb_that_is_newer_than_its_log_fails_the_check() -> None:
+    test_a_storage_that_is_newer_than_its_log_fails_the_check("rocksdb")
 
 
 def test_a_storage_of_another_term_fails_the_check() -> None:
@@ -476,10 +488,10 @@ def test_a_storage_of_another_term_fails_the_check() -> None:
 
 
 def test_the_check_promises_nothing_of_a_storage_that_it_cannot_read() -> None:
-    with Cluster(1, "rocksdb") as cluster:
+    with Cluster(1, "lmdb") as cluster:
         node = cluster.nodes[0]
         node.stop()
-        code, report = dkvd("--check-recovery", node.path)
+        code, report = dkvd("--check-recovery", node.path, launcher=("env", f"DKV_PLUGIN_PATH={cluster.directory}"))
         assert code == 0 and "would succeed" not in report and "was not checked" in report, report
 
 
@@ -537,7 +549,7 @@ def test_the_space_that_it_asks_for_is_enough() -> None:
 
 tap = Tap()
 for test in tests_of(dict(globals())):
-    if "cannot_read" in test.__name__ and not Path(os.environ["DKV_PLUGIN_PATH"], "rocksdb.so").exists():
+    if "rocksdb" in test.__name__ and not Path(os.environ["DKV_PLUGIN_PATH"], "rocksdb.so").exists():
         tap.skip(test.__name__, "the plugin rocksdb is not built")
     elif os.environ.get("TEST_FULL") or sys.argv[1:] or re.search(QUICK_TESTS, test.__name__):
         tap.run(test)
