@@ -22,7 +22,6 @@ void node__measure_disk(void *ctx, struct replica_disk *disk_out)
     const char *data_dir = n->settings->node.data_dir, *storage_dir = node__storage_dir(n);
     uint64_t unfinished =
         bytes_of(data_dir, SNAPSHOT_SAVE_TMP) + bytes_of(data_dir, SNAPSHOT_RECV_TMP);
-    struct disk_space storage = disk_space_of(storage_dir);
     uint64_t writable;
     char folder[PATH_MAX];
 
@@ -33,6 +32,8 @@ void node__measure_disk(void *ctx, struct replica_disk *disk_out)
         .snapshot_bytes = max_u64(removal_tree_bytes(folder), unfinished) - unfinished,
         .may_compress = disk_may_compress(folder),
         .has_storage = disk_is_shared(folder, storage_dir),
-        .storage_available_bytes = storage.available_bytes,
-        .storage_disk_bytes = storage.total_bytes};
+        .storage_available_bytes = disk_writable_bytes(storage_dir),
+        .storage_disk_bytes = disk_space_of(storage_dir).total_bytes,
+        .has_pages = bytes_of(storage_dir, "data.mdb") != 0 && !disk_may_compress(storage_dir),
+        .set_aside_bytes = bytes_of(storage_dir, "damaged.mdb")};
 }

@@ -31,6 +31,8 @@ struct replica_disk {
     bool may_compress;
     bool has_storage; /* The storage's files are on this disk too. */
     uint64_t storage_available_bytes, storage_disk_bytes;
+    bool has_pages;           /* The storage is lmdb, on a disk that does not compress. */
+    uint64_t set_aside_bytes; /* of its corrupted file, which a restore may remove */
 };
 
 /* What a member had on its disk, as it reported to the leader of `term`: its log, up to this entry. */

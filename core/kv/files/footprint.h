@@ -40,6 +40,27 @@ static inline struct live_data kv_footprint_live_data(const struct kv_footprint 
                               .leaf_bytes = sum->leaf_bytes};
 }
 
+/* The least that LMDB takes for these records, which is when they come in ascending order. */
+struct kv_pages {
+    uint64_t bytes;
+    uint64_t leaf_free_bytes; /* of the last leaf */
+};
+
+static inline void kv_pages_add(struct kv_pages *sum, uint64_t key_len, uint64_t value_len)
+{
+    enum { PAGE = 4096, PAGE_HEADER = 16, CHECKSUM = 8, SHORT_KEY_MAX = 511 };
+    struct kv_footprint row = {0};
+
+    /* Long keys share their prefixes, so they may take next to nothing. */
+    kv_footprint_add(&row, key_len > SHORT_KEY_MAX ? 0 : key_len, CHECKSUM + value_len);
+    if (row.leaf_bytes > sum->leaf_free_bytes) {
+        sum->bytes += PAGE;
+        sum->leaf_free_bytes = PAGE - PAGE_HEADER;
+    }
+    sum->leaf_free_bytes -= row.leaf_bytes;
+    sum->bytes += row.overflow_bytes;
+}
+
 /* Redis has each key twice, and its allocator rounds sizes up by as much as a quarter. */
 static inline uint64_t kv_footprint_in_server(const struct kv_footprint *sum)
 {

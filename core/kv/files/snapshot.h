@@ -33,6 +33,7 @@ struct kv_snapshot_info {
     struct kv_digest digest;
     uint64_t keys;
     uint64_t bytes;       /* size of the file; out only */
+    uint64_t page_bytes;  /* the least that its records take in lmdb; only from verifying it */
     uint32_t chunk_bytes; /* a chunk ends when it has so many; 0: 256 KiB; in only */
     uint32_t members_len;
     uint8_t members[KV_SNAPSHOT_MEMBERS_MAX]; /* raft's, opaque here */

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "base/site.h"
 #include "base/xxh3.h"
+#include "kv/files/footprint.h"
 #include "kv/files/snapshot_format.h"
 #include "kv/state.h"
 
@@ -29,6 +30,7 @@ struct load {
     struct dkv_restore *restore;
     ARRAY(struct dkv_mutation) puts;
     struct kv_state sum; /* of the records so far */
+    struct kv_pages pages;
     uint8_t state[KV_STATE_BYTES_MAX];
     size_t state_len; /* as it was there; 0: there is none */
 };
@@ -167,8 +169,10 @@ static int load_records(struct load *l, size_t len)
         if (kv_state_is_at(put.key))
             put.value = own_state(l, put.value);
         put.revision = revision_of(l, put.key, put.value);
+        kv_pages_add(&l->pages, put.key.len, put.value.len);
         ARRAY_PUSH(&l->puts, put);
     }
+    l->info->page_bytes = l->pages.bytes;
     l->records += l->puts.count;
     if (l->restore == NULL)
         return DKV_OK;

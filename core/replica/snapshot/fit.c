@@ -6,6 +6,7 @@
 #include "replica/snapshot/state.h"
 
 #include "base/error.h"
+#include "common/scratch.h"
 #include "common/space.h"
 #include "history/files.h"
 #include "replica/repair/api.h"
@@ -118,6 +119,63 @@ enum snapshot_verdict snapshot__judge_failure(const struct replica *r, uint64_t 
     return judge_missing(r, max_u64(excess(file_bytes, written_bytes), 1));
 }
 
+/* --- whether the storage can take an incoming file --- */
+
+/* The leader's next file has much the same records, unless its size has changed. */
+static uint64_t known_page_bytes(const struct snapshot_receiver *in)
+{
+    enum { SIMILAR_SHARE = 16 };
+    uint64_t fewer = excess(in->unfit_total, in->total), more = excess(in->total, in->unfit_total);
+
+    if (fewer + more > in->unfit_total / SIMILAR_SHARE)
+        return 0;
+    return excess(in->unfit_page_bytes, 2 * fewer); /* Pages are at least half full. */
+}
+
+struct snapshot_demand snapshot__demand(const struct replica *r)
+{
+    const struct snapshot_receiver *in = &r->snapshots->receiver;
+    struct snapshot_demand demand = {.file_bytes = in->total, .page_bytes = known_page_bytes(in)};
+    SCRATCH struct wal_stats log;
+
+    /* A corrupted storage is replaced, and so frees all its space. */
+    if (r->config.ops->measure_disk == NULL || r->is_damaged)
+        return demand;
+    demand.is_judged = r->config.ops->storage_has_files(r->config.ctx, &demand.spare_bytes);
+    demand.replaces_file = !snapshot__sweeps_files(r);
+    wal_stats(r->wal, &log);
+    /* A log that is not full keeps its files for reuse. */
+    demand.log_bytes =
+        excess(log.file_bytes, wal_is_full(r->wal) ? 0 : replica__log_files_max(&r->config));
+    return demand;
+}
+
+bool snapshot__may_install(const struct replica *r, const struct snapshot_demand *demand,
+                           struct dkv_error *err)
+{
+    uint64_t page_bytes = demand->page_bytes, growth, freed, missing;
+    struct replica_disk disk;
+
+    if (!demand->is_judged)
+        return true;
+    r->config.ops->measure_disk(r->config.ctx, &disk);
+    /* Only the whole file tells its pages. It is worth waiting for, unless it would fill the disk. */
+    if (page_bytes == 0 && demand->file_bytes + HEADROOM_BYTES > disk.available_bytes)
+        page_bytes = demand->file_bytes;
+    growth = excess(page_bytes, demand->spare_bytes + disk.set_aside_bytes);
+    freed =
+        history_bytes(r) + demand->log_bytes + (demand->replaces_file ? disk.snapshot_bytes : 0);
+    if (disk.has_storage)
+        missing = excess(excess(demand->file_bytes + growth, disk.available_bytes), freed);
+    else
+        missing = excess(growth, disk.storage_available_bytes);
+    if (missing == 0 || !disk.has_pages)
+        return true;
+    (void)dkv_error_set(err, DKV_ENOSPC, "the disk of the storage lacks %llu bytes for its data",
+                        (unsigned long long)missing);
+    return false;
+}
+
 /* --- the warning --- */
 
 static void measure_work(struct replica_job *job)
@@ -162,8 +220,18 @@ static uint64_t missing_for_making(const struct replica *r)
     return missing > history_bytes(r) ? missing : 0;
 }
 
-/* Only the file's size is known. Pages can make the data twice as large, which counts once a
- * restore has failed. */
+/* At first only the file's size is known. Pages can make the data twice as large, which counts once
+ * a restore has failed. */
+static uint64_t expected_stored_bytes(const struct replica *r)
+{
+    const struct snapshot_receiver *in = &r->snapshots->receiver;
+    uint64_t page_bytes = known_page_bytes(in);
+
+    if (r->is_restoring && r->storage_is_full)
+        return 2 * in->total;
+    return page_bytes != 0 ? page_bytes : in->total;
+}
+
 static uint64_t missing_for_installing(const struct replica *r)
 {
     const struct snapshots *s = r->snapshots;
@@ -173,7 +241,7 @@ static uint64_t missing_for_installing(const struct replica *r)
     struct space_need need;
 
     if (r->config.ops->storage_has_files(r->config.ctx, &spare_bytes))
-        live.stored_bytes = live.record_bytes * (r->is_restoring && r->storage_is_full ? 2 : 1);
+        live.stored_bytes = expected_stored_bytes(r);
     need = space_estimate(SPACE_INSTALL_SNAPSHOT, &live, disk->storage_disk_bytes);
     need.storage_bytes = excess(need.storage_bytes, spare_bytes);
     if (r->is_restoring)

@@ -93,7 +93,10 @@ static void write_work(struct replica_job *job)
     in->status = DKV_OK;
     if (offset == 0) {
         discard(in);
-        in->verdict = snapshot__judge_space(job->replica, in->batch_total, &in->err);
+        in->verdict = snapshot__judge_space(job->replica, in->demand.file_bytes, &in->err);
+        if (in->verdict != SNAPSHOT_CANNOT_FIT &&
+            !snapshot__may_install(job->replica, &in->demand, &in->err))
+            in->verdict = SNAPSHOT_CANNOT_FIT;
         if (in->verdict != SNAPSHOT_FITS) {
             in->status = DKV_ENOSPC;
             return;
@@ -109,7 +112,7 @@ static void write_work(struct replica_job *job)
     if (in->status == DKV_OK)
         return;
     (void)dkv_error_set(&in->err, in->status, "%s", status_text(in->status));
-    in->verdict = snapshot__judge_failure(job->replica, in->batch_total, in->batch_offset);
+    in->verdict = snapshot__judge_failure(job->replica, in->demand.file_bytes, in->batch_offset);
     discard(in);
 }
 
@@ -130,6 +133,12 @@ static int finish_file(struct snapshot_receiver *in)
     if (in->info->index != in->what.index || in->info->term != in->what.term)
         return dkv_error_set(&in->err, DKV_ECORRUPT, "it is not the one that was announced");
     site_pass("receive.verified");
+    /* Once the log is reset there is no way back, and a restore that fails costs the history. */
+    in->demand.page_bytes = in->info->page_bytes;
+    if (!snapshot__may_install(in->job.replica, &in->demand, &in->err)) {
+        in->verdict = SNAPSHOT_CANNOT_FIT;
+        return DKV_ENOSPC;
+    }
     status = snapshot__publish(fs, SNAPSHOT_RECV_TMP, &in->what, in->keep_from);
     if (status != DKV_OK)
         return dkv_error_set(&in->err, status, "put it in place: %s", status_text(status));
@@ -140,6 +149,7 @@ static void finish_work(struct replica_job *job)
 {
     struct snapshot_receiver *in = container_of(job, struct snapshot_receiver, job);
 
+    in->verdict = SNAPSHOT_FITS;
     in->status = finish_file(in);
     if (in->status != DKV_OK)
         discard(in);
@@ -207,8 +217,10 @@ static void finish_done(struct replica_job *job)
     in->is_finishing = false;
     if (in->what.index == 0 || in->status == DKV_ECANCELED)
         return;
+    in->unfit_total = in->verdict == SNAPSHOT_CANNOT_FIT ? in->total : 0;
+    in->unfit_page_bytes = in->demand.page_bytes;
     if (in->status == DKV_ENOSPC)
-        make_space_or_warn(r, true);
+        make_space_or_warn(r, in->verdict != SNAPSHOT_CANNOT_FIT);
     if (in->status != DKV_OK) {
         give_up(r, in->status == DKV_ECORRUPT ? RELAY_DAMAGED : RELAY_REFUSED, in->err.text);
         return;
@@ -251,6 +263,7 @@ static void write_next(struct replica *r)
         if (in->info == NULL)
             in->info = xmalloc(sizeof(*in->info));
         in->keep_from = r->snapshots->startable;
+        in->demand = snapshot__demand(r);
         snapshot__abandon_file(r);
         replica__submit(r, ENV_QUEUE_SNAPSHOTS, &in->job, finish_work, finish_done);
         return;
@@ -260,7 +273,7 @@ static void write_next(struct replica *r)
     /* A batch may be large and may sync, so it must not hold up the short jobs. */
     list_splice(&in->batch, &in->chunks);
     in->batch_offset = in->written;
-    in->batch_total = in->total;
+    in->demand = snapshot__demand(r);
     replica__submit(r, ENV_QUEUE_SNAPSHOTS, &in->job, write_work, write_done);
 }
 
@@ -323,7 +336,8 @@ static bool still_lacks_space(const struct replica *r, const struct relay_chunk 
     const struct snapshots *s = r->snapshots;
 
     return s->receiver.refused_us != 0 && r->now_us < s->receiver.refused_us + SNAPSHOT_RETRY_US &&
-           s->fit.is_measured && chunk->total > s->fit.disk.available_bytes;
+           s->fit.is_measured &&
+           (chunk->total > s->fit.disk.available_bytes || !snapshot__history_frees_enough(r));
 }
 
 /* False if the chunk neither continues the transfer nor begins another. */

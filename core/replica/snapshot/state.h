@@ -29,6 +29,16 @@ struct snapshot_fit {
     struct replica_disk fresh; /* the job's */
 };
 
+/* What a job has to know to judge whether an incoming snapshot can be installed. */
+struct snapshot_demand {
+    uint64_t file_bytes;
+    uint64_t page_bytes;  /* of its records; 0: not known */
+    uint64_t spare_bytes; /* the free pages and the reserve of the storage */
+    uint64_t log_bytes;   /* that the installation frees */
+    bool replaces_file;   /* The node keeps older snapshots, of which one then goes. */
+    bool is_judged;       /* Without it, only the file has to fit. */
+};
+
 /* The side of a transfer that has the file.  It began as the leader. */
 struct snapshot_sender {
     struct replica *replica;
@@ -75,7 +85,8 @@ struct snapshot_receiver {
     uint32_t round; /* of the last chunk */
     /* How long the transfer has run, and its sender been silent, without this node's own pauses. */
     uint64_t age_us, silence_us, ticked_us;
-    uint64_t refused_us;  /* for lack of space, of the last transfer; 0: it was not */
+    uint64_t refused_us; /* for lack of space, of the last transfer; 0: it was not */
+    uint64_t unfit_total, unfit_page_bytes; /* of the last file whose records did not fit */
     raft_index completed; /* of the last transfer, until another begins; 0: none */
     struct replica_job job;
     raft_index keep_from; /* startable when the finishing job was submitted */
@@ -84,7 +95,7 @@ struct snapshot_receiver {
     struct fs_file *file;
     struct list batch;     /* the chunks that are being written, */
     uint64_t batch_offset; /* at this place; `written` may be another transfer's by then */
-    uint64_t batch_total;
+    struct snapshot_demand demand;
     struct kv_snapshot_info *info;
     struct dkv_error err;
     int status;
@@ -173,6 +184,11 @@ enum snapshot_verdict snapshot__judge_space(const struct replica *r, uint64_t fi
 /* For a file that has run out of space although it seemed to fit, as under a quota. */
 enum snapshot_verdict snapshot__judge_failure(const struct replica *r, uint64_t file_bytes,
                                               uint64_t written_bytes);
+/* The first is for the Raft thread.  The second, for a job, is false and fills err only if the
+ * storage cannot take the records even without the history. */
+struct snapshot_demand snapshot__demand(const struct replica *r);
+bool snapshot__may_install(const struct replica *r, const struct snapshot_demand *demand,
+                           struct dkv_error *err);
 /* Whether the incoming file, and the storage made from it, would fit without the history. */
 bool snapshot__history_frees_enough(const struct replica *r);
 
