@@ -109,7 +109,7 @@ type MemberRow = Member & { state: string, votes: boolean, rttUs: number | null,
 interface Member {
   name: string; peer: string; http: string | null; role: string;
   state?: string; lag?: number | null; match_index?: number;
-  only_learns?: boolean; becomes_voter?: boolean; takes_writes?: boolean;
+  only_learns?: boolean; becomes_voter?: boolean; takes_writes?: boolean; misses_deletes?: boolean;
   version?: string | null; storage?: string | null; access?: string | null;
 }
 

@@ -7,7 +7,7 @@
 #include "cli/fields.h"
 #include "cli/status/report.h"
 
-enum { FAR_BEHIND = 10000 };
+enum { FAR_BEHIND = 10000, HALF_FULL_PERCENT = 50 };
 
 struct advice {
     const json_t *report, *survey, *nodes, *rows;
@@ -160,11 +160,11 @@ static bool awaits_snapshot(const char *state)
     return strcmp(state, "syncing") == 0 || strcmp(state, "restoring") == 0;
 }
 
-/* The kind is that of core/service/warnings.c. */
-static bool lacks_snapshot_space(const json_t *row)
+/* The kinds are those of core/service/warnings.c. */
+static bool has_warning(const json_t *row, const char *kind)
 {
     FOR_EACH_JSON (warning, json_object_get(row, "warnings")) {
-        if (field_is(warning, "kind", "snapshot_lacks_space") && !field_is_true(warning, "stale"))
+        if (field_is(warning, "kind", kind) && !field_is_true(warning, "stale"))
             return true;
     }
     return false;
@@ -177,7 +177,7 @@ static bool advise_on_space(struct advice *advice)
     bool is_stalled = false;
 
     FOR_EACH_JSON (row, advice->rows) {
-        if (!lacks_snapshot_space(row))
+        if (!has_warning(row, "snapshot_lacks_space"))
             continue;
         buf_addf(&names, "%s%s", names.len == 0 ? "" : ", ", field_text(row, "name"));
         is_stalled |= field_is(row, "role", "leader") || awaits_snapshot(field_text(row, "state"));
@@ -189,6 +189,21 @@ static bool advise_on_space(struct advice *advice)
     return is_stalled;
 }
 
+/* A member that deletes cannot help has a step of its own. */
+static size_t name_for_step(const json_t *rows, const char *step, struct buf *to)
+{
+    size_t count = 0;
+
+    buf_reset(to);
+    FOR_EACH_JSON (row, rows) {
+        bool is_blocked = field_is(row, "state", "full") && field_is_true(row, "misses_deletes");
+
+        if (strcmp(is_blocked ? "misses_deletes" : field_text(row, "state"), step) == 0)
+            buf_addf(to, "%s%s", count++ == 0 ? "" : ", ", field_text(row, "name"));
+    }
+    return count;
+}
+
 static void advise_by_state(struct advice *advice)
 {
     static const struct {
@@ -196,6 +211,8 @@ static void advise_by_state(struct advice *advice)
     } steps[] = {
         {"unreachable", "Check that dkvd runs on ",
          ", and can be reached. If a node is lost permanently, use \"dkvctl members replace\"."},
+        {"misses_deletes", "Free disk space on ",
+         ", where deleting keys no longer helps; see \"A disk is full\" in recovery.md."},
         {"full", "Free disk space on ", ", or delete keys; see \"A disk is full\" in recovery.md."},
         {"storage_away", "Bring back the storage of ", "; the node's log names the cause."},
         {"damaged", "Test the disk of ",
@@ -223,10 +240,29 @@ static void advise_by_state(struct advice *advice)
             continue;
         if (is_stalled && awaits_snapshot(steps[i].state))
             continue;
-        if (name_those(advice->rows, "state", steps[i].state, &names) > 0)
+        if (name_for_step(advice->rows, steps[i].state, &names) > 0)
             add(advice->steps, "%s%s%s", steps[i].before, buf_to_text(&names), steps[i].after);
     }
     buf_fini(&names);
+}
+
+/* Deletes may end a node's warnings about space, and still leave most of that space in its file. */
+static void advise_on_unused_space(struct advice *advice, const json_t *row)
+{
+    enum { DISK_SHARE = 10, FILE_SHARE = 4 }; /* For less, lmdb does not rewrite its file. */
+    const json_t *node = field_find_named(advice->nodes, field_text(row, "name"));
+    double file = field_number(json_object_get(node, "storage_stats"), "file_bytes");
+    double disk = field_number(json_object_get(node, "disk"), "size_bytes");
+    double unused = file - field_number(node, "storage_bytes");
+
+    if (field_is(row, "state", "ok") && !has_warning(row, "disk_almost_full") &&
+        field_u64(row, "disk_used_percent") > HALF_FULL_PERCENT && unused > disk / DISK_SHARE &&
+        unused > file / FILE_SHARE)
+        add(advice->steps,
+            "The disk of %s is %.0f%% full. `etcdctl defrag` would return %s that its storage does "
+            "not use.",
+            field_text(row, "name"), field_number(row, "disk_used_percent"),
+            human_size(unused).text);
 }
 
 static void advise_on_strangers(struct advice *advice)
@@ -368,6 +404,9 @@ void report_advise(json_t *report, const json_t *survey, const json_t *nodes)
         advise_without_leader(&advice);
     advise_on_restores(&advice);
     advise_by_state(&advice);
+    FOR_EACH_JSON (row, advice.rows) {
+        advise_on_unused_space(&advice, row);
+    }
     advise_on_strangers(&advice);
     advise_on_lifetimes(&advice);
     warn_if_mixed(&advice, "version", "The versions differ", "Finish the rolling upgrade.");

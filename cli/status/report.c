@@ -170,6 +170,8 @@ static json_t *describe_member(const struct facts *facts, const json_t *member)
     }
     add_sizes(row, node);
     copy(row, "becomes_voter", member, "becomes_voter");
+    if (field_is_true(member, "misses_deletes"))
+        json_object_set_new(row, "misses_deletes", json_true());
     copy(row, "timing", member, "timing");
     copy(row, "transport", node, "transport");
     copy(row, "http_transport", node, "http_transport");

@@ -247,6 +247,7 @@ struct member_view {
     bool has_lost_votes; /* it only learns until it has recovered, even if it is a voter */
     bool is_joining;     /* no member yet: it asks to be one */
     bool stays_learner;  /* it is not promoted when it has caught up */
+    bool misses_deletes; /* it is full, and no delete would get as far as its storage */
     uint64_t match_index, applied_index, lag;
     struct member_report report;
 };

@@ -80,6 +80,20 @@ uint32_t replica__full_voters(const struct replica *r)
     return count_voters(r, false).full;
 }
 
+/* A follower applies entries that its log has no space for, but is sent only a window of them. */
+bool replica__misses_deletes(const struct replica *r, const struct replica_peer *peer,
+                             const struct raft_status *status)
+{
+    const struct raft_peer_status *progress = replica__progress(status, peer->member.id);
+
+    if (peer->member.id == r->config.self)
+        return !replica__takes_values(r) && (replica__lacks_reserve(r) || r->storage_is_full);
+    if (!peer->is_full || progress == NULL)
+        return false;
+    return replica__lacks_reserve(r) || peer->is_stuck ||
+           (peer->is_exhausted && progress->next <= status->commit);
+}
+
 bool replica__can_store_and_apply(const struct replica_peer *peer)
 {
     return peer->has_space && !peer->is_stuck;

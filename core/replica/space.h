@@ -14,6 +14,10 @@ bool replica__majority_has_space(const struct replica *r);
 bool replica__majority_lacks_space(const struct replica *r);
 uint32_t replica__full_voters(const struct replica *r);
 
+/* For a leader: whether a delete would not get as far as the storage of this full member. */
+bool replica__misses_deletes(const struct replica *r, const struct replica_peer *peer,
+                             const struct raft_status *status);
+
 bool replica__can_store_and_apply(const struct replica_peer *peer);
 /* A leader that is full can transfer leadership to a voter that is not. */
 bool replica__has_transfer_target(const struct replica *r);

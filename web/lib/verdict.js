@@ -11,6 +11,8 @@ const FIND_SURVIVOR = 'With all nodes in --endpoints, "dkvctl status" names the 
 const STEPS = {
   unreachable: n => `Check that dkvd runs on ${n}, and can be reached. ` +
     'If a node is lost permanently, use "dkvctl members replace".',
+  misses_deletes: n => `Free disk space on ${n}, where deleting keys no longer helps; ` +
+    'see "A disk is full" in recovery.md.',
   full: n => `Free disk space on ${n}, or delete keys; see "A disk is full" in recovery.md.`,
   storage_away: n => `Bring back the storage of ${n}; the node's log names the cause.`,
   damaged: n => `Test the disk of ${n}. The storage is rebuilt by itself if the other nodes run.`,
@@ -26,6 +28,9 @@ const STEPS = {
   stopping: n => `Wait for the stop of ${n}, and start dkvd again.`,
   not_ready: n => `Run "dkvctl health" against ${n} for the reason.`,
 };
+
+/** @param {MemberRow} row @returns {string} its key in STEPS */
+const stepOf = row => row.state === 'full' && row.misses_deletes ? 'misses_deletes' : row.state;
 
 /** @param {Member} member */
 export const isVoter = member => member.role === 'voter' || member.role === 'leader';
@@ -218,7 +223,7 @@ export function judge(node, members) {
   const short = rows.filter(row => lacksSnapshotSpace(node, row));
   const isStalled = short.some(row => row.role === 'leader' || awaitsSnapshot(row.state));
   const steps = Object.entries(STEPS).flatMap(([state, step]) => {
-    const those = rows.filter(row => row.state === state);
+    const those = rows.filter(row => stepOf(row) === state);
     const applies = (isLed || !['unreachable', 'starting'].includes(state)) &&
       !(isStalled && awaitsSnapshot(state));
     return those.length > 0 && applies ? [step(names(those))] : [];

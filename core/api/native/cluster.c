@@ -222,6 +222,8 @@ static json_t *member(const struct cluster_view *view, const struct member_view 
     if (m->is_leader && view->writes != VIEW_WRITES_UNKNOWN)
         json_object_set_new(object, "takes_writes",
                             json_boolean(view->writes == VIEW_WRITES_SUCCEED));
+    if (m->misses_deletes)
+        json_object_set_new(object, "misses_deletes", json_true());
     json_object_set_new(object, "only_learns", json_boolean(!m->is_voter || m->has_lost_votes));
     json_object_set_new(object, "match_index", json_u64(m->match_index));
     json_object_set_new(object, "applied_index", json_u64(m->applied_index));

@@ -340,9 +340,10 @@ static void route_all(struct call *call)
 {
     static const char *const fields[] = {"name", "peer", "role", "becomes_voter", NULL};
     /* The rest of what GET shows of a member, so that a client can send it back. */
-    static const char *const shown[] = {
-        "http",    "state",  "only_learns", "match_index", "applied_index", "lag", "storage",
-        "version", "access", "etcd",        "timing",      "takes_writes",  NULL};
+    static const char *const shown[] = {"http",           "state", "only_learns", "match_index",
+                                        "applied_index",  "lag",   "storage",     "version",
+                                        "access",         "etcd",  "timing",      "takes_writes",
+                                        "misses_deletes", NULL};
     struct request_members wish = {.action = MEMBER_ADD};
     enum http_method method = call->request->method;
 

@@ -206,6 +206,7 @@ static void add_progress(const struct replica *r, struct cluster_view *view,
             m->is_reachable = replica__is_in_contact(r, p);
         }
         m->lag = status->commit > m->match_index ? status->commit - m->match_index : 0;
+        m->misses_deletes = replica__misses_deletes(r, &r->peers[i], status);
     }
 }
 
@@ -268,6 +269,8 @@ static void encode_view(struct buf *to, uint64_t ticket, const struct cluster_vi
         buf_add_string(to, view->members[i].etcd);
     }
     buf_add_u8(to, view->writes == VIEW_WRITES_SUCCEED);
+    for (uint32_t i = 0; i < view->members_count; i++)
+        buf_add_u8(to, view->members[i].misses_deletes);
 }
 
 static void decode_member(struct decoder *d, struct member_view *m)
@@ -329,6 +332,8 @@ static bool decode_view(const struct replica *r, struct decoder *d, struct clust
         decode_ids_and_urls(d, view_out);
     if (decoder_left(d) > 0)
         view_out->writes = decoder_u8(d) != 0 ? VIEW_WRITES_SUCCEED : VIEW_WRITES_FAIL;
+    for (uint32_t i = 0; i < view_out->members_count && decoder_left(d) > 0; i++)
+        view_out->members[i].misses_deletes = decoder_u8(d) != 0;
     return !d->failed;
 }
 

@@ -23,9 +23,11 @@ def write_history(node, count):
 
 
 def restart(node):
-    """The sizes of the files are then settled."""
+    """The sizes of the files are then settled. Until the node has counted its data, it goes by the free space of up
+    to a second ago, which a test is about to take."""
     node.stop()
     node.cluster.start()
+    wait_for(lambda: node.info()["storage_check"]["result"] == "ok", "the count")
 
 
 def has_joined(cluster):
@@ -127,6 +129,19 @@ def test_a_full_disk_gets_its_space_back_after_deletes():
         restart(node)
         equal(node.get("kept"), b"for good")
         assert node.info()["storage_stats"]["reserve_bytes"] > 0
+
+
+def test_status_advises_a_defragmentation_also_below_the_warning():
+    with SmallCluster(1, 128, conf="[history]\ndisk_size = 0\n", has_etcd=True) as cluster:
+        node = cluster.nodes[0]
+        node.fill("junk/", 300)
+        dkvctl.run([node], "del", "--prefix", "junk/")
+        restart(node)
+        node.leave_free(40 * MIB)
+        wait_for(lambda: "`etcdctl defrag` would return" in " ".join(cluster.status()["next_steps"]), "the advice")
+        equal(node.defragment(), {})
+        wait_for(lambda: cluster.status()["next_steps"] == [], "the end of the advice")
+        assert node.percent_used() < 55, node.percent_used()
 
 
 def test_a_defragmentation_that_cannot_fit_says_what_it_lacks():

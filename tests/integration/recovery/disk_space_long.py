@@ -168,6 +168,57 @@ def test_a_follower_keeps_its_history_if_only_the_file_would_fit_without_it():
         wait_for(follower.missing_mib, "the warning")
 
 
+def follower_that_needs_a_snapshot(cluster, count, size):
+    """Gives it stopped, and the path of a value that only the files of its history have."""
+    leader, follower = cluster.leader(), cluster.follower()
+    leader.put("setting", "good")
+    earlier = f"/kv/setting?revision={leader.info()['revision']}"
+    for _ in range(60):
+        leader.fill("setting", 1)
+    leader.put("setting", "bad")
+    wait_for(lambda: follower.info()["history"]["disk_bytes"] > 4 * MIB, "files of the history")
+    follower.stop()
+    cluster.start()
+    follower.stop()
+    leader.fill("data/", count, size)
+    return follower, earlier
+
+
+def test_a_follower_keeps_its_history_if_the_pages_of_a_snapshot_would_not_fit():
+    """The file has 40 MiB, and its values take half as much again in pages."""
+    with SmallCluster(3, 320, conf="[snapshot]\ncatch_up_size = 0\n") as cluster:
+        follower, earlier = follower_that_needs_a_snapshot(cluster, 7500, 5500)
+        follower.leave_free(60 * MIB)
+        follower.start()
+        wait_for(lambda: follower.log().count("for its data") > 1 or "restore_failed" in follower.log(), "two offers")
+        assert "history.disk_full" not in follower.log() and "restore_failed" not in follower.log()
+        follower.free(wait_for(follower.missing_mib, "the warning") * MIB)
+        wait_for(lambda: "snapshot.installed" in follower.log(), "the installation")
+        assert "history.disk_full" not in follower.log() and "restore_failed" not in follower.log()
+        wait_for(lambda: follower.ask_settled("GET", earlier).body == b"good", "the history")
+
+
+def test_a_snapshot_is_installed_where_it_barely_fits():
+    with SmallCluster(3, 320, conf="[snapshot]\ncatch_up_size = 0\n") as cluster:
+        follower, _ = follower_that_needs_a_snapshot(cluster, 400, 100_000)
+        follower.leave_free(70 * MIB)
+        follower.start()
+        wait_for(lambda: "snapshot.installed" in follower.log(), "the installation")
+
+
+def test_status_advises_no_deletes_that_cannot_reach_a_full_follower():
+    with SmallCluster(3, 256, conf="[history]\ndisk_size = 0\n", has_etcd=True) as cluster:
+        leader, follower = cluster.leader(), cluster.follower()
+        follower.leave_free(0)
+        # This is more than the follower's reserves, and what it is sent beyond its log.
+        leader.fill("bulk/", 700)
+        step = f"Free disk space on {follower.name}, where deleting keys no longer helps"
+        wait_for(lambda: step in " ".join(cluster.status()["next_steps"]), "the advice")
+        assert "or delete keys" not in " ".join(cluster.status()["next_steps"])
+        dkvctl.run([leader], "del", "--prefix", "bulk/")
+        Operator(cluster).follow_status()
+
+
 tap = Tap()
 for test in tests_of(dict(globals())):
     tap.run(test)
