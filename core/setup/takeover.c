@@ -224,12 +224,15 @@ static int discard_if_stopped(struct setup *s)
 
     if (fd < 0 && errno != ENOENT)
         return setup__report(s, files_fail(&s->err, "open", path.text));
-    if (fd >= 0 && fcntl(fd, F_OFD_SETLK, &lock) != 0)
+    if (fd < 0 || fcntl(fd, F_OFD_SETLK, &lock) == 0)
+        code = check_directory(s, s->data_dir.text);
+    else if (errno == EAGAIN || errno == EACCES)
         code =
             setup__refuse(EXIT_CODE_UNAVAILABLE,
                           "a dkvd runs on %s; stop it, and repeat this command", s->data_dir.text);
     else
-        code = check_directory(s, s->data_dir.text);
+        code =
+            setup__refuse(EXIT_CODE_UNAVAILABLE, "cannot lock %s: %s", path.text, strerror(errno));
     if (code == EXIT_CODE_OK && s->takes_over)
         code = setup__report(s, discard(s->data_dir.text, &s->err));
     if (fd >= 0)

@@ -81,10 +81,13 @@ static int directory_lock(const char *path, int *fd_out, struct dkv_error *err)
     if (fd < 0)
         return error_set(err, lmdb_status(errno), "open %s: %s", name, strerror(errno));
     if (fcntl(fd, F_OFD_SETLK, &lock) != 0) {
+        int cause = errno;
         ssize_t got = read(fd, owner, sizeof(owner) - 1);
 
         owner[got > 0 ? strcspn(owner, "\n") : 0] = '\0';
         (void)close(fd);
+        if (cause != EAGAIN && cause != EACCES)
+            return error_set(err, DKV_EUNAVAIL, "cannot lock %s: %s", name, strerror(cause));
         return error_set(err, DKV_EUNAVAIL,
                          "%s is in use by another store (process %s); give each its own path", path,
                          owner[0] != '\0' ? owner : "unknown");
