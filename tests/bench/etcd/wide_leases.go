@@ -63,12 +63,17 @@ func keepAliveOnce(t *trial) func(operation) {
 // keepAliveOnStream sends so many renewals before it reads their answers.
 func keepAliveOnStream(count int) workload {
 	return func(t *trial) func(operation) {
+		// Each stream begins with a login. Those of all callers can take longer than the leases live.
+		streams := make([]pb.Lease_LeaseKeepAliveClient, max(t.callers, len(t.clients)))
+		t.times(len(streams), len(t.clients), func(o operation) {
+			connection := t.clients[o.number%len(t.clients)].ActiveConnection()
+			streams[o.number] = must(pb.NewLeaseClient(connection).LeaseKeepAlive(t.ctx))
+		})
 		leases := t.sessions()
-		streams := make([]pb.Lease_LeaseKeepAliveClient, t.callers*len(t.clients))
 		return func(o operation) {
-			at := o.caller*len(t.clients) + o.node
-			if streams[at] == nil {
-				streams[at] = must(pb.NewLeaseClient(o.ActiveConnection()).LeaseKeepAlive(t.ctx))
+			at := o.caller
+			if t.callers == 1 {
+				at = o.node
 			}
 			batch := leases[o.number*count%len(leases):][:count]
 			for _, lease := range batch {
