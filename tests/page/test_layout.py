@@ -105,6 +105,21 @@ def test_a_banner_moves_nothing_and_can_be_scrolled_past(browser, _):
         browser.reset()
 
 
+def test_a_notice_below_a_long_form_is_in_the_window(browser, cluster):
+    node = cluster.nodes[0]
+    node.put("noticed", "base")
+    browser.open_key(node, "noticed")
+    browser.click("#edit")
+    browser.expect("#save")
+    node.put("noticed", "theirs")
+    browser.expect("#key-news", "changed")
+    for width in 360, 1440:
+        browser.resize(width)
+        browser.script("scrollTo(0, 0)")
+        bottom = browser.script("return document.querySelector('#key-news').getBoundingClientRect().bottom")
+        assert bottom <= 901, (width, bottom)
+
+
 def test_each_view_fits_both_widths_and_themes(browser, cluster):
     node = cluster.leader()
     node.put(LONG, "v" * 1000000)
