@@ -67,6 +67,7 @@ class Scene:
     def __init__(self, cleanup, rules):
         self.leader, self.name = cluster.leader(), f"user{next(numbers)}"
         follower = next(node for node in cluster.nodes if node is not self.leader)
+        self.follower = follower
         self.relay, self.key, self.taken = relays[follower], b"key/" + self.name.encode(), 0
         cleanup.callback(self.relay.is_open.set)
         self.root = cleanup.enter_context(Grpc(self.leader.etcd, {"token": cluster.token}))
@@ -82,6 +83,9 @@ class Scene:
         answer = self.leader.ask_settled(verb, "/access/tokens/" + self.name, fields or None)
         assert answer.status < 300, answer.body
         return answer.body
+
+    def refusals(self):
+        return self.follower.ask_settled("GET", "/node").json()["refused"]["rights"]
 
     def put(self, value):
         return self.root.call("Put", key=self.key, value=value).header.revision
@@ -156,12 +160,23 @@ def test_a_revoked_user_gets_no_event():
 
 def test_a_user_with_a_new_right_is_not_refused():
     def play(scene):
+        before = scene.refusals()
         with scene.lag():
             scene.change_user("PUT", rules=WIDE, keep_secret=True)
             scene.resume()
         answers = scene.receive(1)
-        return answers + scene.receive(1) if answers == [("created", 1)] else answers
-    expect([("created", 1), ("events", 1, b"old")], play, NARROW)
+        if answers == [("created", 1)]:
+            answers += scene.receive(1)
+        return answers, scene.refusals() - before
+    expect(([("created", 1), ("events", 1, b"old")], 0), play, NARROW)
+
+
+def test_a_refusal_is_counted_once():
+    def play(scene):
+        before = scene.refusals()
+        scene.resume()
+        return scene.receive(1), scene.refusals() - before
+    expect(([("canceled", -1, "permission denied")], 1), play, NARROW)
 
 
 def test_a_watch_without_a_revision_shows_no_earlier_write():

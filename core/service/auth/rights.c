@@ -206,6 +206,24 @@ int service_admit(struct service_op *op, enum needs needs)
     return refuse_right(op, DENIED_ANY_KEY, rights_of[needs], all_keys);
 }
 
+bool service_would_allow_range(const struct service_op *op, unsigned rights,
+                               const struct kv_range *range)
+{
+    const struct access_token *caller;
+
+    (void)access_guard_refresh(guard_of(op));
+    if (is_open(guard_of(op), NEEDS_TOKEN))
+        return true;
+    caller = find_caller_at(op, service__wall_s(op->service));
+    if (caller == NULL)
+        return false;
+    for (unsigned right = 1; right <= rights; right <<= 1) {
+        if ((rights & right) != 0 && !allows(caller, (enum access_right)right, range))
+            return false;
+    }
+    return true;
+}
+
 /* What the guard gave is gone once it has looked at the board again, which another request may have asked for. */
 static bool has_caller(struct service_op *op)
 {

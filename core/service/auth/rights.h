@@ -29,6 +29,11 @@ enum needs {
 /* Authenticates the caller, and checks that they may make this kind of request at all. */
 int service_admit(struct service_op *op, enum needs needs);
 
+/* Whether the newest tokens know the caller, and give it each of these rights on the range.  It
+ * needs no admission, and logs and counts no refusal. */
+bool service_would_allow_range(const struct service_op *op, unsigned rights,
+                               const struct kv_range *range);
+
 /* On one key, or on all that begin with a prefix.  For read and list the bytes are borrowed as long
  * as the op lives, because the check is repeated after a barrier. */
 int service_authorize(struct service_op *op, enum access_right right, struct dkv_slice key);

@@ -33,6 +33,11 @@ int service_watch_authorize(struct service_watch *watch, const struct kv_range *
     return DKV_OK;
 }
 
+bool service_watch_is_allowed(const struct service_watch *watch, const struct kv_range *keys)
+{
+    return service_would_allow_range(watch->op, rights_of(watch, keys), keys);
+}
+
 void watch__refresh_rights(struct watchers *w)
 {
     service_refresh_tokens(w->service);

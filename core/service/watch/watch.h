@@ -104,6 +104,8 @@ struct service_watch {
 
 /* Admits the op again, by the newest tokens, and checks the rights of the watch. */
 int service_watch_authorize(struct service_watch *watch, const struct kv_range *keys);
+/* Whether that would succeed.  It logs and counts no refusal. */
+bool service_watch_is_allowed(const struct service_watch *watch, const struct kv_range *keys);
 /* For a front end that reports progress by itself.  The first gives the version of the newest
  * tokens, and the thread must have a watch.  The second ends a watch that they do not allow. */
 uint64_t service_refresh_watch_rights(struct service *service);

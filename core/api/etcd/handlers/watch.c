@@ -109,16 +109,11 @@ static bool skip_used_ids(struct watch_stream *s)
     return false;
 }
 
-static int authorize(struct watch_stream *s, const struct kv_range *keys)
-{
-    return service_watch_authorize(&(struct service_watch){.op = &s->rpc->op}, keys);
-}
-
 /* A refusal stands only if the last barrier has reached a leader. */
 static int authorize_finally(struct watch_stream *s, const struct kv_range *keys)
 {
-    const struct service_op *op = &s->rpc->op;
-    int status = authorize(s, keys);
+    struct service_op *op = &s->rpc->op;
+    int status = service_watch_authorize(&(struct service_watch){.op = op}, keys);
 
     return op->is_stale && service_doubts_refusal(op, status) ? SERVICE_ETOKENS_BEHIND : status;
 }
@@ -151,7 +146,9 @@ static void start(struct watch_stream *s, const Pb__WatchCreate *request, struct
     struct etcd_watch *watch = watch_stream_add(s, request);
     int status = start_watch(watch, keys, after);
 
-    if (status == DKV_OK || status == SERVICE_ECOMPACTED)
+    /* The start checks the rights again, and another thread may have revoked them just now.  Go's
+     * client ignores the cancellation of a watch that was not confirmed, and goes on waiting. */
+    if (status == DKV_OK || status == SERVICE_ECOMPACTED || status == SERVICE_EFORBIDDEN)
         send_created(s, watch->id, newest);
     if (status != DKV_OK)
         watch_stream_end_watch(s, watch, status);
@@ -167,7 +164,8 @@ static bool may_hold(struct watch_stream *s, const Pb__WatchCreate *request,
     if (request->start_revision <= 0 || s->barrier_input == 0 || s->progress_requests > 0)
         return false;
     return fault_of(s, request) == NULL && pool_admits(&etcd_watches, s->rpc->holder, 1) &&
-           (request->watch_id != 0 || skip_used_ids(s)) && authorize(s, keys) == DKV_OK;
+           (request->watch_id != 0 || skip_used_ids(s)) &&
+           service_watch_is_allowed(&(struct service_watch){.op = &s->rpc->op}, keys);
 }
 
 static struct dkv_slice copy_to(uint8_t *bytes, struct dkv_slice from)
