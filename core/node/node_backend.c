@@ -71,12 +71,29 @@ bool node__take_requests(struct node *n)
     return any;
 }
 
+static void cancel_request(struct request *request)
+{
+    if (request->kind == REQUEST_WRITE) {
+        struct request_write *write = container_of(request, struct request_write, head);
+
+        blob_unref(write->command);
+        write->command = NULL;
+        write->result = (struct kv_result){0};
+    }
+    request->origin = NULL;
+    request_answer(request, DKV_ECANCELED);
+}
+
+/* A worker's last answers may lead to further requests, which the raft thread would never take. */
 static void worker_ask(struct service_backend *backend, struct request *request)
 {
     struct node *n = rest_ctx(backend);
 
     request->origin = rest_origin(backend);
-    mailbox_post(&n->from_workers, &request->link);
+    if (worker_has_halted(request->origin))
+        cancel_request(request);
+    else
+        mailbox_post(&n->from_workers, &request->link);
 }
 
 static void worker_node_view(struct service_backend *backend, struct node_view *view_out)

@@ -24,6 +24,7 @@ struct worker {
     struct event_base *base;
     struct event *mail_event;
     struct rest *rest;
+    bool has_halted;
 };
 
 /* What the raft thread wants of a worker.  It has the head of a request, so that it can travel with
@@ -131,10 +132,16 @@ static void run(void *ctx)
         can_block = !thread_should_stop(&w->thread) && mailbox_sleep(&w->mail);
         (void)event_base_loop(w->base, EVLOOP_ONCE | (can_block ? 0 : EVLOOP_NONBLOCK));
     }
+    w->has_halted = true;
     (void)sem_post(&w->halted);
     wait_until(&w->may_end);
     take_mail(w);
     end(w);
+}
+
+bool worker_has_halted(const struct request_origin *origin)
+{
+    return container_of(origin, const struct worker, origin)->has_halted;
 }
 
 /* --- for the raft thread --- */

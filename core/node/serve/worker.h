@@ -15,8 +15,10 @@ void worker_set_limits(struct worker *worker, const struct rest_limits *limits);
 void worker_history_moved(struct worker *worker); /* wakes it only if it follows the window */
 void worker_drain(struct worker *worker); /* stops accepting, finishes what is there; once */
 bool worker_is_drained(const struct worker *worker);
-/* Raft thread: when it returns the worker asks for nothing more. */
+/* Raft thread: when it returns the worker asks it for nothing more. */
 void worker_halt(struct worker *worker);
+/* On the thread of the worker that has this origin. */
+bool worker_has_halted(const struct request_origin *origin);
 /* Halted before, and everything given back: its clients still get their answers. */
 void worker_close(struct worker **worker);
 
