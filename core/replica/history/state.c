@@ -43,7 +43,7 @@ static void undo__check(const struct replica *r)
     dkv_assert(f->has_gap || !f->is_hopeless);
     dkv_assert((f->has_gap && !f->is_hopeless) || undo__is_transfer_over(&f->transfer));
     dkv_assert(f->lacking_count <= MEMBERS_MAX);
-    dkv_assert(f->transfer.asked_count <= f->transfer.asked_max);
+    dkv_assert(f->transfer.asked_count <= UNDO_ASKED_MAX);
 }
 
 static void undo__note_reach(struct replica *r)

@@ -46,6 +46,7 @@ struct fetch_position {
 struct fetch_request {
     struct fetch_position position;
     uint64_t ticket, asked_us;
+    bool follows_others; /* They were in flight when it was asked. */
 };
 
 struct fetched_chunk {
@@ -62,8 +63,8 @@ struct undo_transfer {
     size_t asked_count, asked_max;
     uint64_t answer_due_us;
     unsigned timeouts; /* of all transfers since there is a gap */
+    unsigned refusals; /* since the last chunk */
     struct snapshot_window window;
-    uint64_t line_rtt_us; /* the shortest that was seen; 0: unknown */
     /* The first chunk of the present file has told these. */
     struct history_span file;
     uint64_t total, chunk_bytes;
@@ -83,7 +84,7 @@ struct undo_fetch {
     bool is_postponed;    /* A gap was given up although a member may have it. */
     uint64_t retry_us;    /* of that gap; 0: when such a member returns */
     size_t turn;          /* counts through the peers */
-    uint64_t due_us;      /* of the next transfer */
+    uint64_t due_us;      /* of the next request */
     uint64_t progress_us; /* Patience counts from here. */
     struct undo_transfer transfer;
 };

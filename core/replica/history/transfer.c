@@ -14,7 +14,7 @@
 #include "base/minmax.h"
 #include "replica/time/api.h"
 
-enum { UNWRITTEN_BYTES_MAX = 32 << 20 };
+enum { UNWRITTEN_BYTES_MAX = 32 << 20, REFUSALS_MAX = 10 };
 
 static bool has_answered(const struct undo_transfer *t)
 {
@@ -36,7 +36,6 @@ void undo__begin_transfer(struct replica *r, raft_id peer)
     t->next = (struct fetch_position){.revision = f->gap.through};
     t->asked_max = UNDO_ASKED_MAX;
     t->total = t->chunk_bytes = 0;
-    t->line_rtt_us = 0;
     snapshot_window_init(&t->window, r->config.chunk_bytes);
 }
 
@@ -80,14 +79,15 @@ void undo__take_arrived(struct undo_transfer *t, struct list *chunks_out)
 /* --- requests --- */
 
 /* A peer answers on its own connection, which may not be up yet after this node's start.  So the
- * first request is repeated soon, and the wait grows for a link that is merely slow. */
+ * first request for a file is repeated soon, and the wait grows for a link that is merely slow. */
 static void await_answer(struct replica *r)
 {
     enum { DOUBLINGS = 4 };
     struct undo_transfer *t = &r->undo->fetch.transfer;
+    const struct fetch_request *oldest = &t->asked[0];
     uint64_t wait_us = UNDO_ANSWER_US;
 
-    if (!has_answered(t) && t->timeouts < DOUBLINGS)
+    if (oldest->position.offset == 0 && !oldest->follows_others && t->timeouts < DOUBLINGS)
         wait_us >>= DOUBLINGS - t->timeouts;
     t->answer_due_us = r->now_us + wait_us + replica_extra_wait_us(r);
 }
@@ -127,7 +127,7 @@ bool undo__ask_more(struct replica *r)
     struct undo_fetch *f = &r->undo->fetch;
     struct undo_transfer *t = &f->transfer;
 
-    while (t->next.revision != 0 && has_room(r)) {
+    while (t->next.revision != 0 && r->now_us >= f->due_us && has_room(r)) {
         buf_reset(&r->frame);
         buf_add_u64(&r->frame, ++t->ticket);
         buf_add_u64(&r->frame, f->gap.base);
@@ -135,9 +135,10 @@ bool undo__ask_more(struct replica *r)
         buf_add_u64(&r->frame, t->next.offset);
         if (!replica__send(r, t->peer, FRAME_HISTORY_WANTED, &r->frame))
             return false;
-        if (t->asked_count == 0)
+        t->asked[t->asked_count] =
+            (struct fetch_request){t->next, t->ticket, r->now_us, t->asked_count > 0};
+        if (++t->asked_count == 1)
             await_answer(r);
-        t->asked[t->asked_count++] = (struct fetch_request){t->next, t->ticket, r->now_us};
         t->next = t->next.offset == 0 ? (struct fetch_position){0} : position_after(f, t->next);
     }
     return true;
@@ -158,8 +159,8 @@ bool undo__is_peer_silent(struct replica *r)
     if (t->asked_count == 0 || r->now_us < t->answer_due_us ||
         replica__may_be_answering(r, replica__peer(r, t->peer), t->answer_due_us))
         return false;
-    /* The last answers may have found the peer's queue full. */
-    if (has_answered(t) && t->asked_max > 1) {
+    /* An answer behind others may have found the peer's queue full. */
+    if (t->asked[t->asked_count - 1].follows_others) {
         go_back(t, 0, 1);
         return false;
     }
@@ -173,11 +174,9 @@ bool undo__is_peer_silent(struct replica *r)
 static void update_window(struct replica *r, const struct fetch_request *request, size_t len)
 {
     struct undo_transfer *t = &r->undo->fetch.transfer;
-    uint64_t rtt_us = time__round_trip(r, t->peer).took_us;
+    uint64_t idle_rtt_us = time__round_trip(r, t->peer).shortest_us;
 
-    if (t->line_rtt_us == 0 || (rtt_us != 0 && rtt_us < t->line_rtt_us))
-        t->line_rtt_us = rtt_us;
-    snapshot_window_update_whole(&t->window, len, r->now_us - request->asked_us, t->line_rtt_us);
+    snapshot_window_update_whole(&t->window, len, r->now_us - request->asked_us, idle_rtt_us);
 }
 
 static void keep_chunk(struct undo_transfer *t, struct fetch_position position, struct decoder *d)
@@ -218,9 +217,24 @@ static enum transfer_outcome take_chunk(struct replica *r, struct decoder *d)
     keep_chunk(t, at, d);
     update_window(r, &request, len);
     memmove(t->asked, t->asked + 1, --t->asked_count * sizeof(request));
-    await_answer(r);
+    t->refusals = 0;
+    if (t->asked_count > 0)
+        await_answer(r);
     if (at.offset == 0)
         t->next = position_after(f, at);
+    return TRANSFER_GOES_ON;
+}
+
+/* Another member may keep the peer busy for a moment, which is not worth the file's chunks so far. */
+static enum transfer_outcome ask_again_later(struct replica *r)
+{
+    struct undo_fetch *f = &r->undo->fetch;
+    struct undo_transfer *t = &f->transfer;
+
+    if (t->asked[0].position.offset == 0 || ++t->refusals > REFUSALS_MAX)
+        return TRANSFER_LATER;
+    go_back(t, 0, 1);
+    f->due_us = r->now_us + r->config.heartbeat_us;
     return TRANSFER_GOES_ON;
 }
 
@@ -239,10 +253,11 @@ enum transfer_outcome undo__take_answer(struct replica *r, raft_id from, const s
     if (ahead == 0 && answer == UNDO_CHUNK)
         return take_chunk(r, &d);
     if (ahead == 0)
-        return answer == UNDO_LATER ? TRANSFER_LATER : TRANSFER_LACKS;
-    /* Release 0.7 reads four chunks at a time, and refuses further requests at once. */
+        return answer == UNDO_LATER ? ask_again_later(r) : TRANSFER_LACKS;
+    /* Release 0.7 reads four chunks at a time, and refuses further requests at once.  One is left
+     * for other members. */
     if (answer == UNDO_LATER)
-        go_back(t, ahead, ahead);
+        go_back(t, ahead, min_u64(ahead, UNDO_EXPORTS_MAX - 1));
     else
         go_back(t, 0, t->asked_count / 2);
     return TRANSFER_GOES_ON;

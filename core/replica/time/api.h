@@ -7,7 +7,8 @@
 
 struct round_trip {
     uint64_t took_us;
-    uint64_t ended_us; /* 0: there was none */
+    uint64_t ended_us;    /* 0: there was none */
+    uint64_t shortest_us; /* of all since the peer has connected; 0: unknown */
 };
 
 /* clocks.c */

@@ -142,6 +142,11 @@ static bool tells_time(struct replica *r, raft_id id)
 /* Answers need the other connection, so the node that connects second starts both exchanges. */
 void time__peer_ready(struct replica *r, raft_id peer)
 {
+    const struct clock_sample *slot = find_sample(r, peer);
+
+    /* The peer may have moved. */
+    if (slot != NULL)
+        r->time->trips[slot - r->time->peers].shortest_us = 0;
     if (tells_time(r, peer))
         ask(r, peer, true);
 }
@@ -154,8 +159,10 @@ void time__tick(struct replica *r)
         return;
     s->ask_us = r->now_us + ASK_INTERVAL_US;
     for (size_t i = 0; i < MEMBERS_MAX; i++) {
-        if (!tells_time(r, s->peers[i].member))
+        if (!tells_time(r, s->peers[i].member)) {
             s->peers[i] = (struct clock_sample){0};
+            s->trips[i] = (struct round_trip){0};
+        }
     }
     for (size_t i = 0; i < r->peers_count; i++) {
         if (tells_time(r, r->peers[i].member.id))
@@ -191,6 +198,14 @@ static bool is_better(const struct clock_sample *sample, const struct clock_samp
            project(sample, now_us, expected_us) != expected_us;
 }
 
+static void note_round_trip(struct round_trip *trip, const struct clock_sample *sample)
+{
+    trip->took_us = sample->answered_us - sample->asked_us;
+    trip->ended_us = sample->answered_us;
+    if (trip->shortest_us == 0 || trip->took_us < trip->shortest_us)
+        trip->shortest_us = max_u64(1, trip->took_us);
+}
+
 void time__on_answer(struct replica *r, const struct peer_frame *frame)
 {
     struct clock_sample sample = {.member = frame->from, .answered_us = r->now_us};
@@ -211,8 +226,7 @@ void time__on_answer(struct replica *r, const struct peer_frame *frame)
     if (slot == NULL)
         return;
     slot->member = frame->from;
-    r->time->trips[slot - r->time->peers] =
-        (struct round_trip){.took_us = r->now_us - sample.asked_us, .ended_us = r->now_us};
+    note_round_trip(&r->time->trips[slot - r->time->peers], &sample);
     if (kv_time_is_plausible(sample.wall_us / 1000) && is_better(&sample, slot))
         *slot = sample;
 }

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "base/codec.h"
 #include "base/minmax.h"
 #include "base/rng.h"
 #include "history/files.h"
@@ -15,7 +16,11 @@
 
 enum { HOLDER = 0, FETCHER = 1 };
 enum { RTT_US = 80 * 1000, STEP_US = T_US / 40, QUEUE_MAX = 4096 };
-enum { HISTORY_BYTES = 400 << 10, CHUNKS = HISTORY_BYTES / CHUNK, TICKET_BYTES = 8, LATER = 2 };
+enum {
+    HISTORY_BYTES = 400 << 10,
+    CHUNKS = HISTORY_BYTES / CHUNK,
+};
+enum { TICKET_BYTES = 8, OFFSET_AT = 24, LATER = 2 };
 
 struct queued_frame {
     enum frame_type type;
@@ -23,7 +28,7 @@ struct queued_frame {
     struct buf payload;
 };
 
-/* The holder's chunks and clock readings take RTT_US.  All other frames arrive at once. */
+/* The holder's chunks and clock readings take rtt_us.  All other frames arrive at once. */
 static struct {
     struct replicas *all;
     struct replica_ops ops;
@@ -33,6 +38,9 @@ static struct {
     size_t burst_max;  /* The holder refuses more requests in one step, as release 0.7 would. */
     size_t burst;
     size_t requests, failures;
+    uint64_t rtt_us;
+    uint64_t last_offset; /* that was asked for */
+    size_t files;         /* requests for a first chunk */
 } line;
 
 static bool delay(enum frame_type type, const struct buf *payload)
@@ -44,7 +52,7 @@ static bool delay(enum frame_type type, const struct buf *payload)
         return false;
     }
     assert_true(++line.end < QUEUE_MAX);
-    *frame = (struct queued_frame){.type = type, .due_us = line.all->now_us + RTT_US};
+    *frame = (struct queued_frame){.type = type, .due_us = line.all->now_us + line.rtt_us};
     buf_add(&frame->payload, payload->data, payload->len);
     return true;
 }
@@ -61,6 +69,10 @@ static bool refuse(const struct buf *request)
 static bool send_by_line(void *ctx, raft_id to, enum frame_type type, const struct buf *payload)
 {
     if (type == FRAME_HISTORY_WANTED && to == REPLICA_ID(HOLDER)) {
+        struct decoder offset = decoder_of((const uint8_t *)payload->data + OFFSET_AT, 8);
+
+        line.last_offset = decoder_u64(&offset);
+        line.files += line.last_offset == 0;
         line.requests++;
         if (++line.burst > line.burst_max)
             return refuse(payload);
@@ -121,6 +133,7 @@ static int set_up(void **state)
     all->nodes[FETCHER].history_bytes = 4 << 20;
     memset(&line, 0, sizeof(line));
     line.all = all;
+    line.rtt_us = RTT_US;
     line.ops = all->ops;
     line.queued_max = line.burst_max = SIZE_MAX;
     all->ops.send = send_by_line;
@@ -150,6 +163,21 @@ static void begin_transfer(void)
     await_requests(1);
 }
 
+static void run_for(uint64_t us)
+{
+    for (uint64_t until_us = line.all->now_us + us; line.all->now_us < until_us;)
+        step();
+}
+
+static size_t answers_in_flight(void)
+{
+    size_t count = 0;
+
+    for (size_t i = line.first; i < line.end; i++)
+        count += line.queue[i].type == FRAME_HISTORY;
+    return count;
+}
+
 /* Returns the round trips that it took. */
 static uint64_t finish_transfer(void)
 {
@@ -172,13 +200,79 @@ static void test_chunks_share_round_trips(void **state)
     assert_in_range(line.requests, CHUNKS * 3 / 4, CHUNKS * 5 / 4);
 }
 
-static void test_a_holder_of_release_0_7_gets_four_requests_at_a_time(void **state)
+static void test_a_holder_of_release_0_7_keeps_a_read_for_others(void **state)
 {
     (void)state;
     line.burst_max = 4;
     begin_transfer();
+    for (int i = 0; line.failures == 0; i++) {
+        assert_true(i < 10000);
+        step();
+    }
+    run_for(3 * (uint64_t)RTT_US);
+    assert_in_range(answers_in_flight(), 1, 3);
     assert_in_range(finish_transfer(), 1, CHUNKS / 2);
     assert_in_range(line.failures, 1, CHUNKS / 8);
+}
+
+/* The holder refuses all requests after the one for the first chunk. */
+static void refuse_within_file(void)
+{
+    begin_transfer();
+    line.burst_max = 0;
+    await_requests(2);
+    assert_int_not_equal(line.last_offset, 0);
+}
+
+static void test_a_busy_holder_costs_no_file(void **state)
+{
+    (void)state;
+    refuse_within_file();
+    line.burst_max = SIZE_MAX;
+    await_requests(line.requests + 1);
+    assert_int_equal(line.files, 1);
+    (void)finish_transfer();
+}
+
+static void test_a_holder_that_stays_busy_is_left(void **state)
+{
+    (void)state;
+    refuse_within_file();
+    await_requests(line.requests + 12);
+    assert_int_equal(line.last_offset, 0);
+    line.burst_max = SIZE_MAX;
+    (void)finish_transfer();
+}
+
+static void test_a_holder_that_ignores_a_single_request_is_left(void **state)
+{
+    struct replicas *all = *state;
+
+    replicas_start(all, FETCHER);
+    all->nodes[FETCHER].replica->config.unacknowledged_bytes_max = 1;
+    await_requests(2);
+    all->drops[FRAME_HISTORY] = true;
+    await_requests(3);
+    assert_int_equal(line.last_offset, 0);
+    all->drops[FRAME_HISTORY] = false;
+    (void)finish_transfer();
+}
+
+static void test_a_delay_under_load_does_not_widen_the_next_window(void **state)
+{
+    enum { CLOCK_READING_US = 2 * 1000 * 1000, FIRST_WINDOW = 4 };
+
+    (void)state;
+    line.burst_max = 0;
+    begin_transfer();
+    run_for(CLOCK_READING_US);
+    line.rtt_us = 3 * (uint64_t)RTT_US;
+    run_for(CLOCK_READING_US);
+    line.burst_max = SIZE_MAX;
+    for (size_t end = line.requests + CHUNKS / 4; line.requests < end;) {
+        await_requests(line.requests + 1);
+        assert_in_range(answers_in_flight(), 0, max_u64(FIRST_WINDOW, (16 << 10) / CHUNK));
+    }
 }
 
 static void test_a_short_queue_costs_no_file(void **state)
@@ -254,7 +348,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH(test_chunks_share_round_trips),
-        WITH(test_a_holder_of_release_0_7_gets_four_requests_at_a_time),
+        WITH(test_a_holder_of_release_0_7_keeps_a_read_for_others),
+        WITH(test_a_busy_holder_costs_no_file),
+        WITH(test_a_holder_that_stays_busy_is_left),
+        WITH(test_a_holder_that_ignores_a_single_request_is_left),
+        WITH(test_a_delay_under_load_does_not_widen_the_next_window),
         WITH(test_a_short_queue_costs_no_file),
         WITH(test_frames_may_be_lost_doubled_and_overtaken),
         WITH(test_a_slow_disk_limits_the_chunks_in_memory),
