@@ -403,8 +403,14 @@ static void follow_newest_members(struct replica *r)
  * whatever its log has. */
 static raft_index last_certain(const struct replica *r, const struct wal_recovery *recovery)
 {
-    return r->begins_alone || r->state.index > recovery->last_index ? r->state.index
-                                                                    : recovery->last_index;
+    raft_index last = max_u64(r->state.index, recovery->last_index);
+
+    if (r->begins_alone)
+        return r->state.index;
+    if (r->config.history_disk == NULL || r->config.storage_is_durable || !has_company(r))
+        return last;
+    /* Once the log has grown again, a start begins with this file, and needs the history up to it. */
+    return max_u64(last, snapshot__find_behind(r->env->fs, recovery).index);
 }
 
 static int recover(struct replica *r, replica_restore_fn *restore, struct dkv_error *err)
