@@ -23,6 +23,7 @@ struct live_data {
 /* Where both are on one disk, that disk needs their sum. */
 struct space_need {
     uint64_t data_dir_bytes, storage_bytes;
+    uint64_t optional_bytes; /* the part of storage_bytes without which the task still succeeds */
 };
 
 #define SPACE_MIB ((uint64_t)1 << 20)
@@ -62,7 +63,8 @@ static inline struct space_need space_estimate(enum space_task task, const struc
     case SPACE_MAKE_SNAPSHOT:
         return (struct space_need){.data_dir_bytes = file};
     case SPACE_INSTALL_SNAPSHOT:
-        return (struct space_need){.data_dir_bytes = file, .storage_bytes = stored + reserve};
+        return (struct space_need){
+            .data_dir_bytes = file, .storage_bytes = stored + reserve, .optional_bytes = reserve};
     case SPACE_DEFRAGMENT:
         /* The copy takes its reserve only once the old files are gone. A long one leaves the log
          * some space meanwhile. */

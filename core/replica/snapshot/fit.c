@@ -96,6 +96,12 @@ static enum snapshot_verdict judge_missing(const struct replica *r, uint64_t mis
     return missing_bytes <= history_bytes(r) ? SNAPSHOT_FITS_WITHOUT_HISTORY : SNAPSHOT_CANNOT_FIT;
 }
 
+static void explain_missing(uint64_t missing_bytes, struct dkv_error *err)
+{
+    (void)dkv_error_set(err, DKV_ENOSPC, "the disk of node.data_dir lacks %llu bytes for it",
+                        (unsigned long long)missing_bytes);
+}
+
 enum snapshot_verdict snapshot__judge_space(const struct replica *r, uint64_t file_bytes,
                                             struct dkv_error *err)
 {
@@ -108,8 +114,7 @@ enum snapshot_verdict snapshot__judge_space(const struct replica *r, uint64_t fi
     missing = excess(file_bytes, disk.available_bytes);
     if (missing == 0 || disk.may_compress)
         return SNAPSHOT_FITS;
-    (void)dkv_error_set(err, DKV_ENOSPC, "the disk of node.data_dir lacks %llu bytes for it",
-                        (unsigned long long)missing);
+    explain_missing(missing, err);
     return judge_missing(r, missing);
 }
 
@@ -119,7 +124,14 @@ enum snapshot_verdict snapshot__judge_failure(const struct replica *r, uint64_t 
     return judge_missing(r, max_u64(excess(file_bytes, written_bytes), 1));
 }
 
-/* --- whether the storage can take an incoming file --- */
+/* --- whether an incoming snapshot can be installed --- */
+
+/* The bytes that are missing while the history stays. */
+struct shortfall {
+    uint64_t file_bytes;     /* to receive the file */
+    uint64_t data_dir_bytes; /* on that disk, for the whole installation */
+    uint64_t storage_bytes;  /* on a disk of the storage's own, where the history frees nothing */
+};
 
 /* The leader's next file has much the same records, unless its size has changed. */
 static uint64_t known_page_bytes(const struct snapshot_receiver *in)
@@ -132,48 +144,118 @@ static uint64_t known_page_bytes(const struct snapshot_receiver *in)
     return excess(in->unfit_page_bytes, 2 * fewer); /* Pages are at least half full. */
 }
 
+/* An installation removes all segments, and begins one. So it frees the least size to which the log
+ * need not be cut, which leaves out the last segment, the spares and the recycled files. */
+static uint64_t freed_log_bytes(const struct replica *r)
+{
+    SCRATCH struct wal_stats log;
+    uint64_t low = 0, high;
+
+    wal_stats(r->wal, &log);
+    high = log.file_bytes;
+    while (low < high) {
+        uint64_t middle = low + (high - low) / 2;
+
+        if (wal_cut_for(r->wal, middle) == 0)
+            high = middle;
+        else
+            low = middle + 1;
+    }
+    return low;
+}
+
 struct snapshot_demand snapshot__demand(const struct replica *r)
 {
     const struct snapshot_receiver *in = &r->snapshots->receiver;
     struct snapshot_demand demand = {.file_bytes = in->total, .page_bytes = known_page_bytes(in)};
-    SCRATCH struct wal_stats log;
 
-    /* A corrupted storage is replaced, and so frees all its space. */
-    if (r->config.ops->measure_disk == NULL || r->is_damaged)
+    if (r->config.ops->measure_disk == NULL)
         return demand;
-    demand.is_judged = r->config.ops->storage_has_files(r->config.ctx, &demand.spare_bytes);
+    /* A corrupted storage is replaced, and so frees all its space. */
+    demand.grows_storage =
+        r->config.ops->storage_has_files(r->config.ctx, &demand.spare_bytes) && !r->is_damaged;
     demand.replaces_file = !snapshot__sweeps_files(r);
-    wal_stats(r->wal, &log);
-    /* A log that is not full keeps its files for reuse. */
-    demand.log_bytes =
-        excess(log.file_bytes, wal_is_full(r->wal) ? 0 : replica__log_files_max(&r->config));
+    demand.log_bytes = freed_log_bytes(r);
     return demand;
 }
 
-bool snapshot__may_install(const struct replica *r, const struct snapshot_demand *demand,
-                           struct dkv_error *err)
+static struct space_need estimate(const struct snapshot_demand *demand,
+                                  const struct replica_disk *disk, uint64_t stored_bytes)
 {
-    uint64_t page_bytes = demand->page_bytes, growth, freed, missing;
-    struct replica_disk disk;
+    const struct live_data live = {.record_bytes = demand->file_bytes,
+                                   .stored_bytes = demand->grows_storage ? stored_bytes : 0};
 
-    if (!demand->is_judged)
-        return true;
-    r->config.ops->measure_disk(r->config.ctx, &disk);
+    return space_estimate(SPACE_INSTALL_SNAPSHOT, &live, disk->storage_disk_bytes);
+}
+
+static struct shortfall find_shortfall(const struct snapshot_demand *demand,
+                                       const struct replica_disk *disk, struct space_need need)
+{
+    uint64_t growth = excess(need.storage_bytes, demand->spare_bytes + disk->set_aside_bytes);
+    uint64_t freed = demand->log_bytes + (demand->replaces_file ? disk->snapshot_bytes : 0);
+    /* The log and the older snapshot go only after the file has come. */
+    uint64_t peak = need.data_dir_bytes + (disk->has_storage ? excess(growth, freed) : 0);
+
+    return (struct shortfall){
+        .file_bytes = excess(need.data_dir_bytes, disk->available_bytes),
+        .data_dir_bytes = excess(peak, disk->available_bytes),
+        .storage_bytes = disk->has_storage ? 0 : excess(growth, disk->storage_available_bytes)};
+}
+
+/* A refusal rests only on what is certain, so nothing counts that may be compressed. */
+static struct shortfall least_shortfall(const struct snapshot_demand *demand,
+                                        const struct replica_disk *disk)
+{
+    uint64_t page_bytes = demand->page_bytes;
+    struct space_need need;
+
     /* Only the whole file tells its pages. It is worth waiting for, unless it would fill the disk. */
-    if (page_bytes == 0 && demand->file_bytes + HEADROOM_BYTES > disk.available_bytes)
+    if (page_bytes == 0 && demand->file_bytes + HEADROOM_BYTES > disk->available_bytes)
         page_bytes = demand->file_bytes;
-    growth = excess(page_bytes, demand->spare_bytes + disk.set_aside_bytes);
-    freed =
-        history_bytes(r) + demand->log_bytes + (demand->replaces_file ? disk.snapshot_bytes : 0);
-    if (disk.has_storage)
-        missing = excess(excess(demand->file_bytes + growth, disk.available_bytes), freed);
-    else
-        missing = excess(growth, disk.storage_available_bytes);
-    if (missing == 0 || !disk.has_pages)
-        return true;
-    (void)dkv_error_set(err, DKV_ENOSPC, "the disk of the storage lacks %llu bytes for its data",
-                        (unsigned long long)missing);
-    return false;
+    need = estimate(demand, disk, disk->has_pages ? page_bytes : 0);
+    need.storage_bytes -= need.optional_bytes;
+    if (disk->may_compress)
+        need.data_dir_bytes = 0;
+    return find_shortfall(demand, disk, need);
+}
+
+/* If the file fits, the history stays until the restore needs its space. */
+static enum snapshot_verdict judge_shortfall(const struct replica *r, struct shortfall missing)
+{
+    if (missing.storage_bytes != 0 || missing.data_dir_bytes > history_bytes(r))
+        return SNAPSHOT_CANNOT_FIT;
+    return missing.file_bytes != 0 ? SNAPSHOT_FITS_WITHOUT_HISTORY : SNAPSHOT_FITS;
+}
+
+enum snapshot_verdict snapshot__judge_install(const struct replica *r,
+                                              const struct snapshot_demand *demand,
+                                              struct dkv_error *err)
+{
+    struct replica_disk disk;
+    struct shortfall missing;
+    enum snapshot_verdict verdict;
+
+    if (r->config.ops->measure_disk == NULL)
+        return SNAPSHOT_FITS;
+    r->config.ops->measure_disk(r->config.ctx, &disk);
+    missing = least_shortfall(demand, &disk);
+    verdict = judge_shortfall(r, missing);
+    if (missing.file_bytes != 0)
+        explain_missing(missing.data_dir_bytes, err);
+    else if (verdict != SNAPSHOT_FITS)
+        (void)dkv_error_set(err, DKV_ENOSPC,
+                            "the disk of the storage lacks %llu bytes for its data",
+                            (unsigned long long)missing.data_dir_bytes + missing.storage_bytes);
+    return verdict;
+}
+
+bool snapshot__cannot_install(const struct replica *r)
+{
+    const struct snapshot_fit *fit = &r->snapshots->fit;
+    const struct snapshot_demand demand = snapshot__demand(r);
+
+    return fit->is_measured &&
+           judge_shortfall(r, least_shortfall(&demand, &fit->disk)) == SNAPSHOT_CANNOT_FIT;
 }
 
 /* --- the warning --- */
@@ -220,43 +302,42 @@ static uint64_t missing_for_making(const struct replica *r)
     return missing > history_bytes(r) ? missing : 0;
 }
 
-/* At first only the file's size is known. Pages can make the data twice as large, which counts once
- * a restore has failed. */
-static uint64_t expected_stored_bytes(const struct replica *r)
+/* The file is there and the log is reset. Pages can make the data twice as large. */
+static struct shortfall shortfall_of_failed_restore(const struct replica *r)
 {
-    const struct snapshot_receiver *in = &r->snapshots->receiver;
-    uint64_t page_bytes = known_page_bytes(in);
+    const struct replica_disk *disk = &r->snapshots->fit.disk;
+    struct snapshot_demand demand = snapshot__demand(r);
+    struct space_need need = estimate(&demand, disk, 2 * demand.file_bytes);
 
-    if (r->is_restoring && r->storage_is_full)
-        return 2 * in->total;
-    return page_bytes != 0 ? page_bytes : in->total;
+    need.data_dir_bytes = 0;
+    demand.log_bytes = 0;
+    demand.replaces_file = false;
+    return find_shortfall(&demand, disk, need);
+}
+
+/* The warning asks for more than the least: for uncompressed data, and for the reserve. */
+static struct shortfall expected_shortfall(const struct replica *r)
+{
+    const struct replica_disk *disk = &r->snapshots->fit.disk;
+    const struct snapshot_demand demand = snapshot__demand(r);
+    uint64_t stored_bytes = demand.page_bytes != 0 ? demand.page_bytes : demand.file_bytes;
+
+    return find_shortfall(&demand, disk, estimate(&demand, disk, stored_bytes));
 }
 
 static uint64_t missing_for_installing(const struct replica *r)
 {
-    const struct snapshots *s = r->snapshots;
-    const struct replica_disk *disk = &s->fit.disk;
-    struct live_data live = {.record_bytes = s->receiver.total};
-    uint64_t spare_bytes = 0, missing;
-    struct space_need need;
+    bool has_failed = r->is_restoring
+                          ? r->storage_is_full
+                          : r->snapshots->receiver.refused_us != 0 || snapshot__cannot_install(r);
+    struct shortfall missing;
 
-    if (r->config.ops->storage_has_files(r->config.ctx, &spare_bytes))
-        live.stored_bytes = expected_stored_bytes(r);
-    need = space_estimate(SPACE_INSTALL_SNAPSHOT, &live, disk->storage_disk_bytes);
-    need.storage_bytes = excess(need.storage_bytes, spare_bytes);
-    if (r->is_restoring)
-        need.data_dir_bytes = 0;
-    if (disk->has_storage)
-        missing = excess(need.data_dir_bytes + need.storage_bytes, disk->available_bytes);
-    else
-        missing = excess(need.data_dir_bytes, disk->available_bytes) +
-                  excess(need.storage_bytes, disk->storage_available_bytes);
-    return missing > history_bytes(r) ? missing : 0;
-}
-
-bool snapshot__history_frees_enough(const struct replica *r)
-{
-    return !r->snapshots->fit.is_measured || missing_for_installing(r) == 0;
+    if (!has_failed)
+        return 0;
+    missing = r->is_restoring ? shortfall_of_failed_restore(r) : expected_shortfall(r);
+    if (judge_shortfall(r, missing) != SNAPSHOT_CANNOT_FIT)
+        return 0;
+    return missing.data_dir_bytes + missing.storage_bytes;
 }
 
 static bool is_installing(const struct replica *r)

@@ -84,6 +84,17 @@ static void discard(struct snapshot_receiver *in)
     (void)fs->ops->remove(fs, SNAPSHOT_RECV_TMP);
 }
 
+/* The file has run out of space although it seemed to fit. */
+static void judge_failure(struct snapshot_receiver *in, uint64_t written_bytes)
+{
+    const struct replica *r = in->job.replica;
+
+    if (snapshot__judge_install(r, &in->demand, &(struct dkv_error){0}) == SNAPSHOT_CANNOT_FIT)
+        in->verdict = SNAPSHOT_CANNOT_FIT;
+    else
+        in->verdict = snapshot__judge_failure(r, in->demand.file_bytes, written_bytes);
+}
+
 static void write_work(struct replica_job *job)
 {
     struct snapshot_receiver *in = container_of(job, struct snapshot_receiver, job);
@@ -93,10 +104,7 @@ static void write_work(struct replica_job *job)
     in->status = DKV_OK;
     if (offset == 0) {
         discard(in);
-        in->verdict = snapshot__judge_space(job->replica, in->demand.file_bytes, &in->err);
-        if (in->verdict != SNAPSHOT_CANNOT_FIT &&
-            !snapshot__may_install(job->replica, &in->demand, &in->err))
-            in->verdict = SNAPSHOT_CANNOT_FIT;
+        in->verdict = snapshot__judge_install(job->replica, &in->demand, &in->err);
         if (in->verdict != SNAPSHOT_FITS) {
             in->status = DKV_ENOSPC;
             return;
@@ -112,7 +120,7 @@ static void write_work(struct replica_job *job)
     if (in->status == DKV_OK)
         return;
     (void)dkv_error_set(&in->err, in->status, "%s", status_text(in->status));
-    in->verdict = snapshot__judge_failure(job->replica, in->demand.file_bytes, in->batch_offset);
+    judge_failure(in, in->batch_offset);
     discard(in);
 }
 
@@ -135,10 +143,9 @@ static int finish_file(struct snapshot_receiver *in)
     site_pass("receive.verified");
     /* Once the log is reset there is no way back, and a restore that fails costs the history. */
     in->demand.page_bytes = in->info->page_bytes;
-    if (!snapshot__may_install(in->job.replica, &in->demand, &in->err)) {
-        in->verdict = SNAPSHOT_CANNOT_FIT;
+    in->verdict = snapshot__judge_install(in->job.replica, &in->demand, &in->err);
+    if (in->verdict == SNAPSHOT_CANNOT_FIT)
         return DKV_ENOSPC;
-    }
     status = snapshot__publish(fs, SNAPSHOT_RECV_TMP, &in->what, in->keep_from);
     if (status != DKV_OK)
         return dkv_error_set(&in->err, status, "put it in place: %s", status_text(status));
@@ -151,6 +158,8 @@ static void finish_work(struct replica_job *job)
 
     in->verdict = SNAPSHOT_FITS;
     in->status = finish_file(in);
+    if (in->status == DKV_ENOSPC && in->verdict != SNAPSHOT_CANNOT_FIT)
+        judge_failure(in, in->demand.file_bytes);
     if (in->status != DKV_OK)
         discard(in);
 }
@@ -201,9 +210,9 @@ static void tell_raft(struct replica *r)
 }
 
 /* The history goes only if the whole installation can then succeed. */
-static void make_space_or_warn(struct replica *r, bool would_file_fit)
+static void make_space_or_warn(struct replica *r)
 {
-    if (would_file_fit && snapshot__history_frees_enough(r))
+    if (r->snapshots->receiver.verdict == SNAPSHOT_FITS_WITHOUT_HISTORY)
         (void)hooks__free_space(r);
     else
         r->snapshots->receiver.refused_us = r->now_us;
@@ -220,7 +229,7 @@ static void finish_done(struct replica_job *job)
     in->unfit_total = in->verdict == SNAPSHOT_CANNOT_FIT ? in->total : 0;
     in->unfit_page_bytes = in->demand.page_bytes;
     if (in->status == DKV_ENOSPC)
-        make_space_or_warn(r, in->verdict != SNAPSHOT_CANNOT_FIT);
+        make_space_or_warn(r);
     if (in->status != DKV_OK) {
         give_up(r, in->status == DKV_ECORRUPT ? RELAY_DAMAGED : RELAY_REFUSED, in->err.text);
         return;
@@ -240,7 +249,7 @@ static void write_done(struct replica_job *job)
         return;
     }
     if (in->status == DKV_ENOSPC)
-        make_space_or_warn(r, in->verdict == SNAPSHOT_FITS_WITHOUT_HISTORY);
+        make_space_or_warn(r);
     if (in->status != DKV_OK) {
         give_up(r, RELAY_REFUSED, in->err.text);
         return;
@@ -273,7 +282,8 @@ static void write_next(struct replica *r)
     /* A batch may be large and may sync, so it must not hold up the short jobs. */
     list_splice(&in->batch, &in->chunks);
     in->batch_offset = in->written;
-    in->demand = snapshot__demand(r);
+    if (in->batch_offset == 0)
+        in->demand = snapshot__demand(r);
     replica__submit(r, ENV_QUEUE_SNAPSHOTS, &in->job, write_work, write_done);
 }
 
@@ -337,7 +347,7 @@ static bool still_lacks_space(const struct replica *r, const struct relay_chunk 
 
     return s->receiver.refused_us != 0 && r->now_us < s->receiver.refused_us + SNAPSHOT_RETRY_US &&
            s->fit.is_measured &&
-           (chunk->total > s->fit.disk.available_bytes || !snapshot__history_frees_enough(r));
+           (chunk->total > s->fit.disk.available_bytes || snapshot__cannot_install(r));
 }
 
 /* False if the chunk neither continues the transfer nor begins another. */

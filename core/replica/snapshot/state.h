@@ -29,14 +29,14 @@ struct snapshot_fit {
     struct replica_disk fresh; /* the job's */
 };
 
-/* What a job has to know to judge whether an incoming snapshot can be installed. */
+/* What an incoming snapshot needs and frees, as far as only the Raft thread can tell. */
 struct snapshot_demand {
     uint64_t file_bytes;
     uint64_t page_bytes;  /* of its records; 0: not known */
     uint64_t spare_bytes; /* the free pages and the reserve of the storage */
     uint64_t log_bytes;   /* that the installation frees */
     bool replaces_file;   /* The node keeps older snapshots, of which one then goes. */
-    bool is_judged;       /* Without it, only the file has to fit. */
+    bool grows_storage;   /* The storage has files, and the new data goes beside the old. */
 };
 
 /* The side of a transfer that has the file.  It began as the leader. */
@@ -184,13 +184,14 @@ enum snapshot_verdict snapshot__judge_space(const struct replica *r, uint64_t fi
 /* For a file that has run out of space although it seemed to fit, as under a quota. */
 enum snapshot_verdict snapshot__judge_failure(const struct replica *r, uint64_t file_bytes,
                                               uint64_t written_bytes);
-/* The first is for the Raft thread.  The second, for a job, is false and fills err only if the
- * storage cannot take the records even without the history. */
 struct snapshot_demand snapshot__demand(const struct replica *r);
-bool snapshot__may_install(const struct replica *r, const struct snapshot_demand *demand,
-                           struct dkv_error *err);
-/* Whether the incoming file, and the storage made from it, would fit without the history. */
-bool snapshot__history_frees_enough(const struct replica *r);
+/* For a job.  It judges the incoming file and the storage made from it, and fills err unless the
+ * file can be taken now. */
+enum snapshot_verdict snapshot__judge_install(const struct replica *r,
+                                              const struct snapshot_demand *demand,
+                                              struct dkv_error *err);
+/* Whether that verdict, by the last measurement, is SNAPSHOT_CANNOT_FIT. */
+bool snapshot__cannot_install(const struct replica *r);
 
 /* retention.c */
 /* The first entry that this node or a member that catches up still needs. */

@@ -6,6 +6,7 @@ import itertools
 import os
 import re
 import shutil
+import subprocess
 import threading
 import time
 
@@ -168,15 +169,15 @@ def test_a_follower_keeps_its_history_if_only_the_file_would_fit_without_it():
         wait_for(follower.missing_mib, "the warning")
 
 
-def follower_that_needs_a_snapshot(cluster, count, size):
+def follower_that_needs_a_snapshot(cluster, count, size, versions=60):
     """Gives it stopped, and the path of a value that only the files of its history have."""
     leader, follower = cluster.leader(), cluster.follower()
     leader.put("setting", "good")
     earlier = f"/kv/setting?revision={leader.info()['revision']}"
-    for _ in range(60):
+    for _ in range(versions):
         leader.fill("setting", 1)
     leader.put("setting", "bad")
-    wait_for(lambda: follower.info()["history"]["disk_bytes"] > 4 * MIB, "files of the history")
+    wait_for(lambda: follower.info()["history"]["disk_bytes"] > versions * 70_000, "files of the history")
     follower.stop()
     cluster.start()
     follower.stop()
@@ -206,6 +207,54 @@ def test_a_snapshot_is_installed_where_it_barely_fits():
         wait_for(lambda: "snapshot.installed" in follower.log(), "the installation")
 
 
+def test_the_log_that_a_snapshot_replaces_counts_as_free():
+    """File and pages take 40 MiB each, and fit only with the 40 MiB of the follower's log."""
+    with SmallCluster(3, 320, conf="[snapshot]\ncatch_up_size = 0\n[history]\ndisk_size = 0\n") as cluster:
+        follower, usual = cluster.follower(), cluster.configuration
+        follower.stop()
+        cluster.configuration = lambda node: usual(node).replace("log_size = 2MiB", "log_size = 64MiB")
+        cluster.start()
+        leader = cluster.leader()
+        for _ in range(360):
+            leader.fill("setting", 1)
+        leader.put("setting", "last")
+        equal(follower.get("setting"), b"last")
+        follower.stop()
+        cluster.leader().fill("data/", 400)
+        follower.leave_free(50 * MIB)
+        follower.start()
+        wait_for(lambda: "snapshot.installed" in follower.log(), "the installation")
+
+
+def test_a_follower_asks_for_space_on_the_own_disk_of_its_storage():
+    """The history is larger than what is missing, but on the other disk."""
+    with SmallCluster(3, 320, conf="[snapshot]\ncatch_up_size = 0\n") as cluster:
+        follower, earlier = follower_that_needs_a_snapshot(cluster, 300, 100_000, versions=300)
+        store = follower.path + "/data/store"
+        shutil.copytree(store, store + ".copy")
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=20m,mode=700", "none", store], check=True)
+        shutil.copytree(store + ".copy", store, dirs_exist_ok=True)
+        follower.start()
+        wait_for(lambda: "for its data" in follower.log(), "a refusal")
+        missing = wait_for(follower.missing_mib, "the warning")
+        subprocess.run(["mount", "-o", f"remount,size={20 + missing}m", store], check=True)
+        wait_for(lambda: "snapshot.installed" in follower.log(), "the installation")
+        wait_for(lambda: follower.ask_settled("GET", earlier).body == b"good", "the history")
+
+
+def test_a_follower_on_rocksdb_gives_up_its_history_for_a_file_that_then_fits():
+    """The file has 40 MiB, and its values take next to nothing in the storage."""
+    with SmallCluster(3, 320, "rocksdb", "[snapshot]\ncatch_up_size = 0\n") as cluster:
+        follower, _ = follower_that_needs_a_snapshot(cluster, 0, 0, versions=350)
+        leader = cluster.leader()
+        for i in range(400):
+            leader.put(f"data/{i}", "x" * 100_000)
+        follower.leave_free(30 * MIB)
+        follower.start()
+        wait_for(lambda: "snapshot.installed" in follower.log(), "the installation")
+        assert "history.disk_full" in follower.log()
+
+
 def test_status_advises_no_deletes_that_cannot_reach_a_full_follower():
     with SmallCluster(3, 256, conf="[history]\ndisk_size = 0\n", has_etcd=True) as cluster:
         leader, follower = cluster.leader(), cluster.follower()
@@ -221,5 +270,8 @@ def test_status_advises_no_deletes_that_cannot_reach_a_full_follower():
 
 tap = Tap()
 for test in tests_of(dict(globals())):
-    tap.run(test)
+    if "rocksdb" in test.__name__ and not os.path.exists(os.environ["DKV_PLUGIN_PATH"] + "/rocksdb.so"):
+        tap.skip(test.__name__, "the plugin rocksdb is not built")
+    else:
+        tap.run(test)
 tap.finish()
