@@ -127,15 +127,20 @@ static bool misses_log(const struct found_data *f, raft_index applied, raft_inde
     return applied > f->log.last_index || (applied < needed && !is_replaced);
 }
 
-static bool is_storage_in_doubt(struct found_data *f, raft_index needed)
+static bool is_storage_in_doubt(struct check *c, raft_index needed)
 {
+    struct found_data *f = &c->found;
     raft_index applied;
 
     if (f->log.holes_count > 0 || f->log.tail_unknown || f->log.skipped[0] != '\0' ||
         f->has_failed_check)
         return true;
-    applied = found_is_alone(&f->who) ? found_storage_peek(f) : 0;
-    return applied != 0 && misses_log(f, applied, needed);
+    applied = found_storage_peek(f);
+    /* Files that give no index are empty or corrupted, so the log and a snapshot must do. */
+    if (applied == 0)
+        return f->storage.folder != NULL && c->last != NULL &&
+               !backend_is_gone(c->data_dir, c->last);
+    return found_is_alone(&f->who) && misses_log(f, applied, needed);
 }
 
 /* Reading it takes long, so that is done only where a start has no peer and a reason for doubt. */
@@ -147,7 +152,7 @@ static int judge_storage(struct check *c, raft_index needed, bool begins_alone,
     if (f->members_count == 0 || (f->members_count > 1 && !begins_alone) ||
         (c->configured != NULL && c->last != NULL &&
          !backend_is_same(c->data_dir, c->last, c->configured)) ||
-        !is_storage_in_doubt(f, needed))
+        !is_storage_in_doubt(c, needed))
         return DKV_OK;
     if (found_storage_read(f, err) != DKV_OK)
         return err->status;

@@ -72,7 +72,7 @@ CASES = [
     *(Case(70, f"rm -r {name}", name[:3]) for name in ("NODE", "wal", "wal/*.seg")),
     Case(70, "rm snap/*", "no intact snapshot", data="memory"),
     Case(70, "rm -r snap store", "no intact snapshot", unknown_to=(RECOVERY,)),
-    Case(70, "rm -r snap; echo x >store/lmdb/data.mdb", unknown_to=(CONFIG, RECOVERY)),
+    Case(70, "rm -r snap; echo x >store/lmdb/data.mdb", "found corrupted or empty"),
     configured(SERVES, f"storage.lmdb.path={HOME}/lmdb", "", "mv store/lmdb ..; touch ../lmdb/x; chmod 0 ../lmdb/x"),
     configured(77, f"storage.lmdb.path={HOME}/lmdb", "data.mdb", "mv store/lmdb ..; chmod 0 ../lmdb/data.mdb"),
     configured(65, "cluster.name=other", "belongs to node n1"),

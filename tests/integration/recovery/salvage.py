@@ -14,11 +14,11 @@ from pathlib import Path
 
 from lone_lib import Singles, expect_fence
 from lone_node import DATA, SHORT_LOG, checks, copies, dkvd, log_base, log_of, overwrite, recover, starts
-from nodes import BUILDDIR, WORK, Cluster, Node, Tap, equal, tests_of, wait_for
+from nodes import BUILDDIR, PATIENCE_S, WORK, Cluster, Node, Tap, equal, tests_of, wait_for
 
 SEEDS = range(1, 11 if os.environ.get("TEST_FULL") else 2)
 QUICK_TESTS = ("depends|random|missing_file|newer_than|without_its_branch|survivor|first_segment|quarantine|"
-               "another_term|tokens_that|needless")
+               "another_term|tokens_that|needless|be_opened")
 NO_COMMITS = '[storage "lmdb"]\ncommit_interval = 1h\n'
 KEYS = [f"app/{i:03}" for i in range(300)]
 LOST, MARK = KEYS[150], b"on the lost page"
@@ -347,7 +347,7 @@ def test_a_quarantine_outlasts_the_segment_that_has_recorded_it() -> None:
         lost = segments(younger)[-1]
         younger.spawn([BUILDDIR + "/tests/blackbox/dkvd-sites", "--config", younger.path + ".conf"],
                       env=os.environ | {"DKV_CRASH_AT": "segment.name_synced:1"})
-        equal(younger.process.wait(), 99)
+        equal(younger.process.wait(PATIENCE_S), 99)
         younger.process = None
         assert segments(younger)[-1] != lost
         lost.unlink()
@@ -362,7 +362,7 @@ def test_the_last_member_keeps_the_log_after_a_lost_segment_by_a_recovery() -> N
     with Cluster(2, "lmdb", NO_COMMITS) as cluster:
         node, other = cluster.nodes
         equal(node.ask_settled("DELETE", "/cluster/members/n2").status, 200)
-        equal(other.process.wait(), 0)
+        equal(other.process.wait(PATIENCE_S), 0)
         keys = write_segments(node, 3)
         segment_with(node, "file1").unlink()
         node.start()
@@ -467,6 +467,31 @@ def test_a_rocksdb_that_is_newer_than_its_log_fails_the_check() -> None:
     test_a_storage_that_is_newer_than_its_log_fails_the_check("rocksdb")
 
 
+def test_a_rocksdb_that_cannot_be_opened_fails_the_check() -> None:
+    with filled("rocksdb") as node:
+        wait_for(lambda: node.put("zzz", "x" * 1000) or log_base(node) > 0)
+        node.stop()
+        for number in copies(node, 2):
+            for path in Path(node.path).glob("store/rocksdb/db.*/" + ("CURRENT", "MANIFEST-*")[number]):
+                path.write_bytes(b"?" * path.stat().st_size)
+            equal(checks(node), (70, 78))
+            assert not starts(node)
+
+
+def test_a_rocksdb_that_cannot_be_opened_passes_the_check_beside_a_whole_log() -> None:
+    with Cluster(1, "rocksdb") as cluster:
+        node = cluster.nodes[0]
+        node.put("key", "value")
+        node.stop()
+        next(Path(node.path).glob("store/rocksdb/db.*/CURRENT")).write_bytes(b"?")
+        equal(checks(node), (0, 0))
+        assert starts(node)
+        equal(node.get("key"), b"value")
+        node.stop()
+        shutil.rmtree(node.path + "/store")
+        equal(checks(node), (0, 0))
+
+
 def test_a_storage_of_another_term_fails_the_check() -> None:
     with Cluster(1, "lmdb") as cluster:
         node = cluster.nodes[0]
@@ -483,7 +508,7 @@ def test_a_storage_of_another_term_fails_the_check() -> None:
         shutil.copy(node.path + ".mdb", Path(node.path, DATA))
         code, report = dkvd("--check-recovery", node.path)
         node.start()
-        equal((code, node.process.wait()), (65, 65), report)
+        equal((code, node.process.wait(PATIENCE_S)), (65, 65), report)
         assert "is of term" in report and "is of term" in log_of(node), report
 
 
