@@ -6,6 +6,7 @@
 #include "base/human.h"
 #include "cli/fields.h"
 #include "cli/status/report.h"
+#include "common/space.h"
 
 enum { FAR_BEHIND = 10000, HALF_FULL_PERCENT = 50 };
 
@@ -246,23 +247,36 @@ static void advise_by_state(struct advice *advice)
     buf_fini(&names);
 }
 
+/* The command needs etcd's API, and space for a copy, for which the storage gives up its reserve. */
+static bool can_defragment(const json_t *node)
+{
+    const struct live_data live = {.stored_bytes = field_u64(node, "storage_bytes")};
+    uint64_t free_bytes = field_u64(json_object_get(node, "storage_disk"), "available_bytes") +
+                          field_u64(json_object_get(node, "storage_stats"), "reserve_bytes");
+
+    return field_exists(node, "etcd_transport") &&
+           space_estimate(SPACE_DEFRAGMENT, &live, 0).storage_bytes <= free_bytes;
+}
+
 /* Deletes may end a node's warnings about space, and still leave most of that space in its file. */
 static void advise_on_unused_space(struct advice *advice, const json_t *row)
 {
     enum { DISK_SHARE = 10, FILE_SHARE = 4 }; /* For less, lmdb does not rewrite its file. */
     const json_t *node = field_find_named(advice->nodes, field_text(row, "name"));
+    const json_t *disk = json_object_get(node, "storage_disk");
+    double size = field_number(disk, "size_bytes");
+    double percent = size > 0 ? 100 - field_number(disk, "available_bytes") * 100 / size : 0;
     double file = field_number(json_object_get(node, "storage_stats"), "file_bytes");
-    double disk = field_number(json_object_get(node, "disk"), "size_bytes");
     double unused = file - field_number(node, "storage_bytes");
+    bool is_worthwhile =
+        percent > HALF_FULL_PERCENT && unused > size / DISK_SHARE && unused > file / FILE_SHARE;
 
-    if (field_is(row, "state", "ok") && !has_warning(row, "disk_almost_full") &&
-        field_u64(row, "disk_used_percent") > HALF_FULL_PERCENT && unused > disk / DISK_SHARE &&
-        unused > file / FILE_SHARE)
+    if (field_is(row, "state", "ok") && !has_warning(row, "disk_almost_full") && is_worthwhile &&
+        can_defragment(node))
         add(advice->steps,
-            "The disk of %s is %.0f%% full. `etcdctl defrag` would return %s that its storage does "
-            "not use.",
-            field_text(row, "name"), field_number(row, "disk_used_percent"),
-            human_size(unused).text);
+            "The disk of %s that has its storage is %.0f%% full. `etcdctl defrag` would return %s "
+            "that the storage does not use.",
+            field_text(row, "name"), percent, human_size(unused).text);
 }
 
 static void advise_on_strangers(struct advice *advice)

@@ -16,12 +16,12 @@ static json_t *milliseconds(uint64_t us)
     return json_real((double)us / 1000);
 }
 
-static json_t *disk(const struct system_stats *system)
+static json_t *disk(uint64_t bytes, uint64_t available_bytes)
 {
-    if (system->disk_bytes == 0)
+    if (bytes == 0)
         return json_null();
-    return json_pack("{so so}", "size_bytes", json_u64(system->disk_bytes), "available_bytes",
-                     json_u64(system->disk_available_bytes));
+    return json_pack("{so so}", "size_bytes", json_u64(bytes), "available_bytes",
+                     json_u64(available_bytes));
 }
 
 static json_t *transfer(const struct peer_stats *peer)
@@ -91,7 +91,11 @@ void stats_add_to_node(json_t *body, const struct service *service, const struct
     json_object_set_new(body, "leader_for_s",
                         view->leader[0] == '\0' ? json_null()
                                                 : json_u64(stats.replica.leader_for_us / 1000000));
-    json_object_set_new(body, "disk", disk(&stats.system));
+    json_object_set_new(body, "disk",
+                        disk(stats.system.disk_bytes, stats.system.disk_available_bytes));
+    json_object_set_new(
+        body, "storage_disk",
+        disk(stats.system.storage_disk_bytes, stats.system.storage_disk_available_bytes));
     json_object_set_new(body, "storage_bytes", number_or_null(size.bytes));
     json_object_set_new(body, "storage_limit_bytes", number_or_null(size.limit_bytes));
     json_object_set_new(

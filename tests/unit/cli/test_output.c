@@ -132,6 +132,32 @@ static void status_believes_a_node_that_knows_about_its_history(void **state)
     assert_has(report_of(SURVEY("'version':'0.6.0','state':'ok'")), "has reached a");
 }
 
+/* The fullest disk has 100 MB and is 75% full. The storage's file has 70 MB. */
+static bool advises_defragmentation(const char *etcd_transport, int live_mb, int storage_disk_mb)
+{
+    char survey[512];
+
+    (void)snprintf(
+        survey, sizeof(survey),
+        "{'cluster':{'leader':'a','members':[{'name':'a','role':'leader','state':'ok'}]},"
+        " 'nodes':[{'name':'a','etcd_transport':%s,'storage_bytes':%d000000,"
+        "  'storage_stats':{'file_bytes':70000000,'reserve_bytes':5000000},"
+        "  'disk':{'size_bytes':100000000,'available_bytes':25000000},"
+        "  'storage_disk':{'size_bytes':%d000000,'available_bytes':%d000000}}]}",
+        etcd_transport, live_mb, storage_disk_mb, storage_disk_mb - 75);
+    return strstr(report_of(survey), "etcdctl defrag") != NULL;
+}
+
+static void status_advises_only_a_defragmentation_that_can_work(void **state)
+{
+    (void)state;
+    assert_true(advises_defragmentation("'tcp'", 10, 100));
+    assert_true(advises_defragmentation("'tcp'", 26, 100)); /* It fits with the reserve. */
+    assert_false(advises_defragmentation("'tcp'", 50, 100));
+    assert_false(advises_defragmentation("null", 10, 100));
+    assert_false(advises_defragmentation("'tcp'", 10, 400));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -141,6 +167,7 @@ int main(void)
         cmocka_unit_test(status_warns_before_something_fails),
         cmocka_unit_test(status_believes_a_node_that_knows_about_its_history),
         cmocka_unit_test(status_needs_neither_a_leader_nor_new_fields),
+        cmocka_unit_test(status_advises_only_a_defragmentation_that_can_work),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
 
