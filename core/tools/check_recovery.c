@@ -135,11 +135,11 @@ static bool is_storage_in_doubt(struct check *c, raft_index needed)
     if (f->log.holes_count > 0 || f->log.tail_unknown || f->log.skipped[0] != '\0' ||
         f->has_failed_check)
         return true;
-    applied = found_storage_peek(f);
+    if (!found_storage_peek(f, &applied))
+        return false;
     /* Files that give no index are empty or corrupted, so the log and a snapshot must do. */
     if (applied == 0)
-        return f->storage.folder != NULL && c->last != NULL &&
-               !backend_is_gone(c->data_dir, c->last);
+        return c->last != NULL && !backend_is_gone(c->data_dir, c->last);
     return found_is_alone(&f->who) && misses_log(f, applied, needed);
 }
 
@@ -177,11 +177,14 @@ static int judge_storage(struct check *c, raft_index needed, bool begins_alone,
 static int judge_term(struct check *c, struct dkv_error *err)
 {
     struct found_data *f = &c->found;
-    raft_index applied = c->configured == NULL ? found_storage_peek(f) : 0;
-    raft_term term, logged = wal_recovery_term(&f->log, applied);
+    raft_index applied;
+    raft_term term, logged;
 
+    if (c->configured != NULL || !found_storage_peek(f, &applied))
+        return DKV_OK;
     if (applied == 0 || applied < f->log.base_index || applied > f->log.last_index)
         return DKV_OK;
+    logged = wal_recovery_term(&f->log, applied);
     term = kv_salvage_peek_term(&f->storage);
     if (term == 0 || term == logged)
         return DKV_OK;

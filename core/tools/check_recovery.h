@@ -51,8 +51,9 @@ wal_find_applied_fn found_storage_find_applied; /* Its context is the found_data
 
 /* These come after found_data_read. */
 
-/* The applied index of the storage, without reading its records; 0 if that is not known. */
-raft_index found_storage_peek(struct found_data *found);
+/* The applied index of the storage, without reading its records; 0 if its files give none.
+ * False: this process cannot read them. */
+bool found_storage_peek(struct found_data *found, raft_index *index_out);
 /* It reads every record, and fails if a single node has none left. */
 int found_storage_read(struct found_data *found, struct dkv_error *err);
 /* Like kv_salvage_report and kv_salvage_save, for a snapshot that the log continues. */

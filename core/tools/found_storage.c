@@ -64,10 +64,10 @@ bool found_storage_find_applied(void *ctx, raft_index needed, struct wal_applied
     return applied_out->index >= needed;
 }
 
-raft_index found_storage_peek(struct found_data *found)
+bool found_storage_peek(struct found_data *found, raft_index *index_out)
 {
     locate(found);
-    return found->storage.folder != NULL ? kv_salvage_peek(&found->storage) : 0;
+    return found->storage.folder != NULL && kv_salvage_peek(&found->storage, index_out);
 }
 
 int found_storage_read(struct found_data *found, struct dkv_error *err)

@@ -65,13 +65,11 @@ static int stop_reading(struct dkv_read *read, struct dkv_slice key, struct dkv_
     return 1;
 }
 
-raft_index kv_salvage_peek(const struct kv_salvage *salvage)
+bool kv_salvage_peek(const struct kv_salvage *salvage, raft_index *index_out)
 {
-    uint64_t index = 0;
-
-    (void)salvage->plugin.salvage(salvage->folder, 0, &(struct dkv_read){.emit = stop_reading},
-                                  &index);
-    return index;
+    *index_out = 0;
+    return salvage->plugin.salvage(salvage->folder, 0, &(struct dkv_read){.emit = stop_reading},
+                                   index_out) != DKV_ENOMEM;
 }
 
 static int read_state(struct dkv_read *read, struct dkv_slice key, struct dkv_slice stored)

@@ -29,8 +29,9 @@ struct kv_salvage_log {
     void *ctx;
 };
 
-/* The applied index that a start would find, or 0. It reads only the first record. */
-raft_index kv_salvage_peek(const struct kv_salvage *salvage);
+/* The applied index that a start would find, or 0. It reads only the first record.
+ * False: it lacks the memory, which says nothing about the storage. */
+bool kv_salvage_peek(const struct kv_salvage *salvage, raft_index *index_out);
 /* The term of that entry, or 0. It reads the records up to the state, which may be most. */
 raft_term kv_salvage_peek_term(const struct kv_salvage *salvage);
 int kv_salvage_choose(struct kv_salvage *salvage);

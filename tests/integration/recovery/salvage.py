@@ -14,7 +14,7 @@ from pathlib import Path
 
 from lone_lib import Singles, expect_fence
 from lone_node import DATA, SHORT_LOG, checks, copies, dkvd, log_base, log_of, overwrite, recover, starts
-from nodes import BUILDDIR, PATIENCE_S, WORK, Cluster, Node, Tap, equal, tests_of, wait_for
+from nodes import BUILDDIR, PATIENCE_S, WORK, Cluster, Node, Tap, equal, is_sanitized, tests_of, wait_for
 
 SEEDS = range(1, 11 if os.environ.get("TEST_FULL") else 2)
 QUICK_TESTS = ("depends|random|missing_file|newer_than|without_its_branch|survivor|first_segment|quarantine|"
@@ -465,6 +465,16 @@ def test_a_storage_that_is_newer_than_its_log_fails_the_check(storage: str = "lm
 
 def test_a_rocksdb_that_is_newer_than_its_log_fails_the_check() -> None:
     test_a_storage_that_is_newer_than_its_log_fails_the_check("rocksdb")
+
+
+def test_a_storage_beyond_the_data_limit_passes_the_checks() -> None:
+    with filled() as node:
+        node.stop()
+        os.truncate(Path(node.path, DATA), 2 << 30)
+        limit = () if is_sanitized() else ("prlimit", f"--data={1 << 30}")
+        for check in ("--check-recovery", node.path), ("--check-config", "--config", node.path + ".conf"):
+            code, report = dkvd(*check, launcher=limit)
+            equal(code, 0, report)
 
 
 def test_a_rocksdb_that_cannot_be_opened_fails_the_check() -> None:
