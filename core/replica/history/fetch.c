@@ -66,7 +66,7 @@ static raft_id choose_peer(struct replica *r)
     return 0;
 }
 
-/* The next transfer begins a file anew, and goes to the next peer. */
+/* The next transfer restarts its file, and goes to the next peer. */
 static void end_transfer(struct replica *r, uint64_t next_in_us)
 {
     undo__stop_asking(&r->undo->fetch.transfer);
