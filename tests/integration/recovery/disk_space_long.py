@@ -151,6 +151,19 @@ def test_following_the_status_leads_from_half_full_to_full_and_back():
             equal([key for key, value in kept.items() if node.get(key) != value], [])
 
 
+@contextlib.contextmanager
+def outrunning_the_stopped_follower(cluster):
+    """Yields the leader for writes. Until it has compacted its log, the follower would catch up without a snapshot."""
+    def log_base():
+        with open(leader.path + "/data/wal/base", "rb") as file:
+            return int.from_bytes(file.read()[56:64], "little")
+
+    leader = cluster.leader()
+    applied = leader.info()["applied_index"]
+    yield leader
+    wait_for(lambda: log_base() > applied + 1, "the compaction")
+
+
 def test_a_follower_keeps_its_history_if_only_the_file_would_fit_without_it():
     with SmallCluster(3, 512, conf="[snapshot]\ncatch_up_size = 0\n") as cluster:
         leader, follower = cluster.leader(), cluster.follower()
@@ -161,7 +174,8 @@ def test_a_follower_keeps_its_history_if_only_the_file_would_fit_without_it():
         follower.stop()
         cluster.start()
         follower.stop()
-        leader.fill("data/", 1000)
+        with outrunning_the_stopped_follower(cluster) as leader:
+            leader.fill("data/", 1000)
         follower.leave_free(68 * MIB)
         follower.start()
         wait_for(lambda: follower.log().count("lacks") > 1 or "history.disk_full" in follower.log(), "two offers")
@@ -181,7 +195,9 @@ def follower_that_needs_a_snapshot(cluster, count, size, versions=60):
     follower.stop()
     cluster.start()
     follower.stop()
-    leader.fill("data/", count, size)
+    if count > 0:
+        with outrunning_the_stopped_follower(cluster) as leader:
+            leader.fill("data/", count, size)
     return follower, earlier
 
 
@@ -220,7 +236,8 @@ def test_the_log_that_a_snapshot_replaces_counts_as_free():
         leader.put("setting", "last")
         equal(follower.get("setting"), b"last")
         follower.stop()
-        cluster.leader().fill("data/", 400)
+        with outrunning_the_stopped_follower(cluster) as leader:
+            leader.fill("data/", 400)
         follower.leave_free(50 * MIB)
         follower.start()
         wait_for(lambda: "snapshot.installed" in follower.log(), "the installation")
@@ -246,9 +263,9 @@ def test_a_follower_on_rocksdb_gives_up_its_history_for_a_file_that_then_fits():
     """The file has 40 MiB, and its values take next to nothing in the storage."""
     with SmallCluster(3, 320, "rocksdb", "[snapshot]\ncatch_up_size = 0\n") as cluster:
         follower, _ = follower_that_needs_a_snapshot(cluster, 0, 0, versions=350)
-        leader = cluster.leader()
-        for i in range(400):
-            leader.put(f"data/{i}", "x" * 100_000)
+        with outrunning_the_stopped_follower(cluster) as leader:
+            for i in range(400):
+                leader.put(f"data/{i}", "x" * 100_000)
         follower.leave_free(30 * MIB)
         follower.start()
         wait_for(lambda: "snapshot.installed" in follower.log(), "the installation")
