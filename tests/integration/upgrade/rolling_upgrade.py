@@ -2,7 +2,7 @@
 
 The arguments are a release since 0.3.0, and the prefix where it is installed. If it is not there, it is built from git.
 The clients of tests/blackbox run transactions, contend for a lock and watch on all nodes meanwhile.
-From 0.4.0 on, clients of etcd's API run too. Peers and clients use TLS.
+From 0.4.0 on, clients of etcd's API run too. Peers and clients use TLS. A cluster of 0.7.0 then goes back.
 """
 # needs: module:grpc module:etcd3 openssl plugin:tls plugin:lmdb
 import contextlib
@@ -19,6 +19,7 @@ import grpc
 import buckets
 from client import Grpc, Status
 from etcd_cluster import EtcdNode
+from lone_node import SHORT_LOG, log_base
 from mixed_cluster import MixedCluster, log_of
 from nodes import BUILDDIR, PATIENCE_S, SRCDIR, WORK, Cluster, Node, Tap, equal, note, wait_for
 from text_values import backup_of, document, stores_compressed, version_of
@@ -26,7 +27,8 @@ from text_values import backup_of, document, stores_compressed, version_of
 VERSION = sys.argv.pop(1) if sys.argv[2:] else sys.exit("usage: rolling_upgrade.py VERSION PREFIX")
 RELEASE = os.path.realpath(sys.argv.pop(1))
 STORAGES = {"n1": "lmdb", "n2": "memory", "n3": "trie"}
-HAS_ETCD, COMPRESSES = (tuple(map(int, VERSION.split("."))) >= first for first in ((0, 4), (0, 6)))
+HAS_ETCD, COMPRESSES, HAS_SAME_FORMATS = (tuple(map(int, VERSION.split("."))) >= first
+                                          for first in ((0, 4), (0, 6), (0, 7)))
 serial = itertools.count()
 texts = {}
 headers: list[int] = []
@@ -208,6 +210,14 @@ def upgrade(cluster, node):
     wait_for(lambda: node.get("brief") is None, "the expiry of a key")
 
 
+def downgrade(cluster, node):
+    """After a crash, the old release has to replay the log that the new one wrote."""
+    assert not node.process.args[0].startswith(RELEASE)
+    node.kill()
+    node.start(release=RELEASE)
+    cluster.start()
+
+
 def make_leader(leader, cluster):
     wait_for(lambda: leader.ask("POST", "/cluster/leader", {"name": leader.name}) and cluster.leader() is leader,
              f"{leader.name} to lead")
@@ -368,6 +378,40 @@ def a_refused_downgrade_leaves_the_history():
         assert expect(200, node, "GET", "/history/text").json()["changes"] == changes
 
 
+def the_releases_take_each_others_snapshots_and_history():
+    def write_and_see_compacted(index):
+        text = document(next(serial))
+        past[other.ask_settled("PUT", "/kv/text", text).headers["ETag"].strip('"')] = text
+        return all(log_base(node) > index for node in cluster.nodes if node.process)
+
+    past = {}
+    conf = SHORT_LOG + "catch_up_size = 0\n[history]\nmax_size = 64KiB\n"
+    with OldCluster(3, conf=conf) as cluster:
+        for follower_release, others_release in (None, RELEASE), (RELEASE, None):
+            follower, other, _ = cluster.nodes
+            applied = expect(200, follower, "GET", "/node").json()["applied_index"]
+            for node in cluster.nodes:
+                node.stop()
+            for node in cluster.nodes[1:]:
+                node.start(release=others_release)
+            wait_for(other.is_ready, "a quorum")
+            # The follower's log may be a few entries ahead of what it had applied.
+            wait_for(functools.partial(write_and_see_compacted, applied + 30), "the compaction")
+            installed = log_of(follower).count("snapshot.installed")
+            follower.start(release=follower_release)
+            cluster.start()
+            wait_for(lambda: log_of(follower).count("snapshot.installed") > installed, "the snapshot")
+            for revision, text in past.items():
+                equal(expect(200, follower, "GET", f"/kv/text?revision={revision}").body, text)
+
+
+def the_old_release_restores_a_new_backup():
+    with Cluster(1) as new, OldCluster(1) as old:
+        wait_for(lambda: stores_compressed(new.leader(), "text", document(0)))
+        expect(200, old.leader(), "PUT", "/snapshot", backup_of(new.leader()))
+        equal(old.leader().get("text"), document(0))
+
+
 def a_recovery_has_every_flushed_write(cluster, archive):
     key, path = f"flushed{next(serial)}", buckets.new_directory() / "backup"
     leader = cluster.leader()
@@ -391,6 +435,9 @@ def main():
     install_release()
     tap, sessions = Tap(), []
     archive = buckets.Archive() if VERSION != "0.3.0" else None
+    if HAS_SAME_FORMATS:
+        tap.run(the_releases_take_each_others_snapshots_and_history)
+        tap.run(the_old_release_restores_a_new_backup)
     if VERSION == "0.6.0":
         tap.run(headers_of_an_idle_cluster_do_not_fall)
     if VERSION == "0.5.0":
@@ -412,6 +459,11 @@ def main():
             tap.run(serve_under, node, cluster, loads, sessions, name=f"{node.name} serves as the leader")
             if archive:
                 tap.run(a_recovery_has_every_flushed_write, cluster, archive, name=f"{node.name} continues the archive")
+        if HAS_SAME_FORMATS:
+            for node in cluster.nodes:
+                tap.run(downgrade, cluster, node, name=f"{node.name} crashes, and goes back")
+            tap.run(serve_under, last, cluster, loads, sessions, name="the old release serves again")
+            tap.run(a_recovery_has_every_flushed_write, cluster, archive, name="it continues the archive")
         for load in loads:
             tap.run(load.check, name=load.claim)
         # A restart would hide a difference, because the new version then applies the log again.
