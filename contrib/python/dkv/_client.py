@@ -1,7 +1,6 @@
 """The calls of the package."""
 from __future__ import annotations
 
-import copy
 import json
 import os
 from typing import Any, Generator, Iterable, Mapping, Sequence
@@ -48,10 +47,6 @@ class Client:
         if timeout is not None:
             settings.timeout = timeout
         self._transport = Transport(settings)
-
-    def __copy__(self) -> Client:
-        """Closing a copy must not end the mirrors of the original."""
-        return copy.deepcopy(self)
 
     def __enter__(self) -> Client:
         return self

@@ -96,7 +96,7 @@ class Transport:
         self.__setstate__((config, config.token()))
 
     def __getstate__(self) -> tuple[Config, str]:
-        """A pickled or copied client shares no connection, thread or wait with the original."""
+        """A pickle or a deep copy of a client shares no connection, thread or wait with the original."""
         return self.config, self.token
 
     def __setstate__(self, state: tuple[Config, str]) -> None:

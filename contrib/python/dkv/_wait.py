@@ -15,6 +15,16 @@ def now() -> float:
     return time.clock_gettime(time.CLOCK_BOOTTIME) if hasattr(time, "CLOCK_BOOTTIME") else time.monotonic()
 
 
+def shut_down(connection: socket.socket) -> None:
+    """SSLSocket's own method would drop the TLS state under the thread that reads."""
+    try:
+        socket.socket.shutdown(connection, socket.SHUT_RDWR)
+    except (AttributeError, TypeError):
+        # eventlet and pyOpenSSL wrap their sockets. A duplicate is plain, and its family does not matter here.
+        with socket.fromfd(connection.fileno(), socket.AF_INET, socket.SOCK_STREAM) as duplicate:
+            duplicate.shutdown(socket.SHUT_RDWR)
+
+
 class Waiter:
     """One mirror or wait, with the sockets on which it may block."""
 
@@ -28,11 +38,8 @@ class Waiter:
             return
         self.cancelled.set()
         for each in list(self.sockets):
-            # A duplicate is a plain socket. SSLSocket's shutdown would drop the TLS state under the thread that reads.
-            # The socket of pyOpenSSL does not tell its family, which a shutdown does not need.
             with contextlib.suppress(OSError):
-                with socket.fromfd(each.fileno(), socket.AF_INET, socket.SOCK_STREAM) as duplicate:
-                    duplicate.shutdown(socket.SHUT_RDWR)
+                shut_down(each)
 
     def add(self, connection: socket.socket) -> None:
         self.sockets.append(connection)

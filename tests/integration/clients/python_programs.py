@@ -112,12 +112,35 @@ def test_a_copy_of_a_busy_client_has_its_own_connections_and_mirrors():
     states = own.mirror("copied/")
     next(states)
     with own.lock("copying", ttl=600):
-        for other in pickle.loads(pickle.dumps(own)), copy.deepcopy({"store": own})["store"], copy.copy(own):
+        for other in pickle.loads(pickle.dumps(own)), copy.deepcopy({"store": own})["store"]:
             with other:
                 revision = other.put("copied/key", "x")
             equal(dict(next(states)), {"copied/key": b"x"})
             equal(own.get("copied/key").revision, revision)
     own.close()
+
+
+def test_a_shallow_copy_shares_attributes_and_connections():
+    with connect(node.url) as own:
+        own.mutex = threading.Lock()
+        own.put("shallow", "x")
+        with mock.patch.object(socket.socket, "connect", side_effect=AssertionError("a new connection")):
+            other = copy.copy(own)
+            equal(other.get("shallow").value, b"x")
+        assert other.mutex is own.mutex
+
+
+def test_canceling_a_wait_needs_no_free_descriptor():
+    program = """if True:
+        import resource, socket
+        from dkv._wait import Waiter
+        waiter, (near, far) = Waiter(), socket.socketpair()
+        waiter.add(near)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (0, 0))
+        waiter.cancel()
+        assert near.recv(1, socket.MSG_DONTWAIT) == b""
+    """
+    subprocess.run([sys.executable, "-B", "-c", program], cwd=SRCDIR + "/contrib/python", check=True)
 
 
 def test_a_client_passes_to_process_pools():
