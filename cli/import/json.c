@@ -205,6 +205,17 @@ bool import_json_has_records(struct source *source)
     return has_mark;
 }
 
+bool import_json_is_error(const struct source *source)
+{
+    json_t *object = json_loadb((const char *)source->text, source->len, 0, NULL);
+    bool is_error = field_exists(object, "code")
+                        ? field_exists(object, "status") || field_exists(object, "message")
+                        : field_exists(object, "error") && json_object_size(object) == 1;
+
+    json_decref(object);
+    return is_error;
+}
+
 bool import_json(struct import_reader *reader)
 {
     struct json_records records = {.reader = reader, .wanted = reader->format};

@@ -116,6 +116,8 @@ static enum import_format recognize(struct source *source, const char **advice_o
 {
     static const char env_advice[] = "if the file has lines NAME=VALUE, add --format env";
     static const char json_advice[] = "if the file is one object of settings, add --format json";
+    static const char error_advice[] =
+        "this looks like an error response; if it has settings, add --format json";
     size_t at = 0;
     int first = next_visible(source, &at);
 
@@ -133,6 +135,10 @@ static enum import_format recognize(struct source *source, const char **advice_o
         *advice_out = env_advice;
     if (first != '{')
         return IMPORT_AUTO;
+    if (import_json_is_error(source)) {
+        *advice_out = error_advice;
+        return IMPORT_AUTO;
+    }
     if (!import_json_has_records(source))
         return IMPORT_JSON;
     *advice_out = json_advice;

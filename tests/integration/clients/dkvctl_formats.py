@@ -169,6 +169,14 @@ def test_small_exports(node):
     run(node, "import", "-", stdin=b'{"header":{"color":"red"}}', says="add --format json")
 
 
+def test_an_error_in_place_of_a_list_is_not_taken_for_settings(node):
+    error = node.ask("GET", "/kv/?limit=none").body
+    run(node, "import", "--prefix", "error/", "-", stdin=error, code=1, says="error response")
+    equal(stored(node, "error/"), {})
+    run(node, "import", "--format", "json", "--prefix", "error/", "-", stdin=error)
+    equal(node.get("error/status"), b"400")
+
+
 def test_a_list_of_one_level(node):
     store(node, "tree/", {"a": "1", "a.b/c": "", "a/b": "", "a/c/d": "", "b": "2", b"\xff/x": ""})
     listing = ("list", "--separator", "/", "tree/")
