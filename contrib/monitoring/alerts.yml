@@ -1,6 +1,6 @@
 # Alert rules for dkv. docs/monitoring.md says what to do about each.
 # Those on up and on file descriptors expect the job to be named dkv.
-# The labels job, namespace, cluster and dkv_cluster tell clusters apart; any may be missing.
+# The labels job, namespace and dkv_cluster tell clusters apart; any may be missing.
 # A node judges itself in dkv_warnings. The thresholds beside it are for nodes before 0.6.
 groups:
   - name: dkv
@@ -12,12 +12,15 @@ groups:
         annotations:
           summary: A dkv node does not answer scrapes.
       - alert: DkvClusterDown
-        # The target of a deleted pod vanishes, so the nodes of the last day count too, unless they
-        # have only been given a dkv_cluster. The last part is for a Prometheus that knows no node.
+        # The target of a deleted pod vanishes, so the nodes of the last day count too. A cluster
+        # was only relabeled if no scrape of it fails and one of those nodes answers elsewhere.
+        # The last part is for a Prometheus that knows no node.
         expr: >-
-          count by (job, namespace, cluster, dkv_cluster) (up{job="dkv"}
-          or (max_over_time(dkv_raft_has_leader[1d]) unless ignoring (dkv_cluster) dkv_raft_has_leader))
-          unless on (job, namespace, cluster, dkv_cluster) dkv_raft_has_leader
+          count by (job, namespace, dkv_cluster) (max_over_time(dkv_raft_has_leader[1d])
+          or (up{job="dkv"} unless on (job, namespace, dkv_cluster) up == 1))
+          unless on (job, namespace, dkv_cluster) dkv_raft_has_leader
+          unless on (job, namespace, dkv_cluster) (max_over_time(dkv_raft_has_leader[1d])
+          and on (namespace, instance) dkv_raft_has_leader unless on (job, namespace, dkv_cluster) up == 0)
           or absent(up{job="dkv"} or max_over_time(dkv_raft_has_leader[1d]))
         for: 1m
         labels: {severity: critical}
@@ -33,10 +36,10 @@ groups:
         # Only the leader knows, and one before 0.7 does not say it. While no leader is scraped, a
         # member that is ok shows that there is one, because it reads through it each second.
         expr: >-
-          max by (job, namespace, cluster, dkv_cluster) (dkv_takes_writes) == 0
-          unless on (job, namespace, cluster, dkv_cluster) (dkv_raft_is_leader == 1 unless dkv_takes_writes)
-          unless on (job, namespace, cluster, dkv_cluster)
-          (dkv_member_ok == 1 unless on (job, namespace, cluster, dkv_cluster) dkv_raft_is_leader == 1)
+          max by (job, namespace, dkv_cluster) (dkv_takes_writes) == 0
+          unless on (job, namespace, dkv_cluster) (dkv_raft_is_leader == 1 unless dkv_takes_writes)
+          unless on (job, namespace, dkv_cluster)
+          (dkv_member_ok == 1 unless on (job, namespace, dkv_cluster) dkv_raft_is_leader == 1)
         for: 30s
         labels: {severity: critical}
         annotations:

@@ -73,15 +73,15 @@ def series_of(labels, before, after):
         yield {"series": f"{name}{{{selector}}}", "values": " ".join(values)}
 
 
-def targets(before, after, **labels):
+def targets(before, after, host="n", **labels):
     return [series for i, states in enumerate(zip(before, after))
-            for series in series_of({"job": "dkv", "instance": f"n{i}", **labels}, *states)]
+            for series in series_of({"job": "dkv", "instance": f"{host}{i}", **labels}, *states)]
 
 
 def expect(series, *alerts, **labels):
     """Exactly these critical alerts fire at the end, each with the labels of the cluster."""
     selector = "".join(f',{key}="{value}"' for key, value in labels.items())
-    question = {"expr": 'group by (alertname, job, namespace, cluster, dkv_cluster) '
+    question = {"expr": 'group by (alertname, job, namespace, dkv_cluster) '
                         '(ALERTS{severity="critical",alertstate="firing"})',
                 "eval_time": f"{30 * (STEPS - 1)}s",
                 "exp_samples": [{"labels": f'{{alertname="{name}"{selector}}}', "value": 1} for name in alerts]}
@@ -130,16 +130,32 @@ def test_full_storages_also_when_the_leader_is_not_scraped():
 
 def test_a_healthy_cluster_hides_no_other():
     healthy, full, _ = record()
-    for label in "job", "namespace", "cluster", "dkv_cluster":
+    for label in "job", "namespace", "dkv_cluster":
         good, bad = targets(healthy, healthy, **{label: "good"}), {"job": "dkv", label: "bad"}
         expect(good + targets(healthy, [FAILED] * 3, **bad), "DkvClusterDown", **bad)
-        expect(good + targets(healthy, [VANISHED] * 3, **bad, pod="p"), "DkvClusterDown", **bad)
+        expect(good + targets(healthy, [VANISHED] * 3, **bad, pod="p", host="b"), "DkvClusterDown", **bad)
         expect(good + targets(healthy, full, **bad), "DkvNoWrites", **bad)
 
 
-def test_an_upgrade_of_the_chart_adds_a_label():
+def test_targets_that_get_other_labels_are_not_missed():
     healthy, _, _ = record()
-    expect(targets(healthy, [VANISHED] * 3) + targets([VANISHED] * 3, healthy, dkv_cluster="dkv"))
+    for old, new in ({}, {"dkv_cluster": "a"}), ({"dkv_cluster": "a"}, {}), ({"job": "a"}, {"dkv_cluster": "a"}):
+        before = targets(healthy, [VANISHED] * 3, **old, version="1")
+        after = targets([VANISHED] * 3, healthy, **new, version="2")
+        expect(before + after)
+        expect(before + after + targets(healthy[1:], [VANISHED], host="removed", **old))
+
+
+def test_metric_relabeling_leaves_up_with_other_labels():
+    healthy, _, _ = record()
+    up = [each for each in targets(healthy, [*healthy[:2], FAILED], namespace="a") if each["series"].startswith("up{")]
+    expect(up + [each for each in targets(healthy, healthy) if each["series"].startswith("dkv_")])
+
+
+def test_a_cluster_may_span_several_values_of_the_label_cluster():
+    healthy, full, _ = record()
+    for state in FAILED, full[1]:
+        expect(targets(healthy, healthy[:2], cluster="east") + targets(healthy[2:], [state], host="w", cluster="west"))
 
 
 def test_an_older_leader_does_not_say_whether_it_takes_writes():
