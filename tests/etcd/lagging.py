@@ -203,6 +203,17 @@ def test_a_compaction_that_the_node_has_missed_cancels_the_watch():
     expect([("created", 1), ("canceled", 1, "compacted")], play)
 
 
+def test_a_compaction_spares_a_watch_that_was_confirmed_with_nothing_to_catch_up():
+    def play(scene):
+        with scene.lag():
+            # The node cannot tell this from a compaction that begins while its barrier travels to the leader.
+            scene.put(b"new")
+            scene.root.call("Compact", revision=scene.root.call("Put", key=b"other").header.revision)
+            scene.send(create_request={"key": scene.key, "start_revision": scene.revision + 1})
+        return scene.receive(2)
+    expect([("created", 1), ("events", 1, b"new")], play)
+
+
 def test_many_watches_start_after_those_of_a_client_that_has_left_are_freed():
     def resume_many(scene):
         for _ in range(MANY // 100):

@@ -184,7 +184,7 @@ int service_watch_start(struct service_watch *watch, const struct service_watch_
         return status;
     if (service->is_draining)
         return DKV_ECANCELED;
-    if (after < service_oldest_revision(service))
+    if (!scope->was_synced && after < service_oldest_revision(service))
         return SERVICE_ECOMPACTED;
     if (service->watchers == NULL)
         service->watchers = watchers_new(service);

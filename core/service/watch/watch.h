@@ -79,6 +79,9 @@ enum service_watch_kind {
 struct service_watch_scope {
     struct kv_range keys;
     uint64_t deadline_us; /* of the backend's clock, kept to a quarter of a second; 0: none */
+    /* The client was told of the watch when it had nothing to catch up. Like a watch that had
+     * started then, it gets compacted changes as long as the window has them. */
+    bool was_synced;
 };
 
 /* It is kept small, because a node may have hundreds of thousands. */

@@ -120,14 +120,19 @@ static int authorize_finally(struct watch_stream *s, const struct kv_range *keys
 
 /* --- starting a watch --- */
 
-static int start_watch(struct etcd_watch *watch, struct kv_range keys, uint64_t after)
+static bool is_compacted(const struct service *service, uint64_t after)
+{
+    return after + 1 < service_compacted_revision(service);
+}
+
+static int start_watch(struct etcd_watch *watch, const struct service_watch_scope *scope,
+                       uint64_t after)
 {
     const struct service *service = watch->base.op->service;
 
-    if (after + 1 < service_compacted_revision(service))
+    if (!scope->was_synced && is_compacted(service, after))
         return SERVICE_ECOMPACTED;
-    return service_watch_start(&watch->base, &(struct service_watch_scope){.keys = keys},
-                               service_skip_unchanged(service, after));
+    return service_watch_start(&watch->base, scope, service_skip_unchanged(service, after));
 }
 
 static void send_created(struct watch_stream *s, int64_t id, uint64_t revision)
@@ -144,7 +149,7 @@ static void start(struct watch_stream *s, const Pb__WatchCreate *request, struct
     uint64_t newest = service_newest_revision(s->rpc->op.service);
     uint64_t after = request->start_revision > 0 ? (uint64_t)request->start_revision - 1 : newest;
     struct etcd_watch *watch = watch_stream_add(s, request);
-    int status = start_watch(watch, keys, after);
+    int status = start_watch(watch, &(struct service_watch_scope){.keys = keys}, after);
 
     /* The start checks the rights again, and another thread may have revoked them just now.  Go's
      * client ignores the cancellation of a watch that was not confirmed, and goes on waiting. */
@@ -177,28 +182,34 @@ static struct dkv_slice copy_to(uint8_t *bytes, struct dkv_slice from)
 
 static void hold(struct watch_stream *s, const Pb__WatchCreate *request, struct kv_range keys)
 {
+    const struct service *service = s->rpc->op.service;
+    uint64_t newest = service_newest_revision(service);
     struct held_request *held = xmalloc(sizeof(*held) + keys.key.len + keys.end.len);
     struct etcd_watch *watch = watch_stream_add(s, request);
 
     held->input = s->rpc->input_taken;
-    held->start_revision = (uint64_t)request->start_revision;
-    held->keys = (struct kv_range){keys.kind, copy_to(held->bytes, keys.key),
-                                   copy_to(held->bytes + keys.key.len, keys.end)};
+    held->after = (uint64_t)request->start_revision - 1;
+    if (!is_compacted(service, held->after))
+        held->after = service_skip_unchanged(service, held->after);
+    held->scope =
+        (struct service_watch_scope){.keys = {keys.kind, copy_to(held->bytes, keys.key),
+                                              copy_to(held->bytes + keys.key.len, keys.end)},
+                                     .was_synced = held->after >= newest};
     watch->held = held;
     list_remove(&watch->in_stream);
     list_push(&s->held, &watch->in_stream);
-    send_created(s, watch->id, service_newest_revision(s->rpc->op.service));
+    send_created(s, watch->id, newest);
 }
 
 static void release(struct watch_stream *s, struct etcd_watch *watch)
 {
     struct held_request *held = watch->held;
-    int status = authorize_finally(s, &held->keys);
+    int status = authorize_finally(s, &held->scope.keys);
 
     list_remove(&watch->in_stream);
     list_push(&s->unchecked, &watch->in_stream);
     if (status == DKV_OK)
-        status = start_watch(watch, held->keys, held->start_revision - 1);
+        status = start_watch(watch, &held->scope, held->after);
     watch->held = NULL;
     free(held);
     if (status != DKV_OK)

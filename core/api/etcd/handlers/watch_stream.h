@@ -12,8 +12,8 @@
 /* The request of a watch that was confirmed to the client, and waits for a barrier to start. */
 struct held_request {
     uint64_t input; /* The request ends after so many bytes of the stream's input. */
-    uint64_t start_revision;
-    struct kv_range keys; /* in `bytes` */
+    uint64_t after;
+    struct service_watch_scope scope; /* Its keys are in `bytes`. */
     uint8_t bytes[];
 };
 
