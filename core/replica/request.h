@@ -103,9 +103,10 @@ struct request_write {
 struct request_renew {
     struct request_write write; /* Only its head is the caller's; the kind is REQUEST_RENEW. */
     uint64_t lease;
-    bool is_polled;  /* in: such a node does not hold it, because the caller asks again */
-    bool may_wait;   /* out, with DKV_EUNAVAIL: it would still have held it otherwise */
-    uint64_t ttl_ms; /* out */
+    bool is_polled;       /* in: such a node does not hold it, because the caller asks again */
+    bool may_wait;        /* out, with DKV_EUNAVAIL: it would still have held it otherwise */
+    uint64_t wait_max_us; /* out, with DKV_EUNAVAIL: that quarter; 0 unless the node is cut off */
+    uint64_t ttl_ms;      /* out */
 };
 
 /* Completes when this node's storage has everything that was committed when it was asked: a local

@@ -110,11 +110,15 @@ static bool is_cut_off(const struct replica *r)
            r->now_us >= heard_us + 2 * raft_timeout_us(r->raft) + election_us;
 }
 
+uint64_t client__renewal_wait_max_us(const struct replica *r, const struct request_renew *renewal)
+{
+    return is_cut_off(r) ? lease__ttl_ms(r, renewal->lease) * 1000 / OUTAGE_TTL_SHARE : 0;
+}
+
 bool client__renewal_may_wait(const struct replica *r, const struct request_renew *renewal)
 {
-    uint64_t outage_max_us = lease__ttl_ms(r, renewal->lease) * 1000 / OUTAGE_TTL_SHARE;
-
-    return is_cut_off(r) && r->now_us < replica__leader_contact_us(r) + outage_max_us;
+    return is_cut_off(r) &&
+           r->now_us < replica__leader_contact_us(r) + client__renewal_wait_max_us(r, renewal);
 }
 
 /* Another leader may be counting the TTL, so the client must be able to try another node in time. */

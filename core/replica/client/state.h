@@ -105,6 +105,8 @@ void client__pace_writes(struct replica *r);
 void client__release_writes(struct replica *r); /* All held writes become new ones. */
 
 /* grace.c */
+/* How long a wait puts the lease in no danger; 0 unless this node is cut off. */
+uint64_t client__renewal_wait_max_us(const struct replica *r, const struct request_renew *renewal);
 /* This node is cut off, but only for so short a time that the lease is in no danger. */
 bool client__renewal_may_wait(const struct replica *r, const struct request_renew *renewal);
 

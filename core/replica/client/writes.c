@@ -72,6 +72,7 @@ void replica__complete_write(struct replica *r, struct request_write *write, int
 
         renewal->ttl_ms = result.revision;
         renewal->may_wait = status == DKV_EUNAVAIL && client__renewal_may_wait(r, renewal);
+        renewal->wait_max_us = status == DKV_EUNAVAIL ? client__renewal_wait_max_us(r, renewal) : 0;
     } else if (status != DKV_OK) {
         r->counters.proposals_failed[failure_of(status)]++;
     }

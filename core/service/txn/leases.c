@@ -127,6 +127,7 @@ static void on_renewed(struct request *request)
 
     renewal->ttl_ms = renewal->request.ttl_ms;
     renewal->may_wait = renewal->request.may_wait;
+    renewal->wait_max_us = renewal->request.wait_max_us;
     renewal->status = request->status == DKV_ENOENT ? SERVICE_ENO_LEASE : request->status;
     count_answer(renewal->lease);
 }
@@ -233,6 +234,7 @@ void service_lease_renew_all(struct service_op *op, struct service_lease *lease,
     for (size_t i = 0; i < count; i++) {
         renewals[i].status = renewals[i].id == 0 ? SERVICE_ENO_LEASE : DKV_OK;
         renewals[i].may_wait = false;
+        renewals[i].wait_max_us = 0;
         renewals[i].ttl_ms = 0;
     }
     lease->renewals = renewals;

@@ -14,7 +14,8 @@ struct service_renewal {
     bool is_polled; /* as in struct request_renew */
     /* Results. */
     int status;
-    bool may_wait; /* as in struct request_renew */
+    bool may_wait;        /* as in struct request_renew */
+    uint64_t wait_max_us; /* likewise */
     uint64_t ttl_ms;
 
     /* The service's own. */

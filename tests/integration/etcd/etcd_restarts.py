@@ -148,6 +148,18 @@ def test_a_node_that_is_cut_off_sends_short_leases_on():
         equal(node.ask("POST", f"/leases/{short:016x}/renew").status, 503)
 
 
+def test_the_gateway_holds_each_renewal_however_long_the_outage_is():
+    """Patroni leaves a node only when a request times out, and asks the same node again after an error."""
+    with EtcdCluster(2, "lmdb", PATIENT) as cluster:
+        node, other = cluster.nodes
+        lease = grant(node, 10)
+        other.kill()
+        wait_for(lambda: node.ask("POST", f"/leases/{lease:016x}/renew").status == 503, "a refusal")
+        began = time.monotonic()
+        equal(outcome(node, "LeaseKeepAlive", ID=lease).code, 14)
+        assert time.monotonic() - began >= 2
+
+
 def test_the_renewal_of_a_long_lease_ends_with_the_request_timeout():
     with EtcdCluster(2, "lmdb", IMPATIENT) as cluster:
         node, other = cluster.nodes

@@ -138,6 +138,16 @@ static bool take_all_arrived(struct rpc *rpc)
     return true;
 }
 
+/* On the gateway the wait counts from the request, not from the beginning of the outage. Patroni
+ * asks the same node again after an error, and turns to another only after its own time-out. */
+static bool may_wait(const struct rpc *rpc, const struct service_renewal *renewal)
+{
+    bool is_gateway = rpc->share == NULL;
+
+    return is_gateway ? rpc->server->clock_us() - rpc->since_us < renewal->wait_max_us
+                      : renewal->may_wait;
+}
+
 /* A renewal may be repeated.  As with etcd, a stream then outlasts the loss of the leader, and an
  * outage that is short for each of its leases. */
 static bool prepare_repetition(struct rpc *rpc)
@@ -151,7 +161,7 @@ static bool prepare_repetition(struct rpc *rpc)
         if (lease->renewals.at[i].status == DKV_EUNCERTAIN)
             return true;
         unavailable += lease->renewals.at[i].status == DKV_EUNAVAIL;
-        waiting += lease->renewals.at[i].may_wait;
+        waiting += may_wait(rpc, &lease->renewals.at[i]);
     }
     return waiting > 0 && waiting == unavailable && take_all_arrived(rpc);
 }
