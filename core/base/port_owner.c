@@ -163,14 +163,14 @@ static void name_process(const char *pid, char *out, size_t size)
     snprintf(out, size, "process %.16s (%.32s)", pid, name);
 }
 
-/* The program that asks may be a renamed copy. */
+/* The program that asks may be a renamed copy, and the other's name may end in its version. */
 static bool is_dkvd(const char *pid)
 {
     char own[NAME_SIZE], name[NAME_SIZE];
 
     read_name("self", own);
     read_name(pid, name);
-    return strcmp(name, own) == 0 || strcmp(name, "dkvd") == 0;
+    return strcmp(name, own) == 0 || strncmp(name, "dkvd", strlen("dkvd")) == 0;
 }
 
 /* A dkvd shows its descriptors to root alone, because it may not be dumped.  Then its name has to do. */

@@ -60,6 +60,8 @@ struct check {
     struct fs *fs;
     const char *data_dir;
     const struct backend *configured, *last; /* Each is NULL if it is not known. */
+    /* The directory is a copy, and the backend's own path leads to the original's storage. */
+    bool is_storage_in_use;
     struct backend_list backends;
     struct found_data found;
     struct buf *report;
@@ -80,15 +82,18 @@ static bool is_backend_empty(const struct check *c, bool has_store)
 /* Only a start can compare such a storage with the log, and a single node ends if they differ. */
 static bool is_storage_unreadable(const struct check *c)
 {
-    return found_is_alone(&c->found.who) && c->found.is_located &&
-           c->found.storage.folder == NULL && c->last != NULL && backend_has_folder(c->last);
+    bool lacks_reader = c->found.is_located && c->found.storage.folder == NULL;
+
+    return found_is_alone(&c->found.who) && c->last != NULL && backend_has_folder(c->last) &&
+           (lacks_reader || c->is_storage_in_use);
 }
 
 static void add_open_verdict(const struct check *c)
 {
     buf_addf(c->report,
              "verdict     the log and the snapshots are usable; whether the storage matches the "
-             "log\n            was not checked, because only a start can read %s\n",
+             "log\n            was not checked, because %s %s\n",
+             c->is_storage_in_use ? "a running node uses that" : "only a start can read",
              c->last->plugin);
 }
 
@@ -149,7 +154,7 @@ static int judge_storage(struct check *c, raft_index needed, bool begins_alone,
 {
     struct found_data *f = &c->found;
 
-    if (f->members_count == 0 || (f->members_count > 1 && !begins_alone) ||
+    if (c->is_storage_in_use || f->members_count == 0 || (f->members_count > 1 && !begins_alone) ||
         (c->configured != NULL && c->last != NULL &&
          !backend_is_same(c->data_dir, c->last, c->configured)) ||
         !is_storage_in_doubt(c, needed))
@@ -180,7 +185,7 @@ static int judge_term(struct check *c, struct dkv_error *err)
     raft_index applied;
     raft_term term, logged;
 
-    if (c->configured != NULL || !found_storage_peek(f, &applied))
+    if (c->configured != NULL || c->is_storage_in_use || !found_storage_peek(f, &applied))
         return DKV_OK;
     if (applied == 0 || applied < f->log.base_index || applied > f->log.last_index)
         return DKV_OK;
@@ -290,6 +295,8 @@ int check_recovery_data(struct fs *fs, const char *data_dir, const struct datadi
     storage_file_read(fs, &c->backends);
     for (size_t i = 0; i < c->backends.count && c->last == NULL; i++)
         c->last = c->backends.at[i].has_data ? &c->backends.at[i] : NULL;
+    c->is_storage_in_use =
+        configured == NULL && c->last != NULL && backend_is_in_use(data_dir, c->last);
     if (status == DKV_OK && has_log && (configured == NULL || !datadir_is_locked(data_dir))) {
         status = read_log(c, dir, err);
         status = rejoins ? DKV_OK : status; /* Its start sets the log aside unread. */

@@ -8,6 +8,7 @@
 #include "base/address.h"
 #include "base/exit_codes.h"
 #include "conf/cmdline.h"
+#include "datadir/datadir.h"
 
 enum { WORDS_MAX = 256, WORDS_BYTES_MAX = 16384 };
 
@@ -35,22 +36,26 @@ static bool read_words(pid_t pid, struct words *words)
     return len > 0 && at == len && len < sizeof(words->text) - 1;
 }
 
-/* A dkvd hides its environment and its working directory, so ours stand in for them. */
-static bool names_another_node(const struct cmdline *cmdline, const char *name)
+/* A dkvd hides its environment and its working directory, so ours stand in for them. That guess
+ * must not count against a node that is known to run. */
+static bool names_another_node(const struct cmdline *cmdline, const struct settings *settings)
 {
+    bool is_relative = cmdline->config != NULL && cmdline->config[0] != '/';
     struct conf_input input;
     struct conf *conf;
     bool is_another;
 
+    if (is_relative && datadir_is_locked(settings->node.data_dir))
+        return false;
     cmdline_conf_input(cmdline, (const char *const *)environ, &input);
     conf = conf_load(&input);
     is_another = !conf_failed(conf) && conf_origin(conf, "node.name")->layer >= CONF_FILE &&
-                 strcmp(conf_settings(conf)->node.name, name) != 0;
+                 strcmp(conf_settings(conf)->node.name, settings->node.name) != 0;
     conf_free(&conf);
     return is_another;
 }
 
-static bool may_be_node(pid_t pid, const void *name)
+static bool may_be_node(pid_t pid, const void *settings)
 {
     struct words words = {0};
     struct cmdline cmdline;
@@ -61,15 +66,16 @@ static bool may_be_node(pid_t pid, const void *name)
         return true;
     if (read_words(pid, &words) &&
         cmdline_parse(words.count, words.items, &cmdline, discard) == EXIT_CODE_OK) {
-        may_be =
-            cmdline.action == CMDLINE_RUN && !cmdline.dev && !names_another_node(&cmdline, name);
+        may_be = cmdline.action == CMDLINE_RUN && !cmdline.dev &&
+                 !names_another_node(&cmdline, settings);
         cmdline_fini(&cmdline);
     }
     (void)fclose(discard);
     return may_be;
 }
 
-static enum port_owner_match match_host(const char *host, uint16_t port, const char *name)
+static enum port_owner_match match_host(const char *host, uint16_t port,
+                                        const struct settings *settings)
 {
     enum port_owner_match match = PORT_OWNER_NONE;
     struct address address = {.port = port};
@@ -79,7 +85,7 @@ static enum port_owner_match match_host(const char *host, uint16_t port, const c
     if (address_resolve(&address, false, &list, &(struct dkv_error){0}) != DKV_OK)
         return match;
     for (const struct addrinfo *one = list; one != NULL; one = one->ai_next)
-        match = port_owner_worse(match, port_owner_match(one->ai_addr, may_be_node, name));
+        match = port_owner_worse(match, port_owner_match(one->ai_addr, may_be_node, settings));
     freeaddrinfo(list);
     return match;
 }
@@ -87,10 +93,8 @@ static enum port_owner_match match_host(const char *host, uint16_t port, const c
 enum port_owner_match running_node_holds(const struct settings *settings,
                                          const struct conf_address *at)
 {
-    const char *name = settings->node.name;
-
     if (at->host[0] != '\0')
-        return match_host(at->host, at->port, name);
-    return port_owner_worse(match_host("0.0.0.0", at->port, name),
-                            match_host("::", at->port, name));
+        return match_host(at->host, at->port, settings);
+    return port_owner_worse(match_host("0.0.0.0", at->port, settings),
+                            match_host("::", at->port, settings));
 }

@@ -173,6 +173,22 @@ static bool is_open(const struct backend *backend, int dir_fd)
     return is_locked;
 }
 
+bool backend_is_in_use(const char *data_dir, const struct backend *backend)
+{
+    char folder[PATH_MAX];
+    bool is_in_use;
+    int fd;
+
+    if (!backend_has_folder(backend))
+        return false;
+    fd = open(backend_folder(data_dir, backend, folder), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    is_in_use = is_open(backend, fd);
+    (void)close(fd);
+    return is_in_use;
+}
+
 int backend_list_files(const char *data_dir, const struct backend *backend,
                        const char *const *needed, char names_out[PATH_MAX])
 {

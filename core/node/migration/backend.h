@@ -33,6 +33,8 @@ int backend_list_files(const char *data_dir, const struct backend *backend,
                        const char *const *needed, char names_out[PATH_MAX]);
 /* Whether it has a directory, and no such file. */
 bool backend_is_gone(const char *data_dir, const struct backend *backend);
+/* Whether it has a directory that a running node uses. */
+bool backend_is_in_use(const char *data_dir, const struct backend *backend);
 /* Of a third-party plugin, every file in the directory counts. */
 bool backend_has_known_files(const struct backend *backend);
 /* Fails if permissions keep this user from opening it. It must have a directory. */

@@ -222,6 +222,38 @@ def test_only_the_node_that_is_replaced_may_hold_a_port():
         node.kill()
 
 
+def test_a_running_node_is_recognized_under_another_name_and_with_a_relative_path():
+    node = prepare(Case(SERVES, "mkdir ../n2; sed s/n1/n2/ ../dkv.conf >../n2/dkv.conf"))
+    (BIN / "dkvd-old").symlink_to("dkvd")
+    # Only root sees which process has a socket.
+    if IS_ROOT:
+        run(["chown", "-R", "0", HOME], check=True)
+    node.spawn([BIN / "dkvd-old", "--config", "dkv.conf"], cwd=HOME)
+    try:
+        wait_for(node.is_ready)
+        for folder in HOME, HOME / "n2":
+            check = run([BIN / "dkvd", "--config", HOME / "dkv.conf", CONFIG], cwd=folder)
+            equal(check.returncode, 0, check.stdout)
+    finally:
+        node.kill()
+
+
+def test_a_cold_copy_is_not_compared_with_the_storage_of_the_running_node():
+    for storage in sorted(set(storages) - {"memory"}):
+        with Cluster(1, storage, f'[storage "{storage}"]\npath = {WORK}/own-{storage}') as cluster:
+            node = cluster.leader()
+            node.put("key", "copied")
+            node.stop()
+            copy = shutil.copytree(node.path, node.path + ".copy")
+            cluster.start()
+            node.put("key", "later")
+            node.stop()
+            equal(run([BIN / "dkvd", RECOVERY, copy]).returncode, 70)
+            cluster.start()
+            check = run([BIN / "dkvd", RECOVERY, copy])
+            assert check.returncode == 0 and "not checked, because a running node" in check.stdout, check.stdout
+
+
 def test_an_unreadable_file_is_explained():
     def output(*settings):
         return run([BIN / "dkvd", "--config", HOME / "dkv.conf", CONFIG,
@@ -288,6 +320,8 @@ for row in (each for each in CASES if each.data in nodes):
 if os.environ.get("TEST_FULL"):
     tap.run(test_a_member_needs_no_data_until_it_recovers_alone)
 tap.run(test_only_the_node_that_is_replaced_may_hold_a_port)
+tap.run(test_a_running_node_is_recognized_under_another_name_and_with_a_relative_path)
+tap.run(test_a_cold_copy_is_not_compared_with_the_storage_of_the_running_node)
 tap.run(test_an_unreadable_file_is_explained)
 tap.run(test_a_backend_without_files_is_named)
 tap.run(test_a_start_discards_a_recycled_segment_that_it_cannot_write)
