@@ -11,6 +11,8 @@
 #include "base/error.h"
 #include "base/log.h"
 
+enum { DEFAULT_HTTP_PORT = 8500 };
+
 static bool is_decided;
 static struct dkv_error failure;
 
@@ -56,6 +58,10 @@ static int claim(const struct settings *settings, struct dkv_error *err)
     if (listener != NULL)
         return dkv_error_set(err, DKV_EUNAVAIL, "%s has port %u", listener,
                              (unsigned)address->port);
+    /* Such a node is meant to run beside others, which must still be able to restart. */
+    if (find_own_listener(settings, DEFAULT_HTTP_PORT) == NULL)
+        return dkv_error_set(err, DKV_EUNAVAIL,
+                             "http.listen is not on its default port; set etcd.listen too");
     status = address_probe(address->text, err);
     if (status == DKV_OK && !take_lock(address->text))
         status = dkv_error_set(err, DKV_EUNAVAIL, "another dkvd --dev has %s", address->text);

@@ -68,8 +68,17 @@ def test_a_port_that_was_asked_for_must_be_free():
 
 def test_one_of_the_nodes_that_start_together_gets_the_port():
     # Workers open their ports with SO_REUSEPORT, which would let them all listen.
-    nodes = [start("--set", "http.listen=127.0.0.1:0", "--set", f"threads.workers={count}") for count in (0, 1, 1, 0)]
+    nodes = [start("--set", f"http.listen=127.0.0.{host}:8500", "--set", f"threads.workers={count}")
+             for host, count in enumerate((0, 1, 1, 0), 1)]
     equal([url for url in map(etcd_url, nodes) if url], ["http://127.0.0.1:2379"])
+    end_strictly()
+
+
+def test_a_node_that_avoids_the_default_port_of_rest_leaves_that_of_etcd_free_too():
+    node = start("--set", "http.listen=127.0.0.1:18500")
+    equal(etcd_url(node), None)
+    assert "set etcd.listen" in events(node, "node.etcd_off")[0]["err"]
+    socket.create_server(ETCD).close()
     end_strictly()
 
 
