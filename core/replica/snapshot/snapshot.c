@@ -262,6 +262,11 @@ static int write_file(const struct replica *r, struct snapshots *s)
 
     (void)fs->ops->remove(fs, SNAPSHOT_SAVE_TMP);
     s->verdict = snapshot__judge_space(r, s->save_bytes, &s->err);
+    /* An older file that the log no longer continues would go once this one is complete. */
+    if (s->verdict != SNAPSHOT_FITS) {
+        snapshot__remove_before(fs, min_u64(s->save_keep_from, s->save_log_base));
+        s->verdict = snapshot__judge_space(r, s->save_bytes, &s->err);
+    }
     s->has_begun = s->verdict == SNAPSHOT_FITS;
     if (!s->has_begun)
         return DKV_ENOSPC;
@@ -510,10 +515,29 @@ static void sweep_files(struct replica *r)
     replica__submit(r, ENV_QUEUE_SNAPSHOTS, &s->sweep_job, sweep_work, NULL);
 }
 
+/* 0 while a compaction has yet to record that, and to free the files. */
+static raft_index log_base_on_disk(const struct replica *r)
+{
+    SCRATCH struct raft_status status;
+
+    raft_status(r->raft, &status);
+    return wal_is_cutting(r->wal) ? 0 : status.compacted;
+}
+
+/* With a storage in memory, only a snapshot lets the log be compacted again. So one that did not
+ * fit must get the space of a compaction before new entries take it. */
+static bool may_fit_after_compaction(const struct replica *r)
+{
+    const struct snapshots *s = r->snapshots;
+
+    return !r->config.storage_is_durable && s->verdict != SNAPSHOT_FITS &&
+           log_base_on_disk(r) > s->save_log_base;
+}
+
 void replica__maybe_compact(struct replica *r)
 {
     struct snapshots *s = r->snapshots;
-    bool is_long, is_needed;
+    bool is_long, is_urgent, is_needed;
 
     if (r->config.is_volatile || r->is_stopping || s->install.index != 0 || r->state.index == 0)
         return;
@@ -521,11 +545,15 @@ void replica__maybe_compact(struct replica *r)
         cut_log(r, s->cut_later);
     cut_what_can_go(r);
     sweep_files(r);
-    if (s->making != MAKING_NOTHING || s->retry_us > r->now_us || r->differs)
+    if (s->making != MAKING_NOTHING || r->differs)
         return;
+    is_urgent = may_fit_after_compaction(r);
+    if (s->retry_us > r->now_us && !is_urgent)
+        return;
+    s->save_log_base = log_base_on_disk(r);
     is_long = log_is_long(r);
     s->pinned = r->state.index;
-    is_needed = s->file_wanted || (is_long && !r->config.storage_is_durable);
+    is_needed = is_urgent || s->file_wanted || (is_long && !r->config.storage_is_durable);
     /* The schedule comes last: the log is cut also where its snapshots fail. */
     if (is_needed && !snapshot__awaits_count(r))
         post(r, APPLY_PIN, MAKING_PIN, pin_done);

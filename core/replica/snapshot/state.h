@@ -147,6 +147,7 @@ struct snapshots {
     int status;
     enum snapshot_verdict verdict; /* on that job's file */
     bool has_begun;                /* It was not refused beforehand. */
+    raft_index save_log_base;      /* The log's files up to here were gone when it was pinned. */
 
     struct snapshot_fit fit;
 

@@ -5,7 +5,7 @@ import shutil
 
 import dkvctl
 from nodes import Tap, equal, tests_of, wait_for
-from small_disks import MIB, SmallCluster
+from small_disks import MIB, SmallCluster, value
 
 ADVICE = "Free disk space for a snapshot on {}; the warnings say how much."
 AUTO_JOIN = "[cluster]\nauto_join = yes\n"
@@ -83,6 +83,35 @@ def test_the_history_goes_if_that_lets_the_snapshot_fit():
         cluster.start_joining()
         wait_for(lambda: has_joined(cluster), "the new voter")
         assert "history.disk_full" in leader.log() and "snapshot.failed" not in leader.log()
+
+
+def test_a_snapshot_of_a_storage_in_memory_gets_the_space_of_one_that_is_of_no_use():
+    def snapshots():
+        return node.log().count("snapshot.made")
+
+    def write_unless_full():
+        if "wal.full" not in node.log():
+            node.ask_settled("PUT", "/kv/setting", value())
+
+    def await_snapshots(total):
+        wait_for(lambda: write_unless_full() or snapshots() >= total, "snapshots")
+
+    with SmallCluster(1, 128, "memory", "[history]\ndisk_size = 0\n") as cluster:
+        node = cluster.nodes[0]
+        node.fill("kept/", 100)
+        node.fill("junk/", 50)
+        kept = node.get("kept/0")
+        await_snapshots(snapshots() + 3)
+        node.stop()
+        made = snapshots()
+        node.leave_free(2 * MIB)
+        cluster.start()
+        dkvctl.run([node], "del", "--prefix", "junk/")
+        await_snapshots(made + 1)
+        node.fill("setting", 1)
+        node.kill()
+        cluster.start()
+        equal(node.get("kept/0"), kept)
 
 
 def join_with_little_space(free_mib):
