@@ -7,12 +7,21 @@ x-dkv: &dkv
   image: "dkv:${DKV_IMAGE_TAG:-latest}"
   pull_policy: never # n1 builds it
   # Only root can read a private clone. The script then starts dkvd as user 10001, without capabilities.
-  entrypoint: [sh, /usr/local/bin/compose-node]
+  # The clone may be mounted noexec, and a user that you set may be unable to read the script.
+  entrypoint:
+    - sh
+    - -c
+    - |
+      [ ! -r /usr/local/bin/dkvd ] || exec sh /usr/local/bin/dkvd "$$@"
+      echo "An edit that replaces dkv.conf needs a restart, not SIGHUP." >&2
+      exec /usr/sbin/dkvd "$$@"
+    - sh
+    - --config=/etc/dkv-compose/dkv.conf
   user: "0:10001"
   cap_add: [DAC_OVERRIDE, KILL, SETGID, SETUID]
-  tmpfs: ["/run/dkv-compose:mode=755"]
+  tmpfs: ["/etc/dkv-current:mode=755", "/usr/local/sbin:mode=755,exec"]
   healthcheck:
-    test: [CMD, dkvd, --config, /etc/dkv-compose/dkv.conf, --health]
+    test: [CMD, /usr/sbin/dkvd, --config, /etc/dkv-compose/dkv.conf, --health]
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]
@@ -20,8 +29,9 @@ x-dkv: &dkv
   stop_grace_period: 30s
 
 # In /etc/dkv, the shared file would hide a node's own.
-x-conf: &conf "./conf/compose:/etc/dkv-compose:ro,z"
-x-script: &script "./scripts/compose-node:/usr/local/bin/compose-node:ro,z"
+x-conf: &conf "./conf/compose/dkv.conf:/etc/dkv-compose/dkv.conf:ro,z"
+x-conf-dir: &conf-dir "./conf/compose:/run/dkv-compose:ro,z"
+x-script: &script "./scripts/compose-node:/usr/local/bin/dkvd:ro,z"
 
 # Each of these overrides the file if you set it.
 x-environment: &environment
@@ -40,7 +50,7 @@ services:
       DKV_NODE_NAME: n1
       DKV_ETCD_ADVERTISE: "127.0.0.1:8371"
     ports: ["127.0.0.1:8501:8500", "127.0.0.1:8371:2379"]
-    volumes: ["n1:/var/lib/dkv", "n1-tls:/etc/dkv", *conf, *script]
+    volumes: ["n1:/var/lib/dkv", "n1-tls:/etc/dkv", *conf, *conf-dir, *script]
     networks:
       clients:
       peers:
@@ -53,7 +63,7 @@ services:
       DKV_NODE_NAME: n2
       DKV_ETCD_ADVERTISE: "127.0.0.1:8372"
     ports: ["127.0.0.1:8502:8500", "127.0.0.1:8372:2379"]
-    volumes: ["n2:/var/lib/dkv", "n2-tls:/etc/dkv", *conf, *script]
+    volumes: ["n2:/var/lib/dkv", "n2-tls:/etc/dkv", *conf, *conf-dir, *script]
     networks:
       clients:
       peers:
@@ -66,7 +76,7 @@ services:
       DKV_NODE_NAME: n3
       DKV_ETCD_ADVERTISE: "127.0.0.1:8373"
     ports: ["127.0.0.1:8503:8500", "127.0.0.1:8373:2379"]
-    volumes: ["n3:/var/lib/dkv", "n3-tls:/etc/dkv", *conf, *script]
+    volumes: ["n3:/var/lib/dkv", "n3-tls:/etc/dkv", *conf, *conf-dir, *script]
     networks:
       clients:
       peers:
@@ -79,7 +89,7 @@ services:
       DKV_NODE_NAME: n4
       DKV_ETCD_ADVERTISE: "127.0.0.1:8374"
     ports: ["127.0.0.1:8504:8500", "127.0.0.1:8374:2379"]
-    volumes: ["n4:/var/lib/dkv", "n4-tls:/etc/dkv", *conf, *script]
+    volumes: ["n4:/var/lib/dkv", "n4-tls:/etc/dkv", *conf, *conf-dir, *script]
     networks:
       clients:
       peers:
@@ -96,7 +106,7 @@ services:
       DKV_PEER_ADVERTISE: "n5-peer:8300"
       DKV_ETCD_ADVERTISE: "127.0.0.1:8375"
     ports: ["127.0.0.1:8505:8500", "127.0.0.1:8375:2379"]
-    volumes: ["n5:/var/lib/dkv", "n5-tls:/etc/dkv", *conf, *script]
+    volumes: ["n5:/var/lib/dkv", "n5-tls:/etc/dkv", *conf, *conf-dir, *script]
     networks:
       clients:
       peers:
@@ -108,7 +118,7 @@ services:
     <<: *dkv
     profiles: [more]
     environment: *environment
-    volumes: [*conf, *script]
+    volumes: [*conf, *conf-dir, *script]
     networks: [peers]
 
   # No persistence: the nodes refill it from their snapshots and logs.
@@ -132,23 +142,26 @@ services:
     volumes: ["./contrib/monitoring:/etc/prometheus:ro", "prometheus:/prometheus"]
     networks: [clients, peers]
     # Prometheus runs as nobody. If that user cannot read the clone, each start gives it a copy.
-    user: root
-    cap_add: [DAC_OVERRIDE, SETGID, SETUID]
+    user: "0:65534"
+    cap_add: [DAC_OVERRIDE, KILL, SETGID, SETUID]
     tmpfs: ["/run/prometheus:mode=755"]
     entrypoint:
       - sh
       - -ec
       - |
-        if su -s /bin/sh -c 'cat /etc/prometheus/*.yml' nobody >/dev/null 2>&1; then
-          ln -s /etc/prometheus /run/prometheus/conf
-        else
+        [ $$# != 0 ] || set -- --config.file=/etc/prometheus/prometheus.yml --storage.tsdb.path=/prometheus
+        [ "$$(id -u):$$(id -g)" = 0:65534 ] || exec /bin/prometheus "$$@"
+        if ! su -s /bin/sh -c 'cat /etc/prometheus/*.yml' nobody >/dev/null 2>&1; then
           echo "Prometheus reads a copy of contrib/monitoring. An edit needs a restart, not SIGHUP."
           cp -R /etc/prometheus /run/prometheus/conf
           chmod -R a+rX /run/prometheus/conf
+          for word; do
+            shift
+            set -- "$$@" "$$(printf %s "$$word" | sed 's|/etc/prometheus/|/run/prometheus/conf/|')"
+          done
         fi
         exec su -s /bin/prometheus -- nobody "$$@"
       - sh
-    command: [--config.file=/run/prometheus/conf/prometheus.yml, --storage.tsdb.path=/prometheus]
 
   # Creates a CA and certificates, and renews them 30 days before they expire. Each node gets only
   # its own key, and no node gets the CA's. dkvctl status asks the members at their peer names.

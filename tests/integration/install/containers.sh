@@ -218,7 +218,17 @@ count_reloads() { docker logs "$(container 1)" 2>&1 | grep -c 'conf\.reloaded.*l
 has_reloaded_since() { [ "$(count_reloads)" -gt "$1" ]; }
 check "SIGHUP applies an edit" reloads debug
 check "and the next one" reloads info
+in_n1() { run_compose exec -T n1 "$@"; }
+checks_config() { in_n1 dkvd --config /etc/dkv-compose/dkv.conf --check-config; }
+check "exec checks the file beside the node" checks_config
+check "user 10001 can run dkvd too" run_compose exec -T -u dkv n1 dkvd --version
+in_n1 dkvctl snapshot save /var/lib/dkv/saved.backup
+check "the node can read a backup that exec saves" docker exec -u dkv "$(container 1)" test -r /var/lib/dkv/saved.backup
 echo 'no_such_key = 1' >>"$conf"
+checks_config
+is "exec finds a mistake in a file that was replaced" 78 $?
+is "and leaves only the node's copy, unchanged" 0 \
+    "$(docker exec "$(container 1)" sh -c 'grep -c no_such_key /etc/dkv-current/.copy*/dkv.conf')"
 in_clone run --rm -T n1 --check-config </dev/null >/dev/null
 is "a mistake in the file gives dkvd's exit code" 78 $?
 sed -i '$d' "$conf"
@@ -240,7 +250,40 @@ is_monitored() {
 run_compose --profile monitoring up -d prometheus || give_up "Prometheus starts"
 check "Prometheus reads its rules, and all nodes" wait_for 60 is_monitored
 check "it runs as nobody" is_unprivileged "$(in_clone --profile monitoring ps -q prometheus)" prometheus 65534
+check "exec can signal it" run_compose --profile monitoring exec -T prometheus sh -c 'kill -s HUP 1'
 run_compose --profile monitoring rm --stop --force prometheus
+
+# --- overrides that were written for release 0.7 ---
+
+# runs_with SERVICE KEYS ARGUMENT...
+runs_with() {
+    echo "services: {$1: {$2}}" >"$work/own.yml"
+    in_clone -f "$work/own.yml" run --rm -T "$1" "${@:3}" >"$work/own.dump" </dev/null
+}
+accepts() { runs_with more "$1" --check-config; }
+chooses_trie() { runs_with more "$1" --dump-config && grep -q '^plugin = trie ' "$work/own.dump"; }
+trie=$work/conf.d/trie.conf
+install -d -m 755 "$work/conf.d"
+printf '[storage]\nplugin = trie\n' >"$trie"
+chmod 644 "$trie"
+check "a node reads a conf.d beside the file" chooses_trie "volumes: ['$work/conf.d:/etc/dkv-compose/conf.d:ro']"
+check "or a mount in its place" chooses_trie "volumes: ['$trie:/etc/dkv-compose/dkv.conf:ro']"
+chmod 640 "$trie"
+check "it keeps added groups" \
+    chooses_trie "group_add: ['$(stat -c %g "$trie")'], volumes: ['$trie:/etc/dkv/dkv.conf:ro']"
+check "dkvd can be the entry point" accepts 'entrypoint: [dkvd, --config=/etc/dkv-compose/dkv.conf]'
+check "root stays root" runs_with more 'user: root, tmpfs: ["/data:mode=700"]' \
+    --check-config --set node.data_dir=/data --set node.allow_any_filesystem=yes
+chmod 644 "$conf"
+check "another user needs to read only the file" accepts 'user: "10001:10001"'
+chmod 600 "$conf"
+mv "$conf" "$clone/linked.conf" && ln -s ../../linked.conf "$conf"
+check "the file can be a link that leaves its directory" accepts ''
+mv "$clone/linked.conf" "$conf"
+chmod u-x "$clone/scripts/compose-node"
+check "the script need not be executable" accepts ''
+chmod u+x "$clone/scripts/compose-node"
+check "Prometheus can have another user" runs_with prometheus 'user: "65534"' --version
 
 # --- more nodes ---
 
@@ -366,6 +409,7 @@ check "until the file chooses tcp" wait_for 60 serves lmdb tcp
 check "dkvd is unprivileged here too" wait_for 60 is_unprivileged "$(container 1)" dkvd 10001
 is "and no process of root remains" dkvd "$(docker exec "$(container 1)" cat /proc/1/comm)"
 check "SIGHUP applies an edit here too" reloads debug
+check "and exec checks the file" checks_config
 DKV_STORAGE_PLUGIN=redis DKV_STORAGE_REDIS_SERVER=redis:6379 DKV_TRANSPORT_PLUGIN=tls \
     run_compose --profile redis --profile tls up -d || give_up "the nodes start with variables"
 check "the variables override the file" wait_for 60 serves redis tls
