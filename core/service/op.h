@@ -140,6 +140,7 @@ struct service_op {
     bool is_list;
     bool is_held; /* by the storage */
     bool is_closed;
+    bool is_cleanup; /* while it is deferred */
     uint64_t read_since_us;
 
     bool is_free;                      /* The request needs no authentication. */
@@ -174,6 +175,8 @@ bool service_awaits_tokens(const struct service_op *op, int status);
 /* Ends with DKV_OK in a later turn of the loop, for a front end that has expensive work to do.
  * DKV_ENOMEM: the request timeout passed in the queue.  DKV_ECANCELED: the node is stopping. */
 void service_defer(struct service_op *op, service_done_fn *done);
+/* The same without the timeout, for work that remains when the request's outcome is decided. */
+void service_defer_cleanup(struct service_op *op, service_done_fn *done);
 /* Spends the budget of this turn, so that other expensive operations wait for the next one. */
 void service_fill_turn(struct service *service);
 /* Spends a part of it, in the unit of base/budget.h. */

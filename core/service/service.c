@@ -127,6 +127,7 @@ void service__defer(struct service_op *op, void (*proceed)(struct service_op *op
 
     dkv_assert(op->done != NULL && !op->is_held);
     op->proceed = proceed;
+    op->is_cleanup = false;
     service_queue_push(&service->deferred, op);
     service->backend->turn_wanted(service->backend);
 }
@@ -137,10 +138,17 @@ void service_defer(struct service_op *op, service_done_fn *done)
     service__defer(op, service__succeed);
 }
 
+void service_defer_cleanup(struct service_op *op, service_done_fn *done)
+{
+    service_defer(op, done);
+    op->is_cleanup = true;
+}
+
 void service__pause(struct service_op *op, service_done_fn *done)
 {
     service__begin(op, done);
     op->proceed = service__succeed;
+    op->is_cleanup = false;
     service_queue_push(&op->service->deferred, op);
     op->service->backend->sweep_wanted(op->service->backend);
 }
@@ -179,7 +187,7 @@ void service_turn(struct service *service)
     while (!service_is_turn_full(service) && service->deferred.count > 0) {
         struct service_op *op = service_queue_pop(&service->deferred);
 
-        if (service_op_is_overdue(op))
+        if (!op->is_cleanup && service_op_is_overdue(op))
             refuse_overdue(op);
         else
             op->proceed(op);

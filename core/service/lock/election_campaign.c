@@ -81,7 +81,7 @@ static void fail(struct service_campaign *c, int status)
     c->failure = status;
     if (c->may_withdraw && status != SERVICE_ECANDIDATE_GONE && !op->service->is_draining &&
         !op->is_held)
-        service_defer(op, withdraw);
+        service_defer_cleanup(op, withdraw);
     else
         finish(c, status);
 }

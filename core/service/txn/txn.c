@@ -90,7 +90,7 @@ static void on_applied(struct service_op *op, int status)
         kv_result_outcome(&t->result) == KV_OUTCOME_REQUIRE)
         finish(t, DKV_OK);
     else if (status == DKV_OK && service_is_turn_full(op->service) && txn__has_many_ops(t))
-        service_defer(op, show_result);
+        service_defer_cleanup(op, show_result);
     else
         show_result(op, DKV_OK);
 }

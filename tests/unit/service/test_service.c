@@ -1,6 +1,7 @@
 /* Authentication, rights, reads and writes under a front end that has no protocol at all. */
 #include "fixture.h"
 
+#include "base/log.h"
 #include "service/auth/users.h"
 #include "service/health.h"
 #include "service/keys.h"
@@ -328,6 +329,39 @@ static void test_reads_that_nobody_waits_for(void **state)
     assert_ended(DKV_ECANCELED, "");
 }
 
+static void count_overloads(void *ctx, enum log_level level, const char *line)
+{
+    (void)level;
+    *(unsigned *)ctx += strstr(line, "http.overloaded") != NULL;
+}
+
+static void clean_up(struct service_op *op, int status)
+{
+    (void)status;
+    service_op_close(op);
+}
+
+static unsigned overloads_of_old_request(void (*defer)(struct service_op *, service_done_fn *))
+{
+    struct caller caller = {0};
+    unsigned overloads = 0;
+
+    caller_admit(&caller, "app");
+    caller.age_us = world.backend->request_timeout_us;
+    log_capture(count_overloads, &overloads);
+    defer(&caller.op, clean_up);
+    settle();
+    log_capture(NULL, NULL);
+    return overloads;
+}
+
+static void test_the_end_of_an_old_stream_is_no_overload(void **state)
+{
+    (void)state;
+    assert_int_equal(overloads_of_old_request(service_defer_cleanup), 0);
+    assert_int_equal(overloads_of_old_request(service_defer), 1);
+}
+
 static void test_an_op_outlives_its_timeout_while_the_storage_holds_it(void **state)
 {
     (void)state;
@@ -425,6 +459,7 @@ int main(void)
         WITH(test_each_operation_of_a_request_meets_the_new_rules),
         WITH(test_a_membership_change_is_admitted_again),
         WITH(test_reads_that_nobody_waits_for),
+        WITH(test_the_end_of_an_old_stream_is_no_overload),
         WITH(test_an_op_outlives_its_timeout_while_the_storage_holds_it),
     };
 

@@ -372,7 +372,7 @@ static void stop(struct rpc *rpc)
 
     list_remove(&s->in_awaiting);
     if (s->watches.count > 0 && rpc->op.done == NULL)
-        service_defer(&rpc->op, free_some);
+        service_defer_cleanup(&rpc->op, free_some);
 }
 
 static void fini(struct rpc *rpc)
