@@ -9,6 +9,8 @@ enum {
     SHORT_PART = 8,
     /* A value of 2 MiB in base64. */
     BESIDE_ONE_BYTES_MAX = 3 << 20,
+    /* Requests may always have this part of the free memory, because data can leave none spare. */
+    FREE_PART = 6,
     /* Small requests keep less than this in flight, and a wait for their end might never end. */
     BUSY_BYTES = 2 << 20
 };
@@ -42,7 +44,9 @@ static bool may_wait_for_memory(const struct overload_request *request)
 /* What is in flight is in the sample of memory too.  Counting it again allows for its copies. */
 static bool lacks_memory(const struct overload_memory *memory, uint64_t amount)
 {
-    return memory->all_bytes + amount > memory->spare_bytes && memory->kind_bytes >= BUSY_BYTES;
+    uint64_t budget = max_u64(memory->spare_bytes, memory->free_bytes / FREE_PART);
+
+    return memory->all_bytes + amount > budget && memory->kind_bytes >= BUSY_BYTES;
 }
 
 /* The one other client may never release what it holds. */

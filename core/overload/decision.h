@@ -51,7 +51,7 @@ struct overload_usage {
 /* The bytes in flight on all threads, apart from what the request has `begun`.  Without a memory limit, or for a pool that does not count as
  * memory, it is all zero. */
 struct overload_memory {
-    uint64_t spare_bytes;
+    uint64_t free_bytes, spare_bytes; /* with and without the reserve */
     uint64_t all_bytes;
     /* The rest is about the request's kind of work. */
     uint64_t kind_bytes, client_bytes;

@@ -233,6 +233,8 @@ static struct overload_memory memory_of(const struct pool *pool, const struct po
 
     if (!properties->counts_as_memory || pressure->limit_bytes == 0)
         return memory;
+    memory.free_bytes =
+        pressure->limit_bytes - min_u64(pressure->used_bytes, pressure->limit_bytes);
     memory.spare_bytes = pressure_spare_bytes(pressure);
     for (enum pressure_work each = 0; each < WORK_KINDS_IN_BYTES; each++)
         memory.all_bytes += pressure->in_flight[each];

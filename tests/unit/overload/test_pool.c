@@ -203,6 +203,7 @@ static void test_many_clients_stay_within_the_memory(void **state)
 static void test_no_thread_starves(void **state)
 {
     (void)state;
+    node.data_bytes = MIB(240);
     flood(1, MIB(2), WORK_ROUNDS);
     run(ROUNDS);
     for (size_t i = 0; i < node.count; i++)
@@ -220,11 +221,27 @@ static void test_spare_memory_lets_all_threads_work(void **state)
     assert_false(pressure_is_contested(overload_pressure(node.overload)));
 }
 
+static void test_slow_programs_stall_no_other_behind_their_proxy(void **state)
+{
+    struct connection *other;
+
+    (void)state;
+    node.data_bytes = MIB(160);
+    node.pools[0].limit = MIB(24);
+    for (int i = 0; i < 8; i++)
+        (void)connect_to(0, 1, MIB(1), NEVER);
+    other = connect_to(0, 1, MIB(1), WORK_ROUNDS);
+    run(100);
+    assert_int_equal(other->longest_wait, 0);
+    assert_false(pressure_is_contested(overload_pressure(node.overload)));
+}
+
 static void test_a_value_passes_a_leak_on_any_thread(void **state)
 {
     char text[OVERLOAD_WARNING_SIZE];
 
     (void)state;
+    node.data_bytes = MIB(200);
     flood(1, MIB(8), NEVER);
     run(10);
     for (uint32_t i = 0; i < THREADS; i++) {
@@ -262,7 +279,7 @@ static void test_a_claim_ends_with_its_request(void **state)
 
 static void test_a_growing_request_waits_only_for_others(void **state)
 {
-    struct connection *first = connect_to(0, 1, MIB(4), NEVER);
+    struct connection *first = connect_to(0, 1, MIB(16), NEVER);
     struct connection *second = connect_to(1, 1, MIB(1), NEVER);
 
     (void)state;
@@ -299,6 +316,7 @@ int main(void)
         RUN(test_many_clients_stay_within_the_memory),
         RUN(test_no_thread_starves),
         RUN(test_spare_memory_lets_all_threads_work),
+        RUN(test_slow_programs_stall_no_other_behind_their_proxy),
         RUN(test_a_value_passes_a_leak_on_any_thread),
         RUN(test_a_claim_ends_with_its_request),
         RUN(test_a_growing_request_waits_only_for_others),
