@@ -46,6 +46,13 @@ void http__queue_reserve_answer(struct exchange *ex, size_t len)
     pool_set(ex->server->handler.answers, ex->request.holder, &ex->answer_bytes, len);
 }
 
+/* Chunked bodies may fill the pool for as long as their senders take, so one other passes them. */
+static bool is_only_sized_body(const struct exchange *ex, size_t len)
+{
+    return !ex->head.chunked && ex->server->sized_bytes == 0 &&
+           len <= ex->server->bodies.limit / OVERLOAD_OVERDRAFT_PART;
+}
+
 /* A body that grows is judged like a new one of that size, so that a client's only body passes a leak.
  * It keeps no order, because those before it may need the memory that its end frees. */
 static bool admits_body(const struct exchange *ex, size_t len, bool is_first)
@@ -53,7 +60,8 @@ static bool admits_body(const struct exchange *ex, size_t len, bool is_first)
     struct pool *pool = &ex->server->bodies;
     const struct overload_request request = {.amount = len,
                                              .headroom = ex->server->waiting_bodies.used,
-                                             .is_behind_others = !is_first && ex->reserved == 0};
+                                             .is_behind_others = !is_first && ex->reserved == 0,
+                                             .is_alone = is_only_sized_body(ex, len)};
     bool admits;
 
     pool_add(pool, ex->request.holder, -(int64_t)ex->reserved);
@@ -91,6 +99,8 @@ static void set_overflowing(struct exchange *ex, bool is_overflowing)
 void http__queue_reserve_body(struct exchange *ex, size_t len)
 {
     set_overflowing(ex, false);
+    if (!ex->head.chunked)
+        ex->server->sized_bytes += len - ex->reserved;
     pool_set(&ex->server->bodies, ex->request.holder, &ex->reserved, len);
 }
 

@@ -41,6 +41,7 @@ struct http_server {
     uint64_t held_bytes;     /* of requests */
     uint64_t buffered_bytes; /* in the connections' buffers, both ways, when last counted */
     uint64_t long_bytes;     /* of whole answers, as opposed to streams, in `answers` */
+    uint64_t sized_bytes;    /* of bodies with a Content-Length, in `bodies` */
     struct pool connections, requests, bodies, answers, waiting, waiting_bodies;
     struct exchange *overflowing; /* whose body exceeds `bodies`, or NULL; see queue.c */
     uint32_t queued[POOL_KINDS];

@@ -142,6 +142,41 @@ static void test_another_client_passes_unfinished_bodies(void **state)
         close(leaked[i]);
 }
 
+static int put_with_length(size_t len)
+{
+    static const char data[LIMIT];
+    char head[100];
+    int fd;
+
+    (void)snprintf(head, sizeof(head),
+                   "PUT /later HTTP/1.1\r\nHost: a\r\nContent-Length: %zu\r\n\r\n", len);
+    fd = begin_upload("192.0.2.1:1", head, 0);
+    client_send_bytes(fd, data, len);
+    return fd;
+}
+
+static void test_one_put_at_a_time_passes_the_uploads_of_its_client(void **state)
+{
+    enum { UPLOADS = 3, PUTS = 3 };
+    int fds[UPLOADS + PUTS];
+
+    (void)state;
+    for (int i = 0; i < UPLOADS; i++)
+        fds[i] = begin_upload("192.0.2.1:1", CHUNKED("/"), 1);
+    for (int i = 0; i < UPLOADS; i++)
+        send_chunks(fds[i], 7);
+    fds[UPLOADS] = put_with_length(LIMIT / 4 + 1);
+    await(the->server->queued[POOL_BODIES] == 3);
+    fds[UPLOADS + 1] = put_with_length(LIMIT / 4);
+    await(the->kept_count == 1);
+    fds[UPLOADS + 2] = put_with_length(LIMIT / 4);
+    await(the->server->queued[POOL_BODIES] == 4);
+    http_reply(the->kept[0], 200, NULL, NULL, 0);
+    await(the->kept_count == 2);
+    for (int i = 0; i < UPLOADS + PUTS; i++)
+        close(fds[i]);
+}
+
 /* Both servers run on one loop here, as they would on two threads. */
 static void test_one_body_in_all_threads_exceeds_the_limit_while_memory_is_short(void **state)
 {
@@ -179,6 +214,7 @@ int main(void)
         RUN(test_partial_bodies_that_fill_the_limit_all_end),
         RUN(test_a_client_that_leaves_lets_the_next_body_exceed_the_limit),
         RUN(test_another_client_passes_unfinished_bodies),
+        RUN(test_one_put_at_a_time_passes_the_uploads_of_its_client),
         RUN(test_one_body_in_all_threads_exceeds_the_limit_while_memory_is_short),
     };
 
