@@ -258,12 +258,14 @@ static void note_space(struct replica *r, int status)
 static int write_file(const struct replica *r, struct snapshots *s)
 {
     struct fs *fs = r->env->fs;
+    /* On a file system that may compress, only a failed attempt shows a lack of space. */
+    bool has_lacked_space = s->verdict != SNAPSHOT_FITS;
     int status;
 
     (void)fs->ops->remove(fs, SNAPSHOT_SAVE_TMP);
     s->verdict = snapshot__judge_space(r, s->save_bytes, &s->err);
     /* An older file that the log no longer continues would go once this one is complete. */
-    if (s->verdict != SNAPSHOT_FITS) {
+    if (has_lacked_space || s->verdict != SNAPSHOT_FITS) {
         snapshot__remove_before(fs, min_u64(s->save_keep_from, s->save_log_base));
         s->verdict = snapshot__judge_space(r, s->save_bytes, &s->err);
     }

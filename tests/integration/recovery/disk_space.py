@@ -1,10 +1,13 @@
 """A node knows beforehand whether a snapshot or a defragmentation fits on its disk."""
-# needs: plugin:lmdb namespace:mount
+# needs: cc plugin:lmdb namespace:mount
 # stages: gcc full:asan
+import os
 import shutil
+import subprocess
+from unittest import mock
 
 import dkvctl
-from nodes import Tap, equal, tests_of, wait_for
+from nodes import SRCDIR, WORK, Tap, equal, is_sanitized, tests_of, wait_for
 from small_disks import MIB, SmallCluster, value
 
 ADVICE = "Free disk space for a snapshot on {}; the warnings say how much."
@@ -85,7 +88,7 @@ def test_the_history_goes_if_that_lets_the_snapshot_fit():
         assert "history.disk_full" in leader.log() and "snapshot.failed" not in leader.log()
 
 
-def test_a_snapshot_of_a_storage_in_memory_gets_the_space_of_one_that_is_of_no_use():
+def snapshot_of_memory_on_a_full_disk():
     def snapshots():
         return node.log().count("snapshot.made")
 
@@ -112,6 +115,17 @@ def test_a_snapshot_of_a_storage_in_memory_gets_the_space_of_one_that_is_of_no_u
         node.kill()
         cluster.start()
         equal(node.get("kept/0"), kept)
+
+
+def test_a_snapshot_of_a_storage_in_memory_gets_the_space_of_one_that_is_of_no_use():
+    snapshot_of_memory_on_a_full_disk()
+
+
+def so_it_does_on_a_file_system_that_may_compress():
+    shim, btrfs = WORK + "/shim.so", "0x9123683e"
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", shim, SRCDIR + "/tests/platforms/shim.c"], check=True)
+    with mock.patch.dict(os.environ, LD_PRELOAD=shim, SHIM_FS_TYPE=btrfs):
+        snapshot_of_memory_on_a_full_disk()
 
 
 def join_with_little_space(free_mib):
@@ -191,4 +205,7 @@ def test_a_defragmentation_that_cannot_fit_says_what_it_lacks():
 tap = Tap()
 for test in tests_of(dict(globals())):
     tap.run(test)
+# A sanitizer must be the first library.
+if not is_sanitized():
+    tap.run(so_it_does_on_a_file_system_that_may_compress)
 tap.finish()
