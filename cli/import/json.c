@@ -205,15 +205,18 @@ bool import_json_has_records(struct source *source)
     return has_mark;
 }
 
-bool import_json_is_error(const struct source *source)
+bool import_json_is_response(const struct source *source)
 {
+    /* A list of names can be longer than the window, so its beginning has to tell. */
+    static const char list[] = "{\"revision\":";
     json_t *object = json_loadb((const char *)source->text, source->len, 0, NULL);
     bool is_error = field_exists(object, "code")
                         ? field_exists(object, "status") || field_exists(object, "message")
                         : field_exists(object, "error") && json_object_size(object) == 1;
 
     json_decref(object);
-    return is_error;
+    return is_error ||
+           (source->len >= strlen(list) && memcmp(source->text, list, strlen(list)) == 0);
 }
 
 bool import_json(struct import_reader *reader)

@@ -116,8 +116,8 @@ static enum import_format recognize(struct source *source, const char **advice_o
 {
     static const char env_advice[] = "if the file has lines NAME=VALUE, add --format env";
     static const char json_advice[] = "if the file is one object of settings, add --format json";
-    static const char error_advice[] =
-        "this looks like an error response; if it has settings, add --format json";
+    static const char response_advice[] =
+        "this looks like a server's response; if it has settings, add --format json";
     size_t at = 0;
     int first = next_visible(source, &at);
 
@@ -135,8 +135,8 @@ static enum import_format recognize(struct source *source, const char **advice_o
         *advice_out = env_advice;
     if (first != '{')
         return IMPORT_AUTO;
-    if (import_json_is_error(source)) {
-        *advice_out = error_advice;
+    if (import_json_is_response(source)) {
+        *advice_out = response_advice;
         return IMPORT_AUTO;
     }
     if (!import_json_has_records(source))

@@ -169,9 +169,10 @@ def test_small_exports(node):
     run(node, "import", "-", stdin=b'{"header":{"color":"red"}}', says="add --format json")
 
 
-def test_an_error_in_place_of_a_list_is_not_taken_for_settings(node):
+def test_a_response_without_records_is_not_taken_for_settings(node):
     error = node.ask("GET", "/kv/?limit=none").body
-    run(node, "import", "--prefix", "error/", "-", stdin=error, code=1, says="error response")
+    for body in error, node.ask("GET", "/kv/?keys=1").body, node.ask("GET", "/kv/?count=1").body:
+        run(node, "import", "--prefix", "error/", "-", stdin=body, code=1, says="server's response")
     equal(stored(node, "error/"), {})
     run(node, "import", "--format", "json", "--prefix", "error/", "-", stdin=error)
     equal(node.get("error/status"), b"400")

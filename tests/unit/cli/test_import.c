@@ -262,8 +262,8 @@ static void records_and_tables_come_before_settings(void **state)
     assert_string_equal(read_text("# {\nA=1\n"), "A=1|");
     assert_has(read_text("{\"host\":\"a\",\"key\":\"b\"}"), "add --format json");
     assert_has(read_text("{\"items\":[1]}"), "add --format json");
-    assert_has(read_text("{\"code\":3,\"message\":\"no\"}"), "error response");
-    assert_has(read_text("{\"error\":\"no\"}"), "error response");
+    assert_has(read_text("{\"code\":3,\"message\":\"no\"}"), "server's response");
+    assert_has(read_text("{\"error\":\"no\"}"), "server's response");
     assert_string_equal(read_text("{\"code\":3}"), "code=3|");
     assert_string_equal(read_text("{\"error\":1,\"message\":2}"), "error=1|message=2|");
     assert_has(read_text("A=id,key,value\nB=1\n"), "add --format env");
