@@ -40,7 +40,7 @@ static int load(const struct cmdline *cmdline, struct conf **conf_out)
     cmdline_conf_input(cmdline, (const char *const *)environ, &input);
     input.find_name = datadir_find_name;
     input.find_history = plain_peers_find_history;
-    input.can_serve_dev_etcd = tries_ports ? dev_etcd_claim : dev_etcd_is_built;
+    input.can_serve_dev_etcd = tries_ports ? dev_etcd_claim : dev_etcd_is_possible;
     input.memory_limit_bytes = memory_limit;
     *conf_out = conf_load(&input);
     return conf_failed(*conf_out) ? EXIT_CODE_CONFIG : EXIT_CODE_OK;

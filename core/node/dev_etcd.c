@@ -47,13 +47,12 @@ static bool take_lock(const char *address)
     return !is_held;
 }
 
-static int claim(const struct settings *settings, struct dkv_error *err)
+static int check_settings(const struct settings *settings, struct dkv_error *err)
 {
     const struct conf_address *address = &settings->etcd.listen.items[0];
     const char *listener = find_own_listener(settings, address->port);
-    int status;
 
-    if (!dev_etcd_is_built(settings))
+    if (etcd_module_get() == NULL)
         return dkv_error_set(err, DKV_ENOTSUP, "this dkvd was built with --without-etcd");
     if (listener != NULL)
         return dkv_error_set(err, DKV_EUNAVAIL, "%s has port %u", listener,
@@ -62,7 +61,16 @@ static int claim(const struct settings *settings, struct dkv_error *err)
     if (find_own_listener(settings, DEFAULT_HTTP_PORT) == NULL)
         return dkv_error_set(err, DKV_EUNAVAIL,
                              "http.listen is not on its default port; set etcd.listen too");
-    status = address_probe(address->text, err);
+    return DKV_OK;
+}
+
+static int claim(const struct settings *settings, struct dkv_error *err)
+{
+    const struct conf_address *address = &settings->etcd.listen.items[0];
+    int status = check_settings(settings, err);
+
+    if (status == DKV_OK)
+        status = address_probe(address->text, err);
     if (status == DKV_OK && !take_lock(address->text))
         status = dkv_error_set(err, DKV_EUNAVAIL, "another dkvd --dev has %s", address->text);
     return status;
@@ -77,10 +85,9 @@ bool dev_etcd_claim(const struct settings *settings)
     return failure.status == DKV_OK;
 }
 
-bool dev_etcd_is_built(const struct settings *settings)
+bool dev_etcd_is_possible(const struct settings *settings)
 {
-    (void)settings;
-    return etcd_module_get() != NULL;
+    return check_settings(settings, &(struct dkv_error){0}) == DKV_OK;
 }
 
 void dev_etcd_log_failure(void)

@@ -11,8 +11,8 @@
 
 /* For conf_input.can_serve_dev_etcd.  Other nodes with --dev do without the port from now on. */
 bool dev_etcd_claim(const struct settings *settings);
-/* The same for a process that will not listen, for which only the build matters. */
-bool dev_etcd_is_built(const struct settings *settings);
+/* The same for a process that will not listen, for which only the build and the settings matter. */
+bool dev_etcd_is_possible(const struct settings *settings);
 /* Logs why dev_etcd_claim has failed, if it has. */
 void dev_etcd_log_failure(void);
 

@@ -87,6 +87,7 @@ def test_another_listener_of_the_node_may_have_the_port():
         node = start("--set", f"{setting}=127.0.0.1:2379")
         equal(etcd_url(node), None)
         equal(events(node, "node.etcd_off")[0]["err"], f"{setting} has port 2379")
+        output_of(*DEV, "--set", f"{setting}=127.0.0.1:2379", "--dump-config")
         end_strictly()
 
 
