@@ -8,18 +8,20 @@ x-dkv: &dkv
   pull_policy: never # n1 builds it
   # Only root can read a private clone. The script then starts dkvd as user 10001, without capabilities.
   # The clone may be mounted noexec, and a user that you set may be unable to read the script.
+  # If the script is missing, Docker mounts a directory in its place.
   entrypoint:
     - sh
     - -c
     - |
-      [ ! -r /usr/local/bin/dkvd ] || exec sh /usr/local/bin/dkvd "$$@"
+      [ -d /usr/local/bin/dkvd ] || [ ! -r /usr/local/bin/dkvd ] || exec sh /usr/local/bin/dkvd "$$@"
       echo "An edit that replaces dkv.conf needs a restart, not SIGHUP." >&2
+      [ "$$(id -u):$$(id -g)" != 0:10001 ] || exec setpriv --reuid=10001 --keep-groups /usr/sbin/dkvd "$$@"
       exec /usr/sbin/dkvd "$$@"
     - sh
     - --config=/etc/dkv-compose/dkv.conf
   user: "0:10001"
   cap_add: [DAC_OVERRIDE, KILL, SETGID, SETUID]
-  tmpfs: ["/etc/dkv-current:mode=755", "/usr/local/sbin:mode=755,exec"]
+  tmpfs: ["/etc/dkv-current:mode=755", "/usr/local/sbin:mode=755,exec", "/var/tmp:mode=1777"]
   healthcheck:
     test: [CMD, /usr/sbin/dkvd, --config, /etc/dkv-compose/dkv.conf, --health]
   restart: unless-stopped

@@ -224,6 +224,11 @@ check "exec checks the file beside the node" checks_config
 check "user 10001 can run dkvd too" run_compose exec -T -u dkv n1 dkvd --version
 in_n1 dkvctl snapshot save /var/lib/dkv/saved.backup
 check "the node can read a backup that exec saves" docker exec -u dkv "$(container 1)" test -r /var/lib/dkv/saved.backup
+check "exec can import from a pipe" in_clone exec -T n1 dkvctl import --prefix piped/ /dev/stdin <<<'{"key":"a","value":"b"}'
+docker exec -u dkv "$(container 1)" sh -c 'mkdir -p ~/.config/dkv && echo mistake >~/.config/dkv/dkvctl.conf'
+check "exec reads the dkvctl.conf of user 10001" \
+    grep -q /var/lib/dkv/.config <(docker exec "$(container 1)" dkvctl status 2>&1)
+docker exec "$(container 1)" rm -r /var/lib/dkv/.config
 echo 'no_such_key = 1' >>"$conf"
 checks_config
 is "exec finds a mistake in a file that was replaced" 78 $?
@@ -276,6 +281,8 @@ check "root stays root" runs_with more 'user: root, tmpfs: ["/data:mode=700"]' \
     --check-config --set node.data_dir=/data --set node.allow_any_filesystem=yes
 chmod 644 "$conf"
 check "another user needs to read only the file" accepts 'user: "10001:10001"'
+check "a node does without the script" runs_with more "volumes: ['$work/conf.d:/usr/local/bin/dkvd:ro']" --check-config
+check "and does run dkvd then" grep -q 'configuration is good' "$work/own.dump"
 chmod 600 "$conf"
 mv "$conf" "$clone/linked.conf" && ln -s ../../linked.conf "$conf"
 check "the file can be a link that leaves its directory" accepts ''
