@@ -228,7 +228,7 @@ static void audit_free(struct audit *audit)
 bool audit_remains(const uint8_t *base, uint64_t size, struct meta *meta_out, uint64_t **free_out)
 {
     struct audit audit;
-    int code = audit_run(base, size, AUDIT_BRANCHES, &audit);
+    int code = audit_run(base, size, AUDIT_FREE_LIST, &audit);
 
     if (audit.map.base != NULL)
         *meta_out = audit.meta;
@@ -236,6 +236,15 @@ bool audit_remains(const uint8_t *base, uint64_t size, struct meta *meta_out, ui
         *free_out = audit.free_bits;
         audit.free_bits = NULL;
     }
+    audit_free(&audit);
+    return code == 0;
+}
+
+bool audit_branches(const uint8_t *base, uint64_t size)
+{
+    struct audit audit;
+    int code = audit_run(base, size, AUDIT_BRANCHES, &audit);
+
     audit_free(&audit);
     return code == 0;
 }

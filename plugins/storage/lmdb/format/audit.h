@@ -21,9 +21,11 @@ int env_audit(struct env *env);
 /* Checks before a write that those pages are as the last audit found them. */
 int audit_compare(struct env *env);
 
-/* Audits a mapped file like audit_file().  Gives the meta page unless that is corrupted, and the
- * bitmap of free pages, which the caller frees, unless the free list is. */
+/* Audits a mapped file without its branch pages.  Gives the meta page unless that is corrupted, and
+ * the bitmap of free pages, which the caller frees, unless the free list is. */
 struct meta;
 bool audit_remains(const uint8_t *base, uint64_t size, struct meta *meta_out, uint64_t **free_out);
+/* Audits a mapped file like audit_file(). */
+bool audit_branches(const uint8_t *base, uint64_t size);
 
 #endif

@@ -285,10 +285,7 @@ static void read_file(struct salvage *s, uint64_t size, uint32_t way, struct dkv
     uint64_t *free_bits = NULL;
 
     guard_install();
-    /* The reader may want only the index, and read-ahead for branch pages would fetch much of the file. */
-    (void)madvise((void *)(uintptr_t)s->map.base, size, MADV_RANDOM);
     s->faults += !audit_remains(s->map.base, size, &meta, &free_bits);
-    (void)madvise((void *)(uintptr_t)s->map.base, size, MADV_NORMAL);
     s->map.page_size = meta.free_list.page_size;
     s->map.pages = size / s->map.page_size;
     s->free_bits = way != OLDER_META ? free_bits : NULL;
@@ -300,6 +297,9 @@ static void read_file(struct salvage *s, uint64_t size, uint32_t way, struct dkv
         read_used_pages(s, NULL);
         read_used_pages(s, read);
     }
+    /* A reader that wants only the index must not wait for every branch page. */
+    if (!s->has_enough)
+        s->faults += !audit_branches(s->map.base, size);
     free(free_bits);
 }
 
