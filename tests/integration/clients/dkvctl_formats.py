@@ -171,7 +171,8 @@ def test_small_exports(node):
 
 def test_a_response_without_records_is_not_taken_for_settings(node):
     error = node.ask("GET", "/kv/?limit=none").body
-    for body in error, node.ask("GET", "/kv/?keys=1").body, node.ask("GET", "/kv/?count=1").body:
+    names = node.ask("GET", "/kv/?keys=1")
+    for body in error, names.body, json.dumps(names.json(), indent=2).encode(), node.ask("GET", "/kv/?count=1").body:
         run(node, "import", "--prefix", "error/", "-", stdin=body, code=1, says="server's response")
     equal(stored(node, "error/"), {})
     run(node, "import", "--format", "json", "--prefix", "error/", "-", stdin=error)
