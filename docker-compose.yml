@@ -14,6 +14,7 @@ x-dkv: &dkv
     - -c
     - |
       [ -d /usr/local/bin/dkvd ] || [ ! -r /usr/local/bin/dkvd ] || exec sh /usr/local/bin/dkvd "$$@"
+      echo "scripts/compose-node is missing or unreadable; see docs/containers.md." >&2
       echo "An edit that replaces dkv.conf needs a restart, not SIGHUP." >&2
       [ "$$(id -u):$$(id -g)" != 0:10001 ] || exec setpriv --reuid=10001 --keep-groups /usr/sbin/dkvd "$$@"
       exec /usr/sbin/dkvd "$$@"
@@ -21,7 +22,7 @@ x-dkv: &dkv
     - --config=/etc/dkv-compose/dkv.conf
   user: "0:10001"
   cap_add: [DAC_OVERRIDE, KILL, SETGID, SETUID]
-  tmpfs: ["/etc/dkv-current:mode=755", "/usr/local/sbin:mode=755,exec", "/var/tmp:mode=1777"]
+  tmpfs: ["/etc/dkv-current:mode=755", "/usr/local/sbin:mode=755,exec"]
   healthcheck:
     test: [CMD, /usr/sbin/dkvd, --config, /etc/dkv-compose/dkv.conf, --health]
   restart: unless-stopped

@@ -273,6 +273,7 @@ printf '[storage]\nplugin = trie\n' >"$trie"
 chmod 644 "$trie"
 check "a node reads a conf.d beside the file" chooses_trie "volumes: ['$work/conf.d:/etc/dkv-compose/conf.d:ro']"
 check "or a mount in its place" chooses_trie "volumes: ['$trie:/etc/dkv-compose/dkv.conf:ro']"
+check "/var/tmp can be mounted" accepts "volumes: ['$work/conf.d:/var/tmp']"
 chmod 640 "$trie"
 check "it keeps added groups" \
     chooses_trie "group_add: ['$(stat -c %g "$trie")'], volumes: ['$trie:/etc/dkv/dkv.conf:ro']"
