@@ -274,6 +274,10 @@ chmod 644 "$trie"
 check "a node reads a conf.d beside the file" chooses_trie "volumes: ['$work/conf.d:/etc/dkv-compose/conf.d:ro']"
 check "or a mount in its place" chooses_trie "volumes: ['$trie:/etc/dkv-compose/dkv.conf:ro']"
 check "/var/tmp can be mounted" accepts "volumes: ['$work/conf.d:/var/tmp']"
+echo '{"key":"a","value":"b"}' >"$work/conf.d/records" && chmod 644 "$work/conf.d/records"
+check "an import does without one that only root can write to" runs_with more \
+    "volumes: ['$work/conf.d:/var/tmp'], entrypoint: [sh, -c]" \
+    'sh /usr/local/bin/dkvd --version && dkvctl --endpoints n1:8500 import --prefix mounted/ /var/tmp/records'
 chmod 640 "$trie"
 check "it keeps added groups" \
     chooses_trie "group_add: ['$(stat -c %g "$trie")'], volumes: ['$trie:/etc/dkv/dkv.conf:ro']"
