@@ -1,6 +1,5 @@
 /* Cuts JSON into one object for each key, which jansson then parses.  The objects may follow each
  * other, or stand in an array: at the top, or as "kvs" or "items" of an enclosing object. */
-#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
@@ -206,17 +205,7 @@ bool import_json_has_records(struct source *source)
     return has_mark;
 }
 
-/* A list of names can be longer than the window, so its beginning has to tell. */
-static bool begins_like_a_list(const struct source *source)
-{
-    char beginning[64], digit[2];
-
-    (void)snprintf(beginning, sizeof(beginning), "%.*s", (int)source->len,
-                   (const char *)source->text);
-    return sscanf(beginning, " { \"revision\" : %1[0-9]", digit) == 1;
-}
-
-bool import_json_is_response(const struct source *source)
+bool import_json_is_error(const struct source *source)
 {
     json_t *object = json_loadb((const char *)source->text, source->len, 0, NULL);
     bool is_error = field_exists(object, "code")
@@ -224,7 +213,7 @@ bool import_json_is_response(const struct source *source)
                         : field_exists(object, "error") && json_object_size(object) == 1;
 
     json_decref(object);
-    return is_error || begins_like_a_list(source);
+    return is_error;
 }
 
 bool import_json(struct import_reader *reader)

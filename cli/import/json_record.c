@@ -137,7 +137,10 @@ bool json_record_is_mark(const char *name, int first)
             return true;
     }
     if (first == '[')
-        return strcasecmp(name, "kvs") == 0 || strcasecmp(name, "items") == 0;
+        return strcasecmp(name, "kvs") == 0 || strcasecmp(name, "items") == 0 ||
+               text_is(name, "keys");
+    if (first >= '0' && first <= '9')
+        return text_is(name, "revision");
     return first == '{' && text_is(name, "header");
 }
 

@@ -15,7 +15,8 @@ struct json_records {
 
 bool json_record_deliver(struct json_records *records, json_t *object, uint64_t line);
 
-/* Whether a member, whose value begins with `first`, marks a record or a list of them. */
+/* Whether a member, whose value begins with `first`, marks a record or a list of them.  Lists of
+ * names and counts are marked too, so that they do not pass for settings. */
 bool json_record_is_mark(const char *name, int first);
 /* Whether it is etcd's result for a range without keys. */
 bool json_record_is_empty_result(json_t *object);

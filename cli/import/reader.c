@@ -135,7 +135,7 @@ static enum import_format recognize(struct source *source, const char **advice_o
         *advice_out = env_advice;
     if (first != '{')
         return IMPORT_AUTO;
-    if (import_json_is_response(source)) {
+    if (import_json_is_error(source)) {
         *advice_out = response_advice;
         return IMPORT_AUTO;
     }

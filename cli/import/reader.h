@@ -82,8 +82,8 @@ bool import_env_begins_with_assignment(const struct source *source);
 bool import_env(struct import_reader *reader);
 /* Whether the first object has a member by which dkv, Consul or etcd mark their records. */
 bool import_json_has_records(struct source *source);
-/* Whether it is an error of dkv or etcd's gateway, or any list of dkv, such as one of names. */
-bool import_json_is_response(const struct source *source);
+/* Whether it is an error of dkv or etcd's gateway. */
+bool import_json_is_error(const struct source *source);
 /* Appends the rest of a string with its closing quote, but stops at IMPORT_JSON_TEXT_MAX. */
 bool import_json_copy_string(struct source *source, struct buf *to);
 bool import_json(struct import_reader *reader);

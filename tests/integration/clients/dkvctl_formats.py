@@ -171,9 +171,12 @@ def test_small_exports(node):
 
 def test_a_response_without_records_is_not_taken_for_settings(node):
     error = node.ask("GET", "/kv/?limit=none").body
-    names = node.ask("GET", "/kv/?keys=1")
-    for body in error, names.body, json.dumps(names.json(), indent=2).encode(), node.ask("GET", "/kv/?count=1").body:
-        run(node, "import", "--prefix", "error/", "-", stdin=body, code=1, says="server's response")
+    run(node, "import", "--prefix", "error/", "-", stdin=error, code=1, says="server's response")
+    store(node, "names/", {f"{number:0100}": "" for number in range(1000)})
+    for query in "keys=1", "keys=1&limit=1", "keys=1&separator=/", "count=1":
+        reply = node.ask("GET", f"/kv/?{query}")
+        for body in reply.body, json.dumps(reply.json(), indent=2, sort_keys=True).encode():
+            run(node, "import", "--prefix", "error/", "-", stdin=body, code=1, says="add --format json")
     equal(stored(node, "error/"), {})
     run(node, "import", "--format", "json", "--prefix", "error/", "-", stdin=error)
     equal(node.get("error/status"), b"400")
