@@ -14,10 +14,12 @@
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/select.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <time.h>
@@ -96,6 +98,7 @@ int openat(int dir, const char *path, int flags, ...) __attribute__((alias("open
 static int before_sync(void)
 {
     struct timespec pause;
+    sigset_t all;
     int number;
 
     if (has_fault("sync", &number)) {
@@ -104,7 +107,9 @@ static int before_sync(void)
     }
     if (has_fault("slow", &number)) {
         pause = (struct timespec){number / 1000, number % 1000 * 1000000L};
-        nanosleep(&pause, NULL);
+        /* No signal interrupts a real sync, and lmdb's commits get many. */
+        sigfillset(&all);
+        pselect(0, NULL, NULL, NULL, &pause, &all);
     }
     return 0;
 }
