@@ -18,6 +18,7 @@ LOCAL_CALLS = [("Range", GET), ("Range", {**GET, "range_end": b"l"}), ("Txn", {"
                ("Status", {}), ("Alarm", {}), ("AuthStatus", {}), ("MemberList", {})]
 END = client.Status(0, "")
 NO_LEADER = client.etcd_error(14, "no leader")
+STOPPED = client.etcd_error(14, "server stopped")
 HASLEADER = {"Grpc-Metadata-Hasleader": "true"}
 TIMED = bool(os.environ.get("TEST_FULL"))
 PATIENT = "[raft]\nelection_timeout = 1s\n[http]\nrequest_timeout = 10m\n"
@@ -143,8 +144,10 @@ def test_a_node_that_is_cut_off_sends_short_leases_on():
             wait_until_cut_off(node)
             mixed.send(renewal(short))
             statuses = [mixed.receive(), grpc.outcome("LeaseKeepAlive", ID=short)]
-        for status in *statuses, outcome(node, "LeaseKeepAlive", ID=short):
-            assert status == client.etcd_error(14, "server stopped") or (status == NO_LEADER and not TIMED), status
+        for status in statuses:
+            assert status == STOPPED or (status == NO_LEADER and not TIMED), status
+        # The gateway holds the renewal for a quarter of the TTL, and by then the node may count as leaderless.
+        assert outcome(node, "LeaseKeepAlive", ID=short) in (STOPPED, NO_LEADER)
         equal(node.ask("POST", f"/leases/{short:016x}/renew").status, 503)
 
 
