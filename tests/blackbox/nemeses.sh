@@ -498,6 +498,9 @@ nemesis_slow_follower() { # a follower is away until the log is cut; its snapsho
     for other in $(others "$node"); do
         wait_for 60 log_begins_after "$other" $((index + 1)) || return 1
     done
+    # The leader has pipelined later entries, which TCP could still deliver on the old connection.
+    node_kill "$node"
+    node_start "$node"
     tell_switch heal
     tell_switch set '*' "$node" rate 8000
     bitten="n$node gets no snapshot"
