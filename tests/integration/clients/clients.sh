@@ -116,6 +116,8 @@ nginx_start() {
     cat >"$work/nginx/nginx.conf" <<TEXT
 $user
 daemon off;
+# A worker would outlive the SIGKILL at the end of the test.
+master_process off;
 pid nginx.pid;
 error_log stderr;
 events {}
