@@ -147,7 +147,8 @@ def test_a_node_that_is_cut_off_sends_short_leases_on():
         for status in statuses:
             assert status == STOPPED or (status == NO_LEADER and not TIMED), status
         # The gateway holds the renewal for a quarter of the TTL, and by then the node may count as leaderless.
-        assert outcome(node, "LeaseKeepAlive", ID=short) in (STOPPED, NO_LEADER)
+        status = outcome(node, "LeaseKeepAlive", ID=short)
+        assert status in (STOPPED, NO_LEADER), status
         equal(node.ask("POST", f"/leases/{short:016x}/renew").status, 503)
 
 
