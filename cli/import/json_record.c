@@ -132,16 +132,18 @@ bool json_record_deliver(struct json_records *records, json_t *object, uint64_t 
 
 bool json_record_is_mark(const char *name, int first)
 {
+    /* jq gives null for a member that a failed download lacks. */
+    bool is_null = first == 'n';
+
     for (int i = KEY; i <= VALUE_B64; i++) {
         if (strcasecmp(name, member_names[i]) == 0)
             return true;
     }
-    if (first == '[')
-        return strcasecmp(name, "kvs") == 0 || strcasecmp(name, "items") == 0 ||
-               text_is(name, "keys");
-    if (first >= '0' && first <= '9')
-        return text_is(name, "revision");
-    return first == '{' && text_is(name, "header");
+    if (strcasecmp(name, "kvs") == 0 || strcasecmp(name, "items") == 0 || text_is(name, "keys"))
+        return is_null || first == '[';
+    if (text_is(name, "revision"))
+        return is_null || (first >= '0' && first <= '9');
+    return text_is(name, "header") && (is_null || first == '{');
 }
 
 bool json_record_is_empty_result(json_t *object)

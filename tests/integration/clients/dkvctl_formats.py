@@ -1,5 +1,5 @@
 """Settings as .env and JSON through dkvctl, a shell and python-dotenv; and lists of one level."""
-# needs: module:dotenv
+# needs: jq module:dotenv
 # stages: gcc full:asan
 import base64
 import json
@@ -177,6 +177,9 @@ def test_a_response_without_records_is_not_taken_for_settings(node):
         reply = node.ask("GET", f"/kv/?{query}")
         for body in reply.body, json.dumps(reply.json(), indent=2, sort_keys=True).encode():
             run(node, "import", "--prefix", "error/", "-", stdin=body, code=1, says="add --format json")
+    for member in "items", "kvs", "keys", "header", "revision":
+        filtered = subprocess.run(["jq", f"{{{member}}}"], input=error, capture_output=True, check=True).stdout
+        run(node, "import", "--prefix", "error/", "-", stdin=filtered, code=1, says="add --format json")
     equal(stored(node, "error/"), {})
     run(node, "import", "--format", "json", "--prefix", "error/", "-", stdin=error)
     equal(node.get("error/status"), b"400")
