@@ -3,7 +3,7 @@ import http.client
 import json
 import socket
 
-from nodes import PATIENCE_S, equal, quote
+from nodes import PATIENCE_S, equal, note, quote
 
 
 def fill(node, prefix, count, value):
@@ -82,6 +82,7 @@ class Mirror:
         while not condition(line := self.step()):
             if "events" not in line:
                 equal(line["status"], 503, line)
+                note(f"a mirror reconnects after {line}")
                 revision_of(self.node)
                 self.connect()
         return line

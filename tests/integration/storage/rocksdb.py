@@ -11,7 +11,7 @@ import shutil
 import subprocess
 import threading
 
-from nodes import SRCDIR, WORK, Cluster, Tap, equal, tests_of, wait_for
+from nodes import SRCDIR, WORK, Cluster, Tap, equal, note, tests_of, wait_for
 
 SAMPLE = SRCDIR + "/tests/integration/samples/data_rocksdb_1.tar.xz"
 # The log is cut all the time, so a node depends on its storage or on a peer's snapshot.
@@ -186,7 +186,10 @@ def fill_and_delete(size):
         equal(status, 507)
         assert stat(node, "file_bytes") > 20 << 20
         delete(node, "gone/")
-        wait_for(lambda: stat(node, "file_bytes") < 16 << 20, "free space")
+        try:
+            wait_for(lambda: stat(node, "file_bytes") < 16 << 20, "free space")
+        finally:
+            note(f"{shutil.disk_usage(disk).free} bytes are free: {state(node)['storage_stats']}")
         wait_for(lambda: try_write(node, content.items()) == 200, "a write")
         check(node, content)
 
