@@ -24,13 +24,13 @@ class GrpcNode(EtcdNode):
     def state(self):
         return json.loads(self.rest("GET", "/node")[1])
 
+    def log_lines(self, *texts):
+        log = pathlib.Path(self.path + ".log").read_text(errors="replace")
+        return [line for line in log.splitlines() if all(text in line for text in texts)]
+
     def await_log(self, *texts):
         """Waits for a line of the log that has all these texts, and returns it."""
-        def lines():
-            log = pathlib.Path(self.path + ".log").read_text(errors="replace")
-            return [line for line in log.splitlines() if all(text in line for text in texts)]
-        wait_for(lines)
-        return lines()[0]
+        return wait_for(lambda: self.log_lines(*texts), texts)[0]
 
     def peak_memory(self):
         status = pathlib.Path(f"/proc/{self.process.pid}/status").read_text()

@@ -270,8 +270,13 @@ def test_response_bytes(node):
         connection.read_until(lambda: unread.data or unread.ended)
         txn = framed(pb.TxnRequest(success=[{"request_range": half}]))
         waiting = connection.open("Txn", txn)
-        equal(connection.call("Txn", txn, headers={"grpc-timeout": "500m"}).status().code, 4)
-        node.await_log("http.overloaded", "bytes of etcd responses (etcd.max_response_bytes)")
+
+        def times_out_at_the_limit():
+            equal(connection.call("Txn", txn, headers={"grpc-timeout": "500m"}).status().code, 4)
+            return node.log_lines("http.overloaded", "bytes of etcd responses (etcd.max_response_bytes)")
+
+        # On a busy machine the deadline can pass before the call reaches the limit.
+        wait_for(times_out_at_the_limit)
         serves(connection)
         equal(waiting.headers, {})
         for stream in unread, waiting:
