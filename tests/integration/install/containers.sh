@@ -25,9 +25,9 @@ prometheus=$(sed -n 's|.*"\(prom/prometheus:.*\)"|\1|p' "$lib_srcdir/docker-comp
 command -v docker >/dev/null || skip_all "no container engine: docker is not installed"
 timeout 20 docker info >/dev/null 2>&1 || skip_all "no container engine answers"
 if timeout 20 docker compose version >/dev/null 2>&1; then
-    compose=(docker compose)
+    compose=(with_local_dns docker compose)
 elif command -v docker-compose >/dev/null; then
-    compose=(docker-compose)
+    compose=(with_local_dns docker-compose)
 else
     skip_all "no container engine with compose: neither docker compose nor docker-compose is installed"
 fi
@@ -87,7 +87,7 @@ if ! docker image inspect "$base" >/dev/null 2>&1; then
     rm -rf "$work/base"
 fi
 run_compose config -q || give_up "the compose file is valid"
-ok "the compose file is valid for ${compose[*]}"
+ok "the compose file is valid for ${compose[*]:1}"
 run_compose build || give_up "the image builds"
 ok "the image builds, $(docker image inspect -f '{{.Size}}' "dkv:$DKV_IMAGE_TAG" | awk '{printf "%.0f MB", $1 / 1e6}')"
 is "one service builds it" 1 "$(grep -c -E 'Successfully tagged|naming to .* done' "$work/compose.log")"

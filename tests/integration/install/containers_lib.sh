@@ -1,7 +1,23 @@
 # shellcheck shell=bash
-# Checks how containers have ended. Docker forgets that when one is started by hand or removed.
+# For the tests that run Compose.
 
-# ran_cleanly CONTAINER...: none has restarted by itself, or has exited with an error.
+# with_local_dns COMPOSE-COMMAND...: adds an override for the services of the first file that -f names. Without it,
+# Docker would ask the host's resolver for the name of each node that is not running.
+with_local_dns() {
+    local words=() override=${work:?}/local-dns.yml
+    while [ "${1:?the command has no -f}" != -f ]; do
+        words+=("$1")
+        shift
+    done
+    {
+        echo services:
+        sed -n -E '/^services:/,/^volumes:/s/^(  [a-z0-9]+:).*/\1 {dns: [127.0.0.1], dns_opt: ["timeout:1"]}/p' "$2"
+    } >"$override"
+    "${words[@]}" -f "$2" -f "$override" "${@:3}"
+}
+
+# ran_cleanly CONTAINER...: none has restarted by itself, or has exited with an error. Docker forgets that when one is
+# started by hand or removed.
 ran_cleanly() {
     local states
     states=$(docker inspect -f '# {{.Name}}: exit code {{.State.ExitCode}}, {{.RestartCount}} restarts' "$@") &&
