@@ -107,7 +107,7 @@ systemd-sysusers dkv.conf && systemd-tmpfiles --create dkv.conf || :
 %endif
 
 %changelog
-* Sat Jan 02 2027 dkv maintainers <dkv@example.org> - 0.8.0-1
+* Sun Jan 03 2027 dkv maintainers <dkv@example.org> - 0.8.0-1
 - See NEWS.md for the changes of this release.
 
 * Sat Jan 02 2027 dkv maintainers <dkv@example.org> - 0.7.0-1
