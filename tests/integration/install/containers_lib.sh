@@ -11,7 +11,7 @@ with_local_dns() {
     done
     {
         echo services:
-        sed -n -E '/^services:/,/^volumes:/s/^(  [a-z0-9]+:).*/\1 {dns: [127.0.0.1], dns_opt: ["timeout:1"]}/p' "$2"
+        sed -n -E '/^services:/,/^volumes:/s/^(  [a-z0-9"]+:).*/\1 {dns: [127.0.0.1], dns_opt: ["timeout:1"]}/p' "$2"
     } >"$override"
     "${words[@]}" -f "$2" -f "$override" "${@:3}"
 }
