@@ -5,6 +5,8 @@ AM_CFLAGS = -std=c11 -fvisibility=hidden $(DKV_WARNING_CFLAGS) $(DKV_HARDENING_C
     $(DKV_SANITIZER_FLAGS) $(DKV_FUZZER_CFLAGS)
 AM_LDFLAGS = $(DKV_HARDENING_LDFLAGS) $(DKV_SANITIZER_FLAGS)
 ARFLAGS = cr
+# sudo keeps a strict umask. Installed files get fixed modes, and their new directories need such modes too.
+MKDIR_P = sh -c 'umask 022 && exec @MKDIR_P@ "$$@"' sh
 # A plugin is a program that is linked as a shared object. libtool, which would do this for other systems too,
 # takes as long for each file as the compiler, and half of configure.
 PLUGIN_CFLAGS = $(AM_CFLAGS) -fPIC

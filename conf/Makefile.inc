@@ -8,14 +8,14 @@ $(installed_conf): conf/dkv.conf conf/tmpfiles.d/dkv.conf Makefile
 	$(AM_V_GEN)$(MKDIR_P) $(@D) && copy=$@ && \
 	  sed '/^#/!s|/var/lib/dkv|$(dkvstatedir)/dkv|' "$(srcdir)/conf/$${copy#conf/installed/}" >$@.tmp && mv $@.tmp $@
 
-# dkvd loads no plugin from a directory that the umask has left writable by others.
+# dkvd loads no plugin from a directory that others can write to, and this one may exist already.
 install-data-hook:
 	chmod go-w '$(DESTDIR)$(pluginsdir)'
 
 # An administrator's file is never overwritten, nor removed once it differs from ours.
 install-data-local: conf/installed/dkv.conf
-	umask go-w && $(MKDIR_P) '$(DESTDIR)$(sysconfdir)/dkv/conf.d'
-	test '$(dkvstatedir)' = /var/lib || { umask go-w && $(MKDIR_P) '$(DESTDIR)$(dkvstatedir)'; }
+	$(MKDIR_P) '$(DESTDIR)$(sysconfdir)/dkv/conf.d'
+	test '$(dkvstatedir)' = /var/lib || $(MKDIR_P) '$(DESTDIR)$(dkvstatedir)'
 	test -e '$(DESTDIR)$(sysconfdir)/dkv/dkv.conf' || \
 	  $(INSTALL_DATA) conf/installed/dkv.conf '$(DESTDIR)$(sysconfdir)/dkv/dkv.conf'
 uninstall-local: conf/installed/dkv.conf

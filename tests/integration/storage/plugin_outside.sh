@@ -18,9 +18,11 @@ mkdir "$work/root" "$work/src"
 # What runs below must not know that it is part of a `make check`.
 unset MAKEFLAGS MFLAGS MAKELEVEL MAKEOVERRIDES DKV_PLUGIN_PATH CFLAGS CPPFLAGS LDFLAGS CC
 
-make -s -C "$lib_builddir" install "DESTDIR=$work/root" >"$work/install.log" 2>&1 ||
+(umask 077 && make -s -C "$lib_builddir" install "DESTDIR=$work/root") >"$work/install.log" 2>&1 ||
     give_up "dkv installs into a folder"
 ok "dkv installs into a folder"
+is "all users can read it, whatever the umask was" '' \
+    "$(find "$work/root" ! -perm -o=r -o -type d ! -perm -o=x | head -n 5)"
 
 pc=$(find "$work/root" -name dkv-plugin.pc)
 prefix=$(sed -n 's/^prefix=//p' "$pc")
