@@ -170,12 +170,8 @@ static void test_without_its_content_it_does_not_begin(void **state)
 }
 
 /* Storage in memory, so the file is the only copy.  The power goes a little later at each start. */
-static void test_a_snapshot_behind_a_damaged_log_is_used(void **state)
+static void assert_keeps_its_snapshot(struct replicas *all)
 {
-    struct replicas *all = *state;
-
-    dirs.alone_term[0] = lose_two(all);
-    assert_int_equal(all->nodes[0].fs->ops->remove(all->nodes[0].fs, "wal/base"), DKV_OK);
     for (int steps = 0; steps < 12; steps++) {
         replicas_start(all, 0);
         for (int i = 0; i < steps; i++)
@@ -186,6 +182,40 @@ static void test_a_snapshot_behind_a_damaged_log_is_used(void **state)
     replicas_run(all, 2 * T_US);
     put(all, 0, "c");
     assert_true(has(all, 0, "a"));
+}
+
+static void test_a_log_without_its_base_follows_the_snapshot(void **state)
+{
+    struct replicas *all = *state;
+
+    dirs.alone_term[0] = lose_two(all);
+    assert_int_equal(all->nodes[0].fs->ops->remove(all->nodes[0].fs, "wal/base"), DKV_OK);
+    assert_keeps_its_snapshot(all);
+    assert_true(has(all, 0, "b"));
+}
+
+static int corrupt_superheaders(void *fs, const char *name)
+{
+    char path[64];
+
+    if (strstr(name, ".seg") == NULL)
+        return 0;
+    snprintf(path, sizeof(path), "wal/%s", name);
+    fs_mem_rot(fs, path, 0, 1);
+    fs_mem_rot(fs, path, 4096, 1);
+    return 0;
+}
+
+/* No segment is intact, so the log ends before the snapshot. */
+static void test_a_snapshot_behind_a_damaged_log_is_used(void **state)
+{
+    struct replicas *all = *state;
+    struct fs *fs = all->nodes[0].fs;
+
+    dirs.alone_term[0] = lose_two(all);
+    assert_int_equal(fs->ops->remove(fs, "wal/base"), DKV_OK);
+    assert_int_equal(fs->ops->list(fs, "wal", corrupt_superheaders, fs), DKV_OK);
+    assert_keeps_its_snapshot(all);
 }
 
 /* --- others join --- */
@@ -258,6 +288,7 @@ int main(void)
         BOTH(test_a_crash_in_between_changes_nothing),
         DURABLE(test_what_only_the_storage_has_is_kept),
         BOTH(test_without_its_content_it_does_not_begin),
+        IN_MEMORY(test_a_log_without_its_base_follows_the_snapshot),
         IN_MEMORY(test_a_snapshot_behind_a_damaged_log_is_used),
         BOTH(test_others_join_and_stay),
     };
