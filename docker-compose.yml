@@ -21,7 +21,7 @@ x-dkv: &dkv
     - sh
     - --config=/etc/dkv-compose/dkv.conf
   user: "0:10001"
-  cap_add: [DAC_OVERRIDE, KILL, SETGID, SETUID]
+  cap_add: [CHOWN, DAC_OVERRIDE, KILL, SETGID, SETUID]
   tmpfs: ["/etc/dkv-current:mode=755", "/usr/local/sbin:mode=755,exec"]
   healthcheck:
     test: [CMD, /usr/sbin/dkvd, --config, /etc/dkv-compose/dkv.conf, --health]

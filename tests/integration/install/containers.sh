@@ -224,6 +224,8 @@ check "exec checks the file beside the node" checks_config
 check "user 10001 can run dkvd too" run_compose exec -T -u dkv n1 dkvd --version
 in_n1 dkvctl snapshot save /var/lib/dkv/saved.backup
 check "the node can read a backup that exec saves" docker exec -u dkv "$(container 1)" test -r /var/lib/dkv/saved.backup
+check "exec saves one in a directory that it has made as root" \
+    in_n1 sh -c 'mkdir /dev/shm/today && dkvctl snapshot save /dev/shm/today/saved.backup'
 check "exec can import from a pipe" in_clone exec -T n1 dkvctl import --prefix piped/ /dev/stdin <<<'{"key":"a","value":"b"}'
 docker exec -u dkv "$(container 1)" sh -c 'mkdir -p ~/.config/dkv && echo mistake >~/.config/dkv/dkvctl.conf'
 check "exec reads the dkvctl.conf of user 10001" \
@@ -282,6 +284,18 @@ chmod 640 "$trie"
 check "it keeps added groups" \
     chooses_trie "group_add: ['$(stat -c %g "$trie")'], volumes: ['$trie:/etc/dkv/dkv.conf:ro']"
 check "dkvd can be the entry point" accepts 'entrypoint: [dkvd, --config=/etc/dkv-compose/dkv.conf]'
+# accepts_after COMMANDS SETTING: an entry point runs them in the data directory, and then dkvd.
+accepts_after() {
+    runs_with more 'entrypoint: [sh, -c]' \
+        "cd /var/lib/dkv && $1 && exec dkvd --config /etc/dkv-compose/dkv.conf --check-config --set $2"
+}
+check "the node can use a directory that an entry point has made" \
+    accepts_after 'mkdir -p data/n1' node.data_dir=/var/lib/dkv/data/n1
+check "and a private file" accepts_after 'mkdir data && umask 077 && touch log' \
+    'log.file=/var/lib/dkv/log --set node.data_dir=/var/lib/dkv/data'
+runs_with more "tmpfs: ['/var/lib/dkv:gid=10001,mode=770'], entrypoint: [sh, -c]" \
+    'cd /var/lib/dkv && install -d -g 0 lost+found && dkvd --version >&2 && stat -c %u . lost+found'
+is "a volume of root keeps its owner, as the files of root's group do" "0 0" "$(xargs <"$work/own.dump")"
 check "root stays root" runs_with more 'user: root, tmpfs: ["/data:mode=700"]' \
     --check-config --set node.data_dir=/data --set node.allow_any_filesystem=yes
 chmod 644 "$conf"
