@@ -21,7 +21,8 @@ x-dkv: &dkv
     - sh
     - --config=/etc/dkv-compose/dkv.conf
   user: "0:10001"
-  cap_add: [CHOWN, DAC_OVERRIDE, KILL, SETGID, SETUID]
+  # With these, root can also do all that user 10001 can, as your own commands may expect.
+  cap_add: [CHOWN, DAC_OVERRIDE, FOWNER, KILL, SETGID, SETUID]
   tmpfs: ["/etc/dkv-current:mode=755", "/usr/local/sbin:mode=755,exec"]
   healthcheck:
     test: [CMD, /usr/sbin/dkvd, --config, /etc/dkv-compose/dkv.conf, --health]

@@ -226,6 +226,11 @@ in_n1 dkvctl snapshot save /var/lib/dkv/saved.backup
 check "the node can read a backup that exec saves" docker exec -u dkv "$(container 1)" test -r /var/lib/dkv/saved.backup
 check "exec saves one in a directory that it has made as root" \
     in_n1 sh -c 'mkdir /dev/shm/today && dkvctl snapshot save /dev/shm/today/saved.backup'
+# shellcheck disable=SC2016 # The container's shell expands it.
+check "or in place of a temporary file" in_n1 sh -c 'dkvctl snapshot save "$(mktemp -p /dev/shm)"'
+check "exec can change the mode of a backup" in_n1 chmod 640 /var/lib/dkv/saved.backup
+in_n1 sh -c 'mkdir /var/lib/dkv/made && dkvctl snapshot save /var/lib/dkv/made/saved.backup'
+check "the running node can write beside such a backup" docker exec -u dkv "$(container 1)" test -w /var/lib/dkv/made
 check "exec can import from a pipe" in_clone exec -T n1 dkvctl import --prefix piped/ /dev/stdin <<<'{"key":"a","value":"b"}'
 docker exec -u dkv "$(container 1)" sh -c 'mkdir -p ~/.config/dkv && echo mistake >~/.config/dkv/dkvctl.conf'
 check "exec reads the dkvctl.conf of user 10001" \
@@ -296,6 +301,9 @@ check "and a private file" accepts_after 'mkdir data && umask 077 && touch log' 
 runs_with more "tmpfs: ['/var/lib/dkv:gid=10001,mode=770'], entrypoint: [sh, -c]" \
     'cd /var/lib/dkv && install -d -g 0 lost+found && dkvd --version >&2 && stat -c %u . lost+found'
 is "a volume of root keeps its owner, as the files of root's group do" "0 0" "$(xargs <"$work/own.dump")"
+runs_with more "volumes: ['$work/conf.d:/var/lib/dkv/of the [host]'], entrypoint: [sh, -c]" \
+    'cd /var/lib/dkv/of* && touch shared && dkvd --version >&2 && stat -c %u shared && rm shared'
+is "and as the files of another mount in it do" 0 "$(<"$work/own.dump")"
 check "root stays root" runs_with more 'user: root, tmpfs: ["/data:mode=700"]' \
     --check-config --set node.data_dir=/data --set node.allow_any_filesystem=yes
 chmod 644 "$conf"
