@@ -1,5 +1,6 @@
 /* Checks the endpoints, the files for TLS and the token before the first request. */
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -49,7 +50,7 @@ static int check_files(const struct args *args)
 {
     for (int id = 0; id < FLAG_FIRST_LOCAL; id++) {
         if (flags[id].type == TYPE_FILE && id != FLAG_PASSWORD_FILE && id != FLAG_CONFIG &&
-            args->has[id] && access(args->text[id], R_OK) != 0)
+            args->has[id] && faccessat(AT_FDCWD, args->text[id], R_OK, AT_EACCESS) != 0)
             return refuse_file(args, id);
     }
     if (args->has[FLAG_PASSWORD_FILE] && !args->has[FLAG_USER])
