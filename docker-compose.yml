@@ -37,8 +37,11 @@ x-conf: &conf "./conf/compose/dkv.conf:/etc/dkv-compose/dkv.conf:ro,z"
 x-conf-dir: &conf-dir "./conf/compose:/run/dkv-compose:ro,z"
 x-script: &script "./scripts/compose-node:/usr/local/bin/dkvd:ro,z"
 
-# Each of these overrides the file if you set it.
 x-environment: &environment
+  # Your own commands run as root. With these, they behave as they would for user 10001.
+  HOME: /var/lib/dkv
+  TAR_OPTIONS: --no-same-owner
+  # Each of these overrides the file if you set it.
   DKV_STORAGE_PLUGIN:
   DKV_STORAGE_REDIS_SERVER:
   DKV_TRANSPORT_PLUGIN:

@@ -231,6 +231,9 @@ check "or in place of a temporary file" in_n1 sh -c 'dkvctl snapshot save "$(mkt
 check "exec can change the mode of a backup" in_n1 chmod 640 /var/lib/dkv/saved.backup
 in_n1 sh -c 'mkdir /var/lib/dkv/made && dkvctl snapshot save /var/lib/dkv/made/saved.backup'
 check "the running node can write beside such a backup" docker exec -u dkv "$(container 1)" test -w /var/lib/dkv/made
+check "a shell's home is the data volume" in_n1 sh -c 'cd && dkvctl snapshot save home.backup'
+check "dkvctl reads a private token that the shell has written" \
+    in_n1 sh -c 'umask 077 && echo secret >/dev/shm/token && dkvctl --token-file /dev/shm/token get first'
 check "exec can import from a pipe" in_clone exec -T n1 dkvctl import --prefix piped/ /dev/stdin <<<'{"key":"a","value":"b"}'
 docker exec -u dkv "$(container 1)" sh -c 'mkdir -p ~/.config/dkv && echo mistake >~/.config/dkv/dkvctl.conf'
 check "exec reads the dkvctl.conf of user 10001" \
@@ -298,6 +301,9 @@ check "the node can use a directory that an entry point has made" \
     accepts_after 'mkdir -p data/n1' node.data_dir=/var/lib/dkv/data/n1
 check "and a private file" accepts_after 'mkdir data && umask 077 && touch log' \
     'log.file=/var/lib/dkv/log --set node.data_dir=/var/lib/dkv/data'
+check "and another user's archive" accepts_after 'tar -c --owner=1000 --no-recursion . | tar -x' log.level=info
+# shellcheck disable=SC2016 # The container's shell expands it.
+check "PATH may name the current directory" accepts_after 'mkdir data && PATH=$PATH:.' node.data_dir=/var/lib/dkv/data
 runs_with more "tmpfs: ['/var/lib/dkv:gid=10001,mode=770'], entrypoint: [sh, -c]" \
     'cd /var/lib/dkv && install -d -g 0 lost+found && dkvd --version >&2 && stat -c %u . lost+found'
 is "a volume of root keeps its owner, as the files of root's group do" "0 0" "$(xargs <"$work/own.dump")"
