@@ -38,9 +38,7 @@ x-conf-dir: &conf-dir "./conf/compose:/run/dkv-compose:ro,z"
 x-script: &script "./scripts/compose-node:/usr/local/bin/dkvd:ro,z"
 
 x-environment: &environment
-  # Your own commands run as root. With these, they behave as they would for user 10001.
-  HOME: /var/lib/dkv
-  TAR_OPTIONS: --no-same-owner
+  HOME: /var/lib/dkv # a shell would get the read-only /root
   # Each of these overrides the file if you set it.
   DKV_STORAGE_PLUGIN:
   DKV_STORAGE_REDIS_SERVER:

@@ -301,7 +301,9 @@ check "the node can use a directory that an entry point has made" \
     accepts_after 'mkdir -p data/n1' node.data_dir=/var/lib/dkv/data/n1
 check "and a private file" accepts_after 'mkdir data && umask 077 && touch log' \
     'log.file=/var/lib/dkv/log --set node.data_dir=/var/lib/dkv/data'
-check "and another user's archive" accepts_after 'tar -c --owner=1000 --no-recursion . | tar -x' log.level=info
+check "and its own copy, which tar has unpacked on another mount" \
+    accepts_after 'tar -c --no-recursion --transform s/./copy/ . | tar -x -C /dev/shm' \
+    'node.data_dir=/dev/shm/copy --set node.allow_any_filesystem=yes'
 # shellcheck disable=SC2016 # The container's shell expands it.
 check "PATH may name the current directory" accepts_after 'mkdir data && PATH=$PATH:.' node.data_dir=/var/lib/dkv/data
 runs_with more "tmpfs: ['/var/lib/dkv:gid=10001,mode=770'], entrypoint: [sh, -c]" \
