@@ -89,7 +89,7 @@ void help_family(struct buf *to, const char *family)
 
 void help_usage(struct buf *to, const struct command *command)
 {
-    buf_addf(to, "dkvctl %s%s%s%s", command->name, command->flags != 0 ? " [FLAGS]" : "",
+    buf_addf(to, "dkvctl %s%s%s%s", command->name, command->flags != NULL ? " [FLAGS]" : "",
              command->operands[0] != '\0' ? " " : "", command->operands);
 }
 
@@ -102,7 +102,7 @@ void help_command(struct buf *to, const struct command *command)
         buf_add_text(to, "\n");
         add_wrapped(to, command->details, 0);
     }
-    if (command->flags != 0)
+    if (command->flags != NULL)
         buf_add_text(to, "\nFlags:\n");
     for (int i = FLAG_FIRST_LOCAL; i < FLAG_COUNT; i++) {
         if (command_takes(command, i))

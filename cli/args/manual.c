@@ -89,7 +89,7 @@ static void add_command(struct buf *to, const struct command *command)
         buf_addf(&text, " Short form: dkvctl %s.", command->alias);
     add_text(to, buf_to_text(&text));
     buf_fini(&text);
-    if (command->flags == 0)
+    if (command->flags == NULL)
         return;
     buf_add_text(to, ".RS\n");
     for (int i = FLAG_FIRST_LOCAL; i < FLAG_COUNT; i++) {

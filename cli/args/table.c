@@ -7,6 +7,8 @@
 #define MS(n)   (UINT64_C(1000) * (n))
 #define DAYS(n) (MS(86400000) * (n))
 
+#define FLAGS(...) ((const enum flag_id[]){__VA_ARGS__, FLAG_COUNT})
+
 const char *const exit_meanings[CTL_EXIT_COUNT] = {
     [CTL_OK] = "Done.",
     [CTL_FAILED] = "Failed for another reason.",
@@ -170,51 +172,51 @@ const struct flag flags[FLAG_COUNT] = {
 const struct command commands[] = {
     {.group = "Keys",
      .name = "get", .operands = "KEY", .run = run_get,
-     .flags = FLAG(STALE) | FLAG(REVISION) | FLAG(TIME),
+     .flags = FLAGS(FLAG_STALE, FLAG_REVISION, FLAG_TIME),
      .summary = "Print the value of a key",
      .details = "A pipe or a file gets the exact bytes. On a terminal, control characters are "
                 "escaped. -o json adds the revision.",
      .example = "dkvctl get config/logo > logo.png"},
     {.name = "put", .operands = "KEY [VALUE]", .run = run_put,
-     .flags = FLAG(IF_REVISION) | FLAG(IF_ABSENT) | FLAG(PUT_TTL) | FLAG(LEASE),
+     .flags = FLAGS(FLAG_IF_REVISION, FLAG_IF_ABSENT, FLAG_PUT_TTL, FLAG_LEASE),
      .summary = "Set a key",
      .details = "Without VALUE it reads standard input. Write -- before a key or value that "
                 "begins with a dash. -o raw prints the new revision.",
      .example = "dkvctl put --ttl 30s services/web 192.0.2.7:80"},
     {.name = "del", .operands = "KEY", .run = run_del,
-     .flags = FLAG(PREFIX) | FLAG(ALL) | FLAG(IF_REVISION),
+     .flags = FLAGS(FLAG_PREFIX, FLAG_ALL, FLAG_IF_REVISION),
      .summary = "Delete a key, or all keys with a prefix",
      .details = "With --prefix it counts the keys and asks first. Deleting more than 10,000 keys "
                 "or 32 MiB takes several revisions.",
      .example = "dkvctl del --prefix cache/"},
     {.name = "list", .operands = "[PREFIX]", .run = run_list,
-     .flags = FLAG(VALUES) | FLAG(SEPARATOR) | FLAG(LIMIT) | FLAG(STALE) | FLAG(REVISION) |
-              FLAG(TIME),
+     .flags = FLAGS(FLAG_VALUES, FLAG_SEPARATOR, FLAG_LIMIT, FLAG_STALE, FLAG_REVISION, FLAG_TIME),
      .summary = "List keys in byte order",
      .details = "The list shows one revision, however long it is. With --separator, -o json "
                 "has \"prefix\" instead of \"key\" for each group of keys.",
      .example = "dkvctl list --values services/"},
-    {.name = "count", .operands = "[PREFIX]", .run = run_count, .flags = FLAG(STALE),
+    {.name = "count", .operands = "[PREFIX]", .run = run_count, .flags = FLAGS(FLAG_STALE),
      .summary = "Count keys"},
 
     {.group = "History",
      .name = "history", .operands = "KEY", .run = run_history,
-     .flags = FLAG(PREFIX) | FLAG(DELETED) | FLAG(LIMIT) | FLAG(STALE) | FLAG(REVISION) |
-              FLAG(TIME) | FLAG(BY),
+     .flags = FLAGS(FLAG_PREFIX, FLAG_DELETED, FLAG_LIMIT, FLAG_STALE, FLAG_REVISION, FLAG_TIME,
+                    FLAG_BY),
      .summary = "List the changes of a key, the newest first",
      .details = "With --revision or --time it begins there. -o json prints one object for each "
                 "change, with the value that it replaced.",
      .example = "dkvctl history --prefix --limit 20 app/"},
     {.name = "revert", .operands = "KEY", .run = run_revert,
-     .flags = FLAG(PREFIX) | FLAG(ALL) | FLAG(REVISION) | FLAG(TIME) | FLAG(BY) | FLAG(LEASED) |
-              FLAG(PLAN_ONLY),
+     .flags = FLAGS(FLAG_PREFIX, FLAG_ALL, FLAG_REVISION, FLAG_TIME, FLAG_BY, FLAG_LEASED,
+                    FLAG_PLAN_ONLY),
      .summary = "Take keys back to a revision or a time",
      .details = "It shows what it would create, change and delete, and asks. Then it writes in one "
                 "transaction, or says that it takes several. It skips locks, and leased keys that "
                 "may be locks. A key that changes meanwhile, or that somebody else has changed after "
                 "the writer of --by, stays as it is, and the exit code is 4.",
      .example = "dkvctl revert --prefix app/ --time 10m"},
-    {.name = "compact", .operands = "", .run = run_compact, .flags = FLAG(REVISION) | FLAG(TIME),
+    {.name = "compact", .operands = "", .run = run_compact,
+     .flags = FLAGS(FLAG_REVISION, FLAG_TIME),
      .summary = "Delete the history before a revision or a time",
      .details = "It asks first. The present keys stay. The history is bounded without it.",
      .example = "dkvctl compact --time 7d"},
@@ -229,7 +231,7 @@ const struct command commands[] = {
 
     {.group = "Watches, transactions and leases",
      .name = "watch", .operands = "KEY [-- COMMAND...]", .run = run_watch,
-     .flags = FLAG(PREFIX) | FLAG(INITIAL) | FLAG(SINCE) | FLAG(EVENTS),
+     .flags = FLAGS(FLAG_PREFIX, FLAG_INITIAL, FLAG_SINCE, FLAG_EVENTS),
      .summary = "Print changes as they happen, or run a command for each",
      .details = "If the node fails, the watch resumes on the next endpoint, and no change is lost "
                 "or repeated. Without --initial, it fails if no node has the missed changes any "
@@ -258,7 +260,7 @@ const struct command commands[] = {
     {.name = "lease list", .operands = "", .run = run_lease_list,
      .summary = "List leases"},
     {.name = "lock", .operands = "NAME -- COMMAND...", .run = run_lock,
-     .flags = FLAG(LOCK_TTL) | FLAG(WAIT),
+     .flags = FLAGS(FLAG_LOCK_TTL, FLAG_WAIT),
      .summary = "Run a command while holding a lock",
      .details = "The lock is the key NAME. The command gets the fencing token in DKVCTL_FENCE, "
                 "the lease in DKVCTL_LEASE and the name in DKVCTL_LOCK, and its exit code becomes "
@@ -269,14 +271,14 @@ const struct command commands[] = {
 
     {.group = "Import and export",
      .name = "export", .operands = "[PREFIX]", .run = run_export,
-     .flags = FLAG(EXPORT_FORMAT) | FLAG(STALE) | FLAG(REVISION) | FLAG(TIME),
+     .flags = FLAGS(FLAG_EXPORT_FORMAT, FLAG_STALE, FLAG_REVISION, FLAG_TIME),
      .summary = "Write keys and values as JSON Lines, .env or JSON",
      .details = "The export shows one revision. It has neither leases nor tokens; a snapshot has. "
                 "The formats env and json leave out PREFIX. If they cannot hold a key, the error "
                 "names it and nothing is written.",
      .example = "dkvctl export config/ > config.jsonl"},
     {.name = "import", .operands = "FILE", .run = run_import,
-     .flags = FLAG(FORMAT) | FLAG(ENCODING) | FLAG(DRY_RUN) | FLAG(IGNORE_ROOM) | FLAG(ADD_PREFIX),
+     .flags = FLAGS(FLAG_FORMAT, FLAG_ENCODING, FLAG_DRY_RUN, FLAG_IGNORE_ROOM, FLAG_ADD_PREFIX),
      .summary = "Set the keys of a file",
      .details = "FILE, or - for standard input, is an export of dkv, CSV or TSV with the columns "
                 "key and value, the JSON of consul kv export or etcdctl get -w json, a .env file, "
@@ -287,10 +289,10 @@ const struct command commands[] = {
 
     {.group = "Setup",
      .name = "init", .operands = "[NAME=HOST...]", .run = run_init, .is_offline = true,
-     .flags = FLAG(DIR) | FLAG(TARGET) | FLAG(CLUSTER) | FLAG(DAYS) | FLAG(HTTP_PORT) |
-              FLAG(ETCD_PORT) | FLAG(PEER_PORT) | FLAG(STORAGE) | FLAG(ARCHIVE) |
-              FLAG(ARCHIVE_ENDPOINT) | FLAG(ARCHIVE_REGION) | FLAG(ARCHIVE_CREDENTIALS) |
-              FLAG(NAMESPACE) | FLAG(CLUSTER_DOMAIN),
+     .flags = FLAGS(FLAG_DIR, FLAG_TARGET, FLAG_CLUSTER, FLAG_DAYS, FLAG_HTTP_PORT, FLAG_ETCD_PORT,
+                    FLAG_PEER_PORT, FLAG_STORAGE, FLAG_ARCHIVE, FLAG_ARCHIVE_ENDPOINT,
+                    FLAG_ARCHIVE_REGION, FLAG_ARCHIVE_CREDENTIALS, FLAG_NAMESPACE,
+                    FLAG_CLUSTER_DOMAIN),
      .summary = "Make the files of a new cluster with TLS and tokens",
      .details = "It writes a CA, the root token, admin.conf, and for each node a bundle for dkvd "
                 "--setup. It contacts nobody. HOST is a name or an address; extra ones after "
@@ -298,51 +300,51 @@ const struct command commands[] = {
                 "makes the directory of an existing release from its Secrets on standard input.",
      .example = "dkvctl init --dir prod n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3"},
     {.name = "bundle add", .operands = "NAME=HOST", .run = run_bundle_add, .is_offline = true,
-     .flags = FLAG(DIR),
+     .flags = FLAGS(FLAG_DIR),
      .summary = "Make the bundle of an additional node",
      .example = "dkvctl bundle add --dir prod n4=10.0.0.4"},
     {.name = "bundle replace", .operands = "NAME[=HOST]", .run = run_bundle_replace,
-     .is_offline = true, .flags = FLAG(DIR) | FLAG(FORCE),
+     .is_offline = true, .flags = FLAGS(FLAG_DIR, FLAG_FORCE),
      .summary = "Make the bundle of a machine that replaces a node",
      .details = "It revokes the node's old certificates, as bundle revoke does. "
                 "No later bundle bootstraps a cluster."},
     {.name = "bundle move", .operands = "NAME=HOST", .run = run_bundle_move, .is_offline = true,
-     .flags = FLAG(DIR),
+     .flags = FLAGS(FLAG_DIR),
      .summary = "Give a node another host, to which it moves with its data",
      .details = "The node stays a member, and its old certificates stay valid. To correct a "
 "host before any node has run, repeat init in a new directory instead.",
      .example = "dkvctl bundle move --dir prod n3=10.0.0.13"},
     {.name = "bundle renew", .operands = "", .run = run_bundle_renew, .is_offline = true,
-     .flags = FLAG(DIR) | FLAG(DAYS) | FLAG(NAMESPACE) | FLAG(CLUSTER_DOMAIN) | FLAG(ARCHIVE) |
-              FLAG(ARCHIVE_ENDPOINT) | FLAG(ARCHIVE_REGION) | FLAG(ARCHIVE_CREDENTIALS),
+     .flags = FLAGS(FLAG_DIR, FLAG_DAYS, FLAG_NAMESPACE, FLAG_CLUSTER_DOMAIN, FLAG_ARCHIVE,
+                    FLAG_ARCHIVE_ENDPOINT, FLAG_ARCHIVE_REGION, FLAG_ARCHIVE_CREDENTIALS),
      .summary = "Renew the certificates of all nodes and clients",
      .details = "The old ones stay valid, and running nodes take the new ones without a restart."},
     {.name = "bundle revoke", .operands = "NAME", .run = run_bundle_revoke, .is_offline = true,
-     .flags = FLAG(DIR) | FLAG(FORCE),
+     .flags = FLAGS(FLAG_DIR, FLAG_FORCE),
      .summary = "Revoke the certificates of a node or a client",
      .details = "The cluster of DIR refuses them at once. If the exit code is 6, it was not reached, "
                 "and dkvd --setup with the new bundles carries the revocation."},
     {.name = "bundle rotate-ca", .operands = "[FILE...]", .run = run_bundle_rotate_ca,
-     .is_offline = true, .flags = FLAG(DIR) | FLAG(TARGET) | FLAG(UNCHECKED),
+     .is_offline = true, .flags = FLAGS(FLAG_DIR, FLAG_TARGET, FLAG_UNCHECKED),
      .summary = "Replace the CA step by step, also if its key is lost",
      .details = "Each call checks the last step on the cluster of DIR, and prints the next. The "
                 "exit code is 4 while a node or a client is behind. If DIR is lost, name a copy of "
                 "each node's /etc/dkv/installed.bundle, and the --target of init.",
      .example = "dkvctl bundle rotate-ca --dir prod"},
     {.name = "bundle rotate-token", .operands = "", .run = run_bundle_rotate_token,
-     .is_offline = true, .flags = FLAG(DIR), .summary = "Replace the root token",
+     .is_offline = true, .flags = FLAGS(FLAG_DIR), .summary = "Replace the root token",
      .details = "All nodes refuse the old one as soon as one of them has its new bundle."},
     {.name = "bundle rotate-archive-key", .operands = "", .run = run_bundle_rotate_archive_key,
-     .is_offline = true, .flags = FLAG(DIR), .summary = "Encrypt the archive with a new key",
+     .is_offline = true, .flags = FLAGS(FLAG_DIR), .summary = "Encrypt the archive with a new key",
      .details = "The old keys stay in the bundles, and decrypt older objects."},
     {.name = "bundle sync", .operands = "FILE...", .run = run_bundle_sync, .is_offline = true,
-     .flags = FLAG(DIR), .summary = "Take the nodes' newer secrets into the directory",
+     .flags = FLAGS(FLAG_DIR), .summary = "Take the nodes' newer secrets into the directory",
      .details = "Each FILE is a node's /etc/dkv/installed.bundle, followed by its archive.key if "
                 "it has one. For Kubernetes it has the release's Secrets in JSON.",
      .example = "ssh root@10.0.0.1 'cd /etc/dkv; cat installed.bundle archive.key' |\n"
                 "    dkvctl bundle sync --dir prod -"},
     {.name = "bundle client", .operands = "NAME [RULE...]", .run = run_bundle_client,
-     .is_offline = true, .flags = FLAG(DIR) | FLAG(FOR),
+     .is_offline = true, .flags = FLAGS(FLAG_DIR, FLAG_FOR),
      .summary = "Issue a client's files, and print its settings",
      .details = "It gives the certificate its permissions in the cluster of DIR, which must run. "
                 "Without rules, a new client may read, write and list all keys, or Patroni those "
@@ -350,7 +352,7 @@ const struct command commands[] = {
      .example = "dkvctl bundle client --dir prod kube-apiserver"},
 
     {.group = "Cluster",
-     .name = "status", .operands = "", .run = run_status, .flags = FLAG(WATCH),
+     .name = "status", .operands = "", .run = run_status, .flags = FLAGS(FLAG_WATCH),
      .summary = "Show who leads, who is behind, and what to do",
      .details = "It asks every member, and needs no leader. After the first answer it waits one "
                 "second and a few round trips for the others. The exit code is 5 unless the "
@@ -366,17 +368,19 @@ const struct command commands[] = {
     {.name = "members list", .alias = "members", .operands = "", .run = run_members_list,
      .summary = "List members, and nodes that ask to join"},
     {.name = "members add", .operands = "NAME", .run = run_members_add,
-     .flags = FLAG(PEER) | FLAG(LEARNER) | FLAG(FORCE),
+     .flags = FLAGS(FLAG_PEER, FLAG_LEARNER, FLAG_FORCE),
      .summary = "Add a node that asks to join, or change an address",
      .example = "dkvctl members add n4"},
-    {.name = "members remove", .operands = "NAME", .run = run_members_remove, .flags = FLAG(FORCE),
+    {.name = "members remove", .operands = "NAME", .run = run_members_remove,
+     .flags = FLAGS(FLAG_FORCE),
      .summary = "Remove a member"},
     {.name = "members promote", .operands = "NAME", .run = run_members_promote,
      .summary = "Make a learner a voter"},
-    {.name = "members demote", .operands = "NAME", .run = run_members_demote, .flags = FLAG(FORCE),
+    {.name = "members demote", .operands = "NAME", .run = run_members_demote,
+     .flags = FLAGS(FLAG_FORCE),
      .summary = "Make a voter a learner"},
     {.name = "members replace", .operands = "OLD [NEW]", .run = run_members_replace,
-     .flags = FLAG(FORCE),
+     .flags = FLAGS(FLAG_FORCE),
      .summary = "Replace a member with a node that asks to join",
      .details = "Without NEW, a member that has lost its data joins again under its own name."},
     {.name = "leader", .operands = "", .run = run_leader,
@@ -392,7 +396,8 @@ const struct command commands[] = {
      .summary = "Show the newest slow requests of all members"},
 
     {.group = "Backup",
-     .name = "snapshot save", .operands = "FILE", .run = run_snapshot_save, .flags = FLAG(STALE),
+     .name = "snapshot save", .operands = "FILE", .run = run_snapshot_save,
+     .flags = FLAGS(FLAG_STALE),
      .summary = "Save a backup of the running cluster",
      .details = "An older file of that name is replaced only when the new one is verified and on "
                 "disk. With - it writes to standard output, and the exit code says whether the "
@@ -406,14 +411,14 @@ const struct command commands[] = {
      .summary = "Check a backup, and describe it",
      .details = "It needs no node."},
     {.name = "snapshot restore", .operands = "FILE", .run = run_snapshot_restore,
-     .flags = FLAG(WITH_TOKENS),
+     .flags = FLAGS(FLAG_WITH_TOKENS),
      .summary = "Replace all keys and leases with those of a backup",
      .details = "The cluster keeps running, and keeps its members. It keeps its tokens too, "
                 "unless it never had any. The leader first saves the data that is replaced. "
                 "With - it reads standard input, and needs --yes."},
     {.name = "snapshot from-etcd", .operands = "FILE|URL FILE", .run = run_snapshot_from_etcd,
      .is_offline = true,
-     .flags = FLAG(KEY_MAX) | FLAG(VALUE_MAX) | FLAG(SKIP_UNSUPPORTED),
+     .flags = FLAGS(FLAG_KEY_MAX, FLAG_VALUE_MAX, FLAG_SKIP_UNSUPPORTED),
      .summary = "Turn etcd's snapshot into a backup, to restore into dkv",
      .details = "It reads the file of etcdctl snapshot save, k3s's zip of it, or a stopped "
                 "member's db, of etcd 3.4 to 3.7. It copies all keys with their revisions, and all "
@@ -441,8 +446,8 @@ const struct command commands[] = {
 
     {.group = "Access",
      .name = "token create", .operands = "NAME [RULE...]", .run = run_token_create,
-     .flags = FLAG(TOKEN_TTL) | FLAG(EXPIRES) | FLAG(CERTIFICATE) | FLAG(KEEP_SECRET) |
-              FLAG(MAX_WRITES),
+     .flags = FLAGS(FLAG_TOKEN_TTL, FLAG_EXPIRES, FLAG_CERTIFICATE, FLAG_KEEP_SECRET,
+                    FLAG_MAX_WRITES),
      .summary = "Create a token, and print its secret",
      .details = "The secret is shown only once. It asks before it replaces a token of that name.",
      .example = "dkvctl token create --ttl 90d shop 'allow read shop/' 'allow write shop/'"},
@@ -456,7 +461,7 @@ const struct command commands[] = {
     {.name = "token revoke", .operands = "NAME", .run = run_token_revoke,
      .summary = "Revoke a token"},
     {.name = "user add", .operands = "NAME", .run = run_user_add,
-     .flags = FLAG(NO_PASSWORD) | FLAG(MAX_WRITES),
+     .flags = FLAGS(FLAG_NO_PASSWORD, FLAG_MAX_WRITES),
      .summary = "Add a user",
      .details = "It asks for the password on a terminal, and otherwise reads standard input.",
      .example = "dkvctl user add shop < password.txt"},
@@ -480,13 +485,13 @@ const struct command commands[] = {
     {.name = "role list", .operands = "[NAME]", .run = run_role_list,
      .summary = "List roles and their permissions"},
     {.name = "role grant", .operands = "NAME TYPE KEY [END]", .run = run_role_grant,
-     .flags = FLAG(PREFIX) | FLAG(FROM_KEY),
+     .flags = FLAGS(FLAG_PREFIX, FLAG_FROM_KEY),
      .summary = "Give a permission to a role",
      .details = "TYPE is read, write or readwrite. With END it covers the keys from KEY up to, but "
                 "not including, END.",
      .example = "dkvctl role grant --prefix shop readwrite shop/"},
     {.name = "role revoke", .operands = "NAME KEY [END]", .run = run_role_revoke,
-     .flags = FLAG(PREFIX) | FLAG(FROM_KEY),
+     .flags = FLAGS(FLAG_PREFIX, FLAG_FROM_KEY),
      .summary = "Take a permission from a role"},
     {.name = "role delete", .operands = "NAME", .run = run_role_delete,
      .summary = "Delete a role, and take it from its users"},
@@ -504,7 +509,7 @@ const struct command commands[] = {
 
     {.group = "Other",
      .name = "bench", .operands = "", .run = run_bench,
-     .flags = FLAG(DURATION) | FLAG(CONNECTIONS) | FLAG(SIZE),
+     .flags = FLAGS(FLAG_DURATION, FLAG_CONNECTIONS, FLAG_SIZE),
      .summary = "Measure writes and reads",
      .details = "It uses a new prefix below dkvctl-bench/, and deletes its keys at the end."},
     {.name = "debug bundle", .operands = "[FILE]", .run = run_debug_bundle,
@@ -519,3 +524,16 @@ const struct command commands[] = {
     {0},
 };
 /* clang-format on */
+
+bool command_takes(const struct command *command, int flag)
+{
+    if (flag < FLAG_FIRST_LOCAL)
+        return true;
+    if (command == NULL || command->flags == NULL)
+        return false;
+    for (const enum flag_id *id = command->flags; *id != FLAG_COUNT; id++) {
+        if ((int)*id == flag)
+            return true;
+    }
+    return false;
+}

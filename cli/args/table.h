@@ -120,7 +120,7 @@ struct command {
     const char *group; /* set on the first command of each */
     /* [A] is optional, A... repeats, and -- must be typed.  FILE and SHELL are completed. */
     const char *operands;
-    uint64_t flags; /* a FLAG() for each local flag */
+    const enum flag_id *flags; /* the local flags, ended by FLAG_COUNT; or NULL */
     const char *summary, *details, *example;
     bool is_offline;             /* it asks no node */
     int (*run)(struct ctl *ctl); /* returns the exit code */
@@ -130,14 +130,7 @@ extern const struct flag flags[FLAG_COUNT];
 extern const struct command commands[]; /* the last has no name */
 extern const char *const exit_meanings[CTL_EXIT_COUNT];
 
-#define FLAG(name) (UINT64_C(1) << (FLAG_##name - FLAG_FIRST_LOCAL))
-_Static_assert(FLAG_COUNT - FLAG_FIRST_LOCAL <= 64, "each local flag has a bit");
-
 /* Without a command, only the global flags count. */
-static inline bool command_takes(const struct command *command, int flag)
-{
-    return flag < FLAG_FIRST_LOCAL ||
-           (command != NULL && (command->flags >> (flag - FLAG_FIRST_LOCAL) & 1) != 0);
-}
+bool command_takes(const struct command *command, int flag);
 
 #endif
