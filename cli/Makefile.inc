@@ -42,9 +42,12 @@ libdkvctl_a_SOURCES += cli/commands/backup_file.c cli/commands/backup_file.h cli
 libdkvctl_a_SOURCES += cli/export/document.c cli/export/document.h cli/export/env.c cli/export/env.h \
     cli/export/json_tree.c cli/export/json_tree.h cli/import/env.c cli/import/json_tree.c
 libdkvctl_a_SOURCES += cli/commands/history.c cli/commands/moment.c cli/commands/revert.c \
-    cli/revert/apply.c cli/revert/apply.h cli/revert/plan.c cli/revert/plan.h cli/revert/state.c \
-    cli/revert/state.h cli/revert/version.c cli/revert/version.h cli/revert/writer.c \
-    cli/revert/writer.h
+    cli/revert/compare.c cli/revert/compare.h cli/revert/version.c cli/revert/version.h \
+    cli/revert/writer.c cli/revert/writer.h
+libdkvctl_a_SOURCES += cli/plan/plan.c cli/plan/plan.h cli/plan/state.c cli/plan/state.h \
+    cli/plan/write.c cli/plan/write.h
+libdkvctl_a_SOURCES += cli/import/directory.c cli/import/directory.h cli/import/input.c \
+    cli/import/input.h cli/import/records.c cli/import/records.h
 libdkvctl_a_SOURCES += cli/etcd/auth.c cli/etcd/auth.h cli/etcd/backup.c cli/etcd/backup.h \
     cli/etcd/load_users.c cli/etcd/load_users.h cli/etcd/file/bolt.c cli/etcd/file/bolt.h \
     cli/etcd/file/buckets.h cli/etcd/file/buckets_keys.c cli/etcd/file/buckets_meta.c \
@@ -52,6 +55,10 @@ libdkvctl_a_SOURCES += cli/etcd/auth.c cli/etcd/auth.h cli/etcd/backup.c cli/etc
     cli/etcd/file/hash.c cli/etcd/file/hash.h cli/etcd/file/protobuf.c cli/etcd/file/protobuf.h \
     cli/etcd/file/unzip.c cli/etcd/file/unzip.h cli/etcd/file/wal.c cli/etcd/file/wal.h
 libdkvctl_a_SOURCES += cli/purge/copies.c cli/purge/copies.h cli/purge/purge.c
+libdkvctl_a_SOURCES += cli/commands/apply.c cli/settings/diff.c cli/settings/diff.h \
+    cli/settings/wanted.c cli/settings/wanted.h
+libdkvctl_a_SOURCES += cli/commands/run.c cli/settings/variable.c cli/settings/variable.h
+libdkvctl_a_SOURCES += cli/commands/watch_batch.c cli/commands/watch_batch.h
 
 bin_PROGRAMS += dkvctl
 dkvctl_SOURCES = cli/main.c

@@ -104,3 +104,8 @@ struct dkv_slice slice_of_buf(const struct buf *buf)
 {
     return (struct dkv_slice){buf->len == 0 ? "" : (const char *)buf->data, buf->len};
 }
+
+bool key_is_folder(struct dkv_slice key)
+{
+    return key.len > 0 && ((const char *)key.data)[key.len - 1] == '/';
+}

@@ -36,5 +36,7 @@ void field_insert_named(json_t *array, json_t *element);
 
 struct dkv_slice slice_of_text(const char *text);
 struct dkv_slice slice_of_buf(const struct buf *buf);
+/* Whether it ends with a slash. */
+bool key_is_folder(struct dkv_slice key);
 
 #endif

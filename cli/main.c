@@ -72,6 +72,7 @@ static int dispatch(struct ctl *ctl, const char *const *words, size_t count)
         return run_version(ctl);
     if (args->command == NULL || args->has[FLAG_HELP])
         return show_help(args);
+    ctl->client.is_patient = args->command->is_patient;
     exit = args->command->is_offline ? CTL_OK : client_open(&ctl->client, args);
     if (exit == CTL_OK && !args->command->is_offline && args->command->run != run_health)
         exit = client_login(&ctl->client);

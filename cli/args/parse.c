@@ -19,7 +19,6 @@ struct parser {
     struct args *args;
     struct given *given;
     size_t given_count;
-    size_t separator; /* how many operands precede --, or SIZE_MAX */
 };
 
 static bool DKV_PRINTF(2, 3) fail(struct args *args, const char *format, ...)
@@ -206,6 +205,7 @@ static bool bind_flags(struct parser *parser)
             return fail(args, "write %s %s after the command", origin, flags[id].value);
         if (!set_flag(args, id, given->value != NULL ? given->value : "1", origin))
             return false;
+        args->is_on_command_line[id] = true;
     }
     return true;
 }
@@ -269,12 +269,12 @@ static bool split(struct parser *parser, const char *const *words, size_t count)
         struct given given = {words[i], NULL};
         int id;
 
-        if (parser->separator != SIZE_MAX || !args_is_flag(words[i])) {
+        if (args->separator != SIZE_MAX || !args_is_flag(words[i])) {
             args->operands[args->count++] = words[i];
             continue;
         }
         if (strcmp(words[i], "--") == 0) {
-            parser->separator = args->count;
+            args->separator = args->count;
             continue;
         }
         id = args_find_flag(args_find_command(args->operands, args->count, &used), words[i]);
@@ -293,15 +293,13 @@ static bool split(struct parser *parser, const char *const *words, size_t count)
     return true;
 }
 
-static void drop_operands(struct parser *parser, size_t count)
+static void drop_operands(struct args *args, size_t count)
 {
-    struct args *args = parser->args;
-
     dkv_assert(count <= args->count);
     args->count -= count;
     memmove(args->operands, args->operands + count, (args->count + 1) * sizeof(*args->operands));
-    if (parser->separator != SIZE_MAX)
-        parser->separator -= parser->separator < count ? parser->separator : count;
+    if (args->separator != SIZE_MAX)
+        args->separator -= args->separator < count ? args->separator : count;
 }
 
 static bool refuse_command(struct args *args)
@@ -339,7 +337,7 @@ static bool bind_command(struct parser *parser)
 
     if (args->count > 0 && strcmp(args->operands[0], "help") == 0) {
         parser->given[parser->given_count++] = (struct given){"--help", "1"};
-        drop_operands(parser, 1);
+        drop_operands(args, 1);
     }
     if (args->count == 0)
         return true;
@@ -352,17 +350,16 @@ static bool bind_command(struct parser *parser)
         args->command = NULL;
         return refuse_command(args);
     }
-    drop_operands(parser, used);
+    drop_operands(args, used);
     return true;
 }
 
 /* The first -- may instead protect a key that begins with a dash, and a second one then follows. */
-static bool check_optional_command(struct parser *parser, size_t position)
+static bool check_optional_command(struct args *args, size_t position)
 {
-    struct args *args = parser->args;
     const char **rest = args->operands + position;
 
-    if (args->count == position || parser->separator == position)
+    if (args->count == position || args->separator == position)
         return true;
     if (strcmp(rest[0], "--") != 0)
         return fail(args, "\"%s\" is one operand too many; write -- between the key and a command",
@@ -371,22 +368,31 @@ static bool check_optional_command(struct parser *parser, size_t position)
     return true;
 }
 
-static bool check_operands(struct parser *parser)
+/* For operands such as "A... -- COMMAND...". */
+static bool check_list_and_command(struct args *args, const char *word)
 {
-    struct args *args = parser->args;
+    if (args->separator == 0)
+        return fail(args, "%.*s is missing", (int)strcspn(word, "."), word);
+    if (args->separator == SIZE_MAX)
+        return fail(args, "write -- before the command");
+    return args->count > args->separator || fail(args, "COMMAND is missing");
+}
+
+static bool check_operands(struct args *args)
+{
     size_t position = 0;
 
     for (const char *word = args->command->operands; *word != '\0'; word += strspn(word, " ")) {
         int len = (int)strcspn(word, " ");
 
         if (strncmp(word, "[--", 3) == 0)
-            return check_optional_command(parser, position);
-        if (word[0] == '-' && parser->separator != position)
+            return check_optional_command(args, position);
+        if (word[0] == '-' && args->separator != position)
             return fail(args, "write -- after the name and before the command");
         if (word[0] != '-' && word[0] != '[' && position >= args->count)
             return fail(args, "%.*s is missing", (int)strcspn(word, " ."), word);
         if (memchr(word, '.', (size_t)len) != NULL)
-            return true;
+            return word[len] == '\0' || check_list_and_command(args, word);
         position += word[0] != '-';
         word += len;
     }
@@ -398,13 +404,14 @@ static bool check_operands(struct parser *parser)
 
 bool args_parse(struct args *args, const char *const *words, size_t count)
 {
-    struct parser parser = {args, xcalloc(count + 1, sizeof(struct given)), 0, SIZE_MAX};
+    struct parser parser = {args, xcalloc(count + 1, sizeof(struct given)), 0};
     bool is_good;
 
-    *args = (struct args){.operands = xcalloc(count + 1, sizeof(*args->operands))};
+    *args = (struct args){.operands = xcalloc(count + 1, sizeof(*args->operands)),
+                          .separator = SIZE_MAX};
     is_good = split(&parser, words, count) && bind_command(&parser) && bind_flags(&parser);
     if (is_good && args->command != NULL && !args->has[FLAG_HELP] && !args->has[FLAG_VERSION])
-        is_good = bind_defaults(args) && check_operands(&parser);
+        is_good = bind_defaults(args) && check_operands(args);
     free(parser.given);
     return is_good;
 }

@@ -12,7 +12,9 @@ struct args {
     const char *family;            /* the first word of a command, if only that was given */
     const char **operands;         /* the last is NULL */
     size_t count;
+    size_t separator;     /* how many operands precede --, or SIZE_MAX */
     bool has[FLAG_COUNT]; /* set in any of these ways; for a switch, that it is on */
+    bool is_on_command_line[FLAG_COUNT];
     const char *text[FLAG_COUNT];
     uint64_t number[FLAG_COUNT]; /* durations in microseconds; a choice as its index */
     struct config config;        /* only the settings that are in effect */

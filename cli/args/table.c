@@ -14,7 +14,7 @@ const char *const exit_meanings[CTL_EXIT_COUNT] = {
     [CTL_FAILED] = "Failed for another reason.",
     [CTL_USAGE] = "The command line is wrong.",
     [CTL_NOT_FOUND] = "There is no such key, lease, member, token, user or role.",
-    [CTL_CONDITION] = "A condition failed, or the lock is taken.",
+    [CTL_CONDITION] = "A condition failed, the lock is taken, or diff has found differences.",
     [CTL_UNHEALTHY] = "The cluster is unhealthy.",
     [CTL_UNREACHABLE] = "No endpoint can be reached, or TLS failed.",
     [CTL_UNKNOWN] = "The write may or may not have taken effect.",
@@ -84,6 +84,9 @@ const struct flag flags[FLAG_COUNT] = {
         .help = "Begin with the changes after this revision."},
     [FLAG_EVENTS] = {"count", TYPE_NUMBER, "N", "End with the revision that has the Nth change.",
         .min = 1},
+    [FLAG_BATCH] = {"batch", TYPE_SWITCH,
+        .help = "Run COMMAND once for a revision, and once for all that changed while it ran. It "
+                "gets the changes as JSON Lines, and only DKVCTL_WATCH_REVISION."},
     [FLAG_LOCK_TTL] = {"ttl", TYPE_DURATION, "DURATION",
         "How long the lock outlives its last renewal.",
         .fallback = "15s", .min = MS(1000), .max = DAYS(1)},
@@ -98,12 +101,16 @@ const struct flag flags[FLAG_COUNT] = {
         .help = "The encoding of a file that is not Unicode, such as windows-1252."},
     [FLAG_ADD_PREFIX] = {"prefix", TYPE_TEXT, "PREFIX", .help = "Put this before each key."},
     [FLAG_DRY_RUN] = {"dry-run", TYPE_SWITCH, .help = "Only check the file; this needs no node."},
+    [FLAG_PRUNE] = {"prune", TYPE_SWITCH,
+        .help = "Also delete the other keys below PREFIX, which must end with /. Locks and keys "
+                "with a lease or TTL stay."},
+    [FLAG_SHOW_VALUES] = {"values", TYPE_SWITCH, .help = "Show the old and the new values."},
     [FLAG_WATCH] = {"watch", TYPE_SWITCH, .help = "Repeat every two seconds.", .letter = 'w'},
     [FLAG_PEER] = {"peer", TYPE_TEXT, "HOST:PORT",
         .help = "The address at which the other nodes reach it."},
     [FLAG_LEARNER] = {"learner", TYPE_SWITCH, .help = "Keep it a learner, which does not vote."},
     [FLAG_IGNORE_ROOM] = {"ignore-room", TYPE_SWITCH,
-        .help = "Import keys that are not expected to fit. The import may stop midway."},
+        .help = "Write keys that are not expected to fit. The command may stop midway."},
     [FLAG_FORCE] = {"force", TYPE_SWITCH,
         .help = "Skip the check that a quorum remains reachable. This can stop the cluster."},
     [FLAG_WITH_TOKENS] = {"with-tokens", TYPE_SWITCH,
@@ -198,6 +205,32 @@ const struct command commands[] = {
     {.name = "count", .operands = "[PREFIX]", .run = run_count, .flags = FLAGS(FLAG_STALE),
      .summary = "Count keys"},
 
+    {.group = "Settings",
+     .name = "diff", .operands = "FILE|DIR", .run = run_diff,
+     .flags = FLAGS(FLAG_FORMAT, FLAG_ENCODING, FLAG_ADD_PREFIX, FLAG_PRUNE, FLAG_SHOW_VALUES),
+     .summary = "List the keys that apply would create, change and delete",
+     .details = "It writes nothing. The exit code is 4 if something differs. -o json prints one "
+                "object for each key.",
+     .example = "dkvctl diff --prefix prod/shop/ shop.env"},
+    {.name = "apply", .operands = "FILE|DIR", .run = run_apply,
+     .flags = FLAGS(FLAG_FORMAT, FLAG_ENCODING, FLAG_ADD_PREFIX, FLAG_PRUNE, FLAG_SHOW_VALUES,
+                    FLAG_IGNORE_ROOM),
+     .summary = "Write what differs from a file or a directory",
+     .details = "FILE, or - for standard input, has any format of import. In DIR each file is one "
+                "key with its exact bytes, unless its name begins with a dot. It shows the "
+                "changes and asks. Then it writes them as one revision, or says that it takes "
+                "several, and prints the command that undoes them. The exit code is 4 if a key "
+                "that it would write has a lease, or changes meanwhile.",
+     .example = "dkvctl apply --prefix prod/shop/ --prune shop.env"},
+    {.name = "run", .operands = "PREFIX... -- COMMAND...", .run = run_run, .is_patient = true,
+     .summary = "Run a command with keys as environment variables",
+     .details = "It reads the prefixes at one revision, and replaces itself with the command. A "
+                "name such as db/host becomes DB_HOST. Keys win over inherited variables, and a "
+                "later prefix over an earlier one. It waits up to --timeout for nodes that do not "
+                "listen yet. The exit code is 3 if a prefix has no keys. After any error the "
+                "command does not run.",
+     .example = "dkvctl run common/ prod/shop/ -- ./server"},
+
     {.group = "History",
      .name = "history", .operands = "KEY", .run = run_history,
      .flags = FLAGS(FLAG_PREFIX, FLAG_DELETED, FLAG_LIMIT, FLAG_STALE, FLAG_REVISION, FLAG_TIME,
@@ -231,7 +264,7 @@ const struct command commands[] = {
 
     {.group = "Watches, transactions and leases",
      .name = "watch", .operands = "KEY [-- COMMAND...]", .run = run_watch,
-     .flags = FLAGS(FLAG_PREFIX, FLAG_INITIAL, FLAG_SINCE, FLAG_EVENTS),
+     .flags = FLAGS(FLAG_PREFIX, FLAG_INITIAL, FLAG_SINCE, FLAG_EVENTS, FLAG_BATCH),
      .summary = "Print changes as they happen, or run a command for each",
      .details = "If the node fails, the watch resumes on the next endpoint, and no change is lost "
                 "or repeated. Without --initial, it fails if no node has the missed changes any "

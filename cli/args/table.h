@@ -44,6 +44,7 @@ enum flag_id {
     FLAG_INITIAL,
     FLAG_SINCE,
     FLAG_EVENTS,
+    FLAG_BATCH,
     FLAG_LOCK_TTL,
     FLAG_WAIT,
     FLAG_FORMAT,
@@ -51,6 +52,8 @@ enum flag_id {
     FLAG_ENCODING,
     FLAG_ADD_PREFIX,
     FLAG_DRY_RUN,
+    FLAG_PRUNE,
+    FLAG_SHOW_VALUES,
     FLAG_WATCH,
     FLAG_PEER,
     FLAG_LEARNER,
@@ -123,6 +126,7 @@ struct command {
     const enum flag_id *flags; /* the local flags, ended by FLAG_COUNT; or NULL */
     const char *summary, *details, *example;
     bool is_offline;             /* it asks no node */
+    bool is_patient;             /* it waits for nodes that do not listen yet */
     int (*run)(struct ctl *ctl); /* returns the exit code */
 };
 

@@ -143,6 +143,7 @@ static bool schedule_retry(struct client *client, struct call *call, uint64_t no
 {
     struct attempts *attempts = call->attempts;
     bool has_answered = call->verdict.exit != CTL_UNREACHABLE;
+    bool is_patient = call->is_patient || client->is_patient;
     size_t round = ++attempts->count / client->count;
     uint64_t pause_us = 0, needed_us = 0;
 
@@ -154,7 +155,7 @@ static bool schedule_retry(struct client *client, struct call *call, uint64_t no
     if (attempts->has_streamed)
         return false;
     /* A wrong endpoint is reported at once, but the outcome of a write is worth waiting for. */
-    if (attempts->unanswered >= client->count && !call->is_patient && !attempts->is_uncertain)
+    if (attempts->unanswered >= client->count && !is_patient && !attempts->is_uncertain)
         return false;
     if (call->outwaits_limit && !attempts->is_uncertain && call_failed_with(call, "rate_limited")) {
         call->started_us = now_us;

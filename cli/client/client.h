@@ -78,6 +78,7 @@ struct client {
     const struct args *args;
     char *authorization; /* the header line, or NULL */
     bool is_etcd;        /* the only endpoint is etcd's gateway */
+    bool is_patient;     /* as if each call were */
     CURLM *multi;
     struct call *calls; /* in flight */
 };
@@ -86,11 +87,14 @@ struct client {
 int client_open(struct client *client, const struct args *args);
 /* The same for etcd at `url`, which never gets dkv's token. */
 int client_open_etcd(struct client *client, const struct args *args, const char *url);
+/* The same with the endpoints and the login of an open client. */
+int client_open_copy(struct client *client, const struct client *original);
 int client_set_token(struct client *client, const char *token);
 /* NULL removes it.  False if the text is no token. */
 bool client_set_etcd_token(struct client *client, const char *token);
 /* A token or a certificate. */
 bool client_has_credentials(const struct client *client);
+/* It may be called again. */
 void client_close(struct client *client);
 
 void client_start(struct client *client, struct call *call);

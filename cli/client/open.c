@@ -153,6 +153,16 @@ int client_open(struct client *client, const struct args *args)
     return exit == CTL_OK ? start_curl(client) : exit;
 }
 
+int client_open_copy(struct client *client, const struct client *original)
+{
+    dkv_assert(original->calls == NULL);
+    *client = *original;
+    client->multi = NULL;
+    if (original->authorization != NULL)
+        client->authorization = xstrdup(original->authorization);
+    return start_curl(client);
+}
+
 int client_open_etcd(struct client *client, const struct args *args, const char *url)
 {
     bool is_secure = args->has[FLAG_CACERT] || args->has[FLAG_CERT];
@@ -190,5 +200,6 @@ void client_close(struct client *client)
     if (client->multi != NULL) {
         curl_multi_cleanup(client->multi);
         curl_global_cleanup();
+        client->multi = NULL;
     }
 }

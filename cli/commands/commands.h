@@ -25,6 +25,7 @@ int run_lease_grant(struct ctl *ctl), run_lease_renew(struct ctl *ctl);
 int run_lease_revoke(struct ctl *ctl), run_lease_list(struct ctl *ctl);
 int run_lease_show(struct ctl *ctl);
 int run_import(struct ctl *ctl);
+int run_diff(struct ctl *ctl), run_apply(struct ctl *ctl), run_run(struct ctl *ctl);
 int run_status(struct ctl *ctl), run_health(struct ctl *ctl), run_slowlog(struct ctl *ctl);
 int run_certificates(struct ctl *ctl);
 int run_members_list(struct ctl *ctl), run_members_add(struct ctl *ctl);
@@ -84,5 +85,7 @@ const char *input_name(const char *path);
 int input_read_all(const char *path, size_t max, struct buf *to);
 
 int exit_of_errno(int error);
+/* Says why a program cannot be run, and returns 126 or 127 as a shell would. */
+int report_exec_failure(const char *program, int error);
 
 #endif

@@ -120,3 +120,11 @@ int exit_of_errno(int error)
 {
     return error == ENOSPC || error == EDQUOT || error == EFBIG ? CTL_LIMIT : CTL_FAILED;
 }
+
+int report_exec_failure(const char *program, int error)
+{
+    enum { NOT_EXECUTABLE = 126, NOT_FOUND = 127 };
+
+    return say_error(error == ENOENT ? NOT_FOUND : NOT_EXECUTABLE, "cannot run %s: %s", program,
+                     strerror(error));
+}

@@ -12,11 +12,10 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "cli/exit.h"
-#include "cli/term/term.h"
+#include "cli/commands/commands.h"
 
 /* The time-out of poll() pauses during suspend, and the lease does not. */
-enum { LONGEST_SLEEP_MS = 100, CANNOT_EXECUTE = 126, NOT_FOUND = 127, SIGNALED = 128 };
+enum { LONGEST_SLEEP_MS = 100, CANNOT_EXECUTE = 126, SIGNALED = 128 };
 
 static const int passed_signals[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};
 static volatile sig_atomic_t guard_pid;
@@ -58,7 +57,6 @@ static _Noreturn void execute(const struct watchdog *dog, const char *const *arg
                               const sigset_t *mask, pid_t parent)
 {
     pid_t self = getpid();
-    int error;
 
     setpgid(0, 0);
     if (!kill_group_on_close(dog->pipe_fds, self))
@@ -68,9 +66,7 @@ static _Noreturn void execute(const struct watchdog *dog, const char *const *arg
         _exit(CANNOT_EXECUTE);
     sigprocmask(SIG_SETMASK, mask, NULL);
     execvp(argv[0], (char *const *)argv);
-    error = errno;
-    _exit(say_error(error == ENOENT ? NOT_FOUND : CANNOT_EXECUTE, "cannot run %s: %s", argv[0],
-                    strerror(error)));
+    _exit(report_exec_failure(argv[0], errno));
 }
 
 static void reap(struct watchdog *dog)

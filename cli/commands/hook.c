@@ -11,13 +11,11 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "cli/exit.h"
-#include "cli/fields.h"
-#include "cli/term/term.h"
+#include "cli/commands/commands.h"
 
 #define PREFIX "DKVCTL_WATCH_"
 
-enum { EXIT_NOT_EXECUTABLE = 126, EXIT_NOT_FOUND = 127, EXIT_SIGNALED = 128 };
+enum { EXIT_SIGNALED = 128 };
 
 /* setenv would keep every value for as long as the watch runs. */
 struct environment {
@@ -25,12 +23,11 @@ struct environment {
     struct buf pointers; /* for exec */
 };
 
-static void describe_change(struct buf *to, uint64_t revision, const json_t *event)
+static void describe_change(struct buf *to, const json_t *event)
 {
     struct buf key = {0};
 
     field_bytes(event, "key", &key);
-    buf_addf(to, PREFIX "REVISION=%" PRIu64 "%c", revision, 0);
     buf_addf(to, PREFIX "TYPE=%s%c", field_text(event, "type"), 0);
     /* A key that is cut at a zero byte would be another key. */
     if (strlen(buf_to_text(&key)) == key.len)
@@ -89,9 +86,10 @@ static int spawn(const char *const *argv, const struct environment *environment,
 
     /* POSIX declares the arguments without const, but does not change them. */
     memcpy(&arguments, &argv, sizeof(arguments));
-    /* libcurl ignores SIGPIPE during a transfer. */
+    /* libcurl ignores SIGPIPE during a transfer, and a spool ignores SIGXFSZ. */
     sigemptyset(&defaults);
     sigaddset(&defaults, SIGPIPE);
+    sigaddset(&defaults, SIGXFSZ);
     posix_spawnattr_init(&attributes);
     posix_spawnattr_setsigdefault(&attributes, &defaults);
     posix_spawnattr_setsigmask(&attributes, mask);
@@ -165,24 +163,50 @@ static int run(const char *const *argv, const struct environment *environment, i
     if (error == 0)
         exit = await_exit(pid, &signals);
     else
-        exit = say_error(error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_EXECUTABLE,
-                         "cannot run %s: %s", argv[0], strerror(error));
+        exit = report_exec_failure(argv[0], error);
     sigprocmask(SIG_SETMASK, &before, NULL);
+    return exit;
+}
+
+/* A batch has no event. */
+static int run_for(const char *const *argv, uint64_t revision, const json_t *event, int input)
+{
+    struct environment environment = {0};
+    int exit;
+
+    buf_addf(&environment.texts, PREFIX "REVISION=%" PRIu64 "%c", revision, 0);
+    if (event != NULL)
+        describe_change(&environment.texts, event);
+    link_environment(&environment);
+    exit = run(argv, &environment, input);
+    buf_fini(&environment.texts);
+    buf_fini(&environment.pointers);
     return exit;
 }
 
 int hook_run(const char *const *argv, uint64_t revision, const json_t *event)
 {
-    struct environment environment = {0};
     int input = open_value(event), exit;
 
     if (input < 0)
         return CTL_FAILED;
-    describe_change(&environment.texts, revision, event);
-    link_environment(&environment);
-    exit = run(argv, &environment, input);
+    exit = run_for(argv, revision, event, input);
     close(input);
-    buf_fini(&environment.texts);
-    buf_fini(&environment.pointers);
     return exit;
+}
+
+int hook_run_batch(const char *const *argv, uint64_t revision, int input)
+{
+    return run_for(argv, revision, NULL, input);
+}
+
+void hook_report(const char *const *argv, int exit, uint64_t revision)
+{
+    if (revision == 0)
+        say_error(CTL_FAILED, "%s has failed with exit code %d; --initial repeats all keys",
+                  argv[0], exit);
+    else
+        say_error(CTL_FAILED,
+                  "%s has failed with exit code %d; --since %" PRIu64 " repeats this revision",
+                  argv[0], exit, revision - 1);
 }

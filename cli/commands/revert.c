@@ -1,39 +1,43 @@
 #include <inttypes.h>
 
-#include "cli/revert/apply.h"
+#include "cli/plan/write.h"
+#include "cli/revert/compare.h"
 
-static void describe(const struct plan *plan, bool is_one_transaction)
+static void describe(const struct revert *revert, bool is_one_transaction)
 {
+    const struct plan *plan = &revert->plan;
+
     say("Back to revision %" PRIu64 ": %" PRIu64 " to create, %" PRIu64 " to change, %" PRIu64
         " to delete.",
-        plan->past, plan->counts[PLAN_CREATE], plan->counts[PLAN_CHANGE],
+        revert->past, plan->counts[PLAN_CREATE], plan->counts[PLAN_CHANGE],
         plan->counts[PLAN_DELETE]);
     if (!is_one_transaction)
         say("That is too much for one transaction, so readers see the steps in between.");
 }
 
-static int carry_out(struct ctl *ctl, const struct plan *plan, bool is_one_transaction)
+static int carry_out(struct ctl *ctl, const struct revert *revert, bool is_one_transaction)
 {
     struct applied done;
-    int exit = apply_plan(ctl, plan, is_one_transaction, &done);
+    int exit = plan_write(ctl, &revert->plan, is_one_transaction, &done);
 
     if (done.keys > 0)
         say("Reverted %" PRIu64 " key%s in %" PRIu64 " transaction%s, at revision %" PRIu64
             ". Before that the revision was %" PRIu64 ".",
             done.keys, human_plural(done.keys), done.transactions, human_plural(done.transactions),
-            done.revision, plan->present);
+            done.revision, revert->present);
     if (exit != CTL_OK && done.keys > 0)
-        say("For the rest, run the command again with --revision %" PRIu64 ".", plan->past);
+        say("For the rest, run the command again with --revision %" PRIu64 ".", revert->past);
     if (exit != CTL_OK || done.missed == 0)
         return exit;
     return say_error(CTL_CONDITION,
                      "concurrent changes have kept %" PRIu64 " key%s from being reverted; look at "
                      "them, and run the command again with --revision %" PRIu64,
-                     done.missed, human_plural(done.missed), plan->past);
+                     done.missed, human_plural(done.missed), revert->past);
 }
 
-static int follow(struct ctl *ctl, const struct plan *plan)
+static int follow(struct ctl *ctl, const struct revert *revert)
 {
+    const struct plan *plan = &revert->plan;
     uint64_t skipped = plan->counts[PLAN_SKIP];
     bool is_one_transaction;
     int exit;
@@ -41,34 +45,36 @@ static int follow(struct ctl *ctl, const struct plan *plan)
     if (skipped > 0)
         say_warning("skipping %" PRIu64 " key%s; \"dkvctl history\" has the earlier values",
                     skipped, human_plural(skipped));
-    if (plan->leased > 0)
+    if (revert->leased > 0)
         say("--leased reverts %" PRIu64
             " more key%s. Add it only if no client takes them for locks.",
-            plan->leased, human_plural(plan->leased));
-    if (plan_size(plan) == 0 && plan->conflicts > 0)
+            revert->leased, human_plural(revert->leased));
+    if (plan_size(plan) == 0 && revert->conflicts > 0)
         return CTL_OK;
     if (plan_size(plan) == 0 && skipped > 0)
         return say_error(CTL_NOT_FOUND, "no key can be reverted");
     if (plan_size(plan) == 0 && ctl->args.has[FLAG_BY]) {
-        say("Nothing is left of that writer's changes since revision %" PRIu64 ".", plan->past);
+        say("Nothing is left of that writer's changes since revision %" PRIu64 ".", revert->past);
         return CTL_OK;
     }
     if (plan_size(plan) == 0) {
-        say("Nothing differs from revision %" PRIu64 ".%s", plan->past,
+        say("Nothing differs from revision %" PRIu64 ".%s", revert->past,
             ctl->args.has[FLAG_PREFIX] ? "" : " For all keys that begin so, add --prefix.");
         return CTL_OK;
     }
-    is_one_transaction = apply_fits_one_transaction(ctl, plan);
-    describe(plan, is_one_transaction);
+    exit = plan_fits_one_transaction(ctl, plan, &is_one_transaction);
+    if (exit != CTL_OK)
+        return exit;
+    describe(revert, is_one_transaction);
     if (ctl->args.has[FLAG_PLAN_ONLY])
         return CTL_OK;
     exit = confirm(ctl->args.has[FLAG_YES], "Keys that change meanwhile stay as they are.");
-    return exit == CTL_OK ? carry_out(ctl, plan, is_one_transaction) : exit;
+    return exit == CTL_OK ? carry_out(ctl, revert, is_one_transaction) : exit;
 }
 
 int run_revert(struct ctl *ctl)
 {
-    struct plan plan;
+    struct revert revert;
     int exit = ctl->args.has[FLAG_PREFIX] ? CTL_OK : ctl_check_name(ctl, "key");
 
     /* An unset variable in a script must not revert everything, even with --yes. */
@@ -78,13 +84,13 @@ int run_revert(struct ctl *ctl)
         exit = ctl_require_moment(ctl);
     if (exit != CTL_OK)
         return exit;
-    exit = plan_make(ctl, &plan);
+    exit = revert_compare(ctl, &revert);
     if (exit == CTL_OK)
-        exit = follow(ctl, &plan);
-    if (exit == CTL_OK && plan.conflicts > 0 && !ctl->args.has[FLAG_PLAN_ONLY])
+        exit = follow(ctl, &revert);
+    if (exit == CTL_OK && revert.conflicts > 0 && !ctl->args.has[FLAG_PLAN_ONLY])
         exit =
             say_error(CTL_CONDITION, "left %" PRIu64 " key%s that somebody else has changed since",
-                      plan.conflicts, human_plural(plan.conflicts));
-    plan_fini(&plan);
+                      revert.conflicts, human_plural(revert.conflicts));
+    plan_fini(&revert.plan);
     return exit;
 }

@@ -5,6 +5,7 @@
 #include "cli/commands/commands.h"
 #include "cli/commands/hook.h"
 #include "cli/commands/reported.h"
+#include "cli/commands/watch_batch.h"
 
 enum {
     HEARTBEAT_US = 5000000,
@@ -21,11 +22,20 @@ struct watch {
     bool has_position, has_begun, is_interrupted, is_complete;
     bool is_listing; /* The node sends the keys of --initial. */
     struct reported reported;
+    struct watch_batch batch; /* It is never due without --batch. */
     uint64_t events;
     int command_exit;
     size_t refusals; /* nodes in a row that lack the position */
     json_t *problem; /* with which the node has ended the stream */
 };
+
+static json_t *with_revision(uint64_t revision, json_t *event)
+{
+    json_t *json = json_pack("{s:I}", "revision", (json_int_t)revision);
+
+    json_object_update(json, event);
+    return json;
+}
 
 static void print_event(struct watch *watch, uint64_t revision, json_t *event)
 {
@@ -33,9 +43,8 @@ static void print_event(struct watch *watch, uint64_t revision, json_t *event)
     struct grid grid;
 
     if (watch->ctl->output == OUTPUT_JSON) {
-        json_t *json = json_pack("{s:I}", "revision", (json_int_t)revision);
+        json_t *json = with_revision(revision, event);
 
-        json_object_update(json, event);
         print_json_line(json);
         json_decref(json);
         return;
@@ -64,16 +73,26 @@ static void take_event(struct watch *watch, uint64_t revision, json_t *event)
     watch->events++;
     if (command[0] == NULL) {
         print_event(watch, revision, event);
-        return;
+    } else if (watch->ctl->args.has[FLAG_BATCH]) {
+        json_t *json = with_revision(revision, event);
+
+        watch->command_exit = watch_batch_add(&watch->batch, revision, json);
+        json_decref(json);
+    } else {
+        watch->command_exit = hook_run(command, revision, event);
+        if (watch->command_exit != CTL_OK)
+            hook_report(command, watch->command_exit, watch->is_listing ? 0 : revision);
     }
-    watch->command_exit = hook_run(command, revision, event);
-    if (watch->command_exit != CTL_OK && watch->is_listing)
-        say_error(CTL_FAILED, "%s has failed with exit code %d; --initial repeats all keys",
-                  command[0], watch->command_exit);
-    else if (watch->command_exit != CTL_OK)
-        say_error(CTL_FAILED,
-                  "%s has failed with exit code %d; --since %" PRIu64 " repeats this revision",
-                  command[0], watch->command_exit, revision - 1);
+}
+
+/* A command must not take a part of a listing for all keys. */
+static void run_batch(struct watch *watch, bool is_last)
+{
+    if (!watch->has_begun || watch->is_listing || watch->command_exit != CTL_OK)
+        return;
+    if (is_last || watch_batch_is_complete(&watch->batch, watch->position))
+        watch->command_exit = watch_batch_run(&watch->batch, watch->position);
+    watch->is_complete |= watch->command_exit != CTL_OK;
 }
 
 static void begin_keys(struct watch *watch)
@@ -101,6 +120,7 @@ static void end_keys(struct watch *watch, uint64_t revision)
         json_decref(event);
     }
     watch->is_listing = false;
+    watch_batch_end_listing(&watch->batch, revision);
     if (watch->command_exit == CTL_OK && term_is_terminal(stderr))
         say("Watching after revision %" PRIu64 ".", revision);
 }
@@ -164,7 +184,8 @@ static bool on_data(struct call *call, struct dkv_slice piece)
             return false;
     }
     buf_add(&watch->line, at, (size_t)(end - at));
-    return fflush(stdout) == 0 && watch->line.len <= LINE_MAX_BYTES;
+    run_batch(watch, false);
+    return !watch->is_complete && fflush(stdout) == 0 && watch->line.len <= LINE_MAX_BYTES;
 }
 
 static void stream(struct watch *watch)
@@ -258,11 +279,15 @@ int run_watch(struct ctl *ctl)
     /* An earlier run may have seen the key, so its absence is reported as a delete. */
     if (!ctl->args.has[FLAG_PREFIX] && (watch.position != 0 || ctl->args.operands[1] != NULL))
         reported_assume(&watch.reported, ctl_operand(ctl, 0));
+    if (exit == CTL_OK && ctl->args.has[FLAG_BATCH])
+        exit = watch_batch_init(&watch.batch, ctl);
     while (exit == CTL_OK) {
         stream(&watch);
         if (watch.is_complete || ferror(stdout) || !prepare_resumption(&watch, &exit))
             break;
     }
+    run_batch(&watch, true);
+    watch_batch_fini(&watch.batch);
     reported_fini(&watch.reported);
     call_fini(&watch.call);
     buf_fini(&watch.line);

@@ -1,12 +1,15 @@
 #include "cli/import/spool.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "cli/commands/commands.h"
 
 void spool_record_fini(struct spool_record *record)
 {
@@ -28,7 +31,7 @@ FILE *spool_open(void)
     int fd;
 
     snprintf(path, sizeof(path), "%s/dkvctl.XXXXXX", spool_directory());
-    fd = mkstemp(path);
+    fd = mkostemp(path, O_CLOEXEC);
     if (fd < 0)
         return NULL;
     unlink(path);
@@ -79,4 +82,16 @@ bool spool_read(FILE *spool, struct spool_record *record)
     if (!ferror(spool))
         errno = EIO;
     return false;
+}
+
+void spool_close(FILE *spool)
+{
+    if (spool != NULL)
+        (void)fclose(spool);
+}
+
+int spool_report(const char *what)
+{
+    return say_error(exit_of_errno(errno), "cannot keep %s in %s: %s; set TMPDIR", what,
+                     spool_directory(), strerror(errno));
 }

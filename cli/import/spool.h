@@ -18,10 +18,14 @@ void spool_record_fini(struct spool_record *record);
 /* TMPDIR, or /var/tmp, because /tmp is often memory. */
 const char *spool_directory(void);
 
-/* These set errno when they fail.  The spool is closed with fclose. */
+/* These set errno when they fail. */
 FILE *spool_open(void);
 bool spool_write(FILE *spool, struct dkv_slice key, struct dkv_slice value, uint64_t line);
 bool spool_rewind(FILE *spool);
 bool spool_read(FILE *spool, struct spool_record *record);
+/* Takes NULL too. */
+void spool_close(FILE *spool);
+/* Says by errno why `what` cannot be kept, and returns the exit code. */
+int spool_report(const char *what);
 
 #endif

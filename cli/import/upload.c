@@ -94,7 +94,8 @@ static void land(struct upload *upload)
     upload->is_old_cluster |= lacks_transactions(call);
     if (upload->match != NULL && is_match(call)) {
         if (flight->first == upload->first_failed)
-            *upload->match = (struct upload_match){true, flight->line, call->verdict};
+            *upload->match =
+                (struct upload_match){true, flight->first, flight->line, call->verdict};
     } else if (flight->is_transaction && (lacks_transactions(call) || is_too_large(call))) {
         upload->needs_fallback = true;
     } else if (call->repeat == REPEAT_WITH_KEY && call->verdict.exit != CTL_UNKNOWN &&

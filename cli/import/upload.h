@@ -19,7 +19,7 @@ enum upload_search {
 
 struct upload_match {
     bool is_found;
-    uint64_t line;
+    uint64_t index, line; /* of the record */
     struct verdict verdict;
 };
 

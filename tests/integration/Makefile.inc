@@ -21,8 +21,10 @@ EXTRA_DIST += \
 
 # clients
 dist_check_SCRIPTS += \
+    tests/integration/clients/dkvctl_apply.py \
     tests/integration/clients/dkvctl_cluster.sh \
     tests/integration/clients/dkvctl_formats.py \
+    tests/integration/clients/dkvctl_run.py \
     tests/integration/clients/dkvctl_scripts.py \
     tests/integration/clients/dkvctl_writes.py \
     tests/integration/clients/python_client.py \
@@ -140,6 +142,7 @@ EXTRA_DIST += \
 # manual
 if ETCD_MODULE
 dist_check_SCRIPTS += \
+    tests/integration/manual/app_settings.py \
     tests/integration/manual/configuration.py
 endif
 dist_check_SCRIPTS += \

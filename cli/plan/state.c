@@ -1,4 +1,4 @@
-#include "cli/revert/state.h"
+#include "cli/plan/state.h"
 
 #include <string.h>
 
@@ -27,15 +27,28 @@ static int get_key(struct state *state, struct dkv_slice key)
 static int fetch_page(struct state *state)
 {
     struct call *call = &state->call;
+    struct dkv_slice after = slice_of_buf(&state->key);
 
+    if (state->skip_to.len > 0 && kv_key_compare(state->skip_to, after) > 0)
+        after = state->skip_to;
     call_path(call, "/kv/?leases=1", slice_of_text(""));
-    call_query(call, "prefix", ctl_operand(state->ctl, 0));
-    call_query_number(call, "revision", state->revision, "");
-    if (state->key.len > 0)
-        call_query(call, "after", slice_of_buf(&state->key));
+    call_query(call, "prefix", state->range);
+    if (state->revision != 0)
+        call_query_number(call, "revision", state->revision, "");
+    if (after.len > 0)
+        call_query(call, "after", after);
     state->at = 0;
-    (void)ctl_read_past(state->ctl, call);
-    return call_report(call);
+    if (ctl_read_past(state->ctl, call) != CTL_OK)
+        return call_report(call);
+    if (!field_exists(call->json, "items"))
+        return say_error(CTL_UNREACHABLE, "%s does not answer like dkv; check the endpoint",
+                         call->endpoint->url);
+    if (json_is_false(json_object_get(call->json, "exact")))
+        return say_error(CTL_FAILED,
+                         "a snapshot or a compaction has interrupted the list; try again");
+    if (state->revision == 0)
+        state->revision = field_u64(call->json, "revision");
+    return CTL_OK;
 }
 
 static int next_of_list(struct state *state, bool is_first)
@@ -63,13 +76,13 @@ static int next_of_list(struct state *state, bool is_first)
 
 int state_next(struct state *state)
 {
-    struct dkv_slice key = ctl_operand(state->ctl, 0);
+    struct dkv_slice key = state->range;
     bool is_first = !state->has_begun;
     int exit;
 
     dkv_assert(!state->is_over);
     state->has_begun = true;
-    if (state->ctl->args.has[FLAG_PREFIX])
+    if (state->is_prefix)
         return next_of_list(state, is_first);
     if (!is_first) {
         state->is_over = true;
@@ -80,6 +93,19 @@ int state_next(struct state *state)
     /* No path can name this key, but it is the first with itself as a prefix. */
     exit = next_of_list(state, true);
     state->is_over |= kv_key_compare(slice_of_buf(&state->key), key) != 0;
+    return exit;
+}
+
+int state_seek(struct state *state, struct dkv_slice key)
+{
+    int exit = CTL_OK;
+
+    dkv_assert(state->is_prefix && key.len > 0);
+    /* A page begins after a key, and without its last byte a key sorts before itself. */
+    state->skip_to = (struct dkv_slice){key.data, key.len - 1};
+    while (exit == CTL_OK && !state->is_over && kv_key_compare(slice_of_buf(&state->key), key) < 0)
+        exit = state_next(state);
+    state->skip_to = (struct dkv_slice){0};
     return exit;
 }
 

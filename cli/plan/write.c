@@ -1,6 +1,5 @@
-#include "cli/revert/apply.h"
+#include "cli/plan/write.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,7 +7,6 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "cli/import/spool.h"
 #include "cli/term/escape.h"
 #include "kv/txn.h"
 
@@ -20,7 +18,9 @@ enum { STEP_SYNTAX_BYTES = 64 };
 
 struct applier {
     struct ctl *ctl;
+    const struct plan *plan;
     struct applied *result;
+    bool is_atomic;             /* It writes all steps or none. */
     struct spool_record *steps; /* those that are read and not done */
     size_t count, bytes;
     size_t width; /* how many of them the next transaction may take */
@@ -100,16 +100,16 @@ static int put_first_step(struct applier *a)
 }
 
 /* The limits are settings of the cluster, so a read of the same shape and length finds out. */
-bool apply_fits_one_transaction(struct ctl *ctl, const struct plan *plan)
+int plan_fits_one_transaction(struct ctl *ctl, const struct plan *plan, bool *fits_out)
 {
-    struct dkv_slice key = ctl_operand(ctl, 0).len > 0 ? ctl_operand(ctl, 0) : slice_of_text("a");
+    struct dkv_slice key = plan->prefix.len > 0 ? plan->prefix : slice_of_text("a");
     struct applier a = {.ctl = ctl};
-    bool fits;
+    int exit;
 
-    if (plan_size(plan) <= 1)
-        return true;
-    if (plan_size(plan) > KV_CHANGE_KEYS_MAX || plan->bytes > BODY_BYTES_MAX)
-        return false;
+    *fits_out = plan_size(plan) <= 1;
+    if (*fits_out || plan_size(plan) > KV_CHANGE_KEYS_MAX || plan->bytes > BODY_BYTES_MAX ||
+        plan->old_bytes > KV_CHANGE_BYTES_MAX)
+        return CTL_OK;
     for (uint64_t i = 1; i < plan_size(plan); i++)
         add_condition(&a.body, key, 0, i == 1);
     /* A body has a lower limit outside its strings, so most of the padding is a value. */
@@ -120,10 +120,11 @@ bool apply_fits_one_transaction(struct ctl *ctl, const struct plan *plan)
     while (a.body.len < plan->bytes)
         buf_add_text(&a.body, "AAAA");
     buf_add_text(&a.body, "\"}]}");
-    fits = post(&a, REPEAT_ALWAYS) == CTL_OK;
+    *fits_out = post(&a, REPEAT_ALWAYS) == CTL_OK;
+    exit = a.call.verdict.is_transient ? call_report(&a.call) : CTL_OK;
     call_fini(&a.call);
     buf_fini(&a.body);
-    return fits;
+    return exit;
 }
 
 /* --- a batch --- */
@@ -137,15 +138,20 @@ static void remove_steps(struct applier *a, size_t first, size_t count)
     memmove(a->steps + first, a->steps + first + count, (a->count - first) * sizeof(*a->steps));
 }
 
-static void miss_step(struct applier *a, size_t index, const char *why)
+static int miss_step(struct applier *a, size_t index, const char *why)
 {
     struct buf key = {0};
 
     escape_line(&key, slice_of_buf(&a->steps[index].key));
-    say_warning("\"%s\" stays as it is, because %s meanwhile", buf_to_text(&key), why);
+    if (a->plan->stops_at_conflict)
+        say_error(CTL_CONDITION, "cannot write \"%s\", because %s meanwhile", buf_to_text(&key),
+                  why);
+    else
+        say_warning("\"%s\" stays as it is, because %s meanwhile", buf_to_text(&key), why);
     buf_fini(&key);
     remove_steps(a, index, 1);
     a->result->missed++;
+    return a->plan->stops_at_conflict ? CTL_CONDITION : CTL_OK;
 }
 
 /* A transaction does not say which condition has failed, so reads search for the first.  They find
@@ -164,9 +170,7 @@ static int miss_changed_key(struct applier *a, size_t count)
         else
             failing = middle;
     }
-    if (holding < count)
-        miss_step(a, holding, "it has changed");
-    return CTL_OK;
+    return holding < count ? miss_step(a, holding, "it has changed") : CTL_OK;
 }
 
 static int handle_refusal(struct applier *a, size_t count)
@@ -176,15 +180,14 @@ static int handle_refusal(struct applier *a, size_t count)
                         call_failed_with(&a->call, "body_too_large") ||
                         call_failed_with(&a->call, "too_many_changes");
 
-    if (count > 1 && (lacks_lease || is_too_large)) {
+    if (count > 1 && !a->is_atomic && (lacks_lease || is_too_large)) {
         a->width = count / 2;
         return CTL_OK;
     }
     if (!lacks_lease && !call_failed_with(&a->call, "condition_failed"))
         return call_report(&a->call);
-    miss_step(a, 0, lacks_lease ? "its lease has ended" : "it has changed");
     a->width = SIZE_MAX;
-    return CTL_OK;
+    return miss_step(a, 0, lacks_lease ? "its lease has ended" : "it has changed");
 }
 
 static int attempt(struct applier *a)
@@ -200,8 +203,9 @@ static int attempt(struct applier *a)
     if (!is_put && !field_is_true(a->call.json, "succeeded"))
         return miss_changed_key(a, count);
     a->result->keys += count;
-    a->result->transactions++;
     a->result->revision = is_put ? a->call.revision : field_u64(a->call.json, "revision");
+    if (a->result->transactions++ == 0)
+        a->result->first_revision = a->result->revision;
     remove_steps(a, 0, count);
     return CTL_OK;
 }
@@ -217,33 +221,35 @@ static int flush(struct applier *a)
     return exit;
 }
 
-static int read_step(struct applier *a, FILE *steps)
+static int read_step(struct applier *a, uint64_t index)
 {
     struct spool_record *step = &a->steps[a->count++];
+    int exit;
 
     *step = (struct spool_record){0};
-    if (!spool_read(steps, step))
-        return say_error(CTL_FAILED, "cannot read the changes back from %s: %s", spool_directory(),
-                         strerror(errno));
+    exit = plan_read(a->plan, index, step);
     a->bytes += plan_step_bytes(step->key.len, step->value.len);
-    return CTL_OK;
+    return exit;
 }
 
-int apply_plan(struct ctl *ctl, const struct plan *plan, bool is_one_transaction,
+int plan_write(struct ctl *ctl, const struct plan *plan, bool is_one_transaction,
                struct applied *result_out)
 {
     size_t steps_max = is_one_transaction ? (size_t)plan_size(plan) : BATCH_STEPS;
     size_t bytes_max = is_one_transaction ? SIZE_MAX : BATCH_BYTES;
-    struct applier a = {.ctl = ctl, .result = result_out};
+    struct applier a = {.ctl = ctl,
+                        .plan = plan,
+                        .result = result_out,
+                        .is_atomic = is_one_transaction && plan->stops_at_conflict};
     struct progress progress;
     int exit = CTL_OK;
 
     dkv_assert(steps_max > 0 && steps_max <= KV_CHANGE_KEYS_MAX);
     *result_out = (struct applied){0};
     a.steps = xcalloc(steps_max, sizeof(*a.steps));
-    progress_start(&progress, "Reverting", "keys", plan_size(plan));
+    progress_start(&progress, plan->activity, "keys", plan_size(plan));
     for (uint64_t left = plan_size(plan); left > 0 && exit == CTL_OK; left--) {
-        exit = read_step(&a, plan->steps);
+        exit = read_step(&a, plan_size(plan) - left);
         if (exit == CTL_OK && (left == 1 || a.count == steps_max || a.bytes >= bytes_max))
             exit = flush(&a);
         progress_update(&progress, result_out->keys);

@@ -1,70 +1,41 @@
-#include "cli/revert/plan.h"
+#include "cli/revert/compare.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/text.h"
-#include "cli/import/spool.h"
-#include "cli/revert/state.h"
+#include "cli/plan/state.h"
 #include "cli/revert/writer.h"
 #include "kv/txn.h"
 
-enum { PREVIEW_ROWS = 20, FLUSH_ROWS = 1000, LEASES_REMEMBERED_MAX = 100000 };
+enum { PREVIEW_ROWS = 20, LEASES_REMEMBERED_MAX = 100000 };
 
 struct planner {
     struct ctl *ctl;
-    struct plan *plan;
+    struct revert *revert;
     struct state past, present;
     json_t *obstacles; /* for each lease id, why its keys are skipped, or "" */
     struct call call;
-    struct buf operation;
     struct grid grid;
     uint64_t rows, hidden_rows;
 };
 
-static int refuse_spool(void)
-{
-    return say_error(exit_of_errno(errno), "cannot keep the changes in %s: %s; set TMPDIR",
-                     spool_directory(), strerror(errno));
-}
-
 static void show(struct planner *p, enum plan_action action, struct dkv_slice key, const char *note)
 {
-    static const char *const names[] = {"create", "change", "delete", "skip"};
-    static const enum color colors[] = {COLOR_GREEN, COLOR_NONE, COLOR_RED, COLOR_YELLOW};
     bool is_preview = p->ctl->output == OUTPUT_TABLE && !p->ctl->args.has[FLAG_PLAN_ONLY];
 
     if (p->ctl->output == OUTPUT_JSON) {
-        json_t *row = json_pack("{ss ss}", "action", names[action], "note", note);
+        json_t *row = plan_json_row(action, key);
 
-        field_set_bytes(row, "key", key);
+        json_object_set_new(row, "note", json_string(note));
         print_json_line(row);
         json_decref(row);
-    } else if (is_preview && action != PLAN_SKIP && p->plan->counts[action] > PREVIEW_ROWS) {
+    } else if (is_preview && action != PLAN_SKIP && p->revert->plan.counts[action] > PREVIEW_ROWS) {
         p->hidden_rows++;
     } else {
-        grid_add_text(&p->grid, names[action]);
-        grid_color(&p->grid, colors[action]);
-        grid_add_bytes(&p->grid, key);
+        plan_grid_row(&p->grid, action, key);
         grid_add_bytes(&p->grid, slice_of_text(note));
-        if (++p->rows % FLUSH_ROWS == 0)
-            grid_flush(&p->grid);
+        p->rows++;
     }
-}
-
-static void encode_operation(struct buf *to, enum plan_action action, const struct difference *d)
-{
-    buf_reset(to);
-    buf_addf(to, "{\"%s\":{\"key_b64\":\"", action == PLAN_DELETE ? "delete" : "put");
-    text_add_base64(to, d->key.data, d->key.len);
-    if (action != PLAN_DELETE) {
-        buf_add_text(to, "\",\"value_b64\":\"");
-        text_add_base64(to, d->past_value.data, d->past_value.len);
-        if (d->past.lease[0] != '\0')
-            buf_addf(to, "\",\"lease\":\"%s", d->past.lease);
-    }
-    buf_add_text(to, "\"}}");
 }
 
 static int add_step(struct planner *p, const struct difference *d)
@@ -73,24 +44,26 @@ static int add_step(struct planner *p, const struct difference *d)
     enum plan_action action = d->past.revision == 0 ? PLAN_DELETE : put;
     const struct version *shown = action == PLAN_DELETE ? &d->present : &d->past;
     bool is_moved = strcmp(d->present.lease, d->past.lease) != 0;
+    const struct plan_step step = {.action = action,
+                                   .key = d->key,
+                                   .value = d->past_value,
+                                   .lease = d->past.lease,
+                                   .revision = d->present.revision,
+                                   .old_value_bytes = d->present.value_bytes};
+    int exit = plan_add(&p->revert->plan, &step);
     char note[120];
 
     (void)snprintf(note, sizeof(note), "%s of revision %" PRIu64 "%s%s",
                    human_size(shown->value_bytes).text, shown->revision,
                    d->past.lease[0] != '\0' ? ", with its lease" : "",
                    is_moved && d->present.lease[0] != '\0' ? "; it leaves its present lease" : "");
-    encode_operation(&p->operation, action, d);
-    p->plan->counts[action]++;
-    p->plan->bytes += plan_step_bytes(d->key.len, p->operation.len);
     show(p, action, d->key, note);
-    if (!spool_write(p->plan->steps, d->key, slice_of_buf(&p->operation), d->present.revision))
-        return refuse_spool();
-    return CTL_OK;
+    return exit;
 }
 
 static int skip(struct planner *p, const struct difference *d, const char *why)
 {
-    p->plan->counts[PLAN_SKIP]++;
+    p->revert->plan.counts[PLAN_SKIP]++;
     show(p, PLAN_SKIP, d->key, why);
     return CTL_OK;
 }
@@ -135,14 +108,14 @@ static int plan_key(void *context, struct difference *d)
 
     if (kv_digest_equal(d->past.digest, d->present.digest))
         return CTL_OK;
-    exit = difference_find_locks(p->ctl, p->plan->past, p->plan->present, d);
+    exit = difference_find_locks(p->ctl, p->revert->past, p->revert->present, d);
     if (exit != CTL_OK)
         return exit;
     /* A put would give the lock to its former holder, and a delete to the first waiter. */
     if (has_lock(d, LOCK_YES))
         return skip(p, d, "it is a lock");
     if (d->obstacle != NULL) {
-        p->plan->conflicts++;
+        p->revert->conflicts++;
         return skip(p, d, d->obstacle);
     }
     exit = look_up_lease(p, d->past.lease);
@@ -154,7 +127,7 @@ static int plan_key(void *context, struct difference *d)
     if (has_lock(d, LOCK_UNKNOWN))
         return skip(p, d, "it may be a lock from before an upgrade or a restore");
     if (may_change_holder(d) && !p->ctl->args.has[FLAG_LEASED]) {
-        p->plan->leased++;
+        p->revert->leased++;
         return skip(p, d, "a key on a lease may be a client's lock");
     }
     return add_step(p, d);
@@ -194,8 +167,10 @@ static int compare_states(struct planner *p)
 {
     int exit;
 
-    p->past = (struct state){.ctl = p->ctl, .revision = p->plan->past};
-    p->present = (struct state){.ctl = p->ctl, .revision = p->plan->present};
+    p->past = p->present = (struct state){
+        .ctl = p->ctl, .range = ctl_operand(p->ctl, 0), .is_prefix = p->ctl->args.has[FLAG_PREFIX]};
+    p->past.revision = p->revert->past;
+    p->present.revision = p->revert->present;
     exit = state_next(&p->past);
     if (exit == CTL_OK)
         exit = state_next(&p->present);
@@ -207,29 +182,29 @@ static int compare_states(struct planner *p)
 static int plan_keys(struct planner *p)
 {
     call_path(&p->call, "/revision", slice_of_text(""));
-    call_query_number(&p->call, "revision", p->plan->past, "");
+    call_query_number(&p->call, "revision", p->revert->past, "");
     if (ctl_read_past(p->ctl, &p->call) != CTL_OK)
         return call_report(&p->call);
-    p->plan->present = field_u64(p->call.json, "newest_revision");
-    p->plan->steps = spool_open();
-    if (p->plan->steps == NULL)
-        return refuse_spool();
+    p->revert->present = field_u64(p->call.json, "newest_revision");
     if (p->ctl->args.has[FLAG_BY])
-        return writer_find_differences(p->ctl, p->plan->past, p->plan->present, plan_key, p);
+        return writer_find_differences(p->ctl, p->revert->past, p->revert->present, plan_key, p);
     return compare_states(p);
 }
 
-int plan_make(struct ctl *ctl, struct plan *plan_out)
+int revert_compare(struct ctl *ctl, struct revert *revert_out)
 {
     static const char *const titles[] = {"ACTION", "KEY", "NOTE", NULL};
-    struct planner p = {.ctl = ctl, .plan = plan_out, .obstacles = json_object()};
+    struct planner p = {.ctl = ctl, .revert = revert_out, .obstacles = json_object()};
     int exit;
 
-    *plan_out = (struct plan){.past = ctl->args.number[FLAG_REVISION]};
+    *revert_out = (struct revert){.plan = {.activity = "Reverting", .prefix = ctl_operand(ctl, 0)},
+                                  .past = ctl->args.number[FLAG_REVISION]};
     grid_init(&p.grid, titles, ctl->output == OUTPUT_RAW);
-    exit = plan_keys(&p);
-    if (exit == CTL_OK && !spool_rewind(plan_out->steps))
-        exit = refuse_spool();
+    exit = plan_open(&revert_out->plan);
+    if (exit == CTL_OK)
+        exit = plan_keys(&p);
+    if (exit == CTL_OK)
+        exit = plan_rewind(&revert_out->plan);
     if (exit == CTL_OK && p.rows > 0)
         grid_flush(&p.grid);
     if (exit == CTL_OK && p.hidden_rows > 0)
@@ -239,13 +214,6 @@ int plan_make(struct ctl *ctl, struct plan *plan_out)
     state_fini(&p.past);
     state_fini(&p.present);
     call_fini(&p.call);
-    buf_fini(&p.operation);
     json_decref(p.obstacles);
     return exit;
-}
-
-void plan_fini(struct plan *plan)
-{
-    if (plan->steps != NULL)
-        (void)fclose(plan->steps);
 }

@@ -1,0 +1,136 @@
+/* diff and apply. */
+#include <inttypes.h>
+
+#include "cli/plan/write.h"
+#include "cli/settings/diff.h"
+#include "cli/term/escape.h"
+
+static void summarize(const struct diff *diff)
+{
+    const uint64_t *counts = diff->plan.counts;
+
+    if (diff->leased_spared > 0)
+        say("--prune leaves %" PRIu64 " key%s with a lease or TTL alone.", diff->leased_spared,
+            human_plural(diff->leased_spared));
+    if (plan_size(&diff->plan) == 0)
+        say("Nothing differs in %" PRIu64 " key%s.", diff->unchanged,
+            human_plural(diff->unchanged));
+    else
+        say("%" PRIu64 " to create, %" PRIu64 " to change, %" PRIu64 " to delete, %" PRIu64
+            " unchanged.",
+            counts[PLAN_CREATE], counts[PLAN_CHANGE], counts[PLAN_DELETE], diff->unchanged);
+}
+
+int run_diff(struct ctl *ctl)
+{
+    struct diff diff;
+    int exit = diff_make(ctl, &diff);
+
+    if (exit == CTL_OK)
+        summarize(&diff);
+    if (exit == CTL_OK && plan_size(&diff.plan) > 0)
+        exit = CTL_CONDITION;
+    diff_fini(&diff);
+    return exit;
+}
+
+/* --- apply --- */
+
+/* Without these flags, a pasted command would go to another cluster. */
+static void add_connection_flags(struct buf *to, const struct args *args)
+{
+    static const enum flag_id ids[] = {FLAG_CONFIG, FLAG_ENDPOINTS,    FLAG_CACERT,
+                                       FLAG_CERT,   FLAG_KEY,          FLAG_TOKEN_FILE,
+                                       FLAG_USER,   FLAG_PASSWORD_FILE};
+
+    for (size_t i = 0; i < sizeof(ids) / sizeof(ids[0]); i++) {
+        if (!args->is_on_command_line[ids[i]])
+            continue;
+        buf_addf(to, " --%s ", flags[ids[i]].name);
+        escape_shell(to, slice_of_text(args->text[ids[i]]));
+    }
+}
+
+static void print_undo(const struct ctl *ctl, struct dkv_slice prefix, uint64_t revision)
+{
+    struct buf command = {0};
+
+    buf_add_text(&command, "dkvctl revert");
+    add_connection_flags(&command, &ctl->args);
+    buf_addf(&command, " --revision %" PRIu64 "%s --prefix %s", revision,
+             prefix.len == 0 ? " --all" : "", slice_begins_with(prefix, "-") ? "-- " : "");
+    escape_shell(&command, prefix);
+    say("To undo it, with all later changes %s:\n  %s",
+        prefix.len == 0 ? "of any key" : "below the prefix", buf_to_text(&command));
+    buf_fini(&command);
+}
+
+static int carry_out(struct ctl *ctl, const struct plan *plan, bool is_one_transaction)
+{
+    struct applied done;
+    int exit = plan_write(ctl, plan, is_one_transaction, &done);
+
+    if (done.keys == 0) {
+        say("%s", exit == CTL_UNKNOWN ? "It is safe to run apply again." : "Nothing was written.");
+        return exit;
+    }
+    if (exit == CTL_OK)
+        say("Applied %" PRIu64 " change%s in %" PRIu64 " transaction%s, at revision %" PRIu64 ".",
+            done.keys, human_plural(done.keys), done.transactions, human_plural(done.transactions),
+            done.revision);
+    else
+        say("Stopped after %" PRIu64 " of %" PRIu64 " changes. Run apply again for the rest.",
+            done.keys, plan_size(plan));
+    /* The revision of the plan would also undo what others wrote while the question was open. */
+    print_undo(ctl, plan->prefix, done.first_revision - 1);
+    return exit;
+}
+
+static int check(struct ctl *ctl, const struct diff *diff, bool *is_one_transaction_out)
+{
+    int exit;
+
+    /* A put would make a lock permanent, and no revert would undo that. */
+    if (diff->leased_changes > 0)
+        return say_error(
+            CTL_CONDITION,
+            "%s would change %" PRIu64 " key%s with a lease; remove such keys from it, "
+            "or delete them first",
+            diff->changed.name, diff->leased_changes, human_plural(diff->leased_changes));
+    exit = records_check(&diff->changed, &ctl->client, NULL);
+    return exit == CTL_OK ? plan_fits_one_transaction(ctl, &diff->plan, is_one_transaction_out)
+                          : exit;
+}
+
+static int follow(struct ctl *ctl, const struct diff *diff)
+{
+    bool is_one_transaction = false;
+    int exit = check(ctl, diff, &is_one_transaction);
+
+    if (exit != CTL_OK) {
+        say("Nothing was written.");
+        return exit;
+    }
+    if (!is_one_transaction)
+        say("That takes several transactions, because it exceeds cluster.max_txn_ops or the size "
+            "of "
+            "one.\nReaders see the steps after revision %" PRIu64 ", and the deletes come last.",
+            diff->revision);
+    exit = confirm(ctl->args.has[FLAG_YES], "If one of these keys changes meanwhile, %s.",
+                   is_one_transaction ? "nothing is written" : "apply stops there");
+    return exit == CTL_OK ? carry_out(ctl, &diff->plan, is_one_transaction) : exit;
+}
+
+int run_apply(struct ctl *ctl)
+{
+    struct diff diff;
+    int exit = diff_make(ctl, &diff);
+
+    if (exit == CTL_OK)
+        summarize(&diff);
+    /* main() reports a list that could not be printed, and an error must not follow a write. */
+    if (exit == CTL_OK && plan_size(&diff.plan) > 0 && !ferror(stdout))
+        exit = follow(ctl, &diff);
+    diff_fini(&diff);
+    return exit;
+}

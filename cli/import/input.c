@@ -1,0 +1,151 @@
+#include "cli/import/input.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/mem.h"
+#include "cli/commands/commands.h"
+#include "cli/import/directory.h"
+#include "cli/import/spool.h"
+
+struct reading {
+    const struct args *args;
+    struct import_input *input;
+    bool is_directory;
+    struct import_reader reader;
+    int spool_error;
+    struct buf key; /* with --prefix */
+    struct progress progress;
+};
+
+static bool fail_spool(struct reading *r)
+{
+    r->spool_error = errno;
+    return source_fail(&r->reader.source, 0,
+                       "cannot keep its keys in %s: %s; set TMPDIR to another directory",
+                       spool_directory(), strerror(errno));
+}
+
+static bool on_record(struct import_reader *reader, struct dkv_slice key, struct dkv_slice value,
+                      uint64_t line)
+{
+    struct reading *r = reader->context;
+
+    if (reader->has_prefix) {
+        buf_reset(&r->key);
+        buf_add_text(&r->key, r->args->text[FLAG_ADD_PREFIX]);
+        buf_add(&r->key, key.data, key.len);
+        key = slice_of_buf(&r->key);
+    }
+    if (key.len > IMPORT_KEY_MAX)
+        return source_fail(&reader->source, line,
+                           "with --prefix the key has %zu bytes; no cluster takes more than %d",
+                           key.len, IMPORT_KEY_MAX);
+    progress_update(&r->progress, reader->source.bytes_read);
+    return records_add(&r->input->records, key, value, line) || fail_spool(r);
+}
+
+static bool read_records(struct reading *r, FILE *file)
+{
+    struct records *records = &r->input->records;
+
+    if (r->args->has[FLAG_DRY_RUN])
+        return import_read(&r->reader, file);
+    records->spool = spool_open();
+    if (records->spool == NULL)
+        return fail_spool(r);
+    if (r->is_directory ? !import_directory(&r->reader, r->args->operands[0])
+                        : !import_read(&r->reader, file))
+        return false;
+    return fflush(records->spool) == 0 || fail_spool(r);
+}
+
+static void warn(const struct reading *r)
+{
+    const struct import_reader *reader = &r->reader;
+    const char *name = r->input->records.name;
+    bool has_settings =
+        r->is_directory || reader->format == IMPORT_ENV || reader->format == IMPORT_JSON;
+
+    if (reader->count > 0 && reader->advice != NULL)
+        say_warning("%s is read as a table; %s", name, reader->advice);
+    for (int i = 0; i < IMPORT_LOSS_COUNT; i++) {
+        if (reader->warnings[i][0] != '\0')
+            say_warning("%s: %s", name, reader->warnings[i]);
+    }
+    if (has_settings && r->key.len > 0 &&
+        !key_is_folder(slice_of_text(r->args->text[FLAG_ADD_PREFIX])))
+        say_warning("the prefix does not end with a slash, so the keys are named like \"%.*s\"",
+                    (int)r->key.len, (const char *)r->key.data);
+}
+
+static int check_content(const struct reading *r)
+{
+    const struct records *records = &r->input->records;
+    const char *advice = r->reader.advice != NULL ? r->reader.advice : "";
+    const char *separator = advice[0] != '\0' ? "; " : "";
+
+    if (r->reader.format == IMPORT_ETCD && records->longest_value.value_len == 0 &&
+        r->args->number[FLAG_FORMAT] == IMPORT_AUTO)
+        return say_error(CTL_FAILED,
+                         "%s has no values, as with --keys-only; add --format etcd to "
+                         "import empty values\nNothing was written.",
+                         records->name);
+    if (records->count == 0 && r->input->needs_keys)
+        return say_error(CTL_FAILED, "%s has no keys%s%s\nNothing was written.", records->name,
+                         separator, advice);
+    if (records->count == 0)
+        say_warning("%s has no keys%s%s", records->name, separator, advice);
+    warn(r);
+    return CTL_OK;
+}
+
+static int read_file(struct reading *r, FILE *file)
+{
+    struct stat facts = {0};
+    bool is_good;
+
+    (void)fstat(fileno(file), &facts);
+    r->is_directory = r->input->takes_directory && file != stdin && S_ISDIR(facts.st_mode);
+    if (r->is_directory && (r->reader.format != IMPORT_AUTO || r->reader.encoding != NULL))
+        return say_error(CTL_USAGE, "each file of a directory is one value with its exact bytes; "
+                                    "leave out --format and --encoding");
+    progress_start(&r->progress, "Checking", NULL, r->is_directory ? 0 : (uint64_t)facts.st_size);
+    is_good = read_records(r, file);
+    progress_finish(&r->progress);
+    if (!is_good)
+        return say_error(exit_of_errno(r->spool_error), "%s: %s\nNothing was written.",
+                         r->input->records.name, r->reader.source.error);
+    return check_content(r);
+}
+
+int import_input_read(struct import_input *input, const struct args *args)
+{
+    const char *prefix = args->text[FLAG_ADD_PREFIX];
+    struct reading *r;
+    FILE *file;
+    int exit;
+
+    if (prefix != NULL && slice_find_control(slice_of_text(prefix)) != NULL)
+        return say_error(CTL_USAGE, "--prefix has a control character");
+    file = input_open(args->operands[0]);
+    if (file == NULL)
+        return CTL_FAILED;
+    input->records.name = input_name(args->operands[0]);
+    r = xcalloc(1, sizeof(*r));
+    r->args = args;
+    r->input = input;
+    r->reader.format = (enum import_format)args->number[FLAG_FORMAT];
+    r->reader.encoding = args->text[FLAG_ENCODING];
+    r->reader.has_prefix = prefix != NULL;
+    r->reader.on_record = on_record;
+    r->reader.context = r;
+    exit = read_file(r, file);
+    input->format = r->reader.format;
+    input_close(file);
+    buf_fini(&r->key);
+    free(r);
+    return exit;
+}

@@ -1,0 +1,152 @@
+#include "cli/import/records.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "cli/fields.h"
+#include "cli/import/room.h"
+#include "cli/import/spool.h"
+#include "cli/import/upload.h"
+#include "cli/status/survey.h"
+#include "cli/term/escape.h"
+#include "cli/term/term.h"
+
+/* A small write does not wait for the members to report their room. */
+enum { SURVEY_ABOVE_BYTES = 192 * 1024 };
+
+static void set_extreme(struct extreme *extreme, struct dkv_slice key, size_t value_len,
+                        uint64_t line)
+{
+    buf_set(&extreme->key, key);
+    /* The test is a PUT, whose path takes no control characters. */
+    for (size_t i = 0; i < key.len; i++) {
+        if (slice_find_control((struct dkv_slice){extreme->key.data + i, 1}) != NULL)
+            extreme->key.data[i] = '?';
+    }
+    extreme->value_len = value_len;
+    extreme->line = line;
+}
+
+bool records_add(struct records *records, struct dkv_slice key, struct dkv_slice value,
+                 uint64_t line)
+{
+    if (key.len > records->longest_key.key.len)
+        set_extreme(&records->longest_key, key, 0, line);
+    if (value.len > records->longest_value.value_len)
+        set_extreme(&records->longest_value, key, value.len, line);
+    room_add_record(&records->footprint, key.len, value.len);
+    records->has_control_keys |= slice_find_control(key) != NULL;
+    records->count++;
+    return records->spool == NULL || spool_write(records->spool, key, value, line);
+}
+
+void records_fini(struct records *records)
+{
+    spool_close(records->spool);
+    buf_fini(&records->longest_key.key);
+    buf_fini(&records->longest_value.key);
+}
+
+/* --- the check --- */
+
+/* It names the key too, because a whole file of JSON may be one line. */
+static int refuse(const struct records *records, uint64_t line, struct dkv_slice key,
+                  const struct verdict *verdict)
+{
+    /* The place in a trial transaction, such as "else[0].put.key: ", means nothing to the user. */
+    const char *text = verdict->text, *place = strstr(text, ": else[0]");
+    const char *rest = place != NULL ? strchr(place + 1, ':') : NULL;
+    struct buf message = {0};
+    int exit;
+
+    if (line != 0)
+        buf_addf(&message, "%s: line %" PRIu64 ": ", records->name, line);
+    buf_addf(&message, "%.*s%s\nThe key is \"", rest != NULL ? (int)(place - text) : 0, text,
+             rest != NULL ? rest : text);
+    escape_line(&message, key);
+    exit = say_error(verdict->exit == CTL_USAGE ? CTL_LIMIT : verdict->exit, "%s\".",
+                     buf_to_text(&message));
+    buf_fini(&message);
+    return exit;
+}
+
+/* A write whose condition cannot hold changes nothing, but meets the cluster's limits and rules. */
+static int check_limit(const struct records *records, struct client *client,
+                       const struct extreme *extreme)
+{
+    struct call call = {.method = "PUT", .header = UPLOAD_NEVER_MATCHES};
+    void *zeros = xcalloc(1, extreme->value_len);
+    int exit;
+
+    call.body = (struct dkv_slice){zeros, extreme->value_len};
+    call_path(&call, "/kv/", slice_of_buf(&extreme->key));
+    exit = client_try(client, &call);
+    if (exit == CTL_CONDITION)
+        exit = CTL_OK;
+    else if (call_failed_with(&call, "bad_key") || call_failed_with(&call, "value_too_long") ||
+             call_failed_with(&call, "right_missing"))
+        exit = refuse(records, extreme->line, slice_of_buf(&extreme->key), &call.verdict);
+    else
+        call_report(&call);
+    call_fini(&call);
+    free(zeros);
+    return exit;
+}
+
+static int check_each_key(const struct records *records, struct client *client)
+{
+    struct spool_record record = {0};
+    struct upload_match refused;
+    int exit = upload_find(client, records->spool, records->count, UPLOAD_FIND_REFUSED, &refused);
+    bool is_readable;
+
+    if (exit != CTL_OK || !refused.is_found)
+        return exit;
+    is_readable = spool_rewind(records->spool);
+    for (uint64_t i = 0; is_readable && i <= refused.index; i++)
+        is_readable = spool_read(records->spool, &record);
+    exit = is_readable ? refuse(records, record.line, slice_of_buf(&record.key), &refused.verdict)
+                       : spool_report("the keys");
+    spool_record_fini(&record);
+    return exit;
+}
+
+static bool is_known_empty(const json_t *survey)
+{
+    const json_t *nodes = json_object_get(survey, "nodes");
+
+    FOR_EACH_JSON (node, nodes) {
+        if (!field_exists(node, "keys") || field_u64(node, "keys") > 0)
+            return false;
+    }
+    return json_array_size(nodes) > 0;
+}
+
+static int check_room(const struct records *records, struct client *client, bool *is_empty_out)
+{
+    uint64_t bytes = records->footprint.key_bytes + records->footprint.value_bytes;
+    json_t *survey = bytes > SURVEY_ABOVE_BYTES ? survey_take(client) : NULL;
+    int exit = room_check(client, survey, records->spool, &records->footprint);
+
+    if (is_empty_out != NULL)
+        *is_empty_out = is_known_empty(survey);
+    json_decref(survey);
+    return exit;
+}
+
+int records_check(const struct records *records, struct client *client, bool *is_empty_out)
+{
+    int exit;
+
+    dkv_assert(records->spool != NULL && records->count > 0);
+    exit = check_limit(records, client, &records->longest_key);
+    if (exit == CTL_OK && records->longest_value.value_len > 0)
+        exit = check_limit(records, client, &records->longest_value);
+    /* A client without credentials may write all keys or none. */
+    if (exit == CTL_OK && (client_has_credentials(client) || records->has_control_keys))
+        exit = check_each_key(records, client);
+    return exit == CTL_OK ? check_room(records, client, is_empty_out) : exit;
+}

@@ -1,0 +1,64 @@
+/* The conditional writes of `revert` and `apply`.
+ *
+ * A plan is complete before its first write, because the writes may push the revision that it reads
+ * out of a full history.  It lies in spools, so any number of keys needs little memory.  A function
+ * that returns an exit code has said why it failed. */
+#ifndef CLI_PLAN_PLAN_H
+#define CLI_PLAN_PLAN_H
+
+#include "cli/commands/commands.h"
+#include "cli/import/spool.h"
+
+enum plan_action { PLAN_CREATE, PLAN_CHANGE, PLAN_DELETE, PLAN_SKIP, PLAN_ACTIONS };
+
+/* All is borrowed. */
+struct plan_step {
+    enum plan_action action;
+    struct dkv_slice key, value;
+    const char *lease; /* or empty */
+    uint64_t revision; /* The key must still have it; 0 stands for an absent key. */
+    size_t old_value_bytes;
+};
+
+/* Zero it, set the first four fields, and call plan_open. */
+struct plan {
+    const char *activity;    /* the label of the progress bar */
+    struct dkv_slice prefix; /* of all keys; borrowed */
+    bool deletes_last;
+    bool stops_at_conflict; /* Otherwise a key that has changed meanwhile is left out. */
+
+    uint64_t counts[PLAN_ACTIONS];
+    uint64_t bytes;     /* of the JSON of all steps */
+    uint64_t old_bytes; /* of the records that they replace */
+    FILE *steps, *last_steps;
+    struct buf operation;
+};
+
+static inline uint64_t plan_size(const struct plan *plan)
+{
+    return plan->counts[PLAN_CREATE] + plan->counts[PLAN_CHANGE] + plan->counts[PLAN_DELETE];
+}
+
+/* What a step takes in the body of a transaction at most, with its condition. */
+static inline size_t plan_step_bytes(size_t key_len, size_t operation_len)
+{
+    enum { PUNCTUATION = 64 };
+
+    return key_len * 4 / 3 + operation_len + PUNCTUATION;
+}
+
+/* Call plan_fini in any case. */
+int plan_open(struct plan *plan);
+int plan_add(struct plan *plan, const struct plan_step *step);
+/* Ends the adding. */
+int plan_rewind(struct plan *plan);
+/* Reads the steps in order.  The record has the key, its operation of POST /txn, and in `line` the
+ * revision that the key must still have. */
+int plan_read(const struct plan *plan, uint64_t index, struct spool_record *step_out);
+void plan_fini(struct plan *plan);
+
+/* These begin a row of the printed plan with the action and the key.  The first gives the row. */
+json_t *plan_json_row(enum plan_action action, struct dkv_slice key);
+void plan_grid_row(struct grid *grid, enum plan_action action, struct dkv_slice key);
+
+#endif

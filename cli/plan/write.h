@@ -1,0 +1,21 @@
+/* Carries out a plan with conditional writes, in as few transactions as the cluster allows. */
+#ifndef CLI_PLAN_WRITE_H
+#define CLI_PLAN_WRITE_H
+
+#include "cli/plan/plan.h"
+
+struct applied {
+    uint64_t keys, transactions;
+    uint64_t first_revision, revision; /* of the first transaction, and of the last */
+    uint64_t missed; /* keys that have changed, or whose lease has ended, since the plan was made */
+};
+
+/* Asks whether the cluster takes the plan as one transaction, and writes nothing.  Returns the exit
+ * code, and has said why it failed. */
+int plan_fits_one_transaction(struct ctl *ctl, const struct plan *plan, bool *fits_out);
+/* Names each key that it misses.  Returns the exit code, and has said why it failed; the result
+ * counts then too. */
+int plan_write(struct ctl *ctl, const struct plan *plan, bool is_one_transaction,
+               struct applied *result_out);
+
+#endif

@@ -1,0 +1,198 @@
+#include "cli/settings/diff.h"
+
+#include "cli/plan/state.h"
+#include "cli/term/escape.h"
+#include "kv/txn.h"
+
+struct comparison {
+    struct ctl *ctl;
+    struct diff *diff;
+    struct state present;
+    struct spool_record record;
+    struct grid grid;
+    struct progress progress;
+    uint64_t compared;
+};
+
+/* --- the list --- */
+
+static void show_json(struct comparison *c, const struct plan_step *step, struct dkv_slice old)
+{
+    json_t *row = plan_json_row(step->action, step->key);
+
+    if (c->ctl->args.has[FLAG_SHOW_VALUES] && step->action != PLAN_CREATE)
+        field_set_bytes(row, "old_value", old);
+    if (c->ctl->args.has[FLAG_SHOW_VALUES] && step->action != PLAN_DELETE)
+        field_set_bytes(row, "value", step->value);
+    print_json_line(row);
+    json_decref(row);
+}
+
+static void show_row(struct comparison *c, const struct plan_step *step, struct dkv_slice old)
+{
+    plan_grid_row(&c->grid, step->action, step->key);
+    if (c->ctl->args.has[FLAG_SHOW_VALUES]) {
+        grid_add_bytes(&c->grid, old);
+        grid_add_bytes(&c->grid, step->value);
+    }
+}
+
+static int add_step(struct comparison *c, struct plan_step step, uint64_t line)
+{
+    struct dkv_slice old = slice_of_text("");
+
+    if (step.action != PLAN_CREATE) {
+        old = slice_of_buf(&c->present.value);
+        step.revision = c->present.key_revision;
+    }
+    step.old_value_bytes = old.len;
+    step.lease = "";
+    if (c->ctl->output == OUTPUT_JSON)
+        show_json(c, &step, old);
+    else
+        show_row(c, &step, old);
+    if (!records_add(&c->diff->changed, step.key, step.value, line))
+        return spool_report("the changes");
+    return plan_add(&c->diff->plan, &step);
+}
+
+/* --- keys that the input lacks --- */
+
+static int prune_key(struct comparison *c)
+{
+    struct dkv_slice key = slice_of_buf(&c->present.key);
+
+    c->progress.total++;
+    progress_update(&c->progress, ++c->compared);
+    if (c->present.lease[0] == '\0')
+        return add_step(c, (struct plan_step){.action = PLAN_DELETE, .key = key}, 0);
+    c->diff->leased_spared++;
+    return CTL_OK;
+}
+
+/* Without `next`, it prunes up to the end of the prefix. */
+static int prune_before(struct comparison *c, const struct wanted_key *next)
+{
+    int exit = CTL_OK;
+
+    while (exit == CTL_OK && !c->present.is_over &&
+           (next == NULL || kv_key_compare(slice_of_buf(&c->present.key), next->key) < 0)) {
+        exit = prune_key(c);
+        if (exit == CTL_OK)
+            exit = state_next(&c->present);
+    }
+    return exit;
+}
+
+/* --- keys of the input --- */
+
+static int add_put(struct comparison *c, enum plan_action action, const struct wanted_key *wanted)
+{
+    struct plan_step step = {.action = action, .key = wanted->key};
+    int exit = wanted_read(&c->diff->wanted, wanted, &c->record);
+
+    step.value = slice_of_buf(&c->record.value);
+    return exit == CTL_OK ? add_step(c, step, c->record.line) : exit;
+}
+
+static void warn_of_lease(struct dkv_slice key, const char *consequence)
+{
+    struct buf shown = {0};
+
+    escape_line(&shown, key);
+    say_warning("\"%s\" is a lock or has a lease or TTL, so %s", buf_to_text(&shown), consequence);
+    buf_fini(&shown);
+}
+
+static int compare_values(struct comparison *c, const struct wanted_key *wanted)
+{
+    struct kv_digest present = kv_digest_of(wanted->key, slice_of_buf(&c->present.value));
+    bool is_equal = kv_digest_equal(present, wanted->digest);
+    bool has_lease = c->present.lease[0] != '\0';
+
+    if (has_lease)
+        warn_of_lease(wanted->key, is_equal ? "it can expire" : "apply refuses to change it");
+    if (is_equal) {
+        c->diff->unchanged++;
+        return CTL_OK;
+    }
+    c->diff->leased_changes += has_lease;
+    return add_put(c, PLAN_CHANGE, wanted);
+}
+
+static int compare_key(struct comparison *c, const struct wanted_key *wanted)
+{
+    int exit = c->ctl->args.has[FLAG_PRUNE] ? prune_before(c, wanted)
+                                            : state_seek(&c->present, wanted->key);
+
+    if (exit != CTL_OK)
+        return exit;
+    progress_update(&c->progress, ++c->compared);
+    if (c->present.is_over || kv_key_compare(slice_of_buf(&c->present.key), wanted->key) != 0)
+        return add_put(c, PLAN_CREATE, wanted);
+    exit = compare_values(c, wanted);
+    return exit == CTL_OK ? state_next(&c->present) : exit;
+}
+
+static int compare(struct ctl *ctl, struct diff *diff)
+{
+    static const char *const titles[] = {"ACTION", "KEY", NULL};
+    static const char *const with_values[] = {"ACTION", "KEY", "OLD", "NEW", NULL};
+    struct comparison c = {.ctl = ctl, .diff = diff};
+    int exit;
+
+    c.present = (struct state){.ctl = ctl, .range = diff->plan.prefix, .is_prefix = true};
+    grid_init(&c.grid, ctl->args.has[FLAG_SHOW_VALUES] ? with_values : titles,
+              ctl->output == OUTPUT_RAW);
+    progress_start(&c.progress, "Comparing", "keys", diff->wanted.count);
+    exit = state_next(&c.present);
+    for (size_t i = 0; i < diff->wanted.count && exit == CTL_OK; i++)
+        exit = compare_key(&c, &diff->wanted.keys[i]);
+    if (exit == CTL_OK && ctl->args.has[FLAG_PRUNE])
+        exit = prune_before(&c, NULL);
+    progress_finish(&c.progress);
+    if (exit == CTL_OK && ctl->output != OUTPUT_JSON && plan_size(&diff->plan) > 0)
+        grid_flush(&c.grid);
+    diff->revision = c.present.revision;
+    grid_discard(&c.grid);
+    state_fini(&c.present);
+    spool_record_fini(&c.record);
+    return exit;
+}
+
+static int open_plan(struct diff *diff, const char *prefix)
+{
+    diff->plan =
+        (struct plan){.activity = "Applying", .deletes_last = true, .stops_at_conflict = true};
+    diff->plan.prefix =
+        prefix != NULL ? slice_of_text(prefix) : wanted_common_prefix(&diff->wanted);
+    diff->changed = (struct records){.name = diff->input.records.name, .spool = spool_open()};
+    return diff->changed.spool != NULL ? plan_open(&diff->plan) : spool_report("the changes");
+}
+
+int diff_make(struct ctl *ctl, struct diff *diff_out)
+{
+    const char *prefix = ctl->args.text[FLAG_ADD_PREFIX];
+    int exit;
+
+    *diff_out = (struct diff){.input = {.takes_directory = true, .needs_keys = true}};
+    if (ctl->args.has[FLAG_PRUNE] && (prefix == NULL || !key_is_folder(slice_of_text(prefix))))
+        return say_error(CTL_USAGE,
+                         "--prune needs a --prefix that ends with /, and deletes only below it");
+    exit = import_input_read(&diff_out->input, &ctl->args);
+    if (exit == CTL_OK)
+        exit = wanted_index(&diff_out->input.records, &diff_out->wanted);
+    if (exit == CTL_OK)
+        exit = open_plan(diff_out, prefix);
+    if (exit == CTL_OK)
+        exit = compare(ctl, diff_out);
+    return exit == CTL_OK ? plan_rewind(&diff_out->plan) : exit;
+}
+
+void diff_fini(struct diff *diff)
+{
+    plan_fini(&diff->plan);
+    records_fini(&diff->changed);
+    wanted_fini(&diff->wanted);
+    records_fini(&diff->input.records);
+}

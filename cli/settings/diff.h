@@ -1,0 +1,26 @@
+/* Compares the input of `diff` and `apply` with one revision of the cluster. */
+#ifndef CLI_SETTINGS_DIFF_H
+#define CLI_SETTINGS_DIFF_H
+
+#include "cli/import/input.h"
+#include "cli/plan/plan.h"
+#include "cli/settings/wanted.h"
+
+struct diff {
+    struct plan plan;
+    struct records changed; /* the keys of the plan, for records_check; a delete has no value */
+    uint64_t revision;
+    uint64_t unchanged;
+    uint64_t leased_changes; /* keys of the plan that have a lease now */
+    uint64_t leased_spared;  /* keys that --prune leaves for their lease */
+
+    struct import_input input;
+    struct wanted wanted;
+};
+
+/* Prints what differs.  Returns the exit code, and has said why it failed.  Call diff_fini in any
+ * case. */
+int diff_make(struct ctl *ctl, struct diff *diff_out);
+void diff_fini(struct diff *diff);
+
+#endif

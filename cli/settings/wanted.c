@@ -1,0 +1,90 @@
+#include "cli/settings/wanted.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "cli/fields.h"
+#include "kv/txn.h"
+
+static int compare(const void *a, const void *b)
+{
+    const struct wanted_key *one = a, *other = b;
+    int order = kv_key_compare(one->key, other->key);
+
+    return order != 0 ? order : (one->offset > other->offset) - (one->offset < other->offset);
+}
+
+static bool read_keys(struct wanted *wanted, const struct records *records)
+{
+    struct spool_record record = {0};
+    size_t used = 0;
+
+    while (wanted->count < records->count) {
+        struct wanted_key *next = &wanted->keys[wanted->count];
+
+        next->offset = ftell(wanted->spool);
+        if (!spool_read(wanted->spool, &record))
+            break;
+        dkv_assert(used + record.key.len <= records->footprint.key_bytes);
+        memcpy(wanted->names + used, record.key.data, record.key.len);
+        next->key = (struct dkv_slice){wanted->names + used, record.key.len};
+        next->digest = kv_digest_of(next->key, slice_of_buf(&record.value));
+        used += record.key.len;
+        wanted->count++;
+    }
+    spool_record_fini(&record);
+    return wanted->count == records->count;
+}
+
+/* As in an import, the later of two records with one key wins. */
+static void drop_duplicates(struct wanted *wanted)
+{
+    struct wanted_key *keys = wanted->keys;
+    size_t kept = 0;
+
+    for (size_t i = 0; i < wanted->count; i++) {
+        if (i + 1 == wanted->count || kv_key_compare(keys[i].key, keys[i + 1].key) != 0)
+            keys[kept++] = keys[i];
+    }
+    wanted->count = kept;
+}
+
+int wanted_index(const struct records *records, struct wanted *wanted_out)
+{
+    dkv_assert(records->count > 0);
+    *wanted_out = (struct wanted){.keys = xcalloc(records->count, sizeof(struct wanted_key)),
+                                  .names = xcalloc(1, records->footprint.key_bytes),
+                                  .spool = records->spool};
+    if (!spool_rewind(records->spool) || !read_keys(wanted_out, records))
+        return spool_report("the keys");
+    qsort(wanted_out->keys, wanted_out->count, sizeof(struct wanted_key), compare);
+    drop_duplicates(wanted_out);
+    return CTL_OK;
+}
+
+int wanted_read(const struct wanted *wanted, const struct wanted_key *key,
+                struct spool_record *record_out)
+{
+    if (fseek(wanted->spool, key->offset, SEEK_SET) != 0 || !spool_read(wanted->spool, record_out))
+        return spool_report("the keys");
+    return CTL_OK;
+}
+
+struct dkv_slice wanted_common_prefix(const struct wanted *wanted)
+{
+    struct dkv_slice prefix = wanted->keys[0].key, last = wanted->keys[wanted->count - 1].key;
+
+    while (prefix.len > last.len || memcmp(prefix.data, last.data, prefix.len) != 0 ||
+           slice_find_control(prefix) != NULL || !text_is_utf8(prefix.data, prefix.len))
+        prefix.len--;
+    return prefix;
+}
+
+void wanted_fini(struct wanted *wanted)
+{
+    free(wanted->keys);
+    free(wanted->names);
+}

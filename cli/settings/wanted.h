@@ -1,0 +1,31 @@
+/* The keys of an input in byte order, each with its last value.  Names and digests are in memory,
+ * and the values stay in the spool.  A function that returns an exit code has said why it failed. */
+#ifndef CLI_SETTINGS_WANTED_H
+#define CLI_SETTINGS_WANTED_H
+
+#include "cli/import/records.h"
+#include "cli/import/spool.h"
+#include "kv/record.h"
+
+struct wanted_key {
+    struct dkv_slice key;
+    struct kv_digest digest; /* of key and value */
+    long offset;             /* in the spool */
+};
+
+struct wanted {
+    struct wanted_key *keys;
+    size_t count;
+    uint8_t *names;
+    FILE *spool;
+};
+
+/* Borrows the spool of the records, which are not empty.  Call wanted_fini in any case. */
+int wanted_index(const struct records *records, struct wanted *wanted_out);
+int wanted_read(const struct wanted *wanted, const struct wanted_key *key,
+                struct spool_record *record_out);
+/* The longest text with which all keys begin.  It is borrowed. */
+struct dkv_slice wanted_common_prefix(const struct wanted *wanted);
+void wanted_fini(struct wanted *wanted);
+
+#endif

@@ -1,0 +1,276 @@
+"""dkvctl diff and apply."""
+import base64
+import contextlib
+import json
+import os
+import random
+import subprocess
+import tempfile
+from pathlib import Path
+
+import dkvctl
+from nodes import BUILDDIR, PATIENCE_S, WORK, Cluster, Tap, equal, tests_of
+
+
+def ctl(node, *args, says="", token=None, **options):
+    result = dkvctl.run([node], *args, token=token or node.cluster.token, **options)
+    assert says in result.stderr, result.stderr
+    return result
+
+
+def apply(node, prefix, text, *flags, **options):
+    return ctl(node, "apply", "--prefix=" + prefix, *flags, "-", stdin=text, **options)
+
+
+def field(item, name):
+    return item[name].encode() if name in item else base64.b64decode(item[name + "_b64"])
+
+
+def items(node, prefix=""):
+    lines = ctl(node, "export", "--", prefix).stdout.split("\n")[:-1]
+    return {field(item, "key"): item for item in map(json.loads, lines)}
+
+
+def values(node, prefix=""):
+    return {key: field(item, "value") for key, item in items(node, prefix).items()}
+
+
+def records(pairs):
+    return "".join(json.dumps({"key_b64": base64.b64encode(key).decode(),
+                               "value_b64": base64.b64encode(value).decode()}) + "\n" for key, value in pairs)
+
+
+def env(numbers, value):
+    return "".join(f"K{number:04}={value}\n" for number in numbers)
+
+
+def folder(files):
+    root = Path(tempfile.mkdtemp(dir=WORK))
+    for name, content in files.items():
+        (root / name).parent.mkdir(parents=True, exist_ok=True)
+        (root / name).write_bytes(content)
+    return root
+
+
+def undo(node, messages):
+    variables = dkvctl.environment(node.cluster.token) | dict(PATH=BUILDDIR, DKVCTL_YES="1")
+    result = subprocess.run(["/bin/bash", "-c", messages.splitlines()[-1]], env=variables, capture_output=True)
+    equal(result.returncode, 0, result.stderr)
+
+
+@contextlib.contextmanager
+def asking(node, prefix, text, answer=b"y\n"):
+    """Runs the block while apply waits for the answer."""
+    command = dkvctl.command([node], "apply", "--prune", "--prefix", prefix, folder({"f": text.encode()}) / "f")
+    command.remove("--yes")
+    keyboard, terminal = os.openpty()
+    with subprocess.Popen(command, stdin=terminal, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True,
+                          env=dkvctl.environment(node.cluster.token)) as process, open(keyboard, "wb", 0) as keys:
+        process.messages = ""
+        while "meanwhile" not in process.messages:
+            line = process.stderr.readline()
+            assert line, process.messages
+            process.messages += line
+        yield process
+        keys.write(answer)
+        process.messages += process.stderr.read()
+        process.wait(PATIENCE_S)
+    os.close(terminal)
+
+
+def test_the_first_write_of_a_cluster_can_be_undone(node):
+    result = ctl(node, "apply", "-", stdin="A=1\nB=2\n", says="of any key")
+    equal(values(node), {b"A": b"1", b"B": b"2"})
+    undo(node, result.stderr)
+    equal(values(node), {})
+
+
+def test_diff_shows_values_only_on_request(node):
+    apply(node, "d/", "A=secret1\nB=secret2\nC=same\n")
+    before, diff = items(node), ["diff", "--prefix", "d/", "-"]
+    changed = dict(stdin='A="secret3\x1b"\nC=same\nD=secret4\n', code=4)
+    equal(ctl(node, *diff, "-o", "raw", **changed).stdout, "change\td/A\ncreate\td/D\n")
+    for output in "table", "json":
+        result = ctl(node, *diff, "--prune", "-o", output, **changed)
+        assert "d/B" in result.stdout and "secret" not in result.stdout + result.stderr
+    assert "secret1  secret3\\x1b" in ctl(node, *diff, "--values", **changed).stdout
+    equal(list(map(json.loads, ctl(node, *diff, "--prune", "--values", "-ojson", **changed).stdout.splitlines())),
+          [dict(action="change", key="d/A", old_value="secret1", value="secret3\x1b"),
+           dict(action="delete", key="d/B", old_value="secret2"), dict(action="create", key="d/D", value="secret4")])
+    equal(ctl(node, *diff, stdin="C=same").stdout, "")
+    equal(items(node), before)
+
+
+def test_the_changes_are_one_revision_and_none_are_none(node):
+    apply(node, "one/", env(range(2500), "old"))
+    text = env(range(2490), "old") + env(range(0, 2360, 20), "new")
+    since = node.ask("GET", "/revision").json()["revision"]
+    assert "several" not in apply(node, "one/", text, "--prune").stderr
+    changes = node.ask("GET", f"/history/?prefix=one/&since={since}&limit=1000").json()["changes"]
+    equal((len(changes), len({change["revision"] for change in changes})), (128, 1))
+    requests = apply(node, "one/", text, "--prune", "--yes=no", "--debug", says="Nothing differs").stderr
+    assert "PUT" not in requests and "/txn" not in requests, requests
+    # The page between these keys is not read.
+    equal(apply(node, "one/", env([1, 2489], "old"), "--debug", says="Nothing differs").stderr.count("curl "), 2)
+    ctl(node, "del", "--prefix", "one/")
+
+
+def test_it_asks_and_writes_nothing_after_a_concurrent_change(node):
+    apply(node, "race/", "A=1\nB=1\nSAME=1")
+    apply(node, "race/", "A=2", "--yes=no", code=2, says="add --yes")
+    for key, answer, code in ("SAME", b"n\n", 1), ("A", b"y\n", 4), ("B", b"y\n", 4), ("C", b"y\n", 4):
+        with asking(node, "race/", "A=2\nC=2\nSAME=1", answer) as process:
+            node.put("race/" + key, "1")
+            before = items(node)
+        equal((process.returncode, items(node)), (code, before))
+        assert code == 1 or f'"race/{key}"' in process.messages, process.messages
+    with asking(node, "race/", "A=2\nSAME=1") as process:
+        node.put("race/SAME", "theirs")
+        before = values(node)
+    equal((process.returncode, node.get("race/A")), (0, b"2"))
+    undo(node, process.messages)
+    equal(values(node), before)
+
+
+def test_a_large_plan_deletes_last_and_can_be_finished(node):
+    node.put("large/A", "removed")
+    with asking(node, "large/", env(range(300), 1)) as process:
+        assert "cluster.max_txn_ops" in process.messages
+        node.put("large/K0200", "theirs")
+    equal((process.returncode, node.get("large/A"), node.get("large/K0200")), (4, b"removed", b"theirs"))
+    assert "128 of 301" in process.messages and "dkvctl revert" in process.messages, process.messages
+    apply(node, "large/", env(range(300), 1), "--prune", says="128 unchanged")
+    equal(list(values(node, "large/").values()), [b"1"] * 300)
+
+
+def test_large_old_and_new_values_take_several_transactions(node):
+    for number in range(17):
+        node.put(f"big/{number}", b"o" * (2 << 20))
+    apply(node, "big/", "A=1", "--prune", says="several transactions")
+    apply(node, "big/", env(range(3), "a" * 1000000), "--prune", says="in 1 transaction")
+    apply(node, "big/", env(range(3), "b" * 1500000), "--prune", says="several transactions")
+    equal(list(values(node, "big/").values()), [b"b" * 1500000] * 3)
+    ctl(node, "del", "--prefix", "big/")
+
+
+def test_locks_and_leased_keys_stay(node):
+    node.put("held/TTL", "1", "?ttl=1h")
+    equal(node.ask("POST", "/lock/held/LOCK?ttl=1h", "me").status, 200)
+    before = items(node, "held/")
+    apply(node, "held/", "A=1\nLOCK=you", code=4, says='"held/LOCK" is a lock')
+    apply(node, "held/", "TTL=1", "--prune", says="can expire")
+    undo(node, apply(node, "held/", "A=1", "--prune", says="leaves 2 keys").stderr)
+    equal(items(node, "held/"), before)
+
+
+def test_bad_input_writes_nothing(node):
+    node.put("bad/A", "1")
+    before = items(node)
+    for text in "", "\n", "# only a comment\n", "{}", "[]", "null", "key,value\n", "<html>404</html>", 'B=1\nC="open':
+        apply(node, "bad/", text, "--prune", code=1, says="Nothing was written")
+    apply(node, "bad", "B=1", "--prune", code=2, says="ends with /")
+    ctl(node, "apply", "--prune", "-", stdin="B=1", code=2, says="ends with /")
+    apply(node, "bad/", env(range(200), 1) + "Z=" + "z" * (3 << 20), code=9, says='"bad/Z"')
+    equal(items(node), before)
+
+
+def test_a_prefix_without_its_slash_gets_a_warning(node):
+    for command, code in (["import", "--dry-run"], 0), (["diff"], 4):
+        for text in "A=1", '{"A": "1"}':
+            ctl(node, *command, "--prefix", "shop", "-", stdin=text, code=code, says='named like "shopA"')
+        assert "warning" not in ctl(node, *command, "--prefix", "shop", "-", stdin="key,value\na,1", code=code).stderr
+
+
+def test_only_the_changed_keys_need_the_permission_to_write(node):
+    def token(name, *rules):
+        return node.ask("PUT", "/access/tokens/" + name, {"rules": rules}).json()["token"]
+
+    node.put("acl/Z", "kept")
+    reads, many = ("allow read acl/", "allow list acl/"), env(range(200), 1)
+    reader, writer = token("r", *reads), token("w", *reads, "allow write acl/", "deny write acl/Z")
+    ctl(node, "diff", "-", stdin="key,value\nacl/A,1\nacl/B,1", token=reader, code=4)
+    apply(node, "acl/", "A=1", token=reader, code=8, says="write")
+    apply(node, "acl/", "A=1", token=token("n", "allow read acl/", "allow write acl/"), code=8, says="list")
+    apply(node, "acl/", "Z=1", token=token("h", *reads, "allow write acl/", "deny read acl/Z"), code=8, says="read")
+    apply(node, "acl/", many + "Z=2", token=writer, code=8, says='"acl/Z"')
+    apply(node, "acl/", many, "--prune", token=writer, code=8, says='"acl/Z"')
+    equal(values(node, "acl/"), {b"acl/Z": b"kept"})
+    apply(node, "acl/", many + "Z=kept", "--prune", token=writer, says="Applied 200")
+
+
+def test_each_file_of_a_directory_is_a_key(node):
+    exact = b"\xef\xbb\xbfa: 1\r\n\0\xff"
+    root = folder({"a b.yaml": exact, "sub/empty": b"", ".git/config": b"1", "sub/.swp": b"1", "..data/x": b"x"})
+    (root / "x").symlink_to("..data/x")
+    (root / "same").symlink_to(root / "sub")
+    command = ["apply", "--prefix", "dir/", "--prune", root]
+    ctl(node, *command)
+    outside = Path(f"{root}2")
+    outside.write_text("1")
+    bad = root / "sub/bad"
+    for make, says in ((lambda: bad.symlink_to(outside), "leaves the directory"),
+                       (lambda: bad.symlink_to(".."), "loop"),
+                       (lambda: bad.symlink_to("absent"), "no target"), (lambda: os.mkfifo(bad), "pipe"),
+                       (lambda: bad.write_bytes(bytes(9 << 20)), "8 MiB")):
+        make()
+        assert "/bad" in ctl(node, *command, code=1, says=says).stderr
+        bad.unlink()
+    ctl(node, *command[:-1], folder({"a\n": b""}), code=1, says="control character")
+    ctl(node, *command[:-1], folder({".keep": b""}), code=1, says="no keys")
+    ctl(node, *command, "--format", "env", code=2, says="exact bytes")
+    equal(values(node, "dir/"), {b"dir/a b.yaml": exact, b"dir/sub/empty": b"", b"dir/same/empty": b"", b"dir/x": b"x"})
+
+
+def random_input(rng):
+    """Returns the pairs, of which the last of a key wins, and their file or directory."""
+    kind = rng.choice(["records", "records", "env", "json", "directory"])
+    letters = [b"a", b"B", b"_"] + ([b"/", b"\0", b"\xff", b"\n", "é".encode()] if kind == "records" else [])
+    texts = [b"", b"1", b"two"] + ([b"\0\xfe\r\n", rng.randbytes(700)] if kind in ("records", "directory") else [])
+    pairs = [(b"k" + b"".join(rng.choices(letters, k=rng.randrange(6))), rng.choice(texts))
+             for _ in range(rng.choice([1, 5, 60, 400]))]
+    if kind == "directory":
+        return pairs, folder({key.decode(): value for key, value in pairs})
+    if kind == "env":
+        return pairs, folder({"f": b"".join(b"%s=%s\n" % pair for pair in pairs)}) / "f"
+    text = records(pairs) if kind == "records" else json.dumps({key.decode(): value.decode() for key, value in pairs})
+    return pairs, folder({"f": text.encode()}) / "f"
+
+
+def test_any_input_is_applied_exactly_and_can_be_undone(node):
+    rng = random.Random(int(os.environ.get("TEST_SEED", "1")))
+    for _ in range(200 if os.environ.get("TEST_FULL") else 15):
+        prefix = rng.choice(["p/", "p/ka/", "-it's $p/"])
+        for neighbor in prefix[:-1], prefix[:-1] + ".", prefix[:-1] + "0":
+            node.put(neighbor, str(rng.random()))
+        pairs, path = random_input(rng)
+        before, operands, start = items(node), ["--prune", "--prefix=" + prefix, path], prefix.encode()
+        result = ctl(node, "apply", *operands)
+        equal(ctl(node, "diff", *operands).stdout, "")
+        after, wanted = items(node), {start + key: value for key, value in pairs}
+        equal({key: field(item, "value") for key, item in after.items() if key.startswith(start)}, wanted)
+        for key in before.keys() | after.keys():
+            if not key.startswith(start) or key in before and field(before[key], "value") == wanted.get(key):
+                equal(after.get(key), before.get(key))
+        if after != before:
+            undo(node, result.stderr)
+            equal(values(node), {key: field(item, "value") for key, item in before.items()})
+        # The next round begins with these keys beside the older ones.
+        ctl(node, "apply", *operands[1:])
+        equal(values(node), {key: field(item, "value") for key, item in before.items()} | wanted)
+
+
+def test_the_limit_of_the_cluster_decides(_):
+    with Cluster(1, conf="[cluster]\nmax_txn_ops = 1000") as cluster:
+        apply(cluster.leader(), "a/", env(range(1000), 1), says="in 1 transaction")
+        apply(cluster.leader(), "a/", env(range(1001), 2), says="several transactions")
+
+
+def main():
+    tap = Tap()
+    with Cluster(1, tokens=True) as cluster:
+        for test in tests_of(globals()):
+            tap.run(test, cluster.leader())
+    tap.finish()
+
+
+main()
