@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "kv/versions.h"
 
 static const char *oldest_release(const struct admission *a)
 {
@@ -35,8 +36,8 @@ static bool check_joiner(const struct admission *a, const struct net_hello *hell
         return admission__refuse_too_old(a, hello->name, answer);
     /* Before 0.6, which remembers renewals, a node without leases could not read times. */
     if ((!replica_admits_version(a->replica, 1 + hello->features) ||
-         (1 + hello->features < KV_COMMAND_VERSION_TXN && !hello->remembers_renewals)) &&
-        !replica_admits_version(a->replica, KV_COMMAND_VERSION_TXN))
+         (1 + hello->features < KV_SINCE_TRANSACTIONS && !hello->remembers_renewals)) &&
+        !replica_admits_version(a->replica, KV_SINCE_TRANSACTIONS))
         return admission__refuse(
             answer, NET_UNKNOWN_NODE,
             "the cluster has data that node %s cannot read: it needs dkvd %s or newer, and a "

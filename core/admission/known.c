@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "kv/command.h"
+#include "kv/versions.h"
 
 const struct datadir_peer *admission_known_peer(const struct admission *a, raft_id id)
 {
@@ -131,11 +132,10 @@ static struct datadir_peer learn_incarnation(struct admission *a, raft_id id, ui
 unsigned admission__version_of(const struct admission *a, const struct net_hello *hello)
 {
     const struct datadir_peer *known = known_peers_find(&a->known, hello->from);
-    const unsigned without_leases = KV_COMMAND_VERSION_TXN - 1;
 
-    if (hello->is_capacity_unsure && known != NULL && known->entry_version == without_leases &&
-        replica_admits_version(a->replica, without_leases))
-        return without_leases;
+    if (hello->is_capacity_unsure && known != NULL && known->entry_version == KV_WITHOUT_LEASES &&
+        replica_admits_version(a->replica, KV_WITHOUT_LEASES))
+        return KV_WITHOUT_LEASES;
     return 1 + hello->features;
 }
 

@@ -5,6 +5,7 @@
 #include "admission/private.h"
 
 #include "kv/command.h"
+#include "kv/versions.h"
 
 static struct net_sizes lower(struct net_sizes a, struct net_sizes b)
 {
@@ -34,14 +35,14 @@ struct net_sizes admission__capacity_of(const struct net_hello *hello)
 /* A write beyond the base limits has version 4 (replica/client/admission.c). */
 static bool uses_version_4(const struct admission *a)
 {
-    return !replica_admits_version(a->replica, KV_COMMAND_VERSION_TXN);
+    return !replica_admits_version(a->replica, KV_SINCE_TRANSACTIONS);
 }
 
 /* A first member that has never been up must not keep a new cluster from its defaults.  It takes a
  * hello to learn whom the others have met. */
 static bool presumes_capacity(const struct admission *a)
 {
-    return a->known.count > 0 && replica_common_version(a->replica) >= KV_COMMAND_VERSION_4;
+    return a->known.count > 0 && replica_common_version(a->replica) >= KV_SINCE_LARGE_WRITES;
 }
 
 /* A later member has shown its capacity when it joined. */
@@ -72,7 +73,7 @@ void admission__update_limits(struct admission *a)
         struct net_sizes capacity = {peer->key_max, peer->value_max};
 
         /* The member was upgraded while this node was down. */
-        if (a->uses_version_4 && peer->entry_version < KV_COMMAND_VERSION_4)
+        if (a->uses_version_4 && peer->entry_version < KV_SINCE_LARGE_WRITES)
             capacity = higher(capacity, a->peers_limits);
         if (peer->key_max != 0)
             limits = lower(limits, capacity);

@@ -3,6 +3,7 @@
 #include "conf/conf.h"
 #include "kv/timer.h"
 #include "kv/txn.h"
+#include "kv/versions.h"
 #include "net/frame.h"
 #include "plugin/storage.h"
 #include "wal/wal.h"
@@ -63,7 +64,7 @@ static void fit_to_store(struct size_limits *limits, const struct dkv_store *sto
 {
     limits->storage_shortfall = why_no_leases(store);
     if (limits->storage_shortfall != NULL) {
-        limits->entry_version = KV_COMMAND_VERSION_TXN - 1;
+        limits->entry_version = KV_WITHOUT_LEASES;
         return;
     }
     if (!holds(store->key_max, limits->key_max + KV_STORED_KEY_EXTRA)) {
@@ -81,7 +82,7 @@ static void fit_to_store(struct size_limits *limits, const struct dkv_store *sto
             limits->value_max = (uint32_t)store->value_max - KV_STORED_VALUE_EXTRA;
     }
     if (limits->storage_shortfall != NULL && !has_transactions)
-        limits->entry_version = KV_COMMAND_VERSION_TXN - 1;
+        limits->entry_version = KV_WITHOUT_LEASES;
 }
 
 static void fit_capacity(struct size_limits *limits, const struct dkv_store *store)

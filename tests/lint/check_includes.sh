@@ -27,7 +27,7 @@ core/history/disk base/ history/ kv/log_time.h kv/txn.h
 core/datadir base/ datadir/ dkv/types.h xxhash.h
 core/archive/store base/ access/fingerprint.h archive/fingerprints.h setup/files.h archive/store/ archive/store.h common/archive.h common/unreadable.h conf/conf.h plugin/archive.h dkv/archive.h openssl/
 core/archive base/ archive/ dkv/storage.h kv/files/backup_io.h kv/machine/arena.h kv/machine/machine.h kv/command.h kv/log_time.h raft/types.h xxhash.h
-core/admission base/ admission/ conf/settings.h datadir/datadir.h datadir/known_peers.h kv/command.h net/hello.h replica/replica.h replica/identity/identity.h xxhash.h
+core/admission base/ admission/ conf/settings.h datadir/datadir.h datadir/known_peers.h kv/command.h kv/versions.h net/hello.h replica/replica.h replica/identity/identity.h xxhash.h
 core/net     base/ net/ plugin/transport.h dkv/ event2/ xxhash.h
 core/overload base/ overload/
 core/http    base/ overload/ http/ plugin/transport.h dkv/ event2/

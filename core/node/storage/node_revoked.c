@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "kv/reader.h"
 #include "kv/revoked.h"
+#include "kv/versions.h"
 #include "node/node_private.h"
 
 enum { PAUSE_FIRST_US = 100 * 1000, PAUSE_MAX_US = 60 * 1000 * 1000, READ_TIMEOUT_MS = 10000 };
@@ -92,7 +93,7 @@ static void begin_write(struct node *n, struct node_revoked *r)
     buf_fini(&lines);
     if (command == NULL)
         return;
-    kv_command_require_version(command, KV_COMMAND_VERSION_5);
+    kv_command_require_version(command, KV_SINCE_REVOCATIONS);
     r->write = (struct request_write){.head = {.kind = REQUEST_WRITE, .done = on_written},
                                       .command = command};
     r->phase = WRITING;
@@ -111,7 +112,7 @@ static void end_read(struct node *n, struct node_revoked *r)
     r->due_us = clock_now_us() + r->pause_us;
     r->pause_us = 2 * r->pause_us < PAUSE_MAX_US ? 2 * r->pause_us : PAUSE_MAX_US;
     if (r->status == DKV_OK && n->header.leader_id == n->header.member_id &&
-        replica_common_version(n->replica) >= KV_COMMAND_VERSION_5)
+        replica_common_version(n->replica) >= KV_SINCE_REVOCATIONS)
         begin_write(n, r);
 }
 

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/blob.h"
 #include "base/log.h"
+#include "kv/versions.h"
 #include "replica/client/api.h"
 #include "replica/identity/api.h"
 #include "replica/identity/identity.h"
@@ -101,7 +102,7 @@ static void give_up_if_impossible(struct replica *r)
         give_up(r, BACKUP_EREFUSED, "the cluster has its data already");
     else if (p->order.is_founding && identity__origin(r)->awaits_base && p->from != r->config.self)
         give_up(r, BACKUP_EREFUSED, "the new leader makes its own extraction");
-    else if (p->order.is_compressed && replica_common_version(r) < KV_COMMAND_VERSION_6)
+    else if (p->order.is_compressed && replica_common_version(r) < KV_SINCE_COMPRESSION)
         give_up(r, BACKUP_EREFUSED, WHY_COMPRESSED);
     else if (replica__is_outdated(r, &tokens))
         give_up(r, REQUEST_EOUTDATED, "");
@@ -185,9 +186,9 @@ static void propose(struct replica *r)
         kv_command_require_version(command, KV_COMMAND_VERSION_5);
     /* The log and the history may still have compressed values, whatever the backup holds. */
     if (p->order.is_compressed || r->state.needs_version_6)
-        kv_command_require_version(command, KV_COMMAND_VERSION_6);
+        kv_command_require_version(command, KV_SINCE_COMPRESSION);
     if (r->state.key_revision != 0)
-        kv_command_require_version(command, KV_COMMAND_VERSION_7);
+        kv_command_require_version(command, KV_SINCE_KEY_REVISION);
     p->index = replica__propose_command(r, command);
     if (p->index != 0) {
         dkv_assert(raft_term_at(r->raft, p->index) == p->order.term);

@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "kv/versions.h"
 
 _Static_assert(BACKUP_PATH_MAX == KV_RESTORE_PATH_MAX, "the entry carries the path");
 
@@ -122,14 +123,14 @@ void upload__on_stored(struct replica *r)
     } else if (!stage->is_last) {
         c->request = NULL;
         backup__answer(request, DKV_OK, "");
-    } else if (stage->info.is_compressed && replica_common_version(r) < KV_COMMAND_VERSION_6) {
+    } else if (stage->info.is_compressed && replica_common_version(r) < KV_SINCE_COMPRESSION) {
         upload__end(r, BACKUP_EREFUSED, WHY_COMPRESSED);
     } else if (request->tokens == BACKUP_TOKENS_TAKE && !stage->info.has_tokens) {
         upload__end(r, BACKUP_EREFUSED, "the backup has no tokens; restore it with tokens=keep");
     } else if (request->tokens != BACKUP_TOKENS_KEEP && stage->info.has_tokens &&
                replica_common_version(r) < stage->tokens_version) {
         upload__end(r, BACKUP_EREFUSED,
-                    stage->tokens_version == KV_COMMAND_VERSION_5
+                    stage->tokens_version == KV_SINCE_WRITE_LIMITS
                         ? "the backup's tokens need dkv 0.5 on all members; "
                           "upgrade them, or restore it with tokens=keep"
                         : "the backup has users or permissions that need dkv 0.4 on all members; "

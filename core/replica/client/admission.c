@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "kv/command.h"
 #include "kv/value.h"
+#include "kv/versions.h"
 #include "replica/addon.h"
 #include "replica/identity/api.h"
 #include "replica/identity/identity.h"
@@ -105,7 +106,7 @@ static bool waits_for_state(const struct replica *r)
     FOR_EACH (request_write, write, &r->client->writes_new, head.link) {
         unsigned version = version_of(write);
 
-        if (version > readable && version >= KV_COMMAND_VERSION_TXN &&
+        if (version > readable && version >= KV_SINCE_TRANSACTIONS &&
             version <= r->config.entry_version)
             return true;
     }
@@ -216,12 +217,13 @@ static void admit_each(struct replica *r, bool *sets_deadlines)
     FOR_EACH (request_write, write, &r->client->writes_new, head.link) {
         int status = DKV_OK;
 
-        /* After a failure, the command is refused for its version. */
-        if (readable < KV_COMMAND_VERSION_6)
+        /* An older member cannot read compressed values.  A write that cannot be decompressed
+         * is refused below for its version. */
+        if (readable < KV_SINCE_COMPRESSION)
             (void)kv_command_decompress(&write->command);
-        if (readable < KV_COMMAND_VERSION_5)
+        if (readable < KV_SINCE_WRITERS)
             kv_command_set_writer(&write->command, (struct dkv_slice){0});
-        if (readable >= KV_COMMAND_VERSION_4 && !r->state.needs_version_4)
+        if (readable >= KV_SINCE_LARGE_WRITES && !r->state.needs_version_4)
             mark_if_large(r, write->command);
         if (is_of_other_term(r, write))
             status = DKV_EUNAVAIL;

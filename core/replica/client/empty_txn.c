@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "kv/txn.h"
 #include "history/files.h"
+#include "kv/versions.h"
 #include "replica/identity/identity.h"
 #include "replica/members/api.h"
 #include "replica/space.h"
@@ -58,7 +59,7 @@ static void propose(struct replica *r, uint64_t least)
     e->retry_us = r->now_us + (e->was_refused ? RETRY_ELECTIONS * r->config.election_us
                                               : r->config.heartbeat_us);
     e->write = (struct request_write){.head = {.kind = REQUEST_WRITE, .done = on_done}};
-    if (replica_common_version(r) >= KV_COMMAND_VERSION_7)
+    if (replica_common_version(r) >= KV_SINCE_KEY_REVISION)
         e->write.command = kv_command_encode_revision(KV_OP_ADVANCE, least);
     else
         (void)kv_txn_encode(&(struct kv_txn){0}, &e->write.command);
@@ -83,7 +84,7 @@ static void leave_floor(struct replica *r)
     struct empty_txn *e = &r->client->empty_txn;
     bool is_lacking = r->config.history != NULL && history_needs_revision(r->config.history);
     bool is_first = !r->state.is_v2 || (r->state.key_revision == 0 &&
-                                        replica_common_version(r) >= KV_COMMAND_VERSION_7);
+                                        replica_common_version(r) >= KV_SINCE_KEY_REVISION);
 
     if (!is_lacking || e->lacking_since_us == 0)
         e->lacking_since_us = is_lacking ? r->now_us : 0;

@@ -9,6 +9,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "kv/command.h"
+#include "kv/versions.h"
 
 enum { RETRY_US = 1000 * 1000, CONNECT_US = 2 * 1000 * 1000, PATIENCE_US = 60 * 1000 * 1000 };
 
@@ -18,7 +19,7 @@ static bool may_supply(const struct replica *r, const struct replica_peer *peer)
 
     /* Older versions have no files, and would not answer. */
     if (peer->member.id == r->config.self ||
-        (peer->entry_version != 0 && peer->entry_version < KV_COMMAND_VERSION_4))
+        (peer->entry_version != 0 && peer->entry_version < KV_SINCE_HISTORY_FILES))
         return false;
     for (size_t i = 0; i < f->lacking_count; i++) {
         if (f->lacking[i] == peer->member.id)

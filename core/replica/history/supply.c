@@ -4,6 +4,7 @@
 
 #include "base/codec.h"
 #include "kv/command.h"
+#include "kv/versions.h"
 
 /* A chunk must cross a slow link before the peer stops waiting for it. */
 enum { CHUNK_BYTES_MAX = 512 << 10 };
@@ -103,7 +104,7 @@ void undo__on_wanted(struct replica *r, raft_id from, const struct blob *payload
         return;
     /* Release 0.4 cannot read these files. */
     if (r->config.history_disk == NULL ||
-        replica__peer(r, from)->entry_version == KV_COMMAND_VERSION_4)
+        replica__peer(r, from)->entry_version == KV_SINCE_HISTORY_FILES)
         refuse(r, &wanted, UNDO_NONE);
     else
         start_or_enqueue(r, &wanted);

@@ -6,6 +6,7 @@
 #include "replica/lease/state.h"
 
 #include "base/assert.h"
+#include "kv/versions.h"
 #include "replica/space.h"
 #include "replica/time/api.h"
 
@@ -69,8 +70,8 @@ static struct blob *encode_tick(const struct replica *r, uint64_t elapsed_ms)
     struct blob *tick = kv_tick_encode(elapsed_ms);
 
     if (tick != NULL && r->state.version_7_since_ms == 0 && r->state.leases > 0 &&
-        replica_common_version(r) >= KV_COMMAND_VERSION_7)
-        kv_command_require_version(tick, KV_COMMAND_VERSION_7);
+        replica_common_version(r) >= KV_SINCE_LEASE_EXTENSION_LIMIT)
+        kv_command_require_version(tick, KV_SINCE_LEASE_EXTENSION_LIMIT);
     return tick;
 }
 
@@ -115,7 +116,7 @@ bool lease__tick_before_writes(struct replica *r, bool sets_deadlines)
     if (sets_deadlines)
         return lease__flush_clock(r);
     if (retain_us != 0 && (counted_us >= RETENTION_TICK_US || counted_us >= retain_us / 16) &&
-        replica_common_version(r) >= KV_COMMAND_VERSION_TXN && !replica__lacks_space(r))
+        replica_common_version(r) >= KV_SINCE_TICKS && !replica__lacks_space(r))
         (void)lease__flush_clock(r);
     return true;
 }
