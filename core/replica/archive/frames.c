@@ -8,7 +8,7 @@
  * Release 0.4 neither sends nor reads what follows the error, nor the flags. */
 #include "replica/archive/state.h"
 
-#include "kv/versions.h"
+#include "replica/peer_features.h"
 
 #define REPEAT_US SECONDS(1)
 /* A cluster that has had no leader for longer may have been replaced on purpose. */
@@ -18,8 +18,7 @@ enum { WANTS_VERDICT = 1, WANTS_TAKEOVER = 2, IS_ORIGINAL = 4 };
 
 static void send_to(struct replica *r, const struct replica_peer *peer, enum frame_type type)
 {
-    if (peer != NULL && peer->member.id != r->config.self &&
-        peer->entry_version >= KV_SINCE_ARCHIVE_FRAMES)
+    if (peer != NULL && peer->member.id != r->config.self && peer_reads_archive_frames(peer))
         (void)replica__send(r, peer->member.id, type, &r->frame);
 }
 

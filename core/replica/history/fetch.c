@@ -9,7 +9,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "kv/command.h"
-#include "kv/versions.h"
+#include "replica/peer_features.h"
 
 enum { RETRY_US = 1000 * 1000, CONNECT_US = 2 * 1000 * 1000, PATIENCE_US = 60 * 1000 * 1000 };
 
@@ -17,9 +17,7 @@ static bool may_supply(const struct replica *r, const struct replica_peer *peer)
 {
     const struct undo_fetch *f = &r->undo->fetch;
 
-    /* Older versions have no files, and would not answer. */
-    if (peer->member.id == r->config.self ||
-        (peer->entry_version != 0 && peer->entry_version < KV_SINCE_HISTORY_FILES))
+    if (peer->member.id == r->config.self || peer_lacks_history_files(peer))
         return false;
     for (size_t i = 0; i < f->lacking_count; i++) {
         if (f->lacking[i] == peer->member.id)

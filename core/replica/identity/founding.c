@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "replica/members/api.h"
+#include "replica/peer_features.h"
 #include "replica/space.h"
 
 void identity__open(struct replica *r)
@@ -189,7 +190,7 @@ static bool do_all_read_it(const struct replica *r, bool is_new_cluster)
         const struct replica_peer *peer = &r->peers[i];
         raft_id id = peer->member.id;
 
-        if (id == r->config.self || (is_new_cluster && peer->entry_version == 0))
+        if (id == r->config.self || (is_new_cluster && !peer_has_sent_hello(peer)))
             continue;
         if (identity__claimant(r, id) == NULL ||
             (!is_new_cluster && !replica__can_reach(r, peer->member.id)))

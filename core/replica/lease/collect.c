@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "replica/client/api.h"
+#include "replica/peer_features.h"
 
 enum { PAGE_LEASES = 2048, LEASE_BYTES = 12, BACKOFF_SHIFT_MAX = 4 };
 
@@ -179,7 +180,7 @@ static bool read_members(struct replica *r)
         if (id == r->config.self)
             *source = (struct renewal_source){.is_read = true,
                                               .missing_ms = r->lease->memory.forgotten_ms};
-        else if (r->peers[i].lacks_renewal_memory)
+        else if (peer_lacks_renewal_memory(&r->peers[i]))
             source->is_read = has_answered(r, id);
         else
             ask_for_page(r, source, id);
@@ -240,7 +241,7 @@ static void collect_from_leader(struct replica *r)
     if (leader == NULL || !knows_recent_term(r))
         return;
     source = &r->lease->collection.sources[leader - r->peers];
-    if (source->is_read || leader->lacks_renewal_memory)
+    if (source->is_read || peer_lacks_renewal_memory(leader))
         catch_up(r->lease, source->missing_ms);
     else
         ask_for_page(r, source, r->leader);

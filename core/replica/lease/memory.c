@@ -5,6 +5,7 @@
 #include "replica/lease/state.h"
 
 #include "base/assert.h"
+#include "replica/peer_features.h"
 
 enum {
     LEASES_MAX = 1 << 20,
@@ -113,9 +114,10 @@ uint64_t lease__promised_ms(const struct replica *r, const struct timer_node *no
 bool lease__all_have_memory(const struct replica *r)
 {
     for (const struct replica_peer *peer = r->peers; peer < r->peers + r->peers_count; peer++) {
-        bool is_unknown_voter = peer->entry_version == 0 && !peer->member.is_learner;
+        bool is_unknown_voter = !peer_has_sent_hello(peer) && !peer->member.is_learner;
 
-        if (peer->member.id != r->config.self && (peer->lacks_renewal_memory || is_unknown_voter))
+        if (peer->member.id != r->config.self &&
+            (peer_lacks_renewal_memory(peer) || is_unknown_voter))
             return false;
     }
     return true;
