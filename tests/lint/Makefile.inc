@@ -15,7 +15,7 @@ dist_check_SCRIPTS += \
     tests/lint/check_shell.sh tests/lint/check_python.sh \
     tests/lint/check_go.sh tests/lint/check_web.sh \
     tests/lint/check_stages.sh tests/lint/check_style.sh \
-    tests/lint/check_symbols.sh \
+    tests/lint/check_symbols.sh tests/lint/check_versions.sh \
     tests/lint/selftest.sh tests/lint/selftest_runner.sh \
     tests/lint/selftest_watchdog.sh
 EXTRA_DIST += tests/lint/abi.c tests/lint/abi.xml tests/lint/lib.sh tests/lint/style_exceptions tests/rules .clang-format

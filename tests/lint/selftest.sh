@@ -123,6 +123,10 @@ replica_tree
 printf 'struct replica {\n    int %s;\n};\n' "$(seq -s , -f 'f%g' 61)" >"$tree/core/replica/internal.h"
 catches check_replica.sh "61 fields in struct replica"
 
+passes check_versions.sh
+catches_in_replica check_versions.sh node/a.c 'int v = KV_COMMAND_VERSION_8;' "a numbered version"
+catches_in_replica check_versions.sh node/a.c 'int v = peer->entry_version >= 8;' "a bare number as a version"
+
 passes check_style.sh
 yes 'int x;' | sed 601q >>"$tree/core/raft/good.c"
 catches check_style.sh "a long file"

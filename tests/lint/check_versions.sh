@@ -1,0 +1,25 @@
+#!/bin/sh
+# Code asks for a feature by its name, and not by a number (decision 0081).
+# stages: main lint distcheck
+. "$(dirname "$0")/lib.sh"
+
+# The second column is how many lines may have a number. The first two files mean whole releases, and the others are
+# legacy files.
+cat >"$scratch/allowed" <<'TABLE'
+core/admission/join_request.c 3
+core/replica/backup/propose.c 3
+core/node/storage/node_storage.c 1
+core/replica/client/forward.c 2
+core/replica/client/revocation.c 1
+core/replica/members/change.c 1
+core/replica/members/change_forward.c 1
+core/replica/members/versions.c 10
+core/replica/status/view.c 1
+TABLE
+c_files | grep -v -e '^core/kv/' -e '^tests/' |
+    xargs -r grep -c -E 'KV_COMMAND_VERSION_|(entry_version|common_version\([^)]*\)) [<>=!]+ [1-9]' /dev/null |
+    awk -F '[ :]' 'NR == FNR { allowed[$1] = $2; next }
+        $2 > allowed[$1] + 0 { print $1 " has a new numbered version: use a name of core/kv/versions.h" }' \
+        "$scratch/allowed" - >>"$findings"
+lint_result "versions outside core/kv have the names of their features"
+lint_done
