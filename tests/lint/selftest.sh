@@ -127,6 +127,12 @@ passes check_versions.sh
 catches_in_replica check_versions.sh node/a.c 'int v = KV_COMMAND_VERSION_8;' "a numbered version"
 catches_in_replica check_versions.sh node/a.c 'int v = peer->entry_version >= 8;' "a bare number as a version"
 
+for file in node/node_limits.c node/serve/rest.c http/server.c; do
+    cp -R "$srcdir/core" "$tree/" && chmod -R u+w "$tree"
+    sed -i '/pipelined\?_max = /d' "$tree/core/$file"
+    catches check_reload.sh "a forgotten copy in $file"
+done
+
 passes check_style.sh
 yes 'int x;' | sed 601q >>"$tree/core/raft/good.c"
 catches check_style.sh "a long file"
