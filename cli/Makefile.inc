@@ -40,7 +40,9 @@ libdkvctl_a_SOURCES = \
 libdkvctl_a_SOURCES += cli/commands/backup_file.c cli/commands/backup_file.h cli/commands/to_etcd.c \
     cli/commands/patient_output.c cli/commands/patient_output.h cli/etcd/load.c cli/etcd/load.h
 libdkvctl_a_SOURCES += cli/export/document.c cli/export/document.h cli/export/env.c cli/export/env.h \
-    cli/export/json_tree.c cli/export/json_tree.h cli/import/env.c cli/import/json_tree.c
+    cli/export/json_tree.c cli/export/json_tree.h cli/import/env.c cli/import/json_tree.c \
+    cli/export/export.c cli/export/export.h cli/import/json_value.c cli/import/json_value.h \
+    cli/commands/snapshot_export.c
 libdkvctl_a_SOURCES += cli/commands/history.c cli/commands/moment.c cli/commands/revert.c \
     cli/revert/compare.c cli/revert/compare.h cli/revert/version.c cli/revert/version.h \
     cli/revert/writer.c cli/revert/writer.h

@@ -97,6 +97,8 @@ const struct flag flags[FLAG_COUNT] = {
         "The format of the file.", .fallback = "auto"},
     [FLAG_EXPORT_FORMAT] = {"format", TYPE_CHOICE, "dkv|env|json",
         "JSON Lines, lines NAME=VALUE, or one JSON object.", .fallback = "dkv"},
+    [FLAG_TYPED] = {"typed", TYPE_SWITCH,
+        .help = "With --format json, write numbers, booleans, null, arrays and objects bare."},
     [FLAG_ENCODING] = {"encoding", TYPE_TEXT, "NAME",
         .help = "The encoding of a file that is not Unicode, such as windows-1252."},
     [FLAG_ADD_PREFIX] = {"prefix", TYPE_TEXT, "PREFIX", .help = "Put this before each key."},
@@ -304,7 +306,7 @@ const struct command commands[] = {
 
     {.group = "Import and export",
      .name = "export", .operands = "[PREFIX]", .run = run_export,
-     .flags = FLAGS(FLAG_EXPORT_FORMAT, FLAG_STALE, FLAG_REVISION, FLAG_TIME),
+     .flags = FLAGS(FLAG_EXPORT_FORMAT, FLAG_TYPED, FLAG_STALE, FLAG_REVISION, FLAG_TIME),
      .summary = "Write keys and values as JSON Lines, .env or JSON",
      .details = "The export shows one revision. It has neither leases nor tokens; a snapshot has. "
                 "The formats env and json leave out PREFIX. If they cannot hold a key, the error "
@@ -443,6 +445,12 @@ const struct command commands[] = {
     {.name = "snapshot verify", .operands = "FILE", .run = run_snapshot_verify, .is_offline = true,
      .summary = "Check a backup, and describe it",
      .details = "It needs no node."},
+    {.name = "snapshot export", .operands = "FILE [PREFIX]", .run = run_snapshot_export,
+     .flags = FLAGS(FLAG_EXPORT_FORMAT, FLAG_TYPED), .is_offline = true,
+     .summary = "Print the keys of a backup, as export does",
+     .details = "It needs no node, and prints nothing unless the whole backup is intact. With - it "
+                "reads standard input.",
+     .example = "dkvctl snapshot export dkv.backup config/ | dkvctl import -"},
     {.name = "snapshot restore", .operands = "FILE", .run = run_snapshot_restore,
      .flags = FLAGS(FLAG_WITH_TOKENS),
      .summary = "Replace all keys and leases with those of a backup",

@@ -49,6 +49,7 @@ enum flag_id {
     FLAG_WAIT,
     FLAG_FORMAT,
     FLAG_EXPORT_FORMAT,
+    FLAG_TYPED,
     FLAG_ENCODING,
     FLAG_ADD_PREFIX,
     FLAG_DRY_RUN,

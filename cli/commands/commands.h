@@ -34,6 +34,7 @@ int run_members_promote(struct ctl *ctl), run_members_demote(struct ctl *ctl);
 int run_leader(struct ctl *ctl), run_leader_transfer(struct ctl *ctl);
 int run_snapshot_save(struct ctl *ctl), run_snapshot_verify(struct ctl *ctl);
 int run_snapshot_restore(struct ctl *ctl), run_snapshot_from_etcd(struct ctl *ctl);
+int run_snapshot_export(struct ctl *ctl);
 int run_snapshot_to_etcd(struct ctl *ctl), run_snapshot_list(struct ctl *ctl);
 int run_archive_flush(struct ctl *ctl), run_archive_takeover(struct ctl *ctl);
 int run_token_create(struct ctl *ctl), run_token_list(struct ctl *ctl);

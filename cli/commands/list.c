@@ -2,10 +2,9 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/text.h"
 #include "base/clock.h"
 #include "cli/commands/commands.h"
-#include "cli/export/document.h"
+#include "cli/export/export.h"
 
 enum { PAGE_MAX = 1000, COUNT_AFTER_US = 500000, COUNT_TIMEOUT_US = 2000000 };
 
@@ -15,14 +14,13 @@ struct walk {
     bool has_values, has_leases;
     uint64_t limit;
     void (*on_item)(struct walk *walk, const json_t *item);
-    struct progress *progress;        /* or NULL */
-    struct grid *grid;                /* or NULL */
-    struct export_document *document; /* or NULL */
+    struct progress *progress; /* or NULL */
+    struct grid *grid;         /* or NULL */
+    struct exporter *exporter; /* or NULL */
 
     int exit; /* on_item sets it to stop the walk */
     uint64_t count, revision;
-    uint64_t leased; /* keys */
-    bool is_loose;   /* the node cannot read at a revision */
+    bool is_loose; /* the node cannot read at a revision */
     bool has_counted;
     struct call call;
     struct buf after, bytes, other_bytes;
@@ -124,7 +122,6 @@ static void show_page(struct walk *walk)
             shown_prefixes++;
         } else {
             walk->on_item(walk, item);
-            walk->leased += field_exists(item, "lease");
         }
         walk->count++;
         json_decref(item);
@@ -200,32 +197,9 @@ static void print_element(struct walk *walk, const json_t *item)
     print_json_compact(item);
 }
 
-/* An import takes a key with control characters only in base64. */
-static void print_record(struct walk *walk, const json_t *item)
+static void export_item(struct walk *walk, const json_t *item)
 {
-    struct buf base64 = {0};
-    json_t *record;
-
-    if (!field_bytes(item, "key", &walk->bytes) ||
-        slice_find_control(slice_of_buf(&walk->bytes)) == NULL) {
-        print_json_line(item);
-        return;
-    }
-    text_add_base64(&base64, walk->bytes.data, walk->bytes.len);
-    record = json_pack("{ss}", "key_b64", buf_to_text(&base64));
-    json_object_update_missing(record, (json_t *)item);
-    json_object_del(record, "key");
-    print_json_line(record);
-    json_decref(record);
-    buf_fini(&base64);
-}
-
-static void add_to_document(struct walk *walk, const json_t *item)
-{
-    field_bytes(item, "key", &walk->bytes);
-    field_bytes(item, "value", &walk->other_bytes);
-    walk->exit = export_document_add(walk->document, slice_of_buf(&walk->bytes),
-                                     slice_of_buf(&walk->other_bytes));
+    walk->exit = export_add(walk->exporter, item);
 }
 
 int run_list(struct ctl *ctl)
@@ -257,50 +231,32 @@ static void warn_of_losses(const struct walk *walk)
     if (!walk->has_leases)
         say_warning("the node is older than 0.4, and does not say which keys are locks or have a "
                     "lease; an import makes such keys permanent");
-    if (walk->leased > 0)
-        say_warning("leases are not exported, so an import makes %" PRIu64 " key%s with \"lease\" "
-                    "permanent, locks included; \"dkvctl snapshot save\" keeps leases",
-                    walk->leased, human_plural(walk->leased));
     if (ctl_operand(walk->ctl, 0).len == 0 && client_has_credentials(&walk->ctl->client))
         say_warning("tokens are not exported; \"dkvctl snapshot save\" keeps them");
 }
 
-static int export_as(struct walk *walk, enum export_format format)
-{
-    struct export_document document;
-    int exit = export_document_open(&document, format, ctl_operand(walk->ctl, 0).len);
-
-    walk->document = &document;
-    walk->on_item = add_to_document;
-    if (exit == CTL_OK)
-        exit = walk_pages(walk);
-    if (exit == CTL_OK)
-        exit = export_document_print(&document);
-    export_document_close(&document);
-    walk->document = NULL;
-    return exit;
-}
-
 int run_export(struct ctl *ctl)
 {
-    enum export_format format = (enum export_format)ctl->args.number[FLAG_EXPORT_FORMAT];
+    struct exporter exporter;
     struct progress progress;
     struct walk walk = {.ctl = ctl,
                         .has_values = true,
                         .has_leases = true,
                         .limit = UINT64_MAX,
-                        .on_item = print_record,
+                        .on_item = export_item,
+                        .exporter = &exporter,
                         .progress = term_is_terminal(stdout) ? NULL : &progress};
-    int exit;
+    int exit = export_open(&exporter, &ctl->args, ctl_operand(ctl, 0));
 
     progress_start(&progress, "Exporting", "keys", 0);
-    exit = format == EXPORT_DKV ? walk_pages(&walk) : export_as(&walk, format);
-    progress_finish(&progress);
     if (exit == CTL_OK)
+        exit = walk_pages(&walk);
+    progress_finish(&progress);
+    if (exit == CTL_OK) {
         warn_of_losses(&walk);
-    if (exit == CTL_OK && fflush(stdout) == 0)
-        say("Exported %" PRIu64 " key%s at revision %" PRIu64 "%s.", walk.count,
-            human_plural(walk.count), walk.revision, walk.is_loose ? " or later" : "");
+        exit = export_finish(&exporter, walk.revision, walk.is_loose);
+    }
+    export_close(&exporter);
     return exit;
 }
 

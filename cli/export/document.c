@@ -49,13 +49,21 @@ static int refuse_key(const struct export_document *document, struct dkv_slice k
     return CTL_FAILED;
 }
 
-int export_document_open(struct export_document *document, enum export_format format,
+int export_document_open(struct export_document *document, enum export_format format, bool is_typed,
                          size_t prefix_len)
 {
     dkv_assert(format == EXPORT_ENV || format == EXPORT_JSON);
-    *document =
-        (struct export_document){.format = format, .prefix_len = prefix_len, .spool = spool_open()};
+    *document = (struct export_document){.format = format,
+                                         .prefix_len = prefix_len,
+                                         .spool = spool_open(),
+                                         .tree = {.is_typed = is_typed}};
     return document->spool != NULL ? CTL_OK : fail_spool();
+}
+
+static void note_misread(struct export_misread *misread, struct dkv_slice key)
+{
+    if (misread->count++ == 0)
+        escape_line(&misread->first, key);
 }
 
 int export_document_add(struct export_document *document, struct dkv_slice key,
@@ -73,13 +81,17 @@ int export_document_add(struct export_document *document, struct dkv_slice key,
         reason = export_tree_add(&document->tree, &document->text, name, value, &blamed_len);
     else
         reason = export_env_add(&document->text, name, value);
+    /* Consul keeps an empty key for a folder, which is no setting. */
+    if (reason != NULL && key_is_folder(key) && value.len == 0) {
+        document->skipped_folders++;
+        return CTL_OK;
+    }
     if (reason != NULL)
         return refuse_key(document, (struct dkv_slice){key.data, prefix_len + blamed_len}, reason);
-    if (document->format == EXPORT_ENV && !export_env_is_portable(value)) {
-        if (document->unportable_count == 0)
-            escape_line(&document->unportable, key);
-        document->unportable_count++;
-    }
+    if (document->format == EXPORT_ENV && export_env_needs_quotes(value))
+        note_misread(&document->by_docker, key);
+    if (document->format == EXPORT_ENV && !export_env_is_portable(value))
+        note_misread(&document->by_dotenv, key);
     return spool_text(document);
 }
 
@@ -89,10 +101,15 @@ static void warn_of_misreading(struct export_document *document, bool is_recogni
     if (!is_recognized)
         say_warning("the output resembles another format, so import it with --format %s",
                     import_format_name(import_format_of(document)));
-    if (document->unportable_count > 0)
+    if (document->by_docker.count > 0)
+        say_warning("\"docker run --env-file\" would keep the quotes of %" PRIu64
+                    " value%s, such as that of \"%s\"",
+                    document->by_docker.count, human_plural(document->by_docker.count),
+                    buf_to_text(&document->by_docker.first));
+    if (document->by_dotenv.count > 0)
         say_warning("a shell and \"dkvctl import\" read every value exactly, but Compose or a "
                     "dotenv library may misread %" PRIu64 ", such as that of \"%s\"",
-                    document->unportable_count, buf_to_text(&document->unportable));
+                    document->by_dotenv.count, buf_to_text(&document->by_dotenv.first));
 }
 
 /* Whole lines, because a terminal gets the halves of a character escaped. */
@@ -136,5 +153,6 @@ void export_document_close(struct export_document *document)
         (void)fclose(document->spool);
     export_tree_fini(&document->tree);
     buf_fini(&document->text);
-    buf_fini(&document->unportable);
+    buf_fini(&document->by_docker.first);
+    buf_fini(&document->by_dotenv.first);
 }

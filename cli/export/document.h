@@ -10,18 +10,24 @@
 /* In the order of the choices of --format. */
 enum export_format { EXPORT_DKV, EXPORT_ENV, EXPORT_JSON };
 
+/* The keys whose values some reader of .env files gets wrong. */
+struct export_misread {
+    uint64_t count;
+    struct buf first;
+};
+
 struct export_document {
     enum export_format format;
     size_t prefix_len;
     FILE *spool;
     struct export_tree tree;
     struct buf text;
-    struct buf unportable; /* the first key that dotenv libraries may misread */
-    uint64_t unportable_count;
+    struct export_misread by_docker, by_dotenv;
+    uint64_t skipped_folders;
 };
 
 /* Close the document even if this fails. */
-int export_document_open(struct export_document *document, enum export_format format,
+int export_document_open(struct export_document *document, enum export_format format, bool is_typed,
                          size_t prefix_len);
 /* Keys come in byte order, with their prefix. */
 int export_document_add(struct export_document *document, struct dkv_slice key,

@@ -4,6 +4,7 @@
 
 #include "base/slice.h"
 #include "base/text.h"
+#include "base/typed.h"
 
 #define WORD_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"
 
@@ -24,6 +25,18 @@ static bool has_only(struct dkv_slice text, const char *set)
 static bool has(struct dkv_slice text, char c)
 {
     return text.len > 0 && memchr(text.data, c, text.len) != NULL;
+}
+
+static bool has_any(struct dkv_slice text, const char *set)
+{
+    while (*set != '\0' && !has(text, *set))
+        set++;
+    return *set != '\0';
+}
+
+static bool contains(struct dkv_slice text, const char *part)
+{
+    return text.len > 0 && memmem(text.data, text.len, part, strlen(part)) != NULL;
 }
 
 static bool ends_with_backslash(struct dkv_slice text)
@@ -62,8 +75,7 @@ static bool belongs_to_shell(struct dkv_slice name)
 /* Within single quotes, dotenv libraries take \\ and \' for escapes, but a shell does not. */
 static bool fits_single_quotes(struct dkv_slice value)
 {
-    return !has(value, '\'') && !ends_with_backslash(value) &&
-           (value.len == 0 || memmem(value.data, value.len, "\\\\", 2) == NULL);
+    return !has(value, '\'') && !ends_with_backslash(value) && !contains(value, "\\\\");
 }
 
 /* Only a shell takes \` for an escape, so backticks stand between single quotes instead. */
@@ -84,9 +96,20 @@ static void add_double_quoted(struct buf *to, struct dkv_slice value)
     buf_add_u8(to, '"');
 }
 
+/* An assignment expands no patterns or braces.  At its start and after a colon it expands ~, and in
+ * zsh also =.  Readers trim what cannot be seen, so that gets quotes too. */
+bool export_env_needs_quotes(struct dkv_slice value)
+{
+    if (slice_begins_with(value, "~") || contains(value, ":~") || slice_begins_with(value, "=") ||
+        contains(value, ":="))
+        return true;
+    return has_any(value, " \"$&'();<>\\`|") || slice_find_control(value) != NULL ||
+           typed_find_invisible(value) != 0;
+}
+
 static void add_value(struct buf *to, struct dkv_slice value)
 {
-    if (has_only(value, WORD_CHARACTERS "%+,-./:@")) {
+    if (!export_env_needs_quotes(value)) {
         buf_add(to, value.data, value.len);
     } else if (fits_single_quotes(value)) {
         buf_add_u8(to, '\'');
@@ -118,7 +141,12 @@ const char *export_env_add(struct buf *to, struct dkv_slice name, struct dkv_sli
 
 bool export_env_is_portable(struct dkv_slice value)
 {
-    if (has(value, '\r') || ends_with_backslash(value))
+    /* For Node.js, a comment needs no space before it. */
+    if (!export_env_needs_quotes(value))
+        return !has(value, '#');
+    /* python-dotenv converts line ends and expands ${NAME}, even within single quotes. */
+    if (has(value, '\r') || contains(value, "${"))
         return false;
-    return fits_single_quotes(value) || (!has(value, '$') && !has(value, '`'));
+    /* Within double quotes, each library knows other escapes. */
+    return fits_single_quotes(value) || !has_any(value, "\"$\\`");
 }

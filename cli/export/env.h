@@ -8,7 +8,8 @@
 
 /* Appends the statement and returns NULL, or returns why the format cannot hold it. */
 const char *export_env_add(struct buf *to, struct dkv_slice name, struct dkv_slice value);
-/* Whether the value has a quoting on which Compose and python-dotenv agree with a shell. */
+bool export_env_needs_quotes(struct dkv_slice value);
+/* Whether Compose and the dotenv libraries read the value's statement as a shell does. */
 bool export_env_is_portable(struct dkv_slice value);
 
 #endif

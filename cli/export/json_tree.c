@@ -4,6 +4,7 @@
 
 #include "base/slice.h"
 #include "base/text.h"
+#include "cli/import/json_value.h"
 
 static void begin_line(const struct export_tree *tree, struct buf *to)
 {
@@ -94,7 +95,10 @@ const char *export_tree_add(struct export_tree *tree, struct buf *to, struct dkv
     if (find_key_that_is_folder(tree, name, common, len_out))
         return "it is also the folder of other keys";
     add_names(tree, to, name, common);
-    text_add_json_string(to, value.data, value.len);
+    if (tree->is_typed && json_value_is_typed(value))
+        buf_add(to, value.data, value.len);
+    else
+        text_add_json_string(to, value.data, value.len);
     remember(tree, name, common);
     return NULL;
 }

@@ -2,10 +2,13 @@
 #ifndef CLI_EXPORT_JSON_TREE_H
 #define CLI_EXPORT_JSON_TREE_H
 
+#include <stdbool.h>
+
 #include "base/buf.h"
 
 /* Zero it to begin. */
 struct export_tree {
+    bool is_typed; /* values that are JSON, other than strings, are written bare */
     uint64_t count;
     struct buf last;   /* the last name */
     struct buf is_key; /* byte N says whether the first N bytes of `last` were a name too */

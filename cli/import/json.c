@@ -39,6 +39,25 @@ bool import_json_copy_string(struct source *source, struct buf *to)
     return true;
 }
 
+bool import_json_copy_comment(struct source *source, struct buf *to)
+{
+    uint64_t line = source->line;
+    int slash = source_take(source), kind = source_take(source);
+
+    dkv_assert(slash == '/');
+    if (kind != '/' && kind != '*')
+        return source_fail(source, line, "this / begins no comment; put text in double quotes");
+    buf_add_text(to, kind == '/' ? "//" : "/*");
+    for (int c, previous = EOF; (c = source_take(source)) != EOF; previous = c) {
+        buf_add_u8(to, (uint8_t)c);
+        if (kind == '/' ? c == '\n' || c == '\r' : previous == '*' && c == '/')
+            return true;
+        if (to->len >= IMPORT_JSON_TEXT_MAX)
+            return source_fail(source, line, "the comment is longer than any value may be");
+    }
+    return kind == '/' || source_fail(source, line, "the comment that opens here is never closed");
+}
+
 static bool copy_string(struct source *source, struct object *object)
 {
     object->name_offset = object->text.len;
@@ -189,6 +208,10 @@ bool import_json_has_records(struct source *source)
                 (c = source_peek(source)) != EOF;) {
         bool is_space = c == ' ' || c == '\n' || c == '\r' || c == '\t';
 
+        if (c == '/') {
+            import_json_copy_comment(source, &object.text);
+            continue;
+        }
         has_mark = is_at_value && !is_space && is_at_mark(&object, c);
         if (has_mark || (object.depth == 0 && object.tokens > 0))
             break;

@@ -1,5 +1,7 @@
 /* One JSON object, whose nested names are joined into keys.  jansson decodes only the strings,
- * because it would hold the whole file in memory, and would round or refuse large numbers. */
+ * because it would hold the whole file in memory, and would round or refuse large numbers.
+ * Comments and trailing commas are allowed, as in appsettings.json. */
+#include <inttypes.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,6 +10,7 @@
 #include "base/text.h"
 #include "cli/fields.h"
 #include "cli/import/batch.h"
+#include "cli/import/json_value.h"
 #include "cli/import/reader.h"
 
 enum { FIRST_SLOTS = 64 };
@@ -18,6 +21,12 @@ struct hash_set {
     size_t count, capacity;
 };
 
+/* The first member of a kind that an export would change. */
+struct example {
+    uint64_t line; /* 0 if there is none */
+    struct buf key;
+};
+
 struct tree {
     struct import_reader *reader;
     struct source *source;
@@ -26,6 +35,9 @@ struct tree {
     struct hash_set seen;  /* the keys of all members so far */
     struct buf closers;    /* the brackets that are open within the value */
     struct buf token, string;
+    struct example typed;     /* a value that is no string */
+    struct example ambiguous; /* a string that --typed takes for such a value */
+    struct example slashed;   /* a name with a slash */
 };
 
 /* --- duplicates --- */
@@ -67,34 +79,90 @@ static bool add_new(struct hash_set *set, uint64_t hash)
     return true;
 }
 
+/* --- what an export would change --- */
+
+static void note_example(const struct tree *tree, struct example *example, uint64_t line)
+{
+    if (example->line != 0)
+        return;
+    example->line = line;
+    buf_set(&example->key, slice_of_buf(&tree->key));
+}
+
+static void note_type(struct tree *tree, bool is_string, uint64_t line)
+{
+    if (!is_string)
+        note_example(tree, &tree->typed, line);
+    else if (tree->ambiguous.line == 0 && json_value_is_typed(slice_of_buf(&tree->value)))
+        note_example(tree, &tree->ambiguous, line);
+}
+
+#define WHOLE_FILE_ADVICE "to keep the file as it is, store it as one key with \"dkvctl put\""
+
+/* A file gets one warning, whose advice covers all of it. */
+static void warn_of_changes(struct tree *tree)
+{
+    if (tree->slashed.line != 0)
+        import_warn(tree->reader, IMPORT_LOSS_JSON, tree->slashed.line,
+                    "a name in \"%.100s\" has a slash, so an export returns it as nested "
+                    "objects%s; " WHOLE_FILE_ADVICE,
+                    buf_to_text(&tree->slashed.key),
+                    tree->typed.line != 0 ? ", and without --typed all values as strings" : "");
+    else if (tree->typed.line != 0 && tree->ambiguous.line != 0)
+        import_warn(
+            tree->reader, IMPORT_LOSS_JSON, tree->typed.line,
+            "values have no type, so an export returns \"%.100s\" as a string, or with "
+            "--typed the string \"%.100s\" (line %" PRIu64 ") without quotes; " WHOLE_FILE_ADVICE,
+            buf_to_text(&tree->typed.key), buf_to_text(&tree->ambiguous.key), tree->ambiguous.line);
+    else if (tree->typed.line != 0)
+        import_warn(tree->reader, IMPORT_LOSS_JSON, tree->typed.line,
+                    "values have no type, so those such as \"%.100s\" come back as strings, unless "
+                    "you export with --format json --typed",
+                    buf_to_text(&tree->typed.key));
+}
+
 /* --- tokens --- */
+
+/* Takes white space and comments, and peeks. */
+static int skip_space(struct tree *tree)
+{
+    int c;
+
+    while ((c = source_skip_space(tree->source)) == '/') {
+        buf_reset(&tree->token);
+        if (!import_json_copy_comment(tree->source, &tree->token))
+            return EOF;
+    }
+    return c;
+}
 
 static bool fail_expecting(struct tree *tree, const char *what)
 {
     struct source *source = tree->source;
     int c = source_peek(source);
 
-    if (c == '/' || c == '#')
-        return source_fail(source, source->line, "JSON has no comments; remove this one");
+    if (c == '#')
+        return source_fail(source, source->line, "a comment in JSON begins with //, not with #");
     return source_fail(source, source->line, "expected %s%s", what,
                        c == EOF ? "; the file may be truncated" : "");
 }
 
 static bool take_if(struct tree *tree, int c)
 {
-    return source_skip_space(tree->source) == c && source_take(tree->source) == c;
+    return skip_space(tree) == c && source_take(tree->source) == c;
 }
 
-static bool take_comma(struct tree *tree, int closer)
+/* Takes what follows an element: a comma, the closing bracket, or both.  False if more elements
+ * follow, and after an error. */
+static bool take_end(struct tree *tree, int closer)
 {
-    struct source *source = tree->source;
-    uint64_t line;
+    bool has_comma = take_if(tree, ',');
 
-    if (!take_if(tree, ','))
-        return fail_expecting(tree, closer == '}' ? "a comma or }" : "a comma or ]");
-    line = source->line;
-    return source_skip_space(source) != closer ||
-           source_fail(source, line, "JSON has no comma before %c; remove it", closer);
+    if (take_if(tree, closer))
+        return true;
+    if (!has_comma)
+        fail_expecting(tree, closer == '}' ? "a comma or }" : "a comma or ]");
+    return false;
 }
 
 /* Replaces the content of `to` with the text of the string at the cursor. */
@@ -124,33 +192,10 @@ static bool read_string(struct tree *tree, struct buf *to)
 /* Leaves it in tree->string, and takes the colon. */
 static bool read_name(struct tree *tree)
 {
-    if (source_skip_space(tree->source) != '"')
+    if (skip_space(tree) != '"')
         return fail_expecting(tree, "a name in double quotes");
     return read_string(tree, &tree->string) &&
            (take_if(tree, ':') || fail_expecting(tree, "a colon after the name"));
-}
-
-static bool skip_digits(const char **at)
-{
-    size_t len = strspn(*at, "0123456789");
-
-    *at += len;
-    return len > 0;
-}
-
-static bool is_number(const char *at)
-{
-    at += *at == '-';
-    if (!text_skip(&at, "0") && !skip_digits(&at))
-        return false;
-    if (text_skip(&at, ".") && !skip_digits(&at))
-        return false;
-    if (text_skip(&at, "e") || text_skip(&at, "E")) {
-        at += *at == '+' || *at == '-';
-        if (!skip_digits(&at))
-            return false;
-    }
-    return *at == '\0';
 }
 
 /* --- values that are stored as JSON --- */
@@ -167,8 +212,7 @@ static bool copy_literal(struct tree *tree)
     word = buf_to_text(&tree->token);
     if (word[0] == '\0')
         return fail_expecting(tree, "a value");
-    if (!is_number(word) && !text_is(word, "true") && !text_is(word, "false") &&
-        !text_is(word, "null"))
+    if (!json_value_is_literal(word))
         return source_fail(source, source->line,
                            "%.40s is no value of JSON; put text in double quotes", word);
     buf_add_text(&tree->value, word);
@@ -212,20 +256,20 @@ static bool copy_value(struct tree *tree)
 
         if (!begin_element(tree))
             return false;
-        c = source_skip_space(source);
+        c = skip_space(tree);
         if (c == '[' || c == '{') {
             buf_add_u8(&tree->value, (uint8_t)source_take(source));
             buf_add_u8(&tree->closers, c == '[' ? ']' : '}');
-            if (source_skip_space(source) != closer_of(tree))
+            if (skip_space(tree) != closer_of(tree))
                 continue;
         } else if (!copy_scalar(tree)) {
             return false;
         }
-        for (; tree->closers.len > 0 && take_if(tree, closer_of(tree)); tree->closers.len--)
+        for (; tree->closers.len > 0 && take_end(tree, closer_of(tree)); tree->closers.len--)
             buf_add_u8(&tree->value, (uint8_t)closer_of(tree));
         if (tree->closers.len == 0)
             return true;
-        if (!take_comma(tree, closer_of(tree)))
+        if (source_has_failed(source))
             return false;
         buf_add_u8(&tree->value, ',');
     }
@@ -242,6 +286,8 @@ static bool read_key(struct tree *tree)
         return false;
     tree->key.len = tree->folders.at[tree->folders.count - 1];
     buf_add(&tree->key, tree->string.data, tree->string.len);
+    if (strchr(buf_to_text(&tree->string), '/') != NULL)
+        note_example(tree, &tree->slashed, source->line);
     if (tree->key.len > IMPORT_KEY_MAX)
         source_fail(source, source->line, "the key has %zu bytes; no cluster takes more than %d",
                     tree->key.len, IMPORT_KEY_MAX);
@@ -254,15 +300,19 @@ static bool read_key(struct tree *tree)
 static bool deliver_value(struct tree *tree, bool is_empty_object)
 {
     uint64_t line = tree->source->line;
-    bool is_good = true;
+    bool is_string = !is_empty_object && source_peek(tree->source) == '"', is_good = true;
 
     buf_reset(&tree->value);
     if (is_empty_object)
         buf_add_text(&tree->value, "{}");
-    else if (source_peek(tree->source) == '"')
+    else if (is_string)
         is_good = read_string(tree, &tree->value);
     else
         is_good = copy_value(tree);
+    note_type(tree, is_string, line);
+    /* An export has "": "" for the empty key of its folder, which needs a prefix to have a name. */
+    if (is_good && tree->key.len == 0 && tree->value.len == 0 && !tree->reader->has_prefix)
+        return true;
     if (is_good && import_deliver(tree->reader, slice_of_buf(&tree->key), false,
                                   slice_of_buf(&tree->value), line))
         return true;
@@ -282,11 +332,11 @@ static bool read_members(struct tree *tree)
         }
         if (!deliver_value(tree, is_object))
             return false;
-        while (tree->folders.count > 0 && take_if(tree, '}'))
+        while (tree->folders.count > 0 && take_end(tree, '}'))
             tree->folders.count--;
         if (tree->folders.count == 0)
             return true;
-        if (!take_comma(tree, '}'))
+        if (source_has_failed(tree->source))
             return false;
     }
     return false;
@@ -298,7 +348,7 @@ static bool read_document(struct tree *tree)
         return fail_expecting(tree, "one object, such as {\"name\":\"value\"}");
     if (!take_if(tree, '}') && !read_members(tree))
         return false;
-    return source_skip_space(tree->source) == EOF ||
+    return skip_space(tree) == EOF ||
            fail_expecting(tree, "the end of the file; --format json reads one object, and each "
                                 "object of JSON Lines needs \"key\" and \"value\"");
 }
@@ -308,6 +358,10 @@ bool import_json_tree(struct import_reader *reader)
     struct tree tree = {.reader = reader, .source = &reader->source};
     bool is_good = read_document(&tree);
 
+    warn_of_changes(&tree);
+    buf_fini(&tree.typed.key);
+    buf_fini(&tree.ambiguous.key);
+    buf_fini(&tree.slashed.key);
     buf_fini(&tree.key);
     buf_fini(&tree.value);
     buf_fini(&tree.closers);

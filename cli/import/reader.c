@@ -85,29 +85,48 @@ bool import_deliver(struct import_reader *reader, struct dkv_slice key, bool was
     return reader->on_record(reader, key, value, line);
 }
 
-/* The byte at or after *at that is no white space, or EOF; *at moves past it. */
+/* The length of the white space or the comment of JSON with which the text begins, or 0. */
+static size_t blank_len(struct dkv_slice text)
+{
+    const char *bytes = text.data;
+    size_t len = 0;
+
+    if (slice_begins_with(text, "/*")) {
+        const char *end = memmem(bytes + 2, text.len - 2, "*/", 2);
+
+        return end != NULL ? (size_t)(end + 2 - bytes) : text.len;
+    }
+    if (!slice_begins_with(text, "//"))
+        return bytes[0] == ' ' || bytes[0] == '\t' || bytes[0] == '\r' || bytes[0] == '\n';
+    while (len < text.len && bytes[len] != '\r' && bytes[len] != '\n')
+        len++;
+    return len;
+}
+
+/* The next byte outside of white space and comments, or EOF; *at moves past it. */
 static int next_visible(const struct source *source, size_t *at)
 {
     while (*at < source->len) {
-        uint8_t c = source->text[(*at)++];
+        size_t len = blank_len((struct dkv_slice){source->text + *at, source->len - *at});
 
-        if (c != ' ' && c != '\t' && c != '\r' && c != '\n')
-            return c;
+        if (len == 0)
+            return source->text[(*at)++];
+        *at += len;
     }
     return EOF;
 }
 
-/* The title above a table may begin with a bracket too. */
+/* The title above a table may begin with a bracket or a comment too. */
 static bool is_json(const struct source *source)
 {
     size_t at = 0;
     int first = next_visible(source, &at), second = next_visible(source, &at);
 
-    if ((first == '/' || first == '#') && memchr(source->text, '{', source->len) != NULL)
+    if (first == '{' || first == '[')
+        return second == '"' || second == '{' || !import_csv_has_header(source);
+    if (first == EOF || (first == '#' && memchr(source->text, '{', source->len) != NULL))
         return !import_csv_has_header(source);
-    if (first != '{' && first != '[')
-        return first == EOF;
-    return second == '"' || second == '{' || !import_csv_has_header(source);
+    return false;
 }
 
 /* The formats of records and tables come first, so that env and json take no file from them.
@@ -133,7 +152,8 @@ static enum import_format recognize(struct source *source, const char **advice_o
     }
     if (first == '#')
         *advice_out = env_advice;
-    if (first != '{')
+    /* A comment that does not end within the window may still precede an object. */
+    if (first != '{' && (first != EOF || memchr(source->text, '/', source->len) == NULL))
         return IMPORT_AUTO;
     if (import_json_is_error(source)) {
         *advice_out = response_advice;

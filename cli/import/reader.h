@@ -31,6 +31,7 @@ enum import_loss {
     IMPORT_LOSS_BARE_NAME,
     IMPORT_LOSS_COMMENT,
     IMPORT_LOSS_BACKSLASH,
+    IMPORT_LOSS_JSON,
     IMPORT_LOSS_COUNT
 };
 
@@ -86,6 +87,8 @@ bool import_json_has_records(struct source *source);
 bool import_json_is_error(const struct source *source);
 /* Appends the rest of a string with its closing quote, but stops at IMPORT_JSON_TEXT_MAX. */
 bool import_json_copy_string(struct source *source, struct buf *to);
+/* Appends the comment that begins with the slash at the cursor. */
+bool import_json_copy_comment(struct source *source, struct buf *to);
 bool import_json(struct import_reader *reader);
 bool import_json_tree(struct import_reader *reader);
 

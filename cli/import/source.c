@@ -123,7 +123,7 @@ static bool check_is_text(struct source *source)
         {"\xfd\x37zXZ", "it is compressed; pipe it through unxz into dkvctl import -"},
         {"PK\x03\x04", "it is a ZIP archive or a spreadsheet; unpack it, or save it as CSV"},
         {"\xd0\xcf\x11\xe0", "it is a spreadsheet; save it as CSV"},
-        {"DKVBACK\n", "it is a backup; use dkvctl snapshot restore"},
+        {"DKVBACK\n", "it is a backup; use dkvctl snapshot restore, or snapshot export"},
     };
 
     for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {

@@ -60,6 +60,27 @@ static void expect_records(enum import_format format, struct buf *text, const st
     buf_fini(&found);
 }
 
+/* Overwrites the comments and trailing commas of settings that were accepted. */
+static void make_strict(char *at)
+{
+    for (char *comma = NULL; *at != '\0'; at++) {
+        if (*at == '/') {
+            const char *end = at[1] == '*' ? strstr(at + 2, "*/") : at + strcspn(at, "\r\n");
+
+            dkv_assert(end != NULL);
+            memset(at, ' ', (size_t)(end - at) + (at[1] == '*' ? 2 : 0));
+        }
+        if (comma != NULL && (*at == ']' || *at == '}'))
+            *comma = ' ';
+        if (strchr(" \t\r\n", *at) == NULL)
+            comma = *at == ',' ? at : NULL;
+        if (*at == '"') {
+            for (at++; *at != '"'; at++)
+                at += *at == '\\';
+        }
+    }
+}
+
 /* jansson takes no other encoding, and refuses some JSON that is valid. */
 static void expect_json(const struct buf *text)
 {
@@ -84,8 +105,11 @@ static void check_import(struct buf *text)
         expect_records(recognized, text, &records);
     if (recognized != IMPORT_ENV)
         read_as(IMPORT_ENV, text, &records);
-    if (recognized == IMPORT_JSON || read_as(IMPORT_JSON, text, &records) == IMPORT_JSON)
+    if (recognized == IMPORT_JSON || read_as(IMPORT_JSON, text, &records) == IMPORT_JSON) {
+        if (strlen(buf_to_text(text)) == text->len && text->data[0] == '{')
+            make_strict((char *)text->data);
         expect_json(text);
+    }
     buf_fini(&records);
 }
 
@@ -128,10 +152,10 @@ static void check_env_export(const struct dkv_slice *parts, size_t count)
     buf_fini(&records);
 }
 
-static void check_json_export(const struct dkv_slice *parts, size_t count)
+static void check_json_export(const struct dkv_slice *parts, size_t count, bool is_typed)
 {
     struct buf text = {0}, records = {0};
-    struct export_tree tree = {0};
+    struct export_tree tree = {.is_typed = is_typed};
     size_t blamed_len;
 
     for (size_t i = 0; i < count; i++) {
@@ -142,7 +166,10 @@ static void check_json_export(const struct dkv_slice *parts, size_t count)
             add_record(&records, parts[i], value);
     }
     export_tree_end(&tree, &text);
-    expect_records(IMPORT_JSON, &text, &records);
+    if (is_typed)
+        expect_json(&text);
+    else
+        expect_records(IMPORT_JSON, &text, &records);
     export_tree_fini(&tree);
     buf_fini(&text);
     buf_fini(&records);
@@ -161,6 +188,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     buf_fini(&text);
     count = split(data, size < IMPORT_KEY_MAX ? size : IMPORT_KEY_MAX, parts);
     check_env_export(parts, count);
-    check_json_export(parts, count);
+    check_json_export(parts, count, false);
+    check_json_export(parts, count, true);
     return 0;
 }

@@ -1,4 +1,4 @@
-"""Settings as .env and JSON through dkvctl, a shell and python-dotenv; and lists of one level."""
+"""Settings as .env and JSON through dkvctl, a shell and python-dotenv; backups as exports; lists of one level."""
 # needs: jq module:dotenv
 # stages: gcc full:asan
 import base64
@@ -6,17 +6,18 @@ import json
 import os
 import pathlib
 import random
+import shutil
 import subprocess
 
 import dkvctl
 import dotenv
-from nodes import PATIENCE_S, WORK, Cluster, Tap, equal, note, tests_of
+from nodes import PATIENCE_S, SRCDIR, WORK, Cluster, Tap, equal, note, tests_of, wait_for
 
 SEED = int(os.environ.get("TEST_SEED") or 1)
 RUNS = ["$(touch ran)", "`touch ran`", "; touch ran;", "\ntouch ran\n", "a[$(touch ran)]"]
 PIECES = RUNS + ["'", '"', "\\", "\\\\", "\\n", "\n", "\r", "\r\n", "\t", " ", "#", " #", "$", "$HOME", "${A:-b}", "$$",
                  "`", "~", ":~", "*", "!", "&", "=", "{", "}", ",", "a", "1.50", "null", "export B=", "é", "😀", "\x01",
-                 "\x1b", "\x7f", "\x85", "\xa0", "\u2028", "\ufeff"]
+                 "\x1b", "\x7f", "\x85", "\xa0", "\u2028", "\ufeff", ":", "?", "[", "]", "^", "(", "<", "|"]
 SEGMENTS = ["", "a", "a.b", "a b", "a0", "é", "😀", '"', "\\", "$(x)", "0", " ", "key", "value", "items", "header"]
 
 
@@ -85,21 +86,93 @@ def test_awkward_values_survive_env_and_a_shell(node):
     settings |= {name: "x y" for name in ("export", "if", "touch", "IFS", "ENV", "sep")}
     store(node, "env/from/", settings)
     output = run(node, "export", "--format", "env", "env/from/", says="may misread").stdout
-    for shell in "sh", "bash":
+    for shell in filter(shutil.which, ("sh", "bash", "zsh")):
         expect_same(read_by_shell(shell, output, settings), settings)
     assert "warning" not in run(node, "import", "--prefix", "env/to/", "-", stdin=output).stderr
     expect_same(stored(node, "env/to/"), settings)
 
 
-def test_python_dotenv_reads_an_export_that_has_no_warning(node):
+def test_python_dotenv_reads_an_export_that_does_not_warn_of_it(node):
     rng = random.Random(SEED)
-    for prefix, left_out in ("quotes/", "$`\r"), ("dollars/", "'\\\r"):
+    for prefix, left_out in ("quotes/", '"$`\\\r#'), ("dollars/", "'\\\r#{"):
         pieces = [piece for piece in PIECES if not set(piece) & set(left_out)]
-        settings = {f"A{i}": awkward_text(rng, pieces).rstrip("\\") for i in range(200)}
+        settings = {f"A{i}": awkward_text(rng, pieces) for i in range(200)}
         store(node, prefix, settings)
         export = run(node, "export", "--format", "env", prefix)
-        assert "warning" not in export.stderr, export.stderr
+        assert "dotenv" not in export.stderr, export.stderr
         expect_same(read_by_dotenv(export.stdout), settings)
+
+
+def test_env_quotes_only_for_a_shell_and_names_who_disagrees(node):
+    cases = [("c2hvcA==", "", []), ("db://[::1]/a?b=*", "", []), ("{é,^a~!}", "", []), ("a#b", "", ["dotenv"]),
+             ("a b", "'", ["docker"]), ("=ls", "'", ["docker"]), ("a:~", "'", ["docker"]),
+             ("${B}", "'", ["docker", "dotenv"]), ("it's", '"', ["docker"])]
+    for number, (value, quote, readers) in enumerate(cases):
+        node.put(f"quoting/{number}/A", value.encode())
+        export = run(node, "export", "--format", "env", f"quoting/{number}/")
+        equal(export.stdout.decode(), f"A={quote}{value}{quote}\n")
+        equal([reader for reader in ("docker", "dotenv") if reader in export.stderr], readers, value)
+
+
+def test_json_comes_back_equal_or_gets_one_warning(node):
+    typed = {"a": {"b": False, "c": None, "d": [1.5, {"e/f": "1"}], "e": {}, "f": 10 ** 30},
+             "text": dict(zip("abcdefgh", ["", "01", " 1", "1\n", "1\0", "True", '"a"', "[1,]"]))}
+    cases = [({"pin": "1234"}, "", [True, False]), (typed, "--format json --typed", [False, True]),
+             ({"pin": "1234", "port": 1}, '"pin" (line 1)', [False, False]),
+             ({"port": 1, "text/css": ""}, '"text/css" has a slash', [False, False])]
+    for number, (settings, warning, are_equal) in enumerate(cases):
+        prefix = f"typed/{number}/"
+        result = run(node, "import", "--prefix", prefix, "-", stdin=json.dumps(settings).encode(), says=warning)
+        equal(result.stderr.count("warning"), int(warning != ""))
+        exports = (run(node, "export", "--format", "json", *flags, prefix) for flags in ([], ["--typed"]))
+        equal([json.loads(export.stdout) == settings for export in exports], are_equal)
+    run(node, "export", "--typed", code=2, says="needs --format json")
+
+
+def test_the_folders_of_consul_stop_nothing(node):
+    records = [{"key": "consul/" + name, "flags": 0, "value": value}
+               for name, value in (("", ""), ("A", "MQ=="), ("A/", ""), ("empty/", None))]
+    run(node, "import", "-", stdin=json.dumps(records).encode())
+    equal(run(node, "export", "--format", "env", "consul/", says="Exported 1 key ").stdout, b"A=1\n")
+    output = run(node, "export", "--format", "json", "consul/").stdout
+    equal(json.loads(output), {"": "", "A": "1", "empty": {"": ""}})
+    run(node, "import", "--dry-run", "-", stdin=output, says="2 keys")
+
+
+def test_an_export_of_settings_warns_of_a_prefix_without_its_slash(node):
+    node.put("slashA", "1")
+    for format_name in "env", "json":
+        run(node, "export", "--format", format_name, "slash", says="does not end with a slash")
+    assert "warning" not in run(node, "export", "slash").stderr
+
+
+def is_stored_compressed(node, key, value):
+    node.put(key, value)
+    return len(node.ask_settled("GET", "/snapshot").body) < len(value)
+
+
+def test_a_backup_exports_what_its_node_did(_):
+    with Cluster(1, "memory") as cluster:
+        node = cluster.leader()
+        store(node, "app/", {f"A{i}": str(i) for i in range(300)})
+        store(node, "bytes/", {b"\xff": b"\xfe", "a\n": "\0", "empty": ""})
+        wait_for(lambda: is_stored_compressed(node, "app/LONG", str(list(range(10000)))))
+        run(node, "put", "--ttl", "10h", "leased", "1")
+        choices = [(), ("absent/",), ("--format", "env", "app/"), ("--format", "json", "--typed", "app/")]
+        exports = [run(node, "export", *choice).stdout for choice in choices]
+        backup = run(node, "snapshot", "save", "-").stdout
+    equal(backup[8], 2, "the version with compressed values")
+    for choice, export in zip(choices, exports):
+        equal(run(node, "snapshot", "export", "-", *choice, stdin=backup).stdout, export)
+    for damaged in b"", backup[:-1], backup + b"x", backup.replace(b"leased", b"Leased"):
+        equal(run(node, "snapshot", "export", "-", "app/", stdin=damaged, code=1).stdout, b"")
+
+
+def test_backups_of_earlier_releases_are_exported(node):
+    for name in "backup_1", "backup_0.3.0", "users_0.4", "limits_0.5":
+        path = f"{SRCDIR}/tests/integration/samples/{name}.backup"
+        keys = json.loads(run(node, "snapshot", "verify", "-o", "json", path).stdout)["keys"]
+        equal(len(run(node, "snapshot", "export", path).stdout.splitlines()), keys)
 
 
 def test_awkward_keys_and_values_survive_json(node):
@@ -138,7 +211,7 @@ def test_import_agrees_with_python_dotenv(node):
 def test_what_a_format_cannot_hold_is_named_and_nothing_is_written(node):
     cases = [("env", {"B": b"\xff"}, "B", "binary"), ("env", {"B": "a\0b"}, "B", "binary"),
              ("env", {"b/c": ""}, "b/c", "variable"), ("env", {"1": ""}, "1", "variable"),
-             ("env", {"B=;x\n": ""}, "B=;x\\n", "variable"), ("env", {"": ""}, "", "empty"),
+             ("env", {"B=;x\n": ""}, "B=;x\\n", "variable"), ("env", {"": "x"}, "", "empty"),
              ("env", {"RANDOM": RUNS[-1]}, "RANDOM", "a shell"), ("env", {"UID": "1"}, "UID", "a shell"),
              ("json", {"b": b"\xff"}, "b", "binary"), ("json", {b"b\xff": ""}, "b\\xff", "binary"),
              ("json", {"b\n": ""}, "b\\n", "control"), ("json", {"b": "", "b.c/d": "", "b/c": ""}, "b", "folder")]

@@ -203,6 +203,26 @@ static void reads_one_json_object(void **state)
     assert_string_equal(read_text(" { }\n"), "");
 }
 
+static void json_settings_may_have_comments_and_trailing_commas(void **state)
+{
+    static const char *const cases[][2] = {
+        {"// 5\" {\r/** key,value\nkey,value\n**/{\"a\":1}// end", "a=1|"},
+        {"{ // \"key\": \"\n\"a\"/**/:/*}*/\"//b/*\",}", "a=//b/*|"},
+        {"{\"a\":{\"b\":[1/**/,{\"c\":[/**/],},// ]\n],},\"d\":{/**/},}",
+         "a/b=[1,{\"c\":[]}]|d={}|"},
+        {"// a title\nkey,value\na,{\n", "a={|"},
+        {"/* a title\nkey,value\na,1\n", "a=1|"},
+    };
+    struct buf text = {0};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+        assert_string_equal(read_text(cases[i][0]), cases[i][1]);
+    buf_addf(&text, "/*%*s*/{\"a\":1}", 2 * SOURCE_WINDOW, "");
+    assert_string_equal(read_text(buf_to_text(&text)), "a=1|");
+    buf_fini(&text);
+}
+
 static void bad_settings_name_line_and_cause(void **state)
 {
     static const char *const cases[][2] = {
@@ -222,9 +242,19 @@ static void bad_settings_name_line_and_cause(void **state)
         {"{\"a\":{\"b\":01}}", "01 is no value of JSON; put text in double quotes (key \"a/b\")"},
         {"{\"a\":NaN}", "NaN is no value of JSON"},
         {"{\"a\":\"\\ud800\"}", "line 1: invalid JSON"},
-        {"{\"a\":[1,\n]}", "line 1: JSON has no comma before ]"},
+        {"{\"a\":[1,\n,]}", "line 2: expected a value"},
+        {"{\"a\":[,]}", "expected a value"},
+        {"{,}", "expected a name in double quotes"},
+        {"{\"a\":1},", "expected the end of the file"},
         {"{\"a\":[1}}", "expected a comma or ]"},
-        {"{\"a\":1 // one\n}", "line 1: JSON has no comments"},
+        {"{\"a\":1 # one\n}", "line 1: a comment in JSON begins with //"},
+        {"{\"a\":1}\n/*/\n", "line 2: the comment that opens here is never closed"},
+        {"{\"a\":/usr}", "this / begins no comment"},
+        {"{\"a\":1/**/2}", "expected a comma or }"},
+        {"// nothing\n", "expected one object"},
+        {"// a record\n{\"key\":\"a\",\"value\":\"\"}", "line 1: JSON has no comments"},
+        {"{\"key\"/**/:\"a\",\"value\"/**/:\"\"}", "invalid JSON"},
+        {"{\"key\":\"a\",\"value\":\"\",}", "invalid JSON"},
         {"{a:1}", "expected a name in double quotes"},
         {"{\"a\":{\"b\":1}", "the file may be truncated"},
         {"{\"a\":1}\n{\"a\":2}\n", "line 2: expected the end of the file"},
@@ -347,6 +377,7 @@ int main(void)
         cmocka_unit_test(options_settle_what_is_ambiguous),
         cmocka_unit_test(reads_env),
         cmocka_unit_test(reads_one_json_object),
+        cmocka_unit_test(json_settings_may_have_comments_and_trailing_commas),
         cmocka_unit_test(bad_settings_name_line_and_cause),
         cmocka_unit_test(records_and_tables_come_before_settings),
         cmocka_unit_test(recognition_looks_beyond_the_first_window),

@@ -1,0 +1,154 @@
+/* snapshot export.  A backup has its keys in any order, and is known to be intact only at its end.
+ * So the records wait in a temporary file, and their keys are sorted in memory. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/array.h"
+#include "cli/commands/backup_file.h"
+#include "cli/commands/commands.h"
+#include "cli/export/export.h"
+#include "cli/import/spool.h"
+
+struct place {
+    size_t key_offset, key_len; /* in `keys` */
+    off_t spool_offset;
+};
+
+struct selection {
+    const char *path, *prefix;
+    FILE *spool;
+    struct buf keys;
+    ARRAY(struct place) places;
+    int exit; /* of select_record */
+};
+
+static int fail_spool(void)
+{
+    return spool_report("the backup's keys");
+}
+
+static int select_record(void *context, struct dkv_slice stored_key, struct dkv_slice stored,
+                         struct dkv_error *error)
+{
+    struct selection *selection = context;
+    const uint8_t *space = stored_key.data;
+    struct dkv_slice key = {space + 1, stored_key.len - 1};
+
+    (void)error;
+    if (*space != KV_SPACE_USER || !slice_begins_with(key, selection->prefix))
+        return DKV_OK;
+    ARRAY_PUSH(&selection->places,
+               (struct place){selection->keys.len, key.len, ftello(selection->spool)});
+    buf_add(&selection->keys, key.data, key.len);
+    if (spool_write(selection->spool, key, stored, 0))
+        return DKV_OK;
+    selection->exit = fail_spool();
+    return DKV_ECANCELED;
+}
+
+static int select_records(struct selection *selection, struct kv_backup_info *info_out)
+{
+    const struct backup_pass pass = {
+        .label = "Reading", .each = select_record, .context = selection};
+    FILE *file = input_open(selection->path);
+    int exit;
+
+    if (file == NULL)
+        return CTL_FAILED;
+    selection->spool = spool_open();
+    exit = selection->spool != NULL ? backup_file_read(file, selection->path, &pass, info_out)
+                                    : fail_spool();
+    input_close(file);
+    return selection->exit != CTL_OK ? selection->exit : exit;
+}
+
+static int compare_places(const void *one, const void *other, void *context)
+{
+    const struct place *a = one, *b = other;
+    const uint8_t *keys = context;
+    int order = memcmp(keys + a->key_offset, keys + b->key_offset,
+                       a->key_len < b->key_len ? a->key_len : b->key_len);
+
+    return order != 0 ? order : (a->key_len > b->key_len) - (a->key_len < b->key_len);
+}
+
+static int sort_places(struct selection *selection)
+{
+    struct place *places = selection->places.at;
+    size_t count = selection->places.count;
+
+    if (count > 1)
+        qsort_r(places, count, sizeof(*places), compare_places, selection->keys.data);
+    for (size_t i = 1; i < count; i++) {
+        if (compare_places(&places[i - 1], &places[i], selection->keys.data) == 0)
+            return say_error(CTL_FAILED, "%s: the backup is corrupted: it has a key twice",
+                             input_name(selection->path));
+    }
+    return CTL_OK;
+}
+
+static int export_record(struct exporter *exporter, const struct spool_record *spooled)
+{
+    json_t *item = json_object();
+    struct kv_record record;
+    int exit, status = kv_record_decode(slice_of_buf(&spooled->value), &record);
+
+    /* The backup's reader has checked and decompressed the record. */
+    dkv_assert(status == DKV_OK && record.plain_len == 0);
+    field_set_bytes(item, "key", slice_of_buf(&spooled->key));
+    field_set_bytes(item, "value", record.value);
+    json_object_set_new(item, "revision", json_integer((json_int_t)record.revision));
+    if (record.lease != 0)
+        json_object_set_new(item, "lease", json_sprintf("%016" PRIx64, record.lease));
+    exit = export_add(exporter, item);
+    json_decref(item);
+    return exit;
+}
+
+static int export_records(struct exporter *exporter, const struct selection *selection)
+{
+    bool shows_progress = !term_is_terminal(stdout);
+    struct spool_record spooled = {0};
+    struct progress progress;
+    int exit = CTL_OK;
+
+    progress_start(&progress, "Exporting", "keys", selection->places.count);
+    for (size_t i = 0; i < selection->places.count && exit == CTL_OK; i++) {
+        if (fseeko(selection->spool, selection->places.at[i].spool_offset, SEEK_SET) == 0 &&
+            spool_read(selection->spool, &spooled))
+            exit = export_record(exporter, &spooled);
+        else
+            exit = fail_spool();
+        if (shows_progress)
+            progress_update(&progress, i + 1);
+    }
+    progress_finish(&progress);
+    spool_record_fini(&spooled);
+    return exit;
+}
+
+int run_snapshot_export(struct ctl *ctl)
+{
+    struct dkv_slice prefix = ctl_operand(ctl, 1);
+    struct selection selection = {.path = ctl->args.operands[0], .prefix = prefix.data};
+    struct kv_backup_info info = {0};
+    struct exporter exporter;
+    int exit = export_open(&exporter, &ctl->args, prefix);
+
+    if (exit == CTL_OK)
+        exit = select_records(&selection, &info);
+    if (exit == CTL_OK)
+        exit = sort_places(&selection);
+    if (exit == CTL_OK)
+        exit = export_records(&exporter, &selection);
+    if (exit == CTL_OK && prefix.len == 0 && info.has_tokens)
+        say_warning("the backup's tokens and users are not exported");
+    if (exit == CTL_OK)
+        exit = export_finish(&exporter, info.revision, false);
+    export_close(&exporter);
+    spool_close(selection.spool);
+    buf_fini(&selection.keys);
+    free(selection.places.at);
+    return exit;
+}

@@ -1,0 +1,79 @@
+#include "cli/export/export.h"
+
+#include <inttypes.h>
+
+#include "base/text.h"
+#include "cli/commands/commands.h"
+
+int export_open(struct exporter *exporter, const struct args *args, struct dkv_slice prefix)
+{
+    enum export_format format = (enum export_format)args->number[FLAG_EXPORT_FORMAT];
+
+    *exporter = (struct exporter){.format = format};
+    if (args->has[FLAG_TYPED] && format != EXPORT_JSON)
+        return say_error(CTL_USAGE, "--typed needs --format json");
+    if (format == EXPORT_DKV)
+        return CTL_OK;
+    if (prefix.len > 0 && !key_is_folder(prefix))
+        say_warning("the prefix does not end with a slash, so names may begin with one, or in the "
+                    "middle of a word");
+    return export_document_open(&exporter->document, format, args->has[FLAG_TYPED], prefix.len);
+}
+
+/* An import takes a key with control characters only in base64. */
+static void print_record(const json_t *item, struct dkv_slice key)
+{
+    struct buf base64 = {0};
+    json_t *record;
+
+    if (slice_find_control(key) == NULL) {
+        print_json_line(item);
+        return;
+    }
+    text_add_base64(&base64, key.data, key.len);
+    record = json_pack("{ss}", "key_b64", buf_to_text(&base64));
+    json_object_update_missing(record, (json_t *)item);
+    json_object_del(record, "key");
+    print_json_line(record);
+    json_decref(record);
+    buf_fini(&base64);
+}
+
+int export_add(struct exporter *exporter, const json_t *item)
+{
+    exporter->count++;
+    exporter->leased += field_exists(item, "lease");
+    field_bytes(item, "key", &exporter->key);
+    if (exporter->format == EXPORT_DKV) {
+        print_record(item, slice_of_buf(&exporter->key));
+        return ferror(stdout) ? CTL_FAILED : CTL_OK;
+    }
+    field_bytes(item, "value", &exporter->value);
+    return export_document_add(&exporter->document, slice_of_buf(&exporter->key),
+                               slice_of_buf(&exporter->value));
+}
+
+int export_finish(struct exporter *exporter, uint64_t revision, bool is_loose)
+{
+    uint64_t count = exporter->count - exporter->document.skipped_folders;
+    int exit = exporter->format == EXPORT_DKV ? CTL_OK : export_document_print(&exporter->document);
+
+    if (exit != CTL_OK)
+        return exit;
+    if (exporter->leased > 0)
+        say_warning("leases are not exported, so an import makes %" PRIu64 " key%s with \"lease\" "
+                    "permanent, locks included; \"dkvctl snapshot save\" keeps leases",
+                    exporter->leased, human_plural(exporter->leased));
+    /* main reports an error of the output. */
+    if (fflush(stdout) == 0)
+        say("Exported %" PRIu64 " key%s at revision %" PRIu64 "%s.", count, human_plural(count),
+            revision, is_loose ? " or later" : "");
+    return CTL_OK;
+}
+
+void export_close(struct exporter *exporter)
+{
+    export_document_close(&exporter->document);
+    buf_fini(&exporter->key);
+    buf_fini(&exporter->value);
+}

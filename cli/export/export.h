@@ -1,0 +1,26 @@
+/* Prints the keys of a node or a backup in the format that the flags name.  Each function returns
+ * an exit code, and has said why it failed. */
+#ifndef CLI_EXPORT_EXPORT_H
+#define CLI_EXPORT_EXPORT_H
+
+#include <jansson.h>
+
+#include "cli/args/parse.h"
+#include "cli/export/document.h"
+
+struct exporter {
+    enum export_format format;
+    struct export_document document; /* unused for EXPORT_DKV */
+    uint64_t count, leased;          /* keys */
+    struct buf key, value;
+};
+
+/* Close the exporter even if this fails. */
+int export_open(struct exporter *exporter, const struct args *args, struct dkv_slice prefix);
+/* Borrows an item as a node lists it.  Items come in the byte order of their keys. */
+int export_add(struct exporter *exporter, const json_t *item);
+/* Prints the rest, and a summary.  With `is_loose`, the keys may be newer than the revision. */
+int export_finish(struct exporter *exporter, uint64_t revision, bool is_loose);
+void export_close(struct exporter *exporter);
+
+#endif
