@@ -37,7 +37,7 @@ static bool check_joiner(const struct admission *a, const struct net_hello *hell
     /* Before 0.6, which remembers renewals, a node without leases could not read times. */
     if ((!replica_admits_version(a->replica, 1 + hello->features) ||
          (1 + hello->features < KV_SINCE_TRANSACTIONS && !hello->remembers_renewals)) &&
-        !replica_admits_version(a->replica, KV_SINCE_TRANSACTIONS))
+        !replica_admits_version(a->replica, KV_WITHOUT_LARGE_WRITES))
         return admission__refuse(
             answer, NET_UNKNOWN_NODE,
             "the cluster has data that node %s cannot read: it needs dkvd %s or newer, and a "

@@ -35,7 +35,7 @@ struct net_sizes admission__capacity_of(const struct net_hello *hello)
 /* A write beyond the base limits has version 4 (replica/client/admission.c). */
 static bool uses_version_4(const struct admission *a)
 {
-    return !replica_admits_version(a->replica, KV_SINCE_TRANSACTIONS);
+    return !replica_admits_version(a->replica, KV_WITHOUT_LARGE_WRITES);
 }
 
 /* A first member that has never been up must not keep a new cluster from its defaults.  It takes a

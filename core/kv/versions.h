@@ -1,5 +1,5 @@
-/* The version of commands from which a member has each feature.  Code outside core/kv uses these
- * names, and not the numbers.  Decision 0081 says how a member shows what it understands. */
+/* The version of commands from which a member has a feature.  New code outside core/kv adds a name
+ * here, and uses no number.  Decision 0081 says how a member shows what it understands. */
 #ifndef KV_VERSIONS_H
 #define KV_VERSIONS_H
 
@@ -8,6 +8,9 @@
 /* A member of any release announces this if its storage cannot hold leases.  It equals the version
  * of release 0.2, so a comparison with the names below takes such a member for that release. */
 #define KV_WITHOUT_LEASES (KV_COMMAND_VERSION_TXN - 1)
+
+/* A cluster admits this version until it has logged a command of a later one. */
+#define KV_WITHOUT_LARGE_WRITES KV_COMMAND_VERSION_TXN
 
 /* Release 0.3 has these. */
 #define KV_SINCE_TRANSACTIONS KV_COMMAND_VERSION_TXN /* with leases, receipts and restores */
