@@ -321,9 +321,11 @@ static void test_writes_go_on_without_trailers_beside_an_old_member(void **state
     for (uint32_t n = 0; n < 3; n++)
         all->nodes[n].entry_version = KV_COMMAND_VERSION_4;
     for (uint32_t n = 0; n < 3; n++) {
+        all->sent[FRAME_CLOCK_WANTED] = 0;
         restart(0);
         for (uint32_t at = 0; at < 3; at++)
             write_at(at, 1, false);
+        assert_int_equal(all->sent[FRAME_CLOCK_WANTED] > 0, n > 0);
         all->nodes[n].entry_version = KV_COMMAND_VERSION_5;
     }
     assert_true(replica_admits_version(all->nodes[0].replica, KV_COMMAND_VERSION_4));
