@@ -88,7 +88,8 @@ static void take_event(struct watch *watch, uint64_t revision, json_t *event)
 /* A command must not take a part of a listing for all keys. */
 static void run_batch(struct watch *watch, bool is_last)
 {
-    if (!watch->has_begun || watch->is_listing || watch->command_exit != CTL_OK)
+    if (!watch->batch.is_due || !watch->has_begun || watch->is_listing ||
+        watch->command_exit != CTL_OK)
         return;
     if (is_last || watch_batch_is_complete(&watch->batch, watch->position))
         watch->command_exit = watch_batch_run(&watch->batch, watch->position);

@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include "base/assert.h"
 #include "cli/commands/hook.h"
 #include "cli/import/spool.h"
 
@@ -74,7 +75,7 @@ static uint64_t find_newest_change(struct watch_batch *batch, uint64_t position)
 
 bool watch_batch_is_complete(struct watch_batch *batch, uint64_t position)
 {
-    if (batch->is_due && batch->awaited == 0)
+    if (batch->awaited == 0)
         batch->awaited = find_newest_change(batch, position);
     return position >= batch->awaited;
 }
@@ -84,8 +85,7 @@ int watch_batch_run(struct watch_batch *batch, uint64_t position)
     const char *const *command = batch->ctl->args.operands + 1;
     int exit;
 
-    if (!batch->is_due)
-        return CTL_OK;
+    dkv_assert(batch->is_due);
     /* A rewind may move only within the stream's buffer, and the command gets the descriptor. */
     if (fflush(batch->changes) != 0 || lseek(fileno(batch->changes), 0, SEEK_SET) != 0)
         return spool_report("the changes");

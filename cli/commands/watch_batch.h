@@ -23,9 +23,9 @@ int watch_batch_init(struct watch_batch *batch, struct ctl *ctl);
 int watch_batch_add(struct watch_batch *batch, uint64_t revision, const json_t *change);
 /* The batch now leads to all keys of that revision.  At the start, it is due even if it is empty. */
 void watch_batch_end_listing(struct watch_batch *batch, uint64_t revision);
-/* `position` is the revision that the stream has reached. */
+/* These two take a batch that is due.  `position` is the revision that the stream has reached. */
 bool watch_batch_is_complete(struct watch_batch *batch, uint64_t position);
-/* Runs the command if the batch is due, and begins the next batch. */
+/* Runs the command, and begins the next batch. */
 int watch_batch_run(struct watch_batch *batch, uint64_t position);
 void watch_batch_fini(struct watch_batch *batch);
 
