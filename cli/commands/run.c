@@ -79,9 +79,6 @@ static int add_key(struct environment *e, struct state *state)
     if (key.len <= state->range.len)
         return say_error(CTL_FAILED, "\"%s\" has no name after the prefix", buf_to_text(&e->key));
     name = (struct dkv_slice){state->key.data + state->range.len, key.len - state->range.len};
-    if (slice_begins_with(name, "/") && !key_is_folder(state->range))
-        return say_error(CTL_USAGE, "the prefix of \"%s\" lacks its last slash",
-                         buf_to_text(&e->key));
     variable_of_name(&e->variable, name);
     return add_variable(e, &state->value);
 }
@@ -92,9 +89,9 @@ static int add_prefix(struct ctl *ctl, struct environment *e, const char *prefix
         .ctl = ctl, .range = slice_of_text(prefix), .is_prefix = true, .revision = e->revision};
     int exit;
 
-    /* An unset variable in a script must not hand every key to the command. */
-    if (prefix[0] == '\0')
-        return say_error(CTL_USAGE, "a prefix is empty");
+    /* Otherwise prod/shop would also give the keys of prod/shop2/, and an unset variable all keys. */
+    if (!key_is_folder(state.range))
+        return say_error(CTL_USAGE, "the prefix \"%s\" must end with a slash", prefix);
     json_object_clear(e->keys);
     e->bytes = 0;
     exit = state_next(&state);

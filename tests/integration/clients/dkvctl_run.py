@@ -47,7 +47,7 @@ def test_after_an_error_the_command_does_not_run(node):
     write(node, {"good/V": "v" * longest, "twice/db/host": "1", "twice/DB_HOST": "2", "folder/": ""})
     equal(dkvctl.run([node], "run", "good/", "--", "printenv", "V").stdout, "v" * longest + "\n")
     refused(node, "twice/", code=1, says='"twice/DB_HOST" and "twice/db/host"')
-    for prefix, code in ("absent/", 3), ("folder/", 3), ("", 2), ("good", 2):
+    for prefix, code in ("absent/", 3), ("folder/", 3), ("", 2), ("good", 2), ("goo", 2):
         refused(node, "good/", prefix, code=code, says=prefix)
     for i, (name, value, code) in enumerate([("V", "v" * (longest + 1), 9), ("V", "a\0", 1), ("", "1", 1),
                                              ("PATH", "", 1), ("ld/preload", "x", 1), ("BASH_ENV", "x", 1),
