@@ -74,9 +74,9 @@ void plan_fini(struct plan *plan)
     buf_fini(&plan->operation);
 }
 
-json_t *plan_json_row(enum plan_action action, struct dkv_slice key)
+json_t *plan_json_row(enum plan_action action, struct dkv_slice key, const char *note)
 {
-    json_t *row = json_pack("{ss}", "action", action_names[action]);
+    json_t *row = json_pack("{ss ss*}", "action", action_names[action], "note", note);
 
     field_set_bytes(row, "key", key);
     return row;

@@ -57,8 +57,9 @@ int plan_rewind(struct plan *plan);
 int plan_read(const struct plan *plan, uint64_t index, struct spool_record *step_out);
 void plan_fini(struct plan *plan);
 
-/* These begin a row of the printed plan with the action and the key.  The first gives the row. */
-json_t *plan_json_row(enum plan_action action, struct dkv_slice key);
+/* These begin a row of the printed plan with the action and the key.  The first gives the row, and
+ * its note may be NULL. */
+json_t *plan_json_row(enum plan_action action, struct dkv_slice key, const char *note);
 void plan_grid_row(struct grid *grid, enum plan_action action, struct dkv_slice key);
 
 #endif

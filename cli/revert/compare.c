@@ -24,9 +24,8 @@ static void show(struct planner *p, enum plan_action action, struct dkv_slice ke
     bool is_preview = p->ctl->output == OUTPUT_TABLE && !p->ctl->args.has[FLAG_PLAN_ONLY];
 
     if (p->ctl->output == OUTPUT_JSON) {
-        json_t *row = plan_json_row(action, key);
+        json_t *row = plan_json_row(action, key, note);
 
-        json_object_set_new(row, "note", json_string(note));
         print_json_line(row);
         json_decref(row);
     } else if (is_preview && action != PLAN_SKIP && p->revert->plan.counts[action] > PREVIEW_ROWS) {

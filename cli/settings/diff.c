@@ -18,7 +18,7 @@ struct comparison {
 
 static void show_json(struct comparison *c, const struct plan_step *step, struct dkv_slice old)
 {
-    json_t *row = plan_json_row(step->action, step->key);
+    json_t *row = plan_json_row(step->action, step->key, NULL);
 
     if (c->ctl->args.has[FLAG_SHOW_VALUES] && step->action != PLAN_CREATE)
         field_set_bytes(row, "old_value", old);
