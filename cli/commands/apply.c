@@ -51,7 +51,8 @@ static void add_connection_flags(struct buf *to, const struct args *args)
     }
 }
 
-static void print_undo(const struct ctl *ctl, struct dkv_slice prefix, uint64_t revision)
+static void print_undo(const struct ctl *ctl, const char *what, struct dkv_slice prefix,
+                       uint64_t revision)
 {
     struct buf command = {0};
 
@@ -60,7 +61,7 @@ static void print_undo(const struct ctl *ctl, struct dkv_slice prefix, uint64_t 
     buf_addf(&command, " --revision %" PRIu64 "%s --prefix %s", revision,
              prefix.len == 0 ? " --all" : "", slice_begins_with(prefix, "-") ? "-- " : "");
     escape_shell(&command, prefix);
-    say("To undo it, with all later changes %s:\n  %s",
+    say("To undo %s, with all later changes %s:\n  %s", what,
         prefix.len == 0 ? "of any key" : "below the prefix", buf_to_text(&command));
     buf_fini(&command);
 }
@@ -82,7 +83,7 @@ static int carry_out(struct ctl *ctl, const struct plan *plan, bool is_one_trans
         say("Stopped after %" PRIu64 " of %" PRIu64 " changes. Run apply again for the rest.",
             done.keys, plan_size(plan));
     /* The revision of the plan would also undo what others wrote while the question was open. */
-    print_undo(ctl, plan->prefix, done.first_revision - 1);
+    print_undo(ctl, "it", plan->prefix, done.first_revision - 1);
     return exit;
 }
 
@@ -97,9 +98,11 @@ static int check(struct ctl *ctl, const struct diff *diff, bool *is_one_transact
             "%s would change %" PRIu64 " key%s with a lease; remove such keys from it, "
             "or delete them first",
             diff->changed.name, diff->leased_changes, human_plural(diff->leased_changes));
-    exit = records_check(&diff->changed, &ctl->client, NULL);
-    return exit == CTL_OK ? plan_fits_one_transaction(ctl, &diff->plan, is_one_transaction_out)
-                          : exit;
+    exit = plan_fits_one_transaction(ctl, &diff->plan, is_one_transaction_out);
+    /* One transaction is refused as a whole.  A trial would only count against a limit on writes. */
+    if (exit == CTL_OK && !*is_one_transaction_out)
+        exit = records_check(&diff->changed, &ctl->client, NULL);
+    return exit;
 }
 
 static int follow(struct ctl *ctl, const struct diff *diff)
@@ -114,10 +117,11 @@ static int follow(struct ctl *ctl, const struct diff *diff)
     if (!is_one_transaction)
         say("That takes several transactions, because it exceeds cluster.max_txn_ops or the size "
             "of "
-            "one.\nReaders see the steps after revision %" PRIu64 ", and the deletes come last.",
-            diff->revision);
+            "one.\nReaders see the steps in between, and the deletes come last.");
     exit = confirm(ctl->args.has[FLAG_YES], "If one of these keys changes meanwhile, %s.",
                    is_one_transaction ? "nothing is written" : "apply stops there");
+    if (exit == CTL_OK && !is_one_transaction)
+        print_undo(ctl, "an interrupted run", diff->plan.prefix, diff->revision);
     return exit == CTL_OK ? carry_out(ctl, &diff->plan, is_one_transaction) : exit;
 }
 

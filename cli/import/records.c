@@ -77,7 +77,7 @@ static int refuse(const struct records *records, uint64_t line, struct dkv_slice
 static int check_limit(const struct records *records, struct client *client,
                        const struct extreme *extreme)
 {
-    struct call call = {.method = "PUT", .header = UPLOAD_NEVER_MATCHES};
+    struct call call = {.method = "PUT", .header = UPLOAD_NEVER_MATCHES, .outwaits_limit = true};
     void *zeros = xcalloc(1, extreme->value_len);
     int exit;
 

@@ -173,6 +173,22 @@ static int miss_changed_key(struct applier *a, size_t count)
     return holding < count ? miss_step(a, holding, "it has changed") : CTL_OK;
 }
 
+/* A node names a step only by its place, such as "then[3].put.value". */
+static int report_refusal(struct applier *a, size_t count)
+{
+    const char *place = strchr(field_text(a->call.json, "detail"), '[');
+    size_t index = place != NULL ? strtoul(place + 1, NULL, 10) : SIZE_MAX;
+    int exit = call_report(&a->call);
+    struct buf key = {0};
+
+    if (count == 1 || index < count) {
+        escape_line(&key, slice_of_buf(&a->steps[count == 1 ? 0 : index].key));
+        say("The key is \"%s\".", buf_to_text(&key));
+    }
+    buf_fini(&key);
+    return exit;
+}
+
 static int handle_refusal(struct applier *a, size_t count)
 {
     bool lacks_lease = call_failed_with(&a->call, "lease_not_found");
@@ -185,7 +201,7 @@ static int handle_refusal(struct applier *a, size_t count)
         return CTL_OK;
     }
     if (!lacks_lease && !call_failed_with(&a->call, "condition_failed"))
-        return call_report(&a->call);
+        return report_refusal(a, count);
     a->width = SIZE_MAX;
     return miss_step(a, 0, lacks_lease ? "its lease has ended" : "it has changed");
 }

@@ -105,7 +105,8 @@ def test_the_changes_are_one_revision_and_none_are_none(node):
     apply(node, "one/", env(range(2500), "old"))
     text = env(range(2490), "old") + env(range(0, 2360, 20), "new")
     since = node.ask("GET", "/revision").json()["revision"]
-    assert "several" not in apply(node, "one/", text, "--prune").stderr
+    requests = apply(node, "one/", text, "--prune", "--debug").stderr
+    assert "several" not in requests and "PUT" not in requests, requests
     changes = node.ask("GET", f"/history/?prefix=one/&since={since}&limit=1000").json()["changes"]
     equal((len(changes), len({change["revision"] for change in changes})), (128, 1))
     requests = apply(node, "one/", text, "--prune", "--yes=no", "--debug", says="Nothing differs").stderr
@@ -141,6 +142,8 @@ def test_a_large_plan_deletes_last_and_can_be_finished(node):
     assert "128 of 301" in process.messages and "dkvctl revert" in process.messages, process.messages
     apply(node, "large/", env(range(300), 1), "--prune", says="128 unchanged")
     equal(list(values(node, "large/").values()), [b"1"] * 300)
+    undo(node, process.messages.split("an interrupted run")[1].splitlines()[1])
+    equal(values(node, "large/"), {b"large/A": b"removed"})
 
 
 def test_large_old_and_new_values_take_several_transactions(node):
@@ -170,7 +173,8 @@ def test_bad_input_writes_nothing(node):
         apply(node, "bad/", text, "--prune", code=1, says="Nothing was written")
     apply(node, "bad", "B=1", "--prune", code=2, says="ends with /")
     ctl(node, "apply", "--prune", "-", stdin="B=1", code=2, says="ends with /")
-    apply(node, "bad/", env(range(200), 1) + "Z=" + "z" * (3 << 20), code=9, says='"bad/Z"')
+    for count in 0, 2, 200:
+        apply(node, "bad/", env(range(count), 1) + "Z=" + "z" * (3 << 20), code=9, says='"bad/Z"')
     equal(items(node), before)
 
 
@@ -192,8 +196,9 @@ def test_only_the_changed_keys_need_the_permission_to_write(node):
     apply(node, "acl/", "A=1", token=reader, code=8, says="write")
     apply(node, "acl/", "A=1", token=token("n", "allow read acl/", "allow write acl/"), code=8, says="list")
     apply(node, "acl/", "Z=1", token=token("h", *reads, "allow write acl/", "deny read acl/Z"), code=8, says="read")
-    apply(node, "acl/", many + "Z=2", token=writer, code=8, says='"acl/Z"')
-    apply(node, "acl/", many, "--prune", token=writer, code=8, says='"acl/Z"')
+    for others in "A=1\n", many:
+        apply(node, "acl/", others + "Z=2", token=writer, code=8, says='"acl/Z"')
+        apply(node, "acl/", others, "--prune", token=writer, code=8, says='"acl/Z"')
     equal(values(node, "acl/"), {b"acl/Z": b"kept"})
     apply(node, "acl/", many + "Z=kept", "--prune", token=writer, says="Applied 200")
 
