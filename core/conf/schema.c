@@ -125,7 +125,7 @@ const struct conf_key conf_schema[] = {
      .help = "REST clients use this transport plugin. It defaults to transport.plugin."},
     {KEY("http", "max_connections", INT), .fallback = "4096", .min = 1, .max = 1000000,
      FIELD(http.max_connections),
-     .help = "Beyond this many connections, the client with the most loses one or is refused."},
+     .help = "Beyond this many connections, the one that has been idle longest is closed first."},
     {KEY("http", "max_connections_per_ip", INT), .fallback = "1024", .max = 1000000,
      FIELD(http.max_connections_per_ip),
      .help = "One IP address may have this many connections. Behind a proxy, set 0 for no limit."},
