@@ -165,7 +165,7 @@ static void add_service(struct buf *to, const json_t *node)
     buf_addf(to,
              "  \"%s\":\n"
              "    <<: *dkv\n"
-             "    environment: {DKV_HTTP_LISTEN: \"%" PRIu64 "\"}\n"
+             "    environment: {DKV_HTTP_LISTEN: \"%" PRIu64 "\", TMPDIR: " BUNDLE_DATA_DIR "}\n"
              "    volumes: [\"data-%s:" BUNDLE_DATA_DIR "\", \"./compose/%s:/bundle:ro\"]\n"
              "    ports: [\"127.0.0.1:%" PRIu64 ":%" PRIu64 "\"",
              name, http, name, name, http, http);

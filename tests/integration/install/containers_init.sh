@@ -70,6 +70,9 @@ is "and reads through etcd's API" d29ybGQ= "$(cd prod/clients/app &&
         https://127.0.0.1:8383/v3/kv/range | jq -r '.kvs[].value')"
 check "the image's health check passes" wait_for 60 run_compose exec -T n2 dkvd --health
 check "dkvctl in a container needs no flag" run_compose exec -T n2 dkvctl get hello
+check "and can import" "${compose[@]}" -f prod/compose.yml exec -T n2 dkvctl import /dev/stdin \
+    <<<'{"key":"a","value":"b"}'
+is "the imported key is there" b "$(admin get a)"
 
 must "n4 is added" follow bundle add n4
 must "and votes" wait_for 60 has_four_voters
