@@ -139,7 +139,12 @@ has() { # has NODE KEY VALUE
     [ "$(get "${http[$1]}" "/kv/$2")" = "$3" ]
 }
 
+cure=(chmod -R a+rX conf/compose contrib/monitoring)
+names_cure() { docker logs "$(container 1)" 2>&1 | grep -q -F "${cure[*]}"; }
 run_compose up -d || give_up "four containers start"
+check "a node that cannot read the clone names the cure" wait_for 60 names_cure
+env -C "$clone" "${cure[@]}"
+run_compose up -d --force-recreate || give_up "they start after it"
 if ! wait_for 60 all_ready; then
     run_compose logs
     give_up "four nodes are ready"
@@ -149,13 +154,12 @@ wait_for 30 all_healthy
 check "the health checks succeed" all_healthy
 id=$(container 1)
 is "the root file system is read-only" true "$(docker inspect -f '{{.HostConfig.ReadonlyRootfs}}' "$id")"
-# is_unprivileged CONTAINER PROGRAM USER
+# is_unprivileged CONTAINER USER: its first process and a command of exec are that user, and can gain no capability.
 is_unprivileged() {
-    docker exec "$1" sh -c "cat \$(grep -l -x $2 /proc/[0-9]*/comm | sed s/comm/status/)" >"$work/status" 2>&1 &&
-        grep -q -P "^Uid:(\t$3){4}" "$work/status" && grep -q -P '^CapPrm:\t0+$' "$work/status" &&
-        grep -q -P '^NoNewPrivs:\t1' "$work/status"
+    docker exec "$1" cat /proc/1/status /proc/self/status >"$work/status" 2>&1 &&
+        [ "$(grep -c -x -P "Uid:(\t$2){4}|CapBnd:\t0+|NoNewPrivs:\t1" "$work/status")" = 6 ]
 }
-check "dkvd runs as user 10001, without capabilities" wait_for 60 is_unprivileged "$id" dkvd 10001
+check "dkvd and exec run as user 10001, without capabilities" is_unprivileged "$id" 10001
 check "peers are on an internal network" \
     test "$(docker network inspect -f '{{.Internal}}' "${project}_peers")" = true
 
@@ -221,111 +225,55 @@ check "and the next one" reloads info
 in_n1() { run_compose exec -T n1 "$@"; }
 checks_config() { in_n1 dkvd --config /etc/dkv-compose/dkv.conf --check-config; }
 check "exec checks the file beside the node" checks_config
-check "user 10001 can run dkvd too" run_compose exec -T -u dkv n1 dkvd --version
-in_n1 dkvctl snapshot save /var/lib/dkv/saved.backup
-check "the node can read a backup that exec saves" docker exec -u dkv "$(container 1)" test -r /var/lib/dkv/saved.backup
-check "exec saves one in a directory that it has made as root" \
-    in_n1 sh -c 'mkdir /dev/shm/today && dkvctl snapshot save /dev/shm/today/saved.backup'
-# shellcheck disable=SC2016 # The container's shell expands it.
-check "or in place of a temporary file" in_n1 sh -c 'dkvctl snapshot save "$(mktemp -p /dev/shm)"'
-check "exec can change the mode of a backup" in_n1 chmod 640 /var/lib/dkv/saved.backup
-in_n1 sh -c 'mkdir /var/lib/dkv/made && dkvctl snapshot save /var/lib/dkv/made/saved.backup'
-check "the running node can write beside such a backup" docker exec -u dkv "$(container 1)" test -w /var/lib/dkv/made
-check "a shell's home is the data volume" in_n1 sh -c 'cd && dkvctl snapshot save home.backup'
-check "dkvctl reads a private token that the shell has written" \
-    in_n1 sh -c 'umask 077 && echo secret >/dev/shm/token && dkvctl --token-file /dev/shm/token get first'
 check "exec can import from a pipe" in_clone exec -T n1 dkvctl import --prefix piped/ /dev/stdin <<<'{"key":"a","value":"b"}'
-docker exec -u dkv "$(container 1)" sh -c 'mkdir -p ~/.config/dkv && echo mistake >~/.config/dkv/dkvctl.conf'
-check "exec reads the dkvctl.conf of user 10001" \
-    grep -q /var/lib/dkv/.config <(docker exec "$(container 1)" dkvctl status 2>&1)
-docker exec "$(container 1)" rm -r /var/lib/dkv/.config
 echo 'no_such_key = 1' >>"$conf"
 checks_config
 is "exec finds a mistake in a file that was replaced" 78 $?
-is "and leaves only the node's copy, unchanged" 0 \
-    "$(docker exec "$(container 1)" sh -c 'grep -c no_such_key /etc/dkv-current/.copy*/dkv.conf')"
-in_clone run --rm -T n1 --check-config </dev/null >/dev/null
-is "a mistake in the file gives dkvd's exit code" 78 $?
 sed -i '$d' "$conf"
 
 if ! docker image inspect "$prometheus" >/dev/null 2>&1; then
     note "making $prometheus"
     made_prometheus=1
-    # As in the real image, the shell and su are BusyBox's.
     printf '%s\n' "FROM $base" \
-        'RUN apt-get update -q && apt-get install -y -q --no-install-recommends prometheus busybox-static' \
-        'RUN ln -s /bin/busybox /usr/local/bin/sh && ln -s /bin/busybox /usr/local/bin/su' \
-        'RUN install -d -o nobody /prometheus' 'USER nobody' |
+        'RUN apt-get update -q && apt-get install -y -q --no-install-recommends prometheus' \
+        'RUN install -d -o nobody /prometheus' 'USER nobody' 'ENTRYPOINT ["prometheus"]' \
+        'CMD ["--config.file=/etc/prometheus/prometheus.yml", "--storage.tsdb.path=/prometheus"]' |
         docker build -t "$prometheus" - >>"$work/compose.log" 2>&1 || give_up "an image with Prometheus is made"
 fi
 is_monitored() {
     [ "$(get 127.0.0.1:9090 '/api/v1/query?query=sum(up)' | jq -r '.data.result[0].value[1]')" = 4 ] &&
         get 127.0.0.1:9090 /api/v1/rules | jq -e '.data.groups[0]' >/dev/null
 }
+# Only the clone of root or of the first user has a group that the containers have.
+set_umask_027() { [[ $(stat -c %g "$clone") != @(0|1000) ]] || chmod -R g+rX,o= "$clone"; }
+set_umask_027
 run_compose --profile monitoring up -d prometheus || give_up "Prometheus starts"
 check "Prometheus reads its rules, and all nodes" wait_for 60 is_monitored
-check "it runs as nobody" is_unprivileged "$(in_clone --profile monitoring ps -q prometheus)" prometheus 65534
-check "exec can signal it" run_compose --profile monitoring exec -T prometheus sh -c 'kill -s HUP 1'
+check "it runs as nobody" is_unprivileged "$(in_clone --profile monitoring ps -q prometheus)" 65534
 run_compose --profile monitoring rm --stop --force prometheus
 
-# --- overrides that were written for release 0.7 ---
+# --- further files, and overrides ---
 
-# runs_with SERVICE KEYS ARGUMENT...
-runs_with() {
-    echo "services: {$1: {$2}}" >"$work/own.yml"
-    in_clone -f "$work/own.yml" run --rm -T "$1" "${@:3}" >"$work/own.dump" </dev/null
+# dumps_config KEYS: they override those of the service.
+dumps_config() {
+    echo "services: {more: {$1}}" >"$work/own.yml"
+    (cd "$clone" && "${compose[@]}" -f "$compose_file" -f "$work/own.yml" run --rm -T more --dump-config) \
+        >"$work/own.dump" 2>&1 </dev/null
 }
-accepts() { runs_with more "$1" --check-config; }
-chooses_trie() { runs_with more "$1" --dump-config && grep -q '^plugin = trie ' "$work/own.dump"; }
-trie=$work/conf.d/trie.conf
+chooses_trie() { dumps_config "$1" && grep -q '^plugin = trie ' "$work/own.dump"; }
+fails_with_cure() { ! dumps_config '' && grep -q -F "${cure[*]}" "$work/own.dump"; }
+drop_ins=$clone/conf/compose/conf.d
+printf '[storage]\nplugin = trie\n' >"$drop_ins/trie.conf"
+chmod 600 "$drop_ins/trie.conf"
+check "a private file in conf.d names the cure" fails_with_cure
+chmod 700 "$drop_ins"
+check "and so does a private conf.d" fails_with_cure
+env -C "$clone" "${cure[@]}"
+check "after it, the file overrides dkv.conf" chooses_trie ''
+check "a user and groups can be set" chooses_trie 'user: "10001:10001", group_add: ["0", "1000"]'
 install -d -m 755 "$work/conf.d"
-printf '[storage]\nplugin = trie\n' >"$trie"
-chmod 644 "$trie"
-check "a node reads a conf.d beside the file" chooses_trie "volumes: ['$work/conf.d:/etc/dkv-compose/conf.d:ro']"
-check "or a mount in its place" chooses_trie "volumes: ['$trie:/etc/dkv-compose/dkv.conf:ro']"
-check "/var/tmp can be mounted" accepts "volumes: ['$work/conf.d:/var/tmp']"
-echo '{"key":"a","value":"b"}' >"$work/conf.d/records" && chmod 644 "$work/conf.d/records"
-check "an import does without one that only root can write to" runs_with more \
-    "volumes: ['$work/conf.d:/var/tmp'], entrypoint: [sh, -c]" \
-    'sh /usr/local/bin/dkvd --version && dkvctl --endpoints n1:8500 import --prefix mounted/ /var/tmp/records'
-chmod 640 "$trie"
-check "it keeps added groups" \
-    chooses_trie "group_add: ['$(stat -c %g "$trie")'], volumes: ['$trie:/etc/dkv/dkv.conf:ro']"
-check "dkvd can be the entry point" accepts 'entrypoint: [dkvd, --config=/etc/dkv-compose/dkv.conf]'
-# accepts_after COMMANDS SETTING: an entry point runs them in the data directory, and then dkvd.
-accepts_after() {
-    runs_with more 'entrypoint: [sh, -c]' \
-        "cd /var/lib/dkv && $1 && exec dkvd --config /etc/dkv-compose/dkv.conf --check-config --set $2"
-}
-check "the node can use a directory that an entry point has made" \
-    accepts_after 'mkdir -p data/n1' node.data_dir=/var/lib/dkv/data/n1
-check "and a private file" accepts_after 'mkdir data && umask 077 && touch log' \
-    'log.file=/var/lib/dkv/log --set node.data_dir=/var/lib/dkv/data'
-check "and its own copy, which tar has unpacked on another mount" \
-    accepts_after 'tar -c --no-recursion --transform s/./copy/ . | tar -x -C /dev/shm' \
-    'node.data_dir=/dev/shm/copy --set node.allow_any_filesystem=yes'
-# shellcheck disable=SC2016 # The container's shell expands it.
-check "PATH may name the current directory" accepts_after 'mkdir data && PATH=$PATH:.' node.data_dir=/var/lib/dkv/data
-runs_with more "tmpfs: ['/var/lib/dkv:gid=10001,mode=770'], entrypoint: [sh, -c]" \
-    'cd /var/lib/dkv && install -d -g 0 lost+found && dkvd --version >&2 && stat -c %u . lost+found'
-is "a volume of root keeps its owner, as the files of root's group do" "0 0" "$(xargs <"$work/own.dump")"
-runs_with more "volumes: ['$work/conf.d:/var/lib/dkv/of the [host]'], entrypoint: [sh, -c]" \
-    'cd /var/lib/dkv/of* && touch shared && dkvd --version >&2 && stat -c %u shared && rm shared'
-is "and as the files of another mount in it do" 0 "$(<"$work/own.dump")"
-check "root stays root" runs_with more 'user: root, tmpfs: ["/data:mode=700"]' \
-    --check-config --set node.data_dir=/data --set node.allow_any_filesystem=yes
-chmod 644 "$conf"
-check "another user needs to read only the file" accepts 'user: "10001:10001"'
-check "a node does without the script" runs_with more "volumes: ['$work/conf.d:/usr/local/bin/dkvd:ro']" --check-config
-check "and does run dkvd then" grep -q 'configuration is good' "$work/own.dump"
-chmod 600 "$conf"
-mv "$conf" "$clone/linked.conf" && ln -s ../../linked.conf "$conf"
-check "the file can be a link that leaves its directory" accepts ''
-mv "$clone/linked.conf" "$conf"
-chmod u-x "$clone/scripts/compose-node"
-check "the script need not be executable" accepts ''
-chmod u+x "$clone/scripts/compose-node"
-check "Prometheus can have another user" runs_with prometheus 'user: "65534"' --version
+mv "$drop_ins/trie.conf" "$work/conf.d"
+check "another conf.d can be mounted" chooses_trie "volumes: ['$work/conf.d:/etc/dkv-compose/conf.d:ro']"
 
 # --- more nodes ---
 
@@ -448,10 +396,6 @@ run_compose up -d || give_up "the nodes start on its volumes"
 check "its volumes keep their keys and TLS" wait_for 60 serves lmdb tls
 reconfigure 's/^#plugin = tls/plugin = tcp/'
 check "until the file chooses tcp" wait_for 60 serves lmdb tcp
-check "dkvd is unprivileged here too" wait_for 60 is_unprivileged "$(container 1)" dkvd 10001
-is "and no process of root remains" dkvd "$(docker exec "$(container 1)" cat /proc/1/comm)"
-check "SIGHUP applies an edit here too" reloads debug
-check "and exec checks the file" checks_config
 DKV_STORAGE_PLUGIN=redis DKV_STORAGE_REDIS_SERVER=redis:6379 DKV_TRANSPORT_PLUGIN=tls \
     run_compose --profile redis --profile tls up -d || give_up "the nodes start with variables"
 check "the variables override the file" wait_for 60 serves redis tls
@@ -472,19 +416,28 @@ check "or one mounted file" reads_mount "$work/own/dkv.conf:/etc/dkv/dkv.conf:ro
 check "these nodes stop cleanly" on_nodes stop_cleanly
 run_compose --profile redis --profile tls down -v --timeout 20 || give_up "that cluster is removed"
 
-# --- the volumes of release 0.7 ---
+# --- the volumes of releases 0.7 and 0.8 ---
 
-sed 's/^#plugin = tls/plugin = tls/' "$lib_srcdir/conf/compose/dkv.conf" >"$conf"
-git -C "$lib_srcdir" show 7d206972:docker-compose.yml >"$work/0.7.yml" || give_up "git has the compose file of 0.7"
-compose_file=$work/0.7.yml run_compose --profile tls up -d || give_up "that file starts"
-check "the compose file of 0.7 runs this image with TLS" \
-    wait_for 60 https 1 first --insecure -X PUT --data-binary one
-chmod -R o= "$clone"
-run_compose --profile tls up -d || give_up "this file replaces its containers"
-check "its volumes keep their keys and TLS, with the modes of umask 027" wait_for 60 serves lmdb tls
-check "their certificates are replaced, so dkvctl status has no warning" wait_for 60 has_clean_status
-check "the nodes on them stop cleanly" on_nodes stop_cleanly
-run_compose --profile tls down -v --timeout 20 || give_up "they are removed"
+# keeps_volumes_of RELEASE COMMIT
+keeps_volumes_of() {
+    local old=$work/$1
+    mkdir "$old"
+    git -C "$lib_srcdir" archive "$2" docker-compose.yml conf scripts | tar -C "$old" -x -p || give_up "git has $1"
+    sed -i 's/^#plugin = tls/plugin = tls/' "$old/conf/compose/dkv.conf"
+    clone=$old compose_file=$old/docker-compose.yml run_compose --profile tls up -d || give_up "its file starts"
+    check "the compose file of $1 runs this image with TLS" \
+        wait_for 60 https 1 first --insecure -X PUT --data-binary one
+    run_compose --profile tls up -d || give_up "this file replaces its containers"
+    check "its volumes keep their keys and TLS, with the modes of umask 027" wait_for 60 serves lmdb tls
+    check "dkvctl status has no warning on them" wait_for 60 has_clean_status
+    check "the nodes on them stop cleanly" on_nodes stop_cleanly
+    run_compose --profile tls down -v --timeout 20 || give_up "they are removed"
+}
+
+cat "$lib_srcdir/conf/compose/dkv.conf" >"$conf"
+set_umask_027
+keeps_volumes_of 0.7 7d206972
+keeps_volumes_of 0.8 f4d95a7a
 
 # --- other tests that need the images ---
 
