@@ -23,6 +23,7 @@ def test_an_earlier_value_is_compared_and_restored(browser, cluster):
     browser.expect("#earlier-value", "shop:1")
     equal(browser.texts("#diff del"), ['  "image": "shop:3",', '  "replicas": 4'])
     equal(browser.texts("#diff ins"), ['  "image": "shop:1",', '  "replicas": 2'])
+    equal(browser.texts("#versions th")[:3], ["Revision", "Until", "Replaced by"])
     check_layout(browser, "history")
     browser.click("#restore-value")
     node.put("past/config", "meanwhile\n" * 100000)

@@ -165,7 +165,7 @@ export function earlierValues(key, isOpen) {
     ['Revision', change => revisionText(change.previous), 'title'],
     ['Until', change => [change.type === 'put' ? 'replaced ' : 'deleted ', ...when(change)],
       'full'],
-    ['By', who, 'full'],
+    ['Replaced by', who, 'full'],
     ['', change => button('Show', () => choose(change),
       { class: 'small', 'aria-pressed': String(change.revision === chosen) }), 'buttons'],
   ];
