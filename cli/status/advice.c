@@ -39,6 +39,46 @@ static size_t name_those(const json_t *rows, const char *field, const char *valu
 
 /* --- next steps --- */
 
+static bool is_down(const struct advice *advice, const json_t *row)
+{
+    return field_is(row, "state", "unreachable") &&
+           field_find_named(json_object_get(advice->survey, "nodes"), field_text(row, "name")) ==
+               NULL;
+}
+
+static bool is_any_down(const struct advice *advice)
+{
+    FOR_EACH_JSON (row, advice->rows) {
+        if (is_down(advice, row))
+            return true;
+    }
+    return false;
+}
+
+/* A member's state names its step, unless that step could not help. */
+static const char *step_of(const struct advice *advice, const json_t *row)
+{
+    if (field_is(row, "state", "full") && field_is_true(row, "misses_deletes"))
+        return "misses_deletes";
+    if (field_is(row, "state", "unreachable") && !is_down(advice, row))
+        return "disconnected";
+    if (field_is(row, "state", "no_content") && !is_any_down(advice))
+        return "awaits_content";
+    return field_text(row, "state");
+}
+
+static size_t name_for_step(const struct advice *advice, const char *step, struct buf *to)
+{
+    size_t count = 0;
+
+    buf_reset(to);
+    FOR_EACH_JSON (row, advice->rows) {
+        if (strcmp(step_of(advice, row), step) == 0)
+            buf_addf(to, "%s%s", count++ == 0 ? "" : ", ", field_text(row, "name"));
+    }
+    return count;
+}
+
 /* As in an election, the last term counts first, and then the length of the log. */
 static const json_t *find_survivor(const struct advice *advice)
 {
@@ -99,6 +139,65 @@ static bool are_all_empty(const json_t *nodes)
     return true;
 }
 
+static void name_joiners(const json_t *nodes, struct buf *to)
+{
+    json_t *sorted = json_array();
+
+    FOR_EACH_JSON (node, nodes) {
+        if (report_is_joiner(node))
+            field_insert_named(sorted, json_incref(node));
+    }
+    FOR_EACH_JSON (node, sorted) {
+        buf_addf(to, "%s%s", to->len == 0 ? "" : ", ", field_text(node, "name"));
+    }
+    json_decref(sorted);
+}
+
+/* Empty nodes look the same before a bootstrap as after the loss of their disks, so only the
+ * operator knows whether a new cluster is right. */
+static void advise_on_bootstrap(struct advice *advice)
+{
+    struct buf down = {0}, joiners = {0};
+
+    name_joiners(json_object_get(advice->survey, "nodes"), &joiners);
+    if (name_for_step(advice, "unreachable", &down) > 0)
+        add(advice->steps,
+            "The nodes that answer have no data, and wait for the others. Start dkvd on %s if it "
+            "does not run there, and give all nodes in --endpoints.",
+            buf_to_text(&down));
+    if (joiners.len > 0)
+        add(advice->steps,
+            "The nodes that answer have no data, so there is no cluster for %s to join. If other "
+            "nodes have one, give them in --endpoints. Only for a new, empty cluster: on every "
+            "node, remove cluster.join, list all nodes in cluster.peers, set cluster.bootstrap = "
+            "all, and restart it.",
+            buf_to_text(&joiners));
+    if (down.len == 0 && joiners.len == 0)
+        add(advice->steps,
+            "All nodes answer and have no data, so a cluster should form within seconds. If none "
+            "does, check that they have the same cluster.name and cluster.peers, that none has "
+            "cluster.bootstrap = no, and that they reach each other's peer ports.");
+    buf_fini(&down);
+    buf_fini(&joiners);
+}
+
+static void advise_on_missing(struct advice *advice, const json_t *survivor)
+{
+    struct buf down = {0};
+
+    if (name_for_step(advice, "unreachable", &down) > 0)
+        add(advice->steps,
+            "Start dkvd on %s, or repair the network. Nothing is lost meanwhile. "
+            "If only the nodes that answer are cut off, the others may still serve.",
+            buf_to_text(&down));
+    if (survivor != NULL)
+        advise_recovery(advice, "Only if no majority can ever start again", survivor);
+    else
+        add(advice->steps, "Only if no majority can ever start again, see \"A majority is lost\" "
+                           "in recovery.md.");
+    buf_fini(&down);
+}
+
 static void advise_without_leader(struct advice *advice)
 {
     uint64_t voters = field_u64(advice->report, "voters");
@@ -107,8 +206,7 @@ static void advise_without_leader(struct advice *advice)
 
     name_those(advice->rows, "state", "unreachable", &missing);
     if (are_all_empty(advice->nodes)) {
-        add(advice->steps, "The nodes that answer have no data, and wait for the others. Start all "
-                           "nodes of cluster.peers, and give them all in --endpoints.");
+        advise_on_bootstrap(advice);
     } else if (voters == 0) {
         add(advice->steps, "These nodes do not name their members. Give all nodes in --endpoints, "
                            "and start those that do not answer.");
@@ -121,16 +219,7 @@ static void advise_without_leader(struct advice *advice)
             advice, "Too many voters have lost their data. Unless their disks can be brought back",
             survivor);
     } else if (missing.len > 0) {
-        add(advice->steps,
-            "Start dkvd on %s, or repair the network. Nothing is lost meanwhile. "
-            "If only the nodes that answer are cut off, the others may still serve.",
-            buf_to_text(&missing));
-        if (survivor != NULL)
-            advise_recovery(advice, "Only if no majority can ever start again", survivor);
-        else
-            add(advice->steps,
-                "Only if no majority can ever start again, see \"A majority is lost\" "
-                "in recovery.md.");
+        advise_on_missing(advice, survivor);
     } else {
         add(advice->steps, "Too many voters are starting or recovering. If that lasts, see "
                            "\"The log is corrupted\" in recovery.md.");
@@ -190,21 +279,6 @@ static bool advise_on_space(struct advice *advice)
     return is_stalled;
 }
 
-/* A member that deletes cannot help has a step of its own. */
-static size_t name_for_step(const json_t *rows, const char *step, struct buf *to)
-{
-    size_t count = 0;
-
-    buf_reset(to);
-    FOR_EACH_JSON (row, rows) {
-        bool is_blocked = field_is(row, "state", "full") && field_is_true(row, "misses_deletes");
-
-        if (strcmp(is_blocked ? "misses_deletes" : field_text(row, "state"), step) == 0)
-            buf_addf(to, "%s%s", count++ == 0 ? "" : ", ", field_text(row, "name"));
-    }
-    return count;
-}
-
 static void advise_by_state(struct advice *advice)
 {
     static const struct {
@@ -212,6 +286,8 @@ static void advise_by_state(struct advice *advice)
     } steps[] = {
         {"unreachable", "Check that dkvd runs on ",
          ", and can be reached. If a node is lost permanently, use \"dkvctl members replace\"."},
+        {"disconnected", "dkvd runs on ",
+         ", but has no contact with this cluster. Check its log and its peer port."},
         {"misses_deletes", "Free disk space on ",
          ", where deleting keys no longer helps; see \"A disk is full\" in recovery.md."},
         {"full", "Free disk space on ", ", or delete keys; see \"A disk is full\" in recovery.md."},
@@ -219,6 +295,8 @@ static void advise_by_state(struct advice *advice)
         {"damaged", "Test the disk of ",
          ". The storage is rebuilt by itself if the other nodes run."},
         {"no_content", "Start the nodes that are down, so that one can send its data to ", "."},
+        {"awaits_content", "Wait for another node to send its data to ",
+         ". If none does, see \"Storage is lost or corrupted\" in recovery.md."},
         {"diverged", "The digests differ on ", "; see \"Nodes differ\" in recovery.md."},
         {"recovering", "Stop no other node until the recovery of ", " is complete."},
         {"lagging", "Check the disk and the network of ", ", or write less."},
@@ -241,7 +319,7 @@ static void advise_by_state(struct advice *advice)
             continue;
         if (is_stalled && awaits_snapshot(steps[i].state))
             continue;
-        if (name_for_step(advice->rows, steps[i].state, &names) > 0)
+        if (name_for_step(advice, steps[i].state, &names) > 0)
             add(advice->steps, "%s%s%s", steps[i].before, buf_to_text(&names), steps[i].after);
     }
     buf_fini(&names);

@@ -41,14 +41,25 @@ bool report_is_empty_node(const json_t *node)
            !field_exists(node, "identity");
 }
 
-/* Without a leader, an emptied node must not hide the cluster of those that have data. */
-static const json_t *first_with_data(const json_t *nodes)
+bool report_is_joiner(const json_t *node)
 {
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        if (!report_is_empty_node(json_array_get(nodes, i)))
-            return json_array_get(nodes, i);
+    return report_is_empty_node(node) &&
+           field_is(node, "cluster_id", "00000000000000000000000000000000");
+}
+
+/* Without a leader, an emptied node must not hide the cluster of those that have data, nor a joiner
+ * that of those that bootstrap. */
+static const json_t *find_representative(const json_t *nodes)
+{
+    const json_t *found = json_array_get(nodes, 0);
+
+    FOR_EACH_JSON (node, nodes) {
+        if (!report_is_empty_node(node))
+            return node;
+        if (report_is_joiner(found) && !report_is_joiner(node))
+            found = node;
     }
-    return json_array_get(nodes, 0);
+    return found;
 }
 
 static void gather(struct facts *facts, const json_t *survey)
@@ -58,7 +69,7 @@ static void gather(struct facts *facts, const json_t *survey)
 
     *facts = (struct facts){survey, cluster, json_array(), NULL, field_text(cluster, "leader")};
     FOR_EACH_JSON (node, all) {
-        if (!is_same_cluster(node, cluster != NULL ? cluster : first_with_data(all)))
+        if (!is_same_cluster(node, cluster != NULL ? cluster : find_representative(all)))
             continue;
         json_array_append(facts->nodes, node);
         if (facts->newest == NULL || knows_more(node, facts->newest))

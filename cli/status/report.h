@@ -14,6 +14,8 @@ void report_print(const json_t *report, bool is_raw);
 void report_advise(json_t *report, const json_t *survey, const json_t *nodes);
 /* Whether this answer to GET /node comes from a node that has never had data. */
 bool report_is_empty_node(const json_t *node);
+/* Such a node is empty, and waits for a cluster to add it. */
+bool report_is_joiner(const json_t *node);
 /* Sets "warnings" and "slow_members", and each member's "warnings", from what the nodes report. */
 void report_add_warnings(json_t *report, const json_t *nodes);
 /* Gives the warnings of a node before 0.6, in the form in which later ones list them. */

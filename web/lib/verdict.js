@@ -17,6 +17,8 @@ const STEPS = {
   storage_away: n => `Bring back the storage of ${n}; the node's log names the cause.`,
   damaged: n => `Test the disk of ${n}. The storage is rebuilt by itself if the other nodes run.`,
   no_content: n => `Start the nodes that are down, so that one can send its data to ${n}.`,
+  awaits_content: n => `Wait for another node to send its data to ${n}. ` +
+    'If none does, see "Storage is lost or corrupted" in recovery.md.',
   diverged: n => `The digests differ on ${n}; see "Nodes differ" in recovery.md.`,
   recovering: n => `Stop no other node until the recovery of ${n} is complete.`,
   lagging: n => `Check the disk and the network of ${n}, or write less.`,
@@ -29,8 +31,12 @@ const STEPS = {
   not_ready: n => `Run "dkvctl health" against ${n} for the reason.`,
 };
 
-/** @param {MemberRow} row @returns {string} its key in STEPS */
-const stepOf = row => row.state === 'full' && row.misses_deletes ? 'misses_deletes' : row.state;
+/** @param {MemberRow} row @param {MemberRow[]} rows @returns {string} its key in STEPS */
+function stepOf(row, rows) {
+  if (row.state === 'full' && row.misses_deletes) return 'misses_deletes';
+  const isAnyDown = rows.some(other => other.state === 'unreachable');
+  return row.state === 'no_content' && !isAnyDown ? 'awaits_content' : row.state;
+}
 
 /** @param {Member} member */
 export const isVoter = member => member.role === 'voter' || member.role === 'leader';
@@ -127,8 +133,8 @@ function stepsWithoutLeader(node, rows, hasQuorum) {
   const missing = rows.filter(row => row.state === 'unreachable');
   if (isEmpty(node) || rows.length === 0) {
     return [
-      'For a new cluster, start all nodes of cluster.peers. To join a running one, add this node ' +
-        'in the web UI of a member.',
+      'A new cluster needs all nodes of cluster.peers, without cluster.join or ' +
+        'cluster.bootstrap = no. To join a running one, add this node in the web UI of a member.',
       `If a majority has lost its data, a survivor must go on alone. ${FIND_SURVIVOR}`,
     ];
   }
@@ -223,7 +229,7 @@ export function judge(node, members) {
   const short = rows.filter(row => lacksSnapshotSpace(node, row));
   const isStalled = short.some(row => row.role === 'leader' || awaitsSnapshot(row.state));
   const steps = Object.entries(STEPS).flatMap(([state, step]) => {
-    const those = rows.filter(row => stepOf(row) === state);
+    const those = rows.filter(row => stepOf(row, rows) === state);
     const applies = (isLed || !['unreachable', 'starting'].includes(state)) &&
       !(isStalled && awaitsSnapshot(state));
     return those.length > 0 && applies ? [step(names(those))] : [];

@@ -1,6 +1,9 @@
 """Nodes that begin as clusters of one, and whose lists of peers then change."""
+import json
 import shutil
+import subprocess
 
+import dkvctl
 from nodes import Cluster, Node, equal, wait_for
 
 
@@ -67,6 +70,16 @@ def expect_one_cluster(nodes: list[Node]) -> None:
     nodes[0].put("shared", "value")
     for node in nodes:
         equal(node.get("shared"), b"value")
+
+
+def expect_advice(nodes: list[Node], words: str, without: str) -> None:
+    """With these nodes as its endpoints, dkvctl status comes to advise that."""
+    def is_given() -> bool:
+        result = subprocess.run(dkvctl.command(nodes, "status", "-o", "json"), env=dkvctl.environment(),
+                                capture_output=True)
+        advice = " ".join(json.loads(result.stdout or "{}").get("next_steps", []))
+        return words in advice and without not in advice
+    wait_for(is_given, "the advice: " + words)
 
 
 def let_in(member: Node, joiner: Node) -> None:

@@ -1,7 +1,7 @@
 """Nodes that have run alone get one cluster.peers, and do not serve as several clusters."""
 # needs: plugin:lmdb
 # stages: gcc full:asan
-from lone_lib import Singles, conflict, expect_fence, expect_one_cluster, expect_wait, let_in
+from lone_lib import Singles, conflict, expect_advice, expect_fence, expect_one_cluster, expect_wait, let_in
 from nodes import Tap, equal, tests_of, wait_for
 
 
@@ -11,6 +11,22 @@ def test_unwritten_nodes_wait_for_all_and_form_one_cluster() -> None:
             cluster.restart([node], cluster.nodes)
             expect_wait(node)
         cluster.restart(cluster.nodes[2:], cluster.nodes)
+        expect_one_cluster(cluster.nodes)
+
+
+def test_status_names_the_setting_that_prevents_a_bootstrap() -> None:
+    with Singles(3) as cluster:
+        *new, unwritten = cluster.nodes
+        for node in new:
+            node.wipe()
+        cluster.restart([unwritten], cluster.nodes)
+        expect_advice(cluster.nodes, "Start dkvd on n1, n2 if", without="cluster.join")
+        cluster.restart(new[:1], [unwritten], key="join")
+        expect_advice(cluster.nodes, "Start dkvd on n2 if", without="All nodes")
+        cluster.restart(new[1:], [unwritten], key="join")
+        expect_advice(cluster.nodes, "remove cluster.join", without="Start")
+        expect_wait(unwritten)
+        cluster.restart(cluster.nodes, cluster.nodes)
         expect_one_cluster(cluster.nodes)
 
 

@@ -7,7 +7,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from lone_lib import Singles, conflict, expect_fence, expect_one_cluster, expect_wait, let_in, view
+from lone_lib import Singles, conflict, expect_advice, expect_fence, expect_one_cluster, expect_wait, let_in, view
 from nodes import PATIENCE_S, Tap, equal, tests_of, wait_for
 
 
@@ -32,6 +32,36 @@ def test_an_unwritten_node_comes_late_to_fresh_ones() -> None:
             cluster.restart([late], cluster.nodes, bootstrap=bootstrap)
             expect_one_cluster(cluster.nodes)
             equal([conflict(node) for node in cluster.nodes], [{}] * 3)
+
+
+def test_status_leads_from_bootstrap_no_to_a_cluster() -> None:
+    with Singles(3) as cluster:
+        for node in cluster.nodes[1:]:
+            node.wipe()
+        cluster.restart(cluster.nodes, cluster.nodes, bootstrap="no")
+        expect_advice(cluster.nodes, "set cluster.bootstrap = all", without="Start")
+        cluster.restart(cluster.nodes, cluster.nodes)
+        expect_one_cluster(cluster.nodes)
+
+
+def test_status_names_lists_of_peers_that_differ() -> None:
+    with Singles(3) as cluster:
+        first, *others = cluster.nodes
+        cluster.restart([first], cluster.nodes)
+        for node in others:
+            cluster.restart([node], [first, node])
+        expect_advice(cluster.nodes, "the same cluster.name and cluster.peers", without="Start")
+
+
+def test_status_does_not_advise_starting_a_member_that_answers() -> None:
+    with Singles(3) as cluster:
+        *kept, lost = cluster.nodes
+        cluster.restart(cluster.nodes, cluster.nodes)
+        expect_one_cluster(cluster.nodes)
+        lost.wipe()
+        expect_advice(cluster.nodes, "Check that dkvd runs on n3", without="no contact")
+        cluster.restart([lost], kept, key="join")
+        expect_advice(cluster.nodes, "dkvd runs on n3, but has no contact", without="Check that")
 
 
 def test_any_write_is_kept() -> None:
