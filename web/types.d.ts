@@ -56,6 +56,14 @@ interface ListSpec<T> {
   load(query: ListQuery): Promise<ListPage<T>>;
   idOf(row: T): string;
   columns: Column<T>[];
+  toggle?: ListToggle;
+}
+
+/** A switch above a list, which changes what its columns show. */
+interface ListToggle {
+  label: string;
+  isOn: boolean;
+  onChange(isOn: boolean): void;
 }
 
 interface ApiOptions {

@@ -40,7 +40,8 @@ class Browser:
         self.driver.quit()
 
     def reset(self):
-        """Continues in a new tab, without the old one's token, edits and console."""
+        """Continues in a new tab, without the old one's token, switches, edits and console."""
+        self.script("if (location.protocol.startsWith('http')) localStorage.clear()")
         old = self.driver.current_window_handle
         self.driver.switch_to.new_window("tab")
         new = self.driver.current_window_handle

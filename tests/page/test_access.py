@@ -162,6 +162,7 @@ def test_a_restricted_token_sees_only_its_keys(browser, cluster):
     browser.expect("#value", "value of shop/prices/tea")
     equal(browser.texts("#edit, #delete"), [])
     browser.open(node, "keys/shop/prices/")
+    browser.click("#values-toggle")
     browser.expect("#values", "value of shop/prices/tea")
     browser.open_key(node, "hidden/key")
     browser.expect("#detail", "No right to read")

@@ -68,12 +68,34 @@ def test_the_tree_loads_one_level_at_a_time(browser, cluster):
     assert lists and all("separator=" in url and ("keys=1" in url or "&limit=25&" in url) for url in lists), lists
 
 
+def test_a_folder_hides_its_values_until_a_switch_that_is_remembered(browser, cluster):
+    def expect_hidden():
+        browser.expect("#values td.preview", "hidden")
+        assert "s3cret" not in browser.script("return document.body.innerHTML")
+
+    node = cluster.nodes[0]
+    node.put("vault/password", "s3cret")
+    browser.open(node, "keys/vault/")
+    expect_hidden()
+    check_layout(browser, "folder-hidden")
+    browser.click("#values-toggle")
+    browser.expect("#values", "s3cret")
+    browser.script("sessionStorage.clear()")
+    browser.driver.refresh()
+    browser.expect("#values", "s3cret")
+    browser.click("#values-toggle:checked")
+    expect_hidden()
+    browser.driver.refresh()
+    expect_hidden()
+
+
 def test_a_folder_shows_the_beginnings_of_its_values(browser, cluster):
     node = cluster.nodes[0]
     values = {"binary": b"\xff\x00\x1b", "empty": b"", "json": b'{\n\t"a": 1\n}', "markup": MARKUP,
               "long": ("x" + "é" * 5000).encode(), "reversed": "abc\u202egnp.exe".encode(), "sub/key": b"below"}
     transact(node, *({"put": {"key": "shown/" + name, "value_b64": b64(value)}} for name, value in values.items()))
     browser.open(node, "keys/shown/")
+    browser.click("#values-toggle")
     browser.expect("#values", "sub/")
     equal(browser.texts("#values a"), ["binary", "empty", "json", "long", "markup", "reversed", "sub/"])
     equal(browser.texts("#values td.preview"),
@@ -95,6 +117,7 @@ def test_a_folder_of_large_values_is_read_a_page_at_a_time(browser, cluster):
     for name in names:
         node.put("heavy/" + name, name * 600_000)
     browser.open(node, "keys/heavy/")
+    browser.click("#values-toggle")
     browser.expect("#values td.preview", "000")
     first = browser.texts("#values a")
     assert len(first) <= 2, first

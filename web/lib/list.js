@@ -21,19 +21,32 @@ export function pageOf(all, { search, after }, textsOf) {
     next: end < found.length ? String(end) : undefined };
 }
 
+/** @param {string} id @param {ListToggle} spec @param {() => void} redraw */
+function toggleOf(id, { label, isOn, onChange }, redraw) {
+  const box = h('input', { id, type: 'checkbox', role: 'switch', checked: isOn });
+  box.onchange = () => {
+    onChange(box.checked);
+    redraw();
+  };
+  return h('label', { class: 'toggle' }, box, label);
+}
+
 /** @template T @param {AbortSignal} signal @param {ListSpec<T>} spec */
 export function liveList(signal, spec) {
   const { id, label } = spec;
   const search = input({ id: `${id}-search`, type: 'search', placeholder: spec.search,
     'aria-label': spec.search, value: spec.searched, oninput: () => turnTo([]) });
+  const toggle = spec.toggle && toggleOf(`${id}-toggle`, spec.toggle, redraw);
   const pager = h('div', { id: `${id}-pager`, class: 'actions' });
   const problem = h('div', { class: 'news' });
   const card = h('section', { class: 'card ages' }, empty('Loading…'));
   const element = h('div', { class: 'stack list' },
-    h('div', { class: 'toolbar' }, spec.search ? search : h('h2', {}, label), pager),
+    h('div', { class: 'toolbar' }, spec.search ? search : h('h2', {}, label), toggle, pager),
     card, problem);
   /** @type {ListPage<T>[]} the pages before the one that is shown */
   let earlier = [];
+  /** @type {ListPage<T> | undefined} */
+  let drawn;
   let loads = 0;
 
   /** @param {ListPage<T>[]} pages */
@@ -44,6 +57,7 @@ export function liveList(signal, spec) {
 
   /** @param {ListPage<T>} page */
   function draw(page) {
+    drawn = page;
     const { rows, next, total } = page;
     const skipped = earlier.reduce((sum, other) => sum + other.rows.length, 0);
     // A disabled button would lose the focus on the last page.
@@ -58,6 +72,11 @@ export function liveList(signal, spec) {
     ]);
     patch(card, rows.length > 0 ? table(id, label, rows, spec.idOf, spec.columns) :
       search.value ? empty('Nothing matches') : empty(`No ${label.toLowerCase()}`, spec.whenEmpty));
+  }
+
+  // A switch must take effect even if the node does not answer.
+  function redraw() {
+    if (drawn) draw(drawn);
   }
 
   async function refresh() {

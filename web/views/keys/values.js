@@ -1,4 +1,4 @@
-// The keys of a folder with the beginnings of their values, one page at a time.
+// The keys of a folder, one page at a time. Values may be secrets, so a switch shows them.
 import { escapeBytes, split, toKey } from '../../lib/bytes.js';
 import { h, keyText, markEscapes } from '../../lib/dom.js';
 import { size } from '../../lib/format.js';
@@ -9,6 +9,7 @@ import { childOf } from './folders.js';
 import { folderLink, keyLink } from './links.js';
 
 const SHOWN_BYTES = 200;
+const SWITCH_ITEM = 'dkv.show-values';
 
 /** @param {Uint8Array} value @returns {Preview} */
 function previewOf(value) {
@@ -17,16 +18,35 @@ function previewOf(value) {
   return { text, length: value.length };
 }
 
-/** @param {Key} prefix @returns {Column<ValueRow>[]} */
-const columnsOf = prefix => [
+/** @param {Preview | undefined} preview @param {boolean} isShown */
+function valueCell(preview, isShown) {
+  if (!preview) return h('small', {}, 'folder');
+  if (preview.length === 0) return h('small', {}, 'empty');
+  return isShown ? h('code', { dir: 'ltr' }, markEscapes(preview.text)) : h('small', {}, 'hidden');
+}
+
+/** @returns {ListToggle} */
+function valuesToggle() {
+  const toggle = {
+    label: 'Show values',
+    isOn: localStorage.getItem(SWITCH_ITEM) === 'true',
+    /** @param {boolean} isOn */
+    onChange(isOn) {
+      toggle.isOn = isOn;
+      localStorage.setItem(SWITCH_ITEM, String(isOn));
+    },
+  };
+  return toggle;
+}
+
+/** @param {Key} prefix @param {ListToggle} toggle @returns {Column<ValueRow>[]} */
+const columnsOf = (prefix, toggle) => [
   ['Name', ({ key, preview }) => {
     const name = key.slice(prefix.lastIndexOf('/') + 1);
     return h('a', { href: preview ? keyLink(key) : folderLink(key) },
       name ? keyText(name) : "(the folder's own key)");
   }, 'title plain'],
-  ['Value', ({ preview }) => preview && preview.length > 0 ?
-    h('code', { dir: 'ltr' }, markEscapes(preview.text)) :
-    h('small', {}, preview ? 'empty' : 'folder'), 'preview'],
+  ['Value', ({ preview }) => valueCell(preview, toggle.isOn), 'preview'],
   ['Size', ({ preview }) => preview && size(preview.length), 'number'],
 ];
 
@@ -62,7 +82,9 @@ export function folderValues(prefix, signal) {
     onChanges: changes => { if (changes.some(isVisible)) isOutdated = true; },
     onState: state => { isLive = state === 'live'; },
   });
-  return liveList(signal, { id: 'values', label: 'Keys', load, columns: columnsOf(prefix),
+  const toggle = valuesToggle();
+  return liveList(signal, { id: 'values', label: 'Keys', load, toggle,
+    columns: columnsOf(prefix, toggle),
     idOf: row => `${row.preview ? 'key' : 'folder'} ${btoa(row.key)}`,
     whenEmpty: 'They appear here as soon as they are written.' });
 }
