@@ -15,7 +15,7 @@ enum {
     OVERLOAD_OVERDRAFT_PART = 4
 };
 
-/* In the order in which the rules apply.  A caller that cannot wait refuses its request instead. */
+/* overload_decide has the order of the rules.  A caller that cannot wait refuses its request. */
 enum overload_verdict {
     ADMIT_ALLOWANCE,
     ADMIT_GUARANTEED,
