@@ -206,6 +206,9 @@ bool http__queue_acquire_body(struct http_conn *conn, size_t len)
 
     if (min_u64(ex->request.body.len + len, most) <= max_u64(ex->reserved, HTTP_SHORT_BODY))
         return true;
+    /* A chunked body waits again and again as it grows, so only its last wait counts. */
+    if (ex->reserved > 0 && conn->awaited == NULL)
+        ex->waited_us = 0;
     wanted = ex->head.chunked ? min_u64(ex->request.body.len + unread_bytes(conn), most) : most;
     if (may_overflow(ex) && !admits_body(ex, wanted, true)) {
         set_overflowing(ex, true);

@@ -127,6 +127,42 @@ static void test_a_client_that_leaves_lets_the_next_body_exceed_the_limit(void *
     finish_upload(holding);
 }
 
+/* Makes `slow` wait with its next chunk, until the upload that this returns has ended. */
+static int hold_up(int slow)
+{
+    int other = begin_upload("192.0.2.1:1", CHUNKED("/"), LIMIT / CHUNK);
+
+    send_chunks(slow, 1);
+    assert_int_equal(the->server->queued[POOL_BODIES], 1);
+    return other;
+}
+
+static void test_the_waits_of_a_body_that_advances_do_not_add_up(void **state)
+{
+    int slow = begin_upload("192.0.2.1:1", CHUNKED("/"), 2);
+
+    (void)state;
+    for (int i = 0; i < 4; i++) {
+        int other = hold_up(slow);
+
+        pass_time(2 * SECOND);
+        finish_upload(other);
+        await(the->server->queued[POOL_BODIES] == 0);
+    }
+    finish_upload(slow);
+}
+
+static void test_one_long_wait_ends_a_body(void **state)
+{
+    int slow = begin_upload("192.0.2.1:1", CHUNKED("/"), 2), other = hold_up(slow);
+
+    (void)state;
+    pass_time(3 * SECOND);
+    expect(slow, "HTTP/1.1 429 ");
+    close(slow);
+    finish_upload(other);
+}
+
 static void test_another_client_passes_unfinished_bodies(void **state)
 {
     int leaked[3];
@@ -213,6 +249,8 @@ int main(void)
         RUN(test_a_burst_fills_the_limit_with_whole_bodies),
         RUN(test_partial_bodies_that_fill_the_limit_all_end),
         RUN(test_a_client_that_leaves_lets_the_next_body_exceed_the_limit),
+        RUN(test_the_waits_of_a_body_that_advances_do_not_add_up),
+        RUN(test_one_long_wait_ends_a_body),
         RUN(test_another_client_passes_unfinished_bodies),
         RUN(test_one_put_at_a_time_passes_the_uploads_of_its_client),
         RUN(test_one_body_in_all_threads_exceeds_the_limit_while_memory_is_short),
