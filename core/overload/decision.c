@@ -7,8 +7,8 @@ enum {
     GUARANTEED_PART = 8,
     /* The part of a limit by which short responses may exceed it. */
     SHORT_PART = 8,
-    /* A value of 2 MiB in base64. */
-    BESIDE_ONE_BYTES_MAX = 3 << 20,
+    /* A value of 2 MiB in base64 passes one client, however small the budget is. */
+    BESIDE_ONE_BYTES_MIN = 3 << 20,
     /* Requests may always have this part of the free memory, because data can leave none spare. */
     FREE_PART = 6,
     /* Small requests keep less than this in flight, and a wait for their end might never end. */
@@ -41,18 +41,27 @@ static bool may_wait_for_memory(const struct overload_request *request)
     return request->begun + request->amount > OVERLOAD_LONG_BYTES && !request->is_short;
 }
 
+static uint64_t budget_of(uint64_t spare_bytes, uint64_t free_bytes)
+{
+    return max_u64(spare_bytes, free_bytes / FREE_PART);
+}
+
 /* What is in flight is in the sample of memory too.  Counting it again allows for its copies. */
 static bool lacks_memory(const struct overload_memory *memory, uint64_t amount)
 {
-    uint64_t budget = max_u64(memory->spare_bytes, memory->free_bytes / FREE_PART);
+    uint64_t budget = budget_of(memory->spare_bytes, memory->free_bytes);
 
     return memory->all_bytes + amount > budget && memory->kind_bytes >= BUSY_BYTES;
 }
 
-/* The one other client may never release what it holds. */
+/* The one other client may never release what it holds, so the request has a budget to itself.
+ * The sample may not show yet what is in flight. */
 static bool is_beside_one_client(const struct overload_memory *memory, uint64_t amount)
 {
-    return memory->client_bytes == 0 && memory->clients == 1 && amount <= BESIDE_ONE_BYTES_MAX;
+    uint64_t free_bytes = memory->free_bytes - min_u64(memory->all_bytes, memory->free_bytes);
+
+    return memory->client_bytes == 0 && memory->clients == 1 &&
+           amount <= max_u64(budget_of(memory->spare_bytes, free_bytes), BESIDE_ONE_BYTES_MIN);
 }
 
 /* --- the share --- */

@@ -177,13 +177,13 @@ static void flood(uint32_t clients, uint64_t amount, unsigned work_rounds)
 }
 
 /* Each thread's pool would admit one such request, and four of them would kill the node. */
-static void check_largest_requests(uint32_t clients)
+static void check_largest_requests(uint32_t clients, uint64_t at_once)
 {
     struct connection *small = connect_to(0, 200, 10000, WORK_ROUNDS);
 
     flood(clients, MIB(8), WORK_ROUNDS);
     run(ROUNDS);
-    assert_true(node.peak_bytes < node.data_bytes + COPIES * MIB(9));
+    assert_true(node.peak_bytes < node.data_bytes + COPIES * (at_once * MIB(8) + MIB(1)));
     assert_true(pressure_is_contested(overload_pressure(node.overload)));
     assert_int_equal(small->longest_wait, 0);
 }
@@ -191,13 +191,20 @@ static void check_largest_requests(uint32_t clients)
 static void test_one_client_stays_within_the_memory(void **state)
 {
     (void)state;
-    check_largest_requests(1);
+    check_largest_requests(1, 1);
 }
 
 static void test_many_clients_stay_within_the_memory(void **state)
 {
     (void)state;
-    check_largest_requests(50);
+    check_largest_requests(50, 2);
+}
+
+static void test_a_second_client_waits_if_two_requests_would_fill_the_memory(void **state)
+{
+    (void)state;
+    node.data_bytes = MIB(256) - COPIES * MIB(16);
+    check_largest_requests(50, 1);
 }
 
 static void test_no_thread_starves(void **state)
@@ -314,6 +321,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         RUN(test_one_client_stays_within_the_memory),
         RUN(test_many_clients_stay_within_the_memory),
+        RUN(test_a_second_client_waits_if_two_requests_would_fill_the_memory),
         RUN(test_no_thread_starves),
         RUN(test_spare_memory_lets_all_threads_work),
         RUN(test_slow_programs_stall_no_other_behind_their_proxy),
