@@ -51,6 +51,19 @@ static bool host_is_stopping(void *ctx)
     return atomic_load(&is_stopping);
 }
 
+static atomic_bool is_waiting;
+
+void host_set_waiting(bool waits)
+{
+    atomic_store_explicit(&is_waiting, waits, memory_order_relaxed);
+}
+
+static bool host_is_waiting(void *ctx)
+{
+    (void)ctx;
+    return atomic_load_explicit(&is_waiting, memory_order_relaxed);
+}
+
 /* A storage may be opened before the node that uses it, so this is no part of an instance. */
 static struct {
     pthread_mutex_t lock;
@@ -84,5 +97,6 @@ void host_init(struct dkv_host *host, const char *name)
                               .log = host_log,
                               .now_ms = host_now_ms,
                               .is_stopping = host_is_stopping,
-                              .before_commit = host_before_commit};
+                              .before_commit = host_before_commit,
+                              .is_waiting = host_is_waiting};
 }

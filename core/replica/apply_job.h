@@ -30,6 +30,7 @@ struct apply_job {
     struct kv_batch batch;
     uint64_t durable_index;
     struct dkv_index index; /* scratch of SYNC */
+    bool is_awaited; /* SYNC: the storage should hurry; the raft thread may set it any time */
     struct dkv_snapshot *view;
     struct kv_state state; /* out: after the job */
     const char *full;      /* out: what the storage says is full; NULL: it takes new values */

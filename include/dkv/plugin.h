@@ -36,9 +36,10 @@
  *      dkv_peer.certificate, dkv_storage_ops.rewrite and .scan_sizes
  * 1.4  dkv 0.7.0: DKV_OPTION_MEMORY, DKV_OPTION_AT_LEAST_PREVIOUS, a filter from wrap(),
  *      dkv_storage_ops.salvage
- * 1.5  dkv 0.8.0: dkv_archive_ops.keeps_versions */
+ * 1.5  dkv 0.8.0: dkv_archive_ops.keeps_versions
+ * 1.6  dkv 0.9.0: dkv_host.is_waiting */
 #define DKV_ABI_MAJOR    1u
-#define DKV_ABI_MINOR    5u
+#define DKV_ABI_MINOR    6u
 #define DKV_PLUGIN_MAGIC 0x31564b44u /* "DKV1" */
 
 enum dkv_plugin_kind { DKV_PLUGIN_STORAGE = 1, DKV_PLUGIN_TRANSPORT = 2, DKV_PLUGIN_ARCHIVE = 3 };
@@ -102,6 +103,10 @@ struct dkv_host {
      * daemon then syncs its history of these batches, which the log cannot bring back afterwards.
      * Without the call, a crash may leave a gap in the history, which only another node can fill. */
     void (*before_commit)(void *ctx, uint64_t index);
+    /* Since 1.6.  Whether the daemon waits for the store, as it does for a restore and for the sync()
+     * before it.  A store that slows its commits down to leave the disk to the log should not do so
+     * meanwhile.  A signal handler may call it. */
+    bool (*is_waiting)(void *ctx);
 };
 
 struct dkv_storage_ops;

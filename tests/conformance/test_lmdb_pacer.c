@@ -150,6 +150,32 @@ static void test_a_commit_becomes_urgent_when_the_next_is_due(void **state)
     assert_false(store->is_urgent);
 }
 
+static void test_a_commit_does_not_rest_while_its_batch_waits(void **state)
+{
+    struct fixture *f = *state;
+
+    f->options.sync = LMDB_SYNC_ALWAYS;
+    commit_puts(open_store(state, EXT4_SUPER_MAGIC, SLOW_MS), SMALL_KEYS, SMALL_BYTES);
+    assert_in_range(disk.writebacks, 1, INT32_MAX);
+    assert_int_equal(disk.rests, 0);
+}
+
+static void test_a_rewrite_does_not_rest(void **state)
+{
+    struct fixture *f = open_store(state, EXT4_SUPER_MAGIC, 0);
+    struct dkv_rewrite rewrite = {.flags = DKV_REWRITE_PURGE};
+    int status;
+
+    commit_puts(f, SMALL_KEYS, SMALL_BYTES);
+    disk.delay_ms = SLOW_MS;
+    disk.writebacks = disk.rests = 0;
+    while ((status = lmdb_rewrite(f->store, &rewrite, &(struct dkv_error){0})) == DKV_PENDING)
+        (void)poll(NULL, 0, 1);
+    assert_int_equal(status, DKV_OK);
+    assert_in_range(disk.writebacks, 1, INT32_MAX);
+    assert_int_equal(disk.rests, 0);
+}
+
 static void test_a_commit_succeeds_where_writebacks_are_forbidden(void **state)
 {
     struct fixture *f = open_store(state, EXT4_SUPER_MAGIC, 0);
@@ -224,6 +250,8 @@ int main(void)
         T(test_one_long_write_is_written_back_in_ranges),
         T(test_an_urgent_commit_does_not_rest),
         T(test_a_commit_becomes_urgent_when_the_next_is_due),
+        T(test_a_commit_does_not_rest_while_its_batch_waits),
+        T(test_a_rewrite_does_not_rest),
         T(test_a_commit_succeeds_where_writebacks_are_forbidden),
         T(test_a_sync_that_signals_restart_ends),
         T(test_no_signal_interrupts_a_commit_on_fuse),

@@ -95,6 +95,7 @@ EXTRA_DIST += \
     tests/integration/harness/dkvctl.py \
     tests/integration/harness/dkvctl_lib.sh \
     tests/integration/harness/etcd_member.py \
+    tests/integration/harness/held_commit.c \
     tests/integration/harness/lib.sh \
     tests/integration/harness/lone_node.py \
     tests/integration/harness/manual.sh \
@@ -303,6 +304,7 @@ dist_check_SCRIPTS += \
     tests/integration/storage/compressed_files.py \
     tests/integration/storage/migration.py \
     tests/integration/storage/migration_long.py \
+    tests/integration/storage/paced_commits.py \
     tests/integration/storage/plugin_abi.sh \
     tests/integration/storage/plugin_outside.sh \
     tests/integration/storage/storage_away.sh

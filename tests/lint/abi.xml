@@ -201,7 +201,7 @@
         <var-decl name='key' type-id='type-id-51' visibility='default'/>
       </data-member>
     </class-decl>
-    <class-decl name='dkv_host' size-in-bits='384' is-struct='yes' visibility='default' id='type-id-52'>
+    <class-decl name='dkv_host' size-in-bits='448' is-struct='yes' visibility='default' id='type-id-52'>
       <data-member access='public' layout-offset-in-bits='0'>
         <var-decl name='size' type-id='type-id-30' visibility='default'/>
       </data-member>
@@ -222,6 +222,9 @@
       </data-member>
       <data-member access='public' layout-offset-in-bits='320'>
         <var-decl name='before_commit' type-id='type-id-56' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='384'>
+        <var-decl name='is_waiting' type-id='type-id-55' visibility='default'/>
       </data-member>
     </class-decl>
     <class-decl name='dkv_index' size-in-bits='384' is-struct='yes' visibility='default' id='type-id-57'>

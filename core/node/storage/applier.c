@@ -9,11 +9,16 @@
 #include "base/error.h"
 #include "base/mem.h"
 #include "base/thread.h"
+#include "plugin/host.h"
 
 struct applier {
     struct applier_config config;
     struct kv_machine *machine;
     struct mailbox finished; /* the raft thread reads */
+
+    /* Raft thread.  These jobs are posted, and have not come back yet. */
+    struct apply_job *posted_sync;
+    size_t posted_restores;
 
     /* Home thread. */
     struct thread thread;
@@ -203,6 +208,15 @@ static int run_restore(struct applier *a, struct apply_job *job)
     return status == DKV_OK ? load_state(a, job) : status;
 }
 
+/* To wait for the sync here would hold up all entries, so the owner asks again. */
+static int run_rewrite(struct applier *a, struct apply_job *job)
+{
+    if (a->sync == NULL || !may_block(job))
+        return run_restore(a, job);
+    job->rewrite->is_pending = true;
+    return DKV_OK;
+}
+
 static int run_job(struct applier *a, struct apply_job *job)
 {
     switch (job->kind) {
@@ -214,8 +228,9 @@ static int run_job(struct applier *a, struct apply_job *job)
     case APPLY_PIN:
         return run_pin(a, job);
     case APPLY_RESTORE:
-    case APPLY_REWRITE:
         return run_restore(a, job);
+    case APPLY_REWRITE:
+        return run_rewrite(a, job);
     case APPLY_LOOK:
         return DKV_OK;
     }
@@ -230,7 +245,7 @@ static struct apply_job *next_job(struct applier *a)
     if (a->is_stopped || a->job != NULL || list_is_empty(&a->jobs))
         return NULL;
     job = container_of(a->jobs.next, struct apply_job, link);
-    if (a->sync != NULL && (job->kind == APPLY_SYNC || may_block(job)))
+    if (a->sync != NULL && (job->kind == APPLY_SYNC || job->kind == APPLY_RESTORE))
         return NULL;
     list_remove(&job->link);
     return job;
@@ -407,8 +422,32 @@ void applier_close(struct applier **applier)
     free(a);
 }
 
+static void note_posted(struct applier *a, struct apply_job *job)
+{
+    if (job->kind == APPLY_SYNC)
+        a->posted_sync = job;
+    else if (job->kind == APPLY_RESTORE)
+        a->posted_restores++;
+    else if (job->kind == APPLY_REWRITE && a->posted_sync != NULL)
+        a->posted_sync->is_awaited = true;
+}
+
+static void note_finished(struct applier *a, const struct apply_job *job)
+{
+    if (job == a->posted_sync)
+        a->posted_sync = NULL;
+    else if (job->kind == APPLY_RESTORE)
+        a->posted_restores--;
+}
+
+static bool waits_for_storage(const struct applier *a)
+{
+    return a->posted_restores > 0 || (a->posted_sync != NULL && a->posted_sync->is_awaited);
+}
+
 void applier_post(struct applier *applier, struct apply_job *job)
 {
+    note_posted(applier, job);
     list_init(&job->link);
     if (applier->config.is_folded)
         list_push(&applier->jobs, &job->link);
@@ -421,6 +460,7 @@ bool applier_turn(struct applier *applier)
     struct list finished;
     struct list *node;
 
+    host_set_waiting(waits_for_storage(applier));
     if (applier->config.is_folded)
         run_jobs(applier);
     list_init(&finished);
@@ -429,6 +469,7 @@ bool applier_turn(struct applier *applier)
     while ((node = list_pop(&finished)) != NULL) {
         struct apply_job *job = container_of(node, struct apply_job, link);
 
+        note_finished(applier, job);
         job->done(job);
     }
     return true;

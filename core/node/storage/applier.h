@@ -3,7 +3,10 @@
  *
  * A job that the storage answers later (DKV_PENDING) holds up those behind it, never the thread's
  * event loop.  When folded, restoring a snapshot, which may take seconds, is done by a background
- * job: nothing else is asked of the storage meanwhile but reads. */
+ * job: nothing else is asked of the storage meanwhile but reads.
+ *
+ * Only a sync runs beside other jobs, and the storage may take its time over it.  A restore waits for
+ * it, and a rewrite comes back as pending.  Both make the storage hurry (dkv_host.is_waiting). */
 #ifndef NODE_STORAGE_APPLIER_H
 #define NODE_STORAGE_APPLIER_H
 

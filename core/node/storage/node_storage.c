@@ -163,7 +163,7 @@ int node__open_storage(struct node *n, struct dkv_error *err)
 raft_index node__sync_storage(void *ctx)
 {
     struct node *n = ctx;
-    struct apply_job job = {.kind = APPLY_SYNC};
+    struct apply_job job = {.kind = APPLY_SYNC, .is_awaited = true};
 
     applier_run(n->applier, &job);
     return job.status == DKV_OK ? job.durable_index : 0;

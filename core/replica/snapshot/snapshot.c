@@ -547,6 +547,9 @@ void replica__maybe_compact(struct replica *r)
         cut_log(r, s->cut_later);
     cut_what_can_go(r);
     sweep_files(r);
+    /* A peer's snapshot, a purge and the writes to a full log all have to wait for this sync. */
+    if (s->making == MAKING_SYNC && (s->file_wanted || s->sync_wanted || wal_is_full(r->wal)))
+        s->apply_job.is_awaited = true;
     if (s->making != MAKING_NOTHING || r->differs)
         return;
     is_urgent = may_fit_after_compaction(r);

@@ -231,12 +231,18 @@ static int generation_take(struct lmdb_store *store)
     return 0;
 }
 
+static bool is_commit_awaited(const struct lmdb_store *store)
+{
+    return store->pressed || store->stop || store->rewrite.is_running ||
+           store->options.sync == LMDB_SYNC_ALWAYS;
+}
+
 static void round_commit(struct lmdb_store *store)
 {
     int code = generation_take(store);
 
     if (code == 0) {
-        atomic_store(&store->is_urgent, store->pressed || store->stop);
+        atomic_store(&store->is_urgent, is_commit_awaited(store));
         store->busy = true;
         pthread_mutex_unlock(&store->lock);
         code = commit(store, store->committing);

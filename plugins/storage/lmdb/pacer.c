@@ -49,6 +49,15 @@ static struct timespec timespec_of(uint64_t us)
 
 /* The signal handler and what it calls take no lock and allocate nothing. */
 
+static bool must_hurry(const struct pacer *pacer)
+{
+    const struct dkv_host *host = pacer->host;
+
+    return atomic_load(pacer->is_urgent) ||
+           (host != NULL && host->size > offsetof(struct dkv_host, is_waiting) &&
+            host->is_waiting != NULL && host->is_waiting(host->ctx));
+}
+
 static void rest(struct pacer *pacer, uint64_t us)
 {
     struct timespec duration = timespec_of(us);
@@ -67,7 +76,7 @@ static uint64_t write_back(struct pacer *pacer, off_t offset, off_t length)
                           SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE |
                               SYNC_FILE_RANGE_WAIT_AFTER);
     took_us = clock_us(CLOCK_MONOTONIC) - began_us;
-    if (took_us >= SLOW_US && !atomic_load(pacer->is_urgent))
+    if (took_us >= SLOW_US && !must_hurry(pacer))
         rest(pacer, MIN(took_us, REST_US_MAX));
     return took_us;
 }
@@ -111,7 +120,7 @@ static void step_begin(struct pacer *pacer, uint64_t step_us)
  * slowly, because a limited disk is fast too until its allowance is used up. */
 static uint64_t next_step_us(const struct pacer *pacer, uint64_t cpu_us, uint64_t took_us)
 {
-    bool is_urgent = atomic_load(pacer->is_urgent);
+    bool is_urgent = must_hurry(pacer);
 
     /* If LMDB has neither written nor computed, each signal may restart a call, as under seccomp. */
     if (took_us < CLEAN_US)

@@ -13,6 +13,8 @@
 #include <stdint.h>
 #include <time.h>
 
+#include "dkv/plugin.h"
+
 /* Debuggers pass this signal on without stopping, unlike a real-time signal. */
 #define PACER_SIGNAL SIGVTALRM
 
@@ -21,6 +23,8 @@
 struct pacer {
     /* Borrowed.  While it is true, the commit does not rest.  Any thread may change it. */
     const atomic_bool *is_urgent;
+    /* Borrowed, or NULL.  A commit is also urgent while the daemon waits for the store. */
+    const struct dkv_host *host;
 
     _Atomic uint64_t rested_us; /* in all commits so far */
 

@@ -240,6 +240,7 @@ static void start(struct lmdb_store *store, bool purges)
     store->rewrite =
         (struct rewrite){.is_running = true, .purges = purges, .index = store->applied};
     store->sync_wanted = store->applied;
+    atomic_store(&store->is_urgent, true);
     pthread_cond_signal(&store->wake);
     pthread_mutex_unlock(&store->lock);
 }
