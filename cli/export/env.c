@@ -97,13 +97,13 @@ static void add_double_quoted(struct buf *to, struct dkv_slice value)
 }
 
 /* An assignment expands no patterns or braces.  At its start and after a colon it expands ~, and in
- * zsh also =.  Readers trim what cannot be seen, so that gets quotes too. */
+ * zsh also =.  Other readers trim what cannot be seen, and Node.js cuts a bare value at #. */
 bool export_env_needs_quotes(struct dkv_slice value)
 {
     if (slice_begins_with(value, "~") || contains(value, ":~") || slice_begins_with(value, "=") ||
         contains(value, ":="))
         return true;
-    return has_any(value, " \"$&'();<>\\`|") || slice_find_control(value) != NULL ||
+    return has_any(value, " \"#$&'();<>\\`|") || slice_find_control(value) != NULL ||
            typed_find_invisible(value) != 0;
 }
 
@@ -141,9 +141,6 @@ const char *export_env_add(struct buf *to, struct dkv_slice name, struct dkv_sli
 
 bool export_env_is_portable(struct dkv_slice value)
 {
-    /* For Node.js, a comment needs no space before it. */
-    if (!export_env_needs_quotes(value))
-        return !has(value, '#');
     /* python-dotenv converts line ends and expands ${NAME}, even within single quotes. */
     if (has(value, '\r') || contains(value, "${"))
         return false;

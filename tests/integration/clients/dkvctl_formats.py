@@ -104,7 +104,7 @@ def test_python_dotenv_reads_an_export_that_does_not_warn_of_it(node):
 
 
 def test_env_quotes_only_for_a_shell_and_names_who_disagrees(node):
-    cases = [("c2hvcA==", "", []), ("db://[::1]/a?b=*", "", []), ("{é,^a~!}", "", []), ("a#b", "", ["dotenv"]),
+    cases = [("c2hvcA==", "", []), ("db://[::1]/a?b=*", "", []), ("{é,^a~!}", "", []), ("a#b", "'", ["docker"]),
              ("a b", "'", ["docker"]), ("=ls", "'", ["docker"]), ("a:~", "'", ["docker"]),
              ("${B}", "'", ["docker", "dotenv"]), ("it's", '"', ["docker"])]
     for number, (value, quote, readers) in enumerate(cases):
