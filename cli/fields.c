@@ -109,3 +109,8 @@ bool key_is_folder(struct dkv_slice key)
 {
     return key.len > 0 && ((const char *)key.data)[key.len - 1] == '/';
 }
+
+bool key_is_folder_marker(struct dkv_slice key, size_t value_len)
+{
+    return key_is_folder(key) && value_len == 0;
+}

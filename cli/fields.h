@@ -38,5 +38,7 @@ struct dkv_slice slice_of_text(const char *text);
 struct dkv_slice slice_of_buf(const struct buf *buf);
 /* Whether it ends with a slash. */
 bool key_is_folder(struct dkv_slice key);
+/* Consul keeps an empty key for each folder, which is no setting. */
+bool key_is_folder_marker(struct dkv_slice key, size_t value_len);
 
 #endif

@@ -72,7 +72,7 @@ static int add_key(struct environment *e, struct state *state)
 {
     struct dkv_slice key = slice_of_buf(&state->key), name;
 
-    if (key_is_folder(key) && state->value.len == 0)
+    if (key_is_folder_marker(key, state->value.len))
         return CTL_OK;
     buf_reset(&e->key);
     escape_line(&e->key, key);

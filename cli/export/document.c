@@ -81,8 +81,7 @@ int export_document_add(struct export_document *document, struct dkv_slice key,
         reason = export_tree_add(&document->tree, &document->text, name, value, &blamed_len);
     else
         reason = export_env_add(&document->text, name, value);
-    /* Consul keeps an empty key for a folder, which is no setting. */
-    if (reason != NULL && key_is_folder(key) && value.len == 0) {
+    if (reason != NULL && key_is_folder_marker(key, value.len)) {
         document->skipped_folders++;
         return CTL_OK;
     }

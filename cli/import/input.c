@@ -17,6 +17,8 @@ struct reading {
     struct import_reader reader;
     int spool_error;
     struct buf key; /* with --prefix */
+    uint64_t folder_markers;
+    uint64_t prefixed; /* keys that began with --prefix already */
     struct progress progress;
 };
 
@@ -34,6 +36,7 @@ static bool on_record(struct import_reader *reader, struct dkv_slice key, struct
     struct reading *r = reader->context;
 
     if (reader->has_prefix) {
+        r->prefixed += slice_begins_with(key, r->args->text[FLAG_ADD_PREFIX]);
         buf_reset(&r->key);
         buf_add_text(&r->key, r->args->text[FLAG_ADD_PREFIX]);
         buf_add(&r->key, key.data, key.len);
@@ -43,6 +46,7 @@ static bool on_record(struct import_reader *reader, struct dkv_slice key, struct
         return source_fail(&reader->source, line,
                            "with --prefix the key has %zu bytes; no cluster takes more than %d",
                            key.len, IMPORT_KEY_MAX);
+    r->folder_markers += key_is_folder_marker(key, value.len);
     progress_update(&r->progress, reader->source.bytes_read);
     return records_add(&r->input->records, key, value, line) || fail_spool(r);
 }
@@ -75,6 +79,10 @@ static void warn(const struct reading *r)
         if (reader->warnings[i][0] != '\0')
             say_warning("%s: %s", name, reader->warnings[i]);
     }
+    if (r->prefixed > 0 && r->prefixed == reader->count)
+        say_warning("the keys of %s begin with the prefix already, and get it twice, as in "
+                    "\"%.*s\"; \"dkvctl export --format json\" leaves it out",
+                    name, (int)r->key.len, (const char *)r->key.data);
     if (has_settings && r->key.len > 0 &&
         !key_is_folder(slice_of_text(r->args->text[FLAG_ADD_PREFIX])))
         say_warning("the prefix does not end with a slash, so the keys are named like \"%.*s\"",
@@ -93,7 +101,7 @@ static int check_content(const struct reading *r)
                          "%s has no values, as with --keys-only; add --format etcd to "
                          "import empty values\nNothing was written.",
                          records->name);
-    if (records->count == 0 && r->input->needs_keys)
+    if (records->count == r->folder_markers && r->input->needs_keys)
         return say_error(CTL_FAILED, "%s has no keys%s%s\nNothing was written.", records->name,
                          separator, advice);
     if (records->count == 0)

@@ -171,6 +171,7 @@ def test_bad_input_writes_nothing(node):
     before = items(node)
     for text in "", "\n", "# only a comment\n", "{}", "[]", "null", "key,value\n", "<html>404</html>", 'B=1\nC="open':
         apply(node, "bad/", text, "--prune", code=1, says="Nothing was written")
+    apply(node, "bad/", '{"": "", "db": {"": ""}}', "--prune", code=1, says="no keys")
     apply(node, "bad", "B=1", "--prune", code=2, says="ends with /")
     ctl(node, "apply", "--prune", "-", stdin="B=1", code=2, says="ends with /")
     for count in 0, 2, 200:
@@ -183,6 +184,10 @@ def test_a_prefix_without_its_slash_gets_a_warning(node):
         for text in "A=1", '{"A": "1"}':
             ctl(node, *command, "--prefix", "shop", "-", stdin=text, code=code, says='named like "shopA"')
         assert "warning" not in ctl(node, *command, "--prefix", "shop", "-", stdin="key,value\na,1", code=code).stderr
+
+
+def test_a_doubled_prefix_gets_a_warning(node):
+    ctl(node, "diff", "--prefix", "shop/", "-", stdin=records([(b"shop/a", b"1")]), code=4, says='"shop/shop/a"')
 
 
 def test_only_the_changed_keys_need_the_permission_to_write(node):
