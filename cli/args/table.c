@@ -450,7 +450,7 @@ const struct command commands[] = {
      .summary = "Print the keys of a backup, as export does",
      .details = "It needs no node, and prints nothing unless the whole backup is intact. With - it "
                 "reads standard input.",
-     .example = "dkvctl snapshot export dkv.backup config/ | dkvctl import -"},
+     .example = "dkvctl snapshot export dkv.backup config/ | dkvctl apply --yes -"},
     {.name = "snapshot restore", .operands = "FILE", .run = run_snapshot_restore,
      .flags = FLAGS(FLAG_WITH_TOKENS),
      .summary = "Replace all keys and leases with those of a backup",
