@@ -14,9 +14,10 @@ def number:
       else . * pow(10; -$e) | round / pow(10; -$e) | tostring end
   end;
 
-def ours: map(select(.who == "dkv").value);
-def baseline: map(select(.who == "baseline").value);
-def of_peer: select(.who != "dkv" and .who != "baseline");
+def values_of($who): map(select(.who == $who).value);
+def ours: values_of("dkv");
+def variants: map(select(.who == .variant).who) | unique[];
+def of_peer: select(.who != "dkv" and .who != .variant);
 def theirs: map(of_peer.value);
 
 def ratio(a; b): group_by(.round) | map(a[0] as $a | b[0] | select($a != null and . > 0) | $a / .) | median;
@@ -43,11 +44,15 @@ def plain_row:
   | .markdown = ([.figure, (.dkv | number), .peer_name, (.peer | number), (.ratio | number),
                   .target + verdict] | line);
 
-def row_with_baseline:
-  plain_row + {baseline: (baseline | median), baseline_values: baseline,
-               baseline_ratio: ratio(baseline; theirs), ratio_to_baseline: ratio(ours; baseline)}
-  | .head += (["baseline", "its ratio", "dkv / baseline"] | line[1:])
-  | .markdown += ([.baseline, .baseline_ratio, .ratio_to_baseline | number] | line[1:]);
+def variant($who):
+  {name: $who, value: (values_of($who) | median), values: values_of($who),
+   ratio: ratio(values_of($who); theirs), dkv_ratio: ratio(ours; values_of($who))};
+
+def row_with_variants:
+  reduce variant(variants) as $v (plain_row;
+    .variants += [$v]
+    | .head += ([$v.name, "its ratio", "dkv / \($v.name)"] | line[1:])
+    | .markdown += ([$v.value, $v.ratio, $v.dkv_ratio | number] | line[1:]));
 
 def wide_line:
   .head = (["row", "one operation", "dkv, a second", "etcd", "ratio", "server CPU, µs: dkv", "etcd"] | line)
@@ -68,5 +73,5 @@ def geometric_mean($target):
 
 (map(.mean_target // empty)[0]) as $mean_target
 | to_entries | group_by(.value.row) | sort_by(.[0].key)
-| map(map(.value) | if .[0].work then wide_row elif baseline != [] then row_with_baseline else plain_row end)
+| map(map(.value) | if .[0].work then wide_row else row_with_variants end)
 | . + [select($missing == "") | geometric_mean($mean_target)]

@@ -14,7 +14,7 @@ footnotes=()
 missing=''
 measured=''  # JSON, from which record_measured takes values
 peer_name='' # of the peer in the rows that are recorded next
-recorded_as='' # "baseline" while a second build of dkv runs
+recorded_as='' # the name of a variant of dkv while it runs: "baseline", or a second storage
 
 say() {
     printf '[%4ds] %s\n' "$((SECONDS - begun))" "$*" >&2
@@ -66,7 +66,7 @@ record() {
         return 1
     fi
     jq -cn --arg row "$1" --arg who "$2" --argjson value "$3" --arg target "${4:-}" --arg peer "$peer_name" \
-        --argjson round "$round" '$ARGS.named' >>"$work/results"
+        --argjson round "$round" --arg variant "$recorded_as" '$ARGS.named' >>"$work/results"
     say "round $round, $2: $1 = $3"
 }
 

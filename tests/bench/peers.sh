@@ -30,6 +30,8 @@ answer or an error leaves the figure unmeasured. docs/benchmarks.md has the resu
   --rows REGEXP     of wide and values, only the rows whose names match, such as '^lease/|/get-'
   --baseline DIR    the prefix of a second installed dkv, which gets further columns in the figures
                     against etcd, except in wide
+  --second-storage PLUGIN
+                    dkv also runs on this storage, such as rocksdb, which gets such columns too
   --rounds N        3; the order of dkv and its peer changes with each
   --seconds S       of each measurement (2; in wide 0.4; for the reads of values 10)
   --warmup S        before each measurement (0.5; in wide 0.1)
@@ -86,8 +88,8 @@ TEXT
 
 only=grpc,native rounds='' seconds='' warmup='' rows='' keys='' kills='' disk_seconds='' settle=65
 quick='' strict='' json='' yes=''
-take_options \
-    'only= rows= baseline= rounds= seconds= warmup= keys= kills= disk-seconds= settle= quick strict json= yes' "$@"
+take_options "only= rows= baseline= second-storage= rounds= seconds= warmup= keys= kills= \
+    disk-seconds= settle= quick strict json= yes" "$@"
 [ -z "$quick" ] || rounds=${rounds:-1} kills=${kills:-10}
 rounds=${rounds:-3} kills=${kills:-20}
 wide_seconds=${seconds:-0.4} wide_warmup=${warmup:-0.1}
@@ -101,7 +103,8 @@ only=${only/grpc/write64,read64,write5k,write100k,p99,lone,mix,h2-write64,h2-rea
 choose_figures "${only/native/redis,fdatasync,failover}"
 [[ $only != *values* ]] || values_check_options
 [[ -z $baseline || -x $baseline/sbin/dkvd ]] || refuse "--baseline: there is no $baseline/sbin/dkvd"
-[[ -z $baseline || $only != *wide* ]] || refuse 'wide has no columns for --baseline'
+[[ -z $baseline$second_storage || $only != *wide* ]] ||
+    refuse 'wide has no columns for --baseline or --second-storage'
 [ -z "$baseline" ] || baseline=$(realpath "$baseline")
 
 REDIS_SERVER=${REDIS_SERVER:-redis-server}

@@ -129,6 +129,8 @@ values_on_store() {
 }
 
 figure_values() {
+    # Nothing is compacted, so etcd keeps two versions of each key in half-empty pages.
+    local etcd_quota=$((etcd_quota + values_keys * 20000))
     [ -n "$grpc_client" ] || refuse "${footnotes[0]}"
     on_both 3 values_on_store
 }

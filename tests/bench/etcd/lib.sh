@@ -6,6 +6,7 @@ grpc_client='' # empty without a new enough Go
 store=''       # dkv or etcd
 endpoints=()   # HOST:PORT of each node, from 1
 endpoint=''    # that of the leader
+dkv_storage=lmdb
 etcd_peers=()
 etcd_quota=$((8 << 30))
 certs='' # a folder of make-certs turns TLS on, for clients and between nodes
@@ -39,7 +40,7 @@ store_new() {
     store=$1 nodes=$2 endpoints=() etcd_peers=()
     shift 2
     base=$(free_ports $((2 * nodes))) || return 1
-    [ "$store" = etcd ] || cluster_new "$nodes" lmdb '# segment_size has its default' "$@"
+    [ "$store" = etcd ] || cluster_new "$nodes" "$dkv_storage" '# segment_size has its default' "$@"
     for ((i = 1; i <= nodes; i++)); do
         endpoints[i]=127.0.0.1:$((base + i - 1))
         etcd_peers[i]=n$i=http${certs:+s}://127.0.0.1:$((base + nodes + i - 1))
@@ -118,12 +119,13 @@ grpc_load() {
 # on_both NODES FUNCTION [ARGUMENT...]: runs it on a new cluster of each store. The order changes each round.
 on_both() {
     local who
-    for who in $(in_turn dkv etcd ${baseline:+baseline}); do
-        if [ "$who" = baseline ]; then on_baseline "$@"; else on_store "$who" "$@"; fi
+    for who in $(in_turn dkv etcd ${baseline:+baseline} ${second_storage:+second_storage}); do
+        if [[ $who = @(dkv|etcd) ]]; then on_store "$who" "$@"; else "on_$who" "$@"; fi
     done
 }
 dkv_lines=()
 baseline='' # the prefix of a second installed dkv
+second_storage=''
 
 # on_store dkv|etcd NODES FUNCTION [ARGUMENT...]
 on_store() {
@@ -131,6 +133,11 @@ on_store() {
         trouble "$figure on ${recorded_as:-$1}"
     fi
     cluster_remove
+}
+
+on_second_storage() {
+    local recorded_as=$second_storage dkv_storage=$second_storage
+    on_store dkv "$@"
 }
 
 on_baseline() {
