@@ -99,17 +99,12 @@ def filled_node(build: Optional[str], limit_mib: int, name: str) -> Iterator[Ins
         yield node
 
 
-def cpu_us(node: InstalledNode) -> float:
-    threads = Path(f"/proc/{node.process.pid}/task").iterdir()
-    return sum(int((thread / "schedstat").read_text().split()[0]) for thread in threads) / 1000
-
-
 def cpu_us_per_answer(workload: Workload, node: InstalledNode, options: argparse.Namespace) -> float:
     count = max(options.requests // options.clients, 1)
     workload.run(node, options.clients, 2)
-    before = cpu_us(node)
+    before = node.cpu_us()
     workload.run(node, options.clients, count)
-    return (cpu_us(node) - before) / (count * options.clients)
+    return (node.cpu_us() - before) / (count * options.clients)
 
 
 def measure(builds: list[Optional[str]], limits: list[int], options: argparse.Namespace) -> dict[tuple, Series]:

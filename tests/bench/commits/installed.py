@@ -25,6 +25,10 @@ class InstalledNode(EtcdNode):
         self.check_running()
         return super().is_ready()
 
+    def cpu_us(self) -> float:
+        threads = Path(f"/proc/{self.process.pid}/task").iterdir()
+        return sum(int((thread / "schedstat").read_text().split()[0]) for thread in threads) / 1000
+
     def memory_mib(self, field: str) -> float:
         self.check_running()
         return int(re.search(field + r":\s*(\d+)", Path(f"/proc/{self.process.pid}/status").read_text())[1]) / 1024

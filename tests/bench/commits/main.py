@@ -10,6 +10,7 @@ from functools import partial
 
 import capacity
 import disk_bytes
+import large_delete
 import limited_disk
 import rates
 import rounds
@@ -53,6 +54,8 @@ def measurements_of(options: argparse.Namespace) -> list[Measurement]:
         bytes_of("random", values.incompressible, 20),
         Measurement(partial(disk_bytes.large_store, options.storage), [Row("disk bytes for a put, large store")]),
         Measurement(partial(limited_disk.measure, options.storage), [Row("longest put on a limited disk, ms")]),
+        Measurement(partial(large_delete.measure, options.storage),
+                    [Row("CPU time of a large delete, ms"), Row("growth of a delete with ten times the keys")]),
         Measurement(partial(pauses, options.storage),
                     [Row(f"pause after a {fault} of the leader, ms") for fault in ("crash", "partition")]),
         capacity_of("connections", capacity.Connections),
