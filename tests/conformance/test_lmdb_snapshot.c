@@ -1,6 +1,7 @@
 /* Snapshots and restores of the lmdb plugin, on one thread; test_lmdb_threads has the others. */
 #include "lmdb_fixture.h"
 
+#include <dlfcn.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <sys/mman.h>
@@ -305,6 +306,17 @@ static size_t cached_pages(const struct env *env)
     return count;
 }
 
+static void evict(const struct env *env)
+{
+    int fd;
+
+    assert_int_equal(mdb_env_get_fd(env->mdb, &fd), 0);
+    assert_int_equal(madvise((void *)(uintptr_t)env->base, env->file_bytes, MADV_DONTNEED), 0);
+    assert_int_equal(posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED), 0);
+    if (cached_pages(env) > env->pages / 2)
+        skip(); /* This file system has nothing but the page cache. */
+}
+
 /* The file only counts as large. One of its values has a megabyte. */
 static const struct env *open_large_and_cold(struct fixture *f)
 {
@@ -312,7 +324,6 @@ static const struct env *open_large_and_cold(struct fixture *f)
     struct env *env;
     uint64_t file_bytes;
     char key[16];
-    int fd;
 
     store_reopen(f);
     for (unsigned i = 1; i <= COLD_KEYS; i++) {
@@ -325,11 +336,7 @@ static const struct env *open_large_and_cold(struct fixture *f)
     file_bytes = atomic_exchange(&env->file_bytes, (uint64_t)1 << 30);
     readahead_update(env);
     env->file_bytes = file_bytes;
-    assert_int_equal(mdb_env_get_fd(env->mdb, &fd), 0);
-    assert_int_equal(madvise((void *)(uintptr_t)env->base, file_bytes, MADV_DONTNEED), 0);
-    assert_int_equal(posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED), 0);
-    if (cached_pages(env) > env->pages / 2)
-        skip(); /* This file system has nothing but the page cache. */
+    evict(env);
     return env;
 }
 
@@ -344,22 +351,80 @@ static void test_a_get_in_a_large_file_reads_only_its_pages(void **state)
     assert_in_range(cached_pages(env), 0, before + 16);
 }
 
-/* A fault on a page that was announced is a minor one, unless it has to wait for the disk. */
-static void test_a_snapshot_of_a_large_file_reads_ahead(void **state)
+static long major_faults(void)
 {
-    struct fixture *f = *state;
+    struct rusage usage;
+
+    assert_int_equal(getrusage(RUSAGE_THREAD, &usage), 0);
+    return usage.ru_majflt;
+}
+
+/* A fault on a page that was announced is a minor one, unless it has to wait for the disk. */
+static long major_faults_of_snapshot(const struct fixture *f)
+{
     struct count rows = {.read = {.read.emit = count_one, .bytes_max = SIZE_MAX}};
     struct dkv_snapshot *snapshot;
-    struct rusage before, after;
+    long before = major_faults();
 
-    (void)open_large_and_cold(f);
     assert_int_equal(f->store->ops->snapshot_open(f->store, &snapshot), DKV_OK);
-    assert_int_equal(getrusage(RUSAGE_THREAD, &before), 0);
     assert_int_equal(f->store->ops->snapshot_read(snapshot, &rows.read), DKV_OK);
-    assert_int_equal(getrusage(RUSAGE_THREAD, &after), 0);
     f->store->ops->snapshot_close(snapshot);
     assert_int_equal(rows.count, COLD_KEYS);
-    assert_in_range(after.ru_majflt - before.ru_majflt, 0, COLD_KEYS / 5);
+    return major_faults() - before;
+}
+
+static void test_a_snapshot_of_a_large_file_reads_ahead(void **state)
+{
+    (void)open_large_and_cold(*state);
+    assert_in_range(major_faults_of_snapshot(*state), 0, COLD_KEYS / 5);
+}
+
+static _Thread_local off_t announced_bytes;
+
+/* The plugin calls this one instead of libc's. */
+int posix_fadvise(int fd, off_t offset, off_t len, int advise)
+{
+    int (*real)(int, off_t, off_t, int);
+
+    *(void **)&real =
+        dlsym(RTLD_NEXT, sizeof(off_t) > sizeof(long) ? "posix_fadvise64" : "posix_fadvise");
+    if (advise == POSIX_FADV_WILLNEED)
+        announced_bytes += len;
+    return real(fd, offset, len, advise);
+}
+
+/* The value of a megabyte is always announced. */
+static void read_until_little_is_announced(const struct fixture *f)
+{
+    int snapshots = 0;
+
+    do {
+        assert_true(snapshots++ < 1000);
+        announced_bytes = 0;
+        (void)major_faults_of_snapshot(f);
+    } while (announced_bytes > 1100 << 10);
+}
+
+static void test_a_walk_announces_pages_only_while_some_are_missing(void **state)
+{
+    const struct env *env = open_large_and_cold(*state);
+
+    read_until_little_is_announced(*state);
+    evict(env);
+    assert_in_range(major_faults_of_snapshot(*state), 0, COLD_KEYS / 5);
+}
+
+static void test_a_get_always_announces_its_value(void **state)
+{
+    struct fixture *f = *state;
+    size_t len;
+    char byte;
+
+    (void)open_large_and_cold(f);
+    read_until_little_is_announced(f);
+    announced_bytes = 0;
+    assert_int_equal(get_from(f->reader, "0500", &byte, 1, &len), DKV_OK);
+    assert_true((size_t)announced_bytes >= len);
 }
 
 #define T(name) cmocka_unit_test_setup_teardown(name, fixture_setup, fixture_teardown)
@@ -376,6 +441,8 @@ int main(void)
         T(test_a_snapshot_is_given_up_while_it_is_read),
         T(test_a_get_in_a_large_file_reads_only_its_pages),
         T(test_a_snapshot_of_a_large_file_reads_ahead),
+        T(test_a_walk_announces_pages_only_while_some_are_missing),
+        T(test_a_get_always_announces_its_value),
         T(test_an_aborted_restore_leaves_the_old_content),
     };
 

@@ -5,7 +5,7 @@
 #include "storage/lmdb/overlay.h"
 #include "storage/lmdb/value.h"
 
-enum { WINDOW_MAX = 128, PREFETCH_NODES = 16 };
+enum { WINDOW_MAX = 128, WARM_NODES = 8, PREFETCH_NODES = 16 };
 
 static bool bad_layout(const struct cursor *cursor, const struct level *level)
 {
@@ -202,11 +202,22 @@ bool cursor_enter(struct cursor *cursor, unsigned depth, uint32_t index)
     return enter(cursor, depth, index, false);
 }
 
+/* A reader always announces the value that it has sought, or a get might wait for each page. */
+static bool is_worth_announcing(const struct cursor *cursor, const struct level *level)
+{
+    return (level->window == 1 && !cursor->view->is_writer) || readahead_is_cold();
+}
+
 /* The window doubles from each seek on, so a short walk reads little in vain. */
 static void read_ahead(const struct cursor *cursor, struct level *level, uint32_t index)
 {
     if (!readahead_is_manual(cursor->view->env) || index < level->announced)
         return;
+    if (!is_worth_announcing(cursor, level)) {
+        level->announced = index + WARM_NODES;
+        level->window = 2;
+        return;
+    }
     level->announced = index + level->window;
     readahead_nodes(cursor->view->env, &level->page, index, level->announced);
     if (level->window < WINDOW_MAX)
@@ -223,7 +234,7 @@ static void read_values_ahead(struct cursor *cursor, struct level *leaf)
     if (leaf->page.number == cursor->announced_leaf)
         leaf->announced = leaf->page.count;
     read_ahead(cursor, leaf, leaf->index);
-    if (!is_new || leaf->window < WINDOW_MAX || leaf == cursor->levels ||
+    if (!is_new || leaf->window < WINDOW_MAX || leaf == cursor->levels || !readahead_is_cold() ||
         leaf[-1].index + 1 >= leaf[-1].page.count ||
         !page_node(&leaf[-1].page, leaf[-1].index + 1, &node) ||
         !page_open(&cursor->view->map, node_child(&node), true, &next))

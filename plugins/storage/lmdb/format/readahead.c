@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <sys/param.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -15,6 +16,34 @@ enum {
     CALL_BYTES = 128 << 10, /* Linux may read no more for one call. */
     GAP_PAGES = 2           /* A leaf between two values is not worth a second request. */
 };
+
+enum {
+    CHECK_US = 100,   /* A read of the disk takes about so long, or longer. */
+    COLD_CALLS = 1024 /* So many needless calls cost about as much as one wait for the disk. */
+};
+
+static _Thread_local struct {
+    uint64_t check_us;
+    long disk_reads;
+    unsigned cold_calls; /* that are left until the thread is warm */
+} thread;
+
+/* Not all file systems count their blocks, and an announced page causes no major fault. */
+bool readahead_is_cold(void)
+{
+    uint64_t now_us = commit_times_now_us();
+    struct rusage usage;
+
+    if (now_us >= thread.check_us) {
+        if (getrusage(RUSAGE_THREAD, &usage) != 0)
+            return true;
+        if (usage.ru_inblock + usage.ru_majflt != thread.disk_reads)
+            thread.cold_calls = COLD_CALLS;
+        thread.disk_reads = usage.ru_inblock + usage.ru_majflt;
+        thread.check_us = now_us + CHECK_US;
+    }
+    return thread.cold_calls > 0;
+}
 
 static void turn_off_from(struct env *env, uint64_t file_bytes)
 {
@@ -39,8 +68,10 @@ void readahead_extent(const struct env *env, struct extent extent)
     uint64_t bytes = (uint64_t)extent.count * env->page_size;
     mdb_filehandle_t fd;
 
-    if (mdb_env_get_fd(env->mdb, &fd) != 0)
+    if (bytes == 0 || mdb_env_get_fd(env->mdb, &fd) != 0)
         return;
+    if (thread.cold_calls > 0)
+        thread.cold_calls--;
     for (uint64_t at = 0; at < bytes; at += CALL_BYTES)
         (void)posix_fadvise(fd, (off_t)(offset + at),
                             (off_t)(bytes - at < CALL_BYTES ? bytes - at : CALL_BYTES),

@@ -21,6 +21,10 @@ static inline bool readahead_is_manual(const struct env *env)
     return atomic_load_explicit(&env->is_large, memory_order_relaxed);
 }
 
+/* Whether the calling thread has read from the disk lately. Otherwise its next pages are probably
+ * cached too, and announcing them would only cost a system call each. */
+bool readahead_is_cold(void);
+
 void readahead_extent(const struct env *env, struct extent extent);
 
 /* Puts zeros into the page cache where a commit with so many bytes of leaves will append to the file,
