@@ -163,14 +163,15 @@ static void advise_on_bootstrap(struct advice *advice)
     if (name_for_step(advice, "unreachable", &down) > 0)
         add(advice->steps,
             "The nodes that answer have no data, and wait for the others. Start dkvd on %s if it "
-            "does not run there, and give all nodes in --endpoints.",
+            "does not run there, and give all nodes in --endpoints. A new cluster forms only if "
+            "none has cluster.join or cluster.bootstrap = no.",
             buf_to_text(&down));
     if (joiners.len > 0)
         add(advice->steps,
-            "The nodes that answer have no data, so there is no cluster for %s to join. If other "
-            "nodes have one, give them in --endpoints. Only for a new, empty cluster: on every "
-            "node, remove cluster.join, list all nodes in cluster.peers, set cluster.bootstrap = "
-            "all, and restart it.",
+            "The nodes that answer have no data, and none of them can add %s. To join a running "
+            "cluster, run \"dkvctl members add\" with its nodes in --endpoints. Only for a new, "
+            "empty cluster: on every node, remove cluster.join if it is set, list all nodes in "
+            "cluster.peers, set cluster.bootstrap = all, and restart it.",
             buf_to_text(&joiners));
     if (down.len == 0 && joiners.len == 0)
         add(advice->steps,
