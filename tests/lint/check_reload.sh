@@ -29,12 +29,24 @@ copies()
 
 limits=core/node/node_limits.c rest=core/node/serve/rest.c
 
-tr '\n' ' ' <core/conf/schema.c | grep -o -E 'RELOADABLE[^{]*FIELD\((http|etcd|cluster|snapshot|backup)\.\w+' |
-    sed 's/.*\.//' | copies $limits '.*struct [a-z]*_limits [a-z_]*(' ''
+tr '\n{' ' \n' <core/conf/schema.c | grep -w RELOADABLE |
+    sed -n -E 's/.*FIELD\(((http|etcd|cluster|snapshot|backup)\.\w+).*/\1/p' >"$scratch/settings"
+[ -s "$scratch/settings" ] || echo "this check has found no reloadable settings" >>"$findings"
+
+# Two sections may have fields of one name.  In node__rest_limits, `s` is the section http.
+{
+    definition $limits '.*struct [a-z]*_limits [a-z_]*('
+    definition $limits 'struct rest_limits node__rest_limits' | sed 's/\<s->/http./g'
+} | grep -o -E '\w+\.\w+' >"$scratch/copied"
+grep -v -x -F -f "$scratch/copied" "$scratch/settings" | sed "s,^,$limits does not copy ," >>"$findings"
 fields core/node/serve/rest.h rest_limits | copies $limits 'struct rest_limits node__rest_limits' .
 fields core/api/etcd/module.h etcd_limits | copies $limits 'static struct etcd_limits etcd_limits_of' .
 fields core/replica/replica.h replica_limits | copies $limits 'struct replica_limits node__replica_limits' .
 lint_result "the limits have all reloadable settings"
+
+sed 's/.*/->settings->&\\b/' "$scratch/settings" | grep -r -n -f - core/node |
+    sed 's/$/ (the value of the start, which no reload changes)/' >>"$findings"
+lint_result "no reloadable limit is read from the settings of the start"
 
 fields core/node/serve/rest.h rest_limits | grep -v -x etcd | copies $rest 'static void limit' 'limits->'
 lint_result "the HTTP server or the service gets each limit"
