@@ -119,3 +119,6 @@ need_package_lists() {
 BUILD_PACKAGES="build-essential autoconf automake pkg-config|pkgconf libcrypt-dev libevent-dev libjansson-dev liblmdb-dev libxxhash-dev libzstd-dev libexpat1-dev libhiredis-dev libssl-dev libcurl4-openssl-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler zlib1g-dev"
 # shellcheck disable=SC2034
 DEMO_PACKAGES="$BUILD_PACKAGES curl"
+# What debian/control adds to BUILD_PACKAGES.
+# shellcheck disable=SC2034
+DEB_PACKAGES="debhelper librocksdb-dev pkgconf systemd-dev|systemd"

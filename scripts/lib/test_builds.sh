@@ -91,14 +91,10 @@ built() {
     configured "$1" && once "build-$1" logged_step build "$1" compile
 }
 
-# The packages are built from the tarball, in a directory of their own, because make dist disturbs a running suite.
-build_debs() (
-    rm -rf "$work/debs" && mkdir -p "$work/debs/dist" && cd "$work/debs/dist" &&
-        "$srcdir/configure" -q --disable-dependency-tracking && XZ_OPT=-0 make dist && mv dkv-*.tar.xz .. &&
-        cd .. && rm -rf dist && tar -xf dkv-*.tar.xz && cd dkv-*/ &&
-        DEB_BUILD_OPTIONS="noautodbgsym parallel=$jobs" DEB_CFLAGS_MAINT_APPEND=-g1 DPKG_DEB_COMPRESSOR_LEVEL=1 \
-            dpkg-buildpackage --build=binary --no-sign
-)
+build_debs() {
+    rm -rf "${work:?}/debs" &&
+        XZ_OPT=-0 DPKG_DEB_COMPRESSOR_LEVEL=1 scripts/release --working-tree --output "$work/debs" tarball debs
+}
 
 # If git's history lacks a release, its test says so.
 build_releases() {

@@ -145,10 +145,10 @@ build_packages() {
     upgrade | distcheck) echo git ;;
     platforms) echo clang gcc-11 iproute2 lld musl-tools rsync ;;
     trixie) echo iproute2 rsync ;;
-    containers | distros) echo debhelper systemd ;;
+    containers | distros) echo "$DEB_PACKAGES" ;;
     esac
     case $1 in
-    gcc | lint | asan | tidy | long | nemeses | mutants | distcheck | containers | distros) echo librocksdb-dev ;;
+    gcc | lint | asan | tidy | long | nemeses | mutants | distcheck) echo librocksdb-dev ;;
     esac
     if [ "$1" = containers ] && command -v docker >/dev/null && ! timeout 20 docker compose version >/dev/null 2>&1; then
         packages_of docker-compose=docker-compose

@@ -34,6 +34,13 @@ def test_it_passes_the_linter_and_renders_the_same_twice():
         equal(render(*flags), render("--is-upgrade", *flags))
 
 
+def test_the_archive_of_a_release_is_the_same_chart():
+    run(f"{SRCDIR}/scripts/release", "--working-tree", "--output", f"{WORK}/release", "chart")
+    archive, = map(str, Path(WORK, "release").glob("dkv-*.tgz"))
+    run("helm", "lint", "--strict", archive)
+    equal(render(*MANY, chart=archive), render(*MANY))
+
+
 def test_the_manifest_is_current():
     assert run(f"{SRCDIR}/scripts/render-manifest") == Path(SRCDIR, "contrib/kubernetes/dkv.yaml").read_text(), \
         "run scripts/render-manifest >contrib/kubernetes/dkv.yaml"

@@ -93,6 +93,11 @@ ok "the image builds, $(docker image inspect -f '{{.Size}}' "dkv:$DKV_IMAGE_TAG"
 is "one service builds it" 1 "$(grep -c -E 'Successfully tagged|naming to .* done' "$work/compose.log")"
 check "the image does not run as root" \
     test "$(docker image inspect -f '{{.Config.User}}' "dkv:$DKV_IMAGE_TAG")" = 10001:10001
+# The layers of that build are in the cache.
+"$clone/scripts/release" --working-tree --output "$work/release" --image-tag "$DKV_IMAGE_TAG" image \
+    >"$work/release.log" 2>&1 || give_up "scripts/release saves the image"
+is "Docker loads the file of the image" "Loaded image: dkv:$DKV_IMAGE_TAG" \
+    "$(docker load -q -i "$work"/release/dkv-image-*.tar.gz)"
 
 # It has no network but its own loopback.
 docker run -d --name "$project-alone" --network none --read-only --sysctl net.ipv6.conf.lo.disable_ipv6=0 \

@@ -13,9 +13,10 @@ make_work
 
 version=${tarball##*/dkv-}
 version=${version%.tar.xz}
+check "SHA256SUMS has the sum of each file" diff "$packages/SHA256SUMS" <(cd "$packages" && sha256sum dkv*)
 is "the Debian packages have the version of the tarball" "$version" "$(dpkg-deb -f "$packages"/dkv_*.deb Version)"
 is "dkv itself does not need RocksDB" '' "$(dpkg-deb -f "$packages"/dkv_*.deb Depends | grep rocksdb)"
-is "lintian has no error and no warning" '' "$(lintian --allow-root --fail-on error,warning "$packages"/*.changes 2>&1)"
+is "lintian has no error and no warning" '' "$(lintian --allow-root --fail-on error,warning "$packages"/*.deb 2>&1)"
 
 # Debian's rpm knows no installed packages. Optimization would show nothing that the other builds do not.
 rpmbuild -tb --nodeps --define "_topdir $work/rpm" --define "_dbpath $work/rpmdb" --define 'optflags -O0' \
