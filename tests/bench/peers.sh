@@ -72,7 +72,7 @@ about ten minutes for each store. The rows share a cluster, in this order:
   peak               as many puts of random keys as there are keys, 64 in flight; these always run
   get                linearizable reads of random keys, 64 in flight
   list, past         all keys in pages of 500, one list on each node; past reads them as before peak
-  files              the disk space of a data directory
+  files              the disk space of a data directory, and the memory beside the page cache
   put-1000, put-200  disk bytes, CPU time and p99 at so many puts a second, in an open loop
   replace            a wiped follower joins the idle cluster again, timed to 0.2 s; needs etcdctl
   delete             one delete of 40 % of the keys, of 3 to 10 kB each, and the next put

@@ -34,7 +34,8 @@ values_prepare() {
 # values_read ROW DESCRIPTION TARGET
 values_read() {
     values_wants "$1" || return 0
-    values_pause && instruct "$1" && record_measured "$1: $2" "$store" .per_second "ratio >= $3"
+    values_pause && instruct "$1" && record_measured "$1: $2" "$store" .per_second "ratio >= $3" &&
+        record_measured "$1: CPU of all nodes for a key, µs" "$store" .cpu_us
 }
 
 values_settle() {
@@ -47,7 +48,8 @@ values_settle() {
 values_files() {
     values_wants files || return 0
     record 'files: MiB of a node' "$store" \
-        "$(du -skc "$work"/n[123] | awk 'END { print $1 / 3 / 1024 }')" 'ratio <= 0.8'
+        "$(du -skc "$work"/n[123] | awk 'END { print $1 / 3 / 1024 }')" 'ratio <= 0.8' &&
+        record 'files: anonymous memory of a node, MiB' "$store" $(($(memory_kib RssAnon "${pids[@]:1:3}") / 1024))
 }
 
 # values_puts RATE
@@ -99,8 +101,14 @@ values_replace() {
 }
 
 values_delete() {
+    local before after
     values_wants delete || return 0
-    values_pause && wait_for 60 find_leader && instruct delete "$endpoint" &&
+    values_pause && wait_for 60 find_leader && read -r before _ < <(cluster_usage) &&
+        instruct delete "$endpoint" || return 1
+    # The CPU time includes lmdb's commit, which begins once the writes have paused for a second.
+    nap 1
+    values_pause && read -r after _ < <(cluster_usage) &&
+        record_measured 'delete: CPU of all nodes for a key, µs' "$store" "$((after - before)) / .keys" &&
         record_measured "delete: $(jq .keys <<<"$measured") large keys and the next put, ms" "$store" \
             '.seconds * 1000' 'ratio <= 1.5' && instruct verify
 }

@@ -71,9 +71,12 @@ func (v *valuesRun) putsAt(ctx context.Context, rate float64) result {
 
 func (v *valuesRun) readRate(callers, keysEach int, read func(operation)) result {
 	v.repeat(callers, 0, lasting(v.warmup), read)
-	start := time.Now()
-	count := v.repeat(callers, 0, lasting(v.duration), read)
-	return result{"per_second": float64(count*keysEach) / time.Since(start).Seconds()}
+	start, cpuBefore := time.Now(), cpuTime(v.pids...)
+	keys := float64(keysEach * v.repeat(callers, 0, lasting(v.duration), read))
+	return result{
+		"per_second": keys / time.Since(start).Seconds(),
+		"cpu_us":     (cpuTime(v.pids...) - cpuBefore).Seconds() * 1e6 / keys,
+	}
 }
 
 func (v *valuesRun) gets(ctx context.Context) result {
