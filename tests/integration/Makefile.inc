@@ -144,7 +144,8 @@ EXTRA_DIST += \
 if ETCD_MODULE
 dist_check_SCRIPTS += \
     tests/integration/manual/app_settings.py \
-    tests/integration/manual/configuration.py
+    tests/integration/manual/configuration.py \
+    tests/integration/manual/shell_recipes.py
 endif
 dist_check_SCRIPTS += \
     tests/integration/manual/operator.sh \
