@@ -17,6 +17,7 @@ EXAMPLE = re.search(r"```sh\n(dkvctl watch --initial config/nginx.*?)```", Path(
 def install_nginx():
     paths = " ".join(f"{kind}_temp_path {WORK}/{kind};" for kind in "client_body proxy fastcgi uwsgi scgi".split())
     (HOME / "conf.d").mkdir()
+    (HOME / "conf.d/app.conf").write_text("# stale\n")
     (HOME / "nginx.conf").write_text(f"daemon off; pid {WORK}/nginx.pid; error_log stderr; events {{}}\n"
                                      f"http {{ access_log off; {paths} include conf.d/*.conf; }}\n")
     (HOME / "nginx").write_text(f'#!/bin/sh\nexec {shutil.which("nginx")} -c {WORK}/nginx.conf "$@"\n')
@@ -29,6 +30,10 @@ def served():
 
 def files():
     return "".join(path.read_text() for path in HOME.glob("conf.d/*.conf"))
+
+
+def test_the_file_of_a_key_that_was_deleted_meanwhile_is_emptied():
+    wait_for(lambda: files() == "", "an empty file")
 
 
 def test_a_typo_leaves_the_old_file_and_its_correction_arrives(node, log):
@@ -54,6 +59,7 @@ def main():
         try:
             wait_for((HOME / "nginx.pid").exists)
             programs.append(subprocess.Popen("exec " + EXAMPLE, shell=True, env=variables, stderr=errors))
+            tap.run(test_the_file_of_a_key_that_was_deleted_meanwhile_is_emptied)
             tap.run(test_a_typo_leaves_the_old_file_and_its_correction_arrives, node, log)
         finally:
             for program in programs:
