@@ -119,6 +119,17 @@ static bool begin_object(struct source *source, struct object *object)
                                    "expected an object such as {\"key\":\"a\",\"value\":\"b\"}");
 }
 
+/* jansson quotes the bad text, which may be a password, and these errors land in CI logs. */
+bool import_json_fail(struct source *source, uint64_t line, const json_error_t *error)
+{
+    const char *quote = strstr(error->text, " near '");
+    size_t len = quote != NULL ? (size_t)(quote - error->text) : strlen(error->text);
+    bool is_encoding = json_error_code(error) == json_error_invalid_utf8;
+
+    return source_fail(source, line, "invalid JSON: %.*s%s", (int)len, error->text,
+                       is_encoding ? "; " IMPORT_ENCODING_ADVICE : "");
+}
+
 static json_t *parse(struct source *source, const struct object *object)
 {
     json_error_t error;
@@ -128,10 +139,8 @@ static json_t *parse(struct source *source, const struct object *object)
 
     /* With real numbers, the unsigned 64-bit ids of etcd and flags of Consul do not overflow. */
     if (json == NULL)
-        source_fail(source, object->line + (uint64_t)(error.line > 1 ? error.line - 1 : 0),
-                    "invalid JSON: %s%s", error.text,
-                    json_error_code(&error) == json_error_invalid_utf8 ? "; " IMPORT_ENCODING_ADVICE
-                                                                       : "");
+        import_json_fail(source, object->line + (uint64_t)(error.line > 1 ? error.line - 1 : 0),
+                         &error);
     return json;
 }
 

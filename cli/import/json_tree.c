@@ -181,9 +181,7 @@ static bool read_string(struct tree *tree, struct buf *to)
     string = json_loadb((const char *)tree->token.data, tree->token.len,
                         JSON_DECODE_ANY | JSON_ALLOW_NUL, &error);
     if (string == NULL)
-        return source_fail(
-            source, source->line, "invalid JSON: %s%s", error.text,
-            json_error_code(&error) == json_error_invalid_utf8 ? "; " IMPORT_ENCODING_ADVICE : "");
+        return import_json_fail(source, source->line, &error);
     buf_set(to, (struct dkv_slice){json_string_value(string), json_string_length(string)});
     json_decref(string);
     return true;
@@ -214,7 +212,7 @@ static bool copy_literal(struct tree *tree)
         return fail_expecting(tree, "a value");
     if (!json_value_is_literal(word))
         return source_fail(source, source->line,
-                           "%.40s is no value of JSON; put text in double quotes", word);
+                           "this is no number, true, false or null; put text in double quotes");
     buf_add_text(&tree->value, word);
     return true;
 }

@@ -3,6 +3,8 @@
 #ifndef CLI_IMPORT_READER_H
 #define CLI_IMPORT_READER_H
 
+#include <jansson.h>
+
 #include "cli/import/source.h"
 
 /* No cluster can be configured to take more. */
@@ -89,6 +91,8 @@ bool import_json_is_error(const struct source *source);
 bool import_json_copy_string(struct source *source, struct buf *to);
 /* Appends the comment that begins with the slash at the cursor. */
 bool import_json_copy_comment(struct source *source, struct buf *to);
+/* Fails with jansson's error, but quotes no text. */
+bool import_json_fail(struct source *source, uint64_t line, const json_error_t *error);
 bool import_json(struct import_reader *reader);
 bool import_json_tree(struct import_reader *reader);
 

@@ -239,8 +239,8 @@ static void bad_settings_name_line_and_cause(void **state)
         {"{\"a\":{\"b\":1},\"a\":{\"c\":2}}", "twice (key \"a\")"},
         {"{\"\":1}", "line 1: the key is empty"},
         {"{\"a\\n\":1}", "control character 0x0a"},
-        {"{\"a\":{\"b\":01}}", "01 is no value of JSON; put text in double quotes (key \"a/b\")"},
-        {"{\"a\":NaN}", "NaN is no value of JSON"},
+        {"{\"a\":{\"b\":01}}", "or null; put text in double quotes (key \"a/b\")"},
+        {"{\"a\":NaN}", "line 1: this is no number, true, false or null"},
         {"{\"a\":\"\\ud800\"}", "line 1: invalid JSON"},
         {"{\"a\":[1,\n,]}", "line 2: expected a value"},
         {"{\"a\":[,]}", "expected a value"},
@@ -265,6 +265,29 @@ static void bad_settings_name_line_and_cause(void **state)
         assert_has(read_text(cases[i][0]), cases[i][1]);
     assert_has(read_as(IMPORT_JSON, "[1]"), "expected one object");
     assert_has(read_bytes((struct dkv_slice){"A=1\nB=\0", 7}, IMPORT_ENV, NULL), "line 2: a NUL");
+}
+
+static void errors_quote_no_value(void **state)
+{
+    static const char *const texts[] = {"{\"a\":secret}",
+                                        "{\"a\":[secret]}",
+                                        "{\"a\":\"secret\\q\"}",
+                                        "{\"a\":\"secret\t\"}",
+                                        "{\"a\":\"secret\xff\"}",
+                                        "{\"key\":\"a\",\"value\":secret}",
+                                        "{\"key\":\"a\",\"value\" \"secret\"}",
+                                        "{\"key\":\"a\",\"value_b64\":\"secret\"}",
+                                        "A=\"secret",
+                                        "A='secret's'",
+                                        "key,value\na,secret,secret"};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+        const char *error = read_text(texts[i]);
+
+        assert_has(error, "line ");
+        assert_null(strstr(error, "secret"));
+    }
 }
 
 static void records_and_tables_come_before_settings(void **state)
@@ -379,6 +402,7 @@ int main(void)
         cmocka_unit_test(reads_one_json_object),
         cmocka_unit_test(json_settings_may_have_comments_and_trailing_commas),
         cmocka_unit_test(bad_settings_name_line_and_cause),
+        cmocka_unit_test(errors_quote_no_value),
         cmocka_unit_test(records_and_tables_come_before_settings),
         cmocka_unit_test(recognition_looks_beyond_the_first_window),
         cmocka_unit_test(utf16_is_converted_across_windows),
