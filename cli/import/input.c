@@ -1,5 +1,6 @@
 #include "cli/import/input.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,7 +19,9 @@ struct reading {
     int spool_error;
     struct buf key; /* with --prefix */
     uint64_t folder_markers;
-    uint64_t prefixed; /* keys that began with --prefix already */
+    uint64_t prefixed;      /* keys that began with --prefix already */
+    uint64_t error_members; /* keys that are named like the parts of a server's error */
+    bool has_error_status;
     struct progress progress;
 };
 
@@ -30,11 +33,36 @@ static bool fail_spool(struct reading *r)
                        spool_directory(), strerror(errno));
 }
 
+static bool begins_with_error_status(struct dkv_slice text)
+{
+    const uint8_t *bytes = text.data;
+
+    return (text.len == 3 || (text.len > 3 && bytes[3] == ' ')) &&
+           (bytes[0] == '4' || bytes[0] == '5') && isdigit(bytes[1]) && isdigit(bytes[2]);
+}
+
+/* Git hosts answer "404: Not Found" or {"message":"404 Not Found"}, and both are valid settings. */
+static void note_server_error(struct reading *r, struct dkv_slice key, struct dkv_slice value)
+{
+    static const char *const names[] = {"code", "documentation_url", "error", "message", "status"};
+
+    if (r->reader.format == IMPORT_ENV && begins_with_error_status(key)) {
+        r->error_members++;
+        r->has_error_status = true;
+    }
+    if (r->reader.format != IMPORT_JSON)
+        return;
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+        r->error_members += slice_is(key, names[i]);
+    r->has_error_status |= begins_with_error_status(value);
+}
+
 static bool on_record(struct import_reader *reader, struct dkv_slice key, struct dkv_slice value,
                       uint64_t line)
 {
     struct reading *r = reader->context;
 
+    note_server_error(r, key, value);
     if (reader->has_prefix) {
         r->prefixed += slice_begins_with(key, r->args->text[FLAG_ADD_PREFIX]);
         buf_reset(&r->key);
@@ -104,6 +132,11 @@ static int check_content(const struct reading *r)
     if (records->count == r->folder_markers && r->input->needs_keys)
         return say_error(CTL_FAILED, "%s has no keys%s%s\nNothing was written.", records->name,
                          separator, advice);
+    if (r->args->has[FLAG_PRUNE] && r->has_error_status && r->error_members == records->count)
+        return say_error(CTL_FAILED,
+                         "%s looks like a server's error; if it has settings, leave out --prune\n"
+                         "Nothing was written.",
+                         records->name);
     if (records->count == 0)
         say_warning("%s has no keys%s%s", records->name, separator, advice);
     warn(r);

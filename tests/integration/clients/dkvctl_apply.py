@@ -179,6 +179,16 @@ def test_bad_input_writes_nothing(node):
     equal(items(node), before)
 
 
+def test_the_error_of_a_git_host_prunes_nothing(node):
+    node.put("fetched/A", "1")
+    for name, text in (("env", "404: Not Found"), ("json", '{"message":"401 Unauthorized"}'),
+                       ("json", '{"message":"Not Found","documentation_url":"","status":"404"}')):
+        apply(node, "fetched/", text, "--prune", "--format", name, code=1, says="a server's error")
+    equal(values(node, "fetched/"), {b"fetched/A": b"1"})
+    for text in '{"message":"5000 sold"}', '{"404":"Not here"}', '{"status":503,"page":"down.html"}', "code=404":
+        apply(node, "fetched/", text, "--prune", says="Applied")
+
+
 def test_a_prefix_without_its_slash_gets_a_warning(node):
     for command, code in (["import", "--dry-run"], 0), (["diff"], 4):
         for text in "A=1", '{"A": "1"}':
