@@ -39,11 +39,26 @@ static size_t name_those(const json_t *rows, const char *field, const char *valu
 
 /* --- next steps --- */
 
-static bool is_down(const struct advice *advice, const json_t *row)
+static const json_t *failure_of(const struct advice *advice, const json_t *row)
+{
+    return field_find_named(json_object_get(advice->survey, "failures"), field_text(row, "name"));
+}
+
+static bool is_missing(const struct advice *advice, const json_t *row)
 {
     return field_is(row, "state", "unreachable") &&
            field_find_named(json_object_get(advice->survey, "nodes"), field_text(row, "name")) ==
                NULL;
+}
+
+static bool is_refusing(const struct advice *advice, const json_t *row)
+{
+    return is_missing(advice, row) && field_is_true(failure_of(advice, row), "is_refusal");
+}
+
+static bool is_down(const struct advice *advice, const json_t *row)
+{
+    return is_missing(advice, row) && !is_refusing(advice, row);
 }
 
 static bool is_any_down(const struct advice *advice)
@@ -60,6 +75,8 @@ static const char *step_of(const struct advice *advice, const json_t *row)
 {
     if (field_is(row, "state", "full") && field_is_true(row, "misses_deletes"))
         return "misses_deletes";
+    if (is_refusing(advice, row))
+        return "refusing";
     if (field_is(row, "state", "unreachable") && !is_down(advice, row))
         return "disconnected";
     if (field_is(row, "state", "no_content") && !is_any_down(advice))
@@ -173,13 +190,25 @@ static void advise_on_bootstrap(struct advice *advice)
             "empty cluster: on every node, remove cluster.join if it is set, list all nodes in "
             "cluster.peers, set cluster.bootstrap = all, and restart it.",
             buf_to_text(&joiners));
-    if (down.len == 0 && joiners.len == 0)
+    if (joiners.len == 0 && name_those(advice->rows, "state", "unreachable", &down) == 0)
         add(advice->steps,
             "All nodes answer and have no data, so a cluster should form within seconds. If none "
             "does, check that they have the same cluster.name and cluster.peers, that none has "
             "cluster.bootstrap = no, and that they reach each other's peer ports.");
     buf_fini(&down);
     buf_fini(&joiners);
+}
+
+static void advise_on_refusals(struct advice *advice)
+{
+    struct buf names = {0};
+
+    if (name_for_step(advice, "refusing", &names) > 0)
+        add(advice->steps,
+            "dkvd runs on %s, but cannot be asked; the warnings say why. Check the log and the "
+            "peer port there.",
+            buf_to_text(&names));
+    buf_fini(&names);
 }
 
 static void advise_on_missing(struct advice *advice, const json_t *survivor)
@@ -288,7 +317,7 @@ static void advise_by_state(struct advice *advice)
         {"unreachable", "Check that dkvd runs on ",
          ", and can be reached. If a node is lost permanently, use \"dkvctl members replace\"."},
         {"disconnected", "dkvd runs on ",
-         ", but has no contact with this cluster. Check its log and its peer port."},
+         ", but has no contact with this cluster. Check the log and the peer port there."},
         {"misses_deletes", "Free disk space on ",
          ", where deleting keys no longer helps; see \"A disk is full\" in recovery.md."},
         {"full", "Free disk space on ", ", or delete keys; see \"A disk is full\" in recovery.md."},
@@ -424,8 +453,11 @@ static void warn_if_mixed(struct advice *advice, const char *field, const char *
 static void warn_of_member(struct advice *advice, const json_t *row)
 {
     const char *name = field_text(row, "name");
-    const json_t *failure = field_find_named(json_object_get(advice->survey, "failures"), name);
+    const json_t *failure = failure_of(advice, row);
 
+    if (is_refusing(advice, row))
+        add(advice->warnings, "%s cannot be asked from here: %s.", name,
+            field_text(failure, "error"));
     if (field_is(row, "state", "ok") && field_u64(row, "lag") > FAR_BEHIND)
         add(advice->warnings, "%s is %s entries behind; check its disk and its network.", name,
             human_count(field_number(row, "lag")).text);
@@ -493,6 +525,8 @@ void report_advise(json_t *report, const json_t *survey, const json_t *nodes)
                             json_object_get(report, "warnings"),
                             json_array()};
 
+    /* This comes before any step that gives up the data of those nodes. */
+    advise_on_refusals(&advice);
     if (!field_exists(report, "leader"))
         advise_without_leader(&advice);
     advise_on_restores(&advice);

@@ -130,9 +130,9 @@ static void finish_probe(struct survey *survey, struct probe *probe)
     const struct verdict *verdict = &probe->call.verdict;
 
     if (probe->question == ASK_NODE && verdict->exit != CTL_OK) {
-        json_t *failure =
-            json_pack("{s:s,s:s*,s:b,s:i}", "endpoint", probe->endpoint.url, "name", probe->member,
-                      "is_silent", verdict->is_silent, "exit", verdict->exit);
+        json_t *failure = json_pack("{s:s,s:s*,s:b,s:b,s:i}", "endpoint", probe->endpoint.url,
+                                    "name", probe->member, "is_silent", verdict->is_silent,
+                                    "is_refusal", verdict->code[0] != '\0', "exit", verdict->exit);
 
         field_set_bytes(failure, "error", slice_of_text(verdict->text));
         json_array_append_new(survey->failures, failure);

@@ -5,8 +5,8 @@
  *   nodes      the answers to GET /node, each with its "endpoint"
  *   cluster    the answer to GET /cluster, if one came
  *   joining    the nodes that ask to join
- *   failures   {endpoint, error, is_silent} for each address that gave no answer, and "name" if it
- *              is a member's */
+ *   failures   {endpoint, error, is_silent, is_refusal} for each address that gave no such answer,
+ *              and "name" if it is a member's.  A refusal shows that dkvd runs there. */
 #ifndef CLI_STATUS_SURVEY_H
 #define CLI_STATUS_SURVEY_H
 

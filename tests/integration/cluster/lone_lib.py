@@ -73,11 +73,12 @@ def expect_one_cluster(nodes: list[Node]) -> None:
 
 
 def expect_advice(nodes: list[Node], words: str, without: str) -> None:
-    """With these nodes as its endpoints, dkvctl status comes to advise that."""
+    """With these nodes as its endpoints, dkvctl status comes to advise or warn of that."""
     def is_given() -> bool:
         result = subprocess.run(dkvctl.command(nodes, "status", "-o", "json"), env=dkvctl.environment(),
                                 capture_output=True)
-        advice = " ".join(json.loads(result.stdout or "{}").get("next_steps", []))
+        report = json.loads(result.stdout or "{}")
+        advice = " ".join(report.get("warnings", []) + report.get("next_steps", []))
         return words in advice and without not in advice
     wait_for(is_given, "the advice: " + words)
 

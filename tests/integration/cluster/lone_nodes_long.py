@@ -1,8 +1,10 @@
 """More ways in which nodes that have run alone meet: late, after a crash, or beside a larger cluster."""
 # needs: plugin:lmdb plugin:tls
 # stages: full:gcc full:asan
+import os
 import re
 import shutil
+import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -62,6 +64,21 @@ def test_status_does_not_advise_starting_a_member_that_answers() -> None:
         expect_advice(cluster.nodes, "Check that dkvd runs on n3", without="no contact")
         cluster.restart([lost], kept, key="join")
         expect_advice(cluster.nodes, "dkvd runs on n3, but has no contact", without="Check that")
+
+
+def test_status_does_not_advise_starting_members_that_refuse_it() -> None:
+    with Singles(3) as cluster:
+        cluster.restart(cluster.nodes, cluster.nodes)
+        expect_one_cluster(cluster.nodes)
+        token_file = cluster.directory + "/token"
+        subprocess.run([os.environ["TEST_DKVD"], "--make-token", token_file], check=True, capture_output=True)
+        cluster.conf += f"\n[access]\nmode = token\ntoken_file = {token_file}\n"
+        for node in cluster.nodes[1:]:
+            node.wipe()
+            node.lines = ""
+            node.start()
+        expect_advice(cluster.nodes, "dkvd runs on n2, n3, but cannot be asked", without="Start dkvd")
+        expect_advice(cluster.nodes, "n2 cannot be asked from here: the node needs a token", without="Start dkvd")
 
 
 def test_any_write_is_kept() -> None:
