@@ -18,7 +18,8 @@ core/replica/members/versions.c 10
 core/replica/status/view.c 1
 TABLE
 c_files | grep -v -e '^core/kv/' -e '^tests/' |
-    xargs -r grep -c -E 'KV_COMMAND_VERSION_|(entry_version|common_version\([^)]*\)) [<>=!]+ [1-9]' /dev/null |
+    xargs -r grep -c -E -e KV_COMMAND_VERSION_ -e '(entry_version|common_version\([^)]*\)) [<>=!]+ [1-9]' \
+        -e '(require|admits)_version\([^,]*, [0-9]+u?\)' /dev/null |
     awk -F '[ :]' 'NR == FNR { allowed[$1] = $2; next }
         $2 > allowed[$1] + 0 { print $1 " has a new numbered version: use a name of core/kv/versions.h" }' \
         "$scratch/allowed" - >>"$findings"
