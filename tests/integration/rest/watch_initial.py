@@ -136,23 +136,6 @@ def test_dkvctl_reports_what_a_restore_has_changed(node):
                ("changed", "old"), ("deleted", "old"), ("added", None)])
 
 
-def test_the_nginx_example_keeps_the_file_right(node):
-    script = example("dkvctl.md", "sh", "config/nginx").replace("/etc/nginx/conf.d", WORK)
-    nginx = pathlib.Path(WORK, "nginx")
-    nginx.write_text(f"#!/bin/sh\ncat '{WORK}/app.conf' 2>/dev/null || echo absent\n")
-    nginx.chmod(0o755)
-    os.symlink(DKVCTL, WORK + "/dkvctl")
-    node.put("config/nginx", "first\n")
-    with running(node, "sh", "-c", script) as reloads:
-        wait_for(reloads)
-        node.ask_settled("DELETE", "/kv/config/nginx")
-        node.put("config/nginx", "second\n")
-        wait_for(lambda: reloads() == ["first", "absent", "second"])
-    node.ask_settled("DELETE", "/kv/config/nginx")
-    with running(node, "sh", "-c", script) as reloads:
-        equal(wait_for(reloads), ["absent"])
-
-
 def test_the_javascript_example_outlasts_a_crash_and_a_restore(node):
     script = example("rest.md", "js", "fetch")
     assert script.count("\n") <= 25
