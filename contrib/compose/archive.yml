@@ -15,6 +15,7 @@ services:
     tmpfs: ["/var/lib/dkv:uid=10001,gid=10001,mode=700"]
     secrets: [archive-key]
     environment:
+      TMPDIR: /var/lib/dkv # for dkvctl import
       DKV_NODE_NAME: n1
       DKV_NODE_ALLOW_ANY_FILESYSTEM: "yes"
       DKV_ARCHIVE_URL: "${DKV_ARCHIVE_URL:?such as s3://BUCKET/PREFIX}"
