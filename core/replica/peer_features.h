@@ -1,6 +1,6 @@
-/* What one member understands, by its hello.  Each predicate is false until this node has had a hello
- * from it, so the choice between "reads" and "lacks" decides how such a member is treated.  For what
- * all members read, ask replica_common_version.  See decision 0081.  Raft's thread. */
+/* What one member understands.  Each predicate is false until this node has heard from it, so the
+ * choice between "reads" and "lacks" decides how such a member is treated.  For what all members
+ * read, ask replica_common_version.  See decision 0081.  Raft's thread. */
 #ifndef REPLICA_PEER_FEATURES_H
 #define REPLICA_PEER_FEATURES_H
 
@@ -10,6 +10,12 @@
 static inline bool peer_has_sent_hello(const struct replica_peer *peer)
 {
     return peer->entry_version != 0;
+}
+
+/* A release before 0.3 would drop FRAME_PROBE.  Its reports do not name its release. */
+static inline bool peer_reads_probes(const struct replica_peer *peer)
+{
+    return peer->report.version[0] != '\0';
 }
 
 /* A release before 0.4 would not answer FRAME_HISTORY_WANTED. */

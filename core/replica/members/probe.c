@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "replica/peer_features.h"
 
 /* A member that has just been restarted may not listen yet, so it is called for this long. */
 enum { CALL_US = 3 * 1000 * 1000 };
@@ -38,7 +39,6 @@ static void begin(struct replica *r, const struct replica_member *member)
     r->needs_turn = true;
 }
 
-/* Nodes before 0.3 report no version, and would drop the frame. */
 static void ask_followers(struct replica *r)
 {
     struct probe *p = &r->members->probe;
@@ -46,7 +46,7 @@ static void ask_followers(struct replica *r)
     buf_reset(&r->frame);
     buf_add_string(&r->frame, p->member.address);
     for (const struct replica_peer *peer = r->peers; peer < r->peers + r->peers_count; peer++) {
-        if (peer->member.id != r->config.self && peer->report.version[0] != '\0' &&
+        if (peer->member.id != r->config.self && peer_reads_probes(peer) &&
             replica__send(r, peer->member.id, FRAME_PROBE, &r->frame))
             p->awaited[p->awaited_count++] = peer->member.id;
     }
