@@ -10,7 +10,8 @@ dist_check_SCRIPTS += \
     tests/lint/check_links.sh tests/lint/check_log_events.sh \
     tests/lint/check_musl.sh \
     tests/lint/check_purity.sh \
-    tests/lint/check_reference.sh tests/lint/check_reload.sh tests/lint/check_replica.sh \
+    tests/lint/check_reference.sh tests/lint/check_release.sh \
+    tests/lint/check_reload.sh tests/lint/check_replica.sh \
     tests/lint/check_rest_docs.sh tests/lint/check_rules.sh \
     tests/lint/check_shell.sh tests/lint/check_python.sh \
     tests/lint/check_go.sh tests/lint/check_web.sh \

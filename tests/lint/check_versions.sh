@@ -1,6 +1,5 @@
 #!/bin/sh
-# Code asks for a feature by its name, and not by a number (decision 0081). All files agree on the version of the
-# release.
+# Code asks for a feature by its name, and not by a number (decision 0081).
 # stages: main lint distcheck
 . "$(dirname "$0")/lib.sh"
 
@@ -24,19 +23,4 @@ c_files | grep -v -e '^core/kv/' -e '^tests/' |
         $2 > allowed[$1] + 0 { print $1 " has a new numbered version: use a name of core/kv/versions.h" }' \
         "$scratch/allowed" - >>"$findings"
 lint_result "versions outside core/kv have the names of their features"
-
-version=$(scripts/release --working-tree --print-version 2>>"$findings")
-lint_result "all files have the version of configure.ac"
-
-# In this copy, each file but configure.ac has another version in the first line that states it.
-set -- NEWS.md debian/changelog contrib/helm/dkv/Chart.yaml contrib/kubernetes/dkv.yaml contrib/python/pyproject.toml \
-    contrib/rpm/dkv.spec
-mkdir "$scratch/copy"
-tar -c --mode=u+w configure.ac scripts "$@" | tar -x -C "$scratch/copy"
-(cd "$scratch/copy" && sed -i -E "0,/^(## |dkv .|.*([Vv]ersion|image).*)$version/{//s/$version/99.0.0/}" "$@")
-"$scratch/copy/scripts/release" --working-tree chart >"$scratch/said" 2>&1 && echo "it builds" >>"$findings"
-for file; do
-    grep -q "^release: $file has the version .*99" "$scratch/said" || echo "it does not name $file"
-done >>"$findings"
-lint_result "scripts/release refuses files that disagree"
 lint_done

@@ -132,6 +132,9 @@ for file in node/node_limits.c node/serve/rest.c http/server.c; do
     sed -i '/pipelined\?_max = /d' "$tree/core/$file"
     catches check_reload.sh "a forgotten copy in $file"
 done
+cp -R "$srcdir/core" "$tree/" && chmod -R u+w "$tree"
+sed -i 's/s->max_pipelined/n->settings->http.max_pipelined/' "$tree/core/node/node_limits.c"
+catches check_reload.sh "a limit from the settings of the start"
 
 passes check_style.sh
 yes 'int x;' | sed 601q >>"$tree/core/raft/good.c"
