@@ -28,8 +28,8 @@ def install_and_run_the_readme(source):
 
 def test_it_installs_from_a_wheel():
     shutil.copytree(SRCDIR + "/contrib/python", "clone/contrib/python")
-    run(*PIP, "wheel", *OFFLINE, "./clone/contrib/python")
-    install_and_run_the_readme(next(Path().glob("dkv-*.whl")))
+    run(SRCDIR + "/scripts/release", "--working-tree", "--output", "release", "wheel")
+    install_and_run_the_readme(next(Path("release").glob("dkv-*.whl")))
 
 
 def test_it_installs_from_a_git_url():
