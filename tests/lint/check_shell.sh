@@ -9,7 +9,7 @@
 command -v shellcheck >"$scratch/which" || lint_skip "shellcheck is not installed"
 
 {
-    for dir in scripts tests .ci; do
+    for dir in scripts tests conf .ci; do
         [ ! -d "$dir" ] || find "$dir" -type f
     done
     [ ! -f autogen.sh ] || echo autogen.sh
