@@ -54,6 +54,7 @@ static bool judge_certificates(const struct evidence *evidence, struct verdict *
         return false;
     /* A node that refuses the handshake has read no request. */
     verdict->is_uncertain = false;
+    snprintf(verdict->code, sizeof(verdict->code), "bad_certificate");
     return true;
 }
 

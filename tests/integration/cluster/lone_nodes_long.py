@@ -8,9 +8,10 @@ import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from unittest import mock
 
 from lone_lib import Singles, conflict, expect_advice, expect_fence, expect_one_cluster, expect_wait, let_in, view
-from nodes import PATIENCE_S, Tap, equal, tests_of, wait_for
+from nodes import PATIENCE_S, Cluster, Tap, equal, tests_of, wait_for
 
 
 def test_only_one_of_three_with_data_grants_a_lock_on_tls() -> None:
@@ -79,6 +80,17 @@ def test_status_does_not_advise_starting_members_that_refuse_it() -> None:
             node.start()
         expect_advice(cluster.nodes, "dkvd runs on n2, n3, but cannot be asked", without="Start dkvd")
         expect_advice(cluster.nodes, "n2 cannot be asked from here: the node needs a token", without="Start dkvd")
+
+
+def test_status_does_not_advise_starting_members_with_an_untrusted_certificate() -> None:
+    with Cluster(3, tls=True) as cluster:
+        trusted, cluster.certs = cluster.certs, Cluster(3, tls=True).certs
+        for node in cluster.nodes[1:]:
+            node.stop()
+            node.start()
+        cluster.certs = trusted
+        with mock.patch.dict(os.environ, DKVCTL_CACERT=trusted + "/ca.pem"):
+            expect_advice(cluster.nodes, "dkvd runs on n2, n3, but cannot be asked", without="Start dkvd")
 
 
 def test_any_write_is_kept() -> None:
