@@ -129,7 +129,7 @@ func (v *valuesRun) follow(instruction string) result {
 		return v.deletePods(ctx, v.clients[slices.Index(v.endpoints, argument)])
 	case "verify":
 		for _, client := range v.clients {
-			v.store.list(ctx, client, 0, v.store.latestVersion)
+			v.store.verifyAll(ctx, client)
 		}
 	default:
 		log.Fatal("there is no such instruction")

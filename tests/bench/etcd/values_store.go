@@ -102,3 +102,20 @@ func (s *objectStore) list(ctx context.Context, client *clientv3.Client, revisio
 		}
 	}
 }
+
+// verifyAll gives each page a range of its own. For each page of a list, etcd counts all the keys
+// that follow, so its time grows with the square of the store.
+func (s *objectStore) verifyAll(ctx context.Context, client *clientv3.Client) {
+	for from, first := prefix, 0; first < len(s.objects); first += pageKeys {
+		end := clientv3.GetPrefixRangeEnd(prefix)
+		if next := first + pageKeys; next < len(s.objects) {
+			end = s.objects[next].key
+		}
+		kvs := must(client.Get(ctx, from, clientv3.WithRange(end))).Kvs
+		expect("keys in a page", len(kvs), min(len(s.objects)-first, pageKeys))
+		for i, kv := range kvs {
+			s.verify(first+i, s.latestVersion(first+i), kv)
+		}
+		from = end
+	}
+}
