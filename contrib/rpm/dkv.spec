@@ -5,7 +5,7 @@
 %bcond_without rocksdb
 
 Name:           dkv
-Version:        0.8.0
+Version:        0.9.0
 Release:        1%{?dist}
 Summary:        Replicated key-value store with Raft and a REST API
 License:        Apache-2.0
@@ -107,6 +107,9 @@ systemd-sysusers dkv.conf && systemd-tmpfiles --create dkv.conf || :
 %endif
 
 %changelog
+* Mon Jan 04 2027 dkv maintainers <dkv@example.org> - 0.9.0-1
+- See NEWS.md for the changes of this release.
+
 * Sun Jan 03 2027 dkv maintainers <dkv@example.org> - 0.8.0-1
 - See NEWS.md for the changes of this release.
 
