@@ -71,7 +71,8 @@ use all nodes, nothing is compacted, and in the end each node must have every wr
 about ten minutes for each store. The rows share a cluster, in this order:
   peak               as many puts of random keys as there are keys, 64 in flight; these always run
   get                linearizable reads of random keys, 64 in flight
-  list, past         all keys in pages of 500, one list on each node; past reads them as before peak
+  list, past         all keys in pages of 500, one list on each node; past reads them as before peak;
+                     above 300,000 keys, etcd has no figure
   files              the disk space of a data directory, and the memory beside the page cache
   put-1000, put-200  disk bytes, CPU time and p99 at so many puts a second, in an open loop
   replace            a wiped follower joins the idle cluster again, timed to 0.2 s; needs etcdctl

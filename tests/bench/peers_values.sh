@@ -31,11 +31,23 @@ values_prepare() {
         record_measured 'peak: p99 of puts, ms' "$store" .p99_ms
 }
 
+# For each page, etcd counts all the keys that follow, so one list of a million takes about ten minutes or more.
+values_can_list() {
+    [ "$store" = etcd ] && ((values_keys > 300000)) || return 0
+    footnote 'etcd does not list more than 300,000 keys here, because its time grows with their square.'
+    return 1
+}
+
 # values_read ROW DESCRIPTION TARGET
 values_read() {
     values_wants "$1" || return 0
     values_pause && instruct "$1" && record_measured "$1: $2" "$store" .per_second "ratio >= $3" &&
         record_measured "$1: CPU of all nodes for a key, µs" "$store" .cpu_us
+}
+
+values_lists() {
+    values_wants list past && values_can_list || return 0
+    values_read list 'keys a second' 1.1 && values_read past 'keys a second in lists at an old revision' 1
 }
 
 values_settle() {
@@ -95,7 +107,7 @@ values_replace() {
     wait_for "$patience" values_answers_past "$node" || return 1
     complete=$(date +%s%3N)
     # One answer does not show that the new node has the whole history.
-    instruct past || return 1
+    ! values_can_list || instruct past || return 1
     record 'replace: until the node votes and answers, ms' "$store" $((serving - start)) 'ratio <= 1' &&
         record 'replace: until it answers at the old revision, ms' "$store" $((complete - start))
 }
@@ -116,8 +128,7 @@ values_delete() {
 values_measure() {
     local term filled_revision
     term=$(status 1 .raftTerm) && values_prepare &&
-        values_read get 'keys a second' 4 && values_read list 'keys a second' 1.1 &&
-        values_read past 'keys a second in lists at an old revision' 1 &&
+        values_read get 'keys a second' 4 && values_lists &&
         values_settle && values_files && values_puts 1000 && values_puts 200 &&
         values_replace && instruct verify && values_delete || return 1
     [ "$(status 1 .raftTerm)" = "$term" ] || footnote "${recorded_as:-$store} had an election in round $round."
