@@ -2,7 +2,7 @@
 
 The arguments are a release since 0.3.0, and the prefix where it is installed. If it is not there, it is built from git.
 The clients of tests/blackbox run transactions, contend for a lock and watch on all nodes meanwhile.
-From 0.4.0 on, clients of etcd's API run too. Peers and clients use TLS. A cluster of 0.7.0 then goes back.
+From 0.4.0 on, clients of etcd's API run too. Peers and clients use TLS. From 0.7.0 on, it then goes back.
 """
 # needs: module:grpc module:etcd3 openssl plugin:tls plugin:lmdb
 import contextlib
