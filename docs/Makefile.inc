@@ -34,6 +34,7 @@ nobase_dist_doc_DATA += docs/web-ui.md
 
 nobase_dist_doc_DATA += docs/reference/access.md
 nobase_dist_doc_DATA += docs/reference/backups.md
+nobase_dist_doc_DATA += docs/reference/cluster.md
 nobase_dist_doc_DATA += docs/reference/errors.md
 nobase_dist_doc_DATA += docs/reference/etcd-api.md
 nobase_dist_doc_DATA += docs/reference/history.md
