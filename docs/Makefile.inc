@@ -45,6 +45,7 @@ nobase_dist_doc_DATA += docs/reference/log-events.md
 nobase_dist_doc_DATA += docs/reference/metrics.md
 nobase_dist_doc_DATA += docs/reference/etcd-metrics.md
 nobase_dist_doc_DATA += docs/reference/older-releases.md
+nobase_dist_doc_DATA += docs/reference/recovery.md
 nobase_dist_doc_DATA += docs/reference/routes.md
 nobase_dist_doc_DATA += docs/reference/settings.md
 nobase_dist_doc_DATA += docs/reference/tls.md
