@@ -266,7 +266,7 @@ other_leads() { # other_leads NODE
 
 needs_fillable_disks() {
     needs_disks || return 1
-    why="btrfs needs free space even to overwrite, so a node may end (docs/operations.md)"
+    why="btrfs needs free space even to overwrite, so a node may end (docs/reference/recovery.md)"
     [ "$file_system" != btrfs ]
 }
 

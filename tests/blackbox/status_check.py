@@ -7,7 +7,7 @@ import math
 from dataclasses import dataclass, field
 from typing import Any, Iterator, NamedTuple, Optional
 
-# Status and readiness follow a fault within this time (docs/operations.md).
+# Status and readiness follow a fault within this time (docs/reference/cluster.md).
 SETTLE_S = 20
 # A node whose reads succeed later than this may be ready or not.
 READ_MAX_S = 5

@@ -10,7 +10,7 @@
 #include "replica/stats.h"
 #include "slow_world.h"
 
-/* docs/operations.md promises three request timeouts and five seconds. */
+/* docs/reference/cluster.md promises three request timeouts and five seconds. */
 enum { STATED_S = 3 * TIMEOUT_US / 1000000 + 5, HUNG_MS = 1000 * 1000 };
 
 static struct slow_world *w;
