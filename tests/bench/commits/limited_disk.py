@@ -5,7 +5,7 @@ import os
 import random
 import time
 from pathlib import Path
-from typing import Iterable, Iterator
+from typing import Iterable, Iterator, Mapping
 
 from disk_bytes import device_bytes, device_folder, write
 from installed import InstalledNode, running
@@ -37,11 +37,16 @@ class IoCgroup:
         return ["sh", "-c", 'echo 0 >"$0" && exec "$@"', str(self.path / "cgroup.procs"), *words]
 
     def limit_writes(self) -> None:
+        self.limit({"blkio.throttle.write_bps_device": BYTES_A_SECOND, "blkio.throttle.write_iops_device": IOPS}
+                   if self.is_v1 else {"io.max": f"wbps={BYTES_A_SECOND} wiops={IOPS}"})
+
+    def limit_reads(self, iops: int) -> None:
+        self.limit({"blkio.throttle.read_iops_device": iops} if self.is_v1 else {"io.max": f"riops={iops}"})
+
+    def limit(self, limits: Mapping[str, object]) -> None:
         # Only a whole disk can have a limit.
         folder = device_folder()
         disk = ((folder.parent if (folder / "partition").exists() else folder) / "dev").read_text().strip()
-        limits = ({"blkio.throttle.write_bps_device": BYTES_A_SECOND, "blkio.throttle.write_iops_device": IOPS}
-                  if self.is_v1 else {"io.max": f"wbps={BYTES_A_SECOND} wiops={IOPS}"})
         for name, limit in limits.items():
             assert (self.path / name).exists(), f"{self.path.parent} does not enable the io controller"
             (self.path / name).write_text(f"{disk} {limit}")
