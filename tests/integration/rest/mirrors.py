@@ -37,6 +37,7 @@ class Mirror:
     def __init__(self, node, query, since=0, sse=False, token=None):
         self.node, self.query, self.since, self.sse, self.token = node, query, since, sse, token
         self.keys, self.resets, self.longest, self.response = {}, [], 0, None
+        self.interruptions = []  # the codes with which the node has ended the watch amid the keys
         self.connect()
 
     def connect(self):
@@ -83,6 +84,8 @@ class Mirror:
             if "events" not in line:
                 equal(line["status"], 503, line)
                 note(f"a mirror reconnects after {line}")
+                if not self.since:
+                    self.interruptions.append(line["code"])
                 revision_of(self.node)
                 self.connect()
         return line

@@ -79,7 +79,9 @@ def test_readers_that_stop_take_bounded_memory():
         for mirror in mirrors:
             mirror.response.close()
         waiting.catch_up("m/")
-        equal(waiting.resets, ["initial"])
+        # A node that stalls ends its watches, but one that is short of memory must not.
+        assert set(waiting.interruptions) <= {"storage_away", "behind", "no_leader"}, waiting.interruptions
+        equal(waiting.resets, ["initial"] * (1 + len(waiting.interruptions)))
 
 
 def main():
