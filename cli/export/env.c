@@ -96,12 +96,18 @@ static void add_double_quoted(struct buf *to, struct dkv_slice value)
     buf_add_u8(to, '"');
 }
 
-/* An assignment expands no patterns or braces.  At its start and after a colon it expands ~, and in
- * zsh also =.  Other readers trim what cannot be seen, and Node.js cuts a bare value at #. */
+/* bash expands {a,b} and {1..3} once a script puts "export" before the line. */
+static bool may_expand_braces(struct dkv_slice value)
+{
+    return has(value, '{') && (has(value, ',') || contains(value, ".."));
+}
+
+/* An assignment expands no patterns.  At its start and after a colon it expands ~, and in zsh also
+ * =.  Other readers trim what cannot be seen, and Node.js cuts a bare value at #. */
 bool export_env_needs_quotes(struct dkv_slice value)
 {
     if (slice_begins_with(value, "~") || contains(value, ":~") || slice_begins_with(value, "=") ||
-        contains(value, ":="))
+        contains(value, ":=") || may_expand_braces(value))
         return true;
     return has_any(value, " \"#$&'();<>\\`|") || slice_find_control(value) != NULL ||
            typed_find_invisible(value) != 0;

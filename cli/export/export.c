@@ -65,7 +65,7 @@ int export_finish(struct exporter *exporter, uint64_t revision, bool is_loose)
                     "permanent, locks included; \"dkvctl snapshot save\" keeps leases",
                     exporter->leased, human_plural(exporter->leased));
     /* main reports an error of the output. */
-    if (fflush(stdout) == 0)
+    if (fflush(stdout) == 0 && !ferror(stdout))
         say("Exported %" PRIu64 " key%s at revision %" PRIu64 "%s.", count, human_plural(count),
             revision, is_loose ? " or later" : "");
     return CTL_OK;

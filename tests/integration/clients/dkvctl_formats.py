@@ -104,14 +104,24 @@ def test_python_dotenv_reads_an_export_that_does_not_warn_of_it(node):
 
 
 def test_env_quotes_only_for_a_shell_and_names_who_disagrees(node):
-    cases = [("c2hvcA==", "", []), ("db://[::1]/a?b=*", "", []), ("{é,^a~!}", "", []), ("a#b", "'", ["docker"]),
+    cases = [("c2hvcA==", "", []), ("db://[::1]/a?b=*", "", []), ("{é^a~!}", "", []), ("a#b", "'", ["docker"]),
              ("a b", "'", ["docker"]), ("=ls", "'", ["docker"]), ("a:~", "'", ["docker"]),
-             ("${B}", "'", ["docker", "dotenv"]), ("it's", '"', ["docker"])]
+             ("${B}", "'", ["docker", "dotenv"]), ("it's", '"', ["docker"]),
+             ("{db1,db2}", "'", ["docker"]), ("x{1..3}", "'", ["docker"]), ("a,b..c", "", [])]
     for number, (value, quote, readers) in enumerate(cases):
         node.put(f"quoting/{number}/A", value.encode())
         export = run(node, "export", "--format", "env", f"quoting/{number}/")
         equal(export.stdout.decode(), f"A={quote}{value}{quote}\n")
         equal([reader for reader in ("docker", "dotenv") if reader in export.stderr], readers, value)
+
+
+def test_an_export_to_a_full_disk_claims_no_success(node):
+    node.put("full/A", b"a b")
+    for name in "dkv", "env", "json":
+        with open("/dev/full", "w") as full:
+            export = subprocess.run(dkvctl.command([node], "export", "--format", name, "full/"), stdout=full,
+                                    stderr=subprocess.PIPE, text=True, env=dkvctl.environment(node.cluster.token))
+        equal((export.returncode, "Exported" in export.stderr), (9, False), export.stderr)
 
 
 def test_json_comes_back_equal_or_gets_one_warning(node):
