@@ -189,6 +189,13 @@ def test_the_error_of_a_git_host_prunes_nothing(node):
         apply(node, "fetched/", text, "--prune", says="Applied")
 
 
+def test_an_export_with_its_prefix_prunes_nothing(node):
+    node.put("doubled/A", "1")
+    apply(node, "doubled/", ctl(node, "export", "doubled/").stdout, "--prune", code=1, says="prefix already")
+    equal(values(node, "doubled/"), {b"doubled/A": b"1"})
+    apply(node, "doubled/", '{"doubled": {"A": "2"}, "B": "3"}', "--prune", says="Applied")
+
+
 def test_a_prefix_without_its_slash_gets_a_warning(node):
     for command, code in (["import", "--dry-run"], 0), (["diff"], 4):
         for text in "A=1", '{"A": "1"}':
