@@ -205,8 +205,8 @@ static void advise_on_refusals(struct advice *advice)
 
     if (name_for_step(advice, "refusing", &names) > 0)
         add(advice->steps,
-            "dkvd runs on %s, but cannot be asked; the warnings say why. Check the log and the "
-            "peer port there.",
+            "A server answers for %s, but cannot be asked; the warnings say why. Check that it is "
+            "dkvd, and then its log and its peer port.",
             buf_to_text(&names));
     buf_fini(&names);
 }

@@ -78,7 +78,7 @@ def test_status_does_not_advise_starting_members_that_refuse_it() -> None:
             node.wipe()
             node.lines = ""
             node.start()
-        expect_advice(cluster.nodes, "dkvd runs on n2, n3, but cannot be asked", without="Start dkvd")
+        expect_advice(cluster.nodes, "A server answers for n2, n3", without="Start dkvd")
         expect_advice(cluster.nodes, "n2 cannot be asked from here: the node needs a token", without="Start dkvd")
 
 
@@ -90,7 +90,7 @@ def test_status_does_not_advise_starting_members_with_an_untrusted_certificate()
             node.start()
         cluster.certs = trusted
         with mock.patch.dict(os.environ, DKVCTL_CACERT=trusted + "/ca.pem"):
-            expect_advice(cluster.nodes, "dkvd runs on n2, n3, but cannot be asked", without="Start dkvd")
+            expect_advice(cluster.nodes, "A server answers for n2, n3", without="Start dkvd")
 
 
 def test_any_write_is_kept() -> None:
