@@ -41,6 +41,12 @@ tests_conformance_test_rocksdb_full_SOURCES = tests/conformance/test_rocksdb_ful
 tests_conformance_test_rocksdb_full_CFLAGS = $(tests_conformance_test_rocksdb_CFLAGS)
 tests_conformance_test_rocksdb_full_LDADD = $(tests_conformance_test_rocksdb_LDADD)
 
+check_PROGRAMS += tests/conformance/test_rocksdb_reclaim
+tests_conformance_test_rocksdb_reclaim_SOURCES = tests/conformance/test_rocksdb_reclaim.c \
+    tests/conformance/rocksdb_fixture.h $(plugins_storage_rocksdb_rocksdb_so_SOURCES)
+tests_conformance_test_rocksdb_reclaim_CFLAGS = $(tests_conformance_test_rocksdb_CFLAGS)
+tests_conformance_test_rocksdb_reclaim_LDADD = $(tests_conformance_test_rocksdb_LDADD)
+
 check_PROGRAMS += tests/conformance/test_rocksdb_texts
 tests_conformance_test_rocksdb_texts_SOURCES = tests/conformance/test_rocksdb_texts.c \
     plugins/storage/rocksdb/status.c

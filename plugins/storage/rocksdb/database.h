@@ -49,6 +49,8 @@ struct database {
     /* The same files, opened for writes. They are not compacted until this one is closed. */
     struct database *successor;
     atomic_bool is_compaction_off;
+    /* It was opened on a tight disk, so compactions are off until reclaim.c has had its turn. */
+    bool awaits_reclaim;
 };
 
 /* FOLDER_NEW creates an empty one, and FOLDER_NONE an overlay. */

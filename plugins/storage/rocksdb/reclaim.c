@@ -17,7 +17,9 @@ enum {
     BYTES_PER_MS = 1000,
     BACKOFF_MAX = 64,
     LITTLE_SHARE = 16,
-    PAUSE_MS_MIN = 1000
+    PAUSE_MS_MIN = 1000,
+    /* Each of two threads fails once a second, and RocksDB tries to resume every five seconds. */
+    FAILURES_MAX = 24
 };
 
 static uint64_t now_ms(const struct database *database)
@@ -58,6 +60,7 @@ void reclaim_init(struct reclaim *reclaim, const struct database *database)
                                 .backoff = 1,
                                 .are_files_new = true};
     reclaim->tables = reclaim_read_totals(database);
+    reclaim->old_tombstones = reclaim->tables.tombstones;
 }
 
 static void notice_new_files(struct reclaim *reclaim, const struct database *database)
@@ -68,6 +71,7 @@ static void notice_new_files(struct reclaim *reclaim, const struct database *dat
         return;
     reclaim->version = version;
     reclaim->tables = reclaim_read_totals(database);
+    reclaim->old_tombstones = MIN(reclaim->old_tombstones, reclaim->tables.tombstones);
     reclaim->are_files_new = true;
 }
 
@@ -93,8 +97,9 @@ static bool is_due(const struct reclaim *reclaim, const struct database *databas
     uint64_t table_bytes = database_property(database, "rocksdb.live-sst-files-size");
     uint64_t garbage_bytes = collectable_bytes(database);
     uint64_t waited_ms = now_ms(database) - reclaim->compacted_ms;
-    /* Those that the last compaction has left belong to an open view. */
-    uint64_t tombstones = reclaim->are_files_new ? reclaim->tables.tombstones : 0;
+    /* Those that the last compaction has left belong to a view, and stay while it is open. */
+    bool has_view = database_property(database, "rocksdb.num-snapshots") != 0;
+    uint64_t tombstones = reclaim->are_files_new || !has_view ? reclaim->tables.tombstones : 0;
     bool has_garbage = tombstones != 0 || garbage_bytes != 0;
 
     if (waited_ms < PAUSE_MS_MIN)
@@ -139,6 +144,43 @@ static void partition_indexes(struct reclaim *reclaim, struct database *database
 #endif
 }
 
+/* Once a compaction has run out of space, RocksDB refuses each one whose input does not fit on the
+ * disk twice, however little it would write. The C API can end that only by opening the database
+ * again. That interrupts the node, so it takes many deletes since the last opening. */
+static void reopen_if_refused(struct reclaim *reclaim, const struct database *database)
+{
+    struct store *store = database->store;
+    uint64_t errors = database_property(database, "rocksdb.background-errors");
+    uint64_t file_bytes = database_file_bytes(database), tombstones;
+
+    if (file_bytes < reclaim->file_bytes || atomic_load(&store->is_out_of_space))
+        reclaim->old_errors = errors;
+    reclaim->file_bytes = file_bytes;
+    if (errors - reclaim->old_errors < FAILURES_MAX)
+        return;
+    reclaim->old_errors = errors;
+    notice_new_files(reclaim, database);
+    tombstones = reclaim->tables.tombstones - reclaim->old_tombstones;
+    if (tombstones * WORTHWHILE_SHARE <= reclaim->tables.entries ||
+        !reserve_probe(&store->folder, OPENING_BYTES))
+        return;
+    store->host->log(store->host->ctx, DKV_LOG_WARNING,
+                     "compactions in %s have stopped for lack of space; the database is opened "
+                     "again to return the space of deleted keys",
+                     store->folder.path);
+    atomic_store(&store->is_lost, true);
+}
+
+/* RocksDB would begin with the fullest level, which the tombstones have not reached. So it would
+ * copy deleted values, and run out of space again. */
+static void compact_first(struct reclaim *reclaim, struct database *database)
+{
+    if (reclaim->tables.tombstones * WORTHWHILE_SHARE > reclaim->tables.entries)
+        compact(reclaim, database, true);
+    database->awaits_reclaim = false;
+    database_enable_compaction(database);
+}
+
 void reclaim_step(struct reclaim *reclaim, struct database *database)
 {
     const struct store *store = database->store;
@@ -146,6 +188,9 @@ void reclaim_step(struct reclaim *reclaim, struct database *database)
 
     if (reclaim->number != database->number)
         reclaim_init(reclaim, database);
+    if (database->awaits_reclaim && !database->is_read_only)
+        compact_first(reclaim, database);
+    reopen_if_refused(reclaim, database);
     if (atomic_load(&store->is_out_of_space) || database->is_read_only ||
         atomic_load(&database->is_compaction_off) || database_is_backlogged(database) ||
         database_property(database, "rocksdb.num-immutable-mem-table") != 0 ||
