@@ -19,7 +19,7 @@ enum {
 enum overload_verdict {
     ADMIT_ALLOWANCE,
     ADMIT_GUARANTEED,
-    ADMIT_BESIDE_ONE,
+    ADMIT_BESIDE_FEW,
     WAIT_FOR_MEMORY,
     WAIT_FOR_THREAD,
     ADMIT_ALONE,
