@@ -1,6 +1,7 @@
 """Compares two installed builds on a store that is four times as large as the memory limit, on a slow disk.
 
-Three nodes are filled once. In each round, each build starts on that data with an empty page cache.
+Three nodes are filled once. In each round, each build starts on that data with an empty page cache. After the
+scrub, the nodes get a shared limit on reads a second, and a few keys are overwritten while each row is timed.
 """
 # needs: module:grpc module:etcd3 plugin:lmdb
 import argparse
@@ -12,6 +13,8 @@ import http.client
 import json
 import os
 import random
+import sys
+import threading
 import time
 from pathlib import Path
 from typing import Any, Callable, Iterator
@@ -25,6 +28,7 @@ from limited_disk import IoCgroup
 from nodes import PATIENCE_S, equal
 
 BATCH, GETS, CALLERS, LISTED_SHARE = 100, 20000, 8, 4
+PUT_PAUSE_S, UNLIMITED_IOPS = 0.05, 10**8
 
 
 class LimitedNode(InstalledNode):
@@ -95,6 +99,29 @@ WORKLOADS: dict[str, Callable[[InstalledNode, int], None]] = {
 }
 
 
+@contextlib.contextmanager
+def overwriting(node: InstalledNode, keys: int) -> Iterator[None]:
+    """The values stay the same, so that the reads can check them."""
+    def put() -> None:
+        choices = random.Random()
+        while not is_over.wait(PUT_PAUSE_S):
+            key = choices.randrange(keys)
+            equal(node.ask("PUT", "/kv/" + name_of(key), values.incompressible(key, 0)).status, 204)
+
+    is_over = threading.Event()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        writer = pool.submit(put)
+        try:
+            yield
+        finally:
+            is_over.set()
+        writer.result()
+
+
+def scrub_results(cluster: InstalledCluster) -> set[str]:
+    return {node.ask("GET", "/node").json()["storage_check"]["result"] for node in cluster.nodes}
+
+
 def restart_cold(cluster: InstalledCluster, build: str) -> None:
     for node in cluster.nodes:
         node.stop()
@@ -103,6 +130,9 @@ def restart_cold(cluster: InstalledCluster, build: str) -> None:
             os.fsync(file.fileno())
             os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
     cluster.start_installed(build)
+    while (results := scrub_results(cluster)) != {"ok"}:
+        assert "failed" not in results, "a scrub has failed"
+        time.sleep(1)
 
 
 def terms(cluster: InstalledCluster) -> set[int]:
@@ -118,18 +148,21 @@ def measure(options: argparse.Namespace) -> dict[tuple[str, str], Series]:
         memories = [stack.enter_context(Cgroup(str(number)).made()) for number in range(3)]
         cluster = stack.enter_context(running(builds[1], 3, "lmdb"))
         fill(cluster.leader(), options.keys)
-        disk.limit_reads(options.iops)
         for node, memory in zip(cluster.nodes, memories):
             node.cgroups = disk, memory
         for _ in range(options.rounds):
             builds.rotate()
             for build in builds:
+                disk.limit_reads(UNLIMITED_IOPS)
                 restart_cold(cluster, build)
+                disk.limit_reads(options.iops)
                 leader, before = cluster.leader(), terms(cluster)
                 for name, workload in WORKLOADS.items():
-                    began = time.monotonic()
-                    workload(leader, options.keys)
-                    series[build, name].figures.append(time.monotonic() - began)
+                    with overwriting(leader, options.keys):
+                        began = time.monotonic()
+                        workload(leader, options.keys)
+                        series[build, name].figures.append(time.monotonic() - began)
+                    print(f"{build}: {name}: {series[build, name].figures[-1]:.1f}", file=sys.stderr)
                 equal(terms(cluster), before, f"an election on {build}")
     return series
 
