@@ -1,5 +1,5 @@
 """Mirrors of many keys on every backend, and the memory that they take."""
-# needs: plugin:lmdb redis-server
+# needs: module:grpc module:etcd3 module:hpack plugin:lmdb redis-server
 # stages: full:gcc full:asan
 import concurrent.futures
 import contextlib
@@ -10,8 +10,9 @@ import subprocess
 import threading
 import time
 
+from limited import limited, why_not
 from mirrors import Mirror, fill, listed, revision_of
-from nodes import WORK, Cluster, Tap, equal, is_sanitized, note, wait_for
+from nodes import WORK, Cluster, Tap, equal, note, wait_for
 
 
 @contextlib.contextmanager
@@ -67,7 +68,10 @@ def test_readers_that_stop_take_bounded_memory():
         with open(f"/proc/{node.process.pid}/status") as status:
             return int(re.search(r"RssAnon:\s*(\d+)", status.read())[1]) >> 10
 
-    with Cluster(1, conf="[http]\nmax_bytes_in_flight = 2MiB\nwrite_timeout = 5m") as cluster:
+    # Without a memory limit, malloc keeps the holes that large answers leave, and these can exceed the bound.
+    is_limited = not why_not()
+    conf = "[http]\nmax_bytes_in_flight = 2MiB\nwrite_timeout = 5m"
+    with (limited if is_limited else Cluster)(1, "trie", conf) as cluster:
         node = cluster.nodes[0]
         fill(node, "m/", 300, "v" * 100_000)
         before = heap_mib()
@@ -75,7 +79,7 @@ def test_readers_that_stop_take_bounded_memory():
         waiting = Mirror(node, "prefix=m/")
         waiting.until(lambda line: line == {"revision": 0, "events": []})
         note(f"41 mirrors of 30 MB take {heap_mib() - before} MiB")
-        assert is_sanitized() or heap_mib() - before < 25
+        assert not is_limited or heap_mib() - before < 25
         for mirror in mirrors:
             mirror.response.close()
         waiting.catch_up("m/")
