@@ -7,10 +7,6 @@ enum {
     GUARANTEED_PART = 8,
     /* The part of a limit by which short responses may exceed it. */
     SHORT_PART = 8,
-    /* A value of 2 MiB in base64 passes slow clients, however small the budget is. */
-    BESIDE_FEW_BYTES_MIN = 3 << 20,
-    /* One client is slow, and the one that has passed it may be slow too. */
-    SLOW_CLIENTS_MAX = 2,
     /* Requests may always have this part of the free memory, because data can leave none spare. */
     FREE_PART = 6,
     /* Small requests keep less than this in flight, and a wait for their end might never end. */
@@ -56,16 +52,15 @@ static bool lacks_memory(const struct overload_memory *memory, uint64_t amount)
     return memory->all_bytes + amount > budget && memory->kind_bytes >= BUSY_BYTES;
 }
 
-/* The other clients may never release what they hold, so the request has a budget to itself, which
- * is divided by their number.  The sample may not show yet what is in flight. */
-static bool is_beside_few_clients(const struct overload_memory *memory, uint64_t amount)
+/* The other client may never release what it holds, so the request has a budget to itself.  The
+ * sample may not show yet what is in flight. */
+static bool is_beside_one_client(const struct overload_memory *memory, uint64_t amount)
 {
     uint64_t free_bytes = memory->free_bytes - min_u64(memory->all_bytes, memory->free_bytes);
     uint64_t budget = budget_of(memory->spare_bytes, free_bytes);
 
-    return memory->client_bytes == 0 && memory->clients > 0 &&
-           memory->clients <= SLOW_CLIENTS_MAX &&
-           amount <= max_u64(budget / memory->clients, BESIDE_FEW_BYTES_MIN);
+    return memory->kind_bytes > 0 && memory->client_bytes == 0 && memory->clients <= 1 &&
+           amount <= max_u64(budget, OVERLOAD_VALUE_BYTES);
 }
 
 /* --- the share --- */
@@ -99,8 +94,8 @@ enum overload_verdict overload_decide(const struct overload_request *request,
         return ADMIT_ALLOWANCE;
     if (is_within_guarantee(usage, amount))
         return ADMIT_GUARANTEED;
-    if (is_beside_few_clients(memory, size))
-        return ADMIT_BESIDE_FEW;
+    if (is_beside_one_client(memory, size))
+        return ADMIT_BESIDE_ONE;
     if (may_wait_for_memory(request) && lacks_memory(memory, size))
         return WAIT_FOR_MEMORY;
     if (may_wait_for_memory(request) && memory->is_claimed)
@@ -124,7 +119,7 @@ static const struct {
 } VERDICTS[OVERLOAD_VERDICTS] = {
     [ADMIT_ALLOWANCE] = {true, "the connection is within its allowance"},
     [ADMIT_GUARANTEED] = {true, "the client or its connection holds little"},
-    [ADMIT_BESIDE_FEW] = {true, "at most two other clients have such work in flight"},
+    [ADMIT_BESIDE_ONE] = {true, "at most one other client has such work in flight"},
     [WAIT_FOR_MEMORY] = {false, "the node is near its memory limit"},
     [WAIT_FOR_THREAD] = {false, "the node is near its memory limit, and another thread goes first"},
     [ADMIT_ALONE] = {true, "nothing else uses the pool"},
