@@ -94,11 +94,6 @@ static bool read_records(struct reading *r, FILE *file)
     return fflush(records->spool) == 0 || fail_spool(r);
 }
 
-static bool is_prefix_doubled(const struct reading *r)
-{
-    return r->prefixed > 0 && r->prefixed == r->reader.count;
-}
-
 static void warn(const struct reading *r)
 {
     const struct import_reader *reader = &r->reader;
@@ -112,7 +107,7 @@ static void warn(const struct reading *r)
         if (reader->warnings[i][0] != '\0')
             say_warning("%s: %s", name, reader->warnings[i]);
     }
-    if (is_prefix_doubled(r))
+    if (r->prefixed > 0 && r->prefixed == reader->count)
         say_warning("the keys of %s begin with the prefix already, and get it twice, as in "
                     "\"%.*s\"; \"dkvctl export --format json\" leaves it out",
                     name, (int)r->key.len, (const char *)r->key.data);
@@ -142,12 +137,6 @@ static int check_content(const struct reading *r)
                          "%s looks like a server's error; if it has settings, leave out --prune\n"
                          "Nothing was written.",
                          records->name);
-    if (r->args->has[FLAG_PRUNE] && is_prefix_doubled(r))
-        return say_error(
-            CTL_FAILED,
-            "the keys of %s begin with the prefix already, so --prune would delete "
-            "them; export them with --format json, which leaves it out\nNothing was written.",
-            records->name);
     if (records->count == 0)
         say_warning("%s has no keys%s%s", records->name, separator, advice);
     warn(r);

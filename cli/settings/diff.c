@@ -58,16 +58,42 @@ static int add_step(struct comparison *c, struct plan_step step, uint64_t line)
 
 /* --- keys that the input lacks --- */
 
+/* A plain export has whole keys, which then get the prefix twice. */
+static int refuse_doubled_prefix(const struct comparison *c, struct dkv_slice key)
+{
+    struct buf doubled = {0}, shown = {0};
+    int exit = CTL_OK;
+
+    buf_add_text(&doubled, c->ctl->args.text[FLAG_ADD_PREFIX]);
+    buf_add(&doubled, key.data, key.len);
+    if (wanted_has(&c->diff->wanted, slice_of_buf(&doubled))) {
+        escape_line(&shown, key);
+        exit = say_error(CTL_FAILED,
+                         "--prune would delete \"%s\", because its name in %s has the prefix "
+                         "already; leave the prefix out there, as \"dkvctl export --format json\" "
+                         "does, or delete the key first\nNothing was written.",
+                         buf_to_text(&shown), c->diff->input.records.name);
+    }
+    buf_fini(&doubled);
+    buf_fini(&shown);
+    return exit;
+}
+
 static int prune_key(struct comparison *c)
 {
     struct dkv_slice key = slice_of_buf(&c->present.key);
+    int exit;
 
     c->progress.total++;
     progress_update(&c->progress, ++c->compared);
-    if (c->present.lease[0] == '\0')
-        return add_step(c, (struct plan_step){.action = PLAN_DELETE, .key = key}, 0);
-    c->diff->leased_spared++;
-    return CTL_OK;
+    if (c->present.lease[0] != '\0') {
+        c->diff->leased_spared++;
+        return CTL_OK;
+    }
+    exit = refuse_doubled_prefix(c, key);
+    if (exit != CTL_OK)
+        return exit;
+    return add_step(c, (struct plan_step){.action = PLAN_DELETE, .key = key}, 0);
 }
 
 /* Without `next`, it prunes up to the end of the prefix. */

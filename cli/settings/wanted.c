@@ -73,6 +73,17 @@ int wanted_read(const struct wanted *wanted, const struct wanted_key *key,
     return CTL_OK;
 }
 
+static int compare_with_key(const void *key, const void *wanted)
+{
+    return kv_key_compare(*(const struct dkv_slice *)key, ((const struct wanted_key *)wanted)->key);
+}
+
+bool wanted_has(const struct wanted *wanted, struct dkv_slice key)
+{
+    return bsearch(&key, wanted->keys, wanted->count, sizeof(struct wanted_key),
+                   compare_with_key) != NULL;
+}
+
 struct dkv_slice wanted_common_prefix(const struct wanted *wanted)
 {
     struct dkv_slice prefix = wanted->keys[0].key, last = wanted->keys[wanted->count - 1].key;

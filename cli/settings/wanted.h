@@ -24,6 +24,7 @@ struct wanted {
 int wanted_index(const struct records *records, struct wanted *wanted_out);
 int wanted_read(const struct wanted *wanted, const struct wanted_key *key,
                 struct spool_record *record_out);
+bool wanted_has(const struct wanted *wanted, struct dkv_slice key);
 /* The longest text with which all keys begin.  It is borrowed. */
 struct dkv_slice wanted_common_prefix(const struct wanted *wanted);
 void wanted_fini(struct wanted *wanted);

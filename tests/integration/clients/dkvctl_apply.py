@@ -191,9 +191,17 @@ def test_the_error_of_a_git_host_prunes_nothing(node):
 
 def test_an_export_with_its_prefix_prunes_nothing(node):
     node.put("doubled/A", "1")
-    apply(node, "doubled/", ctl(node, "export", "doubled/").stdout, "--prune", code=1, says="prefix already")
+    exported = ctl(node, "export", "doubled/").stdout
+    for text in exported, exported + '{"key": "B", "value": "2"}\n', '{"doubled": {"A": "2"}, "B": "3"}':
+        apply(node, "doubled/", text, "--prune", code=1, says='--prune would delete "doubled/A"')
     equal(values(node, "doubled/"), {b"doubled/A": b"1"})
-    apply(node, "doubled/", '{"doubled": {"A": "2"}, "B": "3"}', "--prune", says="Applied")
+
+
+def test_settings_may_begin_with_the_name_of_their_prefix(node):
+    node.put("shop/old", "1")
+    for value in "ab":
+        apply(node, "shop/", '{"shop": {"db": "%s"}}' % value, "--prune", says="Applied")
+        equal(values(node, "shop/"), {b"shop/shop/db": value.encode()})
 
 
 def test_a_prefix_without_its_slash_gets_a_warning(node):
