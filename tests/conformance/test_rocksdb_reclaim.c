@@ -120,6 +120,7 @@ static void compactions_go_on_after_a_start_on_a_full_disk(void **state)
     (void)state;
     is_disk_full = true;
     reopen();
+    assert_false(current()->awaits_reclaim);
     for (unsigned i = 0; i < 12; i++) {
         assert_int_equal(await(begin_apply(0, SMALL)), DKV_OK);
         assert_int_equal(await(begin_sync()), DKV_OK);

@@ -304,7 +304,7 @@ static int open_database(struct store *store, uint64_t number, bool is_successor
     database->number = number;
     atomic_store(&database->is_compaction_off, is_successor);
     database->awaits_reclaim = !is_successor && number != FOLDER_NEW && number != FOLDER_NONE &&
-                               reserve_is_tight(&store->reserve);
+                               folder_take_reclaim_mark(&store->folder);
     for (enum tier tier = TIER_ALL; tier < TIERS; tier++)
         database->read[tier] = database_read_options(tier);
     database->write_waiting = write_options(true);

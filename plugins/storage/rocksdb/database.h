@@ -49,7 +49,7 @@ struct database {
     /* The same files, opened for writes. They are not compacted until this one is closed. */
     struct database *successor;
     atomic_bool is_compaction_off;
-    /* It was opened on a tight disk, so compactions are off until reclaim.c has had its turn. */
+    /* It was opened again for reclaim.c, so compactions are off until that has had its turn. */
     bool awaits_reclaim;
 };
 

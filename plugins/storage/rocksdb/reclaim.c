@@ -60,7 +60,7 @@ void reclaim_init(struct reclaim *reclaim, const struct database *database)
                                 .backoff = 1,
                                 .are_files_new = true};
     reclaim->tables = reclaim_read_totals(database);
-    reclaim->old_tombstones = reclaim->tables.tombstones;
+    reclaim->old_tombstones = database->awaits_reclaim ? reclaim->tables.tombstones : 0;
 }
 
 static void notice_new_files(struct reclaim *reclaim, const struct database *database)
@@ -146,7 +146,7 @@ static void partition_indexes(struct reclaim *reclaim, struct database *database
 
 /* Once a compaction has run out of space, RocksDB refuses each one whose input does not fit on the
  * disk twice, however little it would write. The C API can end that only by opening the database
- * again. That interrupts the node, so it takes many deletes since the last opening. */
+ * again. That interrupts the node, so it takes many deletes since the last such opening. */
 static void reopen_if_refused(struct reclaim *reclaim, const struct database *database)
 {
     struct store *store = database->store;
@@ -162,7 +162,7 @@ static void reopen_if_refused(struct reclaim *reclaim, const struct database *da
     notice_new_files(reclaim, database);
     tombstones = reclaim->tables.tombstones - reclaim->old_tombstones;
     if (tombstones * WORTHWHILE_SHARE <= reclaim->tables.entries ||
-        !reserve_probe(&store->folder, OPENING_BYTES))
+        !reserve_probe(&store->folder, OPENING_BYTES) || !folder_mark_for_reclaim(&store->folder))
         return;
     store->host->log(store->host->ctx, DKV_LOG_WARNING,
                      "compactions in %s have stopped for lack of space; the database is opened "
@@ -172,7 +172,8 @@ static void reopen_if_refused(struct reclaim *reclaim, const struct database *da
 }
 
 /* RocksDB would begin with the fullest level, which the tombstones have not reached. So it would
- * copy deleted values, and run out of space again. */
+ * copy deleted values, and run out of space again. At any other start its own order goes first,
+ * because its smaller steps may fit where this compaction does not. */
 static void compact_first(struct reclaim *reclaim, struct database *database)
 {
     if (reclaim->tables.tombstones * WORTHWHILE_SHARE > reclaim->tables.entries)

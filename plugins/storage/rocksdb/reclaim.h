@@ -14,7 +14,7 @@ struct reclaim {
     bool are_files_new;      /* since the last compaction */
     uint64_t file_bytes;     /* at the last step */
     uint64_t old_errors;     /* of RocksDB's threads, when the files last shrank */
-    uint64_t old_tombstones; /* those that the database was opened with, at most */
+    uint64_t old_tombstones; /* those that the last reopening was for, at most */
     struct table_totals {
         uint64_t entries, tombstones;
         bool lack_partitions; /* Release 0.4 wrote each index as one block. */

@@ -14,7 +14,6 @@
 #define HELD_MAX     ((uint64_t)64 << 20)
 #define LEFT_FOR_LOG ((uint64_t)1 << 20)
 #define DISK_SHARE   16 /* The headroom is at most this part of the disk. */
-#define TIGHT_SHARE  4
 
 int reserve_open(struct reserve *reserve, const struct folder *folder, struct dkv_error *err)
 {
@@ -91,15 +90,6 @@ void reserve_update(struct reserve *reserve, bool is_writing)
     if (fstatvfs(reserve->fd, &disk) == 0 && disk.f_blocks != 0)
         adjust(reserve, (uint64_t)disk.f_bavail * disk.f_frsize, is_writing);
     pthread_mutex_unlock(&reserve->lock);
-}
-
-bool reserve_is_tight(const struct reserve *reserve)
-{
-    struct statvfs disk;
-
-    return fstatvfs(reserve->fd, &disk) == 0 && disk.f_blocks != 0 &&
-           (uint64_t)disk.f_bavail * disk.f_frsize <
-               MIN(reserve->disk_bytes / TIGHT_SHARE, HEADROOM_MAX);
 }
 
 bool reserve_probe(const struct folder *folder, uint64_t bytes)

@@ -24,8 +24,6 @@ void reserve_close(struct reserve *reserve);
 
 /* Measures the disk. If it is full and RocksDB has files to write, the reserve is released. */
 void reserve_update(struct reserve *reserve, bool is_writing);
-/* Whether so little is free that a compaction may not fit. */
-bool reserve_is_tight(const struct reserve *reserve);
 /* Tries to create a file of this size. Unlike the free space, that also shows a quota. */
 bool reserve_probe(const struct folder *folder, uint64_t bytes);
 
