@@ -7,6 +7,8 @@ enum {
     GUARANTEED_PART = 8,
     /* The part of a limit by which short responses may exceed it. */
     SHORT_PART = 8,
+    /* A value of 2 MiB in base64. */
+    BESIDE_ONE_BYTES_MAX = 3 << 20,
     /* Requests may always have this part of the free memory, because data can leave none spare. */
     FREE_PART = 6,
     /* Small requests keep less than this in flight, and a wait for their end might never end. */
@@ -39,28 +41,18 @@ static bool may_wait_for_memory(const struct overload_request *request)
     return request->begun + request->amount > OVERLOAD_LONG_BYTES && !request->is_short;
 }
 
-static uint64_t budget_of(uint64_t spare_bytes, uint64_t free_bytes)
-{
-    return max_u64(spare_bytes, free_bytes / FREE_PART);
-}
-
 /* What is in flight is in the sample of memory too.  Counting it again allows for its copies. */
 static bool lacks_memory(const struct overload_memory *memory, uint64_t amount)
 {
-    uint64_t budget = budget_of(memory->spare_bytes, memory->free_bytes);
+    uint64_t budget = max_u64(memory->spare_bytes, memory->free_bytes / FREE_PART);
 
     return memory->all_bytes + amount > budget && memory->kind_bytes >= BUSY_BYTES;
 }
 
-/* The other client may never release what it holds, so the request has a budget to itself.  The
- * sample may not show yet what is in flight. */
+/* The one other client may never release what it holds. */
 static bool is_beside_one_client(const struct overload_memory *memory, uint64_t amount)
 {
-    uint64_t free_bytes = memory->free_bytes - min_u64(memory->all_bytes, memory->free_bytes);
-    uint64_t budget = budget_of(memory->spare_bytes, free_bytes);
-
-    return memory->kind_bytes > 0 && memory->client_bytes == 0 && memory->clients <= 1 &&
-           amount <= max_u64(budget, OVERLOAD_VALUE_BYTES);
+    return memory->client_bytes == 0 && memory->clients == 1 && amount <= BESIDE_ONE_BYTES_MAX;
 }
 
 /* --- the share --- */
@@ -119,7 +111,7 @@ static const struct {
 } VERDICTS[OVERLOAD_VERDICTS] = {
     [ADMIT_ALLOWANCE] = {true, "the connection is within its allowance"},
     [ADMIT_GUARANTEED] = {true, "the client or its connection holds little"},
-    [ADMIT_BESIDE_ONE] = {true, "at most one other client has such work in flight"},
+    [ADMIT_BESIDE_ONE] = {true, "only one other client has such work in flight"},
     [WAIT_FOR_MEMORY] = {false, "the node is near its memory limit"},
     [WAIT_FOR_THREAD] = {false, "the node is near its memory limit, and another thread goes first"},
     [ADMIT_ALONE] = {true, "nothing else uses the pool"},

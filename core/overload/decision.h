@@ -11,8 +11,6 @@
 enum {
     /* Only a larger amount ever waits for memory. */
     OVERLOAD_LONG_BYTES = 64 << 10,
-    /* A value of 2 MiB in base64.  A request above that is large. */
-    OVERLOAD_VALUE_BYTES = 3 << 20,
     /* A pool may exceed its limit by this part of it. */
     OVERLOAD_OVERDRAFT_PART = 4
 };
@@ -56,10 +54,9 @@ struct overload_memory {
     uint64_t free_bytes, spare_bytes; /* with and without the reserve */
     uint64_t all_bytes;
     /* The rest is about the request's kind of work. */
-    uint64_t kind_bytes;
+    uint64_t kind_bytes, client_bytes;
+    uint64_t clients;
     bool is_claimed; /* Another thread goes first. */
-    /* These leave out the connections with a large request, unless the request's own is one. */
-    uint64_t client_bytes, clients;
 };
 
 enum overload_verdict overload_decide(const struct overload_request *request,

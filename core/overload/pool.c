@@ -162,29 +162,12 @@ static void recount(struct pool_account *account, uint64_t before, uint64_t afte
     unlock_pool(pool);
 }
 
-static void add_to_scope(struct pool_holder *holder, enum pressure_work work, enum work_scope scope,
-                         int64_t bytes)
-{
-    uint64_t before = atomic_fetch_add(&holder->client->in_flight[work][scope], (uint64_t)bytes);
-
-    holder->thread->node->clients_at_work[work][scope] +=
-        presence_change(before, before + (uint64_t)bytes);
-}
-
 static void add_to_client_work(struct pool_holder *holder, enum pressure_work work, int64_t bytes)
 {
-    add_to_scope(holder, work, SCOPE_ALL, bytes);
-    if (!holder->is_large[work])
-        add_to_scope(holder, work, SCOPE_NOT_LARGE, bytes);
-}
+    uint64_t before = atomic_fetch_add(&holder->client->in_flight[work], (uint64_t)bytes);
 
-/* A large request may pass a slow client and be slow itself.  It must not hold up the values that
- * would have passed without it. */
-static void mark_large(struct pool_holder *holder, enum pressure_work work)
-{
-    if (!holder->is_large[work])
-        add_to_scope(holder, work, SCOPE_NOT_LARGE, -(int64_t)holder->in_flight[work]);
-    holder->is_large[work] = true;
+    holder->thread->node->clients_at_work[work] +=
+        presence_change(before, before + (uint64_t)bytes);
 }
 
 void pool_holder_add_work(struct pool_holder *holder, enum pressure_work work, int64_t bytes)
@@ -240,22 +223,24 @@ static struct overload_usage usage_of(struct pool *pool, struct pool_holder *hol
                                    .clients = pool->clients};
 }
 
-static struct overload_memory memory_of(const struct pool_holder *holder, enum pressure_work work,
-                                        bool is_large)
+static struct overload_memory memory_of(const struct pool *pool, const struct pool_holder *holder)
 {
+    const struct pool_properties *properties = &POOL_PROPERTIES[pool->kind];
     const struct pressure_thread *thread = &holder->thread->pressure;
     const struct pressure *pressure = thread->node;
-    enum work_scope scope = is_large || holder->is_large[work] ? SCOPE_ALL : SCOPE_NOT_LARGE;
+    enum pressure_work work = properties->work;
     struct overload_memory memory = {0};
 
+    if (!properties->counts_as_memory || pressure->limit_bytes == 0)
+        return memory;
     memory.free_bytes =
         pressure->limit_bytes - min_u64(pressure->used_bytes, pressure->limit_bytes);
     memory.spare_bytes = pressure_spare_bytes(pressure);
     for (enum pressure_work each = 0; each < WORK_KINDS_IN_BYTES; each++)
         memory.all_bytes += pressure->in_flight[each];
     memory.kind_bytes = pressure->in_flight[work];
-    memory.client_bytes = holder->client->in_flight[work][scope];
-    memory.clients = holder->thread->node->clients_at_work[work][scope];
+    memory.client_bytes = holder->client->in_flight[work];
+    memory.clients = holder->thread->node->clients_at_work[work];
     memory.is_claimed = pressure_is_claimed(thread, work);
     return memory;
 }
@@ -288,25 +273,14 @@ static void note_wait(struct pool *pool, struct pool_holder *holder, enum overlo
 bool pool_admits_request(struct pool *pool, struct pool_holder *holder,
                          const struct overload_request *request)
 {
-    enum pressure_work work = POOL_PROPERTIES[pool->kind].work;
-    bool is_memory = POOL_PROPERTIES[pool->kind].counts_as_memory &&
-                     holder->thread->pressure.node->limit_bytes != 0;
-    bool is_large = is_memory && request->begun + request->amount > OVERLOAD_VALUE_BYTES;
     struct overload_usage usage = usage_of(pool, holder);
-    struct overload_memory memory = {0};
+    struct overload_memory memory = memory_of(pool, holder);
     enum overload_verdict verdict;
 
-    if (is_memory) {
-        if (holder->in_flight[work] == 0)
-            holder->is_large[work] = false;
-        memory = memory_of(holder, work, is_large);
-        leave_out(&memory, request->begun);
-    }
+    leave_out(&memory, request->begun);
     verdict = overload_decide(request, &usage, &memory);
     if (!overload_admits(verdict))
         note_wait(pool, holder, verdict);
-    else if (is_large)
-        mark_large(holder, work);
     return overload_admits(verdict);
 }
 

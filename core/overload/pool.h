@@ -48,7 +48,6 @@ struct pool_holder {
     uint64_t held[POOL_KINDS];
     struct pool_account *accounts[POOL_KINDS]; /* of its client; NULL until needed */
     uint64_t in_flight[WORK_KINDS_IN_BYTES];
-    bool is_large[WORK_KINDS_IN_BYTES]; /* What is in flight includes a large request. */
     enum overload_verdict last_waits[POOL_KINDS];
     size_t references;
     size_t lease_streams;

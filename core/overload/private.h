@@ -5,13 +5,10 @@
 #include "base/log.h"
 #include "overload/warning.h"
 
-/* Which holders a count of work includes. */
-enum work_scope { SCOPE_ALL, SCOPE_NOT_LARGE, WORK_SCOPES };
-
 struct overload {
     struct pressure pressure;
     /* How many clients have each kind of work in flight. */
-    _Atomic uint64_t clients_at_work[WORK_KINDS][WORK_SCOPES];
+    _Atomic uint64_t clients_at_work[WORK_KINDS];
     /* The log limits the rate of each site, so one pool cannot hide another. */
     struct log_site refusal_sites[POOL_KINDS], close_sites[POOL_KINDS];
 
@@ -31,7 +28,7 @@ struct pool_client {
     char name[ADDRESS_TEXT_SIZE + sizeof(" as ") + POOL_IDENTITY_SIZE];
     size_t references;
     struct list accounts;
-    _Atomic uint64_t in_flight[WORK_KINDS][WORK_SCOPES];
+    _Atomic uint64_t in_flight[WORK_KINDS];
 };
 
 /* What one client holds of one pool.  Once that is nothing, it may outlive the pool. */

@@ -177,13 +177,13 @@ static void flood(uint32_t clients, uint64_t amount, unsigned work_rounds)
 }
 
 /* Each thread's pool would admit one such request, and four of them would kill the node. */
-static void check_largest_requests(uint32_t clients, uint64_t at_once)
+static void check_largest_requests(uint32_t clients)
 {
     struct connection *small = connect_to(0, 200, 10000, WORK_ROUNDS);
 
     flood(clients, MIB(8), WORK_ROUNDS);
     run(ROUNDS);
-    assert_true(node.peak_bytes < node.data_bytes + COPIES * (at_once * MIB(8) + MIB(1)));
+    assert_true(node.peak_bytes < node.data_bytes + COPIES * MIB(9));
     assert_true(pressure_is_contested(overload_pressure(node.overload)));
     assert_int_equal(small->longest_wait, 0);
 }
@@ -191,20 +191,13 @@ static void check_largest_requests(uint32_t clients, uint64_t at_once)
 static void test_one_client_stays_within_the_memory(void **state)
 {
     (void)state;
-    check_largest_requests(1, 1);
+    check_largest_requests(1);
 }
 
 static void test_many_clients_stay_within_the_memory(void **state)
 {
     (void)state;
-    check_largest_requests(50, 2);
-}
-
-static void test_a_second_client_waits_if_two_requests_would_fill_the_memory(void **state)
-{
-    (void)state;
-    node.data_bytes = MIB(256) - COPIES * MIB(16);
-    check_largest_requests(50, 1);
+    check_largest_requests(50);
 }
 
 static void test_no_thread_starves(void **state)
@@ -264,46 +257,6 @@ static void test_a_value_passes_a_leak_on_any_thread(void **state)
     assert_non_null(strstr(text, "(http.max_bytes_in_flight), 192.0.2.1 holds the most"));
 }
 
-static void test_a_value_passes_large_requests_that_have_passed_a_leak(void **state)
-{
-    struct connection *passed, *same_client, *other_client, *third_value;
-
-    (void)state;
-    node.data_bytes = MIB(120);
-    (void)connect_to(0, 1, MIB(20), NEVER);
-    run(10);
-    passed = connect_to(0, 2, MIB(6), NEVER);
-    run(10);
-    assert_int_equal(passed->served, 1);
-    /* Its last part is still that of a large request. */
-    pool_set(passed->pool, passed->holder, &passed->held, MIB(1));
-    same_client = connect_to(0, 2, MIB(3), NEVER);
-    run(10);
-    other_client = connect_to(0, 3, MIB(3), NEVER);
-    run(10);
-    third_value = connect_to(0, 4, MIB(3), NEVER);
-    run(10);
-    assert_int_equal(same_client->served, 1);
-    assert_int_equal(other_client->served, 1);
-    assert_int_equal(third_value->served, 0);
-}
-
-static void test_a_connection_counts_again_after_its_large_request(void **state)
-{
-    struct connection *first = connect_to(0, 1, MIB(8), WORK_ROUNDS), *second;
-
-    (void)state;
-    node.data_bytes = MIB(240);
-    run(1);
-    first->amount = MIB(2);
-    run(2 * WORK_ROUNDS);
-    first->work_rounds = NEVER;
-    second = connect_to(1, 1, MIB(2), NEVER);
-    run(10);
-    assert_int_equal(first->held, MIB(2));
-    assert_int_equal(second->served, 0);
-}
-
 static void test_a_claim_ends_with_its_request(void **state)
 {
     struct connection *first = connect_to(0, 1, MIB(8), NEVER);
@@ -327,7 +280,7 @@ static void test_a_claim_ends_with_its_request(void **state)
 static void test_a_growing_request_waits_only_for_others(void **state)
 {
     struct connection *first = connect_to(0, 1, MIB(16), NEVER);
-    struct connection *second = connect_to(1, 1, MIB(4), NEVER);
+    struct connection *second = connect_to(1, 1, MIB(1), NEVER);
 
     (void)state;
     pressure_sample(overload_pressure(node.overload), node.data_bytes, 0);
@@ -361,13 +314,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         RUN(test_one_client_stays_within_the_memory),
         RUN(test_many_clients_stay_within_the_memory),
-        RUN(test_a_second_client_waits_if_two_requests_would_fill_the_memory),
         RUN(test_no_thread_starves),
         RUN(test_spare_memory_lets_all_threads_work),
         RUN(test_slow_programs_stall_no_other_behind_their_proxy),
         RUN(test_a_value_passes_a_leak_on_any_thread),
-        RUN(test_a_value_passes_large_requests_that_have_passed_a_leak),
-        RUN(test_a_connection_counts_again_after_its_large_request),
         RUN(test_a_claim_ends_with_its_request),
         RUN(test_a_growing_request_waits_only_for_others),
         RUN(test_an_identity_takes_its_connection_to_another_client),
