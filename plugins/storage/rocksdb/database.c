@@ -173,8 +173,8 @@ static void tune(rocksdb_options_t *options, struct database *database)
     rocksdb_options_set_write_buffer_size(options, (size_t)store->memtable_bytes);
     /* During a restore, the old database keeps one memtable. */
     rocksdb_options_set_max_write_buffer_number(options, is_new ? MEMTABLES - 1 : MEMTABLES);
-    rocksdb_options_set_disable_auto_compactions(
-        options, atomic_load(&database->is_compaction_off) || database->awaits_reclaim);
+    rocksdb_options_set_disable_auto_compactions(options,
+                                                 atomic_load(&database->is_compaction_off));
     rocksdb_options_set_num_levels(options, LEVELS);
     /* The index of a table is in memory while the table is written. */
     rocksdb_options_set_target_file_size_base(
@@ -303,8 +303,6 @@ static int open_database(struct store *store, uint64_t number, bool is_successor
     database->store = store;
     database->number = number;
     atomic_store(&database->is_compaction_off, is_successor);
-    database->awaits_reclaim = !is_successor && number != FOLDER_NEW && number != FOLDER_NONE &&
-                               folder_take_reclaim_mark(&store->folder);
     for (enum tier tier = TIER_ALL; tier < TIERS; tier++)
         database->read[tier] = database_read_options(tier);
     database->write_waiting = write_options(true);

@@ -49,8 +49,6 @@ struct database {
     /* The same files, opened for writes. They are not compacted until this one is closed. */
     struct database *successor;
     atomic_bool is_compaction_off;
-    /* It was opened again for reclaim.c, so compactions are off until that has had its turn. */
-    bool awaits_reclaim;
 };
 
 /* FOLDER_NEW creates an empty one, and FOLDER_NONE an overlay. */

@@ -107,20 +107,6 @@ static int mark_replaced(const struct folder *folder, uint64_t number, struct dk
     return status;
 }
 
-bool folder_mark_for_reclaim(const struct folder *folder)
-{
-    int fd = openat(folder->fd, ".reclaim", O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-
-    if (fd >= 0)
-        (void)close(fd);
-    return fd >= 0;
-}
-
-bool folder_take_reclaim_mark(const struct folder *folder)
-{
-    return unlinkat(folder->fd, ".reclaim", 0) == 0;
-}
-
 static bool is_marked(const struct folder *folder, uint64_t number)
 {
     char path[PATH_MAX];

@@ -5,8 +5,7 @@
  *               two databases mean that one is an operator's copy, and the folder does not open.
  *   new/        one that is being filled, and counts only once it is renamed
  *   damaged/    what DKV_OPEN_ANEW has set aside
- *   reserve     see reserve.h
- *   .reclaim    exists only until the next opening, which reclaim.c has asked for */
+ *   reserve     see reserve.h */
 #ifndef ROCKSDB_FOLDER_H
 #define ROCKSDB_FOLDER_H
 
@@ -34,10 +33,6 @@ void folder_name(const struct folder *folder, uint64_t number, char path_out[PAT
 void folder_remove(const struct folder *folder, uint64_t number);
 /* Makes new/ the newest database, durably. */
 int folder_publish(struct folder *folder, struct dkv_error *err);
-
-bool folder_mark_for_reclaim(const struct folder *folder);
-/* Removes the mark, and tells whether it was there. */
-bool folder_take_reclaim_mark(const struct folder *folder);
 
 /* Leaves the folder without a database. */
 int folder_set_aside(struct folder *folder, struct dkv_error *err);

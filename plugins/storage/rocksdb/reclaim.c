@@ -17,9 +17,7 @@ enum {
     BYTES_PER_MS = 1000,
     BACKOFF_MAX = 64,
     LITTLE_SHARE = 16,
-    PAUSE_MS_MIN = 1000,
-    /* Each of two threads fails once a second, and RocksDB tries to resume every five seconds. */
-    FAILURES_MAX = 24
+    PAUSE_MS_MIN = 1000
 };
 
 static uint64_t now_ms(const struct database *database)
@@ -60,7 +58,6 @@ void reclaim_init(struct reclaim *reclaim, const struct database *database)
                                 .backoff = 1,
                                 .are_files_new = true};
     reclaim->tables = reclaim_read_totals(database);
-    reclaim->old_tombstones = database->awaits_reclaim ? reclaim->tables.tombstones : 0;
 }
 
 static void notice_new_files(struct reclaim *reclaim, const struct database *database)
@@ -71,7 +68,6 @@ static void notice_new_files(struct reclaim *reclaim, const struct database *dat
         return;
     reclaim->version = version;
     reclaim->tables = reclaim_read_totals(database);
-    reclaim->old_tombstones = MIN(reclaim->old_tombstones, reclaim->tables.tombstones);
     reclaim->are_files_new = true;
 }
 
@@ -144,44 +140,6 @@ static void partition_indexes(struct reclaim *reclaim, struct database *database
 #endif
 }
 
-/* Once a compaction has run out of space, RocksDB refuses each one whose input does not fit on the
- * disk twice, however little it would write. The C API can end that only by opening the database
- * again. That interrupts the node, so it takes many deletes since the last such opening. */
-static void reopen_if_refused(struct reclaim *reclaim, const struct database *database)
-{
-    struct store *store = database->store;
-    uint64_t errors = database_property(database, "rocksdb.background-errors");
-    uint64_t file_bytes = database_file_bytes(database), tombstones;
-
-    if (file_bytes < reclaim->file_bytes || atomic_load(&store->is_out_of_space))
-        reclaim->old_errors = errors;
-    reclaim->file_bytes = file_bytes;
-    if (errors - reclaim->old_errors < FAILURES_MAX)
-        return;
-    reclaim->old_errors = errors;
-    notice_new_files(reclaim, database);
-    tombstones = reclaim->tables.tombstones - reclaim->old_tombstones;
-    if (tombstones * WORTHWHILE_SHARE <= reclaim->tables.entries ||
-        !reserve_probe(&store->folder, OPENING_BYTES) || !folder_mark_for_reclaim(&store->folder))
-        return;
-    store->host->log(store->host->ctx, DKV_LOG_WARNING,
-                     "compactions in %s have stopped for lack of space; the database is opened "
-                     "again to return the space of deleted keys",
-                     store->folder.path);
-    atomic_store(&store->is_lost, true);
-}
-
-/* RocksDB would begin with the fullest level, which the tombstones have not reached. So it would
- * copy deleted values, and run out of space again. At any other start its own order goes first,
- * because its smaller steps may fit where this compaction does not. */
-static void compact_first(struct reclaim *reclaim, struct database *database)
-{
-    if (reclaim->tables.tombstones * WORTHWHILE_SHARE > reclaim->tables.entries)
-        compact(reclaim, database, true);
-    database->awaits_reclaim = false;
-    database_enable_compaction(database);
-}
-
 void reclaim_step(struct reclaim *reclaim, struct database *database)
 {
     const struct store *store = database->store;
@@ -189,9 +147,6 @@ void reclaim_step(struct reclaim *reclaim, struct database *database)
 
     if (reclaim->number != database->number)
         reclaim_init(reclaim, database);
-    if (database->awaits_reclaim && !database->is_read_only)
-        compact_first(reclaim, database);
-    reopen_if_refused(reclaim, database);
     if (atomic_load(&store->is_out_of_space) || database->is_read_only ||
         atomic_load(&database->is_compaction_off) || database_is_backlogged(database) ||
         database_property(database, "rocksdb.num-immutable-mem-table") != 0 ||

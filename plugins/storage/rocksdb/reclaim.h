@@ -7,14 +7,11 @@
 #include "database.h"
 
 struct reclaim {
-    uint64_t number;         /* of the database that the rest is about */
-    uint64_t version;        /* of its files, when `tables` was read */
-    uint64_t compacted_ms;   /* the end of the last compaction, or the start */
-    uint64_t backoff;        /* doubles with each compaction that frees little */
-    bool are_files_new;      /* since the last compaction */
-    uint64_t file_bytes;     /* at the last step */
-    uint64_t old_errors;     /* of RocksDB's threads, when the files last shrank */
-    uint64_t old_tombstones; /* those that the last reopening was for, at most */
+    uint64_t number;       /* of the database that the rest is about */
+    uint64_t version;      /* of its files, when `tables` was read */
+    uint64_t compacted_ms; /* the end of the last compaction, or the start */
+    uint64_t backoff;      /* doubles with each compaction that frees little */
+    bool are_files_new;    /* since the last compaction */
     struct table_totals {
         uint64_t entries, tombstones;
         bool lack_partitions; /* Release 0.4 wrote each index as one block. */

@@ -213,8 +213,7 @@ static const char *store_full(struct dkv_store *base)
 static void store_explain(struct dkv_store *base, struct dkv_error *why_out)
 {
     if (atomic_load(&store_of(base)->is_lost))
-        (void)error_set(why_out, DKV_ELOST,
-                        "RocksDB has to be opened again after it could not write a file");
+        (void)error_set(why_out, DKV_ELOST, "RocksDB has to be opened again after a failed write");
 }
 
 static void store_stats(struct dkv_store *base,

@@ -175,14 +175,6 @@ def fill_up(path):
             file.write(bytes(1 << 16))
 
 
-def wait_across_reopening(condition, what):
-    """The node ends its connections if it has to open the database again to compact it."""
-    def attempt():
-        with contextlib.suppress(ConnectionError):
-            return condition()
-    return wait_for(attempt, what)
-
-
 def fill_and_delete(size):
     with small_disk() as disk, Cluster(1, "rocksdb", f'[storage "rocksdb"]\npath = {disk}/db\n') as cluster:
         node = cluster.nodes[0]
@@ -193,9 +185,9 @@ def fill_and_delete(size):
                 break
         equal(status, 507)
         assert stat(node, "file_bytes") > 20 << 20
-        equal(wait_across_reopening(lambda: node.ask_settled("DELETE", "/kv/?prefix=gone/"), "a delete").status, 200)
+        delete(node, "gone/")
         try:
-            wait_across_reopening(lambda: stat(node, "file_bytes") < 16 << 20, "free space")
+            wait_for(lambda: stat(node, "file_bytes") < 16 << 20, "free space")
         finally:
             note(f"{shutil.disk_usage(disk).free} bytes are free: {state(node)['storage_stats']}")
         wait_for(lambda: try_write(node, content.items()) == 200, "a write")
