@@ -41,6 +41,8 @@ static void the_space_returns_when_a_view_is_closed(void **state)
     options.write_buffer = 8 << 20;
     reopen();
     restore_keys(1000, LARGE);
+    assert_int_equal(await(begin_scan(0)), DKV_OK);
+    assert_int_equal(reading.next, 1000);
     before = database_file_bytes(current());
     assert_int_equal(ops->snapshot_open(store, &view), DKV_OK);
     delete_keys(900);
@@ -48,6 +50,9 @@ static void the_space_returns_when_a_view_is_closed(void **state)
     let_ticks_pass();
     ops->snapshot_close(view);
     WAIT_FOR(shrinks_below(before / 2));
+    assert_int_equal(await(begin_scan_expecting(900, 0)), DKV_OK);
+    assert_int_equal(reading.next, 1000);
+    assert_int_equal(await(begin_get(899, 0)), DKV_ENOENT);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
