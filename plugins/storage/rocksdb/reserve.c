@@ -70,7 +70,8 @@ static void adjust(struct reserve *reserve, uint64_t available, bool is_writing)
     bool is_full = room < headroom;
 
     wanted = MIN(wanted, possible);
-    if (is_full && is_writing) {
+    /* RocksDB's threads get the whole headroom, also just before the disk counts as full. */
+    if (is_writing && room < headroom + wanted) {
         if (held != 0 && ftruncate(reserve->fd, 0) == 0)
             held = 0;
     } else if (held < wanted) {
