@@ -55,6 +55,8 @@ def test_a_backup_that_fails_on_n3_shows_on_n1(browser, cluster):
     try:
         cluster.conf += f"[backup]\ninterval = 1h\ndir = {directory}\n"
         cluster.start()
+        # The node creates a directory that it has not seen yet.
+        wait_for(lambda: os.listdir(directory), "the first backup")
         os.rename(directory, directory + ".away")
         browser.open(n1)
         assert "<b>backups" in browser.expect("#advice .warning", "n3 cannot save backups")
