@@ -181,6 +181,16 @@ static bool must_omit_key(const struct call *call)
            call_failed_with(call, "upgrade_first");
 }
 
+/* The deadline may leave the last attempt no time to connect.  The one before then has the cause. */
+static bool would_hide_cause(const struct call *call, CURLcode result)
+{
+    const struct attempts *attempts = call->attempts;
+
+    return result == CURLE_OPERATION_TIMEDOUT && !call->verdict.is_silent &&
+           attempts->began_us + attempts->patience_us > attempts->deadline_us &&
+           attempts->failures[attempts->index].exit == CTL_UNREACHABLE;
+}
+
 /* Returns true if the call has ended. */
 static bool end_attempt(struct client *client, struct call *call, CURLcode result)
 {
@@ -202,7 +212,8 @@ static bool end_attempt(struct client *client, struct call *call, CURLcode resul
         attempts->due_us = 0;
         return false;
     }
-    attempts->failures[attempts->index] = *verdict;
+    if (!would_hide_cause(call, result))
+        attempts->failures[attempts->index] = *verdict;
     if (verdict->is_transient && schedule_retry(client, call, clock_now_us()))
         return false;
     if (!is_result && (verdict->is_transient || attempts->is_uncertain))

@@ -1,9 +1,12 @@
 """The commands that dkvctl run and watch --batch start."""
 import json
 import os
+import signal
+import socket
 import subprocess
 import tempfile
 import threading
+import time
 from pathlib import Path
 
 import dkvctl
@@ -89,6 +92,21 @@ def test_run_waits_for_a_node_that_does_not_listen_yet(_):
                     assert any("refused" in line for line in process.stderr)
                 node.start()
                 equal(process.communicate(timeout=PATIENCE_S)[0], "up\n")
+
+
+def test_a_last_attempt_without_time_hides_no_cause(_):
+    node = Cluster(1).nodes[0]
+    address = "127.0.0.1", node.port
+    with dkvctl.started([node], "run", "--debug", "--timeout=5s", "boot/", "--", "true") as process:
+        assert any("refused" in line for line in process.stderr)
+        process.send_signal(signal.SIGSTOP)
+        time.sleep(5)
+        # A full backlog keeps the attempt after the deadline from ending at once.
+        with socket.create_server(address, backlog=0), socket.create_connection(address):
+            process.send_signal(signal.SIGCONT)
+            last_line = process.stderr.readlines()[-1]
+        equal(process.wait(PATIENCE_S), 6)
+        assert "connection refused" in last_line, last_line
 
 
 class Batches:
