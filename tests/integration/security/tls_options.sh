@@ -134,11 +134,16 @@ check "and takes over a new certificate" \
 
 wait_for 60 writes || give_up "the node takes writes again"
 # A request whose body does not come keeps the old life for some seconds.
-curl -s -v -m 60 --cacert "$work/tls/ca.pem" "${alice[@]}" -T - "https://${http[1]}/kv/slow" \
-    <&"$lib_silence" >"$work/slow" 2>&1 &
-slow=$!
-lib_tests_pids+=("$slow")
-wait_for 60 grep -q '100 Continue' "$work/slow" || give_up "a request is under way"
+begin_slow_request() {
+    curl -s -v -m 60 --cacert "$work/tls/ca.pem" "${alice[@]}" -T - "https://${http[1]}/kv/slow" \
+        <&"$lib_silence" >"$work/slow" 2>&1 &
+    slow=$!
+    lib_tests_pids+=("$slow")
+    wait_for 60 eval 'is_under_way || ! kill -0 "$slow" 2>/dev/null' && is_under_way
+}
+is_under_way() { grep -q '100 Continue' "$work/slow"; }
+# A life that began before the storage was fine again ends by itself, and may take the request with it.
+wait_for 60 begin_slow_request || give_up "a request is under way"
 live_again eval 'kill -HUP "${pids[1]}"; kill "$slow"'
 check "a SIGHUP between two lives is not lost" wait_for 60 logged 1 conf.reloaded
 
