@@ -70,8 +70,8 @@ static void adjust(struct reserve *reserve, uint64_t available, bool is_writing)
     bool is_full = room < headroom;
 
     wanted = MIN(wanted, possible);
-    /* RocksDB's threads get the whole headroom, also just before the disk counts as full. */
-    if (is_writing && room < headroom + wanted) {
+    /* An earlier release would help compactions, but another program could then take the space. */
+    if (is_full && is_writing) {
         if (held != 0 && ftruncate(reserve->fd, 0) == 0)
             held = 0;
     } else if (held < wanted) {
