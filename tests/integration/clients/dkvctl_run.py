@@ -100,6 +100,7 @@ def test_a_last_attempt_without_time_hides_no_cause(_):
     with dkvctl.started([node], "run", "--debug", "--timeout=5s", "boot/", "--", "true") as process:
         assert any("refused" in line for line in process.stderr)
         process.send_signal(signal.SIGSTOP)
+        # The timeout must pass while the process is stopped, and nothing outside it shows that.
         time.sleep(5)
         # A full backlog keeps the attempt after the deadline from ending at once.
         with socket.create_server(address, backlog=0), socket.create_connection(address):
