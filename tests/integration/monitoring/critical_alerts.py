@@ -39,23 +39,26 @@ def is_healthy(scrapes):
     return count(scrapes, "dkv_takes_writes") == 1 and count(scrapes, "dkv_member_ok") == len(scrapes)
 
 
+def is_full(scrapes):
+    names = "dkv_raft_has_leader", "dkv_raft_is_leader", "dkv_takes_writes", "dkv_member_ok"
+    return [count(scrapes, name) for name in names] == [len(scrapes), 1, 0, 0]
+
+
 @functools.cache
 def record():
     """The metrics of three nodes: healthy, with full storages, and of the last one that runs."""
-    values = random.Random(1)
-    with Cluster(3, "lmdb", '[storage "lmdb"]\nmap_size = 16MiB\n[raft]\nelection_timeout = 1s\n') as cluster:
+    with Cluster(3, "lmdb", "[raft]\nelection_timeout = 1s\n") as cluster:
         nodes = cluster.nodes
+        for i in range(20):
+            nodes[0].put(str(i), random.Random(i).randbytes(500000))
         healthy = await_scrapes(nodes, is_healthy)
-        nodes[1].kill()
-        nodes[2].kill()
+        nodes[1].stop()
+        nodes[2].stop()
         alone, = await_scrapes(nodes[:1], lambda s: count(s, "dkv_raft_has_leader") + count(s, "dkv_member_ok") == 0)
+        nodes[0].stop()
+        # Writes cannot fill all three, because they are refused once two are full.
+        cluster.conf += '[storage "lmdb"]\nmap_size = 8MiB\n'
         cluster.start()
-
-        def is_full(scrapes):
-            nodes[0].ask("PUT", f"/kv/{values.random()}", values.randbytes(500000))
-            return [count(scrapes, name) for name in ("dkv_raft_has_leader", "dkv_raft_is_leader", "dkv_takes_writes",
-                                                      "dkv_member_ok")] == [3, 1, 0, 0]
-
         return healthy, await_scrapes(nodes, is_full), alone
 
 
