@@ -5,11 +5,12 @@
 # usage: watchdog.sh COMMAND...
 set -u
 limit=${TEST_TIMEOUT:-10800}
-# Children inherit this variable, also those that lose their parent or start a session.
-mark=TEST_WATCHDOG_$$_$RANDOM=1
+# The test's processes are marked by their limit on file locks, which Linux does not enforce. Children inherit it, also
+# those that lose their parent or start a session. Unlike the environment, it can be read in the middle of an exec.
+mark=$(($$ << 15 | RANDOM))
 
 processes() {
-    grep -l -s -z -x -F "$mark" /proc/[0-9]*/environ | cut -d / -f 3
+    grep -l -s "^Max file locks  *$mark " /proc/[0-9]*/limits | cut -d / -f 3
 }
 
 # A process may fork before the signal reaches it.
@@ -37,7 +38,7 @@ watch() {
 exec {running}> >(watch)
 # A test that is interrupted gets the time to clean up.
 trap : INT TERM HUP
-env "$mark" "$@" {running}>&-
+(ulimit -S -x "$mark" && exec "$@") {running}>&-
 rc=$?
 kill_processes
 exit "$rc"
