@@ -107,7 +107,7 @@ values_replace() {
     wait_for "$patience" values_answers_past "$node" || return 1
     complete=$(date +%s%3N)
     # One answer does not show that the new node has the whole history.
-    ! values_can_list || instruct past || return 1
+    ! values_can_list || instruct verify-past || return 1
     record 'replace: until the node votes and answers, ms' "$store" $((serving - start)) 'ratio <= 1' &&
         record 'replace: until it answers at the old revision, ms' "$store" $((complete - start))
 }

@@ -88,6 +88,8 @@ func (v *valuesRun) gets(ctx context.Context) result {
 	})
 }
 
+func firstVersion(int) int64 { return 1 }
+
 func (v *valuesRun) lists(ctx context.Context, revision int64, versionOf func(int) int64) result {
 	return v.readRate(len(v.clients), len(v.store.objects), func(o operation) {
 		v.store.list(ctx, o.Client, revision, versionOf)
@@ -124,12 +126,16 @@ func (v *valuesRun) follow(instruction string) result {
 	case "list":
 		return v.lists(ctx, 0, v.store.latestVersion)
 	case "past":
-		return v.lists(ctx, v.filledRevision, func(int) int64 { return 1 })
+		return v.lists(ctx, v.filledRevision, firstVersion)
 	case "delete":
 		return v.deletePods(ctx, v.clients[slices.Index(v.endpoints, argument)])
 	case "verify":
 		for _, client := range v.clients {
 			v.store.verifyAll(ctx, client)
+		}
+	case "verify-past":
+		for _, client := range v.clients {
+			v.store.list(ctx, client, v.filledRevision, firstVersion)
 		}
 	default:
 		log.Fatal("there is no such instruction")
