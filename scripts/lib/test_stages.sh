@@ -88,6 +88,7 @@ stage_etcd37() {
     ETCD=$work/etcd37/etcd ETCDCTL=$work/etcd37/etcdctl ETCDUTL=$work/etcd37/etcdutl \
         run_script etcd37 tests/integration/etcd/from_etcd_file.py
     ETCDUTL=$work/etcd37/etcdutl run_script etcd37 tests/etcd/programs/patroni_migration.sh
+    ETCD=$work/etcd37/etcd run_script etcd37 tests/bench/selftest_values.sh
 }
 
 stage_archive() {

@@ -78,7 +78,7 @@ EXTRA_DIST += tests/bench/steps/main.py tests/bench/steps/meter.c tests/bench/st
 
 EXTRA_DIST += tests/bench/apply.py tests/bench/from_etcd.py tests/bench/limits.py
 EXTRA_DIST += tests/bench/figures.sh tests/bench/figures.jq tests/bench/peers_grpc.sh tests/bench/peers_native.sh
-EXTRA_DIST += tests/bench/peers.sh tests/bench/backends.sh tests/bench/lib.sh
+EXTRA_DIST += tests/bench/peers.sh tests/bench/backends.sh tests/bench/lib.sh tests/bench/selftest_values.sh
 
 EXTRA_DIST += tests/bench/commits.sh tests/bench/commits/capacity.py tests/bench/commits/comparison.py \
     tests/bench/commits/disk_bytes.py tests/bench/commits/installed.py tests/bench/commits/main.py \
