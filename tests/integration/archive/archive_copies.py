@@ -1,4 +1,5 @@
 """What a data directory and a backup file tell about the archive, where the bucket alone cannot."""
+# stages: full:gcc full:asan tsan
 import os
 import shutil
 from pathlib import Path

@@ -1,6 +1,6 @@
 """Nodes whose archive is slow, full, gone, refusing or damaged."""
 # needs: curl module:swift
-# stages: gcc full:asan tsan
+# stages: full:gcc full:asan tsan
 # order: first
 import itertools
 import os

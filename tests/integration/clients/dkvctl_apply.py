@@ -1,4 +1,5 @@
 """dkvctl diff and apply."""
+# stages: gcc full:asan tsan
 import base64
 import contextlib
 import json

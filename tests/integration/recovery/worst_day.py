@@ -1,6 +1,6 @@
 """Rebuilt clusters, restores without room, and backup volumes that come and go."""
 # needs: redis-server redis-cli namespace:mount
-# stages: gcc full:asan tsan
+# stages: full:gcc full:asan tsan
 # order: first
 import contextlib
 import functools

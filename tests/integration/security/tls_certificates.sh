@@ -3,7 +3,7 @@
 # Each works with every allowed protocol version, or --check-config names the cause.
 # TLS_LARGE_KEYS=1 adds RSA with 3072 and 4096 bits, which take seconds to generate.
 #
-# stages: gcc full:asan tsan
+# stages: full:gcc full:asan tsan
 # shellcheck disable=SC2016,SC2119,SC2120,SC2317
 set -u
 # shellcheck source=tests/integration/harness/lib.sh

@@ -1,5 +1,6 @@
 """`dkvctl bundle rotate-ca` waits for everybody, and rebuilds a lost directory."""
 # needs: plugin:lmdb
+# stages: full:gcc full:asan tsan
 import base64
 import json
 import os
