@@ -5,12 +5,16 @@
 # usage: watchdog.sh COMMAND...
 set -u
 limit=${TEST_TIMEOUT:-10800}
-# The test's processes are marked by their limit on file locks, which Linux does not enforce. Children inherit it, also
-# those that lose their parent or start a session. Unlike the environment, it can be read in the middle of an exec.
-mark=$(($$ << 15 | RANDOM))
+# Children inherit two marks, also if they lose their parent or start a session: a variable, and a limit on file locks,
+# which Linux does not enforce. An exec hides the variable for a moment, and su or another watchdog sets the limit.
+id=$(($$ << 15 | RANDOM))
+variable=TEST_WATCHDOG_$id=1
 
 processes() {
-    grep -l -s "^Max file locks  *$mark " /proc/[0-9]*/limits | cut -d / -f 3
+    {
+        grep -l -s -z -x -F "$variable" /proc/[0-9]*/environ
+        grep -l -s "^Max file locks  *$id " /proc/[0-9]*/limits
+    } | cut -d / -f 3 | sort -u
 }
 
 # A process may fork before the signal reaches it.
@@ -38,7 +42,10 @@ watch() {
 exec {running}> >(watch)
 # A test that is interrupted gets the time to clean up.
 trap : INT TERM HUP
-(ulimit -S -x "$mark" && exec "$@") {running}>&-
+(
+    ulimit -S -x "$id" 2>/dev/null
+    exec env "$variable" "$@"
+) {running}>&-
 rc=$?
 kill_processes
 exit "$rc"
