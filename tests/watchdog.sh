@@ -8,11 +8,11 @@ limit=${TEST_TIMEOUT:-10800}
 # Children inherit two marks, also if they lose their parent or start a session: a variable, and a limit on file locks,
 # which Linux does not enforce. An exec hides the variable for a moment, and su or another watchdog sets the limit.
 id=$(($$ << 15 | RANDOM))
-variable=TEST_WATCHDOG_$id=1
+variable=TEST_WATCHDOG_$id
 
 processes() {
     {
-        grep -l -s -z -x -F "$variable" /proc/[0-9]*/environ
+        grep -l -s -z -x -F "$variable=1" /proc/[0-9]*/environ
         grep -l -s "^Max file locks  *$id " /proc/[0-9]*/limits
     } | cut -d / -f 3 | sort -u
 }
@@ -43,8 +43,10 @@ exec {running}> >(watch)
 # A test that is interrupted gets the time to clean up.
 trap : INT TERM HUP
 (
+    # Under a low hard limit, the variable is the only mark.
     ulimit -S -x "$id" 2>/dev/null
-    exec env "$variable" "$@"
+    export "$variable=1"
+    exec "$@"
 ) {running}>&-
 rc=$?
 kill_processes
