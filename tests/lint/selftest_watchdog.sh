@@ -12,7 +12,7 @@ run() {
 
 is "output and exit code pass through" $'ok 1\nexit 3' "$(run 'echo ok 1; exit 3')"
 make_work
-ln -s "$(command -v bash)" "$work/a=b"
+ln -s "$BASH" "$work/a=b"
 is "a path with = is a command too" 'ok 1' "$("$lib_srcdir/tests/watchdog.sh" "$work/a=b" -c 'echo ok 1' | tail -n 1)"
 is "a process that is left behind is killed" 'exit 0' "$(run 'setsid bash -c "sleep 300; echo alive" &')"
 # A process shows no environment in the middle of an exec. An empty one has that effect for longer.
