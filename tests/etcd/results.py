@@ -1,5 +1,6 @@
 """Transactions whose ranges hold more than a response may. The node allows responses of 8 MiB."""
 # needs: module:grpc module:etcd3
+# stages: full:gcc full:asan
 import json
 
 from client import Gateway, Status, etcd_error, prefix

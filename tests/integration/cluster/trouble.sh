@@ -2,7 +2,7 @@
 # What a cluster does without a majority, without an answer, without disk space and without file
 # descriptors: honest errors, and by itself back to work.
 #
-# stages: gcc full:asan tsan
+# stages: full:gcc full:asan tsan
 # order: first
 # shellcheck disable=SC2317
 set -u

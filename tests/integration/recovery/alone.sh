@@ -2,7 +2,7 @@
 # Two of three nodes are lost for good.  The third goes on alone, after an operator has said yes, with every
 # acknowledged write; the others come back empty and join it.
 #
-# stages: gcc full:asan tsan
+# stages: full:gcc full:asan tsan
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/harness/lib.sh

@@ -1,6 +1,6 @@
 """A node knows beforehand whether a snapshot or a defragmentation fits on its disk."""
 # needs: cc plugin:lmdb namespace:mount
-# stages: gcc full:asan
+# stages: full:gcc full:asan
 import os
 import shutil
 import subprocess

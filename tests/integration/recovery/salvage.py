@@ -1,6 +1,6 @@
 """After a recovery, each key is as its clients were told, or the report has named it."""
 # needs: plugin:lmdb namespace:mount
-# stages: gcc full:asan
+# stages: full:gcc full:asan
 import json
 import os
 import random

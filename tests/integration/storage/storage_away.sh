@@ -2,6 +2,7 @@
 # Storage that is away, hangs, has lost its content or breaks its contract: no wrong answer, writes go on
 # through that node, it says what the matter is, and it is back by itself.
 #
+# stages: full:gcc full:asan tsan
 # order: first
 # shellcheck disable=SC2317
 set -u

@@ -3,5 +3,5 @@
 # The entry of the second restore is still in the logs.
 #
 # It varies the files that a node finds, and shows ThreadSanitizer no more than upgrade.sh does.
-# stages: full:gcc asan
+# stages: gcc full:asan
 exec "$(dirname "$0")/upgrade_0.2.sh" 0.3.0

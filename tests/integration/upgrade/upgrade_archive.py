@@ -4,6 +4,7 @@ A sample has two encrypted timelines.  The second continues the first, and delet
 Sample 1 is from release 0.4, sample 2 also has claims, and sample 3 has its times in the entries.
 The arguments `make FILE` write a new sample.
 """
+# stages: gcc full:asan tsan
 import contextlib
 import os
 import re

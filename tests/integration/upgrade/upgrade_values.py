@@ -4,6 +4,7 @@ A sample has all three. In that of 0.5.0, log entries and history blocks are com
 records, log entries of version 6, a state of version 11, and a backup of version 2.
 The arguments `make FILE [PREFIX]` write a sample, with this build or an installed release.
 """
+# stages: gcc full:asan tsan
 # needs: plugin:lmdb
 import json
 import shutil
