@@ -10,57 +10,182 @@ noinst_LIBRARIES += libdkvctl.a
 libdkvctl_a_CPPFLAGS = $(cli_cppflags)
 libdkvctl_a_CFLAGS = $(AM_CFLAGS) $(DKV_PIE_CFLAGS)
 libdkvctl_a_SOURCES = \
-    cli/args/complete.c cli/args/complete.h cli/args/help.c cli/args/help.h cli/args/manual.c \
-    cli/args/parse.c cli/args/parse.h cli/args/table.c cli/args/table.h cli/client/call.c \
-    cli/client/client.c cli/client/client.h cli/client/debug.c cli/client/endpoint.c \
-    cli/client/endpoint.h cli/client/open.c cli/client/private.h cli/client/transfer.c \
-    cli/client/verdict.c cli/client/verdict.h cli/commands/about.c cli/commands/bench.c \
-    cli/commands/commands.h cli/commands/common.c cli/commands/guard.c cli/commands/guard.h \
-    cli/commands/health.c cli/commands/import.c cli/commands/inspect.c cli/commands/keys.c \
-    cli/commands/lease.c cli/commands/list.c cli/commands/lock.c cli/commands/members.c \
-    cli/commands/new_file.c cli/commands/new_file.h cli/commands/snapshot.c cli/commands/status.c \
-    cli/commands/tar.c cli/commands/tar.h cli/commands/token.c cli/commands/txn.c cli/commands/watch.c \
-    cli/commands/archive.c cli/args/config.c cli/args/config.h \
+    cli/args/complete.c \
+    cli/args/complete.h \
+    cli/args/config.c \
+    cli/args/config.h \
+    cli/args/help.c \
+    cli/args/help.h \
+    cli/args/manual.c \
+    cli/args/parse.c \
+    cli/args/parse.h \
+    cli/args/table.c \
+    cli/args/table.h \
+    cli/client/call.c \
+    cli/client/client.c \
+    cli/client/client.h \
+    cli/client/debug.c \
+    cli/client/endpoint.c \
+    cli/client/endpoint.h \
+    cli/client/login.c \
+    cli/client/login.h \
+    cli/client/open.c \
+    cli/client/private.h \
+    cli/client/transfer.c \
+    cli/client/verdict.c \
+    cli/client/verdict.h \
+    cli/commands/about.c \
+    cli/commands/apply.c \
+    cli/commands/archive.c \
+    cli/commands/backup_file.c \
+    cli/commands/backup_file.h \
+    cli/commands/backups.c \
+    cli/commands/bench.c \
     cli/commands/certificates.c \
-    cli/commands/backups.c cli/commands/hook.c cli/commands/hook.h \
-    cli/commands/reported.c cli/commands/reported.h \
-    cli/etcd/changes.c cli/etcd/changes.h cli/etcd/copy.c cli/etcd/copy.h cli/etcd/gateway.c \
+    cli/commands/commands.h \
+    cli/commands/common.c \
+    cli/commands/guard.c \
+    cli/commands/guard.h \
+    cli/commands/health.c \
+    cli/commands/history.c \
+    cli/commands/hook.c \
+    cli/commands/hook.h \
+    cli/commands/import.c \
+    cli/commands/inspect.c \
+    cli/commands/keys.c \
+    cli/commands/lease.c \
+    cli/commands/list.c \
+    cli/commands/lock.c \
+    cli/commands/members.c \
+    cli/commands/moment.c \
+    cli/commands/new_file.c \
+    cli/commands/new_file.h \
+    cli/commands/patient_output.c \
+    cli/commands/patient_output.h \
+    cli/commands/reported.c \
+    cli/commands/reported.h \
+    cli/commands/revert.c \
+    cli/commands/run.c \
+    cli/commands/snapshot.c \
+    cli/commands/snapshot_export.c \
+    cli/commands/status.c \
+    cli/commands/tar.c \
+    cli/commands/tar.h \
+    cli/commands/to_etcd.c \
+    cli/commands/token.c \
+    cli/commands/txn.c \
+    cli/commands/users.c \
+    cli/commands/watch.c \
+    cli/commands/watch_batch.c \
+    cli/commands/watch_batch.h \
+    cli/etcd/auth.c \
+    cli/etcd/auth.h \
+    cli/etcd/backup.c \
+    cli/etcd/backup.h \
+    cli/etcd/changes.c \
+    cli/etcd/changes.h \
+    cli/etcd/copy.c \
+    cli/etcd/copy.h \
+    cli/etcd/file/bolt.c \
+    cli/etcd/file/bolt.h \
+    cli/etcd/file/buckets.h \
+    cli/etcd/file/buckets_keys.c \
+    cli/etcd/file/buckets_meta.c \
+    cli/etcd/file/buckets_users.c \
+    cli/etcd/file/convert.c \
+    cli/etcd/file/convert.h \
+    cli/etcd/file/hash.c \
+    cli/etcd/file/hash.h \
+    cli/etcd/file/protobuf.c \
+    cli/etcd/file/protobuf.h \
+    cli/etcd/file/unzip.c \
+    cli/etcd/file/unzip.h \
+    cli/etcd/file/wal.c \
+    cli/etcd/file/wal.h \
+    cli/etcd/gateway.c \
     cli/etcd/gateway.h \
-    cli/client/login.c cli/client/login.h cli/commands/users.c cli/etcd/users.c cli/etcd/users.h \
-    cli/exit.h cli/fields.c cli/fields.h cli/import/batch.c cli/import/batch.h cli/import/csv.c \
-    cli/import/json.c cli/import/json_record.c cli/import/json_record.h cli/import/reader.c \
-    cli/import/reader.h cli/import/source.c cli/import/source.h cli/import/spool.c cli/import/spool.h \
-    cli/import/room.c cli/import/room.h \
-    cli/import/upload.c cli/import/upload.h cli/status/advice.c cli/status/print.c cli/status/report.c \
-    cli/status/report.h cli/status/survey.c cli/status/survey.h cli/term/escape.c cli/term/escape.h \
-    cli/status/old_warnings.c cli/status/warnings.c \
-    cli/status/writers.c cli/status/writers.h \
-    cli/term/grid.c cli/term/grid.h cli/term/progress.c \
-    cli/term/progress.h cli/term/term.c cli/term/term.h
-libdkvctl_a_SOURCES += cli/commands/backup_file.c cli/commands/backup_file.h cli/commands/to_etcd.c \
-    cli/commands/patient_output.c cli/commands/patient_output.h cli/etcd/load.c cli/etcd/load.h
-libdkvctl_a_SOURCES += cli/export/document.c cli/export/document.h cli/export/env.c cli/export/env.h \
-    cli/export/json_tree.c cli/export/json_tree.h cli/import/env.c cli/import/json_tree.c \
-    cli/export/export.c cli/export/export.h cli/import/json_value.c cli/import/json_value.h \
-    cli/commands/snapshot_export.c
-libdkvctl_a_SOURCES += cli/commands/history.c cli/commands/moment.c cli/commands/revert.c \
-    cli/revert/compare.c cli/revert/compare.h cli/revert/version.c cli/revert/version.h \
-    cli/revert/writer.c cli/revert/writer.h
-libdkvctl_a_SOURCES += cli/plan/plan.c cli/plan/plan.h cli/plan/state.c cli/plan/state.h \
-    cli/plan/write.c cli/plan/write.h
-libdkvctl_a_SOURCES += cli/import/directory.c cli/import/directory.h cli/import/input.c \
-    cli/import/input.h cli/import/records.c cli/import/records.h
-libdkvctl_a_SOURCES += cli/etcd/auth.c cli/etcd/auth.h cli/etcd/backup.c cli/etcd/backup.h \
-    cli/etcd/load_users.c cli/etcd/load_users.h cli/etcd/file/bolt.c cli/etcd/file/bolt.h \
-    cli/etcd/file/buckets.h cli/etcd/file/buckets_keys.c cli/etcd/file/buckets_meta.c \
-    cli/etcd/file/buckets_users.c cli/etcd/file/convert.c cli/etcd/file/convert.h \
-    cli/etcd/file/hash.c cli/etcd/file/hash.h cli/etcd/file/protobuf.c cli/etcd/file/protobuf.h \
-    cli/etcd/file/unzip.c cli/etcd/file/unzip.h cli/etcd/file/wal.c cli/etcd/file/wal.h
-libdkvctl_a_SOURCES += cli/purge/copies.c cli/purge/copies.h cli/purge/purge.c
-libdkvctl_a_SOURCES += cli/commands/apply.c cli/settings/diff.c cli/settings/diff.h \
-    cli/settings/wanted.c cli/settings/wanted.h
-libdkvctl_a_SOURCES += cli/commands/run.c cli/settings/variable.c cli/settings/variable.h
-libdkvctl_a_SOURCES += cli/commands/watch_batch.c cli/commands/watch_batch.h
+    cli/etcd/load.c \
+    cli/etcd/load.h \
+    cli/etcd/load_users.c \
+    cli/etcd/load_users.h \
+    cli/etcd/users.c \
+    cli/etcd/users.h \
+    cli/exit.h \
+    cli/export/document.c \
+    cli/export/document.h \
+    cli/export/env.c \
+    cli/export/env.h \
+    cli/export/export.c \
+    cli/export/export.h \
+    cli/export/json_tree.c \
+    cli/export/json_tree.h \
+    cli/fields.c \
+    cli/fields.h \
+    cli/import/batch.c \
+    cli/import/batch.h \
+    cli/import/csv.c \
+    cli/import/directory.c \
+    cli/import/directory.h \
+    cli/import/env.c \
+    cli/import/input.c \
+    cli/import/input.h \
+    cli/import/json.c \
+    cli/import/json_record.c \
+    cli/import/json_record.h \
+    cli/import/json_tree.c \
+    cli/import/json_value.c \
+    cli/import/json_value.h \
+    cli/import/reader.c \
+    cli/import/reader.h \
+    cli/import/records.c \
+    cli/import/records.h \
+    cli/import/room.c \
+    cli/import/room.h \
+    cli/import/source.c \
+    cli/import/source.h \
+    cli/import/spool.c \
+    cli/import/spool.h \
+    cli/import/upload.c \
+    cli/import/upload.h \
+    cli/plan/plan.c \
+    cli/plan/plan.h \
+    cli/plan/state.c \
+    cli/plan/state.h \
+    cli/plan/write.c \
+    cli/plan/write.h \
+    cli/purge/copies.c \
+    cli/purge/copies.h \
+    cli/purge/purge.c \
+    cli/revert/compare.c \
+    cli/revert/compare.h \
+    cli/revert/version.c \
+    cli/revert/version.h \
+    cli/revert/writer.c \
+    cli/revert/writer.h \
+    cli/settings/diff.c \
+    cli/settings/diff.h \
+    cli/settings/variable.c \
+    cli/settings/variable.h \
+    cli/settings/wanted.c \
+    cli/settings/wanted.h \
+    cli/status/advice.c \
+    cli/status/old_warnings.c \
+    cli/status/print.c \
+    cli/status/report.c \
+    cli/status/report.h \
+    cli/status/survey.c \
+    cli/status/survey.h \
+    cli/status/warnings.c \
+    cli/status/writers.c \
+    cli/status/writers.h \
+    cli/term/escape.c \
+    cli/term/escape.h \
+    cli/term/grid.c \
+    cli/term/grid.h \
+    cli/term/progress.c \
+    cli/term/progress.h \
+    cli/term/term.c \
+    cli/term/term.h
 
 bin_PROGRAMS += dkvctl
 dkvctl_SOURCES = cli/main.c
