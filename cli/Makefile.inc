@@ -37,8 +37,6 @@ libdkvctl_a_SOURCES = \
     cli/commands/about.c \
     cli/commands/apply.c \
     cli/commands/archive.c \
-    cli/commands/backup_file.c \
-    cli/commands/backup_file.h \
     cli/commands/backups.c \
     cli/commands/bench.c \
     cli/commands/certificates.c \
@@ -58,10 +56,6 @@ libdkvctl_a_SOURCES = \
     cli/commands/lock.c \
     cli/commands/members.c \
     cli/commands/moment.c \
-    cli/commands/new_file.c \
-    cli/commands/new_file.h \
-    cli/commands/patient_output.c \
-    cli/commands/patient_output.h \
     cli/commands/reported.c \
     cli/commands/reported.h \
     cli/commands/revert.c \
@@ -69,8 +63,6 @@ libdkvctl_a_SOURCES = \
     cli/commands/snapshot.c \
     cli/commands/snapshot_export.c \
     cli/commands/status.c \
-    cli/commands/tar.c \
-    cli/commands/tar.h \
     cli/commands/to_etcd.c \
     cli/commands/token.c \
     cli/commands/txn.c \
@@ -121,6 +113,18 @@ libdkvctl_a_SOURCES = \
     cli/export/json_tree.h \
     cli/fields.c \
     cli/fields.h \
+    cli/files/backup_file.c \
+    cli/files/backup_file.h \
+    cli/files/new_file.c \
+    cli/files/new_file.h \
+    cli/files/patient_output.c \
+    cli/files/patient_output.h \
+    cli/files/spool.c \
+    cli/files/spool.h \
+    cli/files/stream.c \
+    cli/files/stream.h \
+    cli/files/tar.c \
+    cli/files/tar.h \
     cli/import/batch.c \
     cli/import/batch.h \
     cli/import/csv.c \
@@ -143,8 +147,6 @@ libdkvctl_a_SOURCES = \
     cli/import/room.h \
     cli/import/source.c \
     cli/import/source.h \
-    cli/import/spool.c \
-    cli/import/spool.h \
     cli/import/upload.c \
     cli/import/upload.h \
     cli/plan/plan.c \

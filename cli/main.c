@@ -10,6 +10,7 @@
 #include "cli/args/help.h"
 #include "cli/client/login.h"
 #include "cli/commands/commands.h"
+#include "cli/files/stream.h"
 
 static int print_text(FILE *stream, struct buf *text, int exit)
 {

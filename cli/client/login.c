@@ -5,7 +5,9 @@
 #include <unistd.h>
 
 #include "base/mem.h"
-#include "cli/commands/commands.h"
+#include "cli/fields.h"
+#include "cli/files/stream.h"
+#include "cli/term/term.h"
 
 enum { PASSWORD_FILE_MAX = 4096 };
 

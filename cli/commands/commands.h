@@ -79,14 +79,4 @@ json_t *ctl_max_writes(const struct ctl *ctl);
 /* Prints the object and frees it. */
 void ctl_print_new(json_t *json);
 
-/* "-" is standard input.  NULL after it has said why. */
-FILE *input_open(const char *path);
-void input_close(FILE *file);
-const char *input_name(const char *path);
-int input_read_all(const char *path, size_t max, struct buf *to);
-
-int exit_of_errno(int error);
-/* Says why a program cannot be run, and returns 126 or 127 as a shell would. */
-int report_exec_failure(const char *program, int error);
-
 #endif

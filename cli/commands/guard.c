@@ -13,6 +13,7 @@
 
 #include "base/clock.h"
 #include "cli/commands/commands.h"
+#include "cli/files/stream.h"
 
 /* The time-out of poll() pauses during suspend, and the lease does not. */
 enum { LONGEST_SLEEP_MS = 100, CANNOT_EXECUTE = 126, SIGNALED = 128 };

@@ -12,6 +12,7 @@
 
 #include "base/text.h"
 #include "cli/commands/commands.h"
+#include "cli/files/stream.h"
 
 #define PREFIX "DKVCTL_WATCH_"
 

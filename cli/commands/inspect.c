@@ -5,8 +5,8 @@
 
 #include "base/clock.h"
 #include "cli/commands/commands.h"
-#include "cli/commands/new_file.h"
-#include "cli/commands/tar.h"
+#include "cli/files/new_file.h"
+#include "cli/files/tar.h"
 #include "cli/status/report.h"
 #include "cli/status/survey.h"
 #include "cli/status/writers.h"

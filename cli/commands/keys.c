@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "cli/commands/commands.h"
+#include "cli/files/stream.h"
 #include "cli/import/reader.h"
 #include "cli/term/escape.h"
 

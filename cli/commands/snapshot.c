@@ -6,13 +6,14 @@
 #include "access/timestamp.h"
 #include "base/clock.h"
 #include "base/slice.h"
-#include "cli/commands/backup_file.h"
 #include "cli/commands/commands.h"
-#include "cli/commands/new_file.h"
-#include "cli/commands/patient_output.h"
 #include "cli/etcd/copy.h"
 #include "cli/etcd/file/convert.h"
-#include "cli/import/spool.h"
+#include "cli/files/backup_file.h"
+#include "cli/files/new_file.h"
+#include "cli/files/patient_output.h"
+#include "cli/files/spool.h"
+#include "cli/files/stream.h"
 #include "kv/files/backup.h"
 
 /* The cluster copies the file to a majority, saves its content and loads the file before it

@@ -5,10 +5,11 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "cli/commands/backup_file.h"
 #include "cli/commands/commands.h"
 #include "cli/export/export.h"
-#include "cli/import/spool.h"
+#include "cli/files/backup_file.h"
+#include "cli/files/spool.h"
+#include "cli/files/stream.h"
 
 struct place {
     size_t key_offset, key_len; /* in `keys` */

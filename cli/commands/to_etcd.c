@@ -4,6 +4,7 @@
 
 #include "cli/commands/commands.h"
 #include "cli/etcd/load.h"
+#include "cli/files/stream.h"
 #include "cli/term/escape.h"
 
 static bool do_revisions_rise(const struct load_result *result)

@@ -2,6 +2,7 @@
 
 #include "base/typed.h"
 #include "cli/commands/commands.h"
+#include "cli/files/stream.h"
 
 enum { TXN_MAX_BYTES = 64 << 20 };
 

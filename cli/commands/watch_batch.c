@@ -4,7 +4,7 @@
 
 #include "base/assert.h"
 #include "cli/commands/hook.h"
-#include "cli/import/spool.h"
+#include "cli/files/spool.h"
 
 /* Each batch has its own file, because a child of the last command may still read that one's. */
 static int begin(struct watch_batch *batch)

@@ -6,9 +6,10 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "cli/commands/backup_file.h"
 #include "cli/commands/commands.h"
-#include "cli/import/spool.h"
+#include "cli/files/backup_file.h"
+#include "cli/files/spool.h"
+#include "cli/files/stream.h"
 #include "kv/lease.h"
 
 /* A batch fits etcd's defaults of --max-txn-ops and --max-request-bytes. */

@@ -8,8 +8,9 @@
 #include "base/assert.h"
 #include "cli/commands/commands.h"
 #include "cli/export/env.h"
+#include "cli/files/spool.h"
+#include "cli/files/stream.h"
 #include "cli/import/reader.h"
-#include "cli/import/spool.h"
 #include "cli/term/escape.h"
 
 static enum import_format import_format_of(const struct export_document *document)

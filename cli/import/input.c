@@ -8,8 +8,9 @@
 
 #include "base/mem.h"
 #include "cli/commands/commands.h"
+#include "cli/files/spool.h"
+#include "cli/files/stream.h"
 #include "cli/import/directory.h"
-#include "cli/import/spool.h"
 
 struct reading {
     const struct args *args;

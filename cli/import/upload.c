@@ -8,8 +8,8 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "cli/fields.h"
+#include "cli/files/spool.h"
 #include "cli/import/batch.h"
-#include "cli/import/spool.h"
 #include "cli/term/term.h"
 
 enum {

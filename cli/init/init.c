@@ -4,6 +4,7 @@
 
 #include "base/error.h"
 #include "base/mem.h"
+#include "cli/files/stream.h"
 #include "cli/init/directory.h"
 #include "cli/init/kubernetes.h"
 #include "conf/conf.h"

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "base/slice.h"
+#include "cli/files/stream.h"
 #include "cli/init/kubernetes.h"
 #include "cli/init/sync.h"
 #include "setup/pem.h"

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/minmax.h"
 #include "base/slice.h"
+#include "cli/files/stream.h"
 #include "cli/init/kubernetes.h"
 
 /* --- what the nodes have --- */

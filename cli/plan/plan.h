@@ -7,7 +7,7 @@
 #define CLI_PLAN_PLAN_H
 
 #include "cli/commands/commands.h"
-#include "cli/import/spool.h"
+#include "cli/files/spool.h"
 
 enum plan_action { PLAN_CREATE, PLAN_CHANGE, PLAN_DELETE, PLAN_SKIP, PLAN_ACTIONS };
 

@@ -3,8 +3,8 @@
 #ifndef CLI_SETTINGS_WANTED_H
 #define CLI_SETTINGS_WANTED_H
 
+#include "cli/files/spool.h"
 #include "cli/import/records.h"
-#include "cli/import/spool.h"
 #include "kv/record.h"
 
 struct wanted_key {

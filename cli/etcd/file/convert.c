@@ -6,12 +6,13 @@
 #include <unistd.h>
 
 #include "base/slice.h"
-#include "cli/commands/backup_file.h"
 #include "cli/commands/commands.h"
 #include "cli/etcd/file/hash.h"
 #include "cli/etcd/file/unzip.h"
 #include "cli/etcd/file/wal.h"
-#include "cli/import/spool.h"
+#include "cli/files/backup_file.h"
+#include "cli/files/spool.h"
+#include "cli/files/stream.h"
 
 struct conversion {
     struct bolt bolt;

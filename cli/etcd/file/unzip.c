@@ -10,7 +10,7 @@
 
 #include "base/assert.h"
 #include "base/codec.h"
-#include "cli/commands/backup_file.h"
+#include "cli/files/backup_file.h"
 #include "cli/term/progress.h"
 
 enum { PIECE_BYTES = 256 << 10 };

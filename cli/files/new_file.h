@@ -1,7 +1,7 @@
 /* A file that takes its name only when it is complete and on disk.  Until then an older file of
  * that name is untouched, and a signal that ends dkvctl removes the new one.  One at a time. */
-#ifndef CLI_COMMANDS_NEW_FILE_H
-#define CLI_COMMANDS_NEW_FILE_H
+#ifndef CLI_FILES_NEW_FILE_H
+#define CLI_FILES_NEW_FILE_H
 
 #include <limits.h>
 #include <stdbool.h>

@@ -1,4 +1,4 @@
-#include "cli/commands/new_file.h"
+#include "cli/files/new_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -10,7 +10,9 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "cli/commands/commands.h"
+#include "cli/exit.h"
+#include "cli/files/stream.h"
+#include "cli/term/term.h"
 
 enum { FLUSH_BYTES = 8 << 20 };
 

@@ -1,4 +1,4 @@
-#include "cli/commands/patient_output.h"
+#include "cli/files/patient_output.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,4 +1,4 @@
-#include "cli/commands/tar.h"
+#include "cli/files/tar.h"
 
 #include <ctype.h>
 #include <stdbool.h>

@@ -1,11 +1,14 @@
-#include "cli/commands/backup_file.h"
+#include "cli/files/backup_file.h"
 
 #include <errno.h>
 #include <string.h>
 #include <sys/stat.h>
 
-#include "cli/commands/commands.h"
-#include "cli/import/spool.h"
+#include "cli/exit.h"
+#include "cli/files/spool.h"
+#include "cli/files/stream.h"
+#include "cli/term/progress.h"
+#include "cli/term/term.h"
 
 enum { READ_BYTES = 256 * 1024 };
 

@@ -1,6 +1,6 @@
 /* Writes a ustar archive of regular files.  Pure; each function appends to `to`. */
-#ifndef CLI_COMMANDS_TAR_H
-#define CLI_COMMANDS_TAR_H
+#ifndef CLI_FILES_TAR_H
+#define CLI_FILES_TAR_H
 
 #include "base/buf.h"
 

@@ -1,7 +1,7 @@
-/* Checked records in an unnamed temporary file.  So an import writes exactly what it has checked,
- * even if the file is a pipe or changes meanwhile. */
-#ifndef CLI_IMPORT_SPOOL_H
-#define CLI_IMPORT_SPOOL_H
+/* Records in an unnamed temporary file.  So a command needs little memory, and writes exactly what
+ * it has checked, even if its input is a pipe or changes meanwhile. */
+#ifndef CLI_FILES_SPOOL_H
+#define CLI_FILES_SPOOL_H
 
 #include <stdbool.h>
 #include <stdio.h>

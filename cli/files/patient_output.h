@@ -2,8 +2,8 @@
  *
  * A node drops a client that stops reading. So the download goes on slowly during a pause, into a
  * bounded backlog. That is in memory, because what is piped into gpg must not reach a disk. */
-#ifndef CLI_COMMANDS_PATIENT_OUTPUT_H
-#define CLI_COMMANDS_PATIENT_OUTPUT_H
+#ifndef CLI_FILES_PATIENT_OUTPUT_H
+#define CLI_FILES_PATIENT_OUTPUT_H
 
 #include <stdbool.h>
 

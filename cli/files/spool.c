@@ -1,4 +1,4 @@
-#include "cli/import/spool.h"
+#include "cli/files/spool.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -9,7 +9,8 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "cli/commands/commands.h"
+#include "cli/files/stream.h"
+#include "cli/term/term.h"
 
 void spool_record_fini(struct spool_record *record)
 {

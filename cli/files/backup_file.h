@@ -1,6 +1,6 @@
 /* Reads a backup (kv/files/backup.h) from a file. */
-#ifndef CLI_COMMANDS_BACKUP_FILE_H
-#define CLI_COMMANDS_BACKUP_FILE_H
+#ifndef CLI_FILES_BACKUP_FILE_H
+#define CLI_FILES_BACKUP_FILE_H
 
 #include <stdio.h>
 
