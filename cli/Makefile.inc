@@ -41,7 +41,6 @@ libdkvctl_a_SOURCES = \
     cli/commands/bench.c \
     cli/commands/certificates.c \
     cli/commands/commands.h \
-    cli/commands/common.c \
     cli/commands/guard.c \
     cli/commands/guard.h \
     cli/commands/health.c \
@@ -55,7 +54,6 @@ libdkvctl_a_SOURCES = \
     cli/commands/list.c \
     cli/commands/lock.c \
     cli/commands/members.c \
-    cli/commands/moment.c \
     cli/commands/reported.c \
     cli/commands/reported.h \
     cli/commands/revert.c \
@@ -70,6 +68,10 @@ libdkvctl_a_SOURCES = \
     cli/commands/watch.c \
     cli/commands/watch_batch.c \
     cli/commands/watch_batch.h \
+    cli/ctl/backups.c \
+    cli/ctl/ctl.c \
+    cli/ctl/ctl.h \
+    cli/ctl/moment.c \
     cli/etcd/auth.c \
     cli/etcd/auth.h \
     cli/etcd/backup.c \

@@ -1,6 +1,7 @@
 /* diff and apply. */
 #include <inttypes.h>
 
+#include "cli/commands/commands.h"
 #include "cli/plan/write.h"
 #include "cli/settings/diff.h"
 #include "cli/term/escape.h"

@@ -4,28 +4,6 @@
 #include "cli/commands/commands.h"
 #include "cli/status/survey.h"
 
-int ctl_list_backups(struct ctl *ctl, const json_t *node, json_t *backups)
-{
-    struct endpoint endpoint;
-    struct call call = {.only = &endpoint};
-    int exit;
-
-    snprintf(endpoint.url, sizeof(endpoint.url), "%s", field_text(node, "endpoint"));
-    do {
-        call_path(&call, "/backups", slice_of_text(""));
-        if (call.json != NULL)
-            call_query(&call, "after", slice_of_text(field_text(call.json, "next")));
-        exit = client_try(&ctl->client, &call);
-        survey_merge_entries(backups, json_object_get(call.json, "backups"), node);
-    } while (exit == CTL_OK && field_exists(call.json, "next"));
-    if (call.status == 404)
-        exit = say_error(CTL_FAILED, "%s: listing backups needs dkv 0.4", field_text(node, "name"));
-    else if (exit != CTL_OK)
-        say_error(exit, "%s: %s", field_text(node, "name"), call.verdict.text);
-    call_fini(&call);
-    return exit;
-}
-
 static void add_row(struct grid *grid, const json_t *backup)
 {
     struct human size = human_size(field_number(backup, "size_bytes"));

@@ -2,19 +2,7 @@
 #ifndef CLI_COMMANDS_COMMANDS_H
 #define CLI_COMMANDS_COMMANDS_H
 
-#include "base/human.h"
-#include "cli/client/client.h"
-#include "cli/fields.h"
-#include "cli/term/grid.h"
-
-/* In the order of the choices of --output. */
-enum output { OUTPUT_TABLE, OUTPUT_JSON, OUTPUT_RAW };
-
-struct ctl {
-    struct args args;
-    struct client client;
-    enum output output;
-};
+#include "cli/ctl/ctl.h"
 
 int run_get(struct ctl *ctl), run_put(struct ctl *ctl), run_del(struct ctl *ctl);
 int run_list(struct ctl *ctl), run_count(struct ctl *ctl), run_export(struct ctl *ctl);
@@ -50,33 +38,5 @@ int run_auth_disable(struct ctl *ctl), run_auth_status(struct ctl *ctl);
 int run_auth_login(struct ctl *ctl);
 int run_bench(struct ctl *ctl), run_debug_bundle(struct ctl *ctl);
 int run_completion(struct ctl *ctl), run_version(struct ctl *ctl);
-
-/* What the commands share. */
-
-/* Empty if it was not given. */
-struct dkv_slice ctl_operand(const struct ctl *ctl, size_t index);
-/* Refuses an empty first operand, which would address the whole collection. */
-int ctl_check_name(const struct ctl *ctl, const char *what);
-/* Refuses two flags that exclude each other. */
-int ctl_check_exclusive(const struct ctl *ctl, int one, int other);
-/* Adds --stale and --revision to the query. */
-void ctl_add_consistency(const struct ctl *ctl, struct call *call);
-/* Turns --time into --revision, and leaves a failure in the call, unreported. */
-void ctl_try_time(struct ctl *ctl, struct call *call);
-/* Turns --time, if it is given, into --revision. */
-int ctl_resolve_time(struct ctl *ctl);
-/* The same, and one of the two must be given. */
-int ctl_require_moment(struct ctl *ctl);
-/* As client_try, but it goes on to the next endpoint while a node lacks that part of the past. */
-int ctl_read_past(struct ctl *ctl, struct call *call);
-/* Adds the saved backups of a node of a survey to the array, and says why that has failed. */
-int ctl_list_backups(struct ctl *ctl, const json_t *node, json_t *backups);
-int ctl_count_keys(struct ctl *ctl, struct dkv_slice prefix, uint64_t *count_out);
-/* As client_do, with a JSON body, which it takes.  NULL stands for text that was not UTF-8. */
-int ctl_send_json(struct ctl *ctl, struct call *call, json_t *body);
-/* Gives the number of --max-writes, or NULL. */
-json_t *ctl_max_writes(const struct ctl *ctl);
-/* Prints the object and frees it. */
-void ctl_print_new(json_t *json);
 
 #endif

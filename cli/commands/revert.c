@@ -1,5 +1,6 @@
 #include <inttypes.h>
 
+#include "cli/commands/commands.h"
 #include "cli/plan/write.h"
 #include "cli/revert/compare.h"
 

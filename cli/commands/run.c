@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/commands/commands.h"
 #include "cli/files/stream.h"
 #include "cli/plan/state.h"
 #include "cli/settings/variable.h"

@@ -5,11 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/text.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "cli/client/login.h"
-#include "cli/commands/commands.h"
+#include "cli/ctl/ctl.h"
 #include "cli/term/escape.h"
 
 enum { KEY_SHOWN_MAX = 80 };

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "cli/commands/commands.h"
+#include "cli/ctl/ctl.h"
 #include "cli/files/backup_file.h"
 #include "cli/files/spool.h"
 #include "cli/files/stream.h"

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 
 #include "base/text.h"
-#include "cli/commands/commands.h"
+#include "cli/ctl/ctl.h"
 
 int export_open(struct exporter *exporter, const struct args *args, struct dkv_slice prefix)
 {

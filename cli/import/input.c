@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 
 #include "base/mem.h"
-#include "cli/commands/commands.h"
+#include "cli/ctl/ctl.h"
 #include "cli/files/spool.h"
 #include "cli/files/stream.h"
 #include "cli/import/directory.h"

@@ -3,7 +3,7 @@
 #ifndef CLI_INIT_COMMANDS_H
 #define CLI_INIT_COMMANDS_H
 
-#include "cli/commands/commands.h"
+#include "cli/ctl/ctl.h"
 
 int run_init(struct ctl *ctl);
 int run_bundle_add(struct ctl *ctl), run_bundle_replace(struct ctl *ctl);

@@ -2,7 +2,7 @@
 #ifndef CLI_INIT_RECOVERABLE_H
 #define CLI_INIT_RECOVERABLE_H
 
-#include "cli/commands/commands.h"
+#include "cli/ctl/ctl.h"
 
 /* Adds to the report's warnings if the configuration file is in the cluster's directory, or that is
  * the working directory.  It changes no file. */

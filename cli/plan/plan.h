@@ -6,7 +6,7 @@
 #ifndef CLI_PLAN_PLAN_H
 #define CLI_PLAN_PLAN_H
 
-#include "cli/commands/commands.h"
+#include "cli/ctl/ctl.h"
 #include "cli/files/spool.h"
 
 enum plan_action { PLAN_CREATE, PLAN_CHANGE, PLAN_DELETE, PLAN_SKIP, PLAN_ACTIONS };

@@ -2,7 +2,7 @@
 #ifndef CLI_PLAN_STATE_H
 #define CLI_PLAN_STATE_H
 
-#include "cli/commands/commands.h"
+#include "cli/ctl/ctl.h"
 
 /* Set the first four fields, and zero the rest. */
 struct state {

@@ -2,7 +2,7 @@
 #ifndef CLI_PURGE_COPIES_H
 #define CLI_PURGE_COPIES_H
 
-#include "cli/commands/commands.h"
+#include "cli/ctl/ctl.h"
 
 /* Adds "backups" and "archive" to an answer of GET /purge. Returns the exit code, and has said
  * which list is incomplete. */

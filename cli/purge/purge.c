@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "base/clock.h"
+#include "cli/commands/commands.h"
 #include "cli/purge/copies.h"
 #include "cli/term/progress.h"
 

@@ -4,7 +4,7 @@
 #ifndef CLI_REVERT_VERSION_H
 #define CLI_REVERT_VERSION_H
 
-#include "cli/commands/commands.h"
+#include "cli/ctl/ctl.h"
 #include "kv/record.h"
 
 enum version_lock { LOCK_NOT_ASKED, LOCK_NO, LOCK_YES, LOCK_UNKNOWN };

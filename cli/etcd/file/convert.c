@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "base/slice.h"
-#include "cli/commands/commands.h"
+#include "cli/ctl/ctl.h"
 #include "cli/etcd/file/hash.h"
 #include "cli/etcd/file/unzip.h"
 #include "cli/etcd/file/wal.h"

@@ -1,6 +1,6 @@
-#include <stdlib.h>
+#include "cli/ctl/ctl.h"
 
-#include "cli/commands/commands.h"
+#include <stdlib.h>
 
 struct dkv_slice ctl_operand(const struct ctl *ctl, size_t index)
 {

@@ -1,5 +1,5 @@
 /* --revision and --time. */
-#include "cli/commands/commands.h"
+#include "cli/ctl/ctl.h"
 
 int ctl_read_past(struct ctl *ctl, struct call *call)
 {
