@@ -14,6 +14,8 @@ libdkvctl_a_SOURCES = \
     cli/args/complete.h \
     cli/args/config.c \
     cli/args/config.h \
+    cli/args/endpoint.c \
+    cli/args/endpoint.h \
     cli/args/help.c \
     cli/args/help.h \
     cli/args/manual.c \
@@ -25,8 +27,6 @@ libdkvctl_a_SOURCES = \
     cli/client/client.c \
     cli/client/client.h \
     cli/client/debug.c \
-    cli/client/endpoint.c \
-    cli/client/endpoint.h \
     cli/client/login.c \
     cli/client/login.h \
     cli/client/open.c \
@@ -54,6 +54,7 @@ libdkvctl_a_SOURCES = \
     cli/commands/list.c \
     cli/commands/lock.c \
     cli/commands/members.c \
+    cli/commands/purge.c \
     cli/commands/reported.c \
     cli/commands/reported.h \
     cli/commands/revert.c \
@@ -159,7 +160,6 @@ libdkvctl_a_SOURCES = \
     cli/plan/write.h \
     cli/purge/copies.c \
     cli/purge/copies.h \
-    cli/purge/purge.c \
     cli/revert/compare.c \
     cli/revert/compare.h \
     cli/revert/version.c \

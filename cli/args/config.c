@@ -11,7 +11,7 @@
 
 #include "base/mem.h"
 #include "base/typed.h"
-#include "cli/client/endpoint.h"
+#include "cli/args/endpoint.h"
 #include "cli/fields.h"
 #include "common/unreadable.h"
 #include "conf/suggest.h"

@@ -7,8 +7,8 @@
 #include <jansson.h>
 #include <stdio.h>
 
+#include "cli/args/endpoint.h"
 #include "cli/args/parse.h"
-#include "cli/client/endpoint.h"
 #include "cli/term/progress.h"
 
 #define CLIENT_FOREVER UINT64_MAX

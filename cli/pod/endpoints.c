@@ -4,7 +4,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "cli/client/endpoint.h"
+#include "cli/args/endpoint.h"
 #include "cli/pod/api.h"
 #include "setup/pem.h"
 

@@ -1,9 +1,9 @@
 #include "cli_test.h"
 
 #include "cli/args/complete.h"
+#include "cli/args/endpoint.h"
 #include "cli/args/help.h"
 #include "cli/args/parse.h"
-#include "cli/client/endpoint.h"
 
 static struct args args;
 static struct buf text;

@@ -1,6 +1,6 @@
 /* The addresses of nodes, as "http://HOST:PORT" without a slash at the end.  Pure. */
-#ifndef CLI_CLIENT_ENDPOINT_H
-#define CLI_CLIENT_ENDPOINT_H
+#ifndef CLI_ARGS_ENDPOINT_H
+#define CLI_ARGS_ENDPOINT_H
 
 #include <stdbool.h>
 

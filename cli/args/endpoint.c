@@ -1,4 +1,4 @@
-#include "cli/client/endpoint.h"
+#include "cli/args/endpoint.h"
 
 #include <curl/curl.h>
 #include <stdio.h>
