@@ -2,6 +2,9 @@
 # Who may include whom.  A word that ends in / allows everything below; libc is not listed because
 # it is free for all; check_purity.sh looks after what the pure parts take from it.
 #
+# The rows of cli are its layers, from the bottom. A folder may include itself, the headers in cli
+# itself, and those folders of earlier rows that it lists. Their subfolders are not allowed with them.
+#
 # With --print: who does include whom, a line for each folder of core.
 #
 # stages: main lint distcheck
@@ -56,7 +59,27 @@ core/node/peers base/ common/scratch.h trust/lines.h node/ conf/conf.h datadir/d
 core/tools   base/ common/space.h kv/files/footprint.h kv/files/salvage.h access/timestamp.h node/storage/archive_scratch.h archive/catalogue.h archive/verdict.h archive/store/bucket.h conf/ wal/ plugin/ datadir/ replica/snapshot/folder.h admission/identity.h os/addresses.h os/disk_space.h os/first_token.h node/node.h node/start_wait.h node/migration/backend.h node/migration/migration.h node/plugins.h tools/ dkv/ event2/ jansson.h
 core/setup   access/fingerprint.h access/secret.h archive/store/bucket.h archive/store/key_file.h base/ setup/ conf/ admission/identity.h datadir/ kv/command.h kv/txn.h os/first_token.h node/plugins.h wal/inspect.h openssl/
 core/main.c  os/notify.h setup/setup.h tools/ archive/store/bucket.h base/ conf/ datadir/ node/ dkv/ event2/ os/core_dumps.h os/first_token.h os/free_memory.h os/jwt_file.h
-cli          base/ common/bisect.h common/space.h common/unreadable.h cli/ access/edit.h access/secret.h access/timestamp.h access/users.h conf/conf.h conf/suggest.h conf/units.h kv/files/backup.h kv/files/footprint.h kv/files/restore.h kv/lease.h kv/record.h kv/txn.h kv/value.h setup/bundle.h setup/files.h setup/pem.h setup/secrets.h archive/store/fingerprints.h archive/store/key_file.h dkv/types.h curl/ jansson.h openssl/ xxhash.h
+cli          base/ jansson.h
+cli/certs    base/ dkv/types.h setup/files.h setup/pem.h openssl/
+cli/term     base/ jansson.h
+cli/files    base/ cli/term/ kv/files/backup.h
+cli/args     base/ common/unreadable.h conf/suggest.h conf/units.h curl/
+cli/client   base/ cli/args/ cli/files/ cli/term/ curl/ jansson.h
+cli/status   base/ cli/client/ cli/term/ common/space.h jansson.h
+cli/ctl      base/ cli/client/ cli/status/ cli/term/
+cli/import   base/ cli/client/ cli/ctl/ cli/files/ cli/status/ cli/term/ dkv/types.h kv/files/footprint.h kv/txn.h kv/value.h jansson.h xxhash.h
+cli/plan     base/ cli/ctl/ cli/files/ cli/term/ kv/txn.h
+cli/purge    base/ cli/ctl/ cli/status/ cli/term/
+cli/etcd     base/ cli/client/ cli/ctl/ cli/files/ cli/term/ access/edit.h access/users.h common/bisect.h kv/files/backup.h kv/lease.h kv/txn.h
+cli/init     base/ cli/certs/ cli/ctl/ cli/files/ access/secret.h archive/store/fingerprints.h archive/store/key_file.h conf/conf.h setup/bundle.h setup/files.h setup/pem.h setup/secrets.h openssl/
+cli/export   base/ cli/args/ cli/ctl/ cli/files/ cli/import/ cli/term/ jansson.h
+cli/settings base/ cli/files/ cli/import/ cli/plan/ cli/term/ kv/record.h kv/txn.h
+cli/revert   base/ cli/ctl/ cli/plan/ kv/record.h kv/txn.h
+cli/etcd/file base/ cli/ctl/ cli/etcd/ cli/files/ cli/term/ dkv/types.h kv/files/restore.h kv/lease.h kv/txn.h openssl/
+cli/commands base/ cli/args/ cli/client/ cli/ctl/ cli/etcd/ cli/etcd/file/ cli/export/ cli/files/ cli/import/ cli/init/ cli/plan/ cli/purge/ cli/revert/ cli/settings/ cli/status/ cli/term/ access/timestamp.h conf/units.h kv/files/backup.h kv/txn.h jansson.h
+cli/pod      base/ cli/args/ cli/certs/ cli/client/ cli/init/ cli/term/ access/timestamp.h setup/files.h setup/pem.h curl/ openssl/
+cli/args/table.c base/ cli/args/ cli/commands/commands.h cli/init/commands.h cli/init/plan.h
+cli/main.c   base/ cli/args/ cli/client/ cli/commands/ cli/files/
 include/dkv  dkv/ event2/
 TABLE
 
@@ -81,29 +104,33 @@ fi
 
 find cli core include -name '*.[ch]' -type f -exec grep -n '^[[:space:]]*#[[:space:]]*include' /dev/null {} + 2>"$scratch/err" |
     awk -v tablefile="$scratch/table" '
+    function folder_of(path) {
+        sub(/\/[^\/]*$/, "", path)
+        return path
+    }
     BEGIN {
         while ((getline line < tablefile) > 0) {
             split(line, word, " ")
             allowed[word[1]] = substr(line, length(word[1]) + 1) " "
+            for (i = 2; i in word; i++) {
+                if (word[i] ~ /^cli\// && !(folder_of(word[i]) in allowed))
+                    print "check_includes.sh: " word[1] " may not list " word[i] ", which is in no earlier row"
+            }
         }
     }
     {
         split($0, part, ":")
         file = part[1]
-        folder = file
-        sub(/\/[^\/]*$/, "", folder)
-        if (file ~ /^cli\//)
-            folder = "cli"
-        if (file in allowed)
-            folder = file
+        folder = file in allowed ? file : folder_of(file)
         if (folder ~ /^core\/replica\// && !inherits[folder]++)
             allowed[folder] = allowed[folder] allowed["core/replica"]
         if (!match($0, /[<"][^>"]*[>"]/))
             next
         is_ours = substr($0, RSTART, 1) == "\""
         name = substr($0, RSTART + 1, RLENGTH - 2)
-        if (name ~ /(^|\/)\.\.?\// || (!is_ours && ("core/" substr(name, 1, index(name, "/") - 1)) in allowed &&
-                                     (getline line < ("core/" name)) >= 0)) {
+        if (name ~ /(^|\/)\.\.?\// || (!is_ours && name ~ /^cli\//) ||
+            (!is_ours && ("core/" substr(name, 1, index(name, "/") - 1)) in allowed &&
+             (getline line < ("core/" name)) >= 0)) {
             print file ":" part[2] ": write a header of the project in quotes, with its path below core/: " name
             next
         }
@@ -115,7 +142,10 @@ find cli core include -name '*.[ch]' -type f -exec grep -n '^[[:space:]]*#[[:spa
         }
         top = name
         ok = index(allowed[folder], " " name " ") > 0
-        while (!ok && sub(/\/[^\/]*$/, "", top))
+        if (name ~ /^cli\// && file ~ /^cli\//)
+            ok = ok || folder_of(name) == "cli" || folder_of(name) == folder ||
+                 index(allowed[folder], " " folder_of(name) "/ ") > 0
+        while (!ok && name !~ /^cli\// && sub(/\/[^\/]*$/, "", top))
             ok = index(allowed[folder], " " top "/ ") > 0
         if (!ok)
             print file ":" part[2] ": " folder " may not include " name

@@ -70,6 +70,12 @@ for place in merge.c format/view.h; do
     echo '#include "storage/lmdb/format/page.h"' >"$tree/plugins/storage/lmdb/$place"
     catches check_includes.sh "the layout of LMDB's pages in $place"
 done
+mkdir "$tree/cli/ctl" && echo '#include "cli/commands/commands.h"' >"$tree/cli/ctl/ctl.c"
+catches check_includes.sh "a circle through the commands of cli"
+mkdir "$tree/cli/etcd" && echo '#include "cli/etcd/file/bolt.h"' >"$tree/cli/etcd/copy.c"
+catches check_includes.sh "a circle through a subfolder of cli"
+echo '#include "cli/term/term.h"' >"$tree/cli/fields.c"
+catches check_includes.sh "a circle through the files in cli itself"
 mkdir "$tree/core/service" "$tree/core/access"
 echo '#include "access/guard.h"' >"$tree/core/service/service.c"
 echo '#include "access/table.h"' >"$tree/core/access/guard.h"
