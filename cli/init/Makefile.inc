@@ -15,8 +15,6 @@ libdkvctl_a_SOURCES += \
     cli/init/init.c \
     cli/init/kubernetes.c \
     cli/init/kubernetes.h \
-    cli/init/plan.c \
-    cli/init/plan.h \
     cli/init/publish.c \
     cli/init/rebuild.c \
     cli/init/recoverable.c \
@@ -34,7 +32,9 @@ libdkvctl_a_SOURCES += \
     cli/init/secrets.c \
     cli/init/secrets.h \
     cli/init/sync.c \
-    cli/init/sync.h
+    cli/init/sync.h \
+    cli/init/topology.c \
+    cli/init/topology.h
 libdkvctl_a_CFLAGS += $(CRYPTO_CFLAGS)
 
 bin_PROGRAMS += dkv-make-certs

@@ -15,7 +15,7 @@ static int finish(const struct ctl *ctl, struct directory *d, print_next_fn *pri
     if (exit == CTL_OK)
         directory_warn_of_hosts(d);
     if (exit == CTL_OK && ctl->output == OUTPUT_JSON)
-        print_json(d->plan);
+        print_json(d->topology);
     else if (exit == CTL_OK)
         print_next(d, name);
     return exit;
@@ -24,7 +24,7 @@ static int finish(const struct ctl *ctl, struct directory *d, print_next_fn *pri
 /* The pods of the StatefulSet join by themselves. */
 static void print_admission(const struct directory *d, const char *command, const char *name)
 {
-    if (plan_is_for(d->plan, "kubernetes"))
+    if (topology_is_for(d->topology, "kubernetes"))
         return;
     printf("Once %s runs, let it in:\n", name);
     directory_print_command(d, command, name);
@@ -33,7 +33,7 @@ static void print_admission(const struct directory *d, const char *command, cons
 static void print_added(const struct directory *d, const char *name)
 {
     printf("Made the files of %s. Install them:\n", name);
-    directory_print_install(d, name, plan_is_for(d->plan, "kubernetes"));
+    directory_print_install(d, name, topology_is_for(d->topology, "kubernetes"));
     print_admission(d, "members add", name);
 }
 
@@ -50,12 +50,12 @@ static int update_aliases(struct directory *d, json_t *known, json_t *node)
 
 static int add(struct ctl *ctl, struct directory *d)
 {
-    json_t *node = plan_parse_node(d->plan, ctl->args.operands[0], &d->err);
+    json_t *node = topology_parse_node(d->topology, ctl->args.operands[0], &d->err);
     const char *name = field_text(node, "name");
-    json_t *known = plan_find(d->plan, "nodes", name);
+    json_t *known = topology_find(d->topology, "nodes", name);
     int exit = CTL_OK;
 
-    if (node == NULL || (known == NULL && plan_add_node(d->plan, node, &d->err) != DKV_OK))
+    if (node == NULL || (known == NULL && topology_add_node(d->topology, node, &d->err) != DKV_OK))
         exit = say_error(CTL_USAGE, "%s", d->err.text);
     else if (known != NULL && !field_is(known, "host", field_text(node, "host")))
         exit = say_error(CTL_FAILED,
@@ -72,9 +72,9 @@ static int add(struct ctl *ctl, struct directory *d)
 
 static int check_removable(const struct directory *d, const char *name)
 {
-    if (plan_find(d->plan, "nodes", name) == NULL)
+    if (topology_find(d->topology, "nodes", name) == NULL)
         return say_error(CTL_NOT_FOUND, "%s has no node %s", d->path.text, name);
-    if (plan_node_count(d->plan) == 1)
+    if (topology_node_count(d->topology) == 1)
         return say_error(CTL_FAILED,
                          "%s is the only node; if it is lost, set it up with its bundle again, and "
                          "restore a backup",
@@ -86,7 +86,7 @@ static void print_replaced(const struct directory *d, const char *name, bool nee
 {
     printf("Made new files for %s. Install the files on all nodes%s:\n", name,
            needs_setup ? ", which carries the revocation too" : "");
-    if (plan_is_for(d->plan, "compose"))
+    if (topology_is_for(d->topology, "compose"))
         directory_print_install(d, name, false);
     directory_print_install(d, NULL, true);
     print_admission(d, "members replace", name);
@@ -115,7 +115,7 @@ static void revoke_without_files(const struct directory *d, struct remote *remot
 /* The files come first, so that they can carry the revocation if the cluster does not take it. */
 static int revoke_in(struct ctl *ctl, struct directory *d, struct remote *remote, const char *name)
 {
-    bool is_replacement = plan_find(d->plan, "nodes", name) != NULL;
+    bool is_replacement = topology_find(d->topology, "nodes", name) != NULL;
     int exit = ctl->args.has[FLAG_FORCE] ? CTL_OK : revocation_check_quorum(remote, name);
     bool needs_setup;
 
@@ -136,7 +136,7 @@ static int revoke_in(struct ctl *ctl, struct directory *d, struct remote *remote
     if (exit == CTL_OK && ctl->output != OUTPUT_JSON)
         printf("Revoked the certificates of %s. The cluster refuses them.\n", name);
     if (ctl->output == OUTPUT_JSON)
-        print_json(d->plan);
+        print_json(d->topology);
     else if (is_replacement)
         print_replaced(d, name, needs_setup);
     else
@@ -153,11 +153,11 @@ static int replace_node(struct ctl *ctl, struct directory *d, const char *name, 
     if (exit != CTL_OK)
         return exit;
     if (moved != NULL) {
-        plan_remove(d->plan, "nodes", name);
-        if (plan_add_node(d->plan, moved, &d->err) != DKV_OK)
+        topology_remove(d->topology, "nodes", name);
+        if (topology_add_node(d->topology, moved, &d->err) != DKV_OK)
             return say_error(CTL_USAGE, "%s", d->err.text);
     }
-    plan_end_bootstrap(d->plan);
+    topology_end_bootstrap(d->topology);
     exit = remote_open(&remote, ctl, d, name);
     if (exit == CTL_OK) {
         remote_survey(&remote);
@@ -175,7 +175,7 @@ static int replace(struct ctl *ctl, struct directory *d)
 
     if (strchr(operand, '=') == NULL)
         return replace_node(ctl, d, operand, NULL);
-    moved = plan_parse_node(d->plan, operand, &d->err);
+    moved = topology_parse_node(d->topology, operand, &d->err);
     if (moved == NULL)
         return say_error(CTL_USAGE, "%s", d->err.text);
     exit = replace_node(ctl, d, field_text(moved, "name"), moved);
@@ -195,35 +195,35 @@ static void print_moved(const struct directory *d, const char *name)
            name, name, name);
     directory_print_install(d, NULL, true);
     /* One of two nodes cannot commit the new address, and a reload leaves cluster.peers as it was. */
-    if (plan_node_count(d->plan) == 2)
+    if (topology_node_count(d->topology) == 2)
         printf("Restart the other node too; until then there is no leader.\n");
     printf("Once %s runs, record its address:\n", name);
-    plan_add_address(&address, plan_find(d->plan, "nodes", name), "peer");
+    topology_add_address(&address, topology_find(d->topology, "nodes", name), "peer");
     directory_print_command(d, path_format("members add %s --peer", name).text,
                             path_for_shell(buf_to_text(&address)).text);
     buf_fini(&address);
-    if (json_array_size(json_object_get(d->plan, "clients")) > 0)
+    if (json_array_size(json_object_get(d->topology, "clients")) > 0)
         printf("Give the clients the new address.\n");
 }
 
 static int move_node(struct ctl *ctl, struct directory *d, json_t *moved)
 {
     const char *name = field_text(moved, "name");
-    json_t *known = plan_find(d->plan, "nodes", name);
+    json_t *known = topology_find(d->topology, "nodes", name);
 
     if (known == NULL)
         return say_error(CTL_NOT_FOUND, "%s has no node %s", d->path.text, name);
     if (field_is(known, "host", field_text(moved, "host")))
         say_warning("the directory already has %s at %s", name, field_text(known, "host"));
     /* With other addresses, empty nodes would bootstrap a second cluster beside the first. */
-    if (plan_node_count(d->plan) > 1)
-        plan_end_bootstrap(d->plan);
+    if (topology_node_count(d->topology) > 1)
+        topology_end_bootstrap(d->topology);
     if (field_exists(known, "aliases") && !field_exists(moved, "aliases"))
         json_object_set(moved, "aliases", json_object_get(known, "aliases"));
     if (field_is_true(known, "bootstrap"))
         json_object_set_new(moved, "bootstrap", json_true());
-    plan_remove(d->plan, "nodes", name);
-    if (plan_add_node(d->plan, moved, &d->err) != DKV_OK)
+    topology_remove(d->topology, "nodes", name);
+    if (topology_add_node(d->topology, moved, &d->err) != DKV_OK)
         return say_error(CTL_USAGE, "%s", d->err.text);
     return finish(ctl, d, print_moved, name);
 }
@@ -233,9 +233,9 @@ static int move(struct ctl *ctl, struct directory *d)
     json_t *moved;
     int exit;
 
-    if (!plan_is_for(d->plan, "machines"))
+    if (!topology_is_for(d->topology, "machines"))
         return say_error(CTL_USAGE, "containers are reached by their names, and need no move");
-    moved = plan_parse_node(d->plan, ctl->args.operands[0], &d->err);
+    moved = topology_parse_node(d->topology, ctl->args.operands[0], &d->err);
     if (moved == NULL)
         return say_error(CTL_USAGE, "%s", d->err.text);
     exit = move_node(ctl, d, moved);
@@ -247,12 +247,12 @@ static void print_renewed(const struct directory *d, const char *cluster)
 {
     struct ca_holder first;
 
-    ca_find(&d->ca, field_text(plan_node(d->plan, 0), "name"), &first);
+    ca_find(&d->ca, field_text(topology_node(d->topology, 0), "name"), &first);
     printf("Renewed the certificates of %s until %s. Install them; no node restarts:\n", cluster,
            x509_last_day(first.pair.certificate).text);
     ca_holder_fini(&first);
     directory_print_install(d, NULL, true);
-    if (json_array_size(json_object_get(d->plan, "clients")) > 0)
+    if (json_array_size(json_object_get(d->topology, "clients")) > 0)
         printf("Give the clients their new files from %s.\n",
                path_for_shell(directory_path(d, "clients").text).text);
 }
@@ -263,10 +263,10 @@ static int check_renewable(const struct directory *d)
     struct ca_holder first;
     bool can_extend;
 
-    if (plan_rotation(d->plan) != ROTATION_NONE)
+    if (topology_rotation(d->topology) != ROTATION_NONE)
         return say_error(CTL_CONDITION, "the CA is being rotated, which renews all certificates; "
                                         "go on with \"dkvctl bundle rotate-ca\"");
-    ca_find(&d->ca, field_text(plan_node(d->plan, 0), "name"), &first);
+    ca_find(&d->ca, field_text(topology_node(d->topology, 0), "name"), &first);
     can_extend =
         first.pair.certificate == NULL || x509_expires_before(first.pair.certificate, root);
     ca_holder_fini(&first);
@@ -287,39 +287,42 @@ static int renew(struct ctl *ctl, struct directory *d)
     if (directory_set_namespace(d, &ctl->args) != DKV_OK)
         return say_error(CTL_USAGE, "%s", d->err.text);
     if (ctl->args.has[FLAG_DAYS])
-        json_object_set_new(d->plan, "days", json_integer((json_int_t)ctl->args.number[FLAG_DAYS]));
+        json_object_set_new(d->topology, "days",
+                            json_integer((json_int_t)ctl->args.number[FLAG_DAYS]));
     exit = directory_set_archive(d, &ctl->args);
     if (exit == CTL_OK)
         exit = directory_issue_all(d, true);
     if (exit == CTL_OK)
         exit = directory_report(d, ca_renew_list(&d->ca, &d->err));
-    return exit == CTL_OK ? finish(ctl, d, print_renewed, field_text(d->plan, "cluster")) : exit;
+    return exit == CTL_OK ? finish(ctl, d, print_renewed, field_text(d->topology, "cluster"))
+                          : exit;
 }
 
-/* The plan no longer has the name when the command is repeated. */
+/* The topology no longer has the name when the command is repeated. */
 static int revoke_known(struct ctl *ctl, struct directory *d, struct remote *remote,
                         const char *name)
 {
-    bool is_node = plan_find(d->plan, "nodes", name) != NULL;
+    bool is_node = topology_find(d->topology, "nodes", name) != NULL;
     int exit;
 
     remote_survey(remote);
     if (!is_node &&
-        (plan_check_name(name, NULL) != DKV_OK || !revocation_has_target(d, remote, name)))
+        (topology_check_name(name, NULL) != DKV_OK || !revocation_has_target(d, remote, name)))
         return say_error(CTL_NOT_FOUND, "%s has no node or client %s", d->path.text, name);
     exit = confirm(ctl->args.has[FLAG_YES], "This revokes all certificates of %s.", name);
     if (exit != CTL_OK)
         return exit;
-    plan_remove(d->plan, is_node ? "nodes" : "clients", name);
+    topology_remove(d->topology, is_node ? "nodes" : "clients", name);
     if (is_node)
-        plan_end_bootstrap(d->plan);
+        topology_end_bootstrap(d->topology);
     return revoke_in(ctl, d, remote, name);
 }
 
 static int revoke_name(struct ctl *ctl, struct directory *d)
 {
     const char *name = ctl->args.operands[0];
-    int exit = plan_find(d->plan, "nodes", name) != NULL ? check_removable(d, name) : CTL_OK;
+    int exit =
+        topology_find(d->topology, "nodes", name) != NULL ? check_removable(d, name) : CTL_OK;
     struct remote remote;
 
     if (exit != CTL_OK)

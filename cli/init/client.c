@@ -175,13 +175,13 @@ static int print_settings(const struct ctl *ctl, struct directory *d, const char
 {
     const struct program *program = choose_program(&ctl->args);
     struct path relative = path_format("%s/clients/%s", d->path.text, name), absolute;
-    bool has_etcd = field_u64(plan_node(d->plan, 0), "etcd") != 0;
+    bool has_etcd = field_u64(topology_node(d->topology, 0), "etcd") != 0;
     struct buf endpoints = {0};
 
     if (realpath(relative.text, absolute.text) == NULL)
         return directory_report(d, files_fail(&d->err, "find", relative.text));
     say("Its files are in %s. If you copy them elsewhere, change the paths.", relative.text);
-    plan_add_endpoints(&endpoints, d->plan, program->scheme, has_etcd ? "etcd" : "http");
+    topology_add_endpoints(&endpoints, d->topology, program->scheme, has_etcd ? "etcd" : "http");
     if (ctl->output == OUTPUT_JSON) {
         text_make_utf8(absolute.text);
         ctl_print_new(json_pack("{s:s,s:s,s:s}", "name", name, "directory", absolute.text,
@@ -201,18 +201,19 @@ static int issue_client(struct ctl *ctl, struct directory *d)
     const char *name = ctl->args.operands[0];
     int exit;
 
-    if (plan_check_name(name, &d->err) != DKV_OK)
+    if (topology_check_name(name, &d->err) != DKV_OK)
         return say_error(CTL_USAGE, "%s", d->err.text);
-    if (plan_find(d->plan, "nodes", name) != NULL)
+    if (topology_find(d->topology, "nodes", name) != NULL)
         return say_error(CTL_USAGE, "%s is a node; take another name", name);
     /* Once its token is revoked, a certificate stands for the user of its name. */
     if (strcmp(name, "root") == 0)
         return say_error(CTL_USAGE, "root is the user with all permissions; take another name");
-    if (plan_find(d->plan, "clients", name) == NULL)
-        field_insert_named(json_object_get(d->plan, "clients"), json_pack("{s:s}", "name", name));
+    if (topology_find(d->topology, "clients", name) == NULL)
+        field_insert_named(json_object_get(d->topology, "clients"),
+                           json_pack("{s:s}", "name", name));
     exit = grant(ctl, d, name);
     if (exit == CTL_OK)
-        exit = directory_issue(d, plan_find(d->plan, "clients", name));
+        exit = directory_issue(d, topology_find(d->topology, "clients", name));
     if (exit == CTL_OK)
         exit = directory_publish(d);
     return exit == CTL_OK ? print_settings(ctl, d, name) : exit;

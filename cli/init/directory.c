@@ -35,7 +35,7 @@ void directory_free(struct directory *d)
 {
     file_set_abort(&d->files);
     ca_close(&d->ca);
-    json_decref(d->plan);
+    json_decref(d->topology);
     if (d->lock >= 0)
         close(d->lock);
     free(d);
@@ -48,10 +48,10 @@ struct path directory_path(const struct directory *d, const char *name)
 
 struct path directory_bundle_name(const struct directory *d, const char *node)
 {
-    if (plan_is_for(d->plan, "kubernetes"))
+    if (topology_is_for(d->topology, "kubernetes"))
         return path_format("secrets.yaml");
-    return path_format(plan_is_for(d->plan, "compose") ? "compose/%s/node.bundle" : "%s.bundle",
-                       node);
+    return path_format(
+        topology_is_for(d->topology, "compose") ? "compose/%s/node.bundle" : "%s.bundle", node);
 }
 
 int directory_report(const struct directory *d, int status)
@@ -88,18 +88,18 @@ void directory_stage(struct directory *d, const char *name, char *text, mode_t m
     free(text);
 }
 
-void directory_stage_plan(struct directory *d)
+void directory_stage_topology(struct directory *d)
 {
-    directory_stage(d, DIRECTORY_PLAN, json_dumps(d->plan, JSON_INDENT(2)), 0600);
+    directory_stage(d, DIRECTORY_PLAN, json_dumps(d->topology, JSON_INDENT(2)), 0600);
 }
 
-static int read_plan(struct directory *d)
+static int read_topology(struct directory *d)
 {
     struct path path = directory_path(d, DIRECTORY_PLAN);
     char *text = directory_read(d, DIRECTORY_PLAN);
     json_error_t error;
 
-    d->plan = json_loads(text, JSON_REJECT_DUPLICATES, &error);
+    d->topology = json_loads(text, JSON_REJECT_DUPLICATES, &error);
     free(text);
     if (d->files.status == DKV_ENOENT)
         return say_error(CTL_FAILED,
@@ -108,10 +108,10 @@ static int read_plan(struct directory *d)
                          path.text);
     if (d->files.status != DKV_OK)
         return directory_report(d, d->files.status);
-    if (d->plan == NULL)
+    if (d->topology == NULL)
         return say_error(CTL_FAILED, "%s:%d: %s", path.text, error.line, error.text);
-    plan_upgrade(d->plan);
-    if (plan_check(d->plan, &d->err) != DKV_OK)
+    topology_upgrade(d->topology);
+    if (topology_check(d->topology, &d->err) != DKV_OK)
         return say_error(CTL_FAILED, "%s: %s", path.text, d->err.text);
     return CTL_OK;
 }
@@ -136,7 +136,7 @@ int directory_open(struct directory *d)
     if (path_exists(d->path.text))
         exit = directory_report(d, files_lock(d->path.text, &d->lock, &d->err));
     if (exit == CTL_OK)
-        exit = read_plan(d);
+        exit = read_topology(d);
     if (exit == CTL_OK)
         exit = check_token(d);
     if (exit == CTL_OK)
@@ -196,26 +196,26 @@ int directory_set_namespace(struct directory *d, const struct args *args)
     const char *space = args->text[FLAG_NAMESPACE], *domain = args->text[FLAG_CLUSTER_DOMAIN];
 
     if (space == NULL && domain == NULL)
-        return plan_check_release(d->plan, &d->err);
-    if (!plan_is_for(d->plan, "kubernetes"))
+        return topology_check_release(d->topology, &d->err);
+    if (!topology_is_for(d->topology, "kubernetes"))
         return dkv_error_set(&d->err, DKV_EINVAL,
                              "--namespace and --cluster-domain are for --target kubernetes");
     if (space != NULL)
-        json_object_set_new(d->plan, "namespace", json_string_nocheck(space));
-    if (!field_exists(d->plan, "namespace"))
+        json_object_set_new(d->topology, "namespace", json_string_nocheck(space));
+    if (!field_exists(d->topology, "namespace"))
         return dkv_error_set(&d->err, DKV_EINVAL, "--cluster-domain needs --namespace");
     if (domain != NULL)
-        json_object_set_new(d->plan, "domain", json_string_nocheck(domain));
-    if (field_text(d->plan, "domain")[0] == '\0')
-        json_object_set_new(d->plan, "domain", json_string(KUBERNETES_DOMAIN));
-    return plan_check_release(d->plan, &d->err);
+        json_object_set_new(d->topology, "domain", json_string_nocheck(domain));
+    if (field_text(d->topology, "domain")[0] == '\0')
+        json_object_set_new(d->topology, "domain", json_string(KUBERNETES_DOMAIN));
+    return topology_check_release(d->topology, &d->err);
 }
 
 struct ca_order directory_ca_order(const struct directory *d)
 {
-    int days = 2 * (int)field_u64(d->plan, "days");
+    int days = 2 * (int)field_u64(d->topology, "days");
 
-    return (struct ca_order){.cluster = field_text(d->plan, "cluster"),
+    return (struct ca_order){.cluster = field_text(d->topology, "cluster"),
                              .days = days > DIRECTORY_CA_DAYS_MIN ? days : DIRECTORY_CA_DAYS_MIN};
 }
 
@@ -223,17 +223,17 @@ static int issue(struct directory *d, const json_t *holder, bool renews)
 {
     struct ca_order order = {.name = field_text(holder, "name"),
                              .role = X509_ROLE_CLIENT,
-                             .cluster = field_text(d->plan, "cluster"),
-                             .days = (int)field_u64(d->plan, "days")};
-    enum plan_rotation step = plan_rotation(d->plan);
+                             .cluster = field_text(d->topology, "cluster"),
+                             .days = (int)field_u64(d->topology, "days")};
+    enum topology_rotation step = topology_rotation(d->topology);
     struct buf hosts = {0};
     int status = DKV_OK;
 
-    if (plan_find(d->plan, "nodes", order.name) == holder) {
-        struct kubernetes_release release = kubernetes_release_of(d->plan);
+    if (topology_find(d->topology, "nodes", order.name) == holder) {
+        struct kubernetes_release release = kubernetes_release_of(d->topology);
 
         buf_addf(&hosts, "%s,%s", field_text(holder, "host"), field_text(holder, "aliases"));
-        if (plan_is_for(d->plan, "kubernetes"))
+        if (topology_is_for(d->topology, "kubernetes"))
             kubernetes_add_hosts(&hosts, &release, order.name);
         order.role = X509_ROLE_NODE;
         order.hosts = buf_to_text(&hosts);
@@ -257,11 +257,11 @@ int directory_issue(struct directory *d, const json_t *holder)
 
 int directory_issue_all(struct directory *d, bool renews)
 {
-    const json_t *clients = json_object_get(d->plan, "clients");
+    const json_t *clients = json_object_get(d->topology, "clients");
     int exit = CTL_OK;
 
-    for (size_t i = 0; i < plan_node_count(d->plan) && exit == CTL_OK; i++)
-        exit = issue(d, plan_node(d->plan, i), renews);
+    for (size_t i = 0; i < topology_node_count(d->topology) && exit == CTL_OK; i++)
+        exit = issue(d, topology_node(d->topology, i), renews);
     for (size_t i = 0; i < json_array_size(clients) && exit == CTL_OK; i++)
         exit = issue(d, json_array_get(clients, i), renews);
     return exit;
@@ -271,15 +271,15 @@ void directory_warn_of_hosts(const struct directory *d)
 {
     const char *local = NULL, *remote = NULL, *shared = NULL;
 
-    for (size_t i = 0; i < plan_node_count(d->plan); i++) {
-        const char *host = field_text(plan_node(d->plan, i), "host");
+    for (size_t i = 0; i < topology_node_count(d->topology); i++) {
+        const char *host = field_text(topology_node(d->topology, i), "host");
 
         if (address_is_local_text(host)) {
             local = host;
             continue;
         }
         remote = host;
-        if (plan_shares_host(d->plan, plan_node(d->plan, i)))
+        if (topology_shares_host(d->topology, topology_node(d->topology, i)))
             shared = host;
     }
     if (local != NULL && remote != NULL)
@@ -301,7 +301,7 @@ static void print_machine(const struct directory *d, const json_t *node)
 
     if (address_is_local_text(host))
         printf("  dkvd --setup %s --root %s\n", bundle.text, name);
-    else if (plan_shares_host(d->plan, node))
+    else if (topology_shares_host(d->topology, node))
         printf("  ssh %s dkvd --setup - --root %s < %s\n", host, name, bundle.text);
     else
         printf("  ssh root@%s dkvd --setup - < %s\n", host, bundle.text);
@@ -309,19 +309,19 @@ static void print_machine(const struct directory *d, const json_t *node)
 
 struct path directory_sync_command(const struct directory *d)
 {
-    const char *name = field_text(d->plan, "cluster");
+    const char *name = field_text(d->topology, "cluster");
 
     return path_format("kubectl%s get secret %s-tls %s-token %s-archive --ignore-not-found -o json "
                        "| dkvctl bundle sync --dir %s -",
-                       kubernetes_namespace_flag(d->plan).text, name, name, name,
+                       kubernetes_namespace_flag(d->topology).text, name, name, name,
                        path_for_shell(d->path.text).text);
 }
 
 void directory_print_install(const struct directory *d, const char *node, bool is_running)
 {
-    bool is_compose = plan_is_for(d->plan, "compose");
+    bool is_compose = topology_is_for(d->topology, "compose");
 
-    if (plan_is_for(d->plan, "kubernetes")) {
+    if (topology_is_for(d->topology, "kubernetes")) {
         /* No --setup stands between an outdated directory and the pods. */
         if (is_running)
             printf("  %s &&\n", directory_sync_command(d).text);
@@ -332,8 +332,8 @@ void directory_print_install(const struct directory *d, const char *node, bool i
         printf("  docker compose -f %s up -d\n", shell_path(d, "compose.yml").text);
         return;
     }
-    for (size_t i = 0; i < plan_node_count(d->plan); i++) {
-        const char *name = field_text(plan_node(d->plan, i), "name");
+    for (size_t i = 0; i < topology_node_count(d->topology); i++) {
+        const char *name = field_text(topology_node(d->topology, i), "name");
 
         if (node != NULL && strcmp(name, node) != 0)
             continue;
@@ -341,15 +341,15 @@ void directory_print_install(const struct directory *d, const char *node, bool i
             printf("  docker compose -f %s exec -T %s " RENDER_COMPOSE_SETUP "\n",
                    shell_path(d, "compose.yml").text, name);
         else
-            print_machine(d, plan_node(d->plan, i));
+            print_machine(d, topology_node(d->topology, i));
     }
 }
 
 void directory_print_command(const struct directory *d, const char *command, const char *operand)
 {
-    if (plan_is_for(d->plan, "kubernetes"))
-        printf("  kubectl%s exec -it %s-0 -- dkvctl", kubernetes_namespace_flag(d->plan).text,
-               field_text(d->plan, "cluster"));
+    if (topology_is_for(d->topology, "kubernetes"))
+        printf("  kubectl%s exec -it %s-0 -- dkvctl", kubernetes_namespace_flag(d->topology).text,
+               field_text(d->topology, "cluster"));
     else
         printf("  dkvctl --config %s", shell_path(d, DIRECTORY_ADMIN).text);
     printf(" %s%s%s\n", command, operand[0] != '\0' ? " " : "", operand);

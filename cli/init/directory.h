@@ -7,7 +7,7 @@
 
 #include "cli/certs/ca.h"
 #include "cli/init/commands.h"
-#include "cli/init/plan.h"
+#include "cli/init/topology.h"
 
 #define DIRECTORY_PLAN        "cluster.json"
 #define DIRECTORY_ADMIN       "admin.conf"
@@ -22,7 +22,7 @@ enum { DIRECTORY_CA_DAYS_MIN = 3650, DIRECTORY_INPUT_BYTES_MAX = 16 << 20 };
 
 struct directory {
     struct path path;
-    json_t *plan;
+    json_t *topology;
     struct ca ca;
     int lock;
     struct file_set files;
@@ -55,23 +55,23 @@ int directory_report(const struct directory *d, int status);
 char *directory_read(struct directory *d, const char *name);
 /* Takes the text. */
 void directory_stage(struct directory *d, const char *name, char *text, mode_t mode);
-void directory_stage_plan(struct directory *d);
+void directory_stage_topology(struct directory *d);
 
 /* Each gives the text of its file, or NULL without random numbers. */
 char *directory_make_token(void);
 char *directory_make_archive_key(void);
-/* Puts --namespace and --cluster-domain into the plan.  It returns a status, with d->err. */
+/* Puts --namespace and --cluster-domain into the topology.  It returns a status, with d->err. */
 int directory_set_namespace(struct directory *d, const struct args *args);
-/* Puts the --archive flags into the plan of an open directory, and writes their secrets. */
+/* Puts the --archive flags into the topology of an open directory, and writes their secrets. */
 int directory_set_archive(struct directory *d, const struct args *args);
 
 struct ca_order directory_ca_order(const struct directory *d);
-/* Issues the certificate of one of the plan's nodes or clients. */
+/* Issues the certificate of one of the topology's nodes or clients. */
 int directory_issue(struct directory *d, const json_t *holder);
 /* Issues all certificates, or only those that are missing, revoked or expired. */
 int directory_issue_all(struct directory *d, bool renews);
 
-/* Completes the certificates, and writes the plan and all generated files together. */
+/* Completes the certificates, and writes the topology and all generated files together. */
 int directory_publish(struct directory *d);
 /* Warns of hosts that can work, but are more often a mistake. */
 void directory_warn_of_hosts(const struct directory *d);

@@ -46,15 +46,15 @@ static int check_flags(const struct args *args)
 /* The daemon's own rules apply, so that no bundle is made which every node would refuse. */
 static int check_archive(const json_t *archive)
 {
-    const char *sets[PLAN_ARCHIVE_KEYS + 3] = {"node.name=n1", ("node.data_dir=" BUNDLE_DATA_DIR),
-                                               "archive.encrypt=no"};
+    const char *sets[TOPOLOGY_ARCHIVE_KEYS + 3] = {
+        "node.name=n1", ("node.data_dir=" BUNDLE_DATA_DIR), "archive.encrypt=no"};
     struct conf_input input = {.sets = sets, .sets_count = 3};
-    struct buf texts[PLAN_ARCHIVE_KEYS] = {0};
+    struct buf texts[TOPOLOGY_ARCHIVE_KEYS] = {0};
     struct conf *conf;
     int exit = CTL_OK;
 
-    for (int i = 0; i < PLAN_ARCHIVE_KEYS; i++) {
-        const char *key = plan_archive_keys[i];
+    for (int i = 0; i < TOPOLOGY_ARCHIVE_KEYS; i++) {
+        const char *key = topology_archive_keys[i];
 
         buf_addf(&texts[i], "archive.%s=%s", key, field_text(archive, key));
         if (field_exists(archive, key))
@@ -66,7 +66,7 @@ static int check_archive(const json_t *archive)
         conf_report(conf, stderr);
     }
     conf_free(&conf);
-    for (int i = 0; i < PLAN_ARCHIVE_KEYS; i++)
+    for (int i = 0; i < TOPOLOGY_ARCHIVE_KEYS; i++)
         buf_fini(&texts[i]);
     return exit;
 }
@@ -78,19 +78,20 @@ static const char *cluster_name(const struct directory *d, const struct args *ar
 
     if (args->has[FLAG_CLUSTER])
         return args->text[FLAG_CLUSTER];
-    if (strcmp(args->text[FLAG_TARGET], "kubernetes") == 0 || plan_check_name(name, NULL) != DKV_OK)
+    if (strcmp(args->text[FLAG_TARGET], "kubernetes") == 0 ||
+        topology_check_name(name, NULL) != DKV_OK)
         return "dkv";
     return name;
 }
 
 static int add_node(struct directory *d, const char *operand)
 {
-    json_t *node = plan_parse_node(d->plan, operand, &d->err);
+    json_t *node = topology_parse_node(d->topology, operand, &d->err);
     int status;
 
     if (node == NULL)
         return d->err.status;
-    status = plan_add_node(d->plan, node, &d->err);
+    status = topology_add_node(d->topology, node, &d->err);
     json_object_set_new(node, "bootstrap", json_true());
     json_decref(node);
     return status;
@@ -99,40 +100,42 @@ static int add_node(struct directory *d, const char *operand)
 static int add_nodes(struct directory *d, const char *const *operands)
 {
     static const char *const services[] = {"n1", "n2", "n3", NULL};
-    int pods = *operands == NULL && plan_is_for(d->plan, "kubernetes") ? KUBERNETES_PODS : 0;
+    int pods =
+        *operands == NULL && topology_is_for(d->topology, "kubernetes") ? KUBERNETES_PODS : 0;
     int status = DKV_OK;
 
-    if (*operands == NULL && plan_is_for(d->plan, "machines"))
+    if (*operands == NULL && topology_is_for(d->topology, "machines"))
         return dkv_error_set(&d->err, DKV_EINVAL, "name the nodes: n1=HOST1 n2=HOST2 n3=HOST3");
-    if (*operands == NULL && plan_is_for(d->plan, "compose"))
+    if (*operands == NULL && topology_is_for(d->topology, "compose"))
         operands = services;
     for (int i = 0; i < pods && status == DKV_OK; i++)
-        status = add_node(d, path_format("%s-%d", field_text(d->plan, "cluster"), i).text);
+        status = add_node(d, path_format("%s-%d", field_text(d->topology, "cluster"), i).text);
     for (; *operands != NULL && status == DKV_OK; operands++)
         status = add_node(d, *operands);
     return status;
 }
 
-static int make_plan(struct directory *d, const struct args *args)
+static int make_topology(struct directory *d, const struct args *args)
 {
     const char *const *text = args->text;
 
-    d->plan = json_pack(
+    d->topology = json_pack(
         "{s:i,s:s,s:s,s:i,s:s,s:{s:i,s:i,s:i},s:{s:s*,s:s*,s:s*,s:b},s:[],s:[]}", "version",
-        PLAN_VERSION, "cluster", cluster_name(d, args), "target", text[FLAG_TARGET], "days",
+        TOPOLOGY_VERSION, "cluster", cluster_name(d, args), "target", text[FLAG_TARGET], "days",
         (int)args->number[FLAG_DAYS], "storage", text[FLAG_STORAGE], "ports", "http",
         (int)args->number[FLAG_HTTP_PORT], "etcd", (int)args->number[FLAG_ETCD_PORT], "peer",
         (int)args->number[FLAG_PEER_PORT], "archive", "url", text[FLAG_ARCHIVE], "endpoint",
         text[FLAG_ARCHIVE_ENDPOINT], "region", text[FLAG_ARCHIVE_REGION], "credentials",
         args->has[FLAG_ARCHIVE_CREDENTIALS], "nodes", "clients");
-    if (d->plan == NULL)
+    if (d->topology == NULL)
         return say_error(CTL_USAGE, "the value of a flag is not UTF-8");
     if (!args->has[FLAG_ARCHIVE] && !args->has[FLAG_ARCHIVE_CREDENTIALS])
-        json_object_del(d->plan, "archive");
+        json_object_del(d->topology, "archive");
     if (directory_set_namespace(d, args) != DKV_OK || add_nodes(d, args->operands) != DKV_OK ||
-        plan_check(d->plan, &d->err) != DKV_OK)
+        topology_check(d->topology, &d->err) != DKV_OK)
         return say_error(CTL_USAGE, "%s", d->err.text);
-    return args->has[FLAG_ARCHIVE] ? check_archive(json_object_get(d->plan, "archive")) : CTL_OK;
+    return args->has[FLAG_ARCHIVE] ? check_archive(json_object_get(d->topology, "archive"))
+                                   : CTL_OK;
 }
 
 static bool is_empty(const char *path)
@@ -150,7 +153,7 @@ static bool is_empty(const char *path)
     return !has_file;
 }
 
-/* Only the plan of an interrupted init can be equal, because a finished one has a serial. */
+/* Only the topology of an interrupted init can be equal, because a finished one has a serial. */
 static int check_unused(const struct directory *d)
 {
     json_t *found = json_load_file(directory_path(d, DIRECTORY_PLAN).text, 0, NULL);
@@ -161,7 +164,7 @@ static int check_unused(const struct directory *d)
                          "%s already has the cluster %s, and stays as it is. \"dkvctl bundle\" "
                          "changes that cluster; for a new one, name another --dir",
                          d->path.text, field_text(found, "cluster"));
-    else if (!json_equal(found, d->plan) && !is_empty(d->path.text))
+    else if (!json_equal(found, d->topology) && !is_empty(d->path.text))
         exit =
             say_error(CTL_FAILED, "%s is not empty; name a new directory with --dir", d->path.text);
     json_decref(found);
@@ -197,7 +200,7 @@ static int commit_with_archive_secrets(struct directory *d, const struct args *a
 {
     int exit = CTL_OK;
 
-    if (field_exists(d->plan, "archive"))
+    if (field_exists(d->topology, "archive"))
         stage_if_missing(d, DIRECTORY_ARCHIVE_KEY, directory_make_archive_key());
     if (args->has[FLAG_ARCHIVE_CREDENTIALS])
         exit = stage_credentials(d, args->text[FLAG_ARCHIVE_CREDENTIALS]);
@@ -206,7 +209,7 @@ static int commit_with_archive_secrets(struct directory *d, const struct args *a
 
 static int write_secrets(struct directory *d, const struct args *args)
 {
-    directory_stage_plan(d);
+    directory_stage_topology(d);
     stage_if_missing(d, ".gitignore", xstrdup(DIRECTORY_GITIGNORE));
     stage_if_missing(d, DIRECTORY_TOKEN, directory_make_token());
     return commit_with_archive_secrets(d, args);
@@ -214,13 +217,13 @@ static int write_secrets(struct directory *d, const struct args *args)
 
 static int check_archive_change(struct directory *d, const struct args *args)
 {
-    const json_t *archive = json_object_get(d->plan, "archive");
+    const json_t *archive = json_object_get(d->topology, "archive");
 
-    if (plan_is_for(d->plan, "kubernetes"))
+    if (topology_is_for(d->topology, "kubernetes"))
         return check_kubernetes_flags(args);
     if (!field_exists(archive, "url"))
         return say_error(CTL_USAGE, "%s has no archive yet; add --archive", d->path.text);
-    if (plan_check(d->plan, &d->err) != DKV_OK)
+    if (topology_check(d->topology, &d->err) != DKV_OK)
         return say_error(CTL_USAGE, "%s", d->err.text);
     return check_archive(archive);
 }
@@ -242,10 +245,10 @@ int directory_set_archive(struct directory *d, const struct args *args)
         return CTL_OK;
     }
     /* A new key in place of a lost one would drop that from the bundles too. */
-    if (field_exists(d->plan, "archive"))
+    if (field_exists(d->topology, "archive"))
         free(directory_read(d, DIRECTORY_ARCHIVE_KEY));
-    json_object_update_missing(archive, json_object_get(d->plan, "archive"));
-    json_object_set_new(d->plan, "archive", archive);
+    json_object_update_missing(archive, json_object_get(d->topology, "archive"));
+    json_object_set_new(d->topology, "archive", archive);
     exit = check_archive_change(d, args);
     if (exit == CTL_OK && has_settings)
         say_warning("a node uses new settings of the archive only after a restart");
@@ -268,11 +271,11 @@ static int create(struct directory *d, const struct args *args)
     return exit == CTL_OK ? directory_publish(d) : exit;
 }
 
-static void warn_of_plan(const struct directory *d, const struct args *args)
+static void warn_of_topology(const struct directory *d, const struct args *args)
 {
-    if (plan_node_count(d->plan) == 2)
+    if (topology_node_count(d->topology) == 2)
         say_warning("two nodes tolerate no failure; three tolerate one");
-    if (!plan_is_for(d->plan, "machines"))
+    if (!topology_is_for(d->topology, "machines"))
         return;
     directory_warn_of_hosts(d);
     for (int flag = FLAG_HTTP_PORT; flag <= FLAG_PEER_PORT; flag++) {
@@ -283,12 +286,12 @@ static void warn_of_plan(const struct directory *d, const struct args *args)
     }
 }
 
-static void print_helm(const json_t *plan)
+static void print_helm(const json_t *topology)
 {
-    const char *name = field_text(plan, "cluster");
+    const char *name = field_text(topology, "cluster");
 
-    printf("  helm%s install %s contrib/helm/dkv", kubernetes_namespace_flag(plan).text, name);
-    if (field_exists(plan, "archive"))
+    printf("  helm%s install %s contrib/helm/dkv", kubernetes_namespace_flag(topology).text, name);
+    if (field_exists(topology, "archive"))
         printf(" --set archive.url=URL,archive.credentialsSecret=%s-archive", name);
     putchar('\n');
 }
@@ -297,13 +300,14 @@ static void print_next(const struct directory *d)
 {
     printf("Made the cluster %s in %s. Keep that directory secret, and back it up:\n"
            "it has the CA's key%s and the root token.\n\n",
-           field_text(d->plan, "cluster"), path_for_shell(d->path.text).text,
-           field_exists(d->plan, "archive") ? ", the archive's key" : "");
-    puts(plan_is_for(d->plan, "machines") ? "Install dkv on each machine, and give it its bundle:"
-                                          : "Build the image, and start the nodes:");
+           field_text(d->topology, "cluster"), path_for_shell(d->path.text).text,
+           field_exists(d->topology, "archive") ? ", the archive's key" : "");
+    puts(topology_is_for(d->topology, "machines")
+             ? "Install dkv on each machine, and give it its bundle:"
+             : "Build the image, and start the nodes:");
     directory_print_install(d, NULL, false);
-    if (plan_is_for(d->plan, "kubernetes"))
-        print_helm(d->plan);
+    if (topology_is_for(d->topology, "kubernetes"))
+        print_helm(d->topology);
     puts("Then:");
     directory_print_command(d, "status", "");
 }
@@ -314,13 +318,13 @@ static int init_new(const struct ctl *ctl)
     int exit = check_flags(&ctl->args);
 
     if (exit == CTL_OK)
-        exit = make_plan(d, &ctl->args);
+        exit = make_topology(d, &ctl->args);
     if (exit == CTL_OK)
         exit = create(d, &ctl->args);
     if (exit == CTL_OK)
-        warn_of_plan(d, &ctl->args);
+        warn_of_topology(d, &ctl->args);
     if (exit == CTL_OK && ctl->output == OUTPUT_JSON)
-        print_json(d->plan);
+        print_json(d->topology);
     else if (exit == CTL_OK)
         print_next(d);
     directory_free(d);
@@ -332,7 +336,7 @@ static int complete_rebuilt(struct ctl *ctl, struct directory *d)
     int exit = directory_publish(d);
 
     if (exit == CTL_OK && ctl->output == OUTPUT_JSON)
-        print_json(d->plan);
+        print_json(d->topology);
     return exit;
 }
 

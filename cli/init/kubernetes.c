@@ -13,10 +13,11 @@
 /* A StatefulSet's name and a hash of 11 characters must fit into a label. */
 enum { LABEL_LEN_MAX = 63, RELEASE_LEN_MAX = 52, DOMAIN_LEN_MAX = 63, ORDINAL_DIGITS_MAX = 9 };
 
-struct kubernetes_release kubernetes_release_of(const json_t *plan)
+struct kubernetes_release kubernetes_release_of(const json_t *topology)
 {
-    return (struct kubernetes_release){field_text(plan, "cluster"), field_text(plan, "namespace"),
-                                       field_text(plan, "domain")};
+    return (struct kubernetes_release){field_text(topology, "cluster"),
+                                       field_text(topology, "namespace"),
+                                       field_text(topology, "domain")};
 }
 
 static bool is_dns_name(const char *text, const char *characters, size_t len_max)
@@ -73,9 +74,9 @@ void kubernetes_add_hosts(struct buf *to, const struct kubernetes_release *relea
              domain);
 }
 
-struct path kubernetes_namespace_flag(const json_t *plan)
+struct path kubernetes_namespace_flag(const json_t *topology)
 {
-    const char *space = field_text(plan, "namespace");
+    const char *space = field_text(topology, "namespace");
 
     return path_format("%s%s", space[0] != '\0' ? " -n " : "", space);
 }

@@ -16,8 +16,8 @@ struct kubernetes_release {
     const char *domain;         /* empty if the certificates have no names with the namespace */
 };
 
-/* It borrows from the plan. */
-struct kubernetes_release kubernetes_release_of(const json_t *plan);
+/* It borrows from the topology. */
+struct kubernetes_release kubernetes_release_of(const json_t *topology);
 int kubernetes_check(const struct kubernetes_release *release, struct dkv_error *err);
 /* -1 unless `pod` is a pod of the StatefulSet `set`. */
 int kubernetes_ordinal(const char *set, const char *pod);
@@ -25,7 +25,7 @@ int kubernetes_ordinal(const char *set, const char *pod);
 void kubernetes_add_hosts(struct buf *to, const struct kubernetes_release *release,
                           const char *pod);
 /* " -n NAMESPACE" for kubectl and helm, or nothing. */
-struct path kubernetes_namespace_flag(const json_t *plan);
+struct path kubernetes_namespace_flag(const json_t *topology);
 
 /* Gives the "items" of kubectl's output, or NULL. */
 json_t *kubernetes_parse_items(struct dkv_slice bytes);

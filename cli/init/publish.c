@@ -1,4 +1,4 @@
-/* Writes all that follows from a cluster's plan, certificates and secrets.  Every command writes all
+/* Writes all that follows from a cluster's topology, certificates and secrets.  Every command writes all
  * of it, so a command that was interrupted can be repeated. */
 #include <string.h>
 #include <time.h>
@@ -24,27 +24,27 @@ static char *read_pair(struct directory *d, const char *name)
     return buf_to_text(&text);
 }
 
-static char *list_hosts(const json_t *plan)
+static char *list_hosts(const json_t *topology)
 {
     struct buf text = {0};
 
-    for (size_t i = 0; i < plan_node_count(plan); i++)
-        buf_addf(&text, "%s%s", i == 0 ? "" : ",", field_text(plan_node(plan, i), "host"));
+    for (size_t i = 0; i < topology_node_count(topology); i++)
+        buf_addf(&text, "%s%s", i == 0 ? "" : ",", field_text(topology_node(topology, i), "host"));
     return buf_to_text(&text);
 }
 
 static char *make_bundle(struct directory *d, const json_t *node, const struct bundle *secrets)
 {
-    struct bundle bundle = {.cluster = xstrdup(field_text(d->plan, "cluster")),
+    struct bundle bundle = {.cluster = xstrdup(field_text(d->topology, "cluster")),
                             .node = xstrdup(field_text(node, "name")),
                             .host = xstrdup(field_text(node, "host")),
-                            .hosts = list_hosts(d->plan),
-                            .serial = field_u64(d->plan, "serial"),
+                            .hosts = list_hosts(d->topology),
+                            .serial = field_u64(d->topology, "serial"),
                             .lineage = xstrdup(secrets->lineage)};
     char *text;
 
-    bundle.files[BUNDLE_CONF] = render_dkv_conf(d->plan, node);
-    bundle.files[BUNDLE_CTL_CONF] = render_node_ctl_conf(d->plan, node);
+    bundle.files[BUNDLE_CONF] = render_dkv_conf(d->topology, node);
+    bundle.files[BUNDLE_CTL_CONF] = render_node_ctl_conf(d->topology, node);
     bundle.files[BUNDLE_CA] = read_issued(d, "ca", "pem");
     bundle.files[BUNDLE_CRL] = read_issued(d, "crl", "pem");
     bundle.files[BUNDLE_CERTIFICATE] = read_pair(d, bundle.node);
@@ -58,8 +58,8 @@ static char *make_bundle(struct directory *d, const json_t *node, const struct b
 
 static void stage_machines(struct directory *d, const struct bundle *secrets)
 {
-    for (size_t i = 0; i < plan_node_count(d->plan); i++) {
-        const json_t *node = plan_node(d->plan, i);
+    for (size_t i = 0; i < topology_node_count(d->topology); i++) {
+        const json_t *node = topology_node(d->topology, i);
 
         directory_stage(d, directory_bundle_name(d, field_text(node, "name")).text,
                         make_bundle(d, node, secrets), 0600);
@@ -75,24 +75,24 @@ static void stage_directory(struct directory *d, const char *name, mode_t mode)
 static void stage_compose(struct directory *d, const struct bundle *secrets)
 {
     stage_directory(d, "compose", 0700);
-    for (size_t i = 0; i < plan_node_count(d->plan); i++) {
-        const json_t *node = plan_node(d->plan, i);
+    for (size_t i = 0; i < topology_node_count(d->topology); i++) {
+        const json_t *node = topology_node(d->topology, i);
         struct path mount = path_format("compose/%s", field_text(node, "name"));
 
         stage_directory(d, mount.text, 0755);
         directory_stage(d, directory_bundle_name(d, field_text(node, "name")).text,
                         make_bundle(d, node, secrets), 0644);
     }
-    directory_stage(d, "compose.yml", render_compose(d->plan), 0644);
+    directory_stage(d, "compose.yml", render_compose(d->topology), 0644);
 }
 
-static void begin_secret(const json_t *plan, struct buf *to, const char *suffix)
+static void begin_secret(const json_t *topology, struct buf *to, const char *suffix)
 {
-    const char *name = field_text(plan, "cluster");
+    const char *name = field_text(topology, "cluster");
 
     buf_addf(to, "---\napiVersion: v1\nkind: Secret\nmetadata:\n  name: %s-%s\n", name, suffix);
-    if (field_exists(plan, "namespace"))
-        buf_addf(to, "  namespace: \"%s\"\n", field_text(plan, "namespace"));
+    if (field_exists(topology, "namespace"))
+        buf_addf(to, "  namespace: \"%s\"\n", field_text(topology, "namespace"));
     buf_addf(to, "  labels: {app.kubernetes.io/name: \"%s\"}\ndata:\n", name);
 }
 
@@ -124,19 +124,19 @@ static void stage_kubernetes(struct directory *d, const struct bundle *secrets)
 {
     struct buf text = {0};
 
-    begin_secret(d->plan, &text, "tls");
+    begin_secret(d->topology, &text, "tls");
     add_issued(d, &text, "ca", "pem");
     add_issued(d, &text, "crl", "pem");
-    for (size_t i = 0; i < plan_node_count(d->plan); i++) {
-        add_issued(d, &text, field_text(plan_node(d->plan, i), "name"), "pem");
-        add_issued(d, &text, field_text(plan_node(d->plan, i), "name"), "key");
+    for (size_t i = 0; i < topology_node_count(d->topology); i++) {
+        add_issued(d, &text, field_text(topology_node(d->topology, i), "name"), "pem");
+        add_issued(d, &text, field_text(topology_node(d->topology, i), "name"), "key");
     }
-    begin_secret(d->plan, &text, "token");
+    begin_secret(d->topology, &text, "token");
     add_data(&text, "root", xstrdup(secrets->files[BUNDLE_TOKEN]));
     if (has_retired_any(secrets))
         add_data(&text, "root" LINEAGE_SUFFIX, xstrdup(secrets->lineage));
     if (secrets->files[BUNDLE_ARCHIVE_KEY] != NULL) {
-        begin_secret(d->plan, &text, "archive");
+        begin_secret(d->topology, &text, "archive");
         add_data(&text, "key", xstrdup(secrets->files[BUNDLE_ARCHIVE_KEY]));
         if (secrets->files[BUNDLE_ARCHIVE_CREDENTIALS] != NULL)
             add_data(&text, "credentials", xstrdup(secrets->files[BUNDLE_ARCHIVE_CREDENTIALS]));
@@ -155,7 +155,7 @@ static void stage_client(struct directory *d, const char *name)
     stage_client_file(d, name, "ca.pem", read_issued(d, "ca", "pem"));
     stage_client_file(d, name, "client.pem", read_issued(d, name, "pem"));
     stage_client_file(d, name, "client.key", read_issued(d, name, "key"));
-    stage_client_file(d, name, "dkvctl.conf", render_client_ctl_conf(d->plan));
+    stage_client_file(d, name, "dkvctl.conf", render_client_ctl_conf(d->topology));
 }
 
 static void stage_admin_conf(struct directory *d)
@@ -164,43 +164,43 @@ static void stage_admin_conf(struct directory *d)
 
     if (path_exists(directory_path(d, DIRECTORY_ADMIN).text))
         previous = directory_read(d, DIRECTORY_ADMIN);
-    directory_stage(d, DIRECTORY_ADMIN, render_admin_conf(d->plan, previous), 0600);
+    directory_stage(d, DIRECTORY_ADMIN, render_admin_conf(d->topology, previous), 0600);
     free(previous);
 }
 
 /* With the time as its floor, the serial also rises in a directory that came back from a backup. */
-static void raise_serial(json_t *plan)
+static void raise_serial(json_t *topology)
 {
-    uint64_t next = field_u64(plan, "serial") + 1, now = (uint64_t)time(NULL);
+    uint64_t next = field_u64(topology, "serial") + 1, now = (uint64_t)time(NULL);
 
-    json_object_set_new(plan, "serial", json_integer((json_int_t)(next > now ? next : now)));
+    json_object_set_new(topology, "serial", json_integer((json_int_t)(next > now ? next : now)));
 }
 
 int directory_publish_with(struct directory *d, const struct bundle *secrets)
 {
-    const json_t *clients = json_object_get(d->plan, "clients");
+    const json_t *clients = json_object_get(d->topology, "clients");
     int exit = directory_issue_all(d, false);
 
     if (exit != CTL_OK)
         return exit;
-    if (!x509_lasts(d->ca.roots[0].certificate, (int)field_u64(d->plan, "days")) ||
+    if (!x509_lasts(d->ca.roots[0].certificate, (int)field_u64(d->topology, "days")) ||
         !x509_lasts(d->ca.roots[0].certificate, DIRECTORY_CA_WARNING_DAYS))
         say_warning("the CA expires on %s, and all certificates with it; \"dkvctl bundle "
                     "rotate-ca\" makes a new one",
                     x509_last_day(d->ca.roots[0].certificate).text);
-    raise_serial(d->plan);
+    raise_serial(d->topology);
     directory_stage_secrets(d, secrets);
-    if (plan_is_for(d->plan, "kubernetes"))
+    if (topology_is_for(d->topology, "kubernetes"))
         stage_kubernetes(d, secrets);
-    else if (plan_is_for(d->plan, "compose"))
+    else if (topology_is_for(d->topology, "compose"))
         stage_compose(d, secrets);
     else
         stage_machines(d, secrets);
     for (size_t i = 0; i < json_array_size(clients); i++)
         stage_client(d, field_text(json_array_get(clients, i), "name"));
     stage_admin_conf(d);
-    /* The plan comes last, because it records that the command is done. */
-    directory_stage_plan(d);
+    /* The topology comes last, because it records that the command is done. */
+    directory_stage_topology(d);
     return directory_report(d, file_set_commit(&d->files));
 }
 

@@ -55,8 +55,8 @@ static void keep_cross_signatures(struct rebuild *r)
 {
     int longest = 1;
 
-    for (size_t i = 0; i < plan_node_count(r->d->plan); i++) {
-        const char *name = field_text(plan_node(r->d->plan, i), "name");
+    for (size_t i = 0; i < topology_node_count(r->d->topology); i++) {
+        const char *name = field_text(topology_node(r->d->topology, i), "name");
         const char *text = field_text(r->files, path_format("ca/%s.pem", name).text);
         pem_certificates *chain = pem_read_certificates(text);
 
@@ -79,12 +79,12 @@ static int add_node(struct rebuild *r, const struct bundle *bundle, const char *
 
     if (key == NULL)
         return say_error(CTL_FAILED, "%s has no private key", source);
-    if (plan_find(r->d->plan, "nodes", bundle->node) != NULL)
+    if (topology_find(r->d->topology, "nodes", bundle->node) != NULL)
         return say_error(CTL_USAGE, "%s is a second bundle of %s", source, bundle->node);
     node = json_pack("{s:s,s:s}", "name", bundle->node, "host", bundle->host);
     json_object_update_new(node, ports_of(bundle));
     read_aliases(node, pair);
-    field_insert_named(json_object_get(r->d->plan, "nodes"), node);
+    field_insert_named(json_object_get(r->d->topology, "nodes"), node);
     certificate = xstrndup(pair, (size_t)(key - pair));
     keep_file(r, path_format("ca/%s.pem", bundle->node).text, certificate);
     keep_file(r, path_format("ca/%s.key", bundle->node).text, key);
@@ -108,26 +108,27 @@ static int read_bundle(struct rebuild *r, struct dkv_slice bytes, const char *op
 static int take_shared(struct rebuild *r, bool may_lack_nodes)
 {
     const struct bundle *bundle = &r->newest;
-    json_t *plan = r->d->plan;
+    json_t *topology = r->d->topology;
     size_t count = 1;
 
     for (const char *at = bundle->hosts; *at != '\0'; at++)
         count += *at == ',';
-    if (plan_node_count(plan) < count && !may_lack_nodes)
+    if (topology_node_count(topology) < count && !may_lack_nodes)
         return say_error(
             CTL_USAGE,
             "name the bundles of all %zu nodes, at %s; if one is permanently lost, add --force",
             count, bundle->hosts);
     /* As after a replacement, only a single node may still bootstrap. */
     if (count == 1 && strcmp(bundle_setting(bundle, "cluster", "bootstrap").text, "no") != 0)
-        json_object_set_new(plan_find(plan, "nodes", bundle->node), "bootstrap", json_true());
+        json_object_set_new(topology_find(topology, "nodes", bundle->node), "bootstrap",
+                            json_true());
     if (bundle_setting(bundle, "history", "undo").text[0] == '\0')
-        json_object_set_new(plan, "legacy_settings", json_true());
-    json_object_set_new(plan, "cluster", json_string(bundle->cluster));
-    json_object_set_new(plan, "storage",
+        json_object_set_new(topology, "legacy_settings", json_true());
+    json_object_set_new(topology, "cluster", json_string(bundle->cluster));
+    json_object_set_new(topology, "storage",
                         json_string(bundle_setting(bundle, "storage", "plugin").text));
-    json_object_set_new(plan, "ports", ports_of(bundle));
-    json_object_set_new(plan, "serial", json_integer((json_int_t)bundle->serial));
+    json_object_set_new(topology, "ports", ports_of(bundle));
+    json_object_set_new(topology, "serial", json_integer((json_int_t)bundle->serial));
     keep_file(r, "ca/ca.pem", bundle->files[BUNDLE_CA]);
     keep_file(r, "ca/crl.pem", bundle->files[BUNDLE_CRL]);
     return CTL_OK;
@@ -145,9 +146,9 @@ static void keep_issued(struct rebuild *r, const json_t *data, const char *name,
 }
 
 /* The names that follow from the release come last in a certificate, and are no aliases. */
-static void split_off_release(json_t *plan, json_t *node)
+static void split_off_release(json_t *topology, json_t *node)
 {
-    struct kubernetes_release release = kubernetes_release_of(plan);
+    struct kubernetes_release release = kubernetes_release_of(topology);
     struct path prefix =
         path_format(",%s.%s.svc.", field_text(node, "host"), release.namespace_name);
     struct buf names = {0}, implied = {0};
@@ -160,7 +161,7 @@ static void split_off_release(json_t *plan, json_t *node)
     if (names.len >= implied.len &&
         memcmp(names.data + names.len - implied.len, implied.data, implied.len) == 0) {
         if (domain != NULL)
-            json_object_set_new(plan, "domain", json_string(release.domain));
+            json_object_set_new(topology, "domain", json_string(release.domain));
         names.len -= implied.len;
         json_object_del(node, "aliases");
         if (names.len > 0)
@@ -177,28 +178,28 @@ static void read_tls_secret(struct rebuild *r, json_t *data)
     for (void *at = json_object_iter(data); at != NULL; at = json_object_iter_next(data, at)) {
         const char *key = json_object_iter_key(at);
         struct path name = path_format("%.*s", (int)strcspn(key, ".=["), key);
-        json_t *node = plan_parse_node(r->d->plan, name.text, &r->d->err);
+        json_t *node = topology_parse_node(r->d->topology, name.text, &r->d->err);
 
         /* A pod's second file, and any other file, fails one of these. */
-        if (node != NULL && plan_add_node(r->d->plan, node, &r->d->err) == DKV_OK) {
+        if (node != NULL && topology_add_node(r->d->topology, node, &r->d->err) == DKV_OK) {
             keep_issued(r, data, name.text, "pem");
             keep_issued(r, data, name.text, "key");
             read_aliases(node, field_text(r->files, path_format("ca/%s.pem", name.text).text));
-            split_off_release(r->d->plan, node);
+            split_off_release(r->d->topology, node);
         }
         json_decref(node);
     }
 }
 
 /* The Secret NAME-tls gives the release its name. */
-static void read_release(json_t *plan, const json_t *metadata)
+static void read_release(json_t *topology, const json_t *metadata)
 {
     const char *name = field_text(metadata, "name"), *suffix = strrchr(name, '-');
 
     if (suffix != NULL)
-        json_object_set_new(plan, "cluster", json_stringn(name, (size_t)(suffix - name)));
+        json_object_set_new(topology, "cluster", json_stringn(name, (size_t)(suffix - name)));
     if (field_exists(metadata, "namespace"))
-        json_object_set(plan, "namespace", json_object_get(metadata, "namespace"));
+        json_object_set(topology, "namespace", json_object_get(metadata, "namespace"));
 }
 
 static int read_secrets(struct rebuild *r, struct dkv_slice bytes, const char *source)
@@ -211,7 +212,7 @@ static int read_secrets(struct rebuild *r, struct dkv_slice bytes, const char *s
         json_t *data = json_object_get(json_array_get(items, i), "data");
 
         if (text_is(suffix, "-tls")) {
-            read_release(r->d->plan, metadata);
+            read_release(r->d->topology, metadata);
             read_tls_secret(r, data);
         } else if (text_is(suffix, "-ca")) {
             keep_issued(r, data, "ca", "key");
@@ -239,7 +240,7 @@ static json_t *default_port(int flag)
 
 static void take_secrets(struct rebuild *r)
 {
-    json_object_set_new(r->d->plan, "archive", sync_describe_archive(&r->newest));
+    json_object_set_new(r->d->topology, "archive", sync_describe_archive(&r->newest));
     for (unsigned kind = 0; kind < SECRET_KINDS; kind++)
         keep_file(r, directory_secret_names[kind], r->newest.files[secret_kinds[kind].file]);
     lineage_remove_issued(&r->newest.lineage);
@@ -250,17 +251,18 @@ static int read_operands(struct rebuild *r, const struct args *args)
 {
     int exit = CTL_OK;
 
-    r->d->plan = json_pack("{s:i,s:s,s:s,s:i,s:s,s:{s:o,s:o,s:o},s:[],s:[],s:i}", "version",
-                           PLAN_VERSION, "cluster", "dkv", "target", args->text[FLAG_TARGET],
-                           "days", 0, "storage", flags[FLAG_STORAGE].fallback, "ports", "http",
-                           default_port(FLAG_HTTP_PORT), "etcd", default_port(FLAG_ETCD_PORT),
-                           "peer", default_port(FLAG_PEER_PORT), "nodes", "clients", "serial", 0);
+    r->d->topology =
+        json_pack("{s:i,s:s,s:s,s:i,s:s,s:{s:o,s:o,s:o},s:[],s:[],s:i}", "version",
+                  TOPOLOGY_VERSION, "cluster", "dkv", "target", args->text[FLAG_TARGET], "days", 0,
+                  "storage", flags[FLAG_STORAGE].fallback, "ports", "http",
+                  default_port(FLAG_HTTP_PORT), "etcd", default_port(FLAG_ETCD_PORT), "peer",
+                  default_port(FLAG_PEER_PORT), "nodes", "clients", "serial", 0);
     for (size_t i = 0; i < args->count && exit == CTL_OK; i++) {
         const char *source = input_name(args->operands[i]);
         struct buf bytes = {0};
 
         exit = input_read_all(args->operands[i], DIRECTORY_INPUT_BYTES_MAX, &bytes);
-        if (exit == CTL_OK && plan_is_for(r->d->plan, "kubernetes"))
+        if (exit == CTL_OK && topology_is_for(r->d->topology, "kubernetes"))
             exit = read_secrets(r, slice_of_buf(&bytes), source);
         else if (exit == CTL_OK)
             exit = read_bundle(r, slice_of_buf(&bytes), args->operands[i]);
@@ -269,7 +271,8 @@ static int read_operands(struct rebuild *r, const struct args *args)
     if (exit == CTL_OK && r->newest.hosts != NULL)
         exit = take_shared(r, args->has[FLAG_UNCHECKED]);
     take_secrets(r);
-    return exit == CTL_OK ? directory_report(r->d, plan_check(r->d->plan, &r->d->err)) : exit;
+    return exit == CTL_OK ? directory_report(r->d, topology_check(r->d->topology, &r->d->err))
+                          : exit;
 }
 
 /* The file may have more, as ca.pem does once a rotation has begun. */
@@ -283,7 +286,7 @@ static bool has_text(const struct directory *d, const char *name, const char *te
     return is_there;
 }
 
-/* It overwrites nothing.  The plan comes last, because it records that the rest is there. */
+/* It overwrites nothing.  The topology comes last, because it records that the rest is there. */
 static int write_missing(struct rebuild *r)
 {
     struct directory *d = r->d;
@@ -302,7 +305,7 @@ static int write_missing(struct rebuild *r)
             return say_error(CTL_FAILED, "%s is in the way; name a new --dir",
                              directory_path(d, name).text);
     }
-    directory_stage_plan(d);
+    directory_stage_topology(d);
     if (file_set_commit(&d->files) == DKV_OK)
         say("Rebuilt %s from the files of the nodes.", d->path.text);
     return directory_report(d, d->files.status);

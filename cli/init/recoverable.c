@@ -15,10 +15,10 @@ static struct directory *open_if_present(const char *path)
     struct directory *d = directory_new_at(path);
     char *text = bundle_read_text(directory_path(d, DIRECTORY_PLAN).text);
 
-    d->plan = json_loads(text != NULL ? text : "", 0, NULL);
+    d->topology = json_loads(text != NULL ? text : "", 0, NULL);
     free(text);
-    plan_upgrade(d->plan);
-    if (plan_check(d->plan, &d->err) == DKV_OK)
+    topology_upgrade(d->topology);
+    if (topology_check(d->topology, &d->err) == DKV_OK)
         return d;
     directory_free(d);
     return NULL;
@@ -123,7 +123,7 @@ static const char *find_obstacle(const struct directory *d, const struct bundle 
     if (has_settings &&
         (own.keys_count == 0 || (used != NULL && !field_is(used, "location", own.location))))
         return "it lacks the archive's URL or endpoint. Run \"dkvctl bundle renew\" with --archive";
-    if (field_exists(d->plan, "archive") && lacks_keys_of_directory(d, bundle))
+    if (field_exists(d->topology, "archive") && lacks_keys_of_directory(d, bundle))
         return "it lacks a key of " DIRECTORY_ARCHIVE_KEY ". Run \"dkvctl bundle renew\"";
     if (has_invalid_certificate(bundle, trust))
         return "its certificate has expired or was revoked. Run \"dkvctl bundle renew\"";
@@ -179,8 +179,8 @@ static void warn_of_first_bundle(struct ctl *ctl, const struct directory *d, jso
     if (field_exists(leader, "endpoint") &&
         endpoint_parse(slice_of(field_text(leader, "endpoint")), true, &endpoint) == NULL)
         (void)client_try(&ctl->client, &call);
-    for (size_t i = 0; i < plan_node_count(d->plan); i++) {
-        if (warn_of_node(d, field_text(plan_node(d->plan, i), "name"), call.json, report))
+    for (size_t i = 0; i < topology_node_count(d->topology); i++) {
+        if (warn_of_node(d, field_text(topology_node(d->topology, i), "name"), call.json, report))
             break;
     }
     call_fini(&call);
@@ -197,7 +197,7 @@ void recoverable_add_warning(struct ctl *ctl, json_t *report)
         d = open_if_present(".");
     if (d == NULL)
         return;
-    if (field_is(report, "cluster", field_text(d->plan, "cluster")))
+    if (field_is(report, "cluster", field_text(d->topology, "cluster")))
         warn_of_first_bundle(ctl, d, report);
     directory_free(d);
 }

@@ -10,29 +10,29 @@
 #include "cli/init/kubernetes.h"
 
 /* Each pod needs a `kubectl port-forward` of its own. */
-static uint64_t local_port(const json_t *plan, size_t index)
+static uint64_t local_port(const json_t *topology, size_t index)
 {
-    return field_u64(plan_node(plan, index), "http") +
-           (plan_is_for(plan, "kubernetes") ? index : 0);
+    return field_u64(topology_node(topology, index), "http") +
+           (topology_is_for(topology, "kubernetes") ? index : 0);
 }
 
 static void list_endpoints(struct remote *remote)
 {
     size_t count = 0;
 
-    for (size_t i = 0; i < plan_node_count(remote->plan) && count < ENDPOINTS_MAX; i++) {
-        const json_t *node = plan_node(remote->plan, i);
+    for (size_t i = 0; i < topology_node_count(remote->topology) && count < ENDPOINTS_MAX; i++) {
+        const json_t *node = topology_node(remote->topology, i);
 
         /* A forwarded port may lead to any pod, and all pods share their secrets. */
         if (text_is(remote->shunned, field_text(node, "name")) &&
-            !plan_is_for(remote->plan, "kubernetes"))
+            !topology_is_for(remote->topology, "kubernetes"))
             continue;
         remote->indexes[count++] = i;
         buf_add_text(&remote->endpoints, " https://");
-        if (plan_is_for(remote->plan, "machines"))
-            plan_add_address(&remote->endpoints, node, "http");
+        if (topology_is_for(remote->topology, "machines"))
+            topology_add_address(&remote->endpoints, node, "http");
         else
-            buf_addf(&remote->endpoints, "127.0.0.1:%" PRIu64, local_port(remote->plan, i));
+            buf_addf(&remote->endpoints, "127.0.0.1:%" PRIu64, local_port(remote->topology, i));
     }
 }
 
@@ -55,7 +55,7 @@ int remote_open(struct remote *remote, struct ctl *ctl, const struct directory *
     struct args *args = &remote->args;
 
     *remote = (struct remote){.client = &ctl->client,
-                              .plan = json_deep_copy(d->plan),
+                              .topology = json_deep_copy(d->topology),
                               .shunned = shunned,
                               .ca = find_ca(d),
                               .token = directory_path(d, DIRECTORY_TOKEN)};
@@ -76,7 +76,7 @@ void remote_close(struct remote *remote)
 {
     client_close(remote->client);
     *remote->client = (struct client){0};
-    json_decref(remote->plan);
+    json_decref(remote->topology);
     json_decref(remote->nodes);
     json_decref(remote->members);
     buf_fini(&remote->endpoints);
@@ -133,17 +133,17 @@ static void add_error(struct remote *remote, const char *name, long status, cons
 
 static void add_failure(struct remote *remote, const struct call *call, size_t index)
 {
-    const json_t *node = plan_node(remote->plan, index);
+    const json_t *node = topology_node(remote->topology, index);
     const char *name = field_text(node, "name");
     struct path error = path_format("%s", call->verdict.text);
     bool is_other = call->verdict.exit == CTL_OK;
 
     if (call->status == 404)
         error = path_format("it runs a release before 0.5");
-    else if (plan_is_for(remote->plan, "kubernetes") && (call->status == 0 || is_other))
+    else if (topology_is_for(remote->topology, "kubernetes") && (call->status == 0 || is_other))
         error = path_format("it needs \"kubectl%s port-forward %s %" PRIu64 ":%" PRIu64 "\"",
-                            kubernetes_namespace_flag(remote->plan).text, name,
-                            local_port(remote->plan, index), field_u64(node, "http"));
+                            kubernetes_namespace_flag(remote->topology).text, name,
+                            local_port(remote->topology, index), field_u64(node, "http"));
     else if (is_other)
         error = path_format("another node answers at its address");
     text_make_utf8(error.text);

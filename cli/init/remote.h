@@ -13,9 +13,9 @@ struct remote {
     json_t *nodes;
     json_t *members; /* as the leader sees them; NULL without a leader */
 
-    json_t *plan; /* as it was at the opening */
+    json_t *topology; /* as it was at the opening */
     const char *shunned;
-    size_t indexes[ENDPOINTS_MAX]; /* of each endpoint's node in the plan */
+    size_t indexes[ENDPOINTS_MAX]; /* of each endpoint's node in the topology */
     struct args args;
     struct path ca, token;
     struct buf endpoints;

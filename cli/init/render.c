@@ -8,35 +8,35 @@
 
 /* Once the first nodes have changed, all bundles have the same peers. If all those are empty, only
  * the archive is left, so they may bootstrap from it. */
-static bool recovers_with_all_nodes(const json_t *plan)
+static bool recovers_with_all_nodes(const json_t *topology)
 {
-    for (size_t i = 0; i < plan_node_count(plan); i++) {
-        if (field_is_true(plan_node(plan, i), "bootstrap"))
+    for (size_t i = 0; i < topology_node_count(topology); i++) {
+        if (field_is_true(topology_node(topology, i), "bootstrap"))
             return false;
     }
-    return field_exists(plan, "archive") && !field_is_true(plan, "legacy_settings");
+    return field_exists(topology, "archive") && !field_is_true(topology, "legacy_settings");
 }
 
 /* The first nodes keep their line when others are added, because it determines the cluster id. */
-static void add_cluster(struct buf *to, const json_t *plan, const json_t *node)
+static void add_cluster(struct buf *to, const json_t *topology, const json_t *node)
 {
     bool bootstraps = field_is_true(node, "bootstrap");
     const char *separator = "";
 
-    buf_addf(to, "\n[cluster]\nname = %s\npeers = ", field_text(plan, "cluster"));
-    for (size_t i = 0; i < plan_node_count(plan); i++) {
-        const json_t *peer = plan_node(plan, i);
+    buf_addf(to, "\n[cluster]\nname = %s\npeers = ", field_text(topology, "cluster"));
+    for (size_t i = 0; i < topology_node_count(topology); i++) {
+        const json_t *peer = topology_node(topology, i);
 
         if (bootstraps && !field_is_true(peer, "bootstrap"))
             continue;
         buf_addf(to, "%s%s=", separator, field_text(peer, "name"));
-        plan_add_address(to, peer, "peer");
+        topology_add_address(to, peer, "peer");
         separator = ", ";
     }
     buf_add_u8(to, '\n');
-    if (!bootstraps && !recovers_with_all_nodes(plan))
+    if (!bootstraps && !recovers_with_all_nodes(topology))
         buf_add_text(to, "bootstrap = no\n");
-    else if (!field_is_true(plan, "legacy_settings"))
+    else if (!field_is_true(topology, "legacy_settings"))
         buf_add_text(to, "bootstrap = all\n");
 }
 
@@ -47,7 +47,7 @@ static void add_listener(struct buf *to, const json_t *node, const char *section
         return;
     buf_addf(to, "\n[%s]\nlisten = ", section);
     if (address_is_local_text(field_text(node, "host")))
-        plan_add_address(to, node, section);
+        topology_add_address(to, node, section);
     else
         buf_addf(to, "%" PRIu64, field_u64(node, section));
     buf_add_u8(to, '\n');
@@ -61,11 +61,11 @@ static void add_file(struct buf *to, const char *key, enum bundle_file file)
 static void add_archive(struct buf *to, const json_t *archive)
 {
     buf_add_text(to, "\n[archive]\n");
-    for (int i = 0; i < PLAN_ARCHIVE_KEYS; i++) {
-        if (!field_exists(archive, plan_archive_keys[i]))
+    for (int i = 0; i < TOPOLOGY_ARCHIVE_KEYS; i++) {
+        if (!field_exists(archive, topology_archive_keys[i]))
             continue;
-        buf_addf(to, "%s = ", plan_archive_keys[i]);
-        bundle_add_conf_value(to, field_text(archive, plan_archive_keys[i]));
+        buf_addf(to, "%s = ", topology_archive_keys[i]);
+        bundle_add_conf_value(to, field_text(archive, topology_archive_keys[i]));
         buf_add_u8(to, '\n');
     }
     buf_add_text(to, "restore = if-present\n");
@@ -74,7 +74,7 @@ static void add_archive(struct buf *to, const json_t *archive)
         add_file(to, "credentials_file", BUNDLE_ARCHIVE_CREDENTIALS);
 }
 
-char *render_dkv_conf(const json_t *plan, const json_t *node)
+char *render_dkv_conf(const json_t *topology, const json_t *node)
 {
     struct buf text = {0};
 
@@ -83,7 +83,7 @@ char *render_dkv_conf(const json_t *plan, const json_t *node)
              "# conf.d/*.conf beside this file, so that later bundles can update it.\n"
              "\n[node]\nname = %s\ndata_dir = " BUNDLE_DATA_DIR "\n",
              field_text(node, "name"));
-    add_cluster(&text, plan, node);
+    add_cluster(&text, topology, node);
     add_listener(&text, node, "peer");
     add_listener(&text, node, "http");
     add_listener(&text, node, "etcd");
@@ -95,40 +95,40 @@ char *render_dkv_conf(const json_t *plan, const json_t *node)
     add_file(&text, "ca", BUNDLE_CA);
     add_file(&text, "crl", BUNDLE_CRL);
     buf_add_text(&text, "client_certs = optional\n");
-    buf_addf(&text, "\n[storage]\nplugin = %s\n", field_text(plan, "storage"));
-    if (!field_is_true(plan, "legacy_settings"))
+    buf_addf(&text, "\n[storage]\nplugin = %s\n", field_text(topology, "storage"));
+    if (!field_is_true(topology, "legacy_settings"))
         buf_add_text(&text, "\n[history]\nundo = 24h\n");
     buf_add_text(&text, "\n[backup]\ninterval = 6h\n");
-    if (field_exists(plan, "archive"))
-        add_archive(&text, json_object_get(plan, "archive"));
+    if (field_exists(topology, "archive"))
+        add_archive(&text, json_object_get(topology, "archive"));
     return buf_to_text(&text);
 }
 
-char *render_node_ctl_conf(const json_t *plan, const json_t *node)
+char *render_node_ctl_conf(const json_t *topology, const json_t *node)
 {
     struct buf text = {0};
 
     buf_add_text(&text, "endpoints = https://");
-    plan_add_address(&text, node, "http");
-    for (size_t i = 0; i < plan_node_count(plan); i++) {
-        if (plan_node(plan, i) == node)
+    topology_add_address(&text, node, "http");
+    for (size_t i = 0; i < topology_node_count(topology); i++) {
+        if (topology_node(topology, i) == node)
             continue;
         buf_add_text(&text, ",https://");
-        plan_add_address(&text, plan_node(plan, i), "http");
+        topology_add_address(&text, topology_node(topology, i), "http");
     }
     buf_addf(&text, "\ncacert = %s\ntoken_file = %s\n", bundle_file_names[BUNDLE_CA],
              bundle_file_names[BUNDLE_TOKEN]);
     return buf_to_text(&text);
 }
 
-static void add_endpoints_line(struct buf *to, const json_t *plan)
+static void add_endpoints_line(struct buf *to, const json_t *topology)
 {
     buf_add_text(to, "endpoints = ");
-    plan_add_endpoints(to, plan, "https://", "http");
+    topology_add_endpoints(to, topology, "https://", "http");
     buf_add_u8(to, '\n');
 }
 
-char *render_admin_conf(const json_t *plan, const char *previous)
+char *render_admin_conf(const json_t *topology, const char *previous)
 {
     static const char fresh[] =
         "# For \"dkvctl --config\". Paths are relative to this file, and \"dkvctl bundle\"\n"
@@ -140,7 +140,7 @@ char *render_admin_conf(const json_t *plan, const char *previous)
         size_t len = strcspn(line, "\n");
 
         if (strncmp(line + strspn(line, " \t"), "endpoints", strlen("endpoints")) == 0)
-            add_endpoints_line(&text, plan);
+            add_endpoints_line(&text, topology);
         else
             buf_addf(&text, "%.*s\n", (int)len, line);
         line += len + (line[len] == '\n');
@@ -148,11 +148,11 @@ char *render_admin_conf(const json_t *plan, const char *previous)
     return buf_to_text(&text);
 }
 
-char *render_client_ctl_conf(const json_t *plan)
+char *render_client_ctl_conf(const json_t *topology)
 {
     struct buf text = {0};
 
-    add_endpoints_line(&text, plan);
+    add_endpoints_line(&text, topology);
     buf_add_text(&text, "cacert = ca.pem\ncert = client.pem\nkey = client.key\n");
     return buf_to_text(&text);
 }
@@ -174,7 +174,7 @@ static void add_service(struct buf *to, const json_t *node)
     buf_add_text(to, "]\n");
 }
 
-char *render_compose(const json_t *plan)
+char *render_compose(const json_t *topology)
 {
     struct buf text = {0};
 
@@ -192,13 +192,14 @@ char *render_compose(const json_t *plan)
                "  entrypoint: [sh, -ec]\n"
                "  command: [\"" RENDER_COMPOSE_SETUP " --any-host --keep-data; exec dkvd\"]\n"
                "\nservices:\n");
-    for (size_t i = 0; i < plan_node_count(plan); i++)
-        add_service(&text, plan_node(plan, i));
+    for (size_t i = 0; i < topology_node_count(topology); i++)
+        add_service(&text, topology_node(topology, i));
     buf_add_text(&text, "\n# With these names, a renamed directory keeps its data.\nvolumes:\n");
-    for (size_t i = 0; i < plan_node_count(plan); i++) {
-        const char *name = field_text(plan_node(plan, i), "name");
+    for (size_t i = 0; i < topology_node_count(topology); i++) {
+        const char *name = field_text(topology_node(topology, i), "name");
 
-        buf_addf(&text, "  data-%s: {name: dkv-%s-%s}\n", name, field_text(plan, "cluster"), name);
+        buf_addf(&text, "  data-%s: {name: dkv-%s-%s}\n", name, field_text(topology, "cluster"),
+                 name);
     }
     return buf_to_text(&text);
 }

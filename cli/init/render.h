@@ -1,18 +1,18 @@
-/* The configuration files that follow from a checked plan.  Pure; each function gives its text. */
+/* The configuration files that follow from a checked topology.  Pure; each function gives its text. */
 #ifndef CLI_INIT_RENDER_H
 #define CLI_INIT_RENDER_H
 
-#include "cli/init/plan.h"
+#include "cli/init/topology.h"
 
 /* Installs the bundle within a container of compose.yml. */
 #define RENDER_COMPOSE_SETUP "dkvd --setup /bundle/node.bundle --root /"
 
-char *render_dkv_conf(const json_t *plan, const json_t *node);
+char *render_dkv_conf(const json_t *topology, const json_t *node);
 /* For root on that node. */
-char *render_node_ctl_conf(const json_t *plan, const json_t *node);
+char *render_node_ctl_conf(const json_t *topology, const json_t *node);
 /* Keeps all lines of `previous`, which may be NULL, but for the endpoints. */
-char *render_admin_conf(const json_t *plan, const char *previous);
-char *render_client_ctl_conf(const json_t *plan);
-char *render_compose(const json_t *plan);
+char *render_admin_conf(const json_t *topology, const char *previous);
+char *render_client_ctl_conf(const json_t *topology);
+char *render_compose(const json_t *topology);
 
 #endif

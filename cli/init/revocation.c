@@ -34,7 +34,7 @@ int revocation_check_quorum(const struct remote *remote, const char *name)
 
 static bool is_own_ca(const struct directory *d, const char *key_id)
 {
-    return ca_has_root(&d->ca, key_id) || plan_is_old_ca(d->plan, key_id);
+    return ca_has_root(&d->ca, key_id) || topology_is_old_ca(d->topology, key_id);
 }
 
 static void collect(json_t *to, const struct directory *d, const json_t *certificates,

@@ -14,7 +14,7 @@ enum { POLL_US = 500000, SETTLE_US = 3000000, REPETITION_S = 86400 };
  * new certificate does not show that it trusts the new CA. */
 static void warn_of_restarts(const struct directory *d)
 {
-    const json_t *clients = json_object_get(d->plan, "clients");
+    const json_t *clients = json_object_get(d->topology, "clients");
     struct buf names = {0};
 
     for (size_t i = 0; i < json_array_size(clients); i++)
@@ -30,12 +30,12 @@ static void warn_of_restarts(const struct directory *d)
 static void print_step(const struct ctl *ctl, const struct directory *d)
 {
     struct path path = path_for_shell(d->path.text);
-    enum plan_rotation step = plan_rotation(d->plan);
+    enum topology_rotation step = topology_rotation(d->topology);
 
     if ((step == ROTATION_CLIENTS || step == ROTATION_NODES) && !cross_reaches_oldest(&d->ca))
         warn_of_restarts(d);
     if (ctl->output == OUTPUT_JSON) {
-        print_json(d->plan);
+        print_json(d->topology);
         return;
     }
     switch (step) {
@@ -67,7 +67,7 @@ static void print_step(const struct ctl *ctl, const struct directory *d)
 
 static bool lacks_new_ca(const struct directory *d)
 {
-    return plan_is_old_ca(d->plan, x509_key_id(d->ca.roots[0].certificate).text);
+    return topology_is_old_ca(d->topology, x509_key_id(d->ca.roots[0].certificate).text);
 }
 
 static int write_files(struct directory *d)
@@ -79,21 +79,21 @@ static int write_files(struct directory *d)
         status = ca_add_root(&d->ca, &order, &d->err);
     if (status == DKV_OK)
         status = cross_sign_newest(&d->ca, &d->err);
-    if (status == DKV_OK && plan_rotation(d->plan) == ROTATION_RETIRE)
+    if (status == DKV_OK && topology_rotation(d->topology) == ROTATION_RETIRE)
         status = ca_drop_old_roots(&d->ca, &d->err);
     return status == DKV_OK ? directory_publish(d) : directory_report(d, status);
 }
 
-static int take_step(const struct ctl *ctl, struct directory *d, enum plan_rotation step)
+static int take_step(const struct ctl *ctl, struct directory *d, enum topology_rotation step)
 {
     int exit;
 
-    json_object_set_new(d->plan, "rotation", json_integer(step));
+    json_object_set_new(d->topology, "rotation", json_integer(step));
     if (step == ROTATION_NONE) {
-        json_object_del(d->plan, "old_cas");
-        json_object_set_new(d->plan, "rotated", json_integer(clock_wall_s()));
+        json_object_del(d->topology, "old_cas");
+        json_object_set_new(d->topology, "rotated", json_integer(clock_wall_s()));
     }
-    directory_stage_plan(d);
+    directory_stage_topology(d);
     exit = directory_report(d, file_set_commit(&d->files));
     if (exit == CTL_OK && step != ROTATION_NONE)
         exit = write_files(d);
@@ -105,7 +105,7 @@ static int take_step(const struct ctl *ctl, struct directory *d, enum plan_rotat
 static int begin(const struct ctl *ctl, struct directory *d)
 {
     bool has_key = d->ca.roots[0].key != NULL;
-    uint64_t since_s = (uint64_t)clock_wall_s() - field_u64(d->plan, "rotated");
+    uint64_t since_s = (uint64_t)clock_wall_s() - field_u64(d->topology, "rotated");
     json_t *old_cas;
     int exit;
 
@@ -117,14 +117,14 @@ static int begin(const struct ctl *ctl, struct directory *d)
         say_warning("%s lacks the key of its CA, so the rotation begins without it", d->path.text);
     exit = confirm(ctl->args.has[FLAG_YES],
                    "This makes a new CA for %s. All nodes and clients will need new files.",
-                   field_text(d->plan, "cluster"));
+                   field_text(d->topology, "cluster"));
     if (exit != CTL_OK)
         return exit;
     old_cas = json_object();
-    json_object_update(old_cas, json_object_get(d->plan, "old_cas"));
+    json_object_update(old_cas, json_object_get(d->topology, "old_cas"));
     for (size_t i = 0; i < d->ca.root_count; i++)
         json_object_set_new(old_cas, x509_key_id(d->ca.roots[i].certificate).text, json_true());
-    json_object_set_new(d->plan, "old_cas", old_cas);
+    json_object_set_new(d->topology, "old_cas", old_cas);
     return take_step(ctl, d, ROTATION_TRUST);
 }
 
@@ -149,8 +149,10 @@ static void await_nodes(const struct directory *d, struct remote *remote, uint64
 /* A directory that was rebuilt or restored lacks clients. */
 static void adopt_client(struct directory *d, const char *name)
 {
-    if (plan_check_name(name, NULL) == DKV_OK && plan_find(d->plan, "clients", name) == NULL)
-        field_insert_named(json_object_get(d->plan, "clients"), json_pack("{s:s}", "name", name));
+    if (topology_check_name(name, NULL) == DKV_OK &&
+        topology_find(d->topology, "clients", name) == NULL)
+        field_insert_named(json_object_get(d->topology, "clients"),
+                           json_pack("{s:s}", "name", name));
 }
 
 static void check_clients(struct directory *d, const json_t *nodes, struct buf *findings)
@@ -158,7 +160,7 @@ static void check_clients(struct directory *d, const json_t *nodes, struct buf *
     json_t *clients = rotation_find_old_clients(d, nodes);
 
     FOR_EACH_JSON (client, clients) {
-        if (plan_rotation(d->plan) == ROTATION_TRUST)
+        if (topology_rotation(d->topology) == ROTATION_TRUST)
             adopt_client(d, field_text(client, "name"));
         else
             buf_addf(findings, "client %s: it still uses the old CA, last at %s\n",
@@ -170,7 +172,7 @@ static void check_clients(struct directory *d, const json_t *nodes, struct buf *
 static int confirm_unseen_clients(const struct ctl *ctl, const struct directory *d,
                                   const json_t *nodes)
 {
-    const json_t *clients = json_object_get(d->plan, "clients");
+    const json_t *clients = json_object_get(d->topology, "clients");
 
     for (size_t i = 0; i < json_array_size(clients); i++) {
         const char *name = field_text(json_array_get(clients, i), "name");
@@ -189,7 +191,7 @@ static int confirm_unseen_clients(const struct ctl *ctl, const struct directory 
 
 static int check_step(const struct ctl *ctl, struct directory *d, struct remote *remote)
 {
-    enum plan_rotation step = plan_rotation(d->plan);
+    enum topology_rotation step = topology_rotation(d->topology);
     bool is_forced = ctl->args.has[FLAG_UNCHECKED];
     struct buf findings = {0};
     int exit = CTL_OK;
@@ -220,7 +222,7 @@ static int check_step(const struct ctl *ctl, struct directory *d, struct remote 
 
 static int advance(struct ctl *ctl, struct directory *d)
 {
-    enum plan_rotation step = plan_rotation(d->plan);
+    enum topology_rotation step = topology_rotation(d->topology);
     struct remote remote;
     int exit = write_files(d);
 
@@ -239,7 +241,7 @@ static int advance(struct ctl *ctl, struct directory *d)
 static bool contradicts_clock(const struct directory *d)
 {
     const X509 *newest = d->ca.roots[0].certificate;
-    bool is_new = plan_rotation(d->plan) != ROTATION_NONE && !lacks_new_ca(d);
+    bool is_new = topology_rotation(d->topology) != ROTATION_NONE && !lacks_new_ca(d);
 
     return is_new ? !x509_is_valid_now(newest) : !x509_has_begun(newest);
 }
@@ -255,7 +257,7 @@ static int rotate(struct ctl *ctl, struct directory *d)
     }
     if (lacks_new_ca(d))
         return take_step(ctl, d, ROTATION_TRUST);
-    if (plan_rotation(d->plan) == ROTATION_NONE || d->ca.roots[0].key == NULL)
+    if (topology_rotation(d->topology) == ROTATION_NONE || d->ca.roots[0].key == NULL)
         return begin(ctl, d);
     return advance(ctl, d);
 }

@@ -48,7 +48,7 @@ static int rotate(const struct ctl *ctl, struct directory *d, enum lineage_kind 
     if (exit == CTL_OK)
         exit = directory_check_retired(d, &secrets);
     if (exit == CTL_OK && ctl->output == OUTPUT_JSON)
-        print_json(d->plan);
+        print_json(d->topology);
     else if (exit == CTL_OK)
         print_rotated(d, kind);
     bundle_fini(&secrets);
@@ -62,9 +62,9 @@ static int rotate_token(struct ctl *ctl, struct directory *d)
 
 static int rotate_archive_key(struct ctl *ctl, struct directory *d)
 {
-    if (field_exists(d->plan, "archive"))
+    if (field_exists(d->topology, "archive"))
         return rotate(ctl, d, LINEAGE_KEY);
-    if (plan_is_for(d->plan, "kubernetes"))
+    if (topology_is_for(d->topology, "kubernetes"))
         return say_error(CTL_FAILED, "%s has no archive key; fetch that of the release: %s",
                          d->path.text, directory_sync_command(d).text);
     return say_error(CTL_FAILED,

@@ -6,7 +6,7 @@ static const json_t *find_old(const struct directory *d, const json_t *node, con
     const json_t *all = json_object_get(node, list);
 
     for (size_t i = 0; i < json_array_size(all); i++) {
-        if (plan_is_old_ca(d->plan, field_text(json_array_get(all, i), field)))
+        if (topology_is_old_ca(d->topology, field_text(json_array_get(all, i), field)))
             return json_array_get(all, i);
     }
     return NULL;
@@ -28,7 +28,7 @@ static const char *judge_node(const struct directory *d, const json_t *node)
 {
     const json_t *new_ca = find_ca(node, x509_key_id(d->ca.roots[0].certificate).text);
     const json_t *old_ca = find_old(d, node, "cas", "key");
-    enum plan_rotation step = plan_rotation(d->plan);
+    enum topology_rotation step = topology_rotation(d->topology);
 
     if (field_exists(node, "error"))
         return field_text(node, "error");
@@ -61,10 +61,10 @@ void rotation_check_nodes(const struct directory *d, const json_t *nodes, struct
 /* `dkvd --health` connects with the certificate of its node. */
 static bool is_old_client(const struct directory *d, const json_t *client)
 {
-    return plan_is_old_ca(d->plan, field_text(client, "issuer_key")) &&
+    return topology_is_old_ca(d->topology, field_text(client, "issuer_key")) &&
            (field_is(client, "state", "ok") || field_is(client, "state", "expires_soon")) &&
            !ca_is_revoked(&d->ca, field_text(client, "serial")) &&
-           plan_find(d->plan, "nodes", field_text(client, "name")) == NULL;
+           topology_find(d->topology, "nodes", field_text(client, "name")) == NULL;
 }
 
 json_t *rotation_find_old_clients(const struct directory *d, const json_t *nodes)

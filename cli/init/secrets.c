@@ -47,7 +47,7 @@ bool directory_read_published(const struct directory *d, const char *node,
     bool is_whole = false;
 
     *bundle_out = (struct bundle){0};
-    if (text != NULL && plan_is_for(d->plan, "kubernetes"))
+    if (text != NULL && topology_is_for(d->topology, "kubernetes"))
         is_whole = decode_secrets(text, bundle_out);
     else if (text != NULL)
         is_whole = bundle_decode(slice_of(text), bundle_out, &(struct dkv_error){0}) == DKV_OK;
@@ -64,10 +64,10 @@ static char *read_lineage(struct directory *d)
 
     if (path_exists(directory_path(d, DIRECTORY_LINEAGE).text))
         return directory_read(d, DIRECTORY_LINEAGE);
-    for (size_t i = 0; i < plan_node_count(d->plan) && lineage == NULL; i++) {
+    for (size_t i = 0; i < topology_node_count(d->topology) && lineage == NULL; i++) {
         struct bundle last;
 
-        if (directory_read_published(d, field_text(plan_node(d->plan, i), "name"), &last)) {
+        if (directory_read_published(d, field_text(topology_node(d->topology, i), "name"), &last)) {
             secrets_record(&last);
             lineage = last.lineage;
             last.lineage = NULL;
@@ -90,11 +90,11 @@ static char *read_secret(struct directory *d, const struct bundle *fallback, enu
 int directory_read_secrets(struct directory *d, const struct bundle *fallback,
                            struct bundle *secrets_out)
 {
-    const json_t *archive = json_object_get(d->plan, "archive");
+    const json_t *archive = json_object_get(d->topology, "archive");
     char **files = secrets_out->files;
     struct envelope_keys keys;
 
-    *secrets_out = (struct bundle){.cluster = xstrdup(field_text(d->plan, "cluster")),
+    *secrets_out = (struct bundle){.cluster = xstrdup(field_text(d->topology, "cluster")),
                                    .lineage = read_lineage(d)};
     files[BUNDLE_CA] = directory_read(d, "ca/ca.pem");
     files[BUNDLE_TOKEN] = directory_read(d, DIRECTORY_TOKEN);

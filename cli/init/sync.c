@@ -165,11 +165,11 @@ json_t *sync_describe_archive(const struct bundle *bundle)
          bundle_setting(bundle, "archive", "url").text[0] == '\0'))
         return NULL;
     archive = json_pack("{s:b}", "credentials", bundle->files[BUNDLE_ARCHIVE_CREDENTIALS] != NULL);
-    for (int i = 0; i < PLAN_ARCHIVE_KEYS; i++) {
-        struct path value = bundle_setting(bundle, "archive", plan_archive_keys[i]);
+    for (int i = 0; i < TOPOLOGY_ARCHIVE_KEYS; i++) {
+        struct path value = bundle_setting(bundle, "archive", topology_archive_keys[i]);
 
         if (value.text[0] != '\0')
-            json_object_set_new(archive, plan_archive_keys[i], json_string(value.text));
+            json_object_set_new(archive, topology_archive_keys[i], json_string(value.text));
     }
     return archive;
 }
@@ -198,7 +198,7 @@ static int read_operand(const struct directory *d, const char *operand, struct b
     struct buf bytes = {0};
     int exit = input_read_all(operand, DIRECTORY_INPUT_BYTES_MAX, &bytes);
 
-    if (exit == CTL_OK && plan_is_for(d->plan, "kubernetes")) {
+    if (exit == CTL_OK && topology_is_for(d->topology, "kubernetes")) {
         exit = read_secrets(slice_of_buf(&bytes), operand, found);
     } else if (exit == CTL_OK) {
         exit = sync_decode_bundle(slice_of_buf(&bytes), operand, &bundle);
@@ -225,17 +225,17 @@ static void tell_merge(const struct secrets_merge *merge)
 }
 
 /* The cluster may have got its archive, or the credentials, after the directory's backup. */
-static void adopt_archive(json_t *plan, struct bundle *secrets, const struct bundle *found)
+static void adopt_archive(json_t *topology, struct bundle *secrets, const struct bundle *found)
 {
     const char *credentials = found->files[BUNDLE_ARCHIVE_CREDENTIALS];
 
-    if (!field_exists(plan, "archive"))
-        json_object_set_new(plan, "archive", sync_describe_archive(found));
+    if (!field_exists(topology, "archive"))
+        json_object_set_new(topology, "archive", sync_describe_archive(found));
     else if (lineage_first(secrets->lineage, LINEAGE_CURRENT, LINEAGE_CREDENTIALS).text[0] != '\0')
         return;
     if (credentials == NULL)
         return;
-    json_object_set_new(json_object_get(plan, "archive"), "credentials", json_true());
+    json_object_set_new(json_object_get(topology, "archive"), "credentials", json_true());
     bundle_set_file(secrets, BUNDLE_ARCHIVE_CREDENTIALS, credentials);
 }
 
@@ -250,11 +250,11 @@ static int merge_into(struct directory *d, struct bundle *secrets, const struct 
                          "%s has a cluster without the CA of these files. If it is from before a "
                          "rotation, give them to \"dkvctl bundle rotate-ca\" with a new --dir",
                          d->path.text);
-    adopt_archive(d->plan, secrets, found);
+    adopt_archive(d->topology, secrets, found);
     merge = secrets_merge(secrets, found);
     lineage_remove_issued(&secrets->lineage);
-    if (found->serial > field_u64(d->plan, "serial"))
-        json_object_set_new(d->plan, "serial", json_integer((json_int_t)found->serial));
+    if (found->serial > field_u64(d->topology, "serial"))
+        json_object_set_new(d->topology, "serial", json_integer((json_int_t)found->serial));
     tell_merge(&merge);
     return CTL_OK;
 }
@@ -268,7 +268,7 @@ int sync_directory(struct directory *d, const struct bundle *found)
         exit = merge_into(d, &secrets, found);
     if (exit == CTL_OK) {
         directory_stage_secrets(d, &secrets);
-        directory_stage_plan(d);
+        directory_stage_topology(d);
         exit = directory_report(d, file_set_commit(&d->files));
     }
     bundle_fini(&secrets);
@@ -280,7 +280,7 @@ static int sync_operands(struct ctl *ctl, struct directory *d)
     struct bundle found = {0};
     int exit = CTL_OK;
 
-    if (plan_is_for(d->plan, "kubernetes") && ctl->args.count > 1)
+    if (topology_is_for(d->topology, "kubernetes") && ctl->args.count > 1)
         return say_error(CTL_USAGE, "name one file that has all Secrets of the release");
     for (size_t i = 0; i < ctl->args.count && exit == CTL_OK; i++)
         exit = read_operand(d, ctl->args.operands[i], &found);
@@ -289,7 +289,7 @@ static int sync_operands(struct ctl *ctl, struct directory *d)
     if (exit == CTL_OK)
         exit = directory_publish(d);
     if (exit == CTL_OK && ctl->output == OUTPUT_JSON)
-        print_json(d->plan);
+        print_json(d->topology);
     else if (exit == CTL_OK)
         printf("%s has all secrets of these files.\n", path_for_shell(d->path.text).text);
     bundle_fini(&found);

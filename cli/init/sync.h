@@ -12,7 +12,7 @@ int sync_decode_bundle(struct dkv_slice bytes, const char *operand, struct bundl
 void sync_decode_secrets(const json_t *items, struct bundle *bundle_out);
 /* Takes the bundle.  `newest` starts zeroed, and becomes the newest one with the secrets of all. */
 int sync_combine(struct bundle *newest, struct bundle *bundle);
-/* Gives the field "archive" of a plan, or NULL. */
+/* Gives the field "archive" of a topology, or NULL. */
 json_t *sync_describe_archive(const struct bundle *bundle);
 /* Gives an open directory the newer of each secret.  It generates no bundle. */
 int sync_directory(struct directory *d, const struct bundle *found);

@@ -78,7 +78,7 @@ cli/revert   base/ cli/ctl/ cli/plan/ kv/record.h kv/txn.h
 cli/etcd/file base/ cli/ctl/ cli/etcd/ cli/files/ cli/term/ dkv/types.h kv/files/restore.h kv/lease.h kv/txn.h openssl/
 cli/commands base/ cli/args/ cli/client/ cli/ctl/ cli/etcd/ cli/etcd/file/ cli/export/ cli/files/ cli/import/ cli/init/ cli/plan/ cli/purge/ cli/revert/ cli/settings/ cli/status/ cli/term/ access/timestamp.h conf/units.h kv/files/backup.h kv/txn.h jansson.h
 cli/pod      base/ cli/args/ cli/certs/ cli/client/ cli/init/ cli/term/ access/timestamp.h setup/files.h setup/pem.h curl/ openssl/
-cli/args/table.c base/ cli/args/ cli/commands/commands.h cli/init/commands.h cli/init/plan.h
+cli/args/table.c base/ cli/args/ cli/commands/commands.h cli/init/commands.h cli/init/topology.h
 cli/main.c   base/ cli/args/ cli/client/ cli/commands/ cli/files/
 include/dkv  dkv/ event2/
 TABLE
