@@ -95,11 +95,6 @@ void field_insert_named(json_t *array, json_t *element)
     json_array_insert_new(array, at, element);
 }
 
-struct dkv_slice slice_of_text(const char *text)
-{
-    return (struct dkv_slice){text, strlen(text)};
-}
-
 struct dkv_slice slice_of_buf(const struct buf *buf)
 {
     return (struct dkv_slice){buf->len == 0 ? "" : (const char *)buf->data, buf->len};

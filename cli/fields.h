@@ -34,7 +34,6 @@ json_t *field_find_named(const json_t *array, const char *name);
 /* Takes the element, and inserts it in the order of names, with n2 before n10. */
 void field_insert_named(json_t *array, json_t *element);
 
-struct dkv_slice slice_of_text(const char *text);
 struct dkv_slice slice_of_buf(const struct buf *buf);
 /* Whether it ends with a slash. */
 bool key_is_folder(struct dkv_slice key);

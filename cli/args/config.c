@@ -60,7 +60,7 @@ static const char *variable(const char *name)
 
 static char *trim(char *text)
 {
-    struct dkv_slice kept = typed_trim(slice_of_text(text));
+    struct dkv_slice kept = typed_trim(slice_of(text));
 
     memmove(text, kept.data, kept.len);
     text[kept.len] = '\0';
@@ -90,10 +90,10 @@ static const char *unquote(char *value)
     if (value[0] == '"' && strchr(value + 1, '"') == value + len - 1) {
         memmove(value, value + 1, len - 2);
         value[len - 2] = '\0';
-    } else if (strchr(value, '"') != NULL || typed_begins_with_quote(slice_of_text(value))) {
+    } else if (strchr(value, '"') != NULL || typed_begins_with_quote(slice_of(value))) {
         return "takes no quotes, or one pair of \" around the whole value";
     }
-    if (typed_find_invisible(slice_of_text(value)) != 0)
+    if (typed_find_invisible(slice_of(value)) != 0)
         return "has an invisible character or a no-break space";
     return value[0] == '\0' ? "has no value" : NULL;
 }

@@ -104,7 +104,7 @@ bool endpoint_of_member(const char *http, const char *peer, bool is_secure,
     else
         snprintf(address, sizeof(address), "%s", http);
     return strchr(address, '/') == NULL &&
-           endpoint_parse(slice_of_text(address), is_secure, endpoint_out) == NULL;
+           endpoint_parse(slice_of(address), is_secure, endpoint_out) == NULL;
 }
 
 bool endpoint_is_secure(const struct endpoint *endpoint)

@@ -39,7 +39,7 @@ void call_query(struct call *call, const char *name, struct dkv_slice value)
 
 void call_query_number(struct call *call, const char *name, uint64_t number, const char *unit)
 {
-    call_query(call, name, slice_of_text(""));
+    call_query(call, name, slice_of(""));
     buf_addf(&call->target, "%" PRIu64 "%s", number, unit);
 }
 

@@ -15,7 +15,7 @@ static void add_option(struct buf *to, const char *option, const char *value)
     if (value == NULL)
         return;
     buf_addf(to, " %s ", option);
-    escape_shell(to, slice_of_text(value));
+    escape_shell(to, slice_of(value));
 }
 
 static void add_headers(struct buf *to, const struct client *client, const struct call *call)

@@ -87,10 +87,10 @@ int login_prepare(const struct args *args, char **body_out)
 /* An open cluster answers not_possible, and then needs no token. */
 static int send_login(struct client *client, const char *body)
 {
-    struct call call = {.method = "POST", .body = slice_of_text(body), .has_secret_body = true};
+    struct call call = {.method = "POST", .body = slice_of(body), .has_secret_body = true};
     int exit;
 
-    call_path(&call, "/access/login", slice_of_text(""));
+    call_path(&call, "/access/login", slice_of(""));
     if (client_try(client, &call) == CTL_OK)
         exit = client_set_token(client, field_text(call.json, "token"));
     else if (call.status == 401)

@@ -95,7 +95,7 @@ static int set_token(struct client *client, struct dkv_slice text, const char *o
 int client_set_token(struct client *client, const char *token)
 {
     forget_token(client);
-    return set_token(client, slice_of_text(token), "the answer to the login");
+    return set_token(client, slice_of(token), "the answer to the login");
 }
 
 /* etcd 3.4 takes "Bearer " for a part of the token. */
@@ -104,7 +104,7 @@ bool client_set_etcd_token(struct client *client, const char *token)
     struct buf header = {0};
 
     forget_token(client);
-    if (token == NULL || !is_token(slice_of_text(token)))
+    if (token == NULL || !is_token(slice_of(token)))
         return false;
     buf_addf(&header, "Authorization: %s", token);
     client->authorization = (char *)header.data;
@@ -120,9 +120,9 @@ static int read_token(struct client *client)
     size_t len;
 
     if (setting != NULL)
-        return set_token(client, slice_of_text(setting), "token in the configuration file");
+        return set_token(client, slice_of(setting), "token in the configuration file");
     if (path == NULL && variable != NULL && variable[0] != '\0')
-        return set_token(client, slice_of_text(variable), "DKVCTL_TOKEN");
+        return set_token(client, slice_of(variable), "DKVCTL_TOKEN");
     if (path == NULL)
         return CTL_OK;
     file = fopen(path, "re");

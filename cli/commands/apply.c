@@ -48,7 +48,7 @@ static void add_connection_flags(struct buf *to, const struct args *args)
         if (!args->is_on_command_line[ids[i]])
             continue;
         buf_addf(to, " --%s ", flags[ids[i]].name);
-        escape_shell(to, slice_of_text(args->text[ids[i]]));
+        escape_shell(to, slice_of(args->text[ids[i]]));
     }
 }
 

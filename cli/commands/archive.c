@@ -27,7 +27,7 @@ static void skip_silent_nodes(struct client *client)
 {
     struct call call = {.is_text = true};
 
-    call_path(&call, "/livez", slice_of_text(""));
+    call_path(&call, "/livez", slice_of(""));
     (void)client_try(client, &call);
     call_fini(&call);
 }
@@ -39,12 +39,12 @@ static void try_flush(struct ctl *ctl, struct call *call, const char *path)
                            : DEFAULT_WAIT_US;
 
     call->wait_us = max_u64(wait_us, NODE_WAIT_US);
-    call_path(call, path, slice_of_text(""));
+    call_path(call, path, slice_of(""));
     call_query_number(call, "wait", max_u64(wait_us / 1000, 1), "ms");
     (void)client_try(&ctl->client, call);
     /* A node of 0.4 takes no parameter. */
     if (call_failed_with(call, "bad_query")) {
-        call_path(call, path, slice_of_text(""));
+        call_path(call, path, slice_of(""));
         (void)client_try(&ctl->client, call);
     }
 }

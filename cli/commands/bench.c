@@ -47,9 +47,9 @@ static bool start_next(struct bench *bench, struct call *call)
         bench->keys++;
     snprintf(key, sizeof(key), "%s%" PRIu64, bench->prefix,
              bench->started++ % (is_put ? KEYS : bench->keys));
-    call_path(call, "/kv/", slice_of_text(key));
+    call_path(call, "/kv/", slice_of(key));
     call->method = bench->method;
-    call->body = is_put ? bench->value : slice_of_text("");
+    call->body = is_put ? bench->value : slice_of("");
     call->is_text = true;
     client_start(&bench->ctl->client, call);
     return true;

@@ -16,7 +16,7 @@ static int ask_node(struct ctl *ctl, const json_t *node, json_t *answers)
     int exit;
 
     snprintf(endpoint.url, sizeof(endpoint.url), "%s", field_text(node, "endpoint"));
-    call_path(&call, "/certificates", slice_of_text(""));
+    call_path(&call, "/certificates", slice_of(""));
     exit = client_try(&ctl->client, &call);
     if (call.status == 404) {
         exit = say_error(CTL_FAILED, "%s: listing certificates needs dkv 0.5", name);

@@ -47,7 +47,7 @@ static void print_table(const struct ctl *ctl, const json_t *results)
         grid_add_text(&grid, field_text(result, "state"));
         grid_color(&grid, field_is(result, "state", "ready") ? COLOR_GREEN : COLOR_RED);
         grid_add_text(&grid, human_duration(field_number(result, "duration_us") / 1e6).text);
-        grid_add_bytes(&grid, slice_of_text(field_text(result, "reason")));
+        grid_add_bytes(&grid, slice_of(field_text(result, "reason")));
     }
     grid_finish(&grid);
 }
@@ -63,7 +63,7 @@ int run_health(struct ctl *ctl)
         calls[i].only = &client->endpoints[i];
         calls[i].is_text = true;
         calls[i].timeout_us = ctl->args.has[FLAG_TIMEOUT] ? 0 : DEFAULT_TIMEOUT_US;
-        call_path(&calls[i], "/readyz", slice_of_text(""));
+        call_path(&calls[i], "/readyz", slice_of(""));
         client_start(client, &calls[i]);
         json_array_append_new(results, json_null());
     }

@@ -20,7 +20,7 @@ static int fetch_page(struct listing *listing)
     struct call *call = &listing->call;
     uint64_t left = listing->limit - listing->count;
 
-    call_path(call, "/history/", slice_of_text(""));
+    call_path(call, "/history/", slice_of(""));
     call_query(call, ctl->args.has[FLAG_PREFIX] ? "prefix" : "key", ctl_operand(ctl, 0));
     call_query_number(call, "limit", left < PAGE_MAX ? left : PAGE_MAX, "");
     if (ctl->output == OUTPUT_JSON)
@@ -28,7 +28,7 @@ static int fetch_page(struct listing *listing)
     if (ctl->args.has[FLAG_DELETED])
         call_query_number(call, "deleted", 1, "");
     if (ctl->args.has[FLAG_BY])
-        call_query(call, "by", slice_of_text(ctl->args.text[FLAG_BY]));
+        call_query(call, "by", slice_of(ctl->args.text[FLAG_BY]));
     if (listing->cursor.len > 0)
         call_query(call, "after", slice_of_buf(&listing->cursor));
     ctl_add_consistency(ctl, call);
@@ -156,7 +156,7 @@ static int compact(struct ctl *ctl)
 
     if (exit != CTL_OK)
         return exit;
-    call_path(&call, "/compact", slice_of_text(""));
+    call_path(&call, "/compact", slice_of(""));
     call_query_number(&call, "revision", revision, "");
     exit = client_do(&ctl->client, &call);
     if (exit == CTL_OK && ctl->output == OUTPUT_JSON)

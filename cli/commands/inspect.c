@@ -18,7 +18,7 @@ static int ask_node(struct ctl *ctl, struct call *call, const json_t *node, cons
 
     snprintf(endpoint.url, sizeof(endpoint.url), "%s", field_text(node, "endpoint"));
     call->only = &endpoint;
-    call_path(call, path, slice_of_text(""));
+    call_path(call, path, slice_of(""));
     exit = client_try(&ctl->client, call);
     call->only = call->endpoint = NULL;
     return exit;
@@ -127,7 +127,7 @@ static void add_json(struct bundle *bundle, const char *name, const json_t *json
 {
     char *text = json_dumps(json, JSON_INDENT(2) | JSON_REAL_PRECISION(9));
 
-    add_file(bundle, "", name, slice_of_text(text != NULL ? text : ""));
+    add_file(bundle, "", name, slice_of(text != NULL ? text : ""));
     free(text);
 }
 
@@ -199,7 +199,7 @@ int run_debug_bundle(struct ctl *ctl)
         ctl_print_new(
             json_pack("{s:o?,s:I}", "file", json_string(path), "nodes", (json_int_t)count));
     else if (exit == CTL_OK && ctl->output == OUTPUT_RAW)
-        print_line(slice_of_text(path));
+        print_line(slice_of(path));
     else if (exit == CTL_OK)
         say("Wrote %s with %zu node%s. It has no secrets or values, but the slow log names keys.",
             path, count, human_plural(count));

@@ -76,7 +76,7 @@ static int write_key(struct ctl *ctl, const char *method, struct dkv_slice value
     if (args->has[FLAG_PUT_TTL])
         call_query_number(&call, "ttl", args->number[FLAG_PUT_TTL] / 1000, "ms");
     if (args->has[FLAG_LEASE])
-        call_query(&call, "lease", slice_of_text(args->text[FLAG_LEASE]));
+        call_query(&call, "lease", slice_of(args->text[FLAG_LEASE]));
     if (args->has[FLAG_IF_ABSENT])
         snprintf(call.header, sizeof(call.header), "If-None-Match: *");
     if (args->has[FLAG_IF_REVISION])
@@ -126,7 +126,7 @@ static struct undo check_undo(struct ctl *ctl)
     struct call call = {0};
     struct undo undo = {.fit = UNDO_UNKNOWN};
 
-    call_path(&call, "/kv/?count=1&undo=1", slice_of_text(""));
+    call_path(&call, "/kv/?count=1&undo=1", slice_of(""));
     call_query(&call, "prefix", ctl_operand(ctl, 0));
     if (client_try(&ctl->client, &call) == CTL_OK && field_exists(call.json, "undoable"))
         undo.fit =
@@ -149,7 +149,7 @@ static int confirm_prefix(struct ctl *ctl)
 
     if (ctl->args.has[FLAG_YES])
         return CTL_OK;
-    exit = ctl_count_keys(ctl, slice_of_text(prefix), &count);
+    exit = ctl_count_keys(ctl, slice_of(prefix), &count);
     if (exit != CTL_OK)
         return exit;
     if (prefix[0] == '\0')
@@ -164,7 +164,7 @@ static uint64_t present_revision(struct ctl *ctl)
     struct call call = {0};
     uint64_t revision;
 
-    call_path(&call, "/revision", slice_of_text(""));
+    call_path(&call, "/revision", slice_of(""));
     (void)client_try(&ctl->client, &call);
     revision = field_u64(call.json, "revision");
     call_fini(&call);
@@ -191,7 +191,7 @@ static bool can_read_at(struct ctl *ctl, uint64_t revision)
     struct call call = {0};
     int exit;
 
-    call_path(&call, "/kv/?limit=1", slice_of_text(""));
+    call_path(&call, "/kv/?limit=1", slice_of(""));
     call_query(&call, "prefix", ctl_operand(ctl, 0));
     call_query_number(&call, "revision", revision, "");
     exit = client_try(&ctl->client, &call);
@@ -215,10 +215,10 @@ static void offer_undo(struct ctl *ctl, const struct undo *undo, uint64_t delete
 /* *before_out is a revision that still has the keys, or 0. */
 static int send_delete(struct ctl *ctl, struct call *call, uint64_t *before_out)
 {
-    call_path(call, "/kv/", slice_of_text(""));
+    call_path(call, "/kv/", slice_of(""));
     call_query(call, "prefix", ctl_operand(ctl, 0));
     if (ctl_operand(ctl, 0).len == 0)
-        call_query(call, "all", slice_of_text("yes"));
+        call_query(call, "all", slice_of("yes"));
     *before_out =
         client_try(&ctl->client, call) == CTL_OK ? field_u64(call->json, "revision") - 1 : 0;
     /* An Idempotency-Key covers one revision, and a large prefix takes several. */
@@ -269,5 +269,5 @@ int run_del(struct ctl *ctl)
     if (ctl->args.has[FLAG_PREFIX])
         return delete_prefix(ctl);
     exit = ctl_check_name(ctl, "key");
-    return exit == CTL_OK ? write_key(ctl, "DELETE", slice_of_text(""), "Deleted") : exit;
+    return exit == CTL_OK ? write_key(ctl, "DELETE", slice_of(""), "Deleted") : exit;
 }

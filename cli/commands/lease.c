@@ -31,12 +31,12 @@ int run_lease_grant(struct ctl *ctl)
 
     if (wrong != NULL)
         return say_error(CTL_USAGE, "the TTL \"%s\" %s", text, wrong);
-    call_path(&call, "/leases", slice_of_text(""));
+    call_path(&call, "/leases", slice_of(""));
     exit = ctl_send_json(ctl, &call, json_pack("{s:s}", "ttl", text));
     if (exit == CTL_OK && ctl->output == OUTPUT_JSON)
         print_json(call.json);
     else if (exit == CTL_OK)
-        print_line(slice_of_text(field_text(call.json, "id")));
+        print_line(slice_of(field_text(call.json, "id")));
     call_fini(&call);
     return exit;
 }
@@ -163,9 +163,9 @@ int run_lease_list(struct ctl *ctl)
 
     grid_init(&grid, titles, ctl->output == OUTPUT_RAW);
     do {
-        call_path(&call, "/leases", slice_of_text(""));
+        call_path(&call, "/leases", slice_of(""));
         if (call.json != NULL)
-            call_query(&call, "after", slice_of_text(field_text(call.json, "next")));
+            call_query(&call, "after", slice_of(field_text(call.json, "next")));
         exit = client_do(&ctl->client, &call);
         if (exit == CTL_OK)
             show_page(ctl, &grid, json_object_get(call.json, "leases"), &count);

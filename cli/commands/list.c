@@ -31,11 +31,11 @@ static int fetch_page(struct walk *walk)
     struct call *call = &walk->call;
     uint64_t left = walk->limit - walk->count;
 
-    call_path(call, "/kv/", slice_of_text(""));
+    call_path(call, "/kv/", slice_of(""));
     call_query(call, "prefix", ctl_operand(walk->ctl, 0));
     call_query_number(call, "limit", left < PAGE_MAX ? left : PAGE_MAX, "");
     if (walk->ctl->args.has[FLAG_SEPARATOR])
-        call_query(call, "separator", slice_of_text(walk->ctl->args.text[FLAG_SEPARATOR]));
+        call_query(call, "separator", slice_of(walk->ctl->args.text[FLAG_SEPARATOR]));
     if (!walk->has_values)
         call_query_number(call, "keys", 1, "");
     if (walk->has_leases)
@@ -137,7 +137,7 @@ static void show_progress(struct walk *walk)
     if (!walk->has_counted && clock_now_us() - walk->progress->start_us > COUNT_AFTER_US) {
         struct call call = {.only = walk->call.endpoint, .timeout_us = COUNT_TIMEOUT_US};
 
-        call_path(&call, "/kv/?count=1&consistency=stale", slice_of_text(""));
+        call_path(&call, "/kv/?count=1&consistency=stale", slice_of(""));
         call_query(&call, "prefix", ctl_operand(walk->ctl, 0));
         client_try(&walk->ctl->client, &call);
         walk->progress->total = field_u64(call.json, "count");

@@ -48,12 +48,12 @@ static int try_once(struct lock *lock, struct call *call, uint64_t wait_us)
         piece_us = LONGEST_WAIT_US;
     /* The last piece gives up the place, so it must be long enough to join the queue. */
     call->wait_us = wait_us < 2 * piece_us ? wait_us : piece_us;
-    call_path(call, "/lock/", slice_of_text(lock->name));
+    call_path(call, "/lock/", slice_of(lock->name));
     call_query_number(call, "ttl", lock->ttl_us / 1000, "ms");
     if (call->wait_us >= 1000)
         call_query_number(call, "wait", call->wait_us / 1000, "ms");
     len_without_ticket = call->target.len;
-    call_query(call, "ticket", slice_of_text(lock->ticket));
+    call_query(call, "ticket", slice_of(lock->ticket));
     if (call->wait_us < wait_us)
         call_query_number(call, "keep", 1, "");
     client_try(&lock->ctl->client, call);
@@ -75,7 +75,7 @@ static int acquire(struct lock *lock)
     client_random_id(lock->ticket);
     gethostname(host, sizeof(host) - 1);
     snprintf(holder, sizeof(holder), "%s:%ld", host, (long)getpid());
-    call.body = slice_of_text(holder);
+    call.body = slice_of(holder);
     exit = try_once(lock, &call, 0);
     /* From here on, the wait outlasts failures of the cluster. */
     call.is_patient = call_failed_with(&call, "locked") && end_us > now_us;
@@ -157,7 +157,7 @@ static void release(struct lock *lock, bool is_lost)
                         .repeat = is_lost ? REPEAT_ALWAYS : REPEAT_WITH_KEY,
                         .timeout_us = is_lost ? RETRY_US : 0};
 
-    call_path(&call, "/lock/", slice_of_text(lock->name));
+    call_path(&call, "/lock/", slice_of(lock->name));
     call_query_number(&call, "fence", lock->fence, "");
     if (client_try(&lock->ctl->client, &call) != CTL_OK && !is_lost) {
         if (call.verdict.exit == CTL_CONDITION)
@@ -175,7 +175,7 @@ static int renew_first(struct lock *lock)
     int exit;
 
     lock->renewal.method = "POST";
-    call_path(&lock->renewal, "/leases/", slice_of_text(lock->lease));
+    call_path(&lock->renewal, "/leases/", slice_of(lock->lease));
     buf_add_text(&lock->renewal.target, "/renew");
     do {
         exit = client_do(&lock->ctl->client, &lock->renewal);

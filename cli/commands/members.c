@@ -42,7 +42,7 @@ static void print_leader(const struct ctl *ctl, const json_t *answer)
     if (ctl->output == OUTPUT_JSON)
         ctl_print_new(json_pack("{s:O?}", "leader", json_object_get(answer, "leader")));
     else
-        print_line(slice_of_text(field_text(answer, "leader")));
+        print_line(slice_of(field_text(answer, "leader")));
 }
 
 static int show(struct ctl *ctl, const char *path,
@@ -51,7 +51,7 @@ static int show(struct ctl *ctl, const char *path,
     struct call call = {0};
     int exit;
 
-    call_path(&call, path, slice_of_text(""));
+    call_path(&call, path, slice_of(""));
     exit = client_do(&ctl->client, &call);
     if (exit == CTL_OK)
         print(ctl, call.json);
@@ -82,7 +82,7 @@ static int change(struct ctl *ctl, struct call *call, json_t *body)
     int exit;
 
     if (ctl->args.has[FLAG_FORCE])
-        call_query(call, "force", slice_of_text("yes"));
+        call_query(call, "force", slice_of("yes"));
     allow_for_slow_disks(ctl, call);
     exit = json_is_null(body) ? client_do(&ctl->client, call) : ctl_send_json(ctl, call, body);
     if (exit == CTL_OK)
@@ -101,7 +101,7 @@ int run_members_add(struct ctl *ctl)
 {
     struct call call = {.method = "POST", .repeat = REPEAT_NEVER};
 
-    call_path(&call, "/cluster/members", slice_of_text(""));
+    call_path(&call, "/cluster/members", slice_of(""));
     return change(ctl, &call,
                   json_pack("{s:s,s:s*,s:s*}", "name", ctl->args.operands[0], "peer",
                             ctl->args.text[FLAG_PEER], "role",
@@ -113,7 +113,7 @@ static void avoid_member(struct ctl *ctl, const char *name)
 {
     struct call call = {0};
 
-    call_path(&call, "/node", slice_of_text(""));
+    call_path(&call, "/node", slice_of(""));
     if (ctl->client.count > 1 && client_try(&ctl->client, &call) == CTL_OK &&
         field_is(call.json, "name", name))
         client_rotate(&ctl->client);
@@ -134,7 +134,7 @@ int run_members_remove(struct ctl *ctl)
     if (exit != CTL_OK)
         return exit;
     avoid_member(ctl, name);
-    call_path(&call, "/cluster/members/", slice_of_text(name));
+    call_path(&call, "/cluster/members/", slice_of(name));
     return change(ctl, &call, json_null());
 }
 
@@ -172,7 +172,7 @@ int run_members_replace(struct ctl *ctl)
     if (exit != CTL_OK)
         return exit;
     avoid_member(ctl, old);
-    call_path(&call, "/cluster/replace", slice_of_text(""));
+    call_path(&call, "/cluster/replace", slice_of(""));
     return change(ctl, &call, json_pack("{s:s,s:s*}", "old", old, "new", new));
 }
 
@@ -182,7 +182,7 @@ int run_leader_transfer(struct ctl *ctl)
     const char *name = ctl->args.operands[0];
     int exit;
 
-    call_path(&call, "/cluster/leader", slice_of_text(""));
+    call_path(&call, "/cluster/leader", slice_of(""));
     allow_for_slow_disks(ctl, &call);
     exit = name == NULL ? client_do(&ctl->client, &call)
                         : ctl_send_json(ctl, &call, json_pack("{s:s}", "name", name));

@@ -65,7 +65,7 @@ static bool is_over(const struct watch *w)
 
 static int ask(struct ctl *ctl, struct call *call)
 {
-    call_path(call, "/purge", slice_of_text(""));
+    call_path(call, "/purge", slice_of(""));
     (void)client_try(&ctl->client, call);
     return call->status == 404 ? say_error(CTL_FAILED, "a purge needs dkv 0.5 on all members")
                                : call_report(call);

@@ -88,7 +88,7 @@ static int add_key(struct environment *e, struct state *state)
 static int add_prefix(struct ctl *ctl, struct environment *e, const char *prefix)
 {
     struct state state = {
-        .ctl = ctl, .range = slice_of_text(prefix), .is_prefix = true, .revision = e->revision};
+        .ctl = ctl, .range = slice_of(prefix), .is_prefix = true, .revision = e->revision};
     int exit;
 
     /* Otherwise prod/shop would also give the keys of prod/shop2/, and an unset variable all keys. */

@@ -110,7 +110,7 @@ static int fetch_from_dkv(struct ctl *ctl, struct download *download, struct bac
     struct call call = {.on_data = on_data, .context = download};
     int exit;
 
-    call_path(&call, "/snapshot", slice_of_text(""));
+    call_path(&call, "/snapshot", slice_of(""));
     ctl_add_consistency(ctl, &call);
     download->reader = kv_backup_reader_new(count_key, download);
     progress_start(&download->progress, "Saving", "keys", 0);
@@ -293,7 +293,7 @@ static int confirm_restore(struct ctl *ctl, const struct backup *backup)
     struct call call = {0};
     int exit = CTL_OK;
 
-    call_path(&call, "/node", slice_of_text(""));
+    call_path(&call, "/node", slice_of(""));
     if (!ctl->args.has[FLAG_YES])
         exit = client_do(&ctl->client, &call);
     if (exit == CTL_OK && !ctl->args.has[FLAG_YES])
@@ -378,9 +378,9 @@ static int upload(struct ctl *ctl, FILE *file, uint64_t size)
                         .progress = &progress};
     int exit;
 
-    call_path(&call, "/snapshot", slice_of_text(""));
+    call_path(&call, "/snapshot", slice_of(""));
     if (ctl->args.has[FLAG_WITH_TOKENS])
-        call_query(&call, "tokens", slice_of_text("backup"));
+        call_query(&call, "tokens", slice_of("backup"));
     progress_start(&progress, "Uploading", NULL, size);
     progress.afterwards = "Waiting for the cluster to restore";
     exit = client_do(&ctl->client, &call);

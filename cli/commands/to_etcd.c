@@ -18,7 +18,7 @@ static void warn_of_names(const char *what, const json_t *names)
 
     for (size_t i = 0; i < json_array_size(names); i++) {
         buf_add_text(&list, "\n  ");
-        escape_line(&list, slice_of_text(json_string_value(json_array_get(names, i))));
+        escape_line(&list, slice_of(json_string_value(json_array_get(names, i))));
     }
     if (list.len > 0)
         say_warning("%s:%s", what, buf_to_text(&list));

@@ -51,7 +51,7 @@ static void show_created(const struct ctl *ctl, const json_t *token)
         return;
     }
     if (has_secret)
-        print_line(slice_of_text(field_text(token, "token")));
+        print_line(slice_of(field_text(token, "token")));
     if (ctl->output == OUTPUT_TABLE)
         say("The token %s %s%s.%s", field_text(token, "name"),
             expires ? "expires at " : "never expires", field_text(token, "expires"),
@@ -111,7 +111,7 @@ int run_token_list(struct ctl *ctl)
     const json_t *tokens;
     int exit;
 
-    call_path(&call, "/access/tokens", slice_of_text(""));
+    call_path(&call, "/access/tokens", slice_of(""));
     exit = client_do(&ctl->client, &call);
     tokens = json_object_get(call.json, "tokens");
     if (exit == CTL_OK && ctl->output == OUTPUT_JSON) {
@@ -130,7 +130,7 @@ int run_token_revoke(struct ctl *ctl)
     const char *name = ctl->args.operands[0];
     int exit = ctl_check_name(ctl, "name");
 
-    call_path(&call, "/access/tokens/", slice_of_text(name));
+    call_path(&call, "/access/tokens/", slice_of(name));
     if (exit == CTL_OK)
         exit = confirm(ctl->args.has[FLAG_YES],
                        "This revokes the token %s. Its clients are refused within a second.", name);

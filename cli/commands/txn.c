@@ -42,8 +42,8 @@ static void print_results(const struct ctl *ctl, const json_t *results)
             grid_add(&grid, "lease %s", field_text(result, "lease"));
         else
             grid_add_text(&grid, has_more ? "and more keys" : items != NULL ? "not found" : "done");
-        grid_add_bytes(&grid, slice_of_text(""));
-        grid_add_bytes(&grid, slice_of_text(""));
+        grid_add_bytes(&grid, slice_of(""));
+        grid_add_bytes(&grid, slice_of(""));
     }
     grid_finish(&grid);
 }
@@ -79,7 +79,7 @@ int run_txn(struct ctl *ctl)
     const char *path = ctl->args.count > 0 ? ctl->args.operands[0] : "-";
     int exit = input_read_all(path, TXN_MAX_BYTES, &input);
 
-    call_path(&call, "/txn", slice_of_text(""));
+    call_path(&call, "/txn", slice_of(""));
     call.body = typed_decode(slice_of_buf(&input), &room);
     if (exit == CTL_OK && client_try(&ctl->client, &call) != CTL_OK)
         exit = is_about_body(&call) ? say_error(CTL_FAILED, "%s: %s", input_name(path),

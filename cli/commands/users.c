@@ -60,7 +60,7 @@ static int list(struct ctl *ctl, const char *collection, const char *const *titl
     json_t *items;
     int exit;
 
-    call_path(&call, "/access/", slice_of_text(collection));
+    call_path(&call, "/access/", slice_of(collection));
     exit = set_path(ctl, &call, ctl->args.count > 0 ? "/*" : "");
     if (exit == CTL_OK)
         exit = client_do(&ctl->client, &call);
@@ -314,12 +314,12 @@ int run_auth_status(struct ctl *ctl)
     struct call call = {0};
     int exit;
 
-    call_path(&call, "/access/auth", slice_of_text(""));
+    call_path(&call, "/access/auth", slice_of(""));
     exit = client_do(&ctl->client, &call);
     if (exit == CTL_OK && ctl->output == OUTPUT_JSON) {
         print_json(call.json);
     } else if (exit == CTL_OK) {
-        print_line(slice_of_text(field_is_true(call.json, "enabled") ? "enabled" : "disabled"));
+        print_line(slice_of(field_is_true(call.json, "enabled") ? "enabled" : "disabled"));
         if (!field_is_true(call.json, "enabled") && field_is_true(call.json, "required"))
             say("This node requires authentication all the same, by access.mode = token.");
     }
@@ -339,6 +339,6 @@ int run_auth_login(struct ctl *ctl)
     if (ctl->output == OUTPUT_JSON)
         ctl_print_new(json_pack("{s:s}", "token", token));
     else
-        print_line(slice_of_text(token));
+        print_line(slice_of(token));
     return CTL_OK;
 }

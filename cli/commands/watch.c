@@ -193,7 +193,7 @@ static void stream(struct watch *watch)
 {
     struct call *call = &watch->call;
 
-    call_path(call, "/watch", slice_of_text(""));
+    call_path(call, "/watch", slice_of(""));
     call_query(call, watch->ctl->args.has[FLAG_PREFIX] ? "prefix" : "key",
                ctl_operand(watch->ctl, 0));
     if (watch->ctl->args.has[FLAG_INITIAL])

@@ -59,7 +59,7 @@ static uint64_t find_newest_change(struct watch_batch *batch, uint64_t position)
 
     batch->client.current = ctl->client.current;
     do {
-        call_path(&call, "/history/?keys=1&limit=1", slice_of_text(""));
+        call_path(&call, "/history/?keys=1&limit=1", slice_of(""));
         call_query(&call, ctl->args.has[FLAG_PREFIX] ? "prefix" : "key", ctl_operand(ctl, 0));
         call_query_number(&call, "since", position, "");
         if (cursor.len > 0)

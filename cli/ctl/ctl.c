@@ -4,7 +4,7 @@
 
 struct dkv_slice ctl_operand(const struct ctl *ctl, size_t index)
 {
-    return slice_of_text(index < ctl->args.count ? ctl->args.operands[index] : "");
+    return slice_of(index < ctl->args.count ? ctl->args.operands[index] : "");
 }
 
 int ctl_check_name(const struct ctl *ctl, const char *what)
@@ -23,7 +23,7 @@ int ctl_check_exclusive(const struct ctl *ctl, int one, int other)
 void ctl_add_consistency(const struct ctl *ctl, struct call *call)
 {
     if (ctl->args.has[FLAG_STALE])
-        call_query(call, "consistency", slice_of_text("stale"));
+        call_query(call, "consistency", slice_of("stale"));
     if (ctl->args.has[FLAG_REVISION])
         call_query_number(call, "revision", ctl->args.number[FLAG_REVISION], "");
 }
@@ -33,7 +33,7 @@ int ctl_count_keys(struct ctl *ctl, struct dkv_slice prefix, uint64_t *count_out
     struct call call = {0};
     int exit;
 
-    call_path(&call, "/kv/?count=1", slice_of_text(""));
+    call_path(&call, "/kv/?count=1", slice_of(""));
     call_query(&call, "prefix", prefix);
     ctl_add_consistency(ctl, &call);
     exit = client_do(&ctl->client, &call);
@@ -50,7 +50,7 @@ int ctl_send_json(struct ctl *ctl, struct call *call, json_t *body)
     json_decref(body);
     if (text == NULL)
         return say_error(CTL_USAGE, "an operand is not UTF-8");
-    call->body = slice_of_text(text);
+    call->body = slice_of(text);
     exit = client_do(&ctl->client, call);
     call->body = (struct dkv_slice){0};
     free(text);

@@ -17,8 +17,8 @@ int ctl_read_past(struct ctl *ctl, struct call *call)
 
 void ctl_try_time(struct ctl *ctl, struct call *call)
 {
-    call_path(call, "/revision", slice_of_text(""));
-    call_query(call, "time", slice_of_text(ctl->args.text[FLAG_TIME]));
+    call_path(call, "/revision", slice_of(""));
+    call_query(call, "time", slice_of(ctl->args.text[FLAG_TIME]));
     ctl_add_consistency(ctl, call);
     (void)ctl_read_past(ctl, call);
     ctl->args.has[FLAG_REVISION] = true;

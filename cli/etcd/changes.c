@@ -111,7 +111,7 @@ static bool on_data(struct call *call, struct dkv_slice piece)
 static int watch(struct changes *changes)
 {
     struct call *call = &changes->gateway->call;
-    json_t *create = gateway_keys_from(slice_of_text(""));
+    json_t *create = gateway_keys_from(slice_of(""));
 
     json_object_set_new(create, "start_revision", gateway_number(changes->seen + 1));
     json_object_set_new(create, "prev_kv", json_true());

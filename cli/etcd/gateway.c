@@ -93,8 +93,8 @@ static int post(struct client *client, struct call *call, const char *path, cons
     int exit;
 
     call->method = "POST";
-    call->body = slice_of_text(body);
-    call_path(call, path, slice_of_text(""));
+    call->body = slice_of(body);
+    call_path(call, path, slice_of(""));
     exit = client_try(client, call);
     call->body = (struct dkv_slice){0};
     return exit;

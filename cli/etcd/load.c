@@ -139,7 +139,7 @@ static int survey_record(void *context, struct dkv_slice stored_key, struct dkv_
 
 static int count_keys(struct load *load, int64_t *count_out)
 {
-    json_t *request = gateway_keys_from(slice_of_text(""));
+    json_t *request = gateway_keys_from(slice_of(""));
     int exit;
 
     *count_out = 0;
@@ -181,7 +181,7 @@ static int rehearse(struct load *load, json_t *operation)
 
 static int check_rights(struct load *load)
 {
-    json_t *all = gateway_keys_from(slice_of_text(""));
+    json_t *all = gateway_keys_from(slice_of(""));
 
     if (rehearse(load, json_pack("{so}", "request_delete_range", all)) == CTL_DENIED)
         return say_error(CTL_DENIED, "permission denied; the user must be able to write all keys");

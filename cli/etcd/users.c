@@ -64,7 +64,7 @@ static bool make_verifier(const char *password, struct access_verifier *verifier
     memcpy(cut, password, strnlen(password, ACCESS_PASSWORD_MAX));
     access_salt_make(verifier_out->salt);
     is_made = access_password_derive(cut, verifier_out->salt, secret);
-    access_hash_of(slice_of_text(secret), &verifier_out->hash);
+    access_hash_of(slice_of(secret), &verifier_out->hash);
     explicit_bzero(cut, sizeof(cut));
     explicit_bzero(secret, sizeof(secret));
     return is_made;

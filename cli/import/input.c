@@ -112,8 +112,7 @@ static void warn(const struct reading *r)
         say_warning("the keys of %s begin with the prefix already, and get it twice, as in "
                     "\"%.*s\"; \"dkvctl export --format json\" leaves it out",
                     name, (int)r->key.len, (const char *)r->key.data);
-    if (has_settings && r->key.len > 0 &&
-        !key_is_folder(slice_of_text(r->args->text[FLAG_ADD_PREFIX])))
+    if (has_settings && r->key.len > 0 && !key_is_folder(slice_of(r->args->text[FLAG_ADD_PREFIX])))
         say_warning("the prefix does not end with a slash, so the keys are named like \"%.*s\"",
                     (int)r->key.len, (const char *)r->key.data);
 }
@@ -170,7 +169,7 @@ int import_input_read(struct import_input *input, const struct args *args)
     FILE *file;
     int exit;
 
-    if (prefix != NULL && slice_find_control(slice_of_text(prefix)) != NULL)
+    if (prefix != NULL && slice_find_control(slice_of(prefix)) != NULL)
         return say_error(CTL_USAGE, "--prefix has a control character");
     file = input_open(args->operands[0]);
     if (file == NULL)

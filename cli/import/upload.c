@@ -155,7 +155,7 @@ static void begin_flight(struct upload *upload, bool is_transaction)
     flight->line = upload->record.line;
     flight->is_transaction = is_transaction;
     call_path(&flight->call, is_transaction ? "/txn" : "/kv/",
-              is_transaction ? slice_of_text("") : slice_of_buf(&upload->record.key));
+              is_transaction ? slice_of("") : slice_of_buf(&upload->record.key));
     upload->filling = flight;
 }
 
@@ -199,7 +199,7 @@ static void add_record(struct upload *upload)
 
 static void add_to_search(struct upload *upload)
 {
-    struct dkv_slice key = slice_of_buf(&upload->record.key), value = slice_of_text("");
+    struct dkv_slice key = slice_of_buf(&upload->record.key), value = slice_of("");
     struct batch *batch;
 
     /* Only a transaction can write such a key, so its value must fit into one. */

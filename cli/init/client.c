@@ -104,7 +104,7 @@ static int find_user(struct ctl *ctl, const char *name)
     struct call call = {0};
     int exit;
 
-    call_path(&call, "/access/users/", slice_of_text(name));
+    call_path(&call, "/access/users/", slice_of(name));
     exit = client_try(&ctl->client, &call);
     if (exit == CTL_OK)
         say_permissions("user", call.json, "roles");
@@ -161,7 +161,7 @@ static int grant(struct ctl *ctl, struct directory *d, const char *name)
     struct remote remote;
     int exit = remote_open(&remote, ctl, d, NULL);
 
-    call_path(&call, "/access/tokens/", slice_of_text(name));
+    call_path(&call, "/access/tokens/", slice_of(name));
     if (exit == CTL_OK)
         exit = put_token(ctl, &call, name);
     if (exit == CTL_OK && field_exists(call.json, "rules"))

@@ -174,7 +174,7 @@ char *directory_make_token(void)
 {
     char secret[ACCESS_SECRET_LEN + 1];
 
-    return access_secret_make(secret) ? bundle_normalize(slice_of_text(secret)) : NULL;
+    return access_secret_make(secret) ? bundle_normalize(slice_of(secret)) : NULL;
 }
 
 char *directory_make_archive_key(void)

@@ -115,7 +115,7 @@ static void ask_for_members(struct remote *remote)
     if (json_array_size(remote->nodes) == 0)
         return;
     remote->client->current = field_u64(json_array_get(remote->nodes, 0), "endpoint");
-    call_path(&call, "/cluster", slice_of_text(""));
+    call_path(&call, "/cluster", slice_of(""));
     if (client_try(remote->client, &call) == CTL_OK)
         remote->members = json_incref(json_object_get(call.json, "members"));
     call_fini(&call);
@@ -162,7 +162,7 @@ void remote_survey(struct remote *remote)
     remote->members = NULL;
     for (size_t i = 0; i < count; i++) {
         calls[i].only = &client->endpoints[i];
-        call_path(&calls[i], "/certificates", slice_of_text(""));
+        call_path(&calls[i], "/certificates", slice_of(""));
         client_start(client, &calls[i]);
     }
     while (client->calls != NULL) {

@@ -110,10 +110,10 @@ static int post_revoked(const struct directory *d, struct remote *remote, const 
     }
     text = json_dumps(body, JSON_COMPACT);
     call->method = "POST";
-    call->body = slice_of_text(text != NULL ? text : "");
-    call_path(call, "/certificates/revocations", slice_of_text(""));
+    call->body = slice_of(text != NULL ? text : "");
+    call_path(call, "/certificates/revocations", slice_of(""));
     if (remote->args.has[FLAG_FORCE])
-        call_query(call, "force", slice_of_text("yes"));
+        call_query(call, "force", slice_of("yes"));
     exit = client_try(remote->client, call);
     call->method = NULL;
     call->body = (struct dkv_slice){0};
@@ -126,7 +126,7 @@ static bool await_flag(struct remote *remote, struct call *call, const char *fla
 {
     uint64_t until_us = clock_now_us() + remote->args.number[FLAG_TIMEOUT];
 
-    call_path(call, "/certificates", slice_of_text(""));
+    call_path(call, "/certificates", slice_of(""));
     while (client_try(remote->client, call) == CTL_OK) {
         if (field_is_true(call->json, flag))
             return true;

@@ -101,7 +101,7 @@ static int check_node(const json_t *topology, const json_t *node, struct dkv_err
 static bool has_control_character(json_t *object)
 {
     for (void *at = json_object_iter(object); at != NULL; at = json_object_iter_next(object, at)) {
-        if (slice_find_control(slice_of_text(field_text(object, json_object_iter_key(at)))))
+        if (slice_find_control(slice_of(field_text(object, json_object_iter_key(at)))))
             return true;
     }
     return false;

@@ -31,7 +31,7 @@ static int fetch_page(struct state *state)
 
     if (state->skip_to.len > 0 && kv_key_compare(state->skip_to, after) > 0)
         after = state->skip_to;
-    call_path(call, "/kv/?leases=1", slice_of_text(""));
+    call_path(call, "/kv/?leases=1", slice_of(""));
     call_query(call, "prefix", state->range);
     if (state->revision != 0)
         call_query_number(call, "revision", state->revision, "");

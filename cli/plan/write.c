@@ -45,7 +45,7 @@ static int post(struct applier *a, enum repeat repeat)
     a->call.repeat = repeat;
     a->call.outwaits_limit = true;
     a->call.body = slice_of_buf(&a->body);
-    call_path(&a->call, "/txn", slice_of_text(""));
+    call_path(&a->call, "/txn", slice_of(""));
     return client_try(&a->ctl->client, &a->call);
 }
 
@@ -89,7 +89,7 @@ static int put_first_step(struct applier *a)
         call->body = slice_of_buf(&a->body);
         call_path(call, "/kv/", slice_of_buf(&step->key));
         if (field_exists(put, "lease"))
-            call_query(call, "lease", slice_of_text(field_text(put, "lease")));
+            call_query(call, "lease", slice_of(field_text(put, "lease")));
         (void)snprintf(call->header, sizeof(call->header),
                        step->line != 0 ? "If-Match: \"%" PRIu64 "\"" : "If-None-Match: *",
                        step->line);
@@ -102,7 +102,7 @@ static int put_first_step(struct applier *a)
 /* The limits are settings of the cluster, so a read of the same shape and length finds out. */
 int plan_fits_one_transaction(struct ctl *ctl, const struct plan *plan, bool *fits_out)
 {
-    struct dkv_slice key = plan->prefix.len > 0 ? plan->prefix : slice_of_text("a");
+    struct dkv_slice key = plan->prefix.len > 0 ? plan->prefix : slice_of("a");
     struct applier a = {.ctl = ctl};
     int exit;
 

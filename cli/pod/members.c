@@ -31,7 +31,7 @@ json_t *members_ask_node(void)
     struct call call = {0};
     json_t *node = NULL;
 
-    call_path(&call, "/node", slice_of_text(""));
+    call_path(&call, "/node", slice_of(""));
     if (request("localhost", &call))
         node = json_incref(call.json);
     else
@@ -52,7 +52,7 @@ static json_t *ask_peers(const struct pod *pod, const json_t *peers)
 
         if (ordinal < 0 || !field_is_true(json_array_get(peers, i), "connected"))
             continue;
-        call_path(&call, "/node", slice_of_text(""));
+        call_path(&call, "/node", slice_of(""));
         json_object_set(answers, name, json_null());
         if (request(endpoints_host(pod, ordinal).text, &call) && field_is(call.json, "name", name))
             json_object_set(answers, name, json_object_get(call.json, "peers"));
@@ -91,7 +91,7 @@ static size_t count_healthy_voters(const json_t *peers)
     const json_t *members;
     size_t count = 0;
 
-    call_path(&call, "/cluster", slice_of_text(""));
+    call_path(&call, "/cluster", slice_of(""));
     members = request("localhost", &call) ? json_object_get(call.json, "members") : NULL;
     FOR_EACH_JSON (peer, peers) {
         const json_t *member = field_find_named(members, field_text(peer, "name"));
@@ -133,7 +133,7 @@ bool members_remove(const char *name)
     struct call call = {.method = "DELETE", .repeat = REPEAT_NEVER};
     bool is_gone;
 
-    call_path(&call, "/cluster/members/", slice_of_text(name));
+    call_path(&call, "/cluster/members/", slice_of(name));
     is_gone = request("localhost", &call) || call_failed_with(&call, "not_found");
     if (is_gone)
         pod_log("removed the member %s, which is beyond the StatefulSet's replicas", name);

@@ -46,7 +46,7 @@ static int find_objects(struct ctl *ctl, json_t *purge)
     struct call call = {.wait_us = LISTING_US};
     int exit;
 
-    call_path(&call, "/purge/archive", slice_of_text(""));
+    call_path(&call, "/purge/archive", slice_of(""));
     exit = client_try(&ctl->client, &call);
     if (exit == CTL_OK && field_u64(call.json, "revision") < field_u64(purge, "revision"))
         exit = say_error(CTL_FAILED, "the archive is not listed, because the node is behind");

@@ -32,7 +32,7 @@ static void show(struct planner *p, enum plan_action action, struct dkv_slice ke
         p->hidden_rows++;
     } else {
         plan_grid_row(&p->grid, action, key);
-        grid_add_bytes(&p->grid, slice_of_text(note));
+        grid_add_bytes(&p->grid, slice_of(note));
         p->rows++;
     }
 }
@@ -73,7 +73,7 @@ static int look_up_lease(struct planner *p, const char *lease)
 
     if (lease[0] == '\0' || field_exists(p->obstacles, lease))
         return CTL_OK;
-    call_path(&p->call, "/leases/", slice_of_text(lease));
+    call_path(&p->call, "/leases/", slice_of(lease));
     (void)client_try(&p->ctl->client, &p->call);
     if (call_failed_with(&p->call, "lease_not_found"))
         obstacle = "its lease has ended";
@@ -180,7 +180,7 @@ static int compare_states(struct planner *p)
 
 static int plan_keys(struct planner *p)
 {
-    call_path(&p->call, "/revision", slice_of_text(""));
+    call_path(&p->call, "/revision", slice_of(""));
     call_query_number(&p->call, "revision", p->revert->past, "");
     if (ctl_read_past(p->ctl, &p->call) != CTL_OK)
         return call_report(&p->call);

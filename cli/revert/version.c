@@ -5,7 +5,7 @@
 struct version version_of(uint64_t revision, struct dkv_slice value, const char *lease)
 {
     struct version version = {.revision = revision,
-                              .digest = kv_digest_of(slice_of_text(lease), value),
+                              .digest = kv_digest_of(slice_of(lease), value),
                               .value_bytes = (uint32_t)value.len};
 
     (void)snprintf(version.lease, sizeof(version.lease), "%s", lease);
@@ -41,13 +41,13 @@ static bool reaches_back(const struct call *call, uint64_t since)
 static int fetch_page(struct ctl *ctl, const struct changes_query *query, struct dkv_slice cursor,
                       struct call *call)
 {
-    call_path(call, "/history/?previous=1", slice_of_text(""));
+    call_path(call, "/history/?previous=1", slice_of(""));
     call_query(call, query->is_prefix ? "prefix" : "key", query->key);
     call_query_number(call, "keys", query->keys_only, "");
     call_query_number(call, "since", query->since, "");
     call_query_number(call, "revision", query->until, "");
     if (query->by != NULL)
-        call_query(call, "by", slice_of_text(query->by));
+        call_query(call, "by", slice_of(query->by));
     if (cursor.len > 0)
         call_query(call, "after", cursor);
     for (size_t asked = 0; asked < ctl->client.count; asked++) {

@@ -39,7 +39,7 @@ static void show_row(struct comparison *c, const struct plan_step *step, struct 
 
 static int add_step(struct comparison *c, struct plan_step step, uint64_t line)
 {
-    struct dkv_slice old = slice_of_text("");
+    struct dkv_slice old = slice_of("");
 
     if (step.action != PLAN_CREATE) {
         old = slice_of_buf(&c->present.value);
@@ -190,8 +190,7 @@ static int open_plan(struct diff *diff, const char *prefix)
 {
     diff->plan =
         (struct plan){.activity = "Applying", .deletes_last = true, .stops_at_conflict = true};
-    diff->plan.prefix =
-        prefix != NULL ? slice_of_text(prefix) : wanted_common_prefix(&diff->wanted);
+    diff->plan.prefix = prefix != NULL ? slice_of(prefix) : wanted_common_prefix(&diff->wanted);
     diff->changed = (struct records){.name = diff->input.records.name, .spool = spool_open()};
     return diff->changed.spool != NULL ? plan_open(&diff->plan) : spool_report("the changes");
 }
@@ -202,7 +201,7 @@ int diff_make(struct ctl *ctl, struct diff *diff_out)
     int exit;
 
     *diff_out = (struct diff){.input = {.takes_directory = true, .needs_keys = true}};
-    if (ctl->args.has[FLAG_PRUNE] && (prefix == NULL || !key_is_folder(slice_of_text(prefix))))
+    if (ctl->args.has[FLAG_PRUNE] && (prefix == NULL || !key_is_folder(slice_of(prefix))))
         return say_error(CTL_USAGE,
                          "--prune needs a --prefix that ends with /, and deletes only below it");
     exit = import_input_read(&diff_out->input, &ctl->args);

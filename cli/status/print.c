@@ -12,7 +12,7 @@ static void print_escaped(enum color color, const char *text)
 {
     struct buf escaped = {0};
 
-    escape_line(&escaped, slice_of_text(text));
+    escape_line(&escaped, slice_of(text));
     term_paint(stdout, color, slice_of_buf(&escaped));
     buf_fini(&escaped);
 }
@@ -163,14 +163,14 @@ static void add_row(struct grid *grid, const json_t *row)
         grid_add_text(grid, "");
     /* Scripts count the raw columns, so there the notes keep their place. */
     if (grid->is_raw)
-        grid_add_bytes(grid, slice_of_text(field_text(row, "note")));
+        grid_add_bytes(grid, slice_of(field_text(row, "note")));
     if (strcmp(field_text(row, "transport"), field_text(row, "http_transport")) == 0)
         grid_add_text(grid, field_text(row, "transport"));
     else
         grid_add(grid, "%s, http %s", field_text(row, "transport"),
                  field_text(row, "http_transport"));
     if (!grid->is_raw)
-        grid_add_bytes(grid, slice_of_text(field_text(row, "note")));
+        grid_add_bytes(grid, slice_of(field_text(row, "note")));
 }
 
 static void print_list(const json_t *list, enum color color, const char *label)
@@ -179,9 +179,9 @@ static void print_list(const json_t *list, enum color color, const char *label)
 
     for (size_t i = 0; i < json_array_size(list); i++) {
         buf_reset(&text);
-        escape_line(&text, slice_of_text(json_string_value(json_array_get(list, i))));
+        escape_line(&text, slice_of(json_string_value(json_array_get(list, i))));
         fputs(i == 0 ? "\n" : "", stdout);
-        term_paint(stdout, color, slice_of_text(label));
+        term_paint(stdout, color, slice_of(label));
         print_wrapped(slice_of_buf(&text), strlen(label));
         putchar('\n');
     }

@@ -47,7 +47,7 @@ static struct probe *ask(struct survey *survey, const struct endpoint *endpoint,
     probe->question = question;
     probe->call.only = &probe->endpoint;
     probe->call.context = probe;
-    call_path(&probe->call, paths[question], slice_of_text(""));
+    call_path(&probe->call, paths[question], slice_of(""));
     client_start(survey->client, &probe->call);
     return probe;
 }
@@ -134,7 +134,7 @@ static void finish_probe(struct survey *survey, struct probe *probe)
                                     "name", probe->member, "is_silent", verdict->is_silent,
                                     "is_refusal", verdict->code[0] != '\0', "exit", verdict->exit);
 
-        field_set_bytes(failure, "error", slice_of_text(verdict->text));
+        field_set_bytes(failure, "error", slice_of(verdict->text));
         json_array_append_new(survey->failures, failure);
     }
     call_fini(&probe->call);

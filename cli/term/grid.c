@@ -58,7 +58,7 @@ void grid_add_bytes(struct grid *grid, struct dkv_slice bytes)
 
 void grid_add_text(struct grid *grid, const char *text)
 {
-    grid_add_bytes(grid, slice_of_text(text[0] == '\0' ? "-" : text));
+    grid_add_bytes(grid, slice_of(text[0] == '\0' ? "-" : text));
 }
 
 void grid_add(struct grid *grid, const char *format, ...)
@@ -69,7 +69,7 @@ void grid_add(struct grid *grid, const char *format, ...)
     va_start(arguments, format);
     vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
-    grid_add_bytes(grid, slice_of_text(text));
+    grid_add_bytes(grid, slice_of(text));
 }
 
 void grid_color(struct grid *grid, enum color color)

@@ -41,7 +41,7 @@ void progress_format(struct buf *to, const struct progress *progress, uint64_t d
                      size_t columns)
 {
     struct human (*amount)(double) = progress->unit == NULL ? human_size : human_count;
-    size_t taken = term_width(slice_of_text(progress->label)) + FIGURES_COLUMNS + 4;
+    size_t taken = term_width(slice_of(progress->label)) + FIGURES_COLUMNS + 4;
     double total = (double)progress->total, rate = seconds > 0 ? (double)done / seconds : 0;
     bool has_total = progress->total >= done && progress->total > 0;
 

@@ -192,10 +192,10 @@ static void DKV_PRINTF(3, 0)
     struct buf escaped = {0};
 
     vsnprintf(message, sizeof(message), format, arguments);
-    escape_text(&escaped, slice_of_text(message));
+    escape_text(&escaped, slice_of(message));
     (void)fflush(stdout);
     say_transient("");
-    term_paint(stderr, color, slice_of_text(label));
+    term_paint(stderr, color, slice_of(label));
     fprintf(stderr, "%s\n", buf_to_text(&escaped));
     buf_fini(&escaped);
 }
@@ -240,7 +240,7 @@ int confirm(bool is_granted, const char *format, ...)
     va_end(arguments);
     if (!term_is_terminal(stdin))
         return say_error(CTL_USAGE, "there is no terminal to ask; add --yes to go on");
-    term_paint(stderr, COLOR_BOLD, slice_of_text("Continue? [y/N] "));
+    term_paint(stderr, COLOR_BOLD, slice_of("Continue? [y/N] "));
     (void)fflush(stderr);
     if (fgets(answer, sizeof(answer), stdin) == NULL)
         fputc('\n', stderr);

@@ -136,7 +136,7 @@ static void the_manual_page_matches_the_table(void **state)
 static const char *endpoint_of(const char *typed, bool is_secure)
 {
     static struct endpoint endpoint;
-    const char *wrong = endpoint_parse(slice_of_text(typed), is_secure, &endpoint);
+    const char *wrong = endpoint_parse(slice_of(typed), is_secure, &endpoint);
 
     return wrong != NULL ? wrong : endpoint.url;
 }

@@ -43,7 +43,7 @@ static const char *read_bytes(struct dkv_slice bytes, enum import_format format,
 
 static const char *read_text(const char *text)
 {
-    return read_bytes(slice_of_text(text), IMPORT_AUTO, NULL);
+    return read_bytes(slice_of(text), IMPORT_AUTO, NULL);
 }
 
 static const char *read_sample(const char *name)
@@ -149,8 +149,8 @@ static void a_bad_file_names_line_and_cause(void **state)
 
 static void options_settle_what_is_ambiguous(void **state)
 {
-    struct dkv_slice array = slice_of_text("[{\"key\":\"YQ==\",\"value\":\"Yg==\"}]");
-    struct dkv_slice latin = slice_of_text("key,value\na,caf\xe9\n");
+    struct dkv_slice array = slice_of("[{\"key\":\"YQ==\",\"value\":\"Yg==\"}]");
+    struct dkv_slice latin = slice_of("key,value\na,caf\xe9\n");
 
     (void)state;
     assert_string_equal(read_bytes(array, IMPORT_DKV, NULL), "YQ===Yg==|");
@@ -162,7 +162,7 @@ static void options_settle_what_is_ambiguous(void **state)
 
 static const char *read_as(enum import_format format, const char *text)
 {
-    return read_bytes(slice_of_text(text), format, NULL);
+    return read_bytes(slice_of(text), format, NULL);
 }
 
 static const char *read_settings(const char *name)
@@ -378,11 +378,11 @@ static void a_batch_knows_its_keys(void **state)
     (void)state;
     for (int i = 0; i < 2 * BATCH_RECORDS_MAX; i++) {
         snprintf(key, sizeof(key), "k\"%d", i);
-        assert_false(batch_has(&batch, batch_hash(slice_of_text(key))));
+        assert_false(batch_has(&batch, batch_hash(slice_of(key))));
         if (i >= BATCH_RECORDS_MAX)
             continue;
-        batch_add(&batch, batch_hash(slice_of_text(key)), slice_of_text(key), slice_of_text("v"));
-        assert_true(batch_has(&batch, batch_hash(slice_of_text(key))));
+        batch_add(&batch, batch_hash(slice_of(key)), slice_of(key), slice_of("v"));
+        assert_true(batch_has(&batch, batch_hash(slice_of(key))));
     }
     body = json_loads(buf_to_text(&batch.body), 0, NULL);
     assert_int_equal(json_array_size(json_object_get(body, "then")), BATCH_RECORDS_MAX);

@@ -10,7 +10,7 @@ static struct buf text;
 static const char *escaped(void (*escape)(struct buf *, struct dkv_slice), const char *bytes)
 {
     buf_reset(&text);
-    escape(&text, slice_of_text(bytes));
+    escape(&text, slice_of(bytes));
     return buf_to_text(&text);
 }
 
