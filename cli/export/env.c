@@ -5,21 +5,11 @@
 #include "base/slice.h"
 #include "base/text.h"
 #include "base/typed.h"
-
-#define WORD_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"
+#include "cli/settings/variable.h"
 
 static bool is_one_of(uint8_t c, const char *set)
 {
     return c != '\0' && strchr(set, c) != NULL;
-}
-
-static bool has_only(struct dkv_slice text, const char *set)
-{
-    for (size_t i = 0; i < text.len; i++) {
-        if (!is_one_of(((const uint8_t *)text.data)[i], set))
-            return false;
-    }
-    return true;
 }
 
 static bool has(struct dkv_slice text, char c)
@@ -42,12 +32,6 @@ static bool contains(struct dkv_slice text, const char *part)
 static bool ends_with_backslash(struct dkv_slice text)
 {
     return text.len > 0 && ((const char *)text.data)[text.len - 1] == '\\';
-}
-
-static bool is_variable(struct dkv_slice name)
-{
-    return name.len > 0 && has_only(name, WORD_CHARACTERS) &&
-           !is_one_of(*(const uint8_t *)name.data, "0123456789");
 }
 
 static bool belongs_to_shell(struct dkv_slice name)
@@ -132,7 +116,7 @@ const char *export_env_add(struct buf *to, struct dkv_slice name, struct dkv_sli
         return "the name of a variable cannot begin with /; end the prefix with it";
     if (name.len == 0)
         return "without the prefix, its name is empty";
-    if (!is_variable(name))
+    if (!variable_is_valid(name))
         return "the name of a variable has only letters, digits and _, and no digit first";
     if (belongs_to_shell(name))
         return "a shell would refuse, change or run the value of this variable";

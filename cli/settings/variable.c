@@ -11,7 +11,7 @@ static bool is_word_character(uint8_t c)
     return c == '_' || (isascii(c) && isalnum(c));
 }
 
-static bool is_variable(struct dkv_slice name)
+bool variable_is_valid(struct dkv_slice name)
 {
     const uint8_t *bytes = name.data;
 
@@ -19,7 +19,7 @@ static bool is_variable(struct dkv_slice name)
         if (!is_word_character(bytes[i]))
             return false;
     }
-    return !isdigit(bytes[0]);
+    return name.len > 0 && !isdigit(bytes[0]);
 }
 
 void variable_of_name(struct buf *to, struct dkv_slice name)
@@ -27,7 +27,7 @@ void variable_of_name(struct buf *to, struct dkv_slice name)
     const uint8_t *bytes = name.data;
 
     dkv_assert(name.len > 0);
-    if (is_variable(name)) {
+    if (variable_is_valid(name)) {
         buf_set(to, name);
         return;
     }

@@ -72,10 +72,10 @@ cli/plan     base/ cli/ctl/ cli/files/ cli/term/ kv/txn.h
 cli/purge    base/ cli/ctl/ cli/status/ cli/term/
 cli/etcd     base/ cli/client/ cli/ctl/ cli/files/ cli/term/ access/edit.h access/users.h common/bisect.h kv/files/backup.h kv/lease.h kv/txn.h
 cli/init     base/ cli/certs/ cli/ctl/ cli/files/ access/secret.h archive/store/fingerprints.h archive/store/key_file.h conf/conf.h setup/bundle.h setup/files.h setup/pem.h setup/secrets.h openssl/
-cli/export   base/ cli/args/ cli/ctl/ cli/files/ cli/import/ cli/term/ jansson.h
 cli/settings base/ cli/files/ cli/import/ cli/plan/ cli/term/ kv/record.h kv/txn.h
 cli/revert   base/ cli/ctl/ cli/plan/ kv/record.h kv/txn.h
 cli/etcd/file base/ cli/ctl/ cli/etcd/ cli/files/ cli/term/ dkv/types.h kv/files/restore.h kv/lease.h kv/txn.h openssl/
+cli/export   base/ cli/args/ cli/ctl/ cli/files/ cli/import/ cli/settings/ cli/term/ jansson.h
 cli/commands base/ cli/args/ cli/client/ cli/ctl/ cli/etcd/ cli/etcd/file/ cli/export/ cli/files/ cli/import/ cli/init/ cli/plan/ cli/purge/ cli/revert/ cli/settings/ cli/status/ cli/term/ access/timestamp.h conf/units.h kv/files/backup.h kv/txn.h jansson.h
 cli/pod      base/ cli/args/ cli/certs/ cli/client/ cli/init/ cli/term/ access/timestamp.h setup/files.h setup/pem.h curl/ openssl/
 cli/args/table.c base/ cli/args/ cli/commands/commands.h cli/init/commands.h cli/init/topology.h
