@@ -1,10 +1,10 @@
 /* list, export and count. */
 #include <inttypes.h>
-#include <string.h>
 
 #include "base/clock.h"
 #include "cli/commands/commands.h"
 #include "cli/export/export.h"
+#include "kv/txn.h"
 
 enum { PAGE_MAX = 1000, COUNT_AFTER_US = 500000, COUNT_TIMEOUT_US = 2000000 };
 
@@ -85,15 +85,11 @@ static json_t *item_at(const json_t *array, size_t index)
 
 static bool precedes(struct walk *walk, const json_t *one, const json_t *other)
 {
-    const struct buf *a = &walk->bytes, *b = &walk->other_bytes;
-    int order;
-
     if (one == NULL || other == NULL)
         return one != NULL;
     field_bytes(one, "key", &walk->bytes);
     field_bytes(other, "key", &walk->other_bytes);
-    order = memcmp(slice_of_buf(a).data, slice_of_buf(b).data, a->len < b->len ? a->len : b->len);
-    return order < 0 || (order == 0 && a->len < b->len);
+    return kv_key_compare(slice_of_buf(&walk->bytes), slice_of_buf(&walk->other_bytes)) < 0;
 }
 
 static void show_prefix(struct walk *walk, const json_t *listed)

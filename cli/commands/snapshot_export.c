@@ -10,6 +10,7 @@
 #include "cli/files/backup_file.h"
 #include "cli/files/spool.h"
 #include "cli/files/stream.h"
+#include "kv/txn.h"
 
 struct place {
     size_t key_offset, key_len; /* in `keys` */
@@ -68,10 +69,9 @@ static int compare_places(const void *one, const void *other, void *context)
 {
     const struct place *a = one, *b = other;
     const uint8_t *keys = context;
-    int order = memcmp(keys + a->key_offset, keys + b->key_offset,
-                       a->key_len < b->key_len ? a->key_len : b->key_len);
 
-    return order != 0 ? order : (a->key_len > b->key_len) - (a->key_len < b->key_len);
+    return kv_key_compare((struct dkv_slice){keys + a->key_offset, a->key_len},
+                          (struct dkv_slice){keys + b->key_offset, b->key_len});
 }
 
 static int sort_places(struct selection *selection)
