@@ -152,10 +152,10 @@ libdkvctl_a_SOURCES = \
     cli/import/source.h \
     cli/import/upload.c \
     cli/import/upload.h \
+    cli/plan/key_cursor.c \
+    cli/plan/key_cursor.h \
     cli/plan/plan.c \
     cli/plan/plan.h \
-    cli/plan/state.c \
-    cli/plan/state.h \
     cli/plan/write.c \
     cli/plan/write.h \
     cli/purge/copies.c \

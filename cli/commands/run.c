@@ -5,7 +5,7 @@
 
 #include "cli/commands/commands.h"
 #include "cli/files/stream.h"
-#include "cli/plan/state.h"
+#include "cli/plan/key_cursor.h"
 #include "cli/settings/variable.h"
 #include "cli/term/escape.h"
 
@@ -70,40 +70,39 @@ static int add_variable(struct environment *e, struct buf *value)
     return check_size(e);
 }
 
-static int add_key(struct environment *e, struct state *state)
+static int add_key(struct environment *e, struct key_cursor *cursor)
 {
-    struct dkv_slice key = slice_of_buf(&state->key), name;
+    struct dkv_slice key = slice_of_buf(&cursor->key), name;
 
-    if (key_is_folder_marker(key, state->value.len))
+    if (key_is_folder_marker(key, cursor->value.len))
         return CTL_OK;
     buf_reset(&e->key);
     escape_line(&e->key, key);
-    if (key.len <= state->range.len)
+    if (key.len <= cursor->range.len)
         return say_error(CTL_FAILED, "\"%s\" has no name after the prefix", buf_to_text(&e->key));
-    name = (struct dkv_slice){state->key.data + state->range.len, key.len - state->range.len};
+    name = (struct dkv_slice){cursor->key.data + cursor->range.len, key.len - cursor->range.len};
     variable_of_name(&e->variable, name);
-    return add_variable(e, &state->value);
+    return add_variable(e, &cursor->value);
 }
 
 static int add_prefix(struct ctl *ctl, struct environment *e, const char *prefix)
 {
-    struct state state = {
-        .ctl = ctl, .range = slice_of(prefix), .is_prefix = true, .revision = e->revision};
+    struct key_cursor cursor = key_cursor_of_prefix(ctl, slice_of(prefix), e->revision);
     int exit;
 
     /* Otherwise prod/shop would also give the keys of prod/shop2/, and an unset variable all keys. */
-    if (!key_is_folder(state.range))
+    if (!key_is_folder(cursor.range))
         return say_error(CTL_USAGE, "the prefix \"%s\" must end with a slash", prefix);
     json_object_clear(e->keys);
     e->bytes = 0;
-    exit = state_next(&state);
-    while (exit == CTL_OK && !state.is_over) {
-        exit = add_key(e, &state);
+    exit = key_cursor_next(&cursor);
+    while (exit == CTL_OK && !cursor.is_over) {
+        exit = add_key(e, &cursor);
         if (exit == CTL_OK)
-            exit = state_next(&state);
+            exit = key_cursor_next(&cursor);
     }
-    e->revision = state.revision;
-    state_fini(&state);
+    e->revision = cursor.revision;
+    key_cursor_fini(&cursor);
     if (exit == CTL_OK && json_object_size(e->keys) == 0)
         return say_error(CTL_NOT_FOUND, "there are no keys below \"%s\"", prefix);
     return exit;

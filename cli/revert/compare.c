@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "cli/plan/state.h"
+#include "cli/plan/key_cursor.h"
 #include "cli/revert/writer.h"
 #include "kv/txn.h"
 
@@ -12,7 +12,7 @@ enum { PREVIEW_ROWS = 20, LEASES_REMEMBERED_MAX = 100000 };
 struct planner {
     struct ctl *ctl;
     struct revert *revert;
-    struct state past, present;
+    struct key_cursor past, present;
     json_t *obstacles; /* for each lease id, why its keys are skipped, or "" */
     struct call call;
     struct grid grid;
@@ -132,16 +132,16 @@ static int plan_key(void *context, struct difference *d)
     return add_step(p, d);
 }
 
-static int compare_keys(const struct state *a, const struct state *b)
+static int compare_keys(const struct key_cursor *a, const struct key_cursor *b)
 {
     if (a->is_over || b->is_over)
         return a->is_over - b->is_over;
     return kv_key_compare(slice_of_buf(&a->key), slice_of_buf(&b->key));
 }
 
-static struct version version_in(const struct state *state)
+static struct version version_in(const struct key_cursor *cursor)
 {
-    return version_of(state->key_revision, slice_of_buf(&state->value), state->lease);
+    return version_of(cursor->key_revision, slice_of_buf(&cursor->value), cursor->lease);
 }
 
 static int plan_least_key(struct planner *p)
@@ -156,23 +156,28 @@ static int plan_least_key(struct planner *p)
         d.present = version_in(&p->present);
     exit = plan_key(p, &d);
     if (exit == CTL_OK && order <= 0)
-        exit = state_next(&p->past);
+        exit = key_cursor_next(&p->past);
     if (exit == CTL_OK && order >= 0)
-        exit = state_next(&p->present);
+        exit = key_cursor_next(&p->present);
     return exit;
+}
+
+static struct key_cursor cursor_at(struct ctl *ctl, uint64_t revision)
+{
+    if (ctl->args.has[FLAG_PREFIX])
+        return key_cursor_of_prefix(ctl, ctl_operand(ctl, 0), revision);
+    return key_cursor_of_key(ctl, ctl_operand(ctl, 0), revision);
 }
 
 static int compare_states(struct planner *p)
 {
     int exit;
 
-    p->past = p->present = (struct state){
-        .ctl = p->ctl, .range = ctl_operand(p->ctl, 0), .is_prefix = p->ctl->args.has[FLAG_PREFIX]};
-    p->past.revision = p->revert->past;
-    p->present.revision = p->revert->present;
-    exit = state_next(&p->past);
+    p->past = cursor_at(p->ctl, p->revert->past);
+    p->present = cursor_at(p->ctl, p->revert->present);
+    exit = key_cursor_next(&p->past);
     if (exit == CTL_OK)
-        exit = state_next(&p->present);
+        exit = key_cursor_next(&p->present);
     while (exit == CTL_OK && !(p->past.is_over && p->present.is_over))
         exit = plan_least_key(p);
     return exit;
@@ -210,8 +215,8 @@ int revert_compare(struct ctl *ctl, struct revert *revert_out)
         printf("and %" PRIu64 " more, which --dry-run shows\n", p.hidden_rows);
     (void)fflush(stdout);
     grid_discard(&p.grid);
-    state_fini(&p.past);
-    state_fini(&p.present);
+    key_cursor_fini(&p.past);
+    key_cursor_fini(&p.present);
     call_fini(&p.call);
     json_decref(p.obstacles);
     return exit;

@@ -1,13 +1,13 @@
 #include "cli/settings/diff.h"
 
-#include "cli/plan/state.h"
+#include "cli/plan/key_cursor.h"
 #include "cli/term/escape.h"
 #include "kv/txn.h"
 
 struct comparison {
     struct ctl *ctl;
     struct diff *diff;
-    struct state present;
+    struct key_cursor present;
     struct spool_record record;
     struct grid grid;
     struct progress progress;
@@ -105,7 +105,7 @@ static int prune_before(struct comparison *c, const struct wanted_key *next)
            (next == NULL || kv_key_compare(slice_of_buf(&c->present.key), next->key) < 0)) {
         exit = prune_key(c);
         if (exit == CTL_OK)
-            exit = state_next(&c->present);
+            exit = key_cursor_next(&c->present);
     }
     return exit;
 }
@@ -149,7 +149,7 @@ static int compare_values(struct comparison *c, const struct wanted_key *wanted)
 static int compare_key(struct comparison *c, const struct wanted_key *wanted)
 {
     int exit = c->ctl->args.has[FLAG_PRUNE] ? prune_before(c, wanted)
-                                            : state_seek(&c->present, wanted->key);
+                                            : key_cursor_seek(&c->present, wanted->key);
 
     if (exit != CTL_OK)
         return exit;
@@ -157,7 +157,7 @@ static int compare_key(struct comparison *c, const struct wanted_key *wanted)
     if (c->present.is_over || kv_key_compare(slice_of_buf(&c->present.key), wanted->key) != 0)
         return add_put(c, PLAN_CREATE, wanted);
     exit = compare_values(c, wanted);
-    return exit == CTL_OK ? state_next(&c->present) : exit;
+    return exit == CTL_OK ? key_cursor_next(&c->present) : exit;
 }
 
 static int compare(struct ctl *ctl, struct diff *diff)
@@ -167,11 +167,11 @@ static int compare(struct ctl *ctl, struct diff *diff)
     struct comparison c = {.ctl = ctl, .diff = diff};
     int exit;
 
-    c.present = (struct state){.ctl = ctl, .range = diff->plan.prefix, .is_prefix = true};
+    c.present = key_cursor_of_prefix(ctl, diff->plan.prefix, 0);
     grid_init(&c.grid, ctl->args.has[FLAG_SHOW_VALUES] ? with_values : titles,
               ctl->output == OUTPUT_RAW);
     progress_start(&c.progress, "Comparing", "keys", diff->wanted.count);
-    exit = state_next(&c.present);
+    exit = key_cursor_next(&c.present);
     for (size_t i = 0; i < diff->wanted.count && exit == CTL_OK; i++)
         exit = compare_key(&c, &diff->wanted.keys[i]);
     if (exit == CTL_OK && ctl->args.has[FLAG_PRUNE])
@@ -181,7 +181,7 @@ static int compare(struct ctl *ctl, struct diff *diff)
         grid_flush(&c.grid);
     diff->revision = c.present.revision;
     grid_discard(&c.grid);
-    state_fini(&c.present);
+    key_cursor_fini(&c.present);
     spool_record_fini(&c.record);
     return exit;
 }

@@ -1,15 +1,14 @@
 /* Keys as they were at one revision, in byte order and a page at a time. */
-#ifndef CLI_PLAN_STATE_H
-#define CLI_PLAN_STATE_H
+#ifndef CLI_PLAN_KEY_CURSOR_H
+#define CLI_PLAN_KEY_CURSOR_H
 
 #include "cli/ctl/ctl.h"
 
-/* Set the first four fields, and zero the rest. */
-struct state {
+struct key_cursor {
     struct ctl *ctl;
-    struct dkv_slice range; /* a key or a prefix; borrowed */
+    struct dkv_slice range; /* a key or a prefix */
     bool is_prefix;
-    uint64_t revision; /* For a prefix, 0 is replaced by the present one. */
+    uint64_t revision;
 
     /* The current key, unless `is_over`. */
     bool is_over;
@@ -23,10 +22,14 @@ struct state {
     struct dkv_slice skip_to; /* During a seek, no page needs the keys up to this one. */
 };
 
+/* These borrow the key or the prefix.  For a prefix, the revision 0 stands for the present one,
+ * which the first page then sets. */
+struct key_cursor key_cursor_of_key(struct ctl *ctl, struct dkv_slice key, uint64_t revision);
+struct key_cursor key_cursor_of_prefix(struct ctl *ctl, struct dkv_slice prefix, uint64_t revision);
 /* Moves to the first key or the next.  Returns the exit code, and has said why it failed. */
-int state_next(struct state *state);
+int key_cursor_next(struct key_cursor *cursor);
 /* Moves on to the first key of the prefix that is not below `key`, without reading all between. */
-int state_seek(struct state *state, struct dkv_slice key);
-void state_fini(struct state *state);
+int key_cursor_seek(struct key_cursor *cursor, struct dkv_slice key);
+void key_cursor_fini(struct key_cursor *cursor);
 
 #endif
