@@ -9,6 +9,9 @@
 /* A record's header and its lease take less than this. */
 enum { RECORD_OVERHEAD_BYTES = 64 };
 
+/* What a condition and the commas take in a body at most, apart from the key. */
+enum { PUNCTUATION_BYTES = 64 };
+
 enum { FLUSH_ROWS = 1000, FLUSH_BYTES = 1 << 20 };
 
 static const char *const action_names[PLAN_ACTIONS] = {"create", "change", "delete", "skip"};
@@ -20,9 +23,8 @@ int plan_open(struct plan *plan)
     return plan->last_steps != NULL ? CTL_OK : spool_report("the changes");
 }
 
-static void encode_operation(struct buf *to, const struct plan_step *step)
+void plan_encode_operation(struct buf *to, const struct plan_step *step)
 {
-    buf_reset(to);
     buf_addf(to, "{\"%s\":{\"key_b64\":\"", step->action == PLAN_DELETE ? "delete" : "put");
     text_add_base64(to, step->key.data, step->key.len);
     if (step->action != PLAN_DELETE) {
@@ -38,13 +40,20 @@ int plan_add(struct plan *plan, const struct plan_step *step)
 {
     FILE *spool =
         plan->deletes_last && step->action == PLAN_DELETE ? plan->last_steps : plan->steps;
+    struct dkv_slice value = step->action == PLAN_DELETE ? slice_of("") : step->value;
+    struct step_header header = {.action = step->action,
+                                 .expected_revision = step->expected_revision};
 
     dkv_assert(step->action < PLAN_SKIP);
-    encode_operation(&plan->operation, step);
+    buf_reset(&plan->operation);
+    plan_encode_operation(&plan->operation, step);
+    header.body_bytes = step->key.len * 4 / 3 + plan->operation.len + PUNCTUATION_BYTES;
+    if (step->action != PLAN_DELETE)
+        (void)snprintf(header.lease, sizeof(header.lease), "%s", step->lease);
     plan->counts[step->action]++;
-    plan->bytes += plan_step_bytes(step->key.len, plan->operation.len);
+    plan->bytes += header.body_bytes;
     plan->old_bytes += step->key.len + step->old_value_bytes + RECORD_OVERHEAD_BYTES;
-    if (!spool_write(spool, step->key, slice_of_buf(&plan->operation), step->revision))
+    if (fwrite(&header, sizeof(header), 1, spool) != 1 || !spool_write(spool, step->key, value, 0))
         return spool_report("the changes");
     return CTL_OK;
 }
@@ -56,12 +65,16 @@ int plan_rewind(struct plan *plan)
     return CTL_OK;
 }
 
-int plan_read(const struct plan *plan, uint64_t index, struct spool_record *step_out)
+int plan_read(const struct plan *plan, uint64_t index, struct spooled_step *step_out)
 {
     uint64_t puts = plan_size(plan) - plan->counts[PLAN_DELETE];
+    FILE *spool = plan->deletes_last && index >= puts ? plan->last_steps : plan->steps;
 
     dkv_assert(index < plan_size(plan));
-    if (spool_read(plan->deletes_last && index >= puts ? plan->last_steps : plan->steps, step_out))
+    /* A short read sets no errno. */
+    errno = EIO;
+    if (fread(&step_out->header, sizeof(step_out->header), 1, spool) == 1 &&
+        spool_read(spool, &step_out->record))
         return CTL_OK;
     return say_error(CTL_FAILED, "cannot read the changes back from %s: %s", spool_directory(),
                      strerror(errno));

@@ -15,9 +15,22 @@ enum plan_action { PLAN_CREATE, PLAN_CHANGE, PLAN_DELETE, PLAN_SKIP, PLAN_ACTION
 struct plan_step {
     enum plan_action action;
     struct dkv_slice key, value;
-    const char *lease; /* or empty */
-    uint64_t revision; /* The key must still have it; 0 stands for an absent key. */
+    const char *lease;          /* or empty */
+    uint64_t expected_revision; /* The key must still have it; 0 stands for an absent key. */
     size_t old_value_bytes;
+};
+
+struct step_header {
+    enum plan_action action;
+    char lease[LEASE_ID_SIZE];
+    uint64_t expected_revision;
+    size_t body_bytes; /* what the step and its condition take in a transaction at most */
+};
+
+/* A step that was read back.  It owns the key and the value in its record. */
+struct spooled_step {
+    struct step_header header;
+    struct spool_record record;
 };
 
 /* Zero it, set the first four fields, and call plan_open. */
@@ -39,23 +52,17 @@ static inline uint64_t plan_size(const struct plan *plan)
     return plan->counts[PLAN_CREATE] + plan->counts[PLAN_CHANGE] + plan->counts[PLAN_DELETE];
 }
 
-/* What a step takes in the body of a transaction at most, with its condition. */
-static inline size_t plan_step_bytes(size_t key_len, size_t operation_len)
-{
-    enum { PUNCTUATION = 64 };
-
-    return key_len * 4 / 3 + operation_len + PUNCTUATION;
-}
-
 /* Call plan_fini in any case. */
 int plan_open(struct plan *plan);
 int plan_add(struct plan *plan, const struct plan_step *step);
 /* Ends the adding. */
 int plan_rewind(struct plan *plan);
-/* Reads the steps in order.  The record has the key, its operation of POST /txn, and in `line` the
- * revision that the key must still have. */
-int plan_read(const struct plan *plan, uint64_t index, struct spool_record *step_out);
+/* Reads the steps in order. */
+int plan_read(const struct plan *plan, uint64_t index, struct spooled_step *step_out);
 void plan_fini(struct plan *plan);
+
+/* Appends the step as an operation of POST /txn. */
+void plan_encode_operation(struct buf *to, const struct plan_step *step);
 
 /* These begin a row of the printed plan with the action and the key.  The first gives the row, and
  * its note may be NULL. */

@@ -21,12 +21,24 @@ struct applier {
     const struct plan *plan;
     struct applied *result;
     bool is_atomic;             /* It writes all steps or none. */
-    struct spool_record *steps; /* those that are read and not done */
+    struct spooled_step *steps; /* those that are read and not done */
     size_t count, bytes;
     size_t width; /* how many of them the next transaction may take */
     struct call call;
     struct buf body;
 };
+
+static struct plan_step step_at(const struct applier *a, size_t index)
+{
+    const struct spooled_step *step = &a->steps[index];
+
+    dkv_assert(index < a->count);
+    return (struct plan_step){.action = step->header.action,
+                              .key = slice_of_buf(&step->record.key),
+                              .value = slice_of_buf(&step->record.value),
+                              .lease = step->header.lease,
+                              .expected_revision = step->header.expected_revision};
+}
 
 /* --- requests --- */
 
@@ -53,8 +65,11 @@ static void begin_body(struct applier *a, size_t count)
 {
     dkv_assert(count > 0 && count <= a->count);
     buf_reset(&a->body);
-    for (size_t i = 0; i < count; i++)
-        add_condition(&a->body, slice_of_buf(&a->steps[i].key), a->steps[i].line, i == 0);
+    for (size_t i = 0; i < count; i++) {
+        struct plan_step step = step_at(a, i);
+
+        add_condition(&a->body, step.key, step.expected_revision, i == 0);
+    }
 }
 
 static int test_steps(struct applier *a, size_t count)
@@ -68,8 +83,10 @@ static int write_steps(struct applier *a, size_t count)
 {
     begin_body(a, count);
     for (size_t i = 0; i < count; i++) {
+        struct plan_step step = step_at(a, i);
+
         buf_add_text(&a->body, i == 0 ? "],\"then\":[" : ",");
-        buf_add(&a->body, a->steps[i].value.data, a->steps[i].value.len);
+        plan_encode_operation(&a->body, &step);
     }
     buf_add_text(&a->body, "]}");
     return post(a, REPEAT_WITH_KEY);
@@ -78,25 +95,21 @@ static int write_steps(struct applier *a, size_t count)
 /* Above 6 MiB, the base64 of a value fits into no body of POST /txn. */
 static int put_first_step(struct applier *a)
 {
-    const struct spool_record *step = a->steps;
-    json_t *operation = json_loadb((const char *)step->value.data, step->value.len, 0, NULL);
-    const json_t *put = json_object_get(operation, "put");
+    struct plan_step step = step_at(a, 0);
     struct call *call = &a->call;
 
-    if (field_bytes(put, "value", &a->body)) {
-        call->method = "PUT";
-        call->is_text = true;
-        call->body = slice_of_buf(&a->body);
-        call_path(call, "/kv/", slice_of_buf(&step->key));
-        if (field_exists(put, "lease"))
-            call_query(call, "lease", slice_of(field_text(put, "lease")));
-        (void)snprintf(call->header, sizeof(call->header),
-                       step->line != 0 ? "If-Match: \"%" PRIu64 "\"" : "If-None-Match: *",
-                       step->line);
-        (void)client_try(&a->ctl->client, call);
-    }
-    json_decref(operation);
-    return call->verdict.exit;
+    if (step.action == PLAN_DELETE)
+        return call->verdict.exit;
+    call->method = "PUT";
+    call->is_text = true;
+    call->body = step.value;
+    call_path(call, "/kv/", step.key);
+    if (step.lease[0] != '\0')
+        call_query(call, "lease", slice_of(step.lease));
+    (void)snprintf(call->header, sizeof(call->header),
+                   step.expected_revision != 0 ? "If-Match: \"%" PRIu64 "\"" : "If-None-Match: *",
+                   step.expected_revision);
+    return client_try(&a->ctl->client, call);
 }
 
 /* The limits are settings of the cluster, so a read of the same shape and length finds out. */
@@ -133,7 +146,7 @@ static void remove_steps(struct applier *a, size_t first, size_t count)
 {
     dkv_assert(first + count <= a->count);
     for (size_t i = first; i < first + count; i++)
-        spool_record_fini(&a->steps[i]);
+        spool_record_fini(&a->steps[i].record);
     a->count -= count;
     memmove(a->steps + first, a->steps + first + count, (a->count - first) * sizeof(*a->steps));
 }
@@ -142,7 +155,7 @@ static int miss_step(struct applier *a, size_t index, const char *why)
 {
     struct buf key = {0};
 
-    escape_line(&key, slice_of_buf(&a->steps[index].key));
+    escape_line(&key, step_at(a, index).key);
     if (a->plan->stops_at_conflict)
         say_error(CTL_CONDITION, "cannot write \"%s\", because %s meanwhile", buf_to_text(&key),
                   why);
@@ -182,7 +195,7 @@ static int report_refusal(struct applier *a, size_t count)
     struct buf key = {0};
 
     if (count == 1 || index < count) {
-        escape_line(&key, slice_of_buf(&a->steps[count == 1 ? 0 : index].key));
+        escape_line(&key, step_at(a, count == 1 ? 0 : index).key);
         say("The key is \"%s\".", buf_to_text(&key));
     }
     buf_fini(&key);
@@ -239,12 +252,12 @@ static int flush(struct applier *a)
 
 static int read_step(struct applier *a, uint64_t index)
 {
-    struct spool_record *step = &a->steps[a->count++];
+    struct spooled_step *step = &a->steps[a->count++];
     int exit;
 
-    *step = (struct spool_record){0};
+    *step = (struct spooled_step){0};
     exit = plan_read(a->plan, index, step);
-    a->bytes += plan_step_bytes(step->key.len, step->value.len);
+    a->bytes += step->header.body_bytes;
     return exit;
 }
 

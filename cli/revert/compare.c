@@ -47,7 +47,7 @@ static int add_step(struct planner *p, const struct difference *d)
                                    .key = d->key,
                                    .value = d->past_value,
                                    .lease = d->past.lease,
-                                   .revision = d->present.revision,
+                                   .expected_revision = d->present.revision,
                                    .old_value_bytes = d->present.value_bytes};
     int exit = plan_add(&p->revert->plan, &step);
     char note[120];

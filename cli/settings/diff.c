@@ -43,7 +43,7 @@ static int add_step(struct comparison *c, struct plan_step step, uint64_t line)
 
     if (step.action != PLAN_CREATE) {
         old = slice_of_buf(&c->present.value);
-        step.revision = c->present.key_revision;
+        step.expected_revision = c->present.key_revision;
     }
     step.old_value_bytes = old.len;
     step.lease = "";
