@@ -112,6 +112,12 @@ static int put_first_step(struct applier *a)
     return client_try(&a->ctl->client, call);
 }
 
+static bool is_too_large(const struct call *call)
+{
+    return call_failed_with(call, "too_many_operations") ||
+           call_failed_with(call, "body_too_large") || call_failed_with(call, "too_many_changes");
+}
+
 /* The limits are settings of the cluster, so a read of the same shape and length finds out. */
 int plan_fits_one_transaction(struct ctl *ctl, const struct plan *plan, bool *fits_out)
 {
@@ -134,7 +140,8 @@ int plan_fits_one_transaction(struct ctl *ctl, const struct plan *plan, bool *fi
         buf_add_text(&a.body, "AAAA");
     buf_add_text(&a.body, "\"}]}");
     *fits_out = post(&a, REPEAT_ALWAYS) == CTL_OK;
-    exit = a.call.verdict.is_transient ? call_report(&a.call) : CTL_OK;
+    /* A proxy with a lower limit answers 413 without a code. */
+    exit = is_too_large(&a.call) || a.call.status == 413 ? CTL_OK : call_report(&a.call);
     call_fini(&a.call);
     buf_fini(&a.body);
     return exit;
@@ -205,11 +212,8 @@ static int report_refusal(struct applier *a, size_t count)
 static int handle_refusal(struct applier *a, size_t count)
 {
     bool lacks_lease = call_failed_with(&a->call, "lease_not_found");
-    bool is_too_large = call_failed_with(&a->call, "too_many_operations") ||
-                        call_failed_with(&a->call, "body_too_large") ||
-                        call_failed_with(&a->call, "too_many_changes");
 
-    if (count > 1 && !a->is_atomic && (lacks_lease || is_too_large)) {
+    if (count > 1 && !a->is_atomic && (lacks_lease || is_too_large(&a->call))) {
         a->width = count / 2;
         return CTL_OK;
     }
