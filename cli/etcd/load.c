@@ -72,9 +72,7 @@ static uint8_t decode(struct dkv_slice stored_key, struct dkv_slice stored,
 
 static int refuse_spool(void)
 {
-    return say_error(exit_of_errno(errno),
-                     "cannot keep the keys with a lease in %s: %s; set TMPDIR", spool_directory(),
-                     strerror(errno));
+    return spool_report("the keys with a lease");
 }
 
 /* --- the first pass --- */

@@ -20,10 +20,10 @@ static enum import_format import_format_of(const struct export_document *documen
 
 static int fail_spool(void)
 {
-    return say_error(exit_of_errno(errno),
-                     "cannot keep the export in %s: %s; set TMPDIR to another directory\n"
-                     "Nothing was written.",
-                     spool_directory(), strerror(errno));
+    int exit = spool_report("the export");
+
+    say("Nothing was written.");
+    return exit;
 }
 
 static int spool_text(struct export_document *document)

@@ -14,9 +14,10 @@ enum { READ_BYTES = 256 * 1024 };
 
 int backup_file_refuse_copy(const char *path)
 {
-    return say_error(exit_of_errno(errno),
-                     "cannot keep a copy of %s in %s: %s; set TMPDIR to another directory",
-                     input_name(path), spool_directory(), strerror(errno));
+    char what[PATH_MAX];
+
+    (void)snprintf(what, sizeof(what), "a copy of %s", input_name(path));
+    return spool_report(what);
 }
 
 int backup_file_read(FILE *file, const char *path, const struct backup_pass *pass,

@@ -91,8 +91,19 @@ void spool_close(FILE *spool)
         (void)fclose(spool);
 }
 
+struct spool_failure spool_describe(const char *what)
+{
+    struct spool_failure failure;
+
+    (void)snprintf(failure.text, sizeof(failure.text),
+                   "cannot keep %s in %s: %s; set TMPDIR to another directory", what,
+                   spool_directory(), strerror(errno));
+    return failure;
+}
+
 int spool_report(const char *what)
 {
-    return say_error(exit_of_errno(errno), "cannot keep %s in %s: %s; set TMPDIR", what,
-                     spool_directory(), strerror(errno));
+    int exit = exit_of_errno(errno);
+
+    return say_error(exit, "%s", spool_describe(what).text);
 }

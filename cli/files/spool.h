@@ -3,6 +3,7 @@
 #ifndef CLI_FILES_SPOOL_H
 #define CLI_FILES_SPOOL_H
 
+#include <limits.h>
 #include <stdbool.h>
 #include <stdio.h>
 
@@ -25,7 +26,14 @@ bool spool_rewind(FILE *spool);
 bool spool_read(FILE *spool, struct spool_record *record);
 /* Takes NULL too. */
 void spool_close(FILE *spool);
-/* Says by errno why `what` cannot be kept, and returns the exit code. */
+
+struct spool_failure {
+    char text[2 * PATH_MAX];
+};
+
+/* Describes by errno why `what` cannot be kept. */
+struct spool_failure spool_describe(const char *what);
+/* Says that, and returns the exit code. */
 int spool_report(const char *what);
 
 #endif

@@ -29,9 +29,7 @@ struct reading {
 static bool fail_spool(struct reading *r)
 {
     r->spool_error = errno;
-    return source_fail(&r->reader.source, 0,
-                       "cannot keep its keys in %s: %s; set TMPDIR to another directory",
-                       spool_directory(), strerror(errno));
+    return source_fail(&r->reader.source, 0, "%s", spool_describe("its keys").text);
 }
 
 static bool begins_with_error_status(struct dkv_slice text)
