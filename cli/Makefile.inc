@@ -40,6 +40,8 @@ libdkvctl_a_SOURCES = \
     cli/commands/backups.c \
     cli/commands/bench.c \
     cli/commands/certificates.c \
+    cli/commands/child.c \
+    cli/commands/child.h \
     cli/commands/commands.h \
     cli/commands/guard.c \
     cli/commands/guard.h \
@@ -118,6 +120,8 @@ libdkvctl_a_SOURCES = \
     cli/fields.h \
     cli/files/backup_file.c \
     cli/files/backup_file.h \
+    cli/files/descriptors.c \
+    cli/files/descriptors.h \
     cli/files/new_file.c \
     cli/files/new_file.h \
     cli/files/patient_output.c \

@@ -13,6 +13,7 @@
 
 #include "base/clock.h"
 #include "cli/commands/commands.h"
+#include "cli/files/descriptors.h"
 #include "cli/files/stream.h"
 
 /* The time-out of poll() pauses during suspend, and the lease does not. */
@@ -66,6 +67,7 @@ static _Noreturn void execute(const struct watchdog *dog, const char *const *arg
         send(dog->socket, &self, sizeof(self), MSG_NOSIGNAL) != sizeof(self))
         _exit(CANNOT_EXECUTE);
     sigprocmask(SIG_SETMASK, mask, NULL);
+    descriptors_close_on_exec();
     execvp(argv[0], (char *const *)argv);
     _exit(report_exec_failure(argv[0], errno));
 }

@@ -45,6 +45,18 @@ def test_the_command_replaces_dkvctl(node):
         dkvctl.run([node], "run", *args.split(), code=code)
 
 
+def test_commands_get_the_descriptors_that_dkvctl_got(node):
+    node.put("fd/A", "1")
+    command = ["sh", "-c", "ls /proc/self/fd; exit 42"]
+    with open(os.devnull) as file:
+        options = dict(stdin=subprocess.DEVNULL, capture_output=True, pass_fds=[file.fileno()],
+                       env=dkvctl.environment(), timeout=PATIENCE_S)
+        direct = subprocess.run(command, **options)
+        for words in "run fd/", "watch --initial fd/A", "watch --prefix --batch --initial fd/", "lock fd-lock":
+            result = subprocess.run(dkvctl.command([node], *words.split(), "--", *command), **options)
+            equal((result.stdout, result.returncode), (direct.stdout, 42), words)
+
+
 def test_after_an_error_the_command_does_not_run(node):
     longest = 32 * os.sysconf("SC_PAGESIZE") - len("V=\0")
     write(node, {"good/V": "v" * longest, "twice/db/host": "1", "twice/DB_HOST": "2", "folder/": ""})
