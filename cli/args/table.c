@@ -225,12 +225,14 @@ const struct command commands[] = {
                 "that it would write has a lease, or changes meanwhile.",
      .example = "dkvctl apply --prefix prod/shop/ --prune shop.env"},
     {.name = "run", .operands = "PREFIX... -- COMMAND...", .run = run_run, .is_patient = true,
+     .flags = FLAGS(FLAG_STALE),
      .summary = "Run a command with keys as environment variables",
      .details = "It reads the prefixes at one revision, and replaces itself with the command. A "
                 "name such as db/host becomes DB_HOST. Keys win over inherited variables, and a "
                 "later prefix over an earlier one. It waits up to --timeout for nodes that do not "
                 "listen yet. The exit code is 3 if a prefix has no keys. After any error the "
-                "command does not run.",
+                "command does not run. --stale applies only if no node answers with a quorum "
+                "within 5s, and a warning then says so.",
      .example = "dkvctl run common/ prod/shop/ -- ./server"},
 
     {.group = "History",

@@ -1,9 +1,12 @@
 /* run: adds the keys of some prefixes to the environment, and becomes the command. */
 #include <errno.h>
+#include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/minmax.h"
 #include "cli/commands/commands.h"
+#include "cli/files/descriptors.h"
 #include "cli/files/stream.h"
 #include "cli/plan/key_cursor.h"
 #include "cli/settings/variable.h"
@@ -14,12 +17,18 @@ enum { VARIABLE_PAGES_MAX = 32 };
 /* It takes no more in all, whatever the size of the stack.  This bounds what is read. */
 enum { ENVIRONMENT_BYTES_MAX = 6 << 20 };
 
-/* Both objects map the name of a variable to a string. */
+/* With --stale, this leaves time for an election, and for the next node if one is cut off. */
+enum { QUORUM_WAIT_US = 5000000 };
+
+/* The objects map the name of a variable to a string. */
 struct environment {
     json_t *assignments; /* NAME=VALUE */
     json_t *keys;        /* the escaped key, for the prefix that is being read */
     size_t bytes;        /* of the assignments of that prefix */
+    json_t *line_feeds;  /* the escaped key, if its value is one line with a line feed */
     uint64_t revision;
+    bool is_stale;
+    const struct endpoint *endpoint;      /* of the last page */
     struct buf key, variable, assignment; /* of the present key, which is escaped */
     struct buf largest_key;
     size_t largest_bytes;
@@ -48,6 +57,17 @@ static int check_size(struct environment *e)
     return e->bytes > ENVIRONMENT_BYTES_MAX ? refuse_total(e) : CTL_OK;
 }
 
+/* An editor adds the line feed, and few programs expect one.  A certificate has several lines. */
+static void note_line_feed(struct environment *e, const char *value)
+{
+    const char *variable = buf_to_text(&e->variable);
+
+    if (text_is(strchr(value, '\n'), "\n"))
+        json_object_set_new(e->line_feeds, variable, json_string_nocheck(buf_to_text(&e->key)));
+    else
+        json_object_del(e->line_feeds, variable);
+}
+
 static int add_variable(struct environment *e, struct buf *value)
 {
     const char *key = buf_to_text(&e->key), *variable = buf_to_text(&e->variable);
@@ -67,6 +87,7 @@ static int add_variable(struct environment *e, struct buf *value)
     buf_addf(&e->assignment, "%s=%s", variable, buf_to_text(value));
     json_object_set_new(e->keys, variable, json_string_nocheck(key));
     json_object_set_new(e->assignments, variable, json_string_nocheck(buf_to_text(&e->assignment)));
+    note_line_feed(e, buf_to_text(value));
     return check_size(e);
 }
 
@@ -90,9 +111,7 @@ static int add_prefix(struct ctl *ctl, struct environment *e, const char *prefix
     struct key_cursor cursor = key_cursor_of_prefix(ctl, slice_of(prefix), e->revision);
     int exit;
 
-    /* Otherwise prod/shop would also give the keys of prod/shop2/, and an unset variable all keys. */
-    if (!key_is_folder(cursor.range))
-        return say_error(CTL_USAGE, "the prefix \"%s\" must end with a slash", prefix);
+    cursor.is_stale = e->is_stale;
     json_object_clear(e->keys);
     e->bytes = 0;
     exit = key_cursor_next(&cursor);
@@ -102,10 +121,56 @@ static int add_prefix(struct ctl *ctl, struct environment *e, const char *prefix
             exit = key_cursor_next(&cursor);
     }
     e->revision = cursor.revision;
+    e->endpoint = cursor.call.endpoint;
     key_cursor_fini(&cursor);
     if (exit == CTL_OK && json_object_size(e->keys) == 0)
         return say_error(CTL_NOT_FOUND, "there are no keys below \"%s\"", prefix);
     return exit;
+}
+
+/* A service that is restarted for a change must not get the old values from a node that lags, so
+ * --stale applies only if no node answers with a quorum.  The reading reports other errors. */
+static bool lacks_quorum(struct ctl *ctl)
+{
+    struct call call = {.timeout_us = min_u64(ctl->args.number[FLAG_TIMEOUT], QUORUM_WAIT_US)};
+    int exit;
+
+    call_path(&call, "/kv/?keys=1&limit=1", slice_of(""));
+    call_query(&call, "prefix", ctl_operand(ctl, 0));
+    exit = client_try(&ctl->client, &call);
+    call_fini(&call);
+    return exit == CTL_UNHEALTHY || exit == CTL_UNREACHABLE;
+}
+
+static int add_prefixes(struct ctl *ctl, struct environment *e)
+{
+    const struct args *args = &ctl->args;
+    int exit = CTL_OK;
+
+    /* Otherwise prod/shop would also give the keys of prod/shop2/, and an unset variable all keys. */
+    for (size_t i = 0; i < args->separator; i++) {
+        if (!key_is_folder(ctl_operand(ctl, i)))
+            return say_error(CTL_USAGE, "the prefix \"%s\" must end with a slash",
+                             args->operands[i]);
+    }
+    e->is_stale = args->has[FLAG_STALE] && lacks_quorum(ctl);
+    for (size_t i = 0; i < args->separator && exit == CTL_OK; i++)
+        exit = add_prefix(ctl, e, args->operands[i]);
+    return exit;
+}
+
+static void warn(const struct environment *e)
+{
+    const char *variable;
+    json_t *key;
+
+    if (e->is_stale)
+        say_warning("no node has answered with a quorum, so the keys may be stale; they are those "
+                    "of %s at revision %" PRIu64,
+                    e->endpoint->url, e->revision);
+    json_object_foreach(e->line_feeds, variable, key)
+        say_warning("the value of \"%s\" ends with a line feed, and so does %s",
+                    json_string_value(key), variable);
 }
 
 static void add_pointer(struct buf *to, const char *text)
@@ -129,6 +194,7 @@ static int execute(struct environment *e, const char *const *argv)
     json_object_foreach(e->assignments, variable, assignment)
         add_pointer(&pointers, json_string_value(assignment));
     add_pointer(&pointers, NULL);
+    descriptors_close_on_exec();
     execvpe(argv[0], (char *const *)argv, (void *)pointers.data);
     error = errno;
     buf_fini(&pointers);
@@ -137,17 +203,18 @@ static int execute(struct environment *e, const char *const *argv)
 
 int run_run(struct ctl *ctl)
 {
-    struct environment e = {.assignments = json_object(), .keys = json_object()};
-    int exit = CTL_OK;
+    struct environment e = {
+        .assignments = json_object(), .keys = json_object(), .line_feeds = json_object()};
+    int exit = add_prefixes(ctl, &e);
 
-    for (size_t i = 0; i < ctl->args.separator && exit == CTL_OK; i++)
-        exit = add_prefix(ctl, &e, ctl->args.operands[i]);
-    /* The command must not inherit the connections. */
+    if (exit == CTL_OK)
+        warn(&e);
     client_close(&ctl->client);
     if (exit == CTL_OK)
         exit = execute(&e, ctl->args.operands + ctl->args.separator);
     json_decref(e.assignments);
     json_decref(e.keys);
+    json_decref(e.line_feeds);
     buf_fini(&e.key);
     buf_fini(&e.variable);
     buf_fini(&e.assignment);

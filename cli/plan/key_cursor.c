@@ -46,6 +46,8 @@ static int fetch_page(struct key_cursor *cursor)
     call_query(call, "prefix", cursor->range);
     if (cursor->revision != 0)
         call_query_number(call, "revision", cursor->revision, "");
+    if (cursor->is_stale)
+        call_query(call, "consistency", slice_of("stale"));
     if (after.len > 0)
         call_query(call, "after", after);
     cursor->at = 0;

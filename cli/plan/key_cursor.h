@@ -9,6 +9,7 @@ struct key_cursor {
     struct dkv_slice range; /* a key or a prefix */
     bool is_prefix;
     uint64_t revision;
+    bool is_stale; /* Set it to list a prefix from a node's own state. */
 
     /* The current key, unless `is_over`. */
     bool is_over;

@@ -57,6 +57,29 @@ def test_commands_get_the_descriptors_that_dkvctl_got(node):
             equal((result.stdout, result.returncode), (direct.stdout, 42), words)
 
 
+def test_a_line_feed_after_one_line_is_named_and_kept(node):
+    write(node, {"lf/log-level": "debug\n", "lf/DOS": "a\r\n", "lf/PEM": "a\nb\n", "lf/BARE": "a", "lf/LOST": "a\n",
+                 "lf2/LOST": "a"})
+    result = dkvctl.run([node], "run", "lf/", "lf2/", "--", "printenv", "LOG_LEVEL")
+    equal((result.stdout, result.stderr.split('"')[1::2]), ("debug\n\n", ["lf/DOS", "lf/log-level"]))
+    assert "line feed" in result.stderr and "debug" not in result.stderr
+
+
+def test_stale_keys_are_read_only_without_a_quorum(_):
+    with Cluster(2) as cluster:
+        leader, follower = cluster.leader(), cluster.follower()
+        write(leader, {"s/A": "1", "t/B": "2"})
+        command = ["s/", "t/", "--", "printenv", "A", "B"]
+        result = dkvctl.run([follower], "run", "--stale", *command)
+        equal((result.stdout, result.stderr), ("1\n2\n", ""))
+        leader.kill()
+        result = dkvctl.run([leader, follower], "run", "--stale", *command)
+        equal(result.stdout, "1\n2\n")
+        assert f"may be stale; they are those of {follower.url} " in result.stderr, result.stderr
+        result = subprocess.run(dkvctl.command([follower], "run", "--timeout=200ms", *command), capture_output=True)
+        assert result.returncode in (5, 6) and not result.stdout, result
+
+
 def test_after_an_error_the_command_does_not_run(node):
     longest = 32 * os.sysconf("SC_PAGESIZE") - len("V=\0")
     write(node, {"good/V": "v" * longest, "twice/db/host": "1", "twice/DB_HOST": "2", "folder/": ""})
