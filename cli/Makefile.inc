@@ -75,6 +75,7 @@ libdkvctl_a_SOURCES = \
     cli/ctl/ctl.c \
     cli/ctl/ctl.h \
     cli/ctl/moment.c \
+    cli/ctl/pages.c \
     cli/etcd/auth.c \
     cli/etcd/auth.h \
     cli/etcd/backup.c \

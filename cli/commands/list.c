@@ -45,7 +45,7 @@ static int fetch_page(struct walk *walk)
     ctl_add_consistency(walk->ctl, call);
     if (walk->revision != 0 && !walk->is_loose && !walk->ctl->args.has[FLAG_REVISION])
         call_query_number(call, "revision", walk->revision, "");
-    return ctl_read_past(walk->ctl, call);
+    return ctl_try_page(walk->ctl, call);
 }
 
 static int next_page(struct walk *walk)
@@ -67,12 +67,9 @@ static int next_page(struct walk *walk)
                          "the node no longer has revision %" PRIu64 ", so the output is "
                          "incomplete; try again, or raise history.disk_size",
                          walk->revision);
-    if (exit == CTL_OK && !field_exists(walk->call.json, walk->has_values ? "items" : "keys"))
-        return say_error(CTL_UNREACHABLE, "%s does not answer like dkv; check the endpoint",
-                         walk->call.endpoint->url);
     if (walk->revision == 0)
         walk->revision = field_u64(walk->call.json, "revision");
-    return call_report(&walk->call);
+    return ctl_check_page(&walk->call, walk->has_values ? "items" : "keys");
 }
 
 /* Gives the object of a listed key or prefix, which a page has as a string if it can. */

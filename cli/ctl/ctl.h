@@ -33,6 +33,10 @@ int ctl_resolve_time(struct ctl *ctl);
 int ctl_require_moment(struct ctl *ctl);
 /* As client_try, but it goes on to the next endpoint while a node lacks that part of the past. */
 int ctl_read_past(struct ctl *ctl, struct call *call);
+/* The same for a page of GET /kv/, which it reads again if the page is not exact. */
+int ctl_try_page(struct ctl *ctl, struct call *call);
+/* Reports a failure of that call, and a page that lacks the array or is not exact. */
+int ctl_check_page(struct call *call, const char *array);
 /* Adds the saved backups of a node of a survey to the array, and says why that has failed. */
 int ctl_list_backups(struct ctl *ctl, const json_t *node, json_t *backups);
 int ctl_count_keys(struct ctl *ctl, struct dkv_slice prefix, uint64_t *count_out);

@@ -39,6 +39,7 @@ static int fetch_page(struct key_cursor *cursor)
 {
     struct call *call = &cursor->call;
     struct dkv_slice after = slice_of_buf(&cursor->key);
+    int exit;
 
     if (cursor->skip_to.len > 0 && kv_key_compare(cursor->skip_to, after) > 0)
         after = cursor->skip_to;
@@ -51,17 +52,11 @@ static int fetch_page(struct key_cursor *cursor)
     if (after.len > 0)
         call_query(call, "after", after);
     cursor->at = 0;
-    if (ctl_read_past(cursor->ctl, call) != CTL_OK)
-        return call_report(call);
-    if (!field_exists(call->json, "items"))
-        return say_error(CTL_UNREACHABLE, "%s does not answer like dkv; check the endpoint",
-                         call->endpoint->url);
-    if (json_is_false(json_object_get(call->json, "exact")))
-        return say_error(CTL_FAILED,
-                         "a snapshot or a compaction has interrupted the list; try again");
-    if (cursor->revision == 0)
+    (void)ctl_try_page(cursor->ctl, call);
+    exit = ctl_check_page(call, "items");
+    if (exit == CTL_OK && cursor->revision == 0)
         cursor->revision = field_u64(call->json, "revision");
-    return CTL_OK;
+    return exit;
 }
 
 static int next_of_list(struct key_cursor *cursor, bool is_first)

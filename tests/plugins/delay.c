@@ -9,7 +9,7 @@
 #include "dkv/wrap.h"
 
 struct delay_options {
-    uint64_t delay_ms;
+    uint64_t delay_ms, scan_delay_ms;
     const char *token;
 };
 
@@ -31,6 +31,7 @@ struct lane {
 struct delay_store {
     struct dkv_wrap_store wrap;
     struct lane home;
+    uint64_t scan_delay_ms;
 };
 
 struct delay_reader {
@@ -110,7 +111,7 @@ static void lane_close(struct lane *lane)
     event_free(lane->timer);
 }
 
-static int lane_add(struct lane *lane, void *inner, struct dkv_op *op,
+static int lane_add(struct lane *lane, uint64_t extra_ms, void *inner, struct dkv_op *op,
                     int (*call)(void *inner, struct dkv_op *op))
 {
     uint64_t now = now_ms();
@@ -118,7 +119,8 @@ static int lane_add(struct lane *lane, void *inner, struct dkv_op *op,
 
     if (later == NULL)
         return DKV_ENOMEM;
-    *later = (struct later){.due_ms = now + lane->delay_ms, .op = op, .call = call, .inner = inner};
+    *later = (struct later){
+        .due_ms = now + lane->delay_ms + extra_ms, .op = op, .call = call, .inner = inner};
     if (op->deadline_ms != 0 && op->deadline_ms < later->due_ms) {
         later->due_ms = op->deadline_ms;
         later->status = DKV_EUNAVAIL;
@@ -198,6 +200,7 @@ static int delay_open(const struct dkv_store_args *args, struct dkv_store **stor
         free(store);
         return DKV_ENOMEM;
     }
+    store->scan_delay_ms = options->scan_delay_ms;
     dkv_wrap_init(&store->wrap, args);
     store->wrap.base.caps |= DKV_CAP_ASYNC;
     *store_out = &store->wrap.base;
@@ -241,7 +244,11 @@ static void delay_reader_close(struct dkv_reader *base)
 static int reader_add(struct dkv_reader *base, struct dkv_op *op,
                       int (*call)(void *inner, struct dkv_op *op))
 {
-    return lane_add(&((struct delay_reader *)base)->lane, dkv_wrap_reader_inner(base), op, call);
+    bool is_scan = call == call_scan || call == call_scan_keys;
+    uint64_t extra_ms = is_scan ? store_of(base->store)->scan_delay_ms : 0;
+
+    return lane_add(&((struct delay_reader *)base)->lane, extra_ms, dkv_wrap_reader_inner(base), op,
+                    call);
 }
 
 static int delay_get(struct dkv_reader *base, struct dkv_get *get)
@@ -266,12 +273,12 @@ static int delay_summary(struct dkv_reader *base, struct dkv_summary *summary)
 
 static int delay_apply(struct dkv_store *base, struct dkv_apply *apply)
 {
-    return lane_add(&store_of(base)->home, dkv_wrap_inner(base), &apply->op, call_apply);
+    return lane_add(&store_of(base)->home, 0, dkv_wrap_inner(base), &apply->op, call_apply);
 }
 
 static int delay_sync(struct dkv_store *base, struct dkv_index *index)
 {
-    return lane_add(&store_of(base)->home, dkv_wrap_inner(base), &index->op, call_sync);
+    return lane_add(&store_of(base)->home, 0, dkv_wrap_inner(base), &index->op, call_sync);
 }
 
 static const struct dkv_option options[] = {
@@ -280,6 +287,11 @@ static const struct dkv_option options[] = {
      .offset = offsetof(struct delay_options, delay_ms),
      .fallback = "1ms",
      .help = "how late each answer comes; 0ms = in the next turn of the loop"},
+    {.name = "scan_delay",
+     .type = DKV_OPTION_DURATION,
+     .offset = offsetof(struct delay_options, scan_delay_ms),
+     .fallback = "0ms",
+     .help = "how much later still a scan is answered, so that other calls overtake it"},
     {.name = "token",
      .type = DKV_OPTION_STRING,
      .flags = DKV_OPTION_SECRET,
