@@ -46,18 +46,6 @@ static char *slurp_fd(struct conf *conf, int fd, const char *path, const struct 
     return text;
 }
 
-/* docker-compose.yml mounts a directory of the clone, whose modes only the host can change. */
-static const char *explain_failure(struct conf *conf, const char *path, int error)
-{
-    static const char mount[] = "/etc/dkv-compose/";
-    bool is_private_clone = error == EACCES && strncmp(path, mount, strlen(mount)) == 0;
-
-    return conf__printf(conf, "%s%s", unreadable_explain(path, error).text,
-                        is_private_clone
-                            ? "; in the clone, run: chmod -R a+rX conf/compose contrib/monitoring"
-                            : "");
-}
-
 char *conf__slurp(struct conf *conf, const char *path, const struct conf_origin *origin,
                   size_t *len_out)
 {
@@ -67,7 +55,7 @@ char *conf__slurp(struct conf *conf, const char *path, const struct conf_origin 
 
     if (fd < 0) {
         conf_error(conf, origin, "cannot open %s: %s", called(path, origin),
-                   explain_failure(conf, path, errno));
+                   unreadable_explain(path, errno).text);
         return NULL;
     }
     text = slurp_fd(conf, fd, path, origin, len_out);
@@ -164,7 +152,7 @@ static void warn_of_closed_directory(struct conf *conf, const char *dir,
 
     if (access(path, R_OK | X_OK) != 0 && errno == EACCES)
         conf_warning(conf, &pattern->origin, "include: no file of %s is read: %s", path,
-                     explain_failure(conf, path, EACCES));
+                     unreadable_explain(path, EACCES).text);
 }
 
 void conf__include(struct conf *conf, const struct conf_item *pattern,
@@ -204,7 +192,7 @@ void conf__read_files(struct conf *conf, const char *path, bool may_be_absent)
     }
     if (access(drop_ins, R_OK | X_OK) != 0 && errno != ENOENT)
         conf_error(conf, &origin, "cannot read the directory: %s",
-                   explain_failure(conf, drop_ins, errno));
+                   unreadable_explain(drop_ins, errno).text);
     else
         read_all(conf, drop_ins, "/*.conf", NULL, &scope, NULL);
 }
