@@ -8,8 +8,9 @@
 
 enum {
     POLL_US = 200 * 1000,
-    /* The command ends when no member has worked for so long; the second if one still waits. */
+    /* The command gives up when no member has been at work for this long. */
     BLOCKED_US = 3 * 1000 * 1000,
+    /* It stays longer for a member that has not begun, because that one may be catching up. */
     WAITING_US = 30 * 1000 * 1000
 };
 

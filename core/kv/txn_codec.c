@@ -75,7 +75,7 @@ static bool put_is_valid(const struct kv_txn_op *op)
            (!(op->flags & KV_PUT_IGNORE_LEASE) || op->lease == 0);
 }
 
-/* Without its condition and its block. */
+/* This checks only the operation's own fields. The caller checks its condition and nested block. */
 static bool op_is_valid(const struct kv_txn_op *op)
 {
     unsigned fields = fields_of(op->kind);

@@ -1,7 +1,8 @@
 /* Private to core/wal: what a recycled file holds where the next batch would begin.
  *
  * Each batch records a fingerprint of that residue, so a start can tell an untouched place from a torn
- * one.  A wrong fingerprint only makes a clean end look torn.  Log queue, or with no job under way. */
+ * one.  A wrong fingerprint only makes a clean end look torn.  Call these on the log thread, or while
+ * no log job runs. */
 #ifndef WAL_RESIDUE_H
 #define WAL_RESIDUE_H
 
@@ -21,11 +22,12 @@ struct wal__residue {
     struct wal__residue_file *current;
 };
 
-/* Begins a segment in the file of `former`, which is all zeros if that is not known. */
+/* Begins the segment `super` in a recycled file, and keeps the fingerprints that are known of it.
+ * `former` is the superblock of the file's last segment, or all zeros if that is unknown. */
 void wal__residue_open(struct wal__residue *residue, const struct wal__super *super,
                        const struct wal__super *former, uint64_t blank_end);
-/* Gives the fingerprint of the block at offset, from where on the segment must be unused.  It reads
- * the file if it must, wipes what it cannot read, and returns the status of that write. */
+/* Gives the fingerprint of the block at `offset`.  The segment must be unused from there on, because
+ * this overwrites blocks that it cannot read with zeros.  Returns the status of that write. */
 int wal__residue_at(struct wal__residue *residue, struct fs_file *file, uint64_t offset,
                     uint32_t *fingerprint_out);
 /* Must be told of every write to the data zone. */

@@ -170,7 +170,8 @@ bool undo__is_peer_silent(struct replica *r)
 
 /* --- answers --- */
 
-/* A whole chunk takes far longer than a round trip on a thin line, so the clocks' frames measure it. */
+/* The idle round trip comes from the small clock frames, because on a slow link the time for a chunk
+ * is mostly its transmission, and would inflate the window. */
 static void update_window(struct replica *r, const struct fetch_request *request, size_t len)
 {
     struct undo_transfer *t = &r->undo->fetch.transfer;
@@ -225,7 +226,7 @@ static enum transfer_outcome take_chunk(struct replica *r, struct decoder *d)
     return TRANSFER_GOES_ON;
 }
 
-/* Another member may keep the peer busy for a moment, which is not worth the file's chunks so far. */
+/* Retry a busy peer, because switching peers would discard the chunks already fetched. */
 static enum transfer_outcome ask_again_later(struct replica *r)
 {
     struct undo_fetch *f = &r->undo->fetch;

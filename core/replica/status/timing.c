@@ -61,8 +61,8 @@ bool status__is_silent(const struct replica *r, const struct replica_peer *peer)
            r->now_us >= max_u64(peer->heard_us, peer->sending_us) + TIMING_INTERVAL_US + grace_us;
 }
 
-/* A peer without CPU time answers late, which is not the network's fault. Its own questions leave
- * while it runs, so the shorter of both directions counts, less its loop delay. */
+/* A peer that lacks CPU time answers late, which must not count as network latency. So this takes
+ * the shorter of the round trips that the two nodes measure, and subtracts the peer's loop delay. */
 static uint64_t network_trip_us(const struct replica *r, const struct timed_member *peer)
 {
     uint64_t trip_us = status__window_median(&peer->round_trips);
@@ -135,7 +135,8 @@ static void update_own_timing(struct replica *r, struct timed_member *self)
     self->hears_majority = find_majority_trip(r, network_trip_us, &self->timing.round_trip_us);
 }
 
-/* Two followers that do not reach each other serve, but cannot elect the next leader together. */
+/* A node that hears fewer voters than its leader is partly partitioned. It still serves, but the
+ * cluster may be unable to elect the next leader, so its health must show that. */
 static void count_voters_heard(struct replica *r, struct timed_member *self)
 {
     const struct timed_member *leader = status__timed(r, r->leader);
