@@ -74,6 +74,8 @@ libdkvctl_a_SOURCES = \
     cli/ctl/backups.c \
     cli/ctl/ctl.c \
     cli/ctl/ctl.h \
+    cli/ctl/key_set.c \
+    cli/ctl/key_set.h \
     cli/ctl/moment.c \
     cli/ctl/pages.c \
     cli/etcd/auth.c \
@@ -161,6 +163,8 @@ libdkvctl_a_SOURCES = \
     cli/plan/key_cursor.h \
     cli/plan/plan.c \
     cli/plan/plan.h \
+    cli/plan/ranges.c \
+    cli/plan/ranges.h \
     cli/plan/write.c \
     cli/plan/write.h \
     cli/purge/copies.c \
@@ -173,6 +177,8 @@ libdkvctl_a_SOURCES = \
     cli/revert/writer.h \
     cli/settings/diff.c \
     cli/settings/diff.h \
+    cli/settings/exclusion_check.c \
+    cli/settings/exclusion_check.h \
     cli/settings/variable.c \
     cli/settings/variable.h \
     cli/settings/wanted.c \

@@ -190,6 +190,7 @@ static bool refuse_flag(struct args *args, const char *word)
 static bool bind_flags(struct parser *parser)
 {
     struct args *args = parser->args;
+    size_t exclusions = 0;
 
     for (size_t i = 0; i < parser->given_count; i++) {
         const struct given *given = &parser->given[i];
@@ -206,6 +207,8 @@ static bool bind_flags(struct parser *parser)
         if (!set_flag(args, id, given->value != NULL ? given->value : "1", origin))
             return false;
         args->is_on_command_line[id] = true;
+        if (id == FLAG_EXCLUDE)
+            args->exclusions[exclusions++] = given->value;
     }
     return true;
 }
@@ -408,6 +411,7 @@ bool args_parse(struct args *args, const char *const *words, size_t count)
     bool is_good;
 
     *args = (struct args){.operands = xcalloc(count + 1, sizeof(*args->operands)),
+                          .exclusions = xcalloc(count + 1, sizeof(*args->exclusions)),
                           .separator = SIZE_MAX};
     is_good = split(&parser, words, count) && bind_command(&parser) && bind_flags(&parser);
     if (is_good && args->command != NULL && !args->has[FLAG_HELP] && !args->has[FLAG_VERSION])
@@ -420,5 +424,6 @@ void args_fini(struct args *args)
 {
     config_fini(&args->config);
     free(args->operands);
-    args->operands = NULL;
+    free(args->exclusions);
+    args->operands = args->exclusions = NULL;
 }

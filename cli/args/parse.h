@@ -17,6 +17,7 @@ struct args {
     bool is_on_command_line[FLAG_COUNT];
     const char *text[FLAG_COUNT];
     uint64_t number[FLAG_COUNT]; /* durations in microseconds; a choice as its index */
+    const char **exclusions;     /* each --exclude; the last is NULL */
     struct config config;        /* only the settings that are in effect */
     char error[512];
 };

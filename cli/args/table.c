@@ -106,6 +106,11 @@ const struct flag flags[FLAG_COUNT] = {
     [FLAG_PRUNE] = {"prune", TYPE_SWITCH,
         .help = "Also delete the other keys below PREFIX, which must end with /. Locks and keys "
                 "with a lease or TTL stay."},
+    [FLAG_EXCLUDE] = {"exclude", TYPE_TEXT, "NAME",
+        .help = "Leave this key below the prefix alone, or this folder if NAME ends with /. It may "
+                "be repeated."},
+    [FLAG_MAX_DELETES] = {"max-deletes", TYPE_NUMBER, "N",
+        .help = "Fail with exit code 9 if --prune would delete more than N keys."},
     [FLAG_SHOW_VALUES] = {"values", TYPE_SWITCH, .help = "Show the old and the new values."},
     [FLAG_WATCH] = {"watch", TYPE_SWITCH, .help = "Repeat every two seconds.", .letter = 'w'},
     [FLAG_PEER] = {"peer", TYPE_TEXT, "HOST:PORT",
@@ -208,22 +213,24 @@ const struct command commands[] = {
      .summary = "Count keys"},
 
     {.group = "Settings",
-     .name = "diff", .operands = "FILE|DIR", .run = run_diff,
-     .flags = FLAGS(FLAG_FORMAT, FLAG_ENCODING, FLAG_ADD_PREFIX, FLAG_PRUNE, FLAG_SHOW_VALUES),
+     .name = "diff", .operands = "FILE|DIR...", .run = run_diff,
+     .flags = FLAGS(FLAG_FORMAT, FLAG_ENCODING, FLAG_ADD_PREFIX, FLAG_PRUNE, FLAG_EXCLUDE,
+                    FLAG_MAX_DELETES, FLAG_SHOW_VALUES),
      .summary = "List the keys that apply would create, change and delete",
      .details = "It writes nothing. The exit code is 4 if something differs. -o json prints one "
                 "object for each key.",
      .example = "dkvctl diff --prefix prod/shop/ shop.env"},
-    {.name = "apply", .operands = "FILE|DIR", .run = run_apply,
-     .flags = FLAGS(FLAG_FORMAT, FLAG_ENCODING, FLAG_ADD_PREFIX, FLAG_PRUNE, FLAG_SHOW_VALUES,
-                    FLAG_IGNORE_ROOM),
-     .summary = "Write what differs from a file or a directory",
+    {.name = "apply", .operands = "FILE|DIR...", .run = run_apply,
+     .flags = FLAGS(FLAG_FORMAT, FLAG_ENCODING, FLAG_ADD_PREFIX, FLAG_PRUNE, FLAG_EXCLUDE,
+                    FLAG_MAX_DELETES, FLAG_SHOW_VALUES, FLAG_IGNORE_ROOM),
+     .summary = "Write what differs from files or directories",
      .details = "FILE, or - for standard input, has any format of import. In DIR each file is one "
-                "key with its exact bytes, unless its name begins with a dot. It shows the "
-                "changes and asks. Then it writes them as one revision, or says that it takes "
-                "several, and prints the command that undoes them. The exit code is 4 if a key "
-                "that it would write has a lease, or changes meanwhile.",
-     .example = "dkvctl apply --prefix prod/shop/ --prune shop.env"},
+                "key with its exact bytes, unless its name begins with a dot. A later input wins "
+                "over an earlier one. It shows the changes and asks. Then it writes them as one "
+                "revision, or says that it takes several, and prints the command that undoes "
+                "them. The exit code is 4 if a key that it would write has a lease, or changes "
+                "meanwhile.",
+     .example = "dkvctl apply --prefix prod/shop/ --prune --exclude secrets/ base.env prod.env"},
     {.name = "run", .operands = "PREFIX... -- COMMAND...", .run = run_run, .is_patient = true,
      .flags = FLAGS(FLAG_STALE),
      .summary = "Run a command with keys as environment variables",
@@ -244,8 +251,8 @@ const struct command commands[] = {
                 "change, with the value that it replaced.",
      .example = "dkvctl history --prefix --limit 20 app/"},
     {.name = "revert", .operands = "KEY", .run = run_revert,
-     .flags = FLAGS(FLAG_PREFIX, FLAG_ALL, FLAG_REVISION, FLAG_TIME, FLAG_BY, FLAG_LEASED,
-                    FLAG_PLAN_ONLY),
+     .flags = FLAGS(FLAG_PREFIX, FLAG_ALL, FLAG_EXCLUDE, FLAG_REVISION, FLAG_TIME, FLAG_BY,
+                    FLAG_LEASED, FLAG_PLAN_ONLY),
      .summary = "Take keys back to a revision or a time",
      .details = "It shows what it would create, change and delete, and asks. Then it writes in one "
                 "transaction, or says that it takes several. It skips locks, and leased keys that "

@@ -54,6 +54,8 @@ enum flag_id {
     FLAG_ADD_PREFIX,
     FLAG_DRY_RUN,
     FLAG_PRUNE,
+    FLAG_EXCLUDE,
+    FLAG_MAX_DELETES,
     FLAG_SHOW_VALUES,
     FLAG_WATCH,
     FLAG_PEER,

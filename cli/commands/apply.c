@@ -6,13 +6,16 @@
 #include "cli/settings/diff.h"
 #include "cli/term/escape.h"
 
-static void summarize(const struct diff *diff)
+static int summarize(const struct ctl *ctl, const struct diff *diff)
 {
     const uint64_t *counts = diff->plan.counts;
 
     if (diff->leased_spared > 0)
         say("--prune leaves %" PRIu64 " key%s with a lease or TTL alone.", diff->leased_spared,
             human_plural(diff->leased_spared));
+    if (diff->mentioned_spared > 0)
+        say("--prune leaves %" PRIu64 " key%s alone that the input names without a value.",
+            diff->mentioned_spared, human_plural(diff->mentioned_spared));
     if (plan_size(&diff->plan) == 0)
         say("Nothing differs in %" PRIu64 " key%s.", diff->unchanged,
             human_plural(diff->unchanged));
@@ -20,6 +23,12 @@ static void summarize(const struct diff *diff)
         say("%" PRIu64 " to create, %" PRIu64 " to change, %" PRIu64 " to delete, %" PRIu64
             " unchanged.",
             counts[PLAN_CREATE], counts[PLAN_CHANGE], counts[PLAN_DELETE], diff->unchanged);
+    if (ctl->args.has[FLAG_MAX_DELETES] && counts[PLAN_DELETE] > ctl->args.number[FLAG_MAX_DELETES])
+        return say_error(CTL_LIMIT,
+                         "--max-deletes allows only %" PRIu64 "; check the input, and if it is "
+                         "right, give --max-deletes %" PRIu64 "\nNothing was written.",
+                         ctl->args.number[FLAG_MAX_DELETES], counts[PLAN_DELETE]);
+    return CTL_OK;
 }
 
 int run_diff(struct ctl *ctl)
@@ -28,7 +37,7 @@ int run_diff(struct ctl *ctl)
     int exit = diff_make(ctl, &diff);
 
     if (exit == CTL_OK)
-        summarize(&diff);
+        exit = summarize(ctl, &diff);
     if (exit == CTL_OK && plan_size(&diff.plan) > 0)
         exit = CTL_CONDITION;
     diff_fini(&diff);
@@ -52,23 +61,35 @@ static void add_connection_flags(struct buf *to, const struct args *args)
     }
 }
 
-static void print_undo(const struct ctl *ctl, const char *what, struct dkv_slice prefix,
+static void print_undo(const struct ctl *ctl, const char *what, const struct diff *diff,
                        uint64_t revision)
 {
+    const struct key_set *excluded = &diff->input.excluded;
+    struct dkv_slice prefix = diff->plan.prefix;
     struct buf command = {0};
 
     buf_add_text(&command, "dkvctl revert");
     add_connection_flags(&command, &ctl->args);
-    buf_addf(&command, " --revision %" PRIu64 "%s --prefix %s", revision,
-             prefix.len == 0 ? " --all" : "", slice_begins_with(prefix, "-") ? "-- " : "");
+    buf_addf(&command, " --revision %" PRIu64, revision);
+    for (uint32_t i = 0; i < excluded->names.count; i++) {
+        const struct buf *name = &excluded->names.at[i].text;
+
+        if (!key_begins_with(slice_of_buf(name), prefix))
+            continue;
+        buf_add_text(&command, " --exclude ");
+        escape_shell(&command, (struct dkv_slice){name->data + prefix.len, name->len - prefix.len});
+    }
+    buf_addf(&command, "%s --prefix %s", prefix.len == 0 ? " --all" : "",
+             slice_begins_with(prefix, "-") ? "-- " : "");
     escape_shell(&command, prefix);
     say("To undo %s, with all later changes %s:\n  %s", what,
         prefix.len == 0 ? "of any key" : "below the prefix", buf_to_text(&command));
     buf_fini(&command);
 }
 
-static int carry_out(struct ctl *ctl, const struct plan *plan, bool is_one_transaction)
+static int carry_out(struct ctl *ctl, const struct diff *diff, bool is_one_transaction)
 {
+    const struct plan *plan = &diff->plan;
     struct applied done;
     int exit = plan_write(ctl, plan, is_one_transaction, &done);
 
@@ -84,7 +105,7 @@ static int carry_out(struct ctl *ctl, const struct plan *plan, bool is_one_trans
         say("Stopped after %" PRIu64 " of %" PRIu64 " changes. Run apply again for the rest.",
             done.keys, plan_size(plan));
     /* The revision of the plan would also undo what others wrote while the question was open. */
-    print_undo(ctl, "it", plan->prefix, done.first_revision - 1);
+    print_undo(ctl, "it", diff, done.first_revision - 1);
     return exit;
 }
 
@@ -122,8 +143,8 @@ static int follow(struct ctl *ctl, const struct diff *diff)
     exit = confirm(ctl->args.has[FLAG_YES], "If one of these keys changes meanwhile, %s.",
                    is_one_transaction ? "nothing is written" : "apply stops there");
     if (exit == CTL_OK && !is_one_transaction)
-        print_undo(ctl, "an interrupted run", diff->plan.prefix, diff->revision);
-    return exit == CTL_OK ? carry_out(ctl, &diff->plan, is_one_transaction) : exit;
+        print_undo(ctl, "an interrupted run", diff, diff->revision);
+    return exit == CTL_OK ? carry_out(ctl, diff, is_one_transaction) : exit;
 }
 
 int run_apply(struct ctl *ctl)
@@ -132,7 +153,7 @@ int run_apply(struct ctl *ctl)
     int exit = diff_make(ctl, &diff);
 
     if (exit == CTL_OK)
-        summarize(&diff);
+        exit = summarize(ctl, &diff);
     /* main() reports a list that could not be printed, and an error must not follow a write. */
     if (exit == CTL_OK && plan_size(&diff.plan) > 0 && !ferror(stdout))
         exit = follow(ctl, &diff);

@@ -59,6 +59,6 @@ int run_import(struct ctl *ctl)
         exit = write_all(&ctl->client, &input.records);
     if (exit == CTL_OK)
         show(ctl, &input, (double)(clock_now_us() - start_us) / 1e6);
-    records_fini(&input.records);
+    import_input_fini(&input);
     return exit;
 }

@@ -78,6 +78,8 @@ int run_revert(struct ctl *ctl)
     struct revert revert;
     int exit = ctl->args.has[FLAG_PREFIX] ? CTL_OK : ctl_check_name(ctl, "key");
 
+    if (exit == CTL_OK && ctl->args.has[FLAG_EXCLUDE] && !ctl->args.has[FLAG_PREFIX])
+        exit = say_error(CTL_USAGE, "--exclude names keys below a prefix, so it needs --prefix");
     /* An unset variable in a script must not revert everything, even with --yes. */
     if (exit == CTL_OK && ctl_operand(ctl, 0).len == 0 && !ctl->args.has[FLAG_ALL])
         exit = say_error(CTL_USAGE, "the prefix is empty; add --all to revert every key");

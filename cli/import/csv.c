@@ -14,7 +14,7 @@ enum role { KEY, VALUE, ROLES };
 static const char *const role_names[ROLES] = {"key", "value"};
 
 struct header {
-    size_t end; /* the offset of its line end */
+    size_t begin, end; /* the offsets of its line, and of the line end */
     uint64_t line;
     char delimiter;
     bool is_padded; /* it has spaces around its delimiters, so the rows may have them too */
@@ -134,6 +134,7 @@ static bool find_header(const struct source *source, struct header *header)
         for (const char *delimiter = ",;\t|"; *delimiter != '\0'; delimiter++) {
             if (!parse_header(row, *delimiter, header))
                 continue;
+            header->begin = begin;
             header->end = end;
             header->line = line;
             header->has_crlf = end < source->len && text[end] == '\r';
@@ -325,6 +326,24 @@ static bool deliver_row(struct csv *csv)
            import_deliver(csv->reader, key, csv->header.is_base64[KEY], value, csv->line);
 }
 
+/* Sorting a table moves its header below some of the rows.  A title need not be valid CSV. */
+static void mention_rows_above(const struct csv *csv)
+{
+    const char *text = (const char *)csv->source->text;
+    bool is_quoted = false;
+    int column = 0;
+
+    for (size_t begin = 0, end = 0; end < csv->header.begin; end++) {
+        is_quoted ^= text[end] == '"';
+        if (is_quoted || !ends_cell(csv, (uint8_t)text[end]))
+            continue;
+        if (column == csv->header.index[KEY])
+            import_mention(csv->reader, bare_name((struct dkv_slice){text + begin, end - begin}));
+        column = text[end] == csv->header.delimiter ? column + 1 : 0;
+        begin = end + 1;
+    }
+}
+
 static bool read_header(struct csv *csv)
 {
     const struct header *header = &csv->header;
@@ -343,6 +362,7 @@ static bool read_header(struct csv *csv)
         import_warn(csv->reader, IMPORT_LOSS_COLUMN, header->line,
                     "only key and value are imported, not \"%.*s\"", (int)header->ignored.len,
                     (const char *)header->ignored.data);
+    mention_rows_above(csv);
     while (csv->source->at < header->end)
         source_take(csv->source);
     return true;

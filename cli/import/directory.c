@@ -10,6 +10,7 @@
 
 struct walk {
     struct import_reader *reader;
+    struct import_directory *directory;
     struct buf
         path; /* of the present entry; it begins with the real path of the root and a slash */
     size_t root_len;
@@ -91,9 +92,42 @@ static bool check_entry(struct walk *walk, struct ancestor *entry)
     return !is_own_ancestor(entry) || fail(walk, "a link makes a loop");
 }
 
-static int is_visible(const struct dirent *entry)
+static int is_child(const struct dirent *entry)
 {
-    return entry->d_name[0] != '.';
+    return !text_is(entry->d_name, ".") && !text_is(entry->d_name, "..");
+}
+
+/* The versions of a mounted ConfigMap or Secret begin with two dots. */
+static bool is_of_git_or_kubernetes(const char *name)
+{
+    static const char *const names[] = {".git", ".gitattributes", ".gitignore", ".gitkeep",
+                                        ".gitmodules"};
+
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        if (text_is(name, names[i]))
+            return true;
+    }
+    return slice_begins_with(slice_of(name), "..");
+}
+
+/* Returns whether the present entry, which has this name, is excluded or hidden. */
+static bool pass_over(struct walk *walk, const char *name)
+{
+    struct stat facts;
+    bool is_folder = stat(buf_to_text(&walk->path), &facts) == 0 && S_ISDIR(facts.st_mode);
+    bool is_excluded;
+
+    /* A folder is no sign of settings, because a failed checkout leaves .git. */
+    walk->reader->source.has_content |= !is_folder;
+    buf_add_text(&walk->path, is_folder ? "/" : "");
+    is_excluded = walk->directory->is_excluded(walk->reader, key_of(walk));
+    if (!is_excluded && name[0] == '.') {
+        import_mention(walk->reader, key_of(walk));
+        if (!is_of_git_or_kubernetes(name))
+            key_set_add(&walk->directory->skipped, slice_of(""), key_of(walk));
+    }
+    walk->path.len -= is_folder;
+    return is_excluded || name[0] == '.';
 }
 
 /* nftw would read the hidden directories, and only one of two links to a directory.  PATH_MAX bounds
@@ -110,22 +144,23 @@ static bool read_entry(struct walk *walk, const struct ancestor *parent)
         return false;
     if (S_ISREG(entry.facts.st_mode))
         return read_file(walk);
-    count = scandir(buf_to_text(&walk->path), &children, is_visible, alphasort);
+    count = scandir(buf_to_text(&walk->path), &children, is_child, alphasort);
     if (count < 0)
         return fail(walk, strerror(errno));
     for (int i = 0; i < count; i++) {
         walk->path.len = len;
         buf_addf(&walk->path, "%s%s", parent != NULL ? "/" : "", children[i]->d_name);
-        is_good = is_good && read_entry(walk, &entry);
+        is_good = is_good && (pass_over(walk, children[i]->d_name) || read_entry(walk, &entry));
         free(children[i]);
     }
     free(children);
     return is_good;
 }
 
-bool import_directory(struct import_reader *reader, const char *path)
+bool import_directory(struct import_reader *reader, const char *path,
+                      struct import_directory *directory)
 {
-    struct walk walk = {.reader = reader};
+    struct walk walk = {.reader = reader, .directory = directory};
     char *root = realpath(path, NULL);
     bool is_good;
 

@@ -331,6 +331,7 @@ static bool skip_bare_name(struct env *env)
                            "expected NAME=VALUE; a value of several lines needs quotes");
     import_warn(env->reader, IMPORT_LOSS_BARE_NAME, env->line,
                 "%s has no =, and such names are not imported", buf_to_text(&env->name));
+    import_mention(env->reader, slice_of_buf(&env->name));
     return true;
 }
 
@@ -394,7 +395,7 @@ bool import_env(struct import_reader *reader)
     return !source_has_failed(env.source);
 }
 
-bool import_env_begins_with_assignment(const struct source *source)
+bool import_env_is_recognized(const struct source *source)
 {
     struct dkv_slice text = {source->text, source->len};
     size_t at = after_spaces(text, 0);
@@ -407,6 +408,8 @@ bool import_env_begins_with_assignment(const struct source *source)
             at++;
         at = after_spaces(text, at + 1);
     }
+    if (at >= text.len)
+        return memchr(text.data, '#', text.len) != NULL;
     at = after_export(text, at);
     if (!begins_variable_name(byte_at(text, at)))
         return false;

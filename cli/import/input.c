@@ -11,15 +11,21 @@
 #include "cli/files/spool.h"
 #include "cli/files/stream.h"
 #include "cli/import/directory.h"
+#include "cli/term/escape.h"
 
+/* One operand. */
 struct reading {
     const struct args *args;
     struct import_input *input;
+    const char *path, *name;
+    struct dkv_slice prefix;
     bool is_directory;
+    struct import_directory directory;
     struct import_reader reader;
     int spool_error;
-    struct buf key; /* with --prefix */
+    struct buf candidate, last_key; /* with the prefix; the second is of the last record added */
     uint64_t folder_markers;
+    bool has_values, has_mentions;
     uint64_t prefixed;      /* keys that began with --prefix already */
     uint64_t error_members; /* keys that are named like the parts of a server's error */
     bool has_error_status;
@@ -56,25 +62,48 @@ static void note_server_error(struct reading *r, struct dkv_slice key, struct dk
     r->has_error_status |= begins_with_error_status(value);
 }
 
-static bool on_record(struct import_reader *reader, struct dkv_slice key, struct dkv_slice value,
-                      uint64_t line)
+static struct dkv_slice with_prefix(struct reading *r, struct dkv_slice name, struct buf *to)
+{
+    buf_set(to, r->prefix);
+    buf_add(to, name.data, name.len);
+    return slice_of_buf(to);
+}
+
+static bool is_excluded(struct import_reader *reader, struct dkv_slice name)
 {
     struct reading *r = reader->context;
 
-    note_server_error(r, key, value);
-    if (reader->has_prefix) {
-        r->prefixed += slice_begins_with(key, r->args->text[FLAG_ADD_PREFIX]);
-        buf_reset(&r->key);
-        buf_add_text(&r->key, r->args->text[FLAG_ADD_PREFIX]);
-        buf_add(&r->key, key.data, key.len);
-        key = slice_of_buf(&r->key);
-    }
+    return key_set_match(&r->input->excluded, with_prefix(r, name, &r->candidate));
+}
+
+static void on_mention(struct import_reader *reader, struct dkv_slice name)
+{
+    struct reading *r = reader->context;
+
+    r->has_mentions = true;
+    key_set_add(&r->input->mentioned, r->prefix, name);
+}
+
+static bool on_record(struct import_reader *reader, struct dkv_slice name, struct dkv_slice value,
+                      uint64_t line)
+{
+    struct reading *r = reader->context;
+    struct dkv_slice key = with_prefix(r, name, &r->candidate);
+    bool is_marker = key_is_folder_marker(key, value.len);
+
+    note_server_error(r, name, value);
+    r->folder_markers += is_marker;
+    r->has_values |= value.len > 0;
+    r->prefixed += reader->has_prefix && key_begins_with(name, r->prefix);
+    progress_update(&r->progress, reader->source.bytes_read);
+    if (key_set_match(&r->input->excluded, key))
+        return true;
     if (key.len > IMPORT_KEY_MAX)
         return source_fail(&reader->source, line,
                            "with --prefix the key has %zu bytes; no cluster takes more than %d",
                            key.len, IMPORT_KEY_MAX);
-    r->folder_markers += key_is_folder_marker(key, value.len);
-    progress_update(&r->progress, reader->source.bytes_read);
+    buf_set(&r->last_key, key);
+    r->input->folder_markers += is_marker;
     return records_add(&r->input->records, key, value, line) || fail_spool(r);
 }
 
@@ -84,61 +113,128 @@ static bool read_records(struct reading *r, FILE *file)
 
     if (r->args->has[FLAG_DRY_RUN])
         return import_read(&r->reader, file);
-    records->spool = spool_open();
+    if (records->spool == NULL)
+        records->spool = spool_open();
     if (records->spool == NULL)
         return fail_spool(r);
-    if (r->is_directory ? !import_directory(&r->reader, r->args->operands[0])
+    if (r->is_directory ? !import_directory(&r->reader, r->path, &r->directory)
                         : !import_read(&r->reader, file))
         return false;
     return fflush(records->spool) == 0 || fail_spool(r);
 }
 
+/* --- what an operand has held --- */
+
+static bool has_settings(const struct reading *r)
+{
+    return r->is_directory || r->reader.format >= IMPORT_ENV;
+}
+
+static void warn_of_skipped_files(const struct reading *r)
+{
+    const struct key_set *skipped = &r->directory.skipped;
+    struct buf shown = {0};
+
+    for (uint32_t i = 0; i < skipped->names.count; i++) {
+        buf_reset(&shown);
+        escape_line(&shown, slice_of_buf(&skipped->names.at[i].text));
+        say_warning("%s: \"%s\" is skipped, because its name begins with a dot", r->name,
+                    buf_to_text(&shown));
+    }
+    buf_fini(&shown);
+}
+
 static void warn(const struct reading *r)
 {
     const struct import_reader *reader = &r->reader;
-    const char *name = r->input->records.name;
-    bool has_settings =
-        r->is_directory || reader->format == IMPORT_ENV || reader->format == IMPORT_JSON;
+    const struct buf *key = &r->last_key;
 
     if (reader->count > 0 && reader->advice != NULL)
-        say_warning("%s is read as a table; %s", name, reader->advice);
+        say_warning("%s is read as a table; %s", r->name, reader->advice);
     for (int i = 0; i < IMPORT_LOSS_COUNT; i++) {
         if (reader->warnings[i][0] != '\0')
-            say_warning("%s: %s", name, reader->warnings[i]);
+            say_warning("%s: %s", r->name, reader->warnings[i]);
     }
-    if (r->prefixed > 0 && r->prefixed == reader->count)
+    if (!reader->has_prefix || key->len == 0)
+        return;
+    if (r->prefixed == reader->count)
         say_warning("the keys of %s begin with the prefix already, and get it twice, as in "
-                    "\"%.*s\"; \"dkvctl export --format json\" leaves it out",
-                    name, (int)r->key.len, (const char *)r->key.data);
-    if (has_settings && r->key.len > 0 && !key_is_folder(slice_of(r->args->text[FLAG_ADD_PREFIX])))
+                    "\"%.*s\"; \"dkvctl export\" leaves it out with --format json or --dir",
+                    r->name, (int)key->len, (const char *)key->data);
+    if (has_settings(r) && !key_is_folder(r->prefix))
         say_warning("the prefix does not end with a slash, so the keys are named like \"%.*s\"",
-                    (int)r->key.len, (const char *)r->key.data);
+                    (int)key->len, (const char *)key->data);
+}
+
+/* A failed command leaves no comment, but an export of a wrong prefix may leave [] or a header. */
+static bool is_meant_to_be_empty(const struct reading *r)
+{
+    return r->reader.count == 0 && has_settings(r) && r->reader.source.has_content &&
+           (r->is_directory || !r->has_mentions);
+}
+
+static int refuse_without_keys(const struct reading *r)
+{
+    const char *advice = r->reader.advice;
+
+    if (advice == NULL && r->args->count > 1)
+        advice = r->is_directory ? "if that is meant, add a file .gitkeep"
+                                 : "if that is meant, write only a comment into the file";
+    return say_error(CTL_FAILED, "%s has no keys%s%s", r->name, advice != NULL ? "; " : "",
+                     advice != NULL ? advice : "");
 }
 
 static int check_content(const struct reading *r)
 {
-    const struct records *records = &r->input->records;
-    const char *advice = r->reader.advice != NULL ? r->reader.advice : "";
-    const char *separator = advice[0] != '\0' ? "; " : "";
+    const struct import_reader *reader = &r->reader;
 
-    if (r->reader.format == IMPORT_ETCD && records->longest_value.value_len == 0 &&
+    warn_of_skipped_files(r);
+    if (reader->format == IMPORT_ETCD && !r->has_values &&
         r->args->number[FLAG_FORMAT] == IMPORT_AUTO)
         return say_error(CTL_FAILED,
                          "%s has no values, as with --keys-only; add --format etcd to "
-                         "import empty values\nNothing was written.",
-                         records->name);
-    if (records->count == r->folder_markers && r->input->needs_keys)
-        return say_error(CTL_FAILED, "%s has no keys%s%s\nNothing was written.", records->name,
-                         separator, advice);
-    if (r->args->has[FLAG_PRUNE] && r->has_error_status && r->error_members == records->count)
+                         "import empty values",
+                         r->name);
+    if (r->input->needs_keys && reader->count == r->folder_markers && !is_meant_to_be_empty(r))
+        return refuse_without_keys(r);
+    if (r->args->has[FLAG_PRUNE] && r->has_error_status && r->error_members == reader->count)
         return say_error(CTL_FAILED,
-                         "%s looks like a server's error; if it has settings, leave out --prune\n"
-                         "Nothing was written.",
-                         records->name);
-    if (records->count == 0)
-        say_warning("%s has no keys%s%s", records->name, separator, advice);
+                         "%s looks like a server's error; if it has settings, leave out --prune",
+                         r->name);
+    if (reader->count == 0 && !r->input->needs_keys)
+        say_warning("%s has no keys%s%s", r->name, reader->advice != NULL ? "; " : "",
+                    reader->advice != NULL ? reader->advice : "");
     warn(r);
     return CTL_OK;
+}
+
+/* --- the operands --- */
+
+static bool is_directory(const char *path)
+{
+    struct stat facts;
+
+    return !text_is(path, "-") && stat(path, &facts) == 0 && S_ISDIR(facts.st_mode);
+}
+
+static size_t count_files(const struct args *args)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < args->count; i++)
+        count += !is_directory(args->operands[i]);
+    return count;
+}
+
+static int report_error(const struct reading *r)
+{
+    const char *error = r->reader.source.error;
+    bool advises_flag = strstr(error, "--format") != NULL || strstr(error, "--encoding") != NULL;
+
+    say_error(exit_of_errno(r->spool_error), "%s: %s", r->name, error);
+    if (advises_flag && count_files(r->args) > 1)
+        say("Such a flag applies to all files. If the others differ, convert this one instead.");
+    return exit_of_errno(r->spool_error);
 }
 
 static int read_file(struct reading *r, FILE *file)
@@ -147,44 +243,98 @@ static int read_file(struct reading *r, FILE *file)
     bool is_good;
 
     (void)fstat(fileno(file), &facts);
-    r->is_directory = r->input->takes_directory && file != stdin && S_ISDIR(facts.st_mode);
-    if (r->is_directory && (r->reader.format != IMPORT_AUTO || r->reader.encoding != NULL))
-        return say_error(CTL_USAGE, "each file of a directory is one value with its exact bytes; "
-                                    "leave out --format and --encoding");
+    r->is_directory = r->input->takes_directory && is_directory(r->path);
+    r->directory.is_excluded = is_excluded;
+    r->reader.format = r->is_directory ? IMPORT_AUTO : r->args->number[FLAG_FORMAT];
+    r->reader.encoding = r->args->text[FLAG_ENCODING];
+    r->reader.has_prefix = r->args->has[FLAG_ADD_PREFIX];
+    r->reader.on_record = on_record;
+    r->reader.on_mention = on_mention;
+    r->reader.context = r;
     progress_start(&r->progress, "Checking", NULL, r->is_directory ? 0 : (uint64_t)facts.st_size);
     is_good = read_records(r, file);
     progress_finish(&r->progress);
-    if (!is_good)
-        return say_error(exit_of_errno(r->spool_error), "%s: %s\nNothing was written.",
-                         r->input->records.name, r->reader.source.error);
-    return check_content(r);
+    return is_good ? check_content(r) : report_error(r);
+}
+
+static struct dkv_slice prefix_of(const struct args *args)
+{
+    return slice_of(args->has[FLAG_ADD_PREFIX] ? args->text[FLAG_ADD_PREFIX] : "");
+}
+
+static int read_operand(struct import_input *input, const struct args *args, const char *path)
+{
+    FILE *file = input_open(path);
+    struct reading *r;
+    int exit;
+
+    if (file == NULL)
+        return CTL_FAILED;
+    r = xcalloc(1, sizeof(*r));
+    r->args = args;
+    r->input = input;
+    r->path = path;
+    r->name = input_name(path);
+    r->prefix = prefix_of(args);
+    exit = read_file(r, file);
+    input->format = r->reader.format;
+    input_close(file);
+    key_set_fini(&r->directory.skipped);
+    buf_fini(&r->candidate);
+    buf_fini(&r->last_key);
+    free(r);
+    return exit;
+}
+
+static int check_usage(const struct import_input *input, const struct args *args)
+{
+    size_t pipes = 0;
+
+    for (size_t i = 0; i < args->count; i++)
+        pipes += text_is(args->operands[i], "-");
+    if (pipes > 1)
+        return say_error(CTL_USAGE, "standard input can be read only once; give - once");
+    if (slice_find_control(prefix_of(args)) != NULL)
+        return say_error(CTL_USAGE, "--prefix has a control character");
+    if (input->takes_directory && count_files(args) == 0 &&
+        (args->number[FLAG_FORMAT] != IMPORT_AUTO || args->has[FLAG_ENCODING]))
+        return say_error(CTL_USAGE, "each file of a directory is one value with its exact bytes; "
+                                    "leave out --format and --encoding");
+    return CTL_OK;
+}
+
+static bool has_excluded_any(const struct import_input *input)
+{
+    for (uint32_t i = 0; i < input->excluded.names.count; i++) {
+        if (input->excluded.names.at[i].has_matched)
+            return true;
+    }
+    return false;
 }
 
 int import_input_read(struct import_input *input, const struct args *args)
 {
-    const char *prefix = args->text[FLAG_ADD_PREFIX];
-    struct reading *r;
-    FILE *file;
-    int exit;
+    struct records *records = &input->records;
+    int exit = check_usage(input, args);
 
-    if (prefix != NULL && slice_find_control(slice_of(prefix)) != NULL)
-        return say_error(CTL_USAGE, "--prefix has a control character");
-    file = input_open(args->operands[0]);
-    if (file == NULL)
-        return CTL_FAILED;
-    input->records.name = input_name(args->operands[0]);
-    r = xcalloc(1, sizeof(*r));
-    r->args = args;
-    r->input = input;
-    r->reader.format = (enum import_format)args->number[FLAG_FORMAT];
-    r->reader.encoding = args->text[FLAG_ENCODING];
-    r->reader.has_prefix = prefix != NULL;
-    r->reader.on_record = on_record;
-    r->reader.context = r;
-    exit = read_file(r, file);
-    input->format = r->reader.format;
-    input_close(file);
-    buf_fini(&r->key);
-    free(r);
+    if (exit != CTL_OK)
+        return exit;
+    records->name = args->count == 1 ? input_name(args->operands[0]) : "the input";
+    key_set_add_all(&input->excluded, prefix_of(args), args->exclusions);
+    for (size_t i = 0; i < args->count && exit == CTL_OK; i++)
+        exit = read_operand(input, args, args->operands[i]);
+    key_set_sort(&input->mentioned);
+    if (exit == CTL_OK && input->needs_keys && records->count == input->folder_markers)
+        exit = say_error(CTL_FAILED, "%s has no keys%s", records->name,
+                         has_excluded_any(input) ? " but those of --exclude" : "");
+    if (exit != CTL_OK)
+        say("Nothing was written.");
     return exit;
+}
+
+void import_input_fini(struct import_input *input)
+{
+    records_fini(&input->records);
+    key_set_fini(&input->excluded);
+    key_set_fini(&input->mentioned);
 }

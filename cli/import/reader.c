@@ -85,6 +85,12 @@ bool import_deliver(struct import_reader *reader, struct dkv_slice key, bool was
     return reader->on_record(reader, key, value, line);
 }
 
+void import_mention(struct import_reader *reader, struct dkv_slice name)
+{
+    if (reader->on_mention != NULL && name.len > 0)
+        reader->on_mention(reader, name);
+}
+
 /* The length of the white space or the comment of JSON with which the text begins, or 0. */
 static size_t blank_len(struct dkv_slice text)
 {
@@ -140,7 +146,7 @@ static enum import_format recognize(struct source *source, const char **advice_o
     size_t at = 0;
     int first = next_visible(source, &at);
 
-    if (import_env_begins_with_assignment(source)) {
+    if (import_env_is_recognized(source)) {
         if (!import_csv_has_header(source))
             return IMPORT_ENV;
         *advice_out = env_advice;

@@ -39,7 +39,7 @@ enum import_loss {
 
 enum { IMPORT_WARNING_SIZE = 512 };
 
-/* Zero it, set the first five fields, and call import_read. */
+/* Zero it, set the fields up to `context`, and call import_read. */
 struct import_reader {
     enum import_format format; /* afterwards, the one that the file has */
     const char *encoding;      /* NULL to detect it */
@@ -47,6 +47,8 @@ struct import_reader {
     /* Borrows the record.  To stop, it returns the result of source_fail. */
     bool (*on_record)(struct import_reader *reader, struct dkv_slice key, struct dkv_slice value,
                       uint64_t line);
+    /* Borrows a name that the file has without a value.  It may be NULL. */
+    void (*on_mention)(struct import_reader *reader, struct dkv_slice name);
     void *context;
 
     struct source source;
@@ -71,6 +73,7 @@ enum { IMPORT_JSON_TEXT_MAX = 6 * IMPORT_VALUE_MAX + 64 * 1024 };
 /* In text a control character is most likely a mistake, so only a key in base64 may have one. */
 bool import_deliver(struct import_reader *reader, struct dkv_slice key, bool was_base64,
                     struct dkv_slice value, uint64_t line);
+void import_mention(struct import_reader *reader, struct dkv_slice name);
 /* Adds the key to the error, and returns false. */
 bool import_blame_key(struct import_reader *reader, struct dkv_slice key);
 void import_warn(struct import_reader *reader, enum import_loss loss, uint64_t line,
@@ -81,7 +84,8 @@ bool import_decode_base64(struct import_reader *reader, struct dkv_slice text, c
 
 bool import_csv_has_header(const struct source *source);
 bool import_csv(struct import_reader *reader);
-bool import_env_begins_with_assignment(const struct source *source);
+/* Whether an assignment follows the leading comments, or the file has only comments. */
+bool import_env_is_recognized(const struct source *source);
 bool import_env(struct import_reader *reader);
 /* Whether the first object has a member by which dkv, Consul or etcd mark their records. */
 bool import_json_has_records(struct source *source);

@@ -182,6 +182,7 @@ int source_take(struct source *source)
     if (c == '\r' || (c == '\n' && source->previous != '\r'))
         source->line++;
     source->previous = c;
+    source->has_content |= c > ' ';
     return c;
 }
 

@@ -24,6 +24,7 @@ struct source {
     uint64_t bytes_read;
     uint64_t line; /* of the next byte */
     int previous;
+    bool has_content;              /* more than white space was taken */
     char error[SOURCE_ERROR_SIZE]; /* empty while there is none */
 };
 

@@ -28,13 +28,40 @@ static int get_key(struct key_cursor *cursor, struct dkv_slice key)
         cursor->is_over = true;
         return call_failed_with(call, "not_found") ? CTL_OK : call_report(call);
     }
-    buf_add(&cursor->key, key.data, key.len);
-    buf_add(&cursor->value, call->answer.data, call->answer.len);
+    buf_set(&cursor->key, key);
+    buf_set(&cursor->value, slice_of_buf(&call->answer));
     cursor->key_revision = call->revision;
     memcpy(cursor->lease, call->lease, sizeof(cursor->lease));
     return CTL_OK;
 }
 
+static bool may_be_split(const struct key_cursor *cursor)
+{
+    return call_failed_with(&cursor->call, "right_missing") && cursor->parts.ranges.count == 0 &&
+           cursor->key.len == 0 && cursor->excluded != NULL &&
+           key_set_has_below(cursor->excluded, cursor->range);
+}
+
+/* All parts are read at one revision. */
+static int split_prefix(struct key_cursor *cursor)
+{
+    struct call call = {0};
+    int exit = CTL_OK;
+
+    if (cursor->revision == 0) {
+        call_path(&call, "/revision", slice_of(""));
+        exit = client_do(&cursor->ctl->client, &call);
+        cursor->revision = field_u64(call.json, "revision");
+    }
+    call_fini(&call);
+    if (exit != CTL_OK)
+        return exit;
+    exit = key_ranges_find(cursor->ctl, cursor->range, cursor->revision, cursor->excluded,
+                           &cursor->parts);
+    return exit == CTL_DENIED ? call_report(&cursor->call) : exit;
+}
+
+/* After a split the answer has no items, so the range ends, and its parts follow. */
 static int fetch_page(struct key_cursor *cursor)
 {
     struct call *call = &cursor->call;
@@ -43,6 +70,7 @@ static int fetch_page(struct key_cursor *cursor)
 
     if (cursor->skip_to.len > 0 && kv_key_compare(cursor->skip_to, after) > 0)
         after = cursor->skip_to;
+    call->is_text = false;
     call_path(call, "/kv/?leases=1", slice_of(""));
     call_query(call, "prefix", cursor->range);
     if (cursor->revision != 0)
@@ -52,7 +80,8 @@ static int fetch_page(struct key_cursor *cursor)
     if (after.len > 0)
         call_query(call, "after", after);
     cursor->at = 0;
-    (void)ctl_try_page(cursor->ctl, call);
+    if (ctl_try_page(cursor->ctl, call) != CTL_OK && may_be_split(cursor))
+        return split_prefix(cursor);
     exit = ctl_check_page(call, "items");
     if (exit == CTL_OK && cursor->revision == 0)
         cursor->revision = field_u64(call->json, "revision");
@@ -82,7 +111,7 @@ static int next_of_list(struct key_cursor *cursor, bool is_first)
     return exit;
 }
 
-int key_cursor_next(struct key_cursor *cursor)
+static int next_of_range(struct key_cursor *cursor)
 {
     struct dkv_slice key = cursor->range;
     bool is_first = !cursor->has_begun;
@@ -104,13 +133,38 @@ int key_cursor_next(struct key_cursor *cursor)
     return exit;
 }
 
+static void enter_next_part(struct key_cursor *cursor)
+{
+    const struct key_range *part = &cursor->parts.ranges.at[cursor->next_part++];
+
+    cursor->range = slice_of_buf(&part->key);
+    cursor->is_prefix = part->is_prefix;
+    cursor->is_over = cursor->has_begun = false;
+}
+
+int key_cursor_next(struct key_cursor *cursor)
+{
+    int exit;
+
+    while ((exit = next_of_range(cursor)) == CTL_OK) {
+        if (cursor->is_over && cursor->next_part < cursor->parts.ranges.count)
+            enter_next_part(cursor);
+        else if (cursor->is_over || cursor->excluded == NULL ||
+                 !key_set_match(cursor->excluded, slice_of_buf(&cursor->key)))
+            break;
+    }
+    return exit;
+}
+
 int key_cursor_seek(struct key_cursor *cursor, struct dkv_slice key)
 {
     int exit = CTL_OK;
 
-    dkv_assert(cursor->is_prefix && key.len > 0);
-    /* A page begins after a key, and without its last byte a key sorts before itself. */
-    cursor->skip_to = (struct dkv_slice){key.data, key.len - 1};
+    dkv_assert(key.len > 0);
+    /* A page begins after a key, and without its last byte a key sorts before itself.  Skipping
+     * pages would hide which exclusions match a key. */
+    if (cursor->excluded == NULL || cursor->excluded->names.count == 0)
+        cursor->skip_to = (struct dkv_slice){key.data, key.len - 1};
     while (exit == CTL_OK && !cursor->is_over &&
            kv_key_compare(slice_of_buf(&cursor->key), key) < 0)
         exit = key_cursor_next(cursor);
@@ -123,4 +177,5 @@ void key_cursor_fini(struct key_cursor *cursor)
     call_fini(&cursor->call);
     buf_fini(&cursor->key);
     buf_fini(&cursor->value);
+    key_ranges_fini(&cursor->parts);
 }

@@ -2,14 +2,15 @@
 #ifndef CLI_PLAN_KEY_CURSOR_H
 #define CLI_PLAN_KEY_CURSOR_H
 
-#include "cli/ctl/ctl.h"
+#include "cli/plan/ranges.h"
 
 struct key_cursor {
     struct ctl *ctl;
     struct dkv_slice range; /* a key or a prefix */
     bool is_prefix;
     uint64_t revision;
-    bool is_stale; /* Set it to list a prefix from a node's own state. */
+    bool is_stale;            /* Set it to list a prefix from a node's own state. */
+    struct key_set *excluded; /* keys of a prefix that it passes over; borrowed, or NULL */
 
     /* The current key, unless `is_over`. */
     bool is_over;
@@ -21,6 +22,8 @@ struct key_cursor {
     size_t at; /* in its page */
     bool has_begun;
     struct dkv_slice skip_to; /* During a seek, no page needs the keys up to this one. */
+    struct key_ranges parts;  /* They take the place of a prefix that the token may not list. */
+    uint32_t next_part;
 };
 
 /* These borrow the key or the prefix.  For a prefix, the revision 0 stands for the present one,

@@ -12,6 +12,7 @@ enum { PREVIEW_ROWS = 20, LEASES_REMEMBERED_MAX = 100000 };
 struct planner {
     struct ctl *ctl;
     struct revert *revert;
+    struct key_set excluded;
     struct key_cursor past, present;
     json_t *obstacles; /* for each lease id, why its keys are skipped, or "" */
     struct call call;
@@ -105,7 +106,7 @@ static int plan_key(void *context, struct difference *d)
     struct planner *p = context;
     int exit;
 
-    if (kv_digest_equal(d->past.digest, d->present.digest))
+    if (kv_digest_equal(d->past.digest, d->present.digest) || key_set_has(&p->excluded, d->key))
         return CTL_OK;
     exit = difference_find_locks(p->ctl, p->revert->past, p->revert->present, d);
     if (exit != CTL_OK)
@@ -175,6 +176,7 @@ static int compare_states(struct planner *p)
 
     p->past = cursor_at(p->ctl, p->revert->past);
     p->present = cursor_at(p->ctl, p->revert->present);
+    p->past.excluded = p->present.excluded = &p->excluded;
     exit = key_cursor_next(&p->past);
     if (exit == CTL_OK)
         exit = key_cursor_next(&p->present);
@@ -203,6 +205,7 @@ int revert_compare(struct ctl *ctl, struct revert *revert_out)
 
     *revert_out = (struct revert){.plan = {.activity = "Reverting", .prefix = ctl_operand(ctl, 0)},
                                   .past = ctl->args.number[FLAG_REVISION]};
+    key_set_add_all(&p.excluded, ctl_operand(ctl, 0), ctl->args.exclusions);
     grid_init(&p.grid, titles, ctl->output == OUTPUT_RAW);
     exit = plan_open(&revert_out->plan);
     if (exit == CTL_OK)
@@ -217,6 +220,7 @@ int revert_compare(struct ctl *ctl, struct revert *revert_out)
     grid_discard(&p.grid);
     key_cursor_fini(&p.past);
     key_cursor_fini(&p.present);
+    key_set_fini(&p.excluded);
     call_fini(&p.call);
     json_decref(p.obstacles);
     return exit;

@@ -1,6 +1,7 @@
 #include "cli/settings/diff.h"
 
 #include "cli/plan/key_cursor.h"
+#include "cli/settings/exclusion_check.h"
 #include "cli/term/escape.h"
 #include "kv/txn.h"
 
@@ -8,6 +9,7 @@ struct comparison {
     struct ctl *ctl;
     struct diff *diff;
     struct key_cursor present;
+    struct exclusion_check exclusions;
     struct spool_record record;
     struct grid grid;
     struct progress progress;
@@ -51,7 +53,9 @@ static int add_step(struct comparison *c, struct plan_step step, uint64_t line)
         show_json(c, &step, old);
     else
         show_row(c, &step, old);
-    if (!records_add(&c->diff->changed, step.key, step.value, line))
+    exclusion_check_note(&c->exclusions, step.key);
+    /* A line means nothing without the name of its file. */
+    if (!records_add(&c->diff->changed, step.key, step.value, c->ctl->args.count == 1 ? line : 0))
         return spool_report("the changes");
     return plan_add(&c->diff->plan, &step);
 }
@@ -70,8 +74,8 @@ static int refuse_doubled_prefix(const struct comparison *c, struct dkv_slice ke
         escape_line(&shown, key);
         exit = say_error(CTL_FAILED,
                          "--prune would delete \"%s\", because its name in %s has the prefix "
-                         "already; leave the prefix out there, as \"dkvctl export --format json\" "
-                         "does, or delete the key first\nNothing was written.",
+                         "already; leave the prefix out there, as \"dkvctl export\" does with "
+                         "--format json or --dir, or delete the key first\nNothing was written.",
                          buf_to_text(&shown), c->diff->input.records.name);
     }
     buf_fini(&doubled);
@@ -88,6 +92,10 @@ static int prune_key(struct comparison *c)
     progress_update(&c->progress, ++c->compared);
     if (c->present.lease[0] != '\0') {
         c->diff->leased_spared++;
+        return CTL_OK;
+    }
+    if (key_set_has(&c->diff->input.mentioned, key)) {
+        c->diff->mentioned_spared++;
         return CTL_OK;
     }
     exit = refuse_doubled_prefix(c, key);
@@ -168,6 +176,8 @@ static int compare(struct ctl *ctl, struct diff *diff)
     int exit;
 
     c.present = key_cursor_of_prefix(ctl, diff->plan.prefix, 0);
+    c.present.excluded = &diff->input.excluded;
+    exclusion_check_init(&c.exclusions, &diff->input.excluded, ctl->args.text[FLAG_ADD_PREFIX]);
     grid_init(&c.grid, ctl->args.has[FLAG_SHOW_VALUES] ? with_values : titles,
               ctl->output == OUTPUT_RAW);
     progress_start(&c.progress, "Comparing", "keys", diff->wanted.count);
@@ -177,11 +187,14 @@ static int compare(struct ctl *ctl, struct diff *diff)
     if (exit == CTL_OK && ctl->args.has[FLAG_PRUNE])
         exit = prune_before(&c, NULL);
     progress_finish(&c.progress);
+    if (exit == CTL_OK)
+        exit = exclusion_check_report(&c.exclusions);
     if (exit == CTL_OK && ctl->output != OUTPUT_JSON && plan_size(&diff->plan) > 0)
         grid_flush(&c.grid);
     diff->revision = c.present.revision;
     grid_discard(&c.grid);
     key_cursor_fini(&c.present);
+    exclusion_check_fini(&c.exclusions);
     spool_record_fini(&c.record);
     return exit;
 }
@@ -190,7 +203,8 @@ static int open_plan(struct diff *diff, const char *prefix)
 {
     diff->plan =
         (struct plan){.activity = "Applying", .deletes_last = true, .stops_at_conflict = true};
-    diff->plan.prefix = prefix != NULL ? slice_of(prefix) : wanted_common_prefix(&diff->wanted);
+    diff->plan.prefix = prefix != NULL ? slice_of(prefix)
+                                       : wanted_common_prefix(&diff->wanted, &diff->input.excluded);
     diff->changed = (struct records){.name = diff->input.records.name, .spool = spool_open()};
     return diff->changed.spool != NULL ? plan_open(&diff->plan) : spool_report("the changes");
 }
@@ -219,5 +233,5 @@ void diff_fini(struct diff *diff)
     plan_fini(&diff->plan);
     records_fini(&diff->changed);
     wanted_fini(&diff->wanted);
-    records_fini(&diff->input.records);
+    import_input_fini(&diff->input);
 }

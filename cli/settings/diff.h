@@ -11,8 +11,9 @@ struct diff {
     struct records changed; /* the keys of the plan, for records_check; a delete has no value */
     uint64_t revision;
     uint64_t unchanged;
-    uint64_t leased_changes; /* keys of the plan that have a lease now */
-    uint64_t leased_spared;  /* keys that --prune leaves for their lease */
+    uint64_t leased_changes;   /* keys of the plan that have a lease now */
+    uint64_t leased_spared;    /* keys that --prune leaves for their lease */
+    uint64_t mentioned_spared; /* keys that it leaves because the input names them */
 
     struct import_input input;
     struct wanted wanted;

@@ -84,12 +84,13 @@ bool wanted_has(const struct wanted *wanted, struct dkv_slice key)
                    compare_with_key) != NULL;
 }
 
-struct dkv_slice wanted_common_prefix(const struct wanted *wanted)
+struct dkv_slice wanted_common_prefix(const struct wanted *wanted, const struct key_set *excluded)
 {
     struct dkv_slice prefix = wanted->keys[0].key, last = wanted->keys[wanted->count - 1].key;
 
     while (prefix.len > last.len || memcmp(prefix.data, last.data, prefix.len) != 0 ||
-           slice_find_control(prefix) != NULL || !text_is_utf8(prefix.data, prefix.len))
+           slice_find_control(prefix) != NULL || !text_is_utf8(prefix.data, prefix.len) ||
+           key_set_has(excluded, prefix))
         prefix.len--;
     return prefix;
 }

@@ -3,6 +3,7 @@
 #ifndef CLI_SETTINGS_WANTED_H
 #define CLI_SETTINGS_WANTED_H
 
+#include "cli/ctl/key_set.h"
 #include "cli/files/spool.h"
 #include "cli/import/records.h"
 #include "kv/record.h"
@@ -25,8 +26,9 @@ int wanted_index(const struct records *records, struct wanted *wanted_out);
 int wanted_read(const struct wanted *wanted, const struct wanted_key *key,
                 struct spool_record *record_out);
 bool wanted_has(const struct wanted *wanted, struct dkv_slice key);
-/* The longest text with which all keys begin.  It is borrowed. */
-struct dkv_slice wanted_common_prefix(const struct wanted *wanted);
+/* The longest text with which all keys begin, and which is no excluded key, so that each exclusion
+ * has a name below it.  It is borrowed. */
+struct dkv_slice wanted_common_prefix(const struct wanted *wanted, const struct key_set *excluded);
 void wanted_fini(struct wanted *wanted);
 
 #endif

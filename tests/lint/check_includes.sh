@@ -66,13 +66,13 @@ cli/files    base/ cli/term/ kv/files/backup.h
 cli/args     base/ common/unreadable.h conf/suggest.h conf/units.h curl/
 cli/client   base/ cli/args/ cli/files/ cli/term/ curl/ jansson.h
 cli/status   base/ cli/client/ cli/term/ common/space.h jansson.h
-cli/ctl      base/ cli/client/ cli/status/ cli/term/
+cli/ctl      base/ cli/client/ cli/status/ cli/term/ kv/txn.h
 cli/import   base/ cli/client/ cli/ctl/ cli/files/ cli/status/ cli/term/ dkv/types.h kv/files/footprint.h kv/txn.h kv/value.h jansson.h xxhash.h
 cli/plan     base/ cli/ctl/ cli/files/ cli/term/ kv/txn.h
 cli/purge    base/ cli/ctl/ cli/status/ cli/term/
 cli/etcd     base/ cli/client/ cli/ctl/ cli/files/ cli/term/ access/edit.h access/users.h common/bisect.h kv/files/backup.h kv/lease.h kv/txn.h
 cli/init     base/ cli/certs/ cli/ctl/ cli/files/ access/secret.h archive/store/fingerprints.h archive/store/key_file.h conf/conf.h setup/bundle.h setup/files.h setup/pem.h setup/secrets.h openssl/
-cli/settings base/ cli/files/ cli/import/ cli/plan/ cli/term/ kv/record.h kv/txn.h
+cli/settings base/ cli/ctl/ cli/files/ cli/import/ cli/plan/ cli/term/ kv/record.h kv/txn.h
 cli/revert   base/ cli/ctl/ cli/plan/ kv/record.h kv/txn.h
 cli/etcd/file base/ cli/ctl/ cli/etcd/ cli/files/ cli/term/ dkv/types.h kv/files/restore.h kv/lease.h kv/txn.h openssl/
 cli/export   base/ cli/args/ cli/ctl/ cli/files/ cli/import/ cli/settings/ cli/term/ jansson.h

@@ -53,8 +53,12 @@ def folder(files):
     return root
 
 
-def undo(node, messages):
-    variables = dkvctl.environment(node.cluster.token) | dict(PATH=BUILDDIR, DKVCTL_YES="1")
+def new_token(node, name, rules):
+    return node.ask("PUT", "/access/tokens/" + name, {"rules": rules}).json()["token"]
+
+
+def undo(node, messages, token=None):
+    variables = dkvctl.environment(token or node.cluster.token) | dict(PATH=BUILDDIR, DKVCTL_YES="1")
     result = subprocess.run(["/bin/bash", "-c", messages.splitlines()[-1]], env=variables, capture_output=True)
     equal(result.returncode, 0, result.stderr)
 
@@ -218,7 +222,7 @@ def test_a_doubled_prefix_gets_a_warning(node):
 
 def test_only_the_changed_keys_need_the_permission_to_write(node):
     def token(name, *rules):
-        return node.ask("PUT", "/access/tokens/" + name, {"rules": rules}).json()["token"]
+        return new_token(node, name, rules)
 
     node.put("acl/Z", "kept")
     reads, many = ("allow read acl/", "allow list acl/"), env(range(200), 1)
@@ -257,6 +261,88 @@ def test_each_file_of_a_directory_is_a_key(node):
     equal(values(node, "dir/"), {b"dir/a b.yaml": exact, b"dir/sub/empty": b"", b"dir/same/empty": b"", b"dir/x": b"x"})
 
 
+def test_an_input_may_have_no_overrides_but_may_not_be_empty(node):
+    root = folder({"base": b"A=1\nB=1", "comment": b"# none {\n", "object": b"{}", "slashes": b"// none\n",
+                   "kept/.gitkeep": b"", "empty": b"", "blank": b"\xef\xbb\xbf \n", "array": b"[]",
+                   "header": b"key,value\n", "open": b'A="', "clone/.git/HEAD": b"1", "error": b'{"status":404}'})
+    command = ["apply", "--prune", "--prefix", "layers/"]
+    for name in "empty", "blank", "array", "header", "open", "clone", "error", "absent":
+        assert name in ctl(node, *command, root / "base", root / name, code=1, says="Nothing was written").stderr
+    ctl(node, *command, root / "comment", root / "object", code=1, says="the input has no keys")
+    ctl(node, *command, "-", "-", stdin="A=1", code=2, says="only once")
+    ctl(node, *command, root / "base", "-", stdin="A: 2", code=1, says="applies to all files")
+    equal(values(node, "layers/"), {})
+    inputs = [root / name for name in ("comment", "base", "object", "slashes", "kept")]
+    assert "warning" not in ctl(node, *command, *inputs, "-", stdin="B=2").stderr
+    equal(values(node, "layers/"), {b"layers/A": b"1", b"layers/B": b"2"})
+    ctl(node, *command, "--format", "env", root / "base", folder({"B": b"2"}), says="Nothing differs")
+
+
+def test_too_many_deletes_write_nothing(node):
+    apply(node, "max/", "A=1\nB=1\nC=1\nkept=1")
+    node.put("max/leased", "1", "?ttl=1h")
+    before, flags = items(node), ["--prune", "--exclude", "kept", "--max-deletes"]
+    apply(node, "max/", "A=2", *flags, "1", code=9, says="give --max-deletes 2")
+    ctl(node, "diff", "--prefix", "max/", *flags, "0", "-", stdin="A=2", code=9, says="2 to delete")
+    equal(items(node), before)
+    apply(node, "max/", "A=2", *flags, "2", says="Applied 3 changes")
+
+
+def test_a_mistyped_exclusion_deletes_nothing(node):
+    node.put("typo/secrets/db", "1")
+    for name in "secrets", "/secrets/", "./secrets/", "secrets/*", "typo/secrets/", "typo/secrets/db":
+        apply(node, "typo/", "A=1", "--prune", "--exclude", name, code=2, says='not protect "typo/secrets/db"')
+    apply(node, "typo/", "A=1", "--prune", "--exclude", "A", code=1, says="no keys but those of --exclude")
+    ctl(node, "revert", "--revision", "1", "--exclude", "a", "typo/", code=2, says="needs --prefix")
+    equal(values(node, "typo/"), {b"typo/secrets/db": b"1"})
+    node.put("typo/secrets", "1")
+    apply(node, "typo/", "A=1", "--prune", "--exclude", "secrets", "--exclude", "absent/", says="1 to delete")
+
+
+def test_exclusions_are_whole_keys_without_a_prefix(node):
+    flags, text = ["--exclude", "w/a", "--exclude", "w/ab/", "--exclude", "other"], "key,value\nw/aa,1\nw/ac,1\nw/a,1"
+    result = ctl(node, "apply", *flags, "-", stdin=text, says="2 to create")
+    for key in "w/a", "w/ab/c":
+        node.put(key, "later")
+    undo(node, result.stderr)
+    equal(values(node, "w/"), {b"w/a": b"later", b"w/ab/c": b"later"})
+    ctl(node, "revert", "--revision", "1", "--by", "root", "--prefix", "w/", "--exclude", "ab/")
+    equal(values(node, "w/"), {b"w/ab/c": b"later"})
+
+
+def test_a_token_may_be_denied_the_excluded_folder(node):
+    rights = "read", "write", "list"
+    allowed = [f"allow {right} deny/" for right in rights]
+    old = dict.fromkeys([b"", b"\0", b"A", b"s", b"s.", b"s0", b"t/u", b"\xff"], b"old")
+    apply(node, "de", records((b"ny/" + name, value) for name, value in old.items()))
+    for denied, count in (rights, 1), (["read"], 200):
+        token = new_token(node, "ci", allowed + [f"deny {right} deny/s/" for right in denied])
+        node.put("deny/s/password", "1")
+        text = "s=old\nt/u=new\ns/password=placeholder\n" + env(range(count), 1)
+        apply(node, "deny/", text, "--prune", "--exclude", "t/", token=token, code=8)
+        result = apply(node, "deny/", text, "--prune", "--exclude", "s/", token=token,
+                       says=f"{count} to create, 1 to change, 6 to delete, 1 unchanged")
+        equal(node.get("deny/s/password"), b"1")
+        node.put("deny/s/password", "2")
+        undo(node, result.stderr, token)
+        equal(values(node, "deny/"), {b"deny/" + name: value for name, value in (old | {b"s/password": b"2"}).items()})
+    ctl(node, "diff", "--prefix", "deny/", "--exclude", "s/", "-", stdin="A=old\nt/u=old", token=token,
+        says="Nothing differs in 2 keys")
+
+
+def test_prune_spares_what_the_input_names_without_a_value(node):
+    spared = [".htpasswd", "sub/.ssh/key", ".gitignore", "BARE", "above", "private/x"]
+    for name in [*spared, ".other", "COMMENTED"]:
+        node.put("named/" + name, "1")
+    root = folder(dict.fromkeys(["a", ".htpasswd", "sub/.ssh/id", ".gitignore", ".git/HEAD", "..data/a"], b"2"))
+    (root / "private").symlink_to(WORK)
+    files = folder({"env": b"B=2\nBARE\n# COMMENTED=1\n", "sorted": b'2,"above"\nvalue,key\n2,z\n'})
+    messages = ctl(node, "apply", "--prune", "--prefix", "named/", "--exclude", "private/", root, files / "env",
+                   files / "sorted", says="leaves 5 keys").stderr
+    equal([line.split('"')[1] for line in messages.splitlines() if "skipped" in line], [".htpasswd", "sub/.ssh/"])
+    equal(set(values(node, "named/")), {f"named/{name}".encode() for name in [*spared, "a", "B", "z"]})
+
+
 def random_input(rng):
     """Returns the pairs, of which the last of a key wins, and their file or directory."""
     kind = rng.choice(["records", "records", "env", "json", "directory"])
@@ -272,27 +358,52 @@ def random_input(rng):
     return pairs, folder({"f": text.encode()}) / "f"
 
 
-def test_any_input_is_applied_exactly_and_can_be_undone(node):
+def random_exclusions(rng, names):
+    """Returns some of the names, and some of their folders."""
+    texts = sorted(name for name in names if name and name.isascii() and b"\0" not in name)
+    picked = rng.sample(texts, min(len(texts) // 2, rng.randrange(4)))
+    return [name[:name.find(b"/") + 1] or name for name in picked]
+
+
+def check_random_apply(node, rng):
+    prefix = rng.choice(["p/", "p/ka/", "-it's $p/"])
+    for neighbor in prefix[:-1], prefix[:-1] + ".", prefix[:-1] + "0":
+        node.put(neighbor, str(rng.random()))
+    inputs = [random_input(rng) for _ in range(rng.randint(1, 3))] + [([(b"last", b"1")], "-")]
+    before, start = items(node), prefix.encode()
+    given = {start + key: value for pairs, _ in inputs for key, value in pairs}
+    names = random_exclusions(rng, {key[len(start):] for key in [*given, *before] if key.startswith(start)} - {b"last"})
+
+    def is_managed(key):
+        return key.startswith(start) and not any(
+            key.startswith(start + name) if name.endswith(b"/") else key == start + name for name in names)
+
+    operands = ["--prune", "--prefix=" + prefix, *("--exclude=" + name.decode() for name in names),
+                *(path for _, path in inputs)]
+    result = ctl(node, "apply", *operands, "-ojson", stdin="last=1")
+    equal(ctl(node, "diff", *operands, stdin="last=1").stdout, "")
+    assert all(is_managed(field(json.loads(row), "key")) for row in result.stdout.split("\n")[:-1]), result.stdout
+    after, wanted = items(node), {key: value for key, value in given.items() if is_managed(key)}
+    equal({key: field(item, "value") for key, item in after.items() if is_managed(key)}, wanted)
+    for key in before.keys() | after.keys():
+        if not is_managed(key) or key in before and field(before[key], "value") == wanted.get(key):
+            equal(after.get(key), before.get(key))
+    old = {key: field(item, "value") for key, item in before.items()}
+    if after != before:
+        later = {start + name: rng.randbytes(4) for name in names}
+        ctl(node, "import", "-", stdin=records(later.items()))
+        undo(node, result.stderr)
+        old |= later
+        equal(values(node), old)
+    # The next round begins with these keys beside the older ones.
+    ctl(node, "apply", *operands[1:], stdin="last=1")
+    equal(values(node), old | wanted)
+
+
+def test_any_inputs_are_applied_exactly_and_can_be_undone(node):
     rng = random.Random(int(os.environ.get("TEST_SEED", "1")))
-    for _ in range(200 if os.environ.get("TEST_FULL") else 15):
-        prefix = rng.choice(["p/", "p/ka/", "-it's $p/"])
-        for neighbor in prefix[:-1], prefix[:-1] + ".", prefix[:-1] + "0":
-            node.put(neighbor, str(rng.random()))
-        pairs, path = random_input(rng)
-        before, operands, start = items(node), ["--prune", "--prefix=" + prefix, path], prefix.encode()
-        result = ctl(node, "apply", *operands)
-        equal(ctl(node, "diff", *operands).stdout, "")
-        after, wanted = items(node), {start + key: value for key, value in pairs}
-        equal({key: field(item, "value") for key, item in after.items() if key.startswith(start)}, wanted)
-        for key in before.keys() | after.keys():
-            if not key.startswith(start) or key in before and field(before[key], "value") == wanted.get(key):
-                equal(after.get(key), before.get(key))
-        if after != before:
-            undo(node, result.stderr)
-            equal(values(node), {key: field(item, "value") for key, item in before.items()})
-        # The next round begins with these keys beside the older ones.
-        ctl(node, "apply", *operands[1:])
-        equal(values(node), {key: field(item, "value") for key, item in before.items()} | wanted)
+    for _ in range(200 if os.environ.get("TEST_FULL") else 12):
+        check_random_apply(node, rng)
 
 
 def test_the_limit_of_the_cluster_decides(_):

@@ -251,7 +251,7 @@ static void bad_settings_name_line_and_cause(void **state)
         {"{\"a\":1}\n/*/\n", "line 2: the comment that opens here is never closed"},
         {"{\"a\":/usr}", "this / begins no comment"},
         {"{\"a\":1/**/2}", "expected a comma or }"},
-        {"// nothing\n", "expected one object"},
+        {"/* nothing\n", "line 1: the comment that opens here is never closed"},
         {"// a record\n{\"key\":\"a\",\"value\":\"\"}", "line 1: JSON has no comments"},
         {"{\"key\"/**/:\"a\",\"value\"/**/:\"\"}", "invalid JSON"},
         {"{\"key\":\"a\",\"value\":\"\",}", "invalid JSON"},
