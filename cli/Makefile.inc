@@ -26,6 +26,7 @@ libdkvctl_a_SOURCES = \
     cli/client/call.c \
     cli/client/client.c \
     cli/client/client.h \
+    cli/client/cluster.c \
     cli/client/debug.c \
     cli/client/login.c \
     cli/client/login.h \

@@ -22,6 +22,7 @@ enum { FILE_BYTES_MAX = 64 * 1024 };
 
 static const char *const names[CONFIG_SETTINGS] = {
     [FLAG_ENDPOINTS] = "endpoints",
+    [FLAG_EXPECTED_CLUSTER] = "cluster",
     [FLAG_CACERT] = "cacert",
     [FLAG_CERT] = "cert",
     [FLAG_KEY] = "key",
@@ -306,11 +307,25 @@ static bool covers_endpoints(const struct config *config, const char *const give
     return true;
 }
 
+static bool is_credential(int id)
+{
+    return id != FLAG_ENDPOINTS && id != FLAG_EXPECTED_CLUSTER && id != FLAG_TIMEOUT &&
+           id != FLAG_OUTPUT;
+}
+
+bool config_has_credentials(const struct config *config)
+{
+    for (int id = 0; id < CONFIG_SETTINGS; id++) {
+        if (config->values[id] != NULL && is_credential(id))
+            return true;
+    }
+    return false;
+}
+
 static void withhold_credentials(struct config *config)
 {
     for (int id = 0; id < CONFIG_SETTINGS; id++) {
-        if (config->values[id] == NULL || id == FLAG_ENDPOINTS || id == FLAG_TIMEOUT ||
-            id == FLAG_OUTPUT)
+        if (config->values[id] == NULL || !is_credential(id))
             continue;
         drop(config, id);
         snprintf(
@@ -325,7 +340,8 @@ void config_yield(struct config *config, const char *const given[FLAG_COUNT])
     bool has_identity = given[FLAG_TOKEN_FILE] != NULL || given[FLAG_USER] != NULL ||
                         given[FLAG_CERT] != NULL || variable("DKVCTL_TOKEN") != NULL;
 
-    if (!covers_endpoints(config, given))
+    config->is_overruled = !covers_endpoints(config, given);
+    if (config->is_overruled)
         withhold_credentials(config);
     /* The file's identity could otherwise outrank the one that the user has chosen. */
     if (has_identity) {

@@ -12,6 +12,7 @@ enum { CONFIG_TOKEN = FLAG_FIRST_LOCAL, CONFIG_SETTINGS };
 struct config {
     char *path; /* NULL if there is no file */
     bool is_named;
+    bool is_overruled;             /* a flag or a variable gives endpoints that it does not list */
     char *values[CONFIG_SETTINGS]; /* NULL if not set; paths are resolved */
     unsigned lines[CONFIG_SETTINGS];
     char error[512];
@@ -22,6 +23,8 @@ struct config {
 bool config_load(struct config *config, const char *path);
 /* Drops the settings that must not be combined with the flags and variables in `given`. */
 void config_yield(struct config *config, const char *const given[FLAG_COUNT]);
+/* Whether a CA or an identity of the file is in effect. */
+bool config_has_credentials(const struct config *config);
 void config_fini(struct config *config);
 
 #endif

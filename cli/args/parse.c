@@ -219,7 +219,7 @@ static bool bind_variables(struct args *args)
         const char *name = flags[id].variable, *value = name == NULL ? NULL : getenv(name);
 
         if (args->text[id] == NULL && value != NULL && value[0] != '\0' &&
-            !set_flag(args, id, value, name))
+            command_takes(args->command, id) && !set_flag(args, id, value, name))
             return false;
     }
     return true;

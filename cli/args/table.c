@@ -16,7 +16,7 @@ const char *const exit_meanings[CTL_EXIT_COUNT] = {
     [CTL_NOT_FOUND] = "There is no such key, lease, member, token, user or role.",
     [CTL_CONDITION] = "A condition failed, the lock is taken, or diff has found differences.",
     [CTL_UNHEALTHY] = "The cluster is unhealthy.",
-    [CTL_UNREACHABLE] = "No endpoint can be reached, or TLS failed.",
+    [CTL_UNREACHABLE] = "No endpoint of the cluster can be reached, or TLS failed.",
     [CTL_UNKNOWN] = "The write may or may not have taken effect.",
     [CTL_DENIED] = "The token is missing or wrong, or lacks a permission.",
     [CTL_LIMIT] = "A limit is exceeded, or a disk is full.",
@@ -30,6 +30,8 @@ const struct flag flags[FLAG_COUNT] = {
     [FLAG_ENDPOINTS] = {"endpoints", TYPE_TEXT, "URL[,URL]",
         "Nodes to try in turn. HOST:PORT means http://, or https:// with --cacert or --cert.",
         .fallback = "127.0.0.1:8500", .variable = "DKVCTL_ENDPOINTS"},
+    [FLAG_EXPECTED_CLUSTER] = {"cluster", TYPE_TEXT, "NAME",
+        "Refuse nodes that have another cluster.name.", .variable = "DKVCTL_CLUSTER"},
     [FLAG_CACERT] = {"cacert", TYPE_FILE, "FILE", "The CA that has signed the nodes' certificates.",
         .variable = "DKVCTL_CACERT"},
     [FLAG_CERT] = {"cert", TYPE_FILE, "FILE", "The client certificate.", .variable = "DKVCTL_CERT"},
@@ -575,10 +577,8 @@ const struct command commands[] = {
 };
 /* clang-format on */
 
-bool command_takes(const struct command *command, int flag)
+static bool lists_flag(const struct command *command, int flag)
 {
-    if (flag < FLAG_FIRST_LOCAL)
-        return true;
     if (command == NULL || command->flags == NULL)
         return false;
     for (const enum flag_id *id = command->flags; *id != FLAG_COUNT; id++) {
@@ -586,4 +586,12 @@ bool command_takes(const struct command *command, int flag)
             return true;
     }
     return false;
+}
+
+bool command_takes(const struct command *command, int flag)
+{
+    /* The --cluster of init gives a name, and expects none. */
+    if (flag == FLAG_EXPECTED_CLUSTER)
+        return !lists_flag(command, FLAG_CLUSTER);
+    return flag < FLAG_FIRST_LOCAL || lists_flag(command, flag);
 }

@@ -12,6 +12,7 @@
 enum flag_id {
     FLAG_CONFIG,
     FLAG_ENDPOINTS,
+    FLAG_EXPECTED_CLUSTER,
     FLAG_CACERT,
     FLAG_CERT,
     FLAG_KEY,

@@ -61,10 +61,15 @@ static void begin_attempt(struct client *client, struct call *call, uint64_t now
     uint64_t end_us = attempts->deadline_us - call->wait_us;
     uint64_t patience_us = end_us > now_us ? end_us - now_us : 0;
     uint64_t share_us = timeout_of(client, call) * 2 / 5;
+    bool may_fail_over;
 
+    call->endpoint = call->only != NULL ? call->only : &client->endpoints[attempts->index];
+    attempts->is_check = cluster_needs_check(client, call);
+    may_fail_over =
+        client->count > 1 && call->only == NULL && (attempts->is_check || may_repeat(call));
     /* A node that hangs must leave time for the next.  With the defaults, the share is longer than
      * http.request_timeout, so a node that works can still say what it waits for. */
-    if ((client->count > 1 && call->only == NULL && may_repeat(call)) || patience_us < share_us)
+    if (may_fail_over || patience_us < share_us)
         patience_us = share_us;
     attempts->patience_us = patience_us + call->wait_us;
     attempts->began_us = now_us;
@@ -72,7 +77,6 @@ static void begin_attempt(struct client *client, struct call *call, uint64_t now
     if (attempts->due_us > attempts->deadline_us)
         attempts->due_us = attempts->deadline_us;
     attempts->is_running = true;
-    call->endpoint = call->only != NULL ? call->only : &client->endpoints[attempts->index];
     transfer_prepare(client, call);
     if (client->args->has[FLAG_DEBUG])
         debug_request(client, call);
@@ -166,7 +170,7 @@ static bool schedule_retry(struct client *client, struct call *call, uint64_t no
     /* An attempt that is cut short would turn a clear refusal into an unknown outcome. */
     if (has_answered)
         needed_us = now_us - attempts->began_us + FIRST_PAUSE_US;
-    attempts->omits_key = false;
+    attempts->omits_key = attempts->has_passed_check = false;
     attempts->index = (attempts->index + 1) % client->count;
     attempts->due_us = now_us + pause_us;
     return attempts->due_us + needed_us + call->wait_us < attempts->deadline_us;
@@ -192,16 +196,12 @@ static bool would_hide_cause(const struct call *call, CURLcode result)
 }
 
 /* Returns true if the call has ended. */
-static bool end_attempt(struct client *client, struct call *call, CURLcode result)
+static bool follow_verdict(struct client *client, struct call *call, CURLcode result)
 {
     struct attempts *attempts = call->attempts;
     struct verdict *verdict = &call->verdict;
     bool is_result;
 
-    transfer_finish(client, call, result);
-    stop_attempt(client, call);
-    if (client->args->has[FLAG_DEBUG])
-        debug_result(call);
     if (call->repeat == REPEAT_DELETE && attempts->is_uncertain && call->status == 404)
         verdict->exit = CTL_OK;
     is_result =
@@ -214,6 +214,7 @@ static bool end_attempt(struct client *client, struct call *call, CURLcode resul
     }
     if (!would_hide_cause(call, result))
         attempts->failures[attempts->index] = *verdict;
+    cluster_note_attempt(client, call);
     if (verdict->is_transient && schedule_retry(client, call, clock_now_us()))
         return false;
     if (!is_result && (verdict->is_transient || attempts->is_uncertain))
@@ -222,6 +223,23 @@ static bool end_attempt(struct client *client, struct call *call, CURLcode resul
         verdict->exit = CTL_UNKNOWN;
     client_cancel(client, call);
     return true;
+}
+
+/* Returns true if the call has ended. */
+static bool end_attempt(struct client *client, struct call *call, CURLcode result)
+{
+    struct attempts *attempts = call->attempts;
+
+    transfer_finish(client, call, result);
+    stop_attempt(client, call);
+    if (client->args->has[FLAG_DEBUG])
+        debug_result(call);
+    if (attempts->is_check && cluster_judge_check(client, call) && call->target.len > 0) {
+        attempts->has_passed_check = true;
+        attempts->due_us = 0;
+        return false;
+    }
+    return follow_verdict(client, call, result);
 }
 
 static struct call *take_finished(struct client *client)

@@ -21,7 +21,10 @@ enum repeat {
     REPEAT_NEVER
 };
 
-enum { CALL_TEXT_SIZE = 640, LEASE_ID_SIZE = 17 };
+enum { CALL_TEXT_SIZE = 640, LEASE_ID_SIZE = 17, CLUSTER_NAME_SIZE = 64 };
+
+/* The code of the verdict on a node that has another cluster.name. */
+#define WRONG_CLUSTER "wrong_cluster"
 
 /* What an attempt has come to. */
 struct verdict {
@@ -36,7 +39,7 @@ struct verdict {
 /* Zero it, and fill the request.  It must not move while in flight, and may be started again. */
 struct call {
     const char *method;    /* NULL for GET */
-    struct buf target;     /* see call_path */
+    struct buf target;     /* see call_path; if it is empty, the call only checks the cluster */
     struct dkv_slice body; /* borrowed */
     FILE *upload;          /* instead of body.data; it has body.len bytes */
     char header[64];       /* one more header line, or empty */
@@ -45,6 +48,7 @@ struct call {
     bool is_patient;             /* go on even if no endpoint can be reached */
     bool outwaits_limit;         /* a refusal for max_writes starts the timeout again */
     bool is_text;                /* a 2xx need not be JSON */
+    bool is_login;               /* it precedes the check of the cluster, which needs a token */
     bool has_secret_body;        /* --debug does not print it */
     size_t answer_max;   /* beyond it the verdict's code is "answer_too_long"; 0 for the default */
     uint64_t timeout_us; /* 0 for --timeout */
@@ -72,9 +76,19 @@ struct call {
     struct buf failures; /* a line for each endpoint that has failed */
 };
 
+/* The cluster that a client has reached. */
+struct cluster {
+    char name[CLUSTER_NAME_SIZE]; /* of --cluster, or of the first node that was asked; or empty */
+    struct endpoint endpoint;     /* the last that has answered, or empty */
+    bool is_checked;              /* that endpoint need not be asked for the name again */
+    bool is_kept;                 /* see client_keep_cluster */
+    uint64_t reported;            /* a bit for each endpoint that a warning has named */
+};
+
 struct client {
     struct endpoint endpoints[ENDPOINTS_MAX];
     size_t count, current;
+    struct cluster cluster;
     const struct args *args;
     char *authorization; /* the header line, or NULL */
     bool is_etcd;        /* the only endpoint is etcd's gateway */
@@ -96,6 +110,12 @@ bool client_set_etcd_token(struct client *client, const char *token);
 bool client_has_credentials(const struct client *client);
 /* It may be called again. */
 void client_close(struct client *client);
+
+/* Lets the next call learn the cluster's name.  Nodes with another one are then refused, as they
+ * always are with --cluster.  It costs a round trip at first, and one after each failover. */
+void client_keep_cluster(struct client *client);
+/* The same, but it asks at once.  Only with --cluster can it fail, and it has then said why. */
+int client_identify_cluster(struct client *client);
 
 void client_start(struct client *client, struct call *call);
 /* Runs the calls until one has ended, and returns it.  NULL at `until_us` of clock_now_us(), or

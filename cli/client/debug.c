@@ -39,21 +39,22 @@ static void add_headers(struct buf *to, const struct client *client, const struc
 void debug_request(const struct client *client, struct call *call)
 {
     const char *const *text = client->args->text;
+    const struct call *request = transfer_request(call);
     struct buf line = {0}, url = {0};
 
-    buf_addf(&url, "%s%s", call->endpoint->url, buf_to_text(&call->target));
+    transfer_add_url(&url, call);
     buf_add_text(&line, strstr(buf_to_text(&url), "/.") != NULL ? "curl --path-as-is" : "curl");
-    add_option(&line, "-X", call->method);
+    add_option(&line, "-X", request->method);
     add_option(&line, "--cacert", text[FLAG_CACERT]);
     add_option(&line, "--cert", text[FLAG_CERT]);
     add_option(&line, "--key", text[FLAG_KEY]);
     add_headers(&line, client, call);
-    if (call->upload != NULL || call->has_secret_body || call->body.len > BODY_SHOWN_MAX ||
-        (call->body.len > 0 && memchr(call->body.data, '\0', call->body.len) != NULL)) {
+    if (request->upload != NULL || request->has_secret_body || request->body.len > BODY_SHOWN_MAX ||
+        (request->body.len > 0 && memchr(request->body.data, '\0', request->body.len) != NULL)) {
         buf_add_text(&line, " --data-binary @FILE");
-    } else if (call->body.len > 0) {
+    } else if (request->body.len > 0) {
         buf_add_text(&line, " --data-raw ");
-        escape_shell(&line, call->body);
+        escape_shell(&line, request->body);
     }
     buf_add_text(&line, " ");
     escape_shell(&line, slice_of_buf(&url));

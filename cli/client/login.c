@@ -87,7 +87,8 @@ int login_prepare(const struct args *args, char **body_out)
 /* An open cluster answers not_possible, and then needs no token. */
 static int send_login(struct client *client, const char *body)
 {
-    struct call call = {.method = "POST", .body = slice_of(body), .has_secret_body = true};
+    struct call call = {
+        .method = "POST", .body = slice_of(body), .is_login = true, .has_secret_body = true};
     int exit;
 
     call_path(&call, "/access/login", slice_of(""));

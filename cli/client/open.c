@@ -140,12 +140,28 @@ static int start_curl(struct client *client)
     return client->multi != NULL ? CTL_OK : say_error(CTL_FAILED, "libcurl cannot be initialized");
 }
 
+static int take_cluster_name(struct client *client)
+{
+    const char *name = client->args->text[FLAG_EXPECTED_CLUSTER];
+
+    if (name == NULL)
+        return CTL_OK;
+    if (strlen(name) >= sizeof(client->cluster.name))
+        return say_error(CTL_USAGE,
+                         "the name of a cluster has at most %d characters, unlike \"%s\"",
+                         CLUSTER_NAME_SIZE - 1, name);
+    (void)snprintf(client->cluster.name, sizeof(client->cluster.name), "%s", name);
+    return CTL_OK;
+}
+
 int client_open(struct client *client, const struct args *args)
 {
     int exit;
 
     client->args = args;
     exit = add_endpoints(client);
+    if (exit == CTL_OK)
+        exit = take_cluster_name(client);
     if (exit == CTL_OK)
         exit = check_files(args);
     if (exit == CTL_OK && !args->has[FLAG_USER])

@@ -15,8 +15,11 @@ struct attempts {
     uint64_t deadline_us;
     bool is_uncertain; /* an earlier attempt may have taken effect */
 
+    bool has_passed_check; /* at this endpoint */
+
     /* The present attempt. */
     bool is_running;
+    bool is_check; /* it sends GET /node instead of the request */
     uint64_t began_us;
     uint64_t due_us; /* when it begins, or has been silent for too long */
     uint64_t patience_us;
@@ -32,6 +35,17 @@ static inline bool attempts_send_key(const struct attempts *attempts)
 {
     return attempts->key[0] != '\0' && !attempts->omits_key;
 }
+
+/* Whether the name of the cluster at call->endpoint must be asked before the request is sent. */
+bool cluster_needs_check(const struct client *client, const struct call *call);
+/* Whether the request may follow the check that has ended.  If not, call->verdict says why. */
+bool cluster_judge_check(struct client *client, struct call *call);
+/* Takes note of an attempt that has ended. */
+void cluster_note_attempt(struct client *client, const struct call *call);
+
+/* The call itself, or the check that the present attempt sends in its place. */
+const struct call *transfer_request(const struct call *call);
+void transfer_add_url(struct buf *to, const struct call *call);
 
 /* Prepares call->curl for an attempt at call->endpoint. */
 void transfer_prepare(const struct client *client, struct call *call);

@@ -16,6 +16,21 @@ enum {
     STREAM_BUFFER = 512 * 1024
 };
 
+const struct call *transfer_request(const struct call *call)
+{
+    static const struct call check = {.repeat = REPEAT_ALWAYS};
+
+    return call->attempts->is_check ? &check : call;
+}
+
+void transfer_add_url(struct buf *to, const struct call *call)
+{
+    struct dkv_slice target =
+        call->attempts->is_check ? slice_of("/node") : slice_of_buf(&call->target);
+
+    buf_addf(to, "%s%.*s", call->endpoint->url, (int)target.len, (const char *)target.data);
+}
+
 /* A transfer may take as long as it keeps moving. */
 static void note_progress(struct attempts *attempts)
 {
@@ -91,14 +106,15 @@ static size_t on_receive(char *data, size_t size, size_t count, void *context)
 {
     struct dkv_slice piece = {data, size * count};
     struct call *call = context;
+    const struct call *request = transfer_request(call);
+    size_t max = request->answer_max != 0 ? request->answer_max : ANSWER_MAX;
     bool is_taken;
 
-    if (call->on_data != NULL && call->status / 100 == 2) {
+    if (request->on_data != NULL && call->status / 100 == 2) {
         call->attempts->has_streamed = true;
         is_taken = call->on_data(call, piece);
     } else {
-        is_taken =
-            call->answer.len + piece.len <= (call->answer_max != 0 ? call->answer_max : ANSWER_MAX);
+        is_taken = call->answer.len + piece.len <= max;
         call->attempts->is_too_long = !is_taken;
         buf_add(&call->answer, piece.data, is_taken ? piece.len : 0);
     }
@@ -115,13 +131,14 @@ static void add_header(struct attempts *attempts, const char *line)
 static void set_headers(const struct client *client, struct call *call)
 {
     struct attempts *attempts = call->attempts;
+    const struct call *request = transfer_request(call);
     char line[64];
 
     if (client->authorization != NULL)
         add_header(attempts, client->authorization);
-    if (call->header[0] != '\0')
-        add_header(attempts, call->header);
-    if (attempts_send_key(attempts)) {
+    if (request->header[0] != '\0')
+        add_header(attempts, request->header);
+    if (request->method != NULL && attempts_send_key(attempts)) {
         snprintf(line, sizeof(line), "Idempotency-Key: %s", attempts->key);
         add_header(attempts, line);
     }
@@ -201,7 +218,7 @@ void transfer_prepare(const struct client *client, struct call *call)
     call->json = NULL;
 
     curl_easy_reset(curl);
-    buf_addf(&url, "%s%s", call->endpoint->url, buf_to_text(&call->target));
+    transfer_add_url(&url, call);
     curl_easy_setopt(curl, CURLOPT_URL, buf_to_text(&url));
     buf_fini(&url);
     curl_easy_setopt(curl, CURLOPT_PATH_AS_IS, 1L);
@@ -215,13 +232,14 @@ void transfer_prepare(const struct client *client, struct call *call)
         curl_easy_setopt(curl, CURLOPT_BUFFERSIZE, (long)STREAM_BUFFER);
     set_connection(client, call);
     set_headers(client, call);
-    if (call->method != NULL)
+    if (transfer_request(call)->method != NULL)
         set_body(call);
 }
 
 void transfer_finish(const struct client *client, struct call *call, CURLcode result)
 {
     struct attempts *attempts = call->attempts;
+    const struct call *request = transfer_request(call);
     struct evidence evidence = {
         .result = result,
         .error = attempts->error[0] != '\0' ? attempts->error : curl_easy_strerror(result),
@@ -231,7 +249,7 @@ void transfer_finish(const struct client *client, struct call *call, CURLcode re
         .has_token = client->authorization != NULL,
         .is_etcd = client->is_etcd,
         .body = slice_of_buf(&call->answer),
-        .needs_json = !call->is_text && call->on_data == NULL && call->status != 204,
+        .needs_json = !request->is_text && request->on_data == NULL && call->status != 204,
         .seconds = (double)(clock_now_us() - attempts->began_us) / 1e6,
         .status = call->status};
     long request_size = 0, os_error = 0;
@@ -241,12 +259,12 @@ void transfer_finish(const struct client *client, struct call *call, CURLcode re
     evidence.was_sent = request_size > 0 || attempts->sent > 0;
     evidence.os_error = (int)os_error;
     if (call->answer.len > 0 && !attempts->is_too_long &&
-        (!call->is_text || call->status / 100 != 2))
+        (!request->is_text || call->status / 100 != 2))
         call->json = json_loadb((char *)call->answer.data, call->answer.len, JSON_ALLOW_NUL, NULL);
     evidence.json = call->json;
     verdict_judge(&evidence, &call->verdict);
     /* A node acts only on a whole body. */
-    if (attempts->sent < call->body.len && result != CURLE_SEND_FAIL_REWIND)
+    if (attempts->sent < request->body.len && result != CURLE_SEND_FAIL_REWIND)
         call->verdict.is_uncertain = false;
     if (result == CURLE_WRITE_ERROR || result == CURLE_ABORTED_BY_CALLBACK) {
         call->verdict = (struct verdict){.exit = CTL_FAILED};

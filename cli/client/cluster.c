@@ -1,0 +1,144 @@
+/* Keeps a client with one cluster.  An attempt at a node whose cluster is not known yet first asks
+ * GET /node for its name. */
+#include <string.h>
+
+#include "cli/client/private.h"
+#include "cli/fields.h"
+#include "cli/term/term.h"
+
+_Static_assert(ENDPOINTS_MAX <= 64, "each endpoint has a bit in `reported`");
+
+static bool insists(const struct client *client)
+{
+    return client->args->has[FLAG_EXPECTED_CLUSTER] && !client->is_etcd;
+}
+
+bool cluster_needs_check(const struct client *client, const struct call *call)
+{
+    const struct cluster *cluster = &client->cluster;
+
+    if (call->is_login || call->attempts->has_passed_check)
+        return false;
+    if (cluster->is_checked && strcmp(call->endpoint->url, cluster->endpoint.url) == 0)
+        return false;
+    /* The address of a member may lead elsewhere from here, so only endpoints give the name. */
+    if (call->only != NULL && cluster->name[0] == '\0')
+        return false;
+    return insists(client) || cluster->is_kept;
+}
+
+/* Whether the node may tell its name later.  A proxy can hide the route with a 5xx, or by closing
+ * the connection, which must not refuse a client that has no name to compare. */
+static bool is_outage(const struct client *client, const struct call *call)
+{
+    const struct verdict *verdict = &call->verdict;
+    bool may_be_hidden = verdict->code[0] == '\0' && verdict->is_uncertain && !verdict->is_silent;
+
+    if (may_be_hidden && client->cluster.name[0] == '\0')
+        return false;
+    return verdict->is_transient &&
+           (call->status == 0 || call->status == 429 || call->status >= 500);
+}
+
+/* The answer was to GET /node, so the caller must not take it for its own. */
+static void refuse(const struct client *client, struct call *call, const char *name)
+{
+    struct verdict *verdict = &call->verdict;
+
+    *verdict = (struct verdict){.exit = CTL_UNREACHABLE, .is_transient = true};
+    if (name[0] == '\0') {
+        (void)snprintf(verdict->text, sizeof(verdict->text),
+                       "GET /node gives no name of a cluster (HTTP %ld), so this may not be the "
+                       "cluster %s; check the endpoint, or let its proxy pass that route",
+                       call->status, client->cluster.name);
+    } else {
+        (void)snprintf(verdict->code, sizeof(verdict->code), WRONG_CLUSTER);
+        (void)snprintf(verdict->text, sizeof(verdict->text),
+                       "the node belongs to the cluster %.*s, but this command %s the cluster %s",
+                       CLUSTER_NAME_SIZE, name, insists(client) ? "is for" : "has begun on",
+                       client->cluster.name);
+    }
+    call->status = 0;
+    json_decref(call->json);
+    call->json = NULL;
+}
+
+static bool judge_name(struct client *client, struct call *call)
+{
+    const char *name = call->verdict.exit == CTL_OK ? field_text(call->json, "cluster_name") : "";
+    struct cluster *cluster = &client->cluster;
+
+    if (cluster->name[0] == '\0')
+        (void)snprintf(cluster->name, sizeof(cluster->name), "%s", name);
+    if (name[0] == '\0' ? !insists(client) : strcmp(name, cluster->name) == 0)
+        return true;
+    if (call->verdict.exit != CTL_DENIED)
+        refuse(client, call, name);
+    return false;
+}
+
+bool cluster_judge_check(struct client *client, struct call *call)
+{
+    bool has_passed = !is_outage(client, call) && judge_name(client, call);
+
+    /* The request itself has not been sent. */
+    call->verdict.is_uncertain = false;
+    if (!has_passed)
+        return false;
+    call->verdict = (struct verdict){.exit = CTL_OK};
+    if (call->only == NULL) {
+        client->cluster.endpoint = *call->endpoint;
+        client->cluster.is_checked = true;
+    }
+    return true;
+}
+
+static void warn_of_refused_nodes(struct client *client, const struct attempts *attempts)
+{
+    for (size_t i = 0; i < client->count; i++) {
+        uint64_t bit = UINT64_C(1) << i;
+
+        if (strcmp(attempts->failures[i].code, WRONG_CLUSTER) != 0 ||
+            (client->cluster.reported & bit) != 0)
+            continue;
+        client->cluster.reported |= bit;
+        say_warning("skipping %s: %s", client->endpoints[i].url, attempts->failures[i].text);
+    }
+}
+
+void cluster_note_attempt(struct client *client, const struct call *call)
+{
+    struct cluster *cluster = &client->cluster;
+    bool has_failed = call->verdict.is_transient;
+
+    if (call->only != NULL || call->is_login)
+        return;
+    /* After a failure or the end of a stream, another node may come to have the same address. */
+    if (has_failed || call->attempts->has_streamed ||
+        strcmp(call->endpoint->url, cluster->endpoint.url) != 0)
+        cluster->is_checked = false;
+    if (!has_failed)
+        cluster->endpoint = *call->endpoint;
+    /* If no endpoint is right, the error names them all. */
+    if (cluster->endpoint.url[0] != '\0')
+        warn_of_refused_nodes(client, call->attempts);
+}
+
+void client_keep_cluster(struct client *client)
+{
+    client->cluster.is_kept = true;
+}
+
+int client_identify_cluster(struct client *client)
+{
+    struct call call = {0};
+    int exit = CTL_OK;
+
+    client_keep_cluster(client);
+    if (client->cluster.is_checked)
+        return CTL_OK;
+    if (client_try(client, &call) != CTL_OK && insists(client))
+        exit = call_report(&call);
+    call_fini(&call);
+    return exit;
+}
