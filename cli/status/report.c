@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/human.h"
 #include "cli/fields.h"
+#include "cli/status/survey.h"
 
 struct facts {
     const json_t *survey, *cluster;
@@ -346,6 +347,44 @@ static json_t *describe_quorum(const struct facts *facts, const struct tally *t)
     return summary;
 }
 
+/* An empty node has no identity to compare yet. */
+static bool is_foreign(const struct facts *facts, const json_t *node)
+{
+    if (field_exists(node, "cluster_name") && field_exists(facts->newest, "cluster_name") &&
+        !field_is(node, "cluster_name", field_text(facts->newest, "cluster_name")))
+        return true;
+    return !report_is_empty_node(node) && !is_same_cluster(node, facts->newest);
+}
+
+/* A member's own address does not count, because from here it may lead to any node. */
+static const char *find_foreign_endpoint(const struct facts *facts)
+{
+    FOR_EACH_JSON (node, json_object_get(facts->survey, "nodes")) {
+        if (survey_lists(facts->survey, node) && is_foreign(facts, node))
+            return field_text(node, "endpoint");
+    }
+    FOR_EACH_JSON (failure, json_object_get(facts->survey, "failures")) {
+        if (survey_lists(facts->survey, failure) && field_is_true(failure, "is_foreign"))
+            return field_text(failure, "endpoint");
+    }
+    return NULL;
+}
+
+/* The report may be of the wrong one of the two clusters, so its verdict says nothing of the other. */
+static void add_foreign_endpoint(json_t *report, const struct facts *facts)
+{
+    const char *endpoint = find_foreign_endpoint(facts);
+
+    if (endpoint == NULL)
+        return;
+    if (field_is(report, "health", "healthy"))
+        json_object_set_new(report, "health", json_string("degraded"));
+    json_object_set_new(report, "summary",
+                        json_sprintf("The endpoints belong to two clusters, and %s is not in this "
+                                     "one. %s",
+                                     endpoint, field_text(report, "summary")));
+}
+
 static void add_health(json_t *report, const struct facts *facts, const json_t *rows)
 {
     const struct tally t = count_members(rows);
@@ -382,6 +421,7 @@ json_t *report_make(const json_t *survey)
     rows = describe_members(&facts);
     copy(report, "cluster", facts.newest, "cluster_name");
     add_health(report, &facts, rows);
+    add_foreign_endpoint(report, &facts);
     copy(report, "leader", facts.cluster, "leader");
     copy(report, "term", facts.cluster != NULL ? facts.cluster : facts.newest, "term");
     copy(report, "leader_for_s", field_find_named(facts.nodes, facts.leader), "leader_for_s");

@@ -134,6 +134,8 @@ static void finish_probe(struct survey *survey, struct probe *probe)
                                     "name", probe->member, "is_silent", verdict->is_silent,
                                     "is_refusal", verdict->code[0] != '\0', "exit", verdict->exit);
 
+        json_object_set_new(failure, "is_foreign",
+                            json_boolean(call_failed_with(&probe->call, WRONG_CLUSTER)));
         field_set_bytes(failure, "error", slice_of(verdict->text));
         json_array_append_new(survey->failures, failure);
     }
@@ -157,11 +159,14 @@ json_t *survey_take(struct client *client)
 {
     struct survey survey = {.client = client, .nodes = json_array(), .failures = json_array()};
     uint64_t started_us = clock_now_us(), until_us = CLIENT_FOREVER;
+    json_t *listed = json_object();
 
-    survey.result =
-        json_pack("{s:o,s:o,s:[]}", "nodes", survey.nodes, "failures", survey.failures, "joining");
-    for (size_t i = 0; i < client->count; i++)
+    survey.result = json_pack("{s:o,s:o,s:o,s:[]}", "nodes", survey.nodes, "failures",
+                              survey.failures, "listed", listed, "joining");
+    for (size_t i = 0; i < client->count; i++) {
+        json_object_set_new(listed, client->endpoints[i].url, json_true());
         ask(&survey, &client->endpoints[i], ASK_NODE);
+    }
     while (client->calls != NULL) {
         struct call *call = client_wait(client, until_us, -1);
 
@@ -196,6 +201,11 @@ int survey_check(const json_t *survey)
             exit = (int)field_u64(failure, "exit");
     }
     return exit;
+}
+
+bool survey_lists(const json_t *survey, const json_t *node)
+{
+    return field_exists(json_object_get(survey, "listed"), field_text(node, "endpoint"));
 }
 
 void survey_warn_of_failures(const json_t *survey)
