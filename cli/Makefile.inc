@@ -79,6 +79,8 @@ libdkvctl_a_SOURCES = \
     cli/ctl/key_set.h \
     cli/ctl/moment.c \
     cli/ctl/pages.c \
+    cli/ctl/target.c \
+    cli/ctl/target.h \
     cli/etcd/auth.c \
     cli/etcd/auth.h \
     cli/etcd/backup.c \
@@ -170,6 +172,8 @@ libdkvctl_a_SOURCES = \
     cli/plan/write.h \
     cli/purge/copies.c \
     cli/purge/copies.h \
+    cli/revert/command.c \
+    cli/revert/command.h \
     cli/revert/compare.c \
     cli/revert/compare.h \
     cli/revert/version.c \

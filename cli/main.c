@@ -10,6 +10,7 @@
 #include "cli/args/help.h"
 #include "cli/client/login.h"
 #include "cli/commands/commands.h"
+#include "cli/ctl/target.h"
 #include "cli/files/stream.h"
 
 static int print_text(FILE *stream, struct buf *text, int exit)
@@ -52,6 +53,21 @@ static int show_help(const struct args *args)
     return print_text(is_wanted ? stdout : stderr, &text, is_wanted ? CTL_OK : CTL_USAGE);
 }
 
+static int open_client(struct ctl *ctl)
+{
+    const struct args *args = &ctl->args;
+    int exit = client_open(&ctl->client, args);
+
+    if (exit != CTL_OK)
+        return exit;
+    ctl->client.is_patient = args->command->is_patient;
+    target_warn(ctl);
+    /* The probes need no token, but the name of the cluster does. */
+    if (args->command->run == run_health && !args->has[FLAG_EXPECTED_CLUSTER])
+        return CTL_OK;
+    return client_login(&ctl->client);
+}
+
 static int dispatch(struct ctl *ctl, const char *const *words, size_t count)
 {
     const struct args *args = &ctl->args;
@@ -73,10 +89,7 @@ static int dispatch(struct ctl *ctl, const char *const *words, size_t count)
         return run_version(ctl);
     if (args->command == NULL || args->has[FLAG_HELP])
         return show_help(args);
-    ctl->client.is_patient = args->command->is_patient;
-    exit = args->command->is_offline ? CTL_OK : client_open(&ctl->client, args);
-    if (exit == CTL_OK && !args->command->is_offline && args->command->run != run_health)
-        exit = client_login(&ctl->client);
+    exit = args->command->is_offline ? CTL_OK : open_client(ctl);
     return exit == CTL_OK ? args->command->run(ctl) : exit;
 }
 
@@ -106,6 +119,7 @@ int main(int argc, char **argv)
         say("%s", ctl->args.config.hint);
     client_close(&ctl->client);
     args_fini(&ctl->args);
+    buf_fini(&ctl->shown_target);
     free(ctl);
     return exit;
 }

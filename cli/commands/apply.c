@@ -1,10 +1,12 @@
 /* diff and apply. */
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "cli/commands/commands.h"
+#include "cli/ctl/target.h"
 #include "cli/plan/write.h"
+#include "cli/revert/command.h"
 #include "cli/settings/diff.h"
-#include "cli/term/escape.h"
 
 static int summarize(const struct ctl *ctl, const struct diff *diff)
 {
@@ -46,45 +48,15 @@ int run_diff(struct ctl *ctl)
 
 /* --- apply --- */
 
-/* Without these flags, a pasted command would go to another cluster. */
-static void add_connection_flags(struct buf *to, const struct args *args)
-{
-    static const enum flag_id ids[] = {FLAG_CONFIG, FLAG_ENDPOINTS,    FLAG_CACERT,
-                                       FLAG_CERT,   FLAG_KEY,          FLAG_TOKEN_FILE,
-                                       FLAG_USER,   FLAG_PASSWORD_FILE};
-
-    for (size_t i = 0; i < sizeof(ids) / sizeof(ids[0]); i++) {
-        if (!args->is_on_command_line[ids[i]])
-            continue;
-        buf_addf(to, " --%s ", flags[ids[i]].name);
-        escape_shell(to, slice_of(args->text[ids[i]]));
-    }
-}
-
 static void print_undo(const struct ctl *ctl, const char *what, const struct diff *diff,
                        uint64_t revision)
 {
-    const struct key_set *excluded = &diff->input.excluded;
     struct dkv_slice prefix = diff->plan.prefix;
-    struct buf command = {0};
+    char *command = revert_command(ctl, prefix, revision, &diff->input.excluded);
 
-    buf_add_text(&command, "dkvctl revert");
-    add_connection_flags(&command, &ctl->args);
-    buf_addf(&command, " --revision %" PRIu64, revision);
-    for (uint32_t i = 0; i < excluded->names.count; i++) {
-        const struct buf *name = &excluded->names.at[i].text;
-
-        if (!key_begins_with(slice_of_buf(name), prefix))
-            continue;
-        buf_add_text(&command, " --exclude ");
-        escape_shell(&command, (struct dkv_slice){name->data + prefix.len, name->len - prefix.len});
-    }
-    buf_addf(&command, "%s --prefix %s", prefix.len == 0 ? " --all" : "",
-             slice_begins_with(prefix, "-") ? "-- " : "");
-    escape_shell(&command, prefix);
     say("To undo %s, with all later changes %s:\n  %s", what,
-        prefix.len == 0 ? "of any key" : "below the prefix", buf_to_text(&command));
-    buf_fini(&command);
+        prefix.len == 0 ? "of any key" : "below the prefix", command);
+    free(command);
 }
 
 static int carry_out(struct ctl *ctl, const struct diff *diff, bool is_one_transaction)
@@ -93,6 +65,7 @@ static int carry_out(struct ctl *ctl, const struct diff *diff, bool is_one_trans
     struct applied done;
     int exit = plan_write(ctl, plan, is_one_transaction, &done);
 
+    target_show(ctl);
     if (done.keys == 0) {
         say("%s", exit == CTL_UNKNOWN ? "It is safe to run apply again." : "Nothing was written.");
         return exit;
@@ -140,8 +113,8 @@ static int follow(struct ctl *ctl, const struct diff *diff)
         say("That takes several transactions, because it exceeds cluster.max_txn_ops or the size "
             "of "
             "one.\nReaders see the steps in between, and the deletes come last.");
-    exit = confirm(ctl->args.has[FLAG_YES], "If one of these keys changes meanwhile, %s.",
-                   is_one_transaction ? "nothing is written" : "apply stops there");
+    exit = target_confirm(ctl, "If one of these keys changes meanwhile, %s.",
+                          is_one_transaction ? "nothing is written" : "apply stops there");
     if (exit == CTL_OK && !is_one_transaction)
         print_undo(ctl, "an interrupted run", diff, diff->revision);
     return exit == CTL_OK ? carry_out(ctl, diff, is_one_transaction) : exit;
@@ -150,10 +123,14 @@ static int follow(struct ctl *ctl, const struct diff *diff)
 int run_apply(struct ctl *ctl)
 {
     struct diff diff;
-    int exit = diff_make(ctl, &diff);
+    int exit;
 
-    if (exit == CTL_OK)
+    client_keep_cluster(&ctl->client);
+    exit = diff_make(ctl, &diff);
+    if (exit == CTL_OK) {
+        target_show(ctl);
         exit = summarize(ctl, &diff);
+    }
     /* main() reports a list that could not be printed, and an error must not follow a write. */
     if (exit == CTL_OK && plan_size(&diff.plan) > 0 && !ferror(stdout))
         exit = follow(ctl, &diff);

@@ -3,6 +3,7 @@
 
 #include "base/minmax.h"
 #include "cli/commands/commands.h"
+#include "cli/ctl/target.h"
 
 enum {
     /* By default a node waits so long for the upload, and only then names its error. */
@@ -49,7 +50,7 @@ static void try_flush(struct ctl *ctl, struct call *call, const char *path)
     }
 }
 
-static int flush(struct ctl *ctl, const char *path)
+static int flush(struct ctl *ctl, const char *path, bool shows_target)
 {
     struct call call = {.method = "POST", .repeat = REPEAT_ALWAYS};
     int exit;
@@ -58,6 +59,8 @@ static int flush(struct ctl *ctl, const char *path)
         skip_silent_nodes(&ctl->client);
     try_flush(ctl, &call, path);
     exit = call_report(&call);
+    if (exit == CTL_OK && shows_target)
+        target_show(ctl);
     if (exit == CTL_OK)
         print_flushed(ctl, call.json);
     call_fini(&call);
@@ -66,14 +69,14 @@ static int flush(struct ctl *ctl, const char *path)
 
 int run_archive_flush(struct ctl *ctl)
 {
-    return flush(ctl, "/archive/flush");
+    return flush(ctl, "/archive/flush", false);
 }
 
 int run_archive_takeover(struct ctl *ctl)
 {
-    int exit = confirm(ctl->args.has[FLAG_YES],
-                       "From now on a recovery gives this cluster. Any other cluster with the same "
-                       "archive.url stops archiving.");
+    int exit = target_confirm(
+        ctl, "From now on a recovery gives this cluster. Any other cluster with the same "
+             "archive.url stops archiving.");
 
-    return exit == CTL_OK ? flush(ctl, "/archive/takeover") : exit;
+    return exit == CTL_OK ? flush(ctl, "/archive/takeover", true) : exit;
 }

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "cli/commands/commands.h"
+#include "cli/ctl/target.h"
 
 enum { KEYS = 1000, SAMPLES_MAX = 100000 };
 
@@ -129,8 +130,12 @@ static void clean_up(struct bench *bench)
     bench->limit = bench->keys;
     bench->end_us = UINT64_MAX;
     run_phase(bench, "Deleting", &failed);
-    if (failed != NULL)
-        say_warning("keys may be left; run: dkvctl del --prefix %s", bench->prefix);
+    if (failed != NULL) {
+        char *command = target_command(bench->ctl, "del", WORDS("--prefix", bench->prefix));
+
+        say_warning("keys may be left; run: %s", command);
+        free(command);
+    }
 }
 
 static void print_table(const struct ctl *ctl, const json_t *results)
@@ -152,9 +157,13 @@ static void print_table(const struct ctl *ctl, const json_t *results)
 
 static int run_phases(struct bench *bench)
 {
-    json_t *results = json_array();
-    int exit;
+    int exit = client_identify_cluster(&bench->ctl->client);
+    json_t *results;
 
+    if (exit != CTL_OK)
+        return exit;
+    target_show(bench->ctl);
+    results = json_array();
     (void)signal(SIGINT, on_signal);
     (void)signal(SIGTERM, on_signal);
     exit = measure(bench, "PUT", results);

@@ -1,7 +1,9 @@
 /* history and compact. */
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "cli/commands/commands.h"
+#include "cli/ctl/target.h"
 
 enum { PAGE_MAX = 1000 };
 
@@ -145,28 +147,38 @@ int run_history(struct ctl *ctl)
     return exit;
 }
 
+static void show_compacted(struct ctl *ctl, const json_t *answer, uint64_t revision)
+{
+    char *purge = target_command(ctl, "purge", NULL);
+
+    target_show(ctl);
+    if (ctl->output == OUTPUT_JSON)
+        print_json(answer);
+    else if (ctl->output == OUTPUT_RAW)
+        printf("%" PRIu64 "\n", revision);
+    else
+        say("Compacted the history before revision %" PRIu64 ". What that revision replaced stays; "
+            "this removes all old values:\n  %s",
+            revision, purge);
+    free(purge);
+}
+
 static int compact(struct ctl *ctl)
 {
     struct call call = {.method = "POST"};
     uint64_t revision = ctl->args.number[FLAG_REVISION];
-    int exit = confirm(ctl->args.has[FLAG_YES],
-                       "This deletes the history before revision %" PRIu64 " on all nodes.\n"
-                       "Those changes can then no longer be watched or reverted.",
-                       revision);
+    int exit = target_confirm(ctl,
+                              "This deletes the history before revision %" PRIu64 " on all nodes.\n"
+                              "Those changes can then no longer be watched or reverted.",
+                              revision);
 
     if (exit != CTL_OK)
         return exit;
     call_path(&call, "/compact", slice_of(""));
     call_query_number(&call, "revision", revision, "");
     exit = client_do(&ctl->client, &call);
-    if (exit == CTL_OK && ctl->output == OUTPUT_JSON)
-        print_json(call.json);
-    else if (exit == CTL_OK && ctl->output == OUTPUT_RAW)
-        printf("%" PRIu64 "\n", revision);
-    else if (exit == CTL_OK)
-        say("Compacted the history before revision %" PRIu64 ". What that revision replaced stays; "
-            "\"dkvctl purge\" removes all old values.",
-            revision);
+    if (exit == CTL_OK)
+        show_compacted(ctl, call.json, revision);
     call_fini(&call);
     return exit;
 }
@@ -196,6 +208,7 @@ int run_compact(struct ctl *ctl)
 {
     int exit;
 
+    client_keep_cluster(&ctl->client);
     if (ctl->args.has[FLAG_TIME] && !ctl->args.has[FLAG_REVISION])
         return compact_by_time(ctl);
     exit = ctl_require_moment(ctl);

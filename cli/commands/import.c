@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "cli/commands/commands.h"
+#include "cli/ctl/target.h"
 #include "cli/import/input.h"
 #include "cli/import/upload.h"
 
@@ -17,16 +18,23 @@ static int warn_of_leased_keys(struct client *client, const struct records *reco
     return exit;
 }
 
-static int write_all(struct client *client, const struct records *records)
+static int write_all(struct ctl *ctl, const struct records *records)
 {
+    struct client *client = &ctl->client;
     bool is_empty = false;
-    int exit = records_check(records, client, &is_empty);
+    int exit;
 
+    client_keep_cluster(client);
+    exit = records_check(records, client, &is_empty);
     if (exit == CTL_OK && !is_empty)
         exit = warn_of_leased_keys(client, records);
-    if (exit == CTL_OK)
-        return upload_records(client, records->spool, records->count);
-    say("Nothing was written.");
+    if (exit != CTL_OK) {
+        say("Nothing was written.");
+        return exit;
+    }
+    target_show(ctl);
+    exit = upload_records(client, records->spool, records->count);
+    target_show(ctl);
     return exit;
 }
 
@@ -56,7 +64,7 @@ int run_import(struct ctl *ctl)
     int exit = import_input_read(&input, &ctl->args);
 
     if (exit == CTL_OK && input.records.spool != NULL && input.records.count > 0)
-        exit = write_all(&ctl->client, &input.records);
+        exit = write_all(ctl, &input.records);
     if (exit == CTL_OK)
         show(ctl, &input, (double)(clock_now_us() - start_us) / 1e6);
     import_input_fini(&input);

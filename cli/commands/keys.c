@@ -1,10 +1,12 @@
 /* get, put and del. */
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "cli/commands/commands.h"
+#include "cli/ctl/target.h"
 #include "cli/files/stream.h"
 #include "cli/import/reader.h"
-#include "cli/term/escape.h"
+#include "cli/revert/command.h"
 
 static json_t *describe_key(const struct ctl *ctl, const struct call *call, bool has_value)
 {
@@ -153,9 +155,9 @@ static int confirm_prefix(struct ctl *ctl)
     if (exit != CTL_OK)
         return exit;
     if (prefix[0] == '\0')
-        return confirm(false, "This deletes every key of the cluster: %" PRIu64 ".", count);
-    return confirm(false, "This deletes %" PRIu64 " key%s with the prefix \"%s\".", count,
-                   human_plural(count), prefix);
+        return target_confirm(ctl, "This deletes every key of the cluster: %" PRIu64 ".", count);
+    return target_confirm(ctl, "This deletes %" PRIu64 " key%s with the prefix \"%s\".", count,
+                          human_plural(count), prefix);
 }
 
 /* 0 if the node does not say. */
@@ -173,16 +175,10 @@ static uint64_t present_revision(struct ctl *ctl)
 
 static void show_undo(const struct ctl *ctl, uint64_t revision)
 {
-    struct buf prefix = {0};
+    char *command = revert_command(ctl, ctl_operand(ctl, 0), revision, NULL);
 
-    if (ctl->args.operands[0][0] == '\0')
-        buf_add_text(&prefix, "--all ");
-    else if (ctl->args.operands[0][0] == '-')
-        buf_add_text(&prefix, "-- ");
-    escape_shell(&prefix, ctl_operand(ctl, 0));
-    say("To undo: dkvctl revert --revision %" PRIu64 " --prefix %s", revision,
-        buf_to_text(&prefix));
-    buf_fini(&prefix);
+    say("To undo: %s", command);
+    free(command);
 }
 
 /* A compaction may have come between, or the token may lack a permission. */
@@ -244,12 +240,15 @@ static int delete_prefix(struct ctl *ctl)
     if (exit == CTL_OK && ctl_operand(ctl, 0).len == 0 && !ctl->args.has[FLAG_ALL])
         exit = say_error(CTL_USAGE, "the prefix is empty; add --all to delete every key");
     if (exit == CTL_OK) {
+        client_keep_cluster(&ctl->client);
         undo = check_undo(ctl);
         exit = confirm_prefix(ctl);
     }
     if (exit == CTL_OK)
         exit = send_delete(ctl, &call, &undo.revision);
     deleted = field_u64(call.json, "deleted");
+    if (exit == CTL_OK)
+        target_show(ctl);
     if (exit == CTL_OK && ctl->output == OUTPUT_JSON)
         print_json(call.json);
     else if (exit == CTL_OK && ctl->output == OUTPUT_RAW)

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "cli/commands/commands.h"
+#include "cli/ctl/target.h"
 #include "conf/units.h"
 
 static struct human milliseconds(const json_t *lease, const char *name)
@@ -68,17 +69,20 @@ int run_lease_revoke(struct ctl *ctl)
     int exit = address_lease(ctl, &call);
     uint64_t keys;
 
+    client_keep_cluster(&ctl->client);
     if (exit == CTL_OK && !ctl->args.has[FLAG_YES])
         exit = client_do(&ctl->client, &call);
     keys = keys_of(call.json);
-    if (exit == CTL_OK)
-        exit = confirm(keys == 0, "This deletes the %" PRIu64 " key%s of the lease %s.", keys,
-                       human_plural(keys), ctl->args.operands[0]);
+    if (exit == CTL_OK && keys > 0)
+        exit = target_confirm(ctl, "This deletes the %" PRIu64 " key%s of the lease %s.", keys,
+                              human_plural(keys), ctl->args.operands[0]);
     call.method = "DELETE";
     /* An idempotency key would take the lease's place in cluster.max_deadlines. */
     call.repeat = REPEAT_DELETE;
     if (exit == CTL_OK)
         exit = client_do(&ctl->client, &call);
+    if (exit == CTL_OK)
+        target_show(ctl);
     if (exit == CTL_OK && ctl->output == OUTPUT_JSON)
         ctl_print_new(json_pack("{s:s}", "id", ctl->args.operands[0]));
     else if (exit == CTL_OK && term_is_terminal(stderr))

@@ -241,6 +241,7 @@ int run_export(struct ctl *ctl)
                         .progress = term_is_terminal(stdout) ? NULL : &progress};
     int exit = export_open(&exporter, &ctl->args, ctl_operand(ctl, 0));
 
+    client_keep_cluster(&ctl->client);
     progress_start(&progress, "Exporting", "keys", 0);
     if (exit == CTL_OK)
         exit = walk_pages(&walk);

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/guard.h"
+#include "cli/ctl/target.h"
 
 enum {
     RENEW_PERCENT = 25,
@@ -139,7 +140,7 @@ static int run_command(struct lock *lock, bool *is_lost_out)
 
     snprintf(fence, sizeof(fence), "%" PRIu64, lock->fence);
     if (setenv("DKVCTL_FENCE", fence, 1) != 0 || setenv("DKVCTL_LEASE", lock->lease, 1) != 0 ||
-        setenv("DKVCTL_LOCK", lock->name, 1) != 0 ||
+        setenv("DKVCTL_LOCK", lock->name, 1) != 0 || !target_export_lock(lock->ctl) ||
         !guard_start(&guard, argv, lock->renewed_us + part_of_ttl(lock, TERMINATE_PERCENT),
                      part_of_ttl(lock, KILL_PERCENT - TERMINATE_PERCENT)))
         return say_error(CTL_FAILED, "cannot start %s: %s", argv[0], strerror(errno));
@@ -192,6 +193,7 @@ int run_lock(struct ctl *ctl)
     int exit = ctl_check_name(ctl, "name of the lock");
     bool is_lost;
 
+    client_keep_cluster(&ctl->client);
     lock.ttl_us -= lock.ttl_us % 1000;
     if (exit == CTL_OK)
         exit = acquire(&lock);

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "cli/commands/commands.h"
+#include "cli/ctl/target.h"
 
 static void print_members(const struct ctl *ctl, const json_t *answer)
 {
@@ -84,9 +85,12 @@ static int change(struct ctl *ctl, struct call *call, json_t *body)
     if (ctl->args.has[FLAG_FORCE])
         call_query(call, "force", slice_of("yes"));
     allow_for_slow_disks(ctl, call);
+    client_keep_cluster(&ctl->client);
     exit = json_is_null(body) ? client_do(&ctl->client, call) : ctl_send_json(ctl, call, body);
-    if (exit == CTL_OK)
+    if (exit == CTL_OK) {
+        target_show(ctl);
         print_members(ctl, call->json);
+    }
     call_fini(call);
     return exit;
 }
@@ -127,10 +131,10 @@ int run_members_remove(struct ctl *ctl)
     int exit = ctl_check_name(ctl, "name");
 
     if (exit == CTL_OK)
-        exit = confirm(ctl->args.has[FLAG_YES],
-                       "This removes %s from the cluster. It exits, and can only join again "
-                       "without its data.%s",
-                       name, risk_of(ctl));
+        exit = target_confirm(ctl,
+                              "This removes %s from the cluster. It exits, and can only join again "
+                              "without its data.%s",
+                              name, risk_of(ctl));
     if (exit != CTL_OK)
         return exit;
     avoid_member(ctl, name);
@@ -164,7 +168,8 @@ int run_members_replace(struct ctl *ctl)
 {
     struct call call = {.method = "POST", .repeat = REPEAT_NEVER};
     const char *old = ctl->args.operands[0], *new = ctl->args.operands[1];
-    int exit = confirm(ctl->args.has[FLAG_YES],
+    int exit =
+        target_confirm(ctl,
                        "This removes %s from the cluster, and gives its place to the node that "
                        "asks to join as %s.%s",
                        old, new != NULL ? new : old, risk_of(ctl));
@@ -184,10 +189,13 @@ int run_leader_transfer(struct ctl *ctl)
 
     call_path(&call, "/cluster/leader", slice_of(""));
     allow_for_slow_disks(ctl, &call);
+    client_keep_cluster(&ctl->client);
     exit = name == NULL ? client_do(&ctl->client, &call)
                         : ctl_send_json(ctl, &call, json_pack("{s:s}", "name", name));
-    if (exit == CTL_OK)
+    if (exit == CTL_OK) {
+        target_show(ctl);
         print_leader(ctl, call.json);
+    }
     call_fini(&call);
     return exit;
 }

@@ -1,8 +1,10 @@
 /* purge and purge status. The members do the work by themselves, and these commands watch it. */
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "base/clock.h"
 #include "cli/commands/commands.h"
+#include "cli/ctl/target.h"
 #include "cli/purge/copies.h"
 #include "cli/term/progress.h"
 
@@ -94,8 +96,10 @@ static int await_members(struct ctl *ctl, uint64_t revision, struct watch *w)
     return exit;
 }
 
-static int name_unfinished(const json_t *members)
+static int name_unfinished(const struct ctl *ctl, const json_t *members)
 {
+    char *command = target_command(ctl, "purge status", NULL);
+
     FOR_EACH_JSON (member, members) {
         const char *name = field_text(member, "name");
 
@@ -107,8 +111,9 @@ static int name_unfinished(const json_t *members)
         else if (!field_is(member, "state", "done"))
             say("%s purges when it has caught up with a leader.", name);
     }
-    return say_error(CTL_FAILED,
-                     "old values may be left; check again with \"dkvctl purge status\"");
+    say_error(CTL_FAILED, "old values may be left; check again with: %s", command);
+    free(command);
+    return CTL_FAILED;
 }
 
 static int report(struct ctl *ctl, json_t *answer)
@@ -124,10 +129,18 @@ static int report(struct ctl *ctl, json_t *answer)
                 "All members have purged what was overwritten or deleted before revision %" PRIu64
                 ".\n",
                 field_u64(answer, "revision"));
-        copies_print(answer);
+        copies_print(ctl, answer);
     }
     (void)fflush(stdout);
-    return is_done ? exit : name_unfinished(json_object_get(answer, "members"));
+    return is_done ? exit : name_unfinished(ctl, json_object_get(answer, "members"));
+}
+
+static void say_how_to_follow(const struct ctl *ctl)
+{
+    char *command = target_command(ctl, "purge status", NULL);
+
+    say("The purge goes on, and this shows it: %s", command);
+    free(command);
 }
 
 static int follow(struct ctl *ctl, uint64_t revision)
@@ -136,7 +149,7 @@ static int follow(struct ctl *ctl, uint64_t revision)
     int exit = await_members(ctl, revision, &w);
 
     if (exit != CTL_OK && revision != 0)
-        say("The purge goes on; \"dkvctl purge status\" shows it.");
+        say_how_to_follow(ctl);
     else if (exit == CTL_OK && field_u64(w.answer, "revision") == 0)
         exit = say_error(CTL_NOT_FOUND, "this cluster has had no purge");
     else if (exit == CTL_OK)
@@ -152,14 +165,15 @@ static int follow(struct ctl *ctl, uint64_t revision)
 int run_purge(struct ctl *ctl)
 {
     struct call call = {.method = "POST"};
-    int exit = confirm(ctl->args.has[FLAG_YES],
-                       "This removes every overwritten or deleted value from all members, so no "
-                       "earlier change can be reverted.\n"
-                       "One node at a time rewrites its storage, and on rocksdb its clients wait.");
+    int exit = target_confirm(
+        ctl, "This removes every overwritten or deleted value from all members, so no "
+             "earlier change can be reverted.\n"
+             "One node at a time rewrites its storage, and on rocksdb its clients wait.");
 
     if (exit == CTL_OK)
         exit = ask(ctl, &call);
     if (exit == CTL_OK) {
+        target_show(ctl);
         say("The purge has begun at revision %" PRIu64 ", and goes on if you interrupt this.",
             field_u64(call.json, "revision"));
         exit = follow(ctl, field_u64(call.json, "revision"));
@@ -170,5 +184,6 @@ int run_purge(struct ctl *ctl)
 
 int run_purge_status(struct ctl *ctl)
 {
+    client_keep_cluster(&ctl->client);
     return follow(ctl, 0);
 }

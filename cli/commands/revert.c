@@ -1,6 +1,7 @@
 #include <inttypes.h>
 
 #include "cli/commands/commands.h"
+#include "cli/ctl/target.h"
 #include "cli/plan/write.h"
 #include "cli/revert/compare.h"
 
@@ -21,6 +22,7 @@ static int carry_out(struct ctl *ctl, const struct revert *revert, bool is_one_t
     struct applied done;
     int exit = plan_write(ctl, &revert->plan, is_one_transaction, &done);
 
+    target_show(ctl);
     if (done.keys > 0)
         say("Reverted %" PRIu64 " key%s in %" PRIu64 " transaction%s, at revision %" PRIu64
             ". Before that the revision was %" PRIu64 ".",
@@ -43,6 +45,8 @@ static int follow(struct ctl *ctl, const struct revert *revert)
     bool is_one_transaction;
     int exit;
 
+    if (plan_size(plan) == 0 || ctl->args.has[FLAG_PLAN_ONLY])
+        target_show(ctl);
     if (skipped > 0)
         say_warning("skipping %" PRIu64 " key%s; \"dkvctl history\" has the earlier values",
                     skipped, human_plural(skipped));
@@ -69,7 +73,7 @@ static int follow(struct ctl *ctl, const struct revert *revert)
     describe(revert, is_one_transaction);
     if (ctl->args.has[FLAG_PLAN_ONLY])
         return CTL_OK;
-    exit = confirm(ctl->args.has[FLAG_YES], "Keys that change meanwhile stay as they are.");
+    exit = target_confirm(ctl, "Keys that change meanwhile stay as they are.");
     return exit == CTL_OK ? carry_out(ctl, revert, is_one_transaction) : exit;
 }
 
@@ -80,6 +84,7 @@ int run_revert(struct ctl *ctl)
 
     if (exit == CTL_OK && ctl->args.has[FLAG_EXCLUDE] && !ctl->args.has[FLAG_PREFIX])
         exit = say_error(CTL_USAGE, "--exclude names keys below a prefix, so it needs --prefix");
+    client_keep_cluster(&ctl->client);
     /* An unset variable in a script must not revert everything, even with --yes. */
     if (exit == CTL_OK && ctl_operand(ctl, 0).len == 0 && !ctl->args.has[FLAG_ALL])
         exit = say_error(CTL_USAGE, "the prefix is empty; add --all to revert every key");

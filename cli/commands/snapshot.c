@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/slice.h"
 #include "cli/commands/commands.h"
+#include "cli/ctl/target.h"
 #include "cli/etcd/copy.h"
 #include "cli/etcd/file/convert.h"
 #include "cli/files/backup_file.h"
@@ -297,14 +298,14 @@ static int confirm_restore(struct ctl *ctl, const struct backup *backup)
     if (!ctl->args.has[FLAG_YES])
         exit = client_do(&ctl->client, &call);
     if (exit == CTL_OK && !ctl->args.has[FLAG_YES])
-        exit = confirm(false,
-                       "This replaces the %" PRIu64 " keys%s of the cluster %s at %s\n"
-                       "with the %" PRIu64 " keys that the cluster %s had at %s.\n"
-                       "Leases and locks are replaced too, and their holders are not told.",
-                       field_u64(call.json, "keys"),
-                       ctl->args.has[FLAG_WITH_TOKENS] ? " and the tokens" : "",
-                       field_text(call.json, "cluster_name"), call.endpoint->url, backup->info.keys,
-                       backup->info.cluster, time_of(backup).text);
+        exit = target_confirm(ctl,
+                              "This replaces the %" PRIu64 " keys%s of the cluster %s at %s\n"
+                              "with the %" PRIu64 " keys that the cluster %s had at %s.\n"
+                              "Leases and locks are replaced too, and their holders are not told.",
+                              field_u64(call.json, "keys"),
+                              ctl->args.has[FLAG_WITH_TOKENS] ? " and the tokens" : "",
+                              field_text(call.json, "cluster_name"), call.endpoint->url,
+                              backup->info.keys, backup->info.cluster, time_of(backup).text);
     call_fini(&call);
     return exit;
 }
@@ -385,8 +386,10 @@ static int upload(struct ctl *ctl, FILE *file, uint64_t size)
     progress.afterwards = "Waiting for the cluster to restore";
     exit = client_do(&ctl->client, &call);
     progress_finish(&progress);
-    if (exit == CTL_OK)
+    if (exit == CTL_OK) {
+        target_show(ctl);
         show_restored(ctl, call.json);
+    }
     call_fini(&call);
     return exit;
 }
@@ -401,6 +404,7 @@ static int restore(struct ctl *ctl, FILE *file, const char *path)
 
     if (is_pipe && copy == NULL)
         return backup_file_refuse_copy(path);
+    client_keep_cluster(&ctl->client);
     exit = verify(file, path, copy, &backup);
     if (exit == CTL_OK)
         exit = confirm_restore(ctl, &backup);

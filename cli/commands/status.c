@@ -1,10 +1,50 @@
+#include <stdlib.h>
+#include <string.h>
+
 #include "base/clock.h"
 #include "cli/commands/commands.h"
+#include "cli/ctl/target.h"
 #include "cli/init/recoverable.h"
 #include "cli/status/report.h"
 #include "cli/status/survey.h"
 
 enum { INTERVAL_US = 2000000 };
+
+/* Later commands need one of the endpoints, because a file's credentials go only to those. */
+static void take_target(struct client *client, const json_t *survey, const json_t *report)
+{
+    struct cluster *cluster = &client->cluster;
+
+    FOR_EACH_JSON (member, json_object_get(report, "members")) {
+        if (!survey_lists(survey, member))
+            continue;
+        (void)snprintf(cluster->endpoint.url, sizeof(cluster->endpoint.url), "%s",
+                       field_text(member, "endpoint"));
+        if (cluster->name[0] == '\0')
+            (void)snprintf(cluster->name, sizeof(cluster->name), "%s",
+                           field_text(report, "cluster"));
+        return;
+    }
+}
+
+/* The report knows no flags, so those that reach its cluster go into the steps that name a node. */
+static void complete_commands(const struct ctl *ctl, json_t *steps)
+{
+    FOR_EACH_JSON (step, steps) {
+        const char *text = json_string_value(step), *at = strstr(text, "\"dkvctl members ");
+        char verb[16], node[64], name[32], *command;
+        int len = 0;
+
+        if (at == NULL ||
+            sscanf(at, "\"dkvctl members %15[a-z] %63[^\"]\"%n", verb, node, &len) != 2 || len == 0)
+            continue;
+        (void)snprintf(name, sizeof(name), "members %s", verb);
+        command = target_command(ctl, name, WORDS(node));
+        json_array_set_new(steps, step_index,
+                           json_sprintf("%.*s\"%s\"%s", (int)(at - text), text, command, at + len));
+        free(command);
+    }
+}
 
 static int show(struct ctl *ctl, const json_t *survey)
 {
@@ -17,10 +57,13 @@ static int show(struct ctl *ctl, const json_t *survey)
         return exit;
     report = report_make(survey);
     recoverable_add_warning(ctl, report);
-    if (ctl->output == OUTPUT_JSON)
+    take_target(&ctl->client, survey, report);
+    if (ctl->output == OUTPUT_JSON) {
         print_json(report);
-    else
+    } else {
+        complete_commands(ctl, json_object_get(report, "next_steps"));
         report_print(report, ctl->output == OUTPUT_RAW);
+    }
     exit = field_is(report, "health", "healthy") ? CTL_OK : CTL_UNHEALTHY;
     json_decref(report);
     return exit;
@@ -30,6 +73,8 @@ int run_status(struct ctl *ctl)
 {
     bool repeats = ctl->args.has[FLAG_WATCH], is_table = ctl->output == OUTPUT_TABLE;
 
+    if (repeats)
+        client_keep_cluster(&ctl->client);
     for (;;) {
         json_t *survey = survey_take(&ctl->client);
         int exit;

@@ -1,4 +1,5 @@
 #include "cli/commands/commands.h"
+#include "cli/ctl/target.h"
 #include "cli/status/writers.h"
 
 static void say_warnings(const json_t *token)
@@ -37,14 +38,15 @@ static int confirm_replacement(struct ctl *ctl, struct call *call)
         return CTL_OK;
     if (call->verdict.exit != CTL_OK)
         return call_report(call);
-    return confirm(false, "The token %s exists. This replaces it, and revokes its secret.",
-                   ctl->args.operands[0]);
+    return target_confirm(ctl, "The token %s exists. This replaces it, and revokes its secret.",
+                          ctl->args.operands[0]);
 }
 
-static void show_created(const struct ctl *ctl, const json_t *token)
+static void show_created(struct ctl *ctl, const json_t *token)
 {
     bool has_secret = field_exists(token, "token"), expires = field_exists(token, "expires");
 
+    target_show(ctl);
     say_warnings(token);
     if (ctl->output == OUTPUT_JSON) {
         print_json(token);
@@ -66,6 +68,7 @@ int run_token_create(struct ctl *ctl)
     struct call call = {0};
     int exit = ctl_check_name(ctl, "name");
 
+    client_keep_cluster(&ctl->client);
     call_path(&call, "/access/tokens/", ctl_operand(ctl, 0));
     if (exit == CTL_OK)
         exit = ctl_check_exclusive(ctl, FLAG_TOKEN_TTL, FLAG_EXPIRES);
@@ -132,10 +135,12 @@ int run_token_revoke(struct ctl *ctl)
 
     call_path(&call, "/access/tokens/", slice_of(name));
     if (exit == CTL_OK)
-        exit = confirm(ctl->args.has[FLAG_YES],
-                       "This revokes the token %s. Its clients are refused within a second.", name);
+        exit = target_confirm(
+            ctl, "This revokes the token %s. Its clients are refused within a second.", name);
     if (exit == CTL_OK)
         exit = client_do(&ctl->client, &call);
+    if (exit == CTL_OK)
+        target_show(ctl);
     if (exit == CTL_OK && ctl->output == OUTPUT_JSON)
         ctl_print_new(json_pack("{s:s}", "name", name));
     else if (exit == CTL_OK)

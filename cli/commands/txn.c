@@ -2,6 +2,7 @@
 
 #include "base/typed.h"
 #include "cli/commands/commands.h"
+#include "cli/ctl/target.h"
 #include "cli/files/stream.h"
 
 enum { TXN_MAX_BYTES = 64 << 20 };
@@ -48,11 +49,29 @@ static void print_results(const struct ctl *ctl, const json_t *results)
     grid_finish(&grid);
 }
 
-static int show(const struct ctl *ctl, const json_t *answer)
+static uint64_t count_changed_keys(const json_t *results)
+{
+    uint64_t count = 0;
+
+    FOR_EACH_JSON (result, results) {
+        if (field_exists(result, "deleted"))
+            count += field_u64(result, "deleted");
+        else if (!field_exists(result, "items"))
+            count++;
+    }
+    return count;
+}
+
+static int show(struct ctl *ctl, const json_t *answer)
 {
     bool has_succeeded = field_is_true(answer, "succeeded");
     const json_t *results = json_object_get(answer, "results");
 
+    /* The name is asked only now, so that a compare-and-swap takes one round trip, as a put does. */
+    if (count_changed_keys(results) > 1) {
+        (void)client_identify_cluster(&ctl->client);
+        target_show(ctl);
+    }
     if (ctl->output == OUTPUT_JSON) {
         print_json(answer);
     } else {

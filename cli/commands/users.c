@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "cli/client/login.h"
 #include "cli/commands/commands.h"
+#include "cli/ctl/target.h"
 #include "cli/status/writers.h"
 #include "conf/units.h"
 
@@ -40,11 +41,14 @@ static int change(struct ctl *ctl, const char *method, const char *pattern, json
     const char *name = ctl->args.count > 0 ? ctl->args.operands[0] : NULL;
     int exit = set_path(ctl, &call, pattern);
 
+    client_keep_cluster(&ctl->client);
     if (exit != CTL_OK)
         json_decref(body);
     else
         exit =
             json_is_null(body) ? client_do(&ctl->client, &call) : ctl_send_json(ctl, &call, body);
+    if (exit == CTL_OK)
+        target_show(ctl);
     if (exit == CTL_OK && ctl->output == OUTPUT_JSON)
         ctl_print_new(json_pack("{s:s*}", "name", name));
     else if (exit == CTL_OK)
@@ -176,8 +180,8 @@ int run_user_revoke(struct ctl *ctl)
 
 int run_user_delete(struct ctl *ctl)
 {
-    int exit = confirm(ctl->args.has[FLAG_YES], "This deletes the user %s, and ends its logins.",
-                       ctl->args.operands[0]);
+    int exit = target_confirm(ctl, "This deletes the user %s, and ends its logins.",
+                              ctl->args.operands[0]);
 
     if (exit != CTL_OK)
         return exit;
@@ -282,9 +286,8 @@ int run_role_revoke(struct ctl *ctl)
 
 int run_role_delete(struct ctl *ctl)
 {
-    int exit =
-        confirm(ctl->args.has[FLAG_YES], "This deletes the role %s, and takes it from its users.",
-                ctl->args.operands[0]);
+    int exit = target_confirm(ctl, "This deletes the role %s, and takes it from its users.",
+                              ctl->args.operands[0]);
 
     if (exit != CTL_OK)
         return exit;
@@ -300,9 +303,8 @@ int run_auth_enable(struct ctl *ctl)
 
 int run_auth_disable(struct ctl *ctl)
 {
-    int exit =
-        confirm(ctl->args.has[FLAG_YES],
-                "This opens all keys to everybody who reaches a node with access.mode = off.");
+    int exit = target_confirm(
+        ctl, "This opens all keys to everybody who reaches a node with access.mode = off.");
 
     if (exit != CTL_OK)
         return exit;
@@ -330,9 +332,14 @@ int run_auth_status(struct ctl *ctl)
 int run_auth_login(struct ctl *ctl)
 {
     const char *token;
+    int exit;
 
     if (!ctl->args.has[FLAG_USER])
         return say_error(CTL_USAGE, "name the user with --user");
+    /* No other request follows the login, so none would check the cluster. */
+    exit = ctl->args.has[FLAG_EXPECTED_CLUSTER] ? client_identify_cluster(&ctl->client) : CTL_OK;
+    if (exit != CTL_OK)
+        return exit;
     if (ctl->client.authorization == NULL)
         return say_error(CTL_FAILED, "authentication is not enabled, so no token is needed");
     token = strrchr(ctl->client.authorization, ' ') + 1;

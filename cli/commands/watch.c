@@ -276,6 +276,7 @@ int run_watch(struct ctl *ctl)
     int exit = ctl->args.has[FLAG_PREFIX] ? CTL_OK : ctl_check_name(ctl, "key");
 
     watch.call = (struct call){.on_data = on_data, .context = &watch, .wait_us = HEARTBEAT_US};
+    client_keep_cluster(&ctl->client);
     reported_init(&watch.reported);
     /* An earlier run may have seen the key, so its absence is reported as a delete. */
     if (!ctl->args.has[FLAG_PREFIX] && (watch.position != 0 || ctl->args.operands[1] != NULL))

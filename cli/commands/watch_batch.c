@@ -58,6 +58,7 @@ static uint64_t find_newest_change(struct watch_batch *batch, uint64_t position)
     uint64_t newest = 0;
 
     batch->client.current = ctl->client.current;
+    batch->client.cluster = ctl->client.cluster;
     do {
         call_path(&call, "/history/?keys=1&limit=1", slice_of(""));
         call_query(&call, ctl->args.has[FLAG_PREFIX] ? "prefix" : "key", ctl_operand(ctl, 0));

@@ -15,6 +15,11 @@ struct ctl {
     struct args args;
     struct client client;
     enum output output;
+    /* While a command works on the directory of a cluster, that is its target.  Both are borrowed. */
+    struct {
+        const char *path, *cluster;
+    } directory;
+    struct buf shown_target;
 };
 
 /* Empty if it was not given. */

@@ -2,6 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/ctl/target.h"
 #include "cli/init/revocation.h"
 #include "setup/bundle.h"
 
@@ -27,7 +28,7 @@ static void print_admission(const struct directory *d, const char *command, cons
     if (topology_is_for(d->topology, "kubernetes"))
         return;
     printf("Once %s runs, let it in:\n", name);
-    directory_print_command(d, command, name);
+    directory_print_command(d, command, WORDS(name));
 }
 
 static void print_added(const struct directory *d, const char *name)
@@ -101,7 +102,7 @@ static void print_revoked(const struct directory *d, const struct remote *remote
     }
     if (field_find_named(remote->members, name) != NULL) {
         printf("%s is still a member. Remove it:\n", name);
-        directory_print_command(d, "members remove", name);
+        directory_print_command(d, "members remove", WORDS(name));
     }
 }
 
@@ -199,8 +200,7 @@ static void print_moved(const struct directory *d, const char *name)
         printf("Restart the other node too; until then there is no leader.\n");
     printf("Once %s runs, record its address:\n", name);
     topology_add_address(&address, topology_find(d->topology, "nodes", name), "peer");
-    directory_print_command(d, path_format("members add %s --peer", name).text,
-                            path_for_shell(buf_to_text(&address)).text);
+    directory_print_command(d, "members add", WORDS(name, "--peer", buf_to_text(&address)));
     buf_fini(&address);
     if (json_array_size(json_object_get(d->topology, "clients")) > 0)
         printf("Give the clients the new address.\n");
@@ -309,7 +309,7 @@ static int revoke_known(struct ctl *ctl, struct directory *d, struct remote *rem
     if (!is_node &&
         (topology_check_name(name, NULL) != DKV_OK || !revocation_has_target(d, remote, name)))
         return say_error(CTL_NOT_FOUND, "%s has no node or client %s", d->path.text, name);
-    exit = confirm(ctl->args.has[FLAG_YES], "This revokes all certificates of %s.", name);
+    exit = target_confirm(ctl, "This revokes all certificates of %s.", name);
     if (exit != CTL_OK)
         return exit;
     topology_remove(d->topology, is_node ? "nodes" : "clients", name);

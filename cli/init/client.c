@@ -3,6 +3,7 @@
 #include <time.h>
 
 #include "base/text.h"
+#include "cli/ctl/target.h"
 #include "cli/init/remote.h"
 
 struct program {
@@ -122,8 +123,21 @@ static bool has_expired(const json_t *token)
            timegm(&parts) <= time(NULL);
 }
 
+static int refuse_expired(const struct directory *d, const char *name)
+{
+    char *command = directory_command(d, "token revoke", WORDS(name));
+
+    say_error(CTL_FAILED,
+              "nothing was issued: the token %s has expired; revoke it, and repeat this with its "
+              "rules:\n  %s",
+              name, command);
+    free(command);
+    return CTL_FAILED;
+}
+
 /* A client that exists keeps its rules unless new ones are given, so a renewal never widens them. */
-static int put_token(struct ctl *ctl, struct call *call, const char *name)
+static int put_token(struct ctl *ctl, const struct directory *d, struct call *call,
+                     const char *name)
 {
     int exit = client_try(&ctl->client, call);
 
@@ -139,10 +153,7 @@ static int put_token(struct ctl *ctl, struct call *call, const char *name)
         return say_error(CTL_FAILED, "the cluster has another token named %s; take another name",
                          name);
     if (exit == CTL_OK && has_expired(call->json))
-        return say_error(CTL_FAILED,
-                         "nothing was issued: the token %s has expired; run \"dkvctl token revoke "
-                         "%s\", and repeat this with its rules",
-                         name, name);
+        return refuse_expired(d, name);
     if (exit == CTL_NOT_FOUND && ctl->args.count == 1)
         exit = find_user(ctl, name);
     if (exit != CTL_NOT_FOUND && ctl->args.count == 1)
@@ -163,7 +174,7 @@ static int grant(struct ctl *ctl, struct directory *d, const char *name)
 
     call_path(&call, "/access/tokens/", slice_of(name));
     if (exit == CTL_OK)
-        exit = put_token(ctl, &call, name);
+        exit = put_token(ctl, d, &call, name);
     if (exit == CTL_OK && field_exists(call.json, "rules"))
         say_permissions("token", call.json, "rules");
     call_fini(&call);

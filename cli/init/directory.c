@@ -9,6 +9,7 @@
 #include "base/address.h"
 #include "base/error.h"
 #include "base/mem.h"
+#include "cli/ctl/target.h"
 #include "cli/init/kubernetes.h"
 #include "cli/init/render.h"
 #include "setup/bundle.h"
@@ -144,6 +145,30 @@ int directory_open(struct directory *d)
     return exit;
 }
 
+/* An exported DKVCTL_CLUSTER guards the directories of other clusters too. */
+static int run_as_target(struct ctl *ctl, struct directory *d, directory_change_fn *change)
+{
+    const char *name = field_text(d->topology, "cluster");
+    const char *expected = ctl->args.text[FLAG_EXPECTED_CLUSTER];
+    char *path = realpath(d->path.text, NULL);
+    int exit;
+
+    ctl->directory.path = path != NULL ? path : d->path.text;
+    ctl->directory.cluster = name;
+    if (expected != NULL && strcmp(expected, name) != 0) {
+        exit = say_error(CTL_USAGE,
+                         "%s belongs to the cluster %s, but this command is for the cluster %s",
+                         ctl->directory.path, name, expected);
+    } else {
+        target_warn(ctl);
+        target_show(ctl);
+        exit = change(ctl, d);
+    }
+    ctl->directory.path = ctl->directory.cluster = NULL;
+    free(path);
+    return exit;
+}
+
 static int run(struct ctl *ctl, directory_change_fn *change, bool needs_key)
 {
     struct directory *d = directory_new(ctl);
@@ -155,7 +180,7 @@ static int run(struct ctl *ctl, directory_change_fn *change, bool needs_key)
                          "\"dkvctl bundle rotate-ca\"",
                          directory_path(d, "ca/ca.key").text);
     if (exit == CTL_OK)
-        exit = change(ctl, d);
+        exit = run_as_target(ctl, d, change);
     directory_free(d);
     return exit;
 }
@@ -310,11 +335,14 @@ static void print_machine(const struct directory *d, const json_t *node)
 struct path directory_sync_command(const struct directory *d)
 {
     const char *name = field_text(d->topology, "cluster");
+    const char *values[FLAG_COUNT] = {[FLAG_DIR] = d->path.text};
+    char *sync = target_command_with(values, "bundle sync", WORDS("-"));
+    struct path pipeline = path_format(
+        "kubectl%s get secret %s-tls %s-token %s-archive --ignore-not-found -o json | %s",
+        kubernetes_namespace_flag(d->topology).text, name, name, name, sync);
 
-    return path_format("kubectl%s get secret %s-tls %s-token %s-archive --ignore-not-found -o json "
-                       "| dkvctl bundle sync --dir %s -",
-                       kubernetes_namespace_flag(d->topology).text, name, name, name,
-                       path_for_shell(d->path.text).text);
+    free(sync);
+    return pipeline;
 }
 
 void directory_print_install(const struct directory *d, const char *node, bool is_running)
@@ -345,12 +373,31 @@ void directory_print_install(const struct directory *d, const char *node, bool i
     }
 }
 
-void directory_print_command(const struct directory *d, const char *command, const char *operand)
+char *directory_command(const struct directory *d, const char *name, const char *const *words)
 {
-    if (topology_is_for(d->topology, "kubernetes"))
-        printf("  kubectl%s exec -it %s-0 -- dkvctl", kubernetes_namespace_flag(d->topology).text,
-               field_text(d->topology, "cluster"));
-    else
-        printf("  dkvctl --config %s", shell_path(d, DIRECTORY_ADMIN).text);
-    printf(" %s%s%s\n", command, operand[0] != '\0' ? " " : "", operand);
+    const char *cluster = field_text(d->topology, "cluster");
+    const struct path config = directory_path(d, DIRECTORY_ADMIN);
+    const char *values[FLAG_COUNT] = {0};
+    struct buf line = {0};
+    char *command;
+
+    if (!topology_is_for(d->topology, "kubernetes")) {
+        values[FLAG_CONFIG] = config.text;
+        values[FLAG_EXPECTED_CLUSTER] = cluster;
+        return target_command_with(values, name, words);
+    }
+    /* The pod selects the cluster, and its dkvctl may be too old for --cluster. */
+    command = target_command_with(values, name, words);
+    buf_addf(&line, "kubectl%s exec -it %s-0 -- %s", kubernetes_namespace_flag(d->topology).text,
+             cluster, command);
+    free(command);
+    return buf_to_text(&line);
+}
+
+void directory_print_command(const struct directory *d, const char *name, const char *const *words)
+{
+    char *command = directory_command(d, name, words);
+
+    printf("  %s\n", command);
+    free(command);
 }

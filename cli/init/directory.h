@@ -79,7 +79,8 @@ void directory_warn_of_hosts(const struct directory *d);
 void directory_print_install(const struct directory *d, const char *node, bool is_running);
 /* The pipeline that takes the Secrets of a release into its directory. */
 struct path directory_sync_command(const struct directory *d);
-/* Prints a dkvctl command that asks this cluster. */
-void directory_print_command(const struct directory *d, const char *command, const char *operand);
+/* Gives a dkvctl command that asks this cluster, as target_command does; or prints it. */
+char *directory_command(const struct directory *d, const char *name, const char *const *words);
+void directory_print_command(const struct directory *d, const char *name, const char *const *words);
 
 #endif

@@ -309,7 +309,7 @@ static void print_next(const struct directory *d)
     if (topology_is_for(d->topology, "kubernetes"))
         print_helm(d->topology);
     puts("Then:");
-    directory_print_command(d, "status", "");
+    directory_print_command(d, "status", NULL);
 }
 
 static int init_new(const struct ctl *ctl)

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "cli/certs/cross.h"
+#include "cli/ctl/target.h"
 #include "cli/init/rotation.h"
 
 enum { POLL_US = 500000, SETTLE_US = 3000000, REPETITION_S = 86400 };
@@ -25,6 +26,15 @@ static void warn_of_restarts(const struct directory *d)
                 "and all clients with a token or a password",
                 directory_path(d, "ca/ca.pem").text, buf_to_text(&names));
     buf_fini(&names);
+}
+
+static void print_repetition(const struct directory *d)
+{
+    const char *values[FLAG_COUNT] = {[FLAG_DIR] = d->path.text};
+    char *command = target_command_with(values, "bundle rotate-ca", NULL);
+
+    printf("Then run \"%s\" again.\n", command);
+    free(command);
 }
 
 static void print_step(const struct ctl *ctl, const struct directory *d)
@@ -62,7 +72,7 @@ static void print_step(const struct ctl *ctl, const struct directory *d)
     }
     if (step != ROTATION_CLIENTS)
         directory_print_install(d, NULL, true);
-    printf("Then run \"dkvctl bundle rotate-ca --dir %s\" again.\n", path.text);
+    print_repetition(d);
 }
 
 static bool lacks_new_ca(const struct directory *d)
@@ -102,7 +112,7 @@ static int take_step(const struct ctl *ctl, struct directory *d, enum topology_r
     return exit;
 }
 
-static int begin(const struct ctl *ctl, struct directory *d)
+static int begin(struct ctl *ctl, struct directory *d)
 {
     bool has_key = d->ca.roots[0].key != NULL;
     uint64_t since_s = (uint64_t)clock_wall_s() - field_u64(d->topology, "rotated");
@@ -115,9 +125,9 @@ static int begin(const struct ctl *ctl, struct directory *d)
                          "the rotation is complete; to begin another within a day, add --force");
     if (!has_key)
         say_warning("%s lacks the key of its CA, so the rotation begins without it", d->path.text);
-    exit = confirm(ctl->args.has[FLAG_YES],
-                   "This makes a new CA for %s. All nodes and clients will need new files.",
-                   field_text(d->topology, "cluster"));
+    exit = target_confirm(ctl,
+                          "This makes a new CA for %s. All nodes and clients will need new files.",
+                          field_text(d->topology, "cluster"));
     if (exit != CTL_OK)
         return exit;
     old_cas = json_object();
@@ -169,8 +179,7 @@ static void check_clients(struct directory *d, const json_t *nodes, struct buf *
     json_decref(clients);
 }
 
-static int confirm_unseen_clients(const struct ctl *ctl, const struct directory *d,
-                                  const json_t *nodes)
+static int confirm_unseen_clients(struct ctl *ctl, const struct directory *d, const json_t *nodes)
 {
     const json_t *clients = json_object_get(d->topology, "clients");
 
@@ -181,15 +190,16 @@ static int confirm_unseen_clients(const struct ctl *ctl, const struct directory 
             say_warning("the client %s has not connected, so its files are unknown", name);
     }
     if (cross_reaches_oldest(&d->ca))
-        return confirm(ctl->args.has[FLAG_YES],
-                       "The next steps lock out all who still have a certificate of the old CA.");
-    return confirm(ctl->args.has[FLAG_YES],
-                   "The next step locks out all who have not restarted with the present %s. The "
-                   "cluster cannot check that.",
-                   directory_path(d, "ca/ca.pem").text);
+        return target_confirm(
+            ctl, "The next steps lock out all who still have a certificate of the old CA.");
+    return target_confirm(
+        ctl,
+        "The next step locks out all who have not restarted with the present %s. The "
+        "cluster cannot check that.",
+        directory_path(d, "ca/ca.pem").text);
 }
 
-static int check_step(const struct ctl *ctl, struct directory *d, struct remote *remote)
+static int check_step(struct ctl *ctl, struct directory *d, struct remote *remote)
 {
     enum topology_rotation step = topology_rotation(d->topology);
     bool is_forced = ctl->args.has[FLAG_UNCHECKED];
@@ -209,7 +219,7 @@ static int check_step(const struct ctl *ctl, struct directory *d, struct remote 
     for (char *rest = buf_to_text(&findings); *rest != '\0';)
         say_warning("%s", strsep(&rest, "\n"));
     if (findings.len > 0 && is_forced) {
-        exit = confirm(ctl->args.has[FLAG_YES], "Going on can lock these out.");
+        exit = target_confirm(ctl, "Going on can lock these out.");
     } else if (findings.len > 0) {
         exit = say_error(CTL_CONDITION, "step %d is not complete", (int)step);
         print_step(ctl, d);

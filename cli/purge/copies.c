@@ -1,7 +1,9 @@
 #include "cli/purge/copies.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
+#include "cli/ctl/target.h"
 #include "cli/status/survey.h"
 
 enum { LISTING_US = 120 * 1000 * 1000 };
@@ -76,7 +78,15 @@ static void print_and_reset(struct buf *line)
     buf_fini(line);
 }
 
-static void print_backups(const json_t *backups)
+static void print_command(const struct ctl *ctl, const char *name, const char *const *words)
+{
+    char *command = target_command(ctl, name, words);
+
+    printf("  %s\n", command);
+    free(command);
+}
+
+static void print_backups(const struct ctl *ctl, const json_t *backups)
 {
     struct buf line = {0};
 
@@ -85,10 +95,11 @@ static void print_backups(const json_t *backups)
         buf_addf(&line, "  %s: %s", field_text(backup, "node"), field_text(backup, "file"));
         print_and_reset(&line);
     }
-    puts("Save a new one with \"dkvctl snapshot save FILE\", and then delete them.");
+    puts("Save a new one, and then delete them:");
+    print_command(ctl, "snapshot save", WORDS("FILE"));
 }
 
-static void print_objects(const json_t *folders)
+static void print_objects(const struct ctl *ctl, const json_t *folders)
 {
     struct buf line = {0};
 
@@ -103,7 +114,8 @@ static void print_objects(const json_t *folders)
         print_and_reset(&line);
     }
     puts("A recovery may need them. To replace them, give archive.url a new prefix, and restart\n"
-         "the nodes one by one. When \"dkvctl archive flush\" succeeds, delete the old objects.");
+         "the nodes one by one. When this succeeds, delete the old objects:");
+    print_command(ctl, "archive flush", NULL);
 }
 
 /* Old versions are in no listing, so this matters most when no object is left to name. */
@@ -121,12 +133,12 @@ static void print_versions(const json_t *keeps)
          "buckets\"\nin archive.md.");
 }
 
-void copies_print(const json_t *purge)
+void copies_print(const struct ctl *ctl, const json_t *purge)
 {
     if (json_array_size(json_object_get(purge, "backups")) > 0)
-        print_backups(json_object_get(purge, "backups"));
+        print_backups(ctl, json_object_get(purge, "backups"));
     if (json_array_size(json_object_get(purge, "archive")) > 0)
-        print_objects(json_object_get(purge, "archive"));
+        print_objects(ctl, json_object_get(purge, "archive"));
     print_versions(json_object_get(purge, "archive_keeps_versions"));
     puts("\nAlso replace older backups that you keep elsewhere, and erase the data of former "
          "members.\nA purge does not reach a Redis that a member has used before; erase its keys.");

@@ -228,16 +228,11 @@ int say_error(int exit, const char *format, ...)
     return exit;
 }
 
-int confirm(bool is_granted, const char *format, ...)
+int term_confirm(const char *format, va_list arguments)
 {
     char answer[16];
-    va_list arguments;
 
-    if (is_granted)
-        return CTL_OK;
-    va_start(arguments, format);
     say_labeled(COLOR_NONE, "", format, arguments);
-    va_end(arguments);
     if (!term_is_terminal(stdin))
         return say_error(CTL_USAGE, "there is no terminal to ask; add --yes to go on");
     term_paint(stderr, COLOR_BOLD, slice_of("Continue? [y/N] "));

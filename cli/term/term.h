@@ -4,6 +4,7 @@
 #define CLI_TERM_TERM_H
 
 #include <jansson.h>
+#include <stdarg.h>
 #include <stdbool.h>
 #include <stdio.h>
 
@@ -43,8 +44,8 @@ int say_error(int exit, const char *format, ...) DKV_PRINTF(2, 3);
 /* Shows a line that the next one, or the next message, replaces.  "" removes it. */
 void say_transient(const char *line);
 
-/* Asks before something is destroyed, unless `is_granted`.  Returns CTL_OK to go on, and otherwise
- * the exit code, after it has said why. */
-int confirm(bool is_granted, const char *format, ...) DKV_PRINTF(2, 3);
+/* For target_confirm: asks whether to go on.  Returns CTL_OK for yes, and otherwise the exit code,
+ * after it has said why. */
+int term_confirm(const char *format, va_list arguments) DKV_PRINTF(1, 0);
 
 #endif

@@ -117,7 +117,7 @@ def test_the_changes_are_one_revision_and_none_are_none(node):
     requests = apply(node, "one/", text, "--prune", "--yes=no", "--debug", says="Nothing differs").stderr
     assert "PUT" not in requests and "/txn" not in requests, requests
     # The page between these keys is not read.
-    equal(apply(node, "one/", env([1, 2489], "old"), "--debug", says="Nothing differs").stderr.count("curl "), 2)
+    equal(apply(node, "one/", env([1, 2489], "old"), "--debug", says="Nothing differs").stderr.count("/kv/"), 2)
     ctl(node, "del", "--prefix", "one/")
 
 

@@ -295,7 +295,7 @@ def test_the_printed_steps_for_kubernetes_take_nothing_back():
     shutil.copytree("prod", "backup")
     bundle_exits(1, "bundle sync", "rotate-archive-key")
     bundle_exits(1, "lacks the Secrets", "sync", "-", input="")
-    bundle_exits(0, "bundle sync --dir prod - &&\n  kubectl apply", "renew", "--archive-credentials=-",
+    bundle_exits(0, "/prod - &&\n  kubectl apply", "renew", "--archive-credentials=-",
                  input="[default]\naws_secret_access_key = secret\n")
     first, newest = applied_secrets(), rotate_both()
     bundle_exits(0, "", "sync", "-", input=first)

@@ -1,0 +1,50 @@
+#include "cli/revert/command.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "cli/ctl/target.h"
+
+/* --revision, its number, --all, --prefix, --, the prefix and NULL. */
+enum { FIXED_WORDS = 7 };
+
+static char *copy_text(struct dkv_slice bytes, size_t skipped)
+{
+    struct buf text = {0};
+
+    if (bytes.len > skipped)
+        buf_add(&text, (const char *)bytes.data + skipped, bytes.len - skipped);
+    return buf_to_text(&text);
+}
+
+char *revert_command(const struct ctl *ctl, struct dkv_slice prefix, uint64_t revision,
+                     const struct key_set *excluded)
+{
+    size_t names = excluded != NULL ? excluded->names.count : 0, count = 0;
+    char **words = (char **)xcalloc(FIXED_WORDS + 2 * names, sizeof(*words));
+    char number[24], *line;
+
+    (void)snprintf(number, sizeof(number), "%" PRIu64, revision);
+    words[count++] = xstrdup("--revision");
+    words[count++] = xstrdup(number);
+    for (size_t i = 0; i < names; i++) {
+        struct dkv_slice key = slice_of_buf(&excluded->names.at[i].text);
+
+        if (!key_begins_with(key, prefix))
+            continue;
+        words[count++] = xstrdup("--exclude");
+        words[count++] = copy_text(key, prefix.len);
+    }
+    if (prefix.len == 0)
+        words[count++] = xstrdup("--all");
+    words[count++] = xstrdup("--prefix");
+    if (slice_begins_with(prefix, "-"))
+        words[count++] = xstrdup("--");
+    words[count++] = copy_text(prefix, 0);
+    line = target_command(ctl, "revert", (const char *const *)words);
+    while (count > 0)
+        free(words[--count]);
+    free((void *)words);
+    return line;
+}

@@ -1,0 +1,13 @@
+/* The command that undoes the changes of another. */
+#ifndef CLI_REVERT_COMMAND_H
+#define CLI_REVERT_COMMAND_H
+
+#include "cli/ctl/ctl.h"
+#include "cli/ctl/key_set.h"
+
+/* Gives the command line that takes the keys below the prefix back to the revision.  The keys
+ * in `excluded`, which may be NULL, stay as they are. */
+char *revert_command(const struct ctl *ctl, struct dkv_slice prefix, uint64_t revision,
+                     const struct key_set *excluded);
+
+#endif
