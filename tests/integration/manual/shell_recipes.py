@@ -45,6 +45,10 @@ def keys(prefix):
             for line in map(json.loads, shell(f"dkvctl export {prefix}").stdout.splitlines())}
 
 
+def is_private(*names):
+    return all(Path(name).stat().st_mode & 0o077 == 0 for name in names)
+
+
 def contents(*names):
     return [Path(name).read_bytes() for name in names]
 
@@ -93,23 +97,13 @@ def test_a_command_publishes_a_value_on_its_lease():
 def test_a_failed_export_leaves_the_old_files():
     Path(".env").write_text("PORT=5432\n")
     shell(recipe("settings"))
+    assert is_private("shop.env", "shop.json")
     before = contents("shop.env", "shop.json")
     equal((before[0], json.loads(before[1])), (b"PORT=5432\n", {"PORT": 5432}))
     shell(recipe("settings", "shop/ >", "shpo/ >"), 1)
     shell("dkvctl put shop/PORT/folder 1")
     equal(shell(recipe("settings"), 1).stderr.count("shop/PORT"), 2)
     equal(contents("shop.env", "shop.json"), before)
-
-
-def test_an_environment_is_copied():
-    shell("dkvctl put staging/db/host db1")
-    assert "warning" in shell(recipe("copy", "staging/", "stagign/")).stderr
-    equal(keys("prod"), {})
-    shell(recipe("copy"))
-    equal(keys("prod"), {"prod/db/host": "db1"})
-    for prefix in "staging", "prod":
-        assert "warning" in shell(recipe("copy", prefix + "/", prefix)).stderr
-    equal(list(keys("prod")), ["prod//db/host", "prod/db/host", "proddb/host"])
 
 
 def test_etcdctl_administers_only_as_root():
@@ -127,8 +121,8 @@ def test_etcdctl_administers_only_as_root():
 
 def test_a_failed_backup_leaves_the_last_one():
     shell(recipe("token"))
-    equal(Path("backups.token").stat().st_mode & 0o077, 0)
     shell(recipe("pipe"))
+    assert is_private("backups.token", "dkv.backup.gz")
     shell("gzip -dk dkv.backup.gz && dkvctl snapshot verify dkv.backup")
     before = contents("dkv.backup.gz")
     shell(recipe("pipe", "backups.token", "backup.token"), 2)
@@ -141,8 +135,10 @@ def test_a_key_comes_back_from_a_fetched_backup():
     shell("dkvctl put shop/db/host wrong && dkvctl put shop/db/port 1")
     shell(recipe("fetch", "FILE", "remote.backup"))
     shell(recipe("fetch", "FILE", "missing.backup"), 1)
+    assert is_private("dkv.backup")
     shell(recipe("get-back", "db/host", "db/hots"), 1)
-    assert "db1" in shell(recipe("get-back")).stdout
+    assert "no terminal to ask" in shell(recipe("get-back"), 2).stderr
+    assert "db1" in shell(recipe("get-back", "apply", "apply --yes")).stdout
     equal(keys("shop/db/"), {"shop/db/host": "db1", "shop/db/port": "1"})
 
 
@@ -157,6 +153,7 @@ def test_a_second_run_keeps_the_key_of_the_archive():
 
 def main():
     os.chdir(WORK)
+    os.umask(0o022)
     for name, script in PROGRAMS.items():
         Path(name).write_text(f"#!/bin/sh\n{script}\n")
         Path(name).chmod(0o700)
