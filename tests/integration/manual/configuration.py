@@ -1,4 +1,4 @@
-"""Runs the files and commands of docs/configuration.md, and the README's file, in a network of their own."""
+"""Runs the files and commands of docs/configuration.md, and the README's lines, in a network of their own."""
 # needs: cc etcdctl make pkg-config redis-cli redis-server namespace:net
 # needs: plugin:lmdb plugin:cache plugin:redis plugin:tls
 # stages: gcc full:asan
@@ -57,9 +57,9 @@ def check_cluster(text, put, flags):
             equal(shell(f"dkvctl {flags.format(NET + number)} get hello"), "world")
 
 
-def test_the_file_of_the_readme():
+def test_the_lines_of_the_readme():
     [text] = BLOCK.findall(Path(SRCDIR, "README.md").read_text())
-    with running(text):
+    with running(ONE + text):
         equal(shell(PUT), "hello\nworld\n")
 
 
