@@ -138,6 +138,8 @@ libdkvctl_a_SOURCES = \
     cli/files/stream.h \
     cli/files/tar.c \
     cli/files/tar.h \
+    cli/import/advice.c \
+    cli/import/advice.h \
     cli/import/batch.c \
     cli/import/batch.h \
     cli/import/csv.c \
@@ -152,6 +154,7 @@ libdkvctl_a_SOURCES = \
     cli/import/json_tree.c \
     cli/import/json_value.c \
     cli/import/json_value.h \
+    cli/import/properties.c \
     cli/import/reader.c \
     cli/import/reader.h \
     cli/import/records.c \

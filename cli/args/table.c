@@ -95,7 +95,7 @@ const struct flag flags[FLAG_COUNT] = {
     [FLAG_WAIT] = {"wait", TYPE_DURATION, "DURATION",
         "Give up after this time; 0 tries once. The default is to wait for ever.",
         .max = DAYS(365)},
-    [FLAG_FORMAT] = {"format", TYPE_CHOICE, "auto|dkv|csv|consul|etcd|env|json",
+    [FLAG_FORMAT] = {"format", TYPE_CHOICE, "auto|dkv|csv|consul|etcd|env|json|properties",
         "The format of the file.", .fallback = "auto"},
     [FLAG_EXPORT_FORMAT] = {"format", TYPE_CHOICE, "dkv|env|json",
         "JSON Lines, lines NAME=VALUE, or one JSON object.", .fallback = "dkv"},
@@ -327,10 +327,10 @@ const struct command commands[] = {
      .flags = FLAGS(FLAG_FORMAT, FLAG_ENCODING, FLAG_DRY_RUN, FLAG_IGNORE_ROOM, FLAG_ADD_PREFIX),
      .summary = "Set the keys of a file",
      .details = "FILE, or - for standard input, is an export of dkv, CSV or TSV with the columns "
-                "key and value, the JSON of consul kv export or etcdctl get -w json, a .env file, "
-                "or one JSON object, whose nested names are joined with /. Variables are not "
-                "expanded. The whole file is checked before the first write. Keys of the same "
-                "name are overwritten, and other keys stay.",
+                "key and value, the JSON of consul kv export or etcdctl get -w json, a .env or "
+                ".properties file, or one JSON object, whose nested names are joined with /. "
+                "Variables are not expanded. The whole file is checked before the first write. "
+                "Keys of the same name are overwritten, and other keys stay.",
      .example = "etcdctl get --prefix '' -w json | dkvctl import -"},
 
     {.group = "Setup",

@@ -131,7 +131,7 @@ static bool find_header(const struct source *source, struct header *header)
         while (end < source->len && text[end] != '\n' && text[end] != '\r')
             end++;
         row = (struct dkv_slice){text + begin, end - begin};
-        for (const char *delimiter = ",;\t|"; *delimiter != '\0'; delimiter++) {
+        for (const char *delimiter = IMPORT_CSV_DELIMITERS; *delimiter != '\0'; delimiter++) {
             if (!parse_header(row, *delimiter, header))
                 continue;
             header->begin = begin;
@@ -350,8 +350,8 @@ static bool read_header(struct csv *csv)
 
     if (!find_header(csv->source, &csv->header))
         return source_fail(csv->source, 1,
-                           "the file is neither JSON nor a table whose header has the columns key "
-                           "and value; for CSV, add the line key,value");
+                           "the table has no header with the columns key and value; add one, such "
+                           "as the line key,value");
     if (header->repeated != NULL)
         return source_fail(csv->source, header->line, "the header has two columns for the %s",
                            header->repeated);

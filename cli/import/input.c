@@ -51,7 +51,8 @@ static void note_server_error(struct reading *r, struct dkv_slice key, struct dk
 {
     static const char *const names[] = {"code", "documentation_url", "error", "message", "status"};
 
-    if (r->reader.format == IMPORT_ENV && begins_with_error_status(key)) {
+    if ((r->reader.format == IMPORT_ENV || r->reader.format == IMPORT_PROPERTIES) &&
+        begins_with_error_status(key)) {
         r->error_members++;
         r->has_error_status = true;
     }
@@ -246,6 +247,7 @@ static int read_file(struct reading *r, FILE *file)
     r->is_directory = r->input->takes_directory && is_directory(r->path);
     r->directory.is_excluded = is_excluded;
     r->reader.format = r->is_directory ? IMPORT_AUTO : r->args->number[FLAG_FORMAT];
+    r->reader.path = r->path;
     r->reader.encoding = r->args->text[FLAG_ENCODING];
     r->reader.has_prefix = r->args->has[FLAG_ADD_PREFIX];
     r->reader.on_record = on_record;

@@ -1,23 +1,27 @@
 #include "cli/import/reader.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/text.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "cli/fields.h"
+#include "cli/import/advice.h"
 #include "cli/term/escape.h"
 
 enum { SHOWN_KEY_MAX = 200 };
 
 const char *import_format_name(enum import_format format)
 {
-    static const char *const names[] = {"empty", "dkv", "csv", "consul", "etcd", "env", "json"};
+    static const char *const names[] = {"empty", "dkv", "csv",  "consul",
+                                        "etcd",  "env", "json", "properties"};
 
-    dkv_assert(format <= IMPORT_JSON);
+    dkv_assert(format <= IMPORT_PROPERTIES);
     return names[format];
 }
 
@@ -91,6 +95,22 @@ void import_mention(struct import_reader *reader, struct dkv_slice name)
         reader->on_mention(reader, name);
 }
 
+/* --- the format --- */
+
+bool import_has_suffix(const struct import_reader *reader, const char *suffix)
+{
+    const char *dot = reader->path != NULL ? strrchr(reader->path, '.') : NULL;
+
+    return dot != NULL && strcasecmp(dot, suffix) == 0;
+}
+
+bool import_begins_section(struct dkv_slice text)
+{
+    const uint8_t *bytes = text.data;
+
+    return text.len > 1 && bytes[0] == '[' && (isalpha(bytes[1]) || bytes[1] == '[');
+}
+
 /* The length of the white space or the comment of JSON with which the text begins, or 0. */
 static size_t blank_len(struct dkv_slice text)
 {
@@ -122,24 +142,44 @@ static int next_visible(const struct source *source, size_t *at)
     return EOF;
 }
 
+/* The text after the white space, and after comments of JSON or with #. */
+static struct dkv_slice after_comments(const struct source *source)
+{
+    size_t at = 0;
+    int c;
+
+    while ((c = next_visible(source, &at)) == '#') {
+        while (at < source->len && source->text[at] != '\n' && source->text[at] != '\r')
+            at++;
+    }
+    at -= c != EOF;
+    return (struct dkv_slice){source->text + at, source->len - at};
+}
+
+/* JSON has no comments with #, but its reader explains that best. */
+static bool begins_with_bracket(const struct source *source)
+{
+    struct dkv_slice text = after_comments(source);
+
+    return slice_begins_with(text, "{") ||
+           (slice_begins_with(text, "[") && !import_begins_section(text));
+}
+
 /* The title above a table may begin with a bracket or a comment too. */
 static bool is_json(const struct source *source)
 {
     size_t at = 0;
     int first = next_visible(source, &at), second = next_visible(source, &at);
 
-    if (first == '{' || first == '[')
-        return second == '"' || second == '{' || !import_csv_has_header(source);
-    if (first == EOF || (first == '#' && memchr(source->text, '{', source->len) != NULL))
-        return !import_csv_has_header(source);
-    return false;
+    if (first != EOF && !begins_with_bracket(source))
+        return false;
+    return (first != '#' && (second == '"' || second == '{')) || !import_csv_has_header(source);
 }
 
 /* The formats of records and tables come first, so that env and json take no file from them.
  * IMPORT_AUTO stands for JSON records, whose reader tells their formats apart. */
 static enum import_format recognize(struct source *source, const char **advice_out)
 {
-    static const char env_advice[] = "if the file has lines NAME=VALUE, add --format env";
     static const char json_advice[] = "if the file is one object of settings, add --format json";
     static const char response_advice[] =
         "this looks like a server's response; if it has settings, add --format json";
@@ -149,15 +189,11 @@ static enum import_format recognize(struct source *source, const char **advice_o
     if (import_env_is_recognized(source)) {
         if (!import_csv_has_header(source))
             return IMPORT_ENV;
-        *advice_out = env_advice;
+        *advice_out = IMPORT_ENV_ADVICE;
         return IMPORT_CSV;
     }
-    if (!is_json(source)) {
-        *advice_out = import_csv_has_header(source) ? NULL : env_advice;
+    if (!is_json(source))
         return IMPORT_CSV;
-    }
-    if (first == '#')
-        *advice_out = env_advice;
     /* A comment that does not end within the window may still precede an object. */
     if (first != '{' && (first != EOF || memchr(source->text, '/', source->len) == NULL))
         return IMPORT_AUTO;
@@ -183,6 +219,22 @@ bool import_is_recognized_as(FILE *file, enum import_format format)
     return is_recognized;
 }
 
+static bool choose_format(struct import_reader *reader)
+{
+    struct source *source = &reader->source;
+
+    /* Only the name tells .properties from .env, since most lines are valid in both. */
+    if (import_has_suffix(reader, ".properties") && !begins_with_bracket(source)) {
+        reader->format = IMPORT_PROPERTIES;
+        return true;
+    }
+    reader->format = recognize(source, &reader->advice);
+    return reader->format != IMPORT_CSV || import_csv_has_header(source) ||
+           advice_refuse_unknown(reader);
+}
+
+/* --- the file --- */
+
 static bool read_records(struct import_reader *reader)
 {
     switch (reader->format) {
@@ -192,6 +244,8 @@ static bool read_records(struct import_reader *reader)
         return import_env(reader);
     case IMPORT_JSON:
         return import_json_tree(reader);
+    case IMPORT_PROPERTIES:
+        return import_properties(reader);
     default:
         return import_json(reader);
     }
@@ -201,12 +255,14 @@ bool import_read(struct import_reader *reader, FILE *file)
 {
     struct source *source = &reader->source;
     bool is_good = source_open(source, file, reader->encoding);
+    bool suits_directory = is_good && advice_suits_directory(reader);
 
     if (is_good && source->len >= 3 && memcmp(source->text, "```", 3) == 0)
         is_good =
             source_fail(source, 1, "this is a Markdown fence; remove it and the one at the end");
     if (is_good && reader->format == IMPORT_AUTO)
-        reader->format = recognize(source, &reader->advice);
+        is_good = choose_format(reader);
+    suits_directory &= is_good;
     if (is_good)
         is_good = read_records(reader);
     /* A JSON record settles the format, while any line of a .env file may pass for a row. */
@@ -214,6 +270,8 @@ bool import_read(struct import_reader *reader, FILE *file)
         reader->advice = NULL;
     if (source_has_failed(source) && reader->advice != NULL)
         source_extend_error(source, "; %s", reader->advice);
+    if (source_has_failed(source) && suits_directory)
+        source_extend_error(source, "; " IMPORT_DIRECTORY_ADVICE);
     source_close(source);
     dkv_assert(is_good || source_has_failed(source));
     return !source_has_failed(source);

@@ -18,7 +18,8 @@ enum import_format {
     IMPORT_CONSUL,
     IMPORT_ETCD,
     IMPORT_ENV,
-    IMPORT_JSON
+    IMPORT_JSON,
+    IMPORT_PROPERTIES
 };
 
 /* What the file has and the import leaves out or changes. */
@@ -34,6 +35,7 @@ enum import_loss {
     IMPORT_LOSS_COMMENT,
     IMPORT_LOSS_BACKSLASH,
     IMPORT_LOSS_JSON,
+    IMPORT_LOSS_CHARSET,
     IMPORT_LOSS_COUNT
 };
 
@@ -42,6 +44,7 @@ enum { IMPORT_WARNING_SIZE = 512 };
 /* Zero it, set the fields up to `context`, and call import_read. */
 struct import_reader {
     enum import_format format; /* afterwards, the one that the file has */
+    const char *path;          /* Its suffix may tell the format.  It may be NULL. */
     const char *encoding;      /* NULL to detect it */
     bool has_prefix;           /* the caller adds one, so a name in the format json may be empty */
     /* Borrows the record.  To stop, it returns the result of source_fail. */
@@ -82,6 +85,12 @@ void import_warn(struct import_reader *reader, enum import_loss loss, uint64_t l
 bool import_decode_base64(struct import_reader *reader, struct dkv_slice text, const char *what,
                           uint64_t line, struct buf *to);
 
+bool import_has_suffix(const struct import_reader *reader, const char *suffix);
+/* Whether the text begins like a section of TOML or INI, and so is no array of records. */
+bool import_begins_section(struct dkv_slice text);
+
+#define IMPORT_CSV_DELIMITERS ",;\t|"
+
 bool import_csv_has_header(const struct source *source);
 bool import_csv(struct import_reader *reader);
 /* Whether an assignment follows the leading comments, or the file has only comments. */
@@ -99,5 +108,6 @@ bool import_json_copy_comment(struct source *source, struct buf *to);
 bool import_json_fail(struct source *source, uint64_t line, const json_error_t *error);
 bool import_json(struct import_reader *reader);
 bool import_json_tree(struct import_reader *reader);
+bool import_properties(struct import_reader *reader);
 
 #endif

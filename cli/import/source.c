@@ -118,9 +118,9 @@ static bool check_is_text(struct source *source)
     static const struct {
         const char *magic, *problem;
     } kinds[] = {
-        {"\x1f\x8b", "it is compressed; pipe it through gunzip into dkvctl import -"},
-        {"\x28\xb5\x2f\xfd", "it is compressed; pipe it through unzstd into dkvctl import -"},
-        {"\xfd\x37zXZ", "it is compressed; pipe it through unxz into dkvctl import -"},
+        {"\x1f\x8b", "it is compressed; pipe it through gunzip, and give - as the file"},
+        {"\x28\xb5\x2f\xfd", "it is compressed; pipe it through unzstd, and give - as the file"},
+        {"\xfd\x37zXZ", "it is compressed; pipe it through unxz, and give - as the file"},
         {"PK\x03\x04", "it is a ZIP archive or a spreadsheet; unpack it, or save it as CSV"},
         {"\xd0\xcf\x11\xe0", "it is a spreadsheet; save it as CSV"},
         {"DKVBACK\n", "it is a backup; use dkvctl snapshot restore, or snapshot export"},

@@ -1,5 +1,6 @@
-/* Any bytes as a .env file, as one JSON object, and as keys and values to export in those formats.
+/* Any bytes as a .env or .properties file, as one JSON object, and as keys and values to export.
  * A refusal says why, jansson agrees on what is JSON, and what is exported reads back the same. */
+#include <endian.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -26,7 +27,7 @@ static bool on_record(struct import_reader *reader, struct dkv_slice key, struct
                       uint64_t line)
 {
     dkv_assert(key.len <= IMPORT_KEY_MAX && line >= 1 && line <= reader->source.line);
-    if (reader->format == IMPORT_ENV || reader->format == IMPORT_JSON)
+    if (reader->format >= IMPORT_ENV)
         dkv_assert(text_is_utf8(key.data, key.len) && text_is_utf8(value.data, value.len));
     add_record(reader->context, key, value);
     return true;
@@ -113,6 +114,40 @@ static void check_import(struct buf *text)
     buf_fini(&records);
 }
 
+/* Every ASCII character is escaped, so that none has a meaning. */
+static void add_properties_text(struct buf *to, const uint8_t **at)
+{
+    uint32_t len;
+
+    memcpy(&len, *at, sizeof(len));
+    len = le32toh(len);
+    for (*at += sizeof(len); len > 0; len--, (*at)++) {
+        if (**at < 0x80)
+            buf_addf(to, "\\u%04X", **at);
+        else
+            buf_add_u8(to, **at);
+    }
+}
+
+static void check_properties(struct buf *text)
+{
+    struct buf records = {0}, escaped = {0};
+
+    if (read_as(IMPORT_PROPERTIES, text, &records) == IMPORT_PROPERTIES && records.len > 0) {
+        /* Without it, a first key that begins with U+FEFF would lose that. */
+        buf_add_text(&escaped, "#\n");
+        for (const uint8_t *at = records.data; at < records.data + records.len;) {
+            add_properties_text(&escaped, &at);
+            buf_add_text(&escaped, " \\\r\n : ");
+            add_properties_text(&escaped, &at);
+            buf_add_text(&escaped, "\n");
+        }
+        expect_records(IMPORT_PROPERTIES, &escaped, &records);
+    }
+    buf_fini(&records);
+    buf_fini(&escaped);
+}
+
 static int compare_parts(const void *one, const void *other)
 {
     const struct dkv_slice *a = one, *b = other;
@@ -184,6 +219,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size == 0)
         return 0;
     buf_add(&text, data, size);
+    check_properties(&text);
     check_import(&text);
     buf_fini(&text);
     count = split(data, size < IMPORT_KEY_MAX ? size : IMPORT_KEY_MAX, parts);

@@ -24,6 +24,7 @@ dist_check_SCRIPTS += \
     tests/integration/clients/dkvctl_apply.py \
     tests/integration/clients/dkvctl_cluster.sh \
     tests/integration/clients/dkvctl_formats.py \
+    tests/integration/clients/dkvctl_properties.py \
     tests/integration/clients/dkvctl_run.py \
     tests/integration/clients/dkvctl_pages.py \
     tests/integration/clients/dkvctl_scripts.py \

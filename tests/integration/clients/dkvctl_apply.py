@@ -343,6 +343,19 @@ def test_prune_spares_what_the_input_names_without_a_value(node):
     equal(set(values(node, "named/")), {f"named/{name}".encode() for name in [*spared, "a", "B", "z"]})
 
 
+def test_the_name_of_a_file_tells_properties_and_yaml(node):
+    root = folder({"a.properties": b"url=a\\:b #c\n", "json.properties": b'{"b": "1"}', "empty.properties": b"! none",
+                   "error.properties": b"404: Not Found", "flat.toml": b'c = "2"\n', "yaml/app.yaml": b"a: 1\n",
+                   "list.toml": b"a = [\n  1,\n]\n"})
+    command = ["apply", "--prune", "--prefix", "java/"]
+    ctl(node, *command, *(root / name for name in ("a.properties", "json.properties", "empty.properties", "flat.toml")))
+    ctl(node, "import", "--prefix", "java/", "--format", "properties", "-", stdin="d \\u00e9")
+    ctl(node, *command, root / "error.properties", code=1, says="a server's error")
+    for name in "yaml/app.yaml", "list.toml":
+        assert "--format" not in ctl(node, *command, root / name, code=1, says="put it into a directory").stderr
+    equal(values(node, "java/"), {b"java/url": b"a:b #c", b"java/b": b"1", b"java/c": b"2", b"java/d": "é".encode()})
+
+
 def random_input(rng):
     """Returns the pairs, of which the last of a key wins, and their file or directory."""
     kind = rng.choice(["records", "records", "env", "json", "directory"])

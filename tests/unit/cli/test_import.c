@@ -109,7 +109,7 @@ static void every_spelling_of_a_table_gives_the_same_keys(void **state)
 static void a_bad_file_names_line_and_cause(void **state)
 {
     static const char *const cases[][2] = {
-        {"a,1\nb,2\n", "line 1: the file is neither JSON nor a table"},
+        {"a,1\nb,2\n", "line 1: the file is no JSON, and begins neither"},
         {"key,value,Key\n", "line 1: the header has two columns for the key"},
         {"key,value\r\na,\"1\r\n2\"\r\nb\r\n", "line 4: the row has no value"},
         {"key,value\na,1,5\n", "line 2: the row has more than the 2 columns"},
@@ -188,6 +188,51 @@ static void reads_env(void **state)
     assert_string_equal(read_text("A='1\r\n'\nB=\"\\r\""), "A=1\\r\\n|B=\\r|");
     assert_string_equal(read_text("A=5$\nB=\"\\$C\"\nC=\"$A\"\nD=$$\n"), "A=5$|B=$C|C=$A|D=$$|");
     assert_has(reader.warnings[IMPORT_LOSS_VARIABLE], "written in C, D (line 4)");
+}
+
+static void reads_properties(void **state)
+{
+    static const char *const cases[][2] = {
+        {"a=1\\", "a=1|"},
+        {"a=b \\\r\n\r\nc  =  = d ", "a=b |c== d |"},
+        {"a=caf\xe9\nb=\xc3\xa9", "a=café|b=Ã©|"},
+        {"a=é\nb=\xe9", "line 2: this is not UTF-8, but earlier lines are"},
+        {"a=1\nb=C:\\users", "line 2: \\u needs four hexadecimal digits"},
+        {"a=\\ud83d\\u0041", "half of a surrogate pair"},
+        {"a=1\n=======\n", "line 2: the key is empty"},
+        {"<html>\n", "line 1: this looks like HTML"},
+        {"\\<a>\n", "<a>=|"},
+    };
+
+    (void)state;
+    assert_string_equal(
+        read_file(open_in_source("tests/fuzz/corpus/settings", "app.properties"), IMPORT_PROPERTIES,
+                  NULL),
+        "server.port=8080|url=jdbc:postgresql://db:5432/shop|greeting=Grüße, café 😀|"
+        "folder=C:\\data\\tand a tab|channel=orders #2|quoted=\"as it is\"|a key=with:marks=1|"
+        "hosts=a, b, #c|empty=|");
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+        assert_has(read_as(IMPORT_PROPERTIES, cases[i][0]), cases[i][1]);
+}
+
+static void only_a_format_that_works_is_advised(void **state)
+{
+    static const char *const files[] = {"db:\n  host: a\n",
+                                        "# Port {n}\n---\nports: [1]\n",
+                                        "[db]\nhost = \"a\"\n",
+                                        "[[db]]\nhost = 'a'\n",
+                                        "title = 'a'\n[db]\nport = 1\n",
+                                        "# Site\nserver {\n  listen 80;\n}\n"};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+        const char *error = read_text(files[i]);
+
+        assert_has(error, "put it into a directory");
+        assert_null(strstr(error, "--format"));
+        assert_null(strstr(error, "CSV"));
+    }
+    assert_has(read_text("a\t1,5\nb\t2\n"), "a tab");
 }
 
 static void reads_one_json_object(void **state)
@@ -321,7 +366,7 @@ static void records_and_tables_come_before_settings(void **state)
     assert_string_equal(read_text("{\"error\":1,\"message\":2}"), "error=1|message=2|");
     assert_has(read_text("A=id,key,value\nB=1\n"), "add --format env");
     assert_has(read_text("A: 1\n"), "add --format env");
-    assert_has(read_text("sep=;\na;1\n"), "add the line key,value");
+    assert_has(read_text("sep=;\na;1\n"), "begin it with the line key;value");
 }
 
 static void recognition_looks_beyond_the_first_window(void **state)
@@ -399,6 +444,8 @@ int main(void)
         cmocka_unit_test(a_bad_file_names_line_and_cause),
         cmocka_unit_test(options_settle_what_is_ambiguous),
         cmocka_unit_test(reads_env),
+        cmocka_unit_test(reads_properties),
+        cmocka_unit_test(only_a_format_that_works_is_advised),
         cmocka_unit_test(reads_one_json_object),
         cmocka_unit_test(json_settings_may_have_comments_and_trailing_commas),
         cmocka_unit_test(bad_settings_name_line_and_cause),

@@ -1,0 +1,100 @@
+#include "cli/import/advice.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "base/typed.h"
+#include "cli/fields.h"
+
+static bool has_section(const struct source *source)
+{
+    for (size_t begin = 0, end = 0; begin < source->len; begin = ++end) {
+        struct dkv_slice line;
+
+        while (end < source->len && source->text[end] != '\n' && source->text[end] != '\r')
+            end++;
+        line = typed_trim((struct dkv_slice){source->text + begin, end - begin});
+        if (import_begins_section(line) && slice_strip_suffix(&line, "]"))
+            return true;
+    }
+    return false;
+}
+
+static bool is_yaml_or_toml(const struct import_reader *reader)
+{
+    return import_has_suffix(reader, ".yaml") || import_has_suffix(reader, ".yml") ||
+           import_has_suffix(reader, ".toml");
+}
+
+bool advice_suits_directory(const struct import_reader *reader)
+{
+    dkv_assert(reader->source.at == 0);
+    return is_yaml_or_toml(reader) || import_has_suffix(reader, ".conf") ||
+           has_section(&reader->source);
+}
+
+static bool drop_record(struct import_reader *reader, struct dkv_slice key, struct dkv_slice value,
+                        uint64_t line)
+{
+    (void)reader, (void)key, (void)value, (void)line;
+    return true;
+}
+
+/* Whether the whole lines of the window have records, if `header` is put before them. */
+static bool try_format(const struct source *source, const char *header, enum import_format format)
+{
+    struct import_reader *trial = xcalloc(1, sizeof(*trial));
+    const uint8_t *last_end = memrchr(source->text, '\n', source->len);
+    bool is_cut = last_end != NULL && (source->raw_len > 0 || !feof(source->file));
+    struct buf text = {0};
+    FILE *file;
+    bool works;
+
+    buf_add_text(&text, header);
+    buf_add(&text, source->text, is_cut ? (size_t)(last_end + 1 - source->text) : source->len);
+    file = fmemopen(buf_to_text(&text), text.len, "r");
+    trial->format = format;
+    trial->on_record = drop_record;
+    works = file != NULL && import_read(trial, file) && trial->count > 0 &&
+            trial->warnings[IMPORT_LOSS_BARE_NAME][0] == '\0';
+    if (file != NULL)
+        (void)fclose(file);
+    buf_fini(&text);
+    free(trial);
+    return works;
+}
+
+/* The delimiter with which the file is a table that lacks its header, or 0. */
+static char find_delimiter(const struct source *source)
+{
+    char header[] = "key,value\n";
+
+    for (const char *delimiter = IMPORT_CSV_DELIMITERS; *delimiter != '\0'; delimiter++) {
+        header[strlen("key")] = *delimiter;
+        if (try_format(source, header, IMPORT_CSV))
+            return *delimiter;
+    }
+    return 0;
+}
+
+bool advice_refuse_unknown(struct import_reader *reader)
+{
+    struct source *source = &reader->source;
+    /* YAML and nginx.conf would lose their structure, even if each of their lines can be read. */
+    bool is_env = !is_yaml_or_toml(reader) && try_format(source, "", IMPORT_ENV);
+    char delimiter = is_env || advice_suits_directory(reader) ? 0 : find_delimiter(source);
+
+    source_fail(source, 1,
+                "the file is no JSON, and begins neither with NAME=VALUE nor with a header that "
+                "has the columns key and value");
+    if (is_env)
+        source_extend_error(source, "; " IMPORT_ENV_ADVICE);
+    else if (delimiter == '\t')
+        source_extend_error(source, "; for TSV, begin it with a line of key, a tab, and value");
+    else if (delimiter != 0)
+        source_extend_error(source, "; for CSV, begin it with the line key%cvalue", delimiter);
+    source_extend_error(source, "; " IMPORT_DIRECTORY_ADVICE);
+    return false;
+}
