@@ -44,6 +44,8 @@ libdkvctl_a_SOURCES = \
     cli/commands/child.c \
     cli/commands/child.h \
     cli/commands/commands.h \
+    cli/commands/export_dir.c \
+    cli/commands/export_dir.h \
     cli/commands/guard.c \
     cli/commands/guard.h \
     cli/commands/health.c \
@@ -114,6 +116,8 @@ libdkvctl_a_SOURCES = \
     cli/etcd/users.c \
     cli/etcd/users.h \
     cli/exit.h \
+    cli/export/directory.c \
+    cli/export/directory.h \
     cli/export/document.c \
     cli/export/document.h \
     cli/export/env.c \
@@ -122,12 +126,20 @@ libdkvctl_a_SOURCES = \
     cli/export/export.h \
     cli/export/json_tree.c \
     cli/export/json_tree.h \
+    cli/export/permissions.c \
+    cli/export/permissions.h \
+    cli/export/swap.c \
+    cli/export/swap.h \
+    cli/export/tree.c \
+    cli/export/tree.h \
     cli/fields.c \
     cli/fields.h \
     cli/files/backup_file.c \
     cli/files/backup_file.h \
     cli/files/descriptors.c \
     cli/files/descriptors.h \
+    cli/files/manifest.c \
+    cli/files/manifest.h \
     cli/files/new_file.c \
     cli/files/new_file.h \
     cli/files/patient_output.c \

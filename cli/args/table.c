@@ -99,6 +99,8 @@ const struct flag flags[FLAG_COUNT] = {
         "The format of the file.", .fallback = "auto"},
     [FLAG_EXPORT_FORMAT] = {"format", TYPE_CHOICE, "dkv|env|json",
         "JSON Lines, lines NAME=VALUE, or one JSON object.", .fallback = "dkv"},
+    [FLAG_EXPORT_DIR] = {"dir", TYPE_FILE, "DIR",
+        "Write each key as a file in this directory, which is replaced in one step."},
     [FLAG_TYPED] = {"typed", TYPE_SWITCH,
         .help = "With --format json, write numbers, booleans, null, arrays and objects bare."},
     [FLAG_ENCODING] = {"encoding", TYPE_TEXT, "NAME",
@@ -316,12 +318,15 @@ const struct command commands[] = {
      .example = "dkvctl lock --wait 0 locks/report -- make report"},
 
     {.group = "Import and export",
-     .name = "export", .operands = "[PREFIX]", .run = run_export,
-     .flags = FLAGS(FLAG_EXPORT_FORMAT, FLAG_TYPED, FLAG_STALE, FLAG_REVISION, FLAG_TIME),
-     .summary = "Write keys and values as JSON Lines, .env or JSON",
+     .name = "export", .operands = "[PREFIX] [CHECK...]", .run = run_export,
+     .flags = FLAGS(FLAG_EXPORT_FORMAT, FLAG_EXPORT_DIR, FLAG_TYPED, FLAG_STALE, FLAG_REVISION,
+                    FLAG_TIME),
+     .summary = "Write keys and values as JSON Lines, .env, JSON or files",
      .details = "The export shows one revision. It has neither leases nor tokens; a snapshot has. "
-                "The formats env and json leave out PREFIX. If they cannot hold a key, the error "
-                "names it and nothing is written.",
+                "The formats env and json and --dir leave out PREFIX. If they cannot hold a key, "
+                "the error names it and nothing is written. DIR must be new, empty or from an "
+                "export. CHECK runs with the new files in place. If it fails, the old ones come "
+                "back, and its exit code is the result.",
      .example = "dkvctl export config/ > config.jsonl"},
     {.name = "import", .operands = "FILE", .run = run_import,
      .flags = FLAGS(FLAG_FORMAT, FLAG_ENCODING, FLAG_DRY_RUN, FLAG_IGNORE_ROOM, FLAG_ADD_PREFIX),

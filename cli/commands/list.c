@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "cli/commands/commands.h"
+#include "cli/commands/export_dir.h"
 #include "cli/export/export.h"
 #include "kv/txn.h"
 
@@ -228,7 +229,7 @@ static void warn_of_losses(const struct walk *walk)
         say_warning("tokens are not exported; \"dkvctl snapshot save\" keeps them");
 }
 
-int run_export(struct ctl *ctl)
+static int print_export(struct ctl *ctl)
 {
     struct exporter exporter;
     struct progress progress;
@@ -252,6 +253,19 @@ int run_export(struct ctl *ctl)
     }
     export_close(&exporter);
     return exit;
+}
+
+int run_export(struct ctl *ctl)
+{
+    if (ctl->args.count > 1 && ctl->args.separator != 1)
+        return say_error(CTL_USAGE,
+                         "\"%s\" is one operand too many; write -- between the prefix and a check",
+                         ctl->args.operands[1]);
+    if (ctl->args.has[FLAG_EXPORT_DIR])
+        return export_dir_run(ctl);
+    if (ctl->args.count > 1)
+        return say_error(CTL_USAGE, "a check needs --dir");
+    return print_export(ctl);
 }
 
 int run_count(struct ctl *ctl)

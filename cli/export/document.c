@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "cli/ctl/ctl.h"
 #include "cli/export/env.h"
 #include "cli/files/spool.h"
@@ -36,16 +37,26 @@ static int spool_text(struct export_document *document)
     return CTL_OK;
 }
 
-static int refuse_key(const struct export_document *document, struct dkv_slice key,
-                      const char *reason)
+static bool is_binary(struct dkv_slice value)
 {
+    return !text_is_utf8(value.data, value.len) || memchr(value.data, '\0', value.len) != NULL;
+}
+
+static int refuse_key(const struct export_document *document, struct dkv_slice key,
+                      const char *reason, bool fits_file)
+{
+    const char *advice =
+        fits_file && document->can_use_directory
+            ? "With --dir DIR in place of --format, each key becomes a file, which apply can read."
+            : "The format dkv holds every key, but under its whole name, so it cannot be applied "
+              "below another prefix.";
     struct buf shown = {0};
 
     escape_line(&shown, key);
     say_error(CTL_FAILED,
               "--format %s cannot hold the key \"%.4096s\": %s\n"
-              "Nothing was written. Without --format, an export holds every key.",
-              import_format_name(import_format_of(document)), buf_to_text(&shown), reason);
+              "Nothing was written. %s",
+              import_format_name(import_format_of(document)), buf_to_text(&shown), reason, advice);
     buf_fini(&shown);
     return CTL_FAILED;
 }
@@ -87,7 +98,8 @@ int export_document_add(struct export_document *document, struct dkv_slice key,
         return CTL_OK;
     }
     if (reason != NULL)
-        return refuse_key(document, (struct dkv_slice){key.data, prefix_len + blamed_len}, reason);
+        return refuse_key(document, (struct dkv_slice){key.data, prefix_len + blamed_len}, reason,
+                          is_binary(value) && blamed_len == name.len);
     if (document->format == EXPORT_ENV && export_env_needs_quotes(value))
         note_misread(&document->by_docker, key);
     if (document->format == EXPORT_ENV && !export_env_is_portable(value))

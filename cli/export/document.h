@@ -19,6 +19,7 @@ struct export_misread {
 struct export_document {
     enum export_format format;
     size_t prefix_len;
+    bool can_use_directory; /* set it after opening if an error may advise --dir */
     FILE *spool;
     struct export_tree tree;
     struct buf text;

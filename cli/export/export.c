@@ -8,6 +8,7 @@
 int export_open(struct exporter *exporter, const struct args *args, struct dkv_slice prefix)
 {
     enum export_format format = (enum export_format)args->number[FLAG_EXPORT_FORMAT];
+    int exit;
 
     *exporter = (struct exporter){.format = format};
     if (args->has[FLAG_TYPED] && format != EXPORT_JSON)
@@ -17,7 +18,10 @@ int export_open(struct exporter *exporter, const struct args *args, struct dkv_s
     if (prefix.len > 0 && !key_is_folder(prefix))
         say_warning("the prefix does not end with a slash, so names may begin with one, or in the "
                     "middle of a word");
-    return export_document_open(&exporter->document, format, args->has[FLAG_TYPED], prefix.len);
+    exit = export_document_open(&exporter->document, format, args->has[FLAG_TYPED], prefix.len);
+    exporter->document.can_use_directory =
+        command_takes(args->command, FLAG_EXPORT_DIR) && key_is_folder(prefix);
+    return exit;
 }
 
 /* An import takes a key with control characters only in base64. */

@@ -76,7 +76,7 @@ EXTRA_DIST += tests/bench/steps/main.py tests/bench/steps/meter.c tests/bench/st
     tests/bench/steps/scenarios_keys.py tests/bench/steps/scenarios_watches.py tests/bench/steps/scenarios_wire.py \
     tests/bench/steps/scenarios_values.py
 
-EXTRA_DIST += tests/bench/apply.py tests/bench/from_etcd.py tests/bench/limits.py
+EXTRA_DIST += tests/bench/apply.py tests/bench/export_dir.py tests/bench/from_etcd.py tests/bench/limits.py
 EXTRA_DIST += tests/bench/figures.sh tests/bench/figures.jq tests/bench/peers_grpc.sh tests/bench/peers_native.sh
 EXTRA_DIST += tests/bench/peers.sh tests/bench/backends.sh tests/bench/lib.sh tests/bench/selftest_values.sh
 

@@ -23,6 +23,8 @@ EXTRA_DIST += \
 dist_check_SCRIPTS += \
     tests/integration/clients/dkvctl_apply.py \
     tests/integration/clients/dkvctl_cluster.sh \
+    tests/integration/clients/dkvctl_export_dir.py \
+    tests/integration/clients/dkvctl_export_dir_faults.py \
     tests/integration/clients/dkvctl_formats.py \
     tests/integration/clients/dkvctl_properties.py \
     tests/integration/clients/dkvctl_run.py \
@@ -97,6 +99,7 @@ EXTRA_DIST += \
     tests/integration/harness/dkvctl.py \
     tests/integration/harness/dkvctl_lib.sh \
     tests/integration/harness/etcd_member.py \
+    tests/integration/harness/exported.py \
     tests/integration/harness/held_commit.c \
     tests/integration/harness/lib.sh \
     tests/integration/harness/lone_node.py \

@@ -62,7 +62,7 @@ core/main.c  os/notify.h setup/setup.h tools/ archive/store/bucket.h base/ conf/
 cli          base/ jansson.h
 cli/certs    base/ dkv/types.h setup/files.h setup/pem.h openssl/
 cli/term     base/ jansson.h
-cli/files    base/ cli/term/ kv/files/backup.h
+cli/files    base/ cli/term/ kv/files/backup.h kv/txn.h
 cli/args     base/ common/unreadable.h conf/suggest.h conf/units.h curl/
 cli/client   base/ cli/args/ cli/files/ cli/term/ curl/ jansson.h
 cli/status   base/ cli/client/ cli/term/ common/space.h jansson.h
@@ -75,7 +75,7 @@ cli/init     base/ cli/certs/ cli/ctl/ cli/files/ access/secret.h archive/store/
 cli/settings base/ cli/ctl/ cli/files/ cli/import/ cli/plan/ cli/term/ kv/record.h kv/txn.h
 cli/revert   base/ cli/ctl/ cli/plan/ kv/record.h kv/txn.h
 cli/etcd/file base/ cli/ctl/ cli/etcd/ cli/files/ cli/term/ dkv/types.h kv/files/restore.h kv/lease.h kv/txn.h openssl/
-cli/export   base/ cli/args/ cli/ctl/ cli/files/ cli/import/ cli/settings/ cli/term/ jansson.h
+cli/export   base/ cli/args/ cli/ctl/ cli/files/ cli/import/ cli/plan/ cli/settings/ cli/term/ jansson.h
 cli/commands base/ cli/args/ cli/client/ cli/ctl/ cli/etcd/ cli/etcd/file/ cli/export/ cli/files/ cli/import/ cli/init/ cli/plan/ cli/purge/ cli/revert/ cli/settings/ cli/status/ cli/term/ access/timestamp.h conf/units.h kv/files/backup.h kv/txn.h jansson.h
 cli/pod      base/ cli/args/ cli/certs/ cli/client/ cli/init/ cli/term/ access/timestamp.h setup/files.h setup/pem.h curl/ openssl/
 cli/args/table.c base/ cli/args/ cli/commands/commands.h cli/init/commands.h cli/init/topology.h

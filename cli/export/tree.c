@@ -1,0 +1,162 @@
+#include "cli/export/tree.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/fields.h"
+
+/* Beyond this, one sync of the file system is faster, although it waits for other programs' data. */
+enum { SINGLE_SYNCS_MAX = 100 };
+
+struct walk {
+    /* It gets a folder after the folder's entries. */
+    bool (*visit)(struct walk *walk, int parent, const char *name, mode_t mode);
+    const struct manifest *manifest;
+    struct buf path; /* of the present entry; that of a folder ends with a slash */
+    dev_t device;
+    unsigned depth;
+};
+
+int tree_open(int parent, const char *name)
+{
+    return openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+}
+
+static bool walk_folder(struct walk *walk, int parent, const char *name);
+
+static bool walk_entry(struct walk *walk, int parent, const char *name)
+{
+    struct stat facts;
+
+    buf_add_text(&walk->path, name);
+    if (fstatat(parent, name, &facts, AT_SYMLINK_NOFOLLOW) != 0)
+        return false;
+    if (S_ISDIR(facts.st_mode)) {
+        buf_add_u8(&walk->path, '/');
+        /* No export has made such a folder. */
+        if (facts.st_dev != walk->device || walk->depth > TREE_DEPTH_MAX) {
+            errno = EEXIST;
+            return false;
+        }
+        if (!walk_folder(walk, parent, name))
+            return false;
+    }
+    return walk->visit(walk, parent, name, facts.st_mode);
+}
+
+static bool walk_entries(struct walk *walk, DIR *folder)
+{
+    size_t len = walk->path.len;
+
+    for (;;) {
+        const struct dirent *entry;
+
+        walk->path.len = len;
+        errno = 0;
+        entry = readdir(folder);
+        if (entry == NULL)
+            return errno == 0;
+        if (!text_is(entry->d_name, ".") && !text_is(entry->d_name, "..") &&
+            !walk_entry(walk, dirfd(folder), entry->d_name))
+            return false;
+    }
+}
+
+static bool walk_folder(struct walk *walk, int parent, const char *name)
+{
+    int fd = tree_open(parent, name), error;
+    DIR *folder = fd < 0 ? NULL : fdopendir(fd);
+
+    if (folder == NULL) {
+        if (fd >= 0)
+            close(fd);
+        return false;
+    }
+    walk->depth++;
+    error = walk_entries(walk, folder) ? 0 : errno;
+    walk->depth--;
+    closedir(folder);
+    errno = error;
+    return error == 0;
+}
+
+/* `path_out`, unless it is NULL, gets the entry at which the walk has failed. */
+static bool walk_tree(struct walk walk, int parent, const char *name, struct buf *path_out)
+{
+    struct stat facts;
+    int error;
+
+    if (fstatat(parent, name, &facts, AT_SYMLINK_NOFOLLOW) != 0)
+        return false;
+    walk.device = facts.st_dev;
+    error = walk_folder(&walk, parent, name) ? 0 : errno;
+    if (path_out != NULL)
+        buf_set(path_out, slice_of_buf(&walk.path));
+    buf_fini(&walk.path);
+    errno = error;
+    return error == 0;
+}
+
+static bool check_entry(struct walk *walk, int parent, const char *name, mode_t mode)
+{
+    struct dkv_slice path = slice_of_buf(&walk->path);
+
+    (void)parent;
+    (void)name;
+    errno = EEXIST;
+    return (S_ISREG(mode) || S_ISDIR(mode)) &&
+           (slice_is(path, MANIFEST_NAME) || manifest_has(walk->manifest, path));
+}
+
+bool tree_check(int directory, struct manifest *manifest_out, struct buf *path_out)
+{
+    *manifest_out = (struct manifest){0};
+    buf_set(path_out, slice_of(MANIFEST_NAME));
+    if (!manifest_read(manifest_out, directory) && errno != ENOENT) {
+        errno = errno == EBADMSG ? EEXIST : errno;
+        return false;
+    }
+    return walk_tree((struct walk){.visit = check_entry, .manifest = manifest_out}, directory, ".",
+                     path_out);
+}
+
+static bool sync_entry(struct walk *walk, int parent, const char *name, mode_t mode)
+{
+    int fd = openat(parent, name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC), error;
+
+    (void)walk;
+    if (fd < 0)
+        return false;
+    /* Some file systems cannot sync a directory. */
+    error = fsync(fd) == 0 || (S_ISDIR(mode) && errno == EINVAL) ? 0 : errno;
+    close(fd);
+    errno = error;
+    return error == 0;
+}
+
+bool tree_sync(int directory, uint64_t count)
+{
+    if (count > SINGLE_SYNCS_MAX)
+        return syncfs(directory) == 0;
+    return walk_tree((struct walk){.visit = sync_entry}, directory, ".", NULL) &&
+           sync_entry(NULL, directory, ".", S_IFDIR);
+}
+
+static bool remove_entry(struct walk *walk, int parent, const char *name, mode_t mode)
+{
+    (void)walk;
+    return unlinkat(parent, name, S_ISDIR(mode) ? AT_REMOVEDIR : 0) == 0;
+}
+
+bool tree_remove(int parent, const char *name)
+{
+    struct stat facts;
+
+    if (fstatat(parent, name, &facts, AT_SYMLINK_NOFOLLOW) != 0)
+        return errno == ENOENT;
+    return walk_tree((struct walk){.visit = remove_entry}, parent, name, NULL) &&
+           unlinkat(parent, name, AT_REMOVEDIR) == 0;
+}

@@ -1,0 +1,21 @@
+/* Works on all that lies in an open directory.  No function follows a link or enters another file
+ * system, so the directory's owner cannot redirect it.  Each returns false with errno. */
+#ifndef CLI_EXPORT_TREE_H
+#define CLI_EXPORT_TREE_H
+
+#include "cli/files/manifest.h"
+
+/* Each level takes a descriptor. */
+enum { TREE_DEPTH_MAX = 100 };
+
+/* Returns the descriptor, or -1. */
+int tree_open(int parent, const char *name);
+/* Checks that the directory is empty, or that its manifest lists all that it has.  Otherwise
+ * `path_out` has the relative path of the obstacle, and errno is EEXIST if that is not listed. */
+bool tree_check(int directory, struct manifest *manifest_out, struct buf *path_out);
+/* Makes it durable.  `count` is the number of its files. */
+bool tree_sync(int directory, uint64_t count);
+/* Removes the directory itself too.  It need not exist. */
+bool tree_remove(int parent, const char *name);
+
+#endif

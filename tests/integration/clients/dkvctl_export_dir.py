@@ -1,0 +1,211 @@
+"""dkvctl export --dir."""
+import contextlib
+import os
+import random
+import signal
+import stat
+
+import dkvctl
+from exported import Exported
+from nodes import PATIENCE_S, Cluster, Tap, equal, tests_of
+
+OLD, NEW = {"a": "1", "gone/b": "2"}, {"a": "3", "sub/deep/c": b"\0\xff\n", "sub/empty": ""}
+
+
+def changed(node):
+    """The directory has OLD, and the prefix NEW."""
+    e = Exported(node, OLD)
+    e.export()
+    e.set_keys(NEW)
+    return e
+
+
+@contextlib.contextmanager
+def checking(e):
+    """An export whose check waits for its exit code on standard input."""
+    with dkvctl.started([e.node], *e.arguments("sh", "-c", 'echo; read code; exit "${code:-1}"')) as process:
+        equal(process.stdout.readline(), "\n")
+        yield process
+
+
+def test_the_files_follow_the_keys(node):
+    e = changed(node)
+    e.expect(OLD)
+    revision = node.ask_settled("GET", "/revision").json()["revision"]
+    e.export(says="Exported 3 keys", path=f"{e.path}/")
+    e.expect(NEW)
+    assert not (e.path / "gone").exists()
+    for damage in (e.path / "a").unlink, lambda: (e.path / "a").write_text("3 "):
+        damage()
+        e.export(says="Exported", path="conf", cwd=e.parent)
+        e.expect(NEW)
+    e.set_keys({"a": "3", "": "", "marker/": ""})
+    e.export()
+    e.expect({"a": "3"})
+    e.export(flags=["--stale", f"--revision={revision}"])
+    e.expect(NEW)
+
+
+def test_without_a_difference_nothing_is_touched(node):
+    def facts():
+        return {path: (path.stat().st_ino, path.stat().st_ctime_ns) for path in (e.parent, *e.parent.rglob("*"))}
+
+    e = Exported(node, NEW)
+    e.export()
+    before = facts()
+    e.export("true", says="Nothing differs in 3 keys")
+    e.export("sh", "-c", "exit 42", code=42)
+    equal(facts(), before)
+
+
+def test_a_failed_check_brings_back_what_was_there(node):
+    e = changed(node)
+    inode = e.path.stat().st_ino
+    equal(e.export("sh", "-c", f"cat {e.path}/a; exit 42", code=42, says="as it was before").stdout, "3")
+    e.export("/no/such/check", code=127)
+    e.expect(OLD)
+    equal(e.path.stat().st_ino, inode)
+    e.export("true")
+    e.expect(NEW)
+    first = Exported(node, OLD)
+    first.export("false", code=1)
+    equal(os.listdir(first.parent), [])
+    first.path.mkdir()
+    first.export("false", code=1)
+    first.expect({})
+
+
+def test_a_signal_during_the_check_brings_back_the_old_files(node):
+    e = changed(node)
+    with checking(e) as process:
+        process.terminate()
+        equal(process.wait(PATIENCE_S), -signal.SIGTERM)
+    e.expect(OLD)
+    with checking(e) as process:
+        process.kill()
+    equal(e.files().keys(), set(map(os.fsencode, NEW)))
+    e.export("false", code=1, says="killed during its check")
+    e.expect(OLD)
+
+
+def test_two_exports_take_turns(node):
+    e = changed(node)
+    with checking(e) as first, dkvctl.started([node], *e.arguments()) as second:
+        assert "Waiting for another export" in second.stderr.readline()
+        e.set_keys({"a": "newest"})
+        first.communicate("7\n", timeout=PATIENCE_S)
+        equal((first.returncode, second.wait(PATIENCE_S)), (7, 0))
+    e.expect({"a": "newest"})
+
+
+def test_files_follow_the_umask_and_the_directory_keeps_its_mode(node):
+    def modes():
+        return [stat.S_IMODE((e.path / name).stat().st_mode) & 0o1777 for name in (".", "gone", "a")]
+
+    e = Exported(node, OLD)
+    e.export(umask=0o027)
+    equal(modes(), [0o750, 0o750, 0o640])
+    e.path.chmod(0o1711)
+    e.set_keys(OLD | {"a": "2"})
+    e.export(umask=0o077)
+    equal(modes(), [0o1711, 0o700, 0o600])
+
+
+def test_a_file_of_the_user_is_never_deleted(node):
+    e = Exported(node, OLD)
+    e.path.mkdir()
+    for name in "a", ".dkv-export":
+        (e.path / name).write_text("1")
+        e.export(code=1, says=f"conf/{name} is not from an export")
+        (e.path / name).unlink()
+    e.export()
+    e.set_keys(NEW)
+    mine = e.path / "gone/.mine"
+    for make, remove in (mine.touch, mine.unlink), (mine.mkdir, mine.rmdir), (lambda: os.mkfifo(mine), mine.unlink):
+        make()
+        e.export(code=1, says="conf/gone/.mine")
+        remove()
+    e.expect(OLD)
+    e.export("sh", "-c", f"echo mine >{e.path}/added; false", code=1, says="added is not from an export")
+    e.export(code=1, says="added is not from an export")
+    kept, = e.parent.rglob("added")
+    kept.unlink()
+    e.export()
+    e.expect(NEW)
+
+
+def test_a_link_to_the_directory_stays(node):
+    e = Exported(node, OLD)
+    link = e.parent.with_suffix(".link")
+    link.symlink_to(e.path)
+    e.export(path=f"{link}/", code=1, says="without a target")
+    e.path.mkdir()
+    e.export(path=link)
+    e.expect(OLD)
+    assert link.is_symlink()
+
+
+def test_a_key_that_can_be_no_file_is_named(node):
+    e = changed(node)
+    for name, why in (("../out", '".."'), ("b/./c", '"."'), ("/out", "empty"), ("b//c", "empty"), ("b/", "empty"),
+                      ("", "empty"), ("b" * 256, "too long"), ("b/" * 101 + "c", "too long"),
+                      (("b" * 250 + "/") * 16 + "c" * 70, "too long"), ("sub", "also the folder"),
+                      ("b\0", "control"), ("b\n", "control"), (".dkv-export", "lists its files")):
+        e.set_keys(NEW | {"sub.x": "", name: "value"})
+        shown = name.replace("\0", "\\x00").replace("\n", "\\n")
+        assert f'"{e.prefix}{shown}"' in e.export(code=1, says=why).stderr
+        e.expect(OLD)
+    e.set_keys({"": ""})
+    e.export(code=3, says="no keys")
+    e.expect(OLD)
+
+
+def test_wrong_uses_are_refused(node):
+    e = changed(node)
+    e.export(path=".", cwd=e.path, code=1, says="outside it")
+    e.export(path=e.path / "a", code=1, says="Not a directory")
+    e.export(path=e.parent / "no/conf", code=1, says="the parent of")
+    for args in ([], [e.prefix[:-1]], [e.prefix, "true"], ["--format=json", e.prefix], ["--typed", e.prefix]):
+        dkvctl.run([node], "export", "--dir", e.path, *args, code=2)
+    dkvctl.run([node], "export", e.prefix, "--", "true", code=2)
+    e.expect(OLD)
+
+
+def test_the_advice_for_a_binary_value_copies_an_environment(node):
+    source, copy = Exported(node, NEW), Exported(node, OLD)
+    assert "With --dir DIR" in dkvctl.run([node], "export", "--format=json", source.prefix, code=1).stderr
+    source.export()
+    dkvctl.run([node], "apply", "--prune", "--prefix", copy.prefix, source.path)
+    copy.export()
+    copy.expect(NEW)
+
+
+def random_pairs(rng):
+    def part():
+        return b"k" + b"".join(rng.choices([b"a", b"B", b".", b" ", b"-", b"\xff", "é".encode()], k=rng.randrange(3)))
+
+    names = {b"/".join(part() for _ in range(rng.randint(1, 3))) for _ in range(rng.choice([1, 5, 40, 150]))}
+    return {name: rng.choice([b"", b"1", b"two\n", rng.randbytes(700)]) for name in sorted(names)
+            if not any(other.startswith(name + b"/") for other in names)}
+
+
+def test_after_any_export_diff_finds_nothing(node):
+    rng, e = random.Random(int(os.environ.get("TEST_SEED", "1"))), Exported(node, OLD)
+    for _ in range(200 if os.environ.get("TEST_FULL") else 8):
+        pairs = random_pairs(rng)
+        e.set_keys(pairs)
+        e.export()
+        e.expect(pairs)
+        result = dkvctl.run([node], "diff", "--prune", "--prefix", e.prefix, e.path)
+        assert f"Nothing differs in {len(pairs)} key" in result.stderr and not result.stdout, result
+
+
+def main():
+    tap = Tap()
+    with Cluster(1) as cluster:
+        for test in tests_of(globals()):
+            tap.run(test, cluster.leader())
+    tap.finish()
+
+
+main()

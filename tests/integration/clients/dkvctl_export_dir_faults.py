@@ -1,0 +1,152 @@
+"""dkvctl export --dir with kills, full disks, mounts and a second user."""
+# needs: strace setpriv namespace:mount
+# stages: full:gcc full:asan
+import contextlib
+import itertools
+import os
+import signal
+import struct
+import subprocess
+import tempfile
+from pathlib import Path
+
+from exported import Exported
+from nodes import WORK, Cluster, Tap, equal, tests_of
+
+OLD, NEW = {b"a": b"1", b"gone/b": b"2"}, {b"a": b"3", b"sub/c": b"4"}
+NOBODY = 65534
+
+
+@contextlib.contextmanager
+def mounted(path, *args):
+    subprocess.run(["mount", *args, path], check=True)
+    try:
+        yield Path(path)
+    finally:
+        subprocess.run(["umount", path], check=True)
+
+
+def injecting(call, fault):
+    """LeakSanitizer does not work in a traced process."""
+    return ["env", "LSAN_OPTIONS=detect_leaks=0", "strace", "-o", os.devnull, "-e", f"inject={call}:{fault}"]
+
+
+def test_a_kill_at_any_step_leaves_all_old_or_all_new_files(node):
+    e, outcomes = Exported(node, OLD), []
+    for check, call in itertools.product(("true", "false"), ("mkdirat", "write", "/^renameat$", "renameat2",
+                                                             "symlinkat", "fsync", "unlinkat")):
+        for number in itertools.count(1):
+            e.set_keys(OLD)
+            e.export()
+            e.expect(OLD)
+            e.set_keys(NEW)
+            if e.export(check, through=injecting(call, f"signal=KILL:when={number}"),
+                        code=None).returncode != -signal.SIGKILL:
+                break
+            outcomes.append(e.files())
+            if check == "false":
+                e.export(check, code=1)
+                e.expect(OLD)
+    equal(set(map((OLD, NEW).index, outcomes)), {0, 1})
+
+
+def test_without_an_exchange_only_a_new_directory_is_written(node):
+    e, through = Exported(node, OLD), injecting("renameat2", "error=EINVAL")
+    e.export("true", through=through)
+    e.set_keys(NEW)
+    e.export("true", through=through, code=1, says="cannot exchange")
+    e.expect(OLD)
+
+
+def test_a_full_disk_leaves_the_old_files(node):
+    with mounted(tempfile.mkdtemp(dir=WORK), "-t", "tmpfs", "-o", "size=256k", "none") as disk:
+        e = Exported(node, OLD, disk)
+        e.export()
+        e.set_keys(NEW | {"large": bytes(300_000)})
+        e.export(code=9, says="No space left")
+        e.expect(OLD)
+
+
+def test_a_mount_point_is_refused_with_advice_that_works(node):
+    for source in ["-t", "tmpfs", "none"], ["--bind", tempfile.mkdtemp(dir=WORK)]:
+        e = Exported(node, OLD)
+        e.path.mkdir()
+        with mounted(e.path, *source):
+            e.export("true", code=1, says="export to a new folder in it")
+            e.expect({})
+            e.export(path=e.path / "in")
+            equal((e.path / "in/a").read_bytes(), OLD[b"a"])
+
+
+def test_an_empty_directory_of_an_image_is_replaced(node):
+    with mounted(tempfile.mkdtemp(dir=WORK), "-t", "tmpfs", "none") as disk:
+        for name in "lower/conf", "upper", "work", "merged":
+            (disk / name).mkdir(0o710, parents=True)
+        layers = f"userxattr,lowerdir={disk}/lower,upperdir={disk}/upper,workdir={disk}/work"
+        with mounted(disk / "merged", "-t", "overlay", "-o", layers, "none") as merged:
+            e = Exported(node, OLD, merged)
+            before = e.path.stat().st_mode
+            e.export("false", code=1, says="as it was before")
+            e.expect({})
+            e.export("true")
+            e.expect(OLD)
+            equal(e.path.stat().st_mode, before)
+
+
+def acl_for(user_rights):
+    """The owner has all rights, this user's id has the given ones, and nobody else has any."""
+    entries = (0x01, 7, -1), (0x02, user_rights, os.getuid()), (0x04, 0, -1), (0x10, user_rights, -1), (0x20, 0, -1)
+    return struct.pack("=I", 2) + b"".join(struct.pack("=HHi", *entry) for entry in entries)
+
+
+def test_the_acls_of_the_directory_stay(node):
+    def acls():
+        return e.path.stat().st_mode, {name: os.getxattr(e.path, name) for name in os.listxattr(e.path)}
+
+    e = Exported(node, OLD)
+    e.path.mkdir(0o700)
+    for rights, (path, kind) in enumerate([(e.parent, "default"), (e.path, "access"), (e.path, "default")], 4):
+        os.setxattr(path, "system.posix_acl_" + kind, acl_for(rights))
+        before = acls()
+        e.set_keys({"a": str(rights)})
+        e.export()
+        equal(acls(), before)
+
+
+def second_user_takes_turns_with_root(node):
+    """It keeps only the right to find dkvctl, wherever that was built."""
+    as_nobody = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups",
+                 "--inh-caps=+dac_read_search", "--ambient-caps=+dac_read_search"]
+    e = Exported(node, OLD)
+    e.path.mkdir()
+    os.chown(e.path, NOBODY, NOBODY)
+    e.export(through=as_nobody, code=1, says="Export to a new folder in it")
+    os.chown(e.parent, NOBODY, NOBODY)
+    e.export(umask=0o077)
+    equal({path.stat().st_uid for path in e.parent.rglob("*")}, {NOBODY})
+    e.set_keys(NEW)
+    e.export("sh", "-c", "kill -9 $PPID", through=as_nobody, code=-signal.SIGKILL)
+    e.export(code=1, says="run the export as that user")
+    e.export(through=as_nobody)
+    e.expect(NEW)
+    e.set_keys(OLD)
+    os.chown(e.path, 0, 0)
+    e.export(through=as_nobody, code=1, says="Permission denied")
+    e.path.chmod(0o777)
+    e.export(through=as_nobody, code=1, says="cannot keep the owner")
+    e.expect(NEW)
+
+
+def main():
+    tap = Tap()
+    with Cluster(1) as cluster:
+        for test in tests_of(globals()):
+            tap.run(test, cluster.leader())
+        if Path("/proc/self/uid_map").read_text().split()[2] != "1":
+            tap.run(second_user_takes_turns_with_root, cluster.leader())
+        else:
+            tap.skip("second user takes turns with root", "it needs root")
+    tap.finish()
+
+
+main()
