@@ -4,7 +4,7 @@ nobase_dist_doc_DATA += contrib/compose/archive.yml contrib/kubernetes/archive.y
     contrib/kubernetes/kustomization.yaml
 EXTRA_DIST += contrib/rpm/dkv.spec \
     debian/changelog debian/control debian/copyright debian/dkv-dev.install debian/dkv.install debian/rules \
-    debian/dkv-rocksdb.install debian/source/format
+    debian/dkv.postinst debian/dkv.postrm debian/dkv-rocksdb.install debian/source/format
 EXTRA_DIST += scripts/render-manifest contrib/helm/dkv/Chart.yaml contrib/helm/dkv/templates/NOTES.txt \
     contrib/helm/dkv/templates/_helpers.tpl contrib/helm/dkv/templates/_settings.tpl \
     contrib/helm/dkv/templates/certificate.yaml \

@@ -97,6 +97,13 @@ build_debs() {
 }
 
 # If git's history lacks a release, its test says so.
+build_old_debs() {
+    local version
+    for version in 0.8.0 0.9.0; do
+        tests/integration/install/build_old_debs.sh "$version" "$work/old-debs/$version" || [ $? = 77 ] || return 1
+    done
+}
+
 build_releases() {
     local version versions=(0.8.0)
     [ "$mode" = ci ] || versions+=(0.2.0 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0)
@@ -144,7 +151,8 @@ built_other() {
 build_for() {
     case $1 in
     asan | tsan | fuzz) built "$1" ;;
-    containers | distros) built_other debs ;;
+    containers) built_other debs && built_other old_debs ;;
+    distros) built_other debs ;;
     upgrade) built_other releases && built gcc ;;
     etcd37 | kubernetes) built_other etcd37 && built gcc ;;
     helm) built_other etcd37 && built_other helm && built gcc ;;

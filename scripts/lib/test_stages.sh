@@ -156,7 +156,8 @@ stage_packages() {
 
 stage_containers() {
     # The script needs no plugins from a build.
-    TEST_DEBS=$work/debs DKV_PLUGIN_PATH=/nonexistent run_script containers tests/integration/install/containers.sh
+    TEST_DEBS=$work/debs TEST_OLD_DEBS=$work/old-debs DKV_PLUGIN_PATH=/nonexistent \
+        run_script containers tests/integration/install/containers.sh
 }
 
 stage_distros() {

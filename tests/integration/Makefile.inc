@@ -138,11 +138,13 @@ dist_check_SCRIPTS += \
     tests/integration/install/first_steps.sh \
     tests/integration/install/options.sh
 EXTRA_DIST += \
+    tests/integration/install/build_old_debs.sh \
     tests/integration/install/containers.sh \
     tests/integration/install/containers_init.sh \
     tests/integration/install/containers_lib.sh \
     tests/integration/install/containers_readme.sh \
     tests/integration/install/debian_install.sh \
+    tests/integration/install/debian_upgrade.sh \
     tests/integration/install/distribution.sh
 
 # manual

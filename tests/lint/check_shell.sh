@@ -13,6 +13,7 @@ command -v shellcheck >"$scratch/which" || lint_skip "shellcheck is not installe
         [ ! -d "$dir" ] || find "$dir" -type f
     done
     [ ! -f autogen.sh ] || echo autogen.sh
+    find debian -maxdepth 1 -name '*.p*' -type f
     find core -name '*.sh' -type f
 } | sort | while IFS= read -r file; do
     # Scripts that are only sourced have no #! line, and shellcheck reports nothing in them unless they are named.

@@ -24,6 +24,7 @@ generate_configure() { :; }
 configure_if_stale() { :; }
 compile() { echo "build-$1" >>ran && [ "$1" != "${BROKEN_BUILD:-}" ]; }
 build_debs() { compile debs; }
+build_old_debs() { compile old_debs; }
 build_releases() { compile releases; }
 build_versitygw() { compile versitygw; }
 build_etcd37() { compile etcd37; }

@@ -5,7 +5,7 @@
 # reach. All that was made is removed, also after a failure.
 #
 # The files of `dkvctl init` run with the same image. If TEST_DEBS names a directory, its
-# packages are installed too.
+# packages are installed too. TEST_OLD_DEBS has a directory for each release to upgrade from.
 # shellcheck disable=SC2317
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
@@ -463,6 +463,13 @@ run_part() {
 }
 
 run_part containers_init.sh "dkv:$DKV_IMAGE_TAG" "${compose[@]}"
-[ -z "${TEST_DEBS:-}" ] || run_part debian_install.sh "$base" "$TEST_DEBS"
-[ -z "${TEST_DEBS:-}" ] || run_part containers_readme.sh "$base" "$TEST_DEBS"
+[ -n "${TEST_DEBS:-}" ] || finish
+last_release=
+while read -r directory; do
+    last_release=$directory
+    run_part debian_upgrade.sh "$base" "$TEST_DEBS" "$last_release"
+done < <(find "${TEST_OLD_DEBS:-/nonexistent}" -mindepth 1 -maxdepth 1 -name '*[0-9]' 2>/dev/null | sort -V)
+[ -n "$last_release" ] || ok "the packages of earlier releases are upgraded # SKIP git's history lacks them"
+run_part debian_install.sh "$base" "$TEST_DEBS" "$last_release"
+run_part containers_readme.sh "$base" "$TEST_DEBS"
 finish

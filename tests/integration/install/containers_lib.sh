@@ -1,5 +1,8 @@
 # shellcheck shell=bash
-# For the tests that run Compose.
+# For the tests that run containers.
+
+# apt_command_of HEADING: prints the command in that section of the manual's page on upgrades.
+apt_command_of() { sed -n -E "/^#+ $1\$/,/^#/s/^\\$ sudo (apt .*)/\\1/p" "${lib_srcdir:?}/docs/upgrade.md"; }
 
 # with_local_dns COMPOSE-COMMAND...: adds an override for the services of the first file that -f names. Without it,
 # Docker would ask the host's resolver for the name of each node that is not running.

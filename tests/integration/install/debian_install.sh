@@ -2,14 +2,16 @@
 # Installs the Debian packages in a fresh container that runs systemd, and takes an operator's first steps: import,
 # status, backup, the loss of all data, and a restore into three new nodes. containers.sh runs this.
 #
-# usage: debian_install.sh BASE-IMAGE DIRECTORY-WITH-PACKAGES
+# usage: debian_install.sh BASE-IMAGE DIRECTORY-WITH-PACKAGES [DIRECTORY-WITH-OLD-PACKAGES]
 # shellcheck disable=SC2317
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=tests/integration/harness/lib.sh
 . "$here/../harness/lib.sh"
-[ $# = 2 ] || give_up "usage: debian_install.sh BASE-IMAGE DIRECTORY-WITH-PACKAGES"
-base=$1 packages=$(cd "$2" && pwd)
+# shellcheck source=tests/integration/install/containers_lib.sh
+. "$here/containers_lib.sh"
+[ $# -ge 2 ] || give_up "usage: debian_install.sh BASE-IMAGE DIRECTORY-WITH-PACKAGES [DIRECTORY-WITH-OLD-PACKAGES]"
+base=$1 packages=$(cd "$2" && pwd) old_packages=${3:-}
 machine=dkvdeb$$
 make_work
 
@@ -41,7 +43,7 @@ docker run -d --name "$machine" --cgroupns private --cap-add SYS_ADMIN --securit
     --tmpfs /run --tmpfs /run/lock --volume /var/lib/dkv --volume /srv --volume "$packages:/packages:ro" \
     --volume "$work:/files" -e container=docker "$base" sh -ec '
         apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends systemd
-        rm -f /usr/sbin/policy-rc.d /etc/dpkg/dpkg.cfg.d/docker
+        rm -f /usr/sbin/policy-rc.d /etc/dpkg/dpkg.cfg.d/*
         findmnt -R -l -n -o TARGET /sys/fs/cgroup | xargs -n 1 mount -o remount,bind,rw
         exec /lib/systemd/systemd --unit=basic.target' >/dev/null || give_up "a container starts"
 has_booted() { [[ $(inside 'systemctl is-active basic.target' 2>&1) == active ]]; }
@@ -83,24 +85,26 @@ quietly 'dkvctl export >/files/before && dkvctl snapshot save /files/backup' || 
 
 check "an upgrade keeps the data" quietly 'apt install -y --reinstall ./dkv_*.deb && dkvctl export | cmp - /files/before'
 
-# The older packages are these with a lower version. As in 0.5, dkv-rocksdb needs exactly its own dkv.
-# shellcheck disable=SC2016
-quietly 'for name in dkv dkv-rocksdb; do
-        dpkg-deb -R "$name"_*.deb "/tmp/$name"
-        sed -i "s/^Version: .*/Version: 0.0/; s/dkv (>= [^)]*)/dkv (= 0.0)/" "/tmp/$name/DEBIAN/control"
-        dpkg-deb -Znone -b "/tmp/$name" "/tmp/$name.deb"
-    done
-    apt install -y --allow-downgrades /tmp/dkv.deb /tmp/dkv-rocksdb.deb
-    printf "[storage]\nplugin = rocksdb\n" >/etc/dkv/conf.d/rocksdb.conf
-    systemctl restart dkvd' || give_up "older packages are installed"
 serves_from() { quietly "dkvctl export | cmp - /files/before && dkvctl status | grep -w $1"; }
+installed() { inside 'dpkg -l' | awk '$1 == "ii" && $2 ~ /^dkv/ { print $2, $3 }' | xargs; }
+quietly 'apt install -y ./dkv-rocksdb_*.deb
+    printf "[storage]\nplugin = rocksdb\n" >/etc/dkv/conf.d/rocksdb.conf
+    systemctl restart dkvd' || give_up "dkv-rocksdb is installed"
 wait_for 120 serves_from rocksdb || give_up "the node changes to rocksdb"
-upgrade=$(sed -n 's/^\$ sudo \(apt .*\)/\1/p' "$lib_srcdir/docs/upgrade.md")
-version=$(dpkg-deb -f "$packages"/dkv_*.deb Version)
-check "the manual's upgrade runs: $upgrade" quietly "$upgrade -y"
-is "it upgrades both packages, and adds none" "dkv $version dkv-rocksdb $version" \
-    "$(inside 'dpkg -l' | awk '$1 == "ii" && $2 ~ /^dkv/ { print $2, $3 }' | xargs)"
-check "the node still serves its data from rocksdb" wait_for 120 serves_from rocksdb
+
+# change_to DIRECTORY HEADING: runs the command of that section of the manual.
+change_to() {
+    local command version
+    command=$(apt_command_of "$2") version=$(inside "dpkg-deb -f $1/dkv_*.deb Version")
+    check "the manual's command runs: $command" quietly "cd $1 && $command -y"
+    is "it changes both packages to $version, and adds none" "dkv $version dkv-rocksdb $version" "$(installed)"
+    check "the node still serves its data from rocksdb" wait_for 120 serves_from rocksdb
+}
+if [ -n "$old_packages" ]; then
+    cp -R "$old_packages" "$work/old"
+    change_to /files/old Downgrade
+    change_to /packages Upgrade
+fi
 quietly 'rm /etc/dkv/conf.d/rocksdb.conf && systemctl restart dkvd' || give_up "the node restarts"
 wait_for 120 serves_from lmdb || give_up "the node returns to lmdb"
 
