@@ -183,6 +183,8 @@ libdkvctl_a_SOURCES = \
     cli/plan/plan.h \
     cli/plan/ranges.c \
     cli/plan/ranges.h \
+    cli/plan/undo.c \
+    cli/plan/undo.h \
     cli/plan/write.c \
     cli/plan/write.h \
     cli/purge/copies.c \

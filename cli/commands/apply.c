@@ -4,6 +4,7 @@
 
 #include "cli/commands/commands.h"
 #include "cli/ctl/target.h"
+#include "cli/plan/undo.h"
 #include "cli/plan/write.h"
 #include "cli/revert/command.h"
 #include "cli/settings/diff.h"
@@ -48,6 +49,12 @@ int run_diff(struct ctl *ctl)
 
 /* --- apply --- */
 
+/* What the cluster makes of a plan. */
+struct fit {
+    bool is_one_transaction;
+    bool is_undoable;
+};
+
 static void print_undo(const struct ctl *ctl, const char *what, const struct diff *diff,
                        uint64_t revision)
 {
@@ -59,11 +66,12 @@ static void print_undo(const struct ctl *ctl, const char *what, const struct dif
     free(command);
 }
 
-static int carry_out(struct ctl *ctl, const struct diff *diff, bool is_one_transaction)
+static int carry_out(struct ctl *ctl, const struct diff *diff, struct fit fit)
 {
     const struct plan *plan = &diff->plan;
     struct applied done;
-    int exit = plan_write(ctl, plan, is_one_transaction, &done);
+    int exit = plan_write(ctl, plan, fit.is_one_transaction, &done);
+    uint64_t before;
 
     target_show(ctl);
     if (done.keys == 0) {
@@ -78,11 +86,18 @@ static int carry_out(struct ctl *ctl, const struct diff *diff, bool is_one_trans
         say("Stopped after %" PRIu64 " of %" PRIu64 " changes. Run apply again for the rest.",
             done.keys, plan_size(plan));
     /* The revision of the plan would also undo what others wrote while the question was open. */
-    print_undo(ctl, "it", diff, done.first_revision - 1);
+    before = done.first_revision - 1;
+    if (undo_is_compacted(ctl, before))
+        say_warning("this cannot be undone, because the history has dropped revision %" PRIu64,
+                    before);
+    else if (fit.is_undoable)
+        print_undo(ctl, "it", diff, before);
+    else
+        say("Before that the revision was %" PRIu64 ".", before);
     return exit;
 }
 
-static int check(struct ctl *ctl, const struct diff *diff, bool *is_one_transaction_out)
+static int check(struct ctl *ctl, const struct diff *diff, struct fit *fit_out)
 {
     int exit;
 
@@ -91,33 +106,36 @@ static int check(struct ctl *ctl, const struct diff *diff, bool *is_one_transact
         return say_error(
             CTL_CONDITION,
             "%s would change %" PRIu64 " key%s with a lease; remove such keys from it, "
-            "or delete them first",
+            "name them with --exclude, or delete them first",
             diff->changed.name, diff->leased_changes, human_plural(diff->leased_changes));
-    exit = plan_fits_one_transaction(ctl, &diff->plan, is_one_transaction_out);
+    exit = plan_fits_one_transaction(ctl, &diff->plan, &fit_out->is_one_transaction);
     /* One transaction is refused as a whole.  A trial would only count against a limit on writes. */
-    if (exit == CTL_OK && !*is_one_transaction_out)
+    if (exit == CTL_OK && !fit_out->is_one_transaction)
         exit = records_check(&diff->changed, &ctl->client, NULL);
+    fit_out->is_undoable = exit == CTL_OK && undo_fits_history(ctl, &diff->plan);
     return exit;
 }
 
 static int follow(struct ctl *ctl, const struct diff *diff)
 {
-    bool is_one_transaction = false;
-    int exit = check(ctl, diff, &is_one_transaction);
+    struct fit fit = {0};
+    int exit = check(ctl, diff, &fit);
 
     if (exit != CTL_OK) {
         say("Nothing was written.");
         return exit;
     }
-    if (!is_one_transaction)
+    if (!fit.is_undoable)
+        say_warning("these changes may be too large to undo, and displace older history; \"dkvctl "
+                    "export\" saves the keys, and history.disk_size sets the limit");
+    if (!fit.is_one_transaction)
         say("That takes several transactions, because it exceeds cluster.max_txn_ops or the size "
-            "of "
-            "one.\nReaders see the steps in between, and the deletes come last.");
+            "of one.\nReaders see the steps in between, and the deletes come last.");
     exit = target_confirm(ctl, "If one of these keys changes meanwhile, %s.",
-                          is_one_transaction ? "nothing is written" : "apply stops there");
-    if (exit == CTL_OK && !is_one_transaction)
+                          fit.is_one_transaction ? "nothing is written" : "apply stops there");
+    if (exit == CTL_OK && !fit.is_one_transaction && fit.is_undoable)
         print_undo(ctl, "an interrupted run", diff, diff->revision);
-    return exit == CTL_OK ? carry_out(ctl, diff, is_one_transaction) : exit;
+    return exit == CTL_OK ? carry_out(ctl, diff, fit) : exit;
 }
 
 int run_apply(struct ctl *ctl)

@@ -6,9 +6,6 @@
 #include "base/assert.h"
 #include "base/text.h"
 
-/* A record's header and its lease take less than this. */
-enum { RECORD_OVERHEAD_BYTES = 64 };
-
 /* What a condition and the commas take in a body at most, apart from the key. */
 enum { PUNCTUATION_BYTES = 64 };
 
@@ -52,7 +49,8 @@ int plan_add(struct plan *plan, const struct plan_step *step)
         (void)snprintf(header.lease, sizeof(header.lease), "%s", step->lease);
     plan->counts[step->action]++;
     plan->bytes += header.body_bytes;
-    plan->old_bytes += step->key.len + step->old_value_bytes + RECORD_OVERHEAD_BYTES;
+    plan->key_bytes += step->key.len;
+    plan->old_value_bytes += step->old_value_bytes;
     if (fwrite(&header, sizeof(header), 1, spool) != 1 || !spool_write(spool, step->key, value, 0))
         return spool_report("the changes");
     return CTL_OK;

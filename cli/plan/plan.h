@@ -41,8 +41,8 @@ struct plan {
     bool stops_at_conflict; /* Otherwise a key that has changed meanwhile is left out. */
 
     uint64_t counts[PLAN_ACTIONS];
-    uint64_t bytes;     /* of the JSON of all steps */
-    uint64_t old_bytes; /* of the records that they replace */
+    uint64_t bytes; /* of the JSON of all steps */
+    uint64_t key_bytes, old_value_bytes;
     FILE *steps, *last_steps;
     struct buf operation;
 };

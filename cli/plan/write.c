@@ -118,6 +118,14 @@ static bool is_too_large(const struct call *call)
            call_failed_with(call, "body_too_large") || call_failed_with(call, "too_many_changes");
 }
 
+static uint64_t replaced_bytes(const struct plan *plan)
+{
+    /* A record's header and its lease take less than this. */
+    enum { RECORD_OVERHEAD_BYTES = 64 };
+
+    return plan->key_bytes + plan->old_value_bytes + plan_size(plan) * RECORD_OVERHEAD_BYTES;
+}
+
 /* The limits are settings of the cluster, so a read of the same shape and length finds out. */
 int plan_fits_one_transaction(struct ctl *ctl, const struct plan *plan, bool *fits_out)
 {
@@ -127,7 +135,7 @@ int plan_fits_one_transaction(struct ctl *ctl, const struct plan *plan, bool *fi
 
     *fits_out = plan_size(plan) <= 1;
     if (*fits_out || plan_size(plan) > KV_CHANGE_KEYS_MAX || plan->bytes > BODY_BYTES_MAX ||
-        plan->old_bytes > KV_CHANGE_BYTES_MAX)
+        replaced_bytes(plan) > KV_CHANGE_BYTES_MAX)
         return CTL_OK;
     for (uint64_t i = 1; i < plan_size(plan); i++)
         add_condition(&a.body, key, 0, i == 1);

@@ -425,6 +425,17 @@ def test_the_limit_of_the_cluster_decides(_):
         apply(cluster.leader(), "a/", env(range(1001), 2), says="several transactions")
 
 
+def test_no_undo_is_offered_that_the_history_cannot_hold(_):
+    rng = random.Random(1)
+    for disk_size in "1MiB", "0B":
+        with Cluster(1, conf=f"[history]\nmax_size = 64KiB\ndisk_size = {disk_size}") as cluster:
+            node = cluster.leader()
+            apply(node, "a/", records((b"%d" % number, rng.randbytes(20000)) for number in range(60)))
+            undo(node, apply(node, "a/", "key,value\n1,small").stderr)
+            messages = apply(node, "a/", "A=1", "--prune", says="too large to undo").stderr
+            assert "Applied 61" in messages and "dkvctl revert" not in messages, messages
+
+
 def main():
     tap = Tap()
     with Cluster(1, tokens=True) as cluster:
