@@ -118,6 +118,8 @@ static void add_environment(struct buf *to)
         {"DKVCTL_RECOVER_COMMAND",
          "What status advises after a lost majority, with {node} filled in."},
         {"DKVCTL_PASSWORD", "The password of --user, if no file is named."},
+        {"DKVCTL_LOCK_CLUSTER, DKVCTL_LOCK_ENDPOINTS",
+         "Set by lock for its command. Unless an endpoint or --cluster matches, dkvctl warns."},
         {"XDG_CONFIG_HOME", "Replaces ~/.config."},
         {"NO_COLOR", "If it is not empty, nothing is colored."},
         {"TMPDIR",

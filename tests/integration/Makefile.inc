@@ -30,6 +30,7 @@ dist_check_SCRIPTS += \
     tests/integration/clients/dkvctl_run.py \
     tests/integration/clients/dkvctl_pages.py \
     tests/integration/clients/dkvctl_scripts.py \
+    tests/integration/clients/dkvctl_targets.py \
     tests/integration/clients/dkvctl_writes.py \
     tests/integration/clients/python_client.py \
     tests/integration/clients/python_greenlets.py \

@@ -18,6 +18,7 @@ from limited import why_not
 from nodes import Tap, equal, wait_for
 from service import Service, pieces_of
 from stock_clients import CLIENTS, REST_CLIENTS
+from two_clusters import staging_beside_production
 
 WORKERS = 16
 FEW_CONNECTIONS = "max_connections = 128\n"
@@ -178,6 +179,7 @@ def main():
         for role in "follower", "leader":
             title = f"{title_of(leases_outlast_a_short_outage, setup)}, at a {role}"
             tap.run(leases_outlast_a_short_outage, setup, role, name=title, title=title)
+    tap.run(staging_beside_production, SETUPS[0])
     tap.finish()
 
 
