@@ -108,6 +108,7 @@ int export_dir_run(struct ctl *ctl)
     bool is_equal = false;
     int exit = check_usage(ctl);
 
+    client_keep_cluster(&ctl->client);
     if (exit == CTL_OK)
         exit = ctl_resolve_time(ctl);
     if (exit != CTL_OK)
