@@ -1,4 +1,5 @@
 """dkvctl export --dir."""
+# stages: gcc full:asan
 import contextlib
 import os
 import random
