@@ -401,13 +401,18 @@ void host_stop(struct host *h, host_work_fn *work)
         host_replace_storage(h, fake_store_new());
 }
 
-/* The old disk takes nothing more while the process is taken apart. */
+/* The jobs that wait still run while the process is taken apart, but nothing of them may last: neither
+ * on the disk, nor in the storage, nor in what a later power cut leaves of the storage. */
 static void end_on(struct host *h, struct fs *disk, struct fake_store *left)
 {
+    struct fake_store *synced = fake_store_copy(h->synced);
+
     fs_mem_power_off_at(h->fs, 1);
     end(h, host_work);
     host_replace_disk(h, disk);
     store_becomes(h, left);
+    fake_store_free(h->synced);
+    h->synced = synced;
 }
 
 void host_power_cut(struct host *h, enum fs_mem_crash_mode mode, uint64_t seed)

@@ -43,6 +43,11 @@ tests_unit_replica_test_backup_SOURCES = tests/unit/replica/test_backup.c $(repl
 tests_unit_replica_test_backup_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_backup_LDADD = $(UNIT_LIBS)
 
+check_PROGRAMS += tests/unit/replica/test_host
+tests_unit_replica_test_host_SOURCES = tests/unit/replica/test_host.c $(replica_world)
+tests_unit_replica_test_host_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
+tests_unit_replica_test_host_LDADD = $(UNIT_LIBS)
+
 check_PROGRAMS += tests/unit/replica/test_purge
 tests_unit_replica_test_purge_SOURCES = tests/unit/replica/test_purge.c $(replica_world)
 tests_unit_replica_test_purge_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
