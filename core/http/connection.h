@@ -58,7 +58,8 @@ struct exchange {
     size_t reserved;                  /* for its body, by queue.c */
     size_t answer_bytes;              /* reserved for its answer, or in `out` */
     size_t wanted_bytes;              /* by an answer that found no memory */
-    uint64_t waited_us;               /* in the queue */
+    uint64_t waited_us;               /* in the queue, as far as it counts against its time-out */
+    uint64_t all_waits_us;            /* also those before a chunked body last advanced */
     struct evbuffer *out;             /* the answer until it is its turn; kept for the next use */
     struct http_head head;
     uint8_t room[EXCHANGE_ROOM];

@@ -22,13 +22,19 @@ bool http__queue_is_full(const struct http_server *server)
 }
 
 /* The wait of a write counts against its time-out, of which half is left for the work. */
+static uint64_t wait_max_us(const struct exchange *ex)
+{
+    uint64_t us_per_ms = ex->request.method == HTTP_GET ? 1000 : 500;
+
+    return ex->server->config.queue_timeout_ms * us_per_ms;
+}
+
 static bool is_late(const struct http_conn *conn)
 {
     const struct http_server *server = conn->server;
-    uint64_t us_per_ms = conn->waiter->request.method == HTTP_GET ? 1000 : 500;
 
-    return !server->handler.queues && conn->waiter->waited_us + server->now_us - conn->queued_us >=
-                                          server->config.queue_timeout_ms * us_per_ms;
+    return !server->handler.queues &&
+           conn->waiter->waited_us + server->now_us - conn->queued_us >= wait_max_us(conn->waiter);
 }
 
 /* Streams may never leave the pool empty, so one answer of about its size passes beside them. */
@@ -157,10 +163,26 @@ void http__queue_leave(struct http_conn *conn)
     list_remove(&conn->in_queue);
 }
 
+/* Returns the pool that has made the request late. */
+static const struct pool *give_up(struct http_conn *conn)
+{
+    const struct pool *pool = conn->awaited != NULL ? conn->awaited : &conn->server->bodies;
+
+    conn->awaited = NULL;
+    return pool;
+}
+
 const struct pool *http__queue_acquire_slot(struct http_conn *conn, struct exchange *ex)
 {
     struct pool *answers = conn->server->handler.answers, *requests = &conn->server->requests;
 
+    /* A client that has left may have written a newer value since, so all its waits count, even if
+     * the handler queues.  The end of its input lies behind the body, so it shows only now. */
+    if (ex->all_waits_us > 0 && http_request_is_abandoned(&ex->request)) {
+        ex->waited_us = ex->all_waits_us;
+        if (ex->waited_us >= wait_max_us(ex))
+            return give_up(conn);
+    }
     if (ex->answer_bytes < ex->wanted_bytes && !pass_or_join(ex, answers, ex->wanted_bytes))
         return answers;
     http__queue_reserve_answer(ex, ex->wanted_bytes);
@@ -206,7 +228,7 @@ bool http__queue_acquire_body(struct http_conn *conn, size_t len)
 
     if (min_u64(ex->request.body.len + len, most) <= max_u64(ex->reserved, HTTP_SHORT_BODY))
         return true;
-    /* A chunked body waits again and again as it grows, so only its last wait counts. */
+    /* A chunked body waits again and again as it grows, so its time begins anew with each wait. */
     if (ex->reserved > 0 && conn->awaited == NULL)
         ex->waited_us = 0;
     wanted = ex->head.chunked ? min_u64(ex->request.body.len + unread_bytes(conn), most) : most;
@@ -262,6 +284,7 @@ void http__queue_run(struct http_server *server, uint64_t until_us)
     while ((conn = http__queue_next(server)) != NULL) {
         http__queue_leave(conn);
         conn->waiter->waited_us += server->now_us - conn->queued_us;
+        conn->waiter->all_waits_us += server->now_us - conn->queued_us;
         http__conn_settle(conn);
         if (server->config.turn_max_us > 0 && http__now(server) >= until_us)
             return;

@@ -137,19 +137,105 @@ static int hold_up(int slow)
     return other;
 }
 
-static void test_the_waits_of_a_body_that_advances_do_not_add_up(void **state)
+/* Each wait takes so many seconds.  Afterwards the server has all of the body but its end. */
+static int upload_with_waits(const char *head, int waits, uint64_t seconds)
 {
-    int slow = begin_upload("192.0.2.1:1", CHUNKED("/"), 2);
+    int fd = begin_upload("192.0.2.1:1", head, 2);
 
-    (void)state;
-    for (int i = 0; i < 4; i++) {
-        int other = hold_up(slow);
+    for (int i = 0; i < waits; i++) {
+        int other = hold_up(fd);
 
-        pass_time(2 * SECOND);
+        pass_time(seconds * SECOND);
         finish_upload(other);
         await(the->server->queued[POOL_BODIES] == 0);
     }
-    finish_upload(slow);
+    forget();
+    return fd;
+}
+
+static void test_the_waits_of_a_body_that_advances_do_not_add_up(void **state)
+{
+    (void)state;
+    finish_upload(upload_with_waits(CHUNKED("/"), 4, 2));
+}
+
+/* To the server this looks like a close, but the test can still read the answer. */
+static void finish_and_leave(int fd)
+{
+    client_send(fd, LAST_CHUNK);
+    assert_int_equal(shutdown(fd, SHUT_WR), 0);
+}
+
+static void expect_refusal(int fd, const char *setting)
+{
+    expect_end(fd);
+    assert_int_equal(count_received("HTTP/1.1 429 "), 1);
+    assert_int_equal(count_received(setting), 1);
+    assert_int_equal(the->kept_count, 0);
+    close(fd);
+}
+
+static void test_all_waits_count_once_the_client_has_left(void **state)
+{
+    int fd = upload_with_waits(CHUNKED("/later"), 3, 1);
+
+    (void)state;
+    finish_and_leave(fd);
+    expect_refusal(fd, "http.max_bytes_in_flight");
+    await(the->server->bodies.used == 0);
+}
+
+static void test_short_waits_of_a_client_that_has_left_shorten_its_time_out(void **state)
+{
+    int fd = upload_with_waits(CHUNKED("/later"), 2, 1);
+
+    (void)state;
+    finish_and_leave(fd);
+    await(the->kept_count == 1);
+    assert_int_equal(http_request_age_us(the->kept[0]), 2 * SECOND);
+    close(fd);
+}
+
+static void test_a_slow_upload_that_never_waited_may_half_close(void **state)
+{
+    int fd = begin_upload("192.0.2.1:1", CHUNKED("/later"), 2);
+
+    (void)state;
+    pass_time(4 * SECOND);
+    finish_and_leave(fd);
+    await(the->kept_count == 1);
+    assert_int_equal(http_request_age_us(the->kept[0]), 0);
+    close(fd);
+}
+
+static void test_a_client_may_leave_while_its_whole_body_waits_for_a_slot(void **state)
+{
+    int fd = upload_with_waits(CHUNKED("/later"), 2, 1), other = client_from("192.0.2.1:1");
+
+    (void)state;
+    the->config.in_flight_max = 1;
+    http_server_set_limits(the->server, &the->config);
+    client_send(other, "GET /later HTTP/1.1\r\nHost: a\r\n\r\n");
+    await(the->kept_count == 1);
+    client_send(fd, LAST_CHUNK);
+    await(the->server->queued[POOL_REQUESTS] == 1);
+    pass_time(SECOND);
+    assert_int_equal(shutdown(fd, SHUT_WR), 0);
+    http_reply(the->kept[--the->kept_count], 200, NULL, NULL, 0);
+    expect_refusal(fd, "http.max_requests_in_flight");
+    close(other);
+}
+
+static void test_a_queue_without_time_out_serves_only_a_client_that_stays(void **state)
+{
+    int fd;
+
+    (void)state;
+    the->server->handler.queues = true;
+    finish_upload(upload_with_waits(CHUNKED("/"), 1, 9));
+    fd = upload_with_waits(CHUNKED("/later"), 1, 9);
+    finish_and_leave(fd);
+    expect_refusal(fd, "http.max_bytes_in_flight");
 }
 
 static void test_one_long_wait_ends_a_body(void **state)
@@ -250,6 +336,11 @@ int main(void)
         RUN(test_partial_bodies_that_fill_the_limit_all_end),
         RUN(test_a_client_that_leaves_lets_the_next_body_exceed_the_limit),
         RUN(test_the_waits_of_a_body_that_advances_do_not_add_up),
+        RUN(test_all_waits_count_once_the_client_has_left),
+        RUN(test_short_waits_of_a_client_that_has_left_shorten_its_time_out),
+        RUN(test_a_slow_upload_that_never_waited_may_half_close),
+        RUN(test_a_client_may_leave_while_its_whole_body_waits_for_a_slot),
+        RUN(test_a_queue_without_time_out_serves_only_a_client_that_stays),
         RUN(test_one_long_wait_ends_a_body),
         RUN(test_another_client_passes_unfinished_bodies),
         RUN(test_one_put_at_a_time_passes_the_uploads_of_its_client),
