@@ -20,7 +20,8 @@ static void on_flushed(struct request *request)
     container_of(request, struct purge_state, flush.head)->is_flushing = false;
 }
 
-/* The archive would lose acknowledged writes with the log that it still lacks. */
+/* The archive would lose acknowledged writes with the log that it still lacks. The upload takes turns
+ * with the parts of a base, so it may outlast the request timeout although nothing fails. */
 static int await_archive(struct replica *r, struct dkv_error *err)
 {
     struct purge_state *p = r->purge;
@@ -36,7 +37,8 @@ static int await_archive(struct replica *r, struct dkv_error *err)
         return err->status;
     }
     p->is_flushing = true;
-    p->flush = (struct request_flush){.head = {.kind = REQUEST_FLUSH, .done = on_flushed}};
+    p->flush = (struct request_flush){.head = {.kind = REQUEST_FLUSH, .done = on_flushed},
+                                      .wait_us = UPLOAD_US};
     archive__ask_flush(r, &p->flush.head);
     return DKV_PENDING;
 }
@@ -185,6 +187,9 @@ static void take_turn(struct replica *r)
     p->is_active = true;
     p->error[0] = '\0';
     p->patience_us = r->now_us + FOLLOWERS_US;
+    /* The flush of an earlier purge may have failed after that purge had ceased to wait for it. */
+    if (!p->is_flushing)
+        p->flush.head.status = DKV_OK;
     p->backups = saver__folder(r);
     if (p->failures == 0)
         log_info("storage", "purge.begins", "removing old values from the files of this node",

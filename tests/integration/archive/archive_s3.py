@@ -4,6 +4,7 @@
 import email.utils
 import json
 import os
+import threading
 import time
 
 from buckets import (BUCKET, KEY, KEY_ID, SECRET, Archive, Proxy, Request, Server, credentials, dkvctl, expect, flush,
@@ -227,6 +228,30 @@ def test_a_purge_succeeds_while_bases_are_uploaded(server):
         expect(dkvctl(node, "purge", "--yes"), 0, "All members have purged")
         with open(node.path + ".log") as log:
             assert "purge.blocked" not in log.read()
+
+
+def test_a_purge_waits_for_a_log_upload_that_outlasts_the_request_timeout(server):
+    has_begun, may_end = threading.Event(), threading.Event()
+
+    def hold_the_log(request):
+        if request.command == "PUT" and "/log/" in request.path:
+            has_begun.set()
+            may_end.wait()
+
+    proxy = Proxy(server)
+    with Cluster(1, conf=Archive(proxy, interval="1h").conf() + "[http]\nrequest_timeout = 1s\n") as cluster:
+        node = cluster.nodes[0]
+        flush(node)
+        proxy.fault = hold_the_log
+        node.ask_settled("POST", "/purge")
+        wait_for(has_begun.is_set, "the upload that the purge asks for")
+        # Each of these takes the request timeout.
+        for _ in range(2):
+            equal(node.ask("POST", "/archive/flush").status, 503)
+        may_end.set()
+        wait_for(lambda: node.ask_settled("GET", "/purge").json()["done"], "the purge")
+        with open(node.path + ".log") as log:
+            equal([line for line in log if "purge.blocked" in line], [])
 
 
 def test_credentials_from_the_environment_and_from_a_profile(server):
