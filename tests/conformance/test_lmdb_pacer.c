@@ -11,7 +11,9 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-enum { MIB = 1 << 20, SMALL_KEYS = 8000, SMALL_BYTES = 900, LARGE_KEYS = 24, SLOW_MS = 6 };
+enum { MIB = 1 << 20, SMALL_KEYS = 8000, SMALL_BYTES = 900, LARGE_KEYS = 24 };
+/* A routine commit rests after the first of these delays, and a rewrite after the second. */
+enum { SLOW_MS = 6, HELD_BACK_MS = 41, SLOW_WRITEBACKS = 20 };
 
 static struct {
     atomic_long type;
@@ -19,6 +21,8 @@ static struct {
     atomic_int writebacks, ranges, rests, restarts, last_fd;
     /* While it is set, a sync takes 20 ms, and each signal restarts it. */
     atomic_bool restarts_syncs;
+    atomic_bool is_limited; /* Every fourth writeback is held back, until two rests. */
+    atomic_bool is_stopped; /* No writeback ends. */
 } disk;
 
 /* These four take the place of the C library's functions. */
@@ -37,15 +41,20 @@ int sync_file_range(int fd, off_t offset, off_t count, unsigned flags)
     disk.writebacks++;
     disk.ranges += count > 0 && count <= (off_t)2 * MIB;
     /* Only the first few are slow, to keep the test short. */
-    if (disk.delay_ms > 0 && disk.writebacks <= 20)
+    if (disk.delay_ms > 0 && disk.writebacks <= SLOW_WRITEBACKS)
         (void)poll(NULL, 0, disk.delay_ms);
+    if (disk.is_limited && disk.writebacks % 4 == 0 && disk.rests < 2)
+        (void)poll(NULL, 0, HELD_BACK_MS);
+    while (disk.is_stopped)
+        (void)poll(NULL, 0, 1);
     errno = disk.error;
     return errno == 0 ? 0 : -1;
 }
 
 int nanosleep(const struct timespec *requested_time, struct timespec *remaining)
 {
-    disk.rests++;
+    /* The pause between the steps of a rewrite is shorter. */
+    disk.rests += requested_time->tv_nsec >= 5000000;
     return clock_nanosleep(CLOCK_MONOTONIC, 0, requested_time, remaining) == 0 ? 0 : -1;
 }
 
@@ -63,7 +72,7 @@ static struct fixture *open_store(void **state, long type, int delay_ms)
     disk.type = type;
     disk.delay_ms = delay_ms;
     disk.error = disk.writebacks = disk.ranges = disk.rests = disk.restarts = 0;
-    disk.restarts_syncs = false;
+    disk.restarts_syncs = disk.is_limited = disk.is_stopped = false;
     f->options.commit_bytes = f->options.overlay_max = (uint64_t)64 * MIB;
     store_reopen(f);
     return f;
@@ -90,12 +99,13 @@ static void commit_puts(struct fixture *f, unsigned count, size_t value_len)
 }
 
 /* Lets the pacer run on this thread until it has written back so often. */
-static void run_pacer(const struct fixture *f, bool is_urgent, int writebacks)
+static void run_pacer(const struct fixture *f, enum pace wanted, int writebacks)
 {
-    static atomic_bool urgency;
-    static struct pacer pacer = {.is_urgent = &urgency};
+    static _Atomic enum pace pace;
+    static struct pacer pacer = {.pace = &pace};
 
-    urgency = is_urgent;
+    pace = wanted;
+    pacer.slow_in_a_row = 0;
     pacer_start(&pacer, f->path);
     assert_true(pacer.is_running);
     while (disk.writebacks < writebacks)
@@ -124,7 +134,7 @@ static void test_one_long_write_is_written_back_in_ranges(void **state)
 
 static void test_an_urgent_commit_does_not_rest(void **state)
 {
-    run_pacer(open_store(state, EXT4_SUPER_MAGIC, SLOW_MS), true, 5);
+    run_pacer(open_store(state, EXT4_SUPER_MAGIC, SLOW_MS), PACE_URGENT, 5);
     assert_int_equal(disk.rests, 0);
 }
 
@@ -140,14 +150,14 @@ static void test_a_commit_becomes_urgent_when_the_next_is_due(void **state)
     store->paused = true;
     pthread_mutex_unlock(&store->lock);
     assert_int_equal(put(f, 1, "key", "value", 5), DKV_OK);
-    assert_false(store->is_urgent);
+    assert_int_equal(store->pace, PACE_ROUTINE);
     assert_int_equal(apply_many(f, 2, puts_of(1000, 1), 1000), DKV_OK);
-    assert_true(store->is_urgent);
+    assert_int_equal(store->pace, PACE_URGENT);
     pthread_mutex_lock(&store->lock);
     store->paused = false;
     pthread_mutex_unlock(&store->lock);
     assert_int_equal(sync_now(f), 2);
-    assert_false(store->is_urgent);
+    assert_int_equal(store->pace, PACE_ROUTINE);
 }
 
 static void test_a_commit_does_not_rest_while_its_batch_waits(void **state)
@@ -160,20 +170,51 @@ static void test_a_commit_does_not_rest_while_its_batch_waits(void **state)
     assert_int_equal(disk.rests, 0);
 }
 
-static void test_a_rewrite_does_not_rest(void **state)
+/* The one write stays in the overlay, as those of a steady writer do. */
+static void purge_on_a_limited_disk(void **state, bool has_writer)
 {
-    struct fixture *f = open_store(state, EXT4_SUPER_MAGIC, 0);
+    struct fixture *f = *state;
     struct dkv_rewrite rewrite = {.flags = DKV_REWRITE_PURGE};
+    struct dkv_error err = {0};
     int status;
 
-    commit_puts(f, SMALL_KEYS, SMALL_BYTES);
-    disk.delay_ms = SLOW_MS;
+    f->options.commit_interval_ms = 3600000;
+    commit_puts(open_store(state, EXT4_SUPER_MAGIC, 0), SMALL_KEYS, SMALL_BYTES);
     disk.writebacks = disk.rests = 0;
-    while ((status = lmdb_rewrite(f->store, &rewrite, &(struct dkv_error){0})) == DKV_PENDING)
+    disk.is_limited = disk.is_stopped = true;
+    assert_int_equal(lmdb_rewrite(f->store, &rewrite, &err), DKV_PENDING);
+    if (has_writer)
+        assert_int_equal(put(f, 2, "key", "value", 5), DKV_OK);
+    disk.is_stopped = false;
+    while ((status = lmdb_rewrite(f->store, &rewrite, &err)) == DKV_PENDING)
         (void)poll(NULL, 0, 1);
     assert_int_equal(status, DKV_OK);
-    assert_in_range(disk.writebacks, 1, INT32_MAX);
+}
+
+static void test_a_rewrite_rests_while_clients_write(void **state)
+{
+    purge_on_a_limited_disk(state, true);
+    assert_in_range(disk.rests, 1, INT32_MAX);
+}
+
+static void test_a_rewrite_does_not_rest_while_nobody_writes(void **state)
+{
+    purge_on_a_limited_disk(state, false);
+    assert_in_range(disk.writebacks, 4, INT32_MAX);
     assert_int_equal(disk.rests, 0);
+}
+
+static void test_a_rewrite_rests_only_after_much_slower_steps_than_a_commit(void **state)
+{
+    run_pacer(open_store(state, EXT4_SUPER_MAGIC, SLOW_MS), PACE_REWRITE, SLOW_WRITEBACKS);
+    /* A busy machine may prolong some of them. */
+    assert_in_range(disk.rests, 0, SLOW_WRITEBACKS - 1);
+}
+
+static void test_a_rewrite_ceases_to_rest_on_a_disk_that_stays_slow(void **state)
+{
+    run_pacer(open_store(state, EXT4_SUPER_MAGIC, HELD_BACK_MS), PACE_REWRITE, SLOW_WRITEBACKS);
+    assert_in_range(disk.rests, 1, SLOW_WRITEBACKS / 2);
 }
 
 static void test_a_commit_succeeds_where_writebacks_are_forbidden(void **state)
@@ -223,7 +264,7 @@ static void test_a_blocked_signal_is_blocked_again_and_not_pending(void **state)
     (void)sigemptyset(&signals);
     (void)sigaddset(&signals, PACER_SIGNAL);
     assert_int_equal(pthread_sigmask(SIG_BLOCK, &signals, &before), 0);
-    run_pacer(f, false, 3);
+    run_pacer(f, PACE_ROUTINE, 3);
     (void)poll(NULL, 0, 2);
     assert_int_equal(sigpending(&signals), 0);
     assert_false(sigismember(&signals, PACER_SIGNAL));
@@ -235,7 +276,7 @@ static void test_a_signal_from_elsewhere_is_ignored(void **state)
 {
     int writebacks;
 
-    run_pacer(open_store(state, EXT4_SUPER_MAGIC, 0), false, 1);
+    run_pacer(open_store(state, EXT4_SUPER_MAGIC, 0), PACE_ROUTINE, 1);
     writebacks = disk.writebacks;
     assert_int_equal(raise(PACER_SIGNAL), 0);
     assert_int_equal(disk.writebacks, writebacks);
@@ -251,7 +292,10 @@ int main(void)
         T(test_an_urgent_commit_does_not_rest),
         T(test_a_commit_becomes_urgent_when_the_next_is_due),
         T(test_a_commit_does_not_rest_while_its_batch_waits),
-        T(test_a_rewrite_does_not_rest),
+        T(test_a_rewrite_rests_while_clients_write),
+        T(test_a_rewrite_does_not_rest_while_nobody_writes),
+        T(test_a_rewrite_rests_only_after_much_slower_steps_than_a_commit),
+        T(test_a_rewrite_ceases_to_rest_on_a_disk_that_stays_slow),
         T(test_a_commit_succeeds_where_writebacks_are_forbidden),
         T(test_a_sync_that_signals_restart_ends),
         T(test_no_signal_interrupts_a_commit_on_fuse),

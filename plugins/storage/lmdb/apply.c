@@ -44,7 +44,7 @@ static int insert(struct lmdb_store *store, const struct dkv_apply *apply)
         current->born_ms = current->looked_ms = current->written_ms;
     due_ms = schedule_due_ms(store);
     if (due_ms <= current->written_ms)
-        atomic_store(&store->is_urgent, true);
+        atomic_store(&store->pace, PACE_URGENT);
     if (due_ms < store->wake_ms) {
         store->wake_ms = 0;
         pthread_cond_signal(&store->wake);
@@ -80,7 +80,7 @@ int apply_try(struct lmdb_store *store, const struct dkv_apply *apply)
         status = DKV_ENOSPC;
     } else if (!has_room(store, cost, apply->count)) {
         store->pressed = true;
-        atomic_store(&store->is_urgent, true);
+        atomic_store(&store->pace, PACE_URGENT);
         pthread_cond_signal(&store->wake);
         status = DKV_PENDING;
     } else {

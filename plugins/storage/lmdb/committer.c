@@ -231,10 +231,16 @@ static int generation_take(struct lmdb_store *store)
     return 0;
 }
 
-static bool is_commit_awaited(const struct lmdb_store *store)
+/* A rewrite begins only after a commit, and later commits delay its steps. */
+enum pace committer_pace(const struct lmdb_store *store)
 {
-    return store->pressed || store->stop || store->rewrite.is_running ||
-           store->options.sync == LMDB_SYNC_ALWAYS;
+    const struct rewrite *rewrite = &store->rewrite;
+
+    if (store->pressed || store->stop || store->options.sync == LMDB_SYNC_ALWAYS)
+        return PACE_URGENT;
+    if (!rewrite->is_running)
+        return PACE_ROUTINE;
+    return store->committed < rewrite->index ? PACE_URGENT : PACE_REWRITE;
 }
 
 static void round_commit(struct lmdb_store *store)
@@ -242,7 +248,7 @@ static void round_commit(struct lmdb_store *store)
     int code = generation_take(store);
 
     if (code == 0) {
-        atomic_store(&store->is_urgent, is_commit_awaited(store));
+        atomic_store(&store->pace, committer_pace(store));
         store->busy = true;
         pthread_mutex_unlock(&store->lock);
         code = commit(store, store->committing);
@@ -418,7 +424,7 @@ void committer_stop(struct lmdb_store *store)
 {
     pthread_mutex_lock(&store->lock);
     store->stop = true;
-    atomic_store(&store->is_urgent, true);
+    atomic_store(&store->pace, PACE_URGENT);
     pthread_cond_signal(&store->wake);
     pthread_mutex_unlock(&store->lock);
     (void)pthread_join(store->committer, NULL);

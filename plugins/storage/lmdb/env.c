@@ -390,7 +390,7 @@ int env_open(struct env *env, const struct env_config *config, struct env_state 
                         .host = config->host,
                         .path = config->path,
                         .write_lock = PTHREAD_MUTEX_INITIALIZER,
-                        .pacer = {.is_urgent = config->is_urgent, .host = config->host}};
+                        .pacer = {.pace = config->pace, .host = config->host}};
     status = directory_make(config->path, err);
     if (status == DKV_OK)
         status = directory_lock(config->path, &env->lock_fd, err);

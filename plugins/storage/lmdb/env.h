@@ -81,8 +81,8 @@ struct env_config {
     uint64_t disk_reserve; /* taken of the disk in advance, at most */
     unsigned max_readers;
     const struct dkv_host *host;
-    const atomic_bool *is_urgent; /* see struct pacer */
-    bool is_anew;                 /* what is there is damaged and is set aside */
+    const _Atomic enum pace *pace; /* see struct pacer */
+    bool is_anew;                  /* what is there is damaged and is set aside */
 };
 
 enum { LOG_LEVEL_INFO = 1, LOG_LEVEL_WARNING = 2, LOG_LEVEL_ERROR = 3 }; /* of dkv_host.log */

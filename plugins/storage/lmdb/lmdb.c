@@ -102,7 +102,7 @@ struct env_config store_env_config(const struct lmdb_store *store, bool is_anew)
         .disk_reserve = 2 * store->options.overlay_max,
         .max_readers = (unsigned)store->options.max_readers,
         .host = store->host,
-        .is_urgent = &store->is_urgent,
+        .pace = &store->pace,
         .is_anew = is_anew,
     };
 }

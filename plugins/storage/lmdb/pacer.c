@@ -22,12 +22,14 @@ enum {
     STEP_US = 100, /* LMDB writes some dozens of scattered pages in this time. */
     STEP_US_MAX = 3200,
     GROWTH_SHARE = 16,
-    URGENT_GROWTH_SHARE = 2,
+    LONG_GROWTH_SHARE = 2,
     STEP_CALLS = 8,
     OVERRUN_US = 500, /* A step that takes so much more CPU time has ended with a long write. */
     CLEAN_US = 20,    /* A writeback that takes less has found no dirty page. */
+    DIRTY_US = 200,   /* A writeback that takes less may be clean too, if the caches are cold. */
     SLOW_US = 5000,   /* A writeback that takes less holds up the log too little to need a rest. */
-    URGENT_SLOW_US = 40000,
+    LONG_SLOW_US = 40000,
+    VAIN_RESTS_MAX = 8,
     REST_US_MAX = 100000,
     RANGE_BYTES_MIN = 2 << 20,
     RANGES_MAX = 2048
@@ -49,13 +51,29 @@ static struct timespec timespec_of(uint64_t us)
 
 /* The signal handler and what it calls take no lock and allocate nothing. */
 
-static bool must_hurry(const struct pacer *pacer)
+static enum pace pace_of(const struct pacer *pacer)
 {
     const struct dkv_host *host = pacer->host;
+    bool is_awaited = host != NULL && host->size > offsetof(struct dkv_host, is_waiting) &&
+                      host->is_waiting != NULL && host->is_waiting(host->ctx);
 
-    return atomic_load(pacer->is_urgent) ||
-           (host != NULL && host->size > offsetof(struct dkv_host, is_waiting) &&
-            host->is_waiting != NULL && host->is_waiting(host->ctx));
+    return is_awaited ? PACE_URGENT : atomic_load(pacer->pace);
+}
+
+static bool is_slow(enum pace pace, uint64_t took_us)
+{
+    return took_us >= (pace == PACE_ROUTINE ? SLOW_US : LONG_SLOW_US);
+}
+
+/* A disk with a limit is fast again after a rest.  One that stays slow has a high latency instead, and
+ * rests would only double the time of a rewrite. */
+static bool needs_rest(const struct pacer *pacer, uint64_t took_us)
+{
+    enum pace pace = pace_of(pacer);
+
+    if (pace == PACE_URGENT || !is_slow(pace, took_us))
+        return false;
+    return pace == PACE_ROUTINE || pacer->slow_in_a_row <= VAIN_RESTS_MAX;
 }
 
 static void rest(struct pacer *pacer, uint64_t us)
@@ -76,7 +94,9 @@ static uint64_t write_back(struct pacer *pacer, off_t offset, off_t length)
                           SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE |
                               SYNC_FILE_RANGE_WAIT_AFTER);
     took_us = clock_us(CLOCK_MONOTONIC) - began_us;
-    if (took_us >= SLOW_US && !must_hurry(pacer))
+    if (took_us >= DIRTY_US)
+        pacer->slow_in_a_row = took_us >= LONG_SLOW_US ? pacer->slow_in_a_row + 1 : 0;
+    if (needs_rest(pacer, took_us))
         rest(pacer, MIN(took_us, REST_US_MAX));
     return took_us;
 }
@@ -120,15 +140,15 @@ static void step_begin(struct pacer *pacer, uint64_t step_us)
  * slowly, because a limited disk is fast too until its allowance is used up. */
 static uint64_t next_step_us(const struct pacer *pacer, uint64_t cpu_us, uint64_t took_us)
 {
-    bool is_urgent = must_hurry(pacer);
+    enum pace pace = pace_of(pacer);
+    uint64_t share = pace == PACE_ROUTINE ? GROWTH_SHARE : LONG_GROWTH_SHARE;
 
     /* If LMDB has neither written nor computed, each signal may restart a call, as under seccomp. */
     if (took_us < CLEAN_US)
         return cpu_us < STEP_US / 2 ? 2 * pacer->step_us : pacer->step_us;
-    if (took_us >= (is_urgent ? URGENT_SLOW_US : SLOW_US))
+    if (is_slow(pace, took_us))
         return MAX(pacer->step_us / 2, STEP_US);
-    return MIN(pacer->step_us + pacer->step_us / (is_urgent ? URGENT_GROWTH_SHARE : GROWTH_SHARE),
-               STEP_US_MAX);
+    return MIN(pacer->step_us + pacer->step_us / share, STEP_US_MAX);
 }
 
 static void step_end(struct pacer *pacer)
@@ -189,7 +209,7 @@ void pacer_start(struct pacer *pacer, const char *folder)
     char name[PATH_MAX];
     sigset_t signals;
 
-    assert(pacer->is_urgent != NULL && !atomic_load(&pacer->is_running));
+    assert(pacer->pace != NULL && !atomic_load(&pacer->is_running));
     (void)snprintf(name, sizeof(name), "%s/data.mdb", folder);
     pacer->fd = open(name, O_RDONLY | O_CLOEXEC);
     if (pacer->fd < 0)

@@ -18,15 +18,22 @@
 /* Debuggers pass this signal on without stopping, unlike a real-time signal. */
 #define PACER_SIGNAL SIGVTALRM
 
+enum pace {
+    PACE_ROUTINE, /* Short steps, with a rest after each slow one. */
+    PACE_REWRITE, /* Long steps, with a rest only where a limit of the disk has held one back. */
+    PACE_URGENT   /* Long steps without rests: something waits, or the next commit is due. */
+};
+
 /* One thread uses it at a time.  It begins zeroed, and must outlive pacer_stop(), because
  * ThreadSanitizer delivers signals late. */
 struct pacer {
-    /* Borrowed.  While it is true, the commit does not rest.  Any thread may change it. */
-    const atomic_bool *is_urgent;
+    /* Borrowed.  Any thread may change it, also during a commit. */
+    const _Atomic enum pace *pace;
     /* Borrowed, or NULL.  A commit is also urgent while the daemon waits for the store. */
     const struct dkv_host *host;
 
     _Atomic uint64_t rested_us; /* in all commits so far */
+    unsigned slow_in_a_row;     /* writebacks, likewise */
 
     atomic_bool is_running;
     int fd;

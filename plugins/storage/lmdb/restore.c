@@ -147,7 +147,7 @@ static void pause_committer(struct lmdb_store *store)
 {
     pthread_mutex_lock(&store->lock);
     store->paused = true;
-    atomic_store(&store->is_urgent, true);
+    atomic_store(&store->pace, PACE_URGENT);
     while (store->busy)
         pthread_cond_wait(&store->settled, &store->lock);
     pthread_mutex_unlock(&store->lock);

@@ -12,6 +12,7 @@
 
 #include "aside.h"
 #include "common/space.h"
+#include "schedule.h"
 #include "successor.h"
 
 enum {
@@ -188,6 +189,14 @@ static bool has_to_wait(const struct lmdb_store *store)
             store__now_ms() < w->patience_ms && !atomic_load(&store->env.disk_full));
 }
 
+/* Rests leave the disk to the log, so they help only while clients write and no commit is due. */
+static enum pace pace_of_step(const struct lmdb_store *store)
+{
+    bool may_rest = store->current->count > 0 && store__now_ms() < schedule_due_ms(store);
+
+    return may_rest ? committer_pace(store) : PACE_URGENT;
+}
+
 bool rewrite_step(struct lmdb_store *store)
 {
     struct rewrite *w = &store->rewrite;
@@ -197,6 +206,7 @@ bool rewrite_step(struct lmdb_store *store)
 
     if (!w->is_running || (status == DKV_OK && has_to_wait(store)))
         return false;
+    atomic_store(&store->pace, pace_of_step(store));
     pthread_mutex_unlock(&store->lock);
     if (status == DKV_OK)
         status = run_phase(store);
@@ -226,6 +236,7 @@ void rewrite_cancel(struct lmdb_store *store)
     pthread_mutex_lock(&store->lock);
     while (store->rewrite.is_running) {
         store->rewrite.status = DKV_ECANCELED;
+        atomic_store(&store->pace, PACE_URGENT);
         pthread_cond_signal(&store->wake);
         pthread_cond_wait(&store->settled, &store->lock);
     }
@@ -240,7 +251,7 @@ static void start(struct lmdb_store *store, bool purges)
     store->rewrite =
         (struct rewrite){.is_running = true, .purges = purges, .index = store->applied};
     store->sync_wanted = store->applied;
-    atomic_store(&store->is_urgent, true);
+    atomic_store(&store->pace, PACE_URGENT);
     pthread_cond_signal(&store->wake);
     pthread_mutex_unlock(&store->lock);
 }

@@ -86,11 +86,11 @@ struct lmdb_store {
     struct env env;
     const struct dkv_host *host;
     uint64_t hash_key[2];
-    char full_text[200];   /* what lmdb_full() says */
-    atomic_bool is_stuck;  /* a commit found no room, and waits for it */
-    atomic_bool is_urgent; /* Something waits for the running commit, or the next one is due. */
-    uint64_t commit_limit; /* commit_bytes, or less while the reserve is small */
-    size_t overlay_limit;  /* what the overlay may hold while commits find room */
+    char full_text[200];    /* what lmdb_full() says */
+    atomic_bool is_stuck;   /* a commit found no room, and waits for it */
+    _Atomic enum pace pace; /* of the running commit, or step of a rewrite */
+    uint64_t commit_limit;  /* commit_bytes, or less while the reserve is small */
+    size_t overlay_limit;   /* what the overlay may hold while commits find room */
 
     pthread_mutex_t lock;
     pthread_cond_t wake;    /* the committer has something to look at */
@@ -154,7 +154,8 @@ void gate_open(struct lmdb_store *store);
 
 /* committer.c */
 int committer_start(struct lmdb_store *store, struct dkv_error *err);
-void committer_set_limits(struct lmdb_store *store); /* with the lock, or before the start */
+enum pace committer_pace(const struct lmdb_store *store); /* with store->lock */
+void committer_set_limits(struct lmdb_store *store);      /* with the lock, or before the start */
 /* Commits what is left, waits for the thread. */
 void committer_stop(struct lmdb_store *store);
 /* What is on the disk is unknown: nothing is written any more.  store->lock is held. */
