@@ -20,9 +20,9 @@ static int refuse_chunk(struct http_chunks *chunks, const char *detail)
     return DKV_EINVAL;
 }
 
-void http_chunks_init(struct http_chunks *chunks)
+void http_chunks_init(struct http_chunks *chunks, bool may_have_data)
 {
-    *chunks = (struct http_chunks){.state = CHUNK_SIZE};
+    *chunks = (struct http_chunks){.state = CHUNK_SIZE, .may_have_data = may_have_data};
 }
 
 static int take_size_byte(struct http_chunks *chunks, uint8_t c)
@@ -38,6 +38,8 @@ static int take_size_byte(struct http_chunks *chunks, uint8_t c)
     }
     if (chunks->digits == 0 || c != '\r')
         return refuse_chunk(chunks, "a chunk's size is not 1 to 8 hex digits and nothing else");
+    if (chunks->left > 0 && !chunks->may_have_data)
+        return refuse_chunk(chunks, HTTP_NO_BODY_DETAIL);
     chunks->digits = 0;
     chunks->state = CHUNK_SIZE_LF;
     return DKV_OK;

@@ -166,10 +166,11 @@ void http__conn_dispatch(struct http_conn *conn, struct exchange *ex)
 static void begin_body(struct http_conn *conn, struct exchange *ex, bool more_is_here)
 {
     struct http_server *server = conn->server;
+    bool may_have_body = http_head_may_have_body(&ex->head);
     uint64_t limit = server->config.body_max;
 
     conn->state = ex->head.chunked ? CONN_CHUNKS : CONN_BODY;
-    if (server->handler.body_limit != NULL) {
+    if (may_have_body && server->handler.body_limit != NULL) {
         uint64_t asked = server->handler.body_limit(server->handler.ctx, &ex->request);
 
         if (conn->is_dead || conn->reading != ex)
@@ -188,7 +189,7 @@ static void begin_body(struct http_conn *conn, struct exchange *ex, bool more_is
     }
     if (ex->head.expect_continue && ex->head.minor > 0 && !more_is_here)
         http__reply_continue(ex);
-    http_chunks_init(&conn->chunks);
+    http_chunks_init(&conn->chunks, may_have_body);
     conn->body_got = 0;
     conn->body_since_us = conn->body_last_us = server->now_us;
 }

@@ -368,7 +368,7 @@ static int check_old(struct http_head *head)
     return DKV_OK;
 }
 
-static bool may_have_body(const struct http_head *head)
+bool http_head_may_have_body(const struct http_head *head)
 {
     if (head->method == HTTP_GET)
         return head->get_may_have_body;
@@ -381,8 +381,9 @@ static int check_head(struct http_head *head, const uint8_t *data)
         return malformed(head, "there is no Host header");
     if (head->chunked && head->has_length)
         return malformed(head, "both Content-Length and Transfer-Encoding are given");
-    if (!may_have_body(head) && (head->chunked || head->content_length > 0))
-        return malformed(head, "GET, HEAD and OPTIONS take no body");
+    /* Gateways send every request in chunks, so only the first chunk shows whether there is a body. */
+    if (!http_head_may_have_body(head) && head->content_length > 0)
+        return malformed(head, HTTP_NO_BODY_DETAIL);
     if (head->authority.len > 0 && head->known[HTTP_HOST] > 0 && !is_host_same(head, data))
         return malformed(head, "the request target names another host than Host");
     return head->minor == 0 ? check_old(head) : DKV_OK;

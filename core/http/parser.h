@@ -65,6 +65,9 @@ void http_head_init(struct http_head *head);
 /* DKV_OK: the head is complete and *used_out bytes long.  DKV_PENDING: show more.  DKV_EINVAL:
  * head->fault says why; nothing that follows on the connection can be trusted. */
 int http_head_parse(struct http_head *head, const void *data, size_t len, size_t *used_out);
+/* Whether the method takes a body.  If not, the request may still be chunked, without data. */
+bool http_head_may_have_body(const struct http_head *head);
+#define HTTP_NO_BODY_DETAIL "GET, HEAD and OPTIONS take no body"
 
 #define HTTP_FIRST_BYTES 9u /* as many as "OPTIONS /" has */
 /* Whether the first bytes of a connection are those of a request in plain HTTP.  No handshake of an encrypted
@@ -76,9 +79,10 @@ struct http_chunks {
     struct http_fault fault;
     uint64_t left; /* of the chunk's data, known when its size line has been read */
     uint8_t state, digits;
+    bool may_have_data;
 };
 
-void http_chunks_init(struct http_chunks *chunks);
+void http_chunks_init(struct http_chunks *chunks, bool may_have_data);
 /* Consumes *used_out bytes and gives at most one piece of the body in *piece_out (borrowed from
  * data).  DKV_OK: the body is complete.  DKV_PENDING: call again with what follows, or wait when
  * nothing was used.  DKV_EINVAL: chunks->fault. */

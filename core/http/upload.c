@@ -37,7 +37,7 @@ void http__upload_begin(struct http_conn *conn, struct exchange *ex)
         .left = ex->head.content_length,
         .owes_continue = ex->head.expect_continue && ex->head.minor > 0,
     };
-    http_chunks_init(&conn->chunks);
+    http_chunks_init(&conn->chunks, true);
     conn->body_got = 0;
     conn->body_since_us = conn->body_last_us = conn->server->now_us;
 }

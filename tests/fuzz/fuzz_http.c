@@ -101,14 +101,14 @@ static size_t check_head(const uint8_t *data, size_t size, struct http_head *hea
 }
 
 /* Returns the verdict; the body goes to out, which has room for all of the input. */
-static int dechunk(const uint8_t *data, size_t size, size_t step, uint8_t *out, size_t *len_out,
-                   size_t *used_out)
+static int dechunk(const uint8_t *data, size_t size, size_t step, bool may_have_data, uint8_t *out,
+                   size_t *len_out, size_t *used_out)
 {
     struct http_chunks chunks;
     int status = DKV_PENDING;
     size_t at = 0;
 
-    http_chunks_init(&chunks);
+    http_chunks_init(&chunks, may_have_data);
     *len_out = 0;
     while (at < size && status == DKV_PENDING) {
         size_t part = size - at < step ? size - at : step, used = 0;
@@ -127,14 +127,15 @@ static int dechunk(const uint8_t *data, size_t size, size_t step, uint8_t *out, 
     return status;
 }
 
-static void check_chunks(const uint8_t *data, size_t size)
+static void check_chunks(const uint8_t *data, size_t size, bool may_have_data)
 {
     uint8_t *one = xmalloc(size + 1), *two = xmalloc(size + 1);
     size_t one_len, two_len, one_used, two_used;
-    int status = dechunk(data, size, size, one, &one_len, &one_used);
-    int again = dechunk(data, size, 1, two, &two_len, &two_used);
+    int status = dechunk(data, size, size, may_have_data, one, &one_len, &one_used);
+    int again = dechunk(data, size, 1, may_have_data, two, &two_len, &two_used);
 
     dkv_assert(status == again && one_len <= size);
+    dkv_assert(may_have_data || one_len + two_len == 0);
     if (status != DKV_EINVAL) {
         dkv_assert(one_len == two_len && one_used == two_used);
         dkv_assert(memcmp(one, two, one_len) == 0);
@@ -149,8 +150,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     size_t used = check_head(data, size, &head);
 
     if (used == 0)
-        check_chunks(data, size);
+        check_chunks(data, size, true);
     else if (head.chunked)
-        check_chunks(data + used, size - used);
+        check_chunks(data + used, size - used, http_head_may_have_body(&head));
     return 0;
 }

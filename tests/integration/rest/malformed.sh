@@ -70,6 +70,7 @@ body "chunked behind a vertical tab" 'Transfer-Encoding: \vchunked\r\n' "$chunks
 body "a blank before the colon of chunked" 'Transfer-Encoding : chunked\r\n' "$chunks"
 body "chunked on a folded line" 'Transfer-Encoding:\r\n chunked\r\n' "$chunks"
 bad "a GET with a body" "GET /kv/good HTTP/1.1\r\nHost;Content-Length: 5\r\n\r\nhello"
+bad "a GET with chunks" "GET /kv/good HTTP/1.1\r\nHost;Transfer-Encoding: chunked\r\n\r\n$chunks"
 bad "a HEAD with chunks" "HEAD /kv/good HTTP/1.1\r\nHost;Transfer-Encoding: chunked\r\n\r\n$chunks"
 bad "HTTP/1.0 with chunks" "PUT /kv/bad HTTP/1.0\r\nHost;Transfer-Encoding: chunked\r\n\r\n$chunks"
 bad "HTTP/1.0 with a body that ends with the connection" "PUT /kv/bad HTTP/1.0\r\nHost;\r\nhello"

@@ -234,7 +234,6 @@ static void test_ambiguous_framing_is_refused(void **state)
         "\r\n",
         "POST / HTTP/1.1\r\n" HOST "Transfer-Encoding: chunked\r\nTrailer: X\r\n\r\n",
         "GET / HTTP/1.1\r\n" HOST "Content-Length: 5\r\n\r\n",
-        "HEAD / HTTP/1.1\r\n" HOST "Transfer-Encoding: chunked\r\n\r\n",
         "OPTIONS / HTTP/1.1\r\n" HOST "Content-Length: 1\r\n\r\n",
     };
 
@@ -242,6 +241,7 @@ static void test_ambiguous_framing_is_refused(void **state)
     for (size_t i = 0; i < sizeof(refused) / sizeof(refused[0]); i++)
         assert_refused(refused[i], 400);
     assert_accepted("GET / HTTP/1.1\r\n" HOST "Content-Length: 0\r\n\r\n");
+    assert_accepted("HEAD / HTTP/1.1\r\n" HOST "Transfer-Encoding: chunked\r\n\r\n");
     assert_accepted("POST / HTTP/1.1\r\n" HOST "Content-Length: 1125899906842624\r\n\r\n");
     assert_accepted("POST / HTTP/1.1\r\n" HOST "Transfer-Encoding: ChunkeD\r\n\r\n");
     assert_true(head.chunked);
@@ -405,7 +405,7 @@ static const char *dechunk(const char *text, size_t step, size_t *used_out)
     struct http_chunks chunks;
     size_t at = 0, len = strlen(text), got = 0;
 
-    http_chunks_init(&chunks);
+    http_chunks_init(&chunks, true);
     while (at < len) {
         size_t part = len - at < step ? len - at : step, one;
         struct dkv_slice piece;
