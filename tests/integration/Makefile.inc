@@ -209,6 +209,7 @@ dist_check_SCRIPTS += \
     tests/integration/rest/cors.py \
     tests/integration/rest/errors.sh \
     tests/integration/rest/event_order.py \
+    tests/integration/rest/guide.py \
     tests/integration/rest/large_deletes.py \
     tests/integration/rest/limits.sh \
     tests/integration/rest/listings.py \

@@ -21,12 +21,13 @@ static const char *skip_separators(const char *at, const char *end)
 }
 
 /* One of the list is the ETag of this revision, or the list is "*".  A weak one (a cache's W/"7")
- * counts where only an answer is spared (RFC 9110, 8.8.3.2). */
+ * counts where only an answer is spared (RFC 9110, 8.8.3.2).  The quotes may be missing, because
+ * lists and transactions give a revision as a number. */
 static bool etags_have(struct dkv_slice list, uint64_t revision, bool weak_counts)
 {
     const char *at = list.data, *end = at + list.len;
     char etag[24];
-    size_t len = (size_t)snprintf(etag, sizeof(etag), "\"%llu\"", (unsigned long long)revision);
+    size_t len = (size_t)snprintf(etag, sizeof(etag), "%llu", (unsigned long long)revision);
 
     if (slice_is(list, "*"))
         return true;
@@ -39,6 +40,10 @@ static bool etags_have(struct dkv_slice list, uint64_t revision, bool weak_count
             left--;
         if (weak_counts && left > 2 && memcmp(at, "W/", 2) == 0) {
             at += 2;
+            left -= 2;
+        }
+        if (left > 2 && at[0] == '"' && at[left - 1] == '"') {
+            at++;
             left -= 2;
         }
         if (left == len && memcmp(at, etag, len) == 0)

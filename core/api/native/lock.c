@@ -88,7 +88,7 @@ static void acquire(struct call *call, struct service_lock *lock)
     if (lock->wait_ms > 0 && lock->idempotency_key.len > 0) {
         reply_problem(call, &problem_idempotency,
                       "a request that waits makes several attempts; leave Idempotency-Key out and "
-                      "give lease=ID, with which a repetition is safe");
+                      "give a random ticket=UUID, with which a repetition is safe");
         return;
     }
     lock->value = call->request->body;

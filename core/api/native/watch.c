@@ -1,7 +1,8 @@
 /* GET /watch: one line for each revision, as JSON lines or as server-sent events.
  *
- * A client resumes with the revision of its last line.  The lines with the keys of initial=1 have
- * revision 0, so that a client that has got only some of them gets all of them again. */
+ * A client resumes with the revision of its last line, which a problem at the end repeats.  The lines
+ * with the keys of initial=1 have revision 0, so that a client that has got only some of them gets
+ * all of them again. */
 #include "api/rest/routes.h"
 
 #include <inttypes.h>
@@ -84,6 +85,7 @@ static void send_line(struct stream *stream, uint64_t revision, const char *fiel
     begin_line(&line, stream->format, revision, fields);
     buf_add(&line, stream->keys.data, keys_len);
     end_line(&line, stream->format);
+    stream->call->revision = revision;
     stream->source.is_blocked =
         http_reply_chunk(stream->call->request, line.data, line.len) != DKV_OK;
     buf_fini(&line);
@@ -163,6 +165,7 @@ static enum service_delivery on_changes(struct service_stream *source,
         return SERVICE_NOT_TAKEN;
     if (!watch_encoder_run(&stream->encoder, changes, stream->format, &codec))
         return SERVICE_UNFINISHED;
+    stream->call->revision = changes->revision;
     status = stream->encoder.fragments != NULL
                  ? http_reply_chunk_after(request, stream->encoder.fragments, "", 0)
                  : http_reply_chunk(request, line->data, line->len);
@@ -216,10 +219,11 @@ static bool on_opened(struct service_stream *source)
 {
     const struct stream *stream = stream_of(source);
     struct call *call = stream->call;
+    /* Python's requests reads a text type without a charset as Latin-1. */
+    const char *type = (stream->format & FORMAT_SSE) != 0 ? "text/event-stream; charset=utf-8"
+                                                          : "application/x-ndjson";
     /* Without the header nginx would hold the lines back. */
-    const struct http_reply_fields fields = {.content_type = (stream->format & FORMAT_SSE) != 0
-                                                                 ? "text/event-stream"
-                                                                 : "application/x-ndjson",
+    const struct http_reply_fields fields = {.content_type = type,
                                              .extra = "X-Accel-Buffering: no\r\n"};
 
     /* A client that is cut off amid the keys starts over, so a slow one would never finish. */

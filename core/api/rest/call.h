@@ -36,7 +36,7 @@ struct call {
     size_t key_len;
     char stale_lines[96]; /* header lines about a stale read */
     uint64_t lease;       /* for Dkv-Lease; 0: none */
-    uint64_t revision;    /* for Dkv-Revision; 0: none */
+    uint64_t revision;    /* for Dkv-Revision; 0: none.  In a stream, that of the last line. */
     bool is_replayed;     /* for Dkv-Replayed */
     const char *place;    /* in the body, with which the detail of a problem begins; or NULL */
     /* Set once a streamed answer has begun: a problem document then goes here, and ends the stream. */

@@ -170,6 +170,8 @@ static void send_document(struct call *call, const struct problem *problem,
         if (view.conflict.exists)
             conflict_add_fields(body, &view);
     }
+    if (call->end_stream != NULL)
+        json_object_set_new(body, "revision", json_integer((json_int_t)call->revision));
     if (problem == &problem_rate_limited)
         fields->retry_after_s = (unsigned)((call->op.limit.wait_us + 999999) / 1000000);
     else if (problem->status == 503 || problem->status == 429 || problem->status == 507)
