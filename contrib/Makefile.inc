@@ -2,6 +2,8 @@ nobase_dist_doc_DATA += contrib/kubernetes/dkv.yaml contrib/monitoring/alerts.ym
     contrib/monitoring/alerts_test.yml contrib/monitoring/dashboard.json contrib/monitoring/prometheus.yml
 nobase_dist_doc_DATA += contrib/compose/archive.yml contrib/kubernetes/archive.yaml \
     contrib/kubernetes/kustomization.yaml
+nobase_dist_doc_DATA += contrib/examples/README.md contrib/examples/example.go \
+    contrib/examples/example.mjs
 EXTRA_DIST += contrib/rpm/dkv.spec \
     debian/changelog debian/control debian/copyright debian/dkv-dev.install debian/dkv.install debian/rules \
     debian/dkv.postinst debian/dkv.postrm debian/dkv-rocksdb.install debian/source/format

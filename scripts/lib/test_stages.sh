@@ -63,6 +63,7 @@ stage_fuzz() {
 
 stage_clients() {
     run_script clients tests/integration/clients/clients.sh
+    run_script clients tests/integration/clients/examples.py
     run_script clients tests/ordinary/main.py
 }
 

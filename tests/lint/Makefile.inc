@@ -22,3 +22,4 @@ dist_check_SCRIPTS += \
 EXTRA_DIST += tests/lint/abi.c tests/lint/abi.xml tests/lint/lib.sh tests/lint/style_exceptions tests/rules .clang-format
 # Not part of `make check`, where a newer clang-tidy would fail the build of a release. scripts/test --ci runs it.
 EXTRA_DIST += tests/lint/check_tidy.sh tests/lint/eslint_node.json tests/lint/legacy_files .clang-tidy
+EXTRA_DIST += tests/lint/node_modules.d.ts

@@ -1,7 +1,7 @@
 #!/bin/sh
 # No new source file escapes a linter: check_tidy.sh has the C files, check_shell.sh the shell scripts,
-# check_python.sh the Python files, check_go.sh the Go files of tests, and check_web.sh
-# those of the page.  The build compiles the .proto files of core.
+# check_python.sh the Python files, check_go.sh the Go files, and check_web.sh those of the page and the
+# other JavaScript.  The build compiles the .proto files of core.
 #
 # stages: main lint distcheck
 . "$(dirname "$0")/lib.sh"
@@ -21,7 +21,7 @@ find . \( -name .git -o -path './build*' -o -name _build -o -name _inst -o -name
         done
     c_files >"$scratch/c"
     grep -E '^[^/]+/.*\.[ch]$' "$scratch/all" | grep -v -x -F -f "$scratch/c"
-} | grep -v -E '^((tests|scripts|contrib/python)/.*\.py|tests/.*\.go|tests/ordinary/.*\.mjs|web/.*\.(js|ts|css|html)|core/.*\.proto)$' | sort -u | without_legacy_files |
+} | grep -v -E '^((tests|scripts|contrib/python)/.*\.py|(tests|contrib)/.*\.go|(tests/ordinary|contrib/examples)/.*\.mjs|tests/lint/node_modules\.d\.ts|web/.*\.(js|ts|css|html)|core/.*\.proto)$' | sort -u | without_legacy_files |
     sed 's|$| has no linter: add its usual one to tests/lint, and exempt what that covers here|' >>"$findings"
 lint_result "every new source file has a linter"
 lint_done

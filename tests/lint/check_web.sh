@@ -1,6 +1,6 @@
 #!/bin/sh
 # The page's JavaScript passes eslint and tsc --checkJs, its HTML tidy, and its CSS the validator of CSSTree.
-# The script of tests/ordinary passes eslint.
+# The script of tests/ordinary passes eslint, and that of contrib/examples tsc too.
 #
 # It is slow, and would find the same in the tarball.
 # stages: lint
@@ -23,10 +23,13 @@ run()
 }
 
 run eslint --format unix --max-warnings 0 web
-run eslint --format unix --max-warnings 0 --no-eslintrc --config tests/lint/eslint_node.json --ext .mjs tests/ordinary
+run eslint --format unix --max-warnings 0 --no-eslintrc --config tests/lint/eslint_node.json --ext .mjs \
+    contrib/examples tests/ordinary
 lint_result "eslint finds nothing"
 
 run tsc --checkJs --skipLibCheck false --project web
+run tsc --allowJs --checkJs --strict --noEmit --noImplicitReturns --noUnusedLocals --skipLibCheck \
+    --target es2022 --module es2022 --typeRoots "$scratch" contrib/examples/*.mjs tests/lint/node_modules.d.ts
 lint_result "tsc finds nothing"
 
 # Scripts fill the empty elements.
