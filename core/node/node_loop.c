@@ -47,6 +47,18 @@ static bool is_drained(const struct node *n)
            !replica_is_flushing(n->replica);
 }
 
+static void flush(struct node *n);
+
+/* A node restarts in its process because it cannot apply entries as it is, as with a storage that
+ * was lost.  Requests that wait for that would keep the ports closed until they time out. */
+static void cancel_what_needs_the_restart(struct node *n)
+{
+    if (!n->life->begins_again || replica_has_relayed_writes(n->replica))
+        return;
+    replica_cancel(n->replica);
+    flush(n);
+}
+
 /* The raft loop goes on meanwhile: what is under way needs it. */
 static void go_on_stopping(struct node *n)
 {
@@ -57,6 +69,8 @@ static void go_on_stopping(struct node *n)
         drain(n);
         is_late = false;
     }
+    if (n->stop == NODE_DRAINING)
+        cancel_what_needs_the_restart(n);
     if (n->stop == NODE_DRAINING && (is_late || is_drained(n))) {
         if (!is_drained(n))
             log_warn("node", "node.stopped_late", "shutting down with requests still in flight",

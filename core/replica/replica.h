@@ -285,6 +285,8 @@ bool replica_resign(struct replica *replica);
 void replica_was_refused(struct replica *replica);
 /* Writes under way, of clients and of peers. */
 bool replica_has_writes(const struct replica *replica);
+/* Those that the leader answers, which need no storage on this node. */
+bool replica_has_relayed_writes(const struct replica *replica);
 
 /* What slow disks and lines add to a fixed timeout.  It is near 0 where they are fast. */
 uint64_t replica_extra_wait_us(const struct replica *replica);

@@ -327,7 +327,8 @@ if PLUGIN_STORAGE_REDIS
 dist_check_SCRIPTS += \
     tests/integration/storage/redis.sh \
     tests/integration/storage/redis_errors.sh \
-    tests/integration/storage/redis_lists.sh
+    tests/integration/storage/redis_lists.sh \
+    tests/integration/storage/redis_restart.py
 endif
 EXTRA_DIST += \
     tests/plugins/abi-1.0

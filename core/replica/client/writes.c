@@ -129,6 +129,11 @@ bool replica_has_writes(const struct replica *replica)
     return replica->client->writes_count > 0;
 }
 
+bool replica_has_relayed_writes(const struct replica *replica)
+{
+    return !list_is_empty(&replica->client->writes_relayed);
+}
+
 /* --- as leader --- */
 
 static void reserve_proposal(struct replica *r)
