@@ -35,7 +35,7 @@ static const struct {
     {"*WATCH_PROGRESS_*", "etcd.progress_interval"},
     {"CERT_FILE", "cert of the transport tls"},
     {"KEY_FILE", "key of the transport tls"},
-    {"TRUSTED_CA_FILE", "client_ca of the transport tls"},
+    {"TRUSTED_CA_FILE", "client_ca and client_certs of the transport tls"},
     {"CLIENT_CERT_AUTH", "client_certs of the transport tls"},
     {"*AUTO_TLS", "dkv-make-certs"},
     {"PEER_*_FILE", "the transport tls"},

@@ -38,6 +38,16 @@ check "on loopback nobody is warned of open access" eval 'wait_for 60 logged 1 n
 https
 is "a new certificate does not expire soon" false "$(jq .certificate_expires_soon "$work/out")"
 
+# warns TEXT [SETTING]: of a client_ca
+warns() {
+    "$DKVD" --config "$work/n1.conf" --check-config --set "transport.tls.client_ca=$work/clients/ca.pem" \
+        ${2:+--set "$2"} >"$work/checked" 2>&1 || give_up "the configuration is good: $(cat "$work/checked")"
+    grep -q "warning: .*client_ca has no effect$1" "$work/checked"
+}
+check "client_ca without client_certs gets a warning" warns ' while client_certs is off'
+check "also if that is off explicitly" warns ' while' transport.tls.client_certs=off
+check "but not if it is required" eval '! warns "" transport.tls.client_certs=required'
+
 # --- how connections end ---
 
 # -ign_eof: it reads until the server ends, and fails if that comes without close_notify.
