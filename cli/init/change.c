@@ -243,18 +243,43 @@ static int move(struct ctl *ctl, struct directory *d)
     return exit;
 }
 
-static void print_renewed(const struct directory *d, const char *cluster)
+static void print_renewal(const struct directory *d, const char *cluster, bool needs_restart)
 {
     struct ca_holder first;
 
     ca_find(&d->ca, field_text(topology_node(d->topology, 0), "name"), &first);
-    printf("Renewed the certificates of %s until %s. Install them; no node restarts:\n", cluster,
-           x509_last_day(first.pair.certificate).text);
+    printf("Renewed the certificates of %s until %s. Install them%s:\n", cluster,
+           x509_last_day(first.pair.certificate).text, needs_restart ? "" : "; no node restarts");
     ca_holder_fini(&first);
     directory_print_install(d, NULL, true);
+    if (needs_restart)
+        printf("Then restart the nodes one at a time; until then the new settings of the archive "
+               "are not used.\n");
     if (json_array_size(json_object_get(d->topology, "clients")) > 0)
         printf("Give the clients their new files from %s.\n",
                path_for_shell(directory_path(d, "clients").text).text);
+}
+
+static void print_renewed(const struct directory *d, const char *cluster)
+{
+    print_renewal(d, cluster, false);
+}
+
+static void print_renewed_for_restart(const struct directory *d, const char *cluster)
+{
+    print_renewal(d, cluster, true);
+}
+
+/* Nodes read changed credentials again, but the first ones come with a setting.  On Kubernetes the
+ * settings are the chart's. */
+static bool sets_archive(const struct directory *d, const struct args *args)
+{
+    bool had_credentials = field_is_true(json_object_get(d->topology, "archive"), "credentials");
+
+    return !topology_is_for(d->topology, "kubernetes") &&
+           (args->has[FLAG_ARCHIVE] || args->has[FLAG_ARCHIVE_ENDPOINT] ||
+            args->has[FLAG_ARCHIVE_REGION] ||
+            (args->has[FLAG_ARCHIVE_CREDENTIALS] && !had_credentials));
 }
 
 static int check_renewable(const struct directory *d)
@@ -280,6 +305,7 @@ static int check_renewable(const struct directory *d)
 
 static int renew(struct ctl *ctl, struct directory *d)
 {
+    bool needs_restart = sets_archive(d, &ctl->args);
     int exit = check_renewable(d);
 
     if (exit != CTL_OK)
@@ -294,8 +320,12 @@ static int renew(struct ctl *ctl, struct directory *d)
         exit = directory_issue_all(d, true);
     if (exit == CTL_OK)
         exit = directory_report(d, ca_renew_list(&d->ca, &d->err));
-    return exit == CTL_OK ? finish(ctl, d, print_renewed, field_text(d->topology, "cluster"))
-                          : exit;
+    if (exit == CTL_OK)
+        exit = finish(ctl, d, needs_restart ? print_renewed_for_restart : print_renewed,
+                      field_text(d->topology, "cluster"));
+    if (exit == CTL_OK && needs_restart && ctl->output == OUTPUT_JSON)
+        say_warning("a node uses new settings of the archive only after a restart");
+    return exit;
 }
 
 /* The topology no longer has the name when the command is repeated. */

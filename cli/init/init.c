@@ -233,7 +233,6 @@ int directory_set_archive(struct directory *d, const struct args *args)
     const char *const *text = args->text;
     json_t *archive = json_pack("{s:s*,s:s*,s:s*}", "url", text[FLAG_ARCHIVE], "endpoint",
                                 text[FLAG_ARCHIVE_ENDPOINT], "region", text[FLAG_ARCHIVE_REGION]);
-    bool has_settings = json_object_size(archive) > 0;
     int exit;
 
     if (archive == NULL)
@@ -250,8 +249,6 @@ int directory_set_archive(struct directory *d, const struct args *args)
     json_object_update_missing(archive, json_object_get(d->topology, "archive"));
     json_object_set_new(d->topology, "archive", archive);
     exit = check_archive_change(d, args);
-    if (exit == CTL_OK && has_settings)
-        say_warning("a node uses new settings of the archive only after a restart");
     return exit == CTL_OK ? commit_with_archive_secrets(d, args) : exit;
 }
 
