@@ -14,6 +14,7 @@
 #include "base/log_line.h"
 #include "base/mem.h"
 #include "base/thread.h"
+#include "common/denied.h"
 
 #define BATCH_BYTES ((size_t)32 << 10)
 /* A pipe that polls as writable has room for this much, so the write does not block. */
@@ -304,9 +305,12 @@ int log_writer_start(const struct log_writer_config *config, struct log_writer *
 
     if (config->path != NULL) {
         fd = open_path(config->path);
-        if (fd < 0)
-            return dkv_error_set(err, status_from_errno(errno), "open log file %s: %s",
-                                 config->path, strerror(errno));
+        if (fd < 0) {
+            int error = errno;
+
+            return dkv_error_set(err, status_from_errno(error), "open log file %s: %s",
+                                 config->path, denied_explain(config->path, W_OK, error).text);
+        }
     }
     w = xcalloc(1, sizeof(*w));
     init(w, config);

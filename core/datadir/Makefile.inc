@@ -12,5 +12,6 @@ libdkvcore_a_SOURCES += \
     core/datadir/state_check.h core/datadir/state_check.c \
     core/datadir/state_file.h core/datadir/state_file.c \
     core/datadir/storage_file.h core/datadir/storage_file.c \
+    core/datadir/strays.h core/datadir/strays.c \
     core/datadir/mount.h core/datadir/mount.c \
     core/datadir/ownership.h core/datadir/ownership.c

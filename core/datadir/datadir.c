@@ -13,9 +13,11 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "common/denied.h"
 #include "datadir/fs_kind.h"
 #include "datadir/internal.h"
 #include "datadir/ownership.h"
+#include "datadir/strays.h"
 
 /* A new directory has format 1, and gets format 2 when the cluster identity is stored in it. */
 #define FORMAT_TEXT   "dkv data 1\n"
@@ -46,26 +48,28 @@ static int check_fs(const char *path, bool allow_any_fs, struct dkv_error *err)
 static int tell_not_made(const char *path, int error, struct dkv_error *err)
 {
     return dkv_error_set(err, error == EROFS ? DKV_EPERM : status_from_errno(error),
-                         "create data directory %s: %s%s", path, strerror(error),
-                         error == ENOENT
-                             ? "; create its parent first"
-                             : "; is node.data_dir right, and may this user write there?");
+                         "create data directory %s: %s%s", path,
+                         denied_explain(path, R_OK | W_OK | X_OK, error).text,
+                         error == ENOENT ? "; create its parent first" : "");
+}
+
+static int tell_closed(const char *path, int status, int error, struct dkv_error *err)
+{
+    return dkv_error_set(err, status, "data directory %s: %s", path,
+                         denied_explain(path, R_OK | W_OK | X_OK, error).text);
 }
 
 /* One that is there. */
 static int check_directory(const char *path, struct stat *st_out, struct dkv_error *err)
 {
     if (stat(path, st_out) != 0)
-        return dkv_error_set(err, status_from_errno(errno), "data directory %s: %s", path,
-                             strerror(errno));
+        return tell_closed(path, status_from_errno(errno), errno, err);
     if (!S_ISDIR(st_out->st_mode))
         return dkv_error_set(err, DKV_EINVAL, "data directory %s is not a directory", path);
     if (!ownership_allows(path, st_out, err))
         return DKV_EPERM;
     if (access(path, R_OK | W_OK | X_OK) != 0)
-        return dkv_error_set(err, DKV_EPERM,
-                             "data directory %s: %s; give it to the user that runs dkvd", path,
-                             strerror(errno));
+        return tell_closed(path, DKV_EPERM, errno, err);
     if (ownership_is_volume(st_out))
         return ownership_check_volume(path, st_out, err);
     if ((st_out->st_mode & 077) != 0 && geteuid() != 0 && geteuid() != st_out->st_uid)
@@ -103,20 +107,29 @@ static int make_directory(const char *path, struct dkv_error *err)
     return DKV_OK;
 }
 
-static int is_other_file(void *ctx, const char *name)
+static int note_other_file(void *ctx, const char *name)
 {
-    (void)ctx;
-    return strcmp(name, "LOCK") != 0 && strcmp(name, "lost+found") != 0 &&
-           strcmp(name, "NODE") != 0 && strcmp(name, "NODE.tmp") != 0 &&
-           strcmp(name, "FORMAT.tmp") != 0 && strcmp(name, DATADIR_SETUP_RECORD) != 0;
+    if (strcmp(name, "LOCK") != 0 && strcmp(name, "lost+found") != 0 && strcmp(name, "NODE") != 0 &&
+        strcmp(name, "NODE.tmp") != 0 && strcmp(name, "FORMAT.tmp") != 0 &&
+        strcmp(name, DATADIR_SETUP_RECORD) != 0)
+        datadir_strays_add(ctx, name);
+    return 0;
 }
 
-static int tell_not_empty(const char *path, struct dkv_error *err)
+/* A hidden file counts too, because it may mark a mount point whose volume is missing. */
+static int check_empty(struct fs *fs, const char *path, struct dkv_error *err)
 {
+    struct datadir_strays strays = {0};
+    int status = fs->ops->list(fs, ".", note_other_file, &strays);
+
+    if (status != DKV_OK)
+        return dkv_error_set(err, status, "data directory %s: %s", path, status_text(status));
+    if (strays.count == 0)
+        return DKV_OK;
     return dkv_error_set(err, STATUS_EFOREIGN,
                          "data directory %s is not empty and has no file FORMAT, so it is not "
-                         "dkv's; choose an empty directory",
-                         path);
+                         "dkv's: it holds %s; choose an empty directory or a new subdirectory",
+                         path, strays.text);
 }
 
 static int check_empty_or_ours(const char *path, struct dkv_error *err)
@@ -127,9 +140,8 @@ static int check_empty_or_ours(const char *path, struct dkv_error *err)
 
     if (status != DKV_OK)
         return status;
-    if (datadir__read_text(fs, "FORMAT", format, sizeof(format)) == DKV_ENOENT &&
-        fs->ops->list(fs, ".", is_other_file, NULL) == 1)
-        status = tell_not_empty(path, err);
+    if (datadir__read_text(fs, "FORMAT", format, sizeof(format)) == DKV_ENOENT)
+        status = check_empty(fs, path, err);
     fs->ops->free(fs);
     return status;
 }
@@ -144,6 +156,8 @@ int datadir_check(const char *path, bool allow_any_fs, struct dkv_error *err)
 
     if (is_there)
         status = check_directory(path, &st, err);
+    else if (errno == EACCES)
+        status = tell_closed(path, DKV_EPERM, errno, err);
     else if (errno != ENOENT || access(parent, W_OK | X_OK) != 0)
         status = tell_not_made(path, errno, err);
     if (status == DKV_OK)
@@ -276,11 +290,10 @@ int datadir_identify(struct fs *fs, const char *path, struct datadir_identity *i
 
     if (status != DKV_ENOENT)
         return status == DKV_OK ? check_identity(&found, path, identity, err) : status;
-    status = fs->ops->list(fs, ".", is_other_file, NULL);
-    if (status == 1)
-        return tell_not_empty(path, err);
-    if (status == DKV_OK)
-        status = datadir_write_identity(fs, identity);
+    status = check_empty(fs, path, err);
+    if (status != DKV_OK)
+        return status;
+    status = datadir_write_identity(fs, identity);
     /* FORMAT comes last: a directory without it was never used. */
     if (status == DKV_OK)
         status = datadir__write_text(fs, "FORMAT", FORMAT_TEXT);

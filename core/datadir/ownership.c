@@ -13,6 +13,7 @@
 
 #include "base/buf_text.h"
 #include "base/error.h"
+#include "common/denied.h"
 
 enum { DEPTH_MAX = 3 }; /* store/PLUGIN/FILE */
 
@@ -111,7 +112,8 @@ static int check_file(const char *path, int mode, struct dkv_error *err)
 
     if (error == 0 || error == ENOENT)
         return DKV_OK;
-    return dkv_error_set(err, status_from_errno(error), "%s: %s", path, strerror(error));
+    return dkv_error_set(err, status_from_errno(error), "%s: %s", path,
+                         denied_explain(path, mode, error).text);
 }
 
 int ownership_check_files(const char *folder, const struct file_use *uses, struct dkv_error *err)
@@ -194,9 +196,8 @@ static bool find_closed(char path[PATH_MAX], unsigned depth, struct stat *st_out
     bool is_found = false;
 
     while (dir != NULL && !is_found && (entry = readdir(dir)) != NULL) {
-        /* lost+found is root's on every disk. */
-        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 ||
-            strcmp(entry->d_name, "lost+found") == 0)
+        /* lost+found is root's on every disk, and dkvd uses no hidden file. */
+        if (entry->d_name[0] == '.' || strcmp(entry->d_name, "lost+found") == 0)
             continue;
         snprintf(path + len, PATH_MAX - len, "/%s", entry->d_name);
         if (lstat(path, st_out) != 0)
@@ -213,10 +214,14 @@ static bool find_closed(char path[PATH_MAX], unsigned depth, struct stat *st_out
 
 void ownership_explain(const char *data_dir, struct dkv_error *err)
 {
+    static const struct file_use state_files[] = {
+        {"FORMAT", R_OK}, {"NODE", R_OK}, {"IDENTITY", R_OK}, {"PEERS", R_OK}, {NULL, F_OK}};
+    struct dkv_error found = {0};
     char path[PATH_MAX];
     struct stat st;
 
-    if (err->status != DKV_EPERM)
+    /* A privileged port is DKV_EPERM too, and no file explains that. */
+    if (err->status != DKV_EPERM || strcasestr(err->text, status_text(DKV_EPERM)) == NULL)
         return;
     snprintf(path, sizeof(path), "%s", data_dir);
     if (find_closed(path, DEPTH_MAX, &st))
@@ -225,4 +230,7 @@ void ownership_explain(const char *data_dir, struct dkv_error *err)
                             "runs as user %u; run: chown -R %u %s",
                             data_dir, path + strlen(data_dir) + 1, (unsigned)st.st_uid,
                             (unsigned)geteuid(), (unsigned)geteuid(), data_dir);
+    else if (ownership_check_files(data_dir, state_files, &found) == DKV_EPERM ||
+             ownership_check_data(data_dir, &found) == DKV_EPERM)
+        *err = found;
 }

@@ -35,7 +35,7 @@ int ownership_check_snapshots(const char *data_dir, struct dkv_error *err);
  * closed to this user only, or a few that are, do not count. */
 bool ownership_is_read_only(const char *data_dir);
 
-/* If err is DKV_EPERM and another user's file explains it, err says which, whose and what to do. */
+/* If err is DKV_EPERM and a file's owner or mode explains it, err says which and what to do. */
 void ownership_explain(const char *data_dir, struct dkv_error *err);
 
 #endif

@@ -10,6 +10,7 @@
 #include "admission/identity.h"
 #include "base/blob.h"
 #include "base/mem.h"
+#include "datadir/strays.h"
 #include "kv/command.h"
 #include "kv/txn.h"
 #include "setup/internal.h"
@@ -123,14 +124,39 @@ static bool is_own_data(const struct setup *s, enum content content,
     return !s->has_foreign_conf || content == CONTENT_MEMBER || s->begins_alone;
 }
 
+struct kept {
+    struct fs *fs;
+    struct datadir_strays strays;
+};
+
+static int note_if_worth_keeping(void *ctx, const char *name)
+{
+    struct kept *kept = ctx;
+
+    if (is_worth_keeping(kept->fs, name))
+        datadir_strays_add(&kept->strays, name);
+    return 0;
+}
+
+static int refuse_unknown(const char *path)
+{
+    struct kept kept = {0};
+
+    if (fs_posix_open(path, &kept.fs, NULL) == DKV_OK) {
+        (void)kept.fs->ops->list(kept.fs, ".", note_if_worth_keeping, &kept);
+        kept.fs->ops->free(kept.fs);
+    }
+    return setup__refuse(EXIT_CODE_DATA,
+                         "the data directory %s has backups, other files or files that cannot be "
+                         "read%s%s. Move them elsewhere, and repeat this command.",
+                         path, kept.strays.count > 0 ? ": " : "", kept.strays.text);
+}
+
 static int refuse_data(const struct setup *s, const char *path, enum content content,
                        const struct datadir_identity *dir)
 {
     if (content == CONTENT_UNKNOWN)
-        return setup__refuse(EXIT_CODE_DATA,
-                             "the data directory %s has backups, other files or files that cannot "
-                             "be read. Move them elsewhere, and repeat this command.",
-                             path);
+        return refuse_unknown(path);
     if (content == CONTENT_MEMBER && has_same_names(s, dir))
         return setup__refuse(EXIT_CODE_DATA,
                              "%s has the data of a node %s of a cluster %s, but no bundle is "

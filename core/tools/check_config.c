@@ -10,6 +10,7 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
+#include "common/denied.h"
 #include "datadir/fs_kind.h"
 #include "datadir/ownership.h"
 #include "os/addresses.h"
@@ -102,7 +103,7 @@ static void check_log_file(struct conf *conf)
 
     if (error != 0)
         conf_error(conf, conf_origin(conf, "log.file"), "log.file: open %s: %s", path,
-                   strerror(error));
+                   denied_explain(path, W_OK, error).text);
 }
 
 /* The start creates node.data_dir and its directory store before it opens the storage. */
@@ -133,7 +134,7 @@ static void check_folders(struct conf *conf)
             continue;
         conf_file_error(conf, &item->origin, DKV_EINVAL, "%s \"%s\": %s: %s: %s%s",
                         folder->section->kind, folder->section->name, folder->entry->key,
-                        item->text, strerror(error),
+                        item->text, denied_explain(item->text, R_OK | W_OK | X_OK, error).text,
                         error == ENOENT ? "; create its parent first" : "");
     }
 }
@@ -186,11 +187,11 @@ static void check_backups(struct conf *conf)
     if (error != 0 && !(error == ENOENT && has_parent_at_start(conf_settings(conf), backup->dir)))
         conf_warning(conf, conf_origin(conf, "backup.dir"),
                      "backup.dir %s: %s; the node starts, but cannot save backups", backup->dir,
-                     strerror(error));
+                     denied_explain(backup->dir, R_OK | W_OK | X_OK, error).text);
     if (backup->restore_from[0] != '\0' && access(backup->restore_from, R_OK) != 0)
         conf_warning(conf, conf_origin(conf, "backup.restore_from"),
                      "backup.restore_from %s: %s; a new cluster serves nothing without it",
-                     backup->restore_from, strerror(errno));
+                     backup->restore_from, denied_explain(backup->restore_from, R_OK, errno).text);
 }
 
 void check_config_places(struct conf *conf, FILE *to)

@@ -5,28 +5,16 @@
 #include <errno.h>
 #include <limits.h>
 #include <pwd.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/denied.h"
+
 struct unreadable {
     char text[256];
 };
-
-/* Shortens the path to the directory that hides the file, if there is one. */
-static inline bool unreadable__find_obstacle(char *path, struct stat *st_out)
-{
-    while (stat(path, st_out) != 0) {
-        char *slash = strrchr(path, '/');
-
-        if (errno != EACCES || slash == NULL || slash == path)
-            return false;
-        *slash = '\0';
-    }
-    return true;
-}
 
 /* Describes the errno of a failed open. For EACCES it adds the user, and the mode and owner of the
  * file or of the directory that hides it. */
@@ -39,7 +27,7 @@ static inline struct unreadable unreadable_explain(const char *path, int error)
 
     (void)snprintf(why.text, sizeof(why.text), "%s", strerror(error));
     (void)snprintf(obstacle, sizeof(obstacle), "%s", path);
-    if (error != EACCES || !unreadable__find_obstacle(obstacle, &st))
+    if (error != EACCES || denied_find_visible(obstacle, &st) < 0)
         return why;
     if (getpwuid_r(geteuid(), &user, entry, sizeof(entry), &found) == 0 && found != NULL)
         (void)snprintf(name, sizeof(name), " (%.32s)", found->pw_name);

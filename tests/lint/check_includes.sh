@@ -11,7 +11,7 @@
 . "$(dirname "$0")/lib.sh"
 
 cat >"$scratch/table" <<'TABLE'
-core/base    base/ common/siphash.h common/xxh3.h dkv/types.h
+core/base    base/ common/denied.h common/siphash.h common/xxh3.h dkv/types.h
 core/raft    base/ common/scratch.h raft/ dkv/types.h
 core/wal     base/ wal/ raft/types.h dkv/types.h xxhash.h
 core/conf    base/ common/aws.h common/unreadable.h conf/ dkv/plugin.h dkv/types.h jansson.h
@@ -27,7 +27,7 @@ core/replica/purge archive/format.h
 core/history base/ common/bisect.h kv/machine/arena.h history/ kv/changes.h kv/log_time.h kv/machine/machine.h kv/txn.h kv/value.h
 core/history/counts base/ common/bisect.h history/ kv/changes.h kv/txn.h
 core/history/disk base/ history/ kv/log_time.h kv/txn.h
-core/datadir base/ datadir/ dkv/types.h xxhash.h
+core/datadir base/ common/denied.h datadir/ dkv/types.h xxhash.h
 core/archive/store base/ access/fingerprint.h archive/fingerprints.h setup/files.h archive/store/ archive/store.h common/archive.h common/unreadable.h conf/conf.h plugin/archive.h dkv/archive.h openssl/
 core/archive base/ archive/ dkv/storage.h kv/files/backup_io.h kv/machine/arena.h kv/machine/machine.h kv/command.h kv/log_time.h raft/types.h xxhash.h
 core/admission base/ admission/ conf/settings.h datadir/datadir.h datadir/known_peers.h kv/command.h kv/versions.h net/hello.h replica/replica.h replica/identity/identity.h xxhash.h
@@ -53,10 +53,10 @@ core/api/native base/ service/warnings.h common/commit_times.h trust/ event2/buf
 core/os base/ os/ access/jwt.h access/secret.h common/unreadable.h conf/conf.h dkv/types.h replica/stats.h
 core/node base/ overload/ common/scratch.h setup/files.h setup/lineage.h service/warnings.h trust/trust.h archive/store/bucket.h admission/admission.h conf/ raft/ wal/ plugin/ kv/ replica/ datadir/ net/ api/ access/ node/ dkv/ event2/ history/history.h os/addresses.h os/core_dumps.h os/descriptors.h os/disk_space.h os/first_token.h os/jwt_file.h os/notify.h os/system_stats.h
 core/node/migration base/ admission/identity.h conf/conf.h conf/scratch.h datadir/mount.h datadir/ownership.h datadir/removal.h datadir/storage_file.h kv/ plugin/storage.h replica/snapshot/folder.h node/migration/ event2/
-core/node/storage base/ overload/ common/space.h node/migration/backend.h node/migration/migration.h datadir/archive_file.h datadir/mount.h conf/ kv/ plugin/ replica/apply_job.h node/storage/ dkv/ event2/ archive/extract.h archive/store/bucket.h history/disk/disk.h history/files.h node/node_private.h os/disk_space.h os/free_memory.h replica/backup/folder.h replica/request_backup.h
+core/node/storage base/ overload/ common/denied.h common/space.h node/migration/backend.h node/migration/migration.h datadir/archive_file.h datadir/mount.h conf/ kv/ plugin/ replica/apply_job.h node/storage/ dkv/ event2/ archive/extract.h archive/store/bucket.h history/disk/disk.h history/files.h node/node_private.h os/disk_space.h os/free_memory.h replica/backup/folder.h replica/request_backup.h
 core/node/serve base/ overload/ trust/trust.h conf/ http/ api/ service/backend.h service/service.h node/serve/ dkv/ event2/ plugin/ os/system_stats.h
 core/node/peers base/ common/scratch.h trust/lines.h node/ conf/conf.h datadir/datadir.h datadir/exposure.h datadir/identity_file.h dkv/transport.h os/disk_space.h replica/wire.h setup/setup.h wal/inspect.h
-core/tools   base/ common/space.h kv/files/footprint.h kv/files/salvage.h access/timestamp.h node/storage/archive_scratch.h archive/catalogue.h archive/verdict.h archive/store/bucket.h conf/ wal/ plugin/ datadir/ replica/snapshot/folder.h admission/identity.h os/addresses.h os/disk_space.h os/first_token.h node/node.h node/start_wait.h node/migration/backend.h node/migration/migration.h node/plugins.h tools/ dkv/ event2/ jansson.h
+core/tools   base/ common/denied.h common/space.h kv/files/footprint.h kv/files/salvage.h access/timestamp.h node/storage/archive_scratch.h archive/catalogue.h archive/verdict.h archive/store/bucket.h conf/ wal/ plugin/ datadir/ replica/snapshot/folder.h admission/identity.h os/addresses.h os/disk_space.h os/first_token.h node/node.h node/start_wait.h node/migration/backend.h node/migration/migration.h node/plugins.h tools/ dkv/ event2/ jansson.h
 core/setup   access/fingerprint.h access/secret.h archive/store/bucket.h archive/store/key_file.h base/ setup/ conf/ admission/identity.h datadir/ kv/command.h kv/txn.h os/first_token.h node/plugins.h wal/inspect.h openssl/
 core/main.c  os/notify.h setup/setup.h tools/ archive/store/bucket.h base/ conf/ datadir/ node/ dkv/ event2/ os/core_dumps.h os/first_token.h os/free_memory.h os/jwt_file.h
 cli          base/ jansson.h

@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/mem.h"
+#include "common/denied.h"
 #include "datadir/mount.h"
 #include "node/node_private.h"
 #include "node/storage/restore_room.h"
@@ -58,9 +59,9 @@ static int open_dir(void *ctx, struct fs **fs_out, uint64_t *id_out, struct dkv_
 
     if ((may_create && mkdir(path, 0700) != 0 && errno != EEXIST) ||
         access(path, W_OK | X_OK) != 0 || stat(path, &facts) != 0)
-        return dkv_error_set(err, DKV_EIO,
-                             "backup.dir %s: %s; mount or create it, and let dkvd write to it",
-                             path, strerror(errno));
+        return dkv_error_set(err, DKV_EIO, "backup.dir %s: %s", path,
+                             errno == ENOENT ? "No such file or directory; mount or create it"
+                                             : denied_explain(path, W_OK | X_OK, errno).text);
     n->had_backup_dir = true;
     *id_out = (uint64_t)facts.st_dev << 32 ^ (uint64_t)facts.st_ino;
     return fs_posix_open(path, fs_out, err);

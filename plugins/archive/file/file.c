@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "common/archive.h"
+#include "common/denied.h"
 #include "walk.h"
 
 #define PARTIAL_PREFIX ".dkv-partial-"
@@ -42,6 +43,9 @@ static int status_of(const struct file_archive *a, int error, struct dkv_error *
         status = DKV_ENOSPC;
     else if (error == EACCES || error == EPERM || error == EROFS || error == EEXIST)
         status = DKV_EPERM;
+    if (error == EACCES || error == EROFS)
+        return error_set(err, status, "directory: %s: %s", a->path,
+                         denied_explain(a->path, R_OK | W_OK | X_OK, error).text);
     return error_set(err, status, "directory: %s, in %s", strerror(error), a->path);
 }
 

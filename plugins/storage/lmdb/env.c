@@ -16,6 +16,7 @@
 #include <xxhash.h>
 
 #include "aside.h"
+#include "common/denied.h"
 #include "fault.h"
 #include "format/audit.h"
 #include "format/guard.h"
@@ -37,6 +38,14 @@ struct state_record {
 /* Directory and lock. */
 
 /* Not those above it: where a disk is not mounted, they would be made on another one. */
+static int refuse_path(const char *verb, const char *path, int mode, struct dkv_error *err)
+{
+    int cause = errno;
+
+    return error_set(err, lmdb_status(cause), "%s %s: %s", verb, path,
+                     denied_explain(path, mode, cause).text);
+}
+
 static int directory_make(const char *path, struct dkv_error *err)
 {
     struct stat info;
@@ -44,8 +53,10 @@ static int directory_make(const char *path, struct dkv_error *err)
     if (strlen(path) >= PATH_MAX)
         return error_set(err, DKV_EINVAL, "path is too long: %s", path);
     if (mkdir(path, 0700) != 0 && errno != EEXIST)
-        return error_set(err, errno == ENOENT ? DKV_EINVAL : lmdb_status(errno), "create %s: %s%s",
-                         path, strerror(errno), errno == ENOENT ? "; create its parent first" : "");
+        return errno == ENOENT
+                   ? error_set(err, DKV_EINVAL, "create %s: %s; create its parent first", path,
+                               strerror(errno))
+                   : refuse_path("create", path, R_OK | W_OK | X_OK, err);
     if (stat(path, &info) != 0)
         return error_set(err, lmdb_status(errno), "open %s: %s", path, strerror(errno));
     if (!S_ISDIR(info.st_mode))
@@ -79,7 +90,7 @@ static int directory_lock(const char *path, int *fd_out, struct dkv_error *err)
         return error_set(err, DKV_EINVAL, "path is too long: %s", path);
     fd = open(name, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (fd < 0)
-        return error_set(err, lmdb_status(errno), "open %s: %s", name, strerror(errno));
+        return refuse_path("open", name, R_OK | W_OK, err);
     if (fcntl(fd, F_OFD_SETLK, &lock) != 0) {
         int cause = errno;
         ssize_t got = read(fd, owner, sizeof(owner) - 1);
@@ -401,15 +412,19 @@ int env_open(struct env *env, const struct env_config *config, struct env_state 
         return status;
     }
     code = roots_reread(config->path);
-    status = code == 0 ? content_open(env, config, state_out, err)
-                       : error_set(err, lmdb_status(code), "sync %s/data.mdb: %s", config->path,
-                                   strerror(code));
+    if (code == EACCES)
+        status = env_file_refuse_closed(config->path, err);
+    else
+        status = code == 0 ? content_open(env, config, state_out, err)
+                           : error_set(err, lmdb_status(code), "sync %s/data.mdb: %s", config->path,
+                                       strerror(code));
     if (status == DKV_OK) {
         code = directory_sync(config->path, "");
         if (code == 0)
             code = directory_sync(config->path, "/..");
         if (code != 0)
-            status = error_set(err, lmdb_status(code), "sync %s: %s", config->path, strerror(code));
+            status = error_set(err, lmdb_status(code), "sync %s: %s", config->path,
+                               denied_explain(config->path, R_OK | X_OK, code).text);
     }
     if (status != DKV_OK)
         env_close(env);

@@ -118,6 +118,8 @@ int env_long_open(struct env *env, MDB_txn *txn, unsigned content, MDB_dbi *dbi_
 int env_file_create_if_missing(const char *path, struct dkv_error *err);
 /* Opens `mdb`, with a lower `limit` than configured where address space is short. */
 int env_file_map(struct env *env, const struct env_config *config, struct dkv_error *err);
+/* Explains EACCES, because LMDB does not say which of its two files it could not open. */
+int env_file_refuse_closed(const char *path, struct dkv_error *err);
 
 /* room.c */
 uint64_t env_used_bytes(const struct env *env); /* of pages in use, as after the last commit */

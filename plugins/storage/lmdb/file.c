@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/denied.h"
 #include "format/guard.h"
 
 #define LIMIT_MIN ((uint64_t)32 << 20)
@@ -43,6 +44,17 @@ int env_file_create_if_missing(const char *path, struct dkv_error *err)
     code = lstat(name, &info) != 0 && errno == ENOENT ? file_create(name) : 0;
     return code == 0 ? DKV_OK
                      : error_set(err, lmdb_status(code), "create %s: %s", name, mdb_strerror(code));
+}
+
+int env_file_refuse_closed(const char *path, struct dkv_error *err)
+{
+    char name[PATH_MAX];
+
+    (void)snprintf(name, sizeof(name), "%s/data.mdb", path);
+    if (access(name, R_OK | W_OK) == 0)
+        (void)snprintf(name, sizeof(name), "%s/lock.mdb", path);
+    return error_set(err, DKV_EPERM, "open %s: %s", name,
+                     denied_explain(name, R_OK | W_OK, EACCES).text);
 }
 
 static int mdb_open_once(struct env *env, const struct env_config *config, uint64_t map_size)
@@ -114,6 +126,8 @@ int env_file_map(struct env *env, const struct env_config *config, struct dkv_er
         if (env->limit / 2 < MAX(needed, LIMIT_MIN) || leaves_address_space(env))
             code = open_for_limit(env, config);
     }
+    if (code == EACCES)
+        return env_file_refuse_closed(config->path, err);
     if (code != 0)
         return error_set(err, lmdb_status(code), "open %s/data.mdb (map_size %llu): %s%s",
                          config->path, (unsigned long long)env->limit, mdb_strerror(code),

@@ -2,15 +2,30 @@
 
 #include <errno.h>
 #include <string.h>
+#include <sys/un.h>
 #include <unistd.h>
 
+#include "common/denied.h"
 #include "tls.h"
+
+/* Redis sets the mode of its socket at each start, so a chmod of that would not last. */
+static struct fault fault_of_denied_socket(const char *path)
+{
+    if (access(path, F_OK) != 0 && errno == EACCES)
+        return fault_make(FAULT_TRANSIENT, "%s", denied_explain(path, W_OK, EACCES).text);
+    return fault_make(FAULT_TRANSIENT, "%s: check unixsocketperm and the groups of dkv's user",
+                      strerror(EACCES));
+}
 
 bool stream_open(struct stream *stream, const struct address *address, const struct tls *tls)
 {
     *stream = (struct stream){.fd = address_connect(address)};
     if (stream->fd < 0) {
-        (void)stream_closed(stream, errno);
+        if (errno == EACCES && address->at.ss_family == AF_UNIX)
+            stream->fault =
+                fault_of_denied_socket(((const struct sockaddr_un *)&address->at)->sun_path);
+        else
+            (void)stream_closed(stream, errno);
         return false;
     }
     if (tls == NULL || tls_attach(tls, stream))
@@ -44,11 +59,7 @@ ssize_t stream_closed(struct stream *stream, int error)
 {
     bool is_hangup = error == 0 || error == ECONNRESET || error == EPIPE;
 
-    if (error == EACCES)
-        stream->fault =
-            fault_make(FAULT_TRANSIENT, "%s: check unixsocketperm and the groups of dkv's user",
-                       strerror(error));
-    else if (!is_hangup)
+    if (!is_hangup)
         stream->fault = fault_make(FAULT_TRANSIENT, "%s", strerror(error));
     /* A TLS port and a proxy without a backend look the same, so this is no permanent fault. */
     else if (!stream->has_received && stream->ssl == NULL)

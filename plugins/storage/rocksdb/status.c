@@ -5,6 +5,8 @@
 #include <stdbool.h>
 #include <string.h>
 
+#include "common/denied.h"
+
 static const struct {
     int code, status;
 } causes[] = {{ENOSPC, DKV_ENOSPC},
@@ -72,5 +74,6 @@ int status_of_errno(const char *verb, const char *path, struct dkv_error *err)
         if (causes[i].code == code)
             status = causes[i].status;
     }
-    return error_set(err, status, "%s %s: %s", verb, path, strerror(code));
+    return error_set(err, status, "%s %s: %s", verb, path,
+                     denied_explain(path, R_OK | W_OK | X_OK, code).text);
 }

@@ -254,6 +254,36 @@ def test_a_cold_copy_is_not_compared_with_the_storage_of_the_running_node():
             assert check.returncode == 0 and "not checked, because a running node" in check.stdout, check.stdout
 
 
+def test_the_remedy_for_a_missing_permission_works():
+    """A stray file of root must not get the blame."""
+    moved = f"mkdir ../p; mv store/lmdb ../p; echo '[storage \"lmdb\"]\npath = {HOME}/p/lmdb' >>../dkv.conf"
+    logged = f"mkdir ../p; echo '[log]\nfile = {HOME}/p/log' >>../dkv.conf"
+    command = [BIN / "dkvd", "--config", HOME / "dkv.conf"]
+    for change, path, remedy in (("chmod 500 .", DATA, "chmod u+w"), ("chmod 0 NODE", DATA / "NODE", "chmod u+r"),
+                                 ("chmod 400 wal/vote", DATA / "wal/vote", "chmod u+w"),
+                                 (logged + "; chmod 500 ../p", HOME / "p", "chmod u+w"),
+                                 (moved + "; chmod 400 ../p/*/data.mdb", HOME / "p/lmdb/data.mdb", "chmod u+w"),
+                                 (moved + "; chmod 600 ../p", HOME / "p", "chmod u+x")):
+        node = prepare(Case(77, "mkdir -m 0 .snapshot; " + change))
+        if IS_ROOT:
+            os.chown(DATA / ".snapshot", 0, 0)
+        for text in run([*command, CONFIG], **AS_USER).stdout, run(command, **AS_USER).stdout:
+            assert str(path) in text and f"run {remedy} on it" in text, f"{change}: {text}"
+        run([*remedy.split(), path], check=True)
+        equal(run([*command, CONFIG], **AS_USER).returncode, 0, change)
+    equal(start(node, command)[0], SERVES)
+    node.kill()
+
+
+def test_a_stray_file_in_a_new_data_directory_is_named():
+    node = prepare(Case(65, "rm -r ./*; touch .gitkeep; mkdir .snapshot"))
+    command = [BIN / "dkvd", "--config", HOME / "dkv.conf"]
+    for done in run([*command, CONFIG], **AS_USER), run(command, **AS_USER):
+        assert 'the hidden file ".gitkeep" and 1 more' in done.stdout.replace("\\", ""), done.stdout
+    equal(start(node, [*command, "--set", f"node.data_dir={DATA}/new"])[0], SERVES)
+    node.kill()
+
+
 def test_an_unreadable_file_is_explained():
     def output(*settings):
         return run([BIN / "dkvd", "--config", HOME / "dkv.conf", CONFIG,
@@ -323,6 +353,8 @@ tap.run(test_only_the_node_that_is_replaced_may_hold_a_port)
 tap.run(test_a_running_node_is_recognized_under_another_name_and_with_a_relative_path)
 tap.run(test_a_cold_copy_is_not_compared_with_the_storage_of_the_running_node)
 tap.run(test_an_unreadable_file_is_explained)
+tap.run(test_the_remedy_for_a_missing_permission_works)
+tap.run(test_a_stray_file_in_a_new_data_directory_is_named)
 tap.run(test_a_backend_without_files_is_named)
 tap.run(test_a_start_discards_a_recycled_segment_that_it_cannot_write)
 if IS_ROOT:

@@ -129,6 +129,7 @@ fi
 check "a data directory that is not writable" start_fails 77 "$work/closed" "${as_nobody[@]}" \
     --set node.name=n1 --set "node.data_dir=$work/closed" --set storage.plugin=memory \
     --set "http.listen=${http[1]}"
+check "the permission that it lacks" grep -qF "may not write to it" "$work/start"
 check "one that cannot be made" start_fails 77 "create data directory $work/closed/in" "${as_nobody[@]}" \
     --set node.name=n1 --set "node.data_dir=$work/closed/in" --set storage.plugin=memory \
     --set "http.listen=${http[1]}"
