@@ -99,8 +99,7 @@ const struct flag flags[FLAG_COUNT] = {
         "The format of the file.", .fallback = "auto"},
     [FLAG_EXPORT_FORMAT] = {"format", TYPE_CHOICE, "dkv|env|json",
         "JSON Lines, lines NAME=VALUE, or one JSON object.", .fallback = "dkv"},
-    [FLAG_EXPORT_DIR] = {"dir", TYPE_FILE, "DIR",
-        "Write each key as a file in this directory, which is replaced in one step."},
+    [FLAG_EXPORT_DIR] = {"dir", TYPE_FILE, "DIR", "Write each key as a file in this directory."},
     [FLAG_TYPED] = {"typed", TYPE_SWITCH,
         .help = "With --format json, write numbers, booleans, null, arrays and objects bare."},
     [FLAG_ENCODING] = {"encoding", TYPE_TEXT, "NAME",
@@ -242,8 +241,7 @@ const struct command commands[] = {
                 "name such as db/host becomes DB_HOST. Keys win over inherited variables, and a "
                 "later prefix over an earlier one. It waits up to --timeout for nodes that do not "
                 "listen yet. The exit code is 3 if a prefix has no keys. After any error the "
-                "command does not run. --stale applies only if no node answers with a quorum "
-                "within 5s, and a warning then says so.",
+                "command does not run. --stale applies only after 5s without a quorum.",
      .example = "dkvctl run common/ prod/shop/ -- ./server"},
 
     {.group = "History",
