@@ -1,6 +1,7 @@
 #include <string.h>
 
 #include "cli/args/help.h"
+#include "cli/args/parse.h"
 #include "cli/fields.h"
 
 enum { SOURCE_WIDTH = 72 };

@@ -39,6 +39,25 @@ bool args_is_flag(const char *word)
     return word[0] == '-' && word[1] != '\0' && (word[1] < '0' || word[1] > '9');
 }
 
+static bool lists_flag(const struct command *command, int flag)
+{
+    if (command == NULL || command->flags == NULL)
+        return false;
+    for (const enum flag_id *id = command->flags; *id != FLAG_COUNT; id++) {
+        if ((int)*id == flag)
+            return true;
+    }
+    return false;
+}
+
+bool command_takes(const struct command *command, int flag)
+{
+    /* The --cluster of init gives a name, and expects none. */
+    if (flag == FLAG_EXPECTED_CLUSTER)
+        return !lists_flag(command, FLAG_CLUSTER);
+    return flag < FLAG_FIRST_LOCAL || lists_flag(command, flag);
+}
+
 static bool names_flag(const char *word, const struct flag *flag)
 {
     size_t len = strlen(flag->name);

@@ -27,6 +27,8 @@ struct args {
 bool args_parse(struct args *args, const char *const *words, size_t count);
 void args_fini(struct args *args);
 
+/* Without a command, only the global flags count. */
+bool command_takes(const struct command *command, int flag);
 /* The flag that a word such as --ttl=5s or -o names, or -1.  It prefers those of the command. */
 int args_find_flag(const struct command *command, const char *word);
 /* The value within such a word, or NULL. */

@@ -139,7 +139,4 @@ extern const struct flag flags[FLAG_COUNT];
 extern const struct command commands[]; /* the last has no name */
 extern const char *const exit_meanings[CTL_EXIT_COUNT];
 
-/* Without a command, only the global flags count. */
-bool command_takes(const struct command *command, int flag);
-
 #endif
