@@ -27,23 +27,31 @@ static void take_target(struct client *client, const json_t *survey, const json_
     }
 }
 
-/* The report knows no flags, so those that reach its cluster go into the steps that name a node. */
-static void complete_commands(const struct ctl *ctl, json_t *steps)
+/* A name that stands alone in quotes only mentions the command. */
+static void complete_command(const struct ctl *ctl, json_t *texts, const char *name)
 {
-    FOR_EACH_JSON (step, steps) {
-        const char *text = json_string_value(step), *at = strstr(text, "\"dkvctl members ");
-        char verb[16], node[64], name[32], *command;
-        int len = 0;
+    char *command = target_command(ctl, name, NULL), bare[64];
+    size_t len = (size_t)snprintf(bare, sizeof(bare), "dkvctl %s", name);
 
-        if (at == NULL ||
-            sscanf(at, "\"dkvctl members %15[a-z] %63[^\"]\"%n", verb, node, &len) != 2 || len == 0)
-            continue;
-        (void)snprintf(name, sizeof(name), "members %s", verb);
-        command = target_command(ctl, name, WORDS(node));
-        json_array_set_new(steps, step_index,
-                           json_sprintf("%.*s\"%s\"%s", (int)(at - text), text, command, at + len));
-        free(command);
+    FOR_EACH_JSON (item, texts) {
+        const char *text = json_is_string(item) ? json_string_value(item) : "";
+        const char *at = strstr(text, bare);
+        json_t *completed = NULL;
+
+        if (at != NULL && at[len] != '"')
+            completed = json_sprintf("%.*s%s%s", (int)(at - text), text, command, at + len);
+        if (completed != NULL)
+            json_array_set_new(texts, item_index, completed);
     }
+    free(command);
+}
+
+/* Neither the nodes nor the report know the flags that reach their cluster. */
+static void complete_commands(const struct ctl *ctl, json_t *report)
+{
+    complete_command(ctl, json_object_get(report, "next_steps"), "members add");
+    complete_command(ctl, json_object_get(report, "next_steps"), "members replace");
+    complete_command(ctl, json_object_get(report, "warnings"), "archive takeover");
 }
 
 static int show(struct ctl *ctl, const json_t *survey)
@@ -61,7 +69,7 @@ static int show(struct ctl *ctl, const json_t *survey)
     if (ctl->output == OUTPUT_JSON) {
         print_json(report);
     } else {
-        complete_commands(ctl, json_object_get(report, "next_steps"));
+        complete_commands(ctl, report);
         report_print(report, ctl->output == OUTPUT_RAW);
     }
     exit = field_is(report, "health", "healthy") ? CTL_OK : CTL_UNHEALTHY;

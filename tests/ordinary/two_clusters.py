@@ -27,7 +27,8 @@ def rebuild_from(node, backup):
 
 
 def staging_beside_production(setup):
-    with setup.cluster(1, "[cluster]\nname = prod\n") as first, setup.cluster(1, "[cluster]\nname = staging\n") as second:
+    with setup.cluster(1, "[cluster]\nname = prod\n") as first, \
+            setup.cluster(1, "[cluster]\nname = staging\n") as second:
         prod, staging = endpoints = first.nodes[0], second.nodes[0]
         directory = Path(tempfile.mkdtemp(dir=WORK))
         prod.put("shop/DB", "prod")

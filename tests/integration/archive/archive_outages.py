@@ -273,7 +273,7 @@ def test_a_copy_archives_nothing_until_it_takes_over(_):
         os.rename(copy, node.path)
         cluster.start()
         wait_for(lambda: status(node)["recoverable"] is False, "the verdict")
-        expect(dkvctl(node, "status"), DEGRADED, "NOT recoverable", "run: dkvctl archive takeover")
+        expect(dkvctl(node, "status"), DEGRADED, "NOT recoverable", "run: dkvctl archive takeover --endpoints")
         equal(metric(node, "unrecoverable"), 1)
         expect(archive.dkvd("--archive-extract", new_directory() / "backup"), 0, ", 2 keys")
         expect(dkvctl(node, "archive", "takeover", "--yes"), 0)

@@ -155,7 +155,8 @@ def test_any_token_and_any_user_may_insist(*_):
         dkvctl.run([node], "user", "add", "u", stdin="password", token=cluster.token)
         for line in "auth login", "health":
             for name, code in ("closed", 0), ("prod", 6):
-                shell(f"dkvctl --endpoints {node.url} --cluster {name} --user u {line}", code, DKVCTL_PASSWORD="password")
+                shell(f"dkvctl --endpoints {node.url} --cluster {name} --user u {line}", code,
+                      DKVCTL_PASSWORD="password")
 
         # The credentials of a printed command are found from another directory, and are not printed.
         (HOME / "closed.token").write_text(cluster.token)
@@ -211,7 +212,8 @@ def test_a_command_under_the_lock_of_another_cluster_says_so(prod, staging):
     errors = errors_of("dkvctl --config staging.conf lock job -- dkvctl put schema 2")
     assert f"goes to the cluster at {prod.url}" in errors and f"lock of cluster staging at {staging.url}" in errors
     equal(prod.get("schema"), b"2")
-    equal(errors_of("dkvctl lock job -- sh -c 'dkvctl put --lease $DKVCTL_LEASE k v'", DKVCTL_CONFIG="staging.conf"), "")
+    register = "dkvctl lock job -- sh -c 'dkvctl put --lease $DKVCTL_LEASE k v'"
+    equal(errors_of(register, DKVCTL_CONFIG="staging.conf"), "")
     alias = f"--endpoints localhost:{prod.port} --cluster prod"
     equal(errors_of(f"dkvctl lock job -- dkvctl {alias} count"), "")
 
