@@ -131,9 +131,10 @@ static void failed_over_to_an_older_copy(void **state)
     fill(f);
     server_say(f, "SAVE");
     store_open(f);
+    assert_int_equal(put(f, 4, "d", "4"), DKV_OK);
     server_kill(f);
     server_start(f, NULL);
-    WAIT_FOR(f, put(f, 4, "d", "4") == DKV_ELOST);
+    WAIT_FOR(f, put(f, 5, "e", "5") == DKV_ELOST);
     expect_lost(f, DKV_ELOST);
     assert_true(explains(f, "older data"));
     store_open(f);

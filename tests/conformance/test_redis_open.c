@@ -86,6 +86,30 @@ static void an_older_process_is_fenced(void **state)
     assert_int_equal(put(f, 9, "k", "x"), DKV_OK);
 }
 
+static void a_process_that_only_reads_fences_nobody(void **state)
+{
+    struct fixture *f = *state, second;
+
+    store_open(f);
+    assert_int_equal(put(f, 7, "k", "v"), DKV_OK);
+    assert_int_equal(server_say(f, "HSET dkv:%s:n1:new k v", CLUSTER), 1);
+    second = *f;
+    second.store = NULL;
+    store_open(&second);
+    assert_int_equal(get(&second, "k", "v"), DKV_OK);
+    assert_int_equal(put(f, 8, "k", "w"), DKV_OK);
+    assert_int_equal(server_say(f, "EXISTS dkv:%s:n1:new", CLUSTER), 1);
+
+    /* Its batch does not follow what is stored now, so it must open the store again. */
+    assert_int_equal(put(&second, 8, "k", "stale"), DKV_ELOST);
+    store_open(&second);
+    assert_int_equal(get(&second, "k", "w"), DKV_OK);
+    assert_int_equal(put(&second, 9, "k", "x"), DKV_OK);
+    assert_int_equal(server_say(f, "EXISTS dkv:%s:n1:new", CLUSTER), 0);
+    assert_int_equal(get(f, "k", NULL), DKV_EPERM);
+    store_shut(&second);
+}
+
 static void address_database_prefix_and_user(void **state)
 {
     struct fixture *f = *state;
@@ -345,6 +369,7 @@ static int run(void)
         TEST(each_node_and_cluster_has_its_own_content),
         TEST(content_comes_back_or_is_begun_anew),
         TEST(an_older_process_is_fenced),
+        TEST(a_process_that_only_reads_fences_nobody),
         TEST(address_database_prefix_and_user),
         TEST(a_server_that_gets_another_address),
         TEST(a_planned_failover),

@@ -170,15 +170,14 @@ static int load_failed(const struct kv_machine *m, int status, struct dkv_error 
     if (m->load.status == STATUS_EFOREIGN)
         return dkv_error_set(
             err, STATUS_EFOREIGN,
-            "the storage belongs to another cluster.  Put back the one that belongs "
-            "to this data directory");
+            "the storage belongs to another cluster.  Keep it, and put back or configure the one "
+            "that belongs to this data directory");
     if (m->load.status == KV_EELSEWHERE)
         return dkv_error_set(
             err, STATUS_EFOREIGN,
-            "the storage has the data of another data directory than this one, and may be its only "
-            "copy.  Put back the directory that belongs to it, or keep that data and give this "
-            "node an empty storage (redis: another prefix; lmdb: another path): see \"Set data "
-            "aside\" in docs/recovery.md");
+            "the storage has the data of another data directory: of another cluster with the same "
+            "names, or this node's former one.  Put that back if it is this node's, or keep the "
+            "data and configure an empty storage (redis: another database; lmdb: another path)");
     if (m->load.status == DKV_ENOTSUP)
         return dkv_error_set(err, STATUS_EFOREIGN,
                              "the state in the storage has a format that this daemon does not "

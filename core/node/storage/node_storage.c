@@ -19,6 +19,19 @@ enum { OPEN_WAIT_US = 2 * 1000 * 1000 };
 /* One that loses content again and again is not opened more often. */
 enum { OPEN_AGAIN_US = 1000 * 1000 };
 
+/* Only its former owner may empty the storage of a removed member. */
+static void name_storage_owner(struct node *n)
+{
+    bool has_left = n->removal.incarnation != 0 && n->identity.is_joining;
+    uint8_t id[sizeof(n->identity.dir.cluster_id)];
+
+    memcpy(id, has_left ? n->removal.cluster_id : n->identity.dir.cluster_id, sizeof(id));
+    /* --dev empties its storage, which must not be that of a real node with the same dkv.conf. */
+    if (n->settings->dev)
+        id[0] ^= UINT8_MAX;
+    (void)hex_format(id, sizeof(id), n->cluster_text);
+}
+
 static int open_opener(struct node *n, struct dkv_error *err)
 {
     const struct settings *s = n->settings;
@@ -31,10 +44,7 @@ static int open_opener(struct node *n, struct dkv_error *err)
 
     if (n->datadir != NULL && !n->identity.is_joining)
         config.identity = &n->identity;
-    /* Only its former owner may empty the storage of a removed member. */
-    (void)hex_format(was_removed && n->identity.is_joining ? n->removal.cluster_id
-                                                           : n->identity.dir.cluster_id,
-                     sizeof(n->identity.dir.cluster_id), n->cluster_text);
+    name_storage_owner(n);
     n->life->storage_base = node__new_base();
     config.storage = (struct storage_config){
         .home = n->life->storage_base,

@@ -73,6 +73,27 @@ static const char *memory_mode(const struct apply_call *call)
     return limit != 0 && stats->used_bytes < limit + OVERSHOOT_BYTES ? "2" : "1";
 }
 
+static struct moment moment_after(const struct apply_call *call)
+{
+    const struct redis_store *store = call->store;
+
+    return (struct moment){store_had_written(store, call->before) ? call->before.epoch
+                                                                  : store->epoch_first,
+                           call->apply->index};
+}
+
+/* An earlier process may have ended amid a snapshot or a restore. */
+static void remove_earlier_copies(struct redis_store *store)
+{
+    struct wire *wire = link_begin(store->home);
+
+    if (wire == NULL)
+        return;
+    wire_command(wire, "UNLINK", store->keys[KEY_OLD], store->keys[KEY_OLD_ORDER],
+                 store->keys[KEY_NEW], store->keys[KEY_NEW_ORDER], NULL);
+    link_end_unanswered(store->home);
+}
+
 /* DKV_PENDING, or why it was not sent. */
 static int send_batch(struct apply_call *call)
 {
@@ -86,7 +107,7 @@ static int send_batch(struct apply_call *call)
     snapshot = store->snapshot;
     (void)pthread_mutex_unlock(&store->lock);
     meta_write(&before, call->before, store->owner);
-    meta_write(&after, (struct moment){call->before.epoch, call->apply->index}, store->owner);
+    meta_write(&after, moment_after(call), store->owner);
     script_begin(wire, call->is_unknown ? NULL : &store->scripts, SCRIPT_APPLY,
                  (struct script_keys){store->keys, snapshot.len == 0 ? 2 : 4},
                  5 + count_arguments(call->apply));
@@ -103,7 +124,7 @@ static int succeed(struct apply_call *call, bool is_repeated)
 {
     struct redis_store *store = call->store;
 
-    store_set_moment(store, (struct moment){call->before.epoch, call->apply->index});
+    store_set_moment(store, moment_after(call));
     store->uncertain = 0;
     store->stats.batches++;
     store->stats.batches_repeated += is_repeated;
@@ -141,8 +162,11 @@ static int on_other_state(struct apply_call *call, struct dkv_slice meta)
 
     if (status != DKV_OK)
         return status;
-    /* A batch of which we did not know whether it took effect did, and this one is another. */
     (void)meta_read(meta, call->store->owner, &found);
+    if (!store_had_written(call->store, found))
+        return store_fail(call->store, DKV_ELOST,
+                          "an earlier process has written to Redis since the store was opened");
+    /* A batch of which we did not know whether it took effect did, and this one is another. */
     call->before = found;
     return found.index >= call->apply->index ? succeed(call, true) : send_batch(call);
 }
@@ -194,6 +218,8 @@ int redis_apply(struct dkv_store *base, struct dkv_apply *apply)
 
     if (status != DKV_OK || apply->index <= store->now.index)
         return status;
+    if (!store_had_written(store, store->now) && store->uncertain == 0)
+        remove_earlier_copies(store);
     call->store = store;
     call->apply = apply;
     call->before = store->now;

@@ -2,7 +2,7 @@
  *
  *     dkv1 EPOCH INDEX CLUSTER NODE
  *
- * EPOCH is a number that grows whenever a process opens the store and whenever a restore replaces the
+ * EPOCH is a number that grows with the first write of a process and whenever a restore replaces the
  * content.  INDEX is that of the last batch.  Both have 20 digits, because the scripts compare the
  * whole text and never the numbers: numbers are doubles in Lua, and lose digits above 2^53. */
 #ifndef REDIS_META_H

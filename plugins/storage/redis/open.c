@@ -10,7 +10,7 @@
 #include "tls.h"
 
 /* Between two processes; a process counts its restores in between. */
-enum { EPOCH_STEP = 1 << 16, TAKE_TRIES = 5 };
+enum { EPOCH_STEP = 1 << 16, OPEN_TRIES = 5 };
 
 /* --- the store itself --- */
 
@@ -150,23 +150,24 @@ static uint64_t next_epoch(uint64_t before)
     return epoch > before + EPOCH_STEP ? epoch : before + EPOCH_STEP;
 }
 
-/* The content becomes ours: who worked on it before is refused from now on. */
-static int take_content(struct redis_store *store, struct session *session,
+/* Whole content stays as it is, because the daemon may yet find that it is another cluster's. */
+static int open_content(struct redis_store *store, struct session *session,
                         const struct meta *found, struct moment moment, bool is_anew,
                         struct dkv_error *err)
 {
-    struct moment next = {next_epoch(moment.epoch), moment.index};
-    struct moment empty = {next.epoch, 0};
-    struct meta after, anew;
+    struct moment empty = {next_epoch(moment.epoch), 0};
+    struct meta own, anew;
     redisReply *reply;
     int status = DKV_OK;
 
-    meta_write(&after, next, store->owner);
+    store->epoch_first = store->epoch_next = empty.epoch;
+    meta_write(&own, moment, store->owner);
     meta_write(&anew, empty, store->owner);
-    script_begin(&session->output, NULL, SCRIPT_TAKE, (struct script_keys){store->keys, KEY_COUNT},
-                 4);
+    /* Content that is missing, or empty and from before this node joined, needs its owner. */
+    is_anew = is_anew || own.len != found->len || memcmp(own.text, found->text, own.len) != 0;
+    script_begin(&session->output, NULL, SCRIPT_OPEN, (struct script_keys){store->keys, KEY_COUNT},
+                 3);
     wire_add(&session->output, found->text, found->len);
-    wire_add(&session->output, after.text, after.len);
     wire_add(&session->output, anew.text, anew.len);
     wire_add_text(&session->output, is_anew ? "1" : "0");
     reply = session_ask(session);
@@ -177,8 +178,8 @@ static int take_content(struct redis_store *store, struct session *session,
     else if (reply->integer == SCRIPT_CHANGED)
         status = DKV_PENDING; /* look again */
     else
-        store->now = reply->integer == SCRIPT_ANEW ? empty : next;
-    if (status == DKV_OK && reply->integer == SCRIPT_ANEW && found->len > 0 && !is_anew)
+        store->now = reply->integer == SCRIPT_ANEW ? empty : moment;
+    if (status == DKV_OK && reply->integer == SCRIPT_ANEW && !is_anew)
         store->host->log(store->host->ctx, DKV_LOG_WARNING,
                          "keys had been removed from Redis or added to it by somebody else: the "
                          "data is rebuilt");
@@ -191,7 +192,7 @@ static int find_content(struct redis_store *store, struct session *session, bool
 {
     int status = DKV_PENDING;
 
-    for (int tries = 0; tries < TAKE_TRIES && status == DKV_PENDING; tries++) {
+    for (int tries = 0; tries < OPEN_TRIES && status == DKV_PENDING; tries++) {
         struct moment moment = {0, 0};
         struct meta found;
 
@@ -199,12 +200,9 @@ static int find_content(struct redis_store *store, struct session *session, bool
         if (status == DKV_OK && found.len == 0)
             status = expect_nothing(store, session, err);
         if (status == DKV_OK)
-            status = take_content(store, session, &found, moment, is_anew, err);
+            status = open_content(store, session, &found, moment, is_anew, err);
     }
-    return status != DKV_PENDING
-               ? status
-               : error_set(err, DKV_EUNAVAIL,
-                           "another process of this node works on the data: stop it");
+    return status != DKV_PENDING ? status : error_set(err, DKV_EUNAVAIL, SHARED_TEXT);
 }
 
 /* --- opening --- */

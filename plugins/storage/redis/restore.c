@@ -186,7 +186,9 @@ int redis_restore_commit(struct dkv_restore *base, struct dkv_op *op)
 {
     struct redis_restore *restore = (struct redis_restore *)base;
     struct redis_store *store = store_of(base->store);
-    struct moment after = {store->now.epoch + 1, restore->index};
+    uint64_t epoch =
+        store_had_written(store, store->now) ? store->now.epoch + 1 : store->epoch_first;
+    struct moment after = {epoch, restore->index};
     struct meta meta;
     int status;
 

@@ -101,7 +101,7 @@ static int check_content(struct redis_store *store, struct session *session, str
     return status;
 }
 
-/* Data that was set aside may be the last copy of something, so the operator removes it. */
+/* Only the operator can tell data that was set aside from that of a cluster with the same id. */
 static int check_hash(struct session *session, const redisReply *key, struct dkv_error *err)
 {
     const struct redis_store *store = session->store;
@@ -120,8 +120,9 @@ static int check_hash(struct session *session, const redisReply *key, struct dkv
     } else if (reply->type == REDIS_REPLY_STRING &&
                meta_read(reply_text(reply), store->owner, &moment) == META_OURS) {
         status = error_set(err, DKV_EINVAL,
-                           "Redis has older data of this node under the prefix \"%.*s\"; delete "
-                           "its keys data, order, old, old-order, new and new-order",
+                           "Redis has data with this node's names under the prefix \"%.*s\": if "
+                           "another cluster uses it, keep it and move one cluster to another "
+                           "\"database\"; if this node has left it, delete its keys",
                            (int)(strlen(key->str) - strlen(DATA_NAME)), key->str);
     }
     freeReplyObject(reply);

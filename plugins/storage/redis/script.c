@@ -125,18 +125,16 @@
     "if not is_whole then return 2 end\n"                                                          \
     "return {now, all, pairs, old_all, old}\n"
 
-/* KEYS: all.  ARGV: meta that was seen or "", meta to continue with, meta to begin anew with, whether to
- * begin anew.  The first write is one that Redis allows also when its memory is used up. */
-#define TAKE_LUA                                                                                   \
+/* KEYS: all.  ARGV: meta that was seen or "", meta to begin anew with, whether to begin anew.  Whole
+ * content is only read.  The first write is one that Redis allows also when its memory is used up. */
+#define OPEN_LUA                                                                                   \
     "local call = redis.call\n"                                                                    \
     "local now = call('HGET', KEYS[1], '') or ''\n"                                                \
+    "if ARGV[3] ~= '1' and now ~= '' and\n"                                                        \
+    "  call('HLEN', KEYS[1]) == call('ZCARD', KEYS[2]) + 1 then return 0 end\n"                    \
     "if now ~= ARGV[1] then return 3 end\n"                                                        \
-    "local is_whole = now ~= '' and ARGV[4] ~= '1' and\n"                                          \
-    "  call('HLEN', KEYS[1]) == call('ZCARD', KEYS[2]) + 1\n"                                      \
-    "call('UNLINK', KEYS[3], KEYS[4], KEYS[5], KEYS[6])\n"                                         \
-    "if is_whole then call('HSET', KEYS[1], '', ARGV[2]) return 0 end\n"                           \
-    "call('UNLINK', KEYS[1], KEYS[2])\n"                                                           \
-    "call('HSET', KEYS[1], '', ARGV[3])\n"                                                         \
+    "call('UNLINK', unpack(KEYS))\n"                                                               \
+    "call('HSET', KEYS[1], '', ARGV[2])\n"                                                         \
     "return 4\n"
 
 /* KEYS: all.  ARGV: the beginnings of the meta field, up to the epoch, that may be there (the second one
@@ -157,7 +155,7 @@
 
 const char *const script_texts[SCRIPT_COUNT] = {
     [SCRIPT_APPLY] = APPLY_LUA, [SCRIPT_GET] = GET_LUA,       [SCRIPT_PAGE] = PAGE_LUA,
-    [SCRIPT_TAKE] = TAKE_LUA,   [SCRIPT_COMMIT] = COMMIT_LUA,
+    [SCRIPT_OPEN] = OPEN_LUA,   [SCRIPT_COMMIT] = COMMIT_LUA,
 };
 
 void script_begin(struct wire *wire, const struct scripts *scripts, enum script script,

@@ -7,7 +7,7 @@
 
 #include "wire.h"
 
-enum script { SCRIPT_APPLY, SCRIPT_GET, SCRIPT_PAGE, SCRIPT_TAKE, SCRIPT_COMMIT, SCRIPT_COUNT };
+enum script { SCRIPT_APPLY, SCRIPT_GET, SCRIPT_PAGE, SCRIPT_OPEN, SCRIPT_COMMIT, SCRIPT_COUNT };
 
 /* What the scripts answer with, where it is a number. */
 enum script_answer {

@@ -109,9 +109,7 @@ int store_judge(struct redis_store *store, struct moment asked, struct dkv_slice
     if (found.epoch > asked.epoch && is_own(store, found.epoch))
         return DKV_OK;
     if (found.epoch > asked.epoch)
-        return store_fail(store, DKV_EPERM,
-                          "another process of this node has opened the store and works on it; this "
-                          "one must stop");
+        return store_fail(store, DKV_EPERM, SHARED_TEXT);
     return store_fail(store, DKV_ELOST, "Redis came back with older data than had been applied");
 }
 

@@ -13,8 +13,11 @@
  * How an answer is judged.  Whoever asks notes `now` (epoch and index) before, and Redis answers with
  * the epoch and the index that it has.  The same epoch and an index that is not lower: the answer
  * holds.  A higher epoch that this process has made itself: a restore came between.  A higher one that it
- * has not made: another process has opened the store.  Anything else: Redis came back with older
- * content, or without any.  store_judge() is the only place that knows this. */
+ * has not made: another process has written to the store.  Anything else: Redis came back with older
+ * content, or without any.  store_judge() is the only place that knows this.
+ *
+ * A process keeps the epoch that it has found until its first batch or restore, which fences all others.
+ * So a node that the daemon refuses after reading the content has changed nothing. */
 #ifndef REDIS_STORE_H
 #define REDIS_STORE_H
 
@@ -40,6 +43,11 @@ enum { VALUE_MAX = 16 << 20, KEY_BYTES_MAX = UINT16_MAX };
 /* Committed batches may exceed maxmemory by this much: twice what the daemon proposes at a time. */
 enum { OVERSHOOT_BYTES = 128 << 20 };
 
+/* Equal names and peers give two clusters one id, and so their nodes one default prefix. */
+#define SHARED_TEXT                                                                                \
+    "another process writes to this node's keys in Redis: stop it if it is a copy of this node, "  \
+    "or give it another \"database\" if it is of another cluster with the same names"
+
 struct redis_stats {
     atomic_ullong batches, batches_repeated, reads, reads_repeated, requests, connections, refusals,
         used_bytes, limit_bytes;
@@ -58,6 +66,7 @@ struct redis_store {
     char owner[META_MAX - 64]; /* "CLUSTER NODE" */
     char *keys[KEY_COUNT];     /* with the prefix */
     char *probe_key;           /* never exists; for commands that test a permission */
+    uint64_t epoch_first;      /* of this process's first write */
     struct scripts scripts;
     struct redis_stats stats;
     atomic_int failure;     /* DKV_OK, or what everything is answered with until close() */
@@ -66,7 +75,7 @@ struct redis_store {
     pthread_mutex_t lock;
     struct address address; /* of the server */
     struct moment now;      /* what has been applied */
-    uint64_t epoch_next;    /* of a restore that may have taken effect */
+    uint64_t epoch_next;    /* of a write that may have taken effect */
     struct meta snapshot;   /* the state that batches keep for a snapshot; len 0: none */
     bool has_snapshot;      /* one is open, whether it is kept or not */
     bool has_left_overs;    /* of a snapshot, in Redis */
@@ -95,6 +104,12 @@ static inline struct redis_store *store_of(struct dkv_store *base)
 static inline uint64_t store_now_ms(const struct redis_store *store)
 {
     return store->host->now_ms(store->host->ctx);
+}
+
+/* Whether this process had written to the content at that moment. */
+static inline bool store_had_written(const struct redis_store *store, struct moment moment)
+{
+    return moment.epoch >= store->epoch_first;
 }
 
 /* state.c */
