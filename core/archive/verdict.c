@@ -23,9 +23,9 @@ const char *archive_next_step(enum archive_answer answer)
         [ARCHIVE_OTHER_SOURCE] = "Remove archive.restore_from, or new nodes start from there "
                                  "again, without the later writes.",
         [ARCHIVE_UNRELATED] =
-            "To recover the archive's data, set that of all nodes aside, and start "
-            "them with archive.restore = required. To keep this cluster, give it "
-            "another archive.url.",
+            "If the archive's cluster is lost, set the data of this one's nodes aside, and start "
+            "them with archive.restore = required. If that one runs, or to keep this one, give "
+            "this one another archive.url.",
         [ARCHIVE_INACCESSIBLE] =
             "A node that lacks a key uploads nothing; install its present bundle or key_file. "
             "Only if that key is lost everywhere, run: dkvctl archive takeover."};

@@ -192,8 +192,8 @@ static int lock_directory(struct datadir *dir, struct dkv_error *err)
         return dkv_error_set(err, DKV_EUNAVAIL, "data directory %s: cannot lock the file LOCK: %s",
                              dir->path, strerror(errno));
     return dkv_error_set(err, DKV_EUNAVAIL,
-                         "data directory %s is used by another dkvd; stop it, or give this node a "
-                         "node.data_dir of its own",
+                         "data directory %s is used by another dkvd; give this node a "
+                         "node.data_dir of its own, or stop that dkvd if it is the same node",
                          dir->path);
 }
 

@@ -94,9 +94,9 @@ static void check_empty(struct replica_job *job)
     } else if (archive_newest_with_content(&catalogue) != NULL) {
         f->status = STATUS_EFOREIGN;
         (void)snprintf(f->extraction.error, sizeof(f->extraction.error),
-                       "the archive has data, and these nodes are empty; restart them with "
-                       "archive.restore = required to recover it, or with another archive.url to "
-                       "begin a new cluster");
+                       "the archive has data, and these nodes are empty; if its cluster is lost, "
+                       "restart them with archive.restore = required to recover it; if another "
+                       "cluster uses it, restart them with another archive.url");
     }
     archive_catalogue_fini(&catalogue);
 }
