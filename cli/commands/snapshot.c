@@ -289,6 +289,32 @@ int run_snapshot_verify(struct ctl *ctl)
 
 /* --- restore --- */
 
+/* A list that cannot be read counts as empty, so that the question warns. */
+static bool has_any(struct ctl *ctl, const char *list)
+{
+    struct call call = {0};
+    bool has_one;
+
+    call_path(&call, "/access/", slice_of(list));
+    has_one = client_try(&ctl->client, &call) == CTL_OK &&
+              json_array_size(json_object_get(call.json, list)) > 0;
+    call_fini(&call);
+    return has_one;
+}
+
+/* No answer tells a cluster that never had tokens from one whose tokens were all revoked. */
+static const char *describe_tokens(struct ctl *ctl, const struct backup *backup)
+{
+    if (!backup->info.has_tokens)
+        return "";
+    if (ctl->args.has[FLAG_WITH_TOKENS])
+        return "\nThe backup's tokens and users will open this cluster.";
+    if (has_any(ctl, "tokens") || has_any(ctl, "users"))
+        return "";
+    return "\nThe backup's tokens and users will open this cluster, unless it has ever had its "
+           "own.\nTo keep them out, create a token here first.";
+}
+
 static int confirm_restore(struct ctl *ctl, const struct backup *backup)
 {
     struct call call = {0};
@@ -298,14 +324,14 @@ static int confirm_restore(struct ctl *ctl, const struct backup *backup)
     if (!ctl->args.has[FLAG_YES])
         exit = client_do(&ctl->client, &call);
     if (exit == CTL_OK && !ctl->args.has[FLAG_YES])
-        exit = target_confirm(ctl,
-                              "This replaces the %" PRIu64 " keys%s of the cluster %s at %s\n"
-                              "with the %" PRIu64 " keys that the cluster %s had at %s.\n"
-                              "Leases and locks are replaced too, and their holders are not told.",
-                              field_u64(call.json, "keys"),
-                              ctl->args.has[FLAG_WITH_TOKENS] ? " and the tokens" : "",
-                              field_text(call.json, "cluster_name"), call.endpoint->url,
-                              backup->info.keys, backup->info.cluster, time_of(backup).text);
+        exit = target_confirm(
+            ctl,
+            "This replaces the %" PRIu64 " keys%s of the cluster %s at %s\n"
+            "with the %" PRIu64 " keys that the cluster %s had at %s.\n"
+            "Leases and locks are replaced too, and their holders are not told.%s",
+            field_u64(call.json, "keys"), ctl->args.has[FLAG_WITH_TOKENS] ? " and the tokens" : "",
+            field_text(call.json, "cluster_name"), call.endpoint->url, backup->info.keys,
+            backup->info.cluster, time_of(backup).text, describe_tokens(ctl, backup));
     call_fini(&call);
     return exit;
 }

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "cli/ctl/target.h"
 #include "cli/status/survey.h"
@@ -63,13 +64,34 @@ static int find_objects(struct ctl *ctl, json_t *purge)
     return exit;
 }
 
+/* The name of an object begins with the identity of the cluster that has written it. */
+static void mark_other_identities(const json_t *nodes, const json_t *folders)
+{
+    for (size_t i = 0; i < json_array_size(folders); i++) {
+        json_t *folder = json_array_get(folders, i);
+        bool is_own = false;
+
+        FOR_EACH_JSON (node, nodes) {
+            const char *identity = field_text(node, "identity");
+
+            is_own = is_own || (identity[0] != '\0' && strncmp(field_text(folder, "first"),
+                                                               identity, strlen(identity)) == 0);
+        }
+        json_object_set_new(folder, "other_identity", json_boolean(!is_own));
+    }
+}
+
 int copies_find(struct ctl *ctl, json_t *purge)
 {
     json_t *survey = survey_take(&ctl->client);
-    int exit = find_backups(ctl, json_object_get(survey, "nodes"), purge);
+    const json_t *nodes = json_object_get(survey, "nodes");
+    int exit = find_backups(ctl, nodes, purge);
 
+    if (find_objects(ctl, purge) != CTL_OK)
+        exit = CTL_FAILED;
+    mark_other_identities(nodes, json_object_get(purge, "archive"));
     json_decref(survey);
-    return find_objects(ctl, purge) == CTL_OK ? exit : CTL_FAILED;
+    return exit;
 }
 
 static void print_and_reset(struct buf *line)
@@ -86,33 +108,59 @@ static void print_command(const struct ctl *ctl, const char *name, const char *c
     free(command);
 }
 
-static void print_backups(const struct ctl *ctl, const json_t *backups)
+/* Prints the heading before the first line, and returns whether there was one. */
+static bool list_copies(const json_t *copies, bool has_other_identity, const char *heading)
 {
-    struct buf line = {0};
+    bool has_any = false;
 
-    puts("\nThese backups may still hold old values:");
-    FOR_EACH_JSON (backup, backups) {
-        buf_addf(&line, "  %s: %s", field_text(backup, "node"), field_text(backup, "file"));
+    FOR_EACH_JSON (copy, copies) {
+        struct buf line = {0};
+
+        if (field_is_true(copy, "other_identity") != has_other_identity)
+            continue;
+        if (!has_any)
+            printf("\n%s\n", heading);
+        has_any = true;
+        if (field_exists(copy, "file"))
+            buf_addf(&line, "  %s: %s", field_text(copy, "node"), field_text(copy, "file"));
+        else
+            buf_addf(&line, "  %s", field_text(copy, "first"));
+        print_and_reset(&line);
+        if (field_u64(copy, "count") <= 1)
+            continue;
+        buf_addf(&line, "    to %s (%" PRIu64 " objects)", field_text(copy, "last"),
+                 field_u64(copy, "count"));
         print_and_reset(&line);
     }
+    return has_any;
+}
+
+/* Another identity may be this cluster's before a recovery, or that of a cluster that runs. */
+static void print_other_identities(const json_t *purge)
+{
+    if (list_copies(json_object_get(purge, "backups"), true,
+                    "These backups are of another cluster with the same names, or of release 0.3:"))
+        puts("Keep those of a cluster that shares backup.dir. Those from this one's past may hold "
+             "old values.");
+    if (list_copies(json_object_get(purge, "archive"), true,
+                    "These objects below archive.url are of another cluster:"))
+        puts("Keep them if that cluster still uses the archive. If this one was recovered from it, "
+             "they may\nhold old values, and a recovery may need them until archive.url has a new "
+             "prefix.");
+}
+
+static void print_backups(const struct ctl *ctl, const json_t *backups)
+{
+    if (!list_copies(backups, false, "These backups may still hold old values:"))
+        return;
     puts("Save a new one, and then delete them:");
     print_command(ctl, "snapshot save", WORDS("FILE"));
 }
 
 static void print_objects(const struct ctl *ctl, const json_t *folders)
 {
-    struct buf line = {0};
-
-    puts("\nThese objects below archive.url may still hold old values:");
-    FOR_EACH_JSON (folder, folders) {
-        buf_addf(&line, "  %s", field_text(folder, "first"));
-        print_and_reset(&line);
-        if (field_u64(folder, "count") == 1)
-            continue;
-        buf_addf(&line, "    to %s (%" PRIu64 " objects)", field_text(folder, "last"),
-                 field_u64(folder, "count"));
-        print_and_reset(&line);
-    }
+    if (!list_copies(folders, false, "These objects below archive.url may still hold old values:"))
+        return;
     puts("A recovery may need them. To replace them, give archive.url a new prefix, and restart\n"
          "the nodes one by one. When this succeeds, delete the old objects:");
     print_command(ctl, "archive flush", NULL);
@@ -129,17 +177,17 @@ static void print_versions(const json_t *keeps)
              "its deleted\nobjects may still hold old values.");
     else
         return;
-    puts("Delete the noncurrent versions, or let a lifecycle rule expire them; see \"Versioned "
-         "buckets\"\nin archive.md.");
+    puts("Delete the noncurrent versions of this cluster's objects, or let a lifecycle rule expire "
+         "them;\nsee \"Versioned buckets\" in archive.md.");
 }
 
 void copies_print(const struct ctl *ctl, const json_t *purge)
 {
-    if (json_array_size(json_object_get(purge, "backups")) > 0)
-        print_backups(ctl, json_object_get(purge, "backups"));
-    if (json_array_size(json_object_get(purge, "archive")) > 0)
-        print_objects(ctl, json_object_get(purge, "archive"));
+    print_backups(ctl, json_object_get(purge, "backups"));
+    print_objects(ctl, json_object_get(purge, "archive"));
+    print_other_identities(purge);
     print_versions(json_object_get(purge, "archive_keeps_versions"));
     puts("\nAlso replace older backups that you keep elsewhere, and erase the data of former "
-         "members.\nA purge does not reach a Redis that a member has used before; erase its keys.");
+         "members.\nA purge does not reach a Redis that a member has used before; erase "
+         "that member's keys.");
 }

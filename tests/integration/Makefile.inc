@@ -312,6 +312,7 @@ EXTRA_DIST += \
 dist_check_SCRIPTS += \
     tests/integration/storage/backends.sh \
     tests/integration/storage/cold_reads.py \
+    tests/integration/storage/shared_backups.py \
     tests/integration/storage/compressed_files.py \
     tests/integration/storage/migration.py \
     tests/integration/storage/migration_long.py \
@@ -328,7 +329,8 @@ dist_check_SCRIPTS += \
     tests/integration/storage/redis.sh \
     tests/integration/storage/redis_errors.sh \
     tests/integration/storage/redis_lists.sh \
-    tests/integration/storage/redis_restart.py
+    tests/integration/storage/redis_restart.py \
+    tests/integration/storage/redis_shared.py
 endif
 EXTRA_DIST += \
     tests/plugins/abi-1.0

@@ -1,0 +1,52 @@
+"""Staging shares a backup directory and an archive with production, and has the same names."""
+import glob
+import os
+import subprocess
+
+import dkvctl
+from nodes import WORK, Cluster, Tap, equal, tests_of, wait_for
+
+SHARED = (f"[backup]\ndir = {WORK}/backups\ninterval = 1h\n"
+          f"[archive]\nurl = file://{WORK}/archive\nencrypt = no\nrestore = no\n")
+
+
+def ctl(cluster, *words, code=0):
+    done = subprocess.run([os.environ["TEST_DKVCTL"], "--endpoints", cluster.nodes[0].url, *words],
+                          env=dkvctl.environment(cluster.token), stdin=subprocess.DEVNULL,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    equal(done.returncode, code, done.stdout)
+    return done.stdout
+
+
+def test_a_purge_does_not_tell_to_delete_the_other_clusters_copies():
+    identity = production.nodes[0].ask("GET", "/node").json()["identity"]
+    printed = ctl(staging, "purge", "--yes", code=1)
+    assert "the archive belongs to another cluster" in printed
+    paragraphs = [text for text in printed.split("\n\n") if text.startswith("These") and identity[:12] in text]
+    equal([("another cluster" in text, "delete" in text) for text in paragraphs], [(True, False)] * 2, paragraphs)
+
+
+def test_the_question_of_a_restore_says_whether_the_tokens_will_open_the_cluster():
+    def warns(*flags):
+        return "tokens and users will open this cluster" in ctl(staging, "snapshot", "restore", *flags, path, code=2)
+
+    path = WORK + "/production.backup"
+    ctl(production, "snapshot", "save", path)
+    assert not warns()
+    ctl(production, "token", "create", "app", "allow read *")
+    ctl(production, "snapshot", "save", path)
+    assert warns()
+    ctl(staging, "token", "create", "own", "allow read *")
+    equal((warns(), warns("--with-tokens")), (False, True))
+    assert "tokens were kept" in ctl(staging, "snapshot", "restore", "--yes", path)
+
+
+tap = Tap()
+os.mkdir(WORK + "/archive")
+with Cluster(1, conf=SHARED, tokens=True) as production:
+    ctl(production, "archive", "flush")
+    wait_for(lambda: glob.glob(WORK + "/backups/*.backup"), "a backup")
+    with Cluster(1, conf=SHARED, tokens=True) as staging:
+        for test in tests_of(dict(globals())):
+            tap.run(test)
+tap.finish()
