@@ -350,10 +350,11 @@ void directory_print_install(const struct directory *d, const char *node, bool i
     bool is_compose = topology_is_for(d->topology, "compose");
 
     if (topology_is_for(d->topology, "kubernetes")) {
-        /* No --setup stands between an outdated directory and the pods. */
+        /* No --setup keeps an outdated directory, or that of another cluster, from the pods. */
         if (is_running)
             printf("  %s &&\n", directory_sync_command(d).text);
-        printf("  kubectl apply -f %s\n", shell_path(d, "secrets.yaml").text);
+        printf("  kubectl %s -f %s\n", is_running ? "apply" : "create --save-config",
+               shell_path(d, "secrets.yaml").text);
         return;
     }
     if (is_compose && !is_running) {

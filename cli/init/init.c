@@ -1,6 +1,9 @@
 /* `dkvctl init`: makes the directory of a new cluster.  It contacts nobody, and resolves no name. */
 #include <dirent.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
+#include <xxhash.h>
 
 #include "base/error.h"
 #include "base/mem.h"
@@ -9,6 +12,8 @@
 #include "cli/init/kubernetes.h"
 #include "conf/conf.h"
 #include "setup/bundle.h"
+
+#define DEFAULT_NAME "dkv"
 
 enum { FIRST_UNPRIVILEGED_PORT = 1024 };
 
@@ -71,17 +76,35 @@ static int check_archive(const json_t *archive)
     return exit;
 }
 
-static const char *cluster_name(const struct directory *d, const struct args *args)
+/* Compose's volumes are named after the cluster, and all directories of a host share those names. */
+static struct path name_after_path(const struct directory *d)
 {
-    const char *slash = strrchr(d->path.text, '/');
+    char *cwd = getcwd(NULL, 0), *existing = realpath(d->path.text, NULL);
+    bool is_relative = d->path.text[0] != '/' && cwd != NULL;
+    struct path whole = path_format("%s/%s", is_relative ? cwd : "", d->path.text);
+    const char *last = existing != NULL ? strrchr(existing, '/') + 1 : DEFAULT_NAME;
+    unsigned hash = XXH32(whole.text, strlen(whole.text), 0) >> 8;
+    struct path name = path_format("%s-%06x", last, hash);
+
+    if (topology_check_name(name.text, NULL) != DKV_OK)
+        name = path_format(DEFAULT_NAME "-%06x", hash);
+    free(existing);
+    free(cwd);
+    return name;
+}
+
+static struct path cluster_name(const struct directory *d, const struct args *args)
+{
+    const char *slash = strrchr(d->path.text, '/'), *target = args->text[FLAG_TARGET];
     const char *name = slash != NULL ? slash + 1 : d->path.text;
 
     if (args->has[FLAG_CLUSTER])
-        return args->text[FLAG_CLUSTER];
-    if (strcmp(args->text[FLAG_TARGET], "kubernetes") == 0 ||
-        topology_check_name(name, NULL) != DKV_OK)
-        return "dkv";
-    return name;
+        return path_format("%s", args->text[FLAG_CLUSTER]);
+    if (strcmp(target, "kubernetes") == 0 || topology_check_name(name, NULL) != DKV_OK)
+        name = DEFAULT_NAME;
+    if (strcmp(target, "compose") == 0 && strcmp(name, DEFAULT_NAME) == 0)
+        return name_after_path(d);
+    return path_format("%s", name);
 }
 
 static int add_node(struct directory *d, const char *operand)
@@ -121,8 +144,8 @@ static int make_topology(struct directory *d, const struct args *args)
 
     d->topology = json_pack(
         "{s:i,s:s,s:s,s:i,s:s,s:{s:i,s:i,s:i},s:{s:s*,s:s*,s:s*,s:b},s:[],s:[]}", "version",
-        TOPOLOGY_VERSION, "cluster", cluster_name(d, args), "target", text[FLAG_TARGET], "days",
-        (int)args->number[FLAG_DAYS], "storage", text[FLAG_STORAGE], "ports", "http",
+        TOPOLOGY_VERSION, "cluster", cluster_name(d, args).text, "target", text[FLAG_TARGET],
+        "days", (int)args->number[FLAG_DAYS], "storage", text[FLAG_STORAGE], "ports", "http",
         (int)args->number[FLAG_HTTP_PORT], "etcd", (int)args->number[FLAG_ETCD_PORT], "peer",
         (int)args->number[FLAG_PEER_PORT], "archive", "url", text[FLAG_ARCHIVE], "endpoint",
         text[FLAG_ARCHIVE_ENDPOINT], "region", text[FLAG_ARCHIVE_REGION], "credentials",
@@ -293,6 +316,20 @@ static void print_helm(const json_t *topology)
     putchar('\n');
 }
 
+/* init asks neither Docker nor Kubernetes, so it cannot know which names they have. */
+static void say_what_is_named(const json_t *topology)
+{
+    const char *name = field_text(topology, "cluster");
+
+    if (topology_is_for(topology, "compose"))
+        say("Its volumes are named dkv-%s-NODE. Each cluster on a Docker host needs its own "
+            "--cluster,\nports and name of the directory.",
+            name);
+    else if (topology_is_for(topology, "kubernetes"))
+        say("If its Secrets exist already, they are another cluster's: keep them, and repeat this "
+            "in a new\ndirectory with another --cluster or --namespace.");
+}
+
 static void print_next(const struct directory *d)
 {
     printf("Made the cluster %s in %s. Keep that directory secret, and back it up:\n"
@@ -307,6 +344,7 @@ static void print_next(const struct directory *d)
         print_helm(d->topology);
     puts("Then:");
     directory_print_command(d, "status", NULL);
+    say_what_is_named(d->topology);
 }
 
 static int init_new(const struct ctl *ctl)

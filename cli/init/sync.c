@@ -247,8 +247,9 @@ static int merge_into(struct directory *d, struct bundle *secrets, const struct 
         directory_add_issued(d, found->node, &secrets->lineage);
     if (!may_follow(secrets, found))
         return say_error(CTL_FAILED,
-                         "%s has a cluster without the CA of these files. If it is from before a "
-                         "rotation, give them to \"dkvctl bundle rotate-ca\" with a new --dir",
+                         "%s has a cluster without the CA of these files, so they may be another "
+                         "cluster's. Only if it is from before a rotation, "
+                         "give them to \"dkvctl bundle rotate-ca\" with a new --dir",
                          d->path.text);
     adopt_archive(d->topology, secrets, found);
     merge = secrets_merge(secrets, found);

@@ -4,6 +4,7 @@
 # order: first
 import base64
 import json
+import itertools
 import os
 import re
 import shlex
@@ -311,6 +312,22 @@ def test_the_settings_of_the_statefulset_admit_clients_and_save_backups():
     start("pod", env=os.environ | settings)
     until_done("etcdctl", "put", "hello", "world", env=etcdctl_environment("app"))
     wait_for(lambda: list(Path("pod/data/backup").glob("*.backup")), "a backup")
+
+
+def test_a_second_init_takes_no_volume_or_secret_of_the_first():
+    volumes = []
+    for parent, flags in itertools.product(("a", "b"), ((), ("--dir=../dkv",), ("--dir=../my cluster",))):
+        os.makedirs(parent + "/deploy", exist_ok=True)
+        run(DKVCTL, "init", "--target=compose", *flags, cwd=parent + "/deploy")
+    for path in Path().glob("*/*/compose.yml"):
+        volumes += re.findall(r"\{name: (\S+)\}", path.read_text())
+    equal(len(set(volumes)), 18)
+    before = Path("a/deploy/compose.yml").read_text()
+    os.rename("a/deploy", "prod")
+    bundle("renew")
+    equal(Path("prod/compose.yml").read_text(), before)
+    printed = run(DKVCTL, "init", "--dir=pods", "--target=kubernetes")
+    equal(re.findall(r"kubectl (.*) -f ", printed), ["create --save-config"])
 
 
 def test_each_service_of_compose_mounts_its_own_bundle():
