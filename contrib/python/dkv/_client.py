@@ -33,15 +33,18 @@ class Client:
 
     The arguments override dkvctl's variables and its file, which `config` can name. `endpoints` are URLs, in a list or
     separated by commas. `timeout` limits each call with all its retries, unless the call has its own.
+
+    It refuses nodes whose cluster.name is not `cluster`, or else not that of the first node that it has reached.
     """
 
     def __init__(self, endpoints: str | Iterable[str] | None = None, *, config: str | os.PathLike[str] | None = None,
                  token: str | None = None, user: str | None = None, password: str | None = None,
                  cacert: str | None = None, cert: str | None = None, key: str | None = None,
-                 timeout: float | None = None) -> None:
+                 timeout: float | None = None, cluster: str | None = None) -> None:
         if endpoints is not None and not isinstance(endpoints, str):
             endpoints = ",".join(endpoints)
-        given = dict(endpoints=endpoints, token=token, user=user, password=password, cacert=cacert, cert=cert, key=key)
+        given = dict(endpoints=endpoints, token=token, user=user, password=password, cacert=cacert, cert=cert, key=key,
+                     cluster=cluster)
         settings = Config(os.fspath(config) if config else None,
                           {name: str(value) for name, value in given.items() if value is not None})
         if timeout is not None:

@@ -12,7 +12,7 @@ from ._errors import ConfigError
 
 PATHS = {"cacert", "cert", "key", "token_file", "password_file"}
 IDENTITIES = {"token", "token_file", "user"}
-NAMES = PATHS | IDENTITIES | {"endpoints", "timeout", "output"}
+NAMES = PATHS | IDENTITIES | {"endpoints", "cluster", "timeout", "output"}
 LOCAL = "127.0.0.1:8500"
 SYSTEM_FILES = "/etc/dkv/dkvctl.conf", "/usr/local/etc/dkv/dkvctl.conf"
 SECONDS = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "h": 3600, "d": 86400}
@@ -101,9 +101,11 @@ class Config:
         if stored and ("endpoints" in stored or not named):
             listed = parse_endpoints(stored | given | {"endpoints": stored.get("endpoints", LOCAL)})
             if not set(parse_endpoints(stored | given)) <= set(listed):
-                stored = {name: value for name, value in stored.items() if name == "timeout"}
+                stored = {name: value for name, value in stored.items() if name in ("timeout", "cluster")}
                 self.hint = f"; the CA and credentials of {path} were not used, because it lists other endpoints"
         self.settings = override(stored, given)
+        if self.settings.get("cluster") == "":
+            raise ConfigError("cluster must be the cluster.name of the nodes, and is empty")
         self.endpoints = parse_endpoints(self.settings)
         self.timeout = parse_duration(self.settings.get("timeout", "15s"))
         self.check_tls_files()

@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import contextvars
+import http.client
 import ipaddress
 import math
 import os
@@ -9,7 +10,7 @@ import random
 import socket
 import threading
 import urllib.parse
-from typing import Any
+from typing import Any, Callable
 
 import urllib3
 
@@ -20,6 +21,9 @@ ADDRESS_AGE_SECONDS_MAX = 5
 # After this time the known addresses serve, so that a slow name server costs no lease.
 LOOKUP_SECONDS_MAX = 0.1
 current_waiter: contextvars.ContextVar[Waiter | None] = contextvars.ContextVar("current_waiter")
+# It gets a connection before its first request, and returns whether the later ones need no check.
+Check = Callable[[Any], bool]
+current_check: contextvars.ContextVar[Check | None] = contextvars.ContextVar("current_check")
 
 
 class Cancellable:
@@ -29,6 +33,20 @@ class Cancellable:
         if waiter := current_waiter.get():
             waiter.add(self.sock)
         return super().getresponse()  # type: ignore[misc]
+
+
+class Checked:
+    """This mixin checks each new connection, since the same address may lead to another cluster by now."""
+    checked_socket = None
+
+    def request(self: Any, *args: Any, **kwargs: Any) -> None:
+        check, is_checked = current_check.get(), self.sock is not None and self.sock is self.checked_socket
+        if check and not is_checked:
+            if self.sock is None:
+                self.connect()
+            is_checked = check(self)
+        super().request(*args, **kwargs)  # type: ignore[misc]
+        self.checked_socket = self.sock if is_checked else None
 
 
 class Node:
@@ -59,19 +77,29 @@ class Node:
                 cert_file=get("cert"), key_file=get("key"), server_hostname=self.endpoint.host.rstrip("."))
         else:
             pool = urllib3.HTTPConnectionPool(self.address, url.port or 80, maxsize=IDLE_CONNECTIONS_MAX)
-        pool.ConnectionCls = type("Connection", (Cancellable, pool.ConnectionCls), {})
+        pool.ConnectionCls = type("Connection", (Cancellable, Checked, pool.ConnectionCls), {})
         return pool
 
     def send(self, method: str, target: str, body: bytes | None, headers: dict[str, str], timeout: urllib3.Timeout,
-             waiter: Waiter | None) -> Any:
+             waiter: Waiter | None, check: Check | None) -> Any:
         """A forked process must not share its parent's connections."""
         pool = self.pools.get(os.getpid()) or self.pools.setdefault(os.getpid(), self.new_pool())
-        previous = current_waiter.set(waiter)
+        previous_waiter, previous_check = current_waiter.set(waiter), current_check.set(check)
         try:
             return pool.urlopen(method, self.endpoint.url.path + target, body, headers | self.endpoint.headers,
                                 retries=False, redirect=False, timeout=timeout, preload_content=False)
         finally:
-            current_waiter.reset(previous)
+            current_waiter.reset(previous_waiter)
+            current_check.reset(previous_check)
+
+    def describe_itself(self, connection: Any, headers: dict[str, str]) -> tuple[http.client.HTTPResponse, bytes]:
+        """Sends GET /node on that very connection, with the methods that all versions of urllib3 inherit."""
+        if waiter := current_waiter.get():
+            waiter.add(connection.sock)
+        http.client.HTTPConnection.request(connection, "GET", self.endpoint.url.path + "/node",
+                                           headers=headers | self.endpoint.headers)
+        with http.client.HTTPConnection.getresponse(connection) as response:
+            return response, response.read()
 
 
 def is_address(host: str) -> bool:

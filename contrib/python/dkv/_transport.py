@@ -3,6 +3,8 @@ from __future__ import annotations
 
 import contextlib
 import enum
+import functools
+import http.client
 import json
 import math
 import random
@@ -15,15 +17,18 @@ from typing import Any, Iterator
 import urllib3
 from urllib3.exceptions import ConnectTimeoutError, HTTPError, NewConnectionError
 
+from ._cluster import ClusterName, name_in
 from ._config import Config
 from ._endpoint import Endpoint, Node
-from ._errors import Error, Unavailable, refusal
+from ._errors import ConfigError, Error, Unavailable, refusal
 from ._wait import Waiter, now
 
 TRANSIENT = {408, 429, 500, 502, 503, 504}
 ACCEPTED = {200, 201, 204, 404, 409, 412}
 # The cluster stores these refusals under the idempotency key, so they also settle all earlier attempts.
 STORED = {"condition_failed", "not_found"}
+# These are sent without a token, which GET /node needs.
+UNCHECKED_PATHS = {"/livez", "/access/login"}
 # The cluster forgets an idempotency key after five minutes.
 RETRY_SECONDS_MAX = 240
 FIRST_ATTEMPT_SECONDS_MAX = 5
@@ -91,16 +96,24 @@ def failure_of(reply: Reply) -> Failure:
         return Failure(f"HTTP status {status}", status >= 500, status, "", pause)
 
 
+def causes_of(failures: dict[str, Failure]) -> str:
+    return "; ".join(f"{node}: {failure}" for node, failure in failures.items())
+
+
+def authorization(token: str) -> dict[str, str]:
+    return {"Authorization": "Bearer " + token} if token else {}
+
+
 class Transport:
     def __init__(self, config: Config) -> None:
-        self.__setstate__((config, config.token()))
+        self.__setstate__((config, config.token(), ClusterName(config.settings.get("cluster", ""))))
 
-    def __getstate__(self) -> tuple[Config, str]:
+    def __getstate__(self) -> tuple[Config, str, ClusterName]:
         """A pickle or a deep copy of a client shares no connection, thread or wait with the original."""
-        return self.config, self.token
+        return self.config, self.token, self.cluster
 
-    def __setstate__(self, state: tuple[Config, str]) -> None:
-        config, self.token = state
+    def __setstate__(self, state: tuple[Config, str, ClusterName]) -> None:
+        config, self.token, self.cluster = state
         self.config = config
         self.endpoints = [Endpoint(url, config.settings) for url in dict.fromkeys(config.endpoints)]
         random.shuffle(self.endpoints)
@@ -172,6 +185,7 @@ class Transport:
                 deadline = min(deadline, began + (0 if request.kind is Kind.UNREPEATABLE else RETRY_SECONDS_MAX))
             if self.is_final(request, failure):
                 raise self.error_of(request, failure)
+            self.require_a_candidate(failures)
             if node and failure.code != "rate_limited":
                 node.avoid()
             # The cluster or the link may just be slow.
@@ -183,8 +197,36 @@ class Transport:
             pause = min(2 * pause, limit / 4, 1)
         if code == "token_needed" and failure.status == 401:
             raise self.error_of(request, failure)
-        causes = "; ".join(f"{node}: {failure}" for node, failure in failures.items()) or "the time was over"
+        causes = causes_of(failures) or "the time was over"
         raise Unavailable(f"no node has served the request: {causes}{self.config.hint}", code, request.may_have_applied)
+
+    def require_a_candidate(self, failures: dict[str, Failure]) -> None:
+        """A client that has never reached its cluster does not wait for nodes of another one to change."""
+        refused = {node for node, failure in failures.items() if failure.code == "wrong_cluster"}
+        if not self.cluster.accepted and all(endpoint.nodes and refused.issuperset(map(str, endpoint.nodes))
+                                             for endpoint in self.endpoints):
+            raise ConfigError(causes_of(failures), "wrong_cluster")
+
+    def check_cluster(self, node: Node, request: Request, connection: Any) -> bool:
+        """Raises a Failure before the request is sent. Returns whether the result holds for the connection."""
+        try:
+            reply = Reply(node, now(), *node.describe_itself(connection, authorization(request.token)))
+        except (OSError, http.client.HTTPException) as error:
+            is_cancelled = request.waiter and request.waiter.cancelled.is_set()
+            if self.cluster.required or is_cancelled or not isinstance(error, ConnectionError):
+                raise Failure(describe(error), False) from None
+            # A proxy may hide a route by closing the connection.
+            connection.close()
+            return True
+        failure = failure_of(reply)
+        is_undecided = failure.status in TRANSIENT or failure.code in ("token_needed", "https_needed")
+        # The request itself is refused for the same token, and a proxy's error may be its way to hide the route.
+        if is_undecided and (self.cluster.required or (failure.status in TRANSIENT and failure.code)):
+            failure.is_uncertain = False
+            raise failure
+        if objection := self.cluster.objection(name_in(reply.body)):
+            raise Failure(objection, False, code="wrong_cluster")
+        return not is_undecided
 
     def time_for(self, node: Node, request: Request, is_slow: bool, limit: float, deadline: float) -> float:
         """A probe tells a slow node from a silent one, so that only the slow one gets most of the time."""
@@ -235,7 +277,8 @@ class Transport:
                                        errors="surrogateescape", quote_via=urllib.parse.quote)
         target = request.path + ("?" + query if query else "")
         request.token = token
-        headers = request.headers | ({"Authorization": "Bearer " + token} if token else {})
+        headers = request.headers | authorization(token)
+        check = None if request.path in UNCHECKED_PATHS else functools.partial(self.check_cluster, node, request)
         # Sockets refuse a timeout of zero or of infinity.
         left = min(max(deadline - now(), 0.001), 86400)
         timeout = urllib3.Timeout(total=left, connect=min(limit, left), read=min(limit + request.wait, left))
@@ -243,13 +286,14 @@ class Transport:
         streams = len(sockets)
         try:
             reply = Reply(node, now(),
-                          node.send(request.method, target, request.body, headers, timeout, request.waiter))
+                          node.send(request.method, target, request.body, headers, timeout, request.waiter, check))
             if not request.wait:
                 self.latency = max(now() - reply.sent, self.latency / 2)
             if request.kind is not Kind.STREAM or reply.response.status != 200:
                 reply.body = read_body(reply.response, deadline)
             else:
-                streams += 1
+                # The check may have added the socket too.
+                streams = len(sockets)
         except (HTTPError, OSError) as error:
             is_unsent = (isinstance(error, (ConnectTimeoutError, NewConnectionError)) or
                          any(isinstance(cause, ssl.SSLCertVerificationError) for cause in error.args))

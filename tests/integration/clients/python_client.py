@@ -5,6 +5,7 @@ import concurrent.futures
 import contextlib
 import json
 import os
+import pickle
 import subprocess
 import sys
 import time
@@ -186,6 +187,48 @@ def test_a_lock_excludes_others():
     with concurrent.futures.ThreadPoolExecutor(4) as threads:
         list(threads.map(increment, range(20)))
     equal(client.get("sum").value, b"20")
+
+
+def test_a_client_stays_with_its_cluster():
+    with Cluster(1, conf="[cluster]\nname = staging") as staging:
+        stray, relay = staging.nodes[0], Relay(node)
+        with raises(dkv.ConfigError, "cluster 'staging', and not to 'dkv'", code="wrong_cluster",
+                    may_have_applied=False):
+            dkv.Client(stray.url, cluster="dkv", timeout=PATIENCE_S).put("stray", "x")
+        with mock.patch.dict(os.environ, DKVCTL_CLUSTER="dkv"):
+            for _ in range(10):
+                dkv.Client([stray.url, node.url], token=cluster.token, timeout=PATIENCE_S).put("stray", "x")
+
+        # The same address leads elsewhere, as after a new port forwarding.
+        running = through(relay)
+        running.get("stray")
+        relay.port = stray.port
+        running.close()
+
+        def is_refused(one):
+            try:
+                one.put("stray", "x", timeout=0.3)
+            except dkv.Unavailable as error:
+                return "'staging', but this client began with 'dkv'" in str(error) and not error.may_have_applied
+            raise AssertionError("the write has succeeded")
+        wait_for(lambda: is_refused(running) and is_refused(pickle.loads(pickle.dumps(running))))
+        equal(stray.get("stray"), None)
+        relay.port = node.port
+        assert running.delete("stray")
+
+
+def test_a_proxy_that_hides_the_name_refuses_only_who_insists():
+    relay = Relay(node)
+    relay.spares_check = False
+    for answer in b"401 Unauthorized", b"404 Not Found", b"200 OK":
+        page = b"HTTP/1.0 " + answer + b"\r\n\r\n<html>"
+        relay.on_request = lambda data, page=page: data.startswith(b"GET /node ") and page
+        through(relay).put("hidden", answer)
+        with raises(dkv.ConfigError, "GET /node", code="wrong_cluster"):
+            dkv.Client(relay.url, token=cluster.token, cluster="dkv", timeout=PATIENCE_S).delete("hidden")
+        equal(node.get("hidden"), answer)
+    relay.on_request, relay.cuts = lambda _: None, [0]
+    equal((through(relay).delete("hidden"), relay.cuts), (True, []))
 
 
 def test_a_port_with_tls_names_the_variables_to_set():
