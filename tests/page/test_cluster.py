@@ -72,6 +72,7 @@ def test_a_backup_is_downloaded_and_restored(browser, cluster):
             (path, "Restored", (b"before", None)):
         browser.type("#restore-file", file)
         browser.click("#restore")
+        browser.expect("#dialog", "the backup's will open it")
         browser.confirm("Replace all data")
         browser.expect("#restore-status", result)
         equal((node.get("saved"), node.get("unsaved")), values)
@@ -159,6 +160,34 @@ def test_a_slow_member_is_in_the_headline(browser, _):
             wait_for(is_named_by_dkvctl, "the headline of dkvctl")
         browser.expect("#verdict", "is healthy.")
         browser.reset()
+
+
+def test_a_page_stays_with_its_cluster(browser, _):
+    staging = Cluster(1, conf="[cluster]\nname = staging")
+    with Cluster(1, conf="[cluster]\nname = prod") as prod:
+        node = staging.nodes[0]
+        node.port = prod.nodes[0].port
+        browser.open(prod.nodes[0], "keys")
+        browser.click("#new-key")
+        browser.type("#key-name", "meant-for-prod")
+        browser.expect("#where", "prod")
+        # Without its polls, only the check before a write can notice the change.
+        browser.script("Object.defineProperty(document, 'hidden', { value: true, configurable: true })")
+        prod.nodes[0].stop()
+        with staging:
+            browser.click("#save")
+            browser.expect("#edit-error", "began with the cluster “prod”, but its address now leads to “staging”")
+            browser.script("delete document.hidden")
+            browser.expect("#banner", "leads to “staging”")
+            equal((browser.texts("#where")[0][:4], node.get("meant-for-prod")), ("prod", None))
+        with Cluster(1, conf="[cluster]\nname = prod") as rebuilt:
+            rebuilt.nodes[0].stop()
+            rebuilt.nodes[0].port = node.port
+            rebuilt.start()
+            browser.click("#save")
+            wait_for(lambda: rebuilt.nodes[0].get("meant-for-prod") == b"")
+            browser.reset()
+    return UNREACHABLE
 
 
 def test_a_majority_has_lost_its_data(browser, _):

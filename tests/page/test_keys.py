@@ -408,6 +408,23 @@ def test_json_is_formatted_on_request_and_keeps_every_token(browser, cluster):
     equal(node.get("format"), ("\ufeff" + lines.replace("\n", "\r\n")).encode())
 
 
+def test_a_new_line_feed_after_one_line_is_asked_about(browser, cluster):
+    node = cluster.nodes[0]
+    node.put("host", "db1")
+    browser.open_key(node, "host")
+    browser.click("#edit")
+    browser.replace("#editor", "db2" + Keys.ENTER)
+    browser.click("#save")
+    browser.expect("#dialog-cluster", "dkv")
+    equal(node.get("host"), b"db1")
+    browser.complete("ends in a line feed")
+    browser.click("#edit")
+    equal(node.get("host"), b"db2\n")
+    browser.replace("#editor", "db3" + Keys.ENTER)
+    save(browser)
+    equal(node.get("host"), b"db3\n")
+
+
 def test_invalid_json_is_pointed_at_also_in_a_later_part(browser, cluster):
     node = cluster.nodes[0]
     value = ("[\r\n" + '  "an item of a long list",\r\n' * 1500 + '  {"é😀": 1}]').encode()

@@ -4,6 +4,10 @@ import { sentence } from './format.js';
 
 const TOKEN_ITEM = 'dkv.token';
 const TIMEOUT_MS = 30000;
+// The monitor asks more often, so reads seldom wait for a check of their own.
+const CHECK_VALID_MS = 1000;
+// The check needs a token, so it cannot come before signing in.
+const UNCHECKED_PATHS = ['node', 'access/login', 'access/self'];
 const UNKNOWN_OUTCOME = ' The change may have taken effect; check before you repeat it.';
 
 export class ApiError extends Error {
@@ -68,11 +72,44 @@ function problemOf(status, body) {
 /** @param {ApiOptions} options */
 const isWrite = ({ method, isRead }) => method !== undefined && !isRead;
 
+/** The name that the page began with, and the one that its address has given last. */
+const cluster = { first: '', last: '', checkedAt: 0 };
+
+/** @returns {string} "" until a node has named it */
+export const clusterName = () => cluster.first;
+
+function requireFirstCluster() {
+  if (cluster.last === cluster.first) return;
+  throw new ApiError(`This page began with the cluster “${cluster.first}”, but its address now ` +
+    `leads to “${cluster.last}”. Reload it to work there.`, 'wrong_cluster', 0);
+}
+
+/** @param {ApiOptions} options @returns {Promise<NodeStatus>} */
+export async function node(options) {
+  const status = await json('node', options).finally(() => { cluster.checkedAt = Date.now(); });
+  cluster.last = status.cluster_name || cluster.last;
+  cluster.first = cluster.first || cluster.last;
+  requireFirstCluster();
+  return status;
+}
+
+/**
+ * A tunnel or a load balancer can lead to another cluster at any time.
+ * @param {boolean} isChange @param {AbortSignal} [signal]
+ */
+async function checkCluster(isChange, signal) {
+  // A proxy may hide the route, and the request itself reports any other failure.
+  if (isChange || Date.now() - cluster.checkedAt > CHECK_VALID_MS)
+    await node({ signal }).catch(() => {});
+  requireFirstCluster();
+}
+
 /**
  * Resolves when the headers of a successful response have arrived. It has no time-out.
  * @param {string} path without the first slash @param {ApiOptions} options
  */
 export async function open(path, options) {
+  if (!UNCHECKED_PATHS.includes(path)) await checkCluster(isWrite(options), options.signal);
   const { method, query = {}, body, signal } = options;
   const token = getToken();
   const search = Object.entries(query).filter(([, value]) => value !== undefined)
@@ -110,7 +147,7 @@ export const json = async (path, options) => JSON.parse(await text(path, options
  * @param {AbortSignal} signal
  * @returns {Promise<any>}
  */
-export const upload = (path, file, onProgress, signal) => new Promise((resolve, reject) => {
+const send = (path, file, onProgress, signal) => new Promise((resolve, reject) => {
   const request = new XMLHttpRequest();
   const token = getToken();
   request.open('PUT', `../${path}`);
@@ -124,3 +161,10 @@ export const upload = (path, file, onProgress, signal) => new Promise((resolve, 
   signal.addEventListener('abort', () => request.abort());
   request.send(file);
 }).then(JSON.parse);
+
+/** @type {typeof send} */
+export async function upload(path, file, onProgress, signal) {
+  await checkCluster(true, signal);
+  if (signal.aborted) throw noAnswer(false);
+  return send(path, file, onProgress, signal);
+}

@@ -1,4 +1,5 @@
 // Modal questions and brief confirmations.
+import { clusterName } from './api.js';
 import { button, byId, failure, fill, h } from './dom.js';
 
 /**
@@ -13,7 +14,9 @@ export function ask({ title, body, confirm, cancel = 'Cancel', isDangerous, acti
   const no = cancel !== null && button(cancel, () => dialog.close(), { id: 'dialog-cancel' });
   const yes = h('button', { id: 'dialog-confirm', class: isDangerous ? 'danger solid' : 'primary' },
     confirm);
-  const form = h('form', { onsubmit: submit }, h('h2', { id: 'dialog-title' }, title), body,
+  const where = clusterName() !== '' &&
+    h('p', { id: 'dialog-cluster' }, 'Cluster: ', h('strong', {}, clusterName()));
+  const form = h('form', { onsubmit: submit }, h('h2', { id: 'dialog-title' }, title), where, body,
     problem, h('div', { class: 'actions' }, no, yes));
   let isBusy = false;
   let isDone = false;

@@ -131,8 +131,10 @@ function restoreCard() {
           'are replaced by those of ', h('code', {}, file.name), ` (${size(file.size)}). `,
           'Writes are refused for a moment, and watches end.'),
         h('p', {}, 'The leader first saves the current data, so that you can undo this.'),
-        tokens.value === 'backup' &&
-          notice('warn', 'The tokens are replaced too. Revoked ones may return, and yours may go.'),
+        tokens.value === 'backup' && notice('warn', "The backup's tokens and users will open " +
+          'this cluster. Revoked ones may return, and yours may go.'),
+        tokens.value === '' &&
+          h('p', {}, "If this cluster never had tokens or users, the backup's will open it."),
       ],
     })) {
       run(start, status, (progress, signal) =>

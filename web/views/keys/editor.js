@@ -10,6 +10,25 @@ import { may } from '../../lib/session.js';
 import * as store from '../../lib/store.js';
 import { valueEditor, valueViewer } from './value.js';
 
+const LINE_FEED = 0x0a;
+
+/** @param {Uint8Array} value */
+function isLineWithLineFeed(value) {
+  const end = value.indexOf(LINE_FEED);
+  return end >= 0 && value.subarray(end).every(byte => byte === LINE_FEED);
+}
+
+/**
+ * Enter in a field of one line is mostly meant to save it, and leaves a byte that nobody sees.
+ * @param {Uint8Array} before @param {Uint8Array} value
+ */
+const confirmLineFeed = (before, value) =>
+  !isLineWithLineFeed(value) || before[before.length - 1] === LINE_FEED || ask({
+    title: 'Save with a line feed at the end?', confirm: 'Save anyway', cancel: 'Keep editing',
+    body: [h('p', {}, 'The value has one line, and now ends in a line feed. Programs get that ' +
+      'byte as a part of the value.')],
+  });
+
 /** @param {Entry | null} entry */
 function expiryFields(entry) {
   const kind = select('expiry', []);
@@ -164,16 +183,19 @@ export function editForm(start, entry, isNew, onEnd) {
     saveButton.ariaBusy = String(isSaving = false);
   }
 
+  /** @param {Uint8Array} value */
+  const confirmJson = value => !jsonText(before) || jsonText(value) || ask({
+    title: 'Save invalid JSON?', confirm: 'Save anyway', cancel: 'Keep editing',
+    body: [h('p', {}, 'The value was a JSON object or array, and no longer is.'),
+      h('p', {}, editor.showJsonError())],
+  });
+
   /** @param {Event} event */
   async function submit(event) {
     event.preventDefault();
     if (fields.hidden) return;
     const value = draft();
-    if (!value || !jsonText(before) || jsonText(value) || await ask({
-      title: 'Save invalid JSON?', confirm: 'Save anyway', cancel: 'Keep editing',
-      body: [h('p', {}, 'The value was a JSON object or array, and no longer is.'),
-        h('p', {}, editor.showJsonError())],
-    })) save(entry);
+    if (!value || (await confirmJson(value) && await confirmLineFeed(before, value))) save(entry);
   }
 
   const element = h('form', { class: 'stack', onsubmit: submit }, fields, conflict, problem);
