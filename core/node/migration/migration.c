@@ -252,8 +252,8 @@ static void on_written(struct state_file *file)
                  LOG_STR("storage", backend_label(m->data_dir, &m->target, label)), LOG_END);
     for (size_t at = 0; at < m->old_copies.len; at += strlen(old + at) + 1)
         log_info("storage", "storage.old_copy",
-                 "this node no longer needs its former backend; you can remove its own files or "
-                 "keys there",
+                 "this node no longer needs its former backend; you can remove this node's files "
+                 "or keys there",
                  LOG_STR("old", old + at), LOG_END);
 }
 
