@@ -241,8 +241,8 @@ static int report_no_candidate(const struct archive_catalogue *all, struct dkv_e
                              objects,
                              all->foreign_count > 0
                                  ? "check the prefix of the URL"
-                                 : "a cluster may be at its first upload; remove them only if that "
-                                   "one is lost");
+                                 : "remove them if their cluster was lost during its first upload, "
+                                   "but not if it runs");
     archive_id_format(&older->id, id);
     return dkv_error_set(err, DKV_ENOENT,
                          "the archive's last writer has no base backup with its `done`; an older "

@@ -123,7 +123,7 @@ static void away_and_back_with_a_part(void **state)
     assert_int_equal(put(f, 4, "c", "4"), DKV_OK);
 }
 
-/* Another server takes over, with a copy from before this process had opened the store. */
+/* Another server takes over, with a copy from before this process had written. */
 static void failed_over_to_an_older_copy(void **state)
 {
     struct fixture *f = *state;
