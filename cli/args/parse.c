@@ -381,7 +381,7 @@ static bool check_optional_command(struct args *args, size_t position)
 {
     const char **rest = args->operands + position;
 
-    if (args->count == position || args->separator == position)
+    if (args->count <= position || args->separator == position)
         return true;
     if (strcmp(rest[0], "--") != 0)
         return fail(args, "\"%s\" is one operand too many; write -- between the key and a command",

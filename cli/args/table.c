@@ -316,7 +316,7 @@ const struct command commands[] = {
      .example = "dkvctl lock --wait 0 locks/report -- make report"},
 
     {.group = "Import and export",
-     .name = "export", .operands = "[PREFIX] [CHECK...]", .run = run_export,
+     .name = "export", .operands = "[PREFIX] [-- CHECK...]", .run = run_export,
      .flags = FLAGS(FLAG_EXPORT_FORMAT, FLAG_EXPORT_DIR, FLAG_TYPED, FLAG_STALE, FLAG_REVISION,
                     FLAG_TIME),
      .summary = "Write keys and values as JSON Lines, .env, JSON or files",

@@ -257,10 +257,6 @@ static int print_export(struct ctl *ctl)
 
 int run_export(struct ctl *ctl)
 {
-    if (ctl->args.count > 1 && ctl->args.separator != 1)
-        return say_error(CTL_USAGE,
-                         "\"%s\" is one operand too many; write -- between the prefix and a check",
-                         ctl->args.operands[1]);
     if (ctl->args.has[FLAG_EXPORT_DIR])
         return export_dir_run(ctl);
     if (ctl->args.count > 1)

@@ -2,11 +2,14 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "cli/fields.h"
+#include "cli/files/manifest.h"
 
 struct walk {
     struct import_reader *reader;
@@ -15,6 +18,7 @@ struct walk {
         path; /* of the present entry; it begins with the real path of the root and a slash */
     size_t root_len;
     struct buf value;
+    struct manifest exported; /* empty unless the root is from `export --dir` */
 };
 
 /* A directory that is being read. */
@@ -115,19 +119,22 @@ static bool pass_over(struct walk *walk, const char *name)
 {
     struct stat facts;
     bool is_folder = stat(buf_to_text(&walk->path), &facts) == 0 && S_ISDIR(facts.st_mode);
-    bool is_excluded;
+    bool is_excluded, is_hidden;
 
+    if (walk->exported.files > 0 && slice_is(key_of(walk), MANIFEST_NAME))
+        return true;
     /* A folder is no sign of settings, because a failed checkout leaves .git. */
     walk->reader->source.has_content |= !is_folder;
     buf_add_text(&walk->path, is_folder ? "/" : "");
     is_excluded = walk->directory->is_excluded(walk->reader, key_of(walk));
-    if (!is_excluded && name[0] == '.') {
+    is_hidden = name[0] == '.' && !manifest_has(&walk->exported, key_of(walk));
+    if (!is_excluded && is_hidden) {
         import_mention(walk->reader, key_of(walk));
         if (!is_of_git_or_kubernetes(name))
             key_set_add(&walk->directory->skipped, slice_of(""), key_of(walk));
     }
     walk->path.len -= is_folder;
-    return is_excluded || name[0] == '.';
+    return is_excluded || is_hidden;
 }
 
 /* nftw would read the hidden directories, and only one of two links to a directory.  PATH_MAX bounds
@@ -157,6 +164,20 @@ static bool read_entry(struct walk *walk, const struct ancestor *parent)
     return is_good;
 }
 
+/* A manifest that cannot be read is skipped and named, as any hidden file is. */
+static void read_manifest(struct walk *walk, const char *root)
+{
+    int fd = open(root, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+    if (fd < 0)
+        return;
+    if (!manifest_read(&walk->exported, fd)) {
+        manifest_fini(&walk->exported);
+        walk->exported = (struct manifest){0};
+    }
+    close(fd);
+}
+
 bool import_directory(struct import_reader *reader, const char *path,
                       struct import_directory *directory)
 {
@@ -173,7 +194,9 @@ bool import_directory(struct import_reader *reader, const char *path,
     }
     buf_addf(&walk.path, "%s/", root);
     walk.root_len = walk.path.len;
+    read_manifest(&walk, root);
     is_good = read_entry(&walk, NULL);
+    manifest_fini(&walk.exported);
     buf_fini(&walk.path);
     buf_fini(&walk.value);
     free(root);

@@ -14,8 +14,9 @@ struct import_directory {
     struct key_set skipped; /* but for the files of git and of Kubernetes; the caller frees it */
 };
 
-/* It only mentions names that begin with a dot, and follows only links that stay in the directory.
- * False if a file is bad; source.error then names it and the cause. */
+/* It only mentions names that begin with a dot, unless an export has written them, and follows only
+ * links that stay in the directory.  False if a file is bad; source.error then names it and the
+ * cause. */
 bool import_directory(struct import_reader *reader, const char *path,
                       struct import_directory *directory);
 

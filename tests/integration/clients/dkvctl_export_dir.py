@@ -173,17 +173,19 @@ def test_wrong_uses_are_refused(node):
 
 
 def test_the_advice_for_a_binary_value_copies_an_environment(node):
-    source, copy = Exported(node, NEW), Exported(node, OLD)
+    pairs = NEW | {".htpasswd": "user:hash", ".well-known/a": "1"}
+    source, copy = Exported(node, pairs), Exported(node, OLD)
     assert "With --dir DIR" in dkvctl.run([node], "export", "--format=json", source.prefix, code=1).stderr
     source.export()
     dkvctl.run([node], "apply", "--prune", "--prefix", copy.prefix, source.path)
     copy.export()
-    copy.expect(NEW)
+    copy.expect(pairs)
 
 
 def random_pairs(rng):
     def part():
-        return b"k" + b"".join(rng.choices([b"a", b"B", b".", b" ", b"-", b"\xff", "é".encode()], k=rng.randrange(3)))
+        start = rng.choice([b"k", b"k", b".k", b"..k", b".git"])
+        return start + b"".join(rng.choices([b"a", b"B", b".", b" ", b"-", b"\xff", "é".encode()], k=rng.randrange(3)))
 
     names = {b"/".join(part() for _ in range(rng.randint(1, 3))) for _ in range(rng.choice([1, 5, 40, 150]))}
     return {name: rng.choice([b"", b"1", b"two\n", rng.randbytes(700)]) for name in sorted(names)
@@ -199,6 +201,7 @@ def test_after_any_export_diff_finds_nothing(node):
         e.expect(pairs)
         result = dkvctl.run([node], "diff", "--prune", "--prefix", e.prefix, e.path)
         assert f"Nothing differs in {len(pairs)} key" in result.stderr and not result.stdout, result
+        assert "warning" not in result.stderr, result
 
 
 def main():
