@@ -110,8 +110,7 @@ const struct flag flags[FLAG_COUNT] = {
         .help = "Also delete the other keys below PREFIX, which must end with /. Locks and keys "
                 "with a lease or TTL stay."},
     [FLAG_EXCLUDE] = {"exclude", TYPE_TEXT, "NAME",
-        .help = "Leave this key below the prefix alone, or this folder if NAME ends with /. It may "
-                "be repeated."},
+        .help = "Leave a key below the prefix alone, or a folder if NAME ends with /. Repeatable."},
     [FLAG_MAX_DELETES] = {"max-deletes", TYPE_NUMBER, "N",
         .help = "Fail with exit code 9 if --prune would delete more than N keys."},
     [FLAG_SHOW_VALUES] = {"values", TYPE_SWITCH, .help = "Show the old and the new values."},
@@ -228,11 +227,10 @@ const struct command commands[] = {
                     FLAG_MAX_DELETES, FLAG_SHOW_VALUES, FLAG_IGNORE_ROOM),
      .summary = "Write what differs from files or directories",
      .details = "FILE, or - for standard input, has any format of import. In DIR each file is one "
-                "key with its exact bytes, unless its name begins with a dot. A later input wins "
-                "over an earlier one. It shows the changes and asks. Then it writes them as one "
-                "revision, or says that it takes several, and prints the command that undoes "
-                "them. The exit code is 4 if a key that it would write has a lease, or changes "
-                "meanwhile.",
+                "key with its exact bytes, unless its name begins with a dot. A later input wins. "
+                "It shows the changes and asks. Then it writes them as one revision, or says that "
+                "it takes several, and prints the command that undoes them. The exit code is 4 if "
+                "a key that it would write has a lease, or changes meanwhile.",
      .example = "dkvctl apply --prefix prod/shop/ --prune --exclude secrets/ base.env prod.env"},
     {.name = "run", .operands = "PREFIX... -- COMMAND...", .run = run_run, .is_patient = true,
      .flags = FLAGS(FLAG_STALE),

@@ -67,7 +67,7 @@ static bool try_format(const struct source *source, const char *header, enum imp
 }
 
 /* The delimiter with which the file is a table that lacks its header, or 0. */
-static char find_delimiter(const struct source *source)
+static int find_delimiter(const struct source *source)
 {
     char header[] = "key,value\n";
 
@@ -84,7 +84,7 @@ bool advice_refuse_unknown(struct import_reader *reader)
     struct source *source = &reader->source;
     /* YAML and nginx.conf would lose their structure, even if each of their lines can be read. */
     bool is_env = !is_yaml_or_toml(reader) && try_format(source, "", IMPORT_ENV);
-    char delimiter = is_env || advice_suits_directory(reader) ? 0 : find_delimiter(source);
+    int delimiter = is_env || advice_suits_directory(reader) ? 0 : find_delimiter(source);
 
     source_fail(source, 1,
                 "the file is no JSON, and begins neither with NAME=VALUE nor with a header that "

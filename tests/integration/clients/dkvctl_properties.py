@@ -60,7 +60,8 @@ def read_with_java(paths):
         return bytes.fromhex(digits).decode("utf-16-be", "surrogatepass")
 
     (Path(WORK) / "Read.java").write_text(PROGRAM)
-    result = subprocess.run(["java", "Read.java", *(path.name for path in paths)], cwd=WORK, capture_output=True, text=True)
+    command = ["java", "Read.java", *(path.name for path in paths)]
+    result = subprocess.run(command, cwd=WORK, capture_output=True, text=True)
     lines = result.stdout.splitlines()
     equal(len(lines), len(paths), result.stderr)
     return [None if line == "refused" else dict(map(text, word.split("=")) for word in line.split()) for line in lines]
