@@ -24,7 +24,6 @@ struct reading {
     struct import_reader reader;
     int spool_error;
     struct buf candidate, last_key; /* with the prefix; the second is of the last record added */
-    uint64_t folder_markers;
     bool has_values, has_mentions;
     uint64_t prefixed;      /* keys that began with --prefix already */
     uint64_t error_members; /* keys that are named like the parts of a server's error */
@@ -90,10 +89,8 @@ static bool on_record(struct import_reader *reader, struct dkv_slice name, struc
 {
     struct reading *r = reader->context;
     struct dkv_slice key = with_prefix(r, name, &r->candidate);
-    bool is_marker = key_is_folder_marker(key, value.len);
 
     note_server_error(r, name, value);
-    r->folder_markers += is_marker;
     r->has_values |= value.len > 0;
     r->prefixed += reader->has_prefix && key_begins_with(name, r->prefix);
     progress_update(&r->progress, reader->source.bytes_read);
@@ -104,7 +101,7 @@ static bool on_record(struct import_reader *reader, struct dkv_slice name, struc
                            "with --prefix the key has %zu bytes; no cluster takes more than %d",
                            key.len, IMPORT_KEY_MAX);
     buf_set(&r->last_key, key);
-    r->input->folder_markers += is_marker;
+    r->input->folder_markers += key_is_folder_marker(key, value.len);
     return records_add(&r->input->records, key, value, line) || fail_spool(r);
 }
 
@@ -170,8 +167,7 @@ static void warn(const struct reading *r)
 /* A failed command leaves no comment, but an export of a wrong prefix may leave [] or a header. */
 static bool is_meant_to_be_empty(const struct reading *r)
 {
-    return r->reader.count == 0 && has_settings(r) && r->reader.source.has_content &&
-           (r->is_directory || !r->has_mentions);
+    return has_settings(r) && r->reader.source.has_content && (r->is_directory || !r->has_mentions);
 }
 
 static int refuse_without_keys(const struct reading *r)
@@ -196,7 +192,7 @@ static int check_content(const struct reading *r)
                          "%s has no values, as with --keys-only; add --format etcd to "
                          "import empty values",
                          r->name);
-    if (r->input->needs_keys && reader->count == r->folder_markers && !is_meant_to_be_empty(r))
+    if (r->input->needs_keys && reader->count == 0 && !is_meant_to_be_empty(r))
         return refuse_without_keys(r);
     if (r->args->has[FLAG_PRUNE] && r->has_error_status && r->error_members == reader->count)
         return say_error(CTL_FAILED,
