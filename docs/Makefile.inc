@@ -12,6 +12,7 @@ nobase_dist_doc_DATA += docs/comparison.md
 nobase_dist_doc_DATA += docs/configuration.md
 nobase_dist_doc_DATA += docs/containers.md
 nobase_dist_doc_DATA += docs/dkvctl.md docs/app-settings.md docs/reference/apply-and-run.md
+nobase_dist_doc_DATA += docs/access-log.md
 nobase_dist_doc_DATA += docs/etcd.md
 nobase_dist_doc_DATA += docs/guarantees.md
 nobase_dist_doc_DATA += docs/history.md

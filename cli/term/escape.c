@@ -7,30 +7,14 @@
 
 enum style { STYLE_LINE, STYLE_TEXT, STYLE_JSON, STYLE_SHELL };
 
-static uint32_t decode(const uint8_t *at, size_t len)
-{
-    uint32_t code = len == 1 ? at[0] : at[0] & (0x7fU >> len);
-
-    for (size_t i = 1; i < len; i++)
-        code = code << 6 | (at[i] & 0x3fU);
-    return code;
-}
-
-static bool is_harmful(uint32_t code)
-{
-    return code < 0x20 || (code >= 0x7f && code <= 0x9f) || code == 0x61c || code == 0x200e ||
-           code == 0x200f || (code >= 0x2028 && code <= 0x202e) ||
-           (code >= 0x2066 && code <= 0x2069);
-}
-
 static void add_character(struct buf *to, const uint8_t *at, size_t len, enum style style)
 {
-    uint32_t code = decode(at, len);
+    uint32_t code = utf8_decode(at, len);
     bool is_layout = (code == '\n' || code == '\t') && (style == STYLE_TEXT || style == STYLE_JSON);
 
     if (style == STYLE_SHELL && (code == '\'' || code == '\\'))
         buf_addf(to, "\\%c", (int)code);
-    else if (is_layout || !is_harmful(code))
+    else if (is_layout || !utf8_is_harmful(code))
         buf_add(to, at, len);
     else if (style == STYLE_JSON || code > 0x7f)
         buf_addf(to, "\\u%04x", code);

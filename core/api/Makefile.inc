@@ -1,5 +1,6 @@
 nodist_libdkvcore_a_SOURCES =
 libdkvcore_a_SOURCES += \
+    core/api/access_log.h core/api/access_log.c \
     core/api/exposition.h core/api/exposition.c \
     core/api/hraftd/errors.h core/api/hraftd/errors.c \
     core/api/hraftd/hraftd.c \
@@ -48,6 +49,7 @@ libdkvcore_a_SOURCES += \
     core/api/rest/embedded.h core/api/rest/embedded.c \
     core/api/rest/fields.h core/api/rest/fields.c \
     core/api/rest/json_bytes.h core/api/rest/json_bytes.c \
+    core/api/rest/log.h core/api/rest/log.c \
     core/api/rest/moment.h core/api/rest/moment.c \
     core/api/rest/params.h core/api/rest/params.c \
     core/api/rest/reply.h core/api/rest/reply.c \

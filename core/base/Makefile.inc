@@ -20,7 +20,9 @@ libdkvcore_a_SOURCES += \
     core/base/list.h core/base/name.h plugins/common/scratch.h \
     core/base/log.h core/base/log.c \
     core/base/limits.h \
+    core/base/log_keys.h core/base/log_keys.c \
     core/base/log_line.h core/base/log_line.c \
+    core/base/log_request.h \
     core/base/log_writer.h core/base/log_writer.c \
     core/base/mailbox.h core/base/mailbox.c \
     core/base/mem.h core/base/mem.c \

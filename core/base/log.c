@@ -12,6 +12,7 @@
 
 #include "base/clock.h"
 #include "base/log_line.h"
+#include "base/log_request.h"
 #include "base/log_writer.h"
 #include "base/mem.h"
 
@@ -38,6 +39,7 @@ struct comp_level {
 static pthread_rwlock_t lock = PTHREAD_RWLOCK_INITIALIZER;
 static struct {
     struct log_writer *writer;
+    uint64_t requests_dropped; /* by earlier writers */
     bool is_json, has_priority;
     char *node;
     uint64_t hash_key[2];
@@ -57,6 +59,7 @@ static struct {
     .wall_us = clock_wall_us,
     .level = LOG_INFO,
 };
+static struct log_line request_model; /* under `lock` too */
 
 static bool is_wanted(const char *comp, enum log_level level)
 {
@@ -104,12 +107,12 @@ static void add_source(struct log_line *line, const struct log_site *site)
     log_line_add(line, &(struct log_field)LOG_STR("src", text), state.hash_key);
 }
 
-static void emit(const struct log_line *line)
+static void emit(const struct log_line *line, enum log_ring ring)
 {
     if (state.sink != NULL)
         state.sink(state.sink_ctx, line->level, line->text);
     else if (state.writer != NULL)
-        log_writer_put(state.writer, line->text, line->len);
+        log_writer_put(state.writer, ring, line->text, line->len);
     else
         (void)!write(STDERR_FILENO, line->text, line->len);
 }
@@ -127,7 +130,7 @@ static void log_line_of(struct log_site *site, struct log_head head, uint32_t su
     if (head.level == LOG_DEBUG)
         add_source(&line, site);
     log_line_end(&line);
-    emit(&line);
+    emit(&line, LOG_RING_EVENTS);
 }
 
 void log__event(struct log_site *site, enum log_level level, const char *comp, const char *event,
@@ -143,11 +146,44 @@ void log__event(struct log_site *site, enum log_level level, const char *comp, c
     errno = saved_errno;
 }
 
+void log_request(void (*add_fields)(struct log_line *line, const void *ctx), const void *ctx)
+{
+    struct log_line line;
+
+    pthread_rwlock_rdlock(&lock);
+    if (state.writer != NULL) {
+        log_line_begin_like(&line, &request_model, state.wall_us());
+        add_fields(&line, ctx);
+        log_line_end(&line);
+        emit(&line, LOG_RING_REQUESTS);
+    }
+    pthread_rwlock_unlock(&lock);
+}
+
+static uint64_t count_requests_dropped(void)
+{
+    return state.requests_dropped +
+           (state.writer == NULL ? 0 : log_writer_dropped(state.writer, LOG_RING_REQUESTS));
+}
+
+uint64_t log_requests_dropped(void)
+{
+    uint64_t count;
+
+    pthread_rwlock_rdlock(&lock);
+    count = count_requests_dropped();
+    pthread_rwlock_unlock(&lock);
+    return count;
+}
+
 /* On the writer's thread, while log_stop may hold the lock: `state` does not change before the
  * writer has ended. */
-static size_t dropped_line(char *to, size_t len, unsigned long long count)
+static size_t dropped_line(char *to, size_t len, enum log_ring ring, unsigned long long count)
 {
-    struct log_head head = head_of(LOG_WARN, "log", "log.dropped", "log lines were dropped");
+    struct log_head head = ring == LOG_RING_EVENTS
+                               ? head_of(LOG_WARN, "log", "log.dropped", "log lines were dropped")
+                               : head_of(LOG_WARN, "log", "log.requests_dropped",
+                                         "lines of the access log were dropped");
     struct log_line line;
 
     log_line_begin(&line, &head);
@@ -199,6 +235,14 @@ static void configure(const struct log_config *config, int fd)
     update_level();
 }
 
+static void begin_request_model(void)
+{
+    struct log_head head = head_of(LOG_INFO, "access", "access.request", "request");
+
+    head.is_long = true;
+    log_line_begin(&request_model, &head);
+}
+
 int log_start(const struct log_config *config, struct dkv_error *err)
 {
     struct log_writer_config wanted = {
@@ -215,6 +259,7 @@ int log_start(const struct log_config *config, struct dkv_error *err)
         return status;
     pthread_rwlock_wrlock(&lock);
     configure(config, log_writer_fd(writer));
+    begin_request_model();
     state.writer = writer;
     pthread_rwlock_unlock(&lock);
     return DKV_OK;
@@ -225,6 +270,7 @@ void log_stop(unsigned timeout_ms)
     struct log_writer *writer;
 
     pthread_rwlock_wrlock(&lock);
+    state.requests_dropped = count_requests_dropped();
     writer = state.writer;
     state.writer = NULL;
     pthread_rwlock_unlock(&lock);

@@ -11,7 +11,7 @@
  * most 1 KiB; bytes that are not printable ASCII, and the backslash, are written \xNN.
  *
  * Never log a value, a token, a header of a client's request or key material, at no level.  A
- * client's key goes through LOG_KEY only, which shows a hash, and the first 8 bytes at debug.
+ * client's key goes through LOG_KEY, which shows a hash (8 bytes at debug), or log_request.h.
  *
  * Before log_start and after log_stop lines go straight to stderr. */
 #ifndef BASE_LOG_H

@@ -20,22 +20,30 @@
 /* A pipe that polls as writable has room for this much, so the write does not block. */
 #define PIPE_BYTES ((size_t)4096)
 #define POLL_MS    100
+/* Lines of requests gather for so long, because a wake-up for each would cost more than the request. */
+#define GATHER_MS 20
+
+struct ring {
+    char *bytes;       /* That of requests is NULL until its first line. */
+    size_t head, used; /* whole lines, wrapping anywhere */
+    unsigned lines;
+    unsigned long long dropped, dropped_told;
+    unsigned long long put_seq, written_seq; /* bytes ever accepted, and done with */
+};
 
 struct log_writer {
     struct thread thread;
     char *path;
     bool is_file; /* of the writer thread */
-    size_t (*dropped_line)(char *to, size_t len, unsigned long long count);
+    size_t (*dropped_line)(char *to, size_t len, enum log_ring ring, unsigned long long count);
+    size_t ring_bytes;
+    unsigned ring_lines;
 
     pthread_mutex_t lock; /* guards what follows */
     pthread_cond_t work;  /* the thread waits */
     pthread_cond_t progress;
     int fd;
-    char *ring;
-    size_t ring_bytes, head, used; /* whole lines, wrapping anywhere */
-    unsigned lines, ring_lines;
-    unsigned long long dropped;
-    unsigned long long put_seq, written_seq; /* bytes ever accepted, and done with */
+    struct ring rings[LOG_RINGS];
     bool must_stop, must_reopen, has_ended;
     atomic_bool give_up;
 };
@@ -97,36 +105,43 @@ static bool write_all(struct log_writer *w, int fd, const char *bytes, size_t le
     return true;
 }
 
-static void ring_copy_in(struct log_writer *w, const char *bytes, size_t len)
+static void ring_copy_in(struct ring *ring, size_t size, const char *bytes, size_t len)
 {
-    size_t at = (w->head + w->used) % w->ring_bytes;
-    size_t first = len < w->ring_bytes - at ? len : w->ring_bytes - at;
+    size_t at = (ring->head + ring->used) % size;
+    size_t first = len < size - at ? len : size - at;
 
-    memcpy(w->ring + at, bytes, first);
-    memcpy(w->ring, bytes + first, len - first);
-    w->used += len;
+    if (ring->bytes == NULL)
+        ring->bytes = xmalloc(size);
+    memcpy(ring->bytes + at, bytes, first);
+    memcpy(ring->bytes, bytes + first, len - first);
+    ring->used += len;
 }
 
-static char ring_byte(const struct log_writer *w, size_t i)
+static unsigned count_lines(const char *bytes, size_t len)
 {
-    return w->ring[(w->head + i) % w->ring_bytes];
+    const char *end = bytes + len;
+    unsigned count = 0;
+
+    for (; (bytes = memchr(bytes, '\n', (size_t)(end - bytes))) != NULL; bytes++)
+        count++;
+    return count;
 }
 
 /* Whole lines only, because each counts. */
-static size_t ring_take(struct log_writer *w, char *to)
+static size_t ring_take(struct ring *ring, size_t size, char *to)
 {
-    size_t len = w->used < BATCH_BYTES ? w->used : BATCH_BYTES;
+    size_t len = ring->used < BATCH_BYTES ? ring->used : BATCH_BYTES;
     size_t first;
 
-    while (len > 0 && ring_byte(w, len - 1) != '\n')
+    while (len > 0 && ring->bytes[(ring->head + len - 1) % size] != '\n')
         len--;
-    first = len < w->ring_bytes - w->head ? len : w->ring_bytes - w->head;
-    memcpy(to, w->ring + w->head, first);
-    memcpy(to + first, w->ring, len - first);
-    w->head = (w->head + len) % w->ring_bytes;
-    w->used -= len;
-    for (size_t i = 0; i < len; i++)
-        w->lines -= to[i] == '\n';
+    first = len < size - ring->head ? len : size - ring->head;
+    memcpy(to, ring->bytes + ring->head, first);
+    memcpy(to + first, ring->bytes, len - first);
+    ring->used -= len;
+    /* While the destination keeps up, most pages of the ring are never touched. */
+    ring->head = ring->used == 0 ? 0 : (ring->head + len) % size;
+    ring->lines -= count_lines(to, len);
     return len;
 }
 
@@ -152,31 +167,50 @@ static void reopen_locked(struct log_writer *w)
 }
 
 /* Takes a batch under the lock and writes it without. */
-static void write_batch(struct log_writer *w, char *batch)
+static void write_batch(struct log_writer *w, enum log_ring which, char *batch)
 {
-    size_t len = ring_take(w, batch), total = len;
-    unsigned long long dropped = w->dropped;
-    unsigned long long lost = 0;
+    struct ring *ring = &w->rings[which];
+    size_t len = ring_take(ring, w->ring_bytes, batch), total = len;
+    unsigned long long untold = ring->dropped - ring->dropped_told;
     int fd = w->fd;
+    bool is_written;
 
-    w->dropped = 0;
     pthread_mutex_unlock(&w->lock);
-    if (dropped > 0)
-        total += w->dropped_line(batch + len, LOG_LINE_MAX, dropped);
-    if (!write_all(w, fd, batch, total)) {
-        lost = dropped;
-        for (size_t i = 0; i < len; i++)
-            lost += batch[i] == '\n';
-    }
+    if (untold > 0)
+        total += w->dropped_line(batch + len, LOG_LINE_MAX, which, untold);
+    is_written = write_all(w, fd, batch, total);
     pthread_mutex_lock(&w->lock);
-    w->dropped += lost;
-    w->written_seq += len;
+    if (is_written)
+        ring->dropped_told += untold;
+    else
+        ring->dropped += count_lines(batch, len);
+    ring->written_seq += len;
     pthread_cond_broadcast(&w->progress);
 }
 
-static bool has_work(const struct log_writer *w)
+static bool has_urgent_work(const struct log_writer *w)
 {
-    return w->used > 0 || w->must_reopen || w->must_stop;
+    return w->rings[LOG_RING_EVENTS].used > 0 || w->must_reopen || w->must_stop;
+}
+
+static size_t gathered_max(const struct log_writer *w)
+{
+    return w->ring_bytes / 16;
+}
+
+static void wait_for_work(struct log_writer *w)
+{
+    const struct ring *requests = &w->rings[LOG_RING_REQUESTS];
+    struct timespec deadline;
+
+    if (has_urgent_work(w) || requests->used >= BATCH_BYTES)
+        return;
+    while (!has_urgent_work(w) && requests->used == 0)
+        pthread_cond_wait(&w->work, &w->lock);
+    deadline = thread_deadline(CLOCK_MONOTONIC, GATHER_MS);
+    while (!has_urgent_work(w) && requests->used < gathered_max(w))
+        if (pthread_cond_timedwait(&w->work, &w->lock, &deadline) != 0)
+            break;
 }
 
 static void run(void *ctx)
@@ -186,12 +220,13 @@ static void run(void *ctx)
 
     pthread_mutex_lock(&w->lock);
     while (true) {
-        while (!has_work(w))
-            pthread_cond_wait(&w->work, &w->lock);
+        wait_for_work(w);
         if (w->must_reopen)
             reopen_locked(w);
-        if (w->used > 0)
-            write_batch(w, batch);
+        if (w->rings[LOG_RING_EVENTS].used > 0)
+            write_batch(w, LOG_RING_EVENTS, batch);
+        else if (w->rings[LOG_RING_REQUESTS].used > 0)
+            write_batch(w, LOG_RING_REQUESTS, batch);
         else if (w->must_stop)
             break;
     }
@@ -201,19 +236,20 @@ static void run(void *ctx)
     free(batch);
 }
 
-void log_writer_put(struct log_writer *w, const char *line, size_t len)
+void log_writer_put(struct log_writer *w, enum log_ring which, const char *line, size_t len)
 {
-    bool was_empty;
+    struct ring *ring = &w->rings[which];
+    size_t used;
 
     pthread_mutex_lock(&w->lock);
-    was_empty = w->used == 0;
-    if (w->lines >= w->ring_lines || len > w->ring_bytes - w->used) {
-        w->dropped++;
+    used = ring->used;
+    if (ring->lines >= w->ring_lines || len > w->ring_bytes - used) {
+        ring->dropped++;
     } else {
-        ring_copy_in(w, line, len);
-        w->lines++;
-        w->put_seq += len;
-        if (was_empty)
+        ring_copy_in(ring, w->ring_bytes, line, len);
+        ring->lines++;
+        ring->put_seq += len;
+        if (used == 0 || (used < gathered_max(w) && ring->used >= gathered_max(w)))
             pthread_cond_signal(&w->work);
     }
     pthread_mutex_unlock(&w->lock);
@@ -223,18 +259,31 @@ bool log_writer_flush(struct log_writer *w, unsigned timeout_ms)
 {
     struct timespec lock_deadline = thread_deadline(CLOCK_REALTIME, timeout_ms);
     struct timespec deadline = thread_deadline(CLOCK_MONOTONIC, timeout_ms);
-    unsigned long long seq;
-    bool is_done;
+    unsigned long long seqs[LOG_RINGS];
+    bool is_done = true;
 
     if (pthread_mutex_timedlock(&w->lock, &lock_deadline) != 0)
         return false;
-    seq = w->put_seq;
-    while (w->written_seq < seq && !w->has_ended)
-        if (pthread_cond_timedwait(&w->progress, &w->lock, &deadline) != 0)
-            break;
-    is_done = w->written_seq >= seq;
+    for (size_t i = 0; i < LOG_RINGS; i++)
+        seqs[i] = w->rings[i].put_seq;
+    for (size_t i = 0; i < LOG_RINGS && is_done; i++) {
+        while (w->rings[i].written_seq < seqs[i] && !w->has_ended)
+            if (pthread_cond_timedwait(&w->progress, &w->lock, &deadline) != 0)
+                break;
+        is_done = w->rings[i].written_seq >= seqs[i];
+    }
     pthread_mutex_unlock(&w->lock);
     return is_done;
+}
+
+unsigned long long log_writer_dropped(struct log_writer *w, enum log_ring which)
+{
+    unsigned long long count;
+
+    pthread_mutex_lock(&w->lock);
+    count = w->rings[which].dropped;
+    pthread_mutex_unlock(&w->lock);
+    return count;
 }
 
 void log_writer_reopen(struct log_writer *w)
@@ -257,7 +306,8 @@ static void release(struct log_writer *w)
     pthread_cond_destroy(&w->work);
     pthread_cond_destroy(&w->progress);
     pthread_mutex_destroy(&w->lock);
-    free(w->ring);
+    for (size_t i = 0; i < LOG_RINGS; i++)
+        free(w->rings[i].bytes);
     free(w->path);
     free(w);
 }
@@ -290,7 +340,8 @@ static void init(struct log_writer *w, const struct log_writer_config *config)
     w->dropped_line = config->dropped_line;
     w->ring_bytes = config->ring_bytes < LOG_LINE_MAX ? LOG_LINE_MAX : config->ring_bytes;
     w->ring_lines = config->ring_lines;
-    w->ring = xmalloc(w->ring_bytes);
+    w->rings[LOG_RING_EVENTS].bytes =
+        xmalloc(w->ring_bytes); /* for the line about a lack of memory */
     pthread_mutex_init(&w->lock, NULL);
     thread_cond_init(&w->work);
     thread_cond_init(&w->progress);

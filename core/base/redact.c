@@ -35,6 +35,38 @@ void redact_tokens(char *text)
     }
 }
 
+static size_t count_digits(const char *at, const char *end)
+{
+    size_t count = 0;
+
+    while (at + count < end &&
+           (isalnum((unsigned char)at[count]) || at[count] == '-' || at[count] == '_'))
+        count++;
+    return count;
+}
+
+size_t redact_len_before_token(struct dkv_slice bytes)
+{
+    const size_t prefix_len = strlen("dkv_");
+    const char *text = bytes.data, *word_end = text;
+
+    for (size_t i = 0; i + prefix_len < bytes.len; i++) {
+        const char *at = text + i, *end = text + bytes.len;
+        bool is_own = memcmp(at, "dkv_", prefix_len) == 0;
+
+        /* The header and the claims of a JWT are JSON objects, whose base64 begins so. */
+        if (!is_own && memcmp(at, "eyJ", 3) != 0)
+            continue;
+        if (word_end <= at)
+            word_end = at + count_digits(at, end);
+        if (is_own && (size_t)(word_end - at) >= prefix_len + TOKEN_DIGITS)
+            return i + prefix_len;
+        if (!is_own && end - word_end >= 4 && memcmp(word_end, ".eyJ", 4) == 0)
+            return i;
+    }
+    return bytes.len;
+}
+
 static bool is_secret_name(const char *text, const char *equals)
 {
     static const char *const names[] = {"password", "passwd", "passphrase", "pass",  "pwd",

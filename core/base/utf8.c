@@ -31,3 +31,19 @@ size_t utf8_len(const void *text, size_t left)
     }
     return len;
 }
+
+uint32_t utf8_decode(const uint8_t *at, size_t len)
+{
+    uint32_t code = len == 1 ? at[0] : at[0] & (0x7fU >> len);
+
+    for (size_t i = 1; i < len; i++)
+        code = code << 6 | (at[i] & 0x3fU);
+    return code;
+}
+
+bool utf8_is_harmful(uint32_t code)
+{
+    return code < 0x20 || (code >= 0x7f && code <= 0x9f) || code == 0x61c || code == 0x200e ||
+           code == 0x200f || (code >= 0x2028 && code <= 0x202e) ||
+           (code >= 0x2066 && code <= 0x2069);
+}

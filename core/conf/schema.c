@@ -339,6 +339,9 @@ const struct conf_key conf_schema[] = {
     {KEY("log", "slow_request", DURATION), .fallback = "100ms", .max = MIN(10), .flags = RELOADABLE,
      FIELD(log.slow_request_us),
      .help = "Requests that take longer than this are logged. With 0, none are."},
+    {KEY("log", "requests", BOOL), .fallback = "no", .flags = RELOADABLE, FIELD(log.requests),
+     .help = "With yes, each request gets a line that names its client and its keys, but no "
+             "values. Lines are dropped if the destination is too slow."},
 
     {.section = NULL},
 };

@@ -197,6 +197,7 @@ struct settings_log {
     enum log_format format;
     const char *file; /* "": stderr */
     uint64_t slow_request_us;
+    bool requests;
 };
 
 struct settings_metrics {

@@ -41,6 +41,8 @@ void http__exchange_free(struct exchange *ex)
 {
     struct http_server *server = ex->server;
 
+    if (ex->state != EXCHANGE_DONE && ex->request.id != 0 && server->handler.ended != NULL)
+        server->handler.ended(server->handler.ctx, &ex->request, ex->out_status);
     list_remove(&ex->link);
     if (ex->head_bytes != ex->room)
         free(ex->head_bytes);
@@ -162,6 +164,8 @@ void http__exchange_leave_handler(struct exchange *ex)
         handler->slow(handler->ctx, &ex->request, ex->out_status, elapsed_us);
     if (handler->answered != NULL)
         handler->answered(handler->ctx, &ex->request, ex->out_status, elapsed_us);
+    if (handler->ended != NULL)
+        handler->ended(handler->ctx, &ex->request, ex->out_status);
 }
 
 bool http_request_park(struct http_request *req)
@@ -247,4 +251,11 @@ uint64_t http_request_age_us(const struct http_request *req)
 uint64_t http_request_delay_us(const struct http_request *req)
 {
     return exchange_of(req)->handed_us - exchange_of(req)->arrived_us;
+}
+
+uint64_t http_request_duration_us(const struct http_request *req)
+{
+    const struct exchange *ex = exchange_of(req);
+
+    return req->path.len == 0 ? 0 : http__now(ex->server) - ex->arrived_us;
 }

@@ -23,6 +23,7 @@
 #include "dkv/certificate.h"
 #include "dkv/types.h"
 
+struct access_entry;
 struct buf;
 struct bufferevent;
 struct evbuffer;
@@ -71,10 +72,13 @@ struct http_request {
     struct dkv_slice body;
     uint64_t id; /* unique in this process */
     struct pool_holder *holder;
+    const char *error_code; /* of its answer, static; NULL unless that is an error with a code */
 
     /* The handler's own, zero at first. */
     void *user;
-    uint8_t label; /* under which the handler counts the request */
+    struct access_entry *log_entry; /* until http_handler.ended */
+    bool is_logged;                 /* It needs no line in the access log any more. */
+    uint8_t label;                  /* under which the handler counts the request */
     /* While there is memory for answers, idle_timeout_ms takes the place of write_timeout_ms. */
     bool allows_slow_reader;
     /* The client left while the answer is outstanding: a long poll stops waiting.  The request
@@ -106,6 +110,8 @@ struct dkv_slice http_request_header(const struct http_request *req, const char 
 uint64_t http_request_age_us(const struct http_request *req); /* since it was handed over */
 /* From the end of its head until it was handed over. */
 uint64_t http_request_delay_us(const struct http_request *req);
+/* Since the end of its head; 0 if that could not be read. */
+uint64_t http_request_duration_us(const struct http_request *req);
 /* False when nobody will read the answer.  It has to be given all the same. */
 bool http_request_has_client(const struct http_request *req);
 /* The client sends no more, or is gone: on_abort has been called, or would have been. */
@@ -287,6 +293,9 @@ struct http_handler {
     /* Once for every answer, also for the server's own; status as for slow.  elapsed_us is
      * HTTP_NOT_TIMED if the request was parked, lengthy or never handed over.  May be NULL. */
     void (*answered)(void *ctx, const struct http_request *req, int status, uint64_t elapsed_us);
+    /* The last call about a request, also one that was never handed over or answered, for which the
+     * status is 0.  The path is empty if the head could not be read.  May be NULL. */
+    void (*ended)(void *ctx, struct http_request *req, int status);
     struct pool *answers; /* for unsent answers; NULL: the server's own */
     /* A connection begins with "PRI * HTTP/2.0".  These bytes are still in the input, and no read
      * callback follows for them.  The callee sets the bufferevent's callbacks and calls

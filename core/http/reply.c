@@ -269,6 +269,7 @@ void http_reply_error(struct http_request *req, int status, const char *code, co
     struct http_reply_fields fields = {.close = ex->is_last};
     struct buf body = {0};
 
+    req->error_code = code;
     if (handler->error_status != NULL)
         status = handler->error_status(handler->ctx, &error);
     fields.retry_after_s = status == 429 || status == 503 ? 1 : 0;

@@ -6,6 +6,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "api/access_log.h"
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/error.h"
@@ -62,6 +63,7 @@ int node__start_log(const struct settings *settings, struct dkv_error *err)
 
     if (status == DKV_OK)
         node__set_log_levels(&s->level);
+    access_log_enable(s->requests);
     return status;
 }
 

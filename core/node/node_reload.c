@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/access_log.h"
 #include "base/assert.h"
 #include "base/log.h"
 #include "os/notify.h"
@@ -139,6 +140,7 @@ static void adopt(struct node *n, struct conf *conf)
     node__show_conf(conf);
     node__adopt_limits(n);
     core_dumps_allow(conf_settings(conf)->node.core_dumps);
+    access_log_enable(conf_settings(conf)->log.requests);
     (void)log_set_level("conf", LOG_INFO); /* who asked gets an answer */
     tell_changes(&applied, &waiting);
     node__set_log_levels(&conf_settings(conf)->log.level);
@@ -152,6 +154,7 @@ void node__apply_latest_conf(struct node *n)
         return;
     node__adopt_limits(n);
     node__set_log_levels(&conf_settings(n->life->conf)->log.level);
+    access_log_enable(conf_settings(n->life->conf)->log.requests);
 }
 
 /* --- reading it: a disk that hangs must not stop the loop --- */

@@ -1,6 +1,7 @@
 libdkvcore_a_SOURCES += \
     core/service/auth/limits.c \
     core/service/auth/limits.h \
+    core/service/auth/client.h core/service/auth/client.c \
     core/service/auth/login.c \
     core/service/auth/passwords.c \
     core/service/auth/passwords.h \

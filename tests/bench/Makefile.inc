@@ -99,7 +99,7 @@ tests_bench_cache_policies_SOURCES = tests/bench/cache_policies.c \
 tests_bench_cache_policies_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/plugins/storage/cache
 tests_bench_cache_policies_LDADD = $(CORE_LIBS) -lm
 dist_check_SCRIPTS += tests/bench/cache_policies.sh
-EXTRA_DIST += tests/bench/archive_latency.py
+EXTRA_DIST += tests/bench/archive_latency.py tests/bench/access_log.py
 
 check_DATA += tests/bench/degraded/slow_sync$(EXEEXT)
 bench_programs += tests/bench/degraded/slow_sync

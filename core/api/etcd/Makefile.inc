@@ -17,6 +17,7 @@ libdkvetcd_a_SOURCES += \
     core/api/etcd/handlers/events.h core/api/etcd/handlers/events.c \
     core/api/etcd/handlers/hash.c \
     core/api/etcd/handlers/keys.h core/api/etcd/handlers/keys.c \
+    core/api/etcd/handlers/logged_keys.c \
     core/api/etcd/handlers/lease.c \
     core/api/etcd/handlers/lease_list.c \
     core/api/etcd/handlers/overlap.c \
@@ -41,6 +42,7 @@ libdkvetcd_a_SOURCES += \
     core/api/etcd/wire/routes.h core/api/etcd/wire/routes.c \
     core/api/etcd/wire/rpc.h core/api/etcd/wire/rpc.c \
     core/api/etcd/wire/rpc_credentials.c \
+    core/api/etcd/wire/rpc_log.c \
     core/api/etcd/wire/rpc_memory.c \
     core/api/etcd/wire/rpc_queue.c \
     core/api/etcd/wire/rpc_deadline.c \

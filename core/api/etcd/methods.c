@@ -104,13 +104,13 @@ static const struct rpc_method methods[] = {
     {METHOD(Auth, AuthStatus), "/auth/status", TYPES(empty, auth_status_response), etcd_auth_status,
      .needs = NEEDS_NOTHING},
     {"Check", "/grpc.health.v1.Health/Check", NULL, TYPES(health_request, health_response),
-     etcd_health_check, .needs = NEEDS_NOTHING},
-    {"health", NULL, "/health", TYPES(page_request, health_page), etcd_health_page,
-     .needs = NEEDS_NOTHING},
+     etcd_health_check, NEEDS_NOTHING, .is_probe = true},
+    {"health", NULL, "/health", TYPES(page_request, health_page), etcd_health_page, NEEDS_NOTHING,
+     .is_probe = true},
     {"livez", NULL, "/livez", TYPES(page_request, empty), etcd_livez_page, NEEDS_NOTHING,
-     .is_text = true},
+     .is_probe = true, .is_text = true},
     {"readyz", NULL, "/readyz", TYPES(page_request, empty), etcd_readyz_page, NEEDS_NOTHING,
-     .is_text = true},
+     .is_probe = true, .is_text = true},
     {"version", NULL, "/version", TYPES(page_request, version_page), etcd_version_page,
      .needs = NEEDS_NOTHING},
 };
@@ -124,8 +124,8 @@ static const struct rpc_advice advice[] = {
     {"/grpc.health.v1.Health/", "/health/", "only Health/Check and GET /health are served"},
 };
 
-const struct rpc_routes etcd_routes = {methods, METHODS, advice,
-                                       sizeof(advice) / sizeof(advice[0])};
+const struct rpc_routes etcd_routes = {methods, METHODS, advice, sizeof(advice) / sizeof(advice[0]),
+                                       etcd_log_keys};
 
 void etcd_name_methods(void)
 {

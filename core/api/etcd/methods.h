@@ -9,6 +9,9 @@ extern const struct rpc_routes etcd_routes;
 /* Gives the names to the metrics. */
 void etcd_name_methods(void);
 
+/* logged_keys.c */
+void etcd_log_keys(struct access_entry **entry, const struct rpc *rpc);
+
 /* range.c */
 void etcd_range(struct rpc *rpc);
 void etcd_range_stream(struct rpc *rpc);

@@ -74,6 +74,7 @@ static struct etcd_server *open_server(const struct etcd_config *config,
                                          .queues = true,
                                          .error_body = gateway_error_body,
                                          .error_status = gateway_error_status,
+                                         .ended = gateway_log_request,
                                          .answers = &etcd_responses,
                                          .take_over = grpc_take_over};
     return server;

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/access_log.h"
 #include "api/rest/body.h"
 #include "api/native/members.h"
 #include "api/rest/reply.h"
@@ -182,6 +183,19 @@ static bool may_write(struct call *call, json_t *pairs)
     return true;
 }
 
+static void log_pairs(struct call *call, json_t *pairs)
+{
+    const char *key;
+    json_t *value;
+
+    access_log_clear_keys(call->request->log_entry);
+    json_object_foreach(pairs, key, value)
+    {
+        access_log_add_keys(&call->request->log_entry, ACCESS_USE_WRITE,
+                            (struct kv_range){.key = slice_of(key)});
+    }
+}
+
 static void post_now(struct service_op *op, int status)
 {
     struct call *call = call_of(op);
@@ -194,6 +208,8 @@ static void post_now(struct service_op *op, int status)
     }
     pairs = body_read_strings(call->request->body, PAIRS_MAX);
     service_fill_turn(op->service);
+    if (pairs != NULL && access_log_is_on())
+        log_pairs(call, pairs);
     if (pairs == NULL || !are_acceptable(call, pairs)) {
         json_decref(pairs);
         reply_empty(call, 400, 0);

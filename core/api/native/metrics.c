@@ -10,6 +10,7 @@
 #include "api/rest/reply.h"
 #include "api/rest/routes.h"
 #include "api/exposition.h"
+#include "base/log_request.h"
 #include "base/refusals.h"
 #include "replica/stats.h"
 
@@ -202,6 +203,8 @@ static void add_clients(struct exposition *to, const struct api *api,
     for (int i = 0; i < REFUSALS; i++)
         exposition_count(to, LABEL("reason", refusal_names[i]), refusals_sum((enum refusal)i));
     exposition_count(to, LABEL("reason", "frames"), stats->frames_refused);
+    exposition_counter(to, "dkv_log_requests_dropped_total",
+                       "Lines of the access log that were dropped.", log_requests_dropped());
 }
 
 static void add_etcd_codes(struct exposition *to, const char *method,

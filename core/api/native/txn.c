@@ -4,6 +4,7 @@
 #include <event2/buffer.h>
 #include <inttypes.h>
 
+#include "api/access_log.h"
 #include "api/buf_move.h"
 #include "api/rest/json_bytes.h"
 #include "api/native/txn_body.h"
@@ -181,6 +182,8 @@ static void run(struct call *call)
 
     if (!txn_body_read(call, &s->body, &s->txn))
         return;
+    if (access_log_is_on())
+        access_log_set_txn(&call->request->log_entry, &s->txn.txn);
     if (s->txn.consistency == SERVICE_STALE && !kv_txn_is_read_only(&s->txn.txn))
         reply_problem(call, &problem_bad_query,
                       "consistency=stale is only for transactions without put and delete");

@@ -6,6 +6,7 @@
 #include "api/rest/body.h"
 #include "api/rest/fields.h"
 #include "api/rest/json_bytes.h"
+#include "api/rest/log.h"
 #include "api/rest/routes.h"
 #include "base/mem.h"
 #include "base/slice.h"
@@ -407,8 +408,10 @@ static void on_logged_in(struct service_op *op, int status)
     struct call *call = call_of(op);
     const struct asked *a = call->state;
 
-    if (call_succeeded(call, status))
-        reply_json(call, json_pack("{s:s}", "token", a->login.secret));
+    if (!call_succeeded(call, status))
+        return;
+    call_log_login(call, a->login.secret);
+    reply_json(call, json_pack("{s:s}", "token", a->login.secret));
 }
 
 void route_login(struct call *call, struct dkv_slice rest)

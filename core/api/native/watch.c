@@ -10,6 +10,7 @@
 #include <strings.h>
 
 #include "api/rest/json_bytes.h"
+#include "api/rest/log.h"
 #include "api/rest/params.h"
 #include "api/rest/reply.h"
 #include "api/watch_encoder.h"
@@ -229,6 +230,7 @@ static bool on_opened(struct service_stream *source)
     /* A client that is cut off amid the keys starts over, so a slow one would never finish. */
     call->request->allows_slow_reader = source->sends_keys;
     http_reply_start(call->request, 200, &fields);
+    call_log_watch(call);
     call->end_stream = send_last_line;
     call->request->user = source;
     call->request->on_drain = on_drain;

@@ -40,6 +40,8 @@ uint64_t api_body_limit(void *ctx, struct http_request *request);
 /* Probes are answered also when the node is full. */
 bool api_is_probe(void *ctx, const struct http_request *request);
 void api_count(void *ctx, const struct http_request *request, int status, uint64_t elapsed_us);
+/* Writes its line of the access log, unless it has had one. */
+void api_log_request(void *ctx, struct http_request *request, int status);
 void api_count_connections(struct api *api, uint64_t connections);
 /* The handler of metrics.listen: /metrics without a token, and the probes. */
 void api_handle_metrics(void *ctx, struct http_request *request);

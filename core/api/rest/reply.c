@@ -177,6 +177,7 @@ static void send_document(struct call *call, const struct problem *problem,
     else if (problem->status == 503 || problem->status == 429 || problem->status == 507)
         fields->retry_after_s = RETRY_AFTER_S;
     fields->content_type = problem_type;
+    call->request->error_code = problem->code;
     dump(&text, body);
     reply_with(call, problem->status, fields, text.data, text.len);
     buf_fini(&text);

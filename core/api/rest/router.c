@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/access_log.h"
 #include "api/rest/auth.h"
 #include "api/rest/call.h"
 #include "api/meter.h"
@@ -66,23 +67,23 @@ static void route_keys(struct call *call, struct dkv_slice rest)
 
 /* Probes and static files reveal no data, so they need nothing, whatever the Host and Origin. */
 static const struct route routes[] = {
-    {"/", ROUTE_EXACT, route_root, .reading = NEEDS_NOTHING},
-    {"*", ROUTE_EXACT, route_root, .reading = NEEDS_NOTHING},
+    {"/", ROUTE_EXACT, route_root, .reading = NEEDS_NOTHING, .is_unlogged = true},
+    {"*", ROUTE_EXACT, route_root, .reading = NEEDS_NOTHING, .is_unlogged = true},
     {"/kv/", ROUTE_EXACT, route_keys, NEEDS_LIST, NEEDS_TOKEN, .writes = UNSAFE_METHODS,
-     .repeatable = UNSAFE_METHODS},
+     .repeatable = UNSAFE_METHODS, .keys = KEYS_IN_QUERY},
     {"/kv/", ROUTE_PREFIX, route_key, NEEDS_READ, NEEDS_WRITE, .writes = UNSAFE_METHODS,
-     .repeatable = UNSAFE_METHODS, .body_values = 1},
+     .repeatable = UNSAFE_METHODS, .body_values = 1, .keys = KEYS_IN_PATH},
     /* The rights of a transaction follow from its body. */
     {"/txn", ROUTE_EXACT, route_txn, NEEDS_TOKEN, NEEDS_TOKEN, .writes = UNSAFE_METHODS,
      .repeatable = UNSAFE_METHODS, .body_max = TXN_BODY_ROOM, .body_values = 2},
     {"/leases", ROUTE_PARTS, route_leases, NEEDS_LEASES, NEEDS_LEASES, .writes = UNSAFE_METHODS,
      .repeatable = UNSAFE_METHODS, .body_max = LEASE_BODY_MAX},
-    {"/watch", ROUTE_EXACT, route_watch, .reading = NEEDS_TOKEN},
+    {"/watch", ROUTE_EXACT, route_watch, .reading = NEEDS_TOKEN, .keys = KEYS_IN_QUERY},
     {"/lock/", ROUTE_PREFIX, route_lock, NEEDS_WRITE, NEEDS_WRITE, .writes = UNSAFE_METHODS,
-     .repeatable = UNSAFE_METHODS, .body_values = 1},
-    {"/locks", ROUTE_EXACT, route_locks, .reading = NEEDS_LIST},
-    {"/history/", ROUTE_EXACT, route_history, .reading = NEEDS_TOKEN},
-    {"/history/", ROUTE_PREFIX, route_history, .reading = NEEDS_READ},
+     .repeatable = UNSAFE_METHODS, .body_values = 1, .keys = KEYS_IN_PATH},
+    {"/locks", ROUTE_EXACT, route_locks, .reading = NEEDS_LIST, .keys = KEYS_IN_QUERY},
+    {"/history/", ROUTE_EXACT, route_history, .reading = NEEDS_TOKEN, .keys = KEYS_IN_QUERY},
+    {"/history/", ROUTE_PREFIX, route_history, .reading = NEEDS_READ, .keys = KEYS_IN_PATH},
     {"/revision", ROUTE_EXACT, route_revision, .reading = NEEDS_TOKEN},
     {"/compact", ROUTE_EXACT, route_compact, NEEDS_TOKEN, NEEDS_WRITE, .writes = UNSAFE_METHODS},
     {"/purge", ROUTE_EXACT, route_purge, NEEDS_ADMIN_OF_ALL, NEEDS_ADMIN_OF_ALL,
@@ -112,26 +113,27 @@ static const struct route routes[] = {
     {"/certificates", ROUTE_EXACT, route_certificates, .reading = NEEDS_ADMIN_OF_ALL},
     {"/certificates/revocations", ROUTE_EXACT, route_revocations, NEEDS_TOKEN, NEEDS_ADMIN,
      .writes = UNSAFE_METHODS, .body_max = REVOCATIONS_BODY_MAX},
-    {"/metrics", ROUTE_EXACT, route_metrics, .reading = NEEDS_TOKEN},
+    {"/metrics", ROUTE_EXACT, route_metrics, .reading = NEEDS_TOKEN, .is_unlogged = true},
     {"/slowlog", ROUTE_EXACT, route_slowlog, .reading = NEEDS_ADMIN_OF_ALL},
     {"/writers", ROUTE_EXACT, route_writers, .reading = NEEDS_ADMIN_OF_ALL},
     {"/config", ROUTE_EXACT, route_config, .reading = NEEDS_ADMIN_OF_ALL},
     {"/snapshot", ROUTE_EXACT, route_snapshot, NEEDS_BACKUP, NEEDS_ADMIN_OF_ALL,
-     .writes = UNSAFE_METHODS, .streams_put = true},
-    {"/backups", ROUTE_PARTS, route_backups, .reading = NEEDS_BACKUP},
+     .writes = UNSAFE_METHODS, .streams_put = true, .keys = KEYS_ALL},
+    {"/backups", ROUTE_PARTS, route_backups, .reading = NEEDS_BACKUP, .keys = KEYS_ALL_IN_FILE},
     {"/archive/flush", ROUTE_EXACT, route_archive_flush, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL,
      .writes = UNSAFE_METHODS},
     {"/archive/takeover", ROUTE_EXACT, route_archive_takeover, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL,
      .writes = UNSAFE_METHODS},
-    {"/livez", ROUTE_PARTS, route_livez, .reading = NEEDS_NOTHING},
-    {"/readyz", ROUTE_PARTS, route_readyz, .reading = NEEDS_NOTHING},
-    {"/health", ROUTE_EXACT, route_health, .reading = NEEDS_NOTHING},
+    {"/livez", ROUTE_PARTS, route_livez, .reading = NEEDS_NOTHING, .is_unlogged = true},
+    {"/readyz", ROUTE_PARTS, route_readyz, .reading = NEEDS_NOTHING, .is_unlogged = true},
+    {"/health", ROUTE_EXACT, route_health, .reading = NEEDS_NOTHING, .is_unlogged = true},
     {"/openapi.json", ROUTE_EXACT, route_openapi, .reading = NEEDS_NOTHING},
     {"/ui", ROUTE_PARTS, route_page, .reading = NEEDS_NOTHING},
     /* A JSON body of hraftd's holds a value with escapes.  All of it is read in one go on this thread, so
      * a value that would be little but escapes, of six bytes each, has to come in another way. */
     {"/key", ROUTE_PREFIX, route_hraftd_key, NEEDS_READ, NEEDS_WRITE, .writes = UNSAFE_METHODS,
-     .repeatable = 1 << HTTP_DELETE, .body_max = HRAFTD_BODY_ROOM, .body_values = 2},
+     .repeatable = 1 << HTTP_DELETE, .body_max = HRAFTD_BODY_ROOM, .body_values = 2,
+     .keys = KEYS_IN_LAST_PART},
     {"/join", ROUTE_EXACT, route_hraftd_join, .writing = NEEDS_ADMIN_OF_ALL, .writes = ALL_METHODS,
      .body_max = MEMBER_BODY_MAX},
     {"/status", ROUTE_EXACT, route_hraftd_status, .reading = NEEDS_TOKEN},
@@ -157,6 +159,8 @@ static int admit(struct call *call, const struct route *route)
     if (route->takes_anonymous && auth_credentials(call->request).kind == CREDENTIALS_NONE)
         return service_admit(op, NEEDS_NOTHING);
     status = service_admit(op, op->is_write ? route->writing : route->reading);
+    if (access_log_is_on() && !route->is_unlogged)
+        access_log_set_client(&call->request->log_entry, service_client_of(op));
     if (status != DKV_OK || is_for_all(route))
         return status;
     if (pool_holder_identify(call->request->holder, service_caller_name(op)))
@@ -211,7 +215,7 @@ static bool matches(const struct route *route, struct dkv_slice path)
     return route->kind == ROUTE_PARTS && ((const char *)path.data)[len] == '/';
 }
 
-static const struct route *find_route(struct dkv_slice path)
+const struct route *route_find(struct dkv_slice path)
 {
     for (size_t i = 0; i < ROUTES; i++) {
         if (matches(&routes[i], path))
@@ -319,7 +323,7 @@ static bool wants_idempotency(const struct http_request *request)
 static void handle(struct api *api, struct http_request *request, bool may_catch_up)
 {
     struct call *call = call_new(api, request);
-    const struct route *route = find_route(request->path);
+    const struct route *route = route_find(request->path);
 
     if (!api_allows_request(call->api, request) && !is_for_all(route)) {
         refuse_caller(call);
@@ -348,7 +352,7 @@ void api_handle(void *ctx, struct http_request *request)
 void api_handle_metrics(void *ctx, struct http_request *request)
 {
     struct call *call = call_new(ctx, request);
-    const struct route *route = find_route(request->path);
+    const struct route *route = route_find(request->path);
 
     call->wants_etcd_metrics = call->api->has_etcd_metrics;
     if (route != NULL && route->handle == route_livez)
@@ -397,7 +401,7 @@ void api_set_etcd_metrics(struct api *api, bool is_on)
 void api_handle_etcd_metrics(struct api *api, struct http_request *request)
 {
     struct call *call = call_new(api, request);
-    const struct route *route = find_route(request->path);
+    const struct route *route = route_find(request->path);
 
     dkv_assert(route != NULL && route->handle == route_metrics);
     call->wants_etcd_metrics = true;
@@ -424,7 +428,7 @@ void api_count_connections(struct api *api, uint64_t connections)
 bool api_is_probe(void *ctx, const struct http_request *request)
 {
     (void)ctx;
-    return is_for_all(find_route(request->path));
+    return is_for_all(route_find(request->path));
 }
 
 static uint64_t room_for_body(const struct api *api, const struct route *route)
@@ -435,7 +439,7 @@ static uint64_t room_for_body(const struct api *api, const struct route *route)
 uint64_t api_body_limit(void *ctx, struct http_request *request)
 {
     struct api *api = ctx;
-    const struct route *route = api_allows_request(api, request) ? find_route(request->path) : NULL;
+    const struct route *route = api_allows_request(api, request) ? route_find(request->path) : NULL;
     uint64_t room = route == NULL ? 0 : room_for_body(api, route);
     struct call *call;
     int status;

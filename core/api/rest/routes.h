@@ -12,6 +12,16 @@ enum route_kind {
     ROUTE_PARTS   /* the path itself, or the path and "/…" */
 };
 
+/* For the access log: where the head of a request names its keys. */
+enum route_keys {
+    KEYS_UNNAMED,
+    KEYS_IN_PATH,
+    KEYS_IN_LAST_PART, /* of the path, unless the method is POST */
+    KEYS_IN_QUERY,     /* key, or else prefix */
+    KEYS_ALL,
+    KEYS_ALL_IN_FILE /* if the path goes on */
+};
+
 struct route {
     const char *path;
     enum route_kind kind;
@@ -21,9 +31,14 @@ struct route {
     unsigned repeatable;  /* likewise for those that take an Idempotency-Key */
     uint32_t body_max;    /* A body may have so many bytes, */
     uint32_t body_values; /* and so many times cluster.value_max more. */
+    enum route_keys keys;
+    bool is_unlogged;     /* Monitoring asks for it all the time. */
     bool takes_anonymous; /* A request without any credentials is admitted too. */
     bool streams_put;     /* The handler reads the body of a PUT, which has no limit. */
 };
+
+/* NULL if there is none for this path. */
+const struct route *route_find(struct dkv_slice path);
 
 /* Answers a GET of one key.  The record counts only with DKV_OK. */
 void route_key_reply(struct call *call, int status, const struct kv_record *record);

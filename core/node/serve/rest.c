@@ -328,6 +328,7 @@ int rest_open(const struct rest_config *config, struct rest **rest_out, struct d
                                    .is_urgent = api_is_probe,
                                    .error_body = api_error_body,
                                    .answered = api_count,
+                                   .ended = api_log_request,
                                    .slow = slow};
     uint64_t hash_key[2];
     int status;

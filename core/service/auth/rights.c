@@ -22,18 +22,24 @@ static struct access_guard *guard_of(const struct service_op *op)
 }
 
 /* Malformed credentials are looked up too, and never found. */
-static const struct access_token *find_caller_at(const struct service_op *op, int64_t now_s)
+const struct access_token *service_find_token(const struct service *service,
+                                              struct service_credentials shown, int64_t now_s)
 {
-    struct service_credentials shown = op->front_end->credentials(op);
+    struct access_guard *guard = service->backend->guard;
     const struct access_token *token;
 
     if (shown.kind == CREDENTIALS_TOKEN || shown.kind == CREDENTIALS_MALFORMED)
-        return access_guard_by_bearer(guard_of(op), shown.secret, now_s);
-    token = access_guard_by_certificate(guard_of(op), shown.certificate, now_s);
+        return access_guard_by_bearer(guard, shown.secret, now_s);
+    token = access_guard_by_certificate(guard, shown.certificate, now_s);
     if (token != NULL)
         return token;
-    return access_guard_by_user(guard_of(op),
+    return access_guard_by_user(guard,
                                 shown.common_name != NULL ? shown.common_name : shown.certificate);
+}
+
+static const struct access_token *find_caller_at(const struct service_op *op, int64_t now_s)
+{
+    return service_find_token(op->service, op->front_end->credentials(op), now_s);
 }
 
 static int64_t expiry_of_caller(const struct service_op *op)

@@ -75,6 +75,9 @@ void service_audit(const struct service_op *op, const char *action, const char *
 
 /* The tokens as of the last check or refresh on this thread, and valid until the next one. */
 const struct access_table *service_tokens(const struct service *service);
+/* The one of them that the credentials prove, or NULL. */
+const struct access_token *service_find_token(const struct service *service,
+                                              struct service_credentials shown, int64_t now_s);
 void service_refresh_tokens(struct service *service);
 bool service_requires_tokens(const struct service *service);         /* see access_guard_is_on */
 bool service_requires_tokens_by_mode(const struct service *service); /* access.mode = token */

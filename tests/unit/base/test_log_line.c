@@ -135,6 +135,50 @@ static void a_key_shows_a_hash_and_its_start_only_at_debug(void **state)
     assert_non_null(strstr(line.text, " key=\"secret-c\"\n"));
 }
 
+static void add_lists(struct log_line *line, struct dkv_slice key)
+{
+    static const char *const names[] = {"read", "write", "list"};
+    struct log_keys keys = {0};
+
+    for (int i = 0; i < 400; i++)
+        log_keys_add(&keys, (struct log_range){.kind = (enum log_range_kind)(i % 3),
+                                               .key = key,
+                                               .end = {key.data, i % 3 == 2 ? key.len : 0}});
+    for (size_t i = 0; i < 3; i++)
+        log_line_add_keys(line, names[i], &keys);
+    log_keys_fini(&keys);
+}
+
+/* Whichever byte is the last that fits, the line is whole, and counts the keys that it lacks. */
+static void lists_of_keys_end_within_the_line(void **state)
+{
+    static const char *const pieces[] = {"k", "\xff", "\xe6\x9d\xb1", "\""};
+    const struct log_head head = {
+        .is_json = true, .is_long = true, .comp = "c", .event = "e", .msg = "m"};
+    char key[LOG_KEY_BYTES_MAX + 20];
+    struct log_line line;
+
+    (void)state;
+    for (size_t n = 0; n < 4 * sizeof(key); n += n < 200 ? 1 : 7) {
+        const char *piece = pieces[n % 4];
+        json_t *json, *list;
+
+        for (size_t i = 0; i < n / 4; i++)
+            key[i] = piece[i % strlen(piece)];
+        log_line_begin(&line, &head);
+        add_lists(&line, (struct dkv_slice){key, n / 4});
+        log_line_end(&line);
+        assert_in_range(line.len, 1, LOG_LONG_LINE_MAX);
+        json = json_loads(line.text, 0, NULL);
+        assert_non_null(json);
+        list = json_object_get(json, "list");
+        assert_int_equal(json_integer_value(json_object_get(
+                             json_array_get(list, json_array_size(list) - 1), "more")),
+                         400 - (json_array_size(list) - 1));
+        json_decref(json);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -143,6 +187,7 @@ int main(void)
         cmocka_unit_test(the_journal_gets_a_priority),
         cmocka_unit_test(strange_bytes_are_escaped),
         cmocka_unit_test(a_long_line_is_cut_and_still_whole),
+        cmocka_unit_test(lists_of_keys_end_within_the_line),
         cmocka_unit_test(a_key_shows_a_hash_and_its_start_only_at_debug),
     };
 

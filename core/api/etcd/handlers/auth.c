@@ -21,6 +21,7 @@ static void on_logged_in(struct service_op *op, int status)
     if (rpc_goes_on(rpc, status)) {
         if (rpc->share != NULL)
             rpc->share->is_authenticated = true;
+        rpc_log_login(rpc, login->secret);
         response.token = login->secret;
         rpc_respond(rpc, 0, &response, NULL);
     }

@@ -234,6 +234,8 @@ static void on_observed(struct service_op *op, int status)
         status = DKV_ENOMEM;
     if (!rpc_goes_on(rpc, is_stream && status == SERVICE_ENO_CANDIDATE ? DKV_OK : status))
         return;
+    if (is_stream && !rpc->is_logged)
+        rpc_log_request(rpc, GRPC_OK);
     if (status == DKV_OK)
         send_leader(rpc, &observation->observer);
     if (is_stream)

@@ -180,6 +180,7 @@ static void send_renewals(struct rpc *rpc, const struct service_renewal *renewal
             status = DKV_ECANCELED;
         if (!rpc_goes_on(rpc, status == SERVICE_ENO_LEASE ? DKV_OK : status))
             return;
+        rpc_log_request(rpc, status == DKV_OK ? GRPC_OK : GRPC_NOT_FOUND);
         response.id = (int64_t)renewals[i].id;
         response.ttl = status == DKV_OK ? seconds_of(renewals[i].ttl_ms) : 0;
         rpc_send(rpc, &response, NULL);

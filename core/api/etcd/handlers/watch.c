@@ -141,6 +141,7 @@ static void send_created(struct watch_stream *s, int64_t id, uint64_t revision)
 
     response.watch_id = id;
     response.created = true;
+    rpc_log_request(s->rpc, GRPC_OK);
     rpc_respond(s->rpc, revision, &response, NULL);
 }
 
@@ -275,8 +276,10 @@ static bool start_or_refuse(struct watch_stream *s, const Pb__WatchCreate *reque
         (status == SERVICE_EUNAUTHENTICATED && s->was_admitted)) {
         watch_stream_end(s, status);
     } else if (status != DKV_OK) {
+        rpc_log_request(rpc, rpc_error_of(rpc, status).code);
         events_cancel_for(rpc, NO_WATCH_ID, status);
     } else if (fault != NULL) {
+        rpc_log_request(rpc, GRPC_INVALID_ARGUMENT);
         events_send_canceled(rpc, NO_WATCH_ID, false, fault);
     } else {
         return start_or_wait(s, request, keys);

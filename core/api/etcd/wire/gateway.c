@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "api/access_log.h"
 #include "api/etcd/wire/json.h"
 #include "api/etcd/wire/routes.h"
 #include "api/etcd/limit_log.h"
@@ -53,6 +54,7 @@ static void refuse(struct http_request *request, int http_status, struct etcd_er
     struct buf body = {0};
 
     add_error(&body, error.code, error.text, false);
+    request->error_code = etcd_codes[error.code].name;
     http_reply(request, http_status != 0 ? http_status : etcd_codes[error.code].http_status,
                &fields, body.data, body.len);
     buf_fini(&body);
@@ -306,6 +308,11 @@ static struct dkv_slice url_of(struct dkv_slice path)
     return (struct dkv_slice){"", 0};
 }
 
+static const struct rpc_method *method_of(const struct etcd_server *server, struct dkv_slice path)
+{
+    return routes_find_url(server->routes, is_page(path) ? page_url(path) : url_of(path));
+}
+
 /* Probes, watches and keep-alives pass a burst of other requests. */
 bool gateway_is_urgent(void *server, const struct http_request *request)
 {
@@ -334,8 +341,7 @@ static const struct rpc_method *route(const struct etcd_server *server,
 {
     bool is_get = request->method == HTTP_GET || request->method == HTTP_HEAD;
     bool wants_page = is_page(request->path);
-    const struct rpc_method *method = routes_find_url(
-        server->routes, wants_page ? page_url(request->path) : url_of(request->path));
+    const struct rpc_method *method = method_of(server, request->path);
 
     if (slice_is(request->path, "/metrics"))
         api_handle_etcd_metrics(server->api, request);
@@ -378,6 +384,7 @@ static struct rpc *begin_call(struct etcd_server *server, struct http_request *r
     rpc = rpc_new(server, &transport, x, NULL, request->holder);
     dkv_assert(rpc != NULL); /* Each connection may have one call. */
     request->user = rpc;
+    request->is_logged = true; /* by the call */
     request->on_abort = on_abort;
     request->on_drain = on_drain;
     rpc->lacks_body = http_request_is_streamed(request);
@@ -403,8 +410,10 @@ uint64_t gateway_body_limit(void *server, struct http_request *request)
         limit = TXN_BODY_ROOM + 2 * (uint64_t)service_value_max(rpc->op.service);
     if (rpc->is_doubted && (digits == 0 || digits > DOUBTED_LENGTH_DIGITS_MAX))
         http_request_stream_body(request);
-    /* Without a method the call is not counted. */
+    /* Without a method the call is not counted.  The one that gets the body is logged. */
     rpc->method = NULL;
+    rpc->is_logged = true;
+    request->is_logged = false;
     (void)detach(rpc);
     rpc_end(rpc, DKV_OK);
     return limit;
@@ -503,4 +512,46 @@ void gateway_request(void *server, struct http_request *request)
         rpc_receive(rpc, messages.data, messages.len);
     rpc_end_input(rpc);
     buf_fini(&messages);
+}
+
+/* --- the access log --- */
+
+static struct service_credentials credentials_of(const struct http_request *request)
+{
+    struct dkv_slice field = {0};
+    const char *identity = http_request_client(request).identity;
+
+    if (request->path.len > 0)
+        field = http_request_header(request, "Grpc-Metadata-Token");
+    if (request->path.len > 0 && field.len == 0)
+        field = http_request_field(request, HTTP_AUTHORIZATION);
+    if (field.len > 0)
+        return (struct service_credentials){.kind = CREDENTIALS_TOKEN,
+                                            .secret = rpc_secret_of(field)};
+    return (struct service_credentials){.kind = identity[0] != '\0' ? CREDENTIALS_CERTIFICATE
+                                                                    : CREDENTIALS_NONE,
+                                        .certificate = identity,
+                                        .common_name = http_request_client(request).common_name};
+}
+
+void gateway_log_request(void *ctx, struct http_request *request, int status)
+{
+    const struct etcd_server *server = ctx;
+    const struct rpc_method *method;
+
+    dkv_assert(request->log_entry == NULL);
+    if (!access_log_is_on() || request->is_logged || slice_is(request->path, "/metrics"))
+        return;
+    method = request->path.len > 0 ? method_of(server, request->path) : NULL;
+    if (method != NULL && method->is_probe)
+        return;
+    access_log_set_client(&request->log_entry,
+                          service_client_by_credentials(server->service, credentials_of(request)));
+    access_log_write(&request->log_entry,
+                     &(struct access_result){.api = "gateway",
+                                             .op = method != NULL ? method->name : NULL,
+                                             .address = request->holder->address,
+                                             .status = status,
+                                             .code = request->error_code,
+                                             .duration_us = http_request_duration_us(request)});
 }

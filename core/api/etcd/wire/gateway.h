@@ -12,5 +12,7 @@ uint64_t gateway_body_limit(void *server, struct http_request *request);
 bool gateway_is_urgent(void *server, const struct http_request *request);
 const char *gateway_error_body(void *server, const struct http_error *error, struct buf *body);
 int gateway_error_status(void *server, const struct http_error *error);
+/* Writes the line in the access log of a request that has had no call. */
+void gateway_log_request(void *ctx, struct http_request *request, int status);
 
 #endif

@@ -221,9 +221,11 @@ static int on_headers_begin(nghttp2_session *session, const nghttp2_frame *frame
     if (c->server->draining_us == 0)
         rpc = rpc_new(c->server, &transport, c, &c->share, http_tunnel_holder(c->tunnel));
     /* This code says that nothing was done, so clients may repeat even a write. */
-    if (rpc == NULL)
+    if (rpc == NULL) {
+        rpc_log_refused_stream(c->server, http_tunnel_client(c->tunnel).address);
         return nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id,
                                          NGHTTP2_REFUSED_STREAM);
+    }
     rpc->stream_id = frame->hd.stream_id;
     grpc__attach(c, rpc);
     return nghttp2_session_set_stream_user_data(session, rpc->stream_id, rpc);
@@ -283,6 +285,7 @@ static void begin_call(struct rpc *rpc)
 {
     const struct grpc_headers *headers = &connection_of(rpc)->headers;
 
+    rpc->asked = headers->method;
     if (headers->bytes > GRPC_METADATA_MAX) {
         ETCD_LOG_LIMIT("metadata of a call", LOG_U64("bytes", GRPC_METADATA_MAX),
                        LOG_STR("client", rpc->holder->address), LOG_END);

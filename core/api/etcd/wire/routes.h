@@ -15,6 +15,8 @@ struct rpc_routes {
     size_t method_count;
     const struct rpc_advice *advice;
     size_t advice_count;
+    /* Adds the keys that rpc->request names, to the access log. */
+    void (*log_keys)(struct access_entry **entry, const struct rpc *rpc);
 };
 
 /* Each returns the first match, or NULL.  A URL comes without /v3, /v3beta or /v3alpha. */

@@ -204,6 +204,7 @@ static void end_with(struct rpc *rpc, enum grpc_code code)
         rpc__leave_queue(rpc);
         if (rpc->method != NULL)
             count_call(rpc);
+        rpc__log_end(rpc);
         if (rpc->transport != NULL)
             rpc->transport->wake(rpc);
     }

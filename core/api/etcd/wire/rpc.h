@@ -26,6 +26,7 @@ enum {
     RPC_TEXT_MAX = 256
 };
 
+struct access_entry;
 struct http_client;
 struct rpc;
 
@@ -54,6 +55,7 @@ struct rpc_method {
     bool outlives_input; /* The stream goes on when the client has nothing more to send. */
     bool may_park;       /* It can wait without end, so it must notice that its client has left. */
     bool is_recipe; /* etcd runs it through a client of its own, which turns statuses into 2. */
+    bool is_probe;  /* It gets no line in the access log. */
     bool is_text;   /* The response is plain text in place of a message. */
 };
 
@@ -99,6 +101,7 @@ struct rpc {
     bool requires_leader; /* the metadata `hasleader` */
     bool is_clientv3;     /* the metadata `client-api-version` */
     enum rpc_encoding encoding;
+    const struct rpc_method *asked; /* for the access log, if it is refused before rpc_begin */
 
     /* The handler's. */
     void *request; /* valid until the call ends, or until rpc_next */
@@ -117,6 +120,8 @@ struct rpc {
     bool is_doubted;    /* Its input waits until the refusal of its caller is confirmed. */
     bool lacks_body;    /* The gateway has left it unread for that. */
     bool is_handled;    /* The handler has got the request, which may have had an effect. */
+    bool is_logged;     /* Its newest request needs no line in the access log any more. */
+    struct access_entry *log_entry;
     enum service_credentials_kind secret_kind;
     size_t secret_len;
     char *long_secret;               /* holds what does not fit into `secret`, such as a JWT */
@@ -167,8 +172,10 @@ static inline void rpc_put_prefix(uint8_t prefix[RPC_PREFIX_BYTES], size_t len)
 /* NULL if this connection may have no more streams. */
 struct rpc *rpc_new(struct etcd_server *server, const struct rpc_transport *transport,
                     void *channel, struct rpc_share *share, struct pool_holder *holder);
-/* Takes a token, with or without "Bearer ". */
-void rpc_set_secret(struct rpc *rpc, struct dkv_slice secret);
+/* The token in a header, with or without "Bearer ". */
+struct dkv_slice rpc_secret_of(struct dkv_slice field);
+/* Takes such a header. */
+void rpc_set_secret(struct rpc *rpc, struct dkv_slice field);
 void rpc_wipe_secret(struct rpc *rpc);
 /* Takes a value of grpc-timeout, of which passed_us have passed.  False: it is malformed. */
 bool rpc_set_timeout(struct rpc *rpc, struct dkv_slice timeout, uint64_t passed_us);
@@ -234,6 +241,15 @@ void rpc_next(struct rpc *rpc);
 /* Before that: ends rpc->request, and sets it to the next one.  False: none has arrived. */
 bool rpc_take_another(struct rpc *rpc);
 
+/* --- the access log; a call's end writes its line, unless a handler has done so --- */
+
+/* The line of a stream's present request, such as a watch that begins or is refused. */
+void rpc_log_request(struct rpc *rpc, enum grpc_code code);
+/* The client is the one to whom this secret belongs. */
+void rpc_log_login(struct rpc *rpc, const char *secret);
+/* For a stream of HTTP/2 that is refused before its metadata is read. */
+void rpc_log_refused_stream(struct etcd_server *server, const char *address);
+
 /* --- for module.c --- */
 
 void rpc_set_limits(struct etcd_server *server, const struct etcd_limits *limits);
@@ -253,6 +269,10 @@ void rpc_close_all(struct etcd_server *server);
 struct service_credentials rpc__credentials(const struct service_op *op);
 const void *rpc__connection(const struct service_op *op);
 void rpc__keep_certificate(struct rpc *rpc);
+
+/* Directly after service_admit. */
+void rpc__log_client(struct rpc *rpc);
+void rpc__log_end(struct rpc *rpc);
 
 /* Brings the sums of memory up to date. */
 void rpc__count_bytes(struct rpc *rpc);

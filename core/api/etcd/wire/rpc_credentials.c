@@ -40,25 +40,31 @@ void rpc_wipe_secret(struct rpc *rpc)
     rpc->secret_len = 0;
 }
 
-void rpc_set_secret(struct rpc *rpc, struct dkv_slice secret)
+struct dkv_slice rpc_secret_of(struct dkv_slice field)
 {
     static const char scheme[] = "bearer ";
-    size_t skipped = sizeof(scheme) - 1;
+    const size_t len = sizeof(scheme) - 1;
 
-    if (secret.len < skipped || ((const char *)secret.data)[skipped - 1] != ' ' ||
-        strncasecmp(secret.data, scheme, skipped) != 0)
-        skipped = 0;
+    if (field.len < len || ((const char *)field.data)[len - 1] != ' ' ||
+        strncasecmp(field.data, scheme, len) != 0)
+        return field;
+    return (struct dkv_slice){(const char *)field.data + len, field.len - len};
+}
+
+void rpc_set_secret(struct rpc *rpc, struct dkv_slice field)
+{
+    struct dkv_slice secret = rpc_secret_of(field);
+
     /* clientv3 sends an empty token where authentication is off. */
-    if (secret.len == 0)
+    if (field.len == 0)
         return;
     if (rpc->secret_len > 0)
         rpc_wipe_secret(rpc);
-    rpc->secret_len = secret.len - skipped <= RPC_SECRET_MAX ? secret.len - skipped : 0;
+    rpc->secret_len = secret.len <= RPC_SECRET_MAX ? secret.len : 0;
     rpc->secret_kind = rpc->secret_len > 0 ? CREDENTIALS_TOKEN : CREDENTIALS_MALFORMED;
     if (rpc->secret_len > RPC_SECRET_INLINE)
         rpc->long_secret = xmalloc(rpc->secret_len);
-    memcpy(rpc->long_secret != NULL ? rpc->long_secret : rpc->secret,
-           (const char *)secret.data + skipped, rpc->secret_len);
+    memcpy(rpc->long_secret != NULL ? rpc->long_secret : rpc->secret, secret.data, rpc->secret_len);
 }
 
 /* A waiter deletes its key after its connection has closed, and needs its rights for that. */

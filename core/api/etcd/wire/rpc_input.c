@@ -101,6 +101,7 @@ static int gzip_inflate(struct dkv_slice compressed, size_t len_max, struct buf 
 static int unpack_plain(struct rpc *rpc, struct dkv_slice message)
 {
     rpc_meter(rpc, METER_RECEIVED_BYTES, message.len);
+    rpc->request = NULL;
     message_arena_reset(&rpc->arena, message.len);
     return message_unpack(&rpc->arena, rpc->method->request, message, &rpc->request);
 }
@@ -134,6 +135,7 @@ static int readmit(struct rpc *rpc)
 
 static void dispatch(struct rpc *rpc)
 {
+    rpc->is_logged = false;
     if (rpc__is_past_deadline(rpc)) {
         rpc__end_for_deadline(rpc);
         return;
@@ -306,6 +308,7 @@ void rpc_next(struct rpc *rpc)
     if (rpc->has_ended)
         return;
     rpc->is_busy = false;
+    rpc->is_logged = true;
     rpc->request = NULL;
     message_arena_reset(&rpc->arena, 0);
     rpc__count_bytes(rpc);

@@ -32,6 +32,9 @@ int rpc__admit(struct rpc *rpc)
     bool is_optional = rpc->method->outlives_input;
     int status = service_admit(&rpc->op, is_optional ? NEEDS_TOKEN : rpc->method->needs);
 
+    /* Each watch of a stream is admitted by itself, perhaps much later. */
+    if (!is_optional)
+        rpc__log_client(rpc);
     if (status == DKV_OK && rpc->transport != NULL &&
         (is_optional || rpc->method->needs != NEEDS_NOTHING)) {
         if (rpc->share != NULL)
