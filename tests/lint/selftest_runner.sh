@@ -64,7 +64,7 @@ is "--full passes" 0 "$(run --full | cut -d ' ' -f 1)"
 is "and runs each stage of --help once, with main and slow as parts of gcc" \
     "$("$work/scripts/test" --help | awk '/^  [a-z]/ && $1 !~ /^(main|slow)$/ { print $1 }' | sort | xargs)" \
     "$(stages_run)"
-is "each build is made once, before any stage" '1 2 3 4 5 6 7 8 9 10' "$(sed -n '/^build-/=' "$work/ran" | xargs)"
+is "each build is made once, before any stage" '1 2 3 4 5 6 7 8 9 10 11' "$(sed -n '/^build-/=' "$work/ran" | xargs)"
 run --quick --distcheck >/dev/null
 is "--quick with --distcheck" 'distcheck gcc lint' "$(stages_run)"
 run --only long,tsan,kubernetes >/dev/null
