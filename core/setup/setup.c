@@ -122,8 +122,8 @@ static int start(const struct setup *s)
 
     if (!s->has_systemd) {
         if (!s->has_foreign_conf)
-            puts("A running node loads new certificates within ten seconds, and the rest on "
-                 "SIGHUP.");
+            puts("A running node loads new certificates within ten seconds. On SIGHUP it loads "
+                 "the rest, or logs what needs a restart.");
         printf("To start the node%s:\n  dkvd --config %s\n",
                s->cmdline->root == NULL ? ", as the user " SERVICE_USER : "",
                path_for_shell(setup__path(s, BUNDLE_CONF).text).text);
