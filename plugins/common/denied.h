@@ -11,24 +11,50 @@
 #include <unistd.h>
 
 struct denied {
-    char text[256];
+    char text[288];
 };
+
+/* Replaces a symbolic link by its target. Returns false for any other path. */
+static inline bool denied__follow_link(char path[PATH_MAX])
+{
+    char target[PATH_MAX];
+    ssize_t len = readlink(path, target, sizeof(target));
+    const char *slash = strrchr(path, '/');
+    size_t kept;
+
+    if (len <= 0)
+        return false;
+    kept = target[0] == '/' || slash == NULL ? 0 : (size_t)(slash - path) + 1;
+    if (kept + (size_t)len >= PATH_MAX)
+        return false;
+    memcpy(path + kept, target, (size_t)len);
+    path[kept + (size_t)len] = '\0';
+    return true;
+}
 
 /* Shortens the path to its longest part that this user can see. Returns the errno that hides the
  * rest, or 0 if all is visible, or -1 if nothing is. */
-static inline int denied_find_visible(char *path, struct stat *st_out)
+static inline int denied_find_visible(char path[PATH_MAX], struct stat *st_out)
 {
-    int error = 0;
+    int hidden_by = 0, links_left = 8;
 
-    while (stat(path, st_out) != 0) {
+    for (;;) {
+        int error = stat(path, st_out) == 0 ? 0 : errno;
         char *slash = strrchr(path, '/');
 
-        error = errno;
+        /* The obstacle may be on the way to a link's target, and chown -R follows no link. */
+        if ((error != 0 || S_ISDIR(st_out->st_mode)) && links_left > 0 &&
+            denied__follow_link(path)) {
+            links_left--;
+            continue;
+        }
+        if (error == 0)
+            return hidden_by;
         if ((error != EACCES && error != ENOENT) || slash == NULL || strcmp(path, "/") == 0)
             return -1;
+        hidden_by = error;
         slash[slash == path] = '\0';
     }
-    return error;
 }
 
 /* `hidden_by` is the result of denied_find_visible, and `st` describes what it has found. */
@@ -48,15 +74,16 @@ static inline void denied__advise(const struct stat *st, int hidden_by, int mode
                        (mode & X_OK) != 0 ? "create the directory for that user"
                                           : "use a directory that belongs to that user");
     else
-        (void)snprintf(to, size, "run chown%s %u%s on it", S_ISDIR(st->st_mode) ? " -R" : "",
-                       (unsigned)geteuid(), owner_may ? "" : " and chmod u+rwX");
+        (void)snprintf(to, size, "unless it is shared, run chown%s %u%s on it",
+                       S_ISDIR(st->st_mode) ? " -R" : "", (unsigned)geteuid(),
+                       owner_may ? "" : " and chmod u+rwX");
 }
 
 /* Describes the errno of a failure to use or create a path. `mode` is as for access(2), and X_OK
  * means a directory. The text begins with that of strerror. */
 static inline struct denied denied_explain(const char *path, int mode, int error)
 {
-    char obstacle[PATH_MAX], advice[64];
+    char obstacle[PATH_MAX], advice[80];
     int hidden_by, needed, missing = 0;
     struct denied why;
     struct stat st;
@@ -81,7 +108,7 @@ static inline struct denied denied_explain(const char *path, int mode, int error
                    (missing & X_OK) != 0   ? "enter"
                    : (missing & R_OK) != 0 ? "read"
                                            : "write to",
-                   hidden_by == 0 ? "it" : obstacle, (unsigned)(st.st_mode & 07777),
+                   strcmp(obstacle, path) == 0 ? "it" : obstacle, (unsigned)(st.st_mode & 07777),
                    (unsigned)st.st_uid, advice);
     return why;
 }

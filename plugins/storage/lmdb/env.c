@@ -37,7 +37,6 @@ struct state_record {
 
 /* Directory and lock. */
 
-/* Not those above it: where a disk is not mounted, they would be made on another one. */
 static int refuse_path(const char *verb, const char *path, int mode, struct dkv_error *err)
 {
     int cause = errno;
@@ -46,6 +45,7 @@ static int refuse_path(const char *verb, const char *path, int mode, struct dkv_
                      denied_explain(path, mode, cause).text);
 }
 
+/* Not those above it: where a disk is not mounted, they would be made on another one. */
 static int directory_make(const char *path, struct dkv_error *err)
 {
     struct stat info;
@@ -89,6 +89,8 @@ static int directory_lock(const char *path, int *fd_out, struct dkv_error *err)
     if (length < 0 || (size_t)length >= sizeof(name))
         return error_set(err, DKV_EINVAL, "path is too long: %s", path);
     fd = open(name, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (fd < 0 && errno == EACCES && access(path, W_OK | X_OK) != 0)
+        return refuse_path("open", path, R_OK | W_OK | X_OK, err);
     if (fd < 0)
         return refuse_path("open", name, R_OK | W_OK, err);
     if (fcntl(fd, F_OFD_SETLK, &lock) != 0) {

@@ -275,6 +275,22 @@ def test_the_remedy_for_a_missing_permission_works():
     node.kill()
 
 
+def test_the_remedy_for_a_directory_of_root_works():
+    """It may be a shared one, such as /var/backups, and chown -R does not follow a link."""
+    target = HOME / "p/d"
+    chown = f"unless it is shared, run chown -R {NOBODY}"
+    for change, key, path, remedy in (("chown 0 p/d", "node.data_dir", target, chown),
+                                      ("chown 0 p; chmod 700 p", "node.data_dir", HOME / "p", "run chmod go+x"),
+                                      ("mv data/store/lmdb/* p/d; chown -R 0 p/d", "storage.lmdb.path", target, chown)):
+        node = prepare(Case(77, f"cd ..; mkdir -p -m 700 p/d; ln -s p/d link; chown -R {NOBODY} p; {change}"))
+        command = [BIN / "dkvd", "--config", HOME / "dkv.conf", "--set", f"{key}={HOME}/link"]
+        for text in run([*command, CONFIG], **AS_USER).stdout, run(command, **AS_USER).stdout:
+            assert f"may not enter {path} (" in text and f"; {remedy} on it" in text, f"{change}: {text}"
+        run([*remedy.split("run ")[1].split(), path], check=True)
+        equal(start(node, command)[0], SERVES, change)
+        node.kill()
+
+
 def test_a_stray_file_in_a_new_data_directory_is_named():
     node = prepare(Case(65, "rm -r ./*; touch .gitkeep; mkdir .snapshot"))
     command = [BIN / "dkvd", "--config", HOME / "dkv.conf"]
@@ -358,5 +374,6 @@ tap.run(test_a_stray_file_in_a_new_data_directory_is_named)
 tap.run(test_a_backend_without_files_is_named)
 tap.run(test_a_start_discards_a_recycled_segment_that_it_cannot_write)
 if IS_ROOT:
+    tap.run(test_the_remedy_for_a_directory_of_root_works)
     tap.run(test_root_reads_the_data_of_another_user)
 tap.finish()
