@@ -68,7 +68,9 @@ CASES
 keeps_files "that node goes back" "$old_version" "cd /old; $downgrade -y"
 keeps_files "and is upgraded again" "$version" "$upgrade -y"
 keeps_files "it is removed and installed again" "$version" 'apt remove -y dkv; apt install -y ./dkv_*.deb'
-check "a purge removes dkv.conf" quietly "apt purge -y dkv; test ! -e $conf"
+check "a purge removes dkv.conf" quietly "apt purge -y dkv >/tmp/said; test ! -e $conf"
+is "and names the secrets that stay" '/etc/dkv/installed.bundle /etc/dkv/tls/node.pem /etc/dkv/token' \
+    "$(inside 'sed "1,/These files stay/d" /tmp/said' | grep -o -E '/.*/(installed.bundle|node.pem|token)\b' | xargs)"
 check "the next installation has the sample" quietly "apt install -y ./dkv_*.deb; cmp /usr/share/dkv/dkv.conf $conf"
 is "no conffile is left that dpkg could ask about" '' "$(inside 'dpkg-query -W -f "\${Conffiles}" "dkv*"')"
 
