@@ -30,6 +30,7 @@ def test_it_installs_from_a_wheel():
     shutil.copytree(SRCDIR + "/contrib/python", "clone/contrib/python")
     run(SRCDIR + "/scripts/release", "--working-tree", "--output", "release", "wheel")
     install_and_run_the_readme(next(Path("release").glob("dkv-*.whl")))
+    equal([path.read_text() for path in Path("site").rglob("LICENSE")], [Path(SRCDIR, "LICENSE").read_text()])
 
 
 def test_it_installs_from_a_git_url():
