@@ -28,6 +28,13 @@ offers linearizable reads, transactions, leases, locks and watches over HTTP,
 and stores its data in LMDB, in memory or in Redis. It also serves the v3 API
 of etcd, and a web UI.
 
+%package -n dkvctl
+Summary:        Command-line client of the key-value store dkv
+
+%description -n dkvctl
+Only the client dkvctl, for workstations and the hosts of applications. It
+starts no service.
+
 %package devel
 Summary:        Files for the development of dkv plugins
 Requires:       %{name}%{?_isa} = %{version}-%{release}
@@ -67,6 +74,9 @@ systemd-sysusers dkv.conf && systemd-tmpfiles --create dkv.conf || :
 
 %postun
 %{?systemd_postun_with_restart:%systemd_postun_with_restart dkvd.service}
+if [ "$1" = 0 ] && [ -e %{_sysconfdir}/dkv/installed.bundle ]; then
+    echo "dkv: The tokens and private keys stay in %{_sysconfdir}/dkv."
+fi
 
 # /var/lib/dkv belongs to no package, so that a removal keeps the data.
 %files
@@ -94,6 +104,15 @@ systemd-sysusers dkv.conf && systemd-tmpfiles --create dkv.conf || :
 %{_mandir}/man1/dkvctl.1*
 %{_mandir}/man5/dkv.conf.5*
 %{_mandir}/man8/dkvd.8*
+
+# The package dkv has these too, so that it installs from one file. Packages may share files that are equal.
+%files -n dkvctl
+%license LICENSE
+%{_bindir}/dkvctl
+%{_datadir}/bash-completion
+%{_datadir}/fish
+%{_datadir}/zsh
+%{_mandir}/man1/dkvctl.1*
 
 %files devel
 %{_bindir}/dkv-plugin-check

@@ -1,21 +1,24 @@
 #!/bin/bash
 # Follows the README's "Set up a cluster" on fresh machines, which are containers with systemd and sshd. Then, under
 # load, it adds a node, replaces a wiped one and renews all certificates, with the steps that dkvctl prints.
+# Given older packages, it also goes back to those and upgrades them. One more machine has only the package dkvctl.
 #
-# usage: containers_readme.sh BASE-IMAGE DIRECTORY-WITH-PACKAGES
+# usage: containers_readme.sh BASE-IMAGE DIRECTORY-WITH-PACKAGES [DIRECTORY-WITH-OLD-PACKAGES]
 # shellcheck disable=SC2317,SC2016
 set -u
 # shellcheck source=tests/integration/harness/lib.sh
 . "$(dirname "$0")/../harness/lib.sh"
-[ $# = 2 ] || give_up "usage: containers_readme.sh BASE-IMAGE DIRECTORY-WITH-PACKAGES"
-base=$1 packages=$(cd "$2" && pwd)
+# shellcheck source=tests/integration/install/containers_lib.sh
+. "$(dirname "$0")/containers_lib.sh"
+[ $# -ge 2 ] || give_up "usage: containers_readme.sh BASE-IMAGE DIRECTORY-WITH-PACKAGES [DIRECTORY-WITH-OLD-PACKAGES]"
+base=$1 packages=$(cd "$2" && pwd) old_packages=${3:-}
 site=dkvreadme$$
 make_work
 
 remove_all() {
     [ "$BASHPID" = "$lib_shell" ] || return 0
     {
-        docker rm -f -v "$site"-{1..4}
+        docker rm -f -v "$site"-{1..5}
         docker network rm "$site"
         docker rmi "$site"
     } >/dev/null 2>&1
@@ -44,7 +47,7 @@ FROM $base
 RUN apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends \
     systemd sudo openssh-server etcd-client curl openssl
 RUN apt-get satisfy -y -q --no-install-recommends '$(dpkg-deb -f "$packages"/dkv_*.deb Depends)' && \
-    rm -rf /usr/sbin/policy-rc.d /var/lib/apt/lists/* && \
+    rm -rf /usr/sbin/policy-rc.d /etc/dpkg/dpkg.cfg.d/* /var/lib/apt/lists/* && \
     useradd -m alice && echo 'alice ALL=NOPASSWD: ALL' >/etc/sudoers.d/alice && \
     su - alice -c 'ssh-keygen -q -t ed25519 -N "" -f ~/.ssh/id_ed25519 </dev/null && cd .ssh && \
         cp id_ed25519.pub authorized_keys && echo "* \$(cat /etc/ssh/ssh_host_ed25519_key.pub)" >known_hosts' && \
@@ -61,10 +64,13 @@ boot() {
             exec /lib/systemd/systemd' >>"$work/commands.log" 2>&1
 }
 
-new_machine() {
+# machine_with MACHINE PACKAGE
+machine_with() {
     boot "$1" && wait_for 120 quietly "$1" 'sudo systemctl is-active multi-user.target' &&
-        quietly "$1" 'sudo sh -c "apt install -y /packages/dkv_*.deb"' && wait_for 60 quietly "$1" 'dkvctl status'
+        quietly "$1" "sudo sh -c 'apt install -y /packages/$2_*.deb'"
 }
+
+new_machine() { machine_with "$1" dkv && wait_for 60 quietly "$1" 'dkvctl status'; }
 
 # The container outlives dkvd, so only systemd knows how that has ended.
 check_unit() {
@@ -112,6 +118,19 @@ done
 is "the refused writes have changed nothing" world "$(on 1 'sudo dkvctl get hello')"
 is "other users of a node can read no secret" '' \
     "$(on 1 'grep -r -l -s -F -e "PRIVATE KEY" -f prod/root.token /etc/dkv /var/lib/dkv')"
+
+# --- a host of an application ---
+
+must "host5 has the package dkvctl" machine_with 5 dkvctl
+is "which brings no service, user or configuration" '' \
+    "$(on 5 'sudo systemctl list-unit-files | grep dkv; getent passwd dkv; ls -d /etc/dkv' 2>/dev/null)"
+check "an apply without a configuration fails" \
+    quietly 5 'echo DB_HOST=db1 >shop.env; ! dkvctl apply --yes --prefix prod/shop/ shop.env'
+must "it gets a client's files" \
+    quietly 1 'dkvctl bundle client --dir prod shop; tar -c prod/clients/shop | ssh host5 tar -x'
+is "with which it applies settings, and runs a program" db1 "$(on 5 'export DKVCTL_CONFIG=prod/clients/shop/dkvctl.conf
+    dkvctl apply --yes --prefix prod/shop/ shop.env >/dev/null 2>&1; dkvctl run prod/shop/ -- printenv DB_HOST')"
+docker rm -f -v "$site-5" >/dev/null
 
 # --- changes under load ---
 
@@ -161,6 +180,26 @@ has_all_writes() {
 start_writer etcdctl
 start_writer dkvctl
 must "clients write through both APIs" writes_go_on
+
+# change_to DIRECTORY HEADING: one node after the other runs the command of that section of the manual.
+change_to() {
+    local i version process
+    version=$(on 1 "dpkg-deb -f $1/dkv_*.deb Version")
+    for i in 1 2 3; do
+        process=$(on "$i" 'sudo systemctl show -P InvocationID dkvd')
+        must "host$i changes to $version, and its node restarts" quietly "$i" "cd $1; sudo $(apt_command_of "$2") -y
+            dpkg-query -W dkv | grep -x 'dkv.$version'
+            [ \$(sudo systemctl show -P InvocationID dkvd) != $process ]"
+        must "the cluster is healthy" wait_for 120 quietly "$i" 'sudo dkvctl status | grep "Cluster prod: HEALTHY"'
+    done
+    must "writes go on" writes_go_on
+}
+
+if [ -n "$old_packages" ]; then
+    for i in 1 2 3; do docker cp "$old_packages" "$site-$i:/old" >/dev/null; done
+    change_to /old Downgrade
+    change_to /packages Upgrade
+fi
 
 must "a fourth machine has the package" new_machine 4
 must "n4 is added" bundle 'add n4=host4'

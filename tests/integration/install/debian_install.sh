@@ -108,7 +108,16 @@ fi
 quietly 'rm /etc/dkv/conf.d/rocksdb.conf && systemctl restart dkvd' || give_up "the node restarts"
 wait_for 120 serves_from lmdb || give_up "the node returns to lmdb"
 
-check "a removal stops the service" quietly 'apt purge -y dkv && ! systemctl is-active dkvd'
+process=$(inside 'systemctl show -P InvocationID dkvd')
+check "the package dkvctl installs beside dkv" quietly 'apt install -y ./dkvctl_*.deb && dkvctl status'
+check "it is removed" quietly 'apt remove -y dkvctl'
+is "dkv has all its files" '' "$(inside 'dpkg --verify dkv; dpkg-divert --list "*dkvctl*"' 2>&1)"
+is "and the node has run all the while" "$process" "$(inside 'systemctl show -P InvocationID dkvd')"
+
+quietly 'apt install -y ./dkvctl_*.deb' || give_up "the package dkvctl is installed again"
+check "a purge of dkv stops the service" quietly 'apt purge -y dkv >/files/purge.log && ! systemctl is-active dkvd'
+check "it leaves the client" quietly 'dkvctl --version'
+check "it says that the data stays" grep -q 'The data stays in /var/lib/dkv' "$work/purge.log"
 check "and keeps the data" quietly 'apt install -y ./dkv_*.deb && dkvctl export | cmp - /files/before'
 
 quietly 'systemctl stop dkvd && find /var/lib/dkv -mindepth 1 -delete' || give_up "all data is deleted"

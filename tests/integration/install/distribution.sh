@@ -26,10 +26,14 @@ ok "rpmbuild builds the tarball"
 
 # Distributions place libraries, units and completions differently, so only names are compared.
 names() { grep -v -E '/$|/(copyright|changelog.gz|LICENSE)$|/\.build-id|/lintian/' | sed 's|.*/||; s/\.gz$//' | sort; }
-for pair in dkv:dkv dkv-dev:dkv-devel dkv-rocksdb:dkv-rocksdb; do
+is "the package dkvctl has only the client, its completions and its manual page" \
+    '_dkvctl dkvctl dkvctl dkvctl.1 dkvctl.fish' \
+    "$(dpkg-deb --fsys-tarfile "$packages"/dkvctl_*.deb | tar -t | LC_ALL=C names | xargs)"
+for pair in dkv:dkv dkvctl:dkvctl dkv-dev:dkv-devel dkv-rocksdb:dkv-rocksdb; do
     is "the RPM ${pair#*:} has the files of the Debian package ${pair%:*}" '' "$(diff \
         <(dpkg-deb --fsys-tarfile "$packages/${pair%:*}"_*.deb | tar -t | names) \
         <(rpm -q -p --dbpath "$work/rpmdb" --qf '[%{FILEMODES:perms} %{FILENAMES}\n]' \
             "$work"/rpm/RPMS/*/"${pair#*:}-$version"-*.rpm | grep -v '^d' | names))"
 done
+check "the RPMs install side by side" rpm -i --test --nodeps --dbpath "$work/rpmdb" "$work"/rpm/RPMS/*/*.rpm
 finish
