@@ -10,25 +10,30 @@ permissions:
 jobs:
   release:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
       - name: Compare the tag with the version
         run: diff <(echo "$GITHUB_REF_NAME") <(echo "v$(scripts/release --print-version)")
-      # The packages need the libraries of the system that builds them. The checkout belongs to the runner's user.
-      - name: Build on Debian 12
-        run: >-
-          docker run --rm --volume "$PWD:/src" --workdir /src
-          --env GIT_CONFIG_COUNT=1 --env GIT_CONFIG_KEY_0=safe.directory --env GIT_CONFIG_VALUE_0=/src
-          buildpack-deps:bookworm-scm scripts/release -y --output build-debian tarball debs wheel chart
-      - name: Build the image
-        run: scripts/release --output build-image image
+      # The links of NEWS.md are relative to the source.
+      - name: Take the notes from NEWS.md
+        shell: bash
+        run: |
+          source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME
+          scripts/release --print-notes | sed -E "s|\]\(([^:#)][^:)]*)\)|]($source/\1)|g" >"$RUNNER_TEMP/notes.md"
+      - name: Build the files
+        run: scripts/release -y tarball debian12 debian13 wheel chart image
+      # A release has no folders. One that exists keeps the notes that it has.
       - name: Attach the files to the release
+        working-directory: build-release
         env:
           GH_TOKEN: ${{ github.token }}
         run: |
-          cat build-{debian,image}/SHA256SUMS >SHA256SUMS
-          gh release view "$GITHUB_REF_NAME" || gh release create "$GITHUB_REF_NAME" --verify-tag --draft --notes ''
-          gh release upload "$GITHUB_REF_NAME" --clobber build-{debian,image}/dkv* SHA256SUMS
+          tag=$GITHUB_REF_NAME
+          sed -i 's|  debian[0-9]*/|  |' SHA256SUMS
+          notes=$(gh release view "$tag" --json body --jq .body) ||
+            gh release create "$tag" --verify-tag --draft --title "dkv ${tag#v}" --notes ''
+          [ -n "$notes" ] || gh release edit "$tag" --notes-file "$RUNNER_TEMP/notes.md"
+          gh release upload "$tag" --clobber debian*/* dkv* SHA256SUMS

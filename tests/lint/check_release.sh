@@ -1,5 +1,6 @@
 #!/bin/sh
-# All files agree on the version of the release, and scripts/release refuses those that do not.
+# All files agree on the version of the release, and scripts/release refuses those that do not. It also
+# gives the release its notes, and the chart its licence.
 # stages: main lint distcheck
 . "$(dirname "$0")/lib.sh"
 
@@ -17,4 +18,17 @@ for file; do
     grep -q "^release: $file has the version .*99" "$scratch/said" || echo "it does not name $file"
 done >>"$findings"
 lint_result "scripts/release refuses files that disagree"
+
+# This copy is a release that is ready, with the short NEWS.md below.
+tar -c --mode=u+w LICENSE contrib/helm "$@" | tar -x -C "$scratch/copy"
+cd "$scratch/copy" || exit 1
+printf '%s\n' '# News' '' "## $version (today)" '' 'New.' '### Fixed' '## 0.0.1' 'Old.' >NEWS.md
+scripts/release --working-tree --print-notes 2>&1 | paste -s -d '|' | grep -v -x 'New.|### Fixed' >>"$findings"
+sed -i '1a ## Unreleased' NEWS.md
+scripts/release --working-tree --print-notes >"$scratch/said" 2>&1 && echo "it ignores Unreleased" >>"$findings"
+lint_result "the notes are the version's section of NEWS.md"
+
+{ scripts/release --working-tree chart >"$scratch/said" 2>&1 || cat "$scratch/said"; } >>"$findings"
+tar -x -O -f build-release/dkv-*.tgz dkv/LICENSE | cmp - LICENSE >>"$findings" 2>&1
+lint_result "the chart has the licence"
 lint_done

@@ -75,17 +75,7 @@ remove_all() {
 }
 trap remove_all EXIT
 
-if ! docker image inspect "$base" >/dev/null 2>&1; then
-    command -v debootstrap >/dev/null || skip_all "missing: debootstrap is not installed, and there is no $base"
-    [ "$(id -u)" = 0 ] || skip_all "missing: there is no $base, and debootstrap needs root"
-    note "making $base with debootstrap"
-    debootstrap --variant=minbase bookworm "$work/base" >"$work/debootstrap.log" 2>&1 ||
-        give_up "debootstrap makes the base image"
-    rm -rf "$work"/base/var/cache/apt/archives/*.deb
-    made_base=1
-    tar -C "$work/base" -c . | docker import - "$base" >/dev/null || give_up "docker imports the base image"
-    rm -rf "$work/base"
-fi
+need_base_image bookworm
 run_compose config -q || give_up "the compose file is valid"
 ok "the compose file is valid for ${compose[*]:1}"
 run_compose build || give_up "the image builds"
@@ -446,22 +436,6 @@ keeps_volumes_of 0.8 f4d95a7a
 
 # --- other tests that need the images ---
 
-# run_part SCRIPT ARGUMENT...: its results count as this script's.
-run_part() {
-    local line rc=0
-    "$here/$1" "${@:2}" >"$work/part.tap" 2>&1 </dev/null || rc=$?
-    while IFS= read -r line; do
-        case $line in
-        'ok '*) ok "$1: ${line#* - }" ;;
-        'not ok '*) not_ok "$1: ${line#* - }" ;;
-        '1..0 # SKIP '*) ok "$1 ${line#1..0 }" ;;
-        1..*) ;;
-        *) note "${line#\# }" ;;
-        esac
-    done <"$work/part.tap"
-    is "$1 ends without an error" 0 "$rc"
-}
-
 run_part containers_init.sh "dkv:$DKV_IMAGE_TAG" "${compose[@]}"
 [ -n "${TEST_DEBS:-}" ] || finish
 last_release=
@@ -471,5 +445,5 @@ while read -r directory; do
 done < <(find "${TEST_OLD_DEBS:-/nonexistent}" -mindepth 1 -maxdepth 1 -name '*[0-9]' 2>/dev/null | sort -V)
 [ -n "$last_release" ] || ok "the packages of earlier releases are upgraded # SKIP git's history lacks them"
 run_part debian_install.sh "$base" "$TEST_DEBS" "$last_release"
-run_part containers_readme.sh "$base" "$TEST_DEBS"
+run_part containers_readme.sh "$base" "$TEST_DEBS" "$last_release"
 finish

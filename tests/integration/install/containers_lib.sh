@@ -1,5 +1,38 @@
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2154
 # For the tests that run containers.
+
+# need_base_image CODE-NAME: makes Debian's image if it is missing, since a registry may be out of reach, and then sets
+# $made_base.
+# shellcheck disable=SC2034
+need_base_image() {
+    local image=debian:$1-slim tree=${work:?}/base
+    ! docker image inspect "$image" >/dev/null 2>&1 || return 0
+    command -v debootstrap >/dev/null || skip_all "missing: debootstrap is not installed, and there is no $image"
+    [ "$(id -u)" = 0 ] || skip_all "missing: there is no $image, and debootstrap needs root"
+    note "making $image with debootstrap"
+    debootstrap --variant=minbase "$1" "$tree" >"$work/debootstrap.log" 2>&1 ||
+        give_up "debootstrap makes the base image"
+    rm -rf "$tree"/var/cache/apt/archives/*.deb
+    made_base=1
+    tar -C "$tree" -c . | docker import - "$image" >/dev/null || give_up "docker imports the base image"
+    rm -rf "${tree:?}"
+}
+
+# run_part SCRIPT ARGUMENT...: its results count as this script's.
+run_part() {
+    local line rc=0
+    "${here:?}/$1" "${@:2}" >"$work/part.tap" 2>&1 </dev/null || rc=$?
+    while IFS= read -r line; do
+        case $line in
+        'ok '*) ok "$1: ${line#* - }" ;;
+        'not ok '*) not_ok "$1: ${line#* - }" ;;
+        '1..0 # SKIP '*) ok "$1 ${line#1..0 }" ;;
+        1..*) ;;
+        *) note "${line#\# }" ;;
+        esac
+    done <"$work/part.tap"
+    is "$1 ends without an error" 0 "$rc"
+}
 
 # apt_command_of HEADING: prints the command in that section of the manual's page on upgrades.
 apt_command_of() { sed -n -E "/^#+ $1\$/,/^#/s/^\\$ sudo (apt .*)/\\1/p" "${lib_srcdir:?}/docs/upgrade.md"; }

@@ -14,7 +14,9 @@ make_work
 version=${tarball##*/dkv-}
 version=${version%.tar.xz}
 check "SHA256SUMS has the sum of each file" diff "$packages/SHA256SUMS" <(cd "$packages" && sha256sum dkv*)
-is "the Debian packages have the version of the tarball" "$version" "$(dpkg-deb -f "$packages"/dkv_*.deb Version)"
+system=$(. /etc/os-release && echo "$ID${VERSION_ID:-$VERSION_CODENAME}")
+is "the Debian packages have the version of the tarball, and name their system" "$version+$system" \
+    "$(dpkg-deb -f "$packages"/dkv_*.deb Version)"
 is "dkv itself does not need RocksDB" '' "$(dpkg-deb -f "$packages"/dkv_*.deb Depends | grep rocksdb)"
 is "lintian has no error and no warning" '' "$(lintian --allow-root --fail-on error,warning "$packages"/*.deb 2>&1)"
 
