@@ -198,6 +198,9 @@ static int check_content(const struct reading *r)
         return say_error(CTL_FAILED,
                          "%s looks like a server's error; if it has settings, leave out --prune",
                          r->name);
+    /* Only diff and apply may have another input, whose keys such a file leaves as they are. */
+    if (reader->has_only_comments && !r->input->needs_keys)
+        return say_error(CTL_FAILED, "%s has only comments, and may be truncated", r->name);
     if (reader->count == 0 && !r->input->needs_keys)
         say_warning("%s has no keys%s%s", r->name, reader->advice != NULL ? "; " : "",
                     reader->advice != NULL ? reader->advice : "");

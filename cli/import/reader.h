@@ -56,6 +56,7 @@ struct import_reader {
 
     struct source source;
     uint64_t count;
+    bool has_only_comments; /* in JSON, or in a file whose format was to be recognized */
     const char *advice; /* names the flag for another format that the file may have, or is NULL */
     char warnings[IMPORT_LOSS_COUNT][IMPORT_WARNING_SIZE]; /* the first of each kind, or empty */
 };

@@ -252,6 +252,15 @@ def test_small_exports(node):
     run(node, "import", "-", stdin=b'{"header":{"color":"red"}}', says="add --format json")
 
 
+def test_comments_alone_are_imported_only_in_a_named_format(node):
+    for text in b"# A=1\n", b"// none\n", b"/* none */":
+        run(node, "import", "-", stdin=text, code=1, says="has only comments")
+    run(node, "import", "--format", "json", "-", stdin=b"// none\n", code=1, says="has only comments")
+    run(node, "import", "--format", "env", "-", stdin=b"# A=1\n", says="has no keys")
+    for text in b"", b"// none\n{}":
+        run(node, "import", "-", stdin=text, says="has no keys")
+
+
 def test_a_response_without_records_is_not_taken_for_settings(node):
     error = node.ask("GET", "/kv/?limit=none").body
     run(node, "import", "--prefix", "error/", "-", stdin=error, code=1, says="server's response")
