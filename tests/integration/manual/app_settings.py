@@ -124,7 +124,9 @@ class Reader:
         return f"export DKVCTL_TOKEN={self.tokens['ci']}; exec " + block("Apply them from CI", "sh")
 
     def two_jobs_take_turns_and_the_newest_commit_wins(self):
-        self.shell("git clone -q . ../old; echo WORKERS=8 >>base.env; git commit -qam More; git clone -q . ../new")
+        # Most CI systems check out a commit, and no branch.
+        self.shell("git clone -q . ../old; git -C ../old checkout -q --detach")
+        self.shell("echo WORKERS=8 >>base.env; git commit -qam More; git clone -q . ../new")
         pipes = dict(stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         hold = "exec dkvctl lock locks/deploy-shop -- sh -c 'echo; cat'"
         with contextlib.ExitStack() as stack:
