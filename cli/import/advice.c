@@ -57,8 +57,10 @@ static bool try_format(const struct source *source, const char *header, enum imp
     file = fmemopen(buf_to_text(&text), text.len, "r");
     trial->format = format;
     trial->on_record = drop_record;
-    works = file != NULL && import_read(trial, file) && trial->count > 0 &&
-            trial->warnings[IMPORT_LOSS_BARE_NAME][0] == '\0';
+    works = file != NULL && import_read(trial, file) && trial->count > 0;
+    /* YAML's "db:" passes for a name without a value, and its "host: a" for an assignment. */
+    if (trial->warnings[IMPORT_LOSS_BARE_NAME][0] != '\0')
+        works &= memmem(text.data, text.len, ": ", 2) == NULL;
     if (file != NULL)
         (void)fclose(file);
     buf_fini(&text);

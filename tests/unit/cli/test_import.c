@@ -233,6 +233,7 @@ static void only_a_format_that_works_is_advised(void **state)
         assert_null(strstr(error, "CSV"));
     }
     assert_has(read_text("a\t1,5\nb\t2\n"), "a tab");
+    assert_has(read_text("PASSWORD\nA=1\n"), "--format env");
 }
 
 static void reads_one_json_object(void **state)
