@@ -137,9 +137,9 @@ stage_monitoring() {
 
 stage_upgrade() {
     local version
-    run_script upgrade tests/integration/upgrade/rolling_upgrade.py 0.8.0 "$work/release-0.8.0"
+    run_script upgrade tests/integration/upgrade/rolling_upgrade.py 0.9.0 "$work/release-0.9.0"
     [ "$mode" != ci ] || return 0
-    for version in 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0; do
+    for version in 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0 0.8.0; do
         run_script upgrade tests/integration/upgrade/rolling_upgrade.py "$version" "$work/release-$version"
     done
     run_script upgrade tests/integration/history/history_model.py "$work/release-0.4.0"
