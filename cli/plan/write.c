@@ -148,8 +148,8 @@ int plan_fits_one_transaction(struct ctl *ctl, const struct plan *plan, bool *fi
         buf_add_text(&a.body, "AAAA");
     buf_add_text(&a.body, "\"}]}");
     *fits_out = post(&a, REPEAT_ALWAYS) == CTL_OK;
-    /* A proxy with a lower limit answers 413 without a code. */
-    exit = is_too_large(&a.call) || a.call.status == 413 ? CTL_OK : call_report(&a.call);
+    /* A proxy's 413 is an error, because that proxy could also refuse a later part of the plan. */
+    exit = is_too_large(&a.call) ? CTL_OK : call_report(&a.call);
     call_fini(&a.call);
     buf_fini(&a.body);
     return exit;

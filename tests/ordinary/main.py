@@ -13,9 +13,11 @@ from concurrent.futures import ThreadPoolExecutor, wait
 
 import urllib3
 
+import dkvctl
 from deployment import IS_FULL, Setup
 from limited import why_not
 from nodes import Tap, equal, wait_for
+from proxies import Proxy, nginx
 from service import Service, pieces_of
 from stock_clients import CLIENTS, REST_CLIENTS
 from two_clusters import staging_beside_production
@@ -161,6 +163,16 @@ def leases_outlast_a_short_outage(setup, role):
             await_progress(services)
 
 
+def a_proxy_with_a_lower_limit_leaves_no_half_apply(setup):
+    """nginx takes bodies of 1 MiB. The node could take all keys in one transaction."""
+    small, large = "".join(f"A{number}=1\n" for number in range(128)), "x" * 500_000
+    with setup.cluster(1, "[cluster]\nmax_txn_ops = 200\n") as cluster, \
+            contextlib.closing(Proxy(nginx, cluster.nodes)) as proxy:
+        result = dkvctl.run([proxy], "apply", "--prefix", "shop/", "-", stdin=f"{small}B={large}\nC={large}\n", code=6)
+        assert "HTTP 413" in result.stderr, result.stderr
+        equal(cluster.nodes[0].get("shop/A0"), None)
+
+
 def title_of(scenario, setup):
     return f"{scenario.__name__.replace('_', ' ')}: {setup.name}"
 
@@ -179,6 +191,7 @@ def main():
         for role in "follower", "leader":
             title = f"{title_of(leases_outlast_a_short_outage, setup)}, at a {role}"
             tap.run(leases_outlast_a_short_outage, setup, role, name=title, title=title)
+    tap.run(a_proxy_with_a_lower_limit_leaves_no_half_apply, SETUPS[0])
     tap.run(staging_beside_production, SETUPS[0])
     tap.finish()
 
