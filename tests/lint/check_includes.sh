@@ -111,9 +111,14 @@ find cli core include -name '*.[ch]' -type f -exec grep -n '^[[:space:]]*#[[:spa
     BEGIN {
         while ((getline line < tablefile) > 0) {
             split(line, word, " ")
+            if (word[1] in allowed)
+                print "check_includes.sh: " word[1] " has two rows"
             allowed[word[1]] = substr(line, length(word[1]) + 1) " "
+            is_layer = word[1] ~ /^cli\/([^.]*|args\/table\.c|main\.c)$/
             for (i = 2; i in word; i++) {
-                if (word[i] ~ /^cli\// && !(folder_of(word[i]) in allowed))
+                if (word[i] ~ /^cli\// && !is_layer)
+                    print "check_includes.sh: " word[1] " may not list " word[i] ", because it is no layer of cli"
+                else if (word[i] ~ /^cli\// && !(folder_of(word[i]) in allowed))
                     print "check_includes.sh: " word[1] " may not list " word[i] ", which is in no earlier row"
             }
         }

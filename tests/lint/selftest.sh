@@ -19,10 +19,10 @@ fresh_tree()
     printf '#!/bin/sh\necho good\n' >"$tree/scripts/good"
 }
 
-# run CHECK: its output, with CI off so that a missing tool shows as a skip
+# run CHECK [FOLDER]: its output, with CI off so that a missing tool shows as a skip
 run()
 {
-    CI='' DKV_SRCDIR=$tree DKV_BUILDDIR=$build sh "$lint_dir/$1" >"$scratch/out" 2>&1
+    CI='' DKV_SRCDIR=$tree DKV_BUILDDIR=$build sh "${2:-$lint_dir}/$1" >"$scratch/out" 2>&1
 }
 
 # passes CHECK
@@ -36,10 +36,10 @@ passes()
     lint_result "$1 accepts what is right"
 }
 
-# catches CHECK WHAT
+# catches CHECK WHAT [FOLDER]: the folder has an edited copy of the check
 catches()
 {
-    run "$1"
+    run "$1" "${3-}"
     if grep -q '# SKIP' "$scratch/out"; then
         if [ "${CI-}" = true ]; then
             cat "$scratch/out" >>"$findings"
@@ -76,6 +76,11 @@ mkdir "$tree/cli/etcd" && echo '#include "cli/etcd/file/bolt.h"' >"$tree/cli/etc
 catches check_includes.sh "a circle through a subfolder of cli"
 echo '#include "cli/term/term.h"' >"$tree/cli/fields.c"
 catches check_includes.sh "a circle through the files in cli itself"
+mkdir "$scratch/edited" && cp "$lint_dir/lib.sh" "$scratch/edited"
+for row in cli cli/term cli/term/term.c; do
+    sed "\\|^cli  |d; s|^TABLE\$|$row cli/ctl/\\n&|" "$lint_dir/check_includes.sh" >"$scratch/edited/check_includes.sh"
+    catches check_includes.sh "a last row for $row that closes a circle" "$scratch/edited"
+done
 mkdir "$tree/core/service" "$tree/core/access"
 echo '#include "access/guard.h"' >"$tree/core/service/service.c"
 echo '#include "access/table.h"' >"$tree/core/access/guard.h"
