@@ -180,7 +180,7 @@ static int add_folder(struct pass *pass, size_t len)
         return refuse_key(pass, CTL_FAILED, len, "it is also the folder of other keys");
     buf_set(&pass->bytes, name);
     path = buf_to_text(&pass->bytes);
-    if (mkdirat(pass->swap->fresh, path, 0777) != 0 || !set_owner(pass, path))
+    if (!tree_make(pass->swap->fresh, path, 0777) || !set_owner(pass, path))
         return refuse_key(pass, exit_of_errno(errno), pass->path.len, strerror(errno));
     return list_path(pass, len + 1);
 }

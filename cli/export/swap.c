@@ -16,6 +16,7 @@
 #include "cli/export/tree.h"
 #include "cli/fields.h"
 #include "cli/files/stream.h"
+#include "cli/term/escape.h"
 #include "cli/term/term.h"
 
 /* The work directory has up to three entries.  This one is being written or removed, so it holds
@@ -57,17 +58,19 @@ static bool exists(int parent, const char *name)
 static bool has_only_exported_files(int directory, const char *path, struct buf *why_out)
 {
     struct manifest manifest;
-    struct buf obstacle = {0};
+    struct buf obstacle = {0}, shown = {0};
     bool is_good = tree_check(directory, &manifest, &obstacle);
     int error = errno;
 
+    escape_line(&shown, slice_of_buf(&obstacle));
     if (!is_good && error == EEXIST)
         buf_addf(why_out, "%s/%s is not from an export, and would be lost; move it elsewhere", path,
-                 buf_to_text(&obstacle));
+                 buf_to_text(&shown));
     else if (!is_good)
-        buf_addf(why_out, "cannot read %s/%s: %s", path, buf_to_text(&obstacle), strerror(error));
+        buf_addf(why_out, "cannot read %s/%s: %s", path, buf_to_text(&shown), strerror(error));
     manifest_fini(&manifest);
     buf_fini(&obstacle);
+    buf_fini(&shown);
     return is_good;
 }
 
@@ -201,7 +204,12 @@ int swap_confirm(struct swap *swap)
 
 int swap_take_back(struct swap *swap)
 {
-    if (is_unchecked_in_place(swap) && !restore(swap))
+    if (!is_unchecked_in_place(swap))
+        return say_error(CTL_FAILED,
+                         "the check has failed, and %s was removed or replaced meanwhile, so its "
+                         "old files do not come back",
+                         swap->path);
+    if (!restore(swap))
         return fail("bring back the old files of", swap->path);
     return swap_confirm(swap);
 }
@@ -269,7 +277,7 @@ static bool wait_for_lock(const struct swap *swap)
 /* An export removes the work directory before it unlocks it, which leaves `work` at -1. */
 static int try_lock(struct swap *swap)
 {
-    bool is_new = mkdirat(swap->parent, swap->work_name, S_IRWXU) == 0;
+    bool is_new = tree_make(swap->parent, swap->work_name, S_IRWXU);
     struct stat facts;
     int exit = CTL_OK;
 
@@ -290,19 +298,22 @@ static int try_lock(struct swap *swap)
     return exit;
 }
 
+static int take_back_killed(struct swap *swap)
+{
+    int exit = check_replaceable(swap);
+
+    if (exit != CTL_OK)
+        return exit;
+    say_warning("an export was killed during its check, so the old files of %s come back",
+                swap->path);
+    return swap_take_back(swap);
+}
+
 static int recover(struct swap *swap)
 {
     struct buf why = {0};
-    int exit = CTL_OK;
+    int exit = is_unchecked_in_place(swap) ? take_back_killed(swap) : swap_confirm(swap);
 
-    if (is_unchecked_in_place(swap)) {
-        exit = check_replaceable(swap);
-        if (exit == CTL_OK)
-            say_warning("an export was killed during its check, so the old files of %s come back",
-                        swap->path);
-    }
-    if (exit == CTL_OK)
-        exit = swap_take_back(swap);
     if (exit == CTL_OK && !empty_work(swap, &why))
         exit = say_error(CTL_FAILED, "%s", buf_to_text(&why));
     buf_fini(&why);
@@ -352,7 +363,7 @@ int swap_begin(struct swap *swap)
         exit = check_replaceable(swap);
     if (exit != CTL_OK)
         return exit;
-    if (mkdirat(swap->work, SCRATCH, S_IRWXU | S_IRWXG | S_IRWXO) == 0)
+    if (tree_make(swap->work, SCRATCH, S_IRWXU | S_IRWXG | S_IRWXO))
         swap->fresh = tree_open(swap->work, SCRATCH);
     if (swap->fresh < 0)
         return fail("write", swap->work_path);
@@ -368,7 +379,7 @@ int swap_begin(struct swap *swap)
  * place first. */
 static bool exchange_copy(const struct swap *swap)
 {
-    int copy = mkdirat(swap->work, SCRATCH, S_IRWXU) == 0 ? tree_open(swap->work, SCRATCH) : -1;
+    int copy = tree_make(swap->work, SCRATCH, S_IRWXU) ? tree_open(swap->work, SCRATCH) : -1;
     bool is_copied = copy >= 0 && permissions_copy(swap->present, copy) &&
                      renameat(swap->work, SCRATCH, swap->parent, swap->name) == 0;
 

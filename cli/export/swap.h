@@ -29,7 +29,7 @@ int swap_begin(struct swap *swap);
  * after swap_confirm. */
 int swap_install(struct swap *swap, bool needs_check);
 int swap_confirm(struct swap *swap);
-/* Takes back what is not confirmed.  Afterwards the swap can only be closed. */
+/* Takes back an install whose check has failed.  Afterwards the swap can only be closed. */
 int swap_take_back(struct swap *swap);
 /* Removes the work directory, and warns if it cannot.  It may be called again. */
 void swap_close(struct swap *swap);

@@ -3,6 +3,8 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -25,6 +27,27 @@ int tree_open(int parent, const char *name)
     return openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 }
 
+bool tree_make(int parent, const char *name, mode_t mode)
+{
+    mode_t mask = umask(0);
+    bool is_made;
+
+    umask(mask & ~(mode_t)S_IRWXU);
+    is_made = mkdirat(parent, name, mode) == 0;
+    umask(mask);
+    return is_made;
+}
+
+/* A bind mount may have the device of its parent.  Linux never renames ".", but first refuses to
+ * cross a mount. */
+static bool is_mount_point(int parent, const char *name)
+{
+    char inside[NAME_MAX + sizeof("/.")];
+
+    (void)snprintf(inside, sizeof(inside), "%s/.", name);
+    return renameat(parent, ".", parent, inside) != 0 && errno == EXDEV;
+}
+
 static bool walk_folder(struct walk *walk, int parent, const char *name);
 
 static bool walk_entry(struct walk *walk, int parent, const char *name)
@@ -37,7 +60,8 @@ static bool walk_entry(struct walk *walk, int parent, const char *name)
     if (S_ISDIR(facts.st_mode)) {
         buf_add_u8(&walk->path, '/');
         /* No export has made such a folder. */
-        if (facts.st_dev != walk->device || walk->depth > TREE_DEPTH_MAX) {
+        if (facts.st_dev != walk->device || is_mount_point(parent, name) ||
+            walk->depth > TREE_DEPTH_MAX) {
             errno = EEXIST;
             return false;
         }
@@ -145,10 +169,14 @@ bool tree_sync(int directory, uint64_t count)
            sync_entry(NULL, directory, ".", S_IFDIR);
 }
 
+/* A folder that the user has made read-only would otherwise stop all later exports. */
 static bool remove_entry(struct walk *walk, int parent, const char *name, mode_t mode)
 {
+    int flags = S_ISDIR(mode) ? AT_REMOVEDIR : 0;
+
     (void)walk;
-    return unlinkat(parent, name, S_ISDIR(mode) ? AT_REMOVEDIR : 0) == 0;
+    return unlinkat(parent, name, flags) == 0 ||
+           (errno == EACCES && fchmod(parent, S_IRWXU) == 0 && unlinkat(parent, name, flags) == 0);
 }
 
 bool tree_remove(int parent, const char *name)

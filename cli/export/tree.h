@@ -1,7 +1,9 @@
-/* Works on all that lies in an open directory.  No function follows a link or enters another file
- * system, so the directory's owner cannot redirect it.  Each returns false with errno. */
+/* Works on all that lies in an open directory.  No function follows a link or enters a mount, so
+ * the directory's owner cannot redirect it.  Each returns false with errno. */
 #ifndef CLI_EXPORT_TREE_H
 #define CLI_EXPORT_TREE_H
+
+#include <sys/types.h>
 
 #include "cli/files/manifest.h"
 
@@ -10,6 +12,8 @@ enum { TREE_DEPTH_MAX = 100 };
 
 /* Returns the descriptor, or -1. */
 int tree_open(int parent, const char *name);
+/* Makes a folder.  The umask does not apply to the owner, who must be able to fill and empty it. */
+bool tree_make(int parent, const char *name, mode_t mode);
 /* Checks that the directory is empty, or that its manifest lists all that it has.  Otherwise
  * `path_out` has the relative path of the obstacle, and errno is EEXIST if that is not listed. */
 bool tree_check(int directory, struct manifest *manifest_out, struct buf *path_out);

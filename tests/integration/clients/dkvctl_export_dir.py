@@ -76,6 +76,12 @@ def test_a_failed_check_brings_back_what_was_there(node):
     first.expect({})
 
 
+def test_a_directory_that_vanishes_during_the_check_is_not_called_restored(node):
+    e = changed(node)
+    errors = e.export("sh", "-c", f"rm -r {e.path}; exit 42", code=42, says="was removed or replaced").stderr
+    assert "as it was before" not in errors, errors
+
+
 def test_a_signal_during_the_check_brings_back_the_old_files(node):
     e = changed(node)
     with checking(e) as process:
@@ -115,9 +121,9 @@ def test_files_follow_the_umask_and_the_directory_keeps_its_mode(node):
 def test_a_file_of_the_user_is_never_deleted(node):
     e = Exported(node, OLD)
     e.path.mkdir()
-    for name in "a", ".dkv-export":
+    for name, shown in ("a", "a"), (".dkv-export", ".dkv-export"), ("a\nb", "a\\nb"):
         (e.path / name).write_text("1")
-        e.export(code=1, says=f"conf/{name} is not from an export")
+        e.export(code=1, says=f"conf/{shown} is not from an export")
         (e.path / name).unlink()
     e.export()
     e.set_keys(NEW)

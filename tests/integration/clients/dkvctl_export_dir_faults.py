@@ -78,6 +78,17 @@ def test_a_mount_point_is_refused_with_advice_that_works(node):
             equal((e.path / "in/a").read_bytes(), OLD[b"a"])
 
 
+def test_a_mount_in_the_directory_keeps_its_files(node):
+    e, mine = Exported(node, OLD), Path(tempfile.mkdtemp(dir=WORK))
+    e.export()
+    (mine / "b").write_text("mine")
+    e.set_keys(NEW)
+    with mounted(e.path / "gone", "--bind", mine):
+        e.export(code=1, says="conf/gone/ is not from an export")
+    equal((mine / "b").read_text(), "mine")
+    e.expect(OLD)
+
+
 def test_an_empty_directory_of_an_image_is_replaced(node):
     with mounted(tempfile.mkdtemp(dir=WORK), "-t", "tmpfs", "none") as disk:
         for name in "lower/conf", "upper", "work", "merged":
@@ -111,6 +122,18 @@ def test_the_acls_of_the_directory_stay(node):
         e.set_keys({"a": str(rights)})
         e.export()
         equal(acls(), before)
+
+
+def test_the_owner_is_not_locked_out_of_its_folders(node):
+    e, unprivileged = Exported(node, OLD), ["setpriv", "--bounding-set=-dac_override,-dac_read_search"]
+    for umask, mode in (0o177, 0o600), (0o277, 0o400), (0o222, 0o444):
+        e.set_keys(OLD | {b"a": str(umask)})
+        e.export("true", through=unprivileged, umask=umask)
+        equal((e.path / "gone/b").stat().st_mode & 0o777, mode)
+    (e.path / "gone").chmod(0o555)
+    e.set_keys(NEW)
+    e.export(through=unprivileged)
+    e.expect(NEW)
 
 
 def second_user_takes_turns_with_root(node):
