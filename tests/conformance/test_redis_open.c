@@ -110,6 +110,22 @@ static void a_process_that_only_reads_fences_nobody(void **state)
     store_shut(&second);
 }
 
+static void a_process_that_only_reads_gets_no_later_data(void **state)
+{
+    struct fixture *f = *state, second;
+
+    store_open(f);
+    assert_int_equal(put(f, 7, "k", "v"), DKV_OK);
+    second = *f;
+    second.store = NULL;
+    store_open(&second);
+    assert_int_equal(put(f, 8, "k", "w"), DKV_OK);
+    assert_int_equal(get(&second, "k", "w"), DKV_OK); /* It tells whose data that is. */
+    assert_int_equal(get(&second, "k", NULL), DKV_ELOST);
+    assert_int_equal(put(f, 9, "k", "x"), DKV_OK);
+    store_shut(&second);
+}
+
 static void address_database_prefix_and_user(void **state)
 {
     struct fixture *f = *state;
@@ -370,6 +386,7 @@ static int run(void)
         TEST(content_comes_back_or_is_begun_anew),
         TEST(an_older_process_is_fenced),
         TEST(a_process_that_only_reads_fences_nobody),
+        TEST(a_process_that_only_reads_gets_no_later_data),
         TEST(address_database_prefix_and_user),
         TEST(a_server_that_gets_another_address),
         TEST(a_planned_failover),

@@ -164,8 +164,7 @@ static int on_other_state(struct apply_call *call, struct dkv_slice meta)
         return status;
     (void)meta_read(meta, call->store->owner, &found);
     if (!store_had_written(call->store, found))
-        return store_fail(call->store, DKV_ELOST,
-                          "an earlier process has written to Redis since the store was opened");
+        return store_fail(call->store, DKV_ELOST, SHARED_TEXT);
     /* A batch of which we did not know whether it took effect did, and this one is another. */
     call->before = found;
     return found.index >= call->apply->index ? succeed(call, true) : send_batch(call);

@@ -104,6 +104,9 @@ int store_judge(struct redis_store *store, struct moment asked, struct dkv_slice
     default:
         return store_fail(store, DKV_ELOST, "somebody else has written over the data in Redis");
     }
+    /* The first read is spared, because the daemon learns from it whose data this is. */
+    if (!store_had_written(store, found) && found.index > asked.index && store->stats.reads > 1)
+        return store_fail(store, DKV_ELOST, SHARED_TEXT);
     if (found.epoch == asked.epoch && found.index >= asked.index)
         return DKV_OK;
     if (found.epoch > asked.epoch && is_own(store, found.epoch))

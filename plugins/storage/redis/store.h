@@ -17,7 +17,8 @@
  * content, or without any.  store_judge() is the only place that knows this.
  *
  * A process keeps the epoch that it has found until its first batch or restore, which fences all others.
- * So a node that the daemon refuses after reading the content has changed nothing. */
+ * So a node that the daemon refuses after reading the content has changed nothing.  Until then, a higher
+ * index is the work of an earlier process, and the store must be opened again. */
 #ifndef REDIS_STORE_H
 #define REDIS_STORE_H
 
