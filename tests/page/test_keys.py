@@ -414,7 +414,7 @@ def test_a_new_line_feed_after_one_line_is_asked_about(browser, cluster):
     browser.open_key(node, "host")
     browser.click("#edit")
     browser.replace("#editor", "db2" + Keys.ENTER)
-    browser.click("#save")
+    browser.type("#editor", Keys.CONTROL + Keys.ENTER)
     browser.expect("#dialog-cluster", "dkv")
     equal(node.get("host"), b"db1")
     browser.complete("ends in a line feed")

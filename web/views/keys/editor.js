@@ -200,7 +200,10 @@ export function editForm(start, entry, isNew, onEnd) {
 
   const element = h('form', { class: 'stack', onsubmit: submit }, fields, conflict, problem);
   fields.onkeydown = event => {
-    if (event.key === 'Enter' && (event.ctrlKey || event.metaKey)) element.requestSubmit();
+    if (event.key !== 'Enter' || !(event.ctrlKey || event.metaKey)) return;
+    // Otherwise the same key would press the first button of a question that opens now.
+    event.preventDefault();
+    element.requestSubmit();
   };
   name.setSelectionRange(name.value.length, name.value.length);
   return { element, hasUnsaved, isAllowed, focus: editor.focus };
