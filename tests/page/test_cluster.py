@@ -175,6 +175,11 @@ def test_a_page_stays_with_its_cluster(browser, _):
         browser.script("Object.defineProperty(document, 'hidden', { value: true, configurable: true })")
         prod.nodes[0].stop()
         with staging:
+            # A watch reconnects just after a poll, whose result must not count for it.
+            equal(browser.script("""const { now } = Date;
+                Date.now = () => 0;
+                return import('./lib/api.js').then(api => api.open('watch', { query: { prefix: '' } }))
+                    .then(() => 'opened', error => error.code).finally(() => { Date.now = now; })"""), "wrong_cluster")
             browser.click("#save")
             browser.expect("#edit-error", "began with the cluster “prod”, but its address now leads to “staging”")
             browser.script("delete document.hidden")

@@ -95,11 +95,11 @@ export async function node(options) {
 
 /**
  * A tunnel or a load balancer can lead to another cluster at any time.
- * @param {boolean} isChange @param {AbortSignal} [signal]
+ * @param {boolean} isStrict an earlier check does not count @param {AbortSignal} [signal]
  */
-async function checkCluster(isChange, signal) {
+async function checkCluster(isStrict, signal) {
   // A proxy may hide the route, and the request itself reports any other failure.
-  if (isChange || Date.now() - cluster.checkedAt > CHECK_VALID_MS)
+  if (isStrict || Date.now() - cluster.checkedAt > CHECK_VALID_MS)
     await node({ signal }).catch(() => {});
   requireFirstCluster();
 }
@@ -109,7 +109,8 @@ async function checkCluster(isChange, signal) {
  * @param {string} path without the first slash @param {ApiOptions} options
  */
 export async function open(path, options) {
-  if (!UNCHECKED_PATHS.includes(path)) await checkCluster(isWrite(options), options.signal);
+  if (!UNCHECKED_PATHS.includes(path))
+    await checkCluster(isWrite(options) || path === 'watch', options.signal);
   const { method, query = {}, body, signal } = options;
   const token = getToken();
   const search = Object.entries(query).filter(([, value]) => value !== undefined)
