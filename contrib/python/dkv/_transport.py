@@ -34,6 +34,8 @@ RETRY_SECONDS_MAX = 240
 FIRST_ATTEMPT_SECONDS_MAX = 5
 # Kubernetes can take over a minute to update the file of a secret.
 TOKEN_SECONDS_MAX = 90
+# If a proxy closes each connection and limits their rate, a check before each attempt would use that up.
+CHECK_VALID_SECONDS = 1
 
 
 class Kind(enum.Enum):
@@ -58,6 +60,7 @@ class Request:
     awaits_token: bool = False  # It is repeated after 401, which must be safe under another token.
     token: str = ""  # The last attempt was sent with it.
     may_have_applied: bool = False
+    checked_until: dict[Node, float] = field(default_factory=dict)
 
 
 @dataclass
@@ -209,6 +212,8 @@ class Transport:
 
     def check_cluster(self, node: Node, request: Request, connection: Any) -> bool:
         """Raises a Failure before the request is sent. Returns whether the result holds for the connection."""
+        if now() < request.checked_until.get(node, -math.inf):
+            return False
         try:
             reply = Reply(node, now(), *node.describe_itself(connection, authorization(request.token)))
         except (OSError, http.client.HTTPException) as error:
@@ -226,6 +231,8 @@ class Transport:
             raise failure
         if objection := self.cluster.objection(name_in(reply.body)):
             raise Failure(objection, False, code="wrong_cluster")
+        if reply.response.will_close and not is_undecided:
+            request.checked_until[node] = now() + CHECK_VALID_SECONDS
         return not is_undecided
 
     def time_for(self, node: Node, request: Request, is_slow: bool, limit: float, deadline: float) -> float:

@@ -231,6 +231,23 @@ def test_a_proxy_that_hides_the_name_refuses_only_who_insists():
     equal((through(relay).delete("hidden"), relay.cuts), (True, []))
 
 
+def test_the_check_does_not_use_up_the_rate_of_a_proxy_that_closes_each_connection():
+    relay, are_checks = Relay(node), [False]
+
+    def answer(data):
+        are_checks.append(data.startswith(b"GET /node "))
+        if are_checks[-1]:
+            return b"HTTP/1.0 200 OK\r\n\r\n" + node.ask("GET", "/node").body
+        if are_checks[-2]:
+            return b"HTTP/1.0 503 Service Unavailable\r\n\r\n"
+        return b"HTTP/1.0 404 Not Found\r\n\r\n" + node.ask("GET", "/kv/absent").body
+    relay.spares_check, relay.on_request = False, answer
+    limited = through(relay)
+    for _ in range(2):
+        first = len(are_checks)
+        equal((limited.get("absent"), are_checks[first]), (None, True))
+
+
 def test_a_port_with_tls_names_the_variables_to_set():
     with Cluster(1, tls=True) as secure, raises(dkv.Error, "DKVCTL_CACERT", code="https_needed"):
         dkv.Client(f"127.0.0.1:{secure.nodes[0].port}").get("any")
