@@ -134,10 +134,15 @@ static int publish(struct backup_saver *s, const char *temporary)
     int status =
         kv_backup_read_file(fs, temporary, 0, NULL, NULL, &s->is_cancelled, &info, &s->err);
 
-    if (status != DKV_OK)
+    if (status != DKV_OK && status != DKV_ENOENT)
         return DKV_EIO;
     (void)snprintf(path, sizeof(path), "%s/%s", s->folder.dir, s->name);
-    status = fs->ops->rename(fs, temporary, path);
+    if (status == DKV_OK)
+        status = fs->ops->rename(fs, temporary, path);
+    if (status == DKV_ENOENT)
+        return dkv_error_set(&s->err, DKV_EIO,
+                             "the unfinished file is gone; a purge of a cluster with the same "
+                             "names in this backup.dir removes it");
     if (status == DKV_OK)
         status = fs->ops->sync_dir(fs, s->folder.dir);
     if (status != DKV_OK || s->is_replaced_content)

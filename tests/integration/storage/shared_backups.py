@@ -1,9 +1,11 @@
 """Staging shares a backup directory and an archive with production, and has the same names."""
+import contextlib
 import glob
 import os
 import subprocess
 
 import dkvctl
+from mixed_cluster import log_of
 from nodes import WORK, Cluster, Tap, equal, tests_of, wait_for
 
 SHARED = (f"[backup]\ndir = {WORK}/backups\ninterval = 1h\n"
@@ -39,6 +41,21 @@ def test_the_question_of_a_restore_says_whether_the_tokens_will_open_the_cluster
     ctl(staging, "token", "create", "own", "allow read *")
     equal((warns(), warns("--with-tokens")), (False, True))
     assert "tokens were kept" in ctl(staging, "snapshot", "restore", "--yes", path)
+
+
+def test_a_backup_that_loses_its_unfinished_file_names_the_cause():
+    def is_named():
+        # The file lasts too briefly for a real purge to hit it.
+        for _ in range(2000):
+            for path in glob.glob(WORK + "/often/*.tmp"):
+                with contextlib.suppress(FileNotFoundError):
+                    os.remove(path)
+        return "purge of a cluster with the same names" in log_of(often.nodes[0])
+
+    with Cluster(1, conf=f"[backup]\ndir = {WORK}/often\ninterval = 1s\n") as often:
+        for key in "abcdefgh":
+            often.nodes[0].put(key, os.urandom(500_000))
+        wait_for(is_named)
 
 
 tap = Tap()
