@@ -154,8 +154,8 @@ const struct flag flags[FLAG_COUNT] = {
     [FLAG_TARGET] = {"target", TYPE_CHOICE, "machines|compose|kubernetes",
         "Write bundles, the files for Compose, or Secrets.", .fallback = "machines"},
     [FLAG_CLUSTER] = {"cluster", TYPE_TEXT, "NAME",
-        .help = "The cluster's name. The default is the last part of DIR, or dkv, which for "
-                "Compose is made unique. For Kubernetes it is the Helm release, by default dkv."},
+        .help = "The cluster's name. The default is the last part of DIR, or dkv, with a "
+                "suffix for Compose. For Kubernetes it is the Helm release, by default dkv."},
     [FLAG_NAMESPACE] = {"namespace", TYPE_TEXT, "NAME",
         .help = "The Helm release's namespace. Clients in other namespaces need it in the "
                 "certificates."},

@@ -13,8 +13,6 @@
 #include "conf/conf.h"
 #include "setup/bundle.h"
 
-#define DEFAULT_NAME "dkv"
-
 enum { FIRST_UNPRIVILEGED_PORT = 1024 };
 
 static int check_kubernetes_flags(const struct args *args)
@@ -76,35 +74,33 @@ static int check_archive(const json_t *archive)
     return exit;
 }
 
-/* Compose's volumes are named after the cluster, and all directories of a host share those names. */
-static struct path name_after_path(const struct directory *d)
+/* Docker names volumes for the whole host. The suffix is in the cluster's name, because older
+ * releases and a rebuilt directory derive the volumes from that alone. */
+static struct path with_suffix_of_path(const char *name, const char *path)
 {
-    char *cwd = getcwd(NULL, 0), *existing = realpath(d->path.text, NULL);
-    bool is_relative = d->path.text[0] != '/' && cwd != NULL;
-    struct path whole = path_format("%s/%s", is_relative ? cwd : "", d->path.text);
-    const char *last = existing != NULL ? strrchr(existing, '/') + 1 : DEFAULT_NAME;
+    char *cwd = getcwd(NULL, 0);
+    struct path whole = path_format("%s/%s", path[0] != '/' && cwd != NULL ? cwd : "", path);
     unsigned hash = XXH32(whole.text, strlen(whole.text), 0) >> 8;
-    struct path name = path_format("%s-%06x", last, hash);
 
-    if (topology_check_name(name.text, NULL) != DKV_OK)
-        name = path_format(DEFAULT_NAME "-%06x", hash);
-    free(existing);
     free(cwd);
-    return name;
+    return path_format("%.48s-%06x", name, hash);
 }
 
 static struct path cluster_name(const struct directory *d, const struct args *args)
 {
-    const char *slash = strrchr(d->path.text, '/'), *target = args->text[FLAG_TARGET];
-    const char *name = slash != NULL ? slash + 1 : d->path.text;
+    const char *target = args->text[FLAG_TARGET];
+    bool is_compose = strcmp(target, "compose") == 0;
+    char *cwd = is_compose && strcmp(d->path.text, ".") == 0 ? getcwd(NULL, 0) : NULL;
+    const struct path path = path_format("%s", cwd != NULL ? cwd : d->path.text);
+    const char *slash = strrchr(path.text, '/');
+    const char *name = slash != NULL ? slash + 1 : path.text;
 
+    free(cwd);
     if (args->has[FLAG_CLUSTER])
         return path_format("%s", args->text[FLAG_CLUSTER]);
     if (strcmp(target, "kubernetes") == 0 || topology_check_name(name, NULL) != DKV_OK)
-        name = DEFAULT_NAME;
-    if (strcmp(target, "compose") == 0 && strcmp(name, DEFAULT_NAME) == 0)
-        return name_after_path(d);
-    return path_format("%s", name);
+        name = "dkv";
+    return is_compose ? with_suffix_of_path(name, path.text) : path_format("%s", name);
 }
 
 static int add_node(struct directory *d, const char *operand)
@@ -322,8 +318,9 @@ static void say_what_is_named(const json_t *topology)
     const char *name = field_text(topology, "cluster");
 
     if (topology_is_for(topology, "compose"))
-        say("Its volumes are named dkv-%s-NODE. Each cluster on a Docker host needs its own "
-            "--cluster,\nports and name of the directory.",
+        say("Its volumes are named dkv-%s-NODE.\nEach cluster on a Docker host needs its own name "
+            "and ports. If two directories have the same\nname, \"up\" replaces the other's "
+            "containers.",
             name);
     else if (topology_is_for(topology, "kubernetes"))
         say("If its Secrets exist already, they are another cluster's: keep them, and repeat this "

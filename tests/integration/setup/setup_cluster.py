@@ -3,8 +3,8 @@
 # stages: gcc full:asan tsan
 # order: first
 import base64
-import json
 import itertools
+import json
 import os
 import re
 import shlex
@@ -316,7 +316,7 @@ def test_the_settings_of_the_statefulset_admit_clients_and_save_backups():
 
 def test_a_second_init_takes_no_volume_or_secret_of_the_first():
     volumes = []
-    for parent, flags in itertools.product(("a", "b"), ((), ("--dir=../dkv",), ("--dir=../my cluster",))):
+    for parent, flags in itertools.product(("a", "b"), ((), ("--dir=../shop",), ("--dir=../my cluster",))):
         os.makedirs(parent + "/deploy", exist_ok=True)
         run(DKVCTL, "init", "--target=compose", *flags, cwd=parent + "/deploy")
     for path in Path().glob("*/*/compose.yml"):
