@@ -289,8 +289,10 @@ static int check_renewable(const struct directory *d)
     bool can_extend;
 
     if (topology_rotation(d->topology) != ROTATION_NONE)
-        return say_error(CTL_CONDITION, "the CA is being rotated, which renews all certificates; "
-                                        "go on with \"dkvctl bundle rotate-ca\"");
+        return say_error(CTL_CONDITION,
+                         "the CA is being rotated, which renews all certificates; "
+                         "go on with \"%s\"",
+                         directory_bundle_command(d, "bundle rotate-ca").text);
     ca_find(&d->ca, field_text(topology_node(d->topology, 0), "name"), &first);
     can_extend =
         first.pair.certificate == NULL || x509_expires_before(first.pair.certificate, root);

@@ -177,8 +177,9 @@ static int run(struct ctl *ctl, directory_change_fn *change, bool needs_key)
     if (exit == CTL_OK && needs_key && d->ca.roots[0].key == NULL)
         exit = say_error(CTL_FAILED,
                          "cannot read the CA's key from %s; put it back, or make a new CA with "
-                         "\"dkvctl bundle rotate-ca\"",
-                         directory_path(d, "ca/ca.key").text);
+                         "\"%s\"",
+                         directory_path(d, "ca/ca.key").text,
+                         directory_bundle_command(d, "bundle rotate-ca").text);
     if (exit == CTL_OK)
         exit = run_as_target(ctl, d, change);
     directory_free(d);
@@ -314,9 +315,21 @@ void directory_warn_of_hosts(const struct directory *d)
         say_warning("several nodes are on %s; they fail together, and each needs a --root", shared);
 }
 
+/* A line from a terminal may be pasted in the directory of another cluster.  A script gets the path
+ * that it gave, because it may run dkvctl in a container, which has other absolute paths. */
+static struct path shell_path_in(const char *folder, const char *name)
+{
+    char *real = term_is_terminal(stdout) ? realpath(folder[0] != '\0' ? folder : ".", NULL) : NULL;
+    const char *base = real != NULL ? real : folder;
+    struct path path = path_format("%s%s%s", base, base[0] != '\0' ? "/" : "", name);
+
+    free(real);
+    return path_for_shell(path.text);
+}
+
 static struct path shell_path(const struct directory *d, const char *name)
 {
-    return path_for_shell(directory_path(d, name).text);
+    return shell_path_in(d->path.text, name);
 }
 
 static void print_machine(const struct directory *d, const json_t *node)
@@ -325,24 +338,31 @@ static void print_machine(const struct directory *d, const json_t *node)
     struct path bundle = shell_path(d, path_format("%s.bundle", name).text);
 
     if (address_is_local_text(host))
-        printf("  dkvd --setup %s --root %s\n", bundle.text, name);
+        printf("  dkvd --setup %s --root %s\n", bundle.text, shell_path_in("", name).text);
     else if (topology_shares_host(d->topology, node))
         printf("  ssh %s dkvd --setup - --root %s < %s\n", host, name, bundle.text);
     else
         printf("  ssh root@%s dkvd --setup - < %s\n", host, bundle.text);
 }
 
+struct path directory_bundle_command(const struct directory *d, const char *name)
+{
+    const char *values[FLAG_COUNT] = {[FLAG_DIR] = d->path.text};
+    char *line = target_command_with(values, name, NULL);
+    struct path command = path_format("%s", line);
+
+    free(line);
+    return command;
+}
+
 struct path directory_sync_command(const struct directory *d)
 {
     const char *name = field_text(d->topology, "cluster");
-    const char *values[FLAG_COUNT] = {[FLAG_DIR] = d->path.text};
-    char *sync = target_command_with(values, "bundle sync", WORDS("-"));
-    struct path pipeline = path_format(
-        "kubectl%s get secret %s-tls %s-token %s-archive --ignore-not-found -o json | %s",
-        kubernetes_namespace_flag(d->topology).text, name, name, name, sync);
 
-    free(sync);
-    return pipeline;
+    return path_format(
+        "kubectl%s get secret %s-tls %s-token %s-archive --ignore-not-found -o json | %s -",
+        kubernetes_namespace_flag(d->topology).text, name, name, name,
+        directory_bundle_command(d, "bundle sync").text);
 }
 
 void directory_print_install(const struct directory *d, const char *node, bool is_running)
@@ -374,19 +394,31 @@ void directory_print_install(const struct directory *d, const char *node, bool i
     }
 }
 
+/* It repeats the file's endpoints, or DKVCTL_ENDPOINTS could select a cluster of the same name. */
+static char *admin_command(const struct directory *d, const char *name, const char *const *words)
+{
+    const struct path path = directory_path(d, DIRECTORY_ADMIN);
+    const char *values[FLAG_COUNT] = {
+        [FLAG_CONFIG] = path.text, [FLAG_EXPECTED_CLUSTER] = field_text(d->topology, "cluster")};
+    struct config config = {0};
+    char *command;
+
+    if (config_load(&config, path.text))
+        values[FLAG_ENDPOINTS] = config.values[FLAG_ENDPOINTS];
+    command = target_command_with(values, name, words);
+    config_fini(&config);
+    return command;
+}
+
 char *directory_command(const struct directory *d, const char *name, const char *const *words)
 {
     const char *cluster = field_text(d->topology, "cluster");
-    const struct path config = directory_path(d, DIRECTORY_ADMIN);
     const char *values[FLAG_COUNT] = {0};
     struct buf line = {0};
     char *command;
 
-    if (!topology_is_for(d->topology, "kubernetes")) {
-        values[FLAG_CONFIG] = config.text;
-        values[FLAG_EXPECTED_CLUSTER] = cluster;
-        return target_command_with(values, name, words);
-    }
+    if (!topology_is_for(d->topology, "kubernetes"))
+        return admin_command(d, name, words);
     /* The pod selects the cluster, and its dkvctl may be too old for --cluster. */
     command = target_command_with(values, name, words);
     buf_addf(&line, "kubectl%s exec -it %s-0 -- %s", kubernetes_namespace_flag(d->topology).text,

@@ -77,6 +77,8 @@ int directory_publish(struct directory *d);
 void directory_warn_of_hosts(const struct directory *d);
 /* Prints the commands that bring a node's files into use, or those of all nodes for NULL. */
 void directory_print_install(const struct directory *d, const char *node, bool is_running);
+/* The command line of a command such as "bundle renew" for this directory. */
+struct path directory_bundle_command(const struct directory *d, const char *name);
 /* The pipeline that takes the Secrets of a release into its directory. */
 struct path directory_sync_command(const struct directory *d);
 /* Gives a dkvctl command that asks this cluster, as target_command does; or prints it. */

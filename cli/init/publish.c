@@ -185,9 +185,9 @@ int directory_publish_with(struct directory *d, const struct bundle *secrets)
         return exit;
     if (!x509_lasts(d->ca.roots[0].certificate, (int)field_u64(d->topology, "days")) ||
         !x509_lasts(d->ca.roots[0].certificate, DIRECTORY_CA_WARNING_DAYS))
-        say_warning("the CA expires on %s, and all certificates with it; \"dkvctl bundle "
-                    "rotate-ca\" makes a new one",
-                    x509_last_day(d->ca.roots[0].certificate).text);
+        say_warning("the CA expires on %s, and all certificates with it; \"%s\" makes a new one",
+                    x509_last_day(d->ca.roots[0].certificate).text,
+                    directory_bundle_command(d, "bundle rotate-ca").text);
     raise_serial(d->topology);
     directory_stage_secrets(d, secrets);
     if (topology_is_for(d->topology, "kubernetes"))

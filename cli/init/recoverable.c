@@ -112,30 +112,40 @@ static bool lacks_keys_of_directory(const struct directory *d, const struct bund
 
 /* `used` has the fingerprints of the archive's writer, and `trust` the leader's certificates.  NULL if
  * nothing is wrong. */
-static const char *find_obstacle(const struct directory *d, const struct bundle *bundle,
-                                 const json_t *used, const json_t *trust)
+/* Its `text` is NULL if there is none.  The command and the `rest` follow it in a warning. */
+struct obstacle {
+    const char *text, *command, *rest;
+};
+
+static struct obstacle find_obstacle(const struct directory *d, const struct bundle *bundle,
+                                     const json_t *used, const json_t *trust)
 {
     struct archive_fingerprints own = fingerprints_of(bundle);
     bool has_settings = bundle->files[BUNDLE_CONF] != NULL;
 
     if (has_retired_ca(bundle, trust))
-        return "it has a retired CA. Rebuild the directory, as docs/certificates.md says";
+        return (struct obstacle){
+            .text = "it has a retired CA. Rebuild the directory, as docs/certificates.md says"};
     if (has_settings &&
         (own.keys_count == 0 || (used != NULL && !field_is(used, "location", own.location))))
-        return "it lacks the archive's URL or endpoint. Run \"dkvctl bundle renew\" with --archive";
+        return (struct obstacle){"it lacks the archive's URL or endpoint. Run", "bundle renew",
+                                 " with --archive"};
     if (field_exists(d->topology, "archive") && lacks_keys_of_directory(d, bundle))
-        return "it lacks a key of " DIRECTORY_ARCHIVE_KEY ". Run \"dkvctl bundle renew\"";
+        return (struct obstacle){"it lacks a key of " DIRECTORY_ARCHIVE_KEY ". Run", "bundle renew",
+                                 ""};
     if (has_invalid_certificate(bundle, trust))
-        return "its certificate has expired or was revoked. Run \"dkvctl bundle renew\"";
+        return (struct obstacle){"its certificate has expired or was revoked. Run", "bundle renew",
+                                 ""};
     if (used == NULL)
-        return "a leader before 0.6 does not tell which keys it has. Upgrade it";
+        return (struct obstacle){
+            .text = "a leader before 0.6 does not tell which keys it has. Upgrade it"};
     if (!has_keys(&own, json_object_get(used, "keys")))
-        return "it lacks a key that the nodes have. Run \"dkvctl bundle sync\"";
+        return (struct obstacle){"it lacks a key that the nodes have. Run", "bundle sync", ""};
     if ((has_settings || own.credentials[0] != '\0') && field_exists(used, "credentials") &&
         !field_is(used, "credentials", own.credentials))
-        return "the nodes have other credentials. Install it, or give theirs to \"dkvctl bundle "
-               "renew --archive-credentials\"";
-    return NULL;
+        return (struct obstacle){"the nodes have other credentials. Install it, or give theirs to",
+                                 "bundle renew", " with --archive-credentials"};
+    return (struct obstacle){0};
 }
 
 static const json_t *find_leader(const json_t *report)
@@ -147,23 +157,27 @@ static bool warn_of_node(const struct directory *d, const char *node, const json
                          json_t *report)
 {
     const json_t *used = json_object_get(json_object_get(report, "archive"), "fingerprints");
+    struct obstacle obstacle = {"it is missing or corrupted. Run", "bundle renew", ""};
+    struct path text, step = {0};
     struct bundle bundle;
-    const char *obstacle = directory_read_published(d, node, &bundle)
-                               ? find_obstacle(d, &bundle, used, trust)
-                               : "it is missing or corrupted. Run \"dkvctl bundle renew\"";
-    struct path text;
 
+    if (directory_read_published(d, node, &bundle))
+        obstacle = find_obstacle(d, &bundle, used, trust);
     bundle_fini(&bundle);
     /* The node that has answered may be as outdated as the directory. */
-    if (obstacle == NULL && find_leader(report) != NULL &&
+    if (obstacle.text == NULL && find_leader(report) != NULL &&
         !field_exists(find_leader(report), "endpoint"))
-        obstacle = "the leader has not told which keys it has. If it refuses the token, run "
-                   "\"dkvctl bundle sync\" with its files";
-    if (obstacle == NULL)
+        obstacle = (struct obstacle){
+            "the leader has not told which keys it has. If it refuses the token, run",
+            "bundle sync", " with its files"};
+    if (obstacle.text == NULL)
         return false;
+    if (obstacle.command != NULL)
+        step = path_format(" \"%s\"%s", directory_bundle_command(d, obstacle.command).text,
+                           obstacle.rest);
     text = directory_path(d, directory_bundle_name(d, node).text);
-    text = path_format("%s may not recover the archive: %s.", path_for_shell(text.text).text,
-                       obstacle);
+    text = path_format("%s may not recover the archive: %s%s.", path_for_shell(text.text).text,
+                       obstacle.text, step.text);
     text_make_utf8(text.text);
     json_array_append_new(json_object_get(report, "warnings"), json_string(text.text));
     return true;

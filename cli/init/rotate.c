@@ -28,15 +28,6 @@ static void warn_of_restarts(const struct directory *d)
     buf_fini(&names);
 }
 
-static void print_repetition(const struct directory *d)
-{
-    const char *values[FLAG_COUNT] = {[FLAG_DIR] = d->path.text};
-    char *command = target_command_with(values, "bundle rotate-ca", NULL);
-
-    printf("Then run \"%s\" again.\n", command);
-    free(command);
-}
-
 static void print_step(const struct ctl *ctl, const struct directory *d)
 {
     struct path path = path_for_shell(d->path.text);
@@ -72,7 +63,7 @@ static void print_step(const struct ctl *ctl, const struct directory *d)
     }
     if (step != ROTATION_CLIENTS)
         directory_print_install(d, NULL, true);
-    print_repetition(d);
+    printf("Then run \"%s\" again.\n", directory_bundle_command(d, "bundle rotate-ca").text);
 }
 
 static bool lacks_new_ca(const struct directory *d)

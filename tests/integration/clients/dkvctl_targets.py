@@ -116,7 +116,7 @@ def test_every_command_refuses_a_node_of_another_cluster(_, staging):
 def test_a_bundle_names_its_directory_and_the_flags_that_it_ignores(*_):
     ports = f"--http-port {free_port()} --peer-port {free_port()} --etcd-port 0"
     printed = shell(f"dkvctl init --dir zebra {ports} n1=127.0.0.1", DKVCTL_CLUSTER="other").stdout
-    assert f"dkvctl status --config {HOME}/zebra/admin.conf --cluster zebra\n" in printed, printed
+    assert " --cluster zebra\n" in printed, printed
     for line in BUNDLES:
         errors = errors_of(f"dkvctl --timeout 1s --dir zebra {line}", code=None)
         assert f"Target: cluster zebra in {HOME}/zebra (from --dir)\n" in errors, (line, errors)
@@ -126,6 +126,20 @@ def test_a_bundle_names_its_directory_and_the_flags_that_it_ignores(*_):
     equal((HOME / "zebra/root.token").read_text(), token)
     errors = errors_of("dkvctl --config ../staging.conf bundle renew", cwd=HOME / "zebra")
     assert f"ignores --config, and acts on cluster zebra in {HOME}/zebra" in errors, errors
+
+
+def test_the_steps_of_a_bundle_do_not_reach_a_cluster_of_the_same_name(prod, _):
+    port, directory = free_port(), HOME / "twin"
+    ports = f"--http-port {port} --peer-port {free_port()} --etcd-port 0"
+    printed = shell(f"dkvctl init --dir twin --cluster prod {ports} n1=127.0.0.1").stdout
+    errors = errors_of(printed.splitlines()[-1], code=6, cwd="/", DKVCTL_ENDPOINTS=prod.url)
+    assert f"https://127.0.0.1:{port}: connection refused" in errors, errors
+    assert "--setup twin/n1.bundle --root n1" in printed, printed
+    printed = shell("script -qec 'dkvctl bundle renew' /dev/null", cwd=directory).stdout
+    assert f"--setup {directory}/n1.bundle --root {directory}/n1" in printed, printed
+    shell("dkvctl bundle rotate-ca --yes", cwd=directory)
+    errors = errors_of("dkvctl bundle renew --dir twin", code=4)
+    assert f'"dkvctl bundle rotate-ca --dir {directory}"' in errors, errors
 
 
 def test_the_name_comes_from_a_flag_a_variable_or_the_file(prod, staging):

@@ -231,7 +231,7 @@ def test_an_archive_of_conf_d_moves_into_the_bundles():
     assert "lacks the archive's URL" in status_text()
     bundle("renew", flag)
     install("n1")
-    assert "bundle sync" in status_text()
+    assert f'"dkvctl bundle sync --dir {Path("prod").resolve()}"' in status_text()
     bundle("sync", *records("n1"))
     assert "may not recover" not in status_text()
     lose_machines("n1")
