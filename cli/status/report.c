@@ -356,24 +356,40 @@ static bool is_foreign(const struct facts *facts, const json_t *node)
     return !report_is_empty_node(node) && !is_same_cluster(node, facts->newest);
 }
 
+static bool have_all_answered(const struct facts *facts, const json_t *rows)
+{
+    FOR_EACH_JSON (row, rows) {
+        if (!field_exists(row, "endpoint"))
+            return false;
+    }
+    return facts->cluster != NULL;
+}
+
+/* A node that refuses what every member accepts is none of them.  A joiner would answer 503. */
+static bool is_foreign_failure(const struct facts *facts, const json_t *rows, const json_t *failure)
+{
+    return field_is_true(failure, "is_foreign") ||
+           (field_u64(failure, "exit") == CTL_DENIED && have_all_answered(facts, rows));
+}
+
 /* A member's own address does not count, because from here it may lead to any node. */
-static const char *find_foreign_endpoint(const struct facts *facts)
+static const char *find_foreign_endpoint(const struct facts *facts, const json_t *rows)
 {
     FOR_EACH_JSON (node, json_object_get(facts->survey, "nodes")) {
         if (survey_lists(facts->survey, node) && is_foreign(facts, node))
             return field_text(node, "endpoint");
     }
     FOR_EACH_JSON (failure, json_object_get(facts->survey, "failures")) {
-        if (survey_lists(facts->survey, failure) && field_is_true(failure, "is_foreign"))
+        if (survey_lists(facts->survey, failure) && is_foreign_failure(facts, rows, failure))
             return field_text(failure, "endpoint");
     }
     return NULL;
 }
 
 /* The report may be of the wrong one of the two clusters, so its verdict says nothing of the other. */
-static void add_foreign_endpoint(json_t *report, const struct facts *facts)
+static void add_foreign_endpoint(json_t *report, const struct facts *facts, const json_t *rows)
 {
-    const char *endpoint = find_foreign_endpoint(facts);
+    const char *endpoint = find_foreign_endpoint(facts, rows);
 
     if (endpoint == NULL)
         return;
@@ -421,7 +437,7 @@ json_t *report_make(const json_t *survey)
     rows = describe_members(&facts);
     copy(report, "cluster", facts.newest, "cluster_name");
     add_health(report, &facts, rows);
-    add_foreign_endpoint(report, &facts);
+    add_foreign_endpoint(report, &facts, rows);
     copy(report, "leader", facts.cluster, "leader");
     copy(report, "term", facts.cluster != NULL ? facts.cluster : facts.newest, "term");
     copy(report, "leader_for_s", field_find_named(facts.nodes, facts.leader), "leader_for_s");

@@ -214,6 +214,13 @@ def test_status_is_not_healthy_for_two_clusters(prod, _):
                 assert report["health"] == "degraded" and "two clusters" in report["summary"], report
 
 
+def test_status_is_not_healthy_if_only_a_stray_node_refuses_the_token(prod, _):
+    with Cluster(1, conf="[cluster]\nname = prod\n", tokens=True) as stray:
+        report = json.loads(shell(f"dkvctl status -o json --endpoints {prod.url},{stray.nodes[0].url}", code=5).stdout)
+        assert report["health"] == "degraded" and "two clusters" in report["summary"], report
+    shell(f"dkvctl status --endpoints {prod.url},{stray.nodes[0].url}")
+
+
 def test_a_variable_does_not_overrule_a_typed_file_in_silence(prod, staging):
     errors = errors_of("dkvctl --config staging.conf count", DKVCTL_ENDPOINTS=prod.url)
     assert f"overrules --config staging.conf, so this command goes to the cluster at {prod.url}" in errors, errors
