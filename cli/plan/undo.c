@@ -8,10 +8,11 @@ enum {
     MEMORY_BYTES_MIN = 48 << 10
 };
 
-/* It is 0 if the history is only in memory, or if the node does not say. */
+/* It is 0 if the history is only in memory, or if the node does not say.  It asks only once,
+ * because a proxy may hide the route with a 5xx. */
 static uint64_t read_disk_limit(struct ctl *ctl)
 {
-    struct call call = {0};
+    struct call call = {.only = &ctl->client.endpoints[ctl->client.current]};
     uint64_t bytes;
 
     call_path(&call, "/node", slice_of(""));

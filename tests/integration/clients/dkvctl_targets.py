@@ -269,6 +269,9 @@ def test_a_proxy_that_hides_the_name_refuses_only_a_client_that_insists(prod, _)
             prod.put("hidden", "v")
             errors = errors_of(f"dkvctl --endpoints {url} del --yes --prefix hidden")
             assert f"Target: the cluster at {url} (from --endpoints)" in errors and "--cluster" not in errors, errors
+        proxy.status = 502
+        errors = errors_of(f"dkvctl --endpoints {url} --debug apply --yes --prefix proxied/ a.env")
+        assert errors.count(f"{url}/node") <= 2, errors
         for proxy.status in 200, 404:
             errors = errors_of(f"dkvctl --endpoints {url} --cluster prod put hidden v", code=6)
             assert "gives no name" in errors, errors
