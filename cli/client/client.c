@@ -147,7 +147,8 @@ static bool schedule_retry(struct client *client, struct call *call, uint64_t no
 {
     struct attempts *attempts = call->attempts;
     bool has_answered = call->verdict.exit != CTL_UNREACHABLE;
-    bool is_patient = call->is_patient || client->is_patient;
+    bool is_patient =
+        call->is_patient || (client->is_patient && !cluster_has_refused_all(client, attempts));
     size_t round = ++attempts->count / client->count;
     uint64_t pause_us = 0, needed_us = 0;
 

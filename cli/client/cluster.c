@@ -93,6 +93,15 @@ bool cluster_judge_check(struct client *client, struct call *call)
     return true;
 }
 
+bool cluster_has_refused_all(const struct client *client, const struct attempts *attempts)
+{
+    for (size_t i = 0; i < client->count; i++) {
+        if (strcmp(attempts->failures[i].code, WRONG_CLUSTER) != 0)
+            return false;
+    }
+    return true;
+}
+
 static void warn_of_refused_nodes(struct client *client, const struct attempts *attempts)
 {
     for (size_t i = 0; i < client->count; i++) {

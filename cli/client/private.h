@@ -40,6 +40,8 @@ static inline bool attempts_send_key(const struct attempts *attempts)
 bool cluster_needs_check(const struct client *client, const struct call *call);
 /* Whether the request may follow the check that has ended.  If not, call->verdict says why. */
 bool cluster_judge_check(struct client *client, struct call *call);
+/* Whether each endpoint has answered for another cluster. */
+bool cluster_has_refused_all(const struct client *client, const struct attempts *attempts);
 /* Takes note of an attempt that has ended. */
 void cluster_note_attempt(struct client *client, const struct call *call);
 

@@ -105,12 +105,12 @@ def test_every_command_refuses_a_node_of_another_cluster(_, staging):
     for line in CHANGES + QUESTIONS + OTHERS:
         if line.startswith("auth login"):
             continue
-        timeout = "--timeout 1s" if line.startswith("run") else ""
-        result = shell(f"dkvctl --config staging.conf --cluster prod --yes --debug {timeout} " + line.format(**values),
+        result = shell("dkvctl --config staging.conf --cluster prod --yes --debug " + line.format(**values),
                        code=6, stdin="password")
-        requests = set(re.findall(r"^curl .* (\S+)$", result.stderr, re.M))
-        equal(requests, {staging.url + "/node"}, line)
-        assert timeout or "cluster staging, but this command is for the cluster prod" in result.stdout + result.stderr
+        requests = re.findall(r"^curl .* (\S+)$", result.stderr, re.M)
+        equal(set(requests), {staging.url + "/node"}, line)
+        assert len(requests) <= 2, (line, requests)
+        assert "cluster staging, but this command is for the cluster prod" in result.stdout + result.stderr
 
 
 def test_a_bundle_names_its_directory_and_the_flags_that_it_ignores(*_):
