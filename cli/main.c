@@ -65,7 +65,10 @@ static int open_client(struct ctl *ctl)
     /* The probes need no token, but the name of the cluster does. */
     if (args->command->run == run_health && !args->has[FLAG_EXPECTED_CLUSTER])
         return CTL_OK;
-    return client_login(&ctl->client);
+    exit = client_login(&ctl->client);
+    if (exit == CTL_OK)
+        target_warn_of_lock(ctl);
+    return exit;
 }
 
 static int dispatch(struct ctl *ctl, const char *const *words, size_t count)

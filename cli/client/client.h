@@ -21,7 +21,7 @@ enum repeat {
     REPEAT_NEVER
 };
 
-enum { CALL_TEXT_SIZE = 640, LEASE_ID_SIZE = 17, CLUSTER_NAME_SIZE = 64 };
+enum { CALL_TEXT_SIZE = 640, LEASE_ID_SIZE = 17, CLUSTER_NAME_SIZE = 64, IDENTITY_SIZE = 33 };
 
 /* The code of the verdict on a node that has another cluster.name. */
 #define WRONG_CLUSTER "wrong_cluster"
@@ -79,6 +79,7 @@ struct call {
 /* The cluster that a client has reached. */
 struct cluster {
     char name[CLUSTER_NAME_SIZE]; /* of --cluster, or of the first node that was asked; or empty */
+    char identity[IDENTITY_SIZE]; /* of the last node that was asked, or empty */
     struct endpoint endpoint;     /* the last that has answered, or empty */
     bool is_checked;              /* that endpoint need not be asked for the name again */
     bool is_kept;                 /* see client_keep_cluster */
@@ -116,6 +117,8 @@ void client_close(struct client *client);
 void client_keep_cluster(struct client *client);
 /* The same, but it asks at once.  Only with --cluster can it fail, and it has then said why. */
 int client_identify_cluster(struct client *client);
+/* The same, but it leaves a failure for the next call to report. */
+void client_try_identify_cluster(struct client *client);
 
 void client_start(struct client *client, struct call *call);
 /* Runs the calls until one has ended, and returns it.  NULL at `until_us` of clock_now_us(), or

@@ -89,6 +89,8 @@ bool cluster_judge_check(struct client *client, struct call *call)
     if (call->only == NULL) {
         client->cluster.endpoint = *call->endpoint;
         client->cluster.is_checked = true;
+        (void)snprintf(client->cluster.identity, sizeof(client->cluster.identity), "%s",
+                       field_text(call->json, "identity"));
     }
     return true;
 }
@@ -136,6 +138,15 @@ void cluster_note_attempt(struct client *client, const struct call *call)
 void client_keep_cluster(struct client *client)
 {
     client->cluster.is_kept = true;
+}
+
+void client_try_identify_cluster(struct client *client)
+{
+    struct call call = {0};
+
+    client_keep_cluster(client);
+    (void)client_try(client, &call);
+    call_fini(&call);
 }
 
 int client_identify_cluster(struct client *client)

@@ -9,6 +9,7 @@
 
 #define LOCK_CLUSTER   "DKVCTL_LOCK_CLUSTER"
 #define LOCK_ENDPOINTS "DKVCTL_LOCK_ENDPOINTS"
+#define LOCK_IDENTITY  "DKVCTL_LOCK_IDENTITY"
 
 /* --- the description --- */
 
@@ -177,17 +178,23 @@ static bool lists_any_endpoint(const char *list, const struct client *client)
     return false;
 }
 
-/* It compares addresses, because a put must not wait for a round trip. */
-static void warn_of_lock(const struct ctl *ctl, const char *target)
+/* A shared address spares a put the round trip.  Names would not do, since many are the default. */
+void target_warn_of_lock(struct ctl *ctl)
 {
     const char *endpoints = getenv(LOCK_ENDPOINTS), *name = getenv(LOCK_CLUSTER);
-    const char *expected = ctl->args.text[FLAG_EXPECTED_CLUSTER];
+    const char *identity = ctl->client.cluster.identity;
+    struct buf target = {0};
 
-    if (endpoints == NULL || name == NULL || lists_any_endpoint(endpoints, &ctl->client) ||
-        (expected != NULL && strcmp(expected, name) == 0))
+    if (endpoints == NULL || name == NULL || lists_any_endpoint(endpoints, &ctl->client))
         return;
-    say_warning("this command goes to %s, but runs under a lock of %s%s at %s", target,
-                name[0] != '\0' ? "cluster " : "the cluster", name, endpoints);
+    client_try_identify_cluster(&ctl->client);
+    if (identity[0] != '\0' && text_is(getenv(LOCK_IDENTITY), identity))
+        return;
+    target_describe(&target, ctl);
+    say_warning("this command goes to %s, but runs under a lock of %s%s at %s",
+                buf_to_text(&target), name[0] != '\0' ? "cluster " : "the cluster", name,
+                endpoints);
+    buf_fini(&target);
 }
 
 static void warn_of_overruled_file(const struct args *args, const char *target)
@@ -215,7 +222,6 @@ void target_warn(const struct ctl *ctl)
         warn_of_ignored_flag(&ctl->args, FLAG_ENDPOINTS, buf_to_text(&target));
     } else {
         warn_of_overruled_file(&ctl->args, buf_to_text(&target));
-        warn_of_lock(ctl, buf_to_text(&target));
     }
     buf_fini(&target);
 }
@@ -227,7 +233,8 @@ bool target_export_lock(const struct ctl *ctl)
 
     add_endpoints(&endpoints, &ctl->client);
     is_set = setenv(LOCK_ENDPOINTS, buf_to_text(&endpoints), 1) == 0 &&
-             setenv(LOCK_CLUSTER, ctl->client.cluster.name, 1) == 0;
+             setenv(LOCK_CLUSTER, ctl->client.cluster.name, 1) == 0 &&
+             setenv(LOCK_IDENTITY, ctl->client.cluster.identity, 1) == 0;
     buf_fini(&endpoints);
     return is_set;
 }

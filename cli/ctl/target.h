@@ -17,15 +17,18 @@ void target_show(struct ctl *ctl);
 int target_confirm(struct ctl *ctl, const char *format, ...) DKV_PRINTF(2, 3);
 
 /* Gives a command line that reaches the target from any shell and directory, or is refused.  It has
- * no secret.  `name` is that of a command.  Its `words`, if there are any, end with NULL, and are quoted here. */
+ * no secret.  `name` is that of a command.  Its `words`, if there are any, end with NULL, and are
+ * quoted here. */
 char *target_command(const struct ctl *ctl, const char *name, const char *const *words);
 /* The same with the values of the flags that select the cluster, where NULL leaves a flag out. */
 char *target_command_with(const char *const values[FLAG_COUNT], const char *name,
                           const char *const *words);
 
-/* Warns if the command goes elsewhere than a typed --config or an enclosing lock suggests. */
+/* Warns if the command goes elsewhere than a typed --config suggests. */
 void target_warn(const struct ctl *ctl);
-/* Leaves in the environment what target_warn needs in the command of a lock.  False with errno. */
+/* Warns if it runs under the lock of another cluster.  It may ask a node, so it follows the login. */
+void target_warn_of_lock(struct ctl *ctl);
+/* Leaves in the environment what that needs in the command of a lock.  False with errno. */
 bool target_export_lock(const struct ctl *ctl);
 
 #endif

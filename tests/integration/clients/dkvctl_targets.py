@@ -231,12 +231,15 @@ def test_a_variable_does_not_overrule_a_typed_file_in_silence(prod, staging):
 
 def test_a_command_under_the_lock_of_another_cluster_says_so(prod, staging):
     errors = errors_of("dkvctl --config staging.conf lock job -- dkvctl put schema 2")
-    assert f"goes to the cluster at {prod.url}" in errors and f"lock of cluster staging at {staging.url}" in errors
+    assert f"goes to cluster prod at {prod.url}" in errors and f"lock of cluster staging at {staging.url}" in errors
     equal(prod.get("schema"), b"2")
     register = "dkvctl lock job -- sh -c 'dkvctl put --lease $DKVCTL_LEASE k v'"
     equal(errors_of(register, DKVCTL_CONFIG="staging.conf"), "")
-    alias = f"--endpoints localhost:{prod.port} --cluster prod"
-    equal(errors_of(f"dkvctl lock job -- dkvctl {alias} count"), "")
+    equal(errors_of(f"dkvctl lock job -- dkvctl --endpoints localhost:{prod.port} count"), "")
+    equal(errors_of("dkvctl lock job -- dkvctl --debug put k v").count("curl "), 1)
+    with Cluster(1, conf="[cluster]\nname = prod\n") as twin:
+        errors = errors_of(f"dkvctl lock job -- dkvctl --endpoints {twin.nodes[0].url} --cluster prod count")
+        assert f"lock of cluster prod at {prod.url}" in errors, errors
 
 
 class HidesNode(http.server.BaseHTTPRequestHandler):
