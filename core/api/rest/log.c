@@ -32,6 +32,14 @@ static bool has_switch(struct dkv_slice query, const char *name)
     return http_query_find(query, name, &value) && http_query_is(value, "1");
 }
 
+/* Other routes than these may ignore the switches, and send values all the same. */
+static bool omits_values(const struct http_request *request, const struct route *route)
+{
+    return request->method == HTTP_HEAD ||
+           ((route->keys == KEYS_IN_PATH || route->keys == KEYS_IN_QUERY) &&
+            (has_switch(request->query, "keys") || has_switch(request->query, "count")));
+}
+
 static void add_keys_of_query(struct http_request *request, enum access_use use)
 {
     struct dkv_slice query = request->query, value;
@@ -41,9 +49,6 @@ static void add_keys_of_query(struct http_request *request, enum access_use use)
         keys = (struct kv_range){.kind = KV_RANGE_KEY, .key = value};
     else if (http_query_find(query, "prefix", &value))
         keys.key = value;
-    if (use == ACCESS_USE_READ && (has_switch(query, "keys") || has_switch(query, "count")) &&
-        !has_switch(query, "previous"))
-        use = ACCESS_USE_LIST;
     add_encoded(request, use, keys, http_query_decode);
 }
 
@@ -56,7 +61,7 @@ static void add_keys(struct http_request *request, const struct route *route)
 {
     struct dkv_slice rest = after(request->path, strlen(route->path));
     const char *slash = memchr(rest.data, '/', rest.len);
-    enum access_use use = request->method == HTTP_HEAD ? ACCESS_USE_LIST : ACCESS_USE_READ;
+    enum access_use use = omits_values(request, route) ? ACCESS_USE_LIST : ACCESS_USE_READ;
 
     if ((route->writes >> request->method & 1) != 0)
         use = ACCESS_USE_WRITE;
