@@ -150,7 +150,8 @@ static void add_fields(struct log_line *line, const void *ctx)
 
 void access_log_write(struct access_entry **entry, const struct access_result *result)
 {
-    dkv_assert(access_log_has_client(*entry));
+    if (!access_log_has_client(*entry))
+        access_log_set_client(entry, (struct service_client){"unknown", ""});
     (*entry)->result = result;
     log_request(add_fields, *entry);
     access_log_discard(entry);

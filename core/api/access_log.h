@@ -51,7 +51,7 @@ void access_log_set_txn(struct access_entry **entry, const struct kv_txn *txn);
 void access_log_clear_keys(struct access_entry *entry);
 
 bool access_log_has_client(const struct access_entry *entry);
-/* The entry must have a client.  It is freed. */
+/* Frees *entry, which may be NULL.  Without a client the line says that it is unknown. */
 void access_log_write(struct access_entry **entry, const struct access_result *result);
 /* *entry may be NULL. */
 void access_log_discard(struct access_entry **entry);

@@ -96,14 +96,9 @@ static void write_line(struct api *api, struct http_request *request, int status
 
     if (route != NULL && route->is_unlogged)
         return;
-    if (!access_log_has_client(request->log_entry)) {
-        struct service_credentials shown = {.certificate = ""};
-
-        if (request->path.len > 0)
-            shown = auth_credentials(request);
-        access_log_set_client(&request->log_entry,
-                              service_client_by_credentials(api->service, shown));
-    }
+    if (!access_log_has_client(request->log_entry) && request->path.len > 0)
+        access_log_set_client(&request->log_entry, service_client_by_credentials(
+                                                       api->service, auth_credentials(request)));
     if (route != NULL && request->method != HTTP_OPTIONS)
         add_keys(request, route);
     access_log_write(&request->log_entry,

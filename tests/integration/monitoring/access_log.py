@@ -144,7 +144,8 @@ def test_shared_rest_refusals(node):
     with node.logs({"status": 401, "by": None, "by_kind": "anonymous", "write": keys("k")},
                    {"status": 403, "by": "root", "read": keys("k")}, {"status": 404, "op": "unknown"},
                    {"status": 400, "read": keys("%zz")}, {"status": 400, "op": "POST /txn"},
-                   {"status": 400, "op": "unknown"}, {"status": 413, "code": "value_too_long", "by": "root"},
+                   {"status": 400, "op": "unknown", "by_kind": "unknown"},
+                   {"status": 413, "code": "value_too_long", "by": "root"},
                    {"status": 0, "by": "root", "write": keys("k")}):
         node.ask("PUT", "/kv/k", VALUE, token="wrong")
         node.ask("GET", "/kv/k", headers={"Origin": "http://elsewhere.example"})
@@ -204,7 +205,7 @@ def test_shared_etcd_refusals(node):
     head = f"POST /v3/kv/range HTTP/1.1\r\nHost: localhost\r\nAuthorization: {token}\r\nContent-Length: "
     with node.logs({"api": "gateway", "op": "Range", "by": "reader", "code": "InvalidArgument"},
                    {"op": "Range", "by": "reader", "status": 400}, {"op": "unknown", "status": 404},
-                   {"op": "unknown", "status": 400}):
+                   {"op": "unknown", "status": 400, "by_kind": "unknown"}):
         node.send(node.etcd_port, f"{head}{len(VALUE)}\r\n\r\n{VALUE}")
         node.send(node.etcd_port, head + "999999\r\n\r\n")
         node.send(node.etcd_port, f"GET /{PASSWORD} HTTP/1.1\r\nHost: localhost\r\n\r\n")

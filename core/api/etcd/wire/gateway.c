@@ -518,12 +518,10 @@ void gateway_request(void *server, struct http_request *request)
 
 static struct service_credentials credentials_of(const struct http_request *request)
 {
-    struct dkv_slice field = {0};
+    struct dkv_slice field = http_request_header(request, "Grpc-Metadata-Token");
     const char *identity = http_request_client(request).identity;
 
-    if (request->path.len > 0)
-        field = http_request_header(request, "Grpc-Metadata-Token");
-    if (request->path.len > 0 && field.len == 0)
+    if (field.len == 0)
         field = http_request_field(request, HTTP_AUTHORIZATION);
     if (field.len > 0)
         return (struct service_credentials){.kind = CREDENTIALS_TOKEN,
@@ -545,8 +543,9 @@ void gateway_log_request(void *ctx, struct http_request *request, int status)
     method = request->path.len > 0 ? method_of(server, request->path) : NULL;
     if (method != NULL && method->is_probe)
         return;
-    access_log_set_client(&request->log_entry,
-                          service_client_by_credentials(server->service, credentials_of(request)));
+    if (request->path.len > 0)
+        access_log_set_client(&request->log_entry, service_client_by_credentials(
+                                                       server->service, credentials_of(request)));
     access_log_write(&request->log_entry,
                      &(struct access_result){.api = "gateway",
                                              .op = method != NULL ? method->name : NULL,

@@ -84,7 +84,6 @@ void rpc_log_refused_stream(struct etcd_server *server, const char *address)
 
     if (!access_log_is_on())
         return;
-    access_log_set_client(&entry, (struct service_client){"unknown", ""});
     access_log_write(&entry, &(struct access_result){.api = "grpc",
                                                      .address = address,
                                                      .status = etcd_codes[code].http_status,
