@@ -176,8 +176,7 @@ uint64_t log_requests_dropped(void)
     return count;
 }
 
-/* On the writer's thread, while log_stop may hold the lock: `state` does not change before the
- * writer has ended. */
+/* This needs no lock, because `state` does not change before the writer has ended. */
 static size_t dropped_line(char *to, size_t len, enum log_ring ring, unsigned long long count)
 {
     struct log_head head = ring == LOG_RING_EVENTS

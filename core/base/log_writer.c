@@ -166,12 +166,20 @@ static void reopen_locked(struct log_writer *w)
         w->fd = fd; /* otherwise the old file is better than none */
 }
 
+static unsigned long long take_untold(struct ring *ring)
+{
+    unsigned long long untold = ring->dropped - ring->dropped_told;
+
+    ring->dropped_told = ring->dropped;
+    return untold;
+}
+
 /* Takes a batch under the lock and writes it without. */
 static void write_batch(struct log_writer *w, enum log_ring which, char *batch)
 {
     struct ring *ring = &w->rings[which];
     size_t len = ring_take(ring, w->ring_bytes, batch), total = len;
-    unsigned long long untold = ring->dropped - ring->dropped_told;
+    unsigned long long untold = take_untold(ring);
     int fd = w->fd;
     bool is_written;
 
@@ -180,10 +188,10 @@ static void write_batch(struct log_writer *w, enum log_ring which, char *batch)
         total += w->dropped_line(batch + len, LOG_LINE_MAX, which, untold);
     is_written = write_all(w, fd, batch, total);
     pthread_mutex_lock(&w->lock);
-    if (is_written)
-        ring->dropped_told += untold;
-    else
+    if (!is_written) {
+        ring->dropped_told -= untold;
         ring->dropped += count_lines(batch, len);
+    }
     ring->written_seq += len;
     pthread_cond_broadcast(&w->progress);
 }
@@ -236,13 +244,10 @@ static void run(void *ctx)
     free(batch);
 }
 
-void log_writer_put(struct log_writer *w, enum log_ring which, const char *line, size_t len)
+static void put_locked(struct log_writer *w, struct ring *ring, const char *line, size_t len)
 {
-    struct ring *ring = &w->rings[which];
-    size_t used;
+    size_t used = ring->used;
 
-    pthread_mutex_lock(&w->lock);
-    used = ring->used;
     if (ring->lines >= w->ring_lines || len > w->ring_bytes - used) {
         ring->dropped++;
     } else {
@@ -252,18 +257,21 @@ void log_writer_put(struct log_writer *w, enum log_ring which, const char *line,
         if (used == 0 || (used < gathered_max(w) && ring->used >= gathered_max(w)))
             pthread_cond_signal(&w->work);
     }
+}
+
+void log_writer_put(struct log_writer *w, enum log_ring which, const char *line, size_t len)
+{
+    pthread_mutex_lock(&w->lock);
+    put_locked(w, &w->rings[which], line, len);
     pthread_mutex_unlock(&w->lock);
 }
 
-bool log_writer_flush(struct log_writer *w, unsigned timeout_ms)
+static bool wait_written(struct log_writer *w, unsigned timeout_ms)
 {
-    struct timespec lock_deadline = thread_deadline(CLOCK_REALTIME, timeout_ms);
     struct timespec deadline = thread_deadline(CLOCK_MONOTONIC, timeout_ms);
     unsigned long long seqs[LOG_RINGS];
     bool is_done = true;
 
-    if (pthread_mutex_timedlock(&w->lock, &lock_deadline) != 0)
-        return false;
     for (size_t i = 0; i < LOG_RINGS; i++)
         seqs[i] = w->rings[i].put_seq;
     for (size_t i = 0; i < LOG_RINGS && is_done; i++) {
@@ -271,6 +279,41 @@ bool log_writer_flush(struct log_writer *w, unsigned timeout_ms)
             if (pthread_cond_timedwait(&w->progress, &w->lock, &deadline) != 0)
                 break;
         is_done = w->rings[i].written_seq >= seqs[i];
+    }
+    return is_done;
+}
+
+/* The last messages of a process say why it has ended, so requests must not keep them out. */
+static void make_room_for_events(struct log_writer *w)
+{
+    struct ring *requests = &w->rings[LOG_RING_REQUESTS];
+    int pipe_bytes = fcntl(w->fd, F_GETPIPE_SZ);
+    char line[LOG_LINE_MAX];
+    unsigned long long untold;
+
+    /* A pipe may be full of requests, and a further batch of them may be under way. */
+    if (pipe_bytes > 0)
+        (void)fcntl(w->fd, F_SETPIPE_SZ, pipe_bytes + 4 * (int)BATCH_BYTES);
+    requests->dropped += requests->lines;
+    requests->written_seq += requests->used;
+    requests->used = requests->lines = 0;
+    untold = take_untold(requests);
+    if (untold > 0)
+        put_locked(w, &w->rings[LOG_RING_EVENTS], line,
+                   w->dropped_line(line, sizeof(line), LOG_RING_REQUESTS, untold));
+}
+
+bool log_writer_flush(struct log_writer *w, unsigned timeout_ms)
+{
+    struct timespec lock_deadline = thread_deadline(CLOCK_REALTIME, timeout_ms);
+    bool is_done;
+
+    if (pthread_mutex_timedlock(&w->lock, &lock_deadline) != 0)
+        return false;
+    is_done = wait_written(w, timeout_ms);
+    if (!is_done && w->rings[LOG_RING_REQUESTS].put_seq > 0) {
+        make_room_for_events(w);
+        is_done = wait_written(w, timeout_ms);
     }
     pthread_mutex_unlock(&w->lock);
     return is_done;

@@ -1,7 +1,7 @@
 /* The rings between those who log and the file: bounded, with a thread that empties them.
  *
- * Callers only copy a line under a lock that is never held across a system call, so a terminal or
- * pipe that nobody reads stops the writer and never them. */
+ * Callers only copy a line under a lock that is never held across a write, so a terminal or pipe
+ * that nobody reads stops the writer and never them. */
 #ifndef BASE_LOG_WRITER_H
 #define BASE_LOG_WRITER_H
 
@@ -33,6 +33,7 @@ int log_writer_fd(const struct log_writer *w); /* to look at it before the first
 
 /* Any thread may call these. */
 void log_writer_put(struct log_writer *w, enum log_ring which, const char *line, size_t len);
+/* For the end of the process.  After timeout_ms it drops the waiting requests, and waits once more. */
 bool log_writer_flush(struct log_writer *w, unsigned timeout_ms);
 void log_writer_reopen(struct log_writer *w);
 unsigned long long log_writer_dropped(struct log_writer *w, enum log_ring which); /* ever */

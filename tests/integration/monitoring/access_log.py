@@ -395,10 +395,26 @@ def test_a_blocked_destination_costs_only_lines_of_requests():
     assert ' read.prefix="%s"\n' % ODD_TEXT.replace('"', '\\"') in log.decode()
 
 
+def test_a_stop_counts_the_waiting_lines_and_keeps_the_warnings():
+    path, count = WORK + "/unread", 100
+    os.mkfifo(path)
+    with open(os.open(path, os.O_RDONLY | os.O_NONBLOCK), "rb") as pipe:
+        with LoggingCluster(tap, 1, "trie", f"[log]\nfile = {path}") as cluster:
+            node = cluster.nodes[0]
+            for _ in range(count):
+                node.ask("GET", "/kv/" + 512 * "%80")
+            node.send(node.port, "malformed\r\n\r\n")
+        lines = list(map(json.loads, pipe))
+    events = [line["event"] for line in lines]
+    assert {"http.request_refused", "node.stopped", "log.requests_dropped"} <= set(events), set(events)
+    equal(events.count("access.request") + lines[events.index("log.requests_dropped")]["count"], count + 1)
+
+
 election_messages.register()
 tap = Tap()
 with LoggingCluster(tap, 1, "trie", "[threads]\nworkers = 2\n[http]\nmax_waiting = 4", tokens=True) as shared:
     shared.run(tests_of(dict(globals()), "shared"))
 tap.run(test_a_certificate_names_its_client_on_an_open_node)
 tap.run(test_a_blocked_destination_costs_only_lines_of_requests)
+tap.run(test_a_stop_counts_the_waiting_lines_and_keeps_the_warnings)
 tap.finish()
