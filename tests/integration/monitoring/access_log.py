@@ -410,6 +410,17 @@ def test_a_stop_counts_the_waiting_lines_and_keeps_the_warnings():
     equal(events.count("access.request") + lines[events.index("log.requests_dropped")]["count"], count + 1)
 
 
+def test_the_file_is_rotated_as_the_manual_says():
+    path = Path(WORK, "rotated")
+    name = re.search(r"rename it, and send\s+dkvd\s+`(\w+)`", Path(SRCDIR, "docs/access-log.md").read_text())[1]
+    with LoggingCluster(tap, 1, "trie", f"[log]\nfile = {path}") as cluster:
+        path.rename(WORK + "/rotated.1")
+        cluster.nodes[0].process.send_signal(signal.Signals[name])
+        wait_for(path.exists)
+        cluster.nodes[0].get("later")
+        wait_for(lambda: '"read":[{"key":"later"}]' in path.read_text())
+
+
 election_messages.register()
 tap = Tap()
 with LoggingCluster(tap, 1, "trie", "[threads]\nworkers = 2\n[http]\nmax_waiting = 4", tokens=True) as shared:
@@ -417,4 +428,5 @@ with LoggingCluster(tap, 1, "trie", "[threads]\nworkers = 2\n[http]\nmax_waiting
 tap.run(test_a_certificate_names_its_client_on_an_open_node)
 tap.run(test_a_blocked_destination_costs_only_lines_of_requests)
 tap.run(test_a_stop_counts_the_waiting_lines_and_keeps_the_warnings)
+tap.run(test_the_file_is_rotated_as_the_manual_says)
 tap.finish()
