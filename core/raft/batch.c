@@ -64,3 +64,14 @@ bool raft__batch_holds_peer(struct raft *r, const struct raft_peer *p)
         return true;
     return p->inflight_count > 0 && waits(r, p->next, p->append_sent_us);
 }
+
+/* A near follower answers within the delay, and then needs no message more than the others. */
+bool raft__batch_holds_notice(struct raft *r, const struct raft_peer *p)
+{
+    uint64_t until_us = p->append_sent_us + r->config.batch_delay_us;
+
+    if (r->now_us >= until_us)
+        return false;
+    raft__wake_at(r, until_us);
+    return true;
+}

@@ -339,6 +339,7 @@ void raft__evict(struct raft *r);
 void raft__batch_poll(struct raft *r); /* before sending: whether new entries leave in this poll */
 void raft__batch_note_sent(struct raft *r, raft_index last);
 bool raft__batch_holds_peer(struct raft *r, const struct raft_peer *p);
+bool raft__batch_holds_notice(struct raft *r, const struct raft_peer *p); /* of a commit */
 
 /* install.c */
 int raft__on_snapshot_chunk(struct raft *r, const struct raft_event *event);

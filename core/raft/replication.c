@@ -347,6 +347,15 @@ static void ask_for_snapshot(struct raft *r, struct raft_peer *p)
     ARRAY_PUSH(&r->want_snapshot, p->id);
 }
 
+/* A heartbeat may overtake entries, so it tells no commit beyond what the peer has acknowledged.  An
+ * empty append can, which spares a distant follower its own round trip. */
+static void send_commit_ahead(struct raft *r, struct raft_peer *p)
+{
+    if (p->state == RAFT_PEER_REPLICATE && p->match < r->commit && p->next > r->commit &&
+        p->commit_sent < r->commit && !raft__batch_holds_notice(r, p))
+        send_append(r, p, 0, NULL);
+}
+
 void raft__leader_send(struct raft *r)
 {
     uint64_t voters = raft__voters(r), asked = raft__reads_voters(r);
@@ -368,5 +377,6 @@ void raft__leader_send(struct raft *r)
             send_heartbeat(r, p, 0);
         else if (idle_behind)
             send_heartbeat(r, p, RAFT_NO_RECEIPT);
+        send_commit_ahead(r, p);
     }
 }

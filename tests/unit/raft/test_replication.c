@@ -346,12 +346,55 @@ static void test_r_r22_idle_followers_hear_of_a_commit_at_once(void **state)
     lone_persist(l);
     lone_ack(l, 2, 2);
     assert_int_equal(lone_sent(l, RAFT_MSG_HEARTBEAT, 2)->commit, 2);
-    assert_null(lone_sent(l, RAFT_MSG_HEARTBEAT, 3)); /* has not got it yet */
-    lone_ack(l, 3, 2);
-    assert_int_equal(lone_sent(l, RAFT_MSG_HEARTBEAT, 3)->commit, 2);
-    assert_true((lone_sent(l, RAFT_MSG_HEARTBEAT, 3)->flags & RAFT_NO_RECEIPT) != 0);
+    assert_true((lone_sent(l, RAFT_MSG_HEARTBEAT, 2)->flags & RAFT_NO_RECEIPT) != 0);
+    assert_null(lone_sent(l, RAFT_MSG_HEARTBEAT, 3)); /* It could overtake the entry. */
+    assert_int_equal(lone_sent(l, RAFT_MSG_APPEND, 3)->commit, 2);
     lone_timeout(l);
     assert_true((lone_sent(l, RAFT_MSG_HEARTBEAT, 3)->flags & RAFT_NO_RECEIPT) == 0);
+}
+
+static void commit_without_node_3(struct lone *l)
+{
+    lone_prepare(l, 3);
+    l->config.batch_delay_us = T_US / 50;
+    lone_start(l);
+    lone_leader_settled(l);
+    lone_wait(l, 0); /* The first heartbeats leave. */
+    lone_propose(l, 1, 10);
+    lone_persist(l);
+    lone_ack(l, 2, 2);
+    assert_int_equal(l->s.commit, 2);
+    assert_null(lone_sent(l, RAFT_MSG_APPEND, 3));
+}
+
+static void test_r_r25_a_distant_follower_hears_of_a_commit_before_it_has_answered(void **state)
+{
+    struct lone *l = *state;
+    const struct raft_message *notice;
+
+    commit_without_node_3(l);
+    assert_int_equal(raft_deadline_us(l->r), l->now_us + l->config.batch_delay_us);
+    lone_timeout(l);
+    notice = lone_sent(l, RAFT_MSG_APPEND, 3);
+    assert_non_null(notice);
+    assert_int_equal(notice->count, 0);
+    assert_int_equal(notice->index, 2);
+    assert_int_equal(notice->commit, 2);
+    lone_poll(l);
+    assert_int_equal(l->out.messages_count, 0);
+    lone_ack(l, 3, 2);
+    assert_int_equal(l->out.messages_count, 0);
+}
+
+static void test_r_r25_a_near_follower_gets_one_notice(void **state)
+{
+    struct lone *l = *state;
+
+    commit_without_node_3(l);
+    lone_ack(l, 3, 2);
+    assert_int_equal(lone_sent(l, RAFT_MSG_HEARTBEAT, 3)->commit, 2);
+    lone_wait(l, l->config.batch_delay_us);
+    assert_int_equal(l->out.messages_count, 0);
 }
 
 static void test_an_entry_leaves_the_ring_once_all_followers_have_it(void **state)
@@ -526,6 +569,8 @@ int main(void)
         LONE(test_a_probe_carries_no_large_entry),
         LONE(test_an_acknowledgement_below_the_probe_sends_nothing_again),
         LONE(test_r_r22_idle_followers_hear_of_a_commit_at_once),
+        LONE(test_r_r25_a_distant_follower_hears_of_a_commit_before_it_has_answered),
+        LONE(test_r_r25_a_near_follower_gets_one_notice),
         LONE(test_an_entry_leaves_the_ring_once_all_followers_have_it),
         LONE(test_r_r23_a_stale_leader_steps_down),
         LONE(test_entries_that_left_memory_are_fetched_and_sent),
