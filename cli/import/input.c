@@ -245,7 +245,8 @@ static int read_file(struct reading *r, FILE *file)
     (void)fstat(fileno(file), &facts);
     r->is_directory = r->input->takes_directory && is_directory(r->path);
     r->directory.is_excluded = is_excluded;
-    r->reader.format = r->is_directory ? IMPORT_AUTO : r->args->number[FLAG_FORMAT];
+    r->reader.format =
+        r->is_directory ? IMPORT_AUTO : (enum import_format)r->args->number[FLAG_FORMAT];
     r->reader.path = r->path;
     r->reader.encoding = r->args->text[FLAG_ENCODING];
     r->reader.has_prefix = r->args->has[FLAG_ADD_PREFIX];
