@@ -55,8 +55,8 @@ ln -s "$DKV_PLUGIN_PATH" "$src/build-demo/tests/plugindir"
 cp "$lib_builddir/config.h" "$src/build-demo/"
 # This build ends when the demo has shown what it is at, or after two minutes.
 cat >"$src/build-demo/Makefile" <<TEXT
-.PHONY: dkvd dkv-make-certs tests/plugindir/.stamp
-dkv-make-certs tests/plugindir/.stamp:
+.PHONY: dkvd dkvctl dkv-make-certs tests/plugindir/.stamp
+dkvctl dkv-make-certs tests/plugindir/.stamp:
 	@:
 dkvd:
 	@echo '  CC       slow.o'
