@@ -209,6 +209,11 @@ def test_a_purge_says_when_old_versions_may_remain(server):
         equal((report["archive"], report["archive_keeps_versions"]), ([], True))
 
 
+def blocked_lines(node):
+    with open(node.path + ".log") as log:
+        return [line for line in log if "purge.blocked" in line]
+
+
 def test_a_purge_succeeds_while_bases_are_uploaded(server):
     def slow_bases(request):
         if request.command == "PUT" and "/base/" in request.path:
@@ -226,8 +231,7 @@ def test_a_purge_succeeds_while_bases_are_uploaded(server):
         proxy.fault = slow_bases
         wait_for(uploads_a_base, "a base")
         expect(dkvctl(node, "purge", "--yes"), 0, "All members have purged")
-        with open(node.path + ".log") as log:
-            assert "purge.blocked" not in log.read()
+        equal(blocked_lines(node), [])
 
 
 def test_a_purge_waits_for_a_log_upload_that_outlasts_the_request_timeout(server):
@@ -250,8 +254,36 @@ def test_a_purge_waits_for_a_log_upload_that_outlasts_the_request_timeout(server
             equal(node.ask("POST", "/archive/flush").status, 503)
         may_end.set()
         wait_for(lambda: node.ask_settled("GET", "/purge").json()["done"], "the purge")
-        with open(node.path + ".log") as log:
-            equal([line for line in log if "purge.blocked" in line], [])
+        equal(blocked_lines(node), [])
+
+
+def test_a_purge_is_not_blocked_by_the_failed_flush_of_an_earlier_one(server):
+    has_purged = threading.Event()
+
+    def fail_after_the_purge(request):
+        if request.command == "GET" and "/log/" in request.path:
+            has_purged.wait()
+        return refusal(403, "AccessDenied") if has_purged.is_set() else None
+
+    def purge():
+        node.ask_settled("POST", "/purge")
+        wait_for(lambda: node.ask_settled("GET", "/purge").json()["done"], "the purge")
+
+    proxy = Proxy(server)
+    with Cluster(1, conf=Archive(proxy, interval="1h").conf() + "[http]\nrequest_timeout = 1s\n") as cluster:
+        node = cluster.nodes[0]
+        flush(node)
+        # The purge needs only the upload, but its flush also reads that back.
+        proxy.fault = fail_after_the_purge
+        purge()
+        has_purged.set()
+        # The purge's flush is older than this one, so it fails first.
+        equal(node.ask("POST", "/archive/flush").status, 503)
+        proxy.fault = Request.forward
+        wait_for(lambda: node.ask("POST", "/archive/flush").status == 200, "the archive")
+        node.put("key", "value")
+        purge()
+        equal(blocked_lines(node), [])
 
 
 def test_credentials_from_the_environment_and_from_a_profile(server):
