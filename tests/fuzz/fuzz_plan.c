@@ -11,10 +11,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     json_t *plan = json_loadb((const char *)data, size, JSON_REJECT_DUPLICATES, NULL);
     struct dkv_error err = {0};
 
-    plan_upgrade(plan);
-    if (plan_check(plan, &err) == DKV_OK) {
-        dkv_assert(plan_rotation(plan) <= ROTATION_RETIRE);
-        free(render_dkv_conf(plan, plan_node(plan, 0)));
+    topology_upgrade(plan);
+    if (topology_check(plan, &err) == DKV_OK) {
+        dkv_assert(topology_rotation(plan) <= ROTATION_RETIRE);
+        free(render_dkv_conf(plan, topology_node(plan, 0)));
         free(render_admin_conf(plan, NULL));
         free(render_compose(plan));
     } else {
