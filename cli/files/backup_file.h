@@ -11,7 +11,7 @@ struct backup_pass {
     /* Optional; it gets plain values.  DKV_ECANCELED ends the pass silently with CTL_FAILED. */
     kv_backup_record_fn *each;
     void *context;
-    FILE *copy; /* Optional: a spool (import/spool.h), which gets all that is read. */
+    FILE *copy; /* Optional: a spool (files/spool.h), which gets all that is read. */
 };
 
 /* All return the exit code, and have said why they failed.  `path` is only for messages. */

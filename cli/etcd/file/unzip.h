@@ -6,7 +6,7 @@
 
 #define UNZIP_MAGIC "PK\3\4"
 
-/* `zip` can seek, and `to` is a spool (import/spool.h).  Returns the exit code, and has said why it
+/* `zip` can seek, and `to` is a spool (files/spool.h).  Returns the exit code, and has said why it
  * failed.  `name` is only for messages. */
 int unzip(FILE *zip, const char *name, FILE *to);
 
