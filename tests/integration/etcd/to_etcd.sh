@@ -44,7 +44,8 @@ expect 8 'name a user with --user' snapshot to-etcd small "$real_etcd"
 DKVCTL_PASSWORD=secret expect 8 'write all keys' snapshot to-etcd small "$real_etcd" --user reader
 DKVCTL_PASSWORD=secret expect 0 'Wrote 1 key and 1 lease' snapshot to-etcd small "$real_etcd" --user root
 
-real_etcd_start --quota-backend-bytes 1000000
+# etcd counts earlier writes only after its next commit, so one value alone must exceed the quota.
+real_etcd_start --quota-backend-bytes 500000
 expect 9 'raise --quota-backend-bytes' snapshot to-etcd b "$real_etcd"
 
 # --- the content ---
