@@ -5,7 +5,7 @@
 %bcond_without rocksdb
 
 Name:           dkv
-Version:        0.9.0
+Version:        0.10.0
 Release:        1%{?dist}
 Summary:        Replicated key-value store with Raft and a REST API
 License:        Apache-2.0
@@ -126,6 +126,9 @@ fi
 %endif
 
 %changelog
+* Tue Jan 05 2027 dkv maintainers <dkv@example.org> - 0.10.0-1
+- See NEWS.md for the changes of this release.
+
 * Mon Jan 04 2027 dkv maintainers <dkv@example.org> - 0.9.0-1
 - See NEWS.md for the changes of this release.
 
