@@ -1,4 +1,5 @@
 /* Java's .properties, as Properties.load reads them.  Keys and values are delivered in UTF-8. */
+#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -95,6 +96,15 @@ static bool check_charset(struct properties *p)
     return true;
 }
 
+/* Only the file's name has chosen Java's rules, and its author may have meant those of .env. */
+static void warn_of_env_syntax(struct properties *p, const char *effect)
+{
+    if (p->reader->is_guessed)
+        import_warn(p->reader, IMPORT_LOSS_ENV_SYNTAX, p->line,
+                    "%s, as in Java; add --format properties if that is meant, or --format env",
+                    effect);
+}
+
 /* --- characters --- */
 
 static int peek(const struct properties *p)
@@ -164,6 +174,8 @@ static bool add_character(struct properties *p, struct buf *to)
         return add_unicode_escape(p, to);
     p->at += 1 + (size_t)is_escaped;
     letter = is_escaped ? strchr(letters, c) : NULL;
+    if (is_escaped && letter == NULL && isalnum(c))
+        warn_of_env_syntax(p, "a backslash is dropped");
     if (letter != NULL)
         buf_add_u8(to, (uint8_t)meanings[letter - letters]);
     else if (p->charset == CHARSET_LATIN1)
@@ -199,6 +211,8 @@ static bool read_key(struct properties *p)
             return false;
     }
     skip_spaces(p);
+    if (slice_is(slice_of_buf(&p->key), "export") && !is_separator(peek(p)))
+        warn_of_env_syntax(p, "\"export\" is the key");
     p->at += is_separator(peek(p));
     skip_spaces(p);
     return true;
@@ -207,6 +221,10 @@ static bool read_key(struct properties *p)
 static bool read_value(struct properties *p)
 {
     buf_reset(&p->value);
+    if (peek(p) == '"' || peek(p) == '\'')
+        warn_of_env_syntax(p, "the quotes are part of the value");
+    if (memmem(p->entry.data + p->at, p->entry.len - p->at, " #", 2) != NULL)
+        warn_of_env_syntax(p, "the text from # on is part of the value");
     while (peek(p) != EOF) {
         if (!add_character(p, &p->value))
             return false;

@@ -256,17 +256,18 @@ bool import_read(struct import_reader *reader, FILE *file)
     struct source *source = &reader->source;
     bool is_good = source_open(source, file, reader->encoding);
     bool suits_directory = is_good && advice_suits_directory(reader);
-    bool is_guessed = reader->format == IMPORT_AUTO;
 
+    reader->is_guessed = reader->format == IMPORT_AUTO;
     if (is_good && source->len >= 3 && memcmp(source->text, "```", 3) == 0)
         is_good =
             source_fail(source, 1, "this is a Markdown fence; remove it and the one at the end");
-    if (is_good && is_guessed)
+    if (is_good && reader->is_guessed)
         is_good = choose_format(reader);
     suits_directory &= is_good;
     if (is_good)
         is_good = read_records(reader);
-    reader->has_only_comments |= is_guessed && reader->format == IMPORT_ENV && reader->count == 0;
+    reader->has_only_comments |=
+        reader->is_guessed && reader->format == IMPORT_ENV && reader->count == 0;
     /* A JSON record settles the format, while any line of a .env file may pass for a row. */
     if (reader->count > 0 && reader->format != IMPORT_CSV)
         reader->advice = NULL;

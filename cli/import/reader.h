@@ -36,6 +36,7 @@ enum import_loss {
     IMPORT_LOSS_BACKSLASH,
     IMPORT_LOSS_JSON,
     IMPORT_LOSS_CHARSET,
+    IMPORT_LOSS_ENV_SYNTAX,
     IMPORT_LOSS_COUNT
 };
 
@@ -56,6 +57,7 @@ struct import_reader {
 
     struct source source;
     uint64_t count;
+    bool is_guessed;        /* no format was given */
     bool has_only_comments; /* in JSON, or in a file whose format was to be recognized */
     const char *advice; /* names the flag for another format that the file may have, or is NULL */
     char warnings[IMPORT_LOSS_COUNT][IMPORT_WARNING_SIZE]; /* the first of each kind, or empty */
