@@ -140,6 +140,20 @@ static int commit(struct fixture *f, struct dkv_restore *restore)
     return f->store->ops->restore_commit(restore, &op);
 }
 
+static void a_restore_first_removes_what_an_earlier_process_has_kept(void **state)
+{
+    struct fixture *f = *state;
+    struct dkv_restore *restore;
+
+    fill(f);
+    assert_int_equal(server_say(f, "HSET " KEYS "old a 0"), 1);
+    assert_int_equal(server_say(f, "ZADD " KEYS "old-order 0 a"), 1);
+    store_open(f);
+    restore = begin_restore(f);
+    assert_int_equal(server_say(f, "EXISTS " KEYS "old " KEYS "old-order"), 0);
+    assert_int_equal(commit(f, restore), DKV_OK);
+}
+
 static void a_commit_whose_answer_is_lost(void **state)
 {
     struct fixture *f = *state;
@@ -225,10 +239,15 @@ static int run(void)
 {
 #define TEST(function) cmocka_unit_test_setup_teardown(function, fixture_setup, fixture_teardown)
     const struct CMUnitTest tests[] = {
-        TEST(what_is_kept_is_exact_and_removed), TEST(what_is_kept_is_removed_by_others),
-        TEST(memory_is_more_important),          TEST(away_while_it_is_read),
-        TEST(a_commit_whose_answer_is_lost),     TEST(new_content_that_is_lost),
-        TEST(no_memory_for_new_content),         TEST(an_answer_from_between_two_restores),
+        TEST(what_is_kept_is_exact_and_removed),
+        TEST(what_is_kept_is_removed_by_others),
+        TEST(memory_is_more_important),
+        TEST(away_while_it_is_read),
+        TEST(a_commit_whose_answer_is_lost),
+        TEST(new_content_that_is_lost),
+        TEST(no_memory_for_new_content),
+        TEST(an_answer_from_between_two_restores),
+        TEST(a_restore_first_removes_what_an_earlier_process_has_kept),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -34,11 +34,11 @@ static int exchange(struct redis_restore *restore, unsigned replies)
     return status;
 }
 
-static int forget_new(struct redis_restore *restore)
+static int forget(struct redis_restore *restore, unsigned hash, unsigned order)
 {
     struct redis_store *store = store_of(restore->base.store);
-    redisReply *reply = session_command(&restore->session, "UNLINK", store->keys[KEY_NEW],
-                                        store->keys[KEY_NEW_ORDER]);
+    redisReply *reply =
+        session_command(&restore->session, "UNLINK", store->keys[hash], store->keys[order]);
     int status = reply == NULL                      ? DKV_EUNAVAIL
                  : reply->type == REDIS_REPLY_ERROR ? store_refused(store, reply->str)
                                                     : DKV_OK;
@@ -71,7 +71,10 @@ int redis_restore_open(struct dkv_store *base, uint64_t index, struct dkv_restor
         free(restore);
         return status == DKV_ECANCELED ? status : DKV_EUNAVAIL;
     }
-    status = forget_new(restore);
+    status = forget(restore, KEY_NEW, KEY_NEW_ORDER);
+    /* What an earlier process has kept for a snapshot may take the memory that the restore needs. */
+    if (status == DKV_OK && !store_had_written(store, store_moment(store)))
+        status = forget(restore, KEY_OLD, KEY_OLD_ORDER);
     if (status != DKV_OK) {
         restore_free(restore);
         return status;
@@ -212,6 +215,6 @@ void redis_restore_abort(struct dkv_restore *base)
 {
     struct redis_restore *restore = (struct redis_restore *)base;
 
-    (void)forget_new(restore);
+    (void)forget(restore, KEY_NEW, KEY_NEW_ORDER);
     restore_free(restore);
 }
