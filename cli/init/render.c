@@ -128,15 +128,11 @@ static void add_endpoints_line(struct buf *to, const json_t *topology)
     buf_add_u8(to, '\n');
 }
 
-char *render_admin_conf(const json_t *topology, const char *previous)
+static char *with_endpoints(const json_t *topology, const char *conf)
 {
-    static const char fresh[] =
-        "# For \"dkvctl --config\". Paths are relative to this file, and \"dkvctl bundle\"\n"
-        "# rewrites the endpoints.\n"
-        "endpoints =\ncacert = ca/ca.pem\ntoken_file = root.token\n";
     struct buf text = {0};
 
-    for (const char *line = previous != NULL ? previous : fresh; *line != '\0';) {
+    for (const char *line = conf; *line != '\0';) {
         size_t len = strcspn(line, "\n");
 
         if (strncmp(line + strspn(line, " \t"), "endpoints", strlen("endpoints")) == 0)
@@ -148,13 +144,22 @@ char *render_admin_conf(const json_t *topology, const char *previous)
     return buf_to_text(&text);
 }
 
-char *render_client_ctl_conf(const json_t *topology)
+char *render_admin_conf(const json_t *topology, const char *previous)
 {
-    struct buf text = {0};
+    static const char fresh[] =
+        "# For \"dkvctl --config\". Paths are relative to this file, and \"dkvctl bundle\"\n"
+        "# rewrites the endpoints.\n"
+        "endpoints =\ncacert = ca/ca.pem\ntoken_file = root.token\n";
 
-    add_endpoints_line(&text, topology);
-    buf_add_text(&text, "cacert = ca.pem\ncert = client.pem\nkey = client.key\n");
-    return buf_to_text(&text);
+    return with_endpoints(topology, previous != NULL ? previous : fresh);
+}
+
+char *render_client_ctl_conf(const json_t *topology, const char *previous)
+{
+    static const char fresh[] =
+        "endpoints =\ncacert = ca.pem\ncert = client.pem\nkey = client.key\n";
+
+    return with_endpoints(topology, previous != NULL ? previous : fresh);
 }
 
 static void add_service(struct buf *to, const json_t *node)

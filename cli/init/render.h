@@ -10,9 +10,9 @@
 char *render_dkv_conf(const json_t *topology, const json_t *node);
 /* For root on that node. */
 char *render_node_ctl_conf(const json_t *topology, const json_t *node);
-/* Keeps all lines of `previous`, which may be NULL, but for the endpoints. */
+/* These keep all lines of `previous`, which may be NULL, but for the endpoints. */
 char *render_admin_conf(const json_t *topology, const char *previous);
-char *render_client_ctl_conf(const json_t *topology);
+char *render_client_ctl_conf(const json_t *topology, const char *previous);
 char *render_compose(const json_t *topology);
 
 #endif

@@ -13,7 +13,7 @@ import ssl
 from pathlib import Path
 
 from bundles import (DKVCTL, DKVD, ETCD, HTTP, PEER, THREE, admin, attempt, await_voters, bundle, init, install, post,
-                     refused, run, run_tests, setup_command, start, stop, tree, until_done)
+                     refused, run, run_tests, setup_command, start, start_three, stop, tree, until_done)
 from nodes import SRCDIR, equal, wait_for
 
 
@@ -220,6 +220,17 @@ def test_a_repetition_keeps_edits_and_follows_a_moved_root():
     assert "dkv.conf.new" in run(*setup_command("n1"))
     equal(conf.read_bytes(), before[conf][1])
     assert "127.0.0.9" in conf.with_suffix(".conf.new").read_text()
+
+
+def test_the_files_of_dkvctl_keep_added_lines_and_follow_the_nodes():
+    start_three()
+    bundle("client", "app")
+    paths = Path("prod/admin.conf"), Path("prod/clients/app/dkvctl.conf")
+    for path in paths:
+        path.write_text(path.read_text() + "cluster = prod\n")
+    bundle("add", "n4=127.0.0.9")
+    for path in paths:
+        assert "127.0.0.9" in path.read_text() and "cluster = prod" in path.read_text(), path
 
 
 def start_single_node(name):
