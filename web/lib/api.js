@@ -75,18 +75,15 @@ const isWrite = ({ method, isRead }) => method !== undefined && !isRead;
 /** The name that the page began with, and the one that its address has given last. */
 const cluster = { first: '', last: '', checkedAt: 0 };
 
-/** @returns {string} "" until a node has named it */
-export const clusterName = () => cluster.first;
-
 function requireFirstCluster() {
   if (cluster.last === cluster.first) return;
   throw new ApiError(`This page began with the cluster “${cluster.first}”, but its address now ` +
     `leads to “${cluster.last}”. Reload it to work there.`, 'wrong_cluster', 0);
 }
 
-/** @param {ApiOptions} options @returns {Promise<NodeStatus>} */
-export async function node(options) {
-  const status = await json('node', options).finally(() => { cluster.checkedAt = Date.now(); });
+/** @param {ApiOptions} [options] @returns {Promise<NodeStatus>} */
+async function node(options) {
+  const status = await parse('node', options).finally(() => { cluster.checkedAt = Date.now(); });
   cluster.last = status.cluster_name || cluster.last;
   cluster.first = cluster.first || cluster.last;
   requireFirstCluster();
@@ -140,7 +137,10 @@ export async function text(path, options = {}) {
 }
 
 /** @param {string} path @param {ApiOptions} [options] @returns {Promise<any>} */
-export const json = async (path, options) => JSON.parse(await text(path, options) || 'null');
+const parse = async (path, options) => JSON.parse(await text(path, options) || 'null');
+
+/** @type {typeof parse} */
+export const json = (path, options) => path === 'node' ? node(options) : parse(path, options);
 
 /**
  * Uses XMLHttpRequest, because fetch does not report the progress of an upload.

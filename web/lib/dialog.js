@@ -1,6 +1,6 @@
 // Modal questions and brief confirmations.
-import { clusterName } from './api.js';
 import { button, byId, failure, fill, h } from './dom.js';
+import { monitor } from './monitor.js';
 
 /**
  * Asks before an action. If the action fails, the dialog stays open and shows why. If it
@@ -14,8 +14,9 @@ export function ask({ title, body, confirm, cancel = 'Cancel', isDangerous, acti
   const no = cancel !== null && button(cancel, () => dialog.close(), { id: 'dialog-cancel' });
   const yes = h('button', { id: 'dialog-confirm', class: isDangerous ? 'danger solid' : 'primary' },
     confirm);
-  const where = clusterName() !== '' &&
-    h('p', { id: 'dialog-cluster' }, 'Cluster: ', h('strong', {}, clusterName()));
+  const cluster = (monitor.node && monitor.node.cluster_name) || '';
+  const where = cluster !== '' &&
+    h('p', { id: 'dialog-cluster' }, 'Cluster: ', h('strong', {}, cluster));
   const form = h('form', { onsubmit: submit }, h('h2', { id: 'dialog-title' }, title), where, body,
     problem, h('div', { class: 'actions' }, no, yes));
   let isBusy = false;

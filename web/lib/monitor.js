@@ -78,7 +78,7 @@ async function pollNode() {
     notify();
   }, SILENCE_MS);
   try {
-    accept(await api.node({ timeoutMs: 10000 }));
+    accept(await api.json('node', { timeoutMs: 10000 }));
   } catch (error) {
     // The sign-in form reports a refused token, and the next token must not inherit that.
     monitor.problem =
