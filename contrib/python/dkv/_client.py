@@ -145,7 +145,8 @@ class Client:
         """Yields the keys with a prefix: now, and after each revision that changes them.
 
         The mapping changes when the loop goes on, so copy it to keep it. After the first one, the mirror survives
-        every outage, and logs a warning while it is stale. On a rebuilt cluster it starts over.
+        every outage, and logs a warning while it is stale. It starts over on a cluster that was rebuilt
+        with the same name.
         """
         return mirror(self._transport, prefix)
 

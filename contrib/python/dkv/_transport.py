@@ -17,7 +17,7 @@ from typing import Any, Iterator
 import urllib3
 from urllib3.exceptions import ConnectTimeoutError, HTTPError, NewConnectionError
 
-from ._cluster import ClusterName, name_in
+from ._cluster import ClusterName, is_from_node, name_in
 from ._config import Config
 from ._endpoint import Endpoint, Node
 from ._errors import ConfigError, Error, Unavailable, refusal
@@ -109,14 +109,17 @@ def authorization(token: str) -> dict[str, str]:
 
 class Transport:
     def __init__(self, config: Config) -> None:
-        self.__setstate__((config, config.token(), ClusterName(config.settings.get("cluster", ""))))
+        self.__setstate__((config, config.token()))
 
     def __getstate__(self) -> tuple[Config, str, ClusterName]:
         """A pickle or a deep copy of a client shares no connection, thread or wait with the original."""
         return self.config, self.token, self.cluster
 
-    def __setstate__(self, state: tuple[Config, str, ClusterName]) -> None:
-        config, self.token, self.cluster = state
+    def __setstate__(self, state: tuple[Any, ...]) -> None:
+        """A new client, and a pickle of 0.9, have not met a cluster yet."""
+        config: Config = state[0]
+        self.token: str = state[1]
+        self.cluster: ClusterName = state[2] if state[2:] else ClusterName(config.settings.get("cluster", ""))
         self.config = config
         self.endpoints = [Endpoint(url, config.settings) for url in dict.fromkeys(config.endpoints)]
         random.shuffle(self.endpoints)
@@ -224,8 +227,10 @@ class Transport:
             connection.close()
             return True
         failure = failure_of(reply)
+        if not self.cluster.is_known and not is_from_node(reply.body):
+            return True
         is_undecided = failure.status in TRANSIENT or failure.code in ("token_needed", "https_needed")
-        # The request itself is refused for the same token, and a proxy's error may be its way to hide the route.
+        # The request itself is refused for the same token, and may succeed after a proxy's error.
         if is_undecided and (self.cluster.required or (failure.status in TRANSIENT and failure.code)):
             failure.is_uncertain = False
             raise failure

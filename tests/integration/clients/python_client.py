@@ -3,11 +3,13 @@
 # stages: main gcc
 import concurrent.futures
 import contextlib
+import http.server
 import json
 import os
 import pickle
 import subprocess
 import sys
+import threading
 import time
 from pathlib import Path
 from unittest import mock
@@ -229,6 +231,43 @@ def test_a_proxy_that_hides_the_name_refuses_only_who_insists():
         equal(node.get("hidden"), answer)
     relay.on_request, relay.cuts = lambda _: None, [0]
     equal((through(relay).delete("hidden"), relay.cuts), (True, []))
+
+
+class Site(http.server.BaseHTTPRequestHandler):
+    """A proxy that passes /kv/ on to the node, and the other paths to an application."""
+    protocol_version = "HTTP/1.1"
+
+    def do_GET(self):
+        if self.path.startswith("/kv/"):
+            answer = node.ask_settled("GET", self.path)
+            self.answer(answer.status, answer.body)
+            return
+        self.server.checks += 1
+        self.answer(503, self.server.page)
+
+    def answer(self, status, body):
+        self.send_response_only(status)
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+
+def test_an_application_at_the_route_of_the_name_is_asked_once_and_refuses_nobody():
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Site) as site, contextlib.ExitStack() as stack:
+        threading.Thread(target=site.serve_forever, daemon=True).start()
+        stack.callback(site.shutdown)
+        for site.page in b"<html>", b'{"code": "maintenance", "detail": "back soon"}':
+            with dkv.Client(f"127.0.0.1:{site.server_port}", timeout=PATIENCE_S) as one:
+                site.checks = 0
+                equal([one.get("absent") for _ in range(20)], [None] * 20)
+                # A stall of a busy machine can cost a connection.
+                assert 1 <= site.checks < 10, (site.page, site.checks)
+
+
+def test_a_pickle_of_0_9_loads():
+    with mock.patch.object(type(client._transport), "__getstate__", lambda self: (self.config, self.token)):
+        pickled = pickle.dumps(client)
+    equal(pickle.loads(pickled).get("absent"), None)
 
 
 def test_the_check_does_not_use_up_the_rate_of_a_proxy_that_closes_each_connection():
