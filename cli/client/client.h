@@ -32,6 +32,7 @@ struct verdict {
     bool is_transient; /* another node, or a later attempt, may succeed */
     bool is_uncertain; /* the request may have taken effect */
     bool is_silent;    /* the node has taken the connection, and does not answer */
+    bool has_other_ca; /* its certificate is from a CA that is not trusted */
     char code[40];     /* of the problem document */
     char text[CALL_TEXT_SIZE];
 };

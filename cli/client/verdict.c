@@ -22,11 +22,18 @@ static bool mentions(const struct evidence *evidence, const char *words)
     return strcasestr(evidence->error, words) != NULL;
 }
 
+static bool is_out_of_date(const struct evidence *evidence)
+{
+    return mentions(evidence, "expired") || mentions(evidence, "not yet");
+}
+
 /* libcurl has one code for many TLS failures, so its text must tell them apart. */
 static bool judge_certificates(const struct evidence *evidence, struct verdict *verdict)
 {
     const char *error = evidence->error, *alert = strstr(error, "alert ");
 
+    verdict->has_other_ca = evidence->result == CURLE_PEER_FAILED_VERIFICATION &&
+                            !mentions(evidence, "subject name") && !is_out_of_date(evidence);
     if (evidence->result == CURLE_SSL_CACERT_BADFILE)
         explain(verdict, "the file of --cacert has no usable certificate in PEM format");
     else if (evidence->result == CURLE_SSL_CERTPROBLEM || mentions(evidence, "private key"))
@@ -40,10 +47,9 @@ static bool judge_certificates(const struct evidence *evidence, struct verdict *
                          "that it lists");
     else if (evidence->result == CURLE_PEER_FAILED_VERIFICATION)
         explain(verdict, "the node's certificate is not trusted (%s); %s", error,
-                mentions(evidence, "expired") || mentions(evidence, "not yet")
-                    ? "renew it, or check the clock"
-                : evidence->has_ca ? "check that --cacert is this cluster's CA"
-                                   : "name the cluster's CA with --cacert");
+                is_out_of_date(evidence) ? "renew it, or check the clock"
+                : evidence->has_ca       ? "check that --cacert is this cluster's CA"
+                                         : "name the cluster's CA with --cacert");
     else if (alert != NULL &&
              (mentions(evidence, "certificate") || mentions(evidence, "unknown ca")))
         explain(verdict, "the node %s (TLS %.*s)",

@@ -365,11 +365,14 @@ static bool have_all_answered(const struct facts *facts, const json_t *rows)
     return facts->cluster != NULL;
 }
 
-/* A node that refuses what every member accepts is none of them.  A joiner would answer 503. */
+/* A node with other credentials than every member is none of them.  A joiner would answer 503. */
 static bool is_foreign_failure(const struct facts *facts, const json_t *rows, const json_t *failure)
 {
+    bool has_other_credentials =
+        field_u64(failure, "exit") == CTL_DENIED || field_is_true(failure, "has_other_ca");
+
     return field_is_true(failure, "is_foreign") ||
-           (field_u64(failure, "exit") == CTL_DENIED && have_all_answered(facts, rows));
+           (has_other_credentials && have_all_answered(facts, rows));
 }
 
 /* A member's own address does not count, because from here it may lead to any node. */

@@ -136,6 +136,7 @@ static void finish_probe(struct survey *survey, struct probe *probe)
 
         json_object_set_new(failure, "is_foreign",
                             json_boolean(call_failed_with(&probe->call, WRONG_CLUSTER)));
+        json_object_set_new(failure, "has_other_ca", json_boolean(verdict->has_other_ca));
         field_set_bytes(failure, "error", slice_of(verdict->text));
         json_array_append_new(survey->failures, failure);
     }

@@ -221,6 +221,15 @@ def test_status_is_not_healthy_if_only_a_stray_node_refuses_the_token(prod, _):
     shell(f"dkvctl status --endpoints {prod.url},{stray.nodes[0].url}")
 
 
+def test_status_is_not_healthy_if_only_a_stray_node_has_another_ca(*_):
+    with Cluster(1, tls=True) as own, Cluster(1, tls=True) as stray:
+        command = f"dkvctl status -o json --cacert {own.certs}/ca.pem --endpoints {own.nodes[0].url},"
+        report = json.loads(shell(command + stray.nodes[0].url, code=5).stdout)
+        assert report["health"] == "degraded" and "two clusters" in report["summary"], report
+        # The certificate does not list this name of the same node.
+        shell(command + own.nodes[0].url.replace("127.0.0.1", "other.localhost"))
+
+
 def test_a_variable_does_not_overrule_a_typed_file_in_silence(prod, staging):
     errors = errors_of("dkvctl --config staging.conf count", DKVCTL_ENDPOINTS=prod.url)
     assert f"overrules --config staging.conf, so this command goes to the cluster at {prod.url}" in errors, errors
