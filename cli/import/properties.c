@@ -1,5 +1,4 @@
 /* Java's .properties, as Properties.load reads them.  Keys and values are delivered in UTF-8. */
-#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -25,6 +24,7 @@ struct properties {
     struct import_reader *reader;
     struct source *source;
     enum charset charset;
+    bool has_separator; /* = or : has followed any key */
 
     struct buf entry; /* one logical line, which still has its escapes */
     size_t at;
@@ -174,7 +174,8 @@ static bool add_character(struct properties *p, struct buf *to)
         return add_unicode_escape(p, to);
     p->at += 1 + (size_t)is_escaped;
     letter = is_escaped ? strchr(letters, c) : NULL;
-    if (is_escaped && letter == NULL && isalnum(c))
+    /* Properties.store writes a backslash only before these. */
+    if (is_escaped && letter == NULL && strchr("\\:=#! ", c) == NULL)
         warn_of_env_syntax(p, "a backslash is dropped");
     if (letter != NULL)
         buf_add_u8(to, (uint8_t)meanings[letter - letters]);
@@ -213,18 +214,35 @@ static bool read_key(struct properties *p)
     skip_spaces(p);
     if (slice_is(slice_of_buf(&p->key), "export") && !is_separator(peek(p)))
         warn_of_env_syntax(p, "\"export\" is the key");
+    p->has_separator |= is_separator(peek(p));
     p->at += is_separator(peek(p));
     skip_spaces(p);
     return true;
 }
 
+static bool has_comment(struct dkv_slice value)
+{
+    return slice_begins_with(value, "# ") || memmem(value.data, value.len, " #", 2) != NULL ||
+           memmem(value.data, value.len, "\t#", 2) != NULL;
+}
+
+static void check_value(struct properties *p)
+{
+    struct dkv_slice value = {p->entry.data + p->at, p->entry.len - p->at};
+    const uint8_t *bytes = value.data;
+
+    if (peek(p) == '"' || peek(p) == '\'')
+        warn_of_env_syntax(p, "the quotes are part of the value");
+    else if (has_comment(value))
+        warn_of_env_syntax(p, "the text from # on is part of the value");
+    else if (value.len > 3 && bytes[1] == ':' && bytes[2] == '\\' && bytes[3] != '\\')
+        warn_of_env_syntax(p, "the path's backslash begins an escape");
+}
+
 static bool read_value(struct properties *p)
 {
     buf_reset(&p->value);
-    if (peek(p) == '"' || peek(p) == '\'')
-        warn_of_env_syntax(p, "the quotes are part of the value");
-    if (memmem(p->entry.data + p->at, p->entry.len - p->at, " #", 2) != NULL)
-        warn_of_env_syntax(p, "the text from # on is part of the value");
+    check_value(p);
     while (peek(p) != EOF) {
         if (!add_character(p, &p->value))
             return false;
@@ -255,6 +273,11 @@ bool import_properties(struct import_reader *reader)
 
     while (source_peek(p.source) != EOF && read_entry(&p))
         continue;
+    /* For Java, an error such as "Not found." is a key and its value. */
+    if (reader->is_guessed && reader->count > 0 && !p.has_separator && !source_has_failed(p.source))
+        (void)source_fail(p.source, 1,
+                          "no key is followed by = or :, so this may be an error's text; if it has "
+                          "settings, add --format properties");
     buf_fini(&p.entry);
     buf_fini(&p.key);
     buf_fini(&p.value);

@@ -215,34 +215,44 @@ static void reads_properties(void **state)
         assert_has(read_as(IMPORT_PROPERTIES, cases[i][0]), cases[i][1]);
 }
 
-static const char *warning_of_properties(const char *text, enum import_format format)
+/* The error, or else the warning. */
+static const char *objection_to_properties(const char *text, enum import_format format)
 {
     FILE *file = fmemopen((char *)text, strlen(text), "r");
+    bool is_good;
 
     assert_non_null(file);
     reader =
         (struct import_reader){.format = format, .path = "app.properties", .on_record = collect};
-    assert_true(import_read(&reader, file));
+    is_good = import_read(&reader, file);
     assert_int_equal(fclose(file), 0);
-    return reader.warnings[IMPORT_LOSS_ENV_SYNTAX];
+    return is_good ? reader.warnings[IMPORT_LOSS_ENV_SYNTAX] : reader.source.error;
 }
 
-static void properties_that_look_like_env_get_a_warning(void **state)
+static void only_the_name_does_not_make_any_text_properties(void **state)
 {
-    static const char *const cases[][2] = {{"a=1\nb=\\d+", "line 2: a backslash is dropped"},
-                                           {"a = \"x y\"", "line 1: the quotes are part"},
-                                           {"a='x'", "line 1: the quotes are part"},
-                                           {"a=v # note", "line 1: the text from # on"},
-                                           {"export A=1", "line 1: \"export\" is the key"}};
-    static const char as_java_writes[] =
-        "a=jdbc\\:h2\\\\x\\u00e9\\n\nb = #fff\nc=it's \\#1\nexport = 1";
+    static const char *const cases[][2] = {
+        {"a=1\nb=\\d+", "line 2: a backslash is dropped"},
+        {"a=b\\.c", "line 1: a backslash is dropped"},
+        {"a=C:\\temp", "line 1: the path's backslash"},
+        {"a = \"x y\"", "line 1: the quotes are part"},
+        {"a='x'", "line 1: the quotes are part"},
+        {"a=v # note", "line 1: the text from # on"},
+        {"a=v\t#note", "line 1: the text from # on"},
+        {"a= # note", "line 1: the text from # on"},
+        {"export A=1\nB=2", "line 1: \"export\" is the key"},
+        {"Not found.\n", "no key is followed by = or :"},
+        {"oid sha256:1\nsize 2", "no key is followed by = or :"}};
+    static const char *const usual[] = {"a=jdbc\\:h2\\\\x\\u00e9\\n\nb = #fff\nexport = 1",
+                                        "a it's \\#1\nb\\ c:Error:\\n\\!\\=", "# nothing\n"};
 
     (void)state;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        assert_has(warning_of_properties(cases[i][0], IMPORT_AUTO), cases[i][1]);
-        assert_string_equal(warning_of_properties(cases[i][0], IMPORT_PROPERTIES), "");
+        assert_has(objection_to_properties(cases[i][0], IMPORT_AUTO), cases[i][1]);
+        assert_string_equal(objection_to_properties(cases[i][0], IMPORT_PROPERTIES), "");
     }
-    assert_string_equal(warning_of_properties(as_java_writes, IMPORT_AUTO), "");
+    for (size_t i = 0; i < sizeof(usual) / sizeof(usual[0]); i++)
+        assert_string_equal(objection_to_properties(usual[i], IMPORT_AUTO), "");
 }
 
 static void only_a_format_that_works_is_advised(void **state)
@@ -476,7 +486,7 @@ int main(void)
         cmocka_unit_test(options_settle_what_is_ambiguous),
         cmocka_unit_test(reads_env),
         cmocka_unit_test(reads_properties),
-        cmocka_unit_test(properties_that_look_like_env_get_a_warning),
+        cmocka_unit_test(only_the_name_does_not_make_any_text_properties),
         cmocka_unit_test(only_a_format_that_works_is_advised),
         cmocka_unit_test(reads_one_json_object),
         cmocka_unit_test(json_settings_may_have_comments_and_trailing_commas),
