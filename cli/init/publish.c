@@ -149,22 +149,27 @@ static void stage_client_file(struct directory *d, const char *client, const cha
     directory_stage(d, path_format("clients/%s/%s", client, name).text, text, 0600);
 }
 
-static void stage_ctl_conf(struct directory *d, const char *name,
-                           char *(*render)(const json_t *topology, const char *previous))
-{
-    char *previous = path_exists(directory_path(d, name).text) ? directory_read(d, name) : NULL;
-
-    directory_stage(d, name, render(d->topology, previous), 0600);
-    free(previous);
-}
-
 static void stage_client(struct directory *d, const char *name)
 {
+    struct path conf = directory_path(d, path_format("clients/%s/dkvctl.conf", name).text);
+    char *previous = bundle_read_text(conf.text);
+
     stage_directory(d, path_format("clients/%s", name).text, 0700);
     stage_client_file(d, name, "ca.pem", read_issued(d, "ca", "pem"));
     stage_client_file(d, name, "client.pem", read_issued(d, name, "pem"));
     stage_client_file(d, name, "client.key", read_issued(d, name, "key"));
-    stage_ctl_conf(d, path_format("clients/%s/dkvctl.conf", name).text, render_client_ctl_conf);
+    stage_client_file(d, name, "dkvctl.conf", render_client_ctl_conf(d->topology, previous));
+    free(previous);
+}
+
+static void stage_admin_conf(struct directory *d)
+{
+    char *previous = NULL;
+
+    if (path_exists(directory_path(d, DIRECTORY_ADMIN).text))
+        previous = directory_read(d, DIRECTORY_ADMIN);
+    directory_stage(d, DIRECTORY_ADMIN, render_admin_conf(d->topology, previous), 0600);
+    free(previous);
 }
 
 /* With the time as its floor, the serial also rises in a directory that came back from a backup. */
@@ -197,7 +202,7 @@ int directory_publish_with(struct directory *d, const struct bundle *secrets)
         stage_machines(d, secrets);
     for (size_t i = 0; i < json_array_size(clients); i++)
         stage_client(d, field_text(json_array_get(clients, i), "name"));
-    stage_ctl_conf(d, DIRECTORY_ADMIN, render_admin_conf);
+    stage_admin_conf(d);
     /* The topology comes last, because it records that the command is done. */
     directory_stage_topology(d);
     return directory_report(d, file_set_commit(&d->files));

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/address.h"
 #include "setup/bundle.h"
@@ -128,11 +129,15 @@ static void add_endpoints_line(struct buf *to, const json_t *topology)
     buf_add_u8(to, '\n');
 }
 
-static char *with_endpoints(const json_t *topology, const char *conf)
+char *render_admin_conf(const json_t *topology, const char *previous)
 {
+    static const char fresh[] =
+        "# For \"dkvctl --config\". Paths are relative to this file, and \"dkvctl bundle\"\n"
+        "# rewrites the endpoints.\n"
+        "endpoints =\ncacert = ca/ca.pem\ntoken_file = root.token\n";
     struct buf text = {0};
 
-    for (const char *line = conf; *line != '\0';) {
+    for (const char *line = previous != NULL ? previous : fresh; *line != '\0';) {
         size_t len = strcspn(line, "\n");
 
         if (strncmp(line + strspn(line, " \t"), "endpoints", strlen("endpoints")) == 0)
@@ -144,22 +149,33 @@ static char *with_endpoints(const json_t *topology, const char *conf)
     return buf_to_text(&text);
 }
 
-char *render_admin_conf(const json_t *topology, const char *previous)
+static bool is_generated_for_client(const char *line)
 {
-    static const char fresh[] =
-        "# For \"dkvctl --config\". Paths are relative to this file, and \"dkvctl bundle\"\n"
-        "# rewrites the endpoints.\n"
-        "endpoints =\ncacert = ca/ca.pem\ntoken_file = root.token\n";
+    static const char *const keys[] = {"endpoints", "cacert", "cert", "key"};
+    const char *key = line + strspn(line, " \t");
+    size_t len = strcspn(key, " \t=\n");
 
-    return with_endpoints(topology, previous != NULL ? previous : fresh);
+    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
+        if (len == strlen(keys[i]) && strncasecmp(key, keys[i], len) == 0)
+            return true;
+    }
+    return false;
 }
 
 char *render_client_ctl_conf(const json_t *topology, const char *previous)
 {
-    static const char fresh[] =
-        "endpoints =\ncacert = ca.pem\ncert = client.pem\nkey = client.key\n";
+    struct buf text = {0};
 
-    return with_endpoints(topology, previous != NULL ? previous : fresh);
+    add_endpoints_line(&text, topology);
+    buf_add_text(&text, "cacert = ca.pem\ncert = client.pem\nkey = client.key\n");
+    for (const char *line = previous != NULL ? previous : ""; *line != '\0';) {
+        size_t len = strcspn(line, "\n");
+
+        if (len > 0 && !is_generated_for_client(line))
+            buf_addf(&text, "%.*s\n", (int)len, line);
+        line += len + (line[len] == '\n');
+    }
+    return buf_to_text(&text);
 }
 
 static void add_service(struct buf *to, const json_t *node)

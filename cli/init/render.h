@@ -10,8 +10,9 @@
 char *render_dkv_conf(const json_t *topology, const json_t *node);
 /* For root on that node. */
 char *render_node_ctl_conf(const json_t *topology, const json_t *node);
-/* These keep all lines of `previous`, which may be NULL, but for the endpoints. */
+/* Keeps all lines of `previous`, which may be NULL, but for the endpoints. */
 char *render_admin_conf(const json_t *topology, const char *previous);
+/* Keeps the other settings of `previous`, which may be NULL. */
 char *render_client_ctl_conf(const json_t *topology, const char *previous);
 char *render_compose(const json_t *topology);
 

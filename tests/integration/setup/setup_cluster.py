@@ -231,6 +231,11 @@ def test_the_files_of_dkvctl_keep_added_lines_and_follow_the_nodes():
     bundle("add", "n4=127.0.0.9")
     for path in paths:
         assert "127.0.0.9" in path.read_text() and "cluster = prod" in path.read_text(), path
+    generated = paths[1].read_text().removesuffix("cluster = prod\n")
+    for text, kept in ("", ""), ("Cert=other.pem\r\ncluster = prod", "cluster = prod\n"):
+        paths[1].write_text(text)
+        bundle("client", "app")
+        equal(paths[1].read_text(), generated + kept)
 
 
 def start_single_node(name):
