@@ -376,15 +376,15 @@ static bool is_foreign_failure(const struct facts *facts, const json_t *rows, co
 }
 
 /* A member's own address does not count, because from here it may lead to any node. */
-static const char *find_foreign_endpoint(const struct facts *facts, const json_t *rows)
+static const json_t *find_foreign(const struct facts *facts, const json_t *rows)
 {
     FOR_EACH_JSON (node, json_object_get(facts->survey, "nodes")) {
         if (survey_lists(facts->survey, node) && is_foreign(facts, node))
-            return field_text(node, "endpoint");
+            return node;
     }
     FOR_EACH_JSON (failure, json_object_get(facts->survey, "failures")) {
         if (survey_lists(facts->survey, failure) && is_foreign_failure(facts, rows, failure))
-            return field_text(failure, "endpoint");
+            return failure;
     }
     return NULL;
 }
@@ -392,16 +392,20 @@ static const char *find_foreign_endpoint(const struct facts *facts, const json_t
 /* The report may be of the wrong one of the two clusters, so its verdict says nothing of the other. */
 static void add_foreign_endpoint(json_t *report, const struct facts *facts, const json_t *rows)
 {
-    const char *endpoint = find_foreign_endpoint(facts, rows);
+    const json_t *foreign = find_foreign(facts, rows);
+    /* A load balancer of this cluster can have another CA too. */
+    bool is_certain = !field_is_true(foreign, "has_other_ca");
 
-    if (endpoint == NULL)
+    if (foreign == NULL)
         return;
     if (field_is(report, "health", "healthy"))
         json_object_set_new(report, "health", json_string("degraded"));
-    json_object_set_new(report, "summary",
-                        json_sprintf("The endpoints belong to two clusters, and %s is not in this "
-                                     "one. %s",
-                                     endpoint, field_text(report, "summary")));
+    json_object_set_new(
+        report, "summary",
+        json_sprintf("The endpoints %s to two clusters, and %s %s. %s",
+                     is_certain ? "belong" : "may belong", field_text(foreign, "endpoint"),
+                     is_certain ? "is not in this one" : "has another CA than the members",
+                     field_text(report, "summary")));
 }
 
 static void add_health(json_t *report, const struct facts *facts, const json_t *rows)

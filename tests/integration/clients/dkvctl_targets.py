@@ -225,7 +225,7 @@ def test_status_is_not_healthy_if_only_a_stray_node_has_another_ca(*_):
     with Cluster(1, tls=True) as own, Cluster(1, tls=True) as stray:
         command = f"dkvctl status -o json --cacert {own.certs}/ca.pem --endpoints {own.nodes[0].url},"
         report = json.loads(shell(command + stray.nodes[0].url, code=5).stdout)
-        assert report["health"] == "degraded" and "two clusters" in report["summary"], report
+        assert report["health"] == "degraded" and "has another CA" in report["summary"], report
         # The certificate does not list this name of the same node.
         shell(command + own.nodes[0].url.replace("127.0.0.1", "other.localhost"))
 
