@@ -37,13 +37,15 @@ static int status_after_grace(struct fixture *f, const char *words)
     return after.status;
 }
 
-/* The open store waits, and so does the start of another node. */
+/* The open store waits, and so does a start with content or without. */
 static void expect_waiting(struct fixture *f, const char *words)
 {
     struct dkv_store *running = f->store;
 
     assert_int_equal(status_after_grace(f, words), DKV_EUNAVAIL);
     f->store = NULL;
+    f->node = "n1";
+    expect_refusal(f, DKV_EUNAVAIL, words);
     f->node = "n2";
     expect_refusal(f, DKV_EUNAVAIL, words);
     f->store = running;

@@ -152,7 +152,14 @@ static const struct probe {
     {"UNLINK", {NULL}},
 };
 
-/* Sends the output, and fails only if the connection does or the fault is permanent. */
+/* The daemon may have to restore at once, so it waits in open() until Redis takes writes. */
+static bool forbids_opening(const struct fault *fault)
+{
+    return fault_is_permanent(fault) || fault->kind == FAULT_READ_ONLY ||
+           fault->kind == FAULT_REPLICA;
+}
+
+/* Sends the output, and ignores the errors of its invalid arguments. */
 static int expect_allowed(struct session *session, const char *command, struct dkv_error *err)
 {
     redisReply *reply = session_ask(session);
@@ -160,7 +167,7 @@ static int expect_allowed(struct session *session, const char *command, struct d
 
     if (session_failed(session, reply) && session->fault.kind == FAULT_COMMAND_DENIED)
         status = error_set(err, session->status, "%s is denied: %s", command, session->fault.text);
-    else if (reply == NULL || fault_is_permanent(&session->fault))
+    else if (reply == NULL || forbids_opening(&session->fault))
         status = session_report(session, err);
     freeReplyObject(reply);
     return status;
