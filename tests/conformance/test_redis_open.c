@@ -126,6 +126,25 @@ static void a_process_that_only_reads_gets_no_later_data(void **state)
     store_shut(&second);
 }
 
+/* Redis fails over to an older copy before the start, and back after it. */
+static void a_later_epoch_of_an_earlier_process_is_no_fence(void **state)
+{
+    struct fixture *f = *state;
+    struct moment later;
+    struct meta meta;
+
+    store_open(f);
+    assert_int_equal(put(f, 7, "k", "v"), DKV_OK);
+    store_open(f);
+    later = store_moment(store_of(f->store));
+    later.epoch++;
+    meta_write(&meta, later, store_of(f->store)->owner);
+    server_say(f, "HSET " DATA " %s %b", "", meta.text, meta.len);
+    assert_int_equal(get(f, "k", NULL), DKV_ELOST);
+    store_open(f);
+    assert_int_equal(put(f, 8, "k", "w"), DKV_OK);
+}
+
 static void address_database_prefix_and_user(void **state)
 {
     struct fixture *f = *state;
@@ -387,6 +406,7 @@ static int run(void)
         TEST(an_older_process_is_fenced),
         TEST(a_process_that_only_reads_fences_nobody),
         TEST(a_process_that_only_reads_gets_no_later_data),
+        TEST(a_later_epoch_of_an_earlier_process_is_no_fence),
         TEST(address_database_prefix_and_user),
         TEST(a_server_that_gets_another_address),
         TEST(a_planned_failover),

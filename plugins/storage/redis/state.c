@@ -111,8 +111,10 @@ int store_judge(struct redis_store *store, struct moment asked, struct dkv_slice
         return DKV_OK;
     if (found.epoch > asked.epoch && is_own(store, found.epoch))
         return DKV_OK;
+    /* Only a process that began after this one fences it. */
     if (found.epoch > asked.epoch)
-        return store_fail(store, DKV_EPERM, SHARED_TEXT);
+        return store_fail(store, found.epoch >= store->epoch_first ? DKV_EPERM : DKV_ELOST,
+                          SHARED_TEXT);
     return store_fail(store, DKV_ELOST, "Redis came back with older data than had been applied");
 }
 
