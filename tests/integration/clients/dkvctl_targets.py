@@ -9,6 +9,7 @@ import shlex
 import subprocess
 import threading
 from pathlib import Path
+from unittest import mock
 
 import dkvctl
 from nodes import BUILDDIR, PATIENCE_S, WORK, Cluster, Tap, equal, free_port, tests_of, wait_for
@@ -202,6 +203,16 @@ def test_status_prints_a_command_that_admits_a_node_to_its_own_cluster(prod, _):
     assert 'run \\"dkvctl members add n2\\"' in shell("dkvctl status -o json").stdout
     # A node that asks to join is no second cluster.
     shell(f"dkvctl status --endpoints {prod.url},{joiner.url}")
+    joiner.stop()
+
+
+def test_a_command_does_not_take_its_name_from_a_node_that_has_not_joined(prod, _):
+    with mock.patch.object(prod.cluster, "conf", ""):
+        joiner = prod.cluster.start_joining()
+    wait_for(joiner.listens)
+    equal(joiner.ask_settled("GET", "/node").json()["cluster_name"], "dkv")
+    errors = errors_of(f"dkvctl --endpoints {joiner.url},{prod.url} del --yes --prefix absent")
+    assert f"Target: cluster prod at {prod.url}" in errors, errors
     joiner.stop()
 
 

@@ -8,6 +8,7 @@ import itertools
 import json
 import os
 import signal
+import socket
 import ssl
 import subprocess
 import sys
@@ -136,6 +137,10 @@ class Node:
     def get(self, key):
         answer = self.ask_settled("GET", "/kv/" + quote(key))
         return answer.body if answer.status == 200 else None
+
+    def listens(self):
+        with socket.socket() as probe:
+            return probe.connect_ex(("127.0.0.1", self.port)) == 0
 
     def is_ready(self):
         try:
