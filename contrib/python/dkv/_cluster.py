@@ -2,24 +2,16 @@
 from __future__ import annotations
 
 import json
+from typing import Any
 
 
-def text_in(body: bytes, member: str) -> str:
+def object_in(body: bytes) -> dict[str, Any]:
+    """Behind a proxy, any application may answer GET /node."""
     try:
-        text = json.loads(body)[member]
-    except (ValueError, KeyError, TypeError):
-        return ""
-    return text if isinstance(text, str) else ""
-
-
-def name_in(body: bytes) -> str:
-    """Returns the name in an answer to GET /node, or "" if a proxy has answered."""
-    return text_in(body, "cluster_name")
-
-
-def is_from_node(body: bytes) -> bool:
-    """Behind a proxy, any application may answer GET /node. Each error of a node has an outcome."""
-    return bool(name_in(body) or text_in(body, "outcome"))
+        answer = json.loads(body)
+    except ValueError:
+        return {}
+    return answer if isinstance(answer, dict) else {}
 
 
 class ClusterName:
@@ -31,8 +23,12 @@ class ClusterName:
     def is_known(self) -> bool:
         return bool(self.required or self.accepted)
 
-    def objection(self, name: str) -> str:
-        """Says why a node of that cluster is refused, or returns ""."""
+    def objection(self, node: dict[str, Any]) -> str:
+        """Says why a node with that answer to GET /node is refused, or returns ""."""
+        name = str(node.get("cluster_name") or "")
+        # A node that waits to join may have any name, and serves nobody.
+        if not self.is_known and node.get("last_log_index") == 0:
+            return ""
         if self.required and not name:
             return f"it does not answer GET /node with a name, so it may not belong to cluster {self.required!r}"
         if self.required and name != self.required:

@@ -53,6 +53,7 @@ class Node:
     def __init__(self, endpoint: Endpoint, address: str) -> None:
         self.endpoint, self.address, self.failed_at = endpoint, address, -math.inf
         self.pools: dict[int, Any] = {}
+        self.has_served = False
 
     def __str__(self) -> str:
         url = self.endpoint.url

@@ -17,7 +17,7 @@ from typing import Any, Iterator
 import urllib3
 from urllib3.exceptions import ConnectTimeoutError, HTTPError, NewConnectionError
 
-from ._cluster import ClusterName, is_from_node, name_in
+from ._cluster import ClusterName, object_in
 from ._config import Config
 from ._endpoint import Endpoint, Node
 from ._errors import ConfigError, Error, Unavailable, refusal
@@ -221,24 +221,29 @@ class Transport:
             reply = Reply(node, now(), *node.describe_itself(connection, authorization(request.token)))
         except (OSError, http.client.HTTPException) as error:
             is_cancelled = request.waiter and request.waiter.cancelled.is_set()
-            if self.cluster.required or is_cancelled or not isinstance(error, ConnectionError):
+            if self.cluster.is_known or is_cancelled or not isinstance(error, ConnectionError):
                 raise Failure(describe(error), False) from None
             # A proxy may hide a route by closing the connection.
             connection.close()
-            return True
-        failure = failure_of(reply)
-        if not self.cluster.is_known and not is_from_node(reply.body):
-            return True
-        is_undecided = failure.status in TRANSIENT or failure.code in ("token_needed", "https_needed")
-        # The request itself is refused for the same token, and may succeed after a proxy's error.
-        if is_undecided and (self.cluster.required or (failure.status in TRANSIENT and failure.code)):
-            failure.is_uncertain = False
-            raise failure
-        if objection := self.cluster.objection(name_in(reply.body)):
+            return node.has_served
+        failure, answer = failure_of(reply), object_in(reply.body)
+        failure.is_uncertain = False
+        if failure.status in TRANSIENT:
+            # Each error of a node has an outcome, unless the node refuses the connection.
+            if self.cluster.is_known or "outcome" in answer:
+                raise failure
+            # A proxy gives the same error if it hides the route, and if its node is down.
+            return node.has_served
+        if failure.code in ("token_needed", "https_needed"):
+            if self.cluster.required:
+                raise failure
+            # The request itself is refused for the same reason.
+            return False
+        if objection := self.cluster.objection(answer):
             raise Failure(objection, False, code="wrong_cluster")
-        if reply.response.will_close and not is_undecided:
+        if reply.response.will_close:
             request.checked_until[node] = now() + CHECK_VALID_SECONDS
-        return not is_undecided
+        return self.cluster.is_known or "cluster_name" not in answer
 
     def time_for(self, node: Node, request: Request, is_slow: bool, limit: float, deadline: float) -> float:
         """A probe tells a slow node from a silent one, so that only the slow one gets most of the time."""
@@ -312,6 +317,7 @@ class Transport:
             raise Failure(describe(error), not is_unsent) from None
         finally:
             del sockets[streams:]
+        node.has_served |= reply.response.status in ACCEPTED
         # A missing key or a held lock also shows that the credentials were accepted.
         if token and reply.response.status in ACCEPTED and self.has_secret_file:
             self.refused_since = math.inf

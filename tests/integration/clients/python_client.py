@@ -219,6 +219,34 @@ def test_a_client_stays_with_its_cluster():
         assert running.delete("stray")
 
 
+def test_a_node_that_turns_the_check_away_is_not_taken_for_a_proxy():
+    relay = Relay(node)
+    running = through(relay)
+    running.get("unchecked")
+    relay.spares_check = False
+    refusal = b"HTTP/1.1 503 Service Unavailable\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
+
+    def close():
+        raise ConnectionError
+
+    # A node at its limit of connections does one of these.
+    for react in lambda: refusal, close:
+        relay.on_request = lambda data, react=react: data.startswith(b"GET /node ") and react()
+        running.close()
+        with raises(dkv.Unavailable, may_have_applied=False):
+            running.put("unchecked", "x", timeout=0.3)
+
+
+def test_a_client_does_not_take_its_name_from_a_node_that_has_not_joined():
+    with Cluster(1, conf="[cluster]\nname = prod") as prod:
+        prod.conf = ""
+        joiner = prod.start_joining()
+        wait_for(joiner.listens)
+        equal(joiner.ask_settled("GET", "/node").json()["cluster_name"], "dkv")
+        with mock.patch("random.shuffle"):
+            dkv.Client([joiner.url, prod.nodes[0].url], timeout=PATIENCE_S).put("any", "x")
+
+
 def test_a_proxy_that_hides_the_name_refuses_only_who_insists():
     relay = Relay(node)
     relay.spares_check = False
@@ -238,12 +266,12 @@ class Site(http.server.BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
 
     def do_GET(self):
-        if self.path.startswith("/kv/"):
+        if self.path.startswith("/kv/") or not self.server.pages:
             answer = node.ask_settled("GET", self.path)
             self.answer(answer.status, answer.body)
             return
         self.server.checks += 1
-        self.answer(503, self.server.page)
+        self.answer(503, self.server.pages.pop())
 
     def answer(self, status, body):
         self.send_response_only(status)
@@ -252,16 +280,20 @@ class Site(http.server.BaseHTTPRequestHandler):
         self.wfile.write(body)
 
 
-def test_an_application_at_the_route_of_the_name_is_asked_once_and_refuses_nobody():
+def test_an_application_at_the_route_of_the_name_is_seldom_asked_and_refuses_nobody():
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Site) as site, contextlib.ExitStack() as stack:
         threading.Thread(target=site.serve_forever, daemon=True).start()
         stack.callback(site.shutdown)
-        for site.page in b"<html>", b'{"code": "maintenance", "detail": "back soon"}':
+        for page in b"<html>", b'{"code": "maintenance", "detail": "back soon"}':
             with dkv.Client(f"127.0.0.1:{site.server_port}", timeout=PATIENCE_S) as one:
-                site.checks = 0
+                site.checks, site.pages = 0, [page] * 100
                 equal([one.get("absent") for _ in range(20)], [None] * 20)
                 # A stall of a busy machine can cost a connection.
-                assert 1 <= site.checks < 10, (site.page, site.checks)
+                assert 1 <= site.checks < 10, (page, site.checks)
+        # The node was only down, so the client must still learn its name.
+        with dkv.Client(f"127.0.0.1:{site.server_port}", timeout=PATIENCE_S) as one:
+            site.pages = [b"<html>"]
+            equal([one.get("absent"), one.get("absent"), one._transport.cluster.is_known], [None, None, True])
 
 
 def test_a_pickle_of_0_9_loads():
