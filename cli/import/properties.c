@@ -24,7 +24,7 @@ struct properties {
     struct import_reader *reader;
     struct source *source;
     enum charset charset;
-    bool has_separator; /* = or : has followed any key */
+    bool has_assignment; /* = has followed any key */
 
     struct buf entry; /* one logical line, which still has its escapes */
     size_t at;
@@ -214,7 +214,7 @@ static bool read_key(struct properties *p)
     skip_spaces(p);
     if (slice_is(slice_of_buf(&p->key), "export") && !is_separator(peek(p)))
         warn_of_env_syntax(p, "\"export\" is the key");
-    p->has_separator |= is_separator(peek(p));
+    p->has_assignment |= peek(p) == '=';
     p->at += is_separator(peek(p));
     skip_spaces(p);
     return true;
@@ -273,11 +273,13 @@ bool import_properties(struct import_reader *reader)
 
     while (source_peek(p.source) != EOF && read_entry(&p))
         continue;
-    /* For Java, an error such as "Not found." is a key and its value. */
-    if (reader->is_guessed && reader->count > 0 && !p.has_separator && !source_has_failed(p.source))
-        (void)source_fail(p.source, 1,
-                          "no key is followed by = or :, so this may be an error's text; if it has "
-                          "settings, add --format properties");
+    /* For Java, an error such as "fatal: not found" is a key and its value. */
+    if (reader->is_guessed && reader->count > 0 && !p.has_assignment &&
+        !source_has_failed(p.source))
+        (void)source_fail(
+            p.source, 1,
+            "no key is followed by =, so this may be a server's error; if it has "
+            "settings, add --format properties, or --format env for lines with export");
     buf_fini(&p.entry);
     buf_fini(&p.key);
     buf_fini(&p.value);

@@ -241,10 +241,11 @@ static void only_the_name_does_not_make_any_text_properties(void **state)
         {"a=v\t#note", "line 1: the text from # on"},
         {"a= # note", "line 1: the text from # on"},
         {"export A=1\nB=2", "line 1: \"export\" is the key"},
-        {"Not found.\n", "no key is followed by = or :"},
-        {"oid sha256:1\nsize 2", "no key is followed by = or :"}};
+        {"Not found.\n", "no key is followed by ="},
+        {"fatal: path 'a' does not exist", "no key is followed by ="},
+        {"export A=1", "--format env"}};
     static const char *const usual[] = {"a=jdbc\\:h2\\\\x\\u00e9\\n\nb = #fff\nexport = 1",
-                                        "a it's \\#1\nb\\ c:Error:\\n\\!\\=", "# nothing\n"};
+                                        "a it's \\#1\nb\\ c:Error:\\n\\!\\=\nd=", "# nothing\n"};
 
     (void)state;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
