@@ -152,7 +152,8 @@ static bool schedule_retry(struct client *client, struct call *call, uint64_t no
     size_t round = ++attempts->count / client->count;
     uint64_t pause_us = 0, needed_us = 0;
 
-    attempts->unanswered = has_answered ? 0 : attempts->unanswered + 1;
+    attempts->unanswered =
+        has_answered || attempts->has_passed_check ? 0 : attempts->unanswered + 1;
     if (call->only != NULL || (attempts->is_uncertain && !may_repeat(call)))
         return false;
     if (client->current == attempts->index)
