@@ -25,6 +25,8 @@ enum { CALL_TEXT_SIZE = 640, LEASE_ID_SIZE = 17, CLUSTER_NAME_SIZE = 64, IDENTIT
 
 /* The code of the verdict on a node that has another cluster.name. */
 #define WRONG_CLUSTER "wrong_cluster"
+/* What GET /node shows until a node is admitted. */
+#define JOINER_CLUSTER_ID "00000000000000000000000000000000"
 
 /* What an attempt has come to. */
 struct verdict {

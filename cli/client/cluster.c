@@ -63,18 +63,13 @@ static void refuse(const struct client *client, struct call *call, const char *n
     call->json = NULL;
 }
 
-/* A node that waits to join may have any name, and serves nobody. */
-static bool has_empty_log(const json_t *node)
-{
-    return field_exists(node, "last_log_index") && field_u64(node, "last_log_index") == 0;
-}
-
 static bool judge_name(struct client *client, struct call *call)
 {
     const char *name = call->verdict.exit == CTL_OK ? field_text(call->json, "cluster_name") : "";
     struct cluster *cluster = &client->cluster;
 
-    if (cluster->name[0] == '\0' && has_empty_log(call->json))
+    /* A node that waits to join may have any name, and serves nobody. */
+    if (cluster->name[0] == '\0' && field_is(call->json, "cluster_id", JOINER_CLUSTER_ID))
         return true;
     if (cluster->name[0] == '\0')
         (void)snprintf(cluster->name, sizeof(cluster->name), "%s", name);

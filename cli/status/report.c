@@ -44,8 +44,7 @@ bool report_is_empty_node(const json_t *node)
 
 bool report_is_joiner(const json_t *node)
 {
-    return report_is_empty_node(node) &&
-           field_is(node, "cluster_id", "00000000000000000000000000000000");
+    return report_is_empty_node(node) && field_is(node, "cluster_id", JOINER_CLUSTER_ID);
 }
 
 /* Without a leader, an emptied node must not hide the cluster of those that have data, nor a joiner

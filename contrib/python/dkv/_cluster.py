@@ -4,6 +4,8 @@ from __future__ import annotations
 import json
 from typing import Any
 
+JOINER_CLUSTER_ID = "0" * 32
+
 
 def object_in(body: bytes) -> dict[str, Any]:
     """Behind a proxy, any application may answer GET /node."""
@@ -27,7 +29,7 @@ class ClusterName:
         """Says why a node with that answer to GET /node is refused, or returns ""."""
         name = str(node.get("cluster_name") or "")
         # A node that waits to join may have any name, and serves nobody.
-        if not self.is_known and node.get("last_log_index") == 0:
+        if not self.is_known and node.get("cluster_id") == JOINER_CLUSTER_ID:
             return ""
         if self.required and not name:
             return f"it does not answer GET /node with a name, so it may not belong to cluster {self.required!r}"

@@ -216,6 +216,20 @@ def test_a_command_does_not_take_its_name_from_a_node_that_has_not_joined(prod, 
     joiner.stop()
 
 
+def test_a_command_takes_its_name_from_a_cluster_that_is_being_founded(*_):
+    cluster = Cluster(2, conf="[cluster]\nname = new\n")
+    first = cluster.nodes[0]
+    first.start()
+    wait_for(first.listens)
+    command = dkvctl.command([first], "--debug", "lock", "k", "--", "printenv", "DKVCTL_LOCK_CLUSTER")
+    with subprocess.Popen(command, env=dkvctl.environment(), text=True, stdout=subprocess.PIPE,
+                          stderr=subprocess.PIPE) as lock:
+        # The check has been answered when the next request is sent.
+        next(line for line in lock.stderr if "curl " in line and "/node" not in line)
+        with cluster:
+            equal(lock.communicate()[0], "new\n")
+
+
 def test_status_is_not_healthy_for_two_clusters(prod, _):
     for name in "prod", "other":
         with Cluster(1, conf=f"[cluster]\nname = {name}\n") as stray:
@@ -299,6 +313,22 @@ def test_a_proxy_that_hides_the_name_refuses_only_a_client_that_insists(prod, _)
             errors = errors_of(f"dkvctl --endpoints {url} --cluster prod put hidden v", code=6)
             assert "gives no name" in errors, errors
         equal(prod.get("hidden"), None)
+
+
+class ClosesItsPort(HidesNode):
+    """Stops listening before it answers, as a node does for a moment when it is admitted."""
+
+    def do_GET(self):
+        self.server.socket.close()
+        self.answer(200, self.server.node.ask("GET", "/node").body, [])
+
+
+def test_an_endpoint_that_has_answered_the_check_is_tried_again(prod, _):
+    with http.server.HTTPServer(("127.0.0.1", 0), ClosesItsPort) as proxy:
+        proxy.node, url = prod, f"http://127.0.0.1:{proxy.server_port}"
+        threading.Thread(target=proxy.handle_request, daemon=True).start()
+        errors = errors_of(f"dkvctl --endpoints {url} --cluster prod --debug get k", code=6)
+        equal(errors.count(f"{url}/node"), 2, errors)
 
 
 def main():
