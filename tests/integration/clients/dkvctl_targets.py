@@ -331,6 +331,20 @@ def test_an_endpoint_that_has_answered_the_check_is_tried_again(prod, _):
         equal(errors.count(f"{url}/node"), 2, errors)
 
 
+class HasNoNode(HidesNode):
+    def do_GET(self):
+        """Closes the connection, as a tunnel does whose node is down."""
+
+
+def test_a_tunnel_without_a_node_is_reported_at_once(*_):
+    with http.server.HTTPServer(("127.0.0.1", 0), HasNoNode) as proxy, contextlib.ExitStack() as stack:
+        url = f"http://127.0.0.1:{proxy.server_port}"
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        stack.callback(proxy.shutdown)
+        errors = errors_of(f"dkvctl --endpoints {url} --debug export", code=6)
+        equal(errors.count(f"{url}/node"), 1, errors)
+
+
 def main():
     (HOME / ".config/dkv").mkdir(parents=True)
     (HOME / "a.env").write_text("A=1\nB=2\n")
