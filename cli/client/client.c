@@ -152,8 +152,7 @@ static bool schedule_retry(struct client *client, struct call *call, uint64_t no
     size_t round = ++attempts->count / client->count;
     uint64_t pause_us = 0, needed_us = 0;
 
-    attempts->unanswered =
-        has_answered || attempts->has_answered_check ? 0 : attempts->unanswered + 1;
+    attempts->unanswered = has_answered || attempts->is_worth_retry ? 0 : attempts->unanswered + 1;
     if (call->only != NULL || (attempts->is_uncertain && !may_repeat(call)))
         return false;
     if (client->current == attempts->index)
@@ -172,7 +171,7 @@ static bool schedule_retry(struct client *client, struct call *call, uint64_t no
     /* An attempt that is cut short would turn a clear refusal into an unknown outcome. */
     if (has_answered)
         needed_us = now_us - attempts->began_us + FIRST_PAUSE_US;
-    attempts->omits_key = attempts->has_passed_check = attempts->has_answered_check = false;
+    attempts->omits_key = attempts->has_passed_check = attempts->is_worth_retry = false;
     attempts->index = (attempts->index + 1) % client->count;
     attempts->due_us = now_us + pause_us;
     return attempts->due_us + needed_us + call->wait_us < attempts->deadline_us;
@@ -238,7 +237,6 @@ static bool end_attempt(struct client *client, struct call *call, CURLcode resul
         debug_result(call);
     if (attempts->is_check && cluster_judge_check(client, call) && call->target.len > 0) {
         attempts->has_passed_check = true;
-        attempts->has_answered_check = call->status != 0;
         attempts->due_us = 0;
         return false;
     }

@@ -27,16 +27,23 @@ bool cluster_needs_check(const struct client *client, const struct call *call)
     return insists(client) || cluster->is_kept;
 }
 
-/* Whether the node may tell its name later.  A proxy can hide the route with a 5xx, or by closing
- * the connection, which must not refuse a client that has no name to compare. */
+/* A proxy can hide the route with a 5xx, or by closing the connection, which must not refuse a
+ * client that has no name to compare. */
+static bool may_be_hidden(const struct client *client, const struct verdict *verdict)
+{
+    return client->cluster.name[0] == '\0' && verdict->code[0] == '\0' && verdict->is_uncertain &&
+           !verdict->is_silent;
+}
+
+/* Whether the node may tell its name later. */
 static bool is_outage(const struct client *client, const struct call *call)
 {
-    const struct verdict *verdict = &call->verdict;
-    bool may_be_hidden = verdict->code[0] == '\0' && verdict->is_uncertain && !verdict->is_silent;
+    bool has_tried_all = call->attempts->count + 1 >= client->count;
 
-    if (may_be_hidden && client->cluster.name[0] == '\0')
+    /* A proxy whose node is down fails in the same ways, so the other endpoints come first. */
+    if (has_tried_all && may_be_hidden(client, &call->verdict))
         return false;
-    return verdict->is_transient &&
+    return call->verdict.is_transient &&
            (call->status == 0 || call->status == 429 || call->status >= 500);
 }
 
@@ -84,6 +91,8 @@ bool cluster_judge_check(struct client *client, struct call *call)
 {
     bool has_passed = !is_outage(client, call) && judge_name(client, call);
 
+    call->attempts->is_worth_retry =
+        has_passed ? call->status != 0 : may_be_hidden(client, &call->verdict);
     /* The request itself has not been sent. */
     call->verdict.is_uncertain = false;
     if (!has_passed)

@@ -15,8 +15,8 @@ struct attempts {
     uint64_t deadline_us;
     bool is_uncertain; /* an earlier attempt may have taken effect */
 
-    bool has_passed_check;   /* at this endpoint */
-    bool has_answered_check; /* a check can also pass without an answer */
+    bool has_passed_check; /* at this endpoint */
+    bool is_worth_retry;   /* it has answered the check, or its proxy may only hide that route */
 
     /* The present attempt. */
     bool is_running;

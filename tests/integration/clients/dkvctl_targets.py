@@ -6,6 +6,7 @@ import json
 import os
 import re
 import shlex
+import socket
 import subprocess
 import threading
 from pathlib import Path
@@ -343,6 +344,22 @@ def test_a_tunnel_without_a_node_is_reported_at_once(*_):
         stack.callback(proxy.shutdown)
         errors = errors_of(f"dkvctl --endpoints {url} --debug export", code=6)
         equal(errors.count(f"{url}/node"), 1, errors)
+
+
+def test_a_failed_check_goes_on_to_the_next_endpoint_and_comes_back(prod, _):
+    """A proxy can take seconds to give up on its node, so a second request there would use up the timeout."""
+    with http.server.HTTPServer(("127.0.0.1", 0), HidesNode) as proxy, contextlib.ExitStack() as stack:
+        proxy.node, url = prod, f"http://127.0.0.1:{proxy.server_port}"
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        stack.callback(proxy.shutdown)
+        closed = stack.enter_context(socket.socket())
+        closed.bind(("127.0.0.1", 0))
+        down = f"http://127.0.0.1:{closed.getsockname()[1]}"
+        for proxy.status in 503, None:
+            errors = errors_of(f"dkvctl --endpoints {url},{prod.url} --debug export")
+            assert errors.count(f"{url}/") == 1 and f"{prod.url}/node" in errors, errors
+            for endpoints in f"{url},{down}", f"{down},{url}", f"{url},{url}":
+                errors_of(f"dkvctl --endpoints {endpoints} export")
 
 
 def main():
