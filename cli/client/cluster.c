@@ -2,9 +2,12 @@
  * GET /node for its name. */
 #include <string.h>
 
+#include "base/clock.h"
 #include "cli/client/private.h"
 #include "cli/fields.h"
 #include "cli/term/term.h"
+
+enum { SLOW_CHECK_US = 1000000 };
 
 _Static_assert(ENDPOINTS_MAX <= 64, "each endpoint has a bit in `reported`");
 
@@ -38,10 +41,12 @@ static bool may_be_hidden(const struct client *client, const struct verdict *ver
 /* Whether the node may tell its name later. */
 static bool is_outage(const struct client *client, const struct call *call)
 {
+    bool was_slow = clock_now_us() - call->attempts->began_us >= SLOW_CHECK_US;
     bool has_tried_all = call->attempts->count + 1 >= client->count;
 
-    /* A proxy whose node is down fails in the same ways, so the other endpoints come first. */
-    if (has_tried_all && may_be_hidden(client, &call->verdict))
+    /* A proxy that fails slowly has probably waited for its node, and would do so again for the
+     * request.  So the other endpoints come first. */
+    if (may_be_hidden(client, &call->verdict) && (!was_slow || has_tried_all))
         return false;
     return call->verdict.is_transient &&
            (call->status == 0 || call->status == 429 || call->status >= 500);

@@ -9,6 +9,7 @@ import shlex
 import socket
 import subprocess
 import threading
+import time
 from pathlib import Path
 from unittest import mock
 
@@ -298,7 +299,7 @@ class HidesNode(http.server.BaseHTTPRequestHandler):
         self.wfile.write(body)
 
 
-def test_a_proxy_that_hides_the_name_refuses_only_a_client_that_insists(prod, _):
+def test_a_proxy_that_hides_the_name_refuses_only_a_client_that_insists(prod, staging):
     with http.server.HTTPServer(("127.0.0.1", 0), HidesNode) as proxy, contextlib.ExitStack() as stack:
         proxy.node, url = prod, f"http://127.0.0.1:{proxy.server_port}"
         threading.Thread(target=proxy.serve_forever, daemon=True).start()
@@ -307,6 +308,9 @@ def test_a_proxy_that_hides_the_name_refuses_only_a_client_that_insists(prod, _)
             prod.put("hidden", "v")
             errors = errors_of(f"dkvctl --endpoints {url} del --yes --prefix hidden")
             assert f"Target: the cluster at {url} (from --endpoints)" in errors and "--cluster" not in errors, errors
+            # A stall of a busy machine looks like a node that is down.
+            export = f"dkvctl --endpoints {url},{staging.url} --debug export"
+            wait_for(lambda: f"{staging.url}/" not in errors_of(export))
         proxy.status = 502
         errors = errors_of(f"dkvctl --endpoints {url} --debug apply --yes --prefix proxied/ a.env")
         assert errors.count(f"{url}/node") <= 2, errors
@@ -346,9 +350,16 @@ def test_a_tunnel_without_a_node_is_reported_at_once(*_):
         equal(errors.count(f"{url}/node"), 1, errors)
 
 
-def test_a_failed_check_goes_on_to_the_next_endpoint_and_comes_back(prod, _):
-    """A proxy can take seconds to give up on its node, so a second request there would use up the timeout."""
-    with http.server.HTTPServer(("127.0.0.1", 0), HidesNode) as proxy, contextlib.ExitStack() as stack:
+class FailsSlowly(HidesNode):
+    def do_GET(self):
+        """HAProxy takes seconds to give up on a node that is down."""
+        if self.path == "/node":
+            time.sleep(1.1)
+        super().do_GET()
+
+
+def test_a_slowly_failed_check_goes_on_to_the_next_endpoint_and_comes_back(prod, _):
+    with http.server.HTTPServer(("127.0.0.1", 0), FailsSlowly) as proxy, contextlib.ExitStack() as stack:
         proxy.node, url = prod, f"http://127.0.0.1:{proxy.server_port}"
         threading.Thread(target=proxy.serve_forever, daemon=True).start()
         stack.callback(proxy.shutdown)
@@ -358,8 +369,7 @@ def test_a_failed_check_goes_on_to_the_next_endpoint_and_comes_back(prod, _):
         for proxy.status in 503, None:
             errors = errors_of(f"dkvctl --endpoints {url},{prod.url} --debug export")
             assert errors.count(f"{url}/") == 1 and f"{prod.url}/node" in errors, errors
-            for endpoints in f"{url},{down}", f"{down},{url}", f"{url},{url}":
-                errors_of(f"dkvctl --endpoints {endpoints} export")
+            errors_of(f"dkvctl --endpoints {url},{down} export")
 
 
 def main():
