@@ -285,7 +285,7 @@ def test_a_copy_archives_nothing_until_it_takes_over(_):
         node = cluster.nodes[0]
         wait_for(lambda: status(node)["recoverable"] is False, "the verdict")
         said = expect(archive.dkvd("--archive-check", "--set", f"node.data_dir={node.path}"), DATA, "dkvctl status")
-        said += expect(dkvctl(node, "status"), DEGRADED, "give it another archive.url.")
+        said += expect(dkvctl(node, "status"), DEGRADED, "give this one another archive.url.")
         assert "takeover" not in said, said
     expect(Archive().dkvd("--archive-check", restore="required"), DAMAGE, "the archive is empty")
 
