@@ -394,9 +394,15 @@ static bool may_pass_by(void)
     return failing_error == ENOSPC || failing_error == ENOMEM;
 }
 
+/* A store whose writes keep failing may ask to be opened again. */
+static bool is_refusal(int status)
+{
+    return status == DKV_EIO || status == DKV_ELOST;
+}
+
 static bool is_right_answer(int status)
 {
-    return status == DKV_EIO || (status == DKV_ENOSPC && may_pass_by()) ||
+    return is_refusal(status) || (status == DKV_ENOSPC && may_pass_by()) ||
            (status == DKV_ENOMEM && failing_error == ENOMEM);
 }
 
@@ -418,7 +424,7 @@ static void expect_right_or_refused(struct db *db, struct model *model)
         int want = model_find(model, key) == NULL ? DKV_ENOENT : DKV_OK;
         int status = read_get(db->reader, db->home, key, expect_value, model);
 
-        if (status != DKV_EIO)
+        if (!is_refusal(status))
             CHECK_STATUS(status, want);
     }
 }
