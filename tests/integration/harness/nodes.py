@@ -20,14 +20,29 @@ import urllib.parse
 from daemons import Daemon, end_daemons
 
 PATIENCE_S = 120
+PORTS = 60
 WORK = os.environ["TEST_WORK"]
 SRCDIR = os.environ["TEST_SRCDIR"]
 BUILDDIR = os.environ["TEST_BUILDDIR"]
-_ports = itertools.cycle(range(int(os.environ["TEST_PORTS"]), int(os.environ["TEST_PORTS"]) + 60))
+_ports = itertools.cycle(range(int(os.environ["TEST_PORTS"]), int(os.environ["TEST_PORTS"]) + PORTS))
+
+
+def is_in_use(port):
+    with socket.socket() as probe:
+        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        try:
+            probe.bind(("", port))
+        except OSError:
+            return True
+    return False
 
 
 def free_port():
-    return next(_ports)
+    """A long test comes round to its first ports, on which something may still listen."""
+    for port in itertools.islice(_ports, PORTS):
+        if not is_in_use(port):
+            return port
+    raise AssertionError(f"all {PORTS} ports of this test are in use")
 
 
 def wait_for(condition, what=""):
