@@ -12,8 +12,8 @@ import botocore.credentials
 import botocore.session
 
 from buckets import (BUCKET, KEY_ID, SECRET, Archive, Proxy, Request, Server, assert_no_secret, credentials, expect,
-                     flush, new_directory, new_file, refusal, run, unused_port)
-from nodes import SRCDIR, WORK, Cluster, Tap, equal, tests_of, wait_for
+                     flush, new_directory, new_file, refusal, run)
+from nodes import SRCDIR, WORK, Cluster, Tap, equal, free_port, tests_of, wait_for
 from providers import LIFETIME_S, ROLE, Container, Sts, sts_error
 
 UNAVAILABLE, PERMISSION, CONFIG = 69, 77, 78
@@ -168,7 +168,7 @@ def test_failures_name_their_cause(server):
     expect(check(sts, AWS_ROLE_ARN=""), CONFIG, "needs AWS_ROLE_ARN")
     expect(check(sts, AWS_ACCESS_KEY_ID=KEY_ID), CONFIG, "set both")
     expect(check(sts, AWS_WEB_IDENTITY_TOKEN_FILE=SECRET), CONFIG, "absolute path")
-    expect(check(sts, AWS_ENDPOINT_URL_STS=f"http://127.0.0.1:{unused_port()}"), UNAVAILABLE, "credentials: STS: ")
+    expect(check(sts, AWS_ENDPOINT_URL_STS=f"http://127.0.0.1:{free_port()}"), UNAVAILABLE, "credentials: STS: ")
     for text, code, cause in (("\n", CONFIG, "is empty"), ("x" * 20001, CONFIG, "too long"), ("a\0", CONFIG, "UTF-8"),
                               (SECRET + "\nX: y", CONFIG, "control character"), (f"\ufeff{SECRET}\r\n", 0, "works"),
                               ("x" * 20000, PERMISSION, "refuses the token")):

@@ -8,8 +8,8 @@ import threading
 import time
 
 from buckets import (BUCKET, KEY, KEY_ID, SECRET, Archive, Proxy, Request, Server, credentials, dkvctl, expect, flush,
-                     new_directory, new_file, refusal, run, unused_port)
-from nodes import BUILDDIR, SRCDIR, Cluster, Tap, equal, quote, tests_of, wait_for
+                     new_directory, new_file, refusal, run)
+from nodes import BUILDDIR, SRCDIR, Cluster, Tap, equal, free_port, quote, tests_of, wait_for
 from providers import Container, Sts
 
 USAGE, UNAVAILABLE, IO, PERMISSION, CONFIG = 64, 69, 74, 77, 78
@@ -43,7 +43,7 @@ def test_the_server_names_bucket_region_and_credentials(server):
 
 
 def test_wrong_addresses(server):
-    expect(check(server, endpoint=f"http://127.0.0.1:{unused_port()}"), UNAVAILABLE, "address: ")
+    expect(check(server, endpoint=f"http://127.0.0.1:{free_port()}"), UNAVAILABLE, "address: ")
     expect(check(Proxy(server, Request.hang), "--set", "archive.s3.timeout=1s"), UNAVAILABLE, "does not answer in time")
     for status in 200, 404:
         expect(check(Proxy(server, lambda _: (status, {}, b"<html>Sign in</html>"))), CONFIG, "FAILED: address: ")
@@ -101,7 +101,7 @@ def test_errors_have_the_request_id(server):
 
 
 def test_a_proxy_is_named_without_its_password(server):
-    dead, refusing = f"127.0.0.1:{unused_port()}", Proxy(server, lambda _: (407, {}, b""))
+    dead, refusing = f"127.0.0.1:{free_port()}", Proxy(server, lambda _: (407, {}, b""))
     secure = server.endpoint.replace("http:", "https:")
     login = "http://user:" + quote(SECRET).replace("/", "%2F") + "@"
     for endpoint in server.endpoint, secure:

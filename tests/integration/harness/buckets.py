@@ -12,7 +12,7 @@ import threading
 import time
 from pathlib import Path
 
-from nodes import BUILDDIR, PATIENCE_S, SRCDIR, WORK, equal, wait_for
+from nodes import BUILDDIR, PATIENCE_S, SRCDIR, WORK, equal, free_port, wait_for
 
 BUCKET = "dkv-test"
 KEY_ID, SECRET = "dkv:archiver", "s3cr3t/of+the/bucket"
@@ -92,11 +92,6 @@ class Archive(dict):
         return run(os.environ["TEST_DKVD"], "--config", conf, *arguments, **environment or {})
 
 
-def unused_port():
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        return listener.getsockname()[1]
-
-
 class Server:
     """Swift, or the program that VERSITYGW names, with one bucket.  A context manager."""
 
@@ -104,7 +99,7 @@ class Server:
         self.environment = dict(environment)
 
     def __enter__(self):
-        self.port, directory = unused_port(), new_directory()
+        self.port, directory = free_port(), new_directory()
         self.endpoint = f"http://127.0.0.1:{self.port}"
         command = [sys.executable, "-B", SRCDIR + "/tests/integration/harness/swift_server.py", directory,
                    str(self.port), KEY_ID, SECRET]
