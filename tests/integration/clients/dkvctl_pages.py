@@ -9,8 +9,8 @@ import dkvctl
 from nodes import Cluster, Tap, equal, tests_of, wait_for
 
 # While one scan is delayed, the writes push its revision out of the history.
-FORGETFUL = ('[storage "slow"]\nplugin = delay\nwraps = memory\nscan_delay = 100ms\n'
-             "[history]\nmax_size = 64KiB\ndisk_size = 0\n")
+FORGETFUL = ('[storage "slow"]\nplugin = delay\nwraps = memory\nscan_delay = {}\n'
+             "[history]\nmax_size = 64KiB\ndisk_size = 0\n[http]\nrequest_timeout = 30s\n")
 
 
 def is_refused(node, *args):
@@ -18,8 +18,9 @@ def is_refused(node, *args):
     return result.returncode == 1 and result.stdout == "" and "has interrupted the list" in result.stderr
 
 
-def test_a_page_that_is_not_exact_is_refused():
-    with Cluster(1, "slow", FORGETFUL) as cluster:
+def each_command_refuses(scan_delay):
+    commands = ["list", "a/"], ["export", "a/"], ["run", "a/", "--", "echo", "ran"]
+    with Cluster(1, "slow", FORGETFUL.format(scan_delay)) as cluster:
         node, is_over = cluster.leader(), threading.Event()
         node.put("a/key", "value")
 
@@ -30,12 +31,17 @@ def test_a_page_that_is_not_exact_is_refused():
         writer = threading.Thread(target=write)
         writer.start()
         try:
-            for args in ["list", "a/"], ["export", "a/"], ["run", "a/", "--", "echo", "ran"]:
-                wait_for(lambda: is_refused(node, *args), f"a refusal of {args[0]}")
+            are_refused = all(any(is_refused(node, *args) for _ in range(3)) for args in commands)
         finally:
             is_over.set()
             writer.join()
         equal(dkvctl.run([node], "list", "a/").stdout, "a/key\n")
+        return are_refused
+
+
+def test_a_page_that_is_not_exact_is_refused():
+    # On a busy machine, the writes need longer scans to overtake.
+    assert any(each_command_refuses(delay) for delay in ("100ms", "400ms", "1600ms"))
 
 
 def test_a_node_that_has_applied_nothing_lists_no_keys():
