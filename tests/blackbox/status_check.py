@@ -41,9 +41,18 @@ class Observations:
     stalls: list[Call] = field(default_factory=list)
 
 
+def window(statement: Call) -> tuple[float, float]:
+    return statement.start - SETTLE_S, statement.end + GAP_MAX_S
+
+
+def is_mixed(calls: list[Call], statement: Call) -> bool:
+    since, until = window(statement)
+    return len({call.result for call in calls if since <= call.end <= until}) > 1
+
+
 def steady_result(calls: list[Call], statement: Call, duration_max_s: float = math.inf) -> Optional[bool]:
     """Returns True if the calls kept succeeding around the statement, False if none succeeded, or else None."""
-    since, until = statement.start - SETTLE_S, statement.end + GAP_MAX_S
+    since, until = window(statement)
     ended = [call for call in calls if since <= call.end <= until]
     successes = sorted(call.end for call in ended if call.result)
     if ended and not successes:
@@ -79,6 +88,9 @@ def judge(seen: Observations, now: float) -> Iterator[Judgement]:
     for node, statements in seen.readiness.items():
         for statement in statements:
             answers = steady_result(seen.reads[node], statement, READ_MAX_S)
+            # A node that keeps losing its leader fails some writes and probes, while its reads only wait.
+            if answers and is_mixed(seen.writes[node], statement):
+                continue
             if answers is not None and is_settled(seen, statement, now):
                 yield Judgement(f"readiness of {node}", "ready" if answers else "unready",
                                 statement.result == answers, statement)

@@ -50,6 +50,18 @@ def test_rare_failures_of_a_probe_pass():
     equal(wrong(seen), [])
 
 
+def test_a_node_whose_writes_have_mixed_results_may_fail_its_probes():
+    seen = observed((), report("healthy", 1))
+    seen.readiness["n1"] = seen.writes["n1"] = [call._replace(result=call.start % 10 > 2) for call in calls(True)]
+    equal(wrong(seen), [])
+
+
+def test_a_node_that_only_reads_must_be_ready():
+    seen = observed((), report("healthy", 1))
+    seen.readiness["n1"] = seen.writes["n1"] = calls(False)
+    equal(wrong(seen), ["readiness of n1"])
+
+
 def test_a_slow_node_must_be_ready():
     seen = observed((), report("healthy", 1))
     seen.reads["n1"], seen.readiness["n1"] = calls(True, duration=4), calls(False)
