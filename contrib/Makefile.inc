@@ -17,7 +17,8 @@ EXTRA_DIST += scripts/render-manifest contrib/helm/dkv/Chart.yaml contrib/helm/d
     contrib/helm/dkv/values.schema.json
 nobase_dist_doc_DATA += contrib/helm/dkv/values.yaml
 nobase_dist_doc_DATA += contrib/python/README.md contrib/python/pyproject.toml \
-    contrib/python/dkv/__init__.py contrib/python/dkv/_client.py contrib/python/dkv/_config.py \
-    contrib/python/dkv/_data.py contrib/python/dkv/_errors.py contrib/python/dkv/_lease.py \
-    contrib/python/dkv/_endpoint.py contrib/python/dkv/_grant.py contrib/python/dkv/_lock.py contrib/python/dkv/_wait.py \
-    contrib/python/dkv/_mirror.py contrib/python/dkv/_transport.py contrib/python/dkv/py.typed
+    contrib/python/dkv/__init__.py contrib/python/dkv/_client.py contrib/python/dkv/_cluster.py \
+    contrib/python/dkv/_config.py contrib/python/dkv/_data.py contrib/python/dkv/_endpoint.py \
+    contrib/python/dkv/_errors.py contrib/python/dkv/_grant.py contrib/python/dkv/_lease.py \
+    contrib/python/dkv/_lock.py contrib/python/dkv/_mirror.py contrib/python/dkv/_transport.py \
+    contrib/python/dkv/_wait.py contrib/python/dkv/py.typed

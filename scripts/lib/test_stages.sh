@@ -222,25 +222,13 @@ make_distcheck() {
         check_PROGRAMS="$(programs_among <<<"$tests")"
 }
 
-# Prints the files that git knows and the tarball lacks. Without git there is nothing to compare.
-missing_from_tarball() {
-    git ls-files 2>/dev/null | grep -v -E '(^|/)\.(gitignore|editorconfig)$' | sort |
-        comm -23 - <(tar -tf "$work"/gcc/dkv-*.tar.xz | sed 's|^[^/]*/||' | sort)
-}
-
 stage_distcheck() {
-    local log=$logs/distcheck.log missing
-    rm -f "$work"/gcc/dkv-*.tar.xz
+    local log=$logs/distcheck.log
     if ! measured distcheck make_distcheck >"$log" 2>&1 </dev/null; then
         grep -a -E '^(FAIL|ERROR):|\*\*\*' "$log" | head -n 20
         tail -n 20 "$log"
         note_failure "make distcheck, see $log"
         return 1
     fi
-    missing=$(missing_from_tarball | xargs)
-    if [ -n "$missing" ]; then
-        note_failure "not in the tarball, add them to EXTRA_DIST: $missing"
-        return 1
-    fi
-    note_counts 2 0
+    note_counts 1 0
 }

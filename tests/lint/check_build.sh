@@ -1,9 +1,10 @@
 #!/bin/sh
 # What the build promises: configure does not remove the folder core, names what is missing for
-# Debian and Fedora, and the tarball has every document.
+# Debian and Fedora, and the tarball has every file that git knows.
 #
 # It is slow, and would find the same in the tarball.
 # stages: lint
+# uses: git
 . "$(dirname "$0")/lib.sh"
 
 [ -f configure ] || lint_skip "no configure: run autogen.sh"
@@ -47,8 +48,12 @@ if (cd "$scratch/build" && "$srcdir/configure" ac_cv_sizeof_void_p=4 >out 2>&1) 
 fi
 lint_result "a 32-bit target is refused with the reason"
 
-find docs -name '*.md' | sort | while IFS= read -r file; do
-    grep -q -w -F -e "$file" docs/Makefile.inc || echo "$file is not in docs/Makefile.inc"
-done >>"$findings"
-lint_result "every document is distributed"
+# make dist copies a folder with all that is in it.
+# shellcheck disable=SC2016
+MAKEFLAGS='' make -s -C "$builddir" -o Makefile --eval 'dkv-print: ; @:$(info $(DISTFILES:$(srcdir)/%=%))' dkv-print |
+    tr ' ' '\n' | sed -n 's/^./:(exclude)&/p' >"$scratch/distributed"
+# shellcheck disable=SC2046
+git ls-files -- . $(cat "$scratch/distributed") 2>/dev/null | grep -v -E '(^|/)\.(gitignore|editorconfig)$' |
+    sed 's/$/ is in no list of a Makefile.inc/' >>"$findings"
+lint_result "every file is distributed"
 lint_done
