@@ -8,6 +8,7 @@ import re
 import shlex
 import socket
 import subprocess
+import sys
 import threading
 import time
 from pathlib import Path
@@ -138,7 +139,8 @@ def test_the_steps_of_a_bundle_do_not_reach_a_cluster_of_the_same_name(prod, _):
     errors = errors_of(printed.splitlines()[-1], code=6, cwd="/", DKVCTL_ENDPOINTS=prod.url)
     assert f"https://127.0.0.1:{port}: connection refused" in errors, errors
     assert "--setup twin/n1.bundle --root n1" in printed, printed
-    printed = shell("script -qec 'dkvctl bundle renew' /dev/null", cwd=directory).stdout
+    on_terminal = "import os, pty, sys; sys.exit(os.waitstatus_to_exitcode(pty.spawn(sys.argv[1:])))"
+    printed = shell(f"{sys.executable} -c '{on_terminal}' dkvctl bundle renew", cwd=directory).stdout
     assert f"--setup {directory}/n1.bundle --root {directory}/n1" in printed, printed
     shell("dkvctl bundle rotate-ca --yes", cwd=directory)
     errors = errors_of("dkvctl bundle renew --dir twin", code=4)
