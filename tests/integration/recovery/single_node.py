@@ -259,6 +259,8 @@ def test_flipped_bits_in_the_log() -> None:
 def test_the_next_start_checks_the_storage_again() -> None:
     with filled(conf=SHORT_LOG) as node:
         node.stop()
+        # A further compaction would drop entries that the intact file lacks.
+        node.cluster.conf = ""
         intact = Path(node.path, DATA).read_bytes()
         overwrite(node, DATA, b"value-010")
         assert not starts(node) and not starts(node)
