@@ -53,7 +53,7 @@ lint_result "a 32-bit target is refused with the reason"
 MAKEFLAGS='' make -s -C "$builddir" -o Makefile --eval 'dkv-print: ; @:$(info $(DISTFILES:$(srcdir)/%=%))' dkv-print |
     tr ' ' '\n' | sed -n 's/^./:(exclude)&/p' >"$scratch/distributed"
 # shellcheck disable=SC2046
-git ls-files -- . $(cat "$scratch/distributed") 2>/dev/null | grep -v -E '(^|/)\.(gitignore|editorconfig)$' |
-    sed 's/$/ is in no list of a Makefile.inc/' >>"$findings"
+[ ! -e .git ] || git ls-files -- . $(cat "$scratch/distributed") 2>>"$findings" |
+    grep -v -E '(^|/)\.(gitignore|editorconfig)$' | sed 's/$/ is in no list of a Makefile.inc/' >>"$findings"
 lint_result "every file is distributed"
 lint_done
