@@ -38,13 +38,13 @@ class Client:
 class Rest(Client):
     def __init__(self, node, library):
         super().__init__(node)
-        self.library, self.url, self.port = library, node.url, node.port
+        self.http_library, self.url, self.port = library, node.url, node.port
         if isinstance(library, Programs):
             self.pause_s = 0.5
 
     def stream(self, method, path, body, statuses):
         """Yields the status, and then the pieces of the response."""
-        with contextlib.closing(self.library.request(method, self.url + path, body)) as response:
+        with contextlib.closing(self.http_library.request(method, self.url + path, body)) as response:
             head = next(response)
             try:
                 if head.status not in statuses:
@@ -83,7 +83,7 @@ class Rest(Client):
                     yield from ((line["revision"], event["key"]) for event in line["events"])
 
     def close(self):
-        self.library.close()
+        self.http_library.close()
 
 
 class Proxied(Rest):
