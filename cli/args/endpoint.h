@@ -14,6 +14,7 @@ struct endpoint {
 
 /* Moves past the next item of a list with commas or white space.  False at its end. */
 bool endpoint_next(const char **list, struct dkv_slice *text_out);
+bool endpoint_has_scheme(struct dkv_slice text);
 /* Takes a URL, HOST:PORT or HOST; `is_secure` gives the last two their scheme.  Returns NULL, or
  * what is wrong. */
 const char *endpoint_parse(struct dkv_slice text, bool is_secure, struct endpoint *endpoint_out);

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "cli/client/client.h"
+#include "cli/client/private.h"
 #include "cli/fields.h"
 #include "cli/term/term.h"
 
@@ -68,6 +68,17 @@ int call_report(struct call *call)
     if (strchr(lines + 1, '\n') == NULL)
         return say_error(exit, "%s%s", lines + strspn(lines, "\n "), hint);
     return say_error(exit, "every endpoint has failed%s%s", lines, hint);
+}
+
+void call_forget_answer(struct call *call)
+{
+    call->lease[0] = '\0';
+    call->status = 0;
+    call->revision = call->keys = 0;
+    call->date_s = 0;
+    buf_reset(&call->answer);
+    json_decref(call->json);
+    call->json = NULL;
 }
 
 void call_fini(struct call *call)

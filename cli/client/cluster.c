@@ -9,8 +9,6 @@
 
 enum { SLOW_CHECK_US = 1000000 };
 
-_Static_assert(ENDPOINTS_MAX <= 64, "each endpoint has a bit in `reported`");
-
 static bool insists(const struct client *client)
 {
     return client->args->has[FLAG_EXPECTED_CLUSTER] && !client->is_etcd;

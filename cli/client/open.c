@@ -8,17 +8,27 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/typed.h"
-#include "cli/client/client.h"
+#include "cli/client/private.h"
 #include "cli/fields.h"
 #include "cli/term/term.h"
 
 enum { TOKEN_FILE_MAX = 4096 };
 
+static const char *add_endpoint(struct client *client, struct dkv_slice text)
+{
+    bool is_secure = client->args->has[FLAG_CACERT] || client->args->has[FLAG_CERT];
+    size_t index = client->count++;
+    const char *wrong = endpoint_parse(text, is_secure, &client->endpoints[index]);
+
+    if (wrong == NULL && endpoint_has_scheme(text) &&
+        !endpoint_is_secure(&client->endpoints[index]))
+        client->typed_http |= endpoint_bit(index);
+    return wrong;
+}
+
 static int add_endpoints(struct client *client)
 {
-    const struct args *args = client->args;
-    bool is_secure = args->has[FLAG_CACERT] || args->has[FLAG_CERT];
-    const char *at = args->text[FLAG_ENDPOINTS];
+    const char *at = client->args->text[FLAG_ENDPOINTS];
     struct dkv_slice text;
 
     while (endpoint_next(&at, &text)) {
@@ -26,7 +36,7 @@ static int add_endpoints(struct client *client)
 
         if (client->count == ENDPOINTS_MAX)
             return say_error(CTL_USAGE, "there are more than %d endpoints", ENDPOINTS_MAX);
-        wrong = endpoint_parse(text, is_secure, &client->endpoints[client->count++]);
+        wrong = add_endpoint(client, text);
         /* What precedes an @ may be a password. */
         if (wrong != NULL && memchr(text.data, '@', text.len) != NULL)
             return say_error(CTL_USAGE, "endpoint %zu %s", client->count, wrong);
@@ -35,6 +45,32 @@ static int add_endpoints(struct client *client)
                              (const char *)text.data, wrong);
     }
     return client->count > 0 ? CTL_OK : say_error(CTL_USAGE, "--endpoints names no node");
+}
+
+static bool is_overheard(const struct endpoint *endpoint)
+{
+    return !endpoint_is_secure(endpoint) && !endpoint_is_loopback(endpoint);
+}
+
+bool client_may_send_secret(const struct client *client, const struct endpoint *only,
+                            struct verdict *verdict_out)
+{
+    /* The address of a member has no scheme, so the consent for an endpoint covers it. */
+    const struct endpoint *exposed =
+        only != NULL && is_overheard(only) && client->typed_http == 0 ? only : NULL;
+
+    for (size_t i = 0; i < client->count && exposed == NULL; i++) {
+        if (is_overheard(&client->endpoints[i]) && (client->typed_http & endpoint_bit(i)) == 0)
+            exposed = &client->endpoints[i];
+    }
+    if (exposed == NULL)
+        return true;
+    *verdict_out = (struct verdict){.exit = CTL_USAGE, .code = "clear_text"};
+    (void)snprintf(verdict_out->text, sizeof(verdict_out->text),
+                   "a token or a password would go to %s in clear text; begin each endpoint with "
+                   "https:// for TLS, or with http:// to allow that",
+                   exposed->url + strlen("http://"));
+    return false;
 }
 
 static int refuse_file(const struct args *args, int id)
@@ -181,7 +217,6 @@ int client_open_copy(struct client *client, const struct client *original)
 
 int client_open_etcd(struct client *client, const struct args *args, const char *url)
 {
-    bool is_secure = args->has[FLAG_CACERT] || args->has[FLAG_CERT];
     bool is_host = url[0] != '\0' &&
                    (strpbrk(url, ":/") == NULL || (url[0] == '[' && url[strlen(url) - 1] == ']'));
     struct buf whole = {0};
@@ -190,13 +225,12 @@ int client_open_etcd(struct client *client, const struct args *args, const char 
 
     client->args = args;
     client->is_etcd = true;
-    client->count = 1;
     if (strchr(url, '@') != NULL)
         return say_error(CTL_USAGE, "etcd's URL has a user name; use --user");
     if (strchr(url, ',') != NULL)
         return say_error(CTL_USAGE, "give the URL of only one member of etcd");
     buf_addf(&whole, "%s%s", url, is_host ? ":2379" : "");
-    wrong = endpoint_parse(slice_of_buf(&whole), is_secure, &client->endpoints[0]);
+    wrong = add_endpoint(client, slice_of_buf(&whole));
     buf_fini(&whole);
     if (wrong != NULL)
         return say_error(CTL_USAGE, "etcd's URL \"%s\" %s", url, wrong);

@@ -37,6 +37,16 @@ static inline bool attempts_send_key(const struct attempts *attempts)
     return attempts->key[0] != '\0' && !attempts->omits_key;
 }
 
+static inline uint64_t endpoint_bit(size_t index)
+{
+    return UINT64_C(1) << index;
+}
+
+/* Whether a token or a password may go to `only` or, for NULL, to each endpoint.  If not, the
+ * verdict says why. */
+bool client_may_send_secret(const struct client *client, const struct endpoint *only,
+                            struct verdict *verdict_out);
+
 /* Whether the name of the cluster at call->endpoint must be asked before the request is sent. */
 bool cluster_needs_check(const struct client *client, const struct call *call);
 /* Whether the request may follow the check that has ended.  If not, call->verdict says why. */
@@ -45,6 +55,8 @@ bool cluster_judge_check(struct client *client, struct call *call);
 bool cluster_has_refused_all(const struct client *client, const struct attempts *attempts);
 /* Takes note of an attempt that has ended. */
 void cluster_note_attempt(struct client *client, const struct call *call);
+
+void call_forget_answer(struct call *call);
 
 /* The call itself, or the check that the present attempt sends in its place. */
 const struct call *transfer_request(const struct call *call);

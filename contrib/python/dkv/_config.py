@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import codecs
+import ipaddress
 import os
 import re
 import ssl
@@ -15,6 +16,8 @@ IDENTITIES = {"token", "token_file", "user"}
 NAMES = PATHS | IDENTITIES | {"endpoints", "cluster", "timeout", "output"}
 LOCAL = "127.0.0.1:8500"
 SYSTEM_FILES = "/etc/dkv/dkvctl.conf", "/usr/local/etc/dkv/dkvctl.conf"
+# The first word of such a path would be taken for a host.
+SOCKET_PATH = re.compile(r"^(https?://)?[/.~]|^unixs?:|^(https?://)?[^:/]*:/(?!/)|^(?!https?://).*\.sock(et)?$", re.I)
 SECONDS = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "h": 3600, "d": 86400}
 
 
@@ -55,9 +58,22 @@ def default_file() -> str | None:
     return next((path for path in SYSTEM_FILES if os.access(path, os.R_OK)), None)
 
 
+def endpoint_texts(settings: dict[str, str]) -> list[str]:
+    return settings.get("endpoints", LOCAL).replace(",", " ").split() or [""]
+
+
+def is_loopback(host: str) -> bool:
+    try:
+        return host == "localhost" or ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return False
+
+
 def parse_endpoints(settings: dict[str, str]) -> list[str]:
     scheme, urls = "https" if "cacert" in settings or "cert" in settings else "http", []
-    for number, text in enumerate(settings.get("endpoints", LOCAL).replace(",", " ").split() or [""], 1):
+    for number, text in enumerate(endpoint_texts(settings), 1):
+        if SOCKET_PATH.search(text):
+            raise ConfigError(f"endpoint {number} names a path or a Unix socket; give HOST:PORT of a TCP port")
         try:
             url = urllib.parse.urlsplit(text if "://" in text else f"{scheme}://{re.sub('^:', '127.0.0.1:', text)}")
             if url.scheme not in ("http", "https") or not url.hostname or re.search("[@?#]", text):
@@ -109,6 +125,14 @@ class Config:
         self.endpoints = parse_endpoints(self.settings)
         self.timeout = parse_duration(self.settings.get("timeout", "15s"))
         self.check_tls_files()
+        if self.settings.get("token") or self.settings.keys() & {"token_file", "user"}:
+            self.refuse_clear_text()
+
+    def refuse_clear_text(self) -> None:
+        for text, url in zip(endpoint_texts(self.settings), map(urllib.parse.urlsplit, self.endpoints)):
+            if "://" not in text and url.scheme == "http" and not is_loopback(url.hostname or ""):
+                raise ConfigError(f"a token or a password would go to {url.netloc} in clear text; begin each endpoint "
+                                  "with https:// for TLS, or with http:// to allow that")
 
     def check_tls_files(self) -> None:
         context, files = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), self.settings

@@ -159,6 +159,27 @@ static void endpoints_are_normalized(void **state)
     assert_false(endpoint_of_member("", "b.example:8300", true, &member));
 }
 
+static void a_path_is_no_host(void **state)
+{
+    static const char *const paths[] = {"/run/dkv",        "./dkv",         "~/dkv",
+                                        "run/dkv.sock",    "unix:dkv",      "UNIX:/run/dkv",
+                                        "http:///run/dkv", "https:/a:8500", "http://unix:/run/dkv"};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++)
+        assert_has(endpoint_of(paths[i], false), "a path or a Unix socket");
+    assert_string_equal(endpoint_of("http://unix:1/a.sock", false), "http://unix:1/a.sock");
+}
+
+static void only_an_address_or_localhost_is_loopback(void **state)
+{
+    (void)state;
+    assert_true(endpoint_is_loopback(&(struct endpoint){"http://127.1.2.3:1/dkv"}));
+    assert_true(endpoint_is_loopback(&(struct endpoint){"https://LocalHost"}));
+    assert_false(endpoint_is_loopback(&(struct endpoint){"http://127.0.0.1.2:1"}));
+    assert_false(endpoint_is_loopback(&(struct endpoint){"http://localhost.example:1"}));
+}
+
 static int ignore_users_file(void **state)
 {
     (void)state;
@@ -174,6 +195,8 @@ int main(void)
         cmocka_unit_test(completion_follows_the_table),
         cmocka_unit_test(the_manual_page_matches_the_table),
         cmocka_unit_test(endpoints_are_normalized),
+        cmocka_unit_test(a_path_is_no_host),
+        cmocka_unit_test(only_an_address_or_localhost_is_loopback),
     };
     int failed = cmocka_run_group_tests(tests, ignore_users_file, NULL);
 
