@@ -125,6 +125,10 @@ const struct flag flags[FLAG_COUNT] = {
         .help = "Skip the check that a quorum remains reachable. This can stop the cluster."},
     [FLAG_WITH_TOKENS] = {"with-tokens", TYPE_SWITCH,
         .help = "Replace the cluster's tokens, users and roles with those of the backup."},
+    [FLAG_END_LOCKS] = {"end-locks", TYPE_SWITCH,
+        .help = "Restore although locks are held. Others can take them before their holders know."},
+    [FLAG_OVERWRITE] = {"overwrite", TYPE_SWITCH,
+        .help = "Replace FILE even if it is no backup of the same cluster."},
     [FLAG_NO_PASSWORD] = {"no-password", TYPE_SWITCH,
         .help = "The user has only a client certificate, with NAME as its CN."},
     [FLAG_FROM_KEY] = {"from-key", TYPE_SWITCH, .help = "KEY and all keys after it."},
@@ -268,7 +272,8 @@ const struct command commands[] = {
     {.name = "purge", .operands = "", .run = run_purge,
      .summary = "Remove all old values from the files of all members",
      .details = "It asks first, and deletes the whole history. The present keys stay.\n"
-                "It lists the backups and archive objects that may still hold old values.",
+                "It deletes no backup or archive object. It lists those that may still hold old "
+                "values, and exits with 1 while there are any.",
      .example = "dkvctl del db/password && dkvctl purge"},
     {.name = "purge status", .operands = "", .run = run_purge_status,
      .summary = "Wait for the last purge, and show what is left",
@@ -445,11 +450,11 @@ const struct command commands[] = {
 
     {.group = "Backup",
      .name = "snapshot save", .operands = "FILE", .run = run_snapshot_save,
-     .flags = FLAGS(FLAG_STALE),
+     .flags = FLAGS(FLAG_STALE, FLAG_OVERWRITE),
      .summary = "Save a backup of the running cluster",
-     .details = "An older file of that name is replaced only when the new one is verified and on "
-                "disk. With - it writes to standard output, and the exit code says whether the "
-                "backup is complete.",
+     .details = "It replaces only a backup of the same cluster, and only when the new one is "
+                "verified and on disk. With - it writes to standard output, and the exit code "
+                "says whether the backup is complete.",
      .example = "dkvctl snapshot save /var/backups/dkv.snap"},
     {.name = "snapshot list", .operands = "", .run = run_snapshot_list,
      .summary = "List the backups that the members have saved",
@@ -465,14 +470,14 @@ const struct command commands[] = {
                 "reads standard input.",
      .example = "dkvctl snapshot export dkv.backup config/ | dkvctl apply --yes -"},
     {.name = "snapshot restore", .operands = "FILE", .run = run_snapshot_restore,
-     .flags = FLAGS(FLAG_WITH_TOKENS),
+     .flags = FLAGS(FLAG_WITH_TOKENS, FLAG_END_LOCKS),
      .summary = "Replace all keys and leases with those of a backup",
-     .details = "The cluster keeps running, and keeps its members. It keeps its tokens too, "
-                "unless it never had any. The leader first saves the data that is replaced. "
+     .details = "The cluster keeps running, and keeps its members, tokens and users. It "
+                "refuses while a lock is held. The leader first saves the data that is replaced. "
                 "With - it reads standard input, and needs --yes."},
     {.name = "snapshot from-etcd", .operands = "FILE|URL FILE", .run = run_snapshot_from_etcd,
      .is_offline = true,
-     .flags = FLAGS(FLAG_KEY_MAX, FLAG_VALUE_MAX, FLAG_SKIP_UNSUPPORTED),
+     .flags = FLAGS(FLAG_KEY_MAX, FLAG_VALUE_MAX, FLAG_SKIP_UNSUPPORTED, FLAG_OVERWRITE),
      .summary = "Turn etcd's snapshot into a backup, to restore into dkv",
      .details = "It reads the file of etcdctl snapshot save, k3s's zip of it, or a stopped "
                 "member's db, of etcd 3.4 to 3.7. It copies all keys with their revisions, and all "

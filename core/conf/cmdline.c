@@ -80,6 +80,8 @@ static const struct flag FLAGS[] = {
     {"yes", NULL, "let --archive-prune remove them", .field = FIELD(is_confirmed)},
     {"archive-extract", "FILE", "write the newest state in the archive to the backup FILE",
      .action = CMDLINE_ARCHIVE_EXTRACT},
+    {"overwrite", NULL, "replace FILE even if it is no backup of the same cluster",
+     .field = FIELD(overwrites)},
     {"revision", "N", "extract the state at revision N", .field = FIELD(revision)},
     {"time", "TIME", "extract the state at TIME, such as 2026-12-24T18:00:00Z",
      .field = FIELD(time)},
@@ -287,6 +289,8 @@ static int check_archive_flags(const struct cmdline *c, FILE *to)
         fputs("dkvd: give either --revision or --time\n", to);
     else if ((c->revision != NULL || c->time != NULL) && !extracts)
         fputs("dkvd: --revision and --time need --archive-extract\n", to);
+    else if (c->overwrites && !extracts)
+        fputs("dkvd: --overwrite needs --archive-extract\n", to);
     else if (c->is_full && c->action != CMDLINE_ARCHIVE_CHECK)
         fputs("dkvd: --full needs --archive-check\n", to);
     else if (c->is_confirmed && !prunes)

@@ -35,7 +35,8 @@ struct cmdline {
     const char *root;                       /* of --setup; NULL: not given */
     bool is_confirmed;                      /* of --archive-prune */
     bool any_host, keep_data;
-    bool is_full; /* of --archive-check */
+    bool is_full;    /* of --archive-check */
+    bool overwrites; /* of --archive-extract */
     bool dev;
     enum conf_format dump_format;
     const char **sets; /* freed by cmdline_fini */
