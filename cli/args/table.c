@@ -73,6 +73,10 @@ const struct flag flags[FLAG_COUNT] = {
     [FLAG_ALL] = {"all", TYPE_SWITCH, .help = "Allow the empty prefix, which stands for every key."},
     [FLAG_DELETED] = {"deleted", TYPE_SWITCH, .help = "Show only deletions."},
     [FLAG_BY] = {"by", TYPE_TEXT, "NAME", .help = "Only the changes of this token or user."},
+    [FLAG_ONLY] = {"only", TYPE_TEXT, "REV[-REV][,...]",
+        .help = "Only the changes of these revisions, as apply prints them."},
+    [FLAG_COPY_LEASED] = {"leased", TYPE_SWITCH,
+        .help = "Also locks and keys with a lease or TTL. Writing them makes them permanent."},
     [FLAG_LEASED] = {"leased", TYPE_SWITCH,
         .help = "Also keys with a lease or TTL, if no client uses them as locks."},
     [FLAG_PLAN_ONLY] = {"dry-run", TYPE_SWITCH, .help = "Only show what would change."},
@@ -104,12 +108,15 @@ const struct flag flags[FLAG_COUNT] = {
     [FLAG_TYPED] = {"typed", TYPE_SWITCH,
         .help = "With --format json, write numbers, booleans, null, arrays and objects bare."},
     [FLAG_ENCODING] = {"encoding", TYPE_TEXT, "NAME",
-        .help = "The encoding of a file that is not Unicode, such as windows-1252."},
+        .help = "The encoding of a file that is not UTF-8 and has no byte order mark, such as "
+                "windows-1252."},
     [FLAG_ADD_PREFIX] = {"prefix", TYPE_TEXT, "PREFIX", .help = "Put this before each key."},
     [FLAG_DRY_RUN] = {"dry-run", TYPE_SWITCH, .help = "Only check the file; this needs no node."},
     [FLAG_PRUNE] = {"prune", TYPE_SWITCH,
         .help = "Also delete the other keys below PREFIX, which must end with /. Locks and keys "
                 "with a lease or TTL stay."},
+    [FLAG_REPLACE_ALL] = {"replace-all", TYPE_SWITCH,
+        .help = "Let --prune delete although no key of an input exists yet."},
     [FLAG_EXCLUDE] = {"exclude", TYPE_TEXT, "NAME",
         .help = "Leave a key below the prefix alone, or a folder if NAME ends with /. Repeatable."},
     [FLAG_MAX_DELETES] = {"max-deletes", TYPE_NUMBER, "N",
@@ -222,14 +229,15 @@ const struct command commands[] = {
     {.group = "Settings",
      .name = "diff", .operands = "FILE|DIR...", .run = run_diff,
      .flags = FLAGS(FLAG_FORMAT, FLAG_ENCODING, FLAG_ADD_PREFIX, FLAG_PRUNE, FLAG_EXCLUDE,
-                    FLAG_MAX_DELETES, FLAG_SHOW_VALUES),
+                    FLAG_MAX_DELETES, FLAG_REPLACE_ALL, FLAG_COPY_LEASED, FLAG_SHOW_VALUES),
      .summary = "List the keys that apply would create, change and delete",
      .details = "It writes nothing. The exit code is 4 if something differs. -o json prints one "
                 "object for each key.",
      .example = "dkvctl diff --prefix prod/shop/ shop.env"},
     {.name = "apply", .operands = "FILE|DIR...", .run = run_apply,
      .flags = FLAGS(FLAG_FORMAT, FLAG_ENCODING, FLAG_ADD_PREFIX, FLAG_PRUNE, FLAG_EXCLUDE,
-                    FLAG_MAX_DELETES, FLAG_SHOW_VALUES, FLAG_IGNORE_ROOM),
+                    FLAG_MAX_DELETES, FLAG_REPLACE_ALL, FLAG_COPY_LEASED, FLAG_SHOW_VALUES,
+                    FLAG_IGNORE_ROOM),
      .summary = "Write what differs from files or directories",
      .details = "FILE, or - for standard input, has any format of import. In DIR each file is one "
                 "key with its exact bytes, unless its name begins with a dot. A later input wins. "
@@ -257,12 +265,13 @@ const struct command commands[] = {
      .example = "dkvctl history --prefix --limit 20 app/"},
     {.name = "revert", .operands = "KEY", .run = run_revert,
      .flags = FLAGS(FLAG_PREFIX, FLAG_ALL, FLAG_EXCLUDE, FLAG_REVISION, FLAG_TIME, FLAG_BY,
-                    FLAG_LEASED, FLAG_PLAN_ONLY),
+                    FLAG_ONLY, FLAG_LEASED, FLAG_PLAN_ONLY),
      .summary = "Take keys back to a revision or a time",
      .details = "It shows what it would create, change and delete, and asks. Then it writes in one "
                 "transaction, or says that it takes several. It skips locks, and leased keys that "
                 "may be locks. A key that changes meanwhile, or that somebody else has changed after "
-                "the writer of --by, stays as it is, and the exit code is 4.",
+                "the writer of --by or the revisions of --only, stays as it is, and the exit code "
+                "is 4.",
      .example = "dkvctl revert --prefix app/ --time 10m"},
     {.name = "compact", .operands = "", .run = run_compact,
      .flags = FLAGS(FLAG_REVISION, FLAG_TIME),
@@ -322,21 +331,23 @@ const struct command commands[] = {
     {.group = "Import and export",
      .name = "export", .operands = "[PREFIX] [-- CHECK...]", .run = run_export,
      .flags = FLAGS(FLAG_EXPORT_FORMAT, FLAG_EXPORT_DIR, FLAG_TYPED, FLAG_STALE, FLAG_REVISION,
-                    FLAG_TIME),
+                    FLAG_TIME, FLAG_COPY_LEASED),
      .summary = "Write keys and values as JSON Lines, .env, JSON or files",
-     .details = "The export shows one revision. It has neither leases nor tokens; a snapshot has. "
+     .details = "The export shows one revision. It leaves out tokens, locks and keys with a "
+                "lease; a snapshot has them. The exit code is 3 if PREFIX has no keys. "
                 "The formats env and json and --dir leave out PREFIX. If they cannot hold a key, "
                 "the error names it and nothing is written. DIR must be new, empty or from an "
                 "export. CHECK runs with the new files in place. If it fails, the old ones come "
                 "back, and its exit code is the result.",
      .example = "dkvctl export config/ > config.jsonl"},
     {.name = "import", .operands = "FILE", .run = run_import,
-     .flags = FLAGS(FLAG_FORMAT, FLAG_ENCODING, FLAG_DRY_RUN, FLAG_IGNORE_ROOM, FLAG_ADD_PREFIX),
+     .flags = FLAGS(FLAG_FORMAT, FLAG_ENCODING, FLAG_DRY_RUN, FLAG_IGNORE_ROOM, FLAG_ADD_PREFIX,
+                    FLAG_COPY_LEASED),
      .summary = "Set the keys of a file",
      .details = "FILE, or - for standard input, is an export of dkv, CSV or TSV with the columns "
                 "key and value, the JSON of consul kv export or etcdctl get -w json, a .env or "
                 ".properties file, or one JSON object, whose nested names are joined with /. "
-                "Variables are not expanded. The whole file is checked before the first write. "
+                "A variable in .env is an error. The whole file is checked before the first write. "
                 "Keys of the same name are overwritten, and other keys stay.",
      .example = "etcdctl get --prefix '' -w json | dkvctl import -"},
 
@@ -464,7 +475,7 @@ const struct command commands[] = {
      .summary = "Check a backup, and describe it",
      .details = "It needs no node."},
     {.name = "snapshot export", .operands = "FILE [PREFIX]", .run = run_snapshot_export,
-     .flags = FLAGS(FLAG_EXPORT_FORMAT, FLAG_TYPED), .is_offline = true,
+     .flags = FLAGS(FLAG_EXPORT_FORMAT, FLAG_TYPED, FLAG_COPY_LEASED), .is_offline = true,
      .summary = "Print the keys of a backup, as export does",
      .details = "It needs no node, and prints nothing unless the whole backup is intact. With - it "
                 "reads standard input.",
