@@ -120,7 +120,8 @@ static void add_environment(struct buf *to)
          "What status advises after a lost majority, with {node} filled in."},
         {"DKVCTL_PASSWORD", "The password of --user, if no file is named."},
         {"DKVCTL_LOCK_CLUSTER, DKVCTL_LOCK_ENDPOINTS, DKVCTL_LOCK_IDENTITY",
-         "Set by lock for its command. If dkvctl goes to another cluster, it warns."},
+         "Set by lock for its command. There dkvctl goes to another cluster only with --config "
+         "or --endpoints."},
         {"XDG_CONFIG_HOME", "Replaces ~/.config."},
         {"NO_COLOR", "If it is not empty, nothing is colored."},
         {"TMPDIR",
@@ -143,7 +144,8 @@ static void add_files(struct buf *to)
     add_text(to,
              "Without --config, the first that exists is read. Its lines are NAME = VALUE, for "
              "endpoints, cluster, cacert, cert, key, token, token_file, user, password_file, "
-             "timeout and output. Paths are relative to the file. Flags and variables override it. "
+             "timeout and output. Paths are relative to the file. Flags override it, and so do "
+             "variables unless --config has named it. "
              "Its CA and credentials are not used with endpoints that it does not list.");
 }
 

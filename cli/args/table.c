@@ -26,9 +26,10 @@ const char *const exit_meanings[CTL_EXIT_COUNT] = {
 const struct flag flags[FLAG_COUNT] = {
     [FLAG_CONFIG] = {"config", TYPE_FILE, "FILE",
         "A file with endpoints and credentials, instead of ~/.config/dkv/dkvctl.conf or "
-        "/etc/dkv/dkvctl.conf.", .variable = "DKVCTL_CONFIG"},
+        "/etc/dkv/dkvctl.conf. Unlike those, it overrides the variables.", .variable = "DKVCTL_CONFIG"},
     [FLAG_ENDPOINTS] = {"endpoints", TYPE_TEXT, "URL[,URL]",
-        "Nodes to try in turn. HOST:PORT means http://, or https:// with --cacert or --cert.",
+        "Nodes to try in turn. HOST:PORT means https:// with --cacert or --cert, and otherwise "
+        "plain HTTP. Only with http:// does a token or a password go to another machine unencrypted.",
         .fallback = "127.0.0.1:8500", .variable = "DKVCTL_ENDPOINTS"},
     [FLAG_EXPECTED_CLUSTER] = {"cluster", TYPE_TEXT, "NAME",
         "Refuse nodes that have another cluster.name.", .variable = "DKVCTL_CLUSTER"},
@@ -208,8 +209,8 @@ const struct command commands[] = {
     {.name = "put", .operands = "KEY [VALUE]", .run = run_put,
      .flags = FLAGS(FLAG_IF_REVISION, FLAG_IF_ABSENT, FLAG_PUT_TTL, FLAG_LEASE),
      .summary = "Set a key",
-     .details = "Without VALUE it reads standard input. Write -- before a key or value that "
-                "begins with a dash. -o raw prints the new revision.",
+     .details = "Without VALUE it reads standard input, which must not be empty. Write -- before "
+                "a key or value that begins with a dash. -o raw prints the new revision.",
      .example = "dkvctl put --ttl 30s services/web 192.0.2.7:80"},
     {.name = "del", .operands = "KEY", .run = run_del,
      .flags = FLAGS(FLAG_PREFIX, FLAG_ALL, FLAG_IF_REVISION),
@@ -325,7 +326,8 @@ const struct command commands[] = {
                 "the lease in DKVCTL_LEASE and the name in DKVCTL_LOCK, and its exit code becomes "
                 "that of dkvctl. The lock is held until the command's whole process group is "
                 "gone. If the lease cannot be renewed, that group "
-                "gets SIGTERM after 75% of the TTL and SIGKILL after 90%, and the exit code is 1.",
+                "gets SIGTERM after 75% of the TTL and SIGKILL after 90%. Whenever the lock was "
+                "lost, the exit code is 1.",
      .example = "dkvctl lock --wait 0 locks/report -- make report"},
 
     {.group = "Import and export",
