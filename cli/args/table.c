@@ -71,7 +71,7 @@ const struct flag flags[FLAG_COUNT] = {
         .min = MS(100)},
     [FLAG_LEASE] = {"lease", TYPE_TEXT, "ID", .help = "Delete the key when this lease ends."},
     [FLAG_PREFIX] = {"prefix", TYPE_SWITCH, .help = "All keys that begin with KEY."},
-    [FLAG_ALL] = {"all", TYPE_SWITCH, .help = "Allow the empty prefix, which stands for every key."},
+    [FLAG_ALL] = {"all", TYPE_SWITCH, .help = "Every key, which an empty prefix does not mean."},
     [FLAG_DELETED] = {"deleted", TYPE_SWITCH, .help = "Show only deletions."},
     [FLAG_BY] = {"by", TYPE_TEXT, "NAME", .help = "Only the changes of this token or user."},
     [FLAG_ONLY] = {"only", TYPE_TEXT, "REV[-REV][,...]",
@@ -149,11 +149,11 @@ const struct flag flags[FLAG_COUNT] = {
     [FLAG_TOKEN_TTL] = {"ttl", TYPE_DURATION, "DURATION", "The token expires after this time.",
         .min = MS(1000)},
     [FLAG_EXPIRES] = {"expires", TYPE_TEXT, "TIME",
-        .help = "The token expires then, such as 2030-01-31T00:00:00Z."},
+        .help = "The token expires then, such as 2030-01-31T00:00:00Z, or never."},
     [FLAG_CERTIFICATE] = {"certificate", TYPE_TEXT, "NAME",
         .help = "Accept the client certificate of this name instead of a secret."},
     [FLAG_KEEP_SECRET] = {"keep-secret", TYPE_SWITCH,
-        .help = "Change the rules and expiry of a token, and keep its secret."},
+        .help = "Change a token, and keep its secret."},
     [FLAG_MAX_WRITES] = {"max-writes", TYPE_NUMBER, "N",
         "Allow at most N writes a second on each node.", .min = 1, .max = 1000000},
     [FLAG_DURATION] = {"duration", TYPE_DURATION, "DURATION",
@@ -372,7 +372,8 @@ const struct command commands[] = {
     {.name = "bundle replace", .operands = "NAME[=HOST]", .run = run_bundle_replace,
      .is_offline = true, .flags = FLAGS(FLAG_DIR, FLAG_FORCE),
      .summary = "Make the bundle of a machine that replaces a node",
-     .details = "It revokes the node's old certificates, as bundle revoke does. "
+     .details = "It revokes the node's old certificates, and makes a new root token, so install "
+                "the bundles on all nodes. "
                 "No later bundle bootstraps a cluster."},
     {.name = "bundle move", .operands = "NAME=HOST", .run = run_bundle_move, .is_offline = true,
      .flags = FLAGS(FLAG_DIR),
@@ -389,7 +390,9 @@ const struct command commands[] = {
      .flags = FLAGS(FLAG_DIR, FLAG_FORCE),
      .summary = "Revoke the certificates of a node or a client",
      .details = "The cluster of DIR refuses them at once. If the exit code is 6, it was not reached, "
-                "and dkvd --setup with the new bundles carries the revocation."},
+                "and dkvd --setup with the new bundles carries the revocation. For a node it is "
+                "4, with the steps to take, until the root token and the archive's key that the "
+                "node has are replaced."},
     {.name = "bundle rotate-ca", .operands = "[FILE...]", .run = run_bundle_rotate_ca,
      .is_offline = true, .flags = FLAGS(FLAG_DIR, FLAG_TARGET, FLAG_UNCHECKED),
      .summary = "Replace the CA step by step, also if its key is lost",
@@ -410,12 +413,13 @@ const struct command commands[] = {
      .example = "ssh root@10.0.0.1 'cd /etc/dkv; cat installed.bundle archive.key' |\n"
                 "    dkvctl bundle sync --dir prod -"},
     {.name = "bundle client", .operands = "NAME [RULE...]", .run = run_bundle_client,
-     .is_offline = true, .flags = FLAGS(FLAG_DIR, FLAG_FOR),
+     .is_offline = true, .flags = FLAGS(FLAG_DIR, FLAG_FOR, FLAG_ALL),
      .summary = "Issue a client's files, and print its settings",
      .details = "It gives the certificate its permissions in the cluster of DIR, which must run. "
-                "Without rules, a new client may read, write and list all keys, or Patroni those "
-                "below /service/. A known client keeps its rules, and a user its roles.",
-     .example = "dkvctl bundle client --dir prod kube-apiserver"},
+                "A new client needs rules, or --all to read, write and list all keys. Without "
+                "them Patroni gets the keys below /service/, a known client keeps its rules, and "
+                "a user its roles.",
+     .example = "dkvctl bundle client --dir prod --all kube-apiserver"},
 
     {.group = "Cluster",
      .name = "status", .operands = "", .run = run_status, .flags = FLAGS(FLAG_WATCH),
@@ -521,7 +525,8 @@ const struct command commands[] = {
      .flags = FLAGS(FLAG_TOKEN_TTL, FLAG_EXPIRES, FLAG_CERTIFICATE, FLAG_KEEP_SECRET,
                     FLAG_MAX_WRITES),
      .summary = "Create a token, and print its secret",
-     .details = "The secret is shown only once. It asks before it replaces a token of that name.",
+     .details = "The secret is shown only once. It asks before it replaces a token of that name, "
+                "whose expiry stays unless --ttl or --expires names another.",
      .example = "dkvctl token create --ttl 90d shop 'allow read shop/' 'allow write shop/'"},
     {.name = "token list", .operands = "", .run = run_token_list,
      .summary = "List tokens and their rules"},
@@ -557,7 +562,7 @@ const struct command commands[] = {
     {.name = "role list", .operands = "[NAME]", .run = run_role_list,
      .summary = "List roles and their permissions"},
     {.name = "role grant", .operands = "NAME TYPE KEY [END]", .run = run_role_grant,
-     .flags = FLAGS(FLAG_PREFIX, FLAG_FROM_KEY),
+     .flags = FLAGS(FLAG_PREFIX, FLAG_FROM_KEY, FLAG_ALL),
      .summary = "Give a permission to a role",
      .details = "TYPE is read, write or readwrite. With END it covers the keys from KEY up to, but "
                 "not including, END.",
