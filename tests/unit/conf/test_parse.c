@@ -118,7 +118,7 @@ static void test_a_single_value_set_twice_is_refused(void **state)
 
 static void test_bytes_that_are_no_text_are_refused(void **state)
 {
-    static const char TEXT[] = "[log]\nfile = a\0b\nfile = \x1b[0m\nfile = \xff\nfile = \xc0\x80\n"
+    static const char TEXT[] = "[log]\nfile = a\1b\nfile = \x1b[0m\nfile = \xff\nfile = \xc0\x80\n"
                                "file = \xed\xa0\x80\nfile = \xc3\xa9\n";
     struct fixture *f = *state;
 
