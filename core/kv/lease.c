@@ -1,8 +1,12 @@
 #include "kv/lease.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/minmax.h"
+#include "base/slice.h"
 
 enum { ENDS_WHEN_EMPTY = 1 };
 
@@ -97,4 +101,25 @@ uint64_t kv_lease_left_ms(struct kv_lease lease, uint64_t clock_ms, struct kv_re
                                    lease.deadline_ms + KV_OVERDUE_MAX_MS(ttl_ms) + ttl_ms);
 
     return max_u64(lease.deadline_ms, max_u64(known_end_ms, lost_end_ms)) - clock_ms;
+}
+
+/* etcd's lease ids are signed. */
+bool kv_lock_strip_lease(struct dkv_slice *key, uint64_t lease)
+{
+    bool is_negative = lease > INT64_MAX;
+    char suffix[sizeof("/-ffffffffffffffff")];
+
+    (void)snprintf(suffix, sizeof(suffix), "/%s%" PRIx64, is_negative ? "-" : "",
+                   is_negative ? UINT64_MAX - lease + 1 : lease);
+    return slice_strip_suffix(key, suffix);
+}
+
+enum kv_lock_verdict kv_lock_verdict(struct dkv_slice key, const struct kv_record *record,
+                                     uint64_t marks_since)
+{
+    dkv_assert(record->lease != 0);
+    if (record->is_lock || kv_lock_strip_lease(&key, record->lease))
+        return KV_LOCK_YES;
+    return marks_since != 0 && record->create_revision >= marks_since ? KV_LOCK_NO
+                                                                      : KV_LOCK_UNKNOWN;
 }

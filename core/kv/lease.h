@@ -67,6 +67,15 @@ struct kv_attachment {
 int kv_attachment_decode(struct dkv_slice key, struct dkv_slice value,
                          struct kv_attachment *attachment_out);
 
+/* Removes the end of a key NAME/LEASE, which is how etcd's clients name a lock. */
+bool kv_lock_strip_lease(struct dkv_slice *key, uint64_t lease);
+
+enum kv_lock_verdict { KV_LOCK_NO, KV_LOCK_YES, KV_LOCK_UNKNOWN };
+
+/* Whether a key on a lease holds or awaits a lock.  `marks_since` is kv_state.version_5_since. */
+enum kv_lock_verdict kv_lock_verdict(struct dkv_slice key, const struct kv_record *record,
+                                     uint64_t marks_since);
+
 /* Whether a caller may attach to the lease, renew, read or revoke it. */
 bool kv_lease_allows(struct dkv_slice owner, struct dkv_slice caller, bool is_admin);
 

@@ -12,8 +12,8 @@
 #include "api/rest/reply.h"
 #include "base/codec.h"
 #include "base/text.h"
+#include "kv/lease.h"
 #include "service/keys.h"
-#include "service/lock/lock_list.h"
 
 enum { PAGE_CHANGES = 1000, BY_BYTES_MAX = 255 };
 
@@ -57,16 +57,16 @@ static void add_writer(struct buf *to, struct service_writer writer)
 
 static void add_lock(struct history_state *s, struct dkv_slice key, const struct kv_record *record)
 {
-    enum lock_verdict verdict;
+    enum kv_lock_verdict verdict;
     struct node_view view;
 
     if (s->marks_since == 0) {
         service_node_view(s->service, &view);
         s->marks_since = view.version_5_since;
     }
-    verdict = service_lock_verdict(key, record, s->marks_since);
-    if (verdict != LOCK_VERDICT_UNKNOWN)
-        buf_addf(&s->body, ",\"lock\":%s", verdict == LOCK_VERDICT_YES ? "true" : "false");
+    verdict = kv_lock_verdict(key, record, s->marks_since);
+    if (verdict != KV_LOCK_UNKNOWN)
+        buf_addf(&s->body, ",\"lock\":%s", verdict == KV_LOCK_YES ? "true" : "false");
 }
 
 static void add_content(struct history_state *s, struct dkv_slice key,

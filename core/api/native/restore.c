@@ -132,40 +132,38 @@ static void on_abort(struct http_request *request, enum http_abort why)
         give_up(call, &client_has_left);
 }
 
-static bool take_tokens(struct call *call, enum backup_tokens *tokens_out)
+static bool take_options(struct call *call, struct request_backup *request)
 {
-    static const char *const parameters[] = {"tokens", NULL};
-    struct dkv_slice value = call_query(call, "tokens");
+    static const char *const parameters[] = {"tokens", "locks", NULL};
+    struct dkv_slice tokens = call_query(call, "tokens"), locks = call_query(call, "locks");
+    bool takes_tokens = tokens.data != NULL && !http_query_is(tokens, "keep");
 
     if (!call_check_query(call, parameters))
         return false;
-    if (value.data == NULL) {
-        *tokens_out = BACKUP_TOKENS_DEFAULT;
-    } else if (http_query_is(value, "keep")) {
-        *tokens_out = BACKUP_TOKENS_KEEP;
-    } else if (http_query_is(value, "backup")) {
-        *tokens_out = BACKUP_TOKENS_TAKE;
-    } else {
+    if (takes_tokens && !http_query_is(tokens, "backup")) {
         reply_problem(call, &problem_bad_query, "tokens is keep or backup");
         return false;
     }
+    if (locks.data != NULL && !http_query_is(locks, "end")) {
+        reply_problem(call, &problem_bad_query, "locks is end, or is left out");
+        return false;
+    }
+    request->tokens = takes_tokens ? BACKUP_TOKENS_TAKE : BACKUP_TOKENS_KEEP;
+    request->keeps_locks = locks.data == NULL;
     return true;
 }
 
 void snapshot_restore(struct call *call)
 {
     struct http_request *request = call->request;
-    enum backup_tokens tokens;
-    struct upload *u;
+    struct upload *u = call_new_state(call, sizeof(*u), state_fini);
 
-    if (!take_tokens(call, &tokens))
+    if (!take_options(call, &u->backup.request))
         return;
     if (http_request_field(request, HTTP_CONTENT_ENCODING).data != NULL) {
         reply_problem(call, &problem_encoding, "send the backup as it is");
         return;
     }
-    u = call_new_state(call, sizeof(*u), state_fini);
-    u->backup.request.tokens = tokens;
     request->user = call;
     request->on_body = read_body;
     request->on_abort = on_abort;

@@ -80,6 +80,21 @@ static int check_growth(struct backup_saver *s, uint64_t bytes, uint64_t more_by
     return status;
 }
 
+/* Writes are stopped while the replaced content is saved, so no lock can be taken after this. */
+static int check_locks(struct backup_saver *s)
+{
+    const struct buf *lock = &s->source.export.lock;
+
+    if (!s->keeps_locks || lock->len == 0)
+        return DKV_OK;
+    return dkv_error_set(
+        &s->err, BACKUP_EREFUSED,
+        "a client may hold the lock \"%s\", which a restore would free for a second "
+        "one; stop the holders of all locks, or end the locks with --end-locks "
+        "(in REST, locks=end)",
+        stage__show_key((struct dkv_slice){lock->data, lock->len}).text);
+}
+
 static int write_pieces(struct backup_saver *s, struct fs_file *file)
 {
     struct buf piece = {0};
@@ -90,7 +105,9 @@ static int write_pieces(struct backup_saver *s, struct fs_file *file)
         step = kv_export_step(&s->source.export, s->source.pin.view, PIECE_BYTES, &piece, &s->err);
         if (step != DKV_OK && step != DKV_PENDING)
             break;
-        status = check_growth(s, s->bytes, piece.len);
+        status = check_locks(s);
+        if (status == DKV_OK)
+            status = check_growth(s, s->bytes, piece.len);
         if (status != DKV_OK) {
             buf_fini(&piece);
             return status;

@@ -6,9 +6,9 @@
 #include "access/secret.h"
 #include "base/assert.h"
 #include "base/codec.h"
+#include "kv/lease.h"
 #include "service/txn/lease_share.h"
 #include "service/auth/rights.h"
-#include "service/lock/lock_list.h"
 #include "service/private.h"
 
 enum attempt {
@@ -436,7 +436,7 @@ static void on_changed_key(struct service_op *op, int status)
     lock->has_read_key = true;
     service_node_view(op->service, &view);
     if (status == DKV_OK && op->record->create_revision == lock->fence && op->record->lease != 0 &&
-        service_lock_verdict(lock->key, op->record, view.version_5_since) != LOCK_VERDICT_NO)
+        kv_lock_verdict(lock->key, op->record, view.version_5_since) != KV_LOCK_NO)
         lease = op->record->lease;
     /* The second entry has a receipt of its own, which a repetition must look for. */
     dkv_assert(lock->txn.has_receipt_name == (lock->idempotency_key.len > 0));

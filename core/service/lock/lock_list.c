@@ -2,8 +2,6 @@
  * keys without a lease cost nothing.  Each lock is then read in turn. */
 #include "service/lock/lock_list.h"
 
-#include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/codec.h"
@@ -13,27 +11,6 @@
 enum { UNREAD_BYTES_MAX = 64 << 10, READS_PER_TURN = 32 };
 
 /* --- the names of the page --- */
-
-/* etcd's lease ids are signed. */
-static bool strip_lease(struct dkv_slice *key, uint64_t lease)
-{
-    bool is_negative = lease > INT64_MAX;
-    char suffix[sizeof("/-ffffffffffffffff")];
-
-    (void)snprintf(suffix, sizeof(suffix), "/%s%" PRIx64, is_negative ? "-" : "",
-                   is_negative ? UINT64_MAX - lease + 1 : lease);
-    return slice_strip_suffix(key, suffix);
-}
-
-enum lock_verdict service_lock_verdict(struct dkv_slice key, const struct kv_record *record,
-                                       uint64_t marks_since)
-{
-    dkv_assert(record->lease != 0);
-    if (record->is_lock || strip_lease(&key, record->lease))
-        return LOCK_VERDICT_YES;
-    return marks_since != 0 && record->create_revision >= marks_since ? LOCK_VERDICT_NO
-                                                                      : LOCK_VERDICT_UNKNOWN;
-}
 
 static bool is_wanted(const struct service_lock_list *list, struct dkv_slice name)
 {
@@ -74,7 +51,7 @@ static bool on_attachment(struct service_range *range, struct dkv_slice key,
     list->is_corrupt = kv_attachment_decode(key, record->value, &attachment) != DKV_OK;
     if (list->is_corrupt || list->unread.len >= UNREAD_BYTES_MAX)
         return false;
-    if (strip_lease(&attachment.key, attachment.lease)) {
+    if (kv_lock_strip_lease(&attachment.key, attachment.lease)) {
         if (is_wanted(list, attachment.key))
             add_name(list, attachment.key, LOCK_KIND_ETCD);
     } else if (is_wanted(list, attachment.key)) {

@@ -13,12 +13,6 @@ enum { LOCK_LIST_MAX = 100, LOCK_WAITERS_MAX = 100, LOCK_VALUE_BYTES = 256 };
 
 enum lock_kind { LOCK_KIND_DKV = 1 << 0, LOCK_KIND_ETCD = 1 << 1 };
 
-enum lock_verdict { LOCK_VERDICT_NO, LOCK_VERDICT_YES, LOCK_VERDICT_UNKNOWN };
-
-/* Whether a key on a lease holds or awaits a lock.  `marks_since` is node_view.version_5_since. */
-enum lock_verdict service_lock_verdict(struct dkv_slice key, const struct kv_record *record,
-                                       uint64_t marks_since);
-
 /* A holder or a waiter.  A waiter of LOCK_KIND_DKV has only a revision. */
 struct lock_candidate {
     uint64_t revision; /* that created its key or ticket */

@@ -104,7 +104,7 @@ for order in ${RESTART_ORDERS:-231}; do
     check "PostgreSQL fails over after the nodes have restarted in the order $order" fails_over
 done
 quietly admin snapshot save "$work/backup" || give_up "a backup is saved"
-quietly admin snapshot restore --yes "$work/backup" || give_up "it is restored"
+quietly admin snapshot restore --yes --end-locks "$work/backup" || give_up "it is restored"
 check "PostgreSQL fails over after a restore" fails_over
 check "and has all rows" has_rows "$primary" 'apple banana cherry'
 finish

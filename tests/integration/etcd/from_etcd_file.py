@@ -63,7 +63,9 @@ def member(*flags):
 @contextlib.contextmanager
 def restored():
     with UsersCluster(1, "lmdb", "[http]\nrequest_timeout = 2m") as cluster:
-        dkvctl("--endpoints", cluster.nodes[0].url, "snapshot", "restore", "--yes", BACKUP)
+        has_tokens = json.loads(dkvctl("snapshot", "verify", "-o", "json", BACKUP).stdout)["has_tokens"]
+        flags = ["--with-tokens"] if has_tokens else []
+        dkvctl("--endpoints", cluster.nodes[0].url, "snapshot", "restore", "--yes", *flags, BACKUP)
         yield cluster
 
 
@@ -173,7 +175,7 @@ def test_a_restore_says_what_became_of_the_users():
         etcd.api.must("auth/user/add", name="shop", password="x")
         convert(etcd.save())
     with restored() as cluster:
-        restore = "--endpoints", cluster.nodes[0].url, "snapshot", "restore", "--yes", BACKUP
+        restore = "--endpoints", cluster.nodes[0].url, "snapshot", "restore", "--yes", "--end-locks", BACKUP
         dkvctl(*restore, says="warning: the backup's users, roles and passwords were left out")
         dkvctl(*restore, "--with-tokens", says="have replaced the cluster's users and tokens")
 

@@ -53,7 +53,7 @@ def ask_etcd(port, path, body=None):
 
 def restore(node, file=None):
     def attempt():
-        answer = node.ask("PUT", "/snapshot", file or backup()).json()
+        answer = node.ask("PUT", "/snapshot?locks=end", file or backup()).json()
         return answer.get("code") not in ("restore_refused", "no_leader") and answer
     return wait_for(attempt)
 
@@ -317,7 +317,7 @@ def test_fencing_tokens_rise_through_rebuilds_and_a_restore_says_what_it_drops()
     with Cluster(1, conf=f"[backup]\nrestore_from = {file}") as cluster:
         node = cluster.nodes[0]
         fences.append(lock(node, "job"))
-        said = dkvctl(node, "snapshot", "restore", "--yes", file)
+        said = dkvctl(node, "snapshot", "restore", "--yes", "--end-locks", file)
         assert "cluster's 2 leases with 2 keys or locks" in said and "backup's 1 lease with 1 key or" in said, said
         fences.append(lock(node, "job"))
         wipe(cluster)

@@ -255,7 +255,7 @@ def test_the_sample_of_version_0_5_keeps_its_limits_across_a_crash():
         node = alone.nodes[0]
         node.put("open", b"")
         equal(ctl("writers", "-o", "raw", at=node).split()[:2], ["127.0.0.1", "address"])
-        ctl("snapshot", "restore", SRCDIR + "/tests/integration/samples/limits_0.5.backup", at=node)
+        ctl("snapshot", "restore", "--with-tokens", SRCDIR + "/tests/integration/samples/limits_0.5.backup", at=node)
         alone.restart()
         Client(alone.gateway().login("app").token, node).exhaust()
         root = Client(alone.gateway().login("root").token, node)

@@ -301,7 +301,8 @@ def test_tokens_certificates_and_backups_work_beside_users():
 
 def test_the_sample_of_version_0_4_keeps_its_passwords():
     with UsersCluster(1, conf=PATIENT) as cluster:
-        ctl(cluster.nodes[0], "snapshot", "restore", SRCDIR + "/tests/integration/samples/users_0.4.backup")
+        ctl(cluster.nodes[0], "snapshot", "restore", "--with-tokens",
+            SRCDIR + "/tests/integration/samples/users_0.4.backup")
         app = cluster.gateway().login("app")
         equal((app.call("kv/put", key=b"app/k"), app.call("kv/put", key=b"k")), ({}, DENIED))
 

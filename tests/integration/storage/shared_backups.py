@@ -28,7 +28,7 @@ def test_a_purge_does_not_tell_to_delete_the_other_clusters_copies():
     equal([("another cluster" in text, "delete" in text) for text in paragraphs], [(True, False)] * 2, paragraphs)
 
 
-def test_the_question_of_a_restore_says_whether_the_tokens_will_open_the_cluster():
+def test_a_restore_takes_the_other_clusters_tokens_only_on_request():
     def warns(*flags):
         return "tokens and users will open this cluster" in ctl(staging, "snapshot", "restore", *flags, path, code=2)
 
@@ -37,10 +37,13 @@ def test_the_question_of_a_restore_says_whether_the_tokens_will_open_the_cluster
     assert not warns()
     ctl(production, "token", "create", "app", "allow read *")
     ctl(production, "snapshot", "save", path)
-    assert warns()
-    ctl(staging, "token", "create", "own", "allow read *")
     equal((warns(), warns("--with-tokens")), (False, True))
     assert "tokens were kept" in ctl(staging, "snapshot", "restore", "--yes", path)
+    with open(path, "rb") as file:
+        equal(staging.nodes[0].ask_settled("PUT", "/snapshot", file.read()).json()["tokens"], "kept")
+    assert "app" not in ctl(staging, "token", "list")
+    ctl(staging, "snapshot", "restore", "--yes", "--with-tokens", path)
+    assert "app" in ctl(staging, "token", "list")
 
 
 def test_a_backup_that_loses_its_unfinished_file_names_the_cause():

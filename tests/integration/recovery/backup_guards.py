@@ -1,0 +1,42 @@
+"""With the defaults, no restore, save, purge or missing volume loses data or a backup unasked."""
+import json
+
+from buckets import dkvctl, expect, new_directory
+from nodes import Cluster, Tap, equal, tests_of
+
+FAILED = 1
+
+
+def save(node, path=None):
+    path = path or new_directory() / "backup"
+    expect(dkvctl(node, "snapshot", "save", path), 0)
+    return path
+
+
+def test_a_restore_is_refused_while_a_lock_is_held():
+    with Cluster(2) as cluster:
+        node = cluster.follower()
+        node.put("price", "old")
+        backup = save(node)
+        node.put("price", "new")
+        lease = node.ask_settled("PUT", "/kv/service?ttl=1h", "no lock").headers["dkv-lease"]
+        fence = node.ask_settled("POST", "/lock/job?ttl=1h", "").json()["fence"]
+        expect(dkvctl(node, "snapshot", "restore", "--yes", backup), FAILED, '"job"', "--end-locks")
+        equal(node.ask_settled("DELETE", f"/lock/job?fence={fence}").status, 204)
+
+        ticket = f"/kv/elected/{int(lease, 16):x}"
+        node.ask_settled("PUT", f"{ticket}?lease={lease}", "as etcd's clients lock")
+        assert "elected/" in node.ask_settled("PUT", "/snapshot", backup.read_bytes()).json()["detail"]
+        equal((node.get("price"), json.loads(dkvctl(node, "snapshot", "list", "-o", "json")[1])), (b"new", []))
+        node.ask_settled("DELETE", ticket)
+        expect(dkvctl(node, "snapshot", "restore", "--yes", backup), 0)
+
+        node.ask_settled("POST", "/lock/job?ttl=1h", "")
+        expect(dkvctl(node, "snapshot", "restore", "--yes", "--end-locks", backup), 0)
+        equal((node.get("price"), node.ask_settled("GET", "/kv/job").status), (b"old", 404))
+
+
+tap = Tap()
+for test in tests_of(dict(globals())):
+    tap.run(test)
+tap.finish()
