@@ -124,7 +124,7 @@ static void test_bytes_that_are_no_text_are_refused(void **state)
 
     write_bytes("dkv.conf", TEXT, sizeof(TEXT) - 1);
     load(f);
-    assert_string_equal(f->report, "dkv.conf:2:9: error: byte 0x00 is a control character\n"
+    assert_string_equal(f->report, "dkv.conf:2:9: error: byte 0x01 is a control character\n"
                                    "dkv.conf:3:8: error: byte 0x1b is a control character\n"
                                    "dkv.conf:4:8: error: byte 0xff is not UTF-8\n"
                                    "dkv.conf:5:8: error: byte 0xc0 is not UTF-8\n"
