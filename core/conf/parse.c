@@ -373,8 +373,8 @@ void conf__parse(struct conf *conf, struct conf_reading *reading, const char *te
     struct buf room = {0};
     struct dkv_slice decoded = typed_decode((struct dkv_slice){text, len}, &room);
 
-    if (typed_is_wide(decoded))
-        conf_error(conf, &whole, "the file is in UTF-16 or UTF-32; save it as UTF-8");
+    if (decoded.len > 0 && memchr(decoded.data, '\0', decoded.len) != NULL)
+        conf_error(conf, &whole, "the file has a NUL byte in it, as UTF-16 has; save it as UTF-8");
     else if (decoded.len > 0)
         parse_lines(conf, reading, decoded.data, decoded.len);
     mem_free_secret(room.data, room.len);

@@ -21,8 +21,8 @@ static const char *explain(struct dkv_slice text)
 
     if (text.len == 0)
         return "it is empty";
-    if (typed_is_wide(text))
-        return "it is in UTF-16 or UTF-32 and must be UTF-8";
+    if (memchr(text.data, '\0', text.len) != NULL)
+        return "it has a NUL byte in it, as UTF-16 has, and must be UTF-8";
     if (token == NULL)
         return "a token begins with dkv_";
     if (typed_is_quoted(text))

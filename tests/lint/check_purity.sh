@@ -34,7 +34,7 @@ strsep strstr strspn strcspn strtol strtoul strtoll strtoull sscanf snprintf vsn
 realloc free qsort bsearch abort __errno_location __ctype_b_loc __isoc99_sscanf __isoc23_sscanf
 __isoc23_strtoul __isoc23_strtoull __isoc23_strtol __isoc23_strtoll __stack_chk_fail
 _GLOBAL_OFFSET_TABLE_ __assert_fail memmem strpbrk strncasecmp explicit_bzero gmtime_r timegm strftime
-inet_pton __inet_pton_chk'
+inet_pton __inet_pton_chk iconv iconv_open iconv_close'
 # Checked variants of the above, compiler support, libxxhash, hashes and signatures, JSON in
 # memory, sanitizers.
 patterns='^__(mem|str|snprintf|vsnprintf|explicit_bzero)[a-z]*_chk$
