@@ -320,7 +320,7 @@ def test_an_unreadable_file_is_explained():
     explains(f"= {file}", "it", "transport.plugin=tls", *tls)
     with open(HOME / "dkv.conf", "a") as conf:
         conf.write("include = closed/*.conf\n")
-    explains("warning: include", "it")
+    explains("error: include", "it")
     (HOME / "closed").rename(HOME / "conf.d")
     explains("error: cannot read the directory", "it")
     (HOME / "dkv.conf").chmod(0o200)
