@@ -31,7 +31,8 @@ struct conf_origin {
 struct conf_item {
     const char *text;
     struct conf_origin origin;
-    bool is_literal; /* in double quotes, or the content of a file */
+    const char *file; /* The path of the file that holds the text; NULL if none does. */
+    bool is_literal;  /* in double quotes, or the content of a file */
     bool
         is_refused; /* a typo in it has been reported; further errors would only follow from that */
 };

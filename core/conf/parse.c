@@ -158,6 +158,7 @@ static bool parse_item(struct line *line, struct buf *items)
     skip_blanks(line);
     start = line->p;
     item.origin = *at(line, start);
+    item.file = item.origin.name;
     item.is_literal = start < line->end && *start == '"';
     if (item.is_literal ? !parse_quoted(line, &item.text) : !parse_bare(line, &item.text))
         return false;

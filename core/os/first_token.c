@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "base/mem.h"
 #include "base/typed.h"
+#include "common/secret_file.h"
 #include "common/unreadable.h"
 
 enum { FILE_BYTES_MAX = 4096 };
@@ -61,12 +62,8 @@ static int read_open(int fd, const char *path, struct access_hash *hash_out, str
 
     if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode))
         return dkv_error_set(err, DKV_EINVAL, "%s is no file", path);
-    if ((st.st_mode & (S_IROTH | S_IWOTH)) != 0)
-        return dkv_error_set(
-            err, DKV_EPERM,
-            "everybody on this machine may read or write %s; chmod 600 it (Kubernetes: "
-            "defaultMode 0440 and fsGroup), and make a new token if somebody may have read it",
-            path);
+    if (secret_file_check(path, err) != DKV_OK)
+        return DKV_EPERM;
     got = read(fd, text, sizeof(text));
     if (got < 0)
         return dkv_error_set(err, DKV_EIO, "read %s: %s", path, strerror(errno));

@@ -12,6 +12,7 @@
 #include "archive/store/io_thread.h"
 #include "archive/store/key_file.h"
 #include "common/archive.h"
+#include "common/secret_file.h"
 #include "conf/conf.h"
 #include "plugin/archive.h"
 #include "setup/files.h"
@@ -319,7 +320,7 @@ static int check_url(struct conf *conf, const char *key, const char *url, bool m
     struct archive_plugin plugin;
     int status = archive_plugin_load(conf, url, &plugin, err);
 
-    if (status != DKV_OK) {
+    if (status != DKV_OK || secret_file_check(plugin.args.credentials_file, err) != DKV_OK) {
         status = report(conf, key, false, err);
     } else if (archive_plugin_open(&plugin, err) != DKV_OK) {
         /* A plugin may report a missing file as a wrong configuration. */
@@ -345,7 +346,7 @@ int bucket_check_conf(struct conf *conf, bool may_wait)
     if (status == DKV_OK && strcmp(s->source_url, s->url) != 0)
         status = check_url(conf, "archive.restore_from", s->source_url, may_wait, &err);
     if (s->key_file[0] != '\0' && key_file_read(s->key_file, &keys, &err) != DKV_OK &&
-        report(conf, "archive.key_file", may_wait, &err) != DKV_OK)
+        report(conf, "archive.key_file", may_wait && err.status != DKV_EPERM, &err) != DKV_OK)
         status = err.status;
     explicit_bzero(&keys, sizeof(keys));
     return status;

@@ -30,6 +30,7 @@ def new_directory():
 
 def replace_file(path, text):
     """A node may read the file at any moment."""
+    path.with_suffix(".new").touch(0o600)
     path.with_suffix(".new").write_text(text)
     return path.with_suffix(".new").replace(path)
 
