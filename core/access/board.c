@@ -91,6 +91,13 @@ void access_board_set_mode(struct access_board *board, bool is_on, const struct 
     unlock_changed(board);
 }
 
+void access_board_keep_closed(struct access_board *board, bool stays_closed)
+{
+    (void)pthread_mutex_lock(&board->lock);
+    board->state.stays_closed = stays_closed;
+    unlock_changed(board);
+}
+
 void access_board_set_jwt_key(struct access_board *board, struct jwt_key *key)
 {
     (void)pthread_mutex_lock(&board->lock);
@@ -112,6 +119,17 @@ void access_board_presume_enabled(struct access_board *board, bool may_have_lost
     (void)pthread_mutex_lock(&board->lock);
     board->state.was_enabled = true;
     board->state.is_held = may_have_lost_table;
+    unlock_changed(board);
+}
+
+void access_board_close_until_whole(struct access_board *board)
+{
+    (void)pthread_mutex_lock(&board->lock);
+    if (board->state.is_whole || board->state.was_enabled) {
+        (void)pthread_mutex_unlock(&board->lock);
+        return;
+    }
+    board->state.was_enabled = true;
     unlock_changed(board);
 }
 

@@ -9,7 +9,8 @@
 struct access_board;
 
 struct access_state {
-    bool is_on; /* access.mode = token */
+    bool is_on;        /* access.mode = token, or an unset mode in a cluster that has it */
+    bool stays_closed; /* The unset mode gives no consent to open this node by `auth disable`. */
     /* The node has been as far as the cluster, and has not fallen behind a change of tokens since.  Else only the
      * first token counts. */
     bool is_whole;
@@ -37,10 +38,13 @@ struct access_meters access_board_meters(struct access_board *board, const uint6
  * were taken back long ago would be valid for a moment. */
 void access_board_put_table(struct access_board *board, struct access_table *table);
 void access_board_set_mode(struct access_board *board, bool is_on, const struct access_hash *first);
+void access_board_keep_closed(struct access_board *board, bool stays_closed);
 /* Takes the key.  It is set only once, because guards borrow it. */
 void access_board_set_jwt_key(struct access_board *board, struct jwt_key *key);
 void access_board_set_whole(struct access_board *board, bool is_whole);
 void access_board_presume_enabled(struct access_board *board, bool may_have_lost_table);
+/* A member has authentication enabled, so anonymous clients wait until this node is whole. */
+void access_board_close_until_whole(struct access_board *board);
 /* Both are about the table alone.  One that was lost counts as enabled, without users. */
 bool access_board_has_users(const struct access_board *board);
 bool access_board_is_enabled(const struct access_board *board);

@@ -77,8 +77,8 @@ uint64_t access_guard_version(const struct access_guard *guard)
 
 bool access_guard_is_on(const struct access_guard *guard)
 {
-    return guard->state.is_on || guard->state.was_enabled || guard->state.is_held ||
-           access_table_users(guard->state.table)->is_enabled;
+    return guard->state.is_on || guard->state.stays_closed || guard->state.was_enabled ||
+           guard->state.is_held || access_table_users(guard->state.table)->is_enabled;
 }
 
 bool access_guard_has_first(const struct access_guard *guard)

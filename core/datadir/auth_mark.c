@@ -7,18 +7,18 @@ static int write_mark(struct state_file *file, struct fs *fs)
     int status;
 
     if (container_of(file, struct auth_mark, file)->is_set)
-        return datadir__write_text(fs, STATE_AUTH.name, "");
-    status = fs->ops->remove(fs, STATE_AUTH.name);
+        return datadir__write_text(fs, file->kind->name, "");
+    status = fs->ops->remove(fs, file->kind->name);
     return status == DKV_ENOENT ? DKV_OK : status;
 }
 
-void auth_mark_read(struct auth_mark *mark, struct fs *fs)
+void auth_mark_read(struct auth_mark *mark, const struct state_file_kind *kind, struct fs *fs)
 {
     char text[2];
 
-    mark->file = (struct state_file){.kind = &STATE_AUTH, .write = write_mark};
+    mark->file = (struct state_file){.kind = kind, .write = write_mark};
     mark->is_set =
-        fs != NULL && datadir__read_text(fs, STATE_AUTH.name, text, sizeof(text)) != DKV_ENOENT;
+        fs != NULL && datadir__read_text(fs, kind->name, text, sizeof(text)) != DKV_ENOENT;
 }
 
 void auth_mark_store(struct auth_mark *mark, struct env *env, bool is_set)

@@ -56,6 +56,8 @@ const struct state_file_kind STATE_ARCHIVE = {
     .name = "ARCHIVE", .level = LOG_WARN, .component = "node", .event = "node.file_not_written"};
 const struct state_file_kind STATE_AUTH = {
     .name = "AUTH", .level = LOG_WARN, .component = "node", .event = "node.file_not_written"};
+const struct state_file_kind STATE_CLOSED = {
+    .name = "CLOSED", .level = LOG_WARN, .component = "node", .event = "node.file_not_written"};
 
 /* --- plain text --- */
 

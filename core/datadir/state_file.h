@@ -22,7 +22,7 @@ struct state_file_kind {
 };
 
 extern const struct state_file_kind STATE_NODE, STATE_PEERS, STATE_URLS, STATE_CERTIFICATES,
-    STATE_IDENTITY, STATE_ARCHIVE, STATE_AUTH;
+    STATE_IDENTITY, STATE_ARCHIVE, STATE_AUTH, STATE_CLOSED;
 
 /* --- blocking, for the kinds with a layout --- */
 

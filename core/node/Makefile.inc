@@ -14,6 +14,8 @@ libdkvcore_a_SOURCES += \
     core/node/start_wait.h \
     core/node/node.h \
     core/node/node_access.c \
+    core/node/access_mode.c \
+    core/node/access_mode.h \
     core/node/token_sync.c \
     core/node/token_sync.h \
     core/node/node_backend.c \

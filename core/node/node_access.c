@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/address.h"
 #include "base/error.h"
 #include "base/hex.h"
 #include "base/log.h"
@@ -11,6 +10,7 @@
 #include "base/refusals.h"
 #include "os/first_token.h"
 #include "os/jwt_file.h"
+#include "node/access_mode.h"
 #include "node/node_private.h"
 #include "setup/files.h"
 #include "setup/lineage.h"
@@ -18,67 +18,16 @@
 
 _Static_assert(FINGERPRINT_BYTES == DKV_SERIAL_BYTES, "a fingerprint fits into a revocation");
 
-static bool asks_for_tokens(const struct node *n)
-{
-    return conf_settings(n->life->conf)->access.mode == SETTINGS_ACCESS_TOKEN;
-}
-
-static bool asks_for_certificates(const struct node *n, const char *transport)
-{
-    const struct conf_section *section = conf_section(n->life->conf, "transport", transport);
-    const struct conf_item *item = conf_section_get(section, "client_certs");
-
-    return item != NULL && strcmp(item->text, "required") == 0;
-}
-
-/* The first address at which other machines get in without a token or a certificate, or NULL. */
-static const char *find_open(const struct node *n, const struct conf_address_list *listen,
-                             const char *transport)
-{
-    size_t i = 0;
-
-    while (i < listen->count && address_is_local_text(listen->items[i].host))
-        i++;
-    if (i == listen->count || asks_for_tokens(n) || n->auth_mark.is_set ||
-        asks_for_certificates(n, transport))
-        return NULL;
-    return listen->items[i].text;
-}
-
-static void tell_open(const struct node *n)
-{
-    const struct settings *s = n->settings;
-    const char *http = find_open(n, &s->http.listen, s->http.transport);
-    const char *etcd = find_open(n, &s->etcd.listen, s->etcd.transport);
-
-    if (http != NULL)
-        log_warn("access", "access.open",
-                 "authentication is disabled, so any client of http.listen has full access; set "
-                 "access.mode = token (docs/security.md), or restrict the port",
-                 LOG_STR("listen", http), LOG_END);
-    if (etcd != NULL)
-        log_warn("access", "access.open",
-                 "authentication is disabled, so any client of etcd.listen has full access; set "
-                 "access.mode = token (docs/security.md), or restrict the port",
-                 LOG_STR("listen", etcd), LOG_END);
-}
-
 /* Only a node that is as far as the cluster knows that there are no tokens. */
-static void tell_closed(const struct node *n)
+void node__tell_access(const struct node *n)
 {
-    if ((asks_for_tokens(n) || n->auth_mark.is_set) &&
+    if ((n->life->demands_tokens || n->auth_mark.is_set) &&
         conf_settings(n->life->conf)->access.token_file[0] == '\0' && n->tokens.is_whole &&
         access_board_revision(n->life->access) == 0)
         log_warn("access", "access.no_first_token",
                  "this node refuses all clients, because there is no token yet and it has no "
                  "access.token_file; dkvd --make-token FILE makes the first token",
                  LOG_END);
-}
-
-void node__tell_access(const struct node *n)
-{
-    tell_open(n);
-    tell_closed(n);
 }
 
 static bool is_root_token_revoked(const struct life *life)
@@ -93,6 +42,7 @@ void node__set_access(struct node *n, const struct access_hash *root_token)
 {
     struct life *life = n->life;
     bool was_revoked = life->is_root_token_revoked;
+    bool needs_mode = access_mode_is_needed(life->conf, n->settings);
 
     life->has_root_token = root_token != NULL;
     if (root_token != NULL)
@@ -103,9 +53,38 @@ void node__set_access(struct node *n, const struct access_hash *root_token)
                  "access.token_file has a retired root token, which is refused; install the "
                  "present bundle, or run dkvctl bundle rotate-token",
                  LOG_END);
+    /* An unset mode changes nothing, so that a lost line or file opens no node. */
+    if (access_mode_is_set(life->conf))
+        life->demands_tokens = conf_settings(life->conf)->access.mode == SETTINGS_ACCESS_TOKEN;
+    /* The board is closed by one of the two before the other opens it. */
+    if (needs_mode)
+        access_board_keep_closed(life->access, true);
     /* No token has this hash.  Without any, an open node would let everybody change users. */
-    access_board_set_mode(life->access, asks_for_tokens(n),
+    access_board_set_mode(life->access, life->demands_tokens,
                           life->is_root_token_revoked ? &(struct access_hash){0} : root_token);
+    access_board_keep_closed(life->access, needs_mode);
+}
+
+static void close_node(struct node *n)
+{
+    struct life *life = n->life;
+    struct access_hash token = life->root_token;
+
+    log_info("access", "access.follows",
+             "access.mode is not set, and this node or another member has demanded tokens, so this "
+             "node does; access.mode = off opens it",
+             LOG_END);
+    life->demands_tokens = true;
+    node__set_access(n, life->has_root_token ? &token : NULL);
+    node__adopt_limits(n);
+}
+
+static void follow_cluster(struct node *n)
+{
+    if (!n->life->demands_tokens && replica_members_demand_tokens(n->replica) &&
+        !access_mode_is_set(n->life->conf))
+        close_node(n);
+    auth_mark_store(&n->closed_mark, n->env, n->life->demands_tokens);
 }
 
 static void follow_revocations(struct node *n)
@@ -196,13 +175,15 @@ void node__reload_token(struct node *n)
 /* In a later life the board has what was read last.  The first may end before it gets here. */
 int node__open_access(struct node *n, struct dkv_error *err)
 {
+    struct fs *fs = n->datadir == NULL ? NULL : datadir_fs(n->datadir);
     struct access_hash hash;
     bool has_first;
 
     n->tokens = (struct token_sync){.env = n->env, .replica = n->replica, .board = n->life->access};
     /* A rebuilt cluster must read its revocations before a certificate selects a token. */
     n->tokens.is_held = n->life->trust != NULL;
-    auth_mark_read(&n->auth_mark, n->datadir == NULL ? NULL : datadir_fs(n->datadir));
+    auth_mark_read(&n->auth_mark, &STATE_AUTH, fs);
+    auth_mark_read(&n->closed_mark, &STATE_CLOSED, fs);
     if (n->life->has_access)
         return DKV_OK;
     n->life->has_access = true;
@@ -217,8 +198,10 @@ int node__open_access(struct node *n, struct dkv_error *err)
         return dkv_error_set(err, DKV_EUNAVAIL,
                              "a file of [access] cannot be read any more; see dkvd --check-config");
     node__set_access(n, has_first ? &hash : NULL);
+    if (n->closed_mark.is_set && !access_mode_is_set(n->life->conf))
+        close_node(n);
+    node__adopt_limits(n);
     node__reload_token(n);
-    tell_open(n);
     return DKV_OK;
 }
 
@@ -226,8 +209,9 @@ void node__watch_access(struct node *n)
 {
     follow_revocations(n);
     token_sync_turn(&n->tokens, n->stop != NODE_RUNNING);
+    follow_cluster(n);
     if (n->tokens.is_whole && !n->had_whole_tokens)
-        tell_closed(n);
+        node__tell_access(n);
     n->had_whole_tokens = n->tokens.is_whole;
     if (n->tokens.is_whole)
         auth_mark_store(&n->auth_mark, n->env, access_board_is_enabled(n->life->access));

@@ -80,6 +80,7 @@ struct life {
     struct trust *trust;           /* NULL if no transport has certificates */
     unsigned root_token_epoch;     /* of the trust, when it was last asked about that token */
     bool has_access;               /* The board has the mode of the configuration. */
+    bool demands_tokens;           /* By access.mode, or by the cluster if that is unset. */
     bool has_root_token, is_root_token_revoked;
     bool has_long_crl;
     struct opener *opener;           /* kept only if the storage has opened late */
@@ -149,7 +150,7 @@ struct node {
     struct node_header header; /* the replica writes it, and any thread reads it */
     struct token_sync tokens;
     bool had_whole_tokens; /* in the last turn */
-    struct auth_mark auth_mark;
+    struct auth_mark auth_mark, closed_mark;
     struct rest *rest; /* threads.workers = 0 */
     struct worker *workers[NODE_WORKERS_MAX];
     size_t workers_count;
@@ -272,7 +273,7 @@ void node__wake_followers(struct node *n); /* each turn of the loop */
 int node__open_access(struct node *n, struct dkv_error *err);
 void node__set_access(struct node *n, const struct access_hash *root_token); /* NULL: none */
 void node__reload_token(struct node *n);                                     /* beside the loop */
-void node__tell_access(const struct node *n); /* warns if everybody, or nobody, gets in */
+void node__tell_access(const struct node *n); /* warns if nobody gets in */
 void node__watch_access(struct node *n);      /* before each turn of the replica */
 
 /* node_rejoin.c */

@@ -11,6 +11,7 @@
 #include "base/refusals.h"
 #include "os/core_dumps.h"
 #include "os/first_token.h"
+#include "node/access_mode.h"
 #include "node/node_private.h"
 #include "plugin/transport.h"
 
@@ -163,6 +164,7 @@ static void reload_work(struct node *n)
 {
     n->reload.conf = n->life->source->load(n->life->source->ctx);
     n->reload.has_first = first_token_read(n->reload.conf, &n->reload.first);
+    access_mode_check(n->reload.conf);
     if (!conf_failed(n->reload.conf)) /* all of it is taken over, or nothing */
         node__read_keys(n, n->reload.conf);
 }

@@ -103,6 +103,8 @@ void token_sync_turn(struct token_sync *sync, bool is_stopping)
     replica_set_auth(sync->replica, access_board_has_users(sync->board),
                      access_board_is_enabled(sync->board));
     compare_with_others(sync);
+    if (!sync->is_whole && replica_leader_has_auth(sync->replica))
+        access_board_close_until_whole(sync->board);
     if (sync->is_whole || sync->is_asking || is_stopping || now_us(sync) < sync->ask_us)
         return;
     sync->is_asking = true;

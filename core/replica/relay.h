@@ -43,7 +43,9 @@ struct relay_node_info {
     bool has_reserve; /* takes deletes, if nothing else */
     bool is_stuck;    /* its storage does not answer */
     bool lacks_content;
-    bool has_damage; /* lacks_content, because what is stored is damaged */
+    bool demands_tokens; /* By its access.mode; a leader also says it for the other members. */
+    bool has_auth;       /* By `auth enable`. A member of 0.10 says neither. */
+    bool has_damage;     /* lacks_content, because what is stored is damaged */
     uint64_t
         tokens_revision; /* of the newest table of tokens that it has; 0: none, or it did not say */
     struct member_report report; /* before 0.3, its health follows from the flags above */

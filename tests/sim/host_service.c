@@ -343,7 +343,7 @@ void host_service_prepare(struct host *h, uint64_t seed, struct kv_machine_confi
     list_init(&s->reads);
     list_init(&s->jobs);
     rng_init(&s->rng, ~seed);
-    auth_mark_read(&s->mark, h->fs);
+    auth_mark_read(&s->mark, &STATE_AUTH, h->fs);
     /* A daemon that rebuilds its storage keeps its process, and with that its board. */
     if (!h->is_damaged)
         access_board_free(&board);

@@ -95,9 +95,14 @@ int node__store_joined_cluster(struct node *n, const struct net_hello_answer *an
 const struct state_file *node__failing_state_file(const struct node *n)
 {
     const struct state_file *peers = n->admission == NULL ? NULL : admission_file(n->admission);
-    const struct state_file *const files[] = {
-        &n->cluster.node_file, &n->cluster.identity_file, peers,        node__trust_file(n),
-        &n->auth_mark.file,    &n->archive_file,          &n->urls.file};
+    const struct state_file *const files[] = {&n->cluster.node_file,
+                                              &n->cluster.identity_file,
+                                              peers,
+                                              node__trust_file(n),
+                                              &n->auth_mark.file,
+                                              &n->closed_mark.file,
+                                              &n->archive_file,
+                                              &n->urls.file};
 
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
         if (files[i] != NULL && files[i]->failure != DKV_OK)

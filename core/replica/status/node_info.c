@@ -66,6 +66,42 @@ static enum view_access access_mode(const struct replica *r)
                                                                           : VIEW_ACCESS_OFF;
 }
 
+/* A member of 0.10 has no flag for its mode. Its report also counts `auth enable`, which this node
+ * can rule out if it has the same table. */
+static bool demands_tokens(const struct replica *r, const struct replica_peer *peer)
+{
+    return peer->demands_tokens ||
+           (peer->report.access == VIEW_ACCESS_TOKEN && !peer->has_auth &&
+            !client__is_auth_enabled(r) && peer->tokens_revision == client__tokens_revision(r));
+}
+
+bool replica_members_demand_tokens(const struct replica *replica)
+{
+    for (size_t i = 0; i < replica->peers_count; i++) {
+        const struct replica_peer *peer = &replica->peers[i];
+
+        if (peer->member.id != replica->config.self && demands_tokens(replica, peer))
+            return true;
+    }
+    return false;
+}
+
+bool replica_leader_has_auth(struct replica *replica)
+{
+    const struct replica_peer *leader = replica__peer(replica, replica->leader);
+
+    return leader != NULL && replica->role != RAFT_LEADER &&
+           (leader->has_auth ||
+            (leader->report.access == VIEW_ACCESS_TOKEN && !leader->demands_tokens));
+}
+
+/* Followers hear only the leader, whose own mode may be off. */
+static bool demand_to_tell(const struct replica *r)
+{
+    return r->config.limits.asks_for_tokens ||
+           (r->role == RAFT_LEADER && replica_members_demand_tokens(r));
+}
+
 struct member_report replica__report(const struct replica *r)
 {
     return (struct member_report){
@@ -93,6 +129,8 @@ void replica__on_node_info(struct replica *r, const struct peer_frame *frame)
     peer->lacks_content = info.lacks_content;
     peer->has_damage = info.has_damage;
     peer->tokens_revision = info.tokens_revision;
+    peer->demands_tokens = info.demands_tokens;
+    peer->has_auth = info.has_auth;
     peer->report = info.report;
     memcpy(peer->http, info.http, sizeof(peer->http));
     memcpy(peer->storage, info.storage, sizeof(peer->storage));
@@ -103,8 +141,10 @@ void replica__repeat_info(struct replica *r, raft_id peer)
 {
     struct replica_peer *known = replica__peer(r, peer);
 
-    if (known != NULL)
+    if (known != NULL) {
         known->tokens_revision_sent = 0;
+        known->demand_sent = false;
+    }
     if (r->status->info_sent_to == peer)
         r->status->info_sent_to = 0;
     status__repeat_warnings(r, peer);
@@ -126,7 +166,8 @@ static bool has_news(const struct replica *r)
         sent->has_space != replica__takes_values(r) ||
         sent->has_reserve == wal_is_exhausted(r->wal) || sent->is_stuck != cannot_apply(r))
         return true;
-    if (sent->report.health != replica__health(r) || sent->report.access != access_mode(r))
+    if (sent->report.health != replica__health(r) || sent->report.access != access_mode(r) ||
+        sent->demands_tokens != demand_to_tell(r))
         return true;
     return sent->applied_index != r->state.index &&
            r->now_us >= r->status->info_sent_us + INFO_INTERVAL_US;
@@ -140,6 +181,8 @@ static struct relay_node_info encode_info(struct replica *r)
                                    .is_stuck = cannot_apply(r),
                                    .lacks_content = replica__lacks_valid_state(r),
                                    .has_damage = r->is_damaged && !r->lacks_content && !r->differs,
+                                   .demands_tokens = demand_to_tell(r),
+                                   .has_auth = client__is_auth_enabled(r),
                                    .tokens_revision = replica__tokens_revision_to_tell(r),
                                    .report = replica__report(r)};
 
@@ -150,17 +193,24 @@ static struct relay_node_info encode_info(struct replica *r)
     return info;
 }
 
-static void tell_of_tokens(struct replica *r)
+void replica__tell_of_tokens(struct replica *r)
 {
-    uint64_t revision = replica__tokens_revision_to_tell(r);
+    uint64_t revision;
+    bool demand;
 
+    if (r->role != RAFT_LEADER)
+        return;
+    revision = replica__tokens_revision_to_tell(r);
+    demand = demand_to_tell(r);
     for (struct replica_peer *peer = r->peers; peer < r->peers + r->peers_count; peer++) {
-        if (peer->tokens_revision_sent == revision || peer->member.id == r->config.self ||
-            !replica__can_reach(r, peer->member.id))
+        if ((peer->tokens_revision_sent == revision && peer->demand_sent == demand) ||
+            peer->member.id == r->config.self || !replica__can_reach(r, peer->member.id))
             continue;
         (void)encode_info(r);
-        if (replica__send(r, peer->member.id, FRAME_NODE_INFO, &r->frame))
+        if (replica__send(r, peer->member.id, FRAME_NODE_INFO, &r->frame)) {
             peer->tokens_revision_sent = revision;
+            peer->demand_sent = demand;
+        }
     }
 }
 
@@ -168,8 +218,7 @@ void replica__send_info(struct replica *r)
 {
     SCRATCH struct relay_node_info info;
 
-    if (r->role == RAFT_LEADER)
-        tell_of_tokens(r);
+    replica__tell_of_tokens(r);
     if (r->leader == 0 || r->role == RAFT_LEADER || !has_news(r))
         return;
     info = encode_info(r);

@@ -34,19 +34,8 @@ put() { cp -p "$1" "$work/tls/new" && mv "$work/tls/new" "$work/tls/$2"; }
 
 node_start 1
 wait_for 60 is_healthy || give_up "a node with TLS is ready"
-check "on loopback nobody is warned of open access" eval 'wait_for 60 logged 1 node.started && ! logged 1 access.open'
 https
 is "a new certificate does not expire soon" false "$(jq .certificate_expires_soon "$work/out")"
-
-# warns TEXT [SETTING]: of a client_ca
-warns() {
-    "$DKVD" --config "$work/n1.conf" --check-config --set "transport.tls.client_ca=$work/clients/ca.pem" \
-        ${2:+--set "$2"} >"$work/checked" 2>&1 || give_up "the configuration is good: $(cat "$work/checked")"
-    grep -q "warning: .*client_ca has no effect$1" "$work/checked"
-}
-check "client_ca without client_certs gets a warning" warns ' while client_certs is off'
-check "also if that is off explicitly" warns ' while' transport.tls.client_certs=off
-check "but not if it is required" eval '! warns "" transport.tls.client_certs=required'
 
 # --- how connections end ---
 
@@ -175,6 +164,5 @@ check "the node stops in good order" node_stop 1
 
 : >"$work/n1.log"
 DKV_HTTP_LISTEN=0.0.0.0:${http[1]##*:} node_start 1
-check "where certificates are required, nobody is warned of open access" \
-    eval 'wait_for 60 logged 1 node.started && ! logged 1 access.open'
+check "a port that requires certificates needs no access.mode" wait_for 60 logged 1 node.started
 finish

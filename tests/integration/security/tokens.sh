@@ -129,7 +129,6 @@ check "the log says who has done that" wait_for 60 \
     grep -q 'event=access.audit.* action=token.delete name=gone by=access.token_file from=127.0.0.1' "$work/n3.log"
 as "$first" 2 GET /node
 is "GET /node says that tokens are asked for" token "$(jq -r .access "$work/body")"
-check "and nobody is warned of open access" test -z "$(grep access.open "$work"/n?.log)"
 
 # --- a node that was away while a token was taken back ---
 
@@ -280,19 +279,13 @@ grep -rlaF -f "$work.canaries" "$work" >"$work.found"
 is "no log, no storage and no snapshot has one" '' "$(cat "$work.found")"
 rm -f "$work.canaries" "$work.found"
 
-# --- who is warned ---
+# --- a node that nobody can use ---
 
 cluster_new 1 memory
-sed -i "s/^listen = 127.0.0.1:/listen = 0.0.0.0:/" "$work/n1.conf"
-: >"$work/n1.log"
-rm -rf "$work/n1"
-mkdir "$work/n1"
 node_start 1
-check "without tokens a node that all can reach starts" wait_for 60 is_ready 1
-check "with one clear warning" wait_for 60 logged 1 access.open
-is "of one line" 1 "$(grep -c access.open "$work/n1.log")"
+wait_for 60 is_ready 1 || give_up "an open node is ready"
 ask 1 GET /node
-is "GET /node says so too" off "$(jq -r .access "$work/body")"
+is "GET /node says that a node is open" off "$(jq -r .access "$work/body")"
 printf '[access]\nmode = token\n' >>"$work/n1.conf"
 kill -HUP "${pids[1]}"
 check "a reload after which nobody gets in is warned of" wait_for 60 logged 1 access.no_first_token
@@ -300,7 +293,4 @@ node_stop 1
 : >"$work/n1.log"
 node_start 1
 check "and so is such a start" wait_for 60 logged 1 access.no_first_token
-sed -i 's/^mode = token$/mode = off/' "$work/n1.conf"
-kill -HUP "${pids[1]}"
-check "and a reload after which everybody does" wait_for 60 logged 1 access.open
 finish

@@ -237,7 +237,7 @@ static void test_a_failed_write_is_repeated_with_the_newest_state(void **state)
 
     (void)state;
     env_test_init(&e, fs, 1);
-    auth_mark_read(&mark, fs);
+    auth_mark_read(&mark, &STATE_AUTH, fs);
     for (uint64_t step = 1;; step++) {
         fs_mem_fail_at(fs, step, DKV_EIO);
         store(&mark, &e, true);
@@ -246,7 +246,7 @@ static void test_a_failed_write_is_repeated_with_the_newest_state(void **state)
         assert_int_equal(mark.file.failure, DKV_EIO);
         store(&mark, &e, false);
         assert_int_equal(mark.file.failure, DKV_OK);
-        auth_mark_read(&found, fs);
+        auth_mark_read(&found, &STATE_AUTH, fs);
         assert_false(found.is_set);
     }
     assert_non_null(strstr(buf_to_text(&said), "AUTH"));
