@@ -61,14 +61,11 @@ static int open_client(struct ctl *ctl)
     if (exit != CTL_OK)
         return exit;
     ctl->client.is_patient = args->command->is_patient;
-    target_warn(ctl);
     /* The probes need no token, but the name of the cluster does. */
     if (args->command->run == run_health && !args->has[FLAG_EXPECTED_CLUSTER])
         return CTL_OK;
     exit = client_login(&ctl->client);
-    if (exit == CTL_OK)
-        target_warn_of_lock(ctl);
-    return exit;
+    return exit == CTL_OK ? target_check_lock(ctl) : exit;
 }
 
 static int dispatch(struct ctl *ctl, const char *const *words, size_t count)

@@ -236,8 +236,9 @@ static bool bind_variables(struct args *args)
 {
     for (int id = 0; id < FLAG_COUNT; id++) {
         const char *name = flags[id].variable, *value = name == NULL ? NULL : getenv(name);
+        bool is_hidden = id < FLAG_FIRST_LOCAL && args->config.hides[id];
 
-        if (args->text[id] == NULL && value != NULL && value[0] != '\0' &&
+        if (args->text[id] == NULL && value != NULL && value[0] != '\0' && !is_hidden &&
             command_takes(args->command, id) && !set_flag(args, id, value, name))
             return false;
     }
@@ -269,7 +270,9 @@ static bool bind_config(struct args *args)
 
 static bool bind_defaults(struct args *args)
 {
-    if (!bind_variables(args) || !bind_config(args))
+    args->config.is_typed = args->is_on_command_line[FLAG_CONFIG];
+    if (args->config.is_typed ? !bind_config(args) || !bind_variables(args)
+                              : !bind_variables(args) || !bind_config(args))
         return false;
     for (int id = 0; id < FLAG_COUNT; id++) {
         if (args->text[id] == NULL && flags[id].fallback != NULL) {

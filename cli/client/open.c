@@ -149,7 +149,8 @@ bool client_set_etcd_token(struct client *client, const char *token)
 
 static int read_token(struct client *client)
 {
-    const char *path = client->args->text[FLAG_TOKEN_FILE], *variable = getenv("DKVCTL_TOKEN");
+    const char *path = client->args->text[FLAG_TOKEN_FILE];
+    const char *variable = config_variable(&client->args->config, CONFIG_TOKEN, "DKVCTL_TOKEN");
     const char *setting = client->args->config.values[CONFIG_TOKEN];
     char text[TOKEN_FILE_MAX];
     FILE *file;

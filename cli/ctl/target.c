@@ -163,7 +163,12 @@ char *target_command(const struct ctl *ctl, const char *name, const char *const 
     return line;
 }
 
-/* --- warnings --- */
+/* --- checks --- */
+
+static bool is_typed(const struct args *args)
+{
+    return args->is_on_command_line[FLAG_CONFIG] || args->is_on_command_line[FLAG_ENDPOINTS];
+}
 
 static bool lists_any_endpoint(const char *list, const struct client *client)
 {
@@ -179,30 +184,27 @@ static bool lists_any_endpoint(const char *list, const struct client *client)
 }
 
 /* A shared address spares a put the round trip.  Names would not do, since many are the default. */
-void target_warn_of_lock(struct ctl *ctl)
+int target_check_lock(struct ctl *ctl)
 {
     const char *endpoints = getenv(LOCK_ENDPOINTS), *name = getenv(LOCK_CLUSTER);
     const char *identity = ctl->client.cluster.identity;
     struct buf target = {0};
+    int exit;
 
-    if (endpoints == NULL || name == NULL || lists_any_endpoint(endpoints, &ctl->client))
-        return;
+    if (endpoints == NULL || name == NULL || is_typed(&ctl->args) ||
+        lists_any_endpoint(endpoints, &ctl->client))
+        return CTL_OK;
     client_try_identify_cluster(&ctl->client);
     if (identity[0] != '\0' && text_is(getenv(LOCK_IDENTITY), identity))
-        return;
+        return CTL_OK;
     target_describe(&target, ctl);
-    say_warning("this command goes to %s, but runs under a lock of %s%s at %s",
-                buf_to_text(&target), name[0] != '\0' ? "cluster " : "the cluster", name,
-                endpoints);
+    exit = say_error(CTL_USAGE,
+                     "this command would go to %s, but runs under a lock of %s%s at %s; name its "
+                     "cluster with --config or --endpoints",
+                     buf_to_text(&target), name[0] != '\0' ? "cluster " : "the cluster", name,
+                     endpoints);
     buf_fini(&target);
-}
-
-static void warn_of_overruled_file(const struct args *args, const char *target)
-{
-    if (args->is_on_command_line[FLAG_CONFIG] && !args->is_on_command_line[FLAG_ENDPOINTS] &&
-        args->config.is_overruled)
-        say_warning("%s overrules --config %s, so this command goes to %s",
-                    flags[FLAG_ENDPOINTS].variable, args->text[FLAG_CONFIG], target);
+    return exit;
 }
 
 static void warn_of_ignored_flag(const struct args *args, enum flag_id id, const char *target)
@@ -217,13 +219,21 @@ void target_warn(const struct ctl *ctl)
     struct buf target = {0};
 
     target_describe(&target, ctl);
-    if (ctl->directory.path != NULL) {
-        warn_of_ignored_flag(&ctl->args, FLAG_CONFIG, buf_to_text(&target));
-        warn_of_ignored_flag(&ctl->args, FLAG_ENDPOINTS, buf_to_text(&target));
-    } else {
-        warn_of_overruled_file(&ctl->args, buf_to_text(&target));
-    }
+    warn_of_ignored_flag(&ctl->args, FLAG_CONFIG, buf_to_text(&target));
+    warn_of_ignored_flag(&ctl->args, FLAG_ENDPOINTS, buf_to_text(&target));
     buf_fini(&target);
+}
+
+int target_check_directory(const struct ctl *ctl)
+{
+    const struct args *args = &ctl->args;
+
+    if (!is_typed(args) || args->is_on_command_line[FLAG_DIR])
+        return CTL_OK;
+    return say_error(CTL_USAGE,
+                     "--config and --endpoints do not select the cluster of %s, which would act on "
+                     "%s; name the directory with --dir",
+                     args->command->name, ctl->directory.path);
 }
 
 bool target_export_lock(const struct ctl *ctl)

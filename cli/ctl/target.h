@@ -26,8 +26,11 @@ char *target_command_with(const char *const values[FLAG_COUNT], const char *name
 
 /* Warns if the command goes elsewhere than a typed --config suggests. */
 void target_warn(const struct ctl *ctl);
-/* Warns if it runs under the lock of another cluster.  It may ask a node, so it follows the login. */
-void target_warn_of_lock(struct ctl *ctl);
+/* Refuses to act on a directory if only --config or --endpoints say which cluster is meant. */
+int target_check_directory(const struct ctl *ctl);
+/* Refuses to run under the lock of another cluster, unless a flag names the target.  It may ask a
+ * node, so it follows the login. */
+int target_check_lock(struct ctl *ctl);
 /* Leaves in the environment what that needs in the command of a lock.  False with errno. */
 bool target_export_lock(const struct ctl *ctl);
 

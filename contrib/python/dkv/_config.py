@@ -105,21 +105,27 @@ def override(lower: dict[str, str], upper: dict[str, str]) -> dict[str, str]:
     return {name: value for name, value in lower.items() if name not in dropped} | upper
 
 
+def lists_endpoints(stored: dict[str, str], given: dict[str, str]) -> bool:
+    listed = parse_endpoints(stored | given | {"endpoints": stored.get("endpoints", LOCAL)})
+    return set(parse_endpoints(stored | given)) <= set(listed)
+
+
+def without_credentials(settings: dict[str, str], *kept: str) -> dict[str, str]:
+    return {name: value for name, value in settings.items() if name in ("timeout", *kept)}
+
+
 class Config:
     def __init__(self, path: str | None, arguments: dict[str, str]) -> None:
-        variables = {name: os.environ.get("DKVCTL_" + name.upper()) for name in NAMES | {"password"}}
-        given = override({name: value for name, value in variables.items() if value}, arguments)
-        named = path or os.environ.get("DKVCTL_CONFIG")
-        path = named or default_file()
-        stored = read_file(path) if path else {}
+        variables = {name: value for name in NAMES | {"password"}
+                     if (value := os.environ.get("DKVCTL_" + name.upper()))}
         self.hint = ""
-        # Whoever names a file of mere credentials means them for the endpoints beside it.
-        if stored and ("endpoints" in stored or not named):
-            listed = parse_endpoints(stored | given | {"endpoints": stored.get("endpoints", LOCAL)})
-            if not set(parse_endpoints(stored | given)) <= set(listed):
-                stored = {name: value for name, value in stored.items() if name in ("timeout", "cluster")}
-                self.hint = f"; the CA and credentials of {path} were not used, because it lists other endpoints"
-        self.settings = override(stored, given)
+        if path:
+            stored = self.read(path, arguments, is_named=True)
+            self.settings = override(self.complete(path, stored, variables, arguments), arguments)
+        else:
+            given, named = override(variables, arguments), os.environ.get("DKVCTL_CONFIG")
+            path = named or default_file()
+            self.settings = override(self.read(path, given, is_named=bool(named)) if path else {}, given)
         if self.settings.get("cluster") == "":
             raise ConfigError("cluster must be the cluster.name of the nodes, and is empty")
         self.endpoints = parse_endpoints(self.settings)
@@ -127,6 +133,24 @@ class Config:
         self.check_tls_files()
         if self.settings.get("token") or self.settings.keys() & {"token_file", "user"}:
             self.refuse_clear_text()
+
+    def read(self, path: str, given: dict[str, str], is_named: bool) -> dict[str, str]:
+        stored = read_file(path)
+        # Whoever names a file of mere credentials means them for the endpoints beside it.
+        if not stored or (is_named and "endpoints" not in stored) or lists_endpoints(stored, given):
+            return stored
+        self.hint = f"; the CA and credentials of {path} were not used, because it lists other endpoints"
+        return without_credentials(stored, "cluster")
+
+    def complete(self, path: str, stored: dict[str, str], variables: dict[str, str],
+                 arguments: dict[str, str]) -> dict[str, str]:
+        """Variables complete the file, unless they would outrank it or are meant for another cluster."""
+        if "endpoints" in stored.keys() & variables.keys() - arguments.keys():
+            if not lists_endpoints(stored, arguments | {"endpoints": variables["endpoints"]}):
+                variables = without_credentials(variables)
+                self.hint = f"; no CA or credentials were taken from variables, because {path} lists other endpoints"
+        password = {name: value for name, value in variables.items() if name == "password_file" and "user" in stored}
+        return password | override(variables, stored)
 
     def refuse_clear_text(self) -> None:
         for text, url in zip(endpoint_texts(self.settings), map(urllib.parse.urlsplit, self.endpoints)):
