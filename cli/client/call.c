@@ -43,6 +43,37 @@ void call_query_number(struct call *call, const char *name, uint64_t number, con
     buf_addf(&call->target, "%" PRIu64 "%s", number, unit);
 }
 
+/* A proxy that removes its own path decodes the rest, merges slashes, and resolves dots. */
+static bool is_changed_by_proxy(const char *target)
+{
+    const char *end = target + strcspn(target, "?");
+
+    for (const char *at = target; at < end; at++) {
+        size_t len = strcspn(at + 1, "/?");
+        bool is_dots = len > 0 && len <= 2 && strspn(at + 1, ".") == len;
+
+        if (strncmp(at, "//", 2) == 0 || strncmp(at, "%2F", 3) == 0 || (*at == '/' && is_dots))
+            return true;
+    }
+    return false;
+}
+
+bool call_keeps_path(const struct client *client, struct call *call)
+{
+    for (size_t i = 0; i < client->count; i++) {
+        if (!endpoint_has_path(&client->endpoints[i]) ||
+            !is_changed_by_proxy(buf_to_text(&call->target)))
+            continue;
+        call->verdict = (struct verdict){.exit = CTL_USAGE};
+        (void)snprintf(call->verdict.text, sizeof(call->verdict.text),
+                       "the proxy at %s may change the slashes or dots of this name, and so reach "
+                       "another; use an endpoint without a path, or \"dkvctl txn\" for a key",
+                       client->endpoints[i].url);
+        return false;
+    }
+    return true;
+}
+
 bool call_failed_with(const struct call *call, const char *code)
 {
     return call->verdict.exit != CTL_UNKNOWN && strcmp(call->verdict.code, code) == 0;

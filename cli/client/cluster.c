@@ -1,8 +1,11 @@
 /* Keeps a client with one cluster.  An attempt at a node whose cluster is not known yet first asks
- * GET /node for its name. */
+ * GET /node for its name and identity. */
+#include <stdarg.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/clock.h"
+#include "base/human.h"
 #include "cli/client/private.h"
 #include "cli/fields.h"
 #include "cli/term/term.h"
@@ -14,11 +17,23 @@ static bool insists(const struct client *client)
     return client->args->has[FLAG_EXPECTED_CLUSTER] && !client->is_etcd;
 }
 
+static uint64_t present_bit(const struct call *call)
+{
+    return endpoint_bit(call->attempts->index);
+}
+
+/* nginx limits the rate with 503, which then has no problem document. */
+static bool is_rate_limited(const struct call *call)
+{
+    return call->status == 429 || (call->status == 503 && call->verdict.code[0] == '\0');
+}
+
 bool cluster_needs_check(const struct client *client, const struct call *call)
 {
     const struct cluster *cluster = &client->cluster;
 
-    if (call->is_login || call->attempts->has_passed_check)
+    if (call->is_login || call->attempts->has_passed_check ||
+        (call->attempts->checked & present_bit(call)) != 0)
         return false;
     if (cluster->is_checked && strcmp(call->endpoint->url, cluster->endpoint.url) == 0)
         return false;
@@ -50,27 +65,56 @@ static bool is_outage(const struct client *client, const struct call *call)
            (call->status == 0 || call->status == 429 || call->status >= 500);
 }
 
-/* The answer was to GET /node, so the caller must not take it for its own. */
-static void refuse(const struct client *client, struct call *call, const char *name)
+/* The answer was to GET /node, so the caller must not take it for its own.  Returns false. */
+static bool DKV_PRINTF(4, 5)
+    refuse(struct call *call, int exit, const char *code, const char *format, ...)
 {
-    struct verdict *verdict = &call->verdict;
+    struct verdict verdict = {.exit = exit, .is_transient = exit != CTL_FAILED};
+    va_list arguments;
 
-    *verdict = (struct verdict){.exit = CTL_UNREACHABLE, .is_transient = true};
+    va_start(arguments, format);
+    (void)vsnprintf(verdict.text, sizeof(verdict.text), format, arguments);
+    va_end(arguments);
+    (void)snprintf(verdict.code, sizeof(verdict.code), "%s", code);
+    call->verdict = verdict;
+    call_forget_answer(call);
+    return false;
+}
+
+/* The refused node may be all that is left after a recovery, so nobody must wait for ever. */
+static void limit_wait(struct client *client, struct call *call)
+{
+    uint64_t now_us = clock_now_us(), timeout_us = client->args->number[FLAG_TIMEOUT];
+
+    if (client->cluster.missed_us == 0)
+        client->cluster.missed_us = now_us;
+    if (now_us - client->cluster.missed_us < timeout_us)
+        return;
+    (void)refuse(call, CTL_FAILED, WRONG_CLUSTER,
+                 "the cluster that this command began with has not answered for %s, and %s belongs "
+                 "to another; if that has replaced it, start the command again",
+                 human_duration((double)timeout_us / 1e6).text, call->endpoint->url);
+    client->cluster.missed_us = 0;
+    client_rotate(client);
+}
+
+static void refuse_name(struct client *client, struct call *call, const char *name)
+{
+    const struct cluster *cluster = &client->cluster;
+
     if (name[0] == '\0') {
-        (void)snprintf(verdict->text, sizeof(verdict->text),
-                       "GET /node gives no name of a cluster (HTTP %ld), so this may not be the "
-                       "cluster %s; check the endpoint, or let its proxy pass that route",
-                       call->status, client->cluster.name);
-    } else {
-        (void)snprintf(verdict->code, sizeof(verdict->code), WRONG_CLUSTER);
-        (void)snprintf(verdict->text, sizeof(verdict->text),
-                       "the node belongs to the cluster %.*s, but this command %s the cluster %s",
-                       CLUSTER_NAME_SIZE, name, insists(client) ? "is for" : "has begun on",
-                       client->cluster.name);
+        (void)refuse(call, CTL_UNREACHABLE, "",
+                     "GET /node gives no name of a cluster (HTTP %ld), so this may not be the "
+                     "cluster %s; check the endpoint, or let its proxy pass that route",
+                     call->status, cluster->name);
+        return;
     }
-    call->status = 0;
-    json_decref(call->json);
-    call->json = NULL;
+    (void)refuse(call, CTL_UNREACHABLE, WRONG_CLUSTER,
+                 "the node belongs to the cluster %.*s, but this command %s the cluster %s",
+                 CLUSTER_NAME_SIZE, name, insists(client) ? "is for" : "has begun on",
+                 cluster->name);
+    if (call->only == NULL && (cluster->served & present_bit(call)) != 0)
+        limit_wait(client, call);
 }
 
 static bool judge_name(struct client *client, struct call *call)
@@ -86,13 +130,56 @@ static bool judge_name(struct client *client, struct call *call)
     if (name[0] == '\0' ? !insists(client) : strcmp(name, cluster->name) == 0)
         return true;
     if (call->verdict.exit != CTL_DENIED)
-        refuse(client, call, name);
+        refuse_name(client, call, name);
     return false;
+}
+
+static void refuse_identity(struct client *client, struct call *call, const char *identity)
+{
+    struct cluster *cluster = &client->cluster;
+
+    if ((cluster->served & present_bit(call)) != 0) {
+        (void)snprintf(cluster->successor, sizeof(cluster->successor), "%s", identity);
+        (void)refuse(call, CTL_FAILED, CLUSTER_REPLACED,
+                     "the cluster at %s has been rebuilt or replaced since this command began",
+                     call->endpoint->url);
+        return;
+    }
+    (void)refuse(call, CTL_UNREACHABLE, WRONG_CLUSTER,
+                 "the node belongs to another cluster than this command has begun on, although "
+                 "both have the name %s",
+                 cluster->name);
+    limit_wait(client, call);
+}
+
+static bool judge_identity(struct client *client, struct call *call)
+{
+    const json_t *node = call->verdict.exit == CTL_OK ? call->json : NULL;
+    const char *identity = field_text(node, "identity");
+    struct cluster *cluster = &client->cluster;
+    bool is_known = cluster->identity[0] != '\0';
+
+    /* Such a node may become part of any cluster while it holds the request. */
+    cluster->awaits_identity = json_is_null(json_object_get(node, "identity"));
+    if (cluster->awaits_identity &&
+        (is_known || (call->wait_us != 0 && field_u64(node, "revision") == 0)))
+        return refuse(call, CTL_UNHEALTHY, "", "the node has not founded or joined a cluster yet");
+    if (identity[0] == '\0')
+        return true;
+    if (is_known && strcmp(identity, cluster->identity) != 0) {
+        refuse_identity(client, call, identity);
+        return false;
+    }
+    (void)snprintf(cluster->identity, sizeof(cluster->identity), "%s", identity);
+    cluster->served |= present_bit(call);
+    return true;
 }
 
 bool cluster_judge_check(struct client *client, struct call *call)
 {
-    bool has_passed = !is_outage(client, call) && judge_name(client, call);
+    /* The members are asked for their own sake, and the caller compares their identities. */
+    bool has_passed = !is_outage(client, call) && judge_name(client, call) &&
+                      (call->only != NULL || judge_identity(client, call));
 
     call->attempts->is_worth_retry =
         has_passed ? call->status != 0 : may_be_hidden(client, &call->verdict);
@@ -100,12 +187,13 @@ bool cluster_judge_check(struct client *client, struct call *call)
     call->verdict.is_uncertain = false;
     if (!has_passed)
         return false;
+    if (!is_rate_limited(call))
+        call->attempts->checked |= present_bit(call);
     call->verdict = (struct verdict){.exit = CTL_OK};
     if (call->only == NULL) {
         client->cluster.endpoint = *call->endpoint;
         client->cluster.is_checked = true;
-        (void)snprintf(client->cluster.identity, sizeof(client->cluster.identity), "%s",
-                       field_text(call->json, "identity"));
+        client->cluster.missed_us = 0;
     }
     return true;
 }
@@ -122,7 +210,7 @@ bool cluster_has_refused_all(const struct client *client, const struct attempts 
 static void warn_of_refused_nodes(struct client *client, const struct attempts *attempts)
 {
     for (size_t i = 0; i < client->count; i++) {
-        uint64_t bit = UINT64_C(1) << i;
+        uint64_t bit = endpoint_bit(i);
 
         if (strcmp(attempts->failures[i].code, WRONG_CLUSTER) != 0 ||
             (client->cluster.reported & bit) != 0)
@@ -135,14 +223,21 @@ static void warn_of_refused_nodes(struct client *client, const struct attempts *
 void cluster_note_attempt(struct client *client, const struct call *call)
 {
     struct cluster *cluster = &client->cluster;
-    bool has_failed = call->verdict.is_transient;
+    struct attempts *attempts = call->attempts;
+    bool has_failed =
+        call->verdict.is_transient || (attempts->is_check && call->verdict.exit != CTL_OK);
 
     if (call->only != NULL || call->is_login)
         return;
-    /* After a failure or the end of a stream, another node may come to have the same address. */
-    if (has_failed || call->attempts->has_streamed ||
-        strcmp(call->endpoint->url, cluster->endpoint.url) != 0)
-        cluster->is_checked = false;
+    if (!attempts->is_check && !attempts->has_passed_check && cluster->is_checked &&
+        strcmp(call->endpoint->url, cluster->endpoint.url) == 0)
+        attempts->checked |= present_bit(call);
+    /* After a failure or the end of a stream, another node may come to have the same address.  But
+     * a check before each retry would use up the rate that a proxy allows. */
+    if ((has_failed && !is_rate_limited(call)) || attempts->has_streamed)
+        attempts->checked &= ~present_bit(call);
+    cluster->is_checked =
+        !has_failed && !cluster->awaits_identity && (attempts->checked & present_bit(call)) != 0;
     if (!has_failed)
         cluster->endpoint = *call->endpoint;
     /* If no endpoint is right, the error names them all. */
@@ -153,6 +248,15 @@ void cluster_note_attempt(struct client *client, const struct call *call)
 void client_keep_cluster(struct client *client)
 {
     client->cluster.is_kept = true;
+}
+
+void client_follow_cluster(struct client *client)
+{
+    struct cluster *cluster = &client->cluster;
+
+    dkv_assert(cluster->successor[0] != '\0');
+    memcpy(cluster->identity, cluster->successor, sizeof(cluster->identity));
+    cluster->served = cluster->missed_us = cluster->reported = 0;
 }
 
 void client_try_identify_cluster(struct client *client)

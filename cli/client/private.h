@@ -15,7 +15,8 @@ struct attempts {
     uint64_t deadline_us;
     bool is_uncertain; /* an earlier attempt may have taken effect */
 
-    bool has_passed_check; /* at this endpoint */
+    uint64_t checked;      /* a bit for each endpoint whose check still holds */
+    bool has_passed_check; /* at this endpoint, at least for the next attempt */
     bool is_worth_retry;   /* it has answered the check, or its proxy may only hide that route */
 
     /* The present attempt. */
@@ -47,7 +48,7 @@ static inline uint64_t endpoint_bit(size_t index)
 bool client_may_send_secret(const struct client *client, const struct endpoint *only,
                             struct verdict *verdict_out);
 
-/* Whether the name of the cluster at call->endpoint must be asked before the request is sent. */
+/* Whether the cluster at call->endpoint must be checked before the request is sent. */
 bool cluster_needs_check(const struct client *client, const struct call *call);
 /* Whether the request may follow the check that has ended.  If not, call->verdict says why. */
 bool cluster_judge_check(struct client *client, struct call *call);
@@ -56,6 +57,8 @@ bool cluster_has_refused_all(const struct client *client, const struct attempts 
 /* Takes note of an attempt that has ended. */
 void cluster_note_attempt(struct client *client, const struct call *call);
 
+/* Whether the target reaches each endpoint unchanged.  If not, call->verdict says why. */
+bool call_keeps_path(const struct client *client, struct call *call);
 void call_forget_answer(struct call *call);
 
 /* The call itself, or the check that the present attempt sends in its place. */

@@ -250,6 +250,9 @@ void verdict_judge(const struct evidence *evidence, struct verdict *verdict_out)
             (struct verdict){.exit = CTL_UNHEALTHY, .is_transient = true, .is_uncertain = true};
         explain(verdict_out, "HTTP %ld from a proxy, or from a node with too many connections",
                 status);
+    } else if (status == 429) {
+        *verdict_out = (struct verdict){.exit = CTL_LIMIT, .is_transient = true};
+        explain(verdict_out, "HTTP 429 from a proxy that limits the rate of requests");
     } else if (!is_good) {
         *verdict_out = (struct verdict){
             .exit = CTL_UNREACHABLE, .is_transient = true, .is_uncertain = status / 100 == 2};

@@ -34,7 +34,7 @@ def staging_beside_production(setup):
         prod.put("shop/DB", "prod")
         staging.put("shop/DB", "staging")
         deploy_and_undo(prod, staging)
-        fence = prod.ask_settled("POST", "/lock/job?ttl=1h").json()["fence"]
+        prod.ask_settled("POST", "/lock/job?ttl=1h")
         dkvctl.run([prod], "snapshot", "save", directory / "backup")
         values, watch_log, lock_log = (directory / name for name in ("values", "watch.log", "lock.log"))
         with values.open("w") as output, watch_log.open("w") as watch_errors, lock_log.open("w") as lock_errors, \
@@ -50,7 +50,6 @@ def staging_beside_production(setup):
             equal((waiter.poll(), values.read_text()), (None, "prod\n"))
             rebuild_from(prod, directory / "backup")
             prod.put("shop/DB", "rebuilt")
-            prod.ask_settled("DELETE", f"/lock/job?fence={fence}")
-            equal((waiter.communicate(timeout=PATIENCE_S)[0], waiter.returncode), ("prod\n", 0))
+            equal((waiter.communicate(timeout=PATIENCE_S)[0], waiter.returncode), ("", 1))
             wait_for(lambda: values.read_text().endswith("rebuilt\n"), "the watch on the rebuilt cluster")
             assert "staging" not in values.read_text()

@@ -6,7 +6,7 @@ import os
 import threading
 
 from ._errors import ConditionFailed, Error, LeaseLost
-from ._transport import Kind, Request, Transport
+from ._transport import Kind, Request, Transport, is_replacement
 from ._wait import now
 
 log = logging.getLogger("dkv")
@@ -32,7 +32,7 @@ class Grant:
 
     def renew(self, deadline: float) -> None:
         request = Request(Kind.READ, "POST", f"/leases/{self.lease}/renew", attempt_timeout=min(self.ttl / 8, 2),
-                          awaits_token=True)
+                          awaits_token=True, binding=self.ending.binding)
         self.expiry = self.transport.call(request, deadline).sent + self.ttl
 
     def keep_alive(self) -> None:
@@ -64,5 +64,8 @@ class Grant:
                 self.cause = str(error)
                 return not error.may_have_applied
         except Error as error:
+            if is_replacement(error):
+                self.cause = str(error)
+                return True
             log.warning("%s is left to expire: %s", self.name, error)
         return was_lost

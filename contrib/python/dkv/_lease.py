@@ -11,6 +11,7 @@ import os
 import threading
 from typing import Any, Callable, TypeVar, cast
 
+from ._cluster import Binding
 from ._data import duration
 from ._grant import Grant
 from ._transport import Kind, Request, Transport
@@ -131,10 +132,10 @@ class Lease(Renewed):
 
     def _take(self) -> Grant:
         asked, body = now(), json.dumps({"ttl": duration(self._ttl)}).encode()
-        request = Request(Kind.WRITE, "POST", "/leases", body=body, awaits_token=True)
+        request = Request(Kind.WRITE, "POST", "/leases", body=body, awaits_token=True, binding=Binding())
         lease = self._transport.call(request, self._transport.deadline(self._timeout)).json()["id"]
         return Grant(self._transport, "the lease " + lease, lease, self._ttl, asked,
-                     Request(Kind.WRITE, "DELETE", "/leases/" + lease, awaits_token=True))
+                     Request(Kind.WRITE, "DELETE", "/leases/" + lease, awaits_token=True, binding=request.binding))
 
     def _enter(self) -> None:
         if not self._mutex.acquire(blocking=False):

@@ -10,11 +10,12 @@ import threading
 import time
 import uuid
 
+from ._cluster import Binding
 from ._data import Condition, compare, duration, path_of, to_bytes
 from ._errors import Error, Locked, Unavailable
 from ._grant import Grant
 from ._lease import POLL_SECONDS, Renewed
-from ._transport import Kind, Request, Transport
+from ._transport import Kind, Request, Transport, is_replacement
 from ._wait import Waiter, now
 
 # A waiter asks again so often, to notice a silent node.
@@ -28,16 +29,18 @@ class Acquisition:
     def __init__(self, transport: Transport, key: str, value: bytes, ttl: float, timeout: float | None) -> None:
         self.transport, self.key, self.value, self.ttl, self.timeout = transport, key, value, ttl, timeout
         self.path, self.ticket, self.began = path_of("/lock/", key), str(uuid.uuid4()), now()
+        self.binding = Binding()
 
     def ask(self, wait: float = 0, waiter: Waiter | None = None) -> Grant:
         """The lock's lease ends with its key, so a renewal also finds out that somebody has deleted that."""
         query = {"ttl": duration(self.ttl), "ticket": self.ticket, "wait": duration(wait) if wait >= 0.001 else None,
                  "keep": None if wait < WAIT_SECONDS_MAX else 1}
         request = Request(Kind.IDEMPOTENT, "POST", self.path, query, self.value, wait=wait, waiter=waiter,
-                          awaits_token=True)
+                          awaits_token=True, binding=self.binding)
         taken = self.transport.call(request, self.transport.deadline(self.timeout) + wait).json()
-        return Grant(self.transport, f"the lock {self.key!r}", taken["lease"], self.ttl, self.began,
-                     Request(Kind.WRITE, "DELETE", self.path, {"fence": taken["fence"]}, awaits_token=True))
+        ending = Request(Kind.WRITE, "DELETE", self.path, {"fence": taken["fence"]}, awaits_token=True,
+                         binding=self.binding)
+        return Grant(self.transport, f"the lock {self.key!r}", taken["lease"], self.ttl, self.began, ending)
 
     def wait_for_turn(self, until: float, waiter: Waiter) -> Grant:
         # A 401 amid the client's first request would not tell a replaced token from a wrong one.
@@ -75,7 +78,7 @@ class Acquisition:
             if self.transport.call(read, self.transport.deadline(None)).body == self.value:
                 self.ask().release()
         except Error as error:
-            if not answered.is_set():
+            if not answered.is_set() and not is_replacement(error):
                 log.warning("the lock %r may be left to expire: %s", self.key, error)
         finally:
             answered.set()

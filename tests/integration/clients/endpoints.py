@@ -1,13 +1,19 @@
 """dkvctl and the Python package reach the cluster that was meant, and give their secrets to nobody else."""
 # needs: module:urllib3 nginx
 # stages: main gcc
+import concurrent.futures
+import contextlib
 import os
+import shutil
+import socket
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
+from unittest import mock
 
 import dkvctl
-from nodes import PATIENCE_S, SRCDIR, WORK, Cluster, Tap, equal, tests_of
+from nodes import PATIENCE_S, SRCDIR, WORK, Cluster, Tap, equal, free_port, tests_of, wait_for
 from python_lib import Relay, raises
 
 sys.path.insert(0, SRCDIR + "/contrib/python")
@@ -26,6 +32,52 @@ def run(*args, code=0, says="", stdin="", **variables):
 def afar(url):
     """A client cannot tell that this address leads to its own machine."""
     return url.replace("http://127.0.0.1", "0.0.0.0")
+
+
+@contextlib.contextmanager
+def nginx(target, location="/", limit=""):
+    """Yields its URL. It removes the location from each path."""
+    directory, port = tempfile.mkdtemp(dir=WORK), free_port()
+    temporary = " ".join(f"{kind}_temp_path {kind};" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+    Path(directory, "nginx.conf").write_text(f"""
+        daemon off; master_process off; pid nginx.pid; error_log log; events {{}}
+        http {{ access_log off; {temporary} limit_req_zone all zone=slow:1m rate=8r/s;
+            server {{ listen 127.0.0.1:{port}; {limit}
+                location {location} {{ proxy_pass {target.url}/; proxy_http_version 1.1; proxy_buffering off; }} }} }}""")
+
+    def listens():
+        with socket.socket() as probe:
+            return probe.connect_ex(("127.0.0.1", port)) == 0
+    with subprocess.Popen(["nginx", "-p", directory, "-c", "nginx.conf"], stderr=subprocess.DEVNULL) as process:
+        try:
+            wait_for(listens, "nginx")
+            yield f"http://127.0.0.1:{port}{location}"
+        finally:
+            process.kill()
+
+
+class Running:
+    """A dkvctl in the background."""
+
+    def __init__(self, stack, endpoints, *args):
+        self.log = Path(tempfile.mkdtemp(dir=WORK), "log")
+        with self.log.open("w") as log:
+            self.process = stack.enter_context(dkvctl.started(endpoints, *args, stdout=log, stderr=log))
+
+    def says(self, text):
+        wait_for(lambda: text in self.log.read_text(), text)
+
+    def ends(self, code, text):
+        equal(self.process.wait(PATIENCE_S), code, self.log.read_text())
+        assert text in self.log.read_text(), self.log.read_text()
+
+
+def connect(*endpoints):
+    return dkv.Client([endpoint.url for endpoint in endpoints], timeout=PATIENCE_S)
+
+
+def has_waiters(target, count):
+    return target.ask_settled("GET", "/locks?prefix=job").json()["locks"][0]["waiter_count"] == count
 
 
 def test_a_secret_goes_out_in_clear_text_only_after_http():
@@ -70,9 +122,150 @@ def test_a_path_is_no_host():
             dkv.Client(path)
 
 
+def test_a_named_file_beats_the_variables():
+    (HOME / "closed.conf").write_text(f"endpoints = {node.url}\ntoken = {cluster.token}\ncluster = dkv\n")
+    (HOME / "address.conf").write_text(f"endpoints = {node.url}\n")
+    (HOME / "token.conf").write_text(f"token = {cluster.token}\n")
+    elsewhere = dict(DKVCTL_ENDPOINTS=other.url, DKVCTL_CLUSTER="other", DKVCTL_CACERT="absent")
+    for name, variables in (("closed", elsewhere), ("closed", dict(DKVCTL_TOKEN="wrong", DKVCTL_CLUSTER="other")),
+                            ("closed", dict(DKVCTL_USER="shop", DKVCTL_PASSWORD_FILE="absent")),
+                            ("address", dict(DKVCTL_TOKEN=cluster.token)),
+                            ("address", dict(DKVCTL_TOKEN=cluster.token, DKVCTL_ENDPOINTS=node.url)),
+                            ("token", dict(DKVCTL_ENDPOINTS=node.url))):
+        equal(run("--config", name + ".conf", "put", "named", name, **variables).stderr, "")
+        with mock.patch.dict(os.environ, variables):
+            assert dkv.Client(config=HOME / f"{name}.conf").delete("named"), (name, variables)
+    # This token is meant for the endpoints of the variable.
+    variables = dict(DKVCTL_ENDPOINTS=other.url, DKVCTL_TOKEN=cluster.token)
+    run("--config", "address.conf", "count", code=8, says="taken from variables", **variables)
+    with mock.patch.dict(os.environ, variables), raises(dkv.Error, "taken from variables", code="token_needed"):
+        dkv.Client(config=HOME / "address.conf").get("named")
+    run("put", "named", "other", DKVCTL_CONFIG="closed.conf", DKVCTL_ENDPOINTS=other.url)
+    equal((node.get("named"), other.get("named")), (None, b"other"))
+
+
+def test_a_key_below_the_path_of_a_proxy_is_exact_or_refused():
+    with nginx(other, "/dkv/") as url:
+        proxied = dkv.Client(url, timeout=PATIENCE_S)
+        for key in "/p/a", "p//a", "p/./a", "p/b/../a", "p/..", ".", "../cluster":
+            for words in ["put", key, "v"], ["get", key], ["del", key], ["lock", key, "--", "true"]:
+                run("--endpoints", url, *words, code=2, says="slashes or dots")
+            for call in proxied.get, proxied.delete, lambda name: proxied.lock(name).acquire():
+                with raises(dkv.Error, "slashes or dots", code="bad_key", may_have_applied=False):
+                    call(key)
+        run("--endpoints", url, "user", "delete", "--yes", "a/roles/b", code=2, says="slashes or dots")
+        for key in "p/...", "p/.a/", "p/%2F%2e", "p/a b+c?d", "p/#;\\é":
+            run("--endpoints", url, "put", key, "v")
+            equal((other.get(key), proxied.delete(key), other.get(key)), (b"v", True, None))
+        assert proxied.txn([], [dkv.put("p//a", "v")])
+        equal(run("--endpoints", url, "list", "p//").stdout.split()[-1], "p//a")
+
+
+def test_retries_get_through_a_proxy_that_limits_the_rate():
+    other.put("limited/a", "1")
+    with nginx(other, limit="limit_req zone=slow;") as first, \
+            nginx(other, limit="limit_req zone=slow; limit_req_status 429; keepalive_timeout 0;") as second:
+        for url in first, second, f"{first},{second}":
+            run("--endpoints", url, "export", "limited/", says="limited/a")
+            run("--endpoints", url, "lock", "limited/lock", "--", "true")
+            run("--endpoints", url, "watch", "--initial", "limited/a", "--", "sh", "-c", "exit 42", code=42)
+            with dkv.Client(url, timeout=PATIENCE_S) as client:
+                equal(next(client.mirror("limited/"))["limited/a"], b"1")
+
+
+def test_a_client_does_not_move_to_a_cluster_of_the_same_name():
+    with Cluster(1) as own, contextlib.ExitStack() as stack:
+        twin = Cluster(1)
+        first, stray = own.nodes[0], twin.nodes[0]
+        first.put("twin", "own")
+        first.ask_settled("POST", "/lock/job?ttl=1h")
+        watch = Running(stack, [first, stray], "watch", "--initial", "twin")
+        waiter = Running(stack, [first, stray], "lock", "job", "--", "true")
+        hasty = Running(stack, [first, stray], "--timeout", "3s", "watch", "--initial", "twin")
+        client = connect(first, stray)
+        states = client.mirror("twin")
+        equal(next(states)["twin"], b"own")
+        for each, text in (watch, "own"), (hasty, "own"), (waiter, "Waiting"):
+            each.says(text)
+        stack.enter_context(twin)
+        first.kill()
+        client._transport.config.timeout = 1
+        with raises(dkv.Unavailable, "make a new client", code="cluster_replaced"):
+            wait_for(lambda: next(states) is None)
+        with raises(dkv.Unavailable, may_have_applied=False):
+            client.put("twin", "astray")
+        hasty.ends(1, "start the command again")
+        waiter.says("skipping")
+        own.start()
+        client.put("twin", "back", timeout=PATIENCE_S)
+        watch.says("back")
+        equal((waiter.process.poll(), stray.get("twin")), (None, None))
+
+
+def test_nothing_goes_on_unaware_in_a_rebuilt_cluster():
+    with Cluster(1) as own, nginx(own.nodes[0]) as url, contextlib.ExitStack() as stack:
+        only, proxy = own.nodes[0], mock.Mock(url=url)
+        only.put("app/gone", "old")
+        only.ask_settled("POST", "/lock/job?ttl=1h")
+        initial = Running(stack, [proxy], "watch", "--prefix", "--initial", "app/")
+        ending = [Running(stack, [proxy], "watch", "--prefix", "--since", "1", *flags, "app/")
+                  for flags in ([], ["--initial"])]
+        only.put("app/gone", "seen")
+        waiter = Running(stack, [proxy], "lock", "job", "--", "true")
+        holder = Running(stack, [proxy], "lock", "--ttl", "1h", "held", "--", "sh", "-c", "echo holds; read line")
+        client = stack.enter_context(connect(proxy))
+        lock, states = client.lock("mine", ttl=3600), client.mirror("app/")
+        equal((lock.acquire(), list(next(states))), (True, ["app/gone"]))
+        waiting = concurrent.futures.ThreadPoolExecutor().submit(client.lock("job").acquire)
+        wait_for(lambda: has_waiters(only, 2), "the waiters")
+        for each, text in [(each, "seen") for each in (initial, *ending)] + [(holder, "holds")]:
+            each.says(text)
+
+        only.kill()
+        shutil.rmtree(only.path)
+        own.start()
+        only.put("app/new", "fresh")
+        wait_for(lambda: list(next(states)) == ["app/new"])
+        initial.says("fresh")
+        initial.says("delete")
+        for each in *ending, waiter:
+            each.ends(1, "rebuilt or replaced")
+        holder.process.stdin.write("\n")
+        holder.process.stdin.flush()
+        holder.ends(1, "lost the lock")
+        with raises(dkv.Error, code="cluster_replaced"):
+            waiting.result(PATIENCE_S)
+        with raises(dkv.LeaseLost, "rebuilt or replaced"):
+            lock.release()
+        with client.lock("job"):
+            equal(client.get("app/new").value, b"fresh")
+
+
+def test_a_watch_that_cannot_know_the_deletes_fails():
+    for value in "1", "2", "3":
+        other.put("lost/a", value)
+    run("--endpoints", other.url, "--yes", "compact", "--revision", connect(other).put("lost/a", "4"))
+    run("--endpoints", other.url, "watch", "--prefix", "--initial", "--since", "1", "lost/", code=1, says="list the keys")
+
+
+def test_put_refuses_an_empty_input():
+    run("--endpoints", other.url, "put", "piped", stdin="old")
+    run("--endpoints", other.url, "put", "piped", code=2, says="standard input is empty")
+    equal(other.get("piped"), b"old")
+    run("--endpoints", other.url, "put", "piped", "")
+    equal(other.get("piped"), b"")
+
+
+def test_a_lock_that_is_lost_between_renewals_fails():
+    for theft in "del stolen", "put stolen mine", "lease revoke $DKVCTL_LEASE":
+        run("lock", "--ttl", "1h", "stolen", "--", "sh", "-c", f"$TEST_DKVCTL --yes {theft}", code=1,
+            says="ended with exit code 0", DKVCTL_ENDPOINTS=other.url)
+        other.ask_settled("DELETE", "/kv/stolen")
+
+
 tap = Tap()
-with Cluster(1, tokens=True) as cluster:
-    node = cluster.nodes[0]
+with Cluster(1, tokens=True) as cluster, Cluster(1) as open_cluster:
+    node, other = cluster.nodes[0], open_cluster.nodes[0]
     for test in tests_of(dict(globals())):
         tap.run(test)
 tap.finish()
