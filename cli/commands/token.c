@@ -17,14 +17,8 @@ static void say_warnings(const json_t *token)
 static json_t *describe_wish(const struct ctl *ctl)
 {
     const struct args *args = &ctl->args;
-    json_t *rules = json_array();
+    json_t *rules = field_make_rules(args->operands + 1);
 
-    for (size_t i = 1; i < args->count; i++) {
-        if (json_array_append_new(rules, json_string(args->operands[i])) != 0) {
-            json_decref(rules);
-            return NULL;
-        }
-    }
     return json_pack("{s:o,s:s*,s:s*,s:s*,s:b,s:o*}", "rules", rules, "ttl",
                      args->text[FLAG_TOKEN_TTL], "expires", args->text[FLAG_EXPIRES], "certificate",
                      args->text[FLAG_CERTIFICATE], "keep_secret", args->has[FLAG_KEEP_SECRET],

@@ -11,6 +11,7 @@ struct access_wish {
     struct access_token token; /* borrows from json and rules, so the struct must not move */
     struct access_rule rules[ACCESS_RULES_MAX];
     bool keeps_secret; /* of the token that has this name already */
+    bool keeps_expiry; /* The body has no ttl, and no expires, not even null. */
     bool keeps_limit;  /* The body has no max_writes, not even null. */
     bool is_sent_back; /* The body came from GET and has no keep_secret: keep any secret. */
     bool is_new, has_new_secret; /* set by access_wish_resolve */
@@ -24,12 +25,13 @@ extern const char *const access_wish_members[];  /* ends with NULL */
 extern const char *const access_shown_members[]; /* read-only ones that GET adds */
 int access_wish_read(const char *name, const struct json_t *body, const struct access_hash *hash,
                      int64_t now_s, struct access_wish *wish_out, struct dkv_error *err);
-/* Refuses a rule that is certainly mistyped, unless it is literal or the token that is replaced
- * (`old`, may be NULL) has it already. */
+/* Refuses a rule that is certainly mistyped, or a deny that may be, unless it is literal or the
+ * token that is replaced (`old`, may be NULL) has it already. */
 int access_check_typos(const struct access_token *token, const struct access_token *old,
                        struct dkv_error *err);
-/* The same check, and the choice between the old secret and the new one.  It may be repeated with
- * a newer `old`.  DKV_ENOENT: there is no secret to keep. */
+/* The same check, and the choice between the old secret, expiry and limit and the new ones.  It may
+ * be repeated with a newer `old`.  DKV_ENOENT: there is no secret to keep.  DKV_EINVAL also if the
+ * expiry to keep has passed. */
 int access_wish_resolve(struct access_wish *wish, const struct access_token *old,
                         struct dkv_error *err);
 void access_wish_fini(struct access_wish *wish);

@@ -49,6 +49,34 @@ static void test_a_token_can_change_and_keep_its_secret(void **state)
     free(other);
 }
 
+static void change_app(struct world *w, const char *more, int status, const char *answer)
+{
+    char body[128];
+
+    (void)snprintf(body, sizeof(body), "{\"rules\":[]%s}", more);
+    assert_int_equal(ask(w, "PUT /access/tokens/app", FIRST, body), status);
+    assert_says(w, answer);
+}
+
+static void test_a_change_keeps_the_expiry_unless_it_names_one(void **state)
+{
+    static const char *const keeping[] = {",\"keep_secret\":true", "", ",\"ttl\":null",
+                                          ",\"certificate\":\"app\""};
+    static const char *const lifting[] = {",\"expires\":\"never\"", ",\"expires\":null",
+                                          ",\"ttl\":\"never\""};
+    static const char end[] = ",\"expires\":\"2999-01-31T00:00:00Z\"";
+    struct world *w = *state;
+
+    change_app(w, end, 201, end);
+    for (size_t i = 0; i < sizeof(keeping) / sizeof(keeping[0]); i++)
+        change_app(w, keeping[i], 200, end);
+    for (size_t i = 0; i < sizeof(lifting) / sizeof(lifting[0]); i++) {
+        change_app(w, end, 200, end);
+        change_app(w, lifting[i], 200, "\"expires\":null");
+    }
+    change_app(w, ",\"expires\":\"\"", 400, "RFC 3339");
+}
+
 static void test_two_admins_at_once_both_get_their_token(void **state)
 {
     struct world *w = *state;
@@ -181,6 +209,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         WITH(test_tokens_are_shown_without_secrets),
         WITH(test_a_token_can_change_and_keep_its_secret),
+        WITH(test_a_change_keeps_the_expiry_unless_it_names_one),
         WITH(test_two_admins_at_once_both_get_their_token),
         WITH(test_a_token_leaves_the_version_and_the_users_alone),
         WITH(test_an_admin_of_a_part_stays_in_it),
