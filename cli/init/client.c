@@ -8,7 +8,7 @@
 
 struct program {
     const char *name;
-    const char *prefix; /* of the keys that it gets without rules */
+    const char *prefix; /* of the keys that it gets without rules; NULL if it needs rules */
     const char *scheme;
     void (*print)(const char *endpoints, const char *directory);
 };
@@ -53,10 +53,10 @@ static void print_patroni(const char *endpoints, const char *directory)
     print_yaml_path("key", directory, "client.key");
 }
 
-/* kube-apiserver keeps compact_rev_key outside its prefix. */
+/* kube-apiserver has no prefix here, because it keeps compact_rev_key outside its own. */
 static const struct program programs[] = {
-    {"etcdctl", "*", "https://", print_etcdctl},
-    {"kube-apiserver", "*", "https://", print_apiserver},
+    {"etcdctl", NULL, "https://", print_etcdctl},
+    {"kube-apiserver", NULL, "https://", print_apiserver},
     {"patroni", "/service/", "", print_patroni},
 };
 
@@ -71,23 +71,20 @@ static const struct program *choose_program(const struct args *args)
     return &programs[0];
 }
 
+static bool names_rules(const struct args *args)
+{
+    return args->count > 1 || args->has[FLAG_ALL];
+}
+
 /* NULL if a rule is not UTF-8. */
 static json_t *make_rules(const struct args *args)
 {
-    const char *prefix = choose_program(args)->prefix;
-    json_t *rules;
+    const char *prefix = args->has[FLAG_ALL] ? "*" : choose_program(args)->prefix;
 
-    if (args->count == 1)
-        return json_pack("[s+,s+,s+]", "allow read ", prefix, "allow write ", prefix, "allow list ",
-                         prefix);
-    rules = json_array();
-    for (size_t i = 1; i < args->count; i++) {
-        if (json_array_append_new(rules, json_string(args->operands[i])) != 0) {
-            json_decref(rules);
-            return NULL;
-        }
-    }
-    return rules;
+    if (args->count > 1)
+        return field_make_rules(args->operands + 1);
+    return json_pack("[s+,s+,s+]", "allow read ", prefix, "allow write ", prefix, "allow list ",
+                     prefix);
 }
 
 static void say_permissions(const char *kind, const json_t *holder, const char *field)
@@ -135,6 +132,15 @@ static int refuse_expired(const struct directory *d, const char *name)
     return CTL_FAILED;
 }
 
+static int refuse_without_rules(const char *name)
+{
+    return say_error(CTL_USAGE,
+                     "nothing was issued: the new client %s needs rules. Append them, as in\n"
+                     "  'allow read %s/' 'allow write %s/' 'allow list %s/'\n"
+                     "or add --all to let it read, write and list every key",
+                     name, name, name, name);
+}
+
 /* A client that exists keeps its rules unless new ones are given, so a renewal never widens them. */
 static int put_token(struct ctl *ctl, const struct directory *d, struct call *call,
                      const char *name)
@@ -154,10 +160,12 @@ static int put_token(struct ctl *ctl, const struct directory *d, struct call *ca
                          name);
     if (exit == CTL_OK && has_expired(call->json))
         return refuse_expired(d, name);
-    if (exit == CTL_NOT_FOUND && ctl->args.count == 1)
+    if (exit == CTL_NOT_FOUND && !names_rules(&ctl->args))
         exit = find_user(ctl, name);
-    if (exit != CTL_NOT_FOUND && ctl->args.count == 1)
+    if (exit != CTL_NOT_FOUND && !names_rules(&ctl->args))
         return exit;
+    if (!names_rules(&ctl->args) && choose_program(&ctl->args)->prefix == NULL)
+        return refuse_without_rules(name);
     call->method = "PUT";
     return ctl_send_json(ctl, call,
                          json_pack("{s:o,s:s,s:O*,s:O*}", "rules", make_rules(&ctl->args),
@@ -214,6 +222,8 @@ static int issue_client(struct ctl *ctl, struct directory *d)
 
     if (topology_check_name(name, &d->err) != DKV_OK)
         return say_error(CTL_USAGE, "%s", d->err.text);
+    if (ctl->args.has[FLAG_ALL] && ctl->args.count > 1)
+        return say_error(CTL_USAGE, "give either rules or --all");
     if (topology_find(d->topology, "nodes", name) != NULL)
         return say_error(CTL_USAGE, "%s is a node; take another name", name);
     /* Once its token is revoked, a certificate stands for the user of its name. */

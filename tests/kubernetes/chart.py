@@ -434,7 +434,7 @@ def test_revocation_and_rotation_of_the_ca(kube, ns, dkv):
                  input=ns.kubectl("get", "secret", "dkv-tls", "dkv-token", "dkv-ca", "-o", "json"))
     equal((directory / "ca/dkv-8.pem").read_text(), old["dkv-8.pem"])
     ns.delete("secrets", "dkv-ca")
-    bundle("client", "app")
+    bundle("client", "--all", "app")
     put_as_app(0)
     bundle("revoke", "app")
     put_as_app(6)

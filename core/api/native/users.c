@@ -322,7 +322,22 @@ static void post_role(struct call *call, struct asked *a)
         edit(a, ACCESS_ROLE_ADD);
 }
 
-static bool take_keys(struct asked *a, struct access_permission *permission)
+/* An empty prefix is more often an unset variable than a wish. */
+static bool check_all(struct asked *a, enum access_edit_kind kind, struct dkv_slice prefix)
+{
+    bool is_empty = prefix.data != NULL && prefix.len == 0, is_all = false;
+
+    if (!fields_take_bool(&a->body, "all", &is_all))
+        return false;
+    if (is_empty && !is_all && kind == ACCESS_ROLE_GRANT)
+        return fields_refuse(&a->body, "prefix", &problem_bad_body,
+                             "it is empty; to grant every key, add \"all\":true");
+    return is_empty || !is_all ||
+           fields_refuse(&a->body, "all", &problem_bad_body, "it goes only with an empty prefix");
+}
+
+static bool take_keys(struct asked *a, enum access_edit_kind kind,
+                      struct access_permission *permission)
 {
     struct dkv_slice prefix = {0};
 
@@ -336,18 +351,19 @@ static bool take_keys(struct asked *a, struct access_permission *permission)
                              "give a prefix, a key, or a key and a range_end");
     if (prefix.data != NULL)
         access_permission_set_prefix(permission, prefix, &a->range_end);
-    return true;
+    return check_all(a, kind, prefix);
 }
 
 static void post_permission(struct call *call, struct asked *a, enum access_edit_kind kind)
 {
-    static const char *const names[] = {"type",          "key",    "key_b64",    "range_end",
-                                        "range_end_b64", "prefix", "prefix_b64", NULL};
+    static const char *const names[] = {"type",       "key",           "key_b64",
+                                        "range_end",  "range_end_b64", "prefix",
+                                        "prefix_b64", "all",           NULL};
     struct access_permission *permission = &a->change.edit.permission;
 
     if (!call_check_method(call, "POST") ||
         !load_body(a, names, "{\"type\":\"read\",\"prefix\":\"app/\"}") ||
-        !take_keys(a, permission))
+        !take_keys(a, kind, permission))
         return;
     permission->type = access_type_parse(json_string_value(body_get(a->body.object, "type")));
     if (kind == ACCESS_ROLE_GRANT && permission->type == ACCESS_TYPES)

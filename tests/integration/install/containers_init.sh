@@ -64,7 +64,7 @@ for port in 851{1..4} 838{1..4}; do port_is_free "$port" || give_up "port $port 
 must "three nodes start" follow init --target compose --cluster "test$$" --http-port 8511 --etcd-port 8381
 must "and take a write" quietly admin put hello world
 is "a request without a token is refused" 401 "$(status_of --cacert prod/ca/ca.pem https://127.0.0.1:8512/kv/hello)"
-must "a client gets its files" quietly dkvctl bundle client --dir prod app
+must "a client gets its files" quietly dkvctl bundle client --dir prod --all app
 is "and reads through etcd's API" d29ybGQ= "$(cd prod/clients/app &&
     curl -s -m 60 --cacert ca.pem --cert client.pem --key client.key --data '{"key":"aGVsbG8="}' \
         https://127.0.0.1:8383/v3/kv/range | jq -r '.kvs[].value')"

@@ -127,7 +127,7 @@ is "which brings no service, user or configuration" '' \
 check "an apply without a configuration fails" \
     quietly 5 'echo DB_HOST=db1 >shop.env; ! dkvctl apply --yes --prefix prod/shop/ shop.env'
 must "it gets a client's files" \
-    quietly 1 'dkvctl bundle client --dir prod shop; tar -c prod/clients/shop | ssh host5 tar -x'
+    quietly 1 'dkvctl bundle client --dir prod --all shop; tar -c prod/clients/shop | ssh host5 tar -x'
 is "with which it applies settings, and runs a program" db1 "$(on 5 'export DKVCTL_CONFIG=prod/clients/shop/dkvctl.conf
     dkvctl apply --yes --prefix prod/shop/ shop.env >/dev/null 2>&1; dkvctl run prod/shop/ -- printenv DB_HOST')"
 docker rm -f -v "$site-5" >/dev/null

@@ -107,7 +107,7 @@ def test_a_failed_export_leaves_the_old_files():
 
 
 def test_etcdctl_administers_only_as_root():
-    client = bundle("client", "etcdctl")
+    client = bundle("client", "--all", "etcdctl")
     login = re.search(r'--user (".*")', recipe("root"))[1]
     # etcdctl refuses a flag whose variable is set.
     defrag = "env -u ETCDCTL_COMMAND_TIMEOUT " + recipe("defrag")
@@ -127,7 +127,7 @@ def test_a_failed_backup_leaves_the_last_one():
     before = contents("dkv.backup.gz")
     shell(recipe("pipe", "backups.token", "backup.token"), 2)
     equal(contents("dkv.backup.gz"), before)
-    shell(bundle("client", "etcdctl") + 'etcdctl --user "backups:$(cat backups.token)" snapshot save etcd.backup')
+    shell(bundle("client", "--all", "etcdctl") + 'etcdctl --user "backups:$(cat backups.token)" snapshot save etcd.backup')
 
 
 def test_a_key_comes_back_from_a_fetched_backup():

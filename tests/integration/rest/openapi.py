@@ -248,7 +248,7 @@ def test_leases_and_locks(api):
 def test_tokens(api):
     rules = ["allow read shop/", {"literal": "allow read /kv/"}]
     secret = api.ask(201, "PUT", "/access/tokens/shop", {"rules": rules, "ttl": "1h"}).json()["token"]
-    api.ask(200, "PUT", "/access/tokens/shop", {"rules": rules, "keep_secret": True})
+    api.ask(200, "PUT", "/access/tokens/shop", {"rules": rules, "keep_secret": True, "expires": "never"})
     api.ask(201, "PUT", "/access/tokens/anna", {"rules": [], "certificate": "anna"})
     equal(api.ask(200, "GET", "/access/self", token=secret).json(),
           {"access": "token", "name": "shop", "rules": ["allow read shop/", "allow read /kv/"], "expires": None})
@@ -277,6 +277,10 @@ def test_users_and_roles(api):
         api.ask(204, "POST", "/access/roles/r/grant", permission)
     for wrong in {"type": "all", "key": "a"}, {"type": "read"}, {"type": "read", "key": "b", "range_end": "a"}:
         api.ask(400, "POST", "/access/roles/r/grant", wrong)
+    for keys in {"prefix": ""}, {"prefix_b64": ""}, {"key": "", "range_end": "\0"}, {"prefix": "a", "all": True}:
+        api.ask(400, "POST", "/access/roles/r/grant", {"type": "read", **keys})
+    api.ask(204, "POST", "/access/roles/r/grant", {"type": "read", "prefix": "", "all": True})
+    api.ask(204, "POST", "/access/roles/r/revoke", {"prefix": ""})
     api.ask(401, "POST", "/access/login", {"name": "a/b", "password": "wrong"}, token=None)
     token = api.ask(200, "POST", "/access/login", {"name": "a/b", "password": "secret"}, token=None).json()["token"]
     equal(api.ask(200, "GET", "/access/roles/r", token=token).json()["permissions"], permissions)

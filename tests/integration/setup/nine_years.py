@@ -71,7 +71,7 @@ class Life:
             run(*setup_command(name))
         boot(*NODES)
         await_voters(3)
-        bundle("client", "app")
+        bundle("client", "--all", "app")
         self.client = context_of("app")
         self.root = {"Authorization": "Bearer " + Path("prod/root.token").read_text().strip()}
 

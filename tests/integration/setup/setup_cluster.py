@@ -23,7 +23,7 @@ def etcdctl_environment(*words):
 
 
 def check_clients():
-    flags = dict(word.split("=", 1) for word in shlex.split(bundle("client", "kube-apiserver")))
+    flags = dict(word.split("=", 1) for word in shlex.split(bundle("client", "--all", "kube-apiserver")))
     until_done("etcdctl", "--endpoints", flags["--etcd-servers"], "--cacert", flags["--etcd-cafile"],
                "--cert", flags["--etcd-certfile"], "--key", flags["--etcd-keyfile"], "put", "compact_rev_key", "1")
 
@@ -54,7 +54,7 @@ def test_a_cluster_is_set_up_grown_repaired_and_renewed():
     os.rename("first place", "prod")
     install("n1", "n2", "n3")
     admin("status")
-    client = etcdctl_environment("app")
+    client = etcdctl_environment("--all", "app")
     until_done("etcdctl", "put", "hello", "world", env=client)
     wait_for(lambda: post("127.0.0.2", HTTP, "/txn") == 401)
     wait_for(lambda: post("127.0.0.2", ETCD, "/v3/kv/range", '{"key": "aGVsbG8="}') in (400, 401))
@@ -224,7 +224,7 @@ def test_a_repetition_keeps_edits_and_follows_a_moved_root():
 
 def test_the_files_of_dkvctl_keep_added_lines_and_follow_the_nodes():
     start_three()
-    bundle("client", "app")
+    bundle("client", "--all", "app")
     paths = Path("prod/admin.conf"), Path("prod/clients/app/dkvctl.conf")
     for path in paths:
         path.write_text(path.read_text() + "cluster = prod\n")
@@ -234,7 +234,7 @@ def test_the_files_of_dkvctl_keep_added_lines_and_follow_the_nodes():
     generated = paths[1].read_text().removesuffix("cluster = prod\n")
     for text, kept in ("", ""), ("Cert=other.pem\r\ncluster = prod", "cluster = prod\n"):
         paths[1].write_text(text)
-        bundle("client", "app")
+        bundle("client", "--all", "app")
         equal(paths[1].read_text(), generated + kept)
 
 
@@ -326,7 +326,7 @@ def test_the_settings_of_the_statefulset_admit_clients_and_save_backups():
         f"[node]\nname = dkv-0\ndata_dir = {os.getcwd()}/pod/data\n[cluster]\nname = prod\n"
         f"[http]\nlisten = 127.0.0.1:{HTTP}\n[etcd]\nlisten = 127.0.0.1:{ETCD}\n")
     start("pod", env=os.environ | settings)
-    until_done("etcdctl", "put", "hello", "world", env=etcdctl_environment("app"))
+    until_done("etcdctl", "put", "hello", "world", env=etcdctl_environment("--all", "app"))
     wait_for(lambda: list(Path("pod/data/backup").glob("*.backup")), "a backup")
 
 

@@ -20,7 +20,7 @@ def assert_accepted(cas, host):
 def start_one():
     init("n1=" + HOSTS[0])
     install("n1")
-    bundle("client", "app")
+    bundle("client", "--all", "app")
 
 
 def force_step():

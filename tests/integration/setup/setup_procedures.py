@@ -52,7 +52,7 @@ class Operator:
 
     def issue_client(self):
         name = self.new_name("client")
-        bundle("client", name)
+        bundle("client", "--all", name)
         shutil.copytree("prod/clients/" + name, name)
         wait_for(lambda: answer_to(HOSTS[NAMES.index(min(running))], client=name) == 200, name + " to be served")
         return name

@@ -38,12 +38,12 @@ def connect(client):
 
 def test_each_step_waits_for_all_nodes_and_clients():
     start_three()
-    bundle("client", "app")
+    bundle("client", "--all", "app")
     connect("app")
     shutil.copytree("prod", "before")
     assert "Step 1" in bundle("rotate-ca")
     refused(4, "being rotated", DKVCTL, "bundle", "renew", "--dir=prod")
-    bundle("client", "gone")
+    bundle("client", "--all", "gone")
     old_app, gone = context_of("app"), connect("gone")
     install_with_n3_late("it does not trust the new CA")
     assert "Step 2" in bundle("rotate-ca")

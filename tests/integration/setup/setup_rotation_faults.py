@@ -88,7 +88,7 @@ def test_each_step_is_killed_at_each_rename():
 
 def test_the_key_is_lost():
     def scenario(load):
-        bundle("client", "stolen")
+        bundle("client", "--all", "stolen")
         os.remove("prod/ca/ca.key")
         bundle_exits(1, "rotate-ca", "renew")
         bundle("revoke", "stolen")
