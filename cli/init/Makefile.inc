@@ -12,6 +12,8 @@ libdkvctl_a_SOURCES += \
     cli/init/commands.h \
     cli/init/directory.c \
     cli/init/directory.h \
+    cli/init/exposed.c \
+    cli/init/exposed.h \
     cli/init/init.c \
     cli/init/kubernetes.c \
     cli/init/kubernetes.h \

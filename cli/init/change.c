@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "cli/ctl/target.h"
+#include "cli/init/exposed.h"
 #include "cli/init/revocation.h"
 #include "setup/bundle.h"
 
@@ -83,6 +84,17 @@ static int check_removable(const struct directory *d, const char *name)
     return CTL_OK;
 }
 
+static void print_refused(const struct ctl *ctl, const char *name)
+{
+    if (ctl->output != OUTPUT_JSON)
+        printf("Revoked the certificates of %s. The cluster refuses them.\n", name);
+}
+
+static int check_quorum(const struct ctl *ctl, const struct remote *remote, const char *name)
+{
+    return ctl->args.has[FLAG_FORCE] ? CTL_OK : revocation_check_quorum(remote, name);
+}
+
 static void print_replaced(const struct directory *d, const char *name, bool needs_setup)
 {
     printf("Made new files for %s. Install the files on all nodes%s:\n", name,
@@ -93,57 +105,31 @@ static void print_replaced(const struct directory *d, const char *name, bool nee
     print_admission(d, "members replace", name);
 }
 
-static void print_revoked(const struct directory *d, const struct remote *remote, const char *name,
-                          bool needs_setup)
+/* The old machine has the root token.  The files come first, so that they can carry the revocation
+ * if the cluster does not take it. */
+static int replace_in(struct ctl *ctl, struct directory *d, struct remote *remote, const char *name)
 {
-    if (needs_setup) {
-        puts("Repeat this command, or carry the revocation to the nodes in their files:");
-        directory_print_install(d, NULL, true);
-    }
-    if (field_find_named(remote->members, name) != NULL) {
-        printf("%s is still a member. Remove it:\n", name);
-        directory_print_command(d, "members remove", WORDS(name));
-    }
-}
+    bool is_new[SECRET_KINDS];
+    int exit = check_quorum(ctl, remote, name);
 
-/* A full disk here must not keep a leaked key valid there. */
-static void revoke_without_files(const struct directory *d, struct remote *remote, const char *name)
-{
-    if (revocation_deliver(d, remote, name) == CTL_OK)
-        say("The cluster refuses %s, but the files in %s are not up to date.", name, d->path.text);
-}
-
-/* The files come first, so that they can carry the revocation if the cluster does not take it. */
-static int revoke_in(struct ctl *ctl, struct directory *d, struct remote *remote, const char *name)
-{
-    bool is_replacement = topology_find(d->topology, "nodes", name) != NULL;
-    int exit = ctl->args.has[FLAG_FORCE] ? CTL_OK : revocation_check_quorum(remote, name);
-    bool needs_setup;
-
-    if (exit != CTL_OK)
-        return exit;
-    exit = revocation_record(d, remote, name);
     if (exit == CTL_OK)
-        exit = directory_publish(d);
-    if (exit != CTL_OK && !is_replacement)
-        revoke_without_files(d, remote, name);
+        exit = revocation_record(d, remote, name);
+    if (exit == CTL_OK)
+        exit = directory_rotate(d, LINEAGE_TOKEN, is_new);
     if (exit != CTL_OK)
         return exit;
-    if (!is_replacement)
-        (void)unlink(path_format("%s/%s.bundle", d->path.text, name).text);
     directory_warn_of_hosts(d);
     exit = revocation_deliver(d, remote, name);
-    needs_setup = exit == CTL_UNREACHABLE;
-    if (exit == CTL_OK && ctl->output != OUTPUT_JSON)
-        printf("Revoked the certificates of %s. The cluster refuses them.\n", name);
-    if (ctl->output == OUTPUT_JSON)
+    if (exit == CTL_OK)
+        print_refused(ctl, name);
+    if (ctl->output == OUTPUT_JSON) {
         print_json(d->topology);
-    else if (is_replacement)
-        print_replaced(d, name, needs_setup);
-    else
-        print_revoked(d, remote, name, needs_setup);
+    } else {
+        directory_print_rotated(d, is_new);
+        print_replaced(d, name, exit == CTL_UNREACHABLE);
+    }
     /* A replacement goes on with --setup in any case, and a script must not stop before it. */
-    return is_replacement && needs_setup ? CTL_OK : exit;
+    return exit == CTL_UNREACHABLE ? CTL_OK : exit;
 }
 
 static int replace_node(struct ctl *ctl, struct directory *d, const char *name, json_t *moved)
@@ -162,7 +148,7 @@ static int replace_node(struct ctl *ctl, struct directory *d, const char *name, 
     exit = remote_open(&remote, ctl, d, name);
     if (exit == CTL_OK) {
         remote_survey(&remote);
-        exit = revoke_in(ctl, d, &remote, name);
+        exit = replace_in(ctl, d, &remote, name);
     }
     remote_close(&remote);
     return exit;
@@ -330,6 +316,54 @@ static int renew(struct ctl *ctl, struct directory *d)
     return exit;
 }
 
+static void print_revoked(const struct directory *d, const struct remote *remote, const char *name,
+                          bool needs_setup)
+{
+    if (needs_setup) {
+        puts("Repeat this command, or carry the revocation to the nodes in their files:");
+        directory_print_install(d, NULL, true);
+    }
+    if (field_find_named(remote->members, name) != NULL) {
+        printf("%s is still a member. Remove it:\n", name);
+        directory_print_command(d, "members remove", WORDS(name));
+    }
+}
+
+/* A full disk here must not keep a leaked key valid there. */
+static void revoke_without_files(const struct directory *d, struct remote *remote, const char *name)
+{
+    if (revocation_deliver(d, remote, name) == CTL_OK)
+        say("The cluster refuses the certificates of %s, but the files in %s are not up to date.",
+            name, d->path.text);
+}
+
+/* The nodes confirm the revocation with the directory's token, so they have no older one. */
+static int revoke_in(struct ctl *ctl, struct directory *d, struct remote *remote, const char *name,
+                     bool is_exposed)
+{
+    int exit = revocation_record(d, remote, name), remaining;
+
+    if (exit == CTL_OK && is_exposed)
+        exit = exposed_record(d, name);
+    if (exit == CTL_OK)
+        exit = directory_publish(d);
+    if (exit != CTL_OK) {
+        revoke_without_files(d, remote, name);
+        return exit;
+    }
+    (void)unlink(path_format("%s/%s.bundle", d->path.text, name).text);
+    directory_warn_of_hosts(d);
+    exit = revocation_deliver(d, remote, name);
+    if (exit == CTL_OK)
+        print_refused(ctl, name);
+    if (ctl->output == OUTPUT_JSON)
+        print_json(d->topology);
+    else
+        print_revoked(d, remote, name, exit == CTL_UNREACHABLE);
+    remaining = exposed_check(d, name);
+    return exit == CTL_OK ? remaining : exit;
+}
+
 /* The topology no longer has the name when the command is repeated. */
 static int revoke_known(struct ctl *ctl, struct directory *d, struct remote *remote,
                         const char *name)
@@ -342,12 +376,17 @@ static int revoke_known(struct ctl *ctl, struct directory *d, struct remote *rem
         (topology_check_name(name, NULL) != DKV_OK || !revocation_has_target(d, remote, name)))
         return say_error(CTL_NOT_FOUND, "%s has no node or client %s", d->path.text, name);
     exit = target_confirm(ctl, "This revokes all certificates of %s.", name);
+    if (exit == CTL_OK)
+        exit = check_quorum(ctl, remote, name);
     if (exit != CTL_OK)
         return exit;
     topology_remove(d->topology, is_node ? "nodes" : "clients", name);
     if (is_node)
         topology_end_bootstrap(d->topology);
-    return revoke_in(ctl, d, remote, name);
+    /* An older dkvctl, or a newer copy of the directory, has left no record of the node. */
+    return revoke_in(ctl, d, remote, name,
+                     is_node ||
+                         (!exposed_is_recorded(d, name) && revocation_was_node(d, remote, name)));
 }
 
 static int revoke_name(struct ctl *ctl, struct directory *d)

@@ -73,6 +73,19 @@ bool revocation_has_target(const struct directory *d, const struct remote *remot
     return ca_has_signed(&d->ca, name) || is_in_cluster(d, remote, name);
 }
 
+bool revocation_was_node(const struct directory *d, const struct remote *remote, const char *name)
+{
+    struct ca_holder holder;
+    bool is_node;
+
+    ca_find(&d->ca, name, &holder);
+    is_node = holder.is_node || field_find_named(remote->members, name) != NULL;
+    ca_holder_fini(&holder);
+    FOR_EACH_JSON (node, remote->nodes)
+        is_node |= field_find_named(json_object_get(node, "peers"), name) != NULL;
+    return is_node;
+}
+
 int revocation_record(struct directory *d, const struct remote *remote, const char *name)
 {
     json_t *found = find_in_cluster(d, remote, name);

@@ -10,6 +10,8 @@ int revocation_check_quorum(const struct remote *remote, const char *name);
 /* Whether the directory or the cluster knows a certificate of the name. */
 bool revocation_has_target(const struct directory *d, const struct remote *remote,
                            const char *name);
+/* The same for a certificate of a node. */
+bool revocation_was_node(const struct directory *d, const struct remote *remote, const char *name);
 int revocation_record(struct directory *d, const struct remote *remote, const char *name);
 /* CTL_UNREACHABLE if the nodes need their bundles to learn of it. */
 int revocation_deliver(const struct directory *d, struct remote *remote, const char *name);

@@ -1,7 +1,7 @@
 /* `dkvctl bundle rotate-token` and `rotate-archive-key`.  They contact nobody, so they work at any
  * step of a CA's rotation, and while nodes are down. */
 #include "archive/store/key_file.h"
-#include "cli/init/secrets.h"
+#include "cli/init/exposed.h"
 
 static int replace_secret(struct directory *d, struct bundle *secrets, enum lineage_kind kind)
 {
@@ -24,34 +24,50 @@ static int replace_secret(struct directory *d, struct bundle *secrets, enum line
     return CTL_OK;
 }
 
-static void print_rotated(const struct directory *d, enum lineage_kind kind)
-{
-    printf("Made a new %s in %s. %s\nInstall the files; no node restarts:\n",
-           secret_kinds[kind].name,
-           path_for_shell(directory_path(d, directory_secret_names[kind]).text).text,
-           kind == LINEAGE_KEY ? "The old keys stay for older objects."
-                               : "The old one is valid until a node has it.");
-    directory_print_install(d, NULL, true);
-    printf("Back up %s again%s.\n", path_for_shell(d->path.text).text,
-           kind == LINEAGE_KEY ? ", because an older copy cannot recover the archive" : "");
-}
-
-static int rotate(const struct ctl *ctl, struct directory *d, enum lineage_kind kind)
+/* All that a revoked node has goes at once, so a node that takes the new token has the new key. */
+int directory_rotate(struct directory *d, enum lineage_kind wanted, bool is_new_out[SECRET_KINDS])
 {
     struct bundle secrets;
     int exit = directory_read_secrets(d, NULL, &secrets);
 
-    if (exit == CTL_OK)
-        exit = replace_secret(d, &secrets, kind);
+    for (unsigned kind = 0; kind < SECRET_KINDS && exit == CTL_OK; kind++) {
+        is_new_out[kind] = kind == wanted || exposed_has(d, &secrets, kind);
+        if (is_new_out[kind])
+            exit = replace_secret(d, &secrets, kind);
+    }
     if (exit == CTL_OK)
         exit = directory_publish_with(d, &secrets);
     if (exit == CTL_OK)
         exit = directory_check_retired(d, &secrets);
-    if (exit == CTL_OK && ctl->output == OUTPUT_JSON)
-        print_json(d->topology);
-    else if (exit == CTL_OK)
-        print_rotated(d, kind);
     bundle_fini(&secrets);
+    return exit;
+}
+
+void directory_print_rotated(const struct directory *d, const bool is_new[SECRET_KINDS])
+{
+    for (unsigned kind = 0; kind < SECRET_KINDS; kind++) {
+        if (is_new[kind])
+            printf("Made a new %s in %s. %s\n", secret_kinds[kind].name,
+                   path_for_shell(directory_path(d, directory_secret_names[kind]).text).text,
+                   kind == LINEAGE_KEY ? "The old keys stay for older objects."
+                                       : "The old one is valid until a node has it.");
+    }
+    printf("Back up %s again%s.\n", path_for_shell(d->path.text).text,
+           is_new[LINEAGE_KEY] ? ", because an older copy cannot recover the archive" : "");
+}
+
+static int rotate(const struct ctl *ctl, struct directory *d, enum lineage_kind kind)
+{
+    bool is_new[SECRET_KINDS];
+    int exit = directory_rotate(d, kind, is_new);
+
+    if (exit == CTL_OK && ctl->output == OUTPUT_JSON) {
+        print_json(d->topology);
+    } else if (exit == CTL_OK) {
+        directory_print_rotated(d, is_new);
+        puts("Install the files; no node restarts:");
+        directory_print_install(d, NULL, true);
+    }
     return exit;
 }
 

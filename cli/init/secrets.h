@@ -27,4 +27,8 @@ int directory_publish_with(struct directory *d, const struct bundle *secrets);
 bool directory_read_published(const struct directory *d, const char *node,
                               struct bundle *bundle_out);
 
+/* Publishes with a new secret of this kind, and with new ones for all that a revoked node has. */
+int directory_rotate(struct directory *d, enum lineage_kind wanted, bool is_new_out[SECRET_KINDS]);
+void directory_print_rotated(const struct directory *d, const bool is_new[SECRET_KINDS]);
+
 #endif

@@ -9,8 +9,9 @@ import time
 from pathlib import Path
 
 from bundles import (DKVCTL, HOSTS, HTTP, THREE, admin, attempt, bundle, bundle_exits, context_of, init, install,
-                     is_refused, post, refused, run, run_tests, setup_command, start, start_three, stop)
-from nodes import equal, wait_for
+                     is_refused, plan, post, refused, run, run_tests, running, setup_command, start, start_three, stop)
+from nodes import PATIENCE_S, equal, wait_for
+from secrets_lib import answer_to, archive_flag, text
 
 DAY_S = 86400
 
@@ -79,7 +80,7 @@ def restore_directory():
 def test_one_command_revokes_even_from_a_restored_directory():
     start_three()
     shutil.copytree("prod", "backup")
-    bundle("client", "app")
+    bundle("client", "--all", "app")
     app = context_of("app")
     post(HOSTS[0], HTTP, "/txn", context=app)
     wait_for(lambda: "app" in admin("certificates"))
@@ -115,6 +116,39 @@ def test_setup_carries_a_revocation_and_never_takes_it_back():
     bundle_exits(6, "dkvd --setup prod/n2.bundle", "revoke", "n4", "--timeout=1s")
 
 
+def test_a_node_is_revoked_only_when_its_machine_opens_nothing():
+    def former_node(*words):
+        return attempt(DKVCTL, "--config=n3/etc/dkv/dkvctl.conf", "--timeout=2s", *words).returncode
+
+    start_three(archive_flag())
+    admin("members", "remove", "n3")
+    running.pop("n3").wait(PATIENCE_S)
+    bundle_exits(4, "bundle rotate-token", "revoke", "n3")
+    admin("put", "first", "v")
+    # A directory of 0.10 has no record of the nodes that it has revoked.
+    Path("prod/cluster.json").write_text(json.dumps({k: v for k, v in plan().items() if k != "exposed"}))
+    bundle_exits(4, "still has the root token", "revoke", "n3")
+    bundle("rotate-token")
+    assert text("prod/archive.key").split()[0] not in text("n3/etc/dkv/archive.key")
+    install("n1")
+    bundle_exits(6, "n2 has not confirmed", "revoke", "n3", "--timeout=2s")
+    install("n2")
+    bundle("revoke", "n3")
+    for host in HOSTS[:2]:
+        assert answer_to(host, text("n3/etc/dkv/token")) in (401, 503)
+    assert former_node("get", "first") != 0
+    equal(admin("get", "first"), "v")
+
+
+def test_a_revoked_pod_has_the_keys_of_all_pods():
+    run(DKVCTL, "init", "--dir=prod", "--target=kubernetes")
+    ours = [node | {"http": HTTP} for node in plan()["nodes"]]
+    Path("prod/cluster.json").write_text(json.dumps(plan() | {"nodes": ours}))
+    bundle_exits(6, "still has the root token", "revoke", "dkv-8", "--timeout=1s")
+    bundle("rotate-token")
+    bundle_exits(6, "still has the keys of all pods", "revoke", "dkv-8", "--timeout=1s")
+
+
 def test_setup_fails_if_the_node_would_not_use_its_files():
     init(*THREE)
     run(*setup_command("n1"))
@@ -141,6 +175,9 @@ def test_a_client_whose_token_has_expired_gets_no_certificate():
     install("n1")
     admin("token", "create", "app", "allow read *", "--certificate=app", "--ttl=1s")
     wait_for(lambda: "has expired" in attempt(DKVCTL, "bundle", "client", "--dir=prod", "app").stderr)
+    refused(1, "has expired; give it a ttl", DKVCTL, "--config=prod/admin.conf", "--yes", "token", "create", "app")
+    admin("token", "create", "app", "--certificate=app", "--expires=never")
+    bundle("client", "app")
 
 
 def test_the_certificate_of_a_user_has_only_its_roles():
@@ -159,6 +196,26 @@ def test_the_certificate_of_a_user_has_only_its_roles():
     bundle("client", "shop", "allow write other")
     bundle("client", "shop")
     equal((put("shop/a"), put("other")), (8, 0))
+
+
+def test_nothing_grants_all_keys_by_omission():
+    grant = DKVCTL, "--config=prod/admin.conf", "role", "grant", "r", "read"
+    init(THREE[0])
+    install("n1")
+    admin("role", "add", "r")
+    for words in ["shop"], ["etcdctl"], ["--for=kube-apiserver", "api"]:
+        refused(2, "needs rules", DKVCTL, "bundle", "client", "--dir=prod", *words)
+    refused(2, "either rules or --all", DKVCTL, "bundle", "client", "--dir=prod", "--all", "shop", "allow read a")
+    for words in ["--prefix", ""], ["--from-key", ""], ["", "z"], ["a", ""]:
+        refused(2, "is empty", *grant, *words)
+    refused(2, "--all goes only with", *grant, "--all", "--prefix", "a")
+    equal((admin("token", "list", "-o", "raw"), admin("role", "list", "r", "-o", "raw").split()), ("", ["r", "-", "-"]))
+    run(*grant, "--all", "--prefix", "")
+    equal(admin("role", "list", "r", "-o", "raw").split(), ["r", "read", "all"])
+    admin("role", "revoke", "--prefix", "r", "")
+    create = DKVCTL, "--config=prod/admin.conf", "token", "create", "t", "allow read *"
+    refused(1, "literal", *create, "deny read my docs/")
+    run(*create, '{"literal": "deny read my docs/"}')
 
 
 run_tests(globals())

@@ -13,6 +13,7 @@ from bundles import (DKVCTL, HOSTS, HTTP, THREE, Load, admin, attempt, await_vot
                      init, install, is_refused, refused, rotate_ca, run, run_tests, setup_command, start_three, stop)
 from clocks import DAY_S, shifted_clock
 from nodes import equal, wait_for
+from secrets_lib import answer_to, text
 
 BUNDLE = (DKVCTL, "bundle", "--dir=prod", "--yes")
 
@@ -25,7 +26,7 @@ def shifted(days, *words):
 def start_one():
     init(THREE[0])
     install("n1")
-    bundle("client", "app")
+    bundle("client", "--all", "app")
 
 
 def test_a_fast_clock_leaves_no_certificate_that_is_not_yet_valid():
@@ -65,7 +66,7 @@ def test_a_clock_that_is_off_by_more_than_the_lifetime_loses_nothing():
 def test_a_disk_that_takes_no_file_does_not_stop_a_revocation():
     start_one()
     result = attempt("prlimit", "--fsize=0", *BUNDLE, "revoke", "app")
-    assert result.returncode != 0 and "The cluster refuses app" in result.stderr, result
+    assert result.returncode != 0 and "The cluster refuses the certificates of app" in result.stderr, result
     assert is_refused(context_of("app"), HOSTS[0])
     bundle_exits(0, "Revoked", "revoke", "app")
 
@@ -96,9 +97,11 @@ def test_a_directory_from_before_a_renewal_admits_what_it_cannot_revoke():
 def test_the_leader_is_replaced_while_it_runs():
     start_three()
     leader = wait_for(lambda: [line.split()[0] for line in admin("members").splitlines() if " leader " in line])[0]
+    token = text(leader, "etc/dkv/token")
     bundle_exits(0, "The cluster refuses them", "replace", leader)
     install("n1", "n2", "n3")
     await_voters(3)
+    wait_for(lambda: all(answer_to(host, token) == 401 for host in HOSTS), "the end of the old machine's token")
 
 
 run_tests(globals())
