@@ -4,7 +4,8 @@ libdkvtest_a_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir) -I$(top_srcdir)/tests/lib
 libdkvtest_a_SOURCES = tests/lib/env_test.c tests/lib/env_test.h tests/lib/http_adopt.h \
     tests/lib/fs_mem.c tests/lib/fs_mem.h tests/lib/fs_mem_private.h tests/lib/fs_mem_faults.c \
     tests/lib/fs_mem_image.c tests/lib/fs_mem_states.c tests/lib/fs_mem_states.h \
-    tests/lib/fake_store.c tests/lib/fake_store.h tests/sim/host.c tests/sim/host.h \
+    tests/lib/fake_store.c tests/lib/fake_store.h tests/lib/same_state.h \
+    tests/sim/host.c tests/sim/host.h \
     tests/sim/host_service.c tests/sim/host_service.h tests/sim/solo.c tests/sim/solo.h \
     tests/sim/world.c tests/sim/world.h tests/sim/node.c tests/sim/net.c tests/sim/check.c \
     tests/sim/past.c tests/sim/ledger.c tests/sim/plan.c tests/sim/plan.h tests/sim/clients.c \

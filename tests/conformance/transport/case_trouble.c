@@ -106,7 +106,9 @@ static void closing_drops_what_waits_and_calls_nobody(void)
         CHECK(event_base_loop(net->base, EVLOOP_ONCE) == 0);
     CHECK(client.got > 0 && client.got < BIG);
     CHECK(!client.is_garbled);
-    CHECK(memcmp(&gone, &server, sizeof(gone)) == 0);
+    CHECK(gone.intrusive == server.intrusive && gone.connected == server.connected &&
+          gone.failed == server.failed && gone.timed_out == server.timed_out &&
+          gone.ended == server.ended && gone.sent == server.sent && gone.got == server.got);
     end_close(&client);
 }
 

@@ -66,6 +66,7 @@ static unsigned run(struct fixture *f, unsigned seconds)
 static void test_who_was_met_is_known_after_a_restart(void **state)
 {
     struct fixture *f = *state;
+    const struct datadir_peer *peer;
     struct known_peers after;
 
     known_peers_put(&f->known, &(struct datadir_peer){.id = 7,
@@ -80,7 +81,14 @@ static void test_who_was_met_is_known_after_a_restart(void **state)
     assert_int_equal(run(f, 20), 1);
     assert_int_equal(known_peers_open(&after, &f->e.env, NULL), DKV_OK);
     assert_int_equal(after.count, 2);
-    assert_memory_equal(known_peers_find(&after, 7), &f->known.items[0], sizeof(f->known.items[0]));
+    peer = known_peers_find(&after, 7);
+    assert_int_equal(peer->incarnation, 70);
+    assert_int_equal(peer->key_max, 500);
+    assert_int_equal(peer->value_max, 1000);
+    assert_int_equal(peer->acked_term, 3);
+    assert_int_equal(peer->acked_log_term, 2);
+    assert_int_equal(peer->acked_index, 44);
+    assert_int_equal(peer->entry_version, 0);
     assert_true(known_peers_find(&after, 8)->incarnation == 80);
     assert_null(known_peers_find(&after, 9));
 }

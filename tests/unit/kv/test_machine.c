@@ -13,6 +13,7 @@
 #include "fake_store.h"
 #include "kv/command.h"
 #include "kv/machine/machine.h"
+#include "same_state.h"
 
 enum { ENTRIES_MAX = 64 };
 
@@ -334,8 +335,8 @@ static void test_a_batch_that_took_effect_unheard_is_repeated_with_the_same_resu
             assert_int_equal(f->results[at].outcome, g->results[at].outcome);
             assert_int_equal(f->results[at].revision, g->results[at].revision);
         }
-        assert_memory_equal(kv_machine_state(f->machine), kv_machine_state(g->machine),
-                            sizeof(struct kv_state));
+        assert_true(
+            kv_states_are_equal(kv_machine_state(f->machine), kv_machine_state(g->machine)));
     }
     (void)teardown(&other);
 }
@@ -396,7 +397,7 @@ static void test_state_survives_a_restart(void **state)
     before.record_bytes = 0; /* It is not stored. */
     kv_machine_close(&f->machine);
     open_machine(f);
-    assert_memory_equal(kv_machine_state(f->machine), &before, sizeof(before));
+    assert_true(kv_states_are_equal(kv_machine_state(f->machine), &before));
 }
 
 static void test_a_store_of_somebody_else_is_refused(void **state)
@@ -494,7 +495,7 @@ static void test_the_state_may_come_late(void **state)
     late.wait = run_store;
     late.wait_ctx = f->store;
     assert_int_equal(kv_machine_open(&f->store->base, NULL, &late, &f->machine, &err), DKV_OK);
-    assert_memory_equal(kv_machine_state(f->machine), &before, sizeof(before));
+    assert_true(kv_states_are_equal(kv_machine_state(f->machine), &before));
     assert_int_equal(kv_machine_load(f->machine, &load), DKV_PENDING);
     assert_int_equal(fake_store_run(f->store), 1);
     assert_int_equal(load.err.status, 1);

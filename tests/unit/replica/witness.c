@@ -15,6 +15,7 @@
 #include "fs_mem_states.h"
 #include "raft/core.h"
 #include "replica/repair/state.h"
+#include "same_state.h"
 
 enum { ENTRIES_MAX = 4096, TERMS_MAX = 6, INCARNATION = 77, HALF_STARTS = 4 };
 
@@ -355,6 +356,13 @@ static void check_life(struct witness *w, struct fs *image, const char *what)
     image->ops->free(image);
 }
 
+static bool is_same(const struct found *a, const struct found *b)
+{
+    return memcmp(&a->hard, &b->hard, sizeof(a->hard)) == 0 && a->base == b->base &&
+           a->last == b->last && a->last_term == b->last_term &&
+           kv_states_are_equal(&a->state, &b->state);
+}
+
 static void check_starts(struct witness *w, struct fs *image, const char *what)
 {
     struct found first, second;
@@ -368,8 +376,7 @@ static void check_starts(struct witness *w, struct fs *image, const char *what)
     is_good = check_start(w, image, "first", what, &first);
     left = fs_mem_crash(image, FS_MEM_LOSE_ALL, 1);
     kill_if_up(w);
-    if (is_good && check_start(w, left, "second", what, &second) &&
-        memcmp(&first, &second, sizeof(first)) != 0)
+    if (is_good && check_start(w, left, "second", what, &second) && !is_same(&first, &second))
         note_bad(w, "second", "it does not find what the first one has", what);
     kill_if_up(w);
     left->ops->free(left);
