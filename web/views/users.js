@@ -192,7 +192,8 @@ function grantPermission({ name }) {
     action() {
       const first = btoa(unescapeBytes(key.value));
       const keys = {
-        all: { prefix: '' }, prefix: { prefix_b64: first }, key: { key_b64: first },
+        all: { key: NO_BOUND, range_end: NO_BOUND },
+        prefix: { prefix_b64: first }, key: { key_b64: first },
         range: { key_b64: first, range_end_b64: btoa(unescapeBytes(end.value) || NO_BOUND) },
       }[kind.value];
       return send('POST', ['roles', name, 'grant'], { type: type.value, ...keys });
