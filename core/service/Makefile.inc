@@ -77,6 +77,7 @@ libdkvcore_a_SOURCES += \
     core/service/txn/txn_read.c \
     core/service/txn/txn_receipt.c \
     core/service/txn/txn_results.c \
+    core/service/txn/txn_shape.c \
     core/service/txn/txn_source.c \
     core/service/txn/txn_source.h \
     core/service/watch/stream.c \

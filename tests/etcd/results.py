@@ -35,15 +35,27 @@ def test_sorted_in_turns(node):
 
 
 def test_too_large(node):
-    """a write whose results do not fit says that it took effect"""
+    """a write whose results do not fit says that it took effect, or is refused if it would remove them"""
     node.put_all(numbered(b"r/", 200), VALUE)
     read = {"request_range": prefix(b"r/")}
     written = Status(2, "dkv: the write took effect, but its results exceed etcd.max_response_bytes")
     equal(node.grpc.outcome("Txn", success=[read]), etcd_error(8, "too many requests"))
-    equal(node.grpc.outcome("Txn", success=[read, {"request_put": {"key": b"r/new"}}]), written)
-    equal(node.grpc.call("Range", key=b"r/new").count, 1)
-    equal(node.grpc.outcome("DeleteRange", **prefix(b"r/"), prev_kv=True), written)
-    equal(node.grpc.call("Range", **prefix(b"r/")).count, 0)
+    equal(node.grpc.outcome("Txn", success=[read, {"request_put": {"key": b"new"}}]), written)
+    equal(node.grpc.call("Range", key=b"new").count, 1)
+    refused = etcd_error(8, "too many requests")
+    equal(node.grpc.outcome("Txn", success=[read, {"request_delete_range": prefix(b"r/")}]), refused)
+    equal(node.grpc.outcome("DeleteRange", **prefix(b"r/"), prev_kv=True), refused)
+    equal(node.grpc.call("Range", **prefix(b"r/"), count_only=True).count, 200)
+    equal(len(node.grpc.call("DeleteRange", **prefix(b"r/000"), prev_kv=True).prev_kvs), 100)
+
+
+def test_too_large_in_steps(node):
+    """a delete of several entries begins only if all its old records fit"""
+    node.put_all(numbered(b"t/a", 10_100))
+    node.put_all(numbered(b"t/b", 200), VALUE)
+    equal(node.grpc.outcome("DeleteRange", **prefix(b"t/"), prev_kv=True), etcd_error(8, "too many requests"))
+    equal(len(node.grpc.call("DeleteRange", **prefix(b"t/a"), prev_kv=True).prev_kvs), 10_100)
+    equal(node.grpc.call("Range", **prefix(b"t/"), count_only=True).count, 200)
 
 
 def test_long_json(node):

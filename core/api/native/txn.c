@@ -83,7 +83,8 @@ static bool add_item(void *ctx, const struct kv_txn_op *op, struct dkv_slice key
 
     (void)op;
     /* The server sheds long answers only to GET, because any other request may have written. */
-    s->is_shed |= len > SHORT_ANSWER_BYTES && !http_reply_has_room(s->request, len);
+    s->is_shed |=
+        len > SHORT_ANSWER_BYTES && !s->txn.replaces_shown && !http_reply_has_room(s->request, len);
     s->item_bytes += key.len + record->value.len;
     if (s->is_shed)
         return true;
@@ -132,6 +133,16 @@ static bool postpone(struct call *call, const struct txn_state *s)
            http_reply_postpone(call->request, max_u64(s->item_bytes, PAGE_BYTES));
 }
 
+/* Status 200 would let the client go on without values that are no longer in the store. */
+static void reply_without_results(struct call *call, uint64_t revision)
+{
+    reply_problem(call, &problem_timeout,
+                  "the transaction took effect at revision %" PRIu64
+                  ", but this node could not read the values that it replaced; repeat it with the "
+                  "same Idempotency-Key, or read them with GET /kv/KEY?revision=%" PRIu64,
+                  revision, revision - 1);
+}
+
 static void txn_done(struct service_op *op, int status)
 {
     struct call *call = call_of(op);
@@ -155,6 +166,10 @@ static void txn_done(struct service_op *op, int status)
 
         http_report_no_room(call->request, detail);
         reply_problem(call, &problem_overload, "%s", detail);
+        return;
+    }
+    if (!has_results && s->txn.replaces_shown) {
+        reply_without_results(call, s->txn.result.revision);
         return;
     }
     if (!has_results)

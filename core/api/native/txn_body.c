@@ -267,6 +267,22 @@ static bool read_lists(const struct reader *r)
     return true;
 }
 
+/* A get without a limit shows all the keys that the transaction goes on to delete. */
+static void lift_default_limits(struct txn_body *body, struct call *call,
+                                const struct service_txn *txn)
+{
+    if (kv_txn_is_read_only(&txn->txn))
+        return;
+    for (size_t i = 0; i < body->op_count; i++) {
+        struct kv_txn_op *op = &body->ops[i];
+
+        if (op->kind == KV_TXN_GET && op->range.kind != KV_RANGE_KEY &&
+            body_get(json_object_get(op_at(body, call, i).object, "get"), "limit") == NULL &&
+            service_txn_deletes_after(txn, op))
+            op->limit = 0;
+    }
+}
+
 bool txn_body_read(struct call *call, struct txn_body *body, struct service_txn *txn)
 {
     static const char *const names[] = {"if", "then", "else", NULL};
@@ -291,7 +307,10 @@ bool txn_body_read(struct call *call, struct txn_body *body, struct service_txn 
                                            .condition_count = body->condition_count,
                                            .then_count = body->then_count,
                                            .else_count = else_count};
-    return read_lists(&(struct reader){call, body, txn});
+    if (!read_lists(&(struct reader){call, body, txn}))
+        return false;
+    lift_default_limits(body, call, txn);
+    return true;
 }
 
 void txn_body_fini(struct txn_body *body)

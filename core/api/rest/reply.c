@@ -440,7 +440,7 @@ static const struct reply_row rows[] = {
     {SERVICE_ELEASE_FULL, &problem_too_many_changes,
      .detail = "a lease takes at most 10000 keys and 32 MiB; take another lease"},
     {SERVICE_EANSWER_TOO_LARGE, &problem_answer_too_large,
-     .detail = "one transaction reads at most 16 MiB; split it, and pass its revision to GET /kv/"},
+     .detail = "one transaction reads at most 16 MiB; split it, or give its gets a lower limit"},
     {SERVICE_EKEY_REUSED, &problem_key_reused,
      .detail = "this Idempotency-Key was sent with another request; take a new one for each write"},
     /* Here only an idempotency key leads to a lease id twice. */

@@ -104,6 +104,28 @@ static void begin_next_step(struct service_op *op, struct service_delete *reques
     service_defer(op, attempt_step);
 }
 
+static void on_range_measured(struct service_op *op, int status)
+{
+    struct service_delete *request = container_of(op->compound, struct service_delete, step);
+
+    service_unpin(op);
+    request->delete_op.kind = KV_TXN_DELETE;
+    request->delete_op.flags = KV_OP_PREVIOUS;
+    request->step.skips_dry_run = true;
+    if (status == DKV_OK)
+        begin_next_step(op, request);
+    else
+        finish(op, request, status);
+}
+
+/* The old records of all steps make one answer, so the dry run gets the whole range. */
+static void measure_range(struct service_delete *request)
+{
+    request->delete_op.kind = KV_TXN_GET;
+    request->delete_op.flags = 0;
+    txn__dry_run(&request->step, SERVICE_LINEARIZABLE, on_range_measured);
+}
+
 static bool may_pass(int status)
 {
     return status == DKV_EUNAVAIL || status == DKV_EUNCERTAIN || status == DKV_ENOMEM ||
@@ -145,7 +167,9 @@ static void on_step(struct service_op *op, int status)
         request->revision = step->result.revision;
         request->lacks_results |= step->visitor != NULL && !step->has_results;
     }
-    if (needs_step(step, status))
+    if (needs_step(step, status) && request->wants_previous && !is_in_steps(request))
+        measure_range(request);
+    else if (needs_step(step, status))
         begin_next_step(op, request);
     else if (may_pass(status) && may_repeat(op, request))
         service__pause(op, attempt_step);

@@ -47,14 +47,22 @@ static int status_of(const struct kv_result *result)
 
 /* --- a transaction that writes --- */
 
-/* The write is done, so an error only means that there are no results. */
+static bool has_succeeded(const struct service_txn *t)
+{
+    return kv_result_outcome(&t->result) != KV_OUTCOME_ELSE;
+}
+
+/* The write is done, so an error only means that there are no results.  A branch that wrote nothing
+ * can still be refused. */
 static void on_results(struct service_op *op, int status)
 {
     struct service_txn *t = op->compound;
 
     if (status != DKV_OK)
         t->results_error = status;
-    finish(t, DKV_OK);
+    if (status != SERVICE_EANSWER_TOO_LARGE || txn__shape(t, has_succeeded(t)).writes)
+        status = DKV_OK;
+    finish(t, status);
 }
 
 /* These results need no read, so neither a time-out nor a stop withholds them. */
@@ -72,7 +80,7 @@ static bool wants_records(const struct service_txn *t)
     unsigned outcome = kv_result_outcome(&t->result);
 
     return outcome != KV_OUTCOME_REQUIRE && outcome != KV_OUTCOME_CONDITION &&
-           outcome != KV_OUTCOME_NOT_FOUND && txn__needs_records(t, outcome != KV_OUTCOME_ELSE);
+           outcome != KV_OUTCOME_NOT_FOUND && txn__needs_records(t, has_succeeded(t));
 }
 
 static void on_applied(struct service_op *op, int status)
@@ -103,6 +111,8 @@ static void on_written(struct service_op *op, int status)
         t->result = op->write.result;
         status = status_of(&t->result);
     }
+    t->replaces_shown =
+        status == DKV_OK && wants_records(t) && txn__shape(t, has_succeeded(t)).replaces_shown;
     if (status != DKV_OK)
         finish(t, status);
     else if (t->awaits_apply || wants_records(t))
@@ -169,6 +179,39 @@ static void on_leases_checked(struct service_op *op, int status)
         finish(t, status);
 }
 
+static void on_results_fit(struct service_op *op, int status)
+{
+    struct service_txn *t = op->compound;
+
+    if (status != DKV_OK)
+        finish(t, status);
+    else if (lease_share_applies(op))
+        lease_share_check_txn(op, &t->share, &t->txn, on_leases_checked);
+    else
+        begin_write(t);
+}
+
+/* With on_progress() the results of a write that loses none of them may still fail afterwards. */
+static bool may_not_fit(const struct service_txn *t, bool succeeded)
+{
+    struct txn_shape shape = txn__shape(t, succeeded);
+
+    return shape.result_bytes_max > txn__result_bytes_max(t) &&
+           (shape.replaces_shown || t->on_progress == NULL);
+}
+
+/* The dry run needs no barrier, since service_txn_must_show leaves room for what it has missed. */
+static void check_results(struct service_txn *t)
+{
+    bool needs_dry_run = !t->skips_dry_run && (may_not_fit(t, true) || may_not_fit(t, false));
+    int status = needs_dry_run ? prepare_to_read(t) : DKV_OK;
+
+    if (needs_dry_run && status == DKV_OK)
+        txn__dry_run(t, SERVICE_STALE, on_results_fit);
+    else
+        on_results_fit(t->op, status);
+}
+
 /* --- a transaction that only reads --- */
 
 static void on_evaluated(struct service_op *op, int status)
@@ -194,7 +237,7 @@ void service_txn(struct service_op *op, struct service_txn *txn, service_done_fn
     op->compound = txn;
     txn->op = op;
     txn->done = done;
-    txn->has_results = false;
+    txn->has_results = txn->replaces_shown = false;
     txn->bad_condition = NULL;
     txn->bad_op = NULL;
     status = op->is_held ? SERVICE_EAWAY : txn__validate(txn);
@@ -204,10 +247,8 @@ void service_txn(struct service_op *op, struct service_txn *txn, service_done_fn
     }
     if (status != DKV_OK)
         finish(txn, status);
-    else if (op->is_write && lease_share_applies(op))
-        lease_share_check_txn(op, &txn->share, &txn->txn, on_leases_checked);
     else if (op->is_write)
-        begin_write(txn);
+        check_results(txn);
     else
         service_await_revision(op, 0, txn->consistency, on_readable);
 }

@@ -26,7 +26,12 @@ struct service_txn {
     /* Hears of one run, over several turns, when `result` has its branch and revision; NULL if
      * `result` is enough.  The count of a put is valid only with KV_OP_PREVIOUS. */
     const struct kv_txn_visitor *visitor;
-    size_t page_bytes; /* A get ends once it has given so many bytes; 0: no limit. */
+    /* A get ends once it has given so many bytes, unless service_txn_deletes_after; 0: no limit. */
+    size_t page_bytes;
+    /* What on_progress() allows at most.  A write whose results may exceed the limit begins with a
+     * dry run, which the visitor does not hear.  If they do not fit there, it fails without effect. */
+    size_t result_bytes_max;
+    bool skips_dry_run; /* It would count records that the visitor drops. */
     /* Runs after each step of reading, with the bytes that the service holds for it, and ends the
      * reading with an error.  If it is NULL, the visitor gets at most 16 MiB, and DKV_ENOMEM comes
      * earlier while other transactions hold much memory. */
@@ -38,6 +43,10 @@ struct service_txn {
     /* If not, the write is done, but the client must not see what the visitor has heard. */
     bool has_results;
     int results_error; /* the last error in reading the results of a write */
+    /* The branch that ran shows records that it deletes or overwrites.  It is set before the visitor
+     * hears anything. */
+    bool replaces_shown;
+    bool is_dry_run; /* While it is set, the bytes of on_progress() include those of the results. */
 
     /* Results of a request that is invalid or forbidden: its member at fault, if there is one. */
     const struct kv_condition *bad_condition;
@@ -45,9 +54,10 @@ struct service_txn {
 
     /* The service's own. */
     struct service_op *op;
-    service_done_fn *done;
+    service_done_fn *done, *dry_run_done;
     struct txn_reader *reader;
     struct lease_share *share;
+    size_t reserved_bytes; /* of service.txn_reader_bytes, from the dry run to the results */
     uint32_t new_leases;
     bool has_receipt_name;
 };
@@ -61,6 +71,13 @@ uint64_t service_txn_new_lease(struct service_op *op, struct service_txn *txn);
 void service_txn(struct service_op *op, struct service_txn *txn, service_done_fn *done);
 /* In release(), also for the one in a struct service_delete. */
 void service_txn_fini(struct service_txn *txn);
+
+/* Whether a later operation of its branch deletes keys in the range of this get.  Such a get has no
+ * second page, because the keys are gone by then. */
+bool service_txn_deletes_after(const struct service_txn *txn, const struct kv_txn_op *get);
+/* Whether results of this size must reach the client even if memory is scarce, because the write has
+ * removed them from the store. */
+bool service_txn_must_show(const struct service_txn *txn, size_t bytes);
 
 /* Deletes a range in as many entries as its size needs.  With an idempotency key it is one entry,
  * or fails with SERVICE_ETOO_MANY_CHANGES. */

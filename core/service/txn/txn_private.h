@@ -26,12 +26,28 @@ bool txn__has_many_ops(const struct service_txn *t);
 /* Tells the visitor of a branch that needs no records. */
 void txn__show_result(struct service_txn *t);
 
+/* --- txn_shape.c --- */
+
+/* All zero for a branch without writes, and without a visitor. */
+struct txn_shape {
+    bool writes;
+    bool replaces_shown;       /* as in service_txn */
+    uint64_t result_bytes_max; /* whatever the store holds */
+};
+
+struct txn_shape txn__shape(const struct service_txn *t, bool succeeded);
+size_t txn__result_bytes_max(const struct service_txn *t);
+
 /* --- txn_read.c --- */
 
 /* Evaluates the transaction on the state at `revision`, which this node has applied, and tells the
  * visitor.  A write must come to t->result again, and a read sets it.  It is an operation on t->op,
  * and checks the rights again before it sets t->has_results. */
 void txn__evaluate(struct service_txn *t, uint64_t revision, service_done_fn *done);
+/* Evaluates a write on the newest state, only to learn whether its results fit.  It is an operation
+ * on t->op.  Their memory stays reserved until txn__free_reader. */
+void txn__dry_run(struct service_txn *t, enum service_consistency consistency,
+                  service_done_fn *done);
 void txn__free_reader(struct service_txn *t);
 
 #endif

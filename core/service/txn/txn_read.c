@@ -11,7 +11,6 @@
 
 /* These limits are for front ends without on_progress(). */
 enum {
-    SHOWN_BYTES_MAX = 16 << 20,
     /* While the other readers of its thread hold more than the first, none grows beyond the second. */
     OTHER_READERS_BYTES_MAX = 48 << 20,
     SMALL_READER_BYTES = 64 << 10
@@ -30,6 +29,7 @@ struct txn_reader {
     struct kv_effects effects;
     struct budget budget;
     size_t page_bytes, shown_bytes;
+    bool is_paged;     /* the operation that runs */
     size_t held_bytes; /* its share of service.txn_reader_bytes */
     int status;        /* After an error the visitor hears no more. */
     struct service_loop loop;
@@ -43,12 +43,16 @@ static void visit_begin(void *ctx, const struct kv_txn_op *op, bool succeeded)
     struct service_txn *t = r->t;
     bool is_else = !kv_txn_run_succeeds(&r->run);
 
+    r->page_bytes = 0;
+    r->is_paged = op->kind == KV_TXN_GET && op->range.kind != KV_RANGE_KEY && t->page_bytes != 0 &&
+                  !(t->op->is_write && service_txn_deletes_after(t, op));
+    if (t->is_dry_run)
+        return;
     if (!t->op->is_write)
         t->result =
             (struct kv_result){is_else ? KV_OUTCOME_ELSE : KV_OUTCOME_SUCCEEDED, r->run.revision};
     else if (is_else != (kv_result_outcome(&t->result) == KV_OUTCOME_ELSE))
         r->status = DKV_EIO;
-    r->page_bytes = 0;
     if (r->status == DKV_OK && t->visitor->begin != NULL)
         t->visitor->begin(t->visitor->ctx, op, succeeded);
 }
@@ -59,11 +63,12 @@ static bool visit_record(void *ctx, const struct kv_txn_op *op, struct dkv_slice
     struct txn_reader *r = ctx;
     const struct service_txn *t = r->t;
 
-    if (r->status != DKV_OK ||
-        (op->kind == KV_TXN_GET && t->page_bytes != 0 && r->page_bytes >= t->page_bytes))
+    if (r->status != DKV_OK || (r->is_paged && r->page_bytes >= t->page_bytes))
         return false;
     r->page_bytes += key.len + record->value.len;
     r->shown_bytes += kv_change_size(key, record);
+    if (t->is_dry_run)
+        return true;
     budget_spend(&r->budget, ENCODING_WORK * record->value.len);
     return t->visitor->record == NULL || t->visitor->record(t->visitor->ctx, op, key, record);
 }
@@ -73,7 +78,7 @@ static void visit_end(void *ctx, const struct kv_txn_op *op, const struct kv_op_
     const struct txn_reader *r = ctx;
     const struct kv_txn_visitor *visitor = r->t->visitor;
 
-    if (r->status == DKV_OK && visitor->end != NULL)
+    if (r->status == DKV_OK && !r->t->is_dry_run && visitor->end != NULL)
         visitor->end(visitor->ctx, op, result);
 }
 
@@ -85,10 +90,13 @@ static int account_memory(struct txn_reader *r)
     size_t others_max = r->service->backend->read_bytes_max;
 
     if (r->t->on_progress != NULL)
-        return r->t->on_progress(r->t->op, txn_source_bytes(&r->source));
+        return r->t->on_progress(r->t->op, txn_source_bytes(&r->source) +
+                                               (r->t->is_dry_run ? r->shown_bytes : 0));
     r->held_bytes = r->shown_bytes + txn_source_bytes(&r->source);
     r->service->txn_reader_bytes = others + r->held_bytes;
-    if (r->shown_bytes > SHOWN_BYTES_MAX)
+    if (service_txn_must_show(r->t, r->shown_bytes))
+        return DKV_OK;
+    if (r->shown_bytes > txn__result_bytes_max(r->t))
         return SERVICE_EANSWER_TOO_LARGE;
     if (others_max == 0 || others_max > OTHER_READERS_BYTES_MAX)
         others_max = OTHER_READERS_BYTES_MAX;
@@ -107,7 +115,7 @@ static int conclude(struct service_txn *t, int run_status, const struct kv_resul
 
     if (status == DKV_OK)
         status = run_status;
-    if (status != DKV_OK)
+    if (status != DKV_OK || t->is_dry_run)
         return status;
     if (!t->op->is_write)
         t->result = *result;
@@ -186,6 +194,8 @@ static void advance(struct txn_reader *r)
 {
     struct service_op *op = r->t->op;
     service_done_fn *done = r->done;
+    struct service_txn *t = r->t;
+    size_t held_bytes;
     int status;
 
     if (!service__loop(&r->loop, step_and_fetch))
@@ -197,8 +207,13 @@ static void advance(struct txn_reader *r)
         return;
     }
     /* A storage that has missed its deadline may still use the source. */
+    held_bytes = r->held_bytes;
     if (!op->is_held)
-        txn__free_reader(r->t);
+        txn__free_reader(t);
+    if (t->is_dry_run && status == DKV_OK) {
+        t->reserved_bytes = held_bytes;
+        op->service->txn_reader_bytes += held_bytes;
+    }
     done(op, status);
 }
 
@@ -206,6 +221,9 @@ void txn__free_reader(struct service_txn *t)
 {
     struct txn_reader *r = t->reader;
 
+    if (t->reserved_bytes > 0)
+        t->op->service->txn_reader_bytes -= t->reserved_bytes;
+    t->reserved_bytes = 0;
     if (r == NULL)
         return;
     dkv_assert(r->service->txn_reader_bytes >= r->held_bytes);
@@ -237,4 +255,31 @@ void txn__evaluate(struct service_txn *t, uint64_t revision, service_done_fn *do
                                  .budget = &r->budget,
                                  .count = txn_source_count};
     advance(r);
+}
+
+/* --- the dry run --- */
+
+static void end_dry_run(struct service_op *op, int status)
+{
+    struct service_txn *t = op->compound;
+
+    t->is_dry_run = op->is_stale = false;
+    service__call_done(&t->dry_run_done, op, status);
+}
+
+static void on_readable(struct service_op *op, int status)
+{
+    if (status == DKV_OK)
+        txn__evaluate(op->compound, op->revision, end_dry_run);
+    else
+        end_dry_run(op, status);
+}
+
+void txn__dry_run(struct service_txn *t, enum service_consistency consistency,
+                  service_done_fn *done)
+{
+    dkv_assert(t->visitor != NULL && !t->replaces_shown);
+    t->is_dry_run = true;
+    t->dry_run_done = done;
+    service_await_revision(t->op, 0, consistency, on_readable);
 }

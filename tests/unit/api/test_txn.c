@@ -104,12 +104,28 @@ static void a_get_is_a_page(void **state)
     /* The page now begins beyond the piece that is read first. */
     send_to(
         c, TXN,
-        "{'then':[{'delete':{'prefix':'k00'}},{'get':{'prefix':'k'}},{'delete':{'prefix':'k'}}]}");
+        "{'then':[{'delete':{'prefix':'k00'}},{'get':{'prefix':'k'}},{'delete':{'prefix':'l'}}]}");
     assert_has(c, "[{'deleted':1000},{'items':[{'key':'k01000',");
-    assert_has(c, "'next':'k01999'},{'deleted':1300}]");
+    assert_has(c, "'next':'k01999'},{'deleted':0}]");
     fill(c, "m", 5, 400000);
     send_to(c, TXN, "{'then':[{'get':{'prefix':'m'}}]}");
     assert_has(c, "'next':'m00002'}");
+}
+
+static void a_get_shows_all_that_is_deleted_after_it(void **state)
+{
+    struct client *c = *state;
+
+    fill(c, "k", 1100, 1);
+    send_to(c, TXN, "{'then':[{'get':{'prefix':'k'}},{'delete':{'prefix':'k'}}]}");
+    assert_has(c, "{'key':'k01099',");
+    assert_has(c, "}]},{'deleted':1100}]");
+    c->world->ask.backend->value_max = 400000;
+    fill(c, "m", 50, 400000);
+    send_to(c, TXN, "{'then':[{'get':{'prefix':'m'}},{'delete':{'prefix':'m'}}]}");
+    assert_problem(c, 413, "answer_too_large", "16 MiB");
+    send_to(c, TXN, "{'then':[{'get':{'prefix':'m','limit':4}},{'delete':{'key':'m00003'}}]}");
+    assert_has(c, "'next':'m00003'},{'deleted':1}]");
 }
 
 static void an_answer_has_a_limit(void **state)
@@ -117,14 +133,20 @@ static void an_answer_has_a_limit(void **state)
     struct client *c = *state;
     struct buf gets = {0};
 
+    c->world->ask.backend->value_max = 400000;
     fill(c, "m", 1, 400000);
     for (unsigned i = 0; i < 50; i++)
         buf_add_text(&gets, ",{'get':{'key':'m00000'}}");
     sendf(c, TXN, "{'then':[{'get':{'key':'a'}}%.*s]}", (int)gets.len, (char *)gets.data);
     assert_problem(c, 413, "answer_too_large", "16 MiB");
     sendf(c, TXN, "{'then':[{'delete':{'key':'a'}}%.*s]}", (int)gets.len, (char *)gets.data);
-    assert_body(c, "{'revision':14,'succeeded':true,'results':null}");
-    assert_value(c, "a", NULL);
+    assert_problem(c, 413, "answer_too_large", "16 MiB");
+    assert_value(c, "a", "v");
+    sendf(c, TXN,
+          "{'if':[{'key':'a','exists':false}],'then':[{'delete':{'key':'a'}}],"
+          "'else':[%.*s]}",
+          (int)gets.len - 1, (char *)gets.data + 1);
+    assert_problem(c, 413, "answer_too_large", "16 MiB");
     buf_fini(&gets);
 }
 
@@ -156,6 +178,8 @@ static void long_results_are_shed_while_answers_are_unread(void **state)
     assert_body(c, "{'revision':14,'succeeded':true,'results':null}");
     send_to(c, TXN, "{'then':[{'get':{'key':'a'}}]}");
     assert_has(c, "'value':'v'");
+    send_to(c, TXN, "{'then':[{'get':{'key':'m00000'}},{'delete':{'key':'m00000'}}]}");
+    assert_has(c, "'results':[{'items':[{'key':'m00000'");
     close(fd);
 }
 
@@ -479,7 +503,7 @@ static void a_key_belongs_to_one_request_of_one_token(void **state)
 
 static void a_replay_from_before_the_window_has_no_results(void **state)
 {
-    static const char body[] = "{'then':[{'get':{'key':'a'}},{'put':{'key':'a','value':'x'}}]}";
+    static const char body[] = "{'then':[{'get':{'key':'b'}},{'put':{'key':'a','value':'x'}}]}";
     struct client *c = *state;
 
     c->header = "Idempotency-Key: 1";
@@ -491,6 +515,19 @@ static void a_replay_from_before_the_window_has_no_results(void **state)
     assert_has(c, "Dkv-Replayed: true");
 }
 
+static void a_replay_that_lacks_replaced_values_fails(void **state)
+{
+    static const char body[] = "{'then':[{'get':{'key':'a'}},{'put':{'key':'a','value':'x'}}]}";
+    struct client *c = *state;
+
+    c->header = "Idempotency-Key: 1";
+    send_to(c, TXN, body);
+    fill(c, "m", 8, 400000);
+    fill(c, "n", 1, 1);
+    assert_int_equal(send_to(c, TXN, body), 504);
+    assert_has(c, "took effect at revision 13");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -500,6 +537,7 @@ int main(void)
         WITH_CLIENT(a_storage_may_answer_later),
         WITH_CLIENT(any_bytes_come_back),
         WITH_CLIENT(a_get_is_a_page),
+        WITH_CLIENT(a_get_shows_all_that_is_deleted_after_it),
         WITH_CLIENT(an_answer_has_a_limit),
         WITH_CLIENT(long_results_are_shed_while_answers_are_unread),
         WITH_CLIENT(results_are_those_of_the_entry),
@@ -514,6 +552,7 @@ int main(void)
         WITH_CLIENT(a_failed_condition_is_replayed_too),
         WITH_CLIENT(a_key_belongs_to_one_request_of_one_token),
         WITH_CLIENT(a_replay_from_before_the_window_has_no_results),
+        WITH_CLIENT(a_replay_that_lacks_replaced_values_fails),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

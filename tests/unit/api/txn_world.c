@@ -134,12 +134,13 @@ void fill(struct client *c, const char *prefix, unsigned count, size_t value_len
 {
     char keys[KV_TXN_LIST_MAX][32], *value = memset(xmalloc(value_len + 1), 'x', value_len);
     struct kv_txn_op puts[KV_TXN_LIST_MAX];
+    unsigned batch = value_len < 100000 ? KV_TXN_LIST_MAX : 16;
 
-    for (unsigned first = 0; first < count; first += KV_TXN_LIST_MAX) {
+    for (unsigned first = 0; first < count; first += batch) {
         struct kv_txn txn = {.block.then_ops = puts};
         struct blob *command;
 
-        for (unsigned i = 0; i < KV_TXN_LIST_MAX && first + i < count; i++) {
+        for (unsigned i = 0; i < batch && first + i < count; i++) {
             snprintf(keys[i], sizeof(keys[i]), "%s%05u", prefix, first + i);
             puts[txn.block.then_count++] = (struct kv_txn_op){
                 .kind = KV_TXN_PUT, .range.key = slice_of(keys[i]), .value = {value, value_len}};

@@ -122,6 +122,8 @@ static int plan_range(struct planner *p, struct plan_step *step, struct kv_txn_o
                                  .flags = selection_needs_values(request) ? 0 : KV_GET_KEYS_ONLY,
                                  .range = etcd_keys(&request->key, &request->range_end, p->key_max),
                                  .limit = step->is_past ? 1 : selection_read_limit(request)};
+    p->plan->drops_records |=
+        op_out->limit == 0 && (request->limit > 0 || selection_has_filters(request));
     /* A get for the past is there only for its place in the order, and for its rights. */
     if (!step->is_past)
         op_out->flags |= request->count_only ? KV_GET_COUNT_ONLY : KV_GET_COUNT;

@@ -38,6 +38,7 @@ struct plan_block {
 struct plan {
     struct plan_block root;
     bool writes, reads_past;
+    bool drops_records;   /* A range filters or sorts what it reads, and may return less. */
     bool is_serializable; /* It has nothing but such ranges. */
     size_t puts, deletes; /* of all levels */
 };

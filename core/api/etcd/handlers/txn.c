@@ -150,8 +150,8 @@ static int on_progress(struct service_op *op, size_t held_bytes)
 {
     const struct txn *t = rpc_of(op)->state;
 
-    return etcd_hold_results(rpc_of(op), t->bytes + (t->step != NULL ? step_bytes(t->step) : 0),
-                             held_bytes);
+    return etcd_hold_results(rpc_of(op), &t->request,
+                             t->bytes + (t->step != NULL ? step_bytes(t->step) : 0), held_bytes);
 }
 
 /* --- the response --- */
@@ -348,6 +348,8 @@ static void begin(struct rpc *rpc)
     t->request.awaits_apply = true;
     t->request.visitor = &t->visitor;
     t->request.on_progress = on_progress;
+    t->request.result_bytes_max = rpc->server->limits.response_bytes_max;
+    t->request.skips_dry_run = t->plan.drops_records;
     if (t->plan.writes && t->plan.reads_past)
         service_barrier(&rpc->op, on_barrier);
     else

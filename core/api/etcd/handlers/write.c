@@ -38,14 +38,15 @@ int etcd_check_applied(const struct service_op *op, uint64_t revision, int statu
                                                                                : status;
 }
 
-int etcd_hold_results(struct rpc *rpc, size_t result_bytes, size_t held_bytes)
+int etcd_hold_results(struct rpc *rpc, const struct service_txn *txn, size_t result_bytes,
+                      size_t held_bytes)
 {
     rpc_note_progress(rpc);
     rpc_set_state_bytes(rpc, result_bytes + held_bytes);
     /* The call has been given room for a short response, and a write cannot be undone. */
-    if (rpc->op.is_write && result_bytes <= RPC_SHORT_RESPONSE_BYTES)
+    if (rpc->op.is_write && !txn->is_dry_run && result_bytes <= RPC_SHORT_RESPONSE_BYTES)
         return DKV_OK;
-    return rpc_may_hold(rpc, 0) ? DKV_OK : DKV_ENOMEM;
+    return service_txn_must_show(txn, result_bytes) || rpc_may_hold(rpc, 0) ? DKV_OK : DKV_ENOMEM;
 }
 
 int etcd_results_error(int error)
@@ -62,10 +63,11 @@ static int on_progress(struct service_op *op, size_t held_bytes)
     /* The remaining steps of a delete go on without their records. */
     if (write->request.lacks_results) {
         (void)evbuffer_drain(write->previous, evbuffer_get_length(write->previous));
-        (void)etcd_hold_results(rpc_of(op), 0, 0);
+        (void)etcd_hold_results(rpc_of(op), &write->request.step, 0, 0);
         return write->request.step.results_error;
     }
-    return etcd_hold_results(rpc_of(op), evbuffer_get_length(write->previous), held_bytes);
+    return etcd_hold_results(rpc_of(op), &write->request.step, evbuffer_get_length(write->previous),
+                             held_bytes);
 }
 
 static bool keep_previous(void *ctx, const struct kv_txn_op *op, struct dkv_slice key,
@@ -98,6 +100,7 @@ static struct write *begin(struct rpc *rpc, bool wants_previous)
         write->visitor = (struct kv_txn_visitor){.record = keep_previous, .ctx = rpc};
         write->request.step.visitor = &write->visitor;
         write->request.step.on_progress = on_progress;
+        write->request.step.result_bytes_max = rpc->server->limits.response_bytes_max;
     }
     return write;
 }

@@ -6,10 +6,12 @@
 #include "service/op.h"
 
 struct rpc;
+struct service_txn;
 
 /* For service_txn.on_progress: restarts the time-out, and counts the memory of the results so far
  * and of the service.  DKV_ENOMEM beyond etcd.max_response_bytes. */
-int etcd_hold_results(struct rpc *rpc, size_t result_bytes, size_t held_bytes);
+int etcd_hold_results(struct rpc *rpc, const struct service_txn *txn, size_t result_bytes,
+                      size_t held_bytes);
 /* The status of a write that took effect, but whose results failed with this error. */
 int etcd_results_error(int error);
 
