@@ -100,6 +100,8 @@ def test_a_ticket_repeats_an_acquisition_and_a_lease_shares_the_lock(node):
     first, again, other = (acquire(f"t?ttl=10m&wait=1ms&ticket={letter * 16}") for letter in "aab")
     equal((first.status, again.body, other.status), (200, first.body, 409))
     equal(acquire("t?lease=" + first.json()["lease"]).body, first.body)
+    refused = acquire(f"t?lease={first.json()['lease']}&ticket={'b' * 16}")
+    assert refused.status == 400 and b"give ttl instead of lease" in refused.body, refused.body
 
 
 def main():
