@@ -131,6 +131,14 @@ void service_health_add_probe(const struct service *service, struct service_heal
     add_check(health, "linearizable_read", status == DKV_OK, why);
 }
 
+bool service_health_is_full(const struct service *service)
+{
+    struct node_view view;
+
+    service_node_view(service, &view);
+    return view.is_disk_full || view.full[0] != '\0';
+}
+
 void service_check_ready(struct service_op *op, service_done_fn *done)
 {
     struct service_health health;

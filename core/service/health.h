@@ -36,6 +36,9 @@ void service_health_add_voter(const struct service *service, struct service_heal
 void service_health_add_probe(const struct service *service, struct service_health *health,
                               int status);
 
+/* Whether the node refuses new values for lack of space, which etcd calls the alarm NOSPACE. */
+bool service_health_is_full(const struct service *service);
+
 /* An operation (op.h) that ends with DKV_OK if the node is ready.  Otherwise it ends with
  * DKV_EUNAVAIL, or as service_probe does.  It needs no right. */
 void service_check_ready(struct service_op *op, service_done_fn *done);

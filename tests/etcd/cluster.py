@@ -203,6 +203,12 @@ def test_full_node(node):
     wait_for(lambda: node.grpc.outcome("Put", key=next(keys), value=b"x" * 200_000) == no_space)
     (alarm,) = wait_for(lambda: node.grpc.call("Alarm").alarms)
     equal(alarm, pb.AlarmMember(memberID=member_id(node), alarm="NOSPACE"))
+    for port in node.port, node.etcd_port:
+        with Gateway(f"127.0.0.1:{port}") as gateway:
+            for path in "/health", "/health?serializable=true", "/health?exclude=CORRUPT":
+                status, body = gateway.http("GET", path)
+                equal((status, json.loads(body)), (503, {"health": "false", "reason": "ALARM NOSPACE"}))
+            equal([gateway.http("GET", path)[0] for path in ("/health?exclude=NOSPACE", "/readyz")], [200, 200])
     equal(node.grpc.call("Range", key=b"fill/00000").count, 1)
     assert node.grpc.call("DeleteRange", **prefix(b"fill/")).deleted > 0
     wait_for(lambda: not node.grpc.call("Alarm").alarms)
