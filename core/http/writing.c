@@ -49,10 +49,21 @@ static void drop_unfinished(struct http_conn *conn)
     conn->state = CONN_NOTHING;
 }
 
+void http__reset_on_close(struct http_conn *conn, bool resets)
+{
+    const struct linger linger = {.l_onoff = resets};
+
+    if (conn->resets_on_close != resets)
+        (void)setsockopt(bufferevent_getfd(conn->bev), SOL_SOCKET, SO_LINGER, &linger,
+                         sizeof(linger));
+    conn->resets_on_close = resets;
+}
+
 static void finish(struct http_conn *conn)
 {
     const struct http_transport *transport = conn->transport;
 
+    http__reset_on_close(conn, false);
     if (conn->is_eof) {
         http__conn_kill(conn);
         return;
@@ -72,7 +83,7 @@ void http__conn_part(struct http_conn *conn)
     const struct http_transport *transport = conn->transport;
 
     http__tunnel_lose(conn);
-    if (transport->end != NULL)
+    if (transport->end != NULL && !conn->resets_on_close)
         (void)transport->end(transport->ctx, conn->bev);
     http__conn_kill(conn);
 }

@@ -1,5 +1,7 @@
 #include "fixture.h"
 
+#include <errno.h>
+
 #define GET(path) "GET " path " HTTP/1.1\r\nHost: a\r\n\r\n"
 #define PUT(path) "PUT " path " HTTP/1.1\r\nHost: a\r\nContent-Length: 5\r\n\r\nvalue"
 
@@ -439,6 +441,33 @@ static void test_an_aborted_stream_ends_without_its_last_chunk(void **state)
     close(fd);
 }
 
+/* Returns 0 if the stream's connection ends in order, and otherwise its error. */
+static int end_stream_without_chunks(void (*end)(struct http_request *req))
+{
+    int fd = client_connect(), error = EAGAIN;
+
+    the->kept_count = 0;
+    forget();
+    client_send(fd, "GET /later HTTP/1.0\r\n\r\n");
+    await(the->kept_count == 1);
+    http_reply_start(the->kept[0], 200, NULL);
+    http_reply_chunk(the->kept[0], "abc", 3);
+    expect(fd, "\r\n\r\nabc");
+    end(the->kept[0]);
+    await(error != EAGAIN || (error = read(fd, (char[1]){0}, 1) == 0 ? 0 : errno) != EAGAIN);
+    close(fd);
+    return error;
+}
+
+static void test_an_aborted_stream_of_http_1_0_resets_its_connection(void **state)
+{
+    (void)state;
+    assert_int_equal(http_server_listen(the->server, "127.0.0.1:0", &(struct dkv_error){0}),
+                     DKV_OK);
+    assert_int_equal(end_stream_without_chunks(http_reply_end), 0);
+    assert_int_equal(end_stream_without_chunks(http_reply_abort), ECONNRESET);
+}
+
 static void test_a_body_is_added_straight_to_the_output(void **state)
 {
     int fd = client_new();
@@ -485,6 +514,7 @@ int main(void)
         RUN(test_a_request_cut_short_by_the_client_is_forgotten),
         RUN(test_a_stream_goes_out_in_chunks_with_back_pressure),
         RUN(test_an_aborted_stream_ends_without_its_last_chunk),
+        RUN(test_an_aborted_stream_of_http_1_0_resets_its_connection),
         RUN(test_a_body_is_added_straight_to_the_output),
     };
 
