@@ -11,6 +11,7 @@ redis_sources = plugins/storage/redis/store.h \
     plugins/storage/redis/state.c plugins/storage/redis/watch.c plugins/storage/redis/wire.c \
     plugins/storage/redis/wire.h \
     plugins/storage/redis/backlog.c plugins/storage/redis/backlog.h \
+    plugins/storage/redis/claim.c plugins/storage/redis/claim.h \
     plugins/storage/redis/endpoint.c plugins/storage/redis/endpoint.h \
     plugins/storage/redis/fault.c plugins/storage/redis/fault.h \
     plugins/storage/redis/stream.c plugins/storage/redis/stream.h \

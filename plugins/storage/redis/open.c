@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "apply.h"
+#include "claim.h"
 #include "common/error.h"
 #include "server.h"
 #include "session.h"
@@ -19,6 +20,7 @@ static void store_free(struct redis_store *store)
     for (int i = 0; i < KEY_COUNT; i++)
         free(store->keys[i]);
     free(store->probe_key);
+    free(store->claim_key);
     tls_close(store->tls);
     endpoint_free(&store->endpoint);
     if (store->apply != NULL)
@@ -52,7 +54,8 @@ static bool name_keys(struct redis_store *store, const char *cluster, const char
         is_whole = is_whole && store->keys[i] != NULL;
     }
     store->probe_key = join(prefix == NULL ? fallback : prefix, "dkv-probe");
-    return is_whole && store->probe_key != NULL;
+    store->claim_key = join(prefix == NULL ? fallback : prefix, "process");
+    return is_whole && store->probe_key != NULL && store->claim_key != NULL;
 }
 
 static struct redis_store *store_new(const struct dkv_store_args *args)
@@ -200,6 +203,8 @@ static int find_content(struct redis_store *store, struct session *session, bool
         if (status == DKV_OK && found.len == 0)
             status = expect_nothing(store, session, err);
         if (status == DKV_OK)
+            status = claim_take(store, session, err);
+        if (status == DKV_OK)
             status = open_content(store, session, &found, moment, is_anew, err);
     }
     return status != DKV_PENDING ? status : error_set(err, DKV_EUNAVAIL, SHARED_TEXT);
@@ -312,5 +317,6 @@ void redis_close(struct dkv_store *base)
     struct redis_store *store = store_of(base);
 
     watch_stop(store);
+    claim_release(store);
     store_free(store);
 }

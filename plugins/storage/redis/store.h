@@ -39,7 +39,7 @@ enum redis_key { KEY_DATA, KEY_ORDER, KEY_OLD, KEY_OLD_ORDER, KEY_NEW, KEY_NEW_O
  * rotate a password or rewrite an ACL in several steps. */
 enum { MISCONFIGURED_MS = 15000 };
 
-enum { VALUE_MAX = 16 << 20, KEY_BYTES_MAX = UINT16_MAX };
+enum { VALUE_MAX = 16 << 20, KEY_BYTES_MAX = UINT16_MAX, CLAIM_NAME_MAX = 80 };
 
 /* Committed batches may exceed maxmemory by this much: twice what the daemon proposes at a time. */
 enum { OVERSHOOT_BYTES = 128 << 20 };
@@ -63,11 +63,14 @@ struct redis_store {
     const struct dkv_host *host;
     struct redis_options options;
     struct endpoint endpoint;
-    struct tls *tls;           /* NULL: none */
-    char owner[META_MAX - 64]; /* "CLUSTER NODE" */
-    char *keys[KEY_COUNT];     /* with the prefix */
-    char *probe_key;           /* never exists; for commands that test a permission */
-    uint64_t epoch_first;      /* of this process's first write */
+    struct tls *tls;              /* NULL: none */
+    char owner[META_MAX - 64];    /* "CLUSTER NODE" */
+    char *keys[KEY_COUNT];        /* with the prefix */
+    char *probe_key;              /* never exists; for commands that test a permission */
+    char *claim_key;              /* see claim.c */
+    char process[CLAIM_NAME_MAX]; /* the name of this one there */
+    bool needs_short_replies;     /* client-output-buffer-limit is low, or may be */
+    uint64_t epoch_first;         /* of this process's first write */
     struct scripts scripts;
     struct redis_stats stats;
     atomic_int failure;     /* DKV_OK, or what everything is answered with until close() */

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "claim.h"
 #include "link.h"
 #include "lookup.h"
 #include "server.h"
@@ -25,7 +26,7 @@ struct watch {
 };
 
 /* The commands of a round, by the number of replies that follow theirs. */
-enum { REPLY_META, REPLY_PROBE, REPLY_INFO };
+enum { REPLY_META, REPLY_PROBE, REPLY_CLAIM, REPLY_INFO };
 
 static void judge_policy(struct watch *watch, const char *info)
 {
@@ -94,6 +95,8 @@ static void on_answer(struct request *request, const redisReply *reply)
     if (reply == NULL)
         return;
     store_note_back(store); /* perhaps only the connection of a reader had trouble */
+    if (request->replies == REPLY_CLAIM)
+        return; /* The probe meets the same errors. */
     if (reply->type == REDIS_REPLY_ERROR)
         take_error(watch, reply->str);
     else if (request->replies == REPLY_INFO)
@@ -117,11 +120,12 @@ static void ask(struct watch *watch)
         return;
     if (store->has_info)
         wire_command(wire, "INFO", NULL);
+    claim_write_answer(store, wire);
     store_write_probe(store, wire);
     wire_command(wire, "HGET", store->keys[KEY_DATA], "", NULL);
     watch->asked = store_moment(store);
     watch->is_healthy = true;
-    watch->is_waiting = link_end(store->home, &watch->request, store->has_info ? 3 : 2);
+    watch->is_waiting = link_end(store->home, &watch->request, store->has_info ? 4 : 3);
     watch->written = 0;
 }
 

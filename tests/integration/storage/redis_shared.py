@@ -1,6 +1,7 @@
 """Two clusters with the same names, and so with the same id, on one Redis server."""
 # needs: redis-server redis-cli plugin:redis
 import os
+import shutil
 import subprocess
 import threading
 
@@ -9,6 +10,10 @@ from nodes import PATIENCE_S, WORK, Cluster, Tap, equal, tests_of, wait_for
 
 SOCKET = WORK + "/redis.socket"
 CONF = f'[storage "redis"]\nserver = {SOCKET}\n'
+
+
+def cli(*words):
+    return subprocess.check_output(["redis-cli", "-s", SOCKET, *words], text=True)
 
 
 def stored():
@@ -27,7 +32,7 @@ def twin(conf=CONF):
 
 def refusal(node):
     node.start()
-    equal(node.process.wait(PATIENCE_S), 65, log_of(node))
+    equal(node.process.wait(PATIENCE_S), 78, log_of(node))
     node.kill()
     return log_of(node)
 
@@ -62,6 +67,25 @@ def test_the_refusal_is_the_same_beside_a_busy_node():
         done.set()
         writer.join()
     equal(live.get("db"), b"production")
+
+
+def test_a_copy_of_a_running_node_is_refused():
+    node = twin()[1]
+    live.stop()
+    shutil.copytree(live.path, node.path)
+    production.start()
+    assert "a running node uses these keys" in refusal(node)
+    live.put("after", "")
+    equal(live.get("db"), b"production")
+
+
+def test_a_holder_that_has_crashed_elsewhere_is_replaced():
+    (claim,) = cli("KEYS", "*process").split()
+    live.stop()
+    equal(cli("HSET", claim, "holder", "another-boot 1 1"), "1\n")
+    production.start()
+    equal(live.get("db"), b"production")
+    assert "another-boot" not in cli("HGET", claim, "holder")
 
 
 def test_dev_with_the_same_file_empties_nothing():
