@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/blob.h"
 #include "base/error.h"
+#include "base/file.h"
 #include "base/site.h"
 #include "wal/internal.h"
 
@@ -58,6 +59,20 @@ static struct wal__recycled keep_file(struct wal *w, const struct wal__super *ol
     return kept;
 }
 
+/* The copy is optional, so a start on a full disk does without it, and frees its file. */
+static void drop_copy(struct wal *w, const struct wal__job *job)
+{
+    struct fs *fs = w->config.env->fs;
+    char path[WAL__PATH_MAX];
+
+    file_close(w->current);
+    w->current = NULL;
+    wal__spare_path(path, job->spare_id, "spare");
+    (void)fs->ops->remove(fs, path);
+    free(wal__last_segment(w)->offsets);
+}
+
+/* DKV_PENDING: there was no space for its name, and the caller restores the segments in memory. */
 static int write_copy(struct wal *w, const struct wal_read *old)
 {
     struct wal__job *job = wal__new_job(w);
@@ -70,9 +85,23 @@ static int write_copy(struct wal *w, const struct wal_read *old)
     w->current = wal__take_spare(w, job);
     (void)wal__prepare_job(w, job);
     status = wal__run_job(job);
+    if (job->lacks_name) {
+        drop_copy(w, job);
+        status = DKV_PENDING;
+    }
     list_remove(&job->link);
     wal__free_job(job);
     return status;
+}
+
+static void drop_second_name(struct wal *w, struct wal__recycled kept)
+{
+    struct fs *fs = w->config.env->fs;
+    char path[WAL__PATH_MAX];
+
+    wal__spare_path(path, kept.id, "old");
+    if (kept.id != 0)
+        (void)fs->ops->remove(fs, path);
 }
 
 static int replace(struct wal *w, const struct wal_read *read)
@@ -89,6 +118,11 @@ static int replace(struct wal *w, const struct wal_read *read)
     site_pass("start.segment_linked");
     status = write_copy(w, read);
     site_pass("start.segment_replaced");
+    if (status == DKV_PENDING) {
+        drop_second_name(w, kept);
+        *s = old;
+        return DKV_OK;
+    }
     if (kept.id != 0)
         wal__pool_add(&w->recycled, kept);
     w->has_segment = true;
@@ -125,10 +159,15 @@ static int repeat(struct wal *w, const struct wal_read *read)
     struct wal__super super = wal__new_super(w, w->next_seq++, read->first, w->ready[0].bytes);
     int status;
 
-    for (uint32_t i = 0; i < w->segments_count; i++)
-        wal__segment_cut(&w->segments[i], read->first);
     (void)wal__add_segment(w, &super);
     status = write_copy(w, read);
+    if (status == DKV_PENDING) {
+        w->segments_count--;
+        w->next_seq--;
+        return DKV_OK;
+    }
+    for (uint32_t i = 0; i + 1 < w->segments_count; i++)
+        wal__segment_cut(&w->segments[i], read->first);
     w->has_segment = true;
     w->marked_index = w->durable_index;
     return status;

@@ -97,12 +97,12 @@ void wal_stats(const struct wal *wal, struct wal_stats *stats_out)
 
 bool wal_is_full(const struct wal *wal)
 {
-    return wal->is_full;
+    return wal->is_full || wal->awaits_name;
 }
 
 bool wal_is_exhausted(const struct wal *wal)
 {
-    return wal->is_full && wal->ready_count < 2;
+    return (wal->is_full && wal->ready_count < 2) || wal->awaits_name;
 }
 
 /* --- gathering: raft thread --- */
@@ -134,7 +134,7 @@ static struct wal__job *open_job(struct wal *w)
     if (list_is_empty(&w->jobs))
         return wal__new_job(w);
     last = container_of(w->jobs.prev, struct wal__job, link);
-    if (w->job_is_busy && w->jobs.next == w->jobs.prev)
+    if ((w->job_is_busy && w->jobs.next == w->jobs.prev) || last->lacks_name)
         return wal__new_job(w);
     return last->is_reset || last->is_mark || last->records_count >= WAL__JOB_RECORDS_MAX
                ? wal__new_job(w)
@@ -346,6 +346,13 @@ static void done(struct env_job *base)
     struct wal *w = job->wal;
 
     w->job_is_busy = false;
+    if (job->opens_segment)
+        w->awaits_name = job->lacks_name;
+    if (job->lacks_name) {
+        w->name_due_us = w->config.env->ops->now_us(w->config.env) + WAL__RETRY_US;
+        wal__start_jobs(w);
+        return;
+    }
     list_remove(&job->link);
     if (job->status != DKV_OK) {
         wal__fail(w, job->what, job->status);
@@ -432,9 +439,11 @@ static bool has_config(const struct wal__job *job)
     return false;
 }
 
-/* False when it has to wait for a spare segment. */
+/* False when it has to wait for a spare segment, or for space for its name. */
 bool wal__prepare_job(struct wal *w, struct wal__job *job)
 {
+    if (job->lacks_name)
+        return w->name_due_us == 0;
     /* Both replace the base file, and the reset's is the newer one. */
     if (job->is_reset && w->compaction != NULL)
         return false;

@@ -233,6 +233,8 @@ static int mem_open(struct fs *fs, const char *path, unsigned flags, struct fs_f
             return DKV_EINVAL;
         if (!fs_mem__has_folder(&m->now, path))
             return DKV_ENOENT;
+        if (m->refuses_names)
+            return DKV_ENOSPC;
         inode = fs_mem__new_inode(m, false);
         fs_mem__set_name(&m->now, path, inode);
         add_name_op(m, OP_ADD, inode, path, "");
@@ -412,6 +414,8 @@ static int mem_rename(struct fs *fs, const char *from, const char *to)
         return status;
     if (fs_mem__find(&m->now, from) == NULL || !fs_mem__has_folder(&m->now, to))
         return DKV_ENOENT;
+    if (m->refuses_names)
+        return DKV_ENOSPC;
     add_name_op(m, OP_RENAME, NULL, from, to);
     fs_mem__apply_name(&m->now, &m->ops[m->ops_count - 1]);
     return DKV_OK;
@@ -429,6 +433,8 @@ static int mem_link(struct fs *fs, const char *from, const char *to)
         return DKV_ENOENT;
     if (fs_mem__find(&m->now, to) != NULL)
         return DKV_EINVAL;
+    if (m->refuses_names)
+        return DKV_ENOSPC;
     add_name_op(m, OP_ADD, name->inode, to, "");
     fs_mem__apply_name(&m->now, &m->ops[m->ops_count - 1]);
     return DKV_OK;

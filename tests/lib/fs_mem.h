@@ -63,6 +63,8 @@ void fs_mem_make_unreadable(struct fs *fs, const char *path, uint64_t offset, ui
 void fs_mem_rot(struct fs *fs, const char *path, size_t offset, uint8_t bits);
 /* Growing files beyond this many bytes in all gives DKV_ENOSPC. */
 void fs_mem_set_capacity(struct fs *fs, uint64_t bytes);
+/* Creations, renames and links give DKV_ENOSPC, as when a directory needs a block on a full disk. */
+void fs_mem_refuse_names(struct fs *fs, bool refuses);
 uint64_t fs_mem_used(const struct fs *fs); /* by all files */
 /* Reads what a power cut would leave at least.  False: the name or the length is not synced. */
 bool fs_mem_read_synced(const struct fs *fs, const char *path, size_t offset, void *to, size_t len);

@@ -137,6 +137,7 @@ struct fs_mem *fs_mem__copy_disk(const struct fs_mem *m)
     struct fs_mem *to = mem_of(fs_mem_new());
 
     to->capacity = m->capacity;
+    to->refuses_names = m->refuses_names;
     for (size_t i = 0; i < m->inodes_count; i++) {
         struct inode *inode = fs_mem__new_inode(to, m->inodes[i]->is_dir);
 
@@ -219,6 +220,11 @@ void fs_mem_power_off_at(struct fs *fs, uint64_t nth)
 bool fs_mem_is_off(const struct fs *fs)
 {
     return mem_of(fs)->off_at != 0 && mem_of(fs)->done >= mem_of(fs)->off_at;
+}
+
+void fs_mem_refuse_names(struct fs *fs, bool refuses)
+{
+    mem_of(fs)->refuses_names = refuses;
 }
 
 void fs_mem_set_capacity(struct fs *fs, uint64_t bytes)

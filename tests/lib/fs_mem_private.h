@@ -54,6 +54,7 @@ struct fs_mem {
     size_t ops_count, ops_cap;
     uint64_t syncs;
     uint64_t done, fail_at, off_at, capacity, bytes_read;
+    bool refuses_names;
     unsigned opens;
     int fail_status;
     fs_mem_watch_fn *watch;

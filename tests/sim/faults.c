@@ -17,6 +17,7 @@ static void fill_disk(const struct world *w, struct node *n, const struct plan_i
     n->host->may_stop = true; /* where there is no room to start */
     until(w, &n->full_until_us, item->for_us);
     fs_mem_set_capacity(n->host->fs, fs_mem_used(n->host->fs) + item->amount);
+    fs_mem_refuse_names(n->host->fs, item->amount % 2 == 1);
 }
 
 static void to_disk(struct world *w, struct node *n, const struct plan_item *item)

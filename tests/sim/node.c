@@ -367,8 +367,10 @@ static void begin_anew(struct node *n)
 
 static void set_capacity(struct node *n)
 {
-    if (n->world->now_us >= n->full_until_us)
-        fs_mem_set_capacity(n->host->fs, 1u << 30);
+    if (n->world->now_us < n->full_until_us)
+        return;
+    fs_mem_set_capacity(n->host->fs, 1u << 30);
+    fs_mem_refuse_names(n->host->fs, false);
 }
 
 void node_look(struct node *n)
