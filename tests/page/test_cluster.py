@@ -1,6 +1,7 @@
 """Overview, slow log, backups and members, also while nodes fail."""
 import contextlib
 import glob
+import os
 import shutil
 import threading
 
@@ -189,9 +190,30 @@ def test_a_page_stays_with_its_cluster(browser, _):
             rebuilt.nodes[0].stop()
             rebuilt.nodes[0].port = node.port
             rebuilt.start()
+            browser.expect("#banner", "leads to another one of that name")
             browser.click("#save")
-            wait_for(lambda: rebuilt.nodes[0].get("meant-for-prod") == b"")
+            browser.expect("#edit-error", "leads to another one of that name")
+            equal(rebuilt.nodes[0].get("meant-for-prod"), None)
             browser.reset()
+    return UNREACHABLE
+
+
+def test_a_stale_backup_needs_a_confirmation(browser, cluster):
+    def stale_files():
+        return glob.glob(browser.downloads + "/*-stale.backup")
+
+    node, *others = cluster.nodes
+    browser.open(node, "backups")
+    for other in others:
+        other.kill()
+    wait_for(lambda: browser.script("return import('./lib/monitor.js').then(m => m.isLeaderless())"))
+    browser.click("#backup-download")
+    browser.expect("#dialog", "may lack writes")
+    browser.click("#dialog-cancel")
+    equal(browser.texts("#backup-status *"), [])
+    browser.click("#backup-download")
+    browser.complete("Download a stale backup?")
+    os.remove(*wait_for(stale_files, "the download"))
     return UNREACHABLE
 
 

@@ -180,10 +180,15 @@ def test_a_prefix_is_deleted_after_a_count(browser, cluster):
     browser.expect("#dialog", "brings them back")
     browser.click("#dialog-cancel")
     equal(node.get("old/1"), b"x")
+    for batch in range(9):
+        node.ask_settled("POST", "/txn", json.dumps(
+            {"then": [{"put": {"key": f"old/many/{batch}-{i}", "value": ""}} for i in range(111)]}))
     browser.click("#delete-prefix")
-    browser.confirm("Delete 3 keys?")
-    browser.expect("#toast", "Deleted 3 keys")
-    equal(node.ask_settled("GET", "/kv/?prefix=old&keys=1").json()["keys"], ["older"])
+    browser.expect("#dialog", "002 keys?")
+    node.put("old/uncounted", "x")
+    browser.complete("002 keys?")
+    browser.expect("#toast", "002 keys")
+    equal(node.ask_settled("GET", "/kv/?prefix=old&keys=1").json()["keys"], ["old/uncounted", "older"])
 
 
 def test_a_prefix_that_is_too_large_to_undo_says_so(browser, _):

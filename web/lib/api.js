@@ -72,20 +72,29 @@ function problemOf(status, body) {
 /** @param {ApiOptions} options */
 const isWrite = ({ method, isRead }) => method !== undefined && !isRead;
 
-/** The name that the page began with, and the one that its address has given last. */
-const cluster = { first: '', last: '', checkedAt: 0 };
+/** The cluster that the page began with, and the one that its address has given last. */
+const cluster = {
+  first: { name: '', identity: '' }, last: { name: '', identity: '' }, checkedAt: 0,
+};
 
+// Most clusters have the default name, so only their identities tell them apart.
 function requireFirstCluster() {
-  if (cluster.last === cluster.first) return;
-  throw new ApiError(`This page began with the cluster “${cluster.first}”, but its address now ` +
-    `leads to “${cluster.last}”. Reload it to work there.`, 'wrong_cluster', 0);
+  const { first, last } = cluster;
+  if (last.name === first.name && last.identity === first.identity) return;
+  const other = last.name === first.name ? 'another one of that name' : `“${last.name}”`;
+  throw new ApiError(`This page began with the cluster “${first.name}”, but its address now ` +
+    `leads to ${other}. Reload it to work there.`, 'wrong_cluster', 0);
 }
 
 /** @param {ApiOptions} [options] @returns {Promise<NodeStatus>} */
 async function node(options) {
   const status = await parse('node', options).finally(() => { cluster.checkedAt = Date.now(); });
-  cluster.last = status.cluster_name || cluster.last;
-  cluster.first = cluster.first || cluster.last;
+  const { first, last } = cluster;
+  // A node has no identity until it has joined its cluster.
+  last.name = status.cluster_name || last.name;
+  last.identity = status.identity || last.identity;
+  first.name = first.name || last.name;
+  first.identity = first.identity || last.identity;
   requireFirstCluster();
   return status;
 }

@@ -4,6 +4,9 @@ import { bytesOf, encode, keyOf, toBytes, toKey } from './bytes.js';
 import { consistency } from './monitor.js';
 
 const EMPTY_PAGES_MAX = 20;
+const PAGE_KEYS_MAX = 1000;
+// Every cluster takes so many operations in a transaction.
+const TXN_OPS_MAX = 128;
 
 /** @param {any} item @returns {Entry} */
 function entryOf(item) {
@@ -86,9 +89,49 @@ export const count = async prefix =>
 export const checkUndo = prefix =>
   api.json('kv/', { query: { prefix, count: 1, undo: 1 }, timeoutMs: 600000 }).catch(() => ({}));
 
-/** @param {Key} prefix @returns {Promise<number>} how many keys were deleted */
-export const removePrefix = async prefix =>
-  (await api.json('kv/', { method: 'DELETE', query: { prefix }, timeoutMs: 600000 })).deleted;
+/** @param {Key} prefix @returns {Promise<Key[]>} all keys that begin with it */
+export async function keysBelow(prefix) {
+  const keys = [];
+  let after;
+  do {
+    /** @type {any} */
+    const page = await api.json('kv/', { query: {
+      prefix, limit: PAGE_KEYS_MAX, keys: 1, after_b64: after && btoa(after),
+      consistency: consistency(),
+    } });
+    keys.push(...page.keys.map(keyOf));
+    after = bytesOf(page, 'next');
+  } while (after);
+  return keys;
+}
+
+/** @param {Key[]} keys @returns {Promise<number>} how many of them existed */
+async function removeBatch(keys) {
+  const body = { then: keys.map(key => ({ delete: { key_b64: btoa(key) } })) };
+  try {
+    const { results } = await api.json('txn', { method: 'POST', body });
+    return results ? results.filter((/** @type {any} */ r) => r.deleted).length : keys.length;
+  } catch (error) {
+    if (api.codeOf(error) !== 'too_many_changes' || keys.length === 1) throw error;
+    const half = keys.length >> 1;
+    return await removeBatch(keys.slice(0, half)) + await removeBatch(keys.slice(half));
+  }
+}
+
+/**
+ * Deletes by name, because a delete by prefix would include keys that nobody has counted.
+ * @param {Key[]} keys @returns {Promise<number>} how many were deleted
+ */
+export async function removeKeys(keys) {
+  let deleted = 0;
+  for (let at = 0; at < keys.length; at += TXN_OPS_MAX) {
+    deleted += await removeBatch(keys.slice(at, at + TXN_OPS_MAX)).catch(error => {
+      if (deleted > 0) error.message += ` At least ${deleted} of the keys are deleted already.`;
+      throw error;
+    });
+  }
+  return deleted;
+}
 
 /** @param {Key} key which needs only the right to list */
 export async function exists(key) {

@@ -70,27 +70,36 @@ function receive({ body }, progress, alternative) {
   });
 }
 
-/** @param {Progress} progress @param {AbortSignal} signal */
-async function download(progress, signal) {
+/** @param {boolean} isStale @param {Progress} progress @param {AbortSignal} signal */
+async function download(isStale, progress, signal) {
   const { node } = monitor;
-  const isStale = isLeaderless();
   const response =
     await api.open('snapshot', { signal, query: { consistency: isStale ? 'stale' : undefined } });
   const blob = await receive(response, progress, 'use “dkvctl snapshot save”');
   const { headers } = response;
   const revision = Number(headers.get('Dkv-Revision'));
   const time = new Date().toISOString().replace(/[-:]|\.\d+/g, '');
-  const name = `${node ? node.cluster_name : 'dkv'}-${time}-r${revision}.backup`;
+  const name = `${node ? node.cluster_name : 'dkv'}-${time}-r${revision}` +
+    `${isStale ? '-stale' : ''}.backup`;
   saveFile(blob, name);
-  return notice(isStale ? 'warn' : 'good', 'Downloaded ', h('code', {}, name),
+  return notice('good', 'Downloaded ', h('code', {}, name),
     `: ${plural(Number(headers.get('Dkv-Keys')), 'key')} at revision `, revisionText(revision),
-    `, ${size(blob.size)}.`, isStale && ' There is no leader, so it may lack the newest writes.');
+    `, ${size(blob.size)}.`);
 }
+
+const askForStale = () => ask({
+  title: 'Download a stale backup?', confirm: 'Download stale backup', isDangerous: true,
+  body: [h('p', {}, 'This node has no leader, so its data may lack writes that the cluster has ',
+    'acknowledged. For a complete backup, wait for a leader, or use another member.')],
+});
 
 function downloadCard() {
   const status = h('div', { id: 'backup-status' });
-  const start = button('Download backup', () => run(start, status, download),
-    { id: 'backup-download', class: 'primary' });
+  const start = button('Download backup', async () => {
+    const isStale = isLeaderless();
+    if (!isStale || await askForStale())
+      run(start, status, (progress, signal) => download(isStale, progress, signal));
+  }, { id: 'backup-download', class: 'primary' });
   return h('section', { class: 'card padded' }, h('h2', {}, 'Download'),
     h('p', {}, 'Writes go on meanwhile. The file is not encrypted, and holds every value and the ',
       'hashes of the tokens. ', h('code', {}, 'dkvctl snapshot verify'), ' checks it.'),

@@ -188,14 +188,14 @@ async function undoNote(prefix) {
     ` brings them back${leased ? `, except ${plural(leased, 'key')} on a lease` : ''}.`);
 }
 
-/** @param {Key} prefix @param {number} count @param {HTMLElement} note */
-function deletePrefix(prefix, count, note) {
+/** @param {Key} prefix @param {Key[]} keys @param {HTMLElement} note */
+function deletePrefix(prefix, keys, note) {
+  const label = `Delete ${plural(keys.length, 'key')}`;
   return ask({
-    title: `Delete ${plural(count, 'key')}?`, confirm: `Delete ${plural(count, 'key')}`,
-    isDangerous: true,
-    body: [h('p', {}, 'Every key that begins with ', keyText(prefix), ' will be deleted, also ',
-      'those written since this count.'), note],
-    action: async () => toast(`Deleted ${plural(await store.removePrefix(prefix), 'key')}.`),
+    title: `${label}?`, confirm: label, isDangerous: true,
+    body: [h('p', {}, 'The keys that begin with ', keyText(prefix), ' will be deleted, except ',
+      'those created since this count.'), note],
+    action: async () => toast(`Deleted ${plural(await store.removeKeys(keys), 'key')}.`),
   });
 }
 
@@ -227,10 +227,11 @@ export function folderPanel(prefix, signal) {
     isBusy = true;
     try {
       fill(result, h('p', {}, 'Counting…'));
-      const found = await store.count(prefix);
+      const keys = thenDelete ? await store.keysBelow(prefix) : [];
+      const found = thenDelete ? keys.length : await store.count(prefix);
       const note = thenDelete && found > 0 && await undoNote(prefix);
       fill(result, facts([[`Keys at ${clock(Date.now())}`, exact(found)]]));
-      if (note && result.isConnected && await deletePrefix(prefix, found, note))
+      if (note && result.isConnected && await deletePrefix(prefix, keys, note))
         location.hash = folderLink(parentOf(prefix.slice(0, -1)));
     } catch (error) {
       fill(result, failure(error));
