@@ -81,7 +81,13 @@ interface Watcher {
   /** Changes may have been missed, so read again. */
   onReset(): void;
   onChanges(changes: Change[]): void;
-  onState?(state: 'live' | 'busy' | 'broken'): void;
+  onState?(state: 'live' | 'busy' | 'crowded' | 'broken'): void;
+}
+
+/** The right to keep a connection open for a watch. */
+interface WatchSlot {
+  isHeld(): boolean;
+  whenLost(f: () => void, until: AbortSignal): void;
 }
 
 interface Folder {

@@ -259,6 +259,32 @@ def test_a_conflict_keeps_the_lease_or_asks(browser, cluster):
     return "/leases/.* status of 404"
 
 
+def test_six_windows_follow_their_keys(browser, cluster):
+    node, driver = cluster.nodes[0], browser.driver
+    windows = []
+    try:
+        for i in range(6):
+            if windows:
+                driver.switch_to.new_window("window")
+            windows.append(driver.current_window_handle)
+            node.put(f"windows/{i}", "first")
+            browser.open_key(node, f"windows/{i}")
+            browser.expect("#value", "first")
+        for i in range(6):
+            node.put(f"windows/{i}", "second")
+        node.put("windows/new", "")
+        for window in windows:
+            driver.switch_to.window(window)
+            browser.expect("#value", "second")
+            browser.expect('[id="key:windows/new"]')
+    finally:
+        for window in windows[1:]:
+            driver.switch_to.window(window)
+            driver.close()
+        driver.switch_to.window(windows[0])
+    browser.expect("#live", "Live")
+
+
 def test_a_key_is_polled_while_its_watch_fails(browser, cluster):
     node = cluster.nodes[0]
     node.put("polled", "first")

@@ -3,6 +3,7 @@ import * as api from './api.js';
 import { keyOf } from './bytes.js';
 import { isLeaderless } from './monitor.js';
 import { every, pause } from './poll.js';
+import { requestSlot } from './watch_slots.js';
 
 // The node sends a line at least every 5 s.
 const SILENCE_MS = 12000;
@@ -12,12 +13,13 @@ const FLOOD = 2000;
 /**
  * Reads the lines of a stream until it ends, or `onLine` returns false.
  * @param {ApiOptions['query']} query @param {AbortSignal} signal
- * @param {(line: any) => boolean} onLine
+ * @param {WatchSlot} slot @param {(line: any) => boolean} onLine
  */
-async function stream(query, signal, onLine) {
+async function stream(query, signal, slot, onLine) {
   const control = new AbortController();
   const abort = () => control.abort();
   let timer = setTimeout(abort, SILENCE_MS);
+  slot.whenLost(abort, control.signal);
   signal.addEventListener('abort', abort);
   document.addEventListener('visibilitychange', abort);
   try {
@@ -48,6 +50,7 @@ export function watch(range, signal, { onReset, onChanges, onState = () => {} })
   /** @type {number | undefined} */
   let since;
   let [second, seen] = [0, 0];
+  const slot = requestSlot(signal);
 
   /** @param {any} line */
   function onLine(line) {
@@ -65,13 +68,14 @@ export function watch(range, signal, { onReset, onChanges, onState = () => {} })
 
   every(1000, signal, async () => {
     seen = 0;
-    const error = isLeaderless() ||
-      await stream({ ...range, keys: 1, since }, signal, onLine).catch(e => e);
+    const error = isLeaderless() || !slot.isHeld() ||
+      await stream({ ...range, keys: 1, since }, signal, slot, onLine).catch(e => e);
     if (signal.aborted) return;
-    if (seen > FLOOD || ['compacted', 'future_revision'].includes(api.codeOf(error)))
+    const state = seen > FLOOD ? 'busy' : slot.isHeld() ? 'broken' : 'crowded';
+    if (state !== 'broken' || ['compacted', 'future_revision'].includes(api.codeOf(error)))
       since = undefined;
-    onState(seen > FLOOD ? 'busy' : 'broken');
-    if (seen > FLOOD) {
+    onState(state);
+    if (state !== 'broken') {
       onReset();
       await pause(2000, signal);
     }

@@ -9,6 +9,7 @@ import { folderLink, keyLink } from './links.js';
 const STATES = {
   live: ['Live', 'good'],
   busy: ['Many changes: refreshed every few seconds', 'info'],
+  crowded: ['Many windows: refreshed every few seconds', 'info'],
   broken: ['Not live: reconnecting', 'warn'],
 };
 const INDENT_MAX = 12;
