@@ -71,6 +71,14 @@ def test_the_order_holds_across_nodes_with_rights_on_one_longest_key():
         hand_over_in_order(node, fence, waiters, key)
 
 
+def test_a_refusal_advises_the_rule_that_takes_the_lock():
+    with Cluster(1, conf=CONF, tokens=True) as cluster:
+        node = cluster.leader()
+        token = dkvctl.run([node], "token", "create", "app", "allow write app/", token=cluster.token).stdout.strip()
+        refusal = node.ask_settled("POST", "/lock/report?ttl=1h", token=token)
+        assert '"allow write report"' in refusal.json()["detail"], refusal.body
+
+
 def test_a_waiter_whose_token_expires_makes_way():
     with Cluster(1, conf=CONF, tokens=True) as cluster:
         node = cluster.leader()
