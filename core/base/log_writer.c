@@ -86,23 +86,42 @@ static bool wait_writable(struct log_writer *w, int fd)
     return false;
 }
 
-/* False if some of it is lost; nothing here may fail louder, because that would be logged. */
-static bool write_all(struct log_writer *w, int fd, const char *bytes, size_t len)
+/* A full disk takes the start of a line, and the next line would continue it. */
+static void remove_stump(int fd, size_t len)
 {
-    while (len > 0) {
-        ssize_t n;
+    off_t end = lseek(fd, 0, SEEK_CUR);
+    struct stat st;
 
-        if (!wait_writable(w, fd))
-            return false;
-        n = write(fd, bytes, part_len(w, bytes, len));
+    if (fstat(fd, &st) == 0 && st.st_size == end && ftruncate(fd, end - (off_t)len) == 0)
+        (void)lseek(fd, 0, SEEK_END);
+}
+
+/* Returns the bytes of the whole lines among the first `len`, and takes the others back. */
+static size_t keep_whole_lines(const struct log_writer *w, int fd, const char *bytes, size_t len)
+{
+    const char *newline = memrchr(bytes, '\n', len);
+    size_t whole = newline == NULL ? 0 : (size_t)(newline - bytes) + 1;
+
+    if (w->is_file && whole < len)
+        remove_stump(fd, len - whole);
+    return whole;
+}
+
+/* Returns how much is written; nothing here may fail louder, because that would be logged. */
+static size_t write_lines(struct log_writer *w, int fd, const char *bytes, size_t len)
+{
+    size_t done = 0;
+
+    while (done < len && wait_writable(w, fd)) {
+        ssize_t n = write(fd, bytes + done, part_len(w, bytes + done, len - done));
+
         if (n < 0 && (errno == EINTR || (errno == EAGAIN && !w->is_file)))
             continue;
         if (n < 0)
-            return false;
-        bytes += n;
-        len -= (size_t)n;
+            break;
+        done += (size_t)n;
     }
-    return true;
+    return done == len ? len : keep_whole_lines(w, fd, bytes, done);
 }
 
 static void ring_copy_in(struct ring *ring, size_t size, const char *bytes, size_t len)
@@ -181,17 +200,17 @@ static void write_batch(struct log_writer *w, enum log_ring which, char *batch)
     size_t len = ring_take(ring, w->ring_bytes, batch), total = len;
     unsigned long long untold = take_untold(ring);
     int fd = w->fd;
-    bool is_written;
+    size_t written;
 
     pthread_mutex_unlock(&w->lock);
     if (untold > 0)
         total += w->dropped_line(batch + len, LOG_LINE_MAX, which, untold);
-    is_written = write_all(w, fd, batch, total);
+    written = write_lines(w, fd, batch, total);
     pthread_mutex_lock(&w->lock);
-    if (!is_written) {
+    if (written < total)
         ring->dropped_told -= untold;
-        ring->dropped += count_lines(batch, len);
-    }
+    if (written < len)
+        ring->dropped += count_lines(batch + written, len - written);
     ring->written_seq += len;
     pthread_cond_broadcast(&w->progress);
 }

@@ -5,9 +5,11 @@
 #include <cmocka.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "base/log.h"
@@ -270,6 +272,31 @@ static void a_file_is_opened_again_after_rotation(void **state)
     rmdir(dir);
 }
 
+static void a_line_that_does_not_fit_leaves_no_stump(void **state)
+{
+    char dir[] = "test_log.XXXXXX", path[64], *text;
+    struct rlimit before, small;
+
+    (void)state;
+    assert_non_null(mkdtemp(dir));
+    (void)snprintf(path, sizeof(path), "%s/log", dir);
+    start((struct log_config){.level = LOG_INFO, .path = path});
+    assert_int_equal(getrlimit(RLIMIT_FSIZE, &before), 0);
+    small = (struct rlimit){.rlim_cur = 10, .rlim_max = before.rlim_max};
+    assert_true(signal(SIGXFSZ, SIG_IGN) != SIG_ERR && setrlimit(RLIMIT_FSIZE, &small) == 0);
+    log_info("t", "e", "cut", LOG_END);
+    (void)log_flush(FLUSH_MS);
+    assert_int_equal(setrlimit(RLIMIT_FSIZE, &before), 0);
+    log_info("t", "e", "whole", LOG_END);
+    log_stop(FLUSH_MS);
+    text = read_file(path);
+    assert_int_equal(count_text(text, "{"), count_text(text, "}\n"));
+    assert_true(strstr(text, "whole") != NULL && strstr(text, "log.dropped") != NULL);
+    free(text);
+    unlink(path);
+    rmdir(dir);
+}
+
 static void a_log_file_that_cannot_be_opened_is_an_error(void **state)
 {
     struct log_config config = {.path = "no/such/dir/log"};
@@ -332,6 +359,7 @@ int main(void)
         cmocka_unit_test(stopping_with_a_blocked_reader_ends_in_time),
         cmocka_unit_test(the_number_of_lines_is_limited_too),
         cmocka_unit_test(a_file_is_opened_again_after_rotation),
+        cmocka_unit_test(a_line_that_does_not_fit_leaves_no_stump),
         cmocka_unit_test(a_log_file_that_cannot_be_opened_is_an_error),
         cmocka_unit_test(many_threads_may_log_at_once),
     };
