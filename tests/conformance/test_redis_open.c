@@ -319,6 +319,9 @@ static void settings_that_lose_content(void **state)
     expect_refusal(f, DKV_EINVAL, "CONFIG SET client-query-buffer-limit");
     expect_refusal(f, DKV_EINVAL, "or more, and set it in redis.conf");
     server_say(f, "CONFIG SET client-query-buffer-limit 1073741824");
+    server_say(f, "CONFIG SET client-output-buffer-limit %s", "normal 1mb 0 0");
+    expect_refusal(f, DKV_EINVAL, "CONFIG SET client-output-buffer-limit");
+    server_say(f, "CONFIG SET client-output-buffer-limit %s", "normal 0 0 0");
     server_say(f, "REPLICAOF 127.0.0.1 1");
     expect_refusal(f, DKV_EUNAVAIL, "REPLICAOF NO ONE");
     server_say(f, "REPLICAOF NO ONE");

@@ -77,7 +77,8 @@ static uint64_t page_bytes(const struct scan_call *call)
 {
     uint64_t share = call->store->stats.limit_bytes / PAGE_MEMORY_SHARE;
 
-    if (call->emitted == 0 || (share != 0 && share < FIRST_PAGE_BYTES))
+    if (call->emitted == 0 || call->store->needs_short_replies ||
+        (share != 0 && share < FIRST_PAGE_BYTES))
         return FIRST_PAGE_BYTES;
     return share != 0 && share < PAGE_BYTES ? share : PAGE_BYTES;
 }

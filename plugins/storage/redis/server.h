@@ -11,6 +11,7 @@ struct info_value {
     char text[64];
 };
 struct info_value info_get(const char *info, const char *name);
+uint64_t info_number(const char *info, const char *name); /* 0 if it is absent */
 
 /* Whether the maxmemory-policy in this reply to INFO can evict keys that have no expiry. */
 bool info_evicts_content(const char *info);

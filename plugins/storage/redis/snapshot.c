@@ -11,7 +11,12 @@
 #include "link.h"
 #include "session.h"
 
-enum { PAGE_KEYS = 500, PAGE_BYTES_MIN = 4 << 10, PAGE_BYTES_MAX = 4 << 20 };
+enum {
+    PAGE_KEYS = 500,
+    PAGE_BYTES_MIN = 4 << 10,
+    PAGE_BYTES_MAX = 4 << 20,
+    SHORT_PAGE_BYTES = 1 << 20
+};
 
 struct redis_snapshot {
     struct dkv_snapshot base;
@@ -172,6 +177,7 @@ static redisReply *ask_for_page(struct redis_snapshot *snapshot, size_t bytes)
 {
     struct redis_store *store = store_of(snapshot->base.store);
     struct wire *wire = &snapshot->session.output;
+    size_t most = store->needs_short_replies ? SHORT_PAGE_BYTES : PAGE_BYTES_MAX;
 
     script_begin(wire, snapshot->is_unknown ? NULL : &store->scripts, SCRIPT_PAGE,
                  (struct script_keys){store->keys, 4}, 5);
@@ -179,9 +185,7 @@ static redisReply *ask_for_page(struct redis_snapshot *snapshot, size_t bytes)
              snapshot->from_len == 0 ? 1 : snapshot->from_len);
     wire_add_text(wire, "+");
     wire_add_number(wire, PAGE_KEYS);
-    wire_add_number(wire, bytes < PAGE_BYTES_MIN   ? PAGE_BYTES_MIN
-                          : bytes > PAGE_BYTES_MAX ? PAGE_BYTES_MAX
-                                                   : bytes);
+    wire_add_number(wire, bytes < PAGE_BYTES_MIN ? PAGE_BYTES_MIN : bytes > most ? most : bytes);
     wire_add(wire, snapshot->meta.text, snapshot->meta.len);
     return session_ask(&snapshot->session);
 }

@@ -64,9 +64,11 @@ ssize_t stream_closed(struct stream *stream, int error)
     /* A TLS port and a proxy without a backend look the same, so this is no permanent fault. */
     else if (!stream->has_received && stream->ssl == NULL)
         stream->fault = fault_make(FAULT_TRANSIENT, "it ends connections without a reply; if it "
-                                                    "requires TLS, write rediss:// in \"server\"");
+                                                    "requires TLS, write rediss:// in \"server\"; "
+                                                    "else check its client-output-buffer-limit");
     else
-        stream->fault = fault_make(FAULT_TRANSIENT, "it ends connections");
+        stream->fault = fault_make(FAULT_TRANSIENT,
+                                   "it ends connections; check its client-output-buffer-limit");
     return STREAM_CLOSED;
 }
 

@@ -41,11 +41,6 @@ static void judge_policy(struct watch *watch, const char *info)
     watch->may_evict = may_evict;
 }
 
-static uint64_t info_number(const char *info, const char *name)
-{
-    return strtoull(info_get(info, name).text, NULL, 10);
-}
-
 static void judge_memory(struct redis_store *store, const char *info)
 {
     uint64_t limit = info_number(info, "maxmemory"), used = info_number(info, "used_memory");

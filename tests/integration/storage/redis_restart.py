@@ -1,10 +1,13 @@
-"""A node that restarts for its storage does not wait for the writes that need that restart."""
-# needs: redis-server plugin:redis
+"""A node beside a Redis that restarts, writes no files, or limits its replies."""
+# needs: redis-server redis-cli plugin:redis
 import contextlib
 import http.client
 import json
 import os
+import re
+import subprocess
 import tempfile
+from pathlib import Path
 
 from mixed_cluster import log_of, redis
 from nodes import PATIENCE_S, Cluster, Tap, equal, tests_of, wait_for
@@ -41,6 +44,45 @@ def test_redis_comes_back_empty_while_a_write_waits():
 
 def test_redis_comes_at_last_while_a_write_waits():
     outlast_an_empty_redis(True)
+
+
+@contextlib.contextmanager
+def node_on_redis(*options):
+    with tempfile.TemporaryDirectory() as folder, redis(folder + "/socket", *options):
+        def cli(*words):
+            return subprocess.check_output(["redis-cli", "-s", folder + "/socket", *words], text=True)
+        with Cluster(1, "redis", f'[storage "redis"]\nserver = {folder}/socket') as cluster:
+            yield cluster.nodes[0], cli, Path(folder, "dump.rdb")
+
+
+def purge(node):
+    node.ask_settled("POST", "/purge")
+    wait_for(lambda: node.ask("GET", "/purge").json().get("done"), "the purge")
+
+
+def test_a_purge_rewrites_a_dump_exactly_if_there_is_one():
+    with node_on_redis("--repl-diskless-sync", "yes", "--repl-diskless-sync-delay", "0") as (node, cli, dump):
+        node.put("password", "leaked")
+        cli("--rdb", dump.with_name("copy"))
+        purge(node)
+        assert not dump.exists()
+        wait_for(lambda: "uptime_in_seconds:0" not in cli("INFO", "server"))
+        cli("SAVE")
+        cli("CONFIG", "RESETSTAT")
+        assert b"leaked" in dump.read_bytes()
+        node.put("password", "new")
+        purge(node)
+        assert b"leaked" not in dump.read_bytes()
+
+
+def test_large_values_pass_an_output_limit_of_8_mb():
+    with node_on_redis("--client-output-buffer-limit", "normal", "8000000", "0", "0") as (node, cli, _):
+        for i in range(8):
+            node.put(f"large/{i}", os.urandom(2_000_000))
+        equal(len(node.ask_settled("GET", "/kv/?prefix=large/&keys=1").json()["keys"]), 8)
+        assert len(node.ask_settled("GET", "/snapshot").body) > 16_000_000
+        equal(node.ask_settled("DELETE", "/kv/?prefix=large/").json()["deleted"], 8)
+        assert not re.search("output_buffer_limit_disconnections:[1-9]", cli("INFO", "stats"))
 
 
 tap = Tap()
