@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/limits.h"
+#include "cli/pod/archive_keys.h"
 #include "cli/pod/endpoints.h"
 
 enum { USUAL_REPLICAS = 3 };
@@ -72,11 +73,18 @@ pid_t daemon_start(const struct pod *pod, int replicas, bool may_bootstrap)
     struct path host = endpoints_host(pod, pod->ordinal);
     struct path http = path_format("--set=http.advertise=%s:8500", host.text);
     struct path etcd = path_format("--set=etcd.advertise=%s:2379", host.text);
-    const char *bootstrap = may_bootstrap ? NULL : "--set=cluster.bootstrap=no";
+    struct path kept = archive_keys_update();
+    struct path keys = path_format("--set=archive.key_file=%s", kept.text);
     char *peers = list_peers(pod, replicas);
-    pid_t pid =
-        daemon_spawn((const char *[]){"dkvd", peers, http.text, etcd.text, bootstrap, NULL});
+    const char *argv[] = {"dkvd", peers, http.text, etcd.text, NULL, NULL, NULL};
+    size_t count = 4;
+    pid_t pid;
 
+    if (!may_bootstrap)
+        argv[count++] = "--set=cluster.bootstrap=no";
+    if (kept.text[0] != '\0')
+        argv[count] = keys.text;
+    pid = daemon_spawn(argv);
     free(peers);
     return pid;
 }

@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "cli/init/kubernetes.h"
 #include "cli/pod/api.h"
+#include "cli/pod/archive_keys.h"
 #include "cli/pod/daemon.h"
 #include "cli/pod/endpoints.h"
 #include "cli/pod/members.h"
@@ -58,6 +59,7 @@ static void await_signal(struct supervisor *s, int seconds)
 {
     int number = sigtimedwait(&s->signals, NULL, &(struct timespec){.tv_sec = seconds});
 
+    (void)archive_keys_update();
     if (number == SIGTERM || number == SIGINT)
         s->is_stopping = true;
     else if (number == SIGHUP && s->child != 0)

@@ -59,9 +59,9 @@ static int check_first_archive_key(struct job *job)
         return search.status;
     buf_addf(&job->advice,
              "A new key could not read the archive. Put the old one back:\n"
-             "  kubectl -n %s exec %s -- cat /etc/dkv/archive/key >%s-archive.key &&\n"
-             "  kubectl -n %s create secret generic %s-archive --from-file=key=%s-archive.key\n",
-             space, search.found.text, name, space, name, name);
+             "  key=$(kubectl -n %s exec %s -- cat /etc/dkv/archive/key) && echo \"$key\" |\n"
+             "    kubectl -n %s create secret generic %s-archive --from-file=key=/dev/stdin\n",
+             space, search.found.text, space, name);
     return dkv_error_set(&job->err, DKV_EINVAL, "the Secret %s-archive is gone, but %s uses a key",
                          name, search.found.text);
 }

@@ -111,7 +111,8 @@ static int note_other_file(void *ctx, const char *name)
 {
     if (strcmp(name, "LOCK") != 0 && strcmp(name, "lost+found") != 0 && strcmp(name, "NODE") != 0 &&
         strcmp(name, "NODE.tmp") != 0 && strcmp(name, "FORMAT.tmp") != 0 &&
-        strcmp(name, DATADIR_SETUP_RECORD) != 0)
+        strcmp(name, DATADIR_SETUP_RECORD) != 0 &&
+        strncmp(name, DATADIR_ARCHIVE_KEYS, strlen(DATADIR_ARCHIVE_KEYS)) != 0)
         datadir_strays_add(ctx, name);
     return 0;
 }

@@ -18,6 +18,8 @@
 
 /* In a container, `dkvd --setup` writes this file before the first start. */
 #define DATADIR_SETUP_RECORD "SETUP"
+/* dkv-pod writes this one before the first start, and while the node runs. */
+#define DATADIR_ARCHIVE_KEYS "ARCHIVE_KEYS"
 
 #define DATADIR_NAME_MAX         64
 #define DATADIR_MEMBERS_TEXT_MAX MEMBERS_TEXT_MAX

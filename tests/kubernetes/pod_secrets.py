@@ -1,12 +1,14 @@
 """The chart's Job replaces no secret that a release depends on, and an unusable Secret is explained."""
-# needs: plugin:tls openssl namespace:mount
+# needs: plugin:tls openssl namespace:mount namespace:net
 import base64
 import json
 import os
+import re
+import signal
 import subprocess
 from pathlib import Path
 
-from nodes import WORK, Tap, equal, tests_of
+from nodes import SRCDIR, WORK, Tap, equal, tests_of, wait_for
 from pod_api import DKV_POD, environment, objects, self_sign, serve
 
 EARLIER, JUST_NOW, NOW = "2026-01-01T11:00:00Z", "2026-01-01T11:59:58Z", "2026-01-01T12:00:00Z"
@@ -79,6 +81,57 @@ def test_a_release_gets_only_its_first_archive_key():
     assert "created" in job("--archive", "dkv")
     begin({"pods/dkv-2": pod("Running", "tls", "archive")})
     assert "exec pods/dkv-2 -- cat" in job("--archive", "dkv", code=1)
+
+
+def test_the_notes_save_the_key_privately_and_replace_no_file():
+    def save(kubectl):
+        return subprocess.run(["bash", "-c", f"umask 022; kubectl() {{ {kubectl}; }}\n{command}"], cwd=WORK,
+                              capture_output=True).returncode
+
+    notes, saved = Path(SRCDIR, "contrib/helm/dkv/templates/NOTES.txt").read_text(), Path(WORK, "archive.key")
+    block, = (block for block in notes.split("\n\n") if "archiveSecret" in block)
+    command = re.sub("{{.*?}}", "kubectl", block.partition("{{- else")[0])
+    assert save("false") != 0 and not saved.exists()
+    equal(save("echo old | base64"), 0)
+    assert save("false") != 0 and save("echo new | base64") != 0
+    equal((saved.read_text(), saved.stat().st_mode & 0o777), ("old\n", 0o600))
+
+
+def test_an_outdated_secret_destroys_no_archive_key():
+    def apply(*keys):
+        (folder / "new").write_text("\n".join(keys))
+        (folder / "new").replace(folder / "key")
+
+    def await_keys(*keys):
+        pod.send_signal(signal.SIGCHLD)
+        wait_for(lambda: kept.exists() and kept.read_text().split() == list(keys), f"the keys {keys}")
+
+    def start():
+        """A script stands in for dkvd, and shows its flags."""
+        return subprocess.Popen([DKV_POD, "run"], stdout=subprocess.PIPE, text=True, env=environment(
+            DKV_NODE_NAME="dkv-0", DKV_NODE_DATA_DIR=str(folder), DKV_ARCHIVE_KEY_FILE=str(folder / "key"),
+            DKVCTL_CONFIG=str(folder / "dkvctl.conf"), PATH=f"{folder}:{os.environ['PATH']}"), start_new_session=True)
+
+    first, second, other = "a1" * 32, "b2" * 32, "c3" * 32
+    folder = Path(WORK, "pod")
+    kept = folder / "ARCHIVE_KEYS"
+    folder.mkdir()
+    (folder / "dkvd").write_text('#!/bin/sh\necho "$@"\nexec sleep infinity\n')
+    (folder / "dkvd").chmod(0o755)
+    begin({})
+    for secrets in ([([first], [first]), ([second, first], [second, first])],
+                    [([first], [second, first]), ([other, first], [other, first, second])]):
+        apply(*secrets[0][0])
+        pod = start()
+        try:
+            assert f"--set=archive.key_file={kept}" in pod.stdout.readline().split()
+            for applied, wanted in secrets:
+                apply(*applied)
+                await_keys(*wanted)
+        finally:
+            os.killpg(pod.pid, signal.SIGKILL)
+            pod.wait()
+    equal(kept.stat().st_mode & 0o777, 0o600)
 
 
 def test_a_renamed_subchart_starts_no_empty_cluster():
