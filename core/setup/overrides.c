@@ -1,4 +1,5 @@
 /* Finds the settings that keep a node from using its bundle's files. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/slice.h"
@@ -46,6 +47,21 @@ static void check_listener(const struct setup *s, struct conf *conf, const char 
                            BUNDLE_CERTIFICATE);
 }
 
+/* A secret of the operator's own is a choice, but a copy of a retired one undoes a rotation. */
+static bool check_secret(const struct setup *s, struct conf *conf, const char *key,
+                         const char *path, enum lineage_kind kind)
+{
+    char *text = bundle_read_text(path);
+    bool is_retired = secrets_is_retired(&s->bundle, kind, text);
+
+    free(text);
+    if (is_retired || !leads_to(s, path, secret_kinds[kind].file))
+        warn(s, conf_origin(conf, key), key, secret_kinds[kind].file);
+    if (is_retired)
+        fprintf(stderr, "dkvd: %s has a retired %s\n", path, secret_kinds[kind].name);
+    return !is_retired;
+}
+
 static bool check_conf(const struct setup *s, struct conf *conf)
 {
     const struct settings *settings = conf_settings(conf);
@@ -53,6 +69,7 @@ static bool check_conf(const struct setup *s, struct conf *conf)
     bool has_certificate = check_option(s, peer, "cert", BUNDLE_CERTIFICATE);
     bool has_ca = check_option(s, peer, "ca", BUNDLE_CA);
     bool has_crl = check_option(s, peer, "crl", BUNDLE_CRL);
+    bool has_token, has_key = true;
 
     if (conf_section_get(peer, "client_ca") != NULL)
         (void)check_option(s, peer, "client_ca", BUNDLE_CA);
@@ -60,12 +77,12 @@ static bool check_conf(const struct setup *s, struct conf *conf)
     if (settings->etcd.listen.count > 0 &&
         !text_is(settings->etcd.transport, settings->http.transport))
         check_listener(s, conf, settings->etcd.transport);
-    if (!leads_to(s, settings->access.token_file, BUNDLE_TOKEN))
-        warn(s, conf_origin(conf, "access.token_file"), "access.token_file", BUNDLE_TOKEN);
-    if (settings->archive.is_on && s->bundle.files[BUNDLE_ARCHIVE_KEY] != NULL &&
-        !leads_to(s, settings->archive.key_file, BUNDLE_ARCHIVE_KEY))
-        warn(s, conf_origin(conf, "archive.key_file"), "archive.key_file", BUNDLE_ARCHIVE_KEY);
-    return has_certificate && has_ca && has_crl;
+    has_token =
+        check_secret(s, conf, "access.token_file", settings->access.token_file, LINEAGE_TOKEN);
+    if (settings->archive.is_on && s->bundle.files[BUNDLE_ARCHIVE_KEY] != NULL)
+        has_key =
+            check_secret(s, conf, "archive.key_file", settings->archive.key_file, LINEAGE_KEY);
+    return has_certificate && has_ca && has_crl && has_token && has_key;
 }
 
 int setup__check_overrides(const struct setup *s)
@@ -81,8 +98,7 @@ int setup__check_overrides(const struct setup *s)
     /* A first bundle has set the node up in any case, and each start of a container installs one. */
     if (is_used || s->is_first)
         return EXIT_CODE_OK;
-    return setup__refuse(
-        EXIT_CODE_CONFIG,
-        "the bundle's TLS files are installed, but the node does not use them all; "
-        "correct the settings above, and repeat this command");
+    return setup__refuse(EXIT_CODE_CONFIG,
+                         "the bundle's files are installed, but the node does not use them all; "
+                         "correct the settings above, and repeat this command");
 }

@@ -110,6 +110,11 @@ void secrets_record(struct bundle *bundle)
     pem_free_certificates(cas);
 }
 
+bool secrets_is_retired(const struct bundle *bundle, enum lineage_kind kind, const char *text)
+{
+    return lineage_has(bundle->lineage, LINEAGE_RETIRED, kind, identify(kind, text));
+}
+
 bool secrets_apply_edit(struct bundle *bundle, enum lineage_kind kind, const char *text)
 {
     struct fingerprint id = identify(kind, text);

@@ -29,6 +29,8 @@ void secrets_record(struct bundle *bundle);
 /* Takes a file that was edited on the node into its recorded bundle.  False if it is malformed, or
  * its secret is retired. */
 bool secrets_apply_edit(struct bundle *bundle, enum lineage_kind kind, const char *text);
+/* Whether the text of a file has a secret that the bundle's cluster has replaced. */
+bool secrets_is_retired(const struct bundle *bundle, enum lineage_kind kind, const char *text);
 /* Appends the archive keys of `text` that the bundle lacks, and returns whether there were any. */
 bool secrets_add_keys(struct bundle *bundle, const char *text);
 /* Whether `text` has the key with which the bundle encrypts. */

@@ -162,6 +162,20 @@ def test_setup_fails_if_the_node_would_not_use_its_files():
         equal((result.returncode, f"own.conf:2: transport.tls.{key}" in result.stderr), (code, code != 0), result)
 
 
+def test_setup_fails_if_the_node_would_go_on_with_a_retired_secret():
+    init(THREE[0], archive_flag())
+    run(*setup_command("n1"))
+    os.mkdir("n1/etc/dkv/conf.d")
+    for key, name, rotation in (("[access]\ntoken_file", "token", "rotate-token"),
+                                ("[archive]\nkey_file", "archive.key", "rotate-archive-key")):
+        shutil.copy("n1/etc/dkv/" + name, "copy")
+        Path("n1/etc/dkv/conf.d/own.conf").write_text(f"{key} = {Path.cwd()}/copy\n")
+        run(*setup_command("n1"))
+        bundle(rotation)
+        result = attempt(*setup_command("n1"))
+        assert result.returncode == 78 and "copy has a retired" in result.stderr, result
+
+
 def test_an_alias_can_be_removed_and_no_change_is_named():
     init("n1=127.0.0.1,a.test,b.test")
     bundle("add", "n1=127.0.0.1,a.test")
