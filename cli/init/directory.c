@@ -94,6 +94,22 @@ void directory_stage_topology(struct directory *d)
     directory_stage(d, DIRECTORY_PLAN, json_dumps(d->topology, JSON_INDENT(2)), 0600);
 }
 
+/* Compose 1 refuses a `name` in compose.yml.  The last line for a variable counts. */
+void directory_stage_project(struct directory *d)
+{
+    struct path path = directory_path(d, ".env");
+    struct buf text = {0};
+
+    if (!field_exists(d->topology, "project") || d->files.status != DKV_OK)
+        return;
+    if (path_exists(path.text))
+        d->files.status = files_read(path.text, &text, &d->err);
+    buf_addf(&text, "%sCOMPOSE_PROJECT_NAME=%s\n",
+             text.len > 0 && text.data[text.len - 1] != '\n' ? "\n" : "",
+             field_text(d->topology, "project"));
+    directory_stage(d, ".env", buf_to_text(&text), 0600);
+}
+
 static int read_topology(struct directory *d)
 {
     struct path path = directory_path(d, DIRECTORY_PLAN);

@@ -56,6 +56,8 @@ char *directory_read(struct directory *d, const char *name);
 /* Takes the text. */
 void directory_stage(struct directory *d, const char *name, char *text, mode_t mode);
 void directory_stage_topology(struct directory *d);
+/* Adds the topology's Compose project, if it has one, to the file .env. */
+void directory_stage_project(struct directory *d);
 
 /* Each gives the text of its file, or NULL without random numbers. */
 char *directory_make_token(void);

@@ -1,5 +1,7 @@
 /* `dkvctl init`: makes the directory of a new cluster.  It contacts nobody, and resolves no name. */
+#include <ctype.h>
 #include <dirent.h>
+#include <openssl/rand.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -74,8 +76,7 @@ static int check_archive(const json_t *archive)
     return exit;
 }
 
-/* Docker names volumes for the whole host. The suffix is in the cluster's name, because older
- * releases and a rebuilt directory derive the volumes from that alone. */
+/* All clusters on a Docker host are on 127.0.0.1, so their names should tell them apart. */
 static struct path with_suffix_of_path(const char *name, const char *path)
 {
     char *cwd = getcwd(NULL, 0);
@@ -178,6 +179,7 @@ static int check_unused(const struct directory *d)
     json_t *found = json_load_file(directory_path(d, DIRECTORY_PLAN).text, 0, NULL);
     int exit = CTL_OK;
 
+    json_object_del(found, "project");
     if (field_exists(found, "serial"))
         exit = say_error(CTL_FAILED,
                          "%s already has the cluster %s, and stays as it is. \"dkvctl bundle\" "
@@ -226,9 +228,29 @@ static int commit_with_archive_secrets(struct directory *d, const struct args *a
     return exit == CTL_OK ? directory_report(d, file_set_commit(&d->files)) : exit;
 }
 
+/* Docker names projects and volumes for the whole host.  The suffix is random, because names repeat,
+ * and so do paths after a move or in a container. */
+static int choose_project(struct directory *d)
+{
+    struct path name;
+    uint8_t suffix[4];
+
+    if (!topology_is_for(d->topology, "compose"))
+        return CTL_OK;
+    if (RAND_bytes(suffix, sizeof(suffix)) != 1)
+        return say_error(CTL_FAILED, "the system gives no random numbers");
+    name = path_format("dkv-%.32s-%02x%02x%02x%02x", field_text(d->topology, "cluster"), suffix[0],
+                       suffix[1], suffix[2], suffix[3]);
+    for (char *at = name.text; *at != '\0'; at++)
+        *at = (char)(isalnum((unsigned char)*at) ? tolower((unsigned char)*at) : '-');
+    json_object_set_new(d->topology, "project", json_string(name.text));
+    return CTL_OK;
+}
+
 static int write_secrets(struct directory *d, const struct args *args)
 {
     directory_stage_topology(d);
+    directory_stage_project(d);
     stage_if_missing(d, ".gitignore", xstrdup(DIRECTORY_GITIGNORE));
     stage_if_missing(d, DIRECTORY_TOKEN, directory_make_token());
     return commit_with_archive_secrets(d, args);
@@ -281,6 +303,8 @@ static int create(struct directory *d, const struct args *args)
     if (exit == CTL_OK)
         exit = check_unused(d);
     if (exit == CTL_OK)
+        exit = choose_project(d);
+    if (exit == CTL_OK)
         exit = write_secrets(d, args);
     if (exit == CTL_OK)
         exit = directory_report(d, ca_open(&d->ca, directory_path(d, "ca").text, &order, &d->err));
@@ -312,16 +336,12 @@ static void print_helm(const json_t *topology)
     putchar('\n');
 }
 
-/* init asks neither Docker nor Kubernetes, so it cannot know which names they have. */
+/* init asks neither Docker nor Kubernetes, so it cannot know what they have. */
 static void say_what_is_named(const json_t *topology)
 {
-    const char *name = field_text(topology, "cluster");
-
     if (topology_is_for(topology, "compose"))
-        say("Its volumes are named dkv-%s-NODE.\nEach cluster on a Docker host needs its own name "
-            "and ports. If two directories have the same\nname, \"up\" replaces the other's "
-            "containers.",
-            name);
+        say("Its volumes are named %s-NODE.\nEach cluster on a Docker host needs its own ports.",
+            field_text(topology, "project"));
     else if (topology_is_for(topology, "kubernetes"))
         say("If its Secrets exist already, they are another cluster's: keep them, and repeat this "
             "in a new\ndirectory with another --cluster or --namespace.");

@@ -6,6 +6,7 @@
 #include "base/slice.h"
 #include "cli/files/stream.h"
 #include "cli/init/kubernetes.h"
+#include "cli/init/render.h"
 #include "cli/init/sync.h"
 #include "setup/pem.h"
 
@@ -108,6 +109,7 @@ static int read_bundle(struct rebuild *r, struct dkv_slice bytes, const char *op
 static int take_shared(struct rebuild *r, bool may_lack_nodes)
 {
     const struct bundle *bundle = &r->newest;
+    struct path project = bundle_setting(bundle, "node", RENDER_PROJECT_KEY);
     json_t *topology = r->d->topology;
     size_t count = 1;
 
@@ -124,6 +126,8 @@ static int take_shared(struct rebuild *r, bool may_lack_nodes)
                             json_true());
     if (bundle_setting(bundle, "history", "undo").text[0] == '\0')
         json_object_set_new(topology, "legacy_settings", json_true());
+    if (project.text[0] != '\0')
+        json_object_set_new(topology, "project", json_string(project.text));
     json_object_set_new(topology, "cluster", json_string(bundle->cluster));
     json_object_set_new(topology, "storage",
                         json_string(bundle_setting(bundle, "storage", "plugin").text));
@@ -305,6 +309,7 @@ static int write_missing(struct rebuild *r)
             return say_error(CTL_FAILED, "%s is in the way; name a new --dir",
                              directory_path(d, name).text);
     }
+    directory_stage_project(d);
     directory_stage_topology(d);
     if (file_set_commit(&d->files) == DKV_OK)
         say("Rebuilt %s from the files of the nodes.", d->path.text);

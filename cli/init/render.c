@@ -84,6 +84,8 @@ char *render_dkv_conf(const json_t *topology, const json_t *node)
              "# conf.d/*.conf beside this file, so that later bundles can update it.\n"
              "\n[node]\nname = %s\ndata_dir = " BUNDLE_DATA_DIR "\n",
              field_text(node, "name"));
+    if (field_exists(topology, "project"))
+        buf_addf(&text, RENDER_PROJECT_KEY " = %s\n", field_text(topology, "project"));
     add_cluster(&text, topology, node);
     add_listener(&text, node, "peer");
     add_listener(&text, node, "http");
@@ -197,6 +199,9 @@ static void add_service(struct buf *to, const json_t *node)
 
 char *render_compose(const json_t *topology)
 {
+    struct path prefix = field_exists(topology, "project")
+                             ? path_format("%s", field_text(topology, "project"))
+                             : path_format("dkv-%s", field_text(topology, "cluster"));
     struct buf text = {0};
 
     buf_add_text(
@@ -219,8 +224,7 @@ char *render_compose(const json_t *topology)
     for (size_t i = 0; i < topology_node_count(topology); i++) {
         const char *name = field_text(topology_node(topology, i), "name");
 
-        buf_addf(&text, "  data-%s: {name: dkv-%s-%s}\n", name, field_text(topology, "cluster"),
-                 name);
+        buf_addf(&text, "  data-%s: {name: %s-%s}\n", name, prefix.text, name);
     }
     return buf_to_text(&text);
 }

@@ -5,6 +5,8 @@
 #include "cli/init/topology.h"
 
 /* Installs the bundle within a container of compose.yml. */
+/* This comment in [node] lets a rebuilt directory find its containers and volumes. */
+#define RENDER_PROJECT_KEY   "# Compose project"
 #define RENDER_COMPOSE_SETUP "dkvd --setup /bundle/node.bundle --root /"
 
 char *render_dkv_conf(const json_t *topology, const json_t *node);

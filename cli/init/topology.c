@@ -107,6 +107,11 @@ static bool has_control_character(json_t *object)
     return false;
 }
 
+static bool is_project(const char *name)
+{
+    return name[0] != '\0' && name[strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789_-")] == '\0';
+}
+
 int topology_check(const json_t *topology, struct dkv_error *err)
 {
     const json_t *clients = json_object_get(topology, "clients");
@@ -125,6 +130,8 @@ int topology_check(const json_t *topology, struct dkv_error *err)
         return dkv_error_set(err, DKV_EINVAL, "rotation or old_cas is wrong");
     if (has_control_character(json_object_get(topology, "archive")))
         return dkv_error_set(err, DKV_EINVAL, "a setting of the archive has a control character");
+    if (field_exists(topology, "project") && !is_project(field_text(topology, "project")))
+        return dkv_error_set(err, DKV_EINVAL, "project is not a name that Compose takes");
     status = topology_check_name(field_text(topology, "cluster"), err);
     if (status == DKV_OK)
         status = topology_check_release(topology, err);

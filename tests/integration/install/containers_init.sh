@@ -80,7 +80,7 @@ must "and votes" wait_for 60 has_four_voters
 run_compose stop n3
 check "n3 stops cleanly, and no other node has ended" on_nodes ran_cleanly
 run_compose rm --force n3
-must "n3 loses its volume" quietly docker volume rm "dkv-test$$-n3"
+must "n3 loses its volume" quietly docker volume rm "$(jq -r .project prod/cluster.json)-n3"
 must "it is replaced" follow bundle replace n3
 must "and votes again" wait_for 60 has_four_voters
 

@@ -12,8 +12,8 @@ import shutil
 import ssl
 from pathlib import Path
 
-from bundles import (DKVCTL, DKVD, ETCD, HTTP, PEER, THREE, admin, attempt, await_voters, bundle, init, install, post,
-                     refused, run, run_tests, setup_command, start, start_three, stop, tree, until_done)
+from bundles import (DKVCTL, DKVD, ETCD, HTTP, PEER, THREE, admin, attempt, await_voters, bundle, init, install, plan,
+                     post, refused, run, run_tests, setup_command, start, start_three, stop, tree, until_done)
 from nodes import SRCDIR, equal, wait_for
 
 
@@ -344,6 +344,24 @@ def test_a_second_init_takes_no_volume_or_secret_of_the_first():
     equal(Path("prod/compose.yml").read_text(), before)
     printed = run(DKVCTL, "init", "--dir=pods", "--target=kubernetes")
     equal(re.findall(r"kubectl (.*) -f ", printed), ["create --save-config"])
+
+
+def test_each_directory_of_compose_has_its_own_project():
+    for moved in "live", "rehearsal":
+        os.mkdir("prod")
+        Path("prod/.env").write_text("DKV_IMAGE=own")
+        init("--target=compose", "--cluster=Shop.eu")
+        os.rename("prod", moved)
+    projects = [re.fullmatch("DKV_IMAGE=own\nCOMPOSE_PROJECT_NAME=([a-z0-9-]+)\n", Path(moved, ".env").read_text())[1]
+                for moved in ("live", "rehearsal")]
+    assert projects[0] != projects[1] and f"{{name: {projects[0]}-n1}}" in Path("live/compose.yml").read_text()
+
+    # A directory of 0.10 has neither, and keeps its containers and volumes.
+    os.rename("live", "prod")
+    os.remove("prod/.env")
+    Path("prod/cluster.json").write_text(json.dumps({k: v for k, v in plan().items() if k != "project"}))
+    bundle("renew")
+    assert not Path("prod/.env").exists() and "{name: dkv-Shop.eu-n1}" in Path("prod/compose.yml").read_text()
 
 
 def test_each_service_of_compose_mounts_its_own_bundle():

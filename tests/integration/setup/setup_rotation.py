@@ -96,6 +96,7 @@ def test_so_do_those_of_compose():
     init("--target=compose")
     check_rebuilt("--target=compose", *(f"lost/compose/n{i}/node.bundle" for i in (1, 2, 3)))
     equal(Path("prod/compose.yml").read_text(), Path("lost/compose.yml").read_text())
+    equal(Path("prod/.env").read_text(), Path("lost/.env").read_text())
 
 
 def secrets_as_items():
