@@ -176,7 +176,9 @@ static int run_as_target(struct ctl *ctl, struct directory *d, directory_change_
                          "%s belongs to the cluster %s, but this command is for the cluster %s",
                          ctl->directory.path, name, expected);
     } else {
-        target_warn(ctl);
+        exit = target_check_directory(ctl);
+    }
+    if (exit == CTL_OK) {
         target_show(ctl);
         exit = change(ctl, d);
     }

@@ -117,7 +117,7 @@ def test_every_command_refuses_a_node_of_another_cluster(_, staging):
         assert "cluster staging, but this command is for the cluster prod" in result.stdout + result.stderr
 
 
-def test_a_bundle_names_its_directory_and_the_flags_that_it_ignores(*_):
+def test_a_bundle_names_its_directory_and_takes_no_other_target(*_):
     ports = f"--http-port {free_port()} --peer-port {free_port()} --etcd-port 0"
     printed = shell(f"dkvctl init --dir zebra {ports} n1=127.0.0.1", DKVCTL_CLUSTER="other").stdout
     assert " --cluster zebra\n" in printed, printed
@@ -128,8 +128,9 @@ def test_a_bundle_names_its_directory_and_the_flags_that_it_ignores(*_):
     errors = errors_of("dkvctl bundle rotate-token", code=2, cwd=HOME / "zebra", DKVCTL_CLUSTER="staging")
     assert "cluster zebra, but this command is for the cluster staging" in errors, errors
     equal((HOME / "zebra/root.token").read_text(), token)
-    errors = errors_of("dkvctl --config ../staging.conf bundle renew", cwd=HOME / "zebra")
-    assert f"ignores --config, and acts on cluster zebra in {HOME}/zebra" in errors, errors
+    errors = errors_of("dkvctl --config ../staging.conf bundle renew", code=2, cwd=HOME / "zebra")
+    assert f"would act on {HOME}/zebra; name the directory with --dir" in errors, errors
+    shell("dkvctl --config staging.conf bundle renew --dir zebra")
 
 
 def test_the_steps_of_a_bundle_do_not_reach_a_cluster_of_the_same_name(prod, _):
@@ -151,11 +152,11 @@ def test_the_name_comes_from_a_flag_a_variable_or_the_file(prod, staging):
     (HOME / "both.conf").write_text(f"endpoints = {staging.url}, {prod.url}\ncluster = prod\n")
     errors = errors_of("dkvctl --config both.conf put where file")
     assert f"skipping {staging.url}" in errors, errors
-    shell("dkvctl --config both.conf put where variable", DKVCTL_CLUSTER="staging")
+    shell("dkvctl put where variable", DKVCTL_CONFIG="both.conf", DKVCTL_CLUSTER="staging")
     equal((prod.get("where"), staging.get("where")), (b"file", b"variable"))
     errors = errors_of("dkvctl --config both.conf --cluster other get where", code=6, DKVCTL_CLUSTER="staging")
     equal(re.findall(r"belongs to the cluster (\w+)", errors), ["staging", "prod"])
-    shell("dkvctl --config both.conf get where", code=6, DKVCTL_ENDPOINTS=staging.url)
+    shell("dkvctl get where", code=6, DKVCTL_CONFIG="both.conf", DKVCTL_ENDPOINTS=staging.url)
     assert "at most 63" in errors_of(f"dkvctl --cluster {'n' * 64} count", code=2)
 
 
@@ -259,24 +260,17 @@ def test_status_is_not_healthy_if_only_a_stray_node_has_another_ca(*_):
         shell(command + own.nodes[0].url.replace("127.0.0.1", "other.localhost"))
 
 
-def test_a_variable_does_not_overrule_a_typed_file_in_silence(prod, staging):
-    errors = errors_of("dkvctl --config staging.conf count", DKVCTL_ENDPOINTS=prod.url)
-    assert f"overrules --config staging.conf, so this command goes to the cluster at {prod.url}" in errors, errors
-    equal(errors_of("dkvctl --config staging.conf count", DKVCTL_ENDPOINTS=staging.url), "")
-    equal(errors_of(f"dkvctl --config staging.conf --endpoints {prod.url} count"), "")
-    equal(errors_of("dkvctl count", DKVCTL_CONFIG="staging.conf", DKVCTL_ENDPOINTS=prod.url), "")
-
-
-def test_a_command_under_the_lock_of_another_cluster_says_so(prod, staging):
-    errors = errors_of("dkvctl --config staging.conf lock job -- dkvctl put schema 2")
-    assert f"goes to cluster prod at {prod.url}" in errors and f"lock of cluster staging at {staging.url}" in errors
-    equal(prod.get("schema"), b"2")
+def test_a_command_under_the_lock_of_another_cluster_must_name_its_own(prod, staging):
+    errors = errors_of("dkvctl --config staging.conf lock job -- dkvctl put schema 2", code=2)
+    assert f"go to cluster prod at {prod.url}" in errors and f"lock of cluster staging at {staging.url}" in errors
+    equal(prod.get("schema"), None)
+    equal(errors_of(f"dkvctl --config staging.conf lock job -- dkvctl --endpoints {prod.url} put schema 2"), "")
     register = "dkvctl lock job -- sh -c 'dkvctl put --lease $DKVCTL_LEASE k v'"
     equal(errors_of(register, DKVCTL_CONFIG="staging.conf"), "")
-    equal(errors_of(f"dkvctl lock job -- dkvctl --endpoints localhost:{prod.port} count"), "")
+    equal(errors_of(f"dkvctl lock job -- env DKVCTL_ENDPOINTS=localhost:{prod.port} dkvctl count"), "")
     equal(errors_of("dkvctl lock job -- dkvctl --debug put k v").count("curl "), 1)
     with Cluster(1, conf="[cluster]\nname = prod\n") as twin:
-        errors = errors_of(f"dkvctl lock job -- dkvctl --endpoints {twin.nodes[0].url} --cluster prod count")
+        errors = errors_of(f"dkvctl lock job -- env DKVCTL_ENDPOINTS={twin.nodes[0].url} dkvctl count", code=2)
         assert f"lock of cluster prod at {prod.url}" in errors, errors
 
 
