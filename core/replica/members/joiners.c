@@ -161,6 +161,7 @@ static void tell_leader(struct replica *r, const struct replica_member *who)
     buf_add_u64(&r->frame, who->id);
     buf_add_string(&r->frame, who->name);
     buf_add_string(&r->frame, who->address);
+    buf_add_u8(&r->frame, who->stays_learner);
     (void)replica__send(r, r->leader, FRAME_JOINER, &r->frame);
 }
 
@@ -215,6 +216,7 @@ void replica__on_joiner(struct replica *r, const struct peer_frame *frame)
     who.id = decoder_u64(&d);
     (void)decoder_string(&d, who.name, sizeof(who.name));
     (void)decoder_string(&d, who.address, sizeof(who.address));
+    who.stays_learner = decoder_left(&d) > 0 && decoder_u8(&d) != 0;
     if (d.failed || who.id == 0 || who.name[0] == '\0')
         r->frames_refused++;
     else if (r->role == RAFT_LEADER) /* else the node asks again */

@@ -274,12 +274,14 @@ check "another conf.d can be mounted" chooses_trie "volumes: ['$work/conf.d:/etc
 
 voters() { curl -s -m 10 "http://${http[1]}/cluster/members" | jq '[.members[]? | select(.role != "learner" and .role != "joining" and .state == "ok")] | length'; }
 votes() { [ "$(voters)" = "$1" ]; }
+learners() { curl -s -m 10 "http://${http[1]}/cluster/members" | jq '[.members[]? | select(.role == "learner" and .state == "ok")] | length'; }
+have_joined() { votes 5 && [ "$(learners)" = 2 ]; }
 run_compose --profile n5 --profile more up -d --scale more=2 || give_up "three more containers start"
-if ! wait_for 60 votes 7; then
+if ! wait_for 60 have_joined; then
     curl -s -m 10 "http://${http[1]}/cluster/members" | jq -c '.members[]'
     docker logs "$(docker ps -q --filter "label=com.docker.compose.service=more" | head -n 1)" 2>&1 | tail -n 20
 fi
-check "a fifth service and two copies of another one join by themselves" wait_for 60 votes 7
+check "a fifth service and two copies of another one, which do not vote, join by themselves" wait_for 60 have_joined
 id=$(docker ps -q --filter "label=com.docker.compose.project=$project" \
     --filter "label=com.docker.compose.service=more" | head -n 1)
 http[5]=$(docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' "$id"):8500
