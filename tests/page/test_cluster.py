@@ -73,7 +73,6 @@ def test_a_backup_is_downloaded_and_restored(browser, cluster):
             (path, "Restored", (b"before", None)):
         browser.type("#restore-file", file)
         browser.click("#restore")
-        browser.expect("#dialog", "the backup's will open it")
         browser.confirm("Replace all data")
         browser.expect("#restore-status", result)
         equal((node.get("saved"), node.get("unsaved")), values)

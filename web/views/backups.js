@@ -123,8 +123,10 @@ function restoreCard() {
   const status = h('div', { id: 'restore-status' });
   const picker = h('input', { id: 'restore-file', type: 'file', required: true });
   const tokens = select('restore-tokens', [
-    ['', "Keep the cluster's, if it ever had any"], ['keep', "Keep the cluster's"],
-    ['backup', "Take the backup's"],
+    ['keep', "Keep the cluster's"], ['backup', "Take the backup's"],
+  ]);
+  const locks = select('restore-locks', [
+    ['', 'Refuse while a lock is held'], ['&locks=end', 'End them'],
   ]);
   const start = h('button', { id: 'restore', class: 'danger' }, 'Restore…');
 
@@ -142,12 +144,11 @@ function restoreCard() {
         h('p', {}, 'The leader first saves the current data, so that you can undo this.'),
         tokens.value === 'backup' && notice('warn', "The backup's tokens and users will open " +
           'this cluster. Revoked ones may return, and yours may go.'),
-        tokens.value === '' &&
-          h('p', {}, "If this cluster never had tokens or users, the backup's will open it."),
+        locks.value !== '' && notice('warn', 'Others can take the locks before their holders know.'),
       ],
     })) {
       run(start, status, (progress, signal) =>
-        api.upload(`snapshot${tokens.value && '?tokens='}${tokens.value}`, file,
+        api.upload(`snapshot?tokens=${tokens.value}${locks.value}`, file,
           sent => progress(sent, file.size), signal).then(restored));
     }
   }
@@ -155,7 +156,7 @@ function restoreCard() {
   return h('form', { class: 'card padded', onsubmit: submit }, h('h2', {}, 'Restore'),
     h('p', {}, 'All members switch to the backup at once. A corrupted file changes nothing.'),
     field('Backup file', picker), field('Tokens, users and roles', tokens),
-    h('div', { class: 'actions' }, start), status);
+    field('Locks', locks), h('div', { class: 'actions' }, start), status);
 }
 
 /** @param {NodeStatus} node */
