@@ -104,7 +104,8 @@ static void a_token_that_is_revoked_meanwhile_sees_nothing(void **state)
     make_token(c, "t", R "," W, token);
     c->world->ask.after_request = revoke_once;
     send_to(c, TXN, "{'then':[" GET_A "," PUT_A "]}");
-    assert_body(c, "{'revision':14,'succeeded':true,'results':null}");
+    assert_has(c, "took effect at revision 14");
+    assert_has(c, "'status':504");
     make_token(c, "t", R, token);
     c->world->ask.after_request = revoke_once;
     assert_int_equal(send_to(c, TXN, "{'then':[" GET_A "]}"), 401);
