@@ -7,11 +7,6 @@
 #include "cli/files/stream.h"
 #include "cli/term/escape.h"
 
-static bool do_revisions_rise(const struct load_result *result)
-{
-    return (uint64_t)result->first_revision >= result->backup.revision;
-}
-
 static void warn_of_names(const char *what, const json_t *names)
 {
     struct buf list = {0};
@@ -36,12 +31,6 @@ static void warn_of_losses(const struct load_result *result)
     if (result->auth.must_enable)
         say_warning(
             "etcd lets everyone in until you set the passwords and run \"etcdctl auth enable\"");
-    if (!do_revisions_rise(result))
-        say_warning("revisions have fallen: etcd began at %" PRId64
-                    ", and the backup is at %" PRIu64
-                    ". If clients keep revisions or fencing tokens, as Kubernetes does, start over "
-                    "with \"etcdutl snapshot restore --bump-revision\" (docs/migrate-from-etcd.md)",
-                    result->first_revision, result->backup.revision);
 }
 
 static void show(const struct ctl *ctl, const struct load_result *result)
@@ -50,7 +39,7 @@ static void show(const struct ctl *ctl, const struct load_result *result)
         ctl_print_new(json_pack(
             "{sI sI sI sb sI sI sO}", "keys", (json_int_t)result->keys, "leases",
             (json_int_t)result->leases, "revision", (json_int_t)result->revision, "revisions_rise",
-            do_revisions_rise(result), "users", (json_int_t)result->auth.users, "roles",
+            load_revisions_rise(result), "users", (json_int_t)result->auth.users, "roles",
             (json_int_t)result->auth.roles, "need_password", result->auth.need_password));
     else if (ctl->output == OUTPUT_RAW)
         printf("%" PRId64 "\n", result->revision);

@@ -37,5 +37,7 @@ json_t *gateway_keys_from(struct dkv_slice key);
 
 /* Appends the key in quotes, escaped and shortened. */
 void gateway_show_key(struct buf *to, struct dkv_slice key);
+/* Asks whether to go on, unless --yes is given. */
+int gateway_confirm(const struct gateway *gateway, const char *format, ...) DKV_PRINTF(2, 3);
 
 #endif

@@ -16,6 +16,11 @@ struct load_result {
     struct loaded_users auth;         /* The caller takes its arrays. */
 };
 
+static inline bool load_revisions_rise(const struct load_result *result)
+{
+    return (uint64_t)result->first_revision >= result->backup.revision;
+}
+
 /* Returns the exit code, and has said why it failed.  `path` is only for messages. */
 int load_etcd(struct gateway *gateway, FILE *file, const char *path,
               struct load_result *result_out);

@@ -65,6 +65,28 @@ static int write_user(struct gateway *gateway, const struct access_user *user,
     return exit;
 }
 
+/* etcd gives a token only while authentication is enabled. */
+static bool must_enable(const struct gateway *gateway, const struct access_users *all)
+{
+    return all->is_enabled && gateway->client.authorization == NULL;
+}
+
+int load_users_check(struct gateway *gateway, const struct access_table *table)
+{
+    const struct access_users *all = access_table_users(table);
+
+    if (all->users_count + all->roles_count > 0 &&
+        gateway_try(gateway, "/v3/auth/role/list", json_object()) == CTL_DENIED)
+        return say_error(CTL_DENIED, "permission denied; the backup has users or roles, and only a "
+                                     "user with the role root can write those");
+    if (!must_enable(gateway, all))
+        return CTL_OK;
+    return gateway_confirm(gateway,
+                           "dkv required a login for these keys, and this etcd lets everyone in. "
+                           "To close it first, run \"etcdctl user add root\" and \"etcdctl auth "
+                           "enable\", and add --user root.");
+}
+
 int load_users(struct gateway *gateway, const struct access_table *table,
                struct loaded_users *result_out)
 {
@@ -72,18 +94,11 @@ int load_users(struct gateway *gateway, const struct access_table *table,
     struct progress progress;
     int exit = CTL_OK;
 
-    /* etcd gives a token only while authentication is enabled. */
     *result_out = (struct loaded_users){.need_password = json_array(),
                                         .tokens = json_array(),
-                                        .must_enable = all->is_enabled &&
-                                                       gateway->client.authorization == NULL};
+                                        .must_enable = must_enable(gateway, all)};
     for (size_t i = 0; access_table_at(table, i) != NULL; i++)
         json_array_append_new(result_out->tokens, json_string(access_table_at(table, i)->name));
-    if (all->users_count + all->roles_count > 0 &&
-        gateway_try(gateway, "/v3/auth/role/list", json_object()) == CTL_DENIED) {
-        say_warning("users and roles are not copied, because this user lacks the role root");
-        return CTL_OK;
-    }
     while (result_out->roles < all->roles_count && exit == CTL_OK)
         exit = write_role(gateway, &all->roles[result_out->roles++]);
     progress_start(&progress, "Writing", "users", all->users_count);

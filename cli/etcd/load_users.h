@@ -14,6 +14,8 @@ struct loaded_users {
     bool must_enable;               /* dkv had authentication enabled, and etcd has not */
 };
 
+/* Refuses, or asks, if the users cannot be written or would not protect the keys. */
+int load_users_check(struct gateway *gateway, const struct access_table *table);
 /* `table` may be NULL.  The caller takes the arrays in any case.  Returns the exit code, and has said
  * why it failed. */
 int load_users(struct gateway *gateway, const struct access_table *table,

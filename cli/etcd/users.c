@@ -121,6 +121,11 @@ static int copy_all(struct reading *r, struct buf *document_out)
     int exit;
 
     if (gateway_try(r->gateway, "/v3/auth/role/list", json_object()) == CTL_DENIED) {
+        if (!r->gateway->client.args->has[FLAG_SKIP_UNSUPPORTED])
+            return say_error(CTL_DENIED,
+                             "this user may not read etcd's users and roles, so the backup would "
+                             "not enable authentication; name a user with the role root, or add "
+                             "--skip-unsupported");
         say_warning("etcd's users and roles are not copied, and the backup does not enable "
                     "authentication, because this user lacks the role root");
         return CTL_OK;

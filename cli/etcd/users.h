@@ -4,9 +4,9 @@
 
 #include "cli/etcd/gateway.h"
 
-/* Appends them as the document of access/table.h, unless there are none or the caller may not list
- * them.  etcd's API reveals no password hashes, so only the user of --user keeps its password, and a
- * warning names the others.  Returns the exit code, and has said why it failed. */
+/* Appends them as the document of access/table.h, unless there are none.  A user who may not list
+ * them needs --skip-unsupported.  etcd's API reveals no password hashes, so only the user of --user
+ * keeps its password, and a warning names the others.  Returns the exit code, and has said why it failed. */
 int users_read_from_etcd(struct gateway *gateway, struct buf *document_out);
 
 #endif

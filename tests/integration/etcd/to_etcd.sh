@@ -42,7 +42,12 @@ TMPDIR=$work/absent expect 1 'set TMPDIR' snapshot to-etcd small "$real_etcd"
 } >>etcdctl.log || give_up "etcd has users"
 expect 8 'name a user with --user' snapshot to-etcd small "$real_etcd"
 DKVCTL_PASSWORD=secret expect 8 'write all keys' snapshot to-etcd small "$real_etcd" --user reader
-DKVCTL_PASSWORD=secret expect 0 'Wrote 1 key and 1 lease' snapshot to-etcd small "$real_etcd" --user root
+ctl --user root:secret role grant-permission reader --prefix readwrite '' >>etcdctl.log
+DKVCTL_PASSWORD=secret expect 8 'would not enable authentication' snapshot from-etcd "$real_etcd" part --user reader
+DKVCTL_PASSWORD=secret expect 0 'are not copied' snapshot from-etcd "$real_etcd" part --user reader --skip-unsupported
+DKVCTL_PASSWORD=secret expect 0 'Saved' snapshot from-etcd "$real_etcd" users --user root
+DKVCTL_PASSWORD=secret expect 8 'only a user with the role root' snapshot to-etcd users "$real_etcd" --user reader --yes
+DKVCTL_PASSWORD=secret expect 0 'Wrote 1 key and 1 lease' snapshot to-etcd small "$real_etcd" --user root --yes
 
 # etcd counts earlier writes only after its next commit, so one value alone must exceed the quota.
 real_etcd_start --quota-backend-bytes 500000
@@ -51,8 +56,8 @@ expect 9 'raise --quota-backend-bytes' snapshot to-etcd b "$real_etcd"
 # --- the content ---
 
 real_etcd_start --max-txn-ops 50
-expect 0 '"keys":310,"leases":4' snapshot to-etcd b "$real_etcd" -o json
-check "a warning says that revisions have fallen" grep -q 'revisions have fallen' err
+expect 2 'fencing tokens would fall' snapshot to-etcd b "$real_etcd" </dev/null
+expect 0 '"keys":310,"leases":4' snapshot to-etcd b "$real_etcd" -o json --yes
 check "etcd has the keys, the leases and the order of a lock's waiters" \
     helper compare "${etcd[1]}" "$real_etcd"
 expect 4 'it has 310 keys and 4 leases' snapshot to-etcd b "$real_etcd"
@@ -61,7 +66,6 @@ if command -v "$ETCDUTL" >/dev/null; then
     way_back "$DKVCTL"
     check "the manual's steps copy the same" helper compare "${etcd[1]}" "$real_etcd"
     check "and no revision falls" helper rises "${etcd[1]}" "$real_etcd"
-    check "nor does a warning say so" eval '! grep -q "have fallen" way_back.log'
 else
     note "the manual's steps are not run, because there is no etcdutl"
 fi
@@ -76,6 +80,6 @@ real_etcd_start --listen-client-urls "https://$secure" --advertise-client-urls "
     --listen-metrics-urls "http://$metrics" --client-cert-auth --trusted-ca-file certs/ca.pem \
     --cert-file certs/n1.pem --key-file certs/n1.key
 expect 0 'Wrote 1 key' snapshot to-etcd small "$secure" --cacert certs/ca.pem --cert certs/app.pem \
-    --key certs/app.key
+    --key certs/app.key --yes
 
 finish
