@@ -64,6 +64,15 @@ static bool judge_certificates(const struct evidence *evidence, struct verdict *
     return true;
 }
 
+/* The variable's value is not shown, because it may have a password. */
+static void blame_proxy(const struct evidence *evidence, struct verdict *verdict, const char *cause)
+{
+    explain(verdict,
+            "the request has failed at the proxy in %s (%s); check that proxy, or list the host in "
+            "no_proxy",
+            evidence->proxy, cause);
+}
+
 static void judge_transport(const struct evidence *evidence, struct verdict *verdict)
 {
     CURLcode result = evidence->result;
@@ -75,15 +84,22 @@ static void judge_transport(const struct evidence *evidence, struct verdict *ver
     verdict->is_silent = result == CURLE_OPERATION_TIMEDOUT && evidence->was_sent;
     if (evidence->is_secure && judge_certificates(evidence, verdict))
         return;
-    if (result == CURLE_COULDNT_RESOLVE_HOST)
+    if (evidence->proxy != NULL && evidence->status == 0 && !verdict->is_silent)
+        blame_proxy(evidence, verdict, evidence->error);
+    else if (result == CURLE_OPERATION_TIMEDOUT && evidence->is_resolving)
+        explain(verdict, "no name server has answered within %s",
+                human_duration(evidence->seconds).text);
+    else if (result == CURLE_COULDNT_RESOLVE_HOST)
         explain(verdict, "unknown host; check the endpoint");
     else if (result == CURLE_COULDNT_CONNECT && evidence->os_error == ECONNREFUSED)
         explain(verdict, "connection refused; check the endpoint, and that %s runs there", server);
     else if (result == CURLE_COULDNT_CONNECT)
         explain(verdict, "cannot connect: %s; check the endpoint", strerror(evidence->os_error));
     else if (result == CURLE_OPERATION_TIMEDOUT)
-        explain(verdict, "no %s within %s", evidence->was_sent ? "answer" : "connection",
-                human_duration(evidence->seconds).text);
+        explain(verdict, "no %s within %s%s%s", evidence->was_sent ? "answer" : "connection",
+                human_duration(evidence->seconds).text,
+                evidence->proxy != NULL ? " through the proxy in " : "",
+                evidence->proxy != NULL ? evidence->proxy : "");
     else if (result == CURLE_SSL_CONNECT_ERROR)
         explain(verdict, "the TLS handshake failed; if the endpoint has no TLS, use http:// (%s)",
                 evidence->error);
@@ -231,32 +247,58 @@ static void judge_etcd(const struct evidence *evidence, struct verdict *verdict)
     }
 }
 
+/* Within a tunnel for TLS, the proxy of the environment cannot answer. */
+static bool is_from_proxy(const struct evidence *evidence)
+{
+    long status = evidence->status;
+
+    return evidence->proxy != NULL && !evidence->is_secure && evidence->json == NULL &&
+           (status == 403 || status == 407 || status >= 500);
+}
+
+/* The answer is none of dkv's. */
+static void judge_stranger(const struct evidence *evidence, struct verdict *verdict)
+{
+    long status = evidence->status;
+    char cause[32];
+
+    /* A proxy may have passed the request on. */
+    *verdict = (struct verdict){.exit = status >= 500 ? CTL_UNHEALTHY : CTL_UNREACHABLE,
+                                .is_transient = true,
+                                .is_uncertain = status >= 500 || status / 100 == 2};
+    (void)snprintf(cause, sizeof(cause), "HTTP %ld", status);
+    if (is_from_proxy(evidence)) {
+        blame_proxy(evidence, verdict, cause);
+    } else if (status >= 500) {
+        explain(verdict, "%s from a proxy, or from a node with too many connections", cause);
+    } else if (status == 429) {
+        verdict->exit = CTL_LIMIT;
+        explain(verdict, "%s from a proxy that limits the rate of requests", cause);
+    } else if (status == 413) {
+        /* It has the node's code, so that a command which can split its request does so. */
+        *verdict = (struct verdict){.exit = CTL_LIMIT, .code = "body_too_large"};
+        explain(verdict, "a proxy refuses a request of this size (HTTP 413); raise its limit, "
+                         "such as client_max_body_size in nginx");
+    } else {
+        explain(verdict, "the endpoint does not answer like dkv (%s)%s", cause,
+                status == 404 ? "; use the port of http.listen" : "");
+    }
+}
+
 void verdict_judge(const struct evidence *evidence, struct verdict *verdict_out)
 {
     long status = evidence->status;
     bool is_good = status / 100 == 2 && (!evidence->needs_json || json_is_object(evidence->json));
 
     *verdict_out = (struct verdict){.exit = CTL_OK};
-    if (evidence->is_etcd && evidence->result == CURLE_OK && !is_good) {
+    if (evidence->is_etcd && evidence->result == CURLE_OK && !is_good && !is_from_proxy(evidence)) {
         judge_etcd(evidence, verdict_out);
     } else if (status >= 400 && field_exists(evidence->json, "code") &&
                field_exists(evidence->json, "outcome")) {
         judge_problem(evidence, verdict_out);
     } else if (evidence->result != CURLE_OK) {
         judge_transport(evidence, verdict_out);
-    } else if (status >= 500) {
-        /* A proxy may have passed the request on. */
-        *verdict_out =
-            (struct verdict){.exit = CTL_UNHEALTHY, .is_transient = true, .is_uncertain = true};
-        explain(verdict_out, "HTTP %ld from a proxy, or from a node with too many connections",
-                status);
-    } else if (status == 429) {
-        *verdict_out = (struct verdict){.exit = CTL_LIMIT, .is_transient = true};
-        explain(verdict_out, "HTTP 429 from a proxy that limits the rate of requests");
     } else if (!is_good) {
-        *verdict_out = (struct verdict){
-            .exit = CTL_UNREACHABLE, .is_transient = true, .is_uncertain = status / 100 == 2};
-        explain(verdict_out, "the endpoint does not answer like dkv (HTTP %ld)%s", status,
-                status == 404 ? "; use the port of http.listen" : "");
+        judge_stranger(evidence, verdict_out);
     }
 }

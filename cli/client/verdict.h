@@ -9,7 +9,9 @@ struct evidence {
     CURLcode result;
     const char *error; /* libcurl's text */
     int os_error;
-    bool was_sent; /* a byte of the request has left */
+    const char *proxy; /* the variable that names the proxy in use, or NULL */
+    bool is_resolving; /* it has not got beyond the lookup of a name */
+    bool was_sent;     /* a byte of the request has left */
     bool is_secure, has_ca, has_certificate, has_token;
     bool needs_json;
     bool is_etcd;

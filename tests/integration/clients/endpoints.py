@@ -173,6 +173,20 @@ def test_retries_get_through_a_proxy_that_limits_the_rate():
                 equal(next(client.mirror("limited/"))["limited/a"], b"1")
 
 
+def test_an_error_names_the_proxy_that_causes_it():
+    far, down, refusing = "http://" + afar(other.url), f"http://127.0.0.1:{free_port()}", Relay(other)
+    refusing.on_request = lambda _: b"HTTP/1.1 407 Proxy Authentication Required\r\nContent-Length: 0\r\n\r\n"
+    for variable, endpoint in ("http_proxy", far), ("ALL_PROXY", far), ("https_proxy", far.replace("http", "https")):
+        for proxy in down, refusing.url:
+            variables = {variable: proxy.replace("//", "//user:secret@"), "no_proxy": "", "NO_PROXY": ""}
+            result = run("--endpoints", endpoint, "put", "k", "v", code=6, says="the proxy in " + variable, **variables)
+            assert "secret" not in result.stderr, result
+    run("--endpoints", "http://" + afar(down), "count", code=6, says="that dkvd runs", http_proxy=refusing.url,
+        no_proxy="0.0.0.0")
+    with nginx(other, limit="client_max_body_size 1;") as url:
+        run("--endpoints", url, "put", "k", "long", code=9, says="client_max_body_size")
+
+
 def test_a_client_does_not_move_to_a_cluster_of_the_same_name():
     with Cluster(1) as own, contextlib.ExitStack() as stack:
         twin = Cluster(1)
