@@ -207,23 +207,6 @@ int target_check_lock(struct ctl *ctl)
     return exit;
 }
 
-static void warn_of_ignored_flag(const struct args *args, enum flag_id id, const char *target)
-{
-    if (args->is_on_command_line[id])
-        say_warning("%s ignores --%s, and acts on %s; --dir names another", args->command->name,
-                    flags[id].name, target);
-}
-
-void target_warn(const struct ctl *ctl)
-{
-    struct buf target = {0};
-
-    target_describe(&target, ctl);
-    warn_of_ignored_flag(&ctl->args, FLAG_CONFIG, buf_to_text(&target));
-    warn_of_ignored_flag(&ctl->args, FLAG_ENDPOINTS, buf_to_text(&target));
-    buf_fini(&target);
-}
-
 int target_check_directory(const struct ctl *ctl)
 {
     const struct args *args = &ctl->args;

@@ -24,8 +24,6 @@ char *target_command(const struct ctl *ctl, const char *name, const char *const 
 char *target_command_with(const char *const values[FLAG_COUNT], const char *name,
                           const char *const *words);
 
-/* Warns if the command goes elsewhere than a typed --config suggests. */
-void target_warn(const struct ctl *ctl);
 /* Refuses to act on a directory if only --config or --endpoints say which cluster is meant. */
 int target_check_directory(const struct ctl *ctl);
 /* Refuses to run under the lock of another cluster, unless a flag names the target.  It may ask a
