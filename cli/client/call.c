@@ -43,26 +43,27 @@ void call_query_number(struct call *call, const char *name, uint64_t number, con
     buf_addf(&call->target, "%" PRIu64 "%s", number, unit);
 }
 
-/* A proxy that removes its own path decodes the rest, merges slashes, and resolves dots. */
-static bool is_changed_by_proxy(const char *target)
+/* A proxy that rewrites a path decodes it, merges slashes, and resolves dots. */
+size_t call_fragile_path_length(struct call *call)
 {
-    const char *end = target + strcspn(target, "?");
+    const char *target = buf_to_text(&call->target);
+    bool is_fragile = false;
+    size_t len = 0;
 
-    for (const char *at = target; at < end; at++) {
-        size_t len = strcspn(at + 1, "/?");
-        bool is_dots = len > 0 && len <= 2 && strspn(at + 1, ".") == len;
+    for (const char *at = target; *at != '\0' && *at != '?'; at += *at == '%' ? 3 : 1, len++) {
+        size_t segment = *at == '/' ? strcspn(at + 1, "/?") : 0;
 
-        if (strncmp(at, "//", 2) == 0 || strncmp(at, "%2F", 3) == 0 || (*at == '/' && is_dots))
-            return true;
+        is_fragile |= strncmp(at, "//", 2) == 0 || strncmp(at, "%2F", 3) == 0 ||
+                      (segment > 0 && segment <= 2 && strspn(at + 1, ".") == segment);
     }
-    return false;
+    return is_fragile ? len : 0;
 }
 
+/* A node of 0.10 ignores Dkv-Path-Length, and below a path the proxy is certain to rewrite. */
 bool call_keeps_path(const struct client *client, struct call *call)
 {
     for (size_t i = 0; i < client->count; i++) {
-        if (!endpoint_has_path(&client->endpoints[i]) ||
-            !is_changed_by_proxy(buf_to_text(&call->target)))
+        if (!endpoint_has_path(&client->endpoints[i]) || call_fragile_path_length(call) == 0)
             continue;
         call->verdict = (struct verdict){.exit = CTL_USAGE};
         (void)snprintf(call->verdict.text, sizeof(call->verdict.text),

@@ -59,7 +59,9 @@ bool cluster_has_refused_all(const struct client *client, const struct attempts 
 /* Takes note of an attempt that has ended. */
 void cluster_note_attempt(struct client *client, const struct call *call);
 
-/* Whether the target reaches each endpoint unchanged.  If not, call->verdict says why. */
+/* The length of the decoded path if a proxy may shorten it, and otherwise 0. */
+size_t call_fragile_path_length(struct call *call);
+/* Whether no endpoint has a path whose proxy may change the target.  If not, call->verdict says why. */
 bool call_keeps_path(const struct client *client, struct call *call);
 void call_forget_answer(struct call *call);
 

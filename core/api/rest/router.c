@@ -2,6 +2,7 @@
  * an encoded slash never becomes a path separator. */
 #include "api/rest/api.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,6 +13,7 @@
 #include "api/rest/reply.h"
 #include "api/rest/routes.h"
 #include "base/mem.h"
+#include "base/slice.h"
 #include "overload/pool.h"
 #include "overload/warning.h"
 #include "service/watch/watch.h"
@@ -320,6 +322,23 @@ static bool wants_idempotency(const struct http_request *request)
            http_request_field(request, HTTP_IDEMPOTENCY_KEY).data != NULL;
 }
 
+/* A proxy that merges slashes or resolves dots shortens the path, which then names another key.  It
+ * may encode other bytes than the client did, so the length is that of the decoded path. */
+static bool has_other_path(const struct http_request *request)
+{
+    struct dkv_slice wanted = http_request_header(request, "dkv-path-length");
+    const char *path = request->path.data;
+    size_t len = 0;
+    char text[24];
+
+    if (wanted.data == NULL)
+        return false;
+    for (size_t at = 0; at < request->path.len; at += path[at] == '%' ? 3 : 1)
+        len++;
+    (void)snprintf(text, sizeof(text), "%zu", len);
+    return !slice_is(wanted, text);
+}
+
 static void handle(struct api *api, struct http_request *request, bool may_catch_up)
 {
     struct call *call = call_new(api, request);
@@ -327,6 +346,12 @@ static void handle(struct api *api, struct http_request *request, bool may_catch
 
     if (!api_allows_request(call->api, request) && !is_for_all(route)) {
         refuse_caller(call);
+        return;
+    }
+    if (has_other_path(request)) {
+        reply_problem(call, &problem_bad_key,
+                      "a proxy has changed the slashes or dots of the path; in nginx, write no "
+                      "slash after the address in proxy_pass");
         return;
     }
     if (route == NULL) {

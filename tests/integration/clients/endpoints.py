@@ -144,21 +144,26 @@ def test_a_named_file_beats_the_variables():
     equal((node.get("named"), other.get("named")), (None, b"other"))
 
 
-def test_a_key_below_the_path_of_a_proxy_is_exact_or_refused():
-    with nginx(other, "/dkv/") as url:
-        proxied = dkv.Client(url, timeout=PATIENCE_S)
-        for key in "/p/a", "p//a", "p/./a", "p/b/../a", "p/..", ".", "../cluster":
-            for words in ["put", key, "v"], ["get", key], ["del", key], ["lock", key, "--", "true"]:
-                run("--endpoints", url, *words, code=2, says="slashes or dots")
-            for call in proxied.get, proxied.delete, lambda name: proxied.lock(name).acquire():
-                with raises(dkv.Error, "slashes or dots", code="bad_key", may_have_applied=False):
-                    call(key)
-        run("--endpoints", url, "user", "delete", "--yes", "a/roles/b", code=2, says="slashes or dots")
-        for key in "p/...", "p/.a/", "p/%2F%2e", "p/a b+c?d", "p/#;\\é":
-            run("--endpoints", url, "put", key, "v")
-            equal((other.get(key), proxied.delete(key), other.get(key)), (b"v", True, None))
-        assert proxied.txn([], [dkv.put("p//a", "v")])
-        equal(run("--endpoints", url, "list", "p//").stdout.split()[-1], "p//a")
+def test_a_key_behind_a_proxy_is_exact_or_refused():
+    fragile = "/p/a", "p//é", "p/./a", "p/b/../a", "p/..", ".", "../cluster"
+    for location in "/dkv/", "/":
+        with nginx(other, location) as url:
+            proxied = dkv.Client(url, timeout=PATIENCE_S)
+            for key in fragile:
+                for words in ["put", key, "v"], ["get", key], ["del", key], ["lock", key, "--", "true"]:
+                    run("--endpoints", url, *words, code=2, says="slashes or dots")
+                for call in proxied.get, proxied.delete, lambda name, one=proxied: one.lock(name).acquire():
+                    with raises(dkv.Error, "slashes or dots", code="bad_key", may_have_applied=False):
+                        call(key)
+            for key in "p/...", "p/.a/", "p/%2F%2e", "p/a b+c?d", "p/#;\\é":
+                run("--endpoints", url, "put", key, "v")
+                equal((other.get(key), proxied.delete(key), other.get(key)), (b"v", True, None))
+            assert proxied.txn([], [dkv.put("p//a", "v")])
+            equal(run("--endpoints", url, "list", "p//").stdout.split()[-1], "p//a")
+    run("--endpoints", other.url + "/dkv", "user", "delete", "--yes", "a/roles/b", code=2, says="slashes or dots")
+    for key in fragile:
+        run("--endpoints", other.url, "put", key, "v")
+        equal((other.get(key), connect(other).delete(key)), (b"v", True))
 
 
 def test_retries_get_through_a_proxy_that_limits_the_rate():
