@@ -47,6 +47,13 @@ def test_the_manifest_is_current():
     assert "DKV_ARCHIVE_URL" in run("kubectl", "kustomize", f"{SRCDIR}/contrib/kubernetes")
 
 
+def test_further_secrets_are_not_readable_by_all():
+    own, other = {"name": "b", "secret": {"defaultMode": 0o400}}, {"name": "c", "emptyDir": {}}
+    found = objects(extraVolumes=[{"name": "a", "secret": {"secretName": "redis"}}, own, other])
+    equal(pod_of(found)["spec"]["volumes"][-3:],
+          [{"name": "a", "secret": {"secretName": "redis", "defaultMode": 0o440}}, own, other])
+
+
 def test_the_pods_do_not_depend_on_the_replicas():
     equal(pod_of(objects(replicas=0)), pod_of(objects(replicas=9)))
 

@@ -103,5 +103,7 @@ jobInMesh: false
 podAnnotations: {}
 podLabels: {}
 extraEnv: []
+# Secrets and projected volumes get the defaultMode 0440, because dkvd refuses secrets that every
+# user may read.
 extraVolumes: []
 extraVolumeMounts: []

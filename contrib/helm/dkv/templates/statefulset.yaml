@@ -137,8 +137,12 @@ spec:
         - name: s3
           secret: {secretName: {{ quote . }}, defaultMode: 288}
         {{- end }}
-        {{- with .Values.extraVolumes }}
-        {{- toYaml . | nindent 8 }}
+        {{- range .Values.extraVolumes }}
+        {{- $volume := deepCopy . }}
+        {{- with get $volume "secret" | default (get $volume "projected") }}
+        {{- $_ := merge . (dict "defaultMode" 288) }}
+        {{- end }}
+        {{- list $volume | toYaml | nindent 8 }}
         {{- end }}
   volumeClaimTemplates:
     - apiVersion: v1
