@@ -42,7 +42,8 @@ def shell(script, code=0, **variables):
 
 def keys(prefix):
     return {line["key"]: line["value"]
-            for line in map(json.loads, shell(f"dkvctl export {prefix}").stdout.splitlines())}
+            for line in map(json.loads, shell("dkvctl export --leased").stdout.splitlines())
+            if line["key"].startswith(prefix)}
 
 
 def is_private(*names):
@@ -100,7 +101,7 @@ def test_a_failed_export_leaves_the_old_files():
     assert is_private("shop.env", "shop.json")
     before = contents("shop.env", "shop.json")
     equal((before[0], json.loads(before[1])), (b"PORT=5432\n", {"PORT": 5432}))
-    shell(recipe("settings", "shop/ >", "shpo/ >"), 1)
+    shell("! (" + recipe("settings", "shop/ >", "shpo/ >") + ")")
     shell("dkvctl put shop/PORT/folder 1")
     equal(shell(recipe("settings"), 1).stderr.count("shop/PORT"), 2)
     equal(contents("shop.env", "shop.json"), before)
