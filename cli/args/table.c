@@ -145,7 +145,7 @@ const struct flag flags[FLAG_COUNT] = {
     [FLAG_VALUE_MAX] = {"value-max", TYPE_SIZE, "SIZE", "cluster.value_max of the new cluster.",
         .fallback = "2MiB", .min = 1, .max = 8 << 20},
     [FLAG_SKIP_UNSUPPORTED] = {"skip-unsupported", TYPE_SWITCH,
-        .help = "Leave out the keys that dkv cannot hold, and list them."},
+        .help = "Leave out the keys that dkv cannot hold, and users that etcd does not show."},
     [FLAG_TOKEN_TTL] = {"ttl", TYPE_DURATION, "DURATION", "The token expires after this time.",
         .min = MS(1000)},
     [FLAG_EXPIRES] = {"expires", TYPE_TEXT, "TIME",
@@ -510,7 +510,8 @@ const struct command commands[] = {
                 "and names the users that need a new password. "
                 "--cacert, --cert and --key are those for etcd. The exit code is 4 if etcd is not "
                 "empty, and 9 if the keys do not fit. docs/migrate-from-etcd.md has the steps that "
-                "keep revisions from falling.",
+                "keep revisions from falling. It asks first if they would, or if etcd lacks the "
+                "login that dkv required.",
      .example = "dkvctl snapshot to-etcd dkv.backup http://127.0.0.1:2379"},
     {.name = "archive flush", .operands = "", .run = run_archive_flush,
      .summary = "Wait until a recovery would give all acknowledged writes",
