@@ -25,6 +25,7 @@ static void test_every_marked_encoding_gives_the_same_text(void **state)
     const struct dkv_slice forms[] = {BYTES("\xef\xbb\xbfxä€😀"),
                                       BYTES("\xff\xfex\0\xe4\0\xac\x20\x3d\xd8\0\xde"),
                                       BYTES("\xfe\xff\0x\0\xe4\x20\xac\xd8\x3d\xde\0")};
+    struct buf unpaired = {0};
 
     (void)state;
     for (size_t i = 0; i < COUNT(forms); i++) {
@@ -33,8 +34,8 @@ static void test_every_marked_encoding_gives_the_same_text(void **state)
         assert_text(typed_decode(forms[i], &room), "xä€😀");
         buf_fini(&room);
     }
-    assert_true(typed_is_wide(BYTES("x\0y\0")));
-    assert_false(typed_is_wide(BYTES("plain")));
+    assert_int_equal(typed_decode(BYTES("\xff\xfe\x3d\xd8x\0"), &unpaired).len, 6);
+    buf_fini(&unpaired);
 }
 
 static void test_invisible_characters_and_quotes_are_found(void **state)
