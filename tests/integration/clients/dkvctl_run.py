@@ -57,12 +57,11 @@ def test_commands_get_the_descriptors_that_dkvctl_got(node):
             equal((result.stdout, result.returncode), (direct.stdout, 42), words)
 
 
-def test_a_line_feed_after_one_line_is_named_and_kept(node):
-    write(node, {"lf/log-level": "debug\n", "lf/DOS": "a\r\n", "lf/PEM": "a\nb\n", "lf/BARE": "a", "lf/LOST": "a\n",
-                 "lf2/LOST": "a"})
-    result = dkvctl.run([node], "run", "lf/", "lf2/", "--", "printenv", "LOG_LEVEL")
-    equal((result.stdout, result.stderr.split('"')[1::2]), ("debug\n\n", ["lf/DOS", "lf/log-level"]))
-    assert "line feed" in result.stderr and "debug" not in result.stderr
+def test_only_a_value_of_one_line_loses_its_line_end(node):
+    write(node, {"lf/log-level": "debug\n", "lf/DOS": "a\r\n", "lf/PEM": "a\nb\n", "lf/BARE": "a ", "lf/NONE": "\n"})
+    result = dkvctl.run([node], "run", "lf/", "--", "printenv", "-0", "LOG_LEVEL", "DOS", "PEM", "BARE", "NONE")
+    equal((result.stdout.split("\0"), result.stderr), (["debug", "a", "a\nb\n", "a ", "", ""], ""))
+    equal(node.get("lf/log-level"), b"debug\n")
 
 
 def test_stale_keys_are_read_only_without_a_quorum(_):
