@@ -5,6 +5,7 @@
 
 #include "cli/commands/child.h"
 #include "cli/export/directory.h"
+#include "cli/export/export.h"
 
 static int check_usage(const struct ctl *ctl)
 {
@@ -40,6 +41,7 @@ static int check_present(const struct ctl *ctl, const struct export_summary *sum
     struct child check = check_of(ctl);
     int exit;
 
+    (void)export_check_counts(ctl_operand(ctl, 0), summary->count, summary->leased);
     say("Nothing differs in %" PRIu64 " key%s.", summary->count, human_plural(summary->count));
     if (check.argv[0] == NULL)
         return CTL_OK;
@@ -53,7 +55,7 @@ static int check_present(const struct ctl *ctl, const struct export_summary *sum
 
 static int judge(struct swap *swap, const struct child *check)
 {
-    int exit = child_run(check);
+    int exit = check->argv[0] != NULL ? child_run(check) : CTL_OK;
 
     if (exit == CTL_OK)
         return swap_confirm(swap);
@@ -65,10 +67,6 @@ static int judge(struct swap *swap, const struct child *check)
 
 static void summarize(const struct swap *swap, const struct export_summary *summary)
 {
-    if (summary->leased > 0)
-        say_warning("leases are not exported, so applying these files makes %" PRIu64
-                    " key%s permanent, locks included",
-                    summary->leased, human_plural(summary->leased));
     say("Exported %" PRIu64 " key%s at revision %" PRIu64 " to %s.", summary->count,
         human_plural(summary->count), summary->revision, swap->path);
 }
@@ -80,8 +78,8 @@ static int install(const struct ctl *ctl, struct swap *swap, const struct export
     int exit;
 
     child_hold_signals(&check);
-    exit = swap_install(swap, check.argv[0] != NULL);
-    if (exit == CTL_OK && check.argv[0] != NULL)
+    exit = swap_install(swap);
+    if (exit == CTL_OK)
         exit = judge(swap, &check);
     swap_close(swap);
     child_release_signals(&check);
@@ -113,7 +111,7 @@ int export_dir_run(struct ctl *ctl)
         exit = ctl_resolve_time(ctl);
     if (exit != CTL_OK)
         return exit;
-    exit = swap_open(&swap, ctl->args.text[FLAG_EXPORT_DIR]);
+    exit = swap_open(&swap, ctl->args.text[FLAG_EXPORT_DIR], ctl->args.number[FLAG_TIMEOUT]);
     if (exit == CTL_OK)
         exit = export_directory_compare(keys_of(ctl), &swap, &summary, &is_equal);
     if (exit == CTL_OK && !is_equal)

@@ -6,16 +6,17 @@
 #include "cli/import/input.h"
 #include "cli/import/upload.h"
 
-static int warn_of_leased_keys(struct client *client, const struct records *records)
+static int refuse_leased_keys(struct client *client, const struct records *records)
 {
     struct upload_match leased;
     int exit = upload_find(client, records->spool, records->count, UPLOAD_FIND_LEASED, &leased);
 
-    if (exit == CTL_OK && leased.is_found)
-        say_warning("%s: line %" PRIu64 ": the cluster has this key as a lock or with a lease; the "
-                    "import makes it, and any other such key, permanent",
-                    records->name, leased.line);
-    return exit;
+    if (exit != CTL_OK || !leased.is_found)
+        return exit;
+    return say_error(CTL_CONDITION,
+                     "%s: line %" PRIu64 ": the cluster has this key as a lock or with a lease; "
+                     "remove such keys from the file, or add --leased to make them permanent",
+                     records->name, leased.line);
 }
 
 static int write_all(struct ctl *ctl, const struct records *records)
@@ -26,8 +27,8 @@ static int write_all(struct ctl *ctl, const struct records *records)
 
     client_keep_cluster(client);
     exit = records_check(records, client, &is_empty);
-    if (exit == CTL_OK && !is_empty)
-        exit = warn_of_leased_keys(client, records);
+    if (exit == CTL_OK && !is_empty && !ctl->args.has[FLAG_COPY_LEASED])
+        exit = refuse_leased_keys(client, records);
     if (exit != CTL_OK) {
         say("Nothing was written.");
         return exit;
@@ -63,7 +64,7 @@ int run_import(struct ctl *ctl)
     struct import_input input = {0};
     int exit = import_input_read(&input, &ctl->args);
 
-    if (exit == CTL_OK && input.records.spool != NULL && input.records.count > 0)
+    if (exit == CTL_OK && input.records.spool != NULL)
         exit = write_all(ctl, &input.records);
     if (exit == CTL_OK)
         show(ctl, &input, (double)(clock_now_us() - start_us) / 1e6);

@@ -7,6 +7,8 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "cli/export/export.h"
+#include "cli/export/permissions.h"
 #include "cli/export/tree.h"
 #include "cli/files/stream.h"
 #include "cli/term/escape.h"
@@ -19,7 +21,8 @@ struct pass {
     struct manifest manifest;
     struct buf path; /* of the present key's file, within the directory */
     struct buf bytes;
-    uid_t owner; /* for new files, or -1 to leave them to the caller */
+    int model;   /* the old manifest, whose permissions new files get; or -1 in a first export */
+    uid_t owner; /* for a first export, or -1 to leave the files to the caller */
 };
 
 static void pass_fini(struct pass *pass)
@@ -56,6 +59,8 @@ static const char *fault_of_part(struct dkv_slice part, size_t depth)
         return "its name is too long, because it has more than 100 folders";
     if (depth == 0 && slice_is(part, MANIFEST_NAME))
         return "an export lists its files under that name";
+    if (depth == 0 && swap_reserves(part))
+        return "an export keeps its files under that name";
     return NULL;
 }
 
@@ -77,6 +82,15 @@ static const char *fault_of_path(struct pass *pass)
     }
 }
 
+static bool is_left_out(struct pass *pass)
+{
+    const struct key_cursor *keys = &pass->keys;
+    bool is_leased = keys->lease[0] != '\0' && !keys->ctl->args.has[FLAG_COPY_LEASED];
+
+    pass->summary.leased += is_leased;
+    return is_leased || key_is_folder_marker(slice_of_buf(&keys->key), keys->value.len);
+}
+
 /* Moves to the next key that is a file, unless the keys are over.  Its path is safe to use. */
 static int next_file(struct pass *pass)
 {
@@ -89,25 +103,28 @@ static int next_file(struct pass *pass)
         pass->summary.revision = keys->revision;
         if (exit != CTL_OK || keys->is_over)
             return exit;
-    } while (key_is_folder_marker(slice_of_buf(&keys->key), keys->value.len));
+    } while (is_left_out(pass));
     if (keys->key.len < keys->range.len)
         return say_error(CTL_FAILED, "the node has listed a key that lacks the prefix");
     buf_set(&pass->path,
             (struct dkv_slice){keys->key.data + keys->range.len, keys->key.len - keys->range.len});
     pass->summary.count++;
-    pass->summary.leased += keys->lease[0] != '\0';
     fault = fault_of_path(pass);
     return fault == NULL ? CTL_OK : refuse_key(pass, CTL_FAILED, pass->path.len, fault);
 }
 
 /* --- comparing --- */
 
+static int open_entry(int version, const char *path)
+{
+    return openat(version, path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+}
+
 /* A short read counts as a difference, which only costs a needless export. */
 static bool is_file_equal(struct pass *pass)
 {
     struct dkv_slice value = slice_of_buf(&pass->keys.value);
-    int fd = openat(pass->swap->present, buf_to_text(&pass->path),
-                    O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    int fd = open_entry(pass->swap->present, buf_to_text(&pass->path));
     uint8_t *bytes = buf_reserve(&pass->bytes, value.len + 1);
     ssize_t len;
 
@@ -122,7 +139,7 @@ int export_directory_compare(struct key_cursor keys, const struct swap *swap,
                              struct export_summary *summary_out, bool *is_equal_out)
 {
     struct pass pass = {.keys = keys, .swap = swap};
-    bool is_equal = swap->present >= 0 && tree_check(swap->present, &pass.manifest, &pass.path) &&
+    bool is_equal = swap_is_linked(swap) && tree_check(swap->present, &pass.manifest, &pass.path) &&
                     pass.manifest.files > 0;
     int exit = CTL_OK;
 
@@ -136,19 +153,56 @@ int export_directory_compare(struct key_cursor keys, const struct swap *swap,
 
 /* --- writing --- */
 
-static bool set_owner(const struct pass *pass, const char *path)
+/* Gives `fd` the permissions that its path had in the old version, or those of `model` if it had
+ * none of this type.  In a first export, the umask has decided. */
+static bool keep_permissions(const struct pass *pass, int fd, const char *path, mode_t type,
+                             int model)
 {
-    return pass->owner == (uid_t)-1 ||
-           fchownat(pass->swap->fresh, path, pass->owner, (gid_t)-1, AT_SYMLINK_NOFOLLOW) == 0;
+    struct stat facts;
+    int old, error;
+
+    if (pass->model < 0)
+        return pass->owner == (uid_t)-1 || fchown(fd, pass->owner, (gid_t)-1) == 0;
+    old = open_entry(pass->swap->present, path);
+    if (old < 0 && errno != ENOENT && errno != ENOTDIR)
+        return false;
+    if (old >= 0 && (fstat(old, &facts) != 0 || (facts.st_mode & S_IFMT) == type))
+        model = old;
+    error = permissions_copy(model, fd, type == S_IFDIR ? S_IRWXU : 0) ? 0 : errno;
+    if (old >= 0)
+        close(old);
+    errno = error;
+    return error == 0;
+}
+
+/* A new folder is like the one that it is in. */
+static bool make_folder(const struct pass *pass, const char *path)
+{
+    const struct swap *swap = pass->swap;
+    int fd = tree_make(swap->fresh, path, swap->is_new ? 0700 : 0777) ? tree_open(swap->fresh, path)
+                                                                      : -1;
+    int parent, error;
+
+    if (fd < 0)
+        return false;
+    parent = strchr(path, '/') != NULL ? tree_open(fd, "..") : tree_open(swap->directory, ".");
+    error = parent >= 0 && keep_permissions(pass, fd, path, S_IFDIR, parent) ? 0 : errno;
+    if (parent >= 0)
+        close(parent);
+    close(fd);
+    errno = error;
+    return error == 0;
 }
 
 static bool write_file(const struct pass *pass, const char *path, struct dkv_slice bytes)
 {
-    int fd = openat(pass->swap->fresh, path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
-    int error = 0;
+    int fd = openat(pass->swap->fresh, path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
+                    pass->swap->is_new ? 0600 : 0666);
+    int error;
 
     if (fd < 0)
         return false;
+    error = keep_permissions(pass, fd, path, S_IFREG, pass->model) ? 0 : errno;
     for (size_t done = 0; done < bytes.len && error == 0;) {
         ssize_t len = write(fd, (const char *)bytes.data + done, bytes.len - done);
 
@@ -158,7 +212,15 @@ static bool write_file(const struct pass *pass, const char *path, struct dkv_sli
     if (close(fd) != 0 && error == 0)
         error = errno;
     errno = error;
-    return error == 0 && set_owner(pass, path);
+    return error == 0;
+}
+
+static int refuse_write(struct pass *pass)
+{
+    if (errno == EPERM)
+        return refuse_key(pass, CTL_FAILED, pass->path.len,
+                          "its file cannot keep its owner and group; run the export as root");
+    return refuse_key(pass, exit_of_errno(errno), pass->path.len, strerror(errno));
 }
 
 static int list_path(struct pass *pass, size_t len)
@@ -180,8 +242,8 @@ static int add_folder(struct pass *pass, size_t len)
         return refuse_key(pass, CTL_FAILED, len, "it is also the folder of other keys");
     buf_set(&pass->bytes, name);
     path = buf_to_text(&pass->bytes);
-    if (!tree_make(pass->swap->fresh, path, 0777) || !set_owner(pass, path))
-        return refuse_key(pass, exit_of_errno(errno), pass->path.len, strerror(errno));
+    if (!make_folder(pass, path))
+        return refuse_write(pass);
     return list_path(pass, len + 1);
 }
 
@@ -196,17 +258,16 @@ static int add_file(struct pass *pass)
     if (exit != CTL_OK)
         return exit;
     if (!write_file(pass, buf_to_text(&pass->path), slice_of_buf(&pass->keys.value)))
-        return refuse_key(pass, exit_of_errno(errno), pass->path.len, strerror(errno));
+        return refuse_write(pass);
     return list_path(pass, pass->path.len);
 }
 
 static int finish(struct pass *pass)
 {
-    struct dkv_slice prefix = pass->keys.range;
+    int exit = export_check_counts(pass->keys.range, pass->summary.count, pass->summary.leased);
 
-    if (pass->summary.count == 0)
-        return say_error(CTL_NOT_FOUND, "there are no keys below \"%.*s\"", (int)prefix.len,
-                         (const char *)prefix.data);
+    if (exit != CTL_OK)
+        return exit;
     if (write_file(pass, MANIFEST_NAME, slice_of_buf(&pass->manifest.text)) &&
         tree_sync(pass->swap->fresh, pass->summary.count))
         return CTL_OK;
@@ -223,8 +284,9 @@ int export_directory_write(struct key_cursor keys, const struct swap *swap,
 
     dkv_assert(swap->fresh >= 0);
     /* After an export by root, the directory's owner must still be able to replace the files. */
-    if (swap->present >= 0 && fstat(swap->present, &facts) == 0 && facts.st_uid != geteuid())
+    if (fstat(swap->directory, &facts) == 0 && facts.st_uid != geteuid())
         pass.owner = facts.st_uid;
+    pass.model = open_entry(swap->present, MANIFEST_NAME);
     (void)signal(SIGXFSZ, SIG_IGN);
     exit = next_file(&pass);
     while (exit == CTL_OK && !pass.keys.is_over) {
@@ -234,6 +296,8 @@ int export_directory_write(struct key_cursor keys, const struct swap *swap,
     }
     if (exit == CTL_OK)
         exit = finish(&pass);
+    if (pass.model >= 0)
+        close(pass.model);
     *summary_out = pass.summary;
     pass_fini(&pass);
     return exit;

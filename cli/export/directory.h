@@ -8,7 +8,7 @@
 
 struct export_summary {
     uint64_t revision;
-    uint64_t count, leased; /* keys */
+    uint64_t count, leased; /* keys that are exported, and that are left out */
 };
 
 /* Finds out whether `swap->present` is an export of exactly these keys.  It writes nothing. */

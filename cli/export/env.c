@@ -112,8 +112,6 @@ static void add_value(struct buf *to, struct dkv_slice value)
 
 const char *export_env_add(struct buf *to, struct dkv_slice name, struct dkv_slice value)
 {
-    if (slice_begins_with(name, "/"))
-        return "the name of a variable cannot begin with /; end the prefix with it";
     if (name.len == 0)
         return "without the prefix, its name is empty";
     if (!variable_is_valid(name))

@@ -29,17 +29,21 @@ static bool copy_attribute(int from, int to, const char *name)
            fsetxattr(to, name, wanted, (size_t)len, 0) == 0;
 }
 
-bool permissions_copy(int from, int to)
+bool permissions_copy(int from, int to, mode_t added)
 {
     struct stat wanted, present;
+    bool is_folder;
 
     if (fstat(from, &wanted) != 0 || fstat(to, &present) != 0)
         return false;
     if ((wanted.st_uid != present.st_uid || wanted.st_gid != present.st_gid) &&
         fchown(to, wanted.st_uid, wanted.st_gid) != 0)
         return false;
+    /* A file with new content must not inherit the right to run as its owner. */
+    is_folder = S_ISDIR(wanted.st_mode);
+    wanted.st_mode &= is_folder ? 07777 : 0777;
     /* With an ACL, the mode's bits for the group are only a mask, and would grant more alone. */
     return copy_attribute(from, to, "system.posix_acl_access") &&
-           copy_attribute(from, to, "system.posix_acl_default") &&
-           copy_attribute(from, to, "security.selinux") && fchmod(to, wanted.st_mode & 07777) == 0;
+           (!is_folder || copy_attribute(from, to, "system.posix_acl_default")) &&
+           copy_attribute(from, to, "security.selinux") && fchmod(to, wanted.st_mode | added) == 0;
 }

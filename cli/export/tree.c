@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/assert.h"
 #include "cli/fields.h"
 
 /* Beyond this, one sync of the file system is faster, although it waits for other programs' data. */
@@ -48,6 +49,28 @@ static bool is_mount_point(int parent, const char *name)
     return renameat(parent, ".", parent, inside) != 0 && errno == EXDEV;
 }
 
+bool tree_each(int directory, bool (*visit)(void *context, const char *name), void *context)
+{
+    int fd = tree_open(directory, "."), error;
+    DIR *folder = fd < 0 ? NULL : fdopendir(fd);
+    const struct dirent *entry;
+
+    if (folder == NULL) {
+        if (fd >= 0)
+            close(fd);
+        return false;
+    }
+    do {
+        errno = 0;
+        entry = readdir(folder);
+    } while (entry != NULL && (text_is(entry->d_name, ".") || text_is(entry->d_name, "..") ||
+                               visit(context, entry->d_name)));
+    error = errno;
+    closedir(folder);
+    errno = error;
+    return entry == NULL && error == 0;
+}
+
 static bool walk_folder(struct walk *walk, int parent, const char *name);
 
 static bool walk_entry(struct walk *walk, int parent, const char *name)
@@ -71,38 +94,34 @@ static bool walk_entry(struct walk *walk, int parent, const char *name)
     return walk->visit(walk, parent, name, facts.st_mode);
 }
 
-static bool walk_entries(struct walk *walk, DIR *folder)
+/* The entries of one folder of a walk. */
+struct level {
+    struct walk *walk;
+    int fd;
+    size_t path_len;
+};
+
+static bool walk_child(void *context, const char *name)
 {
-    size_t len = walk->path.len;
+    const struct level *level = context;
 
-    for (;;) {
-        const struct dirent *entry;
-
-        walk->path.len = len;
-        errno = 0;
-        entry = readdir(folder);
-        if (entry == NULL)
-            return errno == 0;
-        if (!text_is(entry->d_name, ".") && !text_is(entry->d_name, "..") &&
-            !walk_entry(walk, dirfd(folder), entry->d_name))
-            return false;
-    }
+    level->walk->path.len = level->path_len;
+    return walk_entry(level->walk, level->fd, name);
 }
 
 static bool walk_folder(struct walk *walk, int parent, const char *name)
 {
-    int fd = tree_open(parent, name), error;
-    DIR *folder = fd < 0 ? NULL : fdopendir(fd);
+    struct level level = {.walk = walk, .fd = tree_open(parent, name), .path_len = walk->path.len};
+    int error;
 
-    if (folder == NULL) {
-        if (fd >= 0)
-            close(fd);
+    if (level.fd < 0)
         return false;
-    }
     walk->depth++;
-    error = walk_entries(walk, folder) ? 0 : errno;
+    error = tree_each(level.fd, walk_child, &level) ? 0 : errno;
     walk->depth--;
-    closedir(folder);
+    close(level.fd);
+    if (error == 0)
+        walk->path.len = level.path_len;
     errno = error;
     return error == 0;
 }
@@ -145,6 +164,22 @@ bool tree_check(int directory, struct manifest *manifest_out, struct buf *path_o
     }
     return walk_tree((struct walk){.visit = check_entry, .manifest = manifest_out}, directory, ".",
                      path_out);
+}
+
+bool tree_check_entry(int directory, const char *name, const struct manifest *manifest,
+                      struct buf *path_out)
+{
+    struct walk walk = {.visit = check_entry, .manifest = manifest, .depth = 1};
+    struct stat facts;
+    bool is_good;
+
+    if (fstat(directory, &facts) != 0)
+        return false;
+    walk.device = facts.st_dev;
+    is_good = walk_entry(&walk, directory, name);
+    dkv_assert(path_out->data == NULL);
+    *path_out = walk.path;
+    return is_good;
 }
 
 static bool sync_entry(struct walk *walk, int parent, const char *name, mode_t mode)

@@ -7,7 +7,7 @@
 
 #include "cli/files/manifest.h"
 
-/* Each level takes a descriptor. */
+/* Each level takes two descriptors. */
 enum { TREE_DEPTH_MAX = 100 };
 
 /* Returns the descriptor, or -1. */
@@ -17,6 +17,11 @@ bool tree_make(int parent, const char *name, mode_t mode);
 /* Checks that the directory is empty, or that its manifest lists all that it has.  Otherwise
  * `path_out` has the relative path of the obstacle, and errno is EEXIST if that is not listed. */
 bool tree_check(int directory, struct manifest *manifest_out, struct buf *path_out);
+/* The same for one entry and all below it, against the manifest.  `path_out` is zeroed. */
+bool tree_check_entry(int directory, const char *name, const struct manifest *manifest,
+                      struct buf *path_out);
+/* Visits the directory's own entries, and stops at the first for which the visitor fails. */
+bool tree_each(int directory, bool (*visit)(void *context, const char *name), void *context);
 /* Makes it durable.  `count` is the number of its files. */
 bool tree_sync(int directory, uint64_t count);
 /* Removes the directory itself too.  It need not exist. */

@@ -9,6 +9,8 @@
 #include "base/buf.h"
 
 #define MANIFEST_NAME ".dkv-export"
+/* This link in the directory leads to the folder that has the files and the manifest. */
+#define MANIFEST_FOLDER "..data"
 
 /* Zero it to begin. */
 struct manifest {

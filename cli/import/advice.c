@@ -92,7 +92,7 @@ bool advice_refuse_unknown(struct import_reader *reader)
                 "the file is no JSON, and begins neither with NAME=VALUE nor with a header that "
                 "has the columns key and value");
     if (is_env)
-        source_extend_error(source, "; " IMPORT_ENV_ADVICE);
+        source_extend_error(source, "; if the file has lines NAME=VALUE, add --format env");
     else if (delimiter == '\t')
         source_extend_error(source, "; for TSV, begin it with a line of key, a tab, and value");
     else if (delimiter != 0)

@@ -8,7 +8,6 @@
 #define IMPORT_DIRECTORY_ADVICE                                                                    \
     "to store the whole file as one key, as for YAML, TOML or nginx.conf, put it into a "          \
     "directory, and give that to \"dkvctl apply\""
-#define IMPORT_ENV_ADVICE "if the file has lines NAME=VALUE, add --format env"
 
 /* Whether the file has a line [section], or a name such as app.yaml. */
 bool advice_suits_directory(const struct import_reader *reader);

@@ -164,8 +164,7 @@ static bool ends_cell(const struct csv *csv, int c)
 static bool add_byte(struct csv *csv, int c)
 {
     if (c == '\0')
-        return source_fail(csv->source, csv->source->line,
-                           "a NUL byte; name the encoding with --encoding, or use value_b64");
+        return source_fail(csv->source, csv->source->line, SOURCE_NUL_ERROR ", or use value_b64");
     if (csv->text.len >= ROW_MAX)
         return source_fail(csv->source, csv->line,
                            "the row is longer than any value may be; is a quote not closed?");

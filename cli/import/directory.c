@@ -167,14 +167,17 @@ static bool read_entry(struct walk *walk, const struct ancestor *parent)
 /* A manifest that cannot be read is skipped and named, as any hidden file is. */
 static void read_manifest(struct walk *walk, const char *root)
 {
-    int fd = open(root, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int fd = open(root, O_RDONLY | O_DIRECTORY | O_CLOEXEC), linked;
 
     if (fd < 0)
         return;
-    if (!manifest_read(&walk->exported, fd)) {
+    linked = openat(fd, MANIFEST_FOLDER, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (!manifest_read(&walk->exported, linked >= 0 ? linked : fd)) {
         manifest_fini(&walk->exported);
         walk->exported = (struct manifest){0};
     }
+    if (linked >= 0)
+        close(linked);
     close(fd);
 }
 

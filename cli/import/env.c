@@ -1,4 +1,4 @@
-/* Statements NAME=VALUE, as Compose and the dotenv libraries read them, but without expansion. */
+/* Statements NAME=VALUE, as Compose and dotenv libraries read them.  Variables are refused. */
 #include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
@@ -8,11 +8,8 @@
 #include "cli/fields.h"
 #include "cli/import/reader.h"
 
-enum {
-    /* The quoting of an export takes less than four bytes for each of a value. */
-    STATEMENT_MAX = 4 * IMPORT_VALUE_MAX + 64 * 1024,
-    UNEXPANDED_TEXT_MAX = 250
-};
+/* The quoting of an export takes less than four bytes for each of a value. */
+enum { STATEMENT_MAX = 4 * IMPORT_VALUE_MAX + 64 * 1024 };
 
 /* Of the lines so far, outside of quotes.  One CR or CRLF settles it. */
 enum line_ends { ENDS_UNKNOWN, ENDS_LF, ENDS_CR };
@@ -27,9 +24,6 @@ struct env {
     uint64_t line; /* where the statement begins */
     struct buf name, value;
     bool has_variable;
-
-    struct buf unexpanded; /* the first names whose values have a variable */
-    uint64_t unexpanded_line, unexpanded_more;
 };
 
 /* --- lines and characters --- */
@@ -115,8 +109,7 @@ static bool add_line(struct env *env)
 
     for (int c; (c = source_take(source)) != EOF;) {
         if (c == '\0')
-            return source_fail(source, source->line,
-                               "a NUL byte; name the file's encoding with --encoding");
+            return source_fail(source, source->line, SOURCE_NUL_ERROR);
         if (env->text.len >= STATEMENT_MAX)
             return source_fail(source, env->line,
                                "this is longer than any value may be; is a quote not closed?");
@@ -150,21 +143,25 @@ static void add_expandable(struct env *env)
     buf_add_u8(&env->value, (uint8_t)c);
 }
 
-static void read_unquoted(struct env *env, bool follows_space)
+static bool read_unquoted(struct env *env, bool follows_space)
 {
     struct dkv_slice text = slice_of_buf(&env->text);
+    size_t next = env->at + 1;
 
-    if (follows_space && peek(env) == '#') {
-        import_warn(env->reader, IMPORT_LOSS_COMMENT, env->line,
-                    "%s is stored empty, though some readers take its comment for the value",
-                    buf_to_text(&env->name));
-        return;
-    }
+    if (peek(env) == '`')
+        return source_fail(env->source, env->line,
+                           "a backtick is a quote for Node.js, a command for a shell, and text for "
+                           "others; put the value in single or double quotes");
+    if (follows_space && peek(env) == '#')
+        return ends_line(byte_at(text, next)) || space_len(text, next) > 0 ||
+               source_fail(env->source, env->line,
+                           "the text from # on may be the value or a comment; put a value in "
+                           "quotes, or a space after the # of a comment");
     for (;;) {
         size_t word = after_spaces(text, env->at);
 
         if (ends_line(byte_at(text, word)) || (word > env->at && byte_at(text, word) == '#'))
-            return;
+            return true;
         while (env->at <= word)
             add_expandable(env);
     }
@@ -263,14 +260,17 @@ static bool read_quoted(struct env *env)
 
 static bool read_value(struct env *env)
 {
-    bool follows_space = skip_spaces(env);
+    bool follows_space = skip_spaces(env), is_quoted = peek(env) == '"' || peek(env) == '\'';
 
     buf_reset(&env->value);
     env->has_variable = false;
-    if (peek(env) != '"' && peek(env) != '\'')
-        read_unquoted(env, follows_space);
-    else if (!read_quoted(env))
+    if (is_quoted ? !read_quoted(env) : !read_unquoted(env, follows_space))
         return false;
+    if (env->has_variable)
+        return source_fail(env->source, env->line,
+                           "the value has a variable or a command after $, which dkvctl does not "
+                           "expand; write the result in its place, or keep the $ by putting the "
+                           "value in single quotes");
     return text_is_utf8(buf_to_text(&env->value), env->value.len) ||
            source_fail(env->source, env->line, "the value is not UTF-8; " IMPORT_ENCODING_ADVICE);
 }
@@ -335,29 +335,6 @@ static bool skip_bare_name(struct env *env)
     return true;
 }
 
-static void note_unexpanded(struct env *env)
-{
-    if (env->unexpanded.len == 0) {
-        env->unexpanded_line = env->line;
-        buf_addf(&env->unexpanded, "%.80s", buf_to_text(&env->name));
-    } else if (env->unexpanded.len < UNEXPANDED_TEXT_MAX) {
-        buf_addf(&env->unexpanded, ", %.80s (line %" PRIu64 ")", buf_to_text(&env->name),
-                 env->line);
-    } else {
-        env->unexpanded_more++;
-    }
-}
-
-static void warn_of_unexpanded(struct env *env)
-{
-    if (env->unexpanded_more > 0)
-        buf_addf(&env->unexpanded, " and %" PRIu64 " more", env->unexpanded_more);
-    if (env->unexpanded.len > 0)
-        import_warn(env->reader, IMPORT_LOSS_VARIABLE, env->unexpanded_line,
-                    "variables are not expanded, so $ is stored as written in %s",
-                    buf_to_text(&env->unexpanded));
-}
-
 static bool read_statement(struct env *env)
 {
     buf_reset(&env->text);
@@ -376,8 +353,6 @@ static bool read_statement(struct env *env)
     if (!read_value(env) || !import_deliver(env->reader, slice_of_buf(&env->name), false,
                                             slice_of_buf(&env->value), env->line))
         return import_blame_key(env->reader, slice_of_buf(&env->name));
-    if (env->has_variable)
-        note_unexpanded(env);
     return true;
 }
 
@@ -387,11 +362,9 @@ bool import_env(struct import_reader *reader)
 
     while (source_peek(env.source) != EOF && read_statement(&env))
         note_line_end(&env);
-    warn_of_unexpanded(&env);
     buf_fini(&env.text);
     buf_fini(&env.name);
     buf_fini(&env.value);
-    buf_fini(&env.unexpanded);
     return !source_has_failed(env.source);
 }
 

@@ -7,12 +7,12 @@
 #include "cli/import/reader.h"
 #include "cli/import/records.h"
 
-/* Zero it, and set the first two fields. */
+/* Zero it, and set the first field. */
 struct import_input {
     bool takes_directory;
-    bool needs_keys; /* An input without any is an error, and not only a warning. */
 
     struct records records;    /* of all operands in order; with --dry-run, without a spool */
+    ARRAY(uint64_t) ends;      /* for each operand, the number of records up to its end */
     enum import_format format; /* of the last operand */
     /* Both have whole keys, with the prefix. */
     struct key_set excluded;
@@ -20,8 +20,8 @@ struct import_input {
     uint64_t folder_markers;  /* among the records */
 };
 
-/* Gives the warnings.  Returns the exit code, and has said why it failed.  Call import_input_fini
- * in any case. */
+/* Gives the warnings, and refuses an input without keys.  Returns the exit code, and has said why
+ * it failed.  Call import_input_fini in any case. */
 int import_input_read(struct import_input *input, const struct args *args);
 void import_input_fini(struct import_input *input);
 

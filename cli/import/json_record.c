@@ -1,5 +1,6 @@
 #include "cli/import/json_record.h"
 
+#include <ctype.h>
 #include <strings.h>
 
 #include "cli/fields.h"
@@ -15,12 +16,13 @@ enum member {
     MOD_REVISION,
     KEY_VERSION,
     LEASE,
+    SESSION,
     MEMBERS
 };
 
 static const char *const member_names[MEMBERS] = {
-    "key",   "value",           "key_b64",      "value_b64", "revision",
-    "flags", "create_revision", "mod_revision", "version",   "lease"};
+    "key",          "value",   "key_b64", "value_b64", "revision", "flags", "create_revision",
+    "mod_revision", "version", "lease",   "session"};
 
 /* Names match in any case, because Consul's HTTP API writes Key, Flags and Value. */
 static bool find_members(struct json_records *records, json_t *object, uint64_t line,
@@ -91,14 +93,11 @@ static bool get_bytes(struct json_records *records, const json_t *const members[
     return true;
 }
 
-static void warn_of_losses(struct import_reader *reader, const json_t *const members[MEMBERS],
-                           uint64_t line)
+/* The gateway of etcd writes "0" for no lease, and a lock of Consul has a session. */
+static bool has_lease(const json_t *const members[MEMBERS])
 {
-    if (json_number_value(members[FLAGS]) != 0)
-        import_warn(reader, IMPORT_LOSS_FLAGS, line, "Consul's flags are not imported");
-    if (json_number_value(members[LEASE]) != 0 || json_string_length(members[LEASE]) > 1)
-        import_warn(reader, IMPORT_LOSS_LEASE, line,
-                    "leases are not imported, so their keys and locks will not expire");
+    return json_number_value(members[LEASE]) != 0 || json_string_length(members[LEASE]) > 1 ||
+           json_string_length(members[SESSION]) > 0;
 }
 
 bool json_record_deliver(struct json_records *records, json_t *object, uint64_t line)
@@ -115,9 +114,15 @@ bool json_record_deliver(struct json_records *records, json_t *object, uint64_t 
                            "the value may be text or base64; add --format dkv for text, or "
                            "--format consul or --format etcd");
     records->reader->format = format;
-    warn_of_losses(records->reader, members, line);
+    if (json_number_value(members[FLAGS]) != 0)
+        import_warn(records->reader, IMPORT_LOSS_FLAGS, line, "Consul's flags are not imported");
     if (!get_bytes(records, members, KEY, format == IMPORT_ETCD, line, &records->key))
         return false;
+    if (has_lease(members) && !records->reader->takes_leased) {
+        records->reader->leased++;
+        import_mention(records->reader, slice_of_buf(&records->key));
+        return true;
+    }
     /* For an empty value, etcd omits the field and Consul may write null. */
     is_empty = (format == IMPORT_ETCD && members[VALUE] == NULL) ||
                (format != IMPORT_DKV && json_is_null(members[VALUE]));
@@ -130,20 +135,44 @@ bool json_record_deliver(struct json_records *records, json_t *object, uint64_t 
                           slice_of_buf(&records->value), line);
 }
 
-bool json_record_is_mark(const char *name, int first)
+static bool is_one_of(const char *name, const char *const *names)
 {
+    while (*names != NULL && strcasecmp(name, *names) != 0)
+        names++;
+    return *names != NULL;
+}
+
+static bool is_of_result(const char *name)
+{
+    static const char *const names[] = {"count",    "exact",  "header",   "items",    "keys",
+                                        "kvs",      "more",   "next",     "next_b64", "prefixes",
+                                        "revision", "newest", "undoable", "leased",   NULL};
+
+    return is_one_of(name, names);
+}
+
+enum json_sign json_record_sign(const char *name, unsigned depth, int first)
+{
+    static const char *const of_key[] = {"key", "key_b64", NULL};
+    static const char *const of_value[] = {"value", "value_b64", NULL};
+    static const char *const of_header[] = {"cluster_id", "member_id", "revision", NULL};
     /* jq gives null for a member that a failed download lacks. */
     bool is_null = first == 'n';
 
-    for (int i = KEY; i <= VALUE_B64; i++) {
-        if (strcasecmp(name, member_names[i]) == 0)
-            return true;
-    }
-    if (strcasecmp(name, "kvs") == 0 || strcasecmp(name, "items") == 0 || text_is(name, "keys"))
-        return is_null || first == '[';
-    if (text_is(name, "revision"))
-        return is_null || (first >= '0' && first <= '9');
-    return text_is(name, "header") && (is_null || first == '{');
+    if (depth == 2 && text_is(name, "raft_term"))
+        return SIGN_RECORD;
+    if (depth == 2)
+        return is_one_of(name, of_header) ? SIGN_RESULT : SIGN_SETTINGS;
+    if (depth > 2)
+        return is_one_of(name, of_key) ? SIGN_RESULT : SIGN_NONE;
+    if (is_one_of(name, of_key) || is_one_of(name, of_value))
+        return SIGN_RECORD;
+    if (!is_of_result(name))
+        return SIGN_SETTINGS;
+    if (is_null || (text_is(name, "revision") && isdigit(first)) ||
+        (text_is(name, "keys") && first == '['))
+        return SIGN_RESULT;
+    return SIGN_NONE;
 }
 
 bool json_record_is_empty_result(json_t *object)
@@ -152,10 +181,28 @@ bool json_record_is_empty_result(json_t *object)
            !field_exists(object, "key");
 }
 
-void json_record_check_result(struct json_records *records, json_t *object, uint64_t line)
+bool json_record_check_result(struct json_records *records, json_t *object, uint64_t line)
 {
+    struct source *source = &records->reader->source;
+    const char *name;
+    json_t *value;
+
+    json_object_foreach(object, name, value)
+    {
+        if (records->wanted == IMPORT_AUTO && !is_of_result(name))
+            return source_fail(source, line,
+                               "the object has \"%.100s\" beside a list of keys; add --format json "
+                               "for settings, or the list's format, such as --format dkv",
+                               name);
+    }
+    if (json_array_size(json_object_get(object, "prefixes")) > 0)
+        return source_fail(source, line,
+                           "the list lacks the keys of its \"prefixes\"; use \"dkvctl export\"");
     if (field_is_true(object, "more") || field_exists(object, "next") ||
         field_exists(object, "next_b64"))
-        import_warn(records->reader, IMPORT_LOSS_PARTIAL, line,
-                    "the export is one page of a longer list, so keys are missing");
+        return source_fail(source, line,
+                           "this is one page of a longer list; use \"dkvctl export\", or etcdctl "
+                           "without --limit, or if you have all pages, pipe them through "
+                           "jq 'del(.next, .next_b64, .more)'");
+    return true;
 }

@@ -15,12 +15,15 @@ struct json_records {
 
 bool json_record_deliver(struct json_records *records, json_t *object, uint64_t line);
 
-/* Whether a member, whose value begins with `first`, marks a record or a list of them.  Lists of
- * names and counts are marked too, so that they do not pass for settings. */
-bool json_record_is_mark(const char *name, int first);
+/* What a member says about the file's first object.  The strongest sign, which is the last here,
+ * decides.  Lists of names and counts are results too, so that they do not pass for settings. */
+enum json_sign { SIGN_NONE, SIGN_RESULT, SIGN_SETTINGS, SIGN_RECORD };
+
+/* The object's own members have the depth 1.  The value begins with `first`. */
+enum json_sign json_record_sign(const char *name, unsigned depth, int first);
 /* Whether it is etcd's result for a range without keys. */
 bool json_record_is_empty_result(json_t *object);
-/* Warns if the object around the records says that they are not all. */
-void json_record_check_result(struct json_records *records, json_t *object, uint64_t line);
+/* Fails if the object around the records says that they are not all, or has more than them. */
+bool json_record_check_result(struct json_records *records, json_t *object, uint64_t line);
 
 #endif

@@ -1,9 +1,11 @@
 /* Java's .properties, as Properties.load reads them.  Keys and values are delivered in UTF-8. */
+#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/text.h"
+#include "base/typed.h"
 #include "cli/fields.h"
 #include "cli/import/reader.h"
 
@@ -17,19 +19,17 @@ enum {
     FIRST_PAIRED = 0x10000
 };
 
-/* The first entry that is not ASCII settles it. */
-enum charset { CHARSET_ASCII, CHARSET_UTF8, CHARSET_LATIN1 };
-
 struct properties {
     struct import_reader *reader;
     struct source *source;
-    enum charset charset;
-    bool has_assignment; /* = has followed any key */
+    bool has_setting;       /* Any entry is unlike the text of an error. */
+    uint64_t document_line; /* of the first separator of documents after an entry, or 0 */
 
     struct buf entry; /* one logical line, which still has its escapes */
     size_t at;
     uint64_t line; /* where it begins */
     struct buf key, value;
+    int separator; /* the byte after the key and its spaces */
 };
 
 /* --- lines --- */
@@ -47,22 +47,33 @@ static bool ends_line(int c)
 static bool take_byte(struct properties *p)
 {
     return source_take(p->source) != '\0' ||
-           source_fail(p->source, p->source->line,
-                       "a NUL byte; name the file's encoding with --encoding");
+           source_fail(p->source, p->source->line, SOURCE_NUL_ERROR);
+}
+
+/* For Spring, a comment of exactly three dashes that is not indented begins another document. */
+static void skip_comment(struct properties *p, bool is_indented)
+{
+    size_t len = 0;
+    bool is_separator = !is_indented;
+
+    source_take(p->source);
+    for (int c; !ends_line(c = source_peek(p->source)) && take_byte(p); len++)
+        is_separator &= len < 3 ? c == '-' : is_space(c);
+    if (is_separator && len >= 3 && p->reader->count > 0 && p->document_line == 0)
+        p->document_line = p->source->line;
 }
 
 /* Adds a line to the entry, and returns whether the next one continues it. */
 static bool add_line(struct properties *p)
 {
     struct source *source = p->source;
-    bool is_comment, is_escaped = false;
+    bool is_indented = is_space(source_peek(source)), is_escaped = false;
 
     while (is_space(source_peek(source)))
         source_take(source);
-    is_comment = p->entry.len == 0 && (source_peek(source) == '#' || source_peek(source) == '!');
+    if (p->entry.len == 0 && (source_peek(source) == '#' || source_peek(source) == '!'))
+        skip_comment(p, is_indented);
     for (int c; !ends_line(c = source_peek(source)) && take_byte(p);) {
-        if (is_comment)
-            continue;
         if (p->entry.len >= ENTRY_MAX)
             return source_fail(source, p->line, "this is longer than any value may be");
         buf_add_u8(&p->entry, (uint8_t)c);
@@ -74,35 +85,13 @@ static bool add_line(struct properties *p)
     return is_escaped;
 }
 
-/* Java reads a resource bundle as UTF-8 if it can, and otherwise as ISO-8859-1. */
-static bool check_charset(struct properties *p)
-{
-    bool is_ascii = true;
-
-    for (size_t i = 0; i < p->entry.len; i++)
-        is_ascii &= p->entry.data[i] < 0x80;
-    if (is_ascii || p->charset == CHARSET_LATIN1)
-        return true;
-    if (text_is_utf8(p->entry.data, p->entry.len)) {
-        p->charset = CHARSET_UTF8;
-        return true;
-    }
-    if (p->charset == CHARSET_UTF8)
-        return source_fail(p->source, p->line,
-                           "this is not UTF-8, but earlier lines are; write it in UTF-8 too");
-    p->charset = CHARSET_LATIN1;
-    import_warn(p->reader, IMPORT_LOSS_CHARSET, p->line,
-                "this is not UTF-8, so the file is read as ISO-8859-1; --encoding names another");
-    return true;
-}
-
 /* Only the file's name has chosen Java's rules, and its author may have meant those of .env. */
-static void warn_of_env_syntax(struct properties *p, const char *effect)
+static bool allow_java_rule(struct properties *p, const char *effect)
 {
-    if (p->reader->is_guessed)
-        import_warn(p->reader, IMPORT_LOSS_ENV_SYNTAX, p->line,
-                    "%s, as in Java; add --format properties if that is meant, or --format env",
-                    effect);
+    return !p->reader->is_guessed ||
+           source_fail(p->source, p->line,
+                       "%s, as in Java; add --format properties if that is meant, or --format env",
+                       effect);
 }
 
 /* --- characters --- */
@@ -110,16 +99,6 @@ static void warn_of_env_syntax(struct properties *p, const char *effect)
 static int peek(const struct properties *p)
 {
     return p->at < p->entry.len ? p->entry.data[p->at] : EOF;
-}
-
-static void add_utf8(struct buf *to, uint32_t code)
-{
-    static const uint8_t leads[] = {0x00, 0xc0, 0xe0, 0xf0};
-    int following = (code >= 0x80) + (code >= 0x800) + (code >= FIRST_PAIRED);
-
-    buf_add_u8(to, (uint8_t)(leads[following] | code >> (6 * following)));
-    while (following-- > 0)
-        buf_add_u8(to, (uint8_t)(0x80 | (code >> (6 * following) & 0x3f)));
 }
 
 /* Takes \uXXXX, if that stands at the cursor. */
@@ -156,7 +135,7 @@ static bool add_unicode_escape(struct properties *p, struct buf *to)
     if (is_surrogate(code, HIGH_SURROGATE) || is_surrogate(code, LOW_SURROGATE))
         return source_fail(p->source, p->line,
                            "a \\u escape is half of a surrogate pair, which UTF-8 cannot hold");
-    add_utf8(to, code);
+    typed_add_utf8(to, code);
     return true;
 }
 
@@ -174,15 +153,11 @@ static bool add_character(struct properties *p, struct buf *to)
         return add_unicode_escape(p, to);
     p->at += 1 + (size_t)is_escaped;
     letter = is_escaped ? strchr(letters, c) : NULL;
-    /* Properties.store writes a backslash only before these. */
-    if (is_escaped && letter == NULL && strchr("\\:=#! ", c) == NULL)
-        warn_of_env_syntax(p, "a backslash is dropped");
-    if (letter != NULL)
-        buf_add_u8(to, (uint8_t)meanings[letter - letters]);
-    else if (p->charset == CHARSET_LATIN1)
-        add_utf8(to, c);
-    else
-        buf_add_u8(to, c);
+    /* Properties.store writes a backslash only before these, and people also before quotes. */
+    if (is_escaped && letter == NULL && strchr("\\:=#! \"'", c) == NULL &&
+        !allow_java_rule(p, "a backslash would be dropped"))
+        return false;
+    buf_add_u8(to, letter != NULL ? (uint8_t)meanings[letter - letters] : c);
     return true;
 }
 
@@ -212,42 +187,69 @@ static bool read_key(struct properties *p)
             return false;
     }
     skip_spaces(p);
-    if (slice_is(slice_of_buf(&p->key), "export") && !is_separator(peek(p)))
-        warn_of_env_syntax(p, "\"export\" is the key");
-    p->has_assignment |= peek(p) == '=';
+    if (slice_is(slice_of_buf(&p->key), "export") && !is_separator(peek(p)) &&
+        !allow_java_rule(p, "\"export\" would be the key"))
+        return false;
+    p->separator = peek(p);
     p->at += is_separator(peek(p));
     skip_spaces(p);
     return true;
 }
 
+/* Without the space after it, # is usual in colours and numbers. */
 static bool has_comment(struct dkv_slice value)
 {
-    return slice_begins_with(value, "# ") || memmem(value.data, value.len, " #", 2) != NULL ||
+    return slice_begins_with(value, "# ") || memmem(value.data, value.len, " # ", 3) != NULL ||
            memmem(value.data, value.len, "\t#", 2) != NULL;
 }
 
-static void check_value(struct properties *p)
+static bool check_value(struct properties *p)
 {
     struct dkv_slice value = {p->entry.data + p->at, p->entry.len - p->at};
+    struct dkv_slice trimmed = typed_trim(value);
     const uint8_t *bytes = value.data;
 
-    if (peek(p) == '"' || peek(p) == '\'')
-        warn_of_env_syntax(p, "the quotes are part of the value");
-    else if (has_comment(value))
-        warn_of_env_syntax(p, "the text from # on is part of the value");
-    else if (value.len > 3 && bytes[1] == ':' && bytes[2] == '\\' && bytes[3] != '\\')
-        warn_of_env_syntax(p, "the path's backslash begins an escape");
+    if ((peek(p) == '"' || peek(p) == '\'') && typed_is_quoted(trimmed))
+        return allow_java_rule(p, "the quotes would be part of the value");
+    if (has_comment(value))
+        return allow_java_rule(p, "the text from # on would be part of the value");
+    if (value.len > 3 && bytes[1] == ':' && bytes[2] == '\\' && bytes[3] != '\\')
+        return allow_java_rule(p, "the path's backslash would begin an escape");
+    return true;
 }
 
 static bool read_value(struct properties *p)
 {
     buf_reset(&p->value);
-    check_value(p);
+    if (!check_value(p))
+        return false;
     while (peek(p) != EOF) {
         if (!add_character(p, &p->value))
             return false;
     }
     return true;
+}
+
+/* For Java, "fatal: not found" and "404: Forbidden" are keys with values too. */
+static bool is_setting(struct properties *p)
+{
+    const char *value = buf_to_text(&p->value);
+    bool is_word = value[0] != '\0' && !isupper((uint8_t)value[0]) && strchr(value, ' ') == NULL;
+
+    return p->separator == '=' ||
+           (p->separator == ':' && (is_word || strpbrk(buf_to_text(&p->key), "._-") != NULL));
+}
+
+static bool check_entry(struct properties *p)
+{
+    if (p->document_line != 0)
+        return source_fail(p->source, p->document_line,
+                           "for Spring this line begins another document, such as that of a "
+                           "profile; give each document a file, or remove the line to merge them");
+    return text_is_utf8(p->entry.data, p->entry.len) ||
+           source_fail(p->source, p->line,
+                       "this is not UTF-8; save the whole file as UTF-8, or name its encoding, "
+                       "such as --encoding ISO-8859-1");
 }
 
 static bool read_entry(struct properties *p)
@@ -259,11 +261,13 @@ static bool read_entry(struct properties *p)
         continue;
     if (source_has_failed(p->source) || p->entry.len == 0)
         return !source_has_failed(p->source);
-    if (!check_charset(p) || !read_key(p))
+    if (!check_entry(p) || !read_key(p))
         return false;
     if (read_value(p) &&
-        import_deliver(p->reader, slice_of_buf(&p->key), false, slice_of_buf(&p->value), p->line))
+        import_deliver(p->reader, slice_of_buf(&p->key), false, slice_of_buf(&p->value), p->line)) {
+        p->has_setting |= is_setting(p);
         return true;
+    }
     return p->key.len > 0 && import_blame_key(p->reader, slice_of_buf(&p->key));
 }
 
@@ -273,13 +277,10 @@ bool import_properties(struct import_reader *reader)
 
     while (source_peek(p.source) != EOF && read_entry(&p))
         continue;
-    /* For Java, an error such as "fatal: not found" is a key and its value. */
-    if (reader->is_guessed && reader->count > 0 && !p.has_assignment &&
-        !source_has_failed(p.source))
-        (void)source_fail(
-            p.source, 1,
-            "no key is followed by =, so this may be a server's error; if it has "
-            "settings, add --format properties, or --format env for lines with export");
+    if (reader->is_guessed && reader->count > 0 && !p.has_setting)
+        (void)source_fail(p.source, 1,
+                          "no key is followed by =, and the lines read like a server's error; if "
+                          "they are settings, add --format properties");
     buf_fini(&p.entry);
     buf_fini(&p.key);
     buf_fini(&p.value);

@@ -186,12 +186,8 @@ static enum import_format recognize(struct source *source, const char **advice_o
     size_t at = 0;
     int first = next_visible(source, &at);
 
-    if (import_env_is_recognized(source)) {
-        if (!import_csv_has_header(source))
-            return IMPORT_ENV;
-        *advice_out = IMPORT_ENV_ADVICE;
-        return IMPORT_CSV;
-    }
+    if (import_env_is_recognized(source))
+        return import_csv_has_header(source) ? IMPORT_CSV : IMPORT_ENV;
     if (!is_json(source))
         return IMPORT_CSV;
     /* A comment that does not end within the window may still precede an object. */
@@ -229,6 +225,10 @@ static bool choose_format(struct import_reader *reader)
         return true;
     }
     reader->format = recognize(source, &reader->advice);
+    if (reader->format == IMPORT_CSV && import_env_is_recognized(source))
+        return source_fail(source, 1,
+                           "this is NAME=VALUE or a comment, but the file has the header of a "
+                           "table too; add --format env or --format csv");
     return reader->format != IMPORT_CSV || import_csv_has_header(source) ||
            advice_refuse_unknown(reader);
 }
@@ -266,10 +266,8 @@ bool import_read(struct import_reader *reader, FILE *file)
     suits_directory &= is_good;
     if (is_good)
         is_good = read_records(reader);
-    reader->has_only_comments |=
-        reader->is_guessed && reader->format == IMPORT_ENV && reader->count == 0;
-    /* A JSON record settles the format, while any line of a .env file may pass for a row. */
-    if (reader->count > 0 && reader->format != IMPORT_CSV)
+    /* A JSON record settles the format. */
+    if (reader->count + reader->leased > 0)
         reader->advice = NULL;
     if (source_has_failed(source) && reader->advice != NULL)
         source_extend_error(source, "; %s", reader->advice);

@@ -28,15 +28,9 @@ enum import_loss {
     IMPORT_LOSS_COLUMN,
     IMPORT_LOSS_LINE_ENDS,
     IMPORT_LOSS_FLAGS,
-    IMPORT_LOSS_LEASE,
-    IMPORT_LOSS_PARTIAL,
-    IMPORT_LOSS_VARIABLE,
     IMPORT_LOSS_BARE_NAME,
-    IMPORT_LOSS_COMMENT,
     IMPORT_LOSS_BACKSLASH,
     IMPORT_LOSS_JSON,
-    IMPORT_LOSS_CHARSET,
-    IMPORT_LOSS_ENV_SYNTAX,
     IMPORT_LOSS_COUNT
 };
 
@@ -46,8 +40,9 @@ enum { IMPORT_WARNING_SIZE = 512 };
 struct import_reader {
     enum import_format format; /* afterwards, the one that the file has */
     const char *path;          /* Its suffix may tell the format.  It may be NULL. */
-    const char *encoding;      /* NULL to detect it */
+    const char *encoding;      /* NULL for UTF-8, or what a byte order mark says */
     bool has_prefix;           /* the caller adds one, so a name in the format json may be empty */
+    bool takes_leased;         /* Otherwise a record with a lease is only mentioned. */
     /* Borrows the record.  To stop, it returns the result of source_fail. */
     bool (*on_record)(struct import_reader *reader, struct dkv_slice key, struct dkv_slice value,
                       uint64_t line);
@@ -57,8 +52,8 @@ struct import_reader {
 
     struct source source;
     uint64_t count;
-    bool is_guessed;        /* no format was given */
-    bool has_only_comments; /* in JSON, or in a file whose format was to be recognized */
+    uint64_t leased;    /* records that were left out */
+    bool is_guessed;    /* no format was given */
     const char *advice; /* names the flag for another format that the file may have, or is NULL */
     char warnings[IMPORT_LOSS_COUNT][IMPORT_WARNING_SIZE]; /* the first of each kind, or empty */
 };
@@ -99,7 +94,7 @@ bool import_csv(struct import_reader *reader);
 /* Whether an assignment follows the leading comments, or the file has only comments. */
 bool import_env_is_recognized(const struct source *source);
 bool import_env(struct import_reader *reader);
-/* Whether the first object has a member by which dkv, Consul or etcd mark their records. */
+/* Whether the first object is a record of dkv, Consul or etcd, or a list of them and no more. */
 bool import_json_has_records(struct source *source);
 /* Whether it is an error of dkv or etcd's gateway. */
 bool import_json_is_error(const struct source *source);

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/text.h"
+#include "cli/term/escape.h"
 
 /* What a condition and the commas take in a body at most, apart from the key. */
 enum { PUNCTUATION_BYTES = 64 };
@@ -83,6 +84,28 @@ void plan_fini(struct plan *plan)
     spool_close(plan->steps);
     spool_close(plan->last_steps);
     buf_fini(&plan->operation);
+}
+
+int plan_check_exclusions(const struct plan *plan, const struct key_set *excluded)
+{
+    for (uint32_t i = 0; i < excluded->names.count; i++) {
+        const struct buf *key = &excluded->names.at[i].text;
+        struct buf name = {0};
+
+        if (excluded->names.at[i].has_matched)
+            continue;
+        dkv_assert(key_begins_with(slice_of_buf(key), plan->prefix));
+        escape_shell(&name,
+                     (struct dkv_slice){key->data + plan->prefix.len, key->len - plan->prefix.len});
+        say_error(
+            CTL_USAGE,
+            "--exclude %s matches no key, so it may be misspelled, and would protect nothing; "
+            "correct it, or leave it out\nNothing was written.",
+            buf_to_text(&name));
+        buf_fini(&name);
+        return CTL_USAGE;
+    }
+    return CTL_OK;
 }
 
 json_t *plan_json_row(enum plan_action action, struct dkv_slice key, const char *note)

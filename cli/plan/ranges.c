@@ -7,7 +7,7 @@ enum { BYTE_VALUES = 256, PROBES_IN_FLIGHT = 16 };
 struct search {
     struct ctl *ctl;
     uint64_t revision;
-    const struct key_set *excluded;
+    struct key_set *excluded;
     struct key_ranges *found;
     struct buf prefix; /* It grows by one byte with each level. */
     struct call calls[PROBES_IN_FLIGHT];
@@ -33,10 +33,11 @@ static int report(struct call *call)
     return call->verdict.exit == CTL_DENIED ? CTL_DENIED : call_report(call);
 }
 
+/* Its keys are never listed, so its name counts as matched. */
 static bool is_excluded_folder(const struct search *s)
 {
     return key_is_folder(slice_of_buf(&s->prefix)) &&
-           key_set_has(s->excluded, slice_of_buf(&s->prefix));
+           key_set_match(s->excluded, slice_of_buf(&s->prefix));
 }
 
 static bool leads_to_exclusion(const struct search *s)
@@ -94,7 +95,7 @@ static int split(struct search *s)
 
     for (int first = 0; first < BYTE_VALUES && exit == CTL_OK; first += PROBES_IN_FLIGHT)
         exit = probe(s, first, has_keys);
-    if (s->prefix.len > 0 && !key_set_has(s->excluded, slice_of_buf(&s->prefix)))
+    if (s->prefix.len > 0 && !key_set_match(s->excluded, slice_of_buf(&s->prefix)))
         add_range(s, false);
     for (int byte = 0; byte < BYTE_VALUES && exit == CTL_OK; byte++) {
         buf_add_u8(&s->prefix, (uint8_t)byte);
@@ -108,7 +109,7 @@ static int split(struct search *s)
 }
 
 int key_ranges_find(struct ctl *ctl, struct dkv_slice prefix, uint64_t revision,
-                    const struct key_set *excluded, struct key_ranges *to)
+                    struct key_set *excluded, struct key_ranges *to)
 {
     struct search s = {.ctl = ctl, .revision = revision, .excluded = excluded, .found = to};
     int exit;

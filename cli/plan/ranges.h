@@ -20,7 +20,7 @@ struct key_ranges {
 /* Adds ranges that have all keys of the prefix at the revision, but for excluded ones.  Returns the
  * exit code, and has said why it failed, unless that is CTL_DENIED. */
 int key_ranges_find(struct ctl *ctl, struct dkv_slice prefix, uint64_t revision,
-                    const struct key_set *excluded, struct key_ranges *to);
+                    struct key_set *excluded, struct key_ranges *to);
 void key_ranges_fini(struct key_ranges *ranges);
 
 #endif

@@ -1,6 +1,10 @@
 /* A node can judge only the delete of a whole prefix, so the size of a plan is estimated here. */
 #include "cli/plan/undo.h"
 
+#include <stdlib.h>
+
+#include "base/mem.h"
+
 enum {
     /* A change has this besides its old value and two copies of its key, with a writer's name. */
     CHANGE_OVERHEAD_BYTES = 104,
@@ -58,4 +62,53 @@ bool undo_is_compacted(struct ctl *ctl, uint64_t revision)
     is_compacted = call_failed_with(&call, "compacted");
     call_fini(&call);
     return is_compacted;
+}
+
+/* Marks each span after whose end, and before the next span, a key has changed.  False if the
+ * history cannot tell. */
+static bool find_used_gaps(struct ctl *ctl, struct dkv_slice prefix,
+                           const struct revisions *written, bool *is_used_out)
+{
+    const struct revision_span *spans = written->spans.at;
+    uint32_t at = written->spans.count - 1;
+    struct call call = {0};
+    struct buf after = {0};
+    bool is_known;
+
+    do {
+        call_path(&call, "/history/?keys=1&limit=1000", slice_of(""));
+        call_query(&call, "prefix", prefix);
+        call_query_number(&call, "since", spans[0].last, "");
+        call_query_number(&call, "revision", spans[written->spans.count - 1].first - 1, "");
+        if (after.len > 0)
+            call_query(&call, "after", slice_of_buf(&after));
+        is_known = ctl_read_past(ctl, &call) == CTL_OK &&
+                   field_u64(call.json, "oldest_revision") <= spans[0].last;
+        FOR_EACH_JSON (change, json_object_get(call.json, "changes")) {
+            while (at > 0 && field_u64(change, "revision") < spans[at].first)
+                at--;
+            is_used_out[at] |= field_u64(change, "revision") > spans[at].last;
+        }
+    } while (is_known && field_bytes(call.json, "next", &after));
+    call_fini(&call);
+    buf_fini(&after);
+    return is_known;
+}
+
+void undo_fill_gaps(struct ctl *ctl, struct dkv_slice prefix, struct revisions *written)
+{
+    struct revision_span *spans = written->spans.at;
+    bool *is_used = xcalloc(written->spans.count, sizeof(*is_used));
+    uint32_t last = 0;
+
+    if (written->spans.count > 1 && find_used_gaps(ctl, prefix, written, is_used)) {
+        for (uint32_t i = 1; i < written->spans.count; i++) {
+            if (is_used[i - 1])
+                spans[++last] = spans[i];
+            else
+                spans[last].last = spans[i].last;
+        }
+        written->spans.count = last + 1;
+    }
+    free(is_used);
 }

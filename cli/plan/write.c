@@ -245,8 +245,8 @@ static int attempt(struct applier *a)
         return miss_changed_key(a, count);
     a->result->keys += count;
     a->result->revision = is_put ? a->call.revision : field_u64(a->call.json, "revision");
-    if (a->result->transactions++ == 0)
-        a->result->first_revision = a->result->revision;
+    a->result->transactions++;
+    revisions_add(&a->result->revisions, a->result->revision);
     remove_steps(a, 0, count);
     return CTL_OK;
 }

@@ -3,10 +3,12 @@
 #define CLI_PLAN_WRITE_H
 
 #include "cli/plan/plan.h"
+#include "cli/plan/revisions.h"
 
 struct applied {
     uint64_t keys, transactions;
-    uint64_t first_revision, revision; /* of the first transaction, and of the last */
+    uint64_t revision;          /* of the last transaction */
+    struct revisions revisions; /* of all; the caller frees them */
     uint64_t missed; /* keys that have changed, or whose lease has ended, since the plan was made */
 };
 

@@ -6,8 +6,8 @@
 #include "base/mem.h"
 #include "cli/ctl/target.h"
 
-/* --revision, its number, --all, --prefix, --, the prefix and NULL. */
-enum { FIXED_WORDS = 7 };
+/* --revision, its number, --only, its list, --all, --prefix, --, the prefix and NULL. */
+enum { FIXED_WORDS = 9 };
 
 static char *copy_text(struct dkv_slice bytes, size_t skipped)
 {
@@ -18,8 +18,8 @@ static char *copy_text(struct dkv_slice bytes, size_t skipped)
     return buf_to_text(&text);
 }
 
-char *revert_command(const struct ctl *ctl, struct dkv_slice prefix, uint64_t revision,
-                     const struct key_set *excluded)
+static char *format_command(const struct ctl *ctl, struct dkv_slice prefix, uint64_t revision,
+                            const char *only, const struct key_set *excluded)
 {
     size_t names = excluded != NULL ? excluded->names.count : 0, count = 0;
     char **words = (char **)xcalloc(FIXED_WORDS + 2 * names, sizeof(*words));
@@ -28,6 +28,10 @@ char *revert_command(const struct ctl *ctl, struct dkv_slice prefix, uint64_t re
     (void)snprintf(number, sizeof(number), "%" PRIu64, revision);
     words[count++] = xstrdup("--revision");
     words[count++] = xstrdup(number);
+    if (only != NULL) {
+        words[count++] = xstrdup("--only");
+        words[count++] = xstrdup(only);
+    }
     for (size_t i = 0; i < names; i++) {
         struct dkv_slice key = slice_of_buf(&excluded->names.at[i].text);
 
@@ -46,5 +50,24 @@ char *revert_command(const struct ctl *ctl, struct dkv_slice prefix, uint64_t re
     while (count > 0)
         free(words[--count]);
     free((void *)words);
+    return line;
+}
+
+char *revert_command(const struct ctl *ctl, struct dkv_slice prefix, uint64_t revision,
+                     const struct key_set *excluded)
+{
+    return format_command(ctl, prefix, revision, NULL, excluded);
+}
+
+char *revert_command_for(const struct ctl *ctl, struct dkv_slice prefix,
+                         const struct revisions *revisions, const struct key_set *excluded)
+{
+    struct buf only = {0};
+    char *line;
+
+    revisions_format(revisions, &only);
+    line =
+        format_command(ctl, prefix, revisions->spans.at[0].first - 1, buf_to_text(&only), excluded);
+    buf_fini(&only);
     return line;
 }

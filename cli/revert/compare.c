@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/plan/key_cursor.h"
+#include "cli/plan/revisions.h"
 #include "cli/revert/writer.h"
 #include "kv/txn.h"
 
@@ -13,7 +14,10 @@ struct planner {
     struct ctl *ctl;
     struct revert *revert;
     struct key_set excluded;
-    struct key_cursor past, present;
+    struct revisions only; /* empty without that flag */
+    /* The keys that differ between the first two are reverted.  With --only, `end` reads its last
+     * revision.  Otherwise it reads the present one, and `present` is unused. */
+    struct key_cursor past, end, present;
     json_t *obstacles; /* for each lease id, why its keys are skipped, or "" */
     struct call call;
     struct grid grid;
@@ -145,21 +149,86 @@ static struct version version_in(const struct key_cursor *cursor)
     return version_of(cursor->key_revision, slice_of_buf(&cursor->value), cursor->lease);
 }
 
+/* --- --only --- */
+
+struct change_search {
+    const struct revisions *only;
+    bool is_found;
+    uint64_t newest;
+};
+
+static int note_change(void *context, const json_t *change)
+{
+    struct change_search *search = context;
+
+    search->is_found |= revisions_has(search->only, field_u64(change, "revision"));
+    if (search->newest == 0)
+        search->newest = field_u64(change, "revision");
+    return CTL_OK;
+}
+
+/* The key differs at the end.  Only if others have written in between must the history tell who has
+ * changed it. */
+static int search_changes(struct planner *p, const struct difference *d,
+                          struct change_search *search_out)
+{
+    const struct revision_span *span = p->only.spans.at;
+    const struct changes_query query = {.key = d->key,
+                                        .keys_only = true,
+                                        .since = p->past.revision,
+                                        .until = p->end.revision,
+                                        .each = note_change,
+                                        .context = search_out};
+    bool has_gaps = p->only.spans.count > 1 || span->first > p->past.revision + 1;
+
+    *search_out = (struct change_search){.only = &p->only};
+    if (has_gaps && !revisions_has(&p->only, d->present.revision))
+        return changes_read(p->ctl, &query);
+    search_out->is_found = true;
+    search_out->newest = p->end.revision;
+    return CTL_OK;
+}
+
+/* On entry, d->present is the key at the end. */
+static int plan_key_of_revisions(struct planner *p, struct difference *d)
+{
+    uint64_t left_at = d->present.revision;
+    struct change_search search;
+    int exit;
+
+    if (kv_digest_equal(d->past.digest, d->present.digest))
+        return CTL_OK;
+    exit = search_changes(p, d, &search);
+    if (exit != CTL_OK || !search.is_found)
+        return exit;
+    exit = key_cursor_seek(&p->present, d->key);
+    if (exit != CTL_OK)
+        return exit;
+    d->present = (struct version){0};
+    if (!p->present.is_over && kv_key_compare(slice_of_buf(&p->present.key), d->key) == 0)
+        d->present = version_in(&p->present);
+    if (d->present.revision != left_at || !revisions_has(&p->only, search.newest))
+        d->obstacle = "it has changed since";
+    return plan_key(p, d);
+}
+
+/* --- the comparison --- */
+
 static int plan_least_key(struct planner *p)
 {
-    int order = compare_keys(&p->past, &p->present), exit;
-    struct difference d = {.key = slice_of_buf(order <= 0 ? &p->past.key : &p->present.key),
+    int order = compare_keys(&p->past, &p->end), exit;
+    struct difference d = {.key = slice_of_buf(order <= 0 ? &p->past.key : &p->end.key),
                            .past_value = slice_of_buf(&p->past.value)};
 
     if (order <= 0)
         d.past = version_in(&p->past);
     if (order >= 0)
-        d.present = version_in(&p->present);
-    exit = plan_key(p, &d);
+        d.present = version_in(&p->end);
+    exit = p->only.spans.count > 0 ? plan_key_of_revisions(p, &d) : plan_key(p, &d);
     if (exit == CTL_OK && order <= 0)
         exit = key_cursor_next(&p->past);
     if (exit == CTL_OK && order >= 0)
-        exit = key_cursor_next(&p->present);
+        exit = key_cursor_next(&p->end);
     return exit;
 }
 
@@ -172,21 +241,34 @@ static struct key_cursor cursor_at(struct ctl *ctl, uint64_t revision)
 
 static int compare_states(struct planner *p)
 {
+    uint32_t spans = p->only.spans.count;
     int exit;
 
     p->past = cursor_at(p->ctl, p->revert->past);
+    p->end = cursor_at(p->ctl, spans > 0 ? p->only.spans.at[spans - 1].last : p->revert->present);
     p->present = cursor_at(p->ctl, p->revert->present);
-    p->past.excluded = p->present.excluded = &p->excluded;
+    p->past.excluded = p->end.excluded = p->present.excluded = &p->excluded;
     exit = key_cursor_next(&p->past);
     if (exit == CTL_OK)
+        exit = key_cursor_next(&p->end);
+    if (exit == CTL_OK && spans > 0)
         exit = key_cursor_next(&p->present);
-    while (exit == CTL_OK && !(p->past.is_over && p->present.is_over))
+    while (exit == CTL_OK && !(p->past.is_over && p->end.is_over))
         exit = plan_least_key(p);
+    /* With --only, the exclusions are those of an apply, and protect nothing that it left alone. */
+    if (exit == CTL_OK && spans == 0 && plan_size(&p->revert->plan) > 0)
+        exit = plan_check_exclusions(&p->revert->plan, &p->excluded);
     return exit;
 }
 
 static int plan_keys(struct planner *p)
 {
+    const char *only = p->ctl->args.text[FLAG_ONLY];
+
+    if (only != NULL && !revisions_parse(only, p->revert->past, &p->only))
+        return say_error(CTL_USAGE,
+                         "--only needs ascending revisions after %" PRIu64 ", in the form 13-15,17",
+                         p->revert->past);
     call_path(&p->call, "/revision", slice_of(""));
     call_query_number(&p->call, "revision", p->revert->past, "");
     if (ctl_read_past(p->ctl, &p->call) != CTL_OK)
@@ -219,7 +301,9 @@ int revert_compare(struct ctl *ctl, struct revert *revert_out)
     (void)fflush(stdout);
     grid_discard(&p.grid);
     key_cursor_fini(&p.past);
+    key_cursor_fini(&p.end);
     key_cursor_fini(&p.present);
+    revisions_fini(&p.only);
     key_set_fini(&p.excluded);
     call_fini(&p.call);
     json_decref(p.obstacles);

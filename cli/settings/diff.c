@@ -1,5 +1,9 @@
 #include "cli/settings/diff.h"
 
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "cli/files/stream.h"
 #include "cli/plan/key_cursor.h"
 #include "cli/settings/exclusion_check.h"
 #include "cli/term/escape.h"
@@ -129,12 +133,12 @@ static int add_put(struct comparison *c, enum plan_action action, const struct w
     return exit == CTL_OK ? add_step(c, step, c->record.line) : exit;
 }
 
-static void warn_of_lease(struct dkv_slice key, const char *consequence)
+static void say_is_leased(struct dkv_slice key)
 {
     struct buf shown = {0};
 
     escape_line(&shown, key);
-    say_warning("\"%s\" is a lock or has a lease or TTL, so %s", buf_to_text(&shown), consequence);
+    say("\"%s\" is a lock or has a lease or TTL.", buf_to_text(&shown));
     buf_fini(&shown);
 }
 
@@ -144,25 +148,43 @@ static int compare_values(struct comparison *c, const struct wanted_key *wanted)
     bool is_equal = kv_digest_equal(present, wanted->digest);
     bool has_lease = c->present.lease[0] != '\0';
 
-    if (has_lease)
-        warn_of_lease(wanted->key, is_equal ? "it can expire" : "apply refuses to change it");
-    if (is_equal) {
-        c->diff->unchanged++;
-        return CTL_OK;
+    if (has_lease && !c->ctl->args.has[FLAG_COPY_LEASED]) {
+        say_is_leased(wanted->key);
+        c->diff->leased_spared += is_equal;
+        c->diff->leased_changes += !is_equal;
+        return is_equal ? CTL_OK : add_put(c, PLAN_CHANGE, wanted);
     }
-    c->diff->leased_changes += has_lease;
-    return add_put(c, PLAN_CHANGE, wanted);
+    if (has_lease || !is_equal)
+        return add_put(c, PLAN_CHANGE, wanted);
+    c->diff->unchanged++;
+    return CTL_OK;
 }
 
-static int compare_key(struct comparison *c, const struct wanted_key *wanted)
+static void note_known(struct diff *diff, const struct wanted_key *wanted)
 {
+    size_t operand = 0;
+
+    while (wanted->number >= diff->input.ends.at[operand])
+        operand++;
+    diff->is_known[operand] = true;
+}
+
+static int compare_key(struct comparison *c, size_t index)
+{
+    const struct wanted_key *wanted = &c->diff->wanted.keys[index];
     int exit = c->ctl->args.has[FLAG_PRUNE] ? prune_before(c, wanted)
                                             : key_cursor_seek(&c->present, wanted->key);
+    bool exists;
 
     if (exit != CTL_OK)
         return exit;
     progress_update(&c->progress, ++c->compared);
-    if (c->present.is_over || kv_key_compare(slice_of_buf(&c->present.key), wanted->key) != 0)
+    exists = !c->present.is_over && kv_key_compare(slice_of_buf(&c->present.key), wanted->key) == 0;
+    if (exists)
+        note_known(c->diff, wanted);
+    if (wanted_is_overridden(&c->diff->wanted, index))
+        return CTL_OK;
+    if (!exists)
         return add_put(c, PLAN_CREATE, wanted);
     exit = compare_values(c, wanted);
     return exit == CTL_OK ? key_cursor_next(&c->present) : exit;
@@ -183,7 +205,7 @@ static int compare(struct ctl *ctl, struct diff *diff)
     progress_start(&c.progress, "Comparing", "keys", diff->wanted.count);
     exit = key_cursor_next(&c.present);
     for (size_t i = 0; i < diff->wanted.count && exit == CTL_OK; i++)
-        exit = compare_key(&c, &diff->wanted.keys[i]);
+        exit = compare_key(&c, i);
     if (exit == CTL_OK && ctl->args.has[FLAG_PRUNE])
         exit = prune_before(&c, NULL);
     progress_finish(&c.progress);
@@ -214,7 +236,8 @@ int diff_make(struct ctl *ctl, struct diff *diff_out)
     const char *prefix = ctl->args.text[FLAG_ADD_PREFIX];
     int exit;
 
-    *diff_out = (struct diff){.input = {.takes_directory = true, .needs_keys = true}};
+    *diff_out = (struct diff){.input = {.takes_directory = true},
+                              .is_known = xcalloc(ctl->args.count, sizeof(bool))};
     if (ctl->args.has[FLAG_PRUNE] && (prefix == NULL || !key_is_folder(slice_of(prefix))))
         return say_error(CTL_USAGE,
                          "--prune needs a --prefix that ends with /, and deletes only below it");
@@ -228,8 +251,26 @@ int diff_make(struct ctl *ctl, struct diff *diff_out)
     return exit == CTL_OK ? plan_rewind(&diff_out->plan) : exit;
 }
 
+int diff_check_deletes(const struct ctl *ctl, const struct diff *diff)
+{
+    const uint64_t *ends = diff->input.ends.at;
+
+    if (diff->plan.counts[PLAN_DELETE] == 0)
+        return CTL_OK;
+    for (size_t i = 0; i < ctl->args.count && !ctl->args.has[FLAG_REPLACE_ALL]; i++) {
+        if (ends[i] > (i > 0 ? ends[i - 1] : 0) && !diff->is_known[i])
+            return say_error(CTL_FAILED,
+                             "no key of %s exists below the prefix, so it may be a wrong file or a "
+                             "server's error, and --prune deletes nothing; if it is right, add "
+                             "--replace-all\nNothing was written.",
+                             input_name(ctl->args.operands[i]));
+    }
+    return plan_check_exclusions(&diff->plan, &diff->input.excluded);
+}
+
 void diff_fini(struct diff *diff)
 {
+    free(diff->is_known);
     plan_fini(&diff->plan);
     records_fini(&diff->changed);
     wanted_fini(&diff->wanted);

@@ -12,8 +12,9 @@ struct diff {
     uint64_t revision;
     uint64_t unchanged;
     uint64_t leased_changes;   /* keys of the plan that have a lease now */
-    uint64_t leased_spared;    /* keys that --prune leaves for their lease */
+    uint64_t leased_spared;    /* keys that need no write, or that --prune leaves, with a lease */
     uint64_t mentioned_spared; /* keys that it leaves because the input names them */
+    bool *is_known;            /* for each operand, whether the cluster has one of its keys */
 
     struct import_input input;
     struct wanted wanted;
@@ -22,6 +23,8 @@ struct diff {
 /* Prints what differs.  Returns the exit code, and has said why it failed.  Call diff_fini in any
  * case. */
 int diff_make(struct ctl *ctl, struct diff *diff_out);
+/* Refuses the deletes of a plan that probably comes from a wrong file or a misspelled --exclude. */
+int diff_check_deletes(const struct ctl *ctl, const struct diff *diff);
 void diff_fini(struct diff *diff);
 
 #endif

@@ -25,6 +25,7 @@ static bool read_keys(struct wanted *wanted, const struct records *records)
     while (wanted->count < records->count) {
         struct wanted_key *next = &wanted->keys[wanted->count];
 
+        next->number = wanted->count;
         next->offset = ftell(wanted->spool);
         if (!spool_read(wanted->spool, &record))
             break;
@@ -39,17 +40,10 @@ static bool read_keys(struct wanted *wanted, const struct records *records)
     return wanted->count == records->count;
 }
 
-/* As in an import, the later of two records with one key wins. */
-static void drop_duplicates(struct wanted *wanted)
+bool wanted_is_overridden(const struct wanted *wanted, size_t index)
 {
-    struct wanted_key *keys = wanted->keys;
-    size_t kept = 0;
-
-    for (size_t i = 0; i < wanted->count; i++) {
-        if (i + 1 == wanted->count || kv_key_compare(keys[i].key, keys[i + 1].key) != 0)
-            keys[kept++] = keys[i];
-    }
-    wanted->count = kept;
+    return index + 1 < wanted->count &&
+           kv_key_compare(wanted->keys[index].key, wanted->keys[index + 1].key) == 0;
 }
 
 int wanted_index(const struct records *records, struct wanted *wanted_out)
@@ -61,7 +55,6 @@ int wanted_index(const struct records *records, struct wanted *wanted_out)
     if (!spool_rewind(records->spool) || !read_keys(wanted_out, records))
         return spool_report("the keys");
     qsort(wanted_out->keys, wanted_out->count, sizeof(struct wanted_key), compare);
-    drop_duplicates(wanted_out);
     return CTL_OK;
 }
 

@@ -1,5 +1,6 @@
-/* Any bytes as a .env or .properties file, as one JSON object, and as keys and values to export.
- * A refusal says why, jansson agrees on what is JSON, and what is exported reads back the same. */
+/* Any bytes as a .env or .properties file, as one JSON object, as the revisions of an undo, and as
+ * keys and values to export.  A refusal says why, jansson agrees on what is JSON, and what is
+ * exported reads back the same. */
 #include <endian.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +11,7 @@
 #include "cli/export/json_tree.h"
 #include "cli/fields.h"
 #include "cli/import/reader.h"
+#include "cli/plan/revisions.h"
 
 enum { PARTS_MAX = 16 };
 
@@ -210,6 +212,23 @@ static void check_json_export(const struct dkv_slice *parts, size_t count, bool 
     buf_fini(&records);
 }
 
+static void check_revisions(const char *text)
+{
+    struct revisions set = {0}, again = {0};
+    struct buf formatted = {0};
+
+    if (revisions_parse(text, 0, &set)) {
+        revisions_format(&set, &formatted);
+        dkv_assert(revisions_parse(buf_to_text(&formatted), 0, &again));
+        dkv_assert(again.spans.count == set.spans.count && !revisions_has(&again, 0));
+        for (uint32_t i = 0; i < set.spans.count; i++)
+            dkv_assert(revisions_has(&again, set.spans.at[i].last));
+    }
+    revisions_fini(&set);
+    revisions_fini(&again);
+    buf_fini(&formatted);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct dkv_slice parts[PARTS_MAX];
@@ -219,6 +238,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size == 0)
         return 0;
     buf_add(&text, data, size);
+    check_revisions(buf_to_text(&text));
     check_properties(&text);
     check_import(&text);
     buf_fini(&text);

@@ -121,7 +121,7 @@ class Story:
         backup = new_directory() / "backup"
         before = revision_of(self.node.ask_settled("PUT", "/kv/before", ""))
         expect(dkvctl(self.node, "del", "--yes", "--prefix", "packages/"), 0)
-        equal(export(self.node, "packages/"), {})
+        expect(dkvctl(self.node, "export", "packages/"), 3)
         flush(self.node)
         note(expect(self.archive.dkvd("--archive-list"), 0))
         expect(self.archive.dkvd("--archive-extract", backup, "--revision", str(before)), 0)

@@ -1,12 +1,14 @@
 """dkvctl diff and apply."""
 # stages: gcc full:asan tsan
 import base64
+import concurrent.futures
 import contextlib
 import json
 import os
 import random
 import subprocess
 import tempfile
+import threading
 from pathlib import Path
 
 import dkvctl
@@ -28,8 +30,8 @@ def field(item, name):
 
 
 def items(node, prefix=""):
-    lines = ctl(node, "export", "--", prefix).stdout.split("\n")[:-1]
-    return {field(item, "key"): item for item in map(json.loads, lines)}
+    lines = ctl(node, "export", "--leased").stdout.split("\n")[:-1]
+    return {key: item for item in map(json.loads, lines) if (key := field(item, "key")).startswith(prefix.encode())}
 
 
 def values(node, prefix=""):
@@ -57,16 +59,16 @@ def new_token(node, name, rules):
     return node.ask("PUT", "/access/tokens/" + name, {"rules": rules}).json()["token"]
 
 
-def undo(node, messages, token=None):
+def undo(node, messages, token=None, code=0):
     variables = dkvctl.environment(token or node.cluster.token) | dict(PATH=BUILDDIR, DKVCTL_YES="1")
     result = subprocess.run(["/bin/bash", "-c", messages.splitlines()[-1]], env=variables, capture_output=True)
-    equal(result.returncode, 0, result.stderr)
+    equal(result.returncode, code, result.stderr)
 
 
 @contextlib.contextmanager
-def asking(node, prefix, text, answer=b"y\n"):
+def asking(node, prefix, text, *flags, answer=b"y\n"):
     """Runs the block while apply waits for the answer."""
-    command = dkvctl.command([node], "apply", "--prune", "--prefix", prefix, folder({"f": text.encode()}) / "f")
+    command = dkvctl.command([node], "apply", "--prune", *flags, "--prefix", prefix, folder({"f": text.encode()}) / "f")
     command.remove("--yes")
     keyboard, terminal = os.openpty()
     with subprocess.Popen(command, stdin=terminal, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True,
@@ -84,7 +86,7 @@ def asking(node, prefix, text, answer=b"y\n"):
 
 
 def test_the_first_write_of_a_cluster_can_be_undone(node):
-    result = ctl(node, "apply", "-", stdin="A=1\nB=2\n", says="of any key")
+    result = ctl(node, "apply", "-", stdin="A=1\nB=2\n", says="--all")
     equal(values(node), {b"A": b"1", b"B": b"2"})
     undo(node, result.stderr)
     equal(values(node), {})
@@ -125,7 +127,7 @@ def test_it_asks_and_writes_nothing_after_a_concurrent_change(node):
     apply(node, "race/", "A=1\nB=1\nSAME=1")
     apply(node, "race/", "A=2", "--yes=no", code=2, says="add --yes")
     for key, answer, code in ("SAME", b"n\n", 1), ("A", b"y\n", 4), ("B", b"y\n", 4), ("C", b"y\n", 4):
-        with asking(node, "race/", "A=2\nC=2\nSAME=1", answer) as process:
+        with asking(node, "race/", "A=2\nC=2\nSAME=1", answer=answer) as process:
             node.put("race/" + key, "1")
             before = items(node)
         equal((process.returncode, items(node)), (code, before))
@@ -140,22 +142,70 @@ def test_it_asks_and_writes_nothing_after_a_concurrent_change(node):
 
 def test_a_large_plan_deletes_last_and_can_be_finished(node):
     node.put("large/A", "removed")
-    with asking(node, "large/", env(range(300), 1)) as process:
+    with asking(node, "large/", env(range(300), 1), "--replace-all") as process:
         assert "cluster.max_txn_ops" in process.messages
         node.put("large/K0200", "theirs")
     equal((process.returncode, node.get("large/A"), node.get("large/K0200")), (4, b"removed", b"theirs"))
     assert "128 of 301" in process.messages and "dkvctl revert" in process.messages, process.messages
     apply(node, "large/", env(range(300), 1), "--prune", says="128 unchanged")
     equal(list(values(node, "large/").values()), [b"1"] * 300)
-    undo(node, process.messages.split("an interrupted run")[1].splitlines()[1])
-    equal(values(node, "large/"), {b"large/A": b"removed"})
+    undo(node, process.messages)
+    equal(len(values(node, "large/")), 300 - 128)
+
+
+def test_an_undo_keeps_what_others_wrote_later(node):
+    apply(node, "later/", "A=old\nB=old\nGONE=old\nBACK=old\nPASSWORD=old")
+    messages = apply(node, "later/", "A=new\nB=new\nNEW=new\nPASSWORD=old", "--prune").stderr
+    theirs = {b"later/" + name: b"theirs" for name in (b"B", b"BACK", b"PASSWORD", b"ADDED")}
+    for key, value in theirs.items():
+        node.put(key.decode(), value)
+    undo(node, messages, code=4)
+    equal(values(node, "later/"), theirs | {b"later/A": b"old", b"later/GONE": b"old"})
+
+
+def test_an_undo_keeps_what_others_wrote_between_its_revisions(node):
+    def write(text):
+        return apply(node, "gaps/", text).stderr.split("--only ")[1].split()[0]
+
+    start = write("OURS=old\nBOTH=old\nDELETED=old\nTHEIR_DELETE=old")
+    first = write("OURS=new\nBOTH=new")
+    write("BOTH=theirs\nTHEIRS=theirs")
+    ctl(node, "del", "gaps/THEIR_DELETE")
+    deleted = node.ask("DELETE", "/kv/?prefix=gaps/DELETED").json()["revision"]
+    last, revert = write("LAST=new"), ["revert", "--revision", start, "--prefix", "gaps/", "--only"]
+    for wrong in "", "x", start, f"{last},{first}", f"{last}-", f"{last},", "9" * 30:
+        ctl(node, *revert, wrong, code=2)
+    ctl(node, *revert, f"{first},{deleted}-{last}", code=4, says="left 1 key")
+    equal(values(node, "gaps/"),
+          {b"gaps/OURS": b"old", b"gaps/DELETED": b"old", b"gaps/BOTH": b"theirs", b"gaps/THEIRS": b"theirs"})
+
+
+def test_the_undo_of_a_large_plan_leaves_out_a_write_between_its_transactions(node):
+    assert "," not in apply(node, "busy/", env(range(300), 1)).stderr.splitlines()[-1]
+    written, has_ended = [], threading.Event()
+
+    def write():
+        while not has_ended.is_set():
+            written.append(f"busy/theirs/{len(written)}")
+            node.put(written[-1], "1")
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        writer = pool.submit(write)
+        try:
+            messages = apply(node, "busy/", env(range(1000), 2)).stderr
+        finally:
+            has_ended.set()
+        writer.result()
+    undo(node, messages)
+    equal(values(node, "busy/"), {key.encode(): b"1" for key in written + [f"busy/K{i:04}" for i in range(300)]})
+    ctl(node, "del", "--prefix", "busy/")
 
 
 def test_large_old_and_new_values_take_several_transactions(node):
     for number in range(17):
         node.put(f"big/{number}", b"o" * (2 << 20))
-    apply(node, "big/", "A=1", "--prune", says="several transactions")
-    apply(node, "big/", env(range(3), "a" * 1000000), "--prune", says="in 1 transaction")
+    apply(node, "big/", "A=1", "--prune", "--replace-all", says="several transactions")
+    apply(node, "big/", env(range(3), "a" * 1000000), "--prune", "--replace-all", says="in 1 transaction")
     apply(node, "big/", env(range(3), "b" * 1500000), "--prune", says="several transactions")
     equal(list(values(node, "big/").values()), [b"b" * 1500000] * 3)
     ctl(node, "del", "--prefix", "big/")
@@ -166,9 +216,29 @@ def test_locks_and_leased_keys_stay(node):
     equal(node.ask("POST", "/lock/held/LOCK?ttl=1h", "me").status, 200)
     before = items(node, "held/")
     apply(node, "held/", "A=1\nLOCK=you", code=4, says='"held/LOCK" is a lock')
-    apply(node, "held/", "TTL=1", "--prune", says="can expire")
-    undo(node, apply(node, "held/", "A=1", "--prune", says="leaves 2 keys").stderr)
+    apply(node, "held/", "TTL=1", "--prune", says="Left 2 keys")
+    undo(node, apply(node, "held/", "A=1", "--prune", says="Left 2 keys").stderr)
+    ctl(node, "import", "--prefix", "held/", "-", stdin="A=1\nTTL=2", code=4, says="line 2: the cluster has")
     equal(items(node, "held/"), before)
+    apply(node, "held/", "TTL=1", "--leased", says="Applied 1")
+    assert "lease" not in items(node)[b"held/TTL"]
+
+
+def test_a_copy_leaves_out_locks_and_leased_keys(node):
+    node.put("source/A", "1")
+    node.put("source/TTL", "1", "?ttl=1h")
+    equal(node.ask("POST", "/lock/source/LOCK?ttl=1h", "me").status, 200)
+    directory = folder({}) / "out"
+    for flags in [], ["--format=env"], ["--format=json"], ["--dir", directory]:
+        assert "TTL" not in ctl(node, "export", *flags, "source/", says="Left out 2 keys").stdout
+    equal([path.name for path in directory.glob("[A-Z]*")], ["A"])
+    ctl(node, "export", "source/TTL", code=3, says="--leased")
+    exported = ctl(node, "export", "--leased", "source/").stdout
+    for command in "import", "apply":
+        ctl(node, command, "--prefix", command + "/", "-", stdin=exported, says="Left out 2 keys")
+        equal(len(values(node, command + "/")), 1)
+        ctl(node, command, "--leased", "--prefix", command + "/", "-", stdin=exported)
+        equal(len(values(node, command + "/")), 3)
 
 
 def test_bad_input_writes_nothing(node):
@@ -184,20 +254,24 @@ def test_bad_input_writes_nothing(node):
     equal(items(node), before)
 
 
-def test_the_error_of_a_git_host_prunes_nothing(node):
-    node.put("fetched/A", "1")
-    for name, text in (("env", "404: Not Found"), ("json", '{"message":"401 Unauthorized"}'),
-                       ("json", '{"message":"Not Found","documentation_url":"","status":"404"}')):
-        apply(node, "fetched/", text, "--prune", "--format", name, code=1, says="a server's error")
-    equal(values(node, "fetched/"), {b"fetched/A": b"1"})
-    for text in '{"message":"5000 sold"}', '{"404":"Not here"}', '{"status":503,"page":"down.html"}', "code=404":
-        apply(node, "fetched/", text, "--prune", says="Applied")
+def test_a_wrong_file_prunes_nothing(node):
+    apply(node, "fetched/", "A=1\nB=1")
+    base = folder({"base.env": b"A=2"}) / "base.env"
+    for name, text in ("env", "404: Not Found"), ("json", '{"detail":"Not Found"}'), ("csv", "key,value\nother,1"):
+        apply(node, "fetched/", text, "--prune", "--max-deletes=9", "--format", name, code=1, says="--replace-all")
+    apply(node, "fetched/", '{"message":"Forbidden"}', "--prune", base, code=1, says="no key of standard input")
+    equal(values(node, "fetched/"), {b"fetched/A": b"1", b"fetched/B": b"1"})
+    apply(node, "fetched/", "B=1\nC=1", "--prune", base, says="0 to delete")
+    apply(node, "fetched/", "A=3", "--prune", base, says="2 to delete")
+    apply(node, "fetched/", "Z=1", "--prune", "--replace-all", says="1 to delete")
 
 
 def test_an_export_with_its_prefix_prunes_nothing(node):
     node.put("doubled/A", "1")
     exported = ctl(node, "export", "doubled/").stdout
-    for text in exported, exported + '{"key": "B", "value": "2"}\n', '{"doubled": {"A": "2"}, "B": "3"}':
+    for command in "import", "apply":
+        ctl(node, command, "--prefix", "doubled/", "-", stdin=exported, code=2, says='"doubled/doubled/A"')
+    for text in exported + '{"key": "B", "value": "2"}\n', '{"doubled": {"A": "2"}, "B": "3"}':
         apply(node, "doubled/", text, "--prune", code=1, says='--prune would delete "doubled/A"')
     equal(values(node, "doubled/"), {b"doubled/A": b"1"})
 
@@ -205,19 +279,15 @@ def test_an_export_with_its_prefix_prunes_nothing(node):
 def test_settings_may_begin_with_the_name_of_their_prefix(node):
     node.put("shop/old", "1")
     for value in "ab":
-        apply(node, "shop/", '{"shop": {"db": "%s"}}' % value, "--prune", says="Applied")
+        apply(node, "shop/", '{"shop": {"db": "%s"}}' % value, "--prune", "--replace-all", says="Applied")
         equal(values(node, "shop/"), {b"shop/shop/db": value.encode()})
 
 
-def test_a_prefix_without_its_slash_gets_a_warning(node):
+def test_a_prefix_without_its_slash_is_refused_for_settings(node):
     for command, code in (["import", "--dry-run"], 0), (["diff"], 4):
         for text in "A=1", '{"A": "1"}':
-            ctl(node, *command, "--prefix", "shop", "-", stdin=text, code=code, says='named like "shopA"')
+            ctl(node, *command, "--prefix", "shop", "-", stdin=text, code=2, says='named like "shopA"')
         assert "warning" not in ctl(node, *command, "--prefix", "shop", "-", stdin="key,value\na,1", code=code).stderr
-
-
-def test_a_doubled_prefix_gets_a_warning(node):
-    ctl(node, "diff", "--prefix", "shop/", "-", stdin=records([(b"shop/a", b"1")]), code=4, says='"shop/shop/a"')
 
 
 def test_only_the_changed_keys_need_the_permission_to_write(node):
@@ -233,7 +303,7 @@ def test_only_the_changed_keys_need_the_permission_to_write(node):
     apply(node, "acl/", "Z=1", token=token("h", *reads, "allow write acl/", "deny read acl/Z"), code=8, says="read")
     for others in "A=1\n", many:
         apply(node, "acl/", others + "Z=2", token=writer, code=8, says='"acl/Z"')
-        apply(node, "acl/", others, "--prune", token=writer, code=8, says='"acl/Z"')
+        apply(node, "acl/", others, "--prune", "--replace-all", token=writer, code=8, says='"acl/Z"')
     equal(values(node, "acl/"), {b"acl/Z": b"kept"})
     apply(node, "acl/", many + "Z=kept", "--prune", token=writer, says="Applied 200")
 
@@ -264,9 +334,9 @@ def test_each_file_of_a_directory_is_a_key(node):
 def test_an_input_may_have_no_overrides_but_may_not_be_empty(node):
     root = folder({"base": b"A=1\nB=1", "comment": b"# none {\n", "object": b"{}", "slashes": b"// none\n",
                    "kept/.gitkeep": b"", "empty": b"", "blank": b"\xef\xbb\xbf \n", "array": b"[]",
-                   "header": b"key,value\n", "open": b'A="', "clone/.git/HEAD": b"1", "error": b'{"status":404}'})
+                   "header": b"key,value\n", "open": b'A="', "clone/.git/HEAD": b"1"})
     command = ["apply", "--prune", "--prefix", "layers/"]
-    for name in "empty", "blank", "array", "header", "open", "clone", "error", "absent":
+    for name in "empty", "blank", "array", "header", "open", "clone", "absent":
         assert name in ctl(node, *command, root / "base", root / name, code=1, says="Nothing was written").stderr
     ctl(node, *command, root / "comment", root / "object", code=1, says="the input has no keys")
     ctl(node, *command, "-", "-", stdin="A=1", code=2, says="only once")
@@ -292,11 +362,15 @@ def test_a_mistyped_exclusion_deletes_nothing(node):
     node.put("typo/secrets/db", "1")
     for name in "secrets", "/secrets/", "./secrets/", "secrets/*", "typo/secrets/", "typo/secrets/db":
         apply(node, "typo/", "A=1", "--prune", "--exclude", name, code=2, says='not protect "typo/secrets/db"')
+    for name in "secret/", "Secrets/", "secrets/bd":
+        apply(node, "typo/", "A=1", "--prune", "--replace-all", "--exclude", name, code=2, says="matches no key")
+        ctl(node, "revert", "--revision", "1", "--prefix", "typo/", "--exclude", name, code=2, says="matches no key")
     apply(node, "typo/", "A=1", "--prune", "--exclude", "A", code=1, says="no keys but those of --exclude")
     ctl(node, "revert", "--revision", "1", "--exclude", "a", "typo/", code=2, says="needs --prefix")
     equal(values(node, "typo/"), {b"typo/secrets/db": b"1"})
     node.put("typo/secrets", "1")
-    apply(node, "typo/", "A=1", "--prune", "--exclude", "secrets", "--exclude", "absent/", says="1 to delete")
+    apply(node, "typo/", "A=1", "--exclude", "absent/", says="1 to create")
+    apply(node, "typo/", "A=1", "--prune", "--exclude", "secrets", says="1 to delete")
 
 
 def test_exclusions_are_whole_keys_without_a_prefix(node):
@@ -337,8 +411,8 @@ def test_prune_spares_what_the_input_names_without_a_value(node):
     root = folder(dict.fromkeys(["a", ".htpasswd", "sub/.ssh/id", ".gitignore", ".git/HEAD", "..data/a"], b"2"))
     (root / "private").symlink_to(WORK)
     files = folder({"env": b"B=2\nBARE\n# COMMENTED=1\n", "sorted": b'2,"above"\nvalue,key\n2,z\n'})
-    messages = ctl(node, "apply", "--prune", "--prefix", "named/", "--exclude", "private/", root, files / "env",
-                   files / "sorted", says="leaves 5 keys").stderr
+    messages = ctl(node, "apply", "--prune", "--replace-all", "--prefix", "named/", "--exclude", "private/", root,
+                   files / "env", files / "sorted", says="leaves 5 keys").stderr
     equal([line.split('"')[1] for line in messages.splitlines() if "skipped" in line], [".htpasswd", "sub/.ssh/"])
     equal(set(values(node, "named/")), {f"named/{name}".encode() for name in [*spared, "a", "B", "z"]})
 
@@ -393,7 +467,16 @@ def check_random_apply(node, rng):
 
     operands = ["--prune", "--prefix=" + prefix, *("--exclude=" + name.decode() for name in names),
                 *(path for _, path in inputs)]
-    result = ctl(node, "apply", *operands, "-ojson", stdin="last=1")
+    existing = {key[len(start):] for key in before if is_managed(key)}
+    own_keys = [{key for key, _ in pairs if is_managed(start + key)} for pairs, _ in inputs]
+    deletes = any(start + key not in given and "lease" not in before[start + key] for key in existing)
+    is_suspect = deletes and any(keys and not keys & existing for keys in own_keys)
+    if is_suspect:
+        ctl(node, "apply", *operands, stdin="last=1", code=1, says="--replace-all")
+    if deletes:
+        ctl(node, "apply", *operands, "--replace-all", "--exclude=absent/", stdin="last=1", code=2, says="no key")
+        equal(items(node), before)
+    result = ctl(node, "apply", *operands, *["--replace-all"] * is_suspect, "-ojson", stdin="last=1")
     equal(ctl(node, "diff", *operands, stdin="last=1").stdout, "")
     assert all(is_managed(field(json.loads(row), "key")) for row in result.stdout.split("\n")[:-1]), result.stdout
     after, wanted = items(node), {key: value for key, value in given.items() if is_managed(key)}
@@ -404,8 +487,10 @@ def check_random_apply(node, rng):
     old = {key: field(item, "value") for key, item in before.items()}
     if after != before:
         later = {start + name: rng.randbytes(4) for name in names}
+        written = {key for key in before.keys() | after.keys() if before.get(key) != after.get(key)}
+        later |= {key: rng.randbytes(4) for key in [start + b"theirs", *rng.sample(sorted(written), rng.randrange(2))]}
         ctl(node, "import", "-", stdin=records(later.items()))
-        undo(node, result.stderr)
+        undo(node, result.stderr, code=4 if written & later.keys() else 0)
         old |= later
         equal(values(node), old)
     # The next round begins with these keys beside the older ones.
@@ -432,7 +517,7 @@ def test_no_undo_is_offered_that_the_history_cannot_hold(_):
             node = cluster.leader()
             apply(node, "a/", records((b"%d" % number, rng.randbytes(20000)) for number in range(60)))
             undo(node, apply(node, "a/", "key,value\n1,small").stderr)
-            messages = apply(node, "a/", "A=1", "--prune", says="too large to undo").stderr
+            messages = apply(node, "a/", "A=1", "--prune", "--replace-all", says="too large to undo").stderr
             assert "Applied 61" in messages and "dkvctl revert" not in messages, messages
 
 

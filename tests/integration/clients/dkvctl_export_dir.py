@@ -1,10 +1,12 @@
 """dkvctl export --dir."""
 # stages: gcc full:asan
 import contextlib
+import ctypes
 import os
 import random
 import signal
 import stat
+import subprocess
 
 import dkvctl
 from exported import Exported
@@ -36,7 +38,8 @@ def test_the_files_follow_the_keys(node):
     e.export(says="Exported 3 keys", path=f"{e.path}/")
     e.expect(NEW)
     assert not (e.path / "gone").exists()
-    for damage in (e.path / "a").unlink, lambda: (e.path / "a").write_text("3 "):
+    for damage in ((e.path / "a").unlink, lambda: (e.path / "a").write_text("3 "),
+                   lambda: subprocess.run(["sed", "-i", "s/3/4/", e.path / "a"], check=True)):
         damage()
         e.export(says="Exported", path="conf", cwd=e.parent)
         e.expect(NEW)
@@ -105,17 +108,59 @@ def test_two_exports_take_turns(node):
     e.expect({"a": "newest"})
 
 
-def test_files_follow_the_umask_and_the_directory_keeps_its_mode(node):
-    def modes():
-        return [stat.S_IMODE((e.path / name).stat().st_mode) & 0o1777 for name in (".", "gone", "a")]
+def test_an_export_within_its_own_check_ends(node):
+    e = changed(node)
+    e.export("env", "-i", *dkvctl.command([node], "--timeout=2s", *e.arguments()), code=1, says="still in its check")
+    e.expect(OLD)
 
+
+def test_who_holds_or_watches_the_directory_sees_the_new_files(node):
+    moved_to, libc, e = 0x80, ctypes.CDLL(None), changed(node)
+    held, events = os.open(e.path, os.O_RDONLY), libc.inotify_init1(os.O_NONBLOCK)
+    assert libc.inotify_add_watch(events, os.fsencode(e.path), moved_to) > 0
+    e.export(path=".", cwd=e.path)
+    assert b"..data" in os.read(events, 4096)
+    with open(os.open("a", os.O_RDONLY, dir_fd=held)) as file:
+        equal(file.read(), "3")
+    os.close(held)
+    os.close(events)
+
+
+def modes(e, *names):
+    return [stat.S_IMODE((e.path / name).stat().st_mode) & 0o1777 for name in names]
+
+
+def test_a_new_directory_is_private_and_an_empty_one_keeps_its_mode(node):
+    new, empty = Exported(node, OLD), Exported(node, OLD)
+    empty.path.mkdir(0o711)
+    for e, wanted in (new, [0o700, 0o700, 0o600]), (empty, [0o711, 0o750, 0o640]):
+        e.export(umask=0o027)
+        equal(modes(e, ".", "gone", "a"), wanted)
+
+
+def test_files_and_folders_keep_their_modes_and_new_ones_are_like_the_rest(node):
     e = Exported(node, OLD)
-    e.export(umask=0o027)
-    equal(modes(), [0o750, 0o750, 0o640])
-    e.path.chmod(0o1711)
-    e.set_keys(OLD | {"a": "2"})
-    e.export(umask=0o077)
-    equal(modes(), [0o1711, 0o700, 0o600])
+    e.export()
+    subprocess.run("chmod -R g=rX . && chmod 700 gone && chmod 744 a", shell=True, cwd=e.path, check=True)
+    for umask in 0o077, 0:
+        e.set_keys(OLD | {f"new{umask}/c": "", f"gone/new{umask}/c": ""})
+        e.export(umask=umask)
+        equal(modes(e, ".", "a", "gone", "gone/b", f"new{umask}", f"new{umask}/c", f"gone/new{umask}"),
+              [0o750, 0o744, 0o700, 0o640, 0o750, 0o640, 0o700])
+
+
+def test_a_directory_of_0_10_is_taken_over(node):
+    e, old = Exported(node, OLD | {"a": "3"}), {name.encode(): value.encode() for name, value in OLD.items()}
+    e.write_as_0_10(old)
+    (e.path / "gone").chmod(0o710)
+    (e.path / "gone/mine").touch()
+    e.export(code=1, says="conf/gone/mine is not from an export")
+    (e.path / "gone/mine").unlink()
+    e.export("false", code=1)
+    e.expect(OLD)
+    e.export()
+    e.expect(OLD | {"a": "3"})
+    equal(modes(e, "gone"), [0o710])
 
 
 def test_a_file_of_the_user_is_never_deleted(node):
@@ -133,10 +178,11 @@ def test_a_file_of_the_user_is_never_deleted(node):
         e.export(code=1, says="conf/gone/.mine")
         remove()
     e.expect(OLD)
-    e.export("sh", "-c", f"echo mine >{e.path}/added; false", code=1, says="added is not from an export")
-    e.export(code=1, says="added is not from an export")
-    kept, = e.parent.rglob("added")
-    kept.unlink()
+    for name in "added", "sub/added":
+        e.export("sh", "-c", f"echo mine >{e.path}/{name}; false", code=1)
+        e.export(code=1, says="added is not from an export")
+        kept, = e.parent.rglob("added")
+        kept.unlink()
     e.export()
     e.expect(NEW)
 
@@ -157,7 +203,8 @@ def test_a_key_that_can_be_no_file_is_named(node):
     for name, why in (("../out", '".."'), ("b/./c", '"."'), ("/out", "empty"), ("b//c", "empty"), ("b/", "empty"),
                       ("", "empty"), ("b" * 256, "too long"), ("b/" * 101 + "c", "too long"),
                       (("b" * 250 + "/") * 16 + "c" * 70, "too long"), ("sub", "also the folder"),
-                      ("b\0", "control"), ("b\n", "control"), (".dkv-export", "lists its files")):
+                      ("b\0", "control"), ("b\n", "control"), (".dkv-export", "lists its files"),
+                      ("..data/a", "keeps its files"), ("..dkv-1", "keeps its files")):
         e.set_keys(NEW | {"sub.x": "", name: "value"})
         shown = name.replace("\0", "\\x00").replace("\n", "\\n")
         assert f'"{e.prefix}{shown}"' in e.export(code=1, says=why).stderr
@@ -169,7 +216,6 @@ def test_a_key_that_can_be_no_file_is_named(node):
 
 def test_wrong_uses_are_refused(node):
     e = changed(node)
-    e.export(path=".", cwd=e.path, code=1, says="outside it")
     e.export(path=e.path / "a", code=1, says="Not a directory")
     e.export(path=e.parent / "no/conf", code=1, says="the parent of")
     for args in ([], [e.prefix[:-1]], [e.prefix, "true"], ["--format=json", e.prefix], ["--typed", e.prefix]):

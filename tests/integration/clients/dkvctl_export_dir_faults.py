@@ -4,6 +4,7 @@
 import contextlib
 import itertools
 import os
+import shutil
 import signal
 import struct
 import subprocess
@@ -33,8 +34,8 @@ def injecting(call, fault):
 
 def test_a_kill_at_any_step_leaves_all_old_or_all_new_files(node):
     e, outcomes = Exported(node, OLD), []
-    for check, call in itertools.product(("true", "false"), ("mkdirat", "write", "/^renameat$", "renameat2",
-                                                             "symlinkat", "fsync", "unlinkat")):
+    for check, call in itertools.product(("true", "false"), ("mkdirat", "write", "/^renameat$", "symlinkat",
+                                                             "fsync", "unlinkat")):
         for number in itertools.count(1):
             e.set_keys(OLD)
             e.export()
@@ -50,12 +51,16 @@ def test_a_kill_at_any_step_leaves_all_old_or_all_new_files(node):
     equal(set(map((OLD, NEW).index, outcomes)), {0, 1})
 
 
-def test_without_an_exchange_only_a_new_directory_is_written(node):
-    e, through = Exported(node, OLD), injecting("renameat2", "error=EINVAL")
-    e.export("true", through=through)
-    e.set_keys(NEW)
-    e.export("true", through=through, code=1, says="cannot exchange")
-    e.expect(OLD)
+def test_a_kill_while_a_directory_of_0_10_is_taken_over_leaves_all_files(node):
+    e = Exported(node, NEW)
+    for call in "/^renameat$", "renameat2", "symlinkat", "unlinkat":
+        for number in itertools.count(1):
+            e.write_as_0_10(OLD)
+            if e.export(through=injecting(call, f"signal=KILL:when={number}"), code=None).returncode == 0:
+                break
+            assert e.files() in (OLD, NEW), e.files()
+            e.export()
+            e.expect(NEW)
 
 
 def test_a_full_disk_leaves_the_old_files(node):
@@ -67,15 +72,15 @@ def test_a_full_disk_leaves_the_old_files(node):
         e.expect(OLD)
 
 
-def test_a_mount_point_is_refused_with_advice_that_works(node):
+def test_a_mount_point_gets_the_files(node):
     for source in ["-t", "tmpfs", "none"], ["--bind", tempfile.mkdtemp(dir=WORK)]:
         e = Exported(node, OLD)
         e.path.mkdir()
         with mounted(e.path, *source):
-            e.export("true", code=1, says="export to a new folder in it")
-            e.expect({})
-            e.export(path=e.path / "in")
-            equal((e.path / "in/a").read_bytes(), OLD[b"a"])
+            for pairs in OLD, NEW:
+                e.set_keys(pairs)
+                e.export("true")
+                e.expect(pairs)
 
 
 def test_a_mount_in_the_directory_keeps_its_files(node):
@@ -89,7 +94,7 @@ def test_a_mount_in_the_directory_keeps_its_files(node):
     e.expect(OLD)
 
 
-def test_an_empty_directory_of_an_image_is_replaced(node):
+def test_an_empty_directory_of_an_image_is_filled(node):
     with mounted(tempfile.mkdtemp(dir=WORK), "-t", "tmpfs", "none") as disk:
         for name in "lower/conf", "upper", "work", "merged":
             (disk / name).mkdir(0o710, parents=True)
@@ -127,7 +132,8 @@ def test_the_acls_of_the_directory_stay(node):
 def test_the_owner_is_not_locked_out_of_its_folders(node):
     e, unprivileged = Exported(node, OLD), ["setpriv", "--bounding-set=-dac_override,-dac_read_search"]
     for umask, mode in (0o177, 0o600), (0o277, 0o400), (0o222, 0o444):
-        e.set_keys(OLD | {b"a": str(umask)})
+        shutil.rmtree(e.path, ignore_errors=True)
+        e.path.mkdir()
         e.export("true", through=unprivileged, umask=umask)
         equal((e.path / "gone/b").stat().st_mode & 0o777, mode)
     (e.path / "gone").chmod(0o555)
@@ -143,14 +149,18 @@ def second_user_takes_turns_with_root(node):
     e = Exported(node, OLD)
     e.path.mkdir()
     os.chown(e.path, NOBODY, NOBODY)
-    e.export(through=as_nobody, code=1, says="Export to a new folder in it")
-    os.chown(e.parent, NOBODY, NOBODY)
     e.export(umask=0o077)
     equal({path.stat().st_uid for path in e.parent.rglob("*")}, {NOBODY})
+    subprocess.run(["chgrp", "-R", str(NOBODY), e.path], check=True)
     e.set_keys(NEW)
     e.export("sh", "-c", "kill -9 $PPID", through=as_nobody, code=-signal.SIGKILL)
     e.export(code=1, says="run the export as that user")
-    e.export(through=as_nobody)
+    e.export("false", through=as_nobody, code=1, says="killed during its check")
+    os.chown(e.path / "a", -1, 0)
+    e.export(through=as_nobody, code=1, says="run the export as root")
+    os.chown(e.path / "a", -1, NOBODY)
+    e.export()
+    equal({(e.path / name).stat().st_gid for name in ("a", "sub", "sub/c")}, {NOBODY})
     e.expect(NEW)
     e.set_keys(OLD)
     os.chown(e.path, 0, 0)

@@ -149,10 +149,10 @@ def test_the_folders_of_consul_stop_nothing(node):
     run(node, "import", "--dry-run", "-", stdin=output, says="2 keys")
 
 
-def test_an_export_of_settings_warns_of_a_prefix_without_its_slash(node):
+def test_an_export_of_settings_refuses_a_prefix_without_its_slash(node):
     node.put("slashA", "1")
     for format_name in "env", "json":
-        run(node, "export", "--format", format_name, "slash", says="does not end with a slash")
+        run(node, "export", "--format", format_name, "slash", code=2, says="must end with a slash")
     assert "warning" not in run(node, "export", "slash").stderr
 
 
@@ -168,12 +168,13 @@ def test_a_backup_exports_what_its_node_did(_):
         store(node, "bytes/", {b"\xff": b"\xfe", "a\n": "\0", "empty": ""})
         wait_for(lambda: is_stored_compressed(node, "app/LONG", str(list(range(10000)))))
         run(node, "put", "--ttl", "10h", "leased", "1")
-        choices = [(), ("absent/",), ("--format", "env", "app/"), ("--format", "json", "--typed", "app/")]
+        choices = [(), ("--leased",), ("--format", "env", "app/"), ("--format", "json", "--typed", "app/")]
         exports = [run(node, "export", *choice).stdout for choice in choices]
         backup = run(node, "snapshot", "save", "-").stdout
     equal(backup[8], 2, "the version with compressed values")
     for choice, export in zip(choices, exports):
         equal(run(node, "snapshot", "export", "-", *choice, stdin=backup).stdout, export)
+    run(node, "snapshot", "export", "-", "absent/", stdin=backup, code=3)
     for damaged in b"", backup[:-1], backup + b"x", backup.replace(b"leased", b"Leased"):
         equal(run(node, "snapshot", "export", "-", "app/", stdin=damaged, code=1).stdout, b"")
 
@@ -182,7 +183,7 @@ def test_backups_of_earlier_releases_are_exported(node):
     for name in "backup_1", "backup_0.3.0", "users_0.4", "limits_0.5":
         path = f"{SRCDIR}/tests/integration/samples/{name}.backup"
         keys = json.loads(run(node, "snapshot", "verify", "-o", "json", path).stdout)["keys"]
-        equal(len(run(node, "snapshot", "export", path).stdout.splitlines()), keys)
+        equal(len(run(node, "snapshot", "export", "--leased", path).stdout.splitlines()), keys)
 
 
 def test_awkward_keys_and_values_survive_json(node):
@@ -199,11 +200,12 @@ def test_awkward_keys_and_values_survive_json(node):
 
 def random_statement(rng, name):
     """It has nothing on which python-dotenv differs from Compose."""
-    plain = ["a", "é", " ", "\t", "=", "#", " #", "$", "${A}", "`", "\xa0", "\\x"]
+    plain = ["a", "é", " ", "\t", "=", "#", " #", "$ ", "`", "\xa0", "\\x"]
     value = rng.choice([
         "",
         "x" + awkward_text(rng, plain + ["'", '"', "\\", "\\n"]),
-        "'" + awkward_text(rng, plain + ['"', "\\'", "\\n", "\n"]) + "'" + rng.choice(["", " ", " # it's", "#"]),
+        "'" + awkward_text(rng, plain + ['"', "${A}", "\\'", "\\n", "\n"]) + "'" +
+        rng.choice(["", " ", " # it's", "#"]),
         '"' + awkward_text(rng, plain + ["'", '\\"', "\\\\a", "\\n", "\\r", "\\t", "\n"]) + rng.choice(['"', '" #'])])
     return (rng.choice(["", "", "\n", " \t\n", "# A='1\n", "  #\n"]) + rng.choice(["", " ", "export ", "\texport  "]) +
             name + rng.choice(["=", "=", " = ", "=\t"]) + value + "\n")
@@ -214,7 +216,7 @@ def test_import_agrees_with_python_dotenv(node):
     for number, (line_end, encoding) in enumerate((("\n", "utf-8"), ("\r\n", "utf-8-sig"), ("\r", "utf-16"))):
         names = [rng.choice(["A", "a.b", "a-b", "export_"]) + str(rng.randrange(150)) for _ in range(300)]
         text = "".join(random_statement(rng, name) for name in names).replace("\n", line_end)
-        run(node, "import", "--prefix", f"dotenv/{number}/", "-", stdin=text.encode(encoding), says="not expanded")
+        run(node, "import", "--prefix", f"dotenv/{number}/", "-", stdin=text.encode(encoding))
         expect_same(stored(node, f"dotenv/{number}/"), read_by_dotenv(text.encode()))
 
 
@@ -236,29 +238,32 @@ def test_what_a_format_cannot_hold_is_named_and_nothing_is_written(node):
         run(node, "import", "--prefix", "none/", "-", stdin=content, code=1, says='(key "B")')
     too_long = json.dumps({"A": 1, "B": "x" * (3 << 20)}).encode()
     run(node, "import", "--prefix", "none/", "-", stdin=too_long, code=9, says='"none/B"')
-    equal(stored(node, "none/"), {})
+    run(node, "export", "none/", code=3)
 
 
 def test_small_exports(node):
-    equal(run(node, "export", "--format", "env", "absent/").stdout, b"")
-    equal(run(node, "export", "--format", "json", "absent/").stdout, b"{}\n")
+    for name in "dkv", "env", "json":
+        equal(run(node, "export", "--format", name, "absent/", code=3, says="no keys").stdout, b"")
     settings = {"": "folder", "key": "k", "value": "v"}
     store(node, "small/", settings)
     output = run(node, "export", "--format", "json", "small/", says="import it with --format json").stdout
     equal(output, b'{\n  "": "folder",\n  "key": "k",\n  "value": "v"\n}\n')
     run(node, "import", "--format", "json", "--prefix", "copy/", "-", stdin=output)
     equal(stored(node, "copy/"), settings)
-    run(node, "export", "--format", "env", "small", code=1, says="end the prefix with it")
-    run(node, "import", "-", stdin=b'{"header":{"color":"red"}}', says="add --format json")
 
 
-def test_comments_alone_are_imported_only_in_a_named_format(node):
-    for text in b"# A=1\n", b"// none\n", b"/* none */":
-        run(node, "import", "-", stdin=text, code=1, says="has only comments")
-    run(node, "import", "--format", "json", "-", stdin=b"// none\n", code=1, says="has only comments")
-    run(node, "import", "--format", "env", "-", stdin=b"# A=1\n", says="has no keys")
-    for text in b"", b"// none\n{}":
-        run(node, "import", "-", stdin=text, says="has no keys")
+def test_an_import_without_keys_fails(node):
+    for text in b"", b"# A=1\n", b"// none\n", b"/* none */", b"// none\n{}", b"[]", b'{"header":{"revision":1}}':
+        run(node, "import", "-", stdin=text, code=1, says="has no keys")
+
+
+def test_one_page_of_a_list_is_refused_with_advice_that_works(node):
+    store(node, "paged/", {"a": "1", "b": "2"})
+    first, last = (node.ask("GET", f"/kv/?prefix=paged/&limit=1{after}").body for after in ("", "&after=paged/a"))
+    advice = run(node, "import", "--prefix", "all/", "-", stdin=first, code=1, says="one page").stderr.split("'")[1]
+    run(node, "export", "all/", code=3)
+    pages = subprocess.run(["jq", advice], input=first + last, capture_output=True, check=True).stdout
+    run(node, "import", "--prefix", "all/", "-", stdin=pages, says="Imported 2 keys")
 
 
 def test_a_response_without_records_is_not_taken_for_settings(node):
@@ -272,7 +277,7 @@ def test_a_response_without_records_is_not_taken_for_settings(node):
     for member in "items", "kvs", "keys", "header", "revision":
         filtered = subprocess.run(["jq", f"{{{member}}}"], input=error, capture_output=True, check=True).stdout
         run(node, "import", "--prefix", "error/", "-", stdin=filtered, code=1, says="add --format json")
-    equal(stored(node, "error/"), {})
+    run(node, "export", "error/", code=3)
     run(node, "import", "--format", "json", "--prefix", "error/", "-", stdin=error)
     equal(node.get("error/status"), b"400")
 

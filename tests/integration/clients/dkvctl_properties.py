@@ -79,7 +79,8 @@ def test_random_files_have_the_values_of_java():
     compared = 0
     with Cluster(1) as cluster:
         for path, java in zip(paths, read_with_java(paths)):
-            command = dkvctl.command([cluster.leader()], "diff", "--values", "--format=properties", "-ojson", path)
+            command = dkvctl.command([cluster.leader()], "diff", "--values", "--format=properties", "-ojson", path,
+                                     *["--encoding=ISO-8859-1"] * path.name.startswith("latin-1"))
             result = subprocess.run(command, env=dkvctl.environment(), capture_output=True)
             # For Java, a last line that has only a backslash is an empty key.
             if java and java.get("") == "" and result.returncode == 4:

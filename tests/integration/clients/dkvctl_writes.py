@@ -142,20 +142,6 @@ def test_an_import_needs_room_only_for_compressed_values():
         equal(dkvctl.run([node], "export").stdout.count(json.dumps(value.decode())), 50)
 
 
-def test_export_and_import_warn_of_locks():
-    with Cluster(1) as cluster:
-        node = cluster.leader()
-        node.put("a", "plain")
-        equal(node.ask("POST", "/lock/job?ttl=1h").status, 200)
-        export = dkvctl.run([node], "export")
-        assert 'makes 1 key with "lease" permanent' in export.stderr, export.stderr
-        errors = dkvctl.run([node], "import", "-", stdin=export.stdout).stderr
-        assert "line 2: leases are not imported" in errors, errors
-        assert "line 2: the cluster has this key as a lock" in errors, errors
-        export = dkvctl.run([node], "export")
-        assert "warning" not in export.stderr + dkvctl.run([node], "import", "-", stdin=export.stdout).stderr
-
-
 if __name__ == "__main__":
     tap = Tap()
     for test in tests_of(dict(globals())):

@@ -2,6 +2,7 @@
 import base64
 import json
 import os
+import shutil
 import subprocess
 import tempfile
 from pathlib import Path
@@ -42,12 +43,28 @@ class Exported:
         return result
 
     def files(self):
-        found = {os.fsencode(path.relative_to(self.path)): path.read_bytes()
-                 for path in self.path.rglob("*") if path.is_file()}
+        """What a reader finds, who follows links."""
+        found = {}
+        for folder, folders, names in os.walk(self.path, followlinks=True):
+            folders[:] = [name for name in folders if not name.startswith(("..data", "..dkv-"))]
+            found |= {os.fsencode(path.relative_to(self.path)): path.read_bytes()
+                      for name in names if (path := Path(folder, name)).is_file()}
         found.pop(MANIFEST, None)
         return found
 
     def expect(self, pairs):
-        """The directory has these files, and nothing is left beside it."""
+        """The directory has these files, and nothing else is left in it or beside it."""
         equal(self.files(), {os.fsencode(name): os.fsencode(value) for name, value in pairs.items()})
+        own = [MANIFEST, b"..data", os.fsencode(os.readlink(self.path / "..data"))] if pairs else []
+        equal(set(os.listdir(os.fsencode(self.path))), {*own, *(os.fsencode(name).split(b"/")[0] for name in pairs)})
         equal(os.listdir(self.parent), ["conf"])
+
+    def write_as_0_10(self, pairs):
+        """That release wrote plain files and folders. The names are bytes with at most one slash."""
+        shutil.rmtree(self.path, ignore_errors=True)
+        for name, value in pairs.items():
+            (self.path / name.decode()).parent.mkdir(parents=True, exist_ok=True)
+            (self.path / name.decode()).write_bytes(value)
+        listed = sorted({*pairs, *(name.split(b"/")[0] + b"/" for name in pairs if b"/" in name)})
+        lines = b"# dkvctl export --dir has written these, and replaces them.", *listed, b""
+        (self.path / MANIFEST.decode()).write_bytes(b"\n".join(lines))

@@ -39,7 +39,8 @@ def present(node):
 
 
 def content(node, prefix):
-    return [{**json.loads(line), "revision": 0} for line in ctl(node, "export", prefix).stdout.splitlines()]
+    items = map(json.loads, ctl(node, "export", "--leased", prefix).stdout.splitlines())
+    return [{**item, "revision": 0} for item in items]
 
 
 def grant(node):

@@ -73,7 +73,7 @@ def served():
 
 class Reader:
     def __init__(self, cluster):
-        self.cluster, self.revision = cluster, None
+        self.cluster, self.revisions = cluster, None
         nodes = sorted(cluster.nodes, key=lambda node: node is not cluster.leader())
         self.tokens = {name: dkvctl.run(nodes, "token", "create", name, *rules, token=cluster.token).stdout.strip()
                        for name, rules in RULES.items()}
@@ -105,12 +105,13 @@ class Reader:
     def follow(self, title):
         if title == "Change a setting":
             self.cluster.leader().kill()
-        output = self.shell(commands(title).replace("--revision 12", f"--revision {self.revision}"))
+        output = self.shell(commands(title).replace("--revision 12 --only 13", str(self.revisions)))
         shown = re.escape(" ".join(COMMAND.sub("", block(title, "console")).split()))
-        match = re.fullmatch(shown.replace("…", ".+").replace("12", r"(\d+)"), output)
+        match = re.fullmatch(shown.replace("…", ".+").replace(re.escape("--revision 12 --only 13"),
+                                                              r"(--revision \d+ --only \d+)"), output)
         assert match, f"the page does not show:\n{output}"
         if match.groups():
-            self.revision = match[1]
+            self.revisions = match[1]
         if title in STARTS:
             wait_for_hosts(STARTS[title])
 
@@ -188,6 +189,7 @@ class Reader:
                                            (commands("Start the service"), "shop/", "shop", 2),
                                            (commands("Apply the settings"), "shop/", "shop", 2),
                                            (commands("Apply the settings"), "secrets/", "secrets", 2),
+                                           (commands("Apply the settings"), "secrets/", "secret/", 2),
                                            (commands("Apply the settings"), "prod.env", "/dev/null", 1)):
             self.changes_nothing(script.replace(right, wrong), code)
 

@@ -55,15 +55,12 @@ static const char *read_sample(const char *name)
 static void reads_the_exports_of_etcd(void **state)
 {
     (void)state;
-    assert_string_equal(
-        read_sample("etcd.json"),
-        "app/bytes=a\\nb\\x00\\xff|app/empty=|app/name=Café, \"one\"|app/session=x|");
+    assert_string_equal(read_sample("etcd.json"),
+                        "app/bytes=a\\nb\\x00\\xff|app/empty=|app/name=Café, \"one\"|");
     assert_int_equal(reader.format, IMPORT_ETCD);
-    assert_has(reader.warnings[IMPORT_LOSS_LEASE], "will not expire");
-    assert_string_equal(reader.warnings[IMPORT_LOSS_PARTIAL], "");
+    assert_int_equal(reader.leased, 1);
     assert_string_equal(read_sample("etcd-empty.json"), "");
-    assert_string_equal(read_sample("etcd-limited.json"), "app/bytes=a\\nb\\x00\\xff|");
-    assert_has(reader.warnings[IMPORT_LOSS_PARTIAL], "keys are missing");
+    assert_has(read_sample("etcd-limited.json"), "one page of a longer list");
 }
 
 static void reads_the_exports_of_consul_and_dkv(void **state)
@@ -72,6 +69,8 @@ static void reads_the_exports_of_consul_and_dkv(void **state)
     assert_string_equal(read_sample("consul.json"), "app/=|app/name=Café, \"one\"|");
     assert_has(reader.warnings[IMPORT_LOSS_FLAGS], "line 7: ");
     assert_string_equal(read_text("[{\"Key\":\"a\",\"Flags\":0,\"Value\":null}]"), "a=|");
+    assert_string_equal(read_text("[{\"Key\":\"a\",\"Flags\":0,\"Value\":null,\"Session\":\"1\"}]"),
+                        "");
     assert_string_equal(read_sample("dkv.jsonl"),
                         "app/name=Café, \"one\"\\n\\x00|\\xff\\xfe=a\\nb\\x00\\xff|");
     assert_string_equal(read_sample("base64.tsv"), "\\xff\\xfe=a\\nb\\x00\\xff|");
@@ -136,6 +135,8 @@ static void a_bad_file_names_line_and_cause(void **state)
         {"[{\"key\":\"a\",\"value\":\"dGV4dA==\"}]", "line 1: the value may be text or base64"},
         {"[{\"key\":\"a\",\"flags\":0,\"value\":\"\"},\n", "line 2: the array is not closed"},
         {"{\"kvs\":[]", "line 1: the object that begins here is not closed"},
+        {"{\"revision\":5,\"items\":[],\"next_b64\":\"YQ==\"}", "one page of a longer list"},
+        {"{\"revision\":5,\"items\":[],\"prefixes\":[\"a/\"]}", "lacks the keys"},
         {"\x1f\x8b\x08", "it is compressed"},
         {"```json\n{}\n```\n", "line 1: this is a Markdown fence"},
         {"# keys\n{\"key\":\"a\",\"value\":\"\"}\n", "line 1: JSON has no comments"},
@@ -157,6 +158,9 @@ static void options_settle_what_is_ambiguous(void **state)
     assert_string_equal(read_bytes(array, IMPORT_CONSUL, NULL), "YQ===b|");
     assert_string_equal(read_bytes(array, IMPORT_ETCD, NULL), "a=b|");
     assert_string_equal(read_bytes(latin, IMPORT_AUTO, "ISO-8859-1"), "a=café|");
+    assert_has(read_bytes((struct dkv_slice){"A\0=\0b\0", 6}, IMPORT_AUTO, NULL), "--encoding");
+    assert_string_equal(read_bytes((struct dkv_slice){"A\0=\0b\0", 6}, IMPORT_AUTO, "UTF-16LE"),
+                        "A=b|");
     assert_has(read_bytes(latin, IMPORT_AUTO, "nonsense"), "unknown encoding");
 }
 
@@ -178,16 +182,12 @@ static void reads_env(void **state)
                         "PASSWORD=p$ss #1 \\n it's|URL=postgres://${HOST}/shop?a=b|"
                         "CERT=-----BEGIN-----\\nabc\\n-----END-----|log.level=info|");
     assert_int_equal(reader.format, IMPORT_ENV);
-    assert_string_equal(reader.warnings[IMPORT_LOSS_VARIABLE],
-                        "line 8: variables are not expanded, so $ is stored as written in URL");
     assert_string_equal(read_settings("crlf.env"), "A=a\\nb|B=it's`|D=\\\\|E=|");
     assert_has(reader.warnings[IMPORT_LOSS_LINE_ENDS], "line 1: ");
     assert_has(reader.warnings[IMPORT_LOSS_BARE_NAME], "line 4: C has no =");
     assert_has(reader.warnings[IMPORT_LOSS_BACKSLASH], "line 5: D keeps both");
-    assert_has(reader.warnings[IMPORT_LOSS_COMMENT], "line 6: E is stored empty");
     assert_string_equal(read_text("A='1\r\n'\nB=\"\\r\""), "A=1\\r\\n|B=\\r|");
-    assert_string_equal(read_text("A=5$\nB=\"\\$C\"\nC=\"$A\"\nD=$$\n"), "A=5$|B=$C|C=$A|D=$$|");
-    assert_has(reader.warnings[IMPORT_LOSS_VARIABLE], "written in C, D (line 4)");
+    assert_string_equal(read_text("A=5$\nB=\"\\$C\"\nC='$A'\nD=a`b\n"), "A=5$|B=$C|C=$A|D=a`b|");
 }
 
 static void reads_properties(void **state)
@@ -195,8 +195,11 @@ static void reads_properties(void **state)
     static const char *const cases[][2] = {
         {"a=1\\", "a=1|"},
         {"a=b \\\r\n\r\nc  =  = d ", "a=b |c== d |"},
-        {"a=caf\xe9\nb=\xc3\xa9", "a=café|b=Ã©|"},
-        {"a=é\nb=\xe9", "line 2: this is not UTF-8, but earlier lines are"},
+        {"a=caf\xe9\nb=\xc3\xa9", "line 1: this is not UTF-8"},
+        {"a=é\nb=\xe9", "--encoding ISO-8859-1"},
+        {"a=1\n#---\na=2", "line 2: for Spring"},
+        {"a=1\r\n!--- \r\n# dev\r\na=2", "line 2: for Spring"},
+        {"#---\na=1\n#----\n #---\n#--- x\nb=2\n#---\n", "a=1|b=2|"},
         {"a=1\nb=C:\\users", "line 2: \\u needs four hexadecimal digits"},
         {"a=\\ud83d\\u0041", "half of a surrogate pair"},
         {"a=1\n=======\n", "line 2: the key is empty"},
@@ -215,7 +218,7 @@ static void reads_properties(void **state)
         assert_has(read_as(IMPORT_PROPERTIES, cases[i][0]), cases[i][1]);
 }
 
-/* The error, or else the warning. */
+/* The error, or nothing. */
 static const char *objection_to_properties(const char *text, enum import_format format)
 {
     FILE *file = fmemopen((char *)text, strlen(text), "r");
@@ -226,26 +229,33 @@ static const char *objection_to_properties(const char *text, enum import_format 
         (struct import_reader){.format = format, .path = "app.properties", .on_record = collect};
     is_good = import_read(&reader, file);
     assert_int_equal(fclose(file), 0);
-    return is_good ? reader.warnings[IMPORT_LOSS_ENV_SYNTAX] : reader.source.error;
+    return is_good ? "" : reader.source.error;
 }
 
 static void only_the_name_does_not_make_any_text_properties(void **state)
 {
     static const char *const cases[][2] = {
-        {"a=1\nb=\\d+", "line 2: a backslash is dropped"},
-        {"a=b\\.c", "line 1: a backslash is dropped"},
+        {"a=1\nb=\\d+", "line 2: a backslash would be dropped"},
+        {"a=b\\.c", "line 1: a backslash would be dropped"},
         {"a=C:\\temp", "line 1: the path's backslash"},
-        {"a = \"x y\"", "line 1: the quotes are part"},
-        {"a='x'", "line 1: the quotes are part"},
+        {"a = \"x y\"", "line 1: the quotes would be part"},
+        {"a='x'", "line 1: the quotes would be part"},
         {"a=v # note", "line 1: the text from # on"},
         {"a=v\t#note", "line 1: the text from # on"},
         {"a= # note", "line 1: the text from # on"},
-        {"export A=1\nB=2", "line 1: \"export\" is the key"},
+        {"export A=1\nB=2", "line 1: \"export\" would be the key"},
         {"Not found.\n", "no key is followed by ="},
         {"fatal: path 'a' does not exist", "no key is followed by ="},
+        {"404: Forbidden", "no key is followed by ="},
+        {"error: no such path\nhint: try again", "no key is followed by ="},
         {"export A=1", "--format env"}};
     static const char *const usual[] = {"a=jdbc\\:h2\\\\x\\u00e9\\n\nb = #fff\nexport = 1",
-                                        "a it's \\#1\nb\\ c:Error:\\n\\!\\=\nd=", "# nothing\n"};
+                                        "a it's \\#1\nb\\ c:Error:\\n\\!\\=\nd=",
+                                        "# nothing\n",
+                                        "port: 8080",
+                                        "a=orders #2\nb='{0}' is taken",
+                                        "app.name: My Shop",
+                                        "a=it\\'s"};
 
     (void)state;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
@@ -321,6 +331,11 @@ static void bad_settings_name_line_and_cause(void **state)
         {"A=1\n;B=2\n", "line 2: expected NAME=VALUE"},
         {"A=1\n=2\n", "line 2: the key is empty"},
         {"A=1\n\ufeffB=2\n", "line 2: the name has the invisible character U+FEFF"},
+        {"A=1\nB=x${A}\n", "line 2: the value has a variable"},
+        {"A=\"$B\"\n", "line 1: the value has a variable"},
+        {"A=$(date)\n", "line 1: the value has a variable"},
+        {"A= `one\nB=two`\n", "line 1: a backtick"},
+        {"A= #fff\n", "line 1: the text from # on"},
         {"A=caf\xe9\n", "line 1: the value is not UTF-8"},
         {"{\"a\":{\"b\":1},\n\"a/b\":2}", "line 2: the object has this key twice (key \"a/b\")"},
         {"{\"a\":{\"b\":1},\"a\":{\"c\":2}}", "twice (key \"a\")"},
@@ -387,9 +402,8 @@ static void records_and_tables_come_before_settings(void **state)
         {"{\"key\":\"a\",\"value\":\"b\"}", "a=b|", IMPORT_JSON, "key=a|value=b|"},
         {"{\"n\":1,\"K\\u0065y\" :\"a\",\"v\\u0061lue\":\"\"}", "a=|", IMPORT_JSON,
          "n=1|Key=a|value=|"},
-        {"{\"n\":1,\"items\": []}", "", IMPORT_JSON, "n=1|items=[]|"},
-        {"{\"header\":{\"n\":1}}", "", IMPORT_JSON, "header/n=1|"},
-        {"A='\nkey,value\nb,2'\n", "b=2'|", IMPORT_ENV, "A=\\nkey,value\\nb,2|"},
+        {"{\"revision\":1,\"items\": []}", "", IMPORT_JSON, "revision=1|items=[]|"},
+        {"{\"header\":{\"revision\":1}}", "", IMPORT_JSON, "header/revision=1|"},
     };
 
     (void)state;
@@ -401,7 +415,12 @@ static void records_and_tables_come_before_settings(void **state)
                         "items=1|header=key|a/key=1|");
     assert_string_equal(read_text("# {\nA=1\n"), "A=1|");
     assert_has(read_text("{\"host\":\"a\",\"key\":\"b\"}"), "add --format json");
-    assert_has(read_text("{\"items\":[1]}"), "add --format json");
+    assert_string_equal(read_text("{\"items\":[1]}"), "items=[1]|");
+    assert_string_equal(read_text("{\"items\":[],\"n\":1}"), "items=[]|n=1|");
+    assert_string_equal(read_text("{\"revision\":1,\"n\":1}"), "revision=1|n=1|");
+    assert_string_equal(read_text("{\"header\":{\"n\":1},\"items\":[{\"key\":1}]}"),
+                        "header/n=1|items=[{\"key\":1}]|");
+    assert_has(read_text("A='\nkey,value\nb,2'\n"), "--format env or --format csv");
     assert_has(read_text("{\"code\":3,\"message\":\"no\"}"), "server's response");
     assert_has(read_text("{\"error\":\"no\"}"), "server's response");
     assert_string_equal(read_text("{\"code\":3}"), "code=3|");
@@ -426,6 +445,11 @@ static void recognition_looks_beyond_the_first_window(void **state)
     buf_add_text(&text, "}");
     assert_has(read_text(buf_to_text(&text)), "|2999=");
     assert_int_equal(reader.count, 3000);
+    buf_set(&text, slice_of("{\"items\":["));
+    for (int i = 0; i < 1000; i++)
+        buf_add_text(&text, "{\"key\":\"a\",\"value\":\"b\"},");
+    buf_add_text(&text, "{\"key\":\"a\",\"value\":\"b\"}],\"port\":1}");
+    assert_has(read_text(buf_to_text(&text)), "has \"port\" beside a list");
     buf_fini(&text);
 }
 
@@ -442,6 +466,7 @@ static void utf16_is_converted_across_windows(void **state)
     struct buf text = {0};
 
     (void)state;
+    buf_add_u16(&text, 0xfeff);
     add_utf16(&text, "key,value\n");
     for (int i = 0; i < ROWS; i++) {
         add_utf16(&text, "abc,");
@@ -452,7 +477,7 @@ static void utf16_is_converted_across_windows(void **state)
                      ROWS * strlen("abc=\xf0\x9f\x98\x80|"));
     text.len -= 4;
     assert_string_equal(read_bytes(slice_of_buf(&text), IMPORT_AUTO, NULL),
-                        "line 40001: the text is not valid UTF-16LE");
+                        "line 40001: the text is not valid UTF-16");
     buf_fini(&text);
 }
 
