@@ -120,6 +120,10 @@ bool conf_may_recover(const struct conf *conf, bool has_data, struct dkv_error *
 void conf_warning(struct conf *conf, const struct conf_origin *origin, const char *fmt, ...)
     DKV_PRINTF(3, 4);
 
+/* Changes the settings, but not what conf_diff and conf_dump see: each client address with port 0
+ * gets the port that choose() returns for its host. The conf has not failed. */
+void conf_replace_port_zero(struct conf *conf, uint16_t (*choose)(const char *host));
+
 /* Is there a file to read again? */
 bool conf_has_file(const struct conf *conf);
 

@@ -250,3 +250,35 @@ void conf__derive(struct conf *conf)
     derive_sizes(conf);
     conf__derive_memory(conf);
 }
+
+static void set_port(struct conf *conf, struct conf_address *address, uint16_t port)
+{
+    const char *colon = strrchr(address->text, ':');
+    int len = colon == NULL ? 0 : (int)(colon + 1 - address->text);
+
+    address->text = conf__printf(conf, "%.*s%u", len, address->text, (unsigned)port);
+    address->port = port;
+}
+
+static void replace_port_zero(struct conf *conf, struct conf_address_list *listen,
+                              struct conf_address *advertise, uint16_t (*choose)(const char *host))
+{
+    struct conf_address *items = conf__alloc(conf, (listen->count + 1) * sizeof(*items));
+
+    for (size_t i = 0; i < listen->count; i++) {
+        items[i] = listen->items[i];
+        if (items[i].port == 0)
+            set_port(conf, &items[i], choose(items[i].host));
+    }
+    listen->items = items;
+    if (listen->count > 0 && advertise->host != NULL && advertise->port == 0)
+        set_port(conf, advertise, items[0].port);
+}
+
+void conf_replace_port_zero(struct conf *conf, uint16_t (*choose)(const char *host))
+{
+    struct settings *s = &conf->settings;
+
+    replace_port_zero(conf, &s->http.listen, &s->http.advertise, choose);
+    replace_port_zero(conf, &s->etcd.listen, &s->etcd.advertise, choose);
+}

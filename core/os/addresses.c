@@ -3,11 +3,43 @@
 #include <netdb.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #include "base/address.h"
 #include "base/error.h"
 
 /* --- before the start --- */
+
+/* The socket does not listen, so the node's own can bind beside it. 0 leaves the error to them. */
+static uint16_t reserve_port(const char *host)
+{
+    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE};
+    char text[ADDRESS_TEXT_SIZE];
+    struct sockaddr_storage bound;
+    struct address address = {0};
+    struct addrinfo *found;
+    int fd;
+
+    if (getaddrinfo(host[0] == '\0' ? NULL : host, "0", &hints, &found) != 0)
+        return 0;
+    fd = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd >= 0 && bind(fd, found->ai_addr, found->ai_addrlen) == 0 &&
+        setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) == 0 &&
+        getsockname(fd, (struct sockaddr *)&bound, &(socklen_t){sizeof(bound)}) == 0) {
+        address_format((const struct sockaddr *)&bound, text);
+        (void)address_parse(text, &address);
+    } else if (fd >= 0) {
+        (void)close(fd);
+    }
+    freeaddrinfo(found);
+    return address.port;
+}
+
+void addresses_choose_ports(struct conf *conf)
+{
+    conf_replace_port_zero(conf, reserve_port);
+}
 
 static void probe(const char *key, const struct conf_address *at, addresses_failure_fn *say,
                   void *ctx)

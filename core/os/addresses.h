@@ -11,6 +11,10 @@
  * fails as address_listen does, with DKV_ENOENT for a name that cannot be resolved. */
 int addresses_probe(const struct conf *conf, struct dkv_error *err);
 
+/* Replaces port 0 in the client addresses with a free one, so that all workers share it and the log
+ * and the members can name it. A socket keeps each port for this process until it exits. */
+void addresses_choose_ports(struct conf *conf);
+
 /* status is DKV_ENOENT for a name that cannot be resolved now, DKV_EUNAVAIL for an address that the
  * machine does not have now, DKV_EINVAL for a name that leads to loopback and should not.  The text begins with
  * the key and a colon. */
