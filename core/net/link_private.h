@@ -64,6 +64,7 @@ struct link {
     const struct addrinfo *first, *at; /* where it began, and where it is */
     struct sockaddr_storage last_good; /* the peer was last met here; ss_family 0: never */
     char tried[300];                   /* what came of the addresses so far */
+    bool has_dialed_last_good;         /* without the resolver, since the link was last ready */
     bool is_answered;
     bool was_backoff_reset; /* since the link was last ready */
     uint32_t verdict;

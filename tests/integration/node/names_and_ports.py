@@ -1,0 +1,63 @@
+"""Members outlast their DNS, and a node names the ports that it was given."""
+# needs: namespace:net namespace:mount
+import json
+import os
+import socket
+import subprocess
+import urllib.request
+from pathlib import Path
+
+from daemons import Daemon
+from nodes import BUILDDIR, WORK, Cluster, Tap, end_strictly, equal, tests_of, wait_for
+
+HOSTS, RESOLVER = Path(WORK, "hosts"), Path(WORK, "resolv.conf")
+
+
+def outlasts_dns():
+    """The first member must dial the second again after its restart."""
+    HOSTS.write_text("127.0.0.1 localhost peer.example\n")
+    cluster = Cluster(2, conf="[peer]\ninsecure = yes\n[raft]\nelection_timeout = 1s")
+    first, second = cluster.nodes
+    cluster.peers = f"n1={first.peer}, n2={second.peer.replace('127.0.0.1', 'peer.example')}"
+    with cluster:
+        HOSTS.write_text("127.0.0.1 localhost\n")
+        second.kill()
+        second.start()
+        wait_for(second.listens)
+        second.put("key", "value")
+        equal(first.get("key"), b"value")
+
+
+def test_a_peer_is_dialed_at_its_last_address_if_the_resolver_refuses():
+    outlasts_dns()
+
+
+def test_a_peer_is_dialed_at_its_last_address_if_the_resolver_is_silent():
+    with socket.socket(type=socket.SOCK_DGRAM) as silent:
+        silent.bind(("127.0.0.1", 53))
+        outlasts_dns()
+
+
+def test_the_log_names_the_port_that_port_0_has_got():
+    has_etcd = "#define HAVE_ETCD" in Path(BUILDDIR, "config.h").read_text()
+    for workers in (0, 2):
+        log = Path(WORK, f"dev{workers}.log")
+        settings = ["http.listen=127.0.0.1:0", f"threads.workers={workers}", "log.format=json"]
+        settings += ["etcd.listen=127.0.0.1:0"] if has_etcd else []
+        Daemon([os.environ["TEST_DKVD"], "--dev", *(word for each in settings for word in ("--set", each))], str(log))
+        started = wait_for(lambda: [json.loads(line) for line in log.read_text().splitlines(True)
+                                    if '"node.started"' in line and line.endswith("\n")])[0]
+        for url in [f"http://{started['http']}/livez"] + ([started["etcd"] + "/version"] if has_etcd else []):
+            with urllib.request.urlopen(url) as answer:
+                equal(answer.status, 200)
+        end_strictly()
+
+
+HOSTS.touch()
+RESOLVER.write_text("nameserver 127.0.0.1\noptions timeout:2 attempts:1\n")
+for file in (HOSTS, RESOLVER):
+    subprocess.run(["mount", "--bind", file, "/etc/" + file.name], check=True)
+tap = Tap()
+for test in tests_of(dict(globals())):
+    tap.run(test)
+tap.finish()
