@@ -126,7 +126,7 @@ static uint64_t replaced_bytes(const struct plan *plan)
     return plan->key_bytes + plan->old_value_bytes + plan_size(plan) * RECORD_OVERHEAD_BYTES;
 }
 
-/* The limits are settings of the cluster, so a read of the same shape and length finds out. */
+/* The cluster and proxies have limits, so a read of the same shape and length finds out. */
 int plan_fits_one_transaction(struct ctl *ctl, const struct plan *plan, bool *fits_out)
 {
     struct dkv_slice key = plan->prefix.len > 0 ? plan->prefix : slice_of("a");
@@ -148,7 +148,6 @@ int plan_fits_one_transaction(struct ctl *ctl, const struct plan *plan, bool *fi
         buf_add_text(&a.body, "AAAA");
     buf_add_text(&a.body, "\"}]}");
     *fits_out = post(&a, REPEAT_ALWAYS) == CTL_OK;
-    /* A proxy's 413 is an error, because that proxy could also refuse a later part of the plan. */
     exit = is_too_large(&a.call) ? CTL_OK : call_report(&a.call);
     call_fini(&a.call);
     buf_fini(&a.body);

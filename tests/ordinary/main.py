@@ -168,9 +168,13 @@ def a_proxy_with_a_lower_limit_leaves_no_half_apply(setup):
     small, large = "".join(f"A{number}=1\n" for number in range(128)), "x" * 500_000
     with setup.cluster(1, "[cluster]\nmax_txn_ops = 200\n") as cluster, \
             contextlib.closing(Proxy(nginx, cluster.nodes)) as proxy:
-        result = dkvctl.run([proxy], "apply", "--prefix", "shop/", "-", stdin=f"{small}B={large}\nC={large}\n", code=6)
+        command = "apply", "--prefix", "shop/", "-"
+        result = dkvctl.run([proxy], *command, stdin=f"{small}B={large * 3}\n", code=9)
         assert "HTTP 413" in result.stderr, result.stderr
         equal(cluster.nodes[0].get("shop/A0"), None)
+        for text in f"{small}B={large}\nC={large * 2}\n", "".join(f"S{number}=some-value\n" for number in range(8000)):
+            assert "several transactions" in dkvctl.run([proxy], *command, stdin=text).stderr
+            dkvctl.run([proxy], "diff", *command[1:], stdin=text)
 
 
 def title_of(scenario, setup):
