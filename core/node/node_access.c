@@ -205,6 +205,19 @@ int node__open_access(struct node *n, struct dkv_error *err)
     return DKV_OK;
 }
 
+static void store_auth_mark(struct node *n)
+{
+    bool was_set = n->auth_mark.is_set;
+
+    auth_mark_store(&n->auth_mark, n->env, access_board_is_enabled(n->life->access));
+    if (was_set && !n->auth_mark.is_set && access_mode_is_needed(n->life->conf, n->settings))
+        log_error(
+            "access", "access.needs_mode",
+            "authentication was disabled, and access.mode is not set; this node stays closed, "
+            "and does not start again until the mode is off or token",
+            LOG_END);
+}
+
 void node__watch_access(struct node *n)
 {
     follow_revocations(n);
@@ -214,5 +227,5 @@ void node__watch_access(struct node *n)
         node__tell_access(n);
     n->had_whole_tokens = n->tokens.is_whole;
     if (n->tokens.is_whole)
-        auth_mark_store(&n->auth_mark, n->env, access_board_is_enabled(n->life->access));
+        store_auth_mark(n);
 }

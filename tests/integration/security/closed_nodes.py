@@ -257,6 +257,7 @@ def test_auth_enable_counts_as_closed_and_auth_disable_gives_no_consent():
         equal(first.ask_settled("PUT", "/access/auth", {"enabled": False}).status // 100, 2)
         wait_for(lambda: not Path(second.path, "AUTH").exists())
         equal(anonymous(second), 401)
+        wait_for(lambda: "access.needs_mode" in Path(second.path + ".log").read_text())
 
 
 def test_the_package_opens_no_data_and_removes_the_logs():

@@ -282,6 +282,9 @@ rm -f "$work.canaries" "$work.found"
 # --- a node that nobody can use ---
 
 cluster_new 1 memory
+: >"$work/n1.log"
+rm -rf "${work:?}/n1"
+mkdir "$work/n1"
 node_start 1
 wait_for 60 is_ready 1 || give_up "an open node is ready"
 ask 1 GET /node

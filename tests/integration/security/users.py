@@ -258,7 +258,7 @@ def test_dkvctl_manages_users_and_recovers_a_lost_root_password():
         path = cluster.directory + "/token"
         subprocess.run([os.environ["TEST_DKVD"], "--make-token", path], check=True, capture_output=True)
         with open(node.path + ".conf", "a") as conf, open(path) as file:
-            conf.write(f"[access]\ntoken_file = {path}\n")
+            conf.write(f"[access]\nmode = off\ntoken_file = {path}\n")
             cluster.token = file.read().strip()
         node.process.send_signal(signal.SIGHUP)
         wait_for(lambda: node.ask("GET", "/access/self").json().get("name") == "root")
