@@ -43,7 +43,8 @@ def nginx(target, location="/", limit=""):
         daemon off; master_process off; pid nginx.pid; error_log log; events {{}}
         http {{ access_log off; {temporary} limit_req_zone all zone=slow:1m rate=8r/s;
             server {{ listen 127.0.0.1:{port}; {limit}
-                location {location} {{ proxy_pass {target.url}/; proxy_http_version 1.1; proxy_buffering off; }} }} }}""")
+                location {location} {{ proxy_pass {target.url}/; proxy_http_version 1.1; proxy_buffering off; }}
+            }} }}""")
 
     def listens():
         with socket.socket() as probe:
@@ -264,7 +265,8 @@ def test_a_watch_that_cannot_know_the_deletes_fails():
     for value in "1", "2", "3":
         other.put("lost/a", value)
     run("--endpoints", other.url, "--yes", "compact", "--revision", connect(other).put("lost/a", "4"))
-    run("--endpoints", other.url, "watch", "--prefix", "--initial", "--since", "1", "lost/", code=1, says="list the keys")
+    run("--endpoints", other.url, "watch", "--prefix", "--initial", "--since", "1", "lost/", code=1,
+        says="list the keys")
 
 
 def test_put_refuses_an_empty_input():
