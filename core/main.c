@@ -153,8 +153,8 @@ static int run_archive_tool(const struct cmdline *cmdline, struct conf *conf)
         return archive_list_main(conf, timeline);
     if (cmdline->action == CMDLINE_ARCHIVE_PRUNE)
         return archive_prune_main(conf, timeline, cmdline->is_confirmed);
-    return archive_extract_main(conf, cmdline->argument, cmdline->revision, cmdline->time,
-                                timeline);
+    return archive_extract_main(conf, cmdline->argument, cmdline->revision, cmdline->time, timeline,
+                                cmdline->overwrites);
 }
 
 /* The tools also run where the node's certificates and data are gone, so only the archive is checked. */

@@ -24,19 +24,16 @@ static int check_cluster(struct archive_plan *p, const struct kv_backup_info *ba
 
     if (status == DKV_OK)
         status = archive__of_base(p, kv_backup_read_head(body, &base, err), err);
-    if (status == DKV_OK &&
-        memcmp(base.cluster_id, backup->cluster_id, sizeof(base.cluster_id)) != 0)
+    if (status == DKV_OK && !kv_backup_same_cluster(&base, backup))
         return dkv_error_set(err, STATUS_EFOREIGN,
-                             "the archive belongs to another cluster than the backup that this "
-                             "one began with");
+                             "the archive belongs to another cluster than the backup");
     return status;
 }
 
 static int report_older(const struct kv_backup_info *backup, struct dkv_error *err)
 {
     return dkv_error_set(err, STATUS_EFOREIGN,
-                         "this cluster began with a backup of revision %" PRIu64
-                         ", and the archive has later writes",
+                         "the backup is of revision %" PRIu64 ", and the archive has later writes",
                          backup->revision);
 }
 

@@ -11,10 +11,12 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/exit_codes.h"
+#include "base/file.h"
 #include "base/list.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "archive/store/bucket.h"
+#include "kv/files/backup.h"
 #include "node/storage/archive_scratch.h"
 #include "tools/archive_read.h"
 
@@ -24,6 +26,7 @@ struct tool {
     struct archive_extraction x;
     char temporary[TEMPORARY_MAX];
     uint64_t reported_us;
+    bool overwrites;
 };
 
 static atomic_bool is_interrupted;
@@ -154,11 +157,51 @@ int archive_try_extraction(struct conf *conf, const char *url, const struct arch
     return status;
 }
 
+static int check_replaced_file(const struct archive_extraction *x, const char *name,
+                               struct dkv_error *err)
+{
+    struct buf own = {0}, old = {0};
+    struct kv_backup_info info;
+    int status = file_read_path(x->fs, x->path, 0, KV_BACKUP_HEAD_BYTES, &own, err);
+
+    if (status == DKV_OK)
+        status = kv_backup_read_head((struct dkv_slice){own.data, own.len}, &info, err);
+    if (status == DKV_OK)
+        status = file_read_path(x->fs, name, 0, KV_BACKUP_HEAD_BYTES, &old, err);
+    if (status == DKV_OK)
+        status = kv_backup_check_replaces(&info, (struct dkv_slice){old.data, old.len}, err);
+    buf_fini(&own);
+    buf_fini(&old);
+    return status == DKV_ENOENT ? DKV_OK : status;
+}
+
+/* Gives the extracted backup its name, or removes it. */
+static int publish(const struct tool *t, const char *file, const char *name)
+{
+    struct fs *fs = t->x.fs;
+    struct dkv_error err = {0};
+    int status = t->overwrites ? DKV_OK : check_replaced_file(&t->x, name, &err);
+
+    if (status == DKV_OK)
+        status = fs->ops->rename(fs, t->x.path, name);
+    if (status == DKV_OK)
+        status = fs->ops->sync_dir(fs, ".");
+    if (status == DKV_OK)
+        return EXIT_CODE_OK;
+    (void)fs->ops->remove(fs, t->x.path);
+    if (status == STATUS_EFOREIGN) {
+        fprintf(stderr, "dkvd: %s %s\n", file, err.text);
+        return EXIT_CODE_DATA;
+    }
+    fprintf(stderr, "dkvd: %s: %s\n", file, status_text(status));
+    return EXIT_CODE_IO;
+}
+
 static int extract(struct tool *t, const char *file, const char *name)
 {
     char time[ACCESS_TIME_MS_SIZE], timeline[ARCHIVE_ID_TEXT_SIZE];
     struct archive_extraction *x = &t->x;
-    int status = archive_extract(x);
+    int code, status = archive_extract(x);
 
     if (status != DKV_OK) {
         fprintf(stderr, "dkvd: %s\n", x->error);
@@ -166,14 +209,9 @@ static int extract(struct tool *t, const char *file, const char *name)
     }
     if (x->error[0] != '\0')
         fprintf(stderr, "dkvd: a base backup was passed over: %s\n", x->error);
-    status = x->fs->ops->rename(x->fs, x->path, name);
-    if (status == DKV_OK)
-        status = x->fs->ops->sync_dir(x->fs, ".");
-    if (status != DKV_OK) {
-        (void)x->fs->ops->remove(x->fs, x->path);
-        fprintf(stderr, "dkvd: %s: %s\n", file, status_text(status));
-        return EXIT_CODE_IO;
-    }
+    code = publish(t, file, name);
+    if (code != EXIT_CODE_OK)
+        return code;
     /* A node gives that revision for the time, but a backup also needs later changes of tokens. */
     if (x->goal == ARCHIVE_AT_TIME && kv_state_floor(&x->state) != kv_state_revision(&x->state))
         fprintf(stderr, "no key has changed between revision %" PRIu64 " and that time\n",
@@ -186,9 +224,10 @@ static int extract(struct tool *t, const char *file, const char *name)
 }
 
 int archive_extract_main(struct conf *conf, const char *file, const char *revision,
-                         const char *time, const struct archive_id *timeline)
+                         const char *time, const struct archive_id *timeline, bool overwrites)
 {
-    struct tool t = {.x = {.wanted_timeline = timeline, .progress = report}};
+    struct tool t = {.x = {.wanted_timeline = timeline, .progress = report},
+                     .overwrites = overwrites};
     const char *slash = strrchr(file, '/'), *name = slash == NULL ? file : slash + 1;
     struct dkv_error err = {0};
     char *dir;

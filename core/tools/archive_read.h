@@ -15,7 +15,7 @@ int archive_list_main(struct conf *conf, const struct archive_id *timeline);
 /* Without `is_confirmed` it only prints what it would remove. */
 int archive_prune_main(struct conf *conf, const struct archive_id *timeline, bool is_confirmed);
 int archive_extract_main(struct conf *conf, const char *file, const char *revision,
-                         const char *time, const struct archive_id *timeline);
+                         const char *time, const struct archive_id *timeline, bool overwrites);
 
 /* Extracts the newest state in $TMPDIR or /var/tmp, which compares the digest, and discards it. It
  * returns a status. */

@@ -6,7 +6,7 @@
  *   a block: u32 type | u32 payload_len | u32 xxh3 of these 8 bytes | payload
  *            | u64 xxh3 of the payload, seeded with that of the block before
  *   HEAD:    cluster_id[16] | u64 time | u64 revision | u64 clock | u16 len | cluster name
- *            | u16 len | node name
+ *            | u16 len | node name | since 0.11: the identity, if the cluster has one
  *   CHNK:    { u16 key_len | u32 value_len | key | value }*
  *   END:     u64 records | u64 keys
  *   padding: zeros up to a multiple of 512 bytes | the SHA-256 of all before, as etcdctl expects
@@ -18,6 +18,7 @@
 #define KV_FILES_BACKUP_H
 
 #include "base/buf.h"
+#include "base/cluster_identity.h"
 #include "base/status.h"
 #include "kv/record.h"
 
@@ -25,6 +26,7 @@ enum { KV_BACKUP_VERSION_PLAIN = 1, KV_BACKUP_VERSION = 2, KV_BACKUP_NAME_MAX = 
 
 struct kv_backup_info {
     uint8_t cluster_id[16];
+    struct cluster_identity identity; /* not set before 0.11, and for etcd */
     char cluster[KV_BACKUP_NAME_MAX], node[KV_BACKUP_NAME_MAX]; /* printable ASCII */
     uint64_t time_s;                                            /* since 1970 */
     uint64_t revision;                                          /* No record has a higher one. */
@@ -87,5 +89,16 @@ int kv_backup_finish(struct kv_backup_reader *reader, struct kv_backup_info *inf
 /* Reads only the head, from the first bytes of a file. */
 int kv_backup_read_head(struct dkv_slice start, struct kv_backup_info *info_out,
                         struct dkv_error *err);
+
+/* --- replacing --- */
+
+enum { KV_BACKUP_HEAD_BYTES = 4096 };
+
+/* Without two identities, clusters with the same name and first members cannot be told apart. */
+bool kv_backup_same_cluster(const struct kv_backup_info *a, const struct kv_backup_info *b);
+/* Whether this backup may replace the file that begins with these KV_BACKUP_HEAD_BYTES, or fewer.
+ * STATUS_EFOREIGN, with a text that follows the file's name and names --overwrite. */
+int kv_backup_check_replaces(const struct kv_backup_info *info, struct dkv_slice file_start,
+                             struct dkv_error *err);
 
 #endif

@@ -8,6 +8,7 @@
 #include "base/codec.h"
 #include "base/error.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "base/slice.h"
 #include "kv/files/backup_format.h"
 #include "kv/lease.h"
@@ -149,6 +150,8 @@ static int take_head(struct kv_backup_reader *r, struct decoder *d, struct dkv_e
     info->clock_ms = decoder_u64(d);
     take_name(d, info->cluster);
     take_name(d, info->node);
+    if (decoder_left(d) > 0)
+        cluster_identity_decode(d, &info->identity);
     if (d->failed || info->time_s > TIME_MAX_S || info->revision > NUMBER_MAX ||
         info->clock_ms > NUMBER_MAX)
         return damaged(r, "an impossible header", err);
@@ -403,4 +406,47 @@ int kv_backup_read_head(struct dkv_slice start, struct kv_backup_info *info_out,
     *info_out = reader->info;
     kv_backup_reader_free(&reader);
     return status;
+}
+
+/* --- replacing --- */
+
+static bool have_identities(const struct kv_backup_info *a, const struct kv_backup_info *b)
+{
+    return cluster_identity_is_set(&a->identity) && cluster_identity_is_set(&b->identity);
+}
+
+bool kv_backup_same_cluster(const struct kv_backup_info *a, const struct kv_backup_info *b)
+{
+    if (have_identities(a, b))
+        return cluster_identity_equal(&a->identity, &b->identity);
+    return memcmp(a->cluster_id, b->cluster_id, sizeof(a->cluster_id)) == 0;
+}
+
+/* A cluster's own backups are neither ahead of it, nor from before it got its identity. */
+static bool may_precede(const struct kv_backup_info *old, const struct kv_backup_info *info)
+{
+    uint64_t began_us = max_u64(info->identity.founded_us, info->identity.forked_us);
+
+    return old->revision <= info->revision && old->time_s >= began_us / 1000000;
+}
+
+int kv_backup_check_replaces(const struct kv_backup_info *info, struct dkv_slice file_start,
+                             struct dkv_error *err)
+{
+    static const char remedy[] = "move it elsewhere, choose another name, or add --overwrite";
+    struct kv_backup_info old;
+
+    if (file_start.len == 0)
+        return DKV_OK;
+    if (kv_backup_read_head(file_start, &old, &(struct dkv_error){0}) != DKV_OK)
+        return dkv_error_set(err, STATUS_EFOREIGN, "exists, and is no intact backup of dkv; %s",
+                             remedy);
+    if (kv_backup_same_cluster(&old, info) &&
+        (have_identities(&old, info) || may_precede(&old, info)))
+        return DKV_OK;
+    return dkv_error_set(
+        err, STATUS_EFOREIGN,
+        "is a backup of another cluster, or of this one before it was set up again "
+        "(%.64s at revision %llu), and may be the only one; %s",
+        old.cluster, (unsigned long long)old.revision, remedy);
 }

@@ -29,6 +29,8 @@ void kv_backup_begin(struct kv_backup_writer *writer, const struct kv_backup_inf
     buf_add_u64(&writer->chunk, info->clock_ms);
     buf_add_string(&writer->chunk, info->cluster);
     buf_add_string(&writer->chunk, info->node);
+    if (cluster_identity_is_set(&info->identity))
+        cluster_identity_encode(&writer->chunk, &info->identity);
     end_block(writer, BACKUP__HEAD, out);
 }
 

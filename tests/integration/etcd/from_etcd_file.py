@@ -36,6 +36,7 @@ def dkvctl(*args, code=0, says="", **options):
 
 
 def convert(source, *flags, **options):
+    BACKUP.unlink(missing_ok=True)
     return json.loads(dkvctl("snapshot", "from-etcd", source, BACKUP, "-o", "json", *flags, **options).stdout)
 
 

@@ -1,16 +1,22 @@
 """With the defaults, no restore, save, purge or missing volume loses data or a backup unasked."""
 import json
+import shutil
 
-from buckets import dkvctl, expect, new_directory
+from buckets import Archive, dkvctl, expect, flush, new_directory, new_file
 from nodes import Cluster, Tap, equal, tests_of
 
-FAILED = 1
+FAILED, DATA = 1, 65
 
 
 def save(node, path=None):
     path = path or new_directory() / "backup"
     expect(dkvctl(node, "snapshot", "save", path), 0)
     return path
+
+
+def lose(node):
+    node.stop()
+    shutil.rmtree(node.path)
 
 
 def test_a_restore_is_refused_while_a_lock_is_held():
@@ -34,6 +40,27 @@ def test_a_restore_is_refused_while_a_lock_is_held():
         node.ask_settled("POST", "/lock/job?ttl=1h", "")
         expect(dkvctl(node, "snapshot", "restore", "--yes", "--end-locks", backup), 0)
         equal((node.get("price"), node.ask_settled("GET", "/kv/job").status), (b"old", 404))
+
+
+def test_only_the_same_cluster_replaces_a_backup():
+    archive = Archive()
+    with Cluster(1, conf=archive.conf(restore="if-present")) as cluster:
+        node = cluster.nodes[0]
+        node.put("key", "value")
+        backup = save(node, save(node, new_file("")))
+        flush(node)
+        expect(archive.dkvd("--archive-extract", backup), 0)
+        lose(node)
+        cluster.start()
+        flush(node)
+        for path, why in (backup, "another cluster"), (new_file("notes"), "no intact backup"):
+            before = path.read_bytes()
+            expect(dkvctl(node, "snapshot", "save", path), FAILED, why, "--overwrite")
+            expect(archive.dkvd("--archive-extract", path), DATA, why, "--overwrite")
+            equal((path.read_bytes(), list(path.parent.iterdir())), (before, [path]))
+        expect(dkvctl(node, "snapshot", "save", "--overwrite", backup), 0)
+        expect(archive.dkvd("--archive-extract", path, "--overwrite"), 0)
+        save(node, path)
 
 
 tap = Tap()
