@@ -1,4 +1,4 @@
-/* Whether a backup file has all writes of a timeline. */
+/* Whether a backup file, or a timeline, has all writes of the archive. */
 #include "archive/plan.h"
 
 #include <inttypes.h>
@@ -60,4 +60,55 @@ int archive__check_backup(struct archive_plan *plan, const struct kv_backup_info
         }
     }
     return check_cluster(plan, backup, err);
+}
+
+static void close_plan(struct archive_plan *plan)
+{
+    archive_read_ahead(&plan->bucket, NULL, 0);
+    archive_catalogue_fini(&plan->catalogue);
+    buf_fini(&plan->bucket.object);
+}
+
+int archive_check_backup_is_newest(struct archive_store *store, const struct kv_backup_info *backup,
+                                   struct dkv_error *err)
+{
+    struct archive_extraction goal = {.goal = ARCHIVE_LATEST};
+    struct archive_plan plan = {.x = &goal, .bucket.store = store};
+    int status = archive__make_plan(&plan, err);
+
+    if (status == DKV_OK)
+        status = archive__check_backup(&plan, backup, err);
+    else if (status == DKV_ENOENT && archive_newest_with_content(&plan.catalogue) == NULL)
+        status = DKV_OK;
+    close_plan(&plan);
+    return status;
+}
+
+static int check_child(struct archive_bucket *bucket, const struct archive_timeline *parent,
+                       const struct archive_timeline *other, struct dkv_error *err)
+{
+    char id[ARCHIVE_ID_TEXT_SIZE];
+    struct archive_base base;
+    int status = archive_get_any_base(bucket, other, &base, err);
+
+    if (status != DKV_OK)
+        return archive_is_unreadable(status) ? DKV_OK : status;
+    if (!archive_id_equal(&base.parent, &parent->id) ||
+        base.parent_index < archive_timeline_end(parent))
+        return DKV_OK;
+    archive_id_format(&other->id, id);
+    return dkv_error_set(err, STATUS_EFOREIGN, "the timeline %s continues it", id);
+}
+
+int archive_check_timeline_is_last(struct archive_store *store, const struct archive_id *timeline,
+                                   struct dkv_error *err)
+{
+    struct archive_plan plan = {.bucket.store = store};
+    int status = archive_catalogue_add(&plan.catalogue, &plan.bucket, NULL, "", 0, err);
+    const struct archive_timeline *named = archive_find_timeline(&plan.catalogue, timeline);
+
+    for (size_t i = 0; status == DKV_OK && named != NULL && i < plan.catalogue.timelines_count; i++)
+        status = check_child(&plan.bucket, named, &plan.catalogue.timelines[i], err);
+    close_plan(&plan);
+    return status;
 }

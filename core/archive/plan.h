@@ -43,5 +43,11 @@ bool archive_is_write(const struct raft_entry *entry);
 /* STATUS_EFOREIGN: the backup lacks a write that this plan gives, or is of another cluster. */
 int archive__check_backup(struct archive_plan *plan, const struct kv_backup_info *backup,
                           struct dkv_error *err);
+/* The same for the plan of a recovery. DKV_OK also if the archive has no data. */
+int archive_check_backup_is_newest(struct archive_store *store, const struct kv_backup_info *backup,
+                                   struct dkv_error *err);
+/* STATUS_EFOREIGN: a cluster was recovered from the end of this timeline, and has uploaded since. */
+int archive_check_timeline_is_last(struct archive_store *store, const struct archive_id *timeline,
+                                   struct dkv_error *err);
 
 #endif

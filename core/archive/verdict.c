@@ -20,8 +20,7 @@ const char *archive_next_step(enum archive_answer answer)
                               "archive takeover. If it is a copy, give it another archive.url.",
         [ARCHIVE_NOT_SHARED] = "Give all nodes the same archive.url and archive.key_file. A "
                                "directory must be one that all of them share.",
-        [ARCHIVE_OTHER_SOURCE] = "Remove archive.restore_from, or new nodes start from there "
-                                 "again, without the later writes.",
+        [ARCHIVE_OTHER_SOURCE] = "Remove archive.restore_from, or a recovery waits until you do.",
         [ARCHIVE_UNRELATED] =
             "If the archive's cluster is lost, set the data of this one's nodes aside, and start "
             "them with archive.restore = required. If that one runs, or to keep this one, give "

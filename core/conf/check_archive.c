@@ -53,17 +53,20 @@ static void check_file(struct conf *conf, const char *name, const char *path)
         refuse(conf, name, "must be the absolute path of a file");
 }
 
-/* Bundles and the chart have if-present, so a backup that the operator names goes before it. */
-static void prefer_backup(struct conf *conf)
+/* Bundles and the chart have if-present, which yields to a backup that has all archived writes. */
+static void check_beside_backup(struct conf *conf)
 {
-    if (conf->settings.archive.restore == SETTINGS_RESTORE_REQUIRED) {
+    struct settings_archive *s = &conf->settings.archive;
+
+    if (s->restore == SETTINGS_RESTORE_REQUIRED)
         refuse(conf, "restore", "conflicts with backup.restore_from; choose one of them");
-        return;
-    }
-    conf->settings.archive.restore = SETTINGS_RESTORE_NO;
-    conf_warning(conf, conf_origin(conf, "backup.restore_from"),
-                 "empty nodes start from backup.restore_from, and not from the archive; remove it "
-                 "once the cluster serves");
+    else if (s->restore == SETTINGS_RESTORE_IF_PRESENT)
+        s->restore = SETTINGS_RESTORE_WAIT;
+    else if (s->restore == SETTINGS_RESTORE_NO)
+        conf_warning(
+            conf, conf_origin(conf, "archive.restore"),
+            "with archive.restore = no, empty nodes start from backup.restore_from even if "
+            "the archive is newer; remove both once the cluster serves");
 }
 
 static void check_together(struct conf *conf)
@@ -82,8 +85,8 @@ static void check_together(struct conf *conf)
         refuse(conf, "url",
                "needs archive.key_file, with a key from 'openssl rand -hex 32', or "
                "archive.encrypt = no");
-    if (restores && s->backup.restore_from != NULL && s->backup.restore_from[0] != '\0')
-        prefer_backup(conf);
+    if (s->backup.restore_from != NULL && s->backup.restore_from[0] != '\0')
+        check_beside_backup(conf);
     if (!restores && s->archive.restore_from[0] != '\0')
         conf_warning(conf, conf_origin(conf, "archive.restore_from"),
                      "archive.restore_from has no effect unless archive.restore is if-present or "

@@ -60,11 +60,48 @@ static int write_empty_backup(struct archive_extraction *x)
     return status;
 }
 
+/* STATUS_EFOREIGN: the store has data. */
+static int check_no_data(struct archive_store *store, struct dkv_error *err)
+{
+    struct archive_bucket bucket = {.store = store};
+    struct archive_catalogue catalogue = {0};
+    int status = archive_catalogue_add(&catalogue, &bucket, NULL, "", 0, err);
+
+    if (status == DKV_OK && archive_newest_with_content(&catalogue) != NULL)
+        status = dkv_error_set(err, STATUS_EFOREIGN, "archive.url has data of its own");
+    archive_catalogue_fini(&catalogue);
+    return status;
+}
+
+/* A forgotten archive.restore_from would drop all that was written since it was last used. */
+static int check_source(const struct archive_host *host, struct archive_extraction *x)
+{
+    struct dkv_error err = {0};
+    int status = DKV_OK;
+
+    if (host->is_source_elsewhere)
+        status = check_no_data(host->store, &err);
+    else if (x->wanted_timeline != NULL)
+        status = archive_check_timeline_is_last(host->store, x->wanted_timeline, &err);
+    if (status == STATUS_EFOREIGN)
+        (void)snprintf(
+            x->error, sizeof(x->error),
+            "archive.restore_from may be outdated, because %.100s; to recover the newest "
+            "data, restart the nodes without it; to take it anyway, with a new archive.url",
+            err.text);
+    else if (status != DKV_OK)
+        (void)snprintf(x->error, sizeof(x->error), "%s", err.text);
+    return status;
+}
+
 static void extract(struct replica_job *job)
 {
     struct archive_founding *f = container_of(job, struct archive_founding, job);
     struct fs *fs = f->extraction.fs;
 
+    f->status = check_source(&f->replica->config.archive, &f->extraction);
+    if (f->status != DKV_OK)
+        return;
     /* If either fails, creating the file says why. */
     (void)fs->ops->mkdir(fs, BACKUP_WORK_DIR);
     (void)fs->ops->remove(fs, FOUNDING_PATH);
@@ -81,24 +118,45 @@ static void extract(struct replica_job *job)
 static void check_empty(struct replica_job *job)
 {
     struct archive_founding *f = container_of(job, struct archive_founding, job);
-    struct archive_bucket bucket = {.store = f->replica->config.archive.store};
-    struct archive_catalogue catalogue = {0};
     struct dkv_error err = {0};
 
-    f->status = archive_catalogue_add(&catalogue, &bucket, NULL, "", 0, &err);
-    if (f->status != DKV_OK) {
-        (void)snprintf(f->extraction.error, sizeof(f->extraction.error),
-                       "%s; a new cluster waits until it can tell whether its archive has data; "
-                       "if it has none, archive.restore = no starts the cluster",
-                       err.text);
-    } else if (archive_newest_with_content(&catalogue) != NULL) {
-        f->status = STATUS_EFOREIGN;
+    f->status = check_no_data(f->replica->config.archive.store, &err);
+    if (f->status == STATUS_EFOREIGN)
         (void)snprintf(f->extraction.error, sizeof(f->extraction.error),
                        "the archive has data, and these nodes are empty; if its cluster is lost, "
                        "restart them with archive.restore = required to recover it; if another "
                        "cluster uses it, restart them with another archive.url");
+    else if (f->status != DKV_OK)
+        (void)snprintf(f->extraction.error, sizeof(f->extraction.error),
+                       "%s; a new cluster waits until it can tell whether its archive has data; "
+                       "if it has none, archive.restore = no starts the cluster",
+                       err.text);
+}
+
+static void check_backup(struct replica_job *job)
+{
+    struct archive_founding *f = container_of(job, struct archive_founding, job);
+    const struct replica_config *config = &f->replica->config;
+    const struct backup_host *host = &config->backup_host;
+    struct kv_backup_info backup;
+    struct dkv_error err = {0};
+    struct buf start = {0};
+
+    f->status = host->read_founding(host->ctx, 0, KV_BACKUP_HEAD_BYTES, &start, &err);
+    if (f->status == DKV_OK)
+        f->status = kv_backup_read_head((struct dkv_slice){start.data, start.len}, &backup, &err);
+    buf_fini(&start);
+    if (f->status != DKV_OK) {
+        (void)snprintf(f->extraction.error, sizeof(f->extraction.error), "%.150s: %.240s",
+                       host->founding_name, err.text);
+        return;
     }
-    archive_catalogue_fini(&catalogue);
+    f->status = archive_check_backup_is_newest(config->archive.store, &backup, &err);
+    (void)snprintf(f->extraction.error, sizeof(f->extraction.error),
+                   "%.200s; to recover from the archive, restart the nodes with archive.restore = "
+                   "required and without backup.restore_from; to take the backup anyway, with "
+                   "archive.restore = no",
+                   err.text);
 }
 
 /* --- the raft thread --- */
@@ -109,6 +167,7 @@ static void fail(struct archive_founding *f, const char *why)
 
     f->phase = FOUNDING_NONE;
     f->retry_us = r->now_us + RETRY_US + (r->now_us - f->began_us);
+    f->retry_us += f->status == STATUS_EFOREIGN ? OCCUPIED_US : 0;
     if (strncmp(why, f->error, sizeof(f->error) - 1) != 0)
         log_error("snapshot", "archive.founding_failed",
                   "the cluster cannot be bootstrapped from the archive; it serves nothing, and "
@@ -125,26 +184,25 @@ static void on_checked(struct replica_job *job)
     if (atomic_load(&r->archive->is_cancelled))
         return;
     archive__wake(r);
-    /* Data that was seen once is still there during an outage. */
-    if (f->status == STATUS_EFOREIGN)
+    /* Data that was seen once is still there during an outage, and a backup shows that there was some. */
+    if (f->status == STATUS_EFOREIGN || r->config.archive.checks_backup)
         r->config.archive.tolerates_outage = false;
     if (f->status != DKV_OK && !r->config.archive.tolerates_outage) {
         fail(f, f->extraction.error);
-        f->retry_us += f->status == STATUS_EFOREIGN ? OCCUPIED_US : 0;
         return;
     }
     f->phase = FOUNDING_NONE;
     f->error[0] = '\0';
-    r->config.archive.must_be_empty = false;
+    r->config.archive.must_be_empty = r->config.archive.checks_backup = false;
 }
 
-static void begin_check(struct replica *r)
+static void begin_check(struct replica *r, replica_job_fn *check)
 {
     struct archive_founding *f = &r->archive->founding;
 
     f->began_us = r->now_us;
     f->phase = FOUNDING_CHECKING;
-    replica__submit(r, ENV_QUEUE_ARCHIVE, &f->job, check_empty, on_checked);
+    replica__submit(r, ENV_QUEUE_ARCHIVE, &f->job, check, on_checked);
 }
 
 static void on_extracted(struct replica_job *job)
@@ -228,7 +286,7 @@ void archive__found(struct replica *r)
         return;
     if (identity__awaits_archive(r)) {
         if (r->role == RAFT_LEADER && is_due)
-            begin_check(r);
+            begin_check(r, check_empty);
     } else if (!identity__awaits_restore(r)) {
         if (f->phase == FOUNDING_EXTRACTED) {
             f->phase = FOUNDING_NONE;
@@ -238,6 +296,9 @@ void archive__found(struct replica *r)
             origin.awaits_base = false;
             (void)identity__record_origin(r, &origin);
         }
+    } else if (r->config.archive.checks_backup) {
+        if (is_due)
+            begin_check(r, check_backup);
     } else if (leads && r->config.archive.restore != ARCHIVE_RESTORE_NO) {
         if (f->phase == FOUNDING_EXTRACTED)
             restore_extracted(r);

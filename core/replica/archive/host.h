@@ -33,6 +33,7 @@ struct archive_host {
     enum archive_restore restore;
     bool must_be_empty;     /* An empty cluster is founded only once `store` has shown no data. */
     bool tolerates_outage;  /* It is also founded if `store` cannot be listed. */
+    bool checks_backup;     /* backup.restore_from is used only if it has all writes of `store`. */
     const char *source_url; /* for messages */
     struct archive_store *source;    /* It may be `store`. */
     bool is_source_elsewhere;        /* It is another bucket or prefix than `store`. */

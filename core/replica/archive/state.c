@@ -195,6 +195,8 @@ static const char *upload_error(const struct replica *r)
 {
     const struct archive_state *a = r->archive;
 
+    if (r->config.archive.checks_backup && identity__awaits_restore(r))
+        return a->founding.error;
     if (r->role != RAFT_LEADER && !writer__is_active(r))
         return follower_error(r);
     if (identity__awaits_restore(r) || identity__awaits_archive(r))

@@ -164,7 +164,8 @@ void founding__turn(struct replica *r)
 
     if (!is_due(r))
         return;
-    if (r->config.backup_host.read_founding != NULL && is_coordinator(r))
+    if (r->config.backup_host.read_founding != NULL && !r->config.archive.checks_backup &&
+        is_coordinator(r))
         begin(r, NULL);
     else if (f->path == NULL || r->role != RAFT_LEADER)
         f->error[0] = '\0';

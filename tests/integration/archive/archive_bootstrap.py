@@ -81,7 +81,8 @@ def test_a_stalled_recovery_names_the_way_to_the_last_good_revision():
     command = re.search(r'"dkvd (.*?)"', await_stall("last good revision"))[1]
     run(DKVD, "--config=n1/etc/dkv/dkv.conf", *shlex.split(command))
     os.makedirs("n1/etc/dkv/conf.d", exist_ok=True)
-    Path("n1/etc/dkv/conf.d/restore.conf").write_text(f"[backup]\nrestore_from = {Path.cwd()}/FILE\n")
+    Path("n1/etc/dkv/conf.d/restore.conf").write_text(
+        f"[backup]\nrestore_from = {Path.cwd()}/FILE\n[archive]\nrestore = no\n")
     stop("n1")
     install("n1")
     equal(admin("get", "a"), "value")

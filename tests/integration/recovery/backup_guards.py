@@ -3,7 +3,7 @@ import json
 import shutil
 
 from buckets import Archive, dkvctl, expect, flush, new_directory, new_file
-from nodes import Cluster, Tap, equal, tests_of
+from nodes import Cluster, Tap, equal, tests_of, wait_for
 
 FAILED, DATA = 1, 65
 
@@ -17,6 +17,11 @@ def save(node, path=None):
 def lose(node):
     node.stop()
     shutil.rmtree(node.path)
+
+
+def assert_waits(node, *texts):
+    wait_for(lambda: all(text in node.ask("GET", "/node").body.decode() for text in texts), texts[0])
+    equal(node.ask("GET", "/kv/key").status, 503)
 
 
 def test_a_restore_is_refused_while_a_lock_is_held():
@@ -61,6 +66,34 @@ def test_only_the_same_cluster_replaces_a_backup():
         expect(dkvctl(node, "snapshot", "save", "--overwrite", backup), 0)
         expect(archive.dkvd("--archive-extract", path, "--overwrite"), 0)
         save(node, path)
+
+
+def test_a_forgotten_source_does_not_beat_the_archive():
+    source = Archive()
+    with Cluster(1, conf=source.conf()) as first:
+        first.nodes[0].put("key", "old")
+        backup = f"[backup]\nrestore_from = {save(first.nodes[0])}\n"
+        flush(first.nodes[0])
+    timeline = next(source.directory.glob("*/base")).parent.name
+    archive = Archive()
+    for own, conf, why in (
+            (archive, archive.conf(restore="if-present") + backup, "the archive has later writes"),
+            (copy := Archive(), copy.conf(restore="required", restore_from=source["url"]), "data of its own"),
+            (source, source.conf(restore="required", restore_from=f"{source['url']}/{timeline}"), "continues it")):
+        with Cluster(1, conf=conf) as cluster:
+            node = cluster.nodes[0]
+            equal(node.get("key"), b"old")
+            node.put("key", "new")
+            flush(node)
+            lose(node)
+            node.start()
+            assert_waits(node, why, "restore_from")
+            node.stop()
+            cluster.conf = own.conf(restore="required")
+            cluster.start()
+            equal(node.get("key"), b"new")
+    with Cluster(1, conf=archive.conf(restore="no") + backup) as cluster:
+        equal(cluster.nodes[0].get("key"), b"old")
 
 
 tap = Tap()
