@@ -16,6 +16,8 @@ libdkvcore_a_SOURCES += \
     core/archive/store.h \
     core/archive/store/bucket.c \
     core/archive/store/bucket.h \
+    core/archive/store/directory.c \
+    core/archive/store/directory.h \
     core/archive/store/envelope.c \
     core/archive/store/envelope.h \
     core/archive/store/io_thread.c \

@@ -96,14 +96,14 @@ static int report_rival(const struct archive_id *timeline, const struct archive_
 }
 
 int archive_check_claim(struct archive_bucket *bucket, const struct archive_name *claim,
-                        bool *is_challenged_out, struct dkv_error *err)
+                        struct archive_standing *standing_out, struct dkv_error *err)
 {
     struct archive_standing standing = {0};
     struct archive_catalogue c = {0};
     int status = archive_catalogue_add(&c, bucket, NULL, ARCHIVE_CLAIMS, claim->index, err);
     const struct archive_name *rival = find_rival(&c, claim, &standing);
 
-    *is_challenged_out = standing.is_challenged;
+    *standing_out = standing;
     if (rival != NULL)
         status = report_rival(&rival->timeline, claim, err);
     archive_catalogue_fini(&c);

@@ -91,6 +91,6 @@ void archive_verdict_fini(struct archive_verdict *v);
 
 /* STATUS_EFOREIGN: another cluster has a claim that is as new as this one, or newer. */
 int archive_check_claim(struct archive_bucket *bucket, const struct archive_name *claim,
-                        bool *is_challenged_out, struct dkv_error *err);
+                        struct archive_standing *standing_out, struct dkv_error *err);
 
 #endif

@@ -10,8 +10,11 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <xxhash.h>
 
 #include "base/error.h"
+#include "base/file.h"
+#include "datadir/internal.h"
 
 bool mount_is_at(const char *path)
 {
@@ -56,16 +59,17 @@ static bool is_mounted(const struct mntent *entry)
            source.st_dev == target.st_dev && source.st_ino == target.st_ino;
 }
 
-static bool awaits_fstab(const char *path, const char *parent, struct dkv_error *why)
+bool mount_is_in_fstab_only(const char *path, struct dkv_error *why)
 {
     FILE *table = setmntent("/etc/fstab", "re");
     const struct mntent *entry;
-    char real[PATH_MAX];
+    char real[PATH_MAX], copy[PATH_MAX];
     bool awaits = false;
 
     if (table == NULL)
         return false;
-    if (realpath(path, real) == NULL && realpath(parent, real) == NULL)
+    (void)snprintf(copy, sizeof(copy), "%s", path);
+    if (realpath(path, real) == NULL && realpath(dirname(copy), real) == NULL)
         real[0] = '\0';
     while (!awaits && (entry = getmntent(table)) != NULL) {
         awaits = (mount_contains(entry->mnt_dir, path) || mount_contains(entry->mnt_dir, real)) &&
@@ -92,7 +96,7 @@ bool mount_is_awaited(const char *path, bool *was_missing, struct dkv_error *why
 
     (void)snprintf(copy, sizeof(copy), "%s", path);
     parent = dirname(copy);
-    if (awaits_fstab(path, parent, why))
+    if (mount_is_in_fstab_only(path, why))
         return true;
     if (is_missing(parent) || (is_missing(path) && lstat(path, &link) == 0))
         *was_missing = true;
@@ -104,4 +108,105 @@ bool mount_is_awaited(const char *path, bool *was_missing, struct dkv_error *why
                         "create its parent first, and start dkvd again",
                         path);
     return true;
+}
+
+/* --- directories outside the data directory --- */
+
+#define PLACE_PREFIX "PLACE-"
+
+enum { PLACE_TEXT_SIZE = PATH_MAX + 32 };
+
+struct place_name {
+    char text[sizeof(PLACE_PREFIX) + 16];
+};
+
+static struct place_name name_of(const char *path)
+{
+    struct place_name name;
+
+    (void)snprintf(name.text, sizeof(name.text), PLACE_PREFIX "%016llx",
+                   (unsigned long long)XXH3_64bits(path, strlen(path)));
+    return name;
+}
+
+/* The inode tells a directory whose files were moved away from the mount point below it.  The number
+ * of the device is left out, because it can change in a reboot. */
+static void describe(const char *path, char text_out[PLACE_TEXT_SIZE])
+{
+    struct stat facts;
+
+    (void)snprintf(text_out, PLACE_TEXT_SIZE, "1 %llu %s\n",
+                   stat(path, &facts) == 0 ? (unsigned long long)facts.st_ino : 0, path);
+}
+
+/* DKV_ENOENT: the place is not remembered.  DKV_ECORRUPT: it was another directory. */
+static int compare_place(struct fs *fs, const char *path, const char *present)
+{
+    char noted[PLACE_TEXT_SIZE];
+    int status = datadir__read_text(fs, name_of(path).text, noted, sizeof(noted));
+
+    return status == DKV_OK && strcmp(noted, present) != 0 ? DKV_ECORRUPT : status;
+}
+
+int mount_note_place(const char *data_dir, const char *path, struct dkv_error *err)
+{
+    char present[PLACE_TEXT_SIZE];
+    struct fs *fs;
+    int status;
+
+    if (mount_contains(data_dir, path))
+        return DKV_OK;
+    status = fs_posix_open(data_dir, &fs, err);
+    if (status != DKV_OK)
+        return status;
+    describe(path, present);
+    if (compare_place(fs, path, present) != DKV_OK)
+        status = datadir__write_text(fs, name_of(path).text, present);
+    fs->ops->free(fs);
+    return status == DKV_OK ? DKV_OK
+                            : dkv_error_set(err, status, "write %s/%s: %s", data_dir,
+                                            name_of(path).text, status_text(status));
+}
+
+bool mount_place_is_lost(const char *data_dir, const char *path, struct dkv_error *why)
+{
+    char present[PLACE_TEXT_SIZE];
+    struct fs *fs;
+    int status;
+
+    /* The caller explains a directory that it may not read. */
+    if (mount_has_files(path) || (access(path, R_OK) != 0 && errno != ENOENT) ||
+        fs_posix_open(data_dir, &fs, &(struct dkv_error){0}) != DKV_OK)
+        return false;
+    describe(path, present);
+    status = compare_place(fs, path, present);
+    fs->ops->free(fs);
+    if (status != DKV_ECORRUPT)
+        return false;
+    (void)dkv_error_set(why, DKV_EUNAVAIL,
+                        "%s had files of this node, and is empty or absent now; mount its volume, "
+                        "or to begin anew there, remove %s/%s",
+                        path, data_dir, name_of(path).text);
+    return true;
+}
+
+static enum file_fate fate_of_place(const void *ctx, const char *name)
+{
+    for (const char *const *path = ctx; *path != NULL; path++) {
+        if (strcmp(name, name_of(*path).text) == 0)
+            return FILE_KEEP;
+    }
+    return strncmp(name, PLACE_PREFIX, strlen(PLACE_PREFIX)) == 0 ? FILE_REMOVE : FILE_KEEP;
+}
+
+int mount_keep_places(const char *data_dir, const char *const *paths, struct dkv_error *err)
+{
+    struct fs *fs;
+    int status = fs_posix_open(data_dir, &fs, err);
+
+    if (status != DKV_OK)
+        return status;
+    status = file_sweep(fs, ".", fate_of_place, paths, err);
+    fs->ops->free(fs);
+    return status;
 }

@@ -24,6 +24,8 @@ static bool awaits_mount(struct start_wait *wait, const struct conf *conf, bool 
     for (size_t i = 0; (folder = conf_folder_at(conf, i)) != NULL; i++) {
         const char *path = folder->entry->items[0].text;
 
+        if (has_data && mount_place_is_lost(data_dir, path, &wait->cause))
+            return true;
         /* The start creates the data directory, which may be the parent. */
         if (!mount_contains(data_dir, path) && !mount_has_files(path) &&
             mount_is_awaited(path, &wait->was_missing[1 + i], &wait->cause))

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "base/thread.h"
+#include "archive/store/directory.h"
 #include "archive/store/envelope.h"
 #include "common/archive.h"
 #include "plugin/archive.h"
@@ -21,6 +22,7 @@ enum {
 
 struct io_thread {
     struct archive_plugin plugin;
+    char *url;
     struct thread thread;
 
     /* These belong to the thread while is_busy, and otherwise to the caller. */
@@ -46,6 +48,7 @@ static void release(struct io_thread *t)
     buf_fini(&t->call.object);
     pthread_cond_destroy(&t->changed);
     pthread_mutex_destroy(&t->lock);
+    free(t->url);
     free(t);
 }
 
@@ -103,6 +106,8 @@ static int call_plugin(struct io_thread *t, struct dkv_error *err)
     case IO_GET:
         return ops->get(archive, c->name, take_data, t, err);
     case IO_LIST:
+        if (archive_directory_check(t->url, err) != DKV_OK)
+            return err->status;
         return ops->list(archive, c->name, c->after, take_name, t, err);
     case IO_VERSIONS:
         return ask_for_versions(t, err);
@@ -238,6 +243,7 @@ int io_thread_open(struct conf *conf, const char *url, struct io_thread **thread
         free(t);
         return status;
     }
+    t->url = xstrdup(url);
     pthread_mutex_init(&t->lock, NULL);
     thread_cond_init(&t->changed);
     *thread_out = t;

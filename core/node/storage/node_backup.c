@@ -52,17 +52,28 @@ static bool is_below_mount(const char *path)
 static int open_dir(void *ctx, struct fs **fs_out, uint64_t *id_out, struct dkv_error *err)
 {
     struct node *n = ctx;
-    const char *path = n->backup_dir;
+    const char *path = n->backup_dir, *data_dir = n->settings->node.data_dir;
+    /* A new volume at the parent is no absent one. */
+    bool is_new_volume = is_below_mount(path) && access(path, F_OK) != 0;
     /* If it has vanished with its volume, a new one would hide that and fill the disk below. */
-    bool may_create = !n->had_backup_dir || is_below_mount(path);
+    bool may_create = !n->had_backup_dir || is_new_volume;
     struct stat facts;
 
+    if (!is_new_volume && !mount_has_files(path) &&
+        (mount_place_is_lost(data_dir, path, err) || mount_is_in_fstab_only(path, err))) {
+        n->had_backup_dir = false;
+        err->status = DKV_EIO;
+        return dkv_error_wrap(err, "backup.dir");
+    }
     if ((may_create && mkdir(path, 0700) != 0 && errno != EEXIST) ||
         access(path, W_OK | X_OK) != 0 || stat(path, &facts) != 0)
         return dkv_error_set(err, DKV_EIO, "backup.dir %s: %s", path,
                              errno == ENOENT ? "No such file or directory; mount or create it"
                                              : denied_explain(path, W_OK | X_OK, errno).text);
     n->had_backup_dir = true;
+    /* A full data disk must not stop backups, and the next use tries again. */
+    if (is_new_volume || mount_has_files(path))
+        (void)mount_note_place(data_dir, path, &(struct dkv_error){0});
     *id_out = (uint64_t)facts.st_dev << 32 ^ (uint64_t)facts.st_ino;
     return fs_posix_open(path, fs_out, err);
 }

@@ -25,9 +25,10 @@ struct archive_host {
     /* Optional. Saves it durably, on ENV_QUEUE_BACKGROUND. */
     int (*save_position)(void *ctx, const struct archive_position *position);
     void *ctx;
-    bool is_original; /* The data directory was here when its cluster last uploaded. */
-    bool has_moved;   /* The data directory comes from elsewhere. */
-    bool may_be_copy; /* Its node had not stopped there. */
+    bool is_original;   /* The data directory was here when its cluster last uploaded. */
+    bool has_moved;     /* The data directory comes from elsewhere. */
+    bool may_be_copy;   /* Its node had not stopped there. */
+    bool has_seen_data; /* This node has found its cluster's objects in `store`. */
 
     /* The rest is for the founding of a cluster. */
     enum archive_restore restore;

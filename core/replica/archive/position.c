@@ -28,7 +28,9 @@ bool position__is_behind(const struct replica *r, raft_index index)
 {
     const struct archive_position *last = &r->archive->saving.last;
 
-    return r->config.archive.save_position != NULL && r->archive->progress.index != 0 &&
+    /* While archive.url is being changed, the leader's progress may be that of another store. */
+    return r->config.archive.save_position != NULL && r->config.archive.has_seen_data &&
+           r->archive->progress.index != 0 &&
            (last->index < index || last->nonce != identity__origin(r)->nonce);
 }
 

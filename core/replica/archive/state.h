@@ -64,6 +64,7 @@ struct archive_claim {
     struct cluster_origin origin; /* that has it */
     raft_term term;               /* in which it was made */
     bool is_pending, wants_challenge;
+    bool was_listed;        /* by the last good survey; a full leader may write without a claim */
     raft_term held_term;    /* In it, all verdicts have found that the archive is this one's. */
     uint64_t held_until_us; /* So long a new leader inherits that from the one before. */
     uint64_t challenged_us; /* Since then this cluster's challenge is unanswered; 0: it has none. */

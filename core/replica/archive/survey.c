@@ -165,6 +165,7 @@ static void begin_writing(struct replica *r)
 
     writer__succeed(r);
     w->term = w->claim.held_term = r->archive->inquiry.term;
+    w->claim.was_listed = v->standing.has_claim;
     w->is_chain_open = v->answer == ARCHIVE_RECOVERABLE;
     if (!w->is_chain_open || r->archive->inquiry.answer != ARCHIVE_RECOVERABLE)
         verdict__note(r, ARCHIVE_UNKNOWN, "");
@@ -176,6 +177,29 @@ static void begin_writing(struct replica *r)
         writer__note_gap(r, w->err.text);
     }
     writer__reach(r, w->is_chain_open ? v->plan.last : 0);
+}
+
+/* A new beginning would pass for a working archive, although it may be on the wrong disk. */
+static bool has_vanished(const struct replica *r)
+{
+    const struct archive_verdict *v = &r->archive->inquiry.verdict;
+
+    return r->config.archive.has_seen_data && v->answer == ARCHIVE_DAMAGED &&
+           v->standing.last_claim == 0;
+}
+
+static void await_return(struct replica *r)
+{
+    static const char why[] =
+        "the archive had this cluster's data, and is empty now; mount its volume, or put its "
+        "objects back; to begin it anew, run: dkvctl archive takeover";
+
+    if (can_claim(r) && flush__takes_over(r)) {
+        take_over(r, false);
+        return;
+    }
+    verdict__note(r, ARCHIVE_UNAVAILABLE, why);
+    writer__fail(r, why);
 }
 
 static void on_surveyed(struct replica *r, int status)
@@ -196,6 +220,8 @@ static void on_surveyed(struct replica *r, int status)
         w->claim.challenged_us = prolong_challenge(r, challenged_us);
         verdict__note(r, q->verdict.answer, w->err.text);
         writer__fail(r, q->problem);
+    } else if (has_vanished(r)) {
+        await_return(r);
     } else if (can_claim(r) && w->claim.term == r->term && !q->verdict.standing.has_claim) {
         w->claim.is_pending = true;
         writer__fail(r, "the archive has lost this cluster's claim");

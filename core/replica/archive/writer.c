@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/error.h"
 #include "base/log.h"
 #include "replica/archive/stop.h"
 #include "replica/identity/identity.h"
@@ -52,8 +53,15 @@ bool replica_is_flushing(const struct replica *replica)
 
 static int check_claim(struct archive_writer *w)
 {
-    return archive_check_claim(&w->bucket, &w->replica->archive->inquiry.cluster.claim,
-                               &w->is_challenged, &w->err);
+    struct archive_standing standing;
+    int status = archive_check_claim(&w->bucket, &w->replica->archive->inquiry.cluster.claim,
+                                     &standing, &w->err);
+
+    w->is_challenged = standing.is_challenged;
+    /* Its volume may have gone, which a survey finds out. */
+    if (status == DKV_OK && w->claim.was_listed && !standing.has_claim)
+        return dkv_error_set(&w->err, STATUS_EFOREIGN, "the archive has lost this cluster's claim");
+    return status;
 }
 
 static void work(struct replica_job *job)
@@ -145,6 +153,7 @@ void writer__reach(struct replica *r, raft_index index)
                                         .base_revision = kv_state_revision(&base->state),
                                         .base_time_s = base->time_us / SECONDS(1)};
 
+    r->config.archive.has_seen_data |= index != 0;
     /* A former leader hears from the present one. */
     if (writer__is_active(r))
         archive__set_progress(r, index != 0 ? &progress : &(struct archive_progress){0});

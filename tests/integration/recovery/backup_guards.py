@@ -1,11 +1,16 @@
 """With the defaults, no restore, save, purge or missing volume loses data or a backup unasked."""
+# needs: plugin:lmdb namespace:mount
 import json
+import os
+import re
 import shutil
+import subprocess
 
 from buckets import Archive, dkvctl, expect, flush, new_directory, new_file
+from mixed_cluster import log_of
 from nodes import Cluster, Tap, equal, tests_of, wait_for
 
-FAILED, DATA = 1, 65
+FAILED, DATA, CONFIG = 1, 65, 78
 
 
 def save(node, path=None):
@@ -20,8 +25,15 @@ def lose(node):
 
 
 def assert_waits(node, *texts):
-    wait_for(lambda: all(text in node.ask("GET", "/node").body.decode() for text in texts), texts[0])
+    wait_for(lambda: all(text in dkvctl(node, "status", "-o", "json")[1] for text in texts), texts[0])
     equal(node.ask("GET", "/kv/key").status, 503)
+
+
+def unmount(directory):
+    """Leaves an empty directory, as a mount point is, and returns what mounts the volume again."""
+    volume = directory.rename(f"{directory}.volume")
+    directory.mkdir()
+    return lambda: volume.replace(directory)
 
 
 def test_a_restore_is_refused_while_a_lock_is_held():
@@ -94,6 +106,68 @@ def test_a_forgotten_source_does_not_beat_the_archive():
             equal(node.get("key"), b"new")
     with Cluster(1, conf=archive.conf(restore="no") + backup) as cluster:
         equal(cluster.nodes[0].get("key"), b"old")
+
+
+def test_an_archive_does_not_begin_anew_by_itself():
+    def assert_no_upload():
+        node.put("key", "value")
+        wait_for(lambda: b"is empty now" in node.ask("GET", "/node").body)
+        equal(os.listdir(archive.directory), [])
+
+    archive = Archive(interval="100ms")
+    with Cluster(1, conf=archive.conf()) as cluster:
+        node = cluster.nodes[0]
+        flush(node)
+        node.stop()
+        mount = unmount(archive.directory)
+        cluster.start()
+        assert_no_upload()
+        mount()
+        flush(node)
+        unmount(archive.directory)
+        assert_no_upload()
+        expect(dkvctl(node, "archive", "takeover", "--yes"), 0)
+    expect(archive.dkvd("--archive-extract", new_directory() / "backup"), 0, ", 1 keys")
+
+
+def test_no_archive_begins_in_a_mount_point():
+    archive = Archive()
+    subprocess.run(["mount", "-t", "tmpfs", "none", archive.directory], check=True)
+    try:
+        expect(archive.dkvd("--archive-check"), CONFIG, "is a mount point")
+        with Cluster(1, conf=archive.conf(restore="no")) as cluster:
+            wait_for(lambda: b"is a mount point" in cluster.nodes[0].ask("GET", "/node").body)
+        (archive.directory / "dkv").mkdir()
+        expect(archive.dkvd("--archive-check", url=archive["url"] + "/dkv"), 0)
+    finally:
+        subprocess.run(["umount", archive.directory], check=True)
+
+
+def test_backups_and_the_storage_do_not_move_to_the_root_disk():
+    def backup():
+        return node.ask("GET", "/node").json()["backup"]
+
+    backups, storage = new_directory(), new_directory()
+    conf = f'[backup]\ndir = {backups}\ninterval = 1h\n[storage "lmdb"]\npath = {storage}\n'
+    with Cluster(1, "lmdb", conf) as cluster:
+        node = cluster.nodes[0]
+        node.put("key", "value")
+        wait_for(lambda: sum(name.startswith("PLACE-") for name in os.listdir(node.path)) == 2, "both places")
+        node.stop()
+        mount = unmount(storage)
+        unmount(backups)
+        node.start()
+        wait_for(lambda: f"{storage} had files of this node" in log_of(node), "the wait for the storage")
+        mount()
+        cluster.start()
+        equal(node.get("key"), b"value")
+        error = wait_for(lambda: backup()["error"])
+        equal(os.listdir(backups), [])
+        os.remove(re.search(r"remove (\S+)", error)[1])
+        os.remove(wait_for(lambda: backup()["file"]))
+        node.stop()
+        cluster.start()
+        wait_for(lambda: os.listdir(backups), "a backup in the directory whose files were moved away")
 
 
 tap = Tap()
