@@ -20,7 +20,9 @@ static int find_backups(struct ctl *ctl, const json_t *nodes, json_t *purge)
         const json_t *node = field_find_named(nodes, name);
 
         if (node == NULL)
-            say_warning("%s cannot be reached, so its backups are not listed", name);
+            exit = say_error(
+                CTL_FAILED,
+                "%s cannot be reached at its own address, so its backups are not listed", name);
         else if (ctl_list_backups(ctl, node, backups) != CTL_OK)
             exit = CTL_FAILED;
     }
@@ -64,7 +66,7 @@ static int find_objects(struct ctl *ctl, json_t *purge)
     return exit;
 }
 
-/* The name of an object begins with the identity of the cluster that has written it. */
+/* The name of an object begins with its cluster's identity, of which a takeover keeps one half. */
 static void mark_other_identities(const json_t *nodes, const json_t *folders)
 {
     for (size_t i = 0; i < json_array_size(folders); i++) {
@@ -74,8 +76,9 @@ static void mark_other_identities(const json_t *nodes, const json_t *folders)
         FOR_EACH_JSON (node, nodes) {
             const char *identity = field_text(node, "identity");
 
-            is_own = is_own || (identity[0] != '\0' && strncmp(field_text(folder, "first"),
-                                                               identity, strlen(identity)) == 0);
+            is_own = is_own ||
+                     (identity[0] != '\0' &&
+                      strncmp(field_text(folder, "first"), identity, strlen(identity) / 2) == 0);
         }
         json_object_set_new(folder, "other_identity", json_boolean(!is_own));
     }
@@ -140,8 +143,9 @@ static void print_other_identities(const json_t *purge)
 {
     if (list_copies(json_object_get(purge, "backups"), true,
                     "These backups are of another cluster with the same names, or of release 0.3:"))
-        puts("Keep those of a cluster that shares backup.dir. Those from this one's past may hold "
-             "old values.");
+        puts("Those from this one's past may hold old values. If the cluster shares backup.dir, "
+             "keep "
+             "them,\nand give each cluster a directory of its own.");
     if (list_copies(json_object_get(purge, "archive"), true,
                     "These objects below archive.url are of another cluster:"))
         puts("Keep them if that cluster still uses the archive. If this one was recovered from it, "
@@ -179,6 +183,12 @@ static void print_versions(const json_t *keeps)
         return;
     puts("Delete the noncurrent versions of this cluster's objects, or let a lifecycle rule expire "
          "them;\nsee \"Versioned buckets\" in archive.md.");
+}
+
+bool copies_are_left(const json_t *purge)
+{
+    return json_array_size(json_object_get(purge, "backups")) > 0 ||
+           json_array_size(json_object_get(purge, "archive")) > 0;
 }
 
 void copies_print(const struct ctl *ctl, const json_t *purge)

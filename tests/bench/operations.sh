@@ -111,7 +111,8 @@ run_base() {
 }
 
 run_purge() {
-    ctl purge --yes
+    # The exit code is 1 while the archive has older objects.
+    [[ $(ctl purge --yes) == *'All members have purged'* ]]
 }
 
 # record_period NAME

@@ -8,6 +8,7 @@
 #include "node/migration/backend.h"
 #include "node/migration/migration.h"
 #include "node/node_private.h"
+#include "replica/backup/folder.h"
 
 static bool is_in_use(const struct node *n, const char *name)
 {
@@ -44,6 +45,23 @@ static enum file_fate fate_of(const void *ctx, const char *name)
     return is_in_use(ctx, name) || is_in_use(ctx, ".") ? FILE_KEEP : FILE_REPORT;
 }
 
+static enum file_fate fate_of_backup(const void *ctx, const char *name)
+{
+    (void)ctx;
+    return file_has_ending(name, ".backup") ? FILE_REPORT : FILE_KEEP;
+}
+
+/* No listing shows the backups from before backup.dir was set. */
+static int check_former_backups(const struct node *n, struct dkv_error *err)
+{
+    char path[PATH_MAX];
+
+    (void)snprintf(path, sizeof(path), "%s/" BACKUP_DEFAULT_DIR, n->settings->node.data_dir);
+    if (backend_is_same_path(path, n->backup_dir))
+        return DKV_OK;
+    return file_sweep(n->env->fs, BACKUP_DEFAULT_DIR, fate_of_backup, NULL, err);
+}
+
 int node__check_unused_storages(void *ctx, struct dkv_error *err)
 {
     const struct node *n = ctx;
@@ -54,5 +72,7 @@ int node__check_unused_storages(void *ctx, struct dkv_error *err)
                              status_text(status));
     if (n->migration != NULL)
         status = migration_check_old_copies(n->migration, err);
+    if (status == DKV_OK)
+        status = check_former_backups(n, err);
     return status == DKV_OK ? file_sweep(n->env->fs, "store", fate_of, n, err) : status;
 }

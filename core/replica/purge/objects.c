@@ -7,6 +7,7 @@
 
 #include "archive/format.h"
 #include "base/error.h"
+#include "replica/identity/api.h"
 #include "replica/identity/identity.h"
 
 _Static_assert((int)PURGE_NAME_MAX >= (int)ARCHIVE_NAME_MAX, "the names fit");
@@ -102,7 +103,7 @@ void purge__list_archive(struct replica *r)
     } else {
         /* After a restore the index of the PURGE is lost, and that of the restore stands in. */
         l->index = max_u64(r->state.purged, r->state.version_5_since) - r->state.base;
-        memcpy(l->timeline, replica_identity(r)->id, sizeof(l->timeline));
+        cluster_origin_timeline(identity__origin(r), replica_identity(r), l->timeline);
         list_splice(&l->served, &l->waiting);
         replica__submit(r, ENV_QUEUE_ARCHIVE, &l->run.job, list_objects, on_listed);
     }

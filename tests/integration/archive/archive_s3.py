@@ -186,21 +186,21 @@ def test_a_purge_says_when_old_versions_may_remain(server):
         node = cluster.nodes[0]
 
         def status():
-            return expect(dkvctl(node, "purge", "status"), 0)
+            return dkvctl(node, "purge", "status")[1]
 
         def has_expired():
             node.put("other", "value")
             return not node.ask("GET", "/purge/archive").json()["objects"]
 
         flush(node)
-        assert "version" not in expect(dkvctl(node, "purge", "--yes"), 0)
+        assert "version" not in dkvctl(node, "purge", "--yes")[1]
         proxy.fault = deny_versioning
         assert "cannot tell whether the archive's bucket keeps old versions" in status()
         set_versioning(server, "purged", "Enabled")
         node.put("password", "leaked")
         flush(node)
         node.ask_settled("DELETE", "/kv/password")
-        expect(dkvctl(node, "purge", "--yes"), 0, "The archive's bucket keeps old versions")
+        assert "The archive's bucket keeps old versions" in dkvctl(node, "purge", "--yes")[1]
         wait_for(has_expired, "the retention")
         assert "<DeleteMarker>" in server.ask("GET", "/purged?versions=")
         assert "The archive's bucket keeps old versions" in status()
@@ -230,7 +230,7 @@ def test_a_purge_succeeds_while_bases_are_uploaded(server):
         flush(node)
         proxy.fault = slow_bases
         wait_for(uploads_a_base, "a base")
-        expect(dkvctl(node, "purge", "--yes"), 0, "All members have purged")
+        expect(dkvctl(node, "purge", "--yes"), 1, "All members have purged", "may still hold old values")
         equal(blocked_lines(node), [])
 
 

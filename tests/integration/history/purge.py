@@ -311,7 +311,7 @@ def test_long_what_repairs_restores_and_other_plugins_have_left():
         shutil.rmtree(node.path + "/store/rocksdb")
         await_done(node)
         replaced, = holders(node.path)
-        assert f"n1: {node.path}/{replaced}" in ctl(cluster, "purge", "status")
+        assert f"n1: {node.path}/{replaced}" in ctl(cluster, "purge", "status", code=1)
 
 
 def test_short_a_blocked_purge_shows_and_unfinished_backups_go():
@@ -431,7 +431,7 @@ def test_long_the_archive_is_listed_and_can_be_replaced():
     with cluster:
         ctl(cluster, "archive", "flush")
         leak(cluster)
-        assert "new prefix" in ctl(cluster, "purge", "--yes")
+        assert "new prefix" in ctl(cluster, "purge", "--yes", code=1)
         check_clean(*cluster.nodes)
         listed = cluster.nodes[0].ask("GET", "/purge/archive").json()["objects"]
         assert holders(old) and all(any(run["first"] <= name <= run["last"] for run in listed) for name in holders(old))

@@ -170,6 +170,21 @@ def test_backups_and_the_storage_do_not_move_to_the_root_disk():
         wait_for(lambda: os.listdir(backups), "a backup in the directory whose files were moved away")
 
 
+def test_a_purge_fails_while_a_backup_may_have_the_secret():
+    with Cluster(1, conf="[backup]\ninterval = 1h\n") as cluster:
+        node = cluster.nodes[0]
+        first = wait_for(lambda: node.ask("GET", "/node").json()["backup"]["file"])
+        expect(dkvctl(node, "purge", "--yes"), FAILED, "All members have purged", first)
+        node.stop()
+        cluster.conf += f"dir = {new_directory()}\n"
+        cluster.start()
+        second = wait_for(lambda: node.ask("GET", "/node").json()["backup"]["file"])
+        expect(dkvctl(node, "purge", "--yes"), FAILED, os.path.basename(first), second)
+        os.remove(first)
+        os.remove(second)
+        wait_for(lambda: dkvctl(node, "purge", "status")[0] == 0, "the purge")
+
+
 tap = Tap()
 for test in tests_of(dict(globals())):
     tap.run(test)
