@@ -280,7 +280,8 @@ def test_a_purge_is_not_blocked_by_the_failed_flush_of_an_earlier_one(server):
         # The purge's flush is older than this one, so it fails first.
         equal(node.ask("POST", "/archive/flush").status, 503)
         proxy.fault = Request.forward
-        wait_for(lambda: node.ask("POST", "/archive/flush").status == 200, "the archive")
+        # Without a wait, each flush would have to read the archive back within the request timeout.
+        wait_for(lambda: node.ask("POST", "/archive/flush?wait=1m").status == 200, "the archive")
         node.put("key", "value")
         purge()
         equal(blocked_lines(node), [])
