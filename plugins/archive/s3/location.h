@@ -19,4 +19,8 @@ struct location {
 int location_parse(const struct dkv_archive_args *args, enum addressing addressing,
                    struct location *location_out, struct dkv_error *err);
 
+/* The domain of the partition of AWS that has this region. */
+const char *location_aws_domain(const char *region);
+bool location_is_at_aws(const struct location *location);
+
 #endif

@@ -63,14 +63,6 @@ static int read_url(struct provider *p, const char *base, const char *variable,
     return DKV_OK;
 }
 
-static bool is_at_aws(const struct location *bucket)
-{
-    const char *domain = strstr(bucket->host, ".amazonaws.com");
-
-    return domain != NULL &&
-           (strcmp(domain, ".amazonaws.com") == 0 || strcmp(domain, ".amazonaws.com.cn") == 0);
-}
-
 static int find_sts(const struct location *bucket, struct provider *p, struct dkv_error *err)
 {
     const char *endpoint = aws_endpoint_variable(AWS_ENVIRON, "AWS_ENDPOINT_URL_STS");
@@ -81,12 +73,12 @@ static int find_sts(const struct location *bucket, struct provider *p, struct dk
 
     if (endpoint != NULL)
         return read_url(p, "", endpoint, err);
-    if (!is_at_aws(bucket))
+    if (!location_is_at_aws(bucket))
         return error_set(err, DKV_EINVAL,
                          "credentials: the bucket is not at AWS, so a web identity needs "
                          "AWS_ENDPOINT_URL_STS");
-    snprintf(p->url, sizeof(p->url), "https://sts.%.*s.amazonaws.com%s/", len, region,
-             strncmp(region, "cn-", strlen("cn-")) == 0 ? ".cn" : "");
+    snprintf(p->url, sizeof(p->url), "https://sts.%.*s.%s/", len, region,
+             location_aws_domain(region));
     if (len >= (int)sizeof(bucket->region) || (int)strspn(region, ARCHIVE_NAME_CHARACTERS) != len ||
         !parse_url(p))
         return error_set(err, DKV_EINVAL, "region: %s is not the name of a region",

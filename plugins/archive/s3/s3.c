@@ -238,7 +238,10 @@ static bool find_fallback(const struct dkv_archive_args *args, struct location *
         .location = args->location, .endpoint = args->endpoint, .region = AWS_DEFAULT_REGION};
     struct dkv_error ignored;
 
+    /* Another partition must not get these credentials, or this data. */
     return variable != NULL && strcmp(args->region, other.region) != 0 &&
+           (args->endpoint[0] != '\0' ||
+            strcmp(location_aws_domain(args->region), location_aws_domain(other.region)) == 0) &&
            strncmp(aws_getenv(AWS_ENVIRON, variable), args->region, strlen(args->region)) == 0 &&
            location_parse(&other, (enum addressing)o->addressing, fallback_out, &ignored) == DKV_OK;
 }

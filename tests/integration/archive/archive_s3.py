@@ -90,6 +90,14 @@ def test_slow_down_and_lost_answers_are_retried(server):
     equal(len(proxy.requests), 4)
 
 
+def test_an_error_with_status_200_is_no_success(server):
+    failure = 200, {"ETag": "x"}, b' \n<?xml version="1.0"?><Error><Code>InternalError</Code></Error>'
+    for method in "PUT", "GET", "DELETE":
+        faults = [failure]
+        expect(check(Proxy(server, lambda request: request.command == method and faults and faults.pop())), 0)
+        assert "(HTTP 200 InternalError)" in check(Proxy(server, lambda request: request.command == method and failure))[1]
+
+
 def test_errors_have_the_request_id(server):
     in_body = 403, {}, b"<Error><Code>AccessDenied</Code><RequestId>4442587FB7D0A2F9</RequestId></Error>"
     expect(check(Proxy(server, lambda _: in_body)), PERMISSION, "(HTTP 403 AccessDenied, request id 4442587FB7D0A2F9)")

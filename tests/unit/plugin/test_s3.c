@@ -100,6 +100,9 @@ static void test_locations(void **state)
     (void)state;
     check_url("bkt/a/b", "", "eu-west-1", "https://bkt.s3.eu-west-1.amazonaws.com/a/b/");
     check_url("b.kt/", "", "cn-north-1", "https://s3.cn-north-1.amazonaws.com.cn/b.kt/");
+    check_url("bkt", "", "eusc-de-east-1", "https://bkt.s3.eusc-de-east-1.amazonaws.eu/");
+    check_url("bkt", "", "us-isob-east-1", "https://bkt.s3.us-isob-east-1.sc2s.sgov.gov/");
+    check_url("bkt", "", "us-gov-west-1", "https://bkt.s3.us-gov-west-1.amazonaws.com/");
     check_url("bkt/p/", "http://[::1]:9000/", "r", "http://[::1]:9000/bkt/p/");
     check_url("bkt", "https://s3.example:443", "r", "https://s3.example/bkt/");
     check_url("bkt", "https://s3.example/bkt", "r", NULL);
@@ -199,6 +202,8 @@ static void test_the_url_of_sts(void **state)
     check_provider("", WEB FULL "http://localhost", REGIONAL);
     check_provider("", WEB "AWS_DEFAULT_REGION=d AWS_REGION=cn-1\n",
                    "https://sts.cn-1.amazonaws.com.cn/");
+    check_provider("https://s3.us-iso-east-1.c2s.ic.gov", WEB "AWS_REGION=us-iso-east-1",
+                   "https://sts.us-iso-east-1.c2s.ic.gov/");
     check_provider("", WEB "AWS_REGION=a.example/", NULL);
     check_provider("", WEB "AWS_ENDPOINT_URL=http://a AWS_ENDPOINT_URL_STS=http://b/c",
                    "http://b/c");
