@@ -94,6 +94,18 @@ static int check_source(const struct archive_host *host, struct archive_extracti
     return status;
 }
 
+/* A cluster that was made with another one's settings has its URL, but a key of its own. */
+static void blame_url(struct archive_extraction *x)
+{
+    char cause[sizeof(x->error)];
+
+    memcpy(cause, x->error, sizeof(cause));
+    (void)snprintf(x->error, sizeof(x->error),
+                   "another cluster may use this archive.url; if so, give this one its own, and "
+                   "otherwise the archive's key: %.280s",
+                   cause);
+}
+
 static void extract(struct replica_job *job)
 {
     struct archive_founding *f = container_of(job, struct archive_founding, job);
@@ -106,6 +118,8 @@ static void extract(struct replica_job *job)
     (void)fs->ops->mkdir(fs, BACKUP_WORK_DIR);
     (void)fs->ops->remove(fs, FOUNDING_PATH);
     f->status = archive_extract(&f->extraction);
+    if (f->status == ARCHIVE_EKEY && f->extraction.url == NULL && f->extraction.good_revision == 0)
+        blame_url(&f->extraction);
     if (!f->extraction.is_empty)
         return;
     if (f->replica->config.archive.restore == ARCHIVE_RESTORE_IF_PRESENT)

@@ -72,7 +72,7 @@ def test_a_stalled_recovery_names_the_way_to_the_last_good_revision():
     os.rename("prod", "right")
     init("n1=127.0.0.1", flag)
     install("n1")
-    await_stall("key: no key")
+    assert "another cluster may use this archive.url" in " ".join(await_stall("key: no key").split())
     lose("n1")
     shutil.rmtree("prod")
     os.rename("right", "prod")
