@@ -87,10 +87,12 @@ static void check_together(struct conf *conf)
                "archive.encrypt = no");
     if (s->backup.restore_from != NULL && s->backup.restore_from[0] != '\0')
         check_beside_backup(conf);
-    if (!restores && s->archive.restore_from[0] != '\0')
+    else if (s->archive.restore == SETTINGS_RESTORE_WAIT && s->archive.restore_from[0] != '\0')
+        conf->settings.archive.restore = SETTINGS_RESTORE_REQUIRED;
+    if (!settings_restores(s->archive.restore) && s->archive.restore_from[0] != '\0')
         conf_warning(conf, conf_origin(conf, "archive.restore_from"),
-                     "archive.restore_from has no effect unless archive.restore is if-present or "
-                     "required");
+                     "archive.restore_from has no effect with archive.restore = no, or beside "
+                     "backup.restore_from");
 }
 
 static void derive_source(struct conf *conf, struct settings_archive *s)

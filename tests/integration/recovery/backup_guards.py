@@ -90,7 +90,7 @@ def test_a_forgotten_source_does_not_beat_the_archive():
     archive = Archive()
     for own, conf, why in (
             (archive, archive.conf(restore="if-present") + backup, "the archive has later writes"),
-            (copy := Archive(), copy.conf(restore="required", restore_from=source["url"]), "data of its own"),
+            (copy := Archive(), copy.conf(restore_from=source["url"]), "data of its own"),
             (source, source.conf(restore="required", restore_from=f"{source['url']}/{timeline}"), "continues it")):
         with Cluster(1, conf=conf) as cluster:
             node = cluster.nodes[0]
