@@ -333,7 +333,9 @@ def test_users_and_roles_go_back():
         dkvctl(*admin, "token", "create", "app", "allow read app/")
         dkvctl(*admin, "snapshot", "save", BACKUP)
         etcd.api.must("auth/user/add", name="root", password="secret")
-        done = dkvctl("snapshot", "to-etcd", BACKUP, etcd.url, "-o", "json", says="NAME):\n  größe\n  long\n  shop\n")
+        copy = "snapshot", "to-etcd", BACKUP, etcd.url
+        dkvctl(*copy, code=2, says="this etcd lets everyone in", stdin=subprocess.DEVNULL)
+        done = dkvctl(*copy, "--yes", "-o", "json", says="NAME):\n  größe\n  long\n  shop\n")
         assert b"not copied:\n  app\n" in done.stderr and b"etcdctl auth enable" in done.stderr, done
         etcd.api.must("auth/enable")
         for name in json.loads(done.stdout)["need_password"]:
