@@ -13,6 +13,7 @@ from buckets import Archive, dkvctl, flush
 from nodes import PATIENCE_S, Cluster, equal, wait_for
 
 NOT_FOUND, DATA = 3, 65
+MAJORITY = "\n[cluster]\nbootstrap = yes\n"
 
 
 def archive_flag():
@@ -114,7 +115,7 @@ def write_and_stop(cluster):
 
 def test_without_the_setting_nodes_wait_for_a_decision():
     archive = Archive()
-    with Cluster(2, conf=archive.conf() + "\n[cluster]\nbootstrap = all\n") as cluster:
+    with Cluster(2, conf=archive.conf()) as cluster:
         write_and_stop(cluster)
         away = archive.directory.rename(f"{archive.directory}.away")
         wipe_and_start(cluster.nodes)
@@ -130,7 +131,7 @@ def test_without_the_setting_nodes_wait_for_a_decision():
 
 def test_a_first_start_can_do_without_its_missing_archive():
     archive = Archive()
-    with Cluster(1, conf=archive.conf()) as cluster:
+    with Cluster(1, conf=archive.conf() + MAJORITY) as cluster:
         node, = cluster.nodes
         node.stop()
         shutil.rmtree(archive.directory)
@@ -138,13 +139,12 @@ def test_a_first_start_can_do_without_its_missing_archive():
         cluster.start()
         node.put("a", "value")
         node.stop()
-        as_in_bundles = "\n[cluster]\nbootstrap = all\n"
-        cluster.conf += as_in_bundles
+        cluster.conf = archive.conf()
         wipe_and_start([node])
         assert_wait([node], "archive.restore = no starts the cluster")
         for conf in archive.conf(restore="no"), archive.conf():
             node.stop()
-            cluster.conf = conf + as_in_bundles
+            cluster.conf = conf
             cluster.start()
             node.put("a", "value")
 
@@ -162,7 +162,7 @@ def test_the_defaults_of_the_dump_and_the_sample_wait_too():
 
 
 def test_a_waiting_majority_leaves_the_survivor_its_data():
-    with Cluster(3, "lmdb", Archive().conf()) as cluster:
+    with Cluster(3, "lmdb", Archive().conf() + MAJORITY) as cluster:
         *wiped, survivor = cluster.nodes
         write_and_stop(cluster)
         wipe_and_start(wiped)

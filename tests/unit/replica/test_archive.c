@@ -237,11 +237,17 @@ static void test_a_diverged_leader_is_followed_by_a_new_base(void **state)
 
 static void test_a_flush_notices_an_emptied_bucket(void **state)
 {
+    struct request_flush request;
+
     (void)state;
     new_cluster();
     (void)write_and_flush(2);
     bucket_mem_clear(&bucket);
-    (void)write_and_flush(1);
+    (void)write_keys(1);
+    assert_int_equal(flush(0, &request), DKV_EUNAVAIL);
+    assert_contains(request.why, "is empty now");
+    assert_int_equal(bucket_mem_count(&bucket, ""), 0);
+    assert_int_equal(take_over(0), DKV_OK);
     assert_int_equal(keys_at(ARCHIVE_LATEST, 0), 3);
 }
 
