@@ -87,12 +87,11 @@ static int check_locks(struct backup_saver *s)
 
     if (!s->keeps_locks || lock->len == 0)
         return DKV_OK;
-    return dkv_error_set(
-        &s->err, BACKUP_EREFUSED,
-        "a client may hold the lock \"%s\", which a restore would free for a second "
-        "one; stop the holders of all locks, or end the locks with --end-locks "
-        "(in REST, locks=end)",
-        stage__show_key((struct dkv_slice){lock->data, lock->len}).text);
+    return dkv_error_set(&s->err, BACKUP_EREFUSED,
+                         "a client holds the lock \"%s\", which a restore would free for a second "
+                         "one; stop the holders of all locks, or end the locks with --end-locks "
+                         "(in REST, locks=end)",
+                         stage__show_key((struct dkv_slice){lock->data, lock->len}).text);
 }
 
 static int write_pieces(struct backup_saver *s, struct fs_file *file)

@@ -58,6 +58,12 @@ def test_a_restore_is_refused_while_a_lock_is_held():
         expect(dkvctl(node, "snapshot", "restore", "--yes", "--end-locks", backup), 0)
         equal((node.get("price"), node.ask_settled("GET", "/kv/job").status), (b"old", 404))
 
+        # The lock comes back with the replaced data, and is still known as one.
+        newest = json.loads(dkvctl(node, "snapshot", "list", "-o", "json")[1])
+        replaced = max(newest, key=lambda entry: entry["revision"])["file"]
+        expect(dkvctl(node, "snapshot", "restore", "--yes", replaced), 0)
+        expect(dkvctl(node, "snapshot", "restore", "--yes", backup), FAILED, '"job"')
+
 
 def test_only_the_same_cluster_replaces_a_backup():
     archive = Archive()
