@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/list.h"
 #include "base/mem.h"
+#include "archive/store/directory.h"
 #include "archive/store/fingerprints.h"
 #include "archive/store/io_thread.h"
 #include "archive/store/key_file.h"
@@ -328,6 +329,9 @@ static int check_url(struct conf *conf, const char *key, const char *url, bool m
                         is_unreadable(plugin.args.ca_file);
 
         status = report(conf, key, may_wait && may_pass, err);
+    } else if (!may_wait && archive_directory_check_place(url, err) != DKV_OK) {
+        /* A start leaves this to the first listing, because a network disk may hang. */
+        status = report(conf, key, false, err);
     }
     archive_plugin_close(&plugin);
     return status;
