@@ -16,6 +16,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -105,10 +106,8 @@ func (c *client) attempt(ctx context.Context, node uint32, r request, expected .
 		return answer{}, err
 	}
 	a := answer{response.StatusCode, response.Header.Get("ETag"), body}
-	for _, status := range expected {
-		if a.status == status {
-			return a, nil
-		}
+	if slices.Contains(expected, a.status) {
+		return a, nil
 	}
 	return a, refusal(a)
 }
@@ -400,7 +399,7 @@ func main() {
 		endpoints = "http://127.0.0.1:8500"
 	}
 	c := &client{token: os.Getenv("DKVCTL_TOKEN")}
-	for _, endpoint := range strings.Split(endpoints, ",") {
+	for endpoint := range strings.SplitSeq(endpoints, ",") {
 		endpoint = strings.TrimRight(strings.TrimSpace(endpoint), "/")
 		if !strings.HasPrefix(endpoint, "http://") && !strings.HasPrefix(endpoint, "https://") {
 			log.Fatalf("DKVCTL_ENDPOINTS: %q does not begin with http:// or https://", endpoint)
