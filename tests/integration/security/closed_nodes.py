@@ -44,7 +44,8 @@ class MixedCluster(Cluster):
 
 
 def anonymous(node):
-    return wait_for(node.listens) and node.ask_settled("GET", "/kv/key?consistency=stale", token=None).status
+    wait_for(node.listens)
+    return node.ask_settled("GET", "/kv/key?consistency=stale", token=None).status
 
 
 @contextlib.contextmanager
@@ -161,7 +162,8 @@ def test_a_secret_that_everybody_can_read_is_refused():
         cases += [(f'[storage "redis"]\n{line}', f"include = {secret}", redis) for line in (
             "password = sesame", "server = redis://:sesame@127.0.0.1:9", "server = redis://sesame@127.0.0.1:9")]
         for line in ("user = shop", "server = redis://shop@127.0.0.1:9"):
-            is_accepted(check(f'{listen}[storage "redis"]\n{line}', mode=0o644, DKV_STORAGE_REDIS_PASSWORD="a", **redis))
+            is_accepted(check(f'{listen}[storage "redis"]\n{line}', mode=0o644,
+                              DKV_STORAGE_REDIS_PASSWORD="a", **redis))
     for content, text, environment in cases:
         secret.write_text(content + "\n")
         secret.chmod(0o640)

@@ -260,7 +260,8 @@ def migrated_users_keep_their_rights():
         refused = dkvctl(*migrate)
         assert refused.returncode == 9 and "zero byte" in refused.stderr, refused
         root.must("auth/role/delete", role="none\0more")
-        for args in migrate, ("--endpoints", cluster.nodes[0].url, "--yes", "snapshot", "restore", "--with-tokens", path):
+        for args in migrate, ("--endpoints", cluster.nodes[0].url, "--yes",
+                              "snapshot", "restore", "--with-tokens", path):
             done = dkvctl(*args)
             assert done.returncode == 0, done
         new = cluster.gateway()
