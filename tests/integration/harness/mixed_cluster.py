@@ -87,4 +87,4 @@ def grant(node):
 
 
 def back_up_and_restore(node):
-    must(node, "PUT", "/snapshot", must(node, "GET", "/snapshot").body)
+    must(node, "PUT", "/snapshot?locks=end", must(node, "GET", "/snapshot").body)

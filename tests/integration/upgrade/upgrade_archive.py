@@ -71,7 +71,7 @@ def test_the_listed_revisions_and_times_are_extracted(sample):
                           (["--revision", old[0]], ", 0 keys"),
                           (["--time", old[3]], f"revision {old[1]}, 2 keys"),
                           (["--timeline", parent], f"revision {old[1]}, 2 keys")):
-        expect(archive.dkvd("--archive-extract", file, *flags), 0, "loading the base", result)
+        expect(archive.dkvd("--archive-extract", file, "--overwrite", *flags), 0, "loading the base", result)
     before = file.read_bytes()
     for flags, code, error in ((["--revision", new[1] + "0"], 65, "the last good revision is " + new[1]),
                                (["--time", "2001-01-01T00:00:00Z"], 65, "does not reach back"),
