@@ -36,8 +36,9 @@ dkvctl debug bundle
 dkvctl snapshot save dkv.backup
 dkvctl snapshot verify dkv.backup
 dkvctl compact --revision "$revision" --yes
-dkvctl purge --yes
-dkvctl purge status
+# Both exit with 1, because the scheduled backups are older.
+(dkvctl purge --yes || true) | grep 'All members have purged'
+(dkvctl purge status || true) | grep 'All members have purged'
 dkvctl snapshot save - | dkvctl snapshot restore - --yes
 dkvctl leader transfer shop-kv-0
 dkvctl members demote shop-kv-2

@@ -49,7 +49,7 @@ token:
   existingSecret: ""
 
 archive:
-  # s3://BUCKET/PREFIX, or file:///DIRECTORY on one of extraVolumes that all pods share.
+  # s3://BUCKET/PREFIX, or file:///DIRECTORY below a mount point of extraVolumes that all pods share.
   url: ""
   # The S3 server and the bucket's region, unless AWS's defaults and variables give them.
   endpoint: ""

@@ -96,11 +96,13 @@ def test_every_question_and_change_names_its_target(_, staging):
                 continue
             if line == "members remove n2":
                 staging.cluster.nodes[1].kill()
-            result = shell(command + " --yes -o json")
+            # The restore has left a backup, which may hold purged values.
+            result = shell(command + " --yes -o json", code=1 if line == "purge" else 0)
         elif line.startswith(("members", "leader")) and result.returncode != 0:
             # A node may not have caught up yet.
             result = wait_for(lambda c=command: (again := shell(c, code=None)).returncode == 0 and again, line)
-        assert result.returncode == 0 and target in result.stderr and "Target" not in result.stdout, (line, result)
+        assert result.returncode == (line == "purge"), (line, result)
+        assert target in result.stderr and "Target" not in result.stdout, (line, result)
     equal(len(asked), 14, asked)
 
 
