@@ -106,7 +106,7 @@ static bool has_ended(struct node *n)
 
     if (!has_stopped(n))
         return false;
-    if (!n->host->may_stop && !n->has_io_error && has_power)
+    if (!n->has_io_error && has_power)
         world_fail(w, n->number, "the process ended by itself with code %d: %s",
                    n->host->e.exit_code, n->host->e.why);
     node_end(n, has_power ? END_KILL : END_POWER, n->mode, START_AGAIN_US);
