@@ -120,3 +120,4 @@ def test_a_restore_neither_gives_nor_takes_a_lock(browser, cluster):
     browser.expect("#dialog-error", "could hand a lock")
     equal([node.get("jobs/released"), node.get("jobs/held")], [None, b"holder"])
     node.ask_settled("DELETE", "/leases/" + lease)
+    return "/leases/.* status of 404"

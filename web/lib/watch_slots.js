@@ -25,7 +25,7 @@ function announce(message) {
   note(message);
 }
 
-channel.onmessage = event => note(event.data);
+channel.onmessage = (/** @type {MessageEvent} */ event) => note(event.data);
 
 /**
  * Asks for a slot until the signal aborts.

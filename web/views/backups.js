@@ -144,7 +144,7 @@ function restoreCard() {
         h('p', {}, 'The leader first saves the current data, so that you can undo this.'),
         tokens.value === 'backup' && notice('warn', "The backup's tokens and users will open " +
           'this cluster. Revoked ones may return, and yours may go.'),
-        locks.value !== '' && notice('warn', 'Others can take the locks before their holders know.'),
+        locks.value !== '' && notice('warn', 'Others can take locks before their holders know.'),
       ],
     })) {
       run(start, status, (progress, signal) =>
