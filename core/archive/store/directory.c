@@ -3,7 +3,6 @@
 #include <dirent.h>
 #include <string.h>
 
-#include "base/error.h"
 #include "datadir/mount.h"
 
 #define SCHEME "file://"

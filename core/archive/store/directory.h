@@ -3,7 +3,7 @@
 #ifndef ARCHIVE_STORE_DIRECTORY_H
 #define ARCHIVE_STORE_DIRECTORY_H
 
-#include "dkv/types.h"
+#include "base/error.h"
 
 /* An archive must not begin in a mount point itself, because that stays when the volume goes. */
 int archive_directory_check_place(const char *url, struct dkv_error *err);

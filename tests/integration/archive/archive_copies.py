@@ -113,7 +113,8 @@ def test_only_a_backup_with_all_writes_takes_the_archive():
     archive, backups = Archive(), new_directory()
 
     def found(name):
-        return one_node(archive, f"[backup]\nrestore_from = {backups / name}", restore="wait" if name == "new" else "no")
+        restore = "wait" if name == "new" else "no"
+        return one_node(archive, f"[backup]\nrestore_from = {backups / name}", restore=restore)
 
     with one_node(archive) as cluster:
         node = cluster.nodes[0]

@@ -95,7 +95,8 @@ def test_an_error_with_status_200_is_no_success(server):
     for method in "PUT", "GET", "DELETE":
         faults = [failure]
         expect(check(Proxy(server, lambda request: request.command == method and faults and faults.pop())), 0)
-        assert "(HTTP 200 InternalError)" in check(Proxy(server, lambda request: request.command == method and failure))[1]
+        failing = Proxy(server, lambda request: request.command == method and failure)
+        assert "(HTTP 200 InternalError)" in check(failing)[1]
 
 
 def test_errors_have_the_request_id(server):

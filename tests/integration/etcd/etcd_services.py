@@ -258,8 +258,8 @@ def node_a_restore_decides_who_still_waits(node, client):
     equal(observer.receive().kv.key, key)
     with open(WORK + "/backup", "wb") as file:
         file.write(backup)
-    subprocess.run([DKVCTL, "--endpoints", node.url, "snapshot", "restore", "--yes", file.name], check=True,
-                   capture_output=True)
+    subprocess.run([DKVCTL, "--endpoints", node.url, "snapshot", "restore", "--yes", "--end-locks", file.name],
+                   check=True, capture_output=True)
     equal(lost.outcome(), EXPIRED)
     kept.wins_after(settled(client, "Unlock", key=key))
     wait_for(lambda: observer.receive().kv.key == kept.key)

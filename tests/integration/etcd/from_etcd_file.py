@@ -331,7 +331,7 @@ def test_users_and_roles_go_back():
         add_users(cluster.gateway())
         admin = "--endpoints", cluster.nodes[0].url, "--user", "root", "--password-file", file_of(b"secret")
         dkvctl(*admin, "token", "create", "app", "allow read app/")
-        dkvctl(*admin, "snapshot", "save", BACKUP)
+        dkvctl(*admin, "snapshot", "save", "--overwrite", BACKUP)
         etcd.api.must("auth/user/add", name="root", password="secret")
         copy = "snapshot", "to-etcd", BACKUP, etcd.url
         dkvctl(*copy, code=2, says="this etcd lets everyone in", stdin=subprocess.DEVNULL)

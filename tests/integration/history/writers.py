@@ -268,7 +268,7 @@ def test_a_revert_neither_gives_nor_takes_a_lock(node):
     back_up_and_restore(node)
     past = present(node)
     must(node, "DELETE", "/kv/locks/held")
-    assert "may be a lock" in revert(node, "locks/", past, "--leased", code=3)["held"]
+    assert "it is a lock" in revert(node, "locks/", past, "--leased", code=3)["held"]
 
 
 def test_the_archive_replays_locks_to_the_same_digest(_):

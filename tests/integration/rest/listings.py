@@ -148,7 +148,7 @@ def test_the_backups_of_members_that_share_a_directory():
             equal(list(pool.map(lambda n: len(node.ask("GET", f"/backups?limit={n}").json()["backups"]), range(1, 9))),
                   list(range(1, 9)))
         folder.rename(f"{folder}.away")
-        assert "mount or create it" in dkvctl.run([node], "snapshot", "list", code=1).stderr
+        assert "backup.dir" in dkvctl.run([node], "snapshot", "list", code=1).stderr
 
 
 def test_a_saved_backup_is_downloaded_within_permissions():
