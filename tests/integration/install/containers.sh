@@ -91,7 +91,7 @@ is "Docker loads the file of the image" "Loaded image: dkv:$DKV_IMAGE_TAG" \
 
 # It has no network but its own loopback.
 docker run -d --name "$project-alone" --network none --read-only --sysctl net.ipv6.conf.lo.disable_ipv6=0 \
-    -e DKV_NODE_NAME=n1 -e DKV_STORAGE_PLUGIN=rocksdb "dkv:$DKV_IMAGE_TAG" >/dev/null ||
+    -e DKV_NODE_NAME=n1 -e DKV_ACCESS_MODE=off -e DKV_STORAGE_PLUGIN=rocksdb "dkv:$DKV_IMAGE_TAG" >/dev/null ||
     give_up "a container starts with rocksdb"
 alone() { docker exec "$project-alone" dkvctl --endpoints "$@" 2>>"$work/compose.log"; }
 check "a node with rocksdb takes a write over IPv4" wait_for 60 alone 127.0.0.1:8500 put key value

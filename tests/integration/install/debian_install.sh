@@ -85,6 +85,15 @@ quietly 'dkvctl export >/files/before && dkvctl snapshot save /files/backup' || 
 
 check "an upgrade keeps the data" quietly 'apt install -y --reinstall ./dkv_*.deb && dkvctl export | cmp - /files/before'
 
+refused=/etc/dkv/conf.d/open.conf
+pid=$(inside 'systemctl show -P MainPID dkvd')
+check "an upgrade fails if the configuration is refused, and names the remedy" quietly "
+    printf '[http]\\nlisten = 8500\\n' >$refused
+    ! apt install -y --reinstall ./dkv_*.deb >/tmp/said 2>&1 && grep 'mode = off' /tmp/said"
+is "the old process goes on serving" "$pid $total" "$(inside 'systemctl show -P MainPID dkvd; dkvctl count' | xargs)"
+check "the upgrade ends once the file is corrected" quietly "rm $refused; dpkg --configure -a; dkvctl count"
+check "and has restarted the node" test "$(inside 'systemctl show -P MainPID dkvd')" != "$pid"
+
 serves_from() { quietly "dkvctl export | cmp - /files/before && dkvctl status | grep -w $1"; }
 installed() { inside 'dpkg -l' | awk '$1 == "ii" && $2 ~ /^dkv/ { print $2, $3 }' | xargs; }
 quietly 'apt install -y ./dkv-rocksdb_*.deb
