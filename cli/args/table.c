@@ -308,7 +308,7 @@ const struct command commands[] = {
                 "reads standard input.",
      .example = "dkvctl snapshot export dkv.backup config/ | dkvctl apply --yes -"},
     {.name = "snapshot restore", .operands = "FILE", .run = run_snapshot_restore,
-     .flags = FLAGS(FLAG_WITH_TOKENS, FLAG_END_LOCKS),
+     .flags = FLAGS(FLAG_WITH_TOKENS, FLAG_WITHOUT_TOKENS, FLAG_END_LOCKS),
      .summary = "Replace all keys and leases with those of a backup",
      .details = "The cluster keeps running, and keeps its members, tokens and users. It "
                 "refuses while a lock is held. The leader first saves the data that is replaced. "
