@@ -128,7 +128,8 @@ def test_a_failed_backup_leaves_the_last_one():
     before = contents("dkv.backup.gz")
     shell(recipe("pipe", "backups.token", "backup.token"), 2)
     equal(contents("dkv.backup.gz"), before)
-    shell(bundle("client", "--all", "etcdctl") + 'etcdctl --user "backups:$(cat backups.token)" snapshot save etcd.backup')
+    shell(bundle("client", "--all", "etcdctl") +
+          'etcdctl --user "backups:$(cat backups.token)" snapshot save etcd.backup')
 
 
 def test_a_key_comes_back_from_a_fetched_backup():

@@ -96,6 +96,7 @@ class Operator:
         for keys in (self.keys[-2::-1] + self.keys[-1:], self.keys[::-1]):
             for name in running:
                 Path("keys").write_text("\n".join(keys) + "\n")
+                os.chmod("keys", 0o600)
                 os.replace("keys", name + "/etc/dkv/archive.key")
         Path("prod/archive.key").write_text("\n".join(keys) + "\n")
 

@@ -224,6 +224,7 @@ def test_an_archive_of_conf_d_moves_into_the_bundles():
     init(THREE[0])
     os.makedirs("n1/etc/dkv/conf.d")
     Path("n1/etc/dkv/archive.key").write_text(key)
+    os.chmod("n1/etc/dkv/archive.key", 0o600)
     Path("n1/etc/dkv/conf.d/archive.conf").write_text(
         f"[archive]\nurl = {flag.partition('=')[2]}\nkey_file = {Path.cwd()}/n1/etc/dkv/archive.key\n")
     install("n1")
