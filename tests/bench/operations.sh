@@ -99,7 +99,7 @@ run_replace() {
 }
 
 run_backup() {
-    ctl snapshot save "$work/backup"
+    rm -f "$work/backup" && ctl snapshot save "$work/backup"
 }
 
 is_recoverable() {
