@@ -35,7 +35,8 @@ static void name_process(char name_out[CLAIM_NAME_MAX])
     char boot[37] = "";
 
     if (file != NULL) {
-        (void)fscanf(file, "%36s", boot);
+        if (fgets(boot, sizeof(boot), file) == NULL)
+            boot[0] = '\0';
         (void)fclose(file);
     }
     (void)stat("/proc/self/ns/pid", &pids);
