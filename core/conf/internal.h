@@ -162,4 +162,10 @@ size_t conf__scheme_len(const char *url);
 
 const char *conf__format_number(enum conf_type type, uint64_t value, char text[UNITS_TEXT_SIZE]);
 
+/* For each entry of a plugin's section, even if it is overridden or its plugin is not in use. */
+void conf__check_password(struct conf *conf, const struct conf_entry *entry);
+/* For the secrets that only the plugin's table, or the whole section, reveals. */
+void conf__check_secret_option(struct conf *conf, const struct conf_section *section,
+                               const struct dkv_option *option, const struct conf_item *item);
+
 #endif

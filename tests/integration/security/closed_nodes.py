@@ -1,13 +1,12 @@
 """A node is closed unless somebody opens it: what it refuses, and how an unset mode follows the cluster."""
 # needs: namespace:net-if-root plugin:tls setpriv
-import contextlib
 import os
 import signal
 import subprocess
 import tempfile
-import threading
 from pathlib import Path
 
+from intruder import intruding
 from nodes import SRCDIR, WORK, Cluster, Tap, equal, tests_of, wait_for
 
 DKVD = os.environ["TEST_DKVD"]
@@ -46,27 +45,6 @@ class MixedCluster(Cluster):
 def anonymous(node):
     wait_for(node.listens)
     return node.ask_settled("GET", "/kv/key?consistency=stale", token=None).status
-
-
-@contextlib.contextmanager
-def intruding(node):
-    """Reads and writes without a token all the time. Yields the statuses of the answers."""
-    statuses, done = set(), threading.Event()
-
-    def ask(*request):
-        while not done.is_set():
-            with contextlib.suppress(OSError):
-                statuses.add(node.ask(*request, token=None).status)
-    threads = [threading.Thread(target=ask, args=each)
-               for each in (("GET", "/kv/secret?consistency=stale"), ("GET", "/kv/secret"), ("PUT", "/kv/secret", "changed"))]
-    for thread in threads:
-        thread.start()
-    try:
-        yield statuses
-    finally:
-        done.set()
-        for thread in threads:
-            thread.join()
 
 
 def enable_auth(node):
@@ -161,6 +139,9 @@ def test_a_secret_that_everybody_can_read_is_refused():
         cases += [("sesame", "", redis | {"DKV_STORAGE_REDIS_PASSWORD_FILE": str(secret)})]
         cases += [(f'[storage "redis"]\n{line}', f"include = {secret}", redis) for line in (
             "password = sesame", "server = redis://:sesame@127.0.0.1:9", "server = redis://sesame@127.0.0.1:9")]
+        cases += [('[storage "redis"]\n' + line, f"include = {secret}", environment) for line, environment in (
+            ("password = sesame", {}), ("password = sesame", redis | {"DKV_STORAGE_REDIS_PASSWORD": "a"}),
+            ("user = shop:sesame", redis | {"DKV_STORAGE_REDIS_PASSWORD": "a"}))]
         for line in ("user = shop", "server = redis://shop@127.0.0.1:9"):
             is_accepted(check(f'{listen}[storage "redis"]\n{line}', mode=0o644,
                               DKV_STORAGE_REDIS_PASSWORD="a", **redis))
