@@ -56,6 +56,7 @@ void node__set_access(struct node *n, const struct access_hash *root_token)
     /* An unset mode changes nothing, so that a lost line or file opens no node. */
     if (access_mode_is_set(life->conf))
         life->demands_tokens = conf_settings(life->conf)->access.mode == SETTINGS_ACCESS_TOKEN;
+    life->follows_cluster = !access_mode_is_set(life->conf) && !life->demands_tokens;
     /* The board is closed by one of the two before the other opens it. */
     if (needs_mode)
         access_board_keep_closed(life->access, true);
@@ -81,8 +82,7 @@ static void close_node(struct node *n)
 
 static void follow_cluster(struct node *n)
 {
-    if (!n->life->demands_tokens && replica_members_demand_tokens(n->replica) &&
-        !access_mode_is_set(n->life->conf))
+    if (n->life->follows_cluster && replica_members_demand_tokens(n->replica))
         close_node(n);
     auth_mark_store(&n->closed_mark, n->env, n->life->demands_tokens);
 }
@@ -198,7 +198,7 @@ int node__open_access(struct node *n, struct dkv_error *err)
         return dkv_error_set(err, DKV_EUNAVAIL,
                              "a file of [access] cannot be read any more; see dkvd --check-config");
     node__set_access(n, has_first ? &hash : NULL);
-    if (n->closed_mark.is_set && !access_mode_is_set(n->life->conf))
+    if (n->closed_mark.is_set && n->life->follows_cluster)
         close_node(n);
     node__adopt_limits(n);
     node__reload_token(n);

@@ -81,6 +81,7 @@ struct life {
     unsigned root_token_epoch;     /* of the trust, when it was last asked about that token */
     bool has_access;               /* The board has the mode of the configuration. */
     bool demands_tokens;           /* By access.mode, or by the cluster if that is unset. */
+    bool follows_cluster;          /* The mode is unset, and nobody has demanded tokens yet. */
     bool has_root_token, is_root_token_revoked;
     bool has_long_crl;
     struct opener *opener;           /* kept only if the storage has opened late */

@@ -54,6 +54,13 @@ static uint64_t now_us(const struct token_sync *sync)
     return sync->env->ops->now_us(sync->env);
 }
 
+/* If no table explains why the leader is closed, its mode does, which this node is about to adopt. */
+static bool is_mode_undecided(const struct token_sync *sync)
+{
+    return replica_awaits_leaders_report(sync->replica) ||
+           (replica_follows_closed_leader(sync->replica) && !access_board_is_enabled(sync->board));
+}
+
 static void barrier_done(struct request *request)
 {
     struct token_sync *sync = container_of(request, struct token_sync, barrier.head);
@@ -61,7 +68,8 @@ static void barrier_done(struct request *request)
     sync->is_asking = false;
     sync->ask_us = now_us(sync) + ASK_AGAIN_US;
     /* It may have heard of a change since it has asked, or be unable to read the newest table. */
-    if (request->status != DKV_OK || access_board_revision(sync->board) < sync->lacks)
+    if (request->status != DKV_OK || access_board_revision(sync->board) < sync->lacks ||
+        is_mode_undecided(sync))
         return;
     sync->is_whole = true;
     if (!sync->is_held)
@@ -103,7 +111,8 @@ void token_sync_turn(struct token_sync *sync, bool is_stopping)
     replica_set_auth(sync->replica, access_board_has_users(sync->board),
                      access_board_is_enabled(sync->board));
     compare_with_others(sync);
-    if (!sync->is_whole && replica_leader_has_auth(sync->replica))
+    if (!sync->is_whole &&
+        (replica_leader_has_auth(sync->replica) || replica_awaits_leaders_report(sync->replica)))
         access_board_close_until_whole(sync->board);
     if (sync->is_whole || sync->is_asking || is_stopping || now_us(sync) < sync->ask_us)
         return;

@@ -86,15 +86,6 @@ bool replica_members_demand_tokens(const struct replica *replica)
     return false;
 }
 
-bool replica_leader_has_auth(struct replica *replica)
-{
-    const struct replica_peer *leader = replica__peer(replica, replica->leader);
-
-    return leader != NULL && replica->role != RAFT_LEADER &&
-           (leader->has_auth ||
-            (leader->report.access == VIEW_ACCESS_TOKEN && !leader->demands_tokens));
-}
-
 /* Followers hear only the leader, whose own mode may be off. */
 static bool demand_to_tell(const struct replica *r)
 {
@@ -143,7 +134,7 @@ void replica__repeat_info(struct replica *r, raft_id peer)
 
     if (known != NULL) {
         known->tokens_revision_sent = 0;
-        known->demand_sent = false;
+        known->demand_sent = known->is_told = false;
     }
     if (r->status->info_sent_to == peer)
         r->status->info_sent_to = 0;
@@ -203,13 +194,17 @@ void replica__tell_of_tokens(struct replica *r)
     revision = replica__tokens_revision_to_tell(r);
     demand = demand_to_tell(r);
     for (struct replica_peer *peer = r->peers; peer < r->peers + r->peers_count; peer++) {
-        if ((peer->tokens_revision_sent == revision && peer->demand_sent == demand) ||
-            peer->member.id == r->config.self || !replica__can_reach(r, peer->member.id))
+        /* A new member, which is a learner at first, waits for the report of an open cluster too. */
+        bool is_due = peer->tokens_revision_sent != revision || peer->demand_sent != demand ||
+                      (peer->member.is_learner && !peer->is_told);
+
+        if (!is_due || peer->member.id == r->config.self || !replica__can_reach(r, peer->member.id))
             continue;
         (void)encode_info(r);
         if (replica__send(r, peer->member.id, FRAME_NODE_INFO, &r->frame)) {
             peer->tokens_revision_sent = revision;
             peer->demand_sent = demand;
+            peer->is_told = true;
         }
     }
 }
@@ -219,6 +214,7 @@ void replica__send_info(struct replica *r)
     SCRATCH struct relay_node_info info;
 
     replica__tell_of_tokens(r);
+    status__ask_leaders_report(r);
     if (r->leader == 0 || r->role == RAFT_LEADER || !has_news(r))
         return;
     info = encode_info(r);

@@ -19,6 +19,7 @@ import grpc
 import buckets
 from client import Grpc, Status
 from etcd_cluster import EtcdNode
+from intruder import intruding
 from lone_node import SHORT_LOG, log_base
 from mixed_cluster import MixedCluster, log_of
 from nodes import BUILDDIR, PATIENCE_S, SRCDIR, WORK, Cluster, Node, Tap, equal, note, wait_for
@@ -431,6 +432,21 @@ def install_release():
     assert built.returncode == 0, f"release {VERSION} cannot be built:\n" + built.stdout[-2000:]
 
 
+def a_new_member_without_a_mode_opens_no_old_cluster(rules):
+    """An old leader reports its mode by itself only if it has stored a token."""
+    with OldCluster(1, conf="[cluster]\nauto_join = yes", tokens=True) as cluster:
+        [old] = cluster.nodes
+        old.put("secret", "value")
+        if rules:
+            expect(201, old, "PUT", "/access/tokens/shop", {"rules": rules})
+        cluster.conf = ""
+        new = cluster.start_joining()
+        with intruding(new) as statuses:
+            wait_for(lambda: 401 in statuses and new.is_ready())
+        assert statuses <= {401, 503, 504}, statuses
+        equal(old.get("secret"), b"value")
+
+
 def main():
     install_release()
     tap, sessions = Tap(), []
@@ -448,6 +464,9 @@ def main():
     if VERSION == "0.3.0":
         tap.run(an_entry_that_exceeds_a_segment_waits_for_the_last_upgrade)
         tap.run(the_new_sizes_wait_for_the_last_upgrade)
+    if HAS_SAME_FORMATS:
+        for rules in ([], ["allow read a/"]):
+            tap.run(a_new_member_without_a_mode_opens_no_old_cluster, rules)
     conf = "[cluster]\nidempotency_ttl = 1h\n" + (archive.conf() if archive else "")
     with OldCluster(3, conf=conf, tls=True) as cluster, contextlib.ExitStack() as clients:
         kinds = [RestLoad, EtcdLoad] if HAS_ETCD else [RestLoad]
