@@ -17,6 +17,7 @@ services:
     environment:
       TMPDIR: /var/lib/dkv # for dkvctl import
       DKV_NODE_NAME: n1
+      DKV_ACCESS_MODE: "${DKV_ACCESS_MODE:-off}" # The port is published only on 127.0.0.1.
       DKV_NODE_ALLOW_ANY_FILESYSTEM: "yes"
       DKV_ARCHIVE_URL: "${DKV_ARCHIVE_URL:?such as s3://BUCKET/PREFIX}"
       DKV_ARCHIVE_KEY_FILE: /run/secrets/archive-key
@@ -32,4 +33,4 @@ services:
 
 secrets:
   archive-key:
-    file: "${ARCHIVE_KEY_FILE:?the absolute path of a key file that user 10001 can read}"
+    file: "${ARCHIVE_KEY_FILE:?the absolute path of a key file of user 10001 with mode 600}"

@@ -78,7 +78,7 @@ def test_one_node_grows_to_three_and_keeps_its_key() -> None:
 def test_three_nodes_on_tcp_and_then_on_tls():
     check_cluster(TCP, PUT_TCP, "--endpoints {}:8500")
     shell(MAKE_CERTS + "".join(for_node(INSTALL_CERTS, number) for number in (1, 2, 3)))
-    check_cluster(TLS, PUT_TLS, "--endpoints https://{}:8500 --cacert certs/ca.pem")
+    check_cluster(TLS, PUT_TLS, "--endpoints https://{}:8500 --cacert certs/ca.pem --token-file certs/token")
 
 
 def install_own_plugins():
