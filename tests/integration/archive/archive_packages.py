@@ -27,7 +27,7 @@ def read_index():
 
 
 def export(node, prefix):
-    lines = expect(dkvctl(node, "export", prefix), 0).split("\n")
+    lines = expect(dkvctl(node, "export", "--leased", prefix), 0).split("\n")
     return {item["key"]: item["value"] for item in (json.loads(line) for line in lines if line.startswith("{"))}
 
 

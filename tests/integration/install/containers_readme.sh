@@ -226,9 +226,9 @@ for i in 2 4; do check_unit "$i"; done
 docker restart -t 0 "$site-2" >/dev/null
 must "n2 starts by itself after a crash of its machine" wait_for 120 sees_four_voters 2
 
-must "a purge and a new installation bring the package's dkv.conf back" \
+must "a purge and a new installation keep the dkv.conf that closes the data" \
     quietly 4 'sudo sh -ec "apt purge -y dkv; apt install -y /packages/dkv_*.deb"
-        ! grep -x "name = n4" /etc/dkv/dkv.conf'
+        grep -x "name = n4" /etc/dkv/dkv.conf'
 must "its bundle sets n4 up again" quietly 1 'ssh root@host4 dkvd --setup - <prod/n4.bundle'
 must "with the data that it had" wait_for 120 sees_four_voters 4
 

@@ -195,7 +195,7 @@ def test_a_start_discards_a_recycled_segment_that_it_cannot_write():
 
 def test_only_the_node_that_is_replaced_may_hold_a_port():
     def check(*settings, user=AS_USER):
-        return run([BIN / "dkvd", "--config", HOME / "new.conf", CONFIG,
+        return run([BIN / "dkvd", "--config", HOME / "new.conf", CONFIG, "--set", "access.mode=off",
                     *(word for each in settings for word in ("--set", each))], **user)
 
     def is_refused(*settings, **more):
