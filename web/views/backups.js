@@ -123,10 +123,11 @@ function restoreCard() {
   const status = h('div', { id: 'restore-status' });
   const picker = h('input', { id: 'restore-file', type: 'file', required: true });
   const tokens = select('restore-tokens', [
-    ['keep', "Keep the cluster's"], ['backup', "Take the backup's"],
+    ['', "Keep the cluster's"], ['keep', "Keep the cluster's, even if that opens closed keys"],
+    ['backup', "Take the backup's"],
   ]);
   const locks = select('restore-locks', [
-    ['', 'Refuse while a lock is held'], ['&locks=end', 'End them'],
+    ['', 'Refuse while a lock is held'], ['end', 'End them'],
   ]);
   const start = h('button', { id: 'restore', class: 'danger' }, 'Restore…');
 
@@ -147,8 +148,10 @@ function restoreCard() {
         locks.value !== '' && notice('warn', 'Others can take locks before their holders know.'),
       ],
     })) {
+      const query = [tokens.value && `tokens=${tokens.value}`, locks.value && 'locks=end']
+        .filter(Boolean).join('&');
       run(start, status, (progress, signal) =>
-        api.upload(`snapshot?tokens=${tokens.value}${locks.value}`, file,
+        api.upload(`snapshot${query && '?'}${query}`, file,
           sent => progress(sent, file.size), signal).then(restored));
     }
   }
