@@ -251,20 +251,33 @@ int diff_make(struct ctl *ctl, struct diff *diff_out)
     return exit == CTL_OK ? plan_rewind(&diff_out->plan) : exit;
 }
 
-int diff_check_deletes(const struct ctl *ctl, const struct diff *diff)
+/* With --prune, each key that is managed is either deleted or in an input. */
+static bool has_managed_keys(const struct ctl *ctl, const struct diff *diff)
+{
+    bool has_any = diff->plan.counts[PLAN_DELETE] > 0;
+
+    for (size_t i = 0; i < ctl->args.count; i++)
+        has_any |= diff->is_known[i];
+    return has_any;
+}
+
+int diff_check_prune(const struct ctl *ctl, const struct diff *diff)
 {
     const uint64_t *ends = diff->input.ends.at;
 
-    if (diff->plan.counts[PLAN_DELETE] == 0)
+    if (!ctl->args.has[FLAG_PRUNE] || !has_managed_keys(ctl, diff))
         return CTL_OK;
+    /* Even a key that a wrong file only creates would make that file pass the next time. */
     for (size_t i = 0; i < ctl->args.count && !ctl->args.has[FLAG_REPLACE_ALL]; i++) {
         if (ends[i] > (i > 0 ? ends[i - 1] : 0) && !diff->is_known[i])
-            return say_error(CTL_FAILED,
-                             "no key of %s exists below the prefix, so it may be a wrong file or a "
-                             "server's error, and --prune deletes nothing; if it is right, add "
-                             "--replace-all\nNothing was written.",
-                             input_name(ctl->args.operands[i]));
+            return say_error(
+                CTL_FAILED,
+                "no key of %s exists below the prefix, so it may be a wrong file or a "
+                "server's error; if it is right, add --replace-all\nNothing was written.",
+                input_name(ctl->args.operands[i]));
     }
+    if (diff->plan.counts[PLAN_DELETE] == 0)
+        return CTL_OK;
     return plan_check_exclusions(&diff->plan, &diff->input.excluded);
 }
 
