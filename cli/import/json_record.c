@@ -106,6 +106,10 @@ bool json_record_deliver(struct json_records *records, json_t *object, uint64_t 
     enum import_format format;
     bool is_empty;
 
+    if (field_is_true(object, "more"))
+        return source_fail(&records->reader->source, line,
+                           "this ends one page of a longer list; use \"dkvctl export\", or list "
+                           "without --limit");
     if (!find_members(records, object, line, members))
         return false;
     format = format_of(records, members);

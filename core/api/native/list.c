@@ -168,9 +168,10 @@ static bool take_leases(struct call *call, struct list_state *s)
 {
     struct dkv_slice leases = call_query(call, "leases");
 
-    s->shows_leases = http_query_is(leases, "1");
+    /* Without its lease, a lock in a saved page would be imported as a permanent key. */
+    s->shows_leases = !http_query_is(leases, "0");
     if (leases.data == NULL || http_query_is(leases, "0") ||
-        (s->shows_leases && !s->page.keys_only))
+        (http_query_is(leases, "1") && !s->page.keys_only))
         return true;
     reply_problem(call, &problem_bad_query, "leases takes 0 or 1, and 1 does not go with keys=1");
     return false;

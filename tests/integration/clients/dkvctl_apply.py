@@ -241,6 +241,33 @@ def test_a_copy_leaves_out_locks_and_leased_keys(node):
         equal(len(values(node, command + "/")), 3)
 
 
+def test_any_copy_has_leased_keys_only_on_request(node):
+    rng = random.Random(int(os.environ.get("TEST_SEED", "1")))
+    for number in range(40 if os.environ.get("TEST_FULL") else 4):
+        source, kinds = f"mixed/{number}/", {f"K{i}": rng.choice(["plain", "ttl", "lock"]) for i in range(6)}
+        for name, kind in (kinds | {"A": "plain"}).items():
+            method, route = ("POST", "/lock/") if kind == "lock" else ("PUT", "/kv/")
+            assert node.ask(method, route + source + name + "?ttl=1h" * (kind != "plain"), name).status < 300
+        leased = [name for name, kind in kinds.items() if kind != "plain"]
+        texts = [ctl(node, *command.split(), source).stdout for command in ("export --leased", "list --values -ojson")]
+        for way, text in enumerate([*texts, node.ask("GET", "/kv/?prefix=" + source).body.decode()]):
+            target, flags = f"copy{number}.{way}/", rng.choice([[], ["--leased"]])
+            ctl(node, rng.choice(["import", "apply"]), *flags, "--prefix", target, "-",
+                stdin=text, says=f"Left out {len(leased)} key" if leased and not flags else "")
+            equal({key.decode(): "lease" in item for key, item in items(node, target).items()},
+                  {target + source + name: False for name in ["A", *kinds] if flags or name not in leased})
+    ctl(node, "del", "--prefix", "mixed/")
+
+
+def test_a_list_that_its_limit_has_cut_is_not_imported(node):
+    apply(node, "cut/", "A=1\nB=1\nC=1")
+    for limit, code, says in (2, 1, "one page"), (3, 0, "Imported 3"):
+        listed = ctl(node, "list", "--values", "-ojson", f"--limit={limit}", "cut/").stdout
+        equal(len(json.loads(listed)), limit)
+        ctl(node, "import", "--prefix", "uncut/", "-", stdin=listed, code=code, says=says)
+        equal(len(values(node, "uncut/")), 0 if code else 3)
+
+
 def test_bad_input_writes_nothing(node):
     node.put("bad/A", "1")
     before = items(node)
