@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <signal.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -21,7 +22,10 @@ struct pass {
     struct manifest manifest;
     struct buf path; /* of the present key's file, within the directory */
     struct buf bytes;
-    int model;   /* the old manifest, whose permissions new files get; or -1 in a first export */
+    int old_manifest; /* or -1 in a first export */
+    /* For the folders around the present key, by depth.  Each is searched at most once. */
+    struct permissions_model models[TREE_DEPTH_MAX + 1];
+    bool has_model[TREE_DEPTH_MAX + 1];
     uid_t owner; /* for a first export, or -1 to leave the files to the caller */
 };
 
@@ -115,16 +119,11 @@ static int next_file(struct pass *pass)
 
 /* --- comparing --- */
 
-static int open_entry(int version, const char *path)
-{
-    return openat(version, path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-}
-
 /* A short read counts as a difference, which only costs a needless export. */
 static bool is_file_equal(struct pass *pass)
 {
     struct dkv_slice value = slice_of_buf(&pass->keys.value);
-    int fd = open_entry(pass->swap->present, buf_to_text(&pass->path));
+    int fd = tree_open_entry(pass->swap->present, buf_to_text(&pass->path));
     uint8_t *bytes = buf_reserve(&pass->bytes, value.len + 1);
     ssize_t len;
 
@@ -153,48 +152,124 @@ int export_directory_compare(struct key_cursor keys, const struct swap *swap,
 
 /* --- writing --- */
 
-/* Gives `fd` the permissions that its path had in the old version, or those of `model` if it had
- * none of this type.  In a first export, the umask has decided. */
-static bool keep_permissions(const struct pass *pass, int fd, const char *path, mode_t type,
-                             int model)
+static void close_quietly(int fd)
 {
-    struct stat facts;
-    int old, error;
+    int error = errno;
 
-    if (pass->model < 0)
-        return pass->owner == (uid_t)-1 || fchown(fd, pass->owner, (gid_t)-1) == 0;
-    old = open_entry(pass->swap->present, path);
-    if (old < 0 && errno != ENOENT && errno != ENOTDIR)
-        return false;
-    if (old >= 0 && (fstat(old, &facts) != 0 || (facts.st_mode & S_IFMT) == type))
-        model = old;
-    error = permissions_copy(model, fd, type == S_IFDIR ? S_IRWXU : 0) ? 0 : errno;
-    if (old >= 0)
-        close(old);
+    if (fd >= 0)
+        close(fd);
     errno = error;
-    return error == 0;
 }
 
-/* A new folder is like the one that it is in. */
-static bool make_folder(const struct pass *pass, const char *path)
+/* Opens what the path was in the old version.  errno is ENOENT if it had none of this type. */
+static int open_old(const struct pass *pass, const char *path, mode_t type)
+{
+    int old = tree_open_entry(pass->swap->present, path);
+    struct stat facts;
+
+    if (old >= 0 && (fstat(old, &facts) != 0 || (facts.st_mode & S_IFMT) == type))
+        return old;
+    if (old >= 0 || errno == ENOTDIR)
+        errno = ENOENT;
+    close_quietly(old);
+    return -1;
+}
+
+static void forget_model(struct pass *pass, size_t depth)
+{
+    if (pass->has_model[depth])
+        close_quietly(pass->models[depth].fd);
+    pass->has_model[depth] = false;
+}
+
+static size_t depth_of(const char *path)
+{
+    size_t depth = 0;
+
+    for (; *path != '\0'; path++)
+        depth += *path == '/';
+    return depth;
+}
+
+/* A new file is like the files of the nearest folder around it that had any. */
+static bool copy_from_neighbors(struct pass *pass, int fd, const char *path)
+{
+    char folder[PATH_MAX + sizeof("./")];
+
+    (void)snprintf(folder, sizeof(folder), "./%s", path);
+    for (size_t depth = depth_of(path) + 1; depth-- > 0;) {
+        struct permissions_model *model = &pass->models[depth];
+        bool was_known = pass->has_model[depth];
+
+        *strrchr(folder, '/') = '\0';
+        pass->has_model[depth] = true;
+        if (!was_known && !permissions_find_model(pass->swap->present, folder, model))
+            return false;
+        if (model->fd >= 0)
+            return permissions_copy(model->fd, fd, model->kept);
+    }
+    return permissions_copy(pass->old_manifest, fd, 0777);
+}
+
+/* In a first export, the umask has decided the mode. */
+static bool give_to_owner(const struct pass *pass, int fd)
+{
+    return pass->owner == (uid_t)-1 || fchown(fd, pass->owner, (gid_t)-1) == 0;
+}
+
+static bool keep_permissions(struct pass *pass, int fd, const char *path)
+{
+    int old;
+    bool is_good;
+
+    if (pass->old_manifest < 0)
+        return give_to_owner(pass, fd);
+    old = open_old(pass, path, S_IFREG);
+    if (old < 0)
+        return errno == ENOENT && copy_from_neighbors(pass, fd, path);
+    is_good = permissions_copy(old, fd, 0777);
+    close_quietly(old);
+    return is_good;
+}
+
+static int open_parent(const struct swap *swap, const char *path)
+{
+    char parent[PATH_MAX];
+
+    (void)snprintf(parent, sizeof(parent), "%s", path);
+    return tree_open(depth_of(path) > 0 ? swap->fresh : swap->directory, dirname(parent));
+}
+
+/* A new folder is like the one that it is in.  Returns the descriptor, or -1. */
+static int make_folder_as_before(const struct pass *pass, const char *path)
+{
+    int model = open_old(pass, path, S_IFDIR), fd;
+    bool is_new = model < 0 && errno == ENOENT;
+
+    if (is_new)
+        model = open_parent(pass->swap, path);
+    fd = model >= 0 ? permissions_make_folder(pass->swap->fresh, path, model, 0, is_new) : -1;
+    close_quietly(model);
+    return fd;
+}
+
+static bool make_folder(struct pass *pass, const char *path)
 {
     const struct swap *swap = pass->swap;
-    int fd = tree_make(swap->fresh, path, swap->is_new ? 0700 : 0777) ? tree_open(swap->fresh, path)
-                                                                      : -1;
-    int parent, error;
+    bool is_first = pass->old_manifest < 0, is_good;
+    int fd = -1;
 
-    if (fd < 0)
-        return false;
-    parent = strchr(path, '/') != NULL ? tree_open(fd, "..") : tree_open(swap->directory, ".");
-    error = parent >= 0 && keep_permissions(pass, fd, path, S_IFDIR, parent) ? 0 : errno;
-    if (parent >= 0)
-        close(parent);
-    close(fd);
-    errno = error;
-    return error == 0;
+    forget_model(pass, depth_of(path) + 1);
+    if (!is_first)
+        fd = make_folder_as_before(pass, path);
+    else if (tree_make(swap->fresh, path, swap->is_new ? 0700 : 0777))
+        fd = tree_open(swap->fresh, path);
+    is_good = fd >= 0 && (!is_first || give_to_owner(pass, fd));
+    close_quietly(fd);
+    return is_good;
 }
 
-static bool write_file(const struct pass *pass, const char *path, struct dkv_slice bytes)
+static bool write_file(struct pass *pass, const char *path, struct dkv_slice bytes)
 {
     int fd = openat(pass->swap->fresh, path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
                     pass->swap->is_new ? 0600 : 0666);
@@ -202,7 +277,7 @@ static bool write_file(const struct pass *pass, const char *path, struct dkv_sli
 
     if (fd < 0)
         return false;
-    error = keep_permissions(pass, fd, path, S_IFREG, pass->model) ? 0 : errno;
+    error = keep_permissions(pass, fd, path) ? 0 : errno;
     for (size_t done = 0; done < bytes.len && error == 0;) {
         ssize_t len = write(fd, (const char *)bytes.data + done, bytes.len - done);
 
@@ -218,8 +293,10 @@ static bool write_file(const struct pass *pass, const char *path, struct dkv_sli
 static int refuse_write(struct pass *pass)
 {
     if (errno == EPERM)
-        return refuse_key(pass, CTL_FAILED, pass->path.len,
-                          "its file cannot keep its owner and group; run the export as root");
+        return refuse_key(
+            pass, CTL_FAILED, pass->path.len,
+            "its file cannot keep its owner and group; run the export as root, or for "
+            "the directory's own group, let root run chmod g+s on the directory");
     return refuse_key(pass, exit_of_errno(errno), pass->path.len, strerror(errno));
 }
 
@@ -286,7 +363,7 @@ int export_directory_write(struct key_cursor keys, const struct swap *swap,
     /* After an export by root, the directory's owner must still be able to replace the files. */
     if (fstat(swap->directory, &facts) == 0 && facts.st_uid != geteuid())
         pass.owner = facts.st_uid;
-    pass.model = open_entry(swap->present, MANIFEST_NAME);
+    pass.old_manifest = tree_open_entry(swap->present, MANIFEST_NAME);
     (void)signal(SIGXFSZ, SIG_IGN);
     exit = next_file(&pass);
     while (exit == CTL_OK && !pass.keys.is_over) {
@@ -296,8 +373,9 @@ int export_directory_write(struct key_cursor keys, const struct swap *swap,
     }
     if (exit == CTL_OK)
         exit = finish(&pass);
-    if (pass.model >= 0)
-        close(pass.model);
+    close_quietly(pass.old_manifest);
+    for (size_t depth = 0; depth <= TREE_DEPTH_MAX; depth++)
+        forget_model(&pass, depth);
     *summary_out = pass.summary;
     pass_fini(&pass);
     return exit;

@@ -157,11 +157,12 @@ static bool has_only_exported_files(struct visit *visit, const char *version, co
 /* Who may reach a version is up to the directory alone, whose mode the user may widen later. */
 static int make_version(const struct swap *swap, int *fd_out)
 {
-    *fd_out = tree_make(swap->work, SCRATCH, S_IRWXU) ? tree_open(swap->work, SCRATCH) : -1;
-    if (*fd_out < 0)
-        return fail("write", swap->path);
-    if (permissions_copy(swap->directory, *fd_out, S_IRWXU | S_IXGRP | S_IXOTH))
+    *fd_out =
+        permissions_make_folder(swap->work, SCRATCH, swap->directory, S_IXGRP | S_IXOTH, true);
+    if (*fd_out >= 0)
         return CTL_OK;
+    if (errno != EPERM)
+        return fail("write", swap->path);
     return say_error(exit_of_errno(errno),
                      "cannot keep the owner, group and mode of %s: %s; run the export as root, or "
                      "export to a new folder in it",

@@ -28,6 +28,11 @@ int tree_open(int parent, const char *name)
     return openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 }
 
+int tree_open_entry(int parent, const char *name)
+{
+    return openat(parent, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+}
+
 bool tree_make(int parent, const char *name, mode_t mode)
 {
     mode_t mask = umask(0);

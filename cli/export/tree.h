@@ -12,6 +12,8 @@ enum { TREE_DEPTH_MAX = 100 };
 
 /* Returns the descriptor, or -1. */
 int tree_open(int parent, const char *name);
+/* The same for an entry of any type. */
+int tree_open_entry(int parent, const char *name);
 /* Makes a folder.  The umask does not apply to the owner, who must be able to fill and empty it. */
 bool tree_make(int parent, const char *name, mode_t mode);
 /* Checks that the directory is empty, or that its manifest lists all that it has.  Otherwise

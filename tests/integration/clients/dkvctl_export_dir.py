@@ -146,7 +146,26 @@ def test_files_and_folders_keep_their_modes_and_new_ones_are_like_the_rest(node)
         e.set_keys(OLD | {f"new{umask}/c": "", f"gone/new{umask}/c": ""})
         e.export(umask=umask)
         equal(modes(e, ".", "a", "gone", "gone/b", f"new{umask}", f"new{umask}/c", f"gone/new{umask}"),
-              [0o750, 0o744, 0o700, 0o640, 0o750, 0o640, 0o700])
+              [0o750, 0o744, 0o700, 0o640, 0o750, 0o644, 0o700])
+
+
+def test_a_new_file_is_as_open_as_all_files_beside_it(node):
+    rng = random.Random(int(os.environ.get("TEST_SEED", "1")))
+    for number in range(100 if os.environ.get("TEST_FULL") else 6):
+        old = dict.fromkeys(["a", "m", "k/a", "k/b", "k/empty/x/a"], "1")
+        e = Exported(node, old)
+        e.export(umask=rng.choice([0, 0o022, 0o077]))
+        equal(modes(e, ".", "k", *old), [0o700] * 2 + [0o600] * len(old))
+        given = {name: rng.choice([0o600, 0o640, 0o644, 0o664, 0o755]) if number else 0o644 for name in old}
+        given |= {name: rng.choice([0o700, 0o750, 0o755]) for name in (".", "k")}
+        for name, mode in given.items():
+            (e.path / name).chmod(mode)
+        top, inner = given["a"] & given["m"] & 0o666, given["k/a"] & given["k/b"] & 0o666
+        new = {"b": top, "k/c": inner, "k/empty/c": inner, "k/new/c": inner, "new/c": top, "z": top}
+        e.set_keys(old | dict.fromkeys(new, "2"))
+        e.export(umask=rng.choice([0, 0o022, 0o077]))
+        wanted = given | new | {"new": given["."], "k/new": given["k"]}
+        equal(dict(zip(wanted, modes(e, *wanted))), wanted)
 
 
 def test_a_directory_of_0_10_is_taken_over(node):

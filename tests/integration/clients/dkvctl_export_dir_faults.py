@@ -16,6 +16,9 @@ from nodes import WORK, Cluster, Tap, equal, tests_of
 
 OLD, NEW = {b"a": b"1", b"gone/b": b"2"}, {b"a": b"3", b"sub/c": b"4"}
 NOBODY = 65534
+# The user keeps only the right to find dkvctl, wherever that was built.
+AS_NOBODY = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups",
+             "--inh-caps=+dac_read_search", "--ambient-caps=+dac_read_search"]
 
 
 @contextlib.contextmanager
@@ -142,10 +145,45 @@ def test_the_owner_is_not_locked_out_of_its_folders(node):
     e.expect(NEW)
 
 
+def parent_gives_a_group_that_the_user_lacks(node):
+    for kind in "new", "empty", "without setgid":
+        e = Exported(node, OLD)
+        os.chown(e.parent, NOBODY, 33)
+        e.parent.chmod(0o2750)
+        if kind != "new":
+            subprocess.run([*AS_NOBODY, "mkdir", e.path], check=True, umask=0o027)
+        for pairs in OLD, NEW, OLD:
+            e.set_keys(pairs)
+            e.export(through=AS_NOBODY, umask=0o022 if kind == "without setgid" else 0o027)
+            e.expect(pairs)
+            if kind == "without setgid":
+                e.path.chmod(0o755)
+            else:
+                files = [path.stat() for path in e.path.rglob("*") if path.is_file()]
+                equal({(file.st_gid, file.st_mode & 0o777) for file in files},
+                      {(33, 0o600 if kind == "new" else 0o640)})
+    e.path.chmod(0o750)
+    e.set_keys(NEW)
+    e.export(through=AS_NOBODY)
+    equal((e.path / "sub").stat().st_mode & 0o777, 0o755)
+    subprocess.run("chgrp 33 a && chmod 640 a", shell=True, cwd=e.path, check=True)
+    e.set_keys(OLD)
+    e.export(through=AS_NOBODY, code=1, says="chmod g+s")
+    e.path.chmod(0o2750)
+    e.export(through=AS_NOBODY)
+    equal((e.path / "a").stat().st_gid, 33)
+
+
+def new_file_beside_files_of_several_groups_is_private(node):
+    e = Exported(node, {"a": "1", "b": "1"})
+    e.export()
+    subprocess.run("chmod 640 a b && chgrp 33 a", shell=True, cwd=e.path, check=True)
+    e.set_keys({"a": "1", "b": "1", "c": "1"})
+    e.export()
+    equal((e.path / "c").stat().st_mode & 0o777, 0o600)
+
+
 def second_user_takes_turns_with_root(node):
-    """It keeps only the right to find dkvctl, wherever that was built."""
-    as_nobody = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups",
-                 "--inh-caps=+dac_read_search", "--ambient-caps=+dac_read_search"]
     e = Exported(node, OLD)
     e.path.mkdir()
     os.chown(e.path, NOBODY, NOBODY)
@@ -153,20 +191,21 @@ def second_user_takes_turns_with_root(node):
     equal({path.stat().st_uid for path in e.parent.rglob("*")}, {NOBODY})
     subprocess.run(["chgrp", "-R", str(NOBODY), e.path], check=True)
     e.set_keys(NEW)
-    e.export("sh", "-c", "kill -9 $PPID", through=as_nobody, code=-signal.SIGKILL)
+    e.export("sh", "-c", "kill -9 $PPID", through=AS_NOBODY, code=-signal.SIGKILL)
     e.export(code=1, says="run the export as that user")
-    e.export("false", through=as_nobody, code=1, says="killed during its check")
+    e.export("false", through=AS_NOBODY, code=1, says="killed during its check")
     os.chown(e.path / "a", -1, 0)
-    e.export(through=as_nobody, code=1, says="run the export as root")
+    (e.path / "a").chmod(0o640)
+    e.export(through=AS_NOBODY, code=1, says="run the export as root")
     os.chown(e.path / "a", -1, NOBODY)
     e.export()
     equal({(e.path / name).stat().st_gid for name in ("a", "sub", "sub/c")}, {NOBODY})
     e.expect(NEW)
     e.set_keys(OLD)
     os.chown(e.path, 0, 0)
-    e.export(through=as_nobody, code=1, says="Permission denied")
+    e.export(through=AS_NOBODY, code=1, says="Permission denied")
     e.path.chmod(0o777)
-    e.export(through=as_nobody, code=1, says="cannot keep the owner")
+    e.export(through=AS_NOBODY, code=1, says="cannot keep the owner")
     e.expect(NEW)
 
 
@@ -175,10 +214,12 @@ def main():
     with Cluster(1) as cluster:
         for test in tests_of(globals()):
             tap.run(test, cluster.leader())
-        if Path("/proc/self/uid_map").read_text().split()[2] != "1":
-            tap.run(second_user_takes_turns_with_root, cluster.leader())
-        else:
-            tap.skip("second user takes turns with root", "it needs root")
+        for test in (second_user_takes_turns_with_root, parent_gives_a_group_that_the_user_lacks,
+                     new_file_beside_files_of_several_groups_is_private):
+            if Path("/proc/self/uid_map").read_text().split()[2] != "1":
+                tap.run(test, cluster.leader())
+            else:
+                tap.skip(test.__name__.replace("_", " "), "it needs root")
     tap.finish()
 
 
