@@ -1,6 +1,8 @@
 """The commands that dkvctl run and watch --batch start."""
 import json
 import os
+import random
+import re
 import signal
 import socket
 import subprocess
@@ -62,6 +64,15 @@ def test_only_a_value_of_one_line_loses_its_line_end(node):
     result = dkvctl.run([node], "run", "lf/", "--", "printenv", "-0", "LOG_LEVEL", "DOS", "PEM", "BARE", "NONE")
     equal((result.stdout.split("\0"), result.stderr), (["debug", "a", "a\nb\n", "a ", "", ""], ""))
     equal(node.get("lf/log-level"), b"debug\n")
+
+
+def test_any_value_loses_at_most_the_end_of_its_only_line(node):
+    rng = random.Random(int(os.environ.get("TEST_SEED", "1")))
+    pairs = {f"V{i}": "".join(rng.choices(["a", " ", "é", "\r", "\n", "\n"], k=rng.randrange(5))) for i in range(100)}
+    write(node, {"ends/" + name: value for name, value in pairs.items()})
+    output = subprocess.check_output(dkvctl.command([node], "run", "ends/", "--", "printenv", "-0", *pairs),
+                                     env=dkvctl.environment())
+    equal(output.decode().split("\0")[:-1], [re.sub(r"\A(.*?)\r?\n\Z", r"\1", value) for value in pairs.values()])
 
 
 def test_stale_keys_are_read_only_without_a_quorum(_):
