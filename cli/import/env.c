@@ -24,6 +24,7 @@ struct env {
     uint64_t line; /* where the statement begins */
     struct buf name, value;
     bool has_variable;
+    size_t backticks; /* of the value, outside single quotes */
 };
 
 /* --- lines and characters --- */
@@ -140,6 +141,7 @@ static void add_expandable(struct env *env)
 
     if (c == '$' && (begins_variable_name(next) || next == '{' || next == '(' || next == '$'))
         env->has_variable = true;
+    env->backticks += c == '`';
     buf_add_u8(&env->value, (uint8_t)c);
 }
 
@@ -151,7 +153,7 @@ static bool read_unquoted(struct env *env, bool follows_space)
     if (peek(env) == '`')
         return source_fail(env->source, env->line,
                            "a backtick is a quote for Node.js, a command for a shell, and text for "
-                           "others; put the value in single or double quotes");
+                           "others; put the value in single quotes");
     if (follows_space && peek(env) == '#')
         return ends_line(byte_at(text, next)) || space_len(text, next) > 0 ||
                source_fail(env->source, env->line,
@@ -264,13 +266,15 @@ static bool read_value(struct env *env)
 
     buf_reset(&env->value);
     env->has_variable = false;
+    env->backticks = 0;
     if (is_quoted ? !read_quoted(env) : !read_unquoted(env, follows_space))
         return false;
-    if (env->has_variable)
-        return source_fail(env->source, env->line,
-                           "the value has a variable or a command after $, which dkvctl does not "
-                           "expand; write the result in its place, or keep the $ by putting the "
-                           "value in single quotes");
+    if (env->has_variable || env->backticks > 1)
+        return source_fail(
+            env->source, env->line,
+            "the value has a variable or a command, after $ or in backticks, which "
+            "dkvctl does not expand; write the result in its place, or keep the text "
+            "by putting the value in single quotes");
     return text_is_utf8(buf_to_text(&env->value), env->value.len) ||
            source_fail(env->source, env->line, "the value is not UTF-8; " IMPORT_ENCODING_ADVICE);
 }

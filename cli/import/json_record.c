@@ -155,6 +155,19 @@ static bool is_of_result(const char *name)
     return is_one_of(name, names);
 }
 
+/* Whether a result could have this member with a value that begins with `first`. */
+static bool suits_result(const char *name, int first)
+{
+    static const char *const arrays[] = {"items", "keys", "kvs", "prefixes", NULL};
+    static const char *const booleans[] = {"exact", "more", NULL};
+
+    if (is_one_of(name, arrays))
+        return first == '[';
+    if (is_one_of(name, booleans))
+        return first == 't' || first == 'f';
+    return strcasecmp(name, "header") != 0 || first == '{';
+}
+
 enum json_sign json_record_sign(const char *name, unsigned depth, int first)
 {
     static const char *const of_key[] = {"key", "key_b64", NULL};
@@ -171,7 +184,7 @@ enum json_sign json_record_sign(const char *name, unsigned depth, int first)
         return is_one_of(name, of_key) ? SIGN_RESULT : SIGN_NONE;
     if (is_one_of(name, of_key) || is_one_of(name, of_value))
         return SIGN_RECORD;
-    if (!is_of_result(name))
+    if (!is_of_result(name) || (!is_null && !suits_result(name, first)))
         return SIGN_SETTINGS;
     if (is_null || (text_is(name, "revision") && isdigit(first)) ||
         (text_is(name, "keys") && first == '['))

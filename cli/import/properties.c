@@ -1,5 +1,4 @@
 /* Java's .properties, as Properties.load reads them.  Keys and values are delivered in UTF-8. */
-#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -22,7 +21,7 @@ enum {
 struct properties {
     struct import_reader *reader;
     struct source *source;
-    bool has_setting;       /* Any entry is unlike the text of an error. */
+    bool has_separator;     /* Any key is followed by = or a colon. */
     uint64_t document_line; /* of the first separator of documents after an entry, or 0 */
 
     struct buf entry; /* one logical line, which still has its escapes */
@@ -191,15 +190,22 @@ static bool read_key(struct properties *p)
         !allow_java_rule(p, "\"export\" would be the key"))
         return false;
     p->separator = peek(p);
+    p->has_separator |= is_separator(peek(p));
     p->at += is_separator(peek(p));
     skip_spaces(p);
     return true;
 }
 
-/* Without the space after it, # is usual in colours and numbers. */
+/* A value such as #fff is a colour. */
 static bool has_comment(struct dkv_slice value)
 {
-    return slice_begins_with(value, "# ") || memmem(value.data, value.len, " # ", 3) != NULL ||
+    if (slice_begins_with(value, "\"") || slice_begins_with(value, "'")) {
+        const char *text = value.data, end[] = {text[0], '#'};
+
+        if (memmem(text + 1, value.len - 1, end, sizeof(end)) != NULL)
+            return true;
+    }
+    return slice_begins_with(value, "# ") || memmem(value.data, value.len, " #", 2) != NULL ||
            memmem(value.data, value.len, "\t#", 2) != NULL;
 }
 
@@ -230,14 +236,14 @@ static bool read_value(struct properties *p)
     return true;
 }
 
-/* For Java, "fatal: not found" and "404: Forbidden" are keys with values too. */
-static bool is_setting(struct properties *p)
+/* For Java, any sentence is a key with a value, such as "fatal: not found".  One line of that form
+ * is ambiguous, but several with colons are settings. */
+static bool is_prose(struct properties *p)
 {
-    const char *value = buf_to_text(&p->value);
-    bool is_word = value[0] != '\0' && !isupper((uint8_t)value[0]) && strchr(value, ' ') == NULL;
+    bool is_sentence = p->separator == ':' && strchr(buf_to_text(&p->key), '.') == NULL &&
+                       strchr(buf_to_text(&p->value), ' ') != NULL;
 
-    return p->separator == '=' ||
-           (p->separator == ':' && (is_word || strpbrk(buf_to_text(&p->key), "._-") != NULL));
+    return !p->has_separator || (p->reader->count == 1 && is_sentence);
 }
 
 static bool check_entry(struct properties *p)
@@ -264,10 +270,8 @@ static bool read_entry(struct properties *p)
     if (!check_entry(p) || !read_key(p))
         return false;
     if (read_value(p) &&
-        import_deliver(p->reader, slice_of_buf(&p->key), false, slice_of_buf(&p->value), p->line)) {
-        p->has_setting |= is_setting(p);
+        import_deliver(p->reader, slice_of_buf(&p->key), false, slice_of_buf(&p->value), p->line))
         return true;
-    }
     return p->key.len > 0 && import_blame_key(p->reader, slice_of_buf(&p->key));
 }
 
@@ -277,10 +281,10 @@ bool import_properties(struct import_reader *reader)
 
     while (source_peek(p.source) != EOF && read_entry(&p))
         continue;
-    if (reader->is_guessed && reader->count > 0 && !p.has_setting)
+    if (reader->is_guessed && reader->count > 0 && is_prose(&p))
         (void)source_fail(p.source, 1,
-                          "no key is followed by =, and the lines read like a server's error; if "
-                          "they are settings, add --format properties");
+                          "no key is followed by =, so this may be a server's error; if "
+                          "it has settings, add --format properties");
     buf_fini(&p.entry);
     buf_fini(&p.key);
     buf_fini(&p.value);

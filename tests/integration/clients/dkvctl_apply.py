@@ -448,7 +448,7 @@ def test_prune_spares_what_the_input_names_without_a_value(node):
 
 
 def test_the_name_of_a_file_tells_properties_and_yaml(node):
-    root = folder({"a.properties": b"url=a\\:b #c\n", "json.properties": b'{"b": "1"}', "empty.properties": b"! none",
+    root = folder({"a.properties": b"url=a\\:b#c\n", "json.properties": b'{"b": "1"}', "empty.properties": b"! none",
                    "error.properties": b"404: Not Found", "flat.toml": b'c = "2"\n', "yaml/app.yaml": b"a: 1\n",
                    "list.toml": b"a = [\n  1,\n]\n"})
     command = ["apply", "--prune", "--prefix", "java/"]
@@ -457,7 +457,7 @@ def test_the_name_of_a_file_tells_properties_and_yaml(node):
     ctl(node, *command, root / "error.properties", code=1, says="a server's error")
     for name in "yaml/app.yaml", "list.toml":
         assert "--format" not in ctl(node, *command, root / name, code=1, says="put it into a directory").stderr
-    equal(values(node, "java/"), {b"java/url": b"a:b #c", b"java/b": b"1", b"java/c": b"2", b"java/d": "é".encode()})
+    equal(values(node, "java/"), {b"java/url": b"a:b#c", b"java/b": b"1", b"java/c": b"2", b"java/d": "é".encode()})
 
 
 def random_input(rng):

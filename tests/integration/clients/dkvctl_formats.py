@@ -200,13 +200,15 @@ def test_awkward_keys_and_values_survive_json(node):
 
 def random_statement(rng, name):
     """It has nothing on which python-dotenv differs from Compose."""
-    plain = ["a", "é", " ", "\t", "=", "#", " #", "$ ", "`", "\xa0", "\\x"]
+    plain = ["a", "é", " ", "\t", "=", "#", " #", "$ ", "\xa0", "\\x"]
+    backtick = rng.choice(["", "`"])
     value = rng.choice([
         "",
-        "x" + awkward_text(rng, plain + ["'", '"', "\\", "\\n"]),
-        "'" + awkward_text(rng, plain + ['"', "${A}", "\\'", "\\n", "\n"]) + "'" +
+        "x" + backtick + awkward_text(rng, plain + ["'", '"', "\\", "\\n"]),
+        "'" + awkward_text(rng, plain + ['"', "`", "${A}", "\\'", "\\n", "\n"]) + "'" +
         rng.choice(["", " ", " # it's", "#"]),
-        '"' + awkward_text(rng, plain + ["'", '\\"', "\\\\a", "\\n", "\\r", "\\t", "\n"]) + rng.choice(['"', '" #'])])
+        '"' + backtick + awkward_text(rng, plain + ["'", '\\"', "\\\\a", "\\n", "\\r", "\\t", "\n"]) +
+        rng.choice(['"', '" #'])])
     return (rng.choice(["", "", "\n", " \t\n", "# A='1\n", "  #\n"]) + rng.choice(["", " ", "export ", "\texport  "]) +
             name + rng.choice(["=", "=", " = ", "=\t"]) + value + "\n")
 
@@ -218,6 +220,30 @@ def test_import_agrees_with_python_dotenv(node):
         text = "".join(random_statement(rng, name) for name in names).replace("\n", line_end)
         run(node, "import", "--prefix", f"dotenv/{number}/", "-", stdin=text.encode(encoding))
         expect_same(stored(node, f"dotenv/{number}/"), read_by_dotenv(text.encode()))
+
+
+def test_what_others_would_expand_is_refused_outside_single_quotes(node):
+    rng = random.Random(SEED)
+    for number, special in enumerate(["$B", "${B}", "${B:-c}", "$(date)", "$$", "`date`", "`a b` `c`"] * 2):
+        before = "A=1\n" + "".join(random_statement(rng, f"A{i}") for i in range(rng.randrange(5)))
+        value = awkward_text(rng, ["a", "é", "/", "a b"]) + special + awkward_text(rng, ["a", "=", " b"])
+        quote, command = '"' * (number % 2), ["import", "--prefix", f"expand/{number}/", "-"]
+        run(node, *command, stdin=f"{before}V={quote}{value}{quote}\n".encode(), code=1,
+            says=f"line {len(before.splitlines()) + 1}: ")
+        run(node, *command, stdin=f"{before}V='{value}'\n".encode())
+        equal(node.get(f"expand/{number}/V"), value.encode())
+
+
+def test_only_springs_separator_between_entries_is_refused(node):
+    rng = random.Random(SEED)
+    for _ in range(24):
+        line = rng.choice(["#", "!", "#", " #"]) + rng.choice(["---", "---", "--- ", "--", "----", "---a"])
+        lines, at = ["a=1", "b: 2", "c=3"], rng.randrange(4)
+        lines.insert(at, line)
+        separates = 0 < at < 3 and line.rstrip() in ("#---", "!---")
+        text = rng.choice(["\n", "\r\n"]).join(lines)
+        run(node, "import", "--dry-run", "--format=properties", "-", stdin=text.encode(),
+            code=int(separates), says=f"line {at + 1}: for Spring" if separates else "3 keys")
 
 
 def test_what_a_format_cannot_hold_is_named_and_nothing_is_written(node):

@@ -242,18 +242,22 @@ static void only_the_name_does_not_make_any_text_properties(void **state)
         {"a='x'", "line 1: the quotes would be part"},
         {"a=v # note", "line 1: the text from # on"},
         {"a=v\t#note", "line 1: the text from # on"},
+        {"a=1 #note", "line 1: the text from # on"},
+        {"a=\"x\" #note", "line 1: the text from # on"},
+        {"a=\"x\"#note", "line 1: the text from # on"},
         {"a= # note", "line 1: the text from # on"},
         {"export A=1\nB=2", "line 1: \"export\" would be the key"},
         {"Not found.\n", "no key is followed by ="},
         {"fatal: path 'a' does not exist", "no key is followed by ="},
-        {"404: Forbidden", "no key is followed by ="},
-        {"error: no such path\nhint: try again", "no key is followed by ="},
+        {"Not found.\nTry again.\n", "no key is followed by ="},
         {"export A=1", "--format env"}};
     static const char *const usual[] = {"a=jdbc\\:h2\\\\x\\u00e9\\n\nb = #fff\nexport = 1",
                                         "a it's \\#1\nb\\ c:Error:\\n\\!\\=\nd=",
                                         "# nothing\n",
                                         "port: 8080",
-                                        "a=orders #2\nb='{0}' is taken",
+                                        "a=orders#2\nb='{0}' is taken",
+                                        "host: Alpha",
+                                        "host: Alpha\nname: My shop",
                                         "app.name: My Shop",
                                         "a=it\\'s"};
 
@@ -335,6 +339,8 @@ static void bad_settings_name_line_and_cause(void **state)
         {"A=\"$B\"\n", "line 1: the value has a variable"},
         {"A=$(date)\n", "line 1: the value has a variable"},
         {"A= `one\nB=two`\n", "line 1: a backtick"},
+        {"A=x`date`\n", "line 1: the value has a variable or a command"},
+        {"A=\"`date`\"\n", "line 1: the value has a variable or a command"},
         {"A= #fff\n", "line 1: the text from # on"},
         {"A=caf\xe9\n", "line 1: the value is not UTF-8"},
         {"{\"a\":{\"b\":1},\n\"a/b\":2}", "line 2: the object has this key twice (key \"a/b\")"},
@@ -416,6 +422,8 @@ static void records_and_tables_come_before_settings(void **state)
     assert_string_equal(read_text("# {\nA=1\n"), "A=1|");
     assert_has(read_text("{\"host\":\"a\",\"key\":\"b\"}"), "add --format json");
     assert_string_equal(read_text("{\"items\":[1]}"), "items=[1]|");
+    assert_string_equal(read_text("{\"header\":\"Shop\",\"items\":[]}"), "header=Shop|items=[]|");
+    assert_string_equal(read_text("{\"items\":[],\"more\":\"a\"}"), "items=[]|more=a|");
     assert_string_equal(read_text("{\"items\":[],\"n\":1}"), "items=[]|n=1|");
     assert_string_equal(read_text("{\"revision\":1,\"n\":1}"), "revision=1|n=1|");
     assert_string_equal(read_text("{\"header\":{\"n\":1},\"items\":[{\"key\":1}]}"),
