@@ -149,6 +149,7 @@ static bool take_options(struct call *call, struct request_backup *request)
         return false;
     }
     request->tokens = takes_tokens ? BACKUP_TOKENS_TAKE : BACKUP_TOKENS_KEEP;
+    request->may_expose = tokens.data == NULL && call->op.is_free;
     request->keeps_locks = locks.data == NULL;
     return true;
 }

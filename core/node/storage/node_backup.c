@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "access/users.h"
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/mem.h"
@@ -182,6 +183,16 @@ static int read_founding(void *ctx, uint64_t offset, size_t len, struct buf *to,
                                       strerror(error));
 }
 
+static bool demands_login(struct dkv_slice tokens)
+{
+    struct access_table *table = NULL;
+    bool demands = access_table_new(tokens, 0, &table, &(struct dkv_error){0}) != DKV_OK ||
+                   access_table_users(table)->is_enabled;
+
+    access_table_unref(table);
+    return demands;
+}
+
 struct backup_host node__backup_host(struct node *n)
 {
     const struct settings_backup *backup = &n->settings->backup;
@@ -193,6 +204,7 @@ struct backup_host node__backup_host(struct node *n)
                                 .check_growth = check_growth,
                                 .read_founding =
                                     backup->restore_from[0] != '\0' ? read_founding : NULL,
+                                .demands_login = demands_login,
                                 .founding_name = backup->restore_from,
                                 .restores_survivor = true};
 }

@@ -30,6 +30,8 @@ struct backup_host {
      * end. Without it, this node asks for an empty cluster. */
     int (*read_founding)(void *ctx, uint64_t offset, size_t len, struct buf *to,
                          struct dkv_error *err);
+    /* Whether this valid table of tokens has authentication enabled. */
+    bool (*demands_login)(struct dkv_slice tokens);
     const char *founding_name; /* of that backup, for people */
     bool restores_survivor;    /* After --recover-alone, revisions continue at wall_clock_us. */
 };

@@ -8,7 +8,7 @@ import subprocess
 
 from buckets import Archive, dkvctl, expect, flush, new_directory, new_file
 from mixed_cluster import log_of
-from nodes import Cluster, Tap, equal, tests_of, wait_for
+from nodes import SRCDIR, Cluster, Tap, equal, tests_of, wait_for
 
 FAILED, DATA, CONFIG = 1, 65, 78
 
@@ -63,6 +63,17 @@ def test_a_restore_is_refused_while_a_lock_is_held():
         replaced = max(newest, key=lambda entry: entry["revision"])["file"]
         expect(dkvctl(node, "snapshot", "restore", "--yes", replaced), 0)
         expect(dkvctl(node, "snapshot", "restore", "--yes", backup), FAILED, '"job"')
+
+
+def test_a_restore_opens_no_closed_keys_unasked():
+    closed = SRCDIR + "/tests/integration/samples/users_0.4.backup"
+    with Cluster(1) as cluster, Cluster(1, tokens=True) as guarded:
+        node = cluster.nodes[0]
+        expect(dkvctl(node, "snapshot", "restore", "--yes", closed), FAILED, "--with-tokens", "--without-tokens")
+        expect(dkvctl(node, "snapshot", "restore", "--yes", "--without-tokens", closed), 0, "were kept")
+        expect(dkvctl(node, "snapshot", "restore", "--yes", "--with-tokens", closed), 0)
+        wait_for(lambda: node.ask("GET", "/kv/key").status == 401, "the closed cluster")
+        expect(dkvctl(guarded.nodes[0], "snapshot", "restore", "--yes", closed), 0, "were kept")
 
 
 def test_only_the_same_cluster_replaces_a_backup():
