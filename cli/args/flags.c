@@ -101,7 +101,7 @@ const struct flag flags[FLAG_COUNT] = {
         .help = "Also delete the other keys below PREFIX, which must end with /. Locks and keys "
                 "with a lease or TTL stay."},
     [FLAG_REPLACE_ALL] = {"replace-all", TYPE_SWITCH,
-        .help = "Let --prune delete although no key of an input exists yet."},
+        .help = "Let --prune take an input of which no key exists yet."},
     [FLAG_EXCLUDE] = {"exclude", TYPE_TEXT, "NAME",
         .help = "Leave a key below the prefix alone, or a folder if NAME ends with /. Repeatable."},
     [FLAG_MAX_DELETES] = {"max-deletes", TYPE_NUMBER, "N",
