@@ -97,7 +97,7 @@ cluster_up() {
     # Faults last a few seconds, and must cause elections.
     election_timeout='' cluster_new "$nodes" memory '[peer]' 'insecure = yes' '[wal]' 'segment_size = 1MiB' '[cluster]' 'value_max = 64KiB' '[snapshot]' \
         'log_size = 1MiB' 'keep_size = 0' 'catch_up_size = 1MiB' '[log]' 'slow_request = 1s' \
-        '[history]' 'max_size = 256KiB' 'disk_size = 256MiB'
+        '[history]' 'max_size = 256KiB' 'disk_size = 256MiB' '[access]' 'mode = off'
     for ((i = 1; i <= nodes; i++)); do
         sed -i "s|^plugin = memory|plugin = ${*:(i - 1) % $# + 1:1}|; s|^data_dir = .*|data_dir = $work/disk$i/data|" "$work/n$i.conf"
         ! grep -q '^plugin = rocksdb$' "$work/n$i.conf" || printf '%s\n' "${rocksdb_section[@]}" >>"$work/n$i.conf"

@@ -394,7 +394,7 @@ def test_tokens_renewals_of_several_owners(node):
 def main():
     tap = Tap()
     cluster = GuardedCluster(tap, 1, "memory", "", tokens=True)
-    cluster.conf = cluster.conf.replace("mode = token\n", "")
+    cluster.conf = cluster.conf.replace("mode = token", "mode = off")
     with cluster:
         cluster.run(tests_of(globals(), "open"))
     with GuardedCluster(tap, 1, "memory", "[threads]\nworkers = 2\n[log]\nlevel = debug", tokens=True) as cluster:

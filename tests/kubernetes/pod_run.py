@@ -20,7 +20,7 @@ class Pod(Node):
             DKV_NODE_NAME=self.name, DKV_NODE_DATA_DIR=self.path, DKV_HTTP_TRANSPORT="tcp", DKV_PEER_INSECURE="yes",
             DKV_HTTP_LISTEN=f"127.0.0.1:{self.port}, {self.host}:8500", DKV_PEER_LISTEN=self.host + ":8300",
             DKV_ETCD_LISTEN=self.host + ":2379", DKV_METRICS_LISTEN=self.host + ":9500", DKV_HTTP_ALLOWED_HOSTS="*",
-            DKV_CLUSTER_PEERS=self.cluster.peers, DKV_RAFT_ELECTION_TIMEOUT="3s",
+            DKV_CLUSTER_PEERS=self.cluster.peers, DKV_RAFT_ELECTION_TIMEOUT="3s", DKV_ACCESS_MODE="off",
             DKVCTL_CONFIG=self.path + ".dkvctl", PATH=f"{BUILDDIR}:{os.environ['PATH']}")
         self.spawn([DKV_POD, "run"] if is_last else ["dkvd"], env=variables)
 

@@ -99,7 +99,7 @@ class Dkv(Server):
         peers = ", ".join(f"{node.name}={node.peer}" for node in self.bed.nodes)
         lines = ["[node]", f"name = {self.name}", f"data_dir = {self.path}", "[cluster]", f"peers = {peers}",
                  "[http]", f"listen = {self.host}:8500", "[etcd]", f"listen = {self.host}:2379",
-                 "[log]", "format = text", "[peer]", f"listen = {self.peer}"]
+                 "[access]", "mode = off", "[log]", "format = text", "[peer]", f"listen = {self.peer}"]
         if self.bed.tls:
             lines += ["[transport]", "plugin = tls", '[transport "tls"]', f"ca = {self.bed.ca}",
                       f"cert = {self.cert}", f"key = {self.key}"]

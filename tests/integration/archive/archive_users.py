@@ -22,7 +22,7 @@ def test_two_of_three_members_restore_users_and_the_largest_records():
         equal(base64.b64decode(reader.must("kv/range", key=key)["kvs"][0]["value"]), value)
         equal(reader.call("kv/put", key=key)[1], "permission denied")
 
-    cluster = UsersCluster(3, "lmdb", archive.conf() + "[raft]\nelection_timeout = 1s\n")
+    cluster = UsersCluster(3, "lmdb", archive.conf() + "[raft]\nelection_timeout = 1s\n[cluster]\nbootstrap = yes\n")
     try:
         for node in cluster.nodes[1:]:
             node.start()

@@ -252,7 +252,7 @@ for i in 1 2 3; do check "n$i stops" node_stop "$i"; done
 # --- two histories: a node lost its disk before the third had met it ---
 
 rm -rf "$work"/n[123] "$work"/n[123].log
-cluster_new 3 lmdb
+cluster_new 3 lmdb '[cluster]' 'bootstrap = yes'
 node_start 1
 node_start 2
 wait_for 20 writes 1 early kept || give_up "two nodes of three take a write"

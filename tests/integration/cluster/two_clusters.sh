@@ -170,7 +170,7 @@ done
 cluster_start
 wait_for 60 logged 1 node.joining || give_up "the first node starts"
 stop_all
-sed -i '/^bootstrap = no/d' "$work"/n?.conf
+sed -i 's/^bootstrap = no/bootstrap = yes/' "$work"/n?.conf
 cluster_start
 check "nodes that nobody has admitted found a cluster once they may" stores 1 old data
 wait_for 60 states_equal || give_up "all have everything"

@@ -137,7 +137,8 @@ check "one that cannot be made" start_fails 77 "create data directory $work/clos
 # --- the same is found by --check-config, as the user that asks, and all of it at once ---
 
 "$DKVD" --make-token "$work/token" && chmod 000 "$work/token"
-good=(--set node.name=n1 --set "node.data_dir=$work/nobodys" --set storage.plugin=memory --set "http.listen=${http[1]}")
+good=(--set node.name=n1 --set "node.data_dir=$work/nobodys" --set storage.plugin=memory --set "http.listen=${http[1]}"
+    --set access.mode=token)
 mkdir -m 700 "$work/nobodys"
 [ "${as_nobody[0]}" != setpriv ] || chown 65534 "$work/nobodys"
 check "a good configuration is good" start_fails 0 "the configuration is good" "${as_nobody[@]}" "${good[@]}" --check-config

@@ -26,7 +26,7 @@ restart() { # restart NODE KEY_MAX
 
 # --- at the first start one node has another limit ---
 
-cluster_new 3 lmdb '[cluster]' 'key_max = 500B'
+cluster_new 3 lmdb '[cluster]' 'key_max = 500B' 'bootstrap = yes'
 sed -i 's/^plugin = lmdb/plugin = memory/' "$work/n1.conf"
 set_key_max 1 1KiB
 cluster_start

@@ -17,6 +17,7 @@ end_all() {
 trap end_all EXIT
 redis_start --user dkv on '>made-up@word' '~dkv:*' +@all
 cluster_new 2 redis '[storage "redis"]' "server = unix://dkv:made-up%40word@$redis_socket?db=1"
+chmod 600 "$work"/n?.conf
 
 has_ended() { ! kill -0 "${pids[$1]}" 2>/dev/null; }
 

@@ -63,6 +63,8 @@ static void write_bytes(const char *path, const void *data, size_t len)
     FILE *file = fopen(path, "wb");
 
     assert_non_null(file);
+    /* It may hold a password. */
+    assert_int_equal(fchmod(fileno(file), 0600), 0);
     assert_int_equal(fwrite(data, 1, len, file), len);
     assert_int_equal(fclose(file), 0);
 }
