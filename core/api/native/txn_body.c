@@ -267,7 +267,7 @@ static bool read_lists(const struct reader *r)
     return true;
 }
 
-/* A get without a limit shows all the keys that the transaction goes on to delete. */
+/* A get without a limit shows all the keys that the transaction goes on to replace. */
 static void lift_default_limits(struct txn_body *body, struct call *call,
                                 const struct service_txn *txn)
 {
@@ -278,7 +278,7 @@ static void lift_default_limits(struct txn_body *body, struct call *call,
 
         if (op->kind == KV_TXN_GET && op->range.kind != KV_RANGE_KEY &&
             body_get(json_object_get(op_at(body, call, i).object, "get"), "limit") == NULL &&
-            service_txn_deletes_after(txn, op))
+            service_txn_writes_after(txn, op))
             op->limit = 0;
     }
 }

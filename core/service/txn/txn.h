@@ -26,7 +26,7 @@ struct service_txn {
     /* Hears of one run, over several turns, when `result` has its branch and revision; NULL if
      * `result` is enough.  The count of a put is valid only with KV_OP_PREVIOUS. */
     const struct kv_txn_visitor *visitor;
-    /* A get ends once it has given so many bytes, unless service_txn_deletes_after; 0: no limit. */
+    /* A get ends once it has given so many bytes, unless service_txn_writes_after; 0: no limit. */
     size_t page_bytes;
     /* What on_progress() allows at most.  A write whose results may exceed the limit begins with a
      * dry run, which the visitor does not hear.  If they do not fit there, it fails without effect. */
@@ -72,9 +72,9 @@ void service_txn(struct service_op *op, struct service_txn *txn, service_done_fn
 /* In release(), also for the one in a struct service_delete. */
 void service_txn_fini(struct service_txn *txn);
 
-/* Whether a later operation of its branch deletes keys in the range of this get.  Such a get has no
- * second page, because the keys are gone by then. */
-bool service_txn_deletes_after(const struct service_txn *txn, const struct kv_txn_op *get);
+/* Whether a later operation of its branch puts or deletes keys in the range of this get.  Such a get
+ * has no second page, because the values are gone by then. */
+bool service_txn_writes_after(const struct service_txn *txn, const struct kv_txn_op *get);
 /* Whether results of this size must reach the client even if memory is scarce, because the write has
  * removed them from the store. */
 bool service_txn_must_show(const struct service_txn *txn, size_t bytes);

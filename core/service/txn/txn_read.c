@@ -45,7 +45,7 @@ static void visit_begin(void *ctx, const struct kv_txn_op *op, bool succeeded)
 
     r->page_bytes = 0;
     r->is_paged = op->kind == KV_TXN_GET && op->range.kind != KV_RANGE_KEY && t->page_bytes != 0 &&
-                  !(t->op->is_write && service_txn_deletes_after(t, op));
+                  !(t->op->is_write && service_txn_writes_after(t, op));
     if (t->is_dry_run)
         return;
     if (!t->op->is_write)

@@ -2,11 +2,12 @@
 #include "service/keys.h"
 #include "service/txn/txn_private.h"
 
-/* This limit is for front ends without on_progress(). */
-enum { RESULT_BYTES_MAX = 16 << 20 };
-
-/* Beyond so many pairs of operations, a get counts as followed by a write of its keys. */
-enum { COMPARISONS_MAX = 1 << 16 };
+enum {
+    /* This limit is for front ends without on_progress(). */
+    SHOWN_BYTES_MAX = 16 << 20,
+    /* Beyond so many pairs of operations, a get counts as followed by a write of its keys. */
+    COMPARISONS_MAX = 1 << 16
+};
 
 static struct kv_txn branch_as_txn(const struct service_txn *t, bool succeeded)
 {
@@ -27,7 +28,7 @@ static bool overlap(const struct kv_range *a, const struct kv_range *b)
 
 struct later_write {
     const struct kv_txn_op *get;
-    bool counts_puts, is_after_get;
+    bool is_after_get;
     size_t comparisons;
 };
 
@@ -37,8 +38,7 @@ static int is_later_write(void *ctx, const struct kv_txn_op *op)
 
     search->comparisons++;
     search->is_after_get |= op == search->get;
-    return search->is_after_get &&
-           (op->kind == KV_TXN_DELETE || (op->kind == KV_TXN_PUT && search->counts_puts)) &&
+    return search->is_after_get && (op->kind == KV_TXN_DELETE || op->kind == KV_TXN_PUT) &&
            overlap(&op->range, &search->get->range);
 }
 
@@ -47,7 +47,7 @@ static bool find_later_write(const struct kv_txn *branch, struct later_write *se
     return kv_txn_walk(branch, &(struct kv_txn_walker){.op = is_later_write, .ctx = search}) != 0;
 }
 
-bool service_txn_deletes_after(const struct service_txn *txn, const struct kv_txn_op *get)
+bool service_txn_writes_after(const struct service_txn *txn, const struct kv_txn_op *get)
 {
     const struct kv_txn then = branch_as_txn(txn, true), otherwise = branch_as_txn(txn, false);
 
@@ -77,7 +77,7 @@ static int survey_op(void *ctx, const struct kv_txn_op *op)
     struct survey *s = ctx;
     const struct service *service = s->t->op->service;
     uint64_t most = most_records(op) * (service_key_max(service) + service_value_max(service));
-    struct later_write search = {.get = op, .counts_puts = true};
+    struct later_write search = {.get = op};
 
     if ((op->flags & KV_OP_PREVIOUS) != 0) {
         s->previous_bytes += most;
@@ -109,7 +109,7 @@ struct txn_shape txn__shape(const struct service_txn *t, bool succeeded)
 
 size_t txn__result_bytes_max(const struct service_txn *t)
 {
-    return t->on_progress != NULL ? t->result_bytes_max : RESULT_BYTES_MAX;
+    return t->on_progress != NULL ? t->result_bytes_max : SHOWN_BYTES_MAX;
 }
 
 /* The records may have grown since the dry run, and one entry replaces no more than this margin. */
