@@ -248,7 +248,8 @@ bool call_check_query(struct call *call, const char *const *names)
             refuse_parameter(call, name, names);
             return false;
         }
-        if ((seen & 1u << i) != 0) {
+        /* As in etcd, a probe repeats "exclude" for each check that it leaves out. */
+        if ((seen & 1u << i) != 0 && strcmp(names[i], "exclude") != 0) {
             reply_problem(call, &problem_bad_query, "%s is there twice; give it once", names[i]);
             return false;
         }

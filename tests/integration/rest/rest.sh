@@ -318,6 +318,8 @@ is "/readyz?verbose" $'[+]raft_loop ok\n[+]not_stopping ok\n[+]not_restoring ok\
 ask 1 GET '/readyz?verbose&exclude=linearizable_read'
 is "a check can be left out" $'[+]raft_loop ok\n[+]not_stopping ok\n[+]not_restoring ok\n[+]not_recovering ok\n[+]digest_agrees ok\n[+]storage_answers ok\n[+]disk_writable ok\nok' \
     "$(cat "$work/body")"
+ask 1 GET '/readyz?verbose&exclude=linearizable_read&exclude=disk_writable'
+is "and so can two" "200 0" "$code $(grep -c 'linearizable_read\|disk_writable' "$work/body")"
 ask 1 GET /readyz/disk_writable
 is "a check can be asked for by its name" $'200 [+]disk_writable ok\nok' "$code $(cat "$work/body")"
 ask 1 GET /readyz/no_such
@@ -325,7 +327,7 @@ check "one that does not exist is not found" refused 404 no_route none
 ask 1 GET /health
 is "/health as etcd gives it" '200 {"health":"true","reason":""}' "$code $(cat "$work/body")"
 is "as JSON" application/json "$(header content-type)"
-ask 1 GET '/health?exclude=NOSPACE&serializable=true'
+ask 1 GET '/health?exclude=CORRUPT&exclude=NOSPACE&serializable=true'
 is "and with the parameters of etcd's own probe" 200 "$code"
 ask 1 OPTIONS /
 check "OPTIONS / says that somebody is there" answers 204
