@@ -359,6 +359,7 @@ static void reconnect(struct link *link)
         drop(link, &link->stream.fault);
         return;
     }
+    link->stream.has_no_output_limit = link->store->has_no_output_limit;
     fd = link->stream.fd;
     link->has_failed = false;
     link->reader = reply_reader_new(&link->replies);

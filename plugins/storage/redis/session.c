@@ -125,6 +125,7 @@ static int connect_now(struct session *session, const struct address *address)
 {
     if (!stream_open(&session->stream, address, session->store->tls))
         return fail(session, session->stream.fault);
+    session->stream.has_no_output_limit = session->store->has_no_output_limit;
     if (wait_for(session, STREAM_WANTS_WRITE) != DKV_OK)
         return session->status;
     return stream_is_connected(&session->stream) ? DKV_OK : fail(session, session->stream.fault);

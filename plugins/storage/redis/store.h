@@ -70,6 +70,7 @@ struct redis_store {
     char *claim_key;              /* see claim.c */
     char process[CLAIM_NAME_MAX]; /* the name of this one there */
     bool needs_short_replies;     /* client-output-buffer-limit is low, or may be */
+    bool has_no_output_limit;     /* It is known to be 0. */
     uint64_t epoch_first;         /* of this process's first write */
     struct scripts scripts;
     struct redis_stats stats;

@@ -58,17 +58,18 @@ void stream_close(struct stream *stream)
 ssize_t stream_closed(struct stream *stream, int error)
 {
     bool is_hangup = error == 0 || error == ECONNRESET || error == EPIPE;
+    const char *hint = stream->has_no_output_limit ? "" : "; check its client-output-buffer-limit";
 
     if (!is_hangup)
         stream->fault = fault_make(FAULT_TRANSIENT, "%s", strerror(error));
     /* A TLS port and a proxy without a backend look the same, so this is no permanent fault. */
     else if (!stream->has_received && stream->ssl == NULL)
-        stream->fault = fault_make(FAULT_TRANSIENT, "it ends connections without a reply; if it "
-                                                    "requires TLS, write rediss:// in \"server\"; "
-                                                    "else check its client-output-buffer-limit");
-    else
         stream->fault = fault_make(FAULT_TRANSIENT,
-                                   "it ends connections; check its client-output-buffer-limit");
+                                   "it ends connections without a reply%s; if it requires TLS, "
+                                   "write rediss:// in \"server\"",
+                                   hint);
+    else
+        stream->fault = fault_make(FAULT_TRANSIENT, "it ends connections%s", hint);
     return STREAM_CLOSED;
 }
 

@@ -13,7 +13,8 @@ struct stream {
     int fd; /* -1: closed */
     struct ssl_st *ssl;
     bool has_received;
-    struct fault fault; /* why the last call failed */
+    bool has_no_output_limit; /* The owner sets it if the server is known to have none. */
+    struct fault fault;       /* why the last call failed */
 };
 
 /* What a read or a write returns in place of a number of bytes. */
