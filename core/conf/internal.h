@@ -59,6 +59,7 @@ struct conf {
 
     const struct conf_input *input; /* during conf_load only */
     const char *plugin_dir;
+    uint32_t etcd_variables; /* a bit for each essential one of etcd_variables.c that is set */
 };
 
 /* A section while a file or another layer is read. */
@@ -150,11 +151,13 @@ void conf__derive_memory(struct conf *conf);
 bool conf__memory_option(struct conf *conf, const struct conf_section *section,
                          const struct dkv_option *option, struct conf_entry *entry_out);
 void conf__check(struct conf *conf);
+/* Whether the user has set a key such as "http.transport". */
+bool conf__is_typed(const struct conf *conf, const char *key);
 void conf__check_archive(struct conf *conf);
 /* Whether the sizes that depend on cluster.value_max are large enough. */
 bool conf__holds_value_max(const struct conf *conf);
 uint64_t conf__segment_min(const struct conf *conf);
-/* Warns of sections of plugins that nothing names. */
+/* Warns of sections of plugins that nothing names, and refuses a forgotten one of TLS. */
 void conf__check_sections(struct conf *conf);
 void conf__check_archive_section(struct conf *conf, const struct conf_section *section);
 /* 0 if the URL has no scheme. */

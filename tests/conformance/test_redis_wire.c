@@ -139,6 +139,7 @@ static void reads_survive_a_cut(void **state)
     assert_true(explains(f, NULL));
     assert_int_equal(get(f, "a", "1"), DKV_EUNAVAIL);
     assert_true(explains(f, "ends connections"));
+    assert_false(explains(f, "client-output-buffer-limit"));
     /* Nobody reads any more, and the home connection works. */
     WAIT_FOR(f, explains(f, NULL));
     finish(f, proxy);

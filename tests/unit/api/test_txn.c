@@ -128,6 +128,23 @@ static void a_get_shows_all_that_is_deleted_after_it(void **state)
     assert_has(c, "'next':'m00003'},{'deleted':1}]");
 }
 
+static void a_get_shows_all_that_is_overwritten_after_it(void **state)
+{
+    struct client *c = *state;
+
+    fill(c, "k", 1100, 1);
+    send_to(c, TXN, "{'then':[{'get':{'prefix':'k'}},{'put':{'key':'k01099','value':'new'}}]}");
+    assert_has(c, "{'key':'k01099',");
+    c->world->ask.backend->value_max = 400000;
+    fill(c, "m", 5, 400000);
+    send_to(c, TXN, "{'then':[{'get':{'prefix':'m'}},{'put':{'key':'m00004','value':'new'}}]}");
+    assert_has(c, "{'key':'m00004',");
+    fill(c, "mm", 45, 400000);
+    send_to(c, TXN, "{'then':[{'get':{'prefix':'m'}},{'put':{'key':'m00004','value':'x'}}]}");
+    assert_problem(c, 413, "answer_too_large", "16 MiB");
+    assert_value(c, "m00004", "new");
+}
+
 static void an_answer_has_a_limit(void **state)
 {
     struct client *c = *state;
@@ -538,6 +555,7 @@ int main(void)
         WITH_CLIENT(any_bytes_come_back),
         WITH_CLIENT(a_get_is_a_page),
         WITH_CLIENT(a_get_shows_all_that_is_deleted_after_it),
+        WITH_CLIENT(a_get_shows_all_that_is_overwritten_after_it),
         WITH_CLIENT(an_answer_has_a_limit),
         WITH_CLIENT(long_results_are_shed_while_answers_are_unread),
         WITH_CLIENT(results_are_those_of_the_entry),
