@@ -257,6 +257,8 @@ void node__close_archive(struct node *n); /* after the replica */
 char *node__backup_dir(const struct settings *settings); /* Gives the path. */
 const char *node__storage_dir(const struct node *n);
 struct backup_host node__backup_host(struct node *n);
+/* Whether backup.dir has some that a new cluster must not pass over.  It blocks. */
+bool node__has_scheduled_backups(const struct node *n);
 int node__restore(void *ctx, const char *path, struct kv_state *state_out, struct dkv_error *err);
 void node__close_storage(struct node *n);
 

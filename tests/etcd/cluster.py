@@ -121,7 +121,7 @@ def test_cluster_snapshot(first):
     equal((len(file) % 512, file[-32:]), (32, hashlib.sha256(file[:-32]).digest()))
     lost = settled(first, "DeleteRange", **prefix(b"saved/")).header.revision
     watch = created(first.grpc.watch(**prefix(b"saved/")))
-    wait_for(lambda: first.rest("PUT", "/snapshot", file)[0] == 200)
+    wait_for(lambda: first.rest("PUT", "/snapshot?locks=end", file)[0] == 200)
     end = watch.receive()
     assert end.code == 14 if isinstance(end, Status) else end.compact_revision, f"a watch misses the restore: {end}"
     for node in first.cluster.nodes:

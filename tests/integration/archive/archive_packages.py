@@ -125,7 +125,7 @@ class Story:
         flush(self.node)
         note(expect(self.archive.dkvd("--archive-list"), 0))
         expect(self.archive.dkvd("--archive-extract", backup, "--revision", str(before)), 0)
-        expect(dkvctl(self.node, "snapshot", "restore", "--yes", backup), 0)
+        expect(dkvctl(self.node, "snapshot", "restore", "--yes", "--end-locks", backup), 0)
         assert export(self.node, "packages/") == self.index
 
 

@@ -165,7 +165,7 @@ def test_backups_pass_through_pipes_and_need_only_their_right(shell):
     shell.run("snapshot", "restore", "--yes", "-", stdin=backup[:-1], code=1, says="truncated")
     shell.run("snapshot", "restore", "--yes", "-", stdin=backup, TMPDIR="/nonexistent", code=1, says="TMPDIR")
     equal(shell.node.get("kept"), b"changed")
-    restored = json.loads(shell.run("snapshot", "restore", "--yes", "-o", "json", "-", stdin=backup))
+    restored = json.loads(shell.run("snapshot", "restore", "--yes", "--end-locks", "-o", "json", "-", stdin=backup))
     equal(shell.node.get("kept"), BINARY[:600000])
     wait_for(shell.node.is_ready)
     row = shell.run("snapshot", "list", **only).decode().splitlines()[1]
