@@ -13,6 +13,8 @@ class MixedCluster(Cluster):
     def __init__(self, count, common=(), own=(), absent=(), tokens=False):
         super().__init__(count, tokens=tokens)
         self.common, self.own, self.absent = dict(common), dict(own), set(absent)
+        if absent:
+            self.common.setdefault("cluster.bootstrap", "yes")
 
     def configuration(self, node):
         settings = {"node.name": node.name, "node.data_dir": node.path, "cluster.peers": self.peers,

@@ -108,7 +108,7 @@ def test_two_of_three_are_founded_with_long_keys_which_the_third_must_hold():
         backup = source.nodes[0].path + ".backup"
         dkvctl(source.nodes[0], "snapshot", "save", backup)
     own = {"n1": {"backup.restore_from": backup}, "n3": OLD_PLUGIN}
-    with MixedCluster(3, SMALL | {"cluster.bootstrap": "yes"}, own, absent=["n3"]) as cluster:
+    with MixedCluster(3, SMALL, own, absent=["n3"]) as cluster:
         third = cluster.nodes[2]
         cluster.restart()
         equal([node.get(STEM) for node in cluster.running()], [b"v"] * 2)
