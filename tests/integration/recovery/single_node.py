@@ -68,7 +68,7 @@ def assert_closed_until_enabled(node: Node) -> None:
     equal(node.ask_settled("GET", "/kv/key000").status, 401)
     node.stop()
     dkvd("--make-token", node.path + ".token")
-    node.cluster.conf += f"[access]\ntoken_file = {node.path}.token\n"
+    node.cluster.conf += f"[access]\nmode = off\ntoken_file = {node.path}.token\n"
     node.cluster.token = Path(node.path + ".token").read_text().strip()
     assert starts(node)
     equal(node.get("key000"), VALUES["key000"])
