@@ -266,7 +266,7 @@ def node_a_restore_decides_who_still_waits(node, client):
 
 
 def node_warns_of_etcds_variables(node, _):
-    variables = {"ETCD_CLIENT_CERT_AUTH": "true", "ETCD_ROOT_PASSWORD": "hidden", "ETCD_WAL_DIR": "w",
+    variables = {"ETCD_CLIENT_CERT_AUTH": "false", "ETCD_AUTH_TOKEN": "hidden", "ETCD_WAL_DIR": "w",
                  "ETCD_SERVICE_HOST": "h", "ETCD_PEER_SERVICE_PORT": "1", "ETCD_ENDPOINTS": "e", "ETCDCTL_API": "3"}
     said = subprocess.run([os.environ["TEST_DKVD"], "--config", node.path + ".conf", "--check-config"],
                           env={**os.environ, **variables}, check=True, capture_output=True, text=True).stderr
