@@ -2,6 +2,7 @@
 
 #include "base/address.h"
 #include "base/slice.h"
+#include "conf/etcd_variables.h"
 #include "datadir/auth_mark.h"
 
 enum { WRAPPERS_MAX = 8 };
@@ -113,8 +114,10 @@ void access_mode_check(struct conf *conf)
     const struct settings *s = conf_settings(conf);
     const char *http = s->http.transport, *etcd = settings_etcd_transport(s);
     const char *peer = s->peer.transport;
+    bool has_auth = !access_mode_is_set(conf) && is_auth_enabled(s);
 
-    if (access_mode_is_needed(conf, s) && !is_auth_enabled(s))
+    conf_check_etcd_variables(conf, has_auth);
+    if (access_mode_is_needed(conf, s) && !has_auth)
         refuse_unset_mode(conf);
     if (http != NULL)
         check_client_ca(conf, http, true);

@@ -114,6 +114,50 @@ def test_required_certificates_count_as_closed():
     is_refused(check(text + f"client_certs = required\n[etcd]\nlisten = {port + 1}\ntransport = tcp"), "etcd.listen")
 
 
+def test_a_forgotten_tls_section_is_refused_beyond_loopback():
+    certs, port = new_directory(), Cluster(1).nodes[0].port
+    subprocess.run([SRCDIR + "/scripts/make-certs", certs, "n1=127.0.0.1"], check=True, capture_output=True)
+    files = f"ca = {certs}/ca.pem\ncert = {certs}/n1.pem\nkey = {certs}/n1.key\n[access]\nmode = off\n"
+    for name, section in ("tls", f'[transport "tls"]\n{files}'), ("web", f'[transport "web"]\nplugin = tls\n{files}'):
+        text = f"{section}[http]\nlisten = {port}\n"
+        is_refused(check(text), "http.listen", f'"transport = {name}"', '"transport = tcp"')
+        is_refused(check(text, action=""), "without TLS")
+        for remedy in f"transport = {name}", "transport = tcp", "[transport]\nplugin = tcp":
+            is_accepted(check(text + remedy))
+        text = f"{section}[http]\nlisten = 127.0.0.1:{port}\n"
+        is_accepted(check(text))
+        is_refused(check(f"{text}[etcd]\nlisten = {port + 1}"), "etcd.listen", "without TLS")
+        is_accepted(check(f"{text}[etcd]\nlisten = {port + 1}\ntransport = tcp"))
+
+
+def test_etcds_essential_variables_need_their_equivalents():
+    port = Cluster(1).nodes[0].port
+    text = f"[http]\nlisten = 127.0.0.1:{port}\n"
+    for name, value, key, remedy in (
+            ("ETCD_INITIAL_CLUSTER", "hidden", "cluster.peers", f"[cluster]\npeers = n1=127.0.0.1:{port + 1}"),
+            ("ETCD_INITIAL_CLUSTER_STATE", "existing", "cluster.join", None),
+            ("ETCD_CERT_FILE", "hidden", "http.transport", "transport = tcp"),
+            ("ETCD_CLIENT_CERT_AUTH", "true", "client_certs", None),
+            ("ETCD_PEER_AUTO_TLS", "1", "peer.transport", "[transport]\nplugin = tcp"),
+            ("ETCD_ROOT_PASSWORD", "hidden", "access.mode", "[access]\nmode = off")):
+        result = check(text, **{name: value})
+        is_refused(result, name, key, "unset the variable")
+        assert "hidden" not in result[1], result[1]
+        if remedy:
+            is_accepted(check(text + remedy, **{name: value}))
+    is_refused(check(text, action="", ETCD_INITIAL_CLUSTER="n1=a"), "a cluster of its own")
+    is_accepted(check(text, action="--dump-config", ETCD_INITIAL_CLUSTER="n1=a"))
+    assert "not ready" in check(text, action="--health", ETCD_INITIAL_CLUSTER="n1=a")[1]
+    is_accepted(check(text, ETCD_DATA_DIR="/a", ETCD_CERT_FILE="", ETCD_AUTO_TLS="false", ETCD_SERVICE_HOST="h",
+                      ETCD_DISCOVERY_PORT="tcp://h:1", ETCD_INITIAL_CLUSTER_STATE="new", ETCDCTL_CERT="/a"))
+    empty = new_directory() / "dkv.conf"
+    empty.write_text(text)
+    for words, code in (["--config", empty], 78), (["--dev", "--set", f"http.listen=127.0.0.1:{port}"], 0):
+        result = subprocess.run([DKVD, *words, "--check-config"], env=os.environ | {"ETCD_DATA_DIR": "/a"},
+                                capture_output=True, text=True)
+        equal((result.returncode, "another directory" in result.stderr), (code, code != 0), result.stderr)
+
+
 def test_an_unreadable_directory_of_a_pattern_is_refused():
     for pattern, closed, mode in (("a/b/*.conf", "a/b", 0o300), ("a/b/*.conf", "a", 0o600),
                                   ("a/*/access.conf", "a/b", 0o600), ("*/*/*.conf", "a/b", 0o300)):
