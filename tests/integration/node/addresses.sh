@@ -23,7 +23,7 @@ if [ -z "${INSIDE_NAMESPACES:-}" ]; then
     skip_all "this user may not make namespaces"
 fi
 
-cluster_new 1 memory
+cluster_new 1 memory '[access]' 'mode = off'
 echo '127.0.0.1 localhost' >"$work/hosts"
 echo 'hosts: files' >"$work/nsswitch"
 if ! mount --bind "$work/hosts" /etc/hosts || ! mount --bind "$work/nsswitch" /etc/nsswitch.conf ||
