@@ -42,8 +42,10 @@ static struct purge_objects *folder_of(struct purge_listing *l, const char *name
 
 static void note_object(void *ctx, const char *name, uint64_t bytes)
 {
-    struct purge_objects *folder = may_hold_old_values(ctx, name) ? folder_of(ctx, name) : NULL;
+    struct purge_listing *l = ctx;
+    struct purge_objects *folder = may_hold_old_values(l, name) ? folder_of(l, name) : NULL;
 
+    l->is_empty = l->is_empty && !archive_name_parse(name, &(struct archive_name){0});
     if (folder == NULL)
         return;
     if (folder->count++ == 0 || strcmp(name, folder->first) < 0)
@@ -70,6 +72,7 @@ static void list_objects(struct replica_job *job)
     struct archive_store *store = job->replica->config.archive.store;
 
     l->run.err = (struct dkv_error){0};
+    l->is_empty = true;
     l->run.status = store->ops->list(store, "", "", note_object, l, &l->run.err);
     if (l->folders.len == PURGE_FOLDERS_MAX * sizeof(struct purge_objects))
         l->run.status =
@@ -81,6 +84,11 @@ static void on_listed(struct replica_job *job)
 {
     struct purge_listing *l = container_of(job, struct purge_listing, run.job);
 
+    if (l->run.status == DKV_OK && l->is_empty && job->replica->config.archive.has_seen_data)
+        l->run.status = dkv_error_set(&l->run.err, DKV_EUNAVAIL,
+                                      "it had this cluster's data, and is empty now; mount its "
+                                      "volume, or if its objects are deleted, run: dkvctl archive "
+                                      "takeover");
     FOR_EACH (request_purge, request, &l->served, head.link) {
         buf_set(&request->data, (struct dkv_slice){l->folders.data, l->folders.len});
         request->versions = l->versions;

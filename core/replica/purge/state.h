@@ -53,6 +53,7 @@ struct purge_listing {
     uint8_t timeline[16];
     struct buf folders; /* of struct purge_objects */
     enum purge_versions versions;
+    bool is_empty;
 };
 
 struct purge_state {
