@@ -336,7 +336,8 @@ static void explain_with_command(struct archive_extraction *x, const char *cause
 
     buf_addf(&advice,
              "; the last good revision is %" PRIu64
-             ": for backup.restore_from, run \"dkvd --archive-extract FILE --revision %" PRIu64,
+             ": for backup.restore_from with archive.restore = no, "
+             "run \"dkvd --archive-extract FILE --revision %" PRIu64,
              x->good_revision, x->good_revision);
     if (x->wanted_timeline != NULL) {
         archive_id_format(x->wanted_timeline, id);

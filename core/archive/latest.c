@@ -246,8 +246,8 @@ static int report_no_candidate(const struct archive_catalogue *all, struct dkv_e
     archive_id_format(&older->id, id);
     return dkv_error_set(err, DKV_ENOENT,
                          "the archive's last writer has no base backup with its `done`; an older "
-                         "timeline has the last good revision: for backup.restore_from, run \"dkvd "
-                         "--archive-extract FILE --timeline %s\"",
+                         "timeline has the last good revision: for backup.restore_from with "
+                         "archive.restore = no, run \"dkvd --archive-extract FILE --timeline %s\"",
                          id);
 }
 

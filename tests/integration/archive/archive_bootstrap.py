@@ -79,7 +79,7 @@ def test_a_stalled_recovery_names_the_way_to_the_last_good_revision():
     os.rename("right", "prod")
     max(Path("archive").glob("*/log/*")).write_bytes(b"corrupted")
     install("n1")
-    command = re.search(r'"dkvd (.*?)"', await_stall("last good revision"))[1]
+    command = re.search(r'"dkvd (.*?)"', await_stall("with archive.restore = no"))[1]
     run(DKVD, "--config=n1/etc/dkv/dkv.conf", *shlex.split(command))
     os.makedirs("n1/etc/dkv/conf.d", exist_ok=True)
     Path("n1/etc/dkv/conf.d/restore.conf").write_text(
