@@ -2,6 +2,7 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <libgen.h>
 #include <limits.h>
 #include <mntent.h>
@@ -16,13 +17,77 @@
 #include "base/file.h"
 #include "datadir/internal.h"
 
+/* A line of /proc/self/mountinfo.  Its "/" is empty here, so that paths can be joined. */
+struct mount_line {
+    char root[PATH_MAX], point[PATH_MAX];
+};
+
+/* 0: it is not known.  statx() would tell too, but musl has that only from 1.2.5 on. */
+static long mount_id_of(const char *path)
+{
+    static const char field[] = "mnt_id:";
+    int fd = open(path, O_PATH | O_CLOEXEC);
+    char text[128];
+    long id = 0;
+    FILE *facts;
+
+    if (fd < 0)
+        return 0;
+    (void)snprintf(text, sizeof(text), "/proc/self/fdinfo/%d", fd);
+    facts = fopen(text, "re");
+    while (facts != NULL && id == 0 && fgets(text, sizeof(text), facts) != NULL) {
+        if (strncmp(text, field, strlen(field)) == 0)
+            id = strtol(text + strlen(field), NULL, 10);
+    }
+    if (facts != NULL)
+        (void)fclose(facts);
+    (void)close(fd);
+    return id;
+}
+
+static bool find_mount(long id, struct mount_line *mount_out)
+{
+    FILE *table = fopen("/proc/self/mountinfo", "re");
+    char *line = NULL;
+    size_t size = 0;
+    bool is_found = false;
+
+    if (table == NULL)
+        return false;
+    while (!is_found && getline(&line, &size, table) > 0)
+        is_found = strtol(line, NULL, 10) == id && sscanf(line, "%*s %*s %*s %4095s %4095s",
+                                                          mount_out->root, mount_out->point) == 2;
+    free(line);
+    (void)fclose(table);
+    if (is_found && strcmp(mount_out->root, "/") == 0)
+        mount_out->root[0] = '\0';
+    if (is_found && strcmp(mount_out->point, "/") == 0)
+        mount_out->point[0] = '\0';
+    return is_found;
+}
+
+/* systemd's sandbox binds each writable path to itself, which hides nothing and does not count. */
+static bool is_bound_from_elsewhere(const char *path, const char *above)
+{
+    long own_id = mount_id_of(path), parent_id = mount_id_of(above);
+    struct mount_line own, parent;
+    char hidden[2 * PATH_MAX];
+
+    if (own_id == parent_id || !find_mount(own_id, &own) || !find_mount(parent_id, &parent) ||
+        strlen(own.point) < strlen(parent.point))
+        return false;
+    (void)snprintf(hidden, sizeof(hidden), "%s%s", parent.root, own.point + strlen(parent.point));
+    return strcmp(hidden, own.root) != 0;
+}
+
 bool mount_is_at(const char *path)
 {
     char above[PATH_MAX + sizeof("/..")];
     struct stat own, parent;
 
     (void)snprintf(above, sizeof(above), "%s/..", path);
-    return stat(path, &own) == 0 && stat(above, &parent) == 0 && own.st_dev != parent.st_dev;
+    return stat(path, &own) == 0 && stat(above, &parent) == 0 &&
+           (own.st_dev != parent.st_dev || is_bound_from_elsewhere(path, above));
 }
 
 bool mount_has_files(const char *path)
@@ -188,6 +253,16 @@ bool mount_place_is_lost(const char *data_dir, const char *path, struct dkv_erro
                         "or to begin anew there, remove %s/%s",
                         path, data_dir, name_of(path).text);
     return true;
+}
+
+bool mount_file_is_lost(const char *data_dir, const char *file, struct dkv_error *why)
+{
+    char copy[PATH_MAX];
+    const char *dir;
+
+    (void)snprintf(copy, sizeof(copy), "%s", file);
+    dir = dirname(copy);
+    return file[0] != '\0' && !mount_is_at(dir) && mount_place_is_lost(data_dir, dir, why);
 }
 
 static enum file_fate fate_of_place(const void *ctx, const char *name)

@@ -13,6 +13,12 @@
 
 enum { NEW_CAUSE_US = 5 * 1000 * 1000, SAME_CAUSE_US = 60 * 1000 * 1000 };
 
+static bool has_lost_log(const struct settings *s, struct dkv_error *why)
+{
+    return s->log.file != NULL && s->node.data_dir != NULL &&
+           mount_file_is_lost(s->node.data_dir, s->log.file, why);
+}
+
 static bool awaits_mount(struct start_wait *wait, const struct conf *conf, bool has_data)
 {
     const char *data_dir = conf_settings(conf)->node.data_dir;
@@ -20,6 +26,8 @@ static bool awaits_mount(struct start_wait *wait, const struct conf *conf, bool 
 
     /* Other files do not count, because a mount point may hold a marker. */
     if (!has_data && mount_is_awaited(data_dir, &wait->was_missing[0], &wait->cause))
+        return true;
+    if (has_data && has_lost_log(conf_settings(conf), &wait->cause))
         return true;
     for (size_t i = 0; (folder = conf_folder_at(conf, i)) != NULL; i++) {
         const char *path = folder->entry->items[0].text;
@@ -67,6 +75,7 @@ bool start_must_wait(struct start_wait *wait, const struct conf *conf)
 static void log_cause(struct start_wait *wait, struct conf *conf)
 {
     bool is_same = strcmp(wait->cause.text, wait->logged.text) == 0;
+    struct settings settings = *conf_settings(conf);
     struct dkv_error ignored = {0};
 
     if (wait->logged_us == 0)
@@ -76,7 +85,9 @@ static void log_cause(struct start_wait *wait, struct conf *conf)
     wait->logged = wait->cause;
     wait->logged_us = clock_now_us();
     /* Without its file, the log goes to standard error. */
-    (void)node__start_log(conf_settings(conf), &ignored);
+    if (has_lost_log(&settings, &ignored))
+        settings.log.file = NULL;
+    (void)node__start_log(&settings, &ignored);
     log_warn("node", "node.waiting", "the node cannot start yet, and tries again every second",
              LOG_STR("err", wait->cause.text), LOG_END);
     log_stop(1000);
