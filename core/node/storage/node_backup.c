@@ -55,7 +55,7 @@ static int open_dir(void *ctx, struct fs **fs_out, uint64_t *id_out, struct dkv_
     struct node *n = ctx;
     const char *path = n->backup_dir, *data_dir = n->settings->node.data_dir;
     /* A new volume at the parent is no absent one. */
-    bool is_new_volume = is_below_mount(path) && access(path, F_OK) != 0;
+    bool is_new_volume = access(path, F_OK) != 0 && is_below_mount(path);
     /* If it has vanished with its volume, a new one would hide that and fill the disk below. */
     bool may_create = !n->had_backup_dir || is_new_volume;
     struct stat facts;
@@ -156,6 +156,44 @@ static int check_growth(void *ctx, enum backup_place place, uint64_t bytes, uint
                              : "remove old backups, or put backup.dir on another disk");
 }
 
+/* An archive has later data than any backup, and a check of its own. */
+static bool find_scheduled(const struct settings *s, struct backup_entry *latest_out)
+{
+    struct backup_folder folder = {.dir = "."};
+    bool is_found;
+
+    if (s->backup.dir[0] == '\0' || s->archive.is_on || s->archive.restore == SETTINGS_RESTORE_NO ||
+        fs_posix_open(s->backup.dir, &folder.fs, &(struct dkv_error){0}) != DKV_OK)
+        return false;
+    folder__set_prefix(&folder, s->cluster.name, s->node.name);
+    is_found = folder__find_latest_of_any(&folder, latest_out);
+    folder.fs->ops->free(folder.fs);
+    return is_found;
+}
+
+bool node__has_scheduled_backups(const struct node *n)
+{
+    return find_scheduled(n->settings, &(struct backup_entry){0});
+}
+
+/* A forgotten backup.restore_from would drop all that was saved since it was last used.  The restore
+ * explains a file without a head. */
+static int check_is_latest(const struct node *n, const struct buf *start, struct dkv_error *err)
+{
+    struct kv_backup_info info;
+    struct backup_entry latest;
+
+    if (kv_backup_read_head((struct dkv_slice){start->data, start->len}, &info,
+                            &(struct dkv_error){0}) != DKV_OK ||
+        !find_scheduled(n->settings, &latest) || latest.time_s < info.time_s ||
+        latest.revision <= info.revision)
+        return DKV_OK;
+    return dkv_error_set(err, BACKUP_EREFUSED,
+                         "backup.dir has a newer one, %.110s; restart the nodes with that in "
+                         "backup.restore_from, or to step back, with archive.restore = no",
+                         latest.name);
+}
+
 /* The file may be replaced between two pieces, which its checksums then show. */
 static int read_founding(void *ctx, uint64_t offset, size_t len, struct buf *to,
                          struct dkv_error *err)
@@ -178,9 +216,10 @@ static int read_founding(void *ctx, uint64_t offset, size_t len, struct buf *to,
     }
     if (fd >= 0)
         (void)close(fd);
-    return error == 0 ? DKV_OK
-                      : dkv_error_set(err, DKV_EIO, "backup.restore_from cannot be read: %s",
-                                      strerror(error));
+    if (error != 0)
+        return dkv_error_set(err, DKV_EIO, "backup.restore_from cannot be read: %s",
+                             strerror(error));
+    return offset == 0 ? check_is_latest(n, to, err) : DKV_OK;
 }
 
 static bool demands_login(struct dkv_slice tokens)
@@ -197,14 +236,14 @@ struct backup_host node__backup_host(struct node *n)
 {
     const struct settings_backup *backup = &n->settings->backup;
 
-    return (struct backup_host){.ctx = n,
-                                .wall_clock_us = wall_clock_us,
-                                .open_dir = backup->dir[0] != '\0' ? open_dir : NULL,
-                                .check_room = check_room,
-                                .check_growth = check_growth,
-                                .read_founding =
-                                    backup->restore_from[0] != '\0' ? read_founding : NULL,
-                                .demands_login = demands_login,
-                                .founding_name = backup->restore_from,
-                                .restores_survivor = true};
+    return (struct backup_host){
+        .ctx = n,
+        .wall_clock_us = wall_clock_us,
+        .open_dir = backup->dir[0] != '\0' ? open_dir : NULL,
+        .check_room = check_room,
+        .check_growth = check_growth,
+        .read_founding = backup->restore_from[0] != '\0' ? read_founding : NULL,
+        .demands_login = demands_login,
+        .founding_name = backup->restore_from[0] != '\0' ? backup->restore_from : backup->dir,
+        .restores_survivor = true};
 }

@@ -126,6 +126,32 @@ bool folder__find_newest(const struct backup_folder *folder, char name_out[BACKU
     return true;
 }
 
+struct latest {
+    const struct backup_folder *folder;
+    struct backup_entry *entry;
+};
+
+static int note_latest(void *ctx, const char *name)
+{
+    const struct latest *l = ctx;
+    struct backup_entry entry;
+
+    if (folder__parse_name(l->folder, name, &entry) && !entry.is_replaced &&
+        (entry.time_s > l->entry->time_s ||
+         (entry.time_s == l->entry->time_s && entry.revision > l->entry->revision)))
+        *l->entry = entry;
+    return 0;
+}
+
+bool folder__find_latest_of_any(const struct backup_folder *folder, struct backup_entry *entry_out)
+{
+    struct latest l = {.folder = folder, .entry = entry_out};
+
+    *entry_out = (struct backup_entry){0};
+    (void)folder->fs->ops->list(folder->fs, folder->dir, note_latest, &l);
+    return entry_out->name[0] != '\0';
+}
+
 int folder__prune(const struct backup_folder *folder, const char *newest, uint32_t keep)
 {
     struct fs *fs = folder->fs;

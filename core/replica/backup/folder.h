@@ -37,6 +37,8 @@ bool folder__parse_name(const struct backup_folder *folder, const char *name,
 /* Of the scheduled backups; false if there is none. */
 bool folder__find_newest(const struct backup_folder *folder, char name_out[BACKUP_NAME_MAX],
                          uint64_t *time_s_out);
+/* Of the scheduled backups of every identity; false if there is none. */
+bool folder__find_latest_of_any(const struct backup_folder *folder, struct backup_entry *entry_out);
 /* Removes the oldest scheduled backups until `keep` are left, and never `newest`. */
 int folder__prune(const struct backup_folder *folder, const char *newest, uint32_t keep);
 

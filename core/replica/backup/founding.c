@@ -162,6 +162,15 @@ void founding__turn(struct replica *r)
 {
     struct backup_founding *f = &r->backup->founding;
 
+    /* Without a store, it is backup.dir that has shown data. */
+    if (r->config.archive.store == NULL && identity__awaits_archive(r) && r->role == RAFT_LEADER &&
+        r->now_us >= f->retry_us) {
+        f->began_us = r->now_us;
+        fail(f,
+             "it has backups of a cluster with these names, and the nodes are empty; to recover, "
+             "restart them with the newest in backup.restore_from; to start empty, with "
+             "archive.restore = no");
+    }
     if (!is_due(r))
         return;
     if (r->config.backup_host.read_founding != NULL && !r->config.archive.checks_backup &&

@@ -85,6 +85,13 @@ static int check_locks(struct backup_saver *s)
 {
     const struct buf *lock = &s->source.export.lock;
 
+    /* Such a key may be a lock too, as the leader key of Patroni is. */
+    if (lock->len == 0 && s->source.export.granted_lease != 0)
+        return dkv_error_set(&s->err, BACKUP_EREFUSED,
+                             "a client holds keys on the lease %016llx, which may be locks that a "
+                             "restore would free for a second one; stop the holders of all leases, "
+                             "or end the leases with --end-locks (in REST, locks=end)",
+                             (unsigned long long)s->source.export.granted_lease);
     if (!s->keeps_locks || lock->len == 0)
         return DKV_OK;
     return dkv_error_set(&s->err, BACKUP_EREFUSED,
@@ -99,6 +106,7 @@ static int write_pieces(struct backup_saver *s, struct fs_file *file)
     struct buf piece = {0};
     int status = DKV_OK, step = DKV_PENDING;
 
+    s->source.export.finds_granted_lease = s->keeps_locks;
     for (s->bytes = 0; status == DKV_OK && step == DKV_PENDING; s->bytes += piece.len) {
         buf_reset(&piece);
         step = kv_export_step(&s->source.export, s->source.pin.view, PIECE_BYTES, &piece, &s->err);
@@ -189,6 +197,10 @@ static void work(struct replica_job *job)
     if (s->status != DKV_OK)
         (void)s->folder.fs->ops->remove(s->folder.fs, temporary);
     saver__close_folder(job->replica, &s->folder);
+    /* The host remembers a directory when it finds files in it. */
+    if (s->status == DKV_OK &&
+        saver__open_folder(job->replica, &s->folder, &(struct dkv_error){0}) == DKV_OK)
+        saver__close_folder(job->replica, &s->folder);
 }
 
 /* Any owner counts, because the cluster may have had another identity at the crash. */

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "replica/identity/api.h"
 #include "replica/time/api.h"
 
 static void backup__open(struct replica *r)
@@ -182,7 +183,7 @@ static void backup__view(const struct replica *r, struct node_view *view)
     restore->is_founding = backup__awaits_content(r) && !survivor__awaits_restore(r);
     if (b->install.entry.index != 0)
         (void)snprintf(restore->error, sizeof(restore->error), "%s", b->install.stall);
-    else if (restore->is_founding && backup__awaits_restore(r))
+    else if (restore->is_founding && (backup__awaits_restore(r) || identity__awaits_archive(r)))
         (void)snprintf(restore->error, sizeof(restore->error), "%s", b->founding.error);
 }
 

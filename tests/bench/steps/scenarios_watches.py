@@ -152,7 +152,7 @@ def scenario_tokens_restore_and_stop(bench):
                 await_none_left(node)
         dkvctl(node, "snapshot", "save", node.path + ".backup")
         with watch_with(node.cluster.token) as watches, bench.measure("  cancel them by a restore"):
-            dkvctl(node, "snapshot", "restore", "--yes", node.path + ".backup")
+            dkvctl(node, "snapshot", "restore", "--yes", "--end-locks", node.path + ".backup")
             watches.expect(bench.watches)
         with watch_with(node.cluster.token) as watches, bench.measure("  send each a notice when the node stops"):
             node.put("other", "")

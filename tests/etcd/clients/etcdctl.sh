@@ -151,7 +151,8 @@ check "member remove names dkv's way" ctl_fails 'dkvctl' 1 member remove "$(memb
 
 check "snapshot save" quietly ctl 2 snapshot save "$work/backup"
 ctl 1 put fruit/apple eaten >/dev/null
-check "dkvctl restores that file" quietly "$DKVCTL" --endpoints "${http[1]}" snapshot restore --yes "$work/backup"
+check "dkvctl restores that file" quietly "$DKVCTL" --endpoints "${http[1]}" snapshot restore --yes \
+    --end-locks "$work/backup"
 is "which has the old value" 'fruit/apple brown' "$(ctl 3 get fruit/apple)"
 
 # --- failures ---

@@ -98,7 +98,7 @@ def test_snapshot(ctl):
     subprocess.run(command, check=True, capture_output=True)
     ctl("put later v")
     subprocess.run([BUILDDIR + "/dkvctl", "--endpoints", ",".join(node.url for node in ctl.cluster.nodes), "snapshot",
-                    "restore", "--yes", WORK + "/backup"], check=True, capture_output=True)
+                    "restore", "--yes", "--end-locks", WORK + "/backup"], check=True, capture_output=True)
     equal((ctl("get k"), ctl("get later")), (["k", "v"], []))
 
 

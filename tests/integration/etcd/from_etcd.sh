@@ -81,7 +81,7 @@ ctl del --from-key ''
 helper fill "$real_etcd" || give_up "etcd is filled"
 expect 0 '"keys":5023' "${from[@]}" b -o json --debug
 check "a page that is too long is asked for again" grep -q 'answer is too long' err
-expect 0 'Restored 5023 keys' snapshot restore -y b
+expect 0 'Restored 5023 keys' snapshot restore -y --end-locks b
 check "dkv has etcd's records and leases, and conditions on them hold" \
     helper compare "$real_etcd" "${etcd[1]}"
 ctl del --from-key more/
@@ -110,7 +110,7 @@ DKVCTL_PASSWORD=wrong expect 8 'invalid user ID or password' "${from[@]}" b --us
 DKVCTL_PASSWORD=guest expect 8 'must be able to read all keys' "${from[@]}" b --user guest
 expect 0 'Saved' "${from[@]}" b --user root --password-file password
 is "a warning names the users that need a password" '  guest' "$(grep '^  ' err)"
-expect 0 '' snapshot restore --yes --with-tokens b
+expect 0 '' snapshot restore --yes --end-locks --with-tokens b
 expect 8 'log in with --user' count
 expect 0 '"has_password":false,"roles":["shop"' user list guest -o json --user root --password-file password
 expect 0 '"type":"write","prefix":"shop/"' role list -o json --user root --password-file password

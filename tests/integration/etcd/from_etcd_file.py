@@ -176,7 +176,7 @@ def test_a_restore_says_what_became_of_the_users():
         etcd.api.must("auth/user/add", name="shop", password="x")
         convert(etcd.save())
     with restored() as cluster:
-        restore = "--endpoints", cluster.nodes[0].url, "snapshot", "restore", "--yes", BACKUP
+        restore = "--endpoints", cluster.nodes[0].url, "snapshot", "restore", "--yes", "--end-locks", BACKUP
         dkvctl(*restore, says="warning: the backup's users, roles and passwords were left out")
         dkvctl(*restore, "--with-tokens", says="have replaced the cluster's users and tokens")
 

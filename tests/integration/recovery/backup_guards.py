@@ -1,5 +1,6 @@
 """With the defaults, no restore, save, purge or missing volume loses data or a backup unasked."""
-# needs: plugin:lmdb namespace:mount
+# needs: plugin:lmdb strace namespace:mount
+import contextlib
 import json
 import os
 import re
@@ -8,7 +9,7 @@ import subprocess
 
 from buckets import Archive, dkvctl, expect, flush, new_directory, new_file
 from mixed_cluster import log_of
-from nodes import SRCDIR, Cluster, Tap, equal, tests_of, wait_for
+from nodes import BUILDDIR, SRCDIR, Cluster, Tap, equal, tests_of, wait_for
 
 FAILED, DATA, CONFIG = 1, 65, 78
 
@@ -34,6 +35,15 @@ def unmount(directory):
     volume = directory.rename(f"{directory}.volume")
     directory.mkdir()
     return lambda: volume.replace(directory)
+
+
+@contextlib.contextmanager
+def bound(source, target):
+    subprocess.run(["mount", "--bind", source, target], check=True)
+    try:
+        yield
+    finally:
+        subprocess.run(["umount", "--lazy", target], check=True)
 
 
 def test_a_restore_is_refused_while_a_lock_is_held():
@@ -63,6 +73,20 @@ def test_a_restore_is_refused_while_a_lock_is_held():
         replaced = max(newest, key=lambda entry: entry["revision"])["file"]
         expect(dkvctl(node, "snapshot", "restore", "--yes", replaced), 0)
         expect(dkvctl(node, "snapshot", "restore", "--yes", backup), FAILED, '"job"')
+
+
+def test_a_restore_is_refused_while_a_granted_lease_has_keys():
+    with Cluster(1) as cluster:
+        node = cluster.nodes[0]
+        backup = save(node)
+        node.put("session", "", "?ttl=1h")
+        node.ask_settled("POST", "/leases", {"ttl": "1h"})
+        expect(dkvctl(node, "snapshot", "restore", "--yes", backup), 0)
+        leases = [node.ask_settled("POST", "/leases", {"ttl": "1h"}).json()["id"] for _ in range(5)]
+        node.put("leader", "first", "?lease=" + leases[3])
+        expect(dkvctl(node, "snapshot", "restore", "--yes", backup), FAILED, leases[3], "--end-locks")
+        equal(node.get("leader"), b"first")
+        expect(dkvctl(node, "snapshot", "restore", "--yes", "--end-locks", backup), 0)
 
 
 def test_a_restore_opens_no_closed_keys_unasked():
@@ -125,6 +149,46 @@ def test_a_forgotten_source_does_not_beat_the_archive():
         equal(cluster.nodes[0].get("key"), b"old")
 
 
+def test_new_nodes_do_not_pass_over_scheduled_backups():
+    def start_with(conf, *why):
+        for node in cluster.nodes:
+            if node.process:
+                node.stop()
+        cluster.conf = schedule + conf
+        if not why:
+            return cluster.start()
+        for node in cluster.nodes:
+            node.start()
+        return assert_waits(cluster.nodes[0], *why)
+
+    def lose_all():
+        for node in cluster.nodes:
+            node.stop()
+        for node in cluster.nodes:
+            shutil.rmtree(node.path)
+
+    backups = new_directory()
+    schedule = f"[backup]\ndir = {backups}\ninterval = 1h\n"
+    with Cluster(2) as cluster:
+        node = cluster.nodes[0]
+        node.put("key", "old")
+        old = f"restore_from = {save(node)}\n"
+        node.put("key", "new")
+        equal([each.get("key") for each in cluster.nodes], [b"new"] * 2)
+        start_with("")
+        wait_for(lambda: len(list(backups.glob("*.backup"))) == 2, "the backups")
+        newest = max(backups.glob("*.backup"), key=lambda path: int(path.stem.rpartition("-r")[2]))
+        lose_all()
+        start_with("", "it has backups", "backup.restore_from", "archive.restore = no")
+        start_with(old, "has a newer one", "archive.restore = no")
+        start_with(f"restore_from = {newest}\n")
+        equal(node.get("key"), b"new")
+        for conf, value in (old, b"old"), ("", None):
+            lose_all()
+            start_with(conf + "[archive]\nrestore = no\n")
+            equal(node.get("key"), value)
+
+
 def test_an_archive_does_not_begin_anew_by_itself():
     def assert_no_upload():
         node.put("key", "value")
@@ -158,6 +222,65 @@ def test_no_archive_begins_in_a_mount_point():
         expect(archive.dkvd("--archive-check", url=archive["url"] + "/dkv"), 0)
     finally:
         subprocess.run(["umount", archive.directory], check=True)
+
+
+def test_a_bind_mount_is_a_mount_point_unless_it_hides_nothing():
+    archive = Archive()
+    with bound(new_directory(), archive.directory):
+        expect(archive.dkvd("--archive-check"), CONFIG, "is a mount point")
+        with bound(archive.directory, archive.directory):
+            expect(archive.dkvd("--archive-check"), CONFIG, "is a mount point")
+    # ReadWritePaths= of systemd does this.
+    with bound(archive.directory, archive.directory):
+        expect(archive.dkvd("--archive-check"), 0)
+
+
+def test_the_log_does_not_move_to_the_root_disk():
+    logs, volume = new_directory(), new_directory()
+    with Cluster(1, conf=f"[log]\nfile = {logs}/dkv.log\n") as cluster:
+        node = cluster.nodes[0]
+        node.stop()
+        # A directory that was no mount point may be made again.
+        unmount(logs)
+        cluster.start()
+        node.stop()
+        os.remove(logs / "dkv.log")
+        with bound(volume, logs):
+            cluster.start()
+            node.stop()
+        node.start()
+        wait_for(lambda: f"{logs} had files of this node" in log_of(node), "the wait for the volume")
+        equal(os.listdir(logs), [])
+        with bound(new_directory(), logs):
+            cluster.start()
+
+
+def test_the_first_backup_makes_its_directory_known():
+    backups = new_directory()
+    with Cluster(1, conf=f"[backup]\ndir = {backups}\n") as cluster:
+        node = cluster.nodes[0]
+        backup = save(node)
+        expect(dkvctl(node, "snapshot", "restore", "--yes", backup), 0)
+        unmount(backups)
+        expect(dkvctl(node, "snapshot", "restore", "--yes", backup), FAILED, "had files of this node")
+
+
+def test_a_save_fails_if_its_directory_cannot_be_synced():
+    with Cluster(1) as cluster:
+        done = subprocess.run(["strace", "-o", os.devnull, "-e", "inject=fsync:error=EIO:when=2", BUILDDIR + "/dkvctl",
+                               "--endpoints", cluster.nodes[0].url, "snapshot", "save", new_directory() / "backup"],
+                              env={**os.environ, "LSAN_OPTIONS": "detect_leaks=0"}, capture_output=True, text=True)
+        assert done.returncode == FAILED and "cannot sync its directory" in done.stderr, done
+
+
+def test_a_purge_fails_while_the_archive_is_away():
+    archive = Archive()
+    with Cluster(1, conf=archive.conf()) as cluster:
+        node = cluster.nodes[0]
+        flush(node)
+        expect(dkvctl(node, "purge", "--yes"), FAILED, "may still hold old values")
+        unmount(archive.directory)
+        expect(dkvctl(node, "purge", "status"), FAILED, "is empty now")
 
 
 def test_backups_and_the_storage_do_not_move_to_the_root_disk():

@@ -27,7 +27,7 @@ fi
 
 for sample in "$lib_srcdir"/tests/integration/samples/backup_*.backup; do
     name=${sample##*/}
-    call PUT '/snapshot?tokens=backup' -T "$sample"
+    call PUT '/snapshot?tokens=backup&locks=end' -T "$sample"
     is "$name is restored" "200 3" "$code $(jq .keys "$work/body")"
     call GET /kv/
     is "$name: keys and values" 'leased=held plain=second /yBlbXB0eQ===' \
