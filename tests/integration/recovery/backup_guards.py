@@ -262,7 +262,8 @@ def test_the_first_backup_makes_its_directory_known():
         backup = save(node)
         expect(dkvctl(node, "snapshot", "restore", "--yes", backup), 0)
         unmount(backups)
-        expect(dkvctl(node, "snapshot", "restore", "--yes", backup), FAILED, "had files of this node")
+        assert b"had files of this node" in node.ask("PUT", "/snapshot", backup.read_bytes()).body
+        equal(os.listdir(backups), [])
 
 
 def test_a_save_fails_if_its_directory_cannot_be_synced():
