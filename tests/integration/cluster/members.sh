@@ -40,7 +40,7 @@ new_node() { # new_node NUMBER
         grep '^peers = ' "$work/n1.conf"
         printf '[peer]\nlisten = %s\n[wal]\nsegment_size = 8MiB\n[http]\nlisten = %s\n' \
             "${peer[i]}" "$listen"
-        printf '[storage]\nplugin = lmdb\n[log]\nformat = text\n'
+        printf '[storage]\nplugin = lmdb\n[log]\nformat = text\n[access]\nmode = off\n'
     } >"$work/n$i.conf"
 }
 
