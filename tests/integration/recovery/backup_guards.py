@@ -281,7 +281,8 @@ def test_a_purge_fails_while_the_archive_is_away():
         flush(node)
         expect(dkvctl(node, "purge", "--yes"), FAILED, "may still hold old values")
         unmount(archive.directory)
-        expect(dkvctl(node, "purge", "status"), FAILED, "is empty now")
+        answer = node.ask("GET", "/purge/archive")
+        assert answer.status == 503 and b"is empty now" in answer.body, answer.body
 
 
 def test_backups_and_the_storage_do_not_move_to_the_root_disk():

@@ -291,7 +291,7 @@ def test_a_cluster_serves_nothing_before_it_has_its_backup():
 
 
 def test_founders_must_have_the_same_file_and_one_is_enough():
-    cluster = Cluster(3, "lmdb")
+    cluster = Cluster(3, "lmdb", "[cluster]\nbootstrap = yes\n")
     plain = cluster.configuration
     files = {node: Path(node.path + ".backup") for node in cluster.nodes[:2]}
     cluster.configuration = lambda n: plain(n) + (f"[backup]\nrestore_from = {files[n]}\n" if n in files else "")
@@ -379,7 +379,7 @@ def test_a_survivor_without_room_for_a_restore_serves_and_tries_at_its_next_star
 
 def test_a_rebuilt_cluster_keeps_the_backups_of_the_lost_one():
     folder = Path(WORK, "shared")
-    with Cluster(1, conf=f"[backup]\ndir = {folder}\ninterval = 1h\nkeep = 1") as cluster:
+    with Cluster(1, conf=f"[backup]\ndir = {folder}\ninterval = 1h\nkeep = 1\n[archive]\nrestore = no") as cluster:
         def newest():
             return wait_for(lambda: cluster.nodes[0].ask("GET", "/node").json()["backup"]["file"])
 
