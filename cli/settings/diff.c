@@ -251,23 +251,14 @@ int diff_make(struct ctl *ctl, struct diff *diff_out)
     return exit == CTL_OK ? plan_rewind(&diff_out->plan) : exit;
 }
 
-/* With --prune, each key that is managed is either deleted or in an input. */
-static bool has_managed_keys(const struct ctl *ctl, const struct diff *diff)
-{
-    bool has_any = diff->plan.counts[PLAN_DELETE] > 0;
-
-    for (size_t i = 0; i < ctl->args.count; i++)
-        has_any |= diff->is_known[i];
-    return has_any;
-}
-
 int diff_check_prune(const struct ctl *ctl, const struct diff *diff)
 {
     const uint64_t *ends = diff->input.ends.at;
 
-    if (!ctl->args.has[FLAG_PRUNE] || !has_managed_keys(ctl, diff))
+    /* A wrong file of overrides deletes nothing, but lets the keys fall back to an earlier input. */
+    if (!ctl->args.has[FLAG_PRUNE] ||
+        diff->plan.counts[PLAN_DELETE] + diff->plan.counts[PLAN_CHANGE] == 0)
         return CTL_OK;
-    /* Even a key that a wrong file only creates would make that file pass the next time. */
     for (size_t i = 0; i < ctl->args.count && !ctl->args.has[FLAG_REPLACE_ALL]; i++) {
         if (ends[i] > (i > 0 ? ends[i - 1] : 0) && !diff->is_known[i])
             return say_error(

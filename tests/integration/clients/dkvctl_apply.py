@@ -288,9 +288,9 @@ def test_a_wrong_file_prunes_nothing(node):
         apply(node, "fetched/", text, "--prune", "--max-deletes=9", "--format", name, code=1, says="--replace-all")
     apply(node, "fetched/", '{"message":"Forbidden"}', "--prune", base, code=1, says="no key of standard input")
     equal(values(node, "fetched/"), {b"fetched/A": b"1", b"fetched/B": b"1"})
-    for text in "A=2\nB=1", "A=1\nB=1":
-        apply(node, "fetched/", '{"message":"401"}', "--prune", folder({"f": text.encode()}) / "f", code=1,
-              says="no key of standard input")
+    apply(node, "fetched/", '{"message":"401"}', "--prune", folder({"f": b"A=2\nB=1"}) / "f", code=1,
+          says="no key of standard input")
+    apply(node, "fetched/", "C=1", "--prune", folder({"f": b"A=1\nB=1"}) / "f", says="0 to delete")
     apply(node, "fetched/", "B=1\nC=1", "--prune", base, says="0 to delete")
     apply(node, "fetched/", "A=3", "--prune", base, says="2 to delete")
     apply(node, "fetched/", "Z=1", "--prune", "--replace-all", says="1 to delete")
@@ -500,7 +500,8 @@ def check_random_apply(node, rng):
     existing = {key[len(start):] for key in before if is_managed(key)}
     own_keys = [{key for key, _ in pairs if is_managed(start + key)} for pairs, _ in inputs]
     deletes = any(start + key not in given and "lease" not in before[start + key] for key in existing)
-    is_suspect = bool(existing) and any(keys and not keys & existing for keys in own_keys)
+    changes = any(field(before[start + key], "value") != given[start + key] for key in existing if start + key in given)
+    is_suspect = (deletes or changes) and any(keys and not keys & existing for keys in own_keys)
     if is_suspect:
         ctl(node, "apply", *operands, stdin="last=1", code=1, says="--replace-all")
     if deletes:
