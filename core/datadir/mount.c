@@ -57,6 +57,8 @@ static bool find_mount(long id, struct mount_line *mount_out)
     while (!is_found && getline(&line, &size, table) > 0)
         is_found = strtol(line, NULL, 10) == id && sscanf(line, "%*s %*s %*s %4095s %4095s",
                                                           mount_out->root, mount_out->point) == 2;
+    /* NFS shows every root as /, so it does not tell what was bound. */
+    is_found = is_found && strstr(line, " - nfs") == NULL;
     free(line);
     (void)fclose(table);
     if (is_found && strcmp(mount_out->root, "/") == 0)
