@@ -134,7 +134,7 @@ void replica__repeat_info(struct replica *r, raft_id peer)
 
     if (known != NULL) {
         known->tokens_revision_sent = 0;
-        known->demand_sent = known->is_told = false;
+        known->demand_sent = known->auth_sent = known->is_told = false;
     }
     if (r->status->info_sent_to == peer)
         r->status->info_sent_to = 0;
@@ -187,7 +187,7 @@ static struct relay_node_info encode_info(struct replica *r)
 void replica__tell_of_tokens(struct replica *r)
 {
     uint64_t revision;
-    bool demand;
+    bool demand, has_auth = client__is_auth_enabled(r);
 
     if (r->role != RAFT_LEADER)
         return;
@@ -196,7 +196,7 @@ void replica__tell_of_tokens(struct replica *r)
     for (struct replica_peer *peer = r->peers; peer < r->peers + r->peers_count; peer++) {
         /* A new member, which is a learner at first, waits for the report of an open cluster too. */
         bool is_due = peer->tokens_revision_sent != revision || peer->demand_sent != demand ||
-                      (peer->member.is_learner && !peer->is_told);
+                      peer->auth_sent != has_auth || (peer->member.is_learner && !peer->is_told);
 
         if (!is_due || peer->member.id == r->config.self || !replica__can_reach(r, peer->member.id))
             continue;
@@ -204,6 +204,7 @@ void replica__tell_of_tokens(struct replica *r)
         if (replica__send(r, peer->member.id, FRAME_NODE_INFO, &r->frame)) {
             peer->tokens_revision_sent = revision;
             peer->demand_sent = demand;
+            peer->auth_sent = has_auth;
             peer->is_told = true;
         }
     }
