@@ -205,7 +205,7 @@ ask 1 POST /cluster/members --data-binary "{\"name\":\"n1\",\"peer\":\"${peer[2]
 check "an address in the other cluster is refused" refused 409 not_possible none
 check "and fences nobody" shows 2 /node .conflict null
 empty 3
-configure 3 "peers = n3=${peer[3]}, n4=${peer[2]}"
+configure 3 "peers = n3=${peer[3]}, n4=${peer[2]}" 'bootstrap = yes'
 node_start 3
 wait_for 60 logged 3 net.refused || node_kill 3
 rc=0

@@ -148,6 +148,7 @@ data_dir = $dir/never
 [storage "redis"]
 password = hunter2
 END
+chmod 600 dkv.conf
 DKV_LOG_LEVEL=warn run 0 --config dkv.conf --dump-config --set log.format=json &&
     grep -q '^name = n1 .*# dkv.conf:2:8$' out &&
     grep -q '^level = warn .*# environment variable DKV_LOG_LEVEL$' out &&
