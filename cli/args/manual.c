@@ -141,12 +141,11 @@ static void add_files(struct buf *to)
 {
     buf_add_text(to, ".SH FILES\n");
     add_tag(to, "~/.config/dkv/dkvctl.conf, /etc/dkv/dkvctl.conf");
-    add_text(to,
-             "Without --config, the first that exists is read. Its lines are NAME = VALUE, for "
-             "endpoints, cluster, cacert, cert, key, token, token_file, user, password_file, "
-             "timeout and output. Paths are relative to the file. Flags override it, and so do "
-             "variables unless --config has named it. "
-             "Its CA and credentials are not used with endpoints that it does not list.");
+    add_text(to, "Without --config, the first that exists is read. Its lines are NAME = VALUE, for "
+                 "endpoints, cluster, cacert, cert, key, token, token_file, user, password_file, "
+                 "timeout and output. Paths are relative to the file. Flags override it, and so do "
+                 "variables unless --config has named it. "
+                 "Its CA and credentials are not used with endpoints that it does not list.");
 }
 
 void help_manual(struct buf *to)

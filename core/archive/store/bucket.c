@@ -329,10 +329,10 @@ static int check_url(struct conf *conf, const char *key, const char *url, bool m
                         is_unreadable(plugin.args.ca_file);
 
         status = report(conf, key, may_wait && may_pass, err);
-    } else if (!may_wait && archive_directory_check_place(url, err) != DKV_OK) {
-        /* A start leaves this to the first listing, because a network disk may hang. */
-        status = report(conf, key, false, err);
     }
+    /* A start leaves this to the first listing, because a network disk may hang. */
+    if (status == DKV_OK && !may_wait && archive_directory_check_place(url, err) != DKV_OK)
+        status = report(conf, key, false, err);
     archive_plugin_close(&plugin);
     return status;
 }
