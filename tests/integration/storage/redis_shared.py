@@ -43,7 +43,8 @@ def purge_pending(node):
 
 def test_a_refused_node_changes_nothing_and_its_advice_works():
     staging, node = twin()
-    before = stored()
+    # The running node keeps old values while it checks its storage after the start, and then drops them.
+    before = wait_for(lambda: b":old" not in (keys := stored()) and keys)
     assert "another cluster with the same names" in refusal(node)
     equal(stored(), before)
     staging.conf += "database = 1\n"
