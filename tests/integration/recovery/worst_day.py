@@ -490,7 +490,8 @@ def test_a_full_node_stays_ready():
     with Cluster(1, "lmdb", f'[storage "lmdb"]\nmap_size = 8MiB\n[etcd]\nlisten = 127.0.0.1:{port}') as cluster:
         node, keys = cluster.nodes[0], iter(range(1000))
         wait_for(lambda: node.ask("PUT", f"/kv/{next(keys)}", VALUE).status == 507)
-        wait_for(lambda: node.is_ready() and ask_etcd(port, "/health") == 200)
+        wait_for(lambda: node.is_ready() and ask_etcd(port, "/health?exclude=NOSPACE") == 200)
+        wait_for(lambda: ask_etcd(port, "/health") == 503)
         equal(node.ask("GET", "/readyz/disk_writable").status, 503)
         wait_for_status(node, "n1 refuses new values")
 
