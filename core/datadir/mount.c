@@ -252,7 +252,7 @@ bool mount_place_is_lost(const char *data_dir, const char *path, struct dkv_erro
         return false;
     (void)dkv_error_set(why, DKV_EUNAVAIL,
                         "%s had files of this node, and is empty or absent now; mount its volume, "
-                        "or to begin anew there, remove %s/%s",
+                        "or to start over there, remove %s/%s",
                         path, data_dir, name_of(path).text);
     return true;
 }

@@ -192,7 +192,7 @@ static void await_return(struct replica *r)
 {
     static const char why[] =
         "the archive had this cluster's data, and is empty now; mount its volume, or put its "
-        "objects back; to begin it anew, run: dkvctl archive takeover";
+        "objects back; to start it over, run: dkvctl archive takeover";
 
     if (can_claim(r) && flush__takes_over(r)) {
         take_over(r, false);
