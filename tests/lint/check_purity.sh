@@ -40,7 +40,7 @@ inet_pton __inet_pton_chk iconv iconv_open iconv_close'
 patterns='^__(mem|str|snprintf|vsnprintf|explicit_bzero)[a-z]*_chk$
 ^__(popcount|clz|ctz|mul|div|udiv|umod|bswap)[a-z0-9]*$
 ^XXH[0-9A-Z]*_
-^EVP_(MD_CTX_|Digest|sha256|PKEY_|get_digestbyname)
+^EVP_(MD_CTX_|Digest|EncodeBlock$|sha256|PKEY_|get_digestbyname)
 ^(SHA256|OPENSSL_cleanse|crypt_rn?|ERR_clear_error|BN_bin2bn|i2d_ECDSA_SIG)$
 ^(CRYPTO|ECDSA_SIG|X509|PEM_read_bio)_
 ^BIO_(new_mem_buf|ctrl|free)$
