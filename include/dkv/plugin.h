@@ -37,9 +37,10 @@
  * 1.4  dkv 0.7.0: DKV_OPTION_MEMORY, DKV_OPTION_AT_LEAST_PREVIOUS, a filter from wrap(),
  *      dkv_storage_ops.salvage
  * 1.5  dkv 0.8.0: dkv_archive_ops.keeps_versions
- * 1.6  dkv 0.9.0: dkv_host.is_waiting */
+ * 1.6  dkv 0.9.0: dkv_host.is_waiting
+ * 1.7  dkv 0.11.0: dkv_storage_ops.scan_reverse and .scan_keys_reverse */
 #define DKV_ABI_MAJOR    1u
-#define DKV_ABI_MINOR    6u
+#define DKV_ABI_MINOR    7u
 #define DKV_PLUGIN_MAGIC 0x31564b44u /* "DKV1" */
 
 enum dkv_plugin_kind { DKV_PLUGIN_STORAGE = 1, DKV_PLUGIN_TRANSPORT = 2, DKV_PLUGIN_ARCHIVE = 3 };

@@ -341,6 +341,15 @@ struct dkv_storage_ops {
      * DKV_ENOENT: no such attempt.  A NULL `read` only asks never to remove these files for space. */
     int (*salvage)(const char *folder, uint32_t attempt, struct dkv_read *read,
                    uint64_t *index_out);
+
+    /* Optional; since 1.7; needs DKV_CAP_SCAN and DKV_CAP_ORDERED.  Everything that is said of scan()
+     * holds, but the greatest key comes first, and `after` admits only the keys that are less.
+     * DKV_ENOTSUP, before any emit(), means the same as an empty slot: the daemon refuses reverse
+     * lists, and sorts etcd's descending ranges itself. */
+    int (*scan_reverse)(struct dkv_reader *reader, struct dkv_scan *scan);
+    /* Optional; since 1.7; needs scan_reverse().  It may cut values as scan_keys() does.  Without this
+     * slot the daemon calls scan_reverse(). */
+    int (*scan_keys_reverse)(struct dkv_reader *reader, struct dkv_scan *scan);
 };
 
 /* rewrite() adds this flag if it goes on in the background, without copy().  The further calls then

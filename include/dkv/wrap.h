@@ -108,6 +108,25 @@ static inline int dkv_wrap_scan_keys(struct dkv_reader *base, struct dkv_scan *s
                                                 : inner->store->ops->scan_keys(inner, scan);
 }
 
+/* Not for a decorator that has a scan() of its own which this would bypass. */
+static inline int dkv_wrap_scan_reverse(struct dkv_reader *base, struct dkv_scan *scan)
+{
+    struct dkv_reader *inner = dkv_wrap_reader_inner(base);
+
+    return inner->store->ops->scan_reverse == NULL ? DKV_ENOTSUP
+                                                   : inner->store->ops->scan_reverse(inner, scan);
+}
+
+/* Only for a decorator that may use dkv_wrap_scan_keys(). */
+static inline int dkv_wrap_scan_keys_reverse(struct dkv_reader *base, struct dkv_scan *scan)
+{
+    struct dkv_reader *inner = dkv_wrap_reader_inner(base);
+
+    return inner->store->ops->scan_keys_reverse == NULL
+               ? dkv_wrap_scan_reverse(base, scan)
+               : inner->store->ops->scan_keys_reverse(inner, scan);
+}
+
 static inline int dkv_wrap_apply(struct dkv_store *base, struct dkv_apply *apply)
 {
     return dkv_wrap_inner(base)->ops->apply(dkv_wrap_inner(base), apply);

@@ -449,7 +449,7 @@
         <var-decl name='end' type-id='type-id-1' visibility='default'/>
       </data-member>
     </class-decl>
-    <class-decl name='dkv_storage_ops' size-in-bits='1792' is-struct='yes' visibility='default' id='type-id-78'>
+    <class-decl name='dkv_storage_ops' size-in-bits='1920' is-struct='yes' visibility='default' id='type-id-78'>
       <data-member access='public' layout-offset-in-bits='0'>
         <var-decl name='size' type-id='type-id-30' visibility='default'/>
       </data-member>
@@ -536,6 +536,12 @@
       </data-member>
       <data-member access='public' layout-offset-in-bits='1728'>
         <var-decl name='salvage' type-id='type-id-102' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='1792'>
+        <var-decl name='scan_reverse' type-id='type-id-84' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='1856'>
+        <var-decl name='scan_keys_reverse' type-id='type-id-84' visibility='default'/>
       </data-member>
     </class-decl>
     <class-decl name='dkv_store' size-in-bits='512' is-struct='yes' visibility='default' id='type-id-103'>
