@@ -200,7 +200,7 @@ void service_get_at(struct service_op *op, struct dkv_slice key, uint64_t revisi
     dkv_assert((op->rights & ACCESS_READ) != 0);
     dkv_assert(key.len > 0 && key.len <= KV_KEY_BYTES_MAX && !kv_key_is_own(key) && revision > 0);
     service__begin(op, done);
-    op->key = op->seen_keys = key;
+    reads_set_key(op, key);
     op->past.is_own = false;
     service__when_at(op, revision, consistency, begin_get);
 }

@@ -16,6 +16,12 @@ static inline struct dkv_slice reads_slice(const struct buf *bytes)
     return (struct dkv_slice){bytes->data, bytes->len};
 }
 
+/* Names the key of a point read, which is borrowed until the operation ends. */
+static inline void reads_set_key(struct service_op *op, struct dkv_slice key)
+{
+    op->key = op->seen_keys = key;
+}
+
 /* False: the client has left, and the operation has failed. */
 bool reads_have_client(struct service_op *op);
 /* False: the storage hangs, and the operation has failed. */

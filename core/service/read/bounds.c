@@ -1,0 +1,38 @@
+#include "service/read/bounds.h"
+
+#include "service/read/reads.h"
+
+void service_bounds_end_of_prefix(struct buf *end, struct dkv_slice prefix)
+{
+    buf_set(end, prefix);
+    while (end->len > 0 && end->data[end->len - 1] == 0xff)
+        end->len--;
+    if (end->len > 0)
+        end->data[end->len - 1]++;
+}
+
+struct kv_range service_bounds_narrow(struct service_bounds *bounds, struct dkv_slice prefix)
+{
+    const struct kv_range whole = {.kind = KV_RANGE_PREFIX, .key = prefix};
+    struct buf *from = &bounds->from, *to = &bounds->to;
+
+    if (from->len == 0 && to->len == 0)
+        return whole;
+    if (kv_key_compare(reads_slice(from), prefix) < 0)
+        buf_set(from, prefix);
+    if (!kv_range_contains(&whole, reads_slice(from)) ||
+        (to->len > 0 && kv_key_compare(reads_slice(to), prefix) <= 0)) {
+        /* An empty range stays in the prefix, so that it needs no permission outside of it. */
+        buf_set(from, prefix);
+        buf_set(to, prefix);
+    } else if (to->len == 0 || !kv_range_contains(&whole, reads_slice(to))) {
+        service_bounds_end_of_prefix(to, prefix);
+    }
+    return (struct kv_range){KV_RANGE_BETWEEN, reads_slice(from), reads_slice(to)};
+}
+
+void service_bounds_fini(struct service_bounds *bounds)
+{
+    buf_fini(&bounds->from);
+    buf_fini(&bounds->to);
+}
