@@ -62,6 +62,8 @@ static void add_event(struct buf *to, unsigned format, const struct kv_change *c
         buf_add_u8(to, ',');
     buf_add_text(to, change->has_new ? "{\"type\":\"put\"," : "{\"type\":\"delete\",");
     json_bytes_add(to, "key", change->key);
+    if (change->writer.kind == KV_WRITER_EXPIRY)
+        buf_add_text(to, ",\"expired\":true");
     if (change->has_new && shows_values) {
         buf_add_u8(to, ',');
         json_bytes_add(to, "value", change->new_record.value);
