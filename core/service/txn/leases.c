@@ -79,8 +79,6 @@ static int take_record(struct service_lease *lease, struct dkv_slice key,
     lease->id = stored.id;
     lease->ttl_ms = stored.ttl_ms;
     lease->remaining_ms = kv_lease_left_ms(stored, op->barrier.clock_ms, op->barrier.ages);
-    /* The stored deadline of a lease that is renewed often is further away than was promised. */
-    lease->remaining_ms = min_u64(lease->remaining_ms, stored.ttl_ms);
     return DKV_OK;
 }
 
@@ -239,7 +237,7 @@ void service_lease_renew_all(struct service_op *op, struct service_lease *lease,
     }
     lease->renewals = renewals;
     lease->renewal_count = count;
-    lease->checked = service_is_admin_of_all(op) ? count : 0;
+    lease->checked = lease->skips_owner || service_is_admin_of_all(op) ? count : 0;
     lease->has_barrier = false;
     lease->status = DKV_OK;
     check_owners(lease);

@@ -26,7 +26,7 @@ struct service_renewal {
 struct service_lease {
     uint64_t id;           /* grant: 0 lets the service choose, and set it */
     uint64_t ttl_ms;       /* in for grant; out for the others but revoke */
-    uint64_t remaining_ms; /* out for read and list */
+    uint64_t remaining_ms; /* out for read and list; frequent renewals raise it above the TTL */
     uint64_t revision;     /* out for list: of the last write of its record */
     struct buf owner;      /* out for read and list; empty if it has none */
     /* Grant and revoke: the front end may set its idempotency key and awaits_apply, and reads its
@@ -39,6 +39,7 @@ struct service_lease {
     /* Read: any token may ask.  One that does not own the lease needs read on each attached key, if
      * the keys are wanted.  List: the caller gets all leases, and needs read on all their keys. */
     bool is_public;
+    bool skips_owner; /* Renew: the service has found already that the caller may. */
 
     /* List: begins after `id`, and calls item() with the first five fields set. */
     void (*item)(struct service_lease *lease);
@@ -61,6 +62,12 @@ struct service_lease {
     bool is_foreign; /* The caller neither owns the lease nor has admin on all keys. */
     int status;      /* that has ended the range, or the reads of owners */
 };
+
+/* As in etcd, which never shows more than the TTL. */
+static inline uint64_t service_lease_promised_ms(const struct service_lease *lease)
+{
+    return lease->remaining_ms < lease->ttl_ms ? lease->remaining_ms : lease->ttl_ms;
+}
 
 void service_lease_grant(struct service_op *op, struct service_lease *lease, service_done_fn *done);
 /* Deletes its keys too. */

@@ -245,7 +245,8 @@ static void on_read(struct service_op *op, int status)
         !rpc_read_goes_on(rpc, service_newest_revision(op->service)))
         return;
     response.id = (int64_t)lease->base.id;
-    response.ttl = status == DKV_OK ? (int64_t)(lease->base.remaining_ms / MS_PER_S) : -1;
+    response.ttl =
+        status == DKV_OK ? (int64_t)(service_lease_promised_ms(&lease->base) / MS_PER_S) : -1;
     response.grantedttl = status == DKV_OK ? seconds_of(lease->base.ttl_ms) : 0;
     rpc_respond(rpc, 0, &response, lease->items);
 }

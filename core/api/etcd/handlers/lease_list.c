@@ -60,7 +60,8 @@ static void add_lease(struct service_lease *lease)
 
     listing->lacks_memory |= !rpc_may_hold(rpc, 0);
     if (!listing->lacks_memory)
-        push(&listing->heap, (struct item){lease->remaining_ms, lease->revision, lease->id});
+        push(&listing->heap,
+             (struct item){service_lease_promised_ms(lease), lease->revision, lease->id});
     rpc_set_state_bytes(rpc, listing->heap.len);
 }
 
