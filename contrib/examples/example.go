@@ -180,7 +180,10 @@ func (c *client) checkIdentity(ctx context.Context, node uint32, at *position) e
 	if err == nil {
 		err = json.Unmarshal(a.body, &info)
 	}
-	if err == nil && (info.Identity == "" || info.Identity != at.identity) {
+	if err == nil && info.Identity == "" {
+		err = errors.New("the node has no identity yet")
+	}
+	if err == nil && info.Identity != at.identity {
 		*at = position{identity: info.Identity}
 	}
 	return err

@@ -153,8 +153,9 @@ async function* readLines(url) {
  */
 async function watch(node, prefix, at) {
   const { identity } = JSON.parse((await attempt(node, '/node', [200])).body);
+  if (!identity) throw new Error('the node has no identity yet');
   // A cluster that was rebuilt from nothing has other revisions.
-  if (!identity || identity !== at.identity) Object.assign(at, { identity, revision: 0 });
+  if (identity !== at.identity) Object.assign(at, { identity, revision: 0 });
   const query = `prefix=${encodeURIComponent(prefix)}&initial=1&since=${at.revision}`;
   for await (const text of readLines(`${endpoints[node]}/watch?${query}`)) {
     const line = JSON.parse(text);

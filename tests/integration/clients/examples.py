@@ -13,14 +13,31 @@ PREFIX = "a b+ü/"
 COUNTERS = {"swap": PREFIX + "swapped", "lock": PREFIX + "locked"}
 
 
+class LateCluster(Cluster):
+    """Only one node runs at first, so the programs meet a cluster that has no identity yet."""
+    is_founded = False
+
+    def __enter__(self):
+        self.nodes[0].start()
+        wait_for(self.nodes[0].listens, "the first node")
+        return self
+
+    def start(self):
+        super().start()
+        self.is_founded = True
+
+    def first_endpoint(self):
+        return self.leader() if self.is_founded else self.nodes[0]
+
+
 def environment(cluster, **more):
-    endpoints = ",".join(node.url for node in (cluster.leader(), *cluster.nodes))
+    endpoints = ",".join(node.url for node in (cluster.first_endpoint(), *cluster.nodes))
     return os.environ | {"DKVCTL_ENDPOINTS": endpoints, "DKVCTL_TOKEN": cluster.token} | more
 
 
 @contextlib.contextmanager
 def running(cluster, language, *arguments):
-    """Yields a function that gives the whole lines of the output so far.  The program begins at the leader."""
+    """Yields a function that gives the whole lines of the output so far.  The program begins at any leader."""
     path = Path(WORK, f"{language}-{arguments[0]}")
     errors = path.with_suffix(".err")
     with path.open("w") as stdout, errors.open("w") as stderr, subprocess.Popen(
@@ -53,6 +70,7 @@ def check_counter(node, key, writers, followers):
     wait_for(lambda: all(any(int(value) > last for value in lines()) for lines in writers), "later writes")
     equal(sorted(int(value) for lines in writers for value in lines() if int(value) <= last), list(range(1, last + 1)))
     for lines in followers:
+        equal(lines().count("reset"), 1)
         wait_for(lambda: str(last + 1) in values_of(lines(), key), "the last change")
         equal(values_of(lines(), key)[:last + 1], [str(value) for value in range(1, last + 2)])
 
@@ -61,6 +79,8 @@ def test_a_kill_and_a_rolling_restart(cluster):
     long_text = "€\n" * 40_000
     with contextlib.ExitStack() as stack:
         followers = [stack.enter_context(running(cluster, language, "follow", PREFIX)) for language in PROGRAMS]
+        wait_for(lambda: all("no identity" in Path(WORK, f"{name}-follow.err").read_text() for name in PROGRAMS))
+        cluster.start()
         wait_for(lambda: all("synced" in lines() for lines in followers))
         cluster.leader().put(PREFIX + "long", long_text.encode())
         cluster.leader().put(PREFIX + "binary", b"\xff")
@@ -77,7 +97,6 @@ def test_a_kill_and_a_rolling_restart(cluster):
         for command, key in COUNTERS.items():
             check_counter(cluster.nodes[0], key, [writers[language, command] for language in PROGRAMS], followers)
         for lines in followers:
-            equal(lines().count("reset"), 1)
             equal(values_of(lines(), PREFIX + "long")[-1:], [long_text])
             assert f'put "{PREFIX}binary" base64:/w==' in lines()
 
@@ -100,7 +119,7 @@ def main():
     subprocess.run(["go", "build", "-o", *PROGRAMS["go"], f"{SRCDIR}/contrib/examples/example.go"], check=True,
                    env={"HOME": WORK} | os.environ | {"CGO_ENABLED": "0", "GO111MODULE": "off"})
     tap = Tap()
-    with Cluster(3, "lmdb", tokens=True) as cluster:
+    with LateCluster(3, "lmdb", tokens=True) as cluster:
         for test in tests_of(globals()):
             tap.run(test, cluster)
     tap.finish()
