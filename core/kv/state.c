@@ -7,8 +7,8 @@
 #include "kv/lease.h"
 #include "kv/receipt.h"
 
-/* The first versions of the states that need commands of version 4 to 7. */
-enum { NEEDS_4 = 3, NEEDS_5 = 7, NEEDS_6 = 11, NEEDS_7 = 15 };
+/* The first versions of the states that need commands of version 4 to 8. */
+enum { NEEDS_4 = 3, NEEDS_5 = 7, NEEDS_6 = 11, NEEDS_7 = 15, NEEDS_8 = 19 };
 
 enum { LARGE_BITS = KV_LARGE_KEY | KV_LARGE_VALUE, TIME_AND_TRANSACTIONS = 3 };
 
@@ -35,8 +35,11 @@ void kv_state_encode(uint8_t *to, const struct kv_state *state, const struct kv_
     dkv_assert(state->needs_version_4 || !state->needs_version_5);
     dkv_assert(state->needs_version_5 || !state->needs_version_6);
     dkv_assert(state->needs_version_6 || state->version_7_since_ms == 0);
+    dkv_assert(state->version_7_since_ms != 0 || !state->needs_version_8);
     to[0] = (uint8_t)(1 + state->is_v2);
-    if (state->needs_version_6)
+    if (state->needs_version_8)
+        to[0] = (uint8_t)(NEEDS_8 + state->large);
+    else if (state->needs_version_6)
         to[0] = (uint8_t)((state->version_7_since_ms != 0 ? NEEDS_7 : NEEDS_6) + state->large);
     else if (state->needs_version_4)
         to[0] = (uint8_t)((state->needs_version_5 ? NEEDS_5 : NEEDS_4) + state->large);
@@ -118,7 +121,7 @@ int kv_state_decode(struct dkv_slice value, const struct kv_home *home, struct k
 {
     const uint8_t *at = value.data;
 
-    if (value.len > 0 && (at[0] < 1 || at[0] > NEEDS_7 + LARGE_BITS))
+    if (value.len > 0 && (at[0] < 1 || at[0] > NEEDS_8 + LARGE_BITS))
         return DKV_ENOTSUP;
     if (value.len == 0 || value.len != size_of_version(at[0]))
         return DKV_ECORRUPT;
@@ -131,6 +134,7 @@ int kv_state_decode(struct dkv_slice value, const struct kv_home *home, struct k
     state_out->needs_version_4 = at[0] >= NEEDS_4;
     state_out->needs_version_5 = at[0] >= NEEDS_5;
     state_out->needs_version_6 = at[0] >= NEEDS_6;
+    state_out->needs_version_8 = at[0] >= NEEDS_8;
     state_out->large = at[0] >= NEEDS_4 ? (uint8_t)((at[0] - NEEDS_4) & LARGE_BITS) : 0;
     decode_v2(value, state_out);
     return is_elsewhere(at, home) ? KV_EELSEWHERE : DKV_OK;

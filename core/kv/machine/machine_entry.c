@@ -316,7 +316,9 @@ int machine__carry_out(struct kv_machine *m, const struct raft_entry *entry,
         m->next_state.needs_version_6 = true;
     if (version >= KV_COMMAND_VERSION_7 && m->next_state.version_7_since_ms == 0)
         m->next_state.version_7_since_ms = max_u64(m->next_state.clock_ms, 1);
-    /* Release 0.3 must arrive at the same state. */
+    if (version >= KV_COMMAND_VERSION_8)
+        m->next_state.needs_version_8 = true;
+    /* Entries of version 3 must replay to the state that their snapshots have. */
     if (!m->next_state.needs_version_4)
         m->next_state.large = 0;
     /* A state of version 1 does not say when it last changed, so this entry stands for that. */

@@ -272,7 +272,7 @@ int machine__carry_out_txn(struct kv_machine *m, struct dkv_slice payload,
                                                             .effects = &m->effects,
                                                             .budget = &m->budget,
                                                             .decompressor = &m->compared}};
-        /* Release 0.4 must arrive at the same records. */
+        /* Entries of version 4 must replay to the records that their snapshots have. */
         m->progress.run.marks_lock =
             m->writer.kind != KV_WRITER_UNKNOWN && kv_txn_takes_lock(m->txn);
     }
