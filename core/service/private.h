@@ -40,11 +40,12 @@ struct service {
     uint64_t history_version; /* that the listeners have heard of */
     struct list awaiting;     /* operations that wait until a revision is applied */
     struct service_listener awaiting_listener;
-    struct watchers *watchers;       /* NULL until the first watch */
-    struct lock_queues *lock_queues; /* NULL until a request waits for a lock */
-    struct passwords *passwords;     /* NULL until the first is hashed */
-    struct list edits;               /* of the token table, which wait while is_editing */
-    struct list flood;               /* operations whose refusal waits for the sweep */
+    struct watchers *watchers;                 /* NULL until the first watch */
+    struct lock_queues *lock_queues;           /* NULL until a request waits for a lock */
+    struct creation_indexes *creation_indexes; /* NULL until the first search */
+    struct passwords *passwords;               /* NULL until the first is hashed */
+    struct list edits;                         /* of the token table, which wait while is_editing */
+    struct list flood;                         /* operations whose refusal waits for the sweep */
     size_t flood_count;
     bool is_editing;
     bool is_draining;
@@ -151,6 +152,9 @@ void users__run_edits(struct service *service);
 
 /* history_jobs.c */
 void history_jobs__free(struct service *service);
+
+/* creation.c */
+void creation__free(struct service *service);
 
 /* watch.c, lock_queue.c */
 void watch__turn(struct service *service);
