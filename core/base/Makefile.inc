@@ -17,6 +17,7 @@ libdkvcore_a_SOURCES += \
     core/base/human.h core/base/human.c \
     core/base/exposure.h \
     core/base/job_thread.h core/base/job_thread.c \
+    core/base/json_scan.h core/base/json_scan.c \
     core/base/list.h core/base/name.h plugins/common/scratch.h \
     core/base/log.h core/base/log.c \
     core/base/limits.h \
@@ -41,5 +42,5 @@ libdkvcore_a_SOURCES += \
     core/base/thread.h core/base/thread.c \
     core/base/typed.h core/base/typed.c \
     core/base/utf8.h core/base/utf8.c \
-    core/base/varint.h \
+    core/base/varint.h core/base/word.h \
     core/base/xxh3.h plugins/common/xxh3.h

@@ -10,6 +10,8 @@
 size_t utf8_len(const void *text, size_t left);
 /* The code point of a character whose length utf8_len has given. */
 uint32_t utf8_decode(const uint8_t *at, size_t len);
+/* Writes a code point in up to four bytes, and returns their number. */
+size_t utf8_encode(uint32_t code, uint8_t *bytes_out);
 /* Whether it controls a terminal, breaks a line, or changes the direction of the text. */
 bool utf8_is_harmful(uint32_t code);
 

@@ -100,6 +100,11 @@ fuzz_programs += tests/fuzz/fuzz_bundle
 tests_fuzz_fuzz_bundle_SOURCES = tests/fuzz/fuzz_bundle.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_bundle_LDADD = $(FUZZ_LIBS)
 
+fuzz_programs += tests/fuzz/fuzz_json
+tests_fuzz_fuzz_json_SOURCES = tests/fuzz/fuzz_json.c tests/fuzz/json_oracle.h $(FUZZ_MAIN)
+tests_fuzz_fuzz_json_CPPFLAGS = $(fuzz_cppflags)
+tests_fuzz_fuzz_json_LDADD = $(CORE_LIBS) $(DKV_FUZZER_LDFLAGS)
+
 fuzz_programs += tests/fuzz/fuzz_plan
 tests_fuzz_fuzz_plan_SOURCES = tests/fuzz/fuzz_plan.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_plan_CPPFLAGS = $(cli_cppflags)

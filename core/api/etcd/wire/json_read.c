@@ -5,8 +5,8 @@
 #include <stdio.h>
 
 #include "api/etcd/wire/json.h"
-#include "api/json_large.h"
 #include "base/assert.h"
+#include "base/json_scan.h"
 #include "base/text.h"
 #include "service/txn/txn.h"
 
@@ -87,7 +87,7 @@ static bool read_string(struct reader *r, struct dkv_slice *string_out)
     if (!expect(r, "\""))
         return false;
     buf_reset(&r->string);
-    r->at = json_large_add_string(&r->string, (struct dkv_slice){r->text, r->len}, r->at);
+    r->at = json_scan_decode_string(&r->string, (struct dkv_slice){r->text, r->len}, r->at);
     if (r->at == r->len || r->text[r->at] != '"')
         return refuse_syntax(r);
     r->at++;
