@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "api/json_large.h"
 #include "cli/fields.h"
 #include "cli/term/term.h"
 
@@ -72,7 +73,7 @@ static const char *why_canceled(const json_t *message)
 
 static void take_line(struct changes *changes)
 {
-    json_t *message = json_loadb((const char *)changes->line.data, changes->line.len, 0, NULL);
+    json_t *message = json_large_parse(slice_of_buf(&changes->line), 0, NULL);
     const json_t *result = json_object_get(message, "result");
     const json_t *events = json_object_get(result, "events");
 

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "api/json_large.h"
 #include "cli/fields.h"
 
 static bool skip_digits(const char **at)
@@ -35,8 +36,7 @@ bool json_value_is_literal(const char *word)
 
 static bool is_json(struct dkv_slice value)
 {
-    json_t *json =
-        json_loadb(value.data, value.len, JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, NULL);
+    json_t *json = json_large_parse(value, JSON_DECODE_INT_AS_REAL, NULL);
     bool is_valid = json != NULL;
 
     json_decref(json);

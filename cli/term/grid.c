@@ -15,6 +15,7 @@ enum { COLUMN_WIDTH_MAX = 200 };
 
 struct grid_cell {
     size_t offset, len;
+    size_t width; /* SIZE_MAX if it exceeds COLUMN_WIDTH_MAX */
     enum color color;
 };
 
@@ -41,16 +42,22 @@ static struct dkv_slice text_of(const struct grid *grid, const struct grid_cell 
                               cell->len};
 }
 
+/* A long value is not measured to its end. */
+static size_t width_of(struct dkv_slice text)
+{
+    return term_fit(text, COLUMN_WIDTH_MAX) == text.len ? term_width(text) : SIZE_MAX;
+}
+
 void grid_add_bytes(struct grid *grid, struct dkv_slice bytes)
 {
     struct grid_cell cell = {.offset = grid->text.len};
-    size_t column = grid->count % grid->columns, width;
+    size_t column = grid->count % grid->columns;
 
     escape_line(&grid->text, bytes);
     cell.len = grid->text.len - cell.offset;
-    width = term_width(text_of(grid, &cell));
-    if (width > grid->widths[column] && width <= COLUMN_WIDTH_MAX)
-        grid->widths[column] = width;
+    cell.width = width_of(text_of(grid, &cell));
+    if (cell.width > grid->widths[column] && cell.width <= COLUMN_WIDTH_MAX)
+        grid->widths[column] = cell.width;
     if (grid->count % CELLS_STEP == 0)
         grid->cells = xreallocarray(grid->cells, grid->count + CELLS_STEP, sizeof(cell));
     grid->cells[grid->count++] = cell;
@@ -98,8 +105,7 @@ static void print_row(const struct grid *grid, const struct grid_cell *cells, si
 
     for (size_t i = 0; i < grid->columns; i++) {
         struct dkv_slice text = text_of(grid, &cells[i]);
-        size_t width = term_width(text);
-        size_t padding = width < grid->widths[i] ? grid->widths[i] - width : 0;
+        size_t padding = cells[i].width < grid->widths[i] ? grid->widths[i] - cells[i].width : 0;
 
         blanks += is_right_aligned(grid, i) ? padding : 0;
         if (text.len > 0) {

@@ -489,6 +489,35 @@ static void utf16_is_converted_across_windows(void **state)
     buf_fini(&text);
 }
 
+/* The first window ends at each byte of `end` in turn. */
+static void assert_across_windows(const char *end, const char *wanted)
+{
+    static const char head[] = "\n{\"key\":\"k\",\"value\":\"";
+    struct buf text = {0};
+
+    for (size_t shift = 0; shift <= strlen(end); shift++) {
+        const char *got;
+
+        buf_reset(&text);
+        buf_addf(&text, "%s%*s%s", head, (int)(SOURCE_WINDOW - strlen(head) - shift), "", end);
+        got = read_bytes(slice_of_buf(&text), IMPORT_DKV, NULL);
+        assert_string_equal(got + strspn(got, "k= "), wanted);
+    }
+    buf_fini(&text);
+}
+
+static void a_json_string_goes_on_across_windows(void **state)
+{
+    (void)state;
+    assert_across_windows("\\\"}\\\\\\\"\\u00e9\\\\\"}", "\"}\\\"é\\|");
+    assert_across_windows("a\nb\"}", "line 2: a string is not closed; write \\n for a line break");
+    assert_across_windows("a\\\rb\"}",
+                          "line 2: a string is not closed; write \\n for a line break");
+    assert_across_windows("\\\\\\\"\\",
+                          "line 2: a string is not closed; the file may be truncated");
+    assert_across_windows("\\n\",\r\n\"a\":\"\\x\"}", "line 3: invalid JSON: invalid escape");
+}
+
 static void a_batch_knows_its_keys(void **state)
 {
     struct batch batch = {0};
@@ -529,6 +558,7 @@ int main(void)
         cmocka_unit_test(records_and_tables_come_before_settings),
         cmocka_unit_test(recognition_looks_beyond_the_first_window),
         cmocka_unit_test(utf16_is_converted_across_windows),
+        cmocka_unit_test(a_json_string_goes_on_across_windows),
         cmocka_unit_test(a_batch_knows_its_keys),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
