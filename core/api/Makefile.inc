@@ -37,6 +37,7 @@ libdkvcore_a_SOURCES += \
     core/api/native/tokens.c core/api/native/users.c \
     core/api/native/warnings.c core/api/native/warnings.h \
     core/api/native/writers.c core/api/native/writers.h \
+    core/api/native/touch.h core/api/native/touch.c \
     core/api/native/txn.c \
     core/api/native/txn_body.h core/api/native/txn_body.c \
     core/api/native/watch.c

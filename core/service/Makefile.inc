@@ -18,6 +18,8 @@ libdkvcore_a_SOURCES += \
     core/service/purge.h \
     core/service/barrier.c \
     core/service/barrier.h \
+    core/service/expiry.c core/service/expiry.h \
+    core/service/touch.c core/service/touch.h \
     core/service/health.c \
     core/service/health.h \
     core/service/conflict.c \

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "api/native/touch.h"
 #include "api/rest/params.h"
 #include "api/rest/reply.h"
 #include "api/rest/write.h"
@@ -96,14 +97,17 @@ void route_key_reply(struct call *call, int status, const struct kv_record *reco
 
 static void get_done(struct service_op *op, int status)
 {
-    route_key_reply(call_of(op), status, status == DKV_OK ? op->record : NULL);
+    if (status == DKV_OK && op->record->lease != 0 && !op->is_stale)
+        route_key_reply_with_expiry(call_of(op));
+    else
+        route_key_reply(call_of(op), status, status == DKV_OK ? op->record : NULL);
 }
 
 /* A watch that follows this read must begin in the past too. */
 static void get_at_done(struct service_op *op, int status)
 {
     op->revision = call_of(op)->moment.revision;
-    get_done(op, status);
+    route_key_reply(call_of(op), status, status == DKV_OK ? op->record : NULL);
 }
 
 static void read_key(struct call *call)
@@ -241,6 +245,14 @@ static void write_key(struct call *call, enum kv_op op)
     write_one_key(call, &command, lease, ttl_ms, write_done);
 }
 
+static void post_key(struct call *call)
+{
+    if (call_query(call, "touch").data != NULL)
+        route_touch(call);
+    else
+        reply_problem(call, &problem_bad_query, "POST takes touch=1; to store a value, use PUT");
+}
+
 void route_key(struct call *call, struct dkv_slice rest)
 {
     static const char *const of_read[] = {"consistency", "revision", "time", "wait", NULL};
@@ -250,8 +262,13 @@ void route_key(struct call *call, struct dkv_slice rest)
     enum access_right right = is_read ? ACCESS_READ : ACCESS_WRITE;
     const char *const *of_write = method == HTTP_PUT ? of_put : of_delete;
 
-    if (!call_check_method(call, "GET, HEAD, PUT, DELETE") || !call_take_key(call, rest) ||
-        !call_check_query(call, is_read ? of_read : of_write))
+    if (!call_check_method(call, "GET, HEAD, PUT, POST, DELETE") || !call_take_key(call, rest))
+        return;
+    if (method == HTTP_POST) {
+        post_key(call);
+        return;
+    }
+    if (!call_check_query(call, is_read ? of_read : of_write))
         return;
     if (!call_succeeded(call, service_authorize(&call->op, right, call_key(call))))
         return;

@@ -72,7 +72,7 @@ struct call *call_new(struct api *api, struct http_request *request)
     (void)small_buf_init(&call->key, 0);
     call->key_len = 0;
     call->lease = call->revision = 0;
-    call->is_replayed = false;
+    call->is_replayed = call->has_expiry = false;
     call->wants_etcd_metrics = false;
     call->place = NULL;
     call->end_stream = NULL;
@@ -300,9 +300,19 @@ static char *put_line(char *at, const char *start, const char *value)
 }
 
 /* Every read of a key comes here, so it avoids printf. */
+static char *put_number_line(char *at, const char *start, uint64_t value)
+{
+    char number[21] = "", *digits = &number[20];
+
+    do
+        *--digits = (char)('0' + value % 10);
+    while ((value /= 10) > 0);
+    return put_line(at, start, digits);
+}
+
 const char *call_header_lines(struct call *call, const char *first, char lines[CALL_LINES_SIZE])
 {
-    char id[PARAMS_LEASE_TEXT_SIZE], number[21] = "", *digits = &number[20], *at = lines;
+    char id[PARAMS_LEASE_TEXT_SIZE], *at = lines;
 
     if (first == NULL)
         first = call_stale_lines(call);
@@ -312,10 +322,10 @@ const char *call_header_lines(struct call *call, const char *first, char lines[C
         dkv_assert(strlen(first) < sizeof(call->stale_lines));
         at = stpcpy(at, first);
     }
-    for (uint64_t rest = call->revision; rest > 0; rest /= 10)
-        *--digits = (char)('0' + rest % 10);
     if (call->revision != 0)
-        at = put_line(at, "Dkv-Revision: ", digits);
+        at = put_number_line(at, "Dkv-Revision: ", call->revision);
+    if (call->has_expiry)
+        at = put_number_line(at, "Dkv-Expires-In: ", call->expires_in_ms);
     if (call->lease != 0)
         at = put_line(at, "Dkv-Lease: ", params_format_lease(call->lease, id));
     if (call->is_replayed)

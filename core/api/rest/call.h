@@ -38,7 +38,9 @@ struct call {
     uint64_t lease;       /* for Dkv-Lease; 0: none */
     uint64_t revision;    /* for Dkv-Revision; 0: none.  In a stream, that of the last line. */
     bool is_replayed;     /* for Dkv-Replayed */
-    const char *place;    /* in the body, with which the detail of a problem begins; or NULL */
+    bool has_expiry;
+    uint64_t expires_in_ms; /* for Dkv-Expires-In */
+    const char *place;      /* in the body, with which the detail of a problem begins; or NULL */
     /* Set once a streamed answer has begun: a problem document then goes here, and ends the stream. */
     void (*end_stream)(struct call *call, const void *document, size_t len);
     service_done_fn *dispatch_again; /* from the router; NULL if the call cannot begin again */
@@ -72,7 +74,7 @@ bool call_take_consistency(struct call *call, enum service_consistency *consiste
 /* Header lines about the state that a stale answer comes from; NULL for any other. */
 const char *call_stale_lines(struct call *call);
 
-enum { CALL_LINES_SIZE = 192 };
+enum { CALL_LINES_SIZE = 240 };
 
 /* All header lines of the call, after `first` or else those of a stale read; NULL if none. */
 const char *call_header_lines(struct call *call, const char *first, char lines[CALL_LINES_SIZE]);

@@ -293,7 +293,7 @@ struct http_cors api_cors(const struct api_access *origins)
     return (struct http_cors){
         .shares = api_access_has_origins(origins) ? shares_with : NULL,
         .ctx = origins,
-        .exposed = "Allow, Content-Disposition, Dkv-Applied-Index, Dkv-Keys, "
+        .exposed = "Allow, Content-Disposition, Dkv-Applied-Index, Dkv-Expires-In, Dkv-Keys, "
                    "Dkv-Leader-Contact-Ms, Dkv-Lease, Dkv-Replayed, Dkv-Revision, ETag, "
                    "Retry-After, WWW-Authenticate"};
 }

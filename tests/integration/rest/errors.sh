@@ -350,7 +350,7 @@ method() {
     check "$2 $1 is not allowed" refused 405 method_not_allowed none "$3"
     is "what is, is said: $3" "$3" "$(header allow)"
 }
-method /kv/kept POST 'GET, HEAD, PUT, DELETE'
+method /kv/kept OPTIONS 'GET, HEAD, PUT, POST, DELETE'
 method /kv/ POST 'GET, HEAD, DELETE'
 method /node PUT 'GET, HEAD'
 method /cluster DELETE 'GET, HEAD'
