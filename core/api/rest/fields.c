@@ -41,7 +41,8 @@ bool fields_refuse(const struct fields *fields, const char *name, const struct p
     va_start(ap, fmt);
     vsnprintf(detail, sizeof(detail), fmt, ap);
     va_end(ap);
-    reply_problem(fields->call, problem, "%s: %s", fields_place(fields, name, place), detail);
+    fields->call->place = fields_place(fields, name, place);
+    reply_problem(fields->call, problem, "%s", detail);
     return false;
 }
 

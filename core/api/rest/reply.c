@@ -5,6 +5,7 @@
 
 #include "api/rest/auth.h"
 #include "api/rest/conflict.h"
+#include "api/rest/fields.h"
 #include "base/slice.h"
 #include "base/text.h"
 #include "base/assert.h"
@@ -189,11 +190,25 @@ static void send_problem(struct call *call, const struct problem *problem,
     send_document(call, problem, fields, document_of(call, problem, detail));
 }
 
+/* A place with a space is a description for people, such as "the body". */
+static void add_place(json_t *body, const char *place)
+{
+    char text[FIELDS_PLACE_SIZE];
+
+    if (place == NULL || strchr(place, ' ') != NULL)
+        return;
+    (void)snprintf(text, sizeof(text), "%s", place);
+    redact_tokens(text);
+    text_make_utf8(text);
+    json_object_set_new(body, "place", json_string(text));
+}
+
 void reply_problem(struct call *call, const struct problem *problem, const char *fmt, ...)
 {
     struct http_reply_fields fields = {0};
     char detail[900]; /* the reason that the replica gives, and the next step */
     int used = call->place == NULL ? 0 : snprintf(detail, sizeof(detail), "%.200s: ", call->place);
+    json_t *body;
     va_list ap;
 
     va_start(ap, fmt);
@@ -201,7 +216,9 @@ void reply_problem(struct call *call, const struct problem *problem, const char 
     va_end(ap);
     redact_tokens(detail);
     text_make_utf8(detail); /* it may quote the client, and may have been cut */
-    send_problem(call, problem, &fields, detail);
+    body = document_of(call, problem, detail);
+    add_place(body, call->place);
+    send_document(call, problem, &fields, body);
 }
 
 void reply_condition_failed(struct call *call, uint64_t revision)

@@ -456,7 +456,7 @@ bool api_is_probe(void *ctx, const struct http_request *request)
     return is_for_all(route_find(request->path));
 }
 
-static uint64_t room_for_body(const struct api *api, const struct route *route)
+uint64_t route_body_max(const struct api *api, const struct route *route)
 {
     return route->body_max + (uint64_t)route->body_values * service_value_max(api->service);
 }
@@ -465,7 +465,7 @@ uint64_t api_body_limit(void *ctx, struct http_request *request)
 {
     struct api *api = ctx;
     const struct route *route = api_allows_request(api, request) ? route_find(request->path) : NULL;
-    uint64_t room = route == NULL ? 0 : room_for_body(api, route);
+    uint64_t room = route == NULL ? 0 : route_body_max(api, route);
     struct call *call;
     int status;
 

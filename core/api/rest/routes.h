@@ -39,6 +39,8 @@ struct route {
 
 /* NULL if there is none for this path. */
 const struct route *route_find(struct dkv_slice path);
+/* How many bytes a body of the route may have, unless the server's own limit is lower. */
+uint64_t route_body_max(const struct api *api, const struct route *route);
 
 /* Answers a GET of one key.  The record counts only with DKV_OK. */
 void route_key_reply(struct call *call, int status, const struct kv_record *record);
