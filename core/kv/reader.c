@@ -38,7 +38,7 @@ void kv_reader_close(struct kv_reader **reader)
     *reader = NULL;
 }
 
-static struct dkv_slice stored_key(struct small_buf *buf, uint8_t space, struct dkv_slice key)
+static uint8_t *store_key(struct small_buf *buf, uint8_t space, struct dkv_slice key)
 {
     uint8_t *to = small_buf_init(buf, 1 + key.len);
 
@@ -46,7 +46,12 @@ static struct dkv_slice stored_key(struct small_buf *buf, uint8_t space, struct 
     to[0] = space;
     if (key.len > 0)
         memcpy(to + 1, key.data, key.len);
-    return (struct dkv_slice){to, 1 + key.len};
+    return to;
+}
+
+static struct dkv_slice stored_key(struct small_buf *buf, uint8_t space, struct dkv_slice key)
+{
+    return (struct dkv_slice){store_key(buf, space, key), 1 + key.len};
 }
 
 /* A bound may be longer than any key of the storage, and a plugin need not expect that. */
@@ -165,6 +170,36 @@ bool kv_reader_is_async(const struct kv_reader *reader)
     return (reader->store->caps & DKV_CAP_ASYNC) != 0;
 }
 
+/* Shortens a bound to the longest key of the storage, so that it still admits the same keys. */
+static struct dkv_slice stored_bound(struct kv_list *list, uint8_t space, struct dkv_slice after)
+{
+    size_t longest = longest_key(list->reader);
+    bool must_rise = list->is_reverse && after.len > longest;
+    uint8_t *to;
+
+    if (after.len > longest)
+        after.len = longest;
+    while (must_rise && after.len > 0 && ((const uint8_t *)after.data)[after.len - 1] == 0xff)
+        after.len--;
+    to = store_key(&list->after, space, after);
+    if (after.len == 0)
+        return (struct dkv_slice){NULL, 0};
+    if (must_rise)
+        to[after.len]++;
+    return (struct dkv_slice){to, 1 + after.len};
+}
+
+static int scan_store(const struct kv_reader *reader, struct kv_list *list)
+{
+    const struct dkv_storage_ops *ops = reader->store->ops;
+    int (*scan)(struct dkv_reader *, struct dkv_scan *) =
+        list->is_reverse ? ops->scan_keys_reverse : ops->scan_keys;
+
+    if (!list->keys_only || scan == NULL)
+        scan = list->is_reverse ? ops->scan_reverse : ops->scan;
+    return scan != NULL ? scan(reader->reader, &list->op) : DKV_ENOTSUP;
+}
+
 static int list_in(struct kv_reader *reader, struct kv_list *list, uint8_t space,
                    struct dkv_slice prefix, struct dkv_slice after, uint64_t limit)
 {
@@ -175,24 +210,16 @@ static int list_in(struct kv_reader *reader, struct kv_list *list, uint8_t space
         return DKV_ENOTSUP;
     if (prefix.len > longest_key(reader))
         return judge(reader, DKV_OK);
-    /* No key lies between the shortened bound and the whole one. */
-    if (after.len > longest_key(reader))
-        after.len = longest_key(reader);
     list->status = DKV_OK;
     list->reader = reader;
     list->op.read.emit = list_emit;
     list->op.read.op.done = list_done;
     list->op.read.op.deadline_ms = list->deadline_ms;
     list->op.prefix = stored_key(&list->prefix, space, prefix);
-    list->op.after = stored_key(&list->after, space, after);
-    if (after.len == 0)
-        list->op.after = (struct dkv_slice){NULL, 0};
+    list->op.after = stored_bound(list, space, after);
     list->op.limit = limit;
     list->is_pending = true;
-    if (list->keys_only && reader->store->ops->scan_keys != NULL)
-        status = reader->store->ops->scan_keys(reader->reader, &list->op);
-    else
-        status = reader->store->ops->scan(reader->reader, &list->op);
+    status = scan_store(reader, list);
     if (status == DKV_PENDING)
         return status;
     list->is_pending = false;

@@ -53,7 +53,8 @@ struct kv_list {
     int (*item)(struct kv_list *list, struct dkv_slice key, const struct kv_record *record);
     void (*done)(struct kv_list *list, int status);
     uint64_t deadline_ms;
-    bool keys_only; /* The values of the records may be cut short. */
+    bool keys_only;  /* The values of the records may be cut short. */
+    bool is_reverse; /* The greatest key comes first, and `after` admits the lesser ones. */
     struct dkv_scan op;
     const struct kv_reader *reader;
     int status;
@@ -82,7 +83,7 @@ int kv_reader_summary(struct kv_reader *reader, struct kv_summary *summary,
 void kv_reader_stats(const struct kv_reader *reader,
                      void (*each)(void *ctx, const char *name, uint64_t value), void *ctx);
 
-/* DKV_ENOTSUP if the storage cannot list in byte order. */
+/* DKV_ENOTSUP if the storage cannot list in the wanted order. */
 int kv_reader_list(struct kv_reader *reader, struct kv_list *list, struct dkv_slice prefix,
                    struct dkv_slice after, uint64_t limit);
 int kv_reader_list_own(struct kv_reader *reader, struct kv_list *list, struct dkv_slice prefix,

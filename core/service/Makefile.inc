@@ -45,6 +45,8 @@ libdkvcore_a_SOURCES += \
     core/service/members.h \
     core/service/op.h \
     core/service/private.h \
+    core/service/read/bounds.c \
+    core/service/read/bounds.h \
     core/service/read/changelog.c \
     core/service/read/changelog.h \
     core/service/read/count.c \

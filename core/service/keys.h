@@ -9,6 +9,7 @@
 #include "history/files.h"
 #include "base/buf.h"
 #include "base/status.h"
+#include "service/read/bounds.h"
 #include "service/read/read_count.h"
 
 /* DKV_OK: op->record is valid until done() returns.  done() then runs inside the storage's call,
@@ -43,7 +44,9 @@ static inline const struct kv_result *service_write_result(const struct service_
  * the struct, which starts zeroed, and calls service_list_fini in release(). */
 struct service_list {
     struct buf prefix;
-    struct buf after; /* exclusive */
+    struct service_bounds bounds;
+    bool is_reverse;  /* The greatest key comes first. */
+    struct buf after; /* exclusive, in the order of the page */
     /* If it is not empty, keys that contain it after the prefix are rolled up into common prefixes,
      * which end with its first occurrence.  Each is sorted and counted as one item. */
     struct buf separator;
@@ -76,9 +79,10 @@ void service_list(struct service_op *op, struct service_list *list,
                   enum service_consistency consistency, service_done_fn *done);
 void service_list_fini(struct service_list *list);
 
-/* The number of keys with a prefix.  It is owned like a struct service_list. */
+/* The number of keys in a range.  It is owned like a struct service_list. */
 struct service_count {
     struct buf prefix;
+    struct service_bounds bounds;
     /* In: 0 counts the present, which may move meanwhile.  Out: all changes up to it are counted. */
     uint64_t revision;
     bool checks_undo; /* It reads the present values for that, and needs the right to. */

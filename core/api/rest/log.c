@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/slice.h"
 #include "overload/pool.h"
+#include "service/read/bounds.h"
 
 enum { OP_SIZE = 48 };
 
@@ -40,11 +41,41 @@ static bool omits_values(const struct http_request *request, const struct route 
             (has_switch(request->query, "keys") || has_switch(request->query, "count")));
 }
 
+/* False: the value does not decode.  An absent one is empty. */
+static bool decode_parameter(struct dkv_slice query, const char *name, struct buf *to)
+{
+    struct dkv_slice value;
+
+    return !http_query_find(query, name, &value) ||
+           http_query_decode(value, buf_reserve(to, value.len), &to->len) == DKV_OK;
+}
+
+/* False: the query has no bounds that narrow its prefix. */
+static bool add_bounded_keys(struct http_request *request, enum access_use use)
+{
+    struct service_bounds bounds = {0};
+    struct buf prefix = {0};
+    bool is_bounded = decode_parameter(request->query, "from", &bounds.from) &&
+                      decode_parameter(request->query, "to", &bounds.to) &&
+                      bounds.from.len + bounds.to.len > 0 &&
+                      decode_parameter(request->query, "prefix", &prefix);
+
+    if (is_bounded)
+        access_log_add_keys(
+            &request->log_entry, use,
+            service_bounds_narrow(&bounds, (struct dkv_slice){prefix.data, prefix.len}));
+    service_bounds_fini(&bounds);
+    buf_fini(&prefix);
+    return is_bounded;
+}
+
 static void add_keys_of_query(struct http_request *request, enum access_use use)
 {
     struct dkv_slice query = request->query, value;
     struct kv_range keys = {.kind = KV_RANGE_PREFIX};
 
+    if (use != ACCESS_USE_WRITE && add_bounded_keys(request, use))
+        return;
     if (http_query_find(query, "key", &value))
         keys = (struct kv_range){.kind = KV_RANGE_KEY, .key = value};
     else if (http_query_find(query, "prefix", &value))
