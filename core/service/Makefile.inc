@@ -30,6 +30,8 @@ libdkvcore_a_SOURCES += \
     core/service/keys.h \
     core/service/lanes.c \
     core/service/lanes.h \
+    core/service/lock/creation.c core/service/lock/creation.h \
+    core/service/lock/creation_index.c core/service/lock/creation_index.h \
     core/service/lock/election.h \
     core/service/lock/election_campaign.c \
     core/service/lock/election_observe.c \
