@@ -39,16 +39,15 @@ struct relay_node_info {
     uint64_t applied_index;
     char http[MEMBER_ADDRESS_MAX];
     char storage[MEMBER_STORAGE_MAX];
-    bool has_space;   /* takes entries; false also if the sender did not say */
+    bool has_space;   /* takes entries */
     bool has_reserve; /* takes deletes, if nothing else */
     bool is_stuck;    /* its storage does not answer */
     bool lacks_content;
-    bool demands_tokens; /* By its access.mode; a leader also says it for the other members. */
-    bool has_auth;       /* By `auth enable`. A member of 0.10 says neither. */
-    bool has_damage;     /* lacks_content, because what is stored is damaged */
-    uint64_t
-        tokens_revision; /* of the newest table of tokens that it has; 0: none, or it did not say */
-    struct member_report report; /* before 0.3, its health follows from the flags above */
+    bool demands_tokens;      /* By its access.mode; a leader also says it for the other members. */
+    bool has_auth;            /* By `auth enable`. A member of 0.10 says neither. */
+    bool has_damage;          /* lacks_content, because what is stored is damaged */
+    uint64_t tokens_revision; /* of the newest table of tokens that it has; 0: none */
+    struct member_report report;
 };
 
 /* u8 health | u8 access | version; also in the view of the cluster. */
@@ -66,7 +65,7 @@ struct relay_chunk {
     uint64_t offset, total; /* bytes of the file */
     const uint8_t *data;
     uint32_t len;
-    uint32_t round;        /* 0: the sender is older than 0.6, and the rest is absent */
+    uint32_t round;
     uint64_t sent_us;      /* by the sender's clock */
     bool has_stepped_down; /* The sender led in `term`, and only completes the transfer. */
 };
