@@ -244,6 +244,6 @@ struct backup_host node__backup_host(struct node *n)
         .check_growth = check_growth,
         .read_founding = backup->restore_from[0] != '\0' ? read_founding : NULL,
         .demands_login = demands_login,
-        .founding_name = backup->restore_from[0] != '\0' ? backup->restore_from : backup->dir,
+        .founding_name = backup->restore_from[0] != '\0' ? backup->restore_from : "backup.dir",
         .restores_survivor = true};
 }

@@ -158,19 +158,30 @@ void backup__found_from(struct replica *r, const char *path)
         begin(r, path);
 }
 
+static void report_old_backups(struct replica *r)
+{
+    const struct replica_peer *holder = identity__find_old_backups(r);
+    struct backup_founding *f = &r->backup->founding;
+    char why[sizeof(f->error)];
+
+    if (holder == NULL)
+        return;
+    (void)snprintf(
+        why, sizeof(why),
+        "it has backups of a cluster with these names on %s, and the nodes are empty; to "
+        "recover, restart them with the newest in backup.restore_from; to start empty, "
+        "with archive.restore = no",
+        holder->member.name);
+    f->began_us = r->now_us;
+    fail(f, why);
+}
+
 void founding__turn(struct replica *r)
 {
     struct backup_founding *f = &r->backup->founding;
 
-    /* Without a store, it is backup.dir that has shown data. */
-    if (r->config.archive.store == NULL && identity__awaits_archive(r) && r->role == RAFT_LEADER &&
-        r->now_us >= f->retry_us) {
-        f->began_us = r->now_us;
-        fail(f,
-             "it has backups of a cluster with these names, and the nodes are empty; to recover, "
-             "restart them with the newest in backup.restore_from; to start empty, with "
-             "archive.restore = no");
-    }
+    if (r->role == RAFT_LEADER && r->now_us >= f->retry_us && identity__awaits_archive(r))
+        report_old_backups(r);
     if (!is_due(r))
         return;
     if (r->config.backup_host.read_founding != NULL && !r->config.archive.checks_backup &&

@@ -35,7 +35,11 @@ bool identity__is_founding(const struct replica *r);
 bool identity__has_backup(const struct replica *r, raft_id member);
 /* The cluster is founded from a backup, or is about to be, and r->state is from before any restore. */
 bool identity__awaits_restore(const struct replica *r);
-/* The cluster would begin empty, and its archive may have data. */
+/* Whether an empty member, which may be this node, has found scheduled backups in backup.dir. */
+bool identity__has_old_backups(const struct replica *r, raft_id member);
+/* The first such member, or NULL. */
+const struct replica_peer *identity__find_old_backups(const struct replica *r);
+/* The cluster would begin empty, and its archive may have data, or a member has old backups. */
 bool identity__awaits_archive(const struct replica *r);
 /* By the newest configuration; borrowed until the next turn. */
 const struct cluster_origin *identity__origin(const struct replica *r);

@@ -189,6 +189,25 @@ def test_new_nodes_do_not_pass_over_scheduled_backups():
             equal(node.get("key"), value)
 
 
+def test_the_scheduled_backups_of_any_one_member_count():
+    backups = new_directory()
+    with Cluster(2, conf=f"[backup]\ndir = {backups}\ninterval = 1h\n") as cluster:
+        wait_for(lambda: len(list(backups.glob("*.backup"))) == 2, "the backups")
+        kept = {path: path.read_bytes() for path in backups.glob("*.backup")}
+        for holder, other in cluster.nodes, cluster.nodes[::-1]:
+            for node in cluster.nodes:
+                node.stop()
+            for node in cluster.nodes:
+                shutil.rmtree(node.path)
+            for path, data in kept.items():
+                path.write_bytes(data)
+                if f"-{other.name}-" in path.name:
+                    path.unlink()
+            for node in cluster.nodes:
+                node.start()
+            assert_waits(other, f"with these names on {holder.name}", "archive.restore = no")
+
+
 def test_an_archive_does_not_begin_anew_by_itself():
     def assert_no_upload():
         node.put("key", "value")
