@@ -166,6 +166,52 @@ static void on_key(struct service_op *op, int status)
     on_selected(op, status == DKV_OK || status == DKV_ENOENT ? read->status : status);
 }
 
+/* --- the oldest or the newest key --- */
+
+static struct dkv_slice found_key(const struct range_read *read)
+{
+    return (struct dkv_slice){read->search.answer.key.data, read->search.answer.key.len};
+}
+
+static void on_found_key(struct service_op *op, int status)
+{
+    struct range_read *read = read_of(op);
+
+    if (status == DKV_OK && !read->rpc->has_ended)
+        (void)take_record(&read->range, found_key(read), op->record);
+    read->selection.has_more = read->search.answer.has_more;
+    /* Only a damaged storage lacks a key that the search has found. */
+    on_selected(op, status == DKV_OK ? read->status : status == DKV_ENOENT ? DKV_EIO : status);
+}
+
+static void on_searched(struct service_op *op, int status)
+{
+    struct range_read *read = read_of(op);
+
+    read->count = read->search.answer.count;
+    if (status != DKV_OK || found_key(read).len == 0)
+        on_selected(op, status);
+    else
+        service_read_key(op, found_key(read), read->revision, on_found_key);
+}
+
+static void search_by_creation(struct range_read *read)
+{
+    const Pb__RangeRequest *request = read->request;
+    uint64_t max = (uint64_t)request->max_create_revision;
+
+    read->search = (struct service_creation_search){
+        .keys = read->keys,
+        .query = {.revision = read->revision,
+                  .min = (uint64_t)request->min_create_revision,
+                  .max = max != 0 ? max : UINT64_MAX,
+                  .wants_newest = request->sort_order == PB__SORT_ORDER__DESCEND},
+        .on_progress = note_progress};
+    service_search_creation(&read->rpc->op, &read->search, on_searched);
+}
+
+/* --- beginning --- */
+
 static uint64_t leader_of(const struct rpc *rpc)
 {
     return service_header(rpc->op.service).leader_id;
@@ -200,7 +246,7 @@ static void on_readable(struct service_op *op, int status)
     if (!read_goes_on(read, status) || (!op->is_write && !may_read_at(read->rpc, op->revision)))
         return;
     read->newest = op->revision;
-    read->revision = request->revision > 0 ? read->revision : op->revision;
+    read->revision = read->revision != 0 ? read->revision : op->revision;
     read->range = (struct service_range){.keys = read->keys,
                                          .revision = read->revision,
                                          .keys_only = !selection_needs_values(request),
@@ -213,6 +259,8 @@ static void on_readable(struct service_op *op, int status)
         service_read_key(op, read->keys.key, read->revision, on_key);
     else if (request->count_only)
         count_keys(read);
+    else if (selection_is_by_creation(request))
+        search_by_creation(read);
     else
         read_records(read->rpc);
 }
@@ -240,6 +288,7 @@ void range_read_fini(struct range_read *read)
     selection_fini(&read->selection);
     service_range_fini(&read->range);
     service_range_count_fini(&read->total);
+    service_creation_search_fini(&read->search);
     *read = (struct range_read){0};
 }
 

@@ -7,6 +7,7 @@
 
 #include "api/etcd/wire/rpc.h"
 #include "api/etcd/handlers/selection.h"
+#include "service/lock/creation.h"
 #include "service/read/read_count.h"
 #include "service/barrier.h"
 
@@ -16,6 +17,7 @@ struct range_read {
     struct kv_range keys;
     void (*done)(struct range_read *read);
     size_t other_bytes; /* that the call holds beside this read */
+    uint64_t revision;  /* If the request names none, the caller may; 0: the newest. */
 
     /* Results. */
     struct selection selection;
@@ -24,9 +26,9 @@ struct range_read {
 
     /* Its own. */
     struct service_range range;
-    uint64_t revision;
     int status; /* that has made it decline a record */
     struct service_range_count total;
+    struct service_creation_search search;
 };
 
 /* The first member of rpc->state is the struct.  `request` has passed selection_check. */

@@ -25,6 +25,8 @@ struct selection {
 int selection_check(const Pb__RangeRequest *request);
 bool selection_has_filters(const Pb__RangeRequest *request);
 bool selection_is_sorted(const Pb__RangeRequest *request); /* other than by ascending key */
+/* It asks for the oldest or the newest key of a range, as the waiters for a lock do. */
+bool selection_is_by_creation(const Pb__RangeRequest *request);
 bool selection_needs_values(const Pb__RangeRequest *request);
 /* How many records of the range it looks at; 0: all. */
 uint64_t selection_read_limit(const Pb__RangeRequest *request);
