@@ -332,7 +332,6 @@ static void encode(struct operation *o)
         command.value = (struct dkv_slice){value, (size_t)o->value_len};
     }
     o->write.command = kv_command_encode(&command);
-    /* While a member is too old for this, the replicas have to undo it. */
     (void)kv_command_compress(&o->world->clients->compressor, &o->write.command);
 }
 

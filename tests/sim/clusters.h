@@ -28,8 +28,6 @@ bool greeting_exchange(struct node *caller, struct node *callee);
 /* One round of requests to the first `places` nodes and to sponsors. It may start the node. */
 void greeting_ask_to_join(struct node *n, uint32_t places);
 void greeting_send_bad_hellos(struct node *n);
-void greeting_upgrade(struct node *n, uint64_t down_us);
-void greeting_heal(struct node *n);
 void greeting_check_end(struct world *w); /* of a world with one cluster */
 
 /* clusters.c */

@@ -140,10 +140,6 @@ static bool to_node(struct node *n, const struct plan_item *item)
         to_disk(n->world, n, item);
         return true;
     }
-    if (item->verb == PLAN_UPGRADE) {
-        greeting_upgrade(n, item->for_us);
-        return true;
-    }
     if (!node_is_up(n))
         return false;
     if (is_among(item, PLAN_SAVE, PLAN_LOSE_STORE)) {
@@ -193,10 +189,6 @@ void faults_heal(struct world *w)
             n->slow_until_us = w->now_us;
         n->full_until_us = n->full_store_until_us = n->away_until_us = n->no_sync_until_us =
             w->now_us;
-        greeting_heal(n);
-        /* The clients of the service need the upgrade. */
-        if (w->actors != NULL && node_is_up(n) && n->host->entry_version < KV_COMMAND_VERSION)
-            node_end(n, END_STOP, FS_MEM_KEEP_ALL, 0);
         if (!node_is_up(n))
             n->starts_us = w->now_us;
         for (int lane = 0; lane < LANES; lane++) {

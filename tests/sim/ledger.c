@@ -250,7 +250,7 @@ static struct kv_result judge(struct world *w, uint32_t node, const struct raft_
     if (w->key_changes != NULL)
         recorded = changes_apply(w, node, e);
     if (e->type != RAFT_ENTRY_DATA)
-        return (struct kv_result){KV_OUTCOME_NONE, 0};
+        return (struct kv_result){.outcome = KV_OUTCOME_NONE, .revision = 0};
     if (kv_command_decode(e->data, e->len, &c) != DKV_OK)
         world_fail(w, node, "I-3: entry %llu is no command", (unsigned long long)e->index);
     if (w->key_changes != NULL && changes_is_from_service(&c))
@@ -267,13 +267,14 @@ static struct kv_result judge(struct world *w, uint32_t node, const struct raft_
         ledger_note_put(w, node, put, e->index);
     }
     if (!holds(&c, revision))
-        return (struct kv_result){KV_OUTCOME_CONDITION, revision};
+        return (struct kv_result){.outcome = KV_OUTCOME_CONDITION, .revision = revision};
     if (c.op == KV_OP_DELETE && revision == 0)
-        return (struct kv_result){KV_OUTCOME_NOT_FOUND, 0};
+        return (struct kv_result){.outcome = KV_OUTCOME_NOT_FOUND, .revision = 0};
     change(key, e->index, put, own);
     if (c.op == KV_OP_DELETE)
-        return (struct kv_result){KV_OUTCOME_DELETED, own};
-    return (struct kv_result){revision == 0 ? KV_OUTCOME_CREATED : KV_OUTCOME_REPLACED, own};
+        return (struct kv_result){.outcome = KV_OUTCOME_DELETED, .revision = own};
+    return (struct kv_result){.outcome = revision == 0 ? KV_OUTCOME_CREATED : KV_OUTCOME_REPLACED,
+                              .revision = own};
 }
 
 /* Each node ends its batches elsewhere. */

@@ -217,10 +217,11 @@ static struct kv_result apply_txn(struct step *s, const struct kv_txn *txn)
     struct kv_result result;
 
     if (of->receipt.exists && of->receipt_request != txn->receipt_request[0])
-        return (struct kv_result){KV_OUTCOME_KEY_REUSED, s->after.revision};
+        return (struct kv_result){.outcome = KV_OUTCOME_KEY_REUSED, .revision = s->after.revision};
     if (of->receipt.exists) {
         s->world->totals.replays++;
-        return (struct kv_result){of->result.outcome | KV_RESULT_REPLAYED, of->result.revision};
+        return (struct kv_result){.outcome = of->result.outcome | KV_RESULT_REPLAYED,
+                                  .revision = of->result.revision};
     }
     result = model_run_txn(&run);
     if (kv_result_outcome(&result) < KV_OUTCOME_REQUIRE)
@@ -283,7 +284,8 @@ static struct kv_result apply(struct step *s, const struct kv_command *command)
     if (command->op == KV_OP_PURGE)
         m->compacted = s->after.revision;
     if (command->op == KV_OP_COMPACT || command->op == KV_OP_SOFT_COMPACT)
-        return (struct kv_result){compact(s, get_u64(command->payload.data)), s->after.revision};
+        return (struct kv_result){.outcome = compact(s, get_u64(command->payload.data)),
+                                  .revision = s->after.revision};
     if (command->op == KV_OP_TICK) {
         m->clock_ms += kv_tick_elapsed_ms(command);
         m->ticked_us = s->world->now_us;
@@ -294,7 +296,7 @@ static struct kv_result apply(struct step *s, const struct kv_command *command)
     }
     for (size_t i = 0; command->op == KV_OP_EXPIRE && kv_expire_at(command, i, &timer); i++)
         expire(s, &timer);
-    return (struct kv_result){KV_OUTCOME_SUCCEEDED, s->after.revision};
+    return (struct kv_result){.outcome = KV_OUTCOME_SUCCEEDED, .revision = s->after.revision};
 }
 
 struct kv_result model_apply(struct world *w, uint32_t node, const struct kv_command *command,

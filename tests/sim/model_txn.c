@@ -163,12 +163,13 @@ static struct kv_result plain_result(const struct model_run *run, bool is_then)
     uint64_t had = run->before->keys[key_of(op)].revision;
 
     if (!is_then)
-        return (struct kv_result){KV_OUTCOME_CONDITION, had};
+        return (struct kv_result){.outcome = KV_OUTCOME_CONDITION, .revision = had};
     if (op->kind == KV_TXN_PUT)
-        return (struct kv_result){had == 0 ? KV_OUTCOME_CREATED : KV_OUTCOME_REPLACED,
-                                  run->after.revision};
-    return had == 0 ? (struct kv_result){KV_OUTCOME_NOT_FOUND, 0}
-                    : (struct kv_result){KV_OUTCOME_DELETED, run->after.revision};
+        return (struct kv_result){.outcome = had == 0 ? KV_OUTCOME_CREATED : KV_OUTCOME_REPLACED,
+                                  .revision = run->after.revision};
+    return had == 0
+               ? (struct kv_result){.outcome = KV_OUTCOME_NOT_FOUND, .revision = 0}
+               : (struct kv_result){.outcome = KV_OUTCOME_DELETED, .revision = run->after.revision};
 }
 
 struct kv_result model_run_txn(struct model_run *run)
@@ -177,7 +178,7 @@ struct kv_result model_run_txn(struct model_run *run)
     uint32_t outcome = run_block(run, &run->txn->block);
 
     if (outcome != 0)
-        return (struct kv_result){outcome, run->after.revision};
+        return (struct kv_result){.outcome = outcome, .revision = run->after.revision};
     if ((run->txn->flags & KV_TXN_PLAIN) != 0)
         return plain_result(run, is_then);
     outcome = is_then ? KV_OUTCOME_SUCCEEDED : KV_OUTCOME_ELSE;
@@ -185,5 +186,5 @@ struct kv_result model_run_txn(struct model_run *run)
         if (run->before->keys[i].revision != 0 && run->after.keys[i].revision == 0)
             outcome += 1u << KV_RESULT_DELETED_SHIFT;
     }
-    return (struct kv_result){outcome, run->after.revision};
+    return (struct kv_result){.outcome = outcome, .revision = run->after.revision};
 }

@@ -301,7 +301,6 @@ void node_start(struct node *n)
     fs_mem_fail_at(n->host->fs, 0, DKV_OK);
     n->host->may_stop = w->now_us < n->full_until_us;
     n->host->may_be_damaged = !world_has_clusters(w);
-    n->host->entry_version = n->is_old ? KV_COMMAND_VERSION_TXN - 1 : KV_COMMAND_VERSION;
     n->starts_us = NEVER;
     for (int i = 0; i < LANES; i++)
         n->lane_us[i] = NEVER;
@@ -398,7 +397,6 @@ struct node *node_new(struct world *w, uint32_t number)
     n->world = w;
     n->number = number;
     n->id = REPLICA_ID(number);
-    n->is_old = w->plan->settings.old_nodes != 0 && number < w->plan->settings.nodes;
     n->is_there = true;
     n->turn_us = n->next_us = NEVER;
     slowness_draw(n);

@@ -30,7 +30,6 @@ struct plan_settings {
     uint64_t leases;    /* the nodes with lease reads: a bit for each, the lowest for node 1 */
     uint64_t log_bytes; /* a longer log is cut */
     uint64_t check_ms;  /* how often storage is looked through for damage; 0: never */
-    uint64_t old_nodes; /* the first nodes begin as release 0.2 */
     uint64_t clusters;  /* there may be several, so the ledger is not kept */
     uint64_t tls;       /* the transport authenticates the names of nodes */
     uint64_t archive;   /* the leader uploads to a bucket that has faults of its own */
@@ -93,7 +92,6 @@ enum plan_verb {
     PLAN_ADD_EMPTIED, /* for: a new node asks to join, is emptied, and asks again after that time */
     PLAN_MISTYPE,     /* node: a voter is to get an address where nobody listens */
     PLAN_LEAD,        /* node: takes the lead */
-    PLAN_UPGRADE,     /* node, for: it is stopped, and starts as this release */
     PLAN_BAD_HELLO,   /* node: gets hellos with lower limits, and with `tls` from a non-member */
     PLAN_RESTORE,     /* node: a client uploads a backup to it */
     PLAN_EMPTY,       /* nodes, for: they are killed, and start with empty data directories */

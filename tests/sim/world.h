@@ -79,7 +79,6 @@ struct node {
     uint64_t store_again_us;
     struct endpoint *endpoint;                /* NULL before its first start under a plan */
     struct request_members lift;              /* of a fence; open while it has a done() */
-    bool is_old;                              /* it makes no claim and reads none, as release 0.2 */
     bool is_there;                            /* places are taken and left when members change */
     bool has_left;                            /* and no place is taken twice */
     struct replica_member members[HOSTS_MAX]; /* with which it began, if it joined */
