@@ -156,7 +156,8 @@ static bool shows_recovery(struct replicas *all, uint32_t leader, uint32_t n)
         .head = {.kind = REQUEST_CLUSTER, .done = answered, .status = DKV_ECANCELED}};
 
     replica_ask(all->nodes[leader].replica, &query.head);
-    replicas_run(all, 1000);
+    if (!replicas_step(all))
+        replicas_set_clock(all, all->now_us + T_US / 40);
     for (uint32_t i = 0; i < query.view.members_count; i++) {
         if (strcmp(query.view.members[i].name, all->members[n].name) == 0)
             return query.view.members[i].is_recovering;

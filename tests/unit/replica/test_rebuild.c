@@ -418,10 +418,9 @@ static void test_the_last_content_is_kept_although_it_is_damaged(void **state)
     struct client_write w;
 
     replicas_fill(all, leader, "k", 5 * LOG_SIZE);
-    for (uint32_t i = 1; i < 3; i++) {
-        all->drops[FRAME_SNAPSHOT_CHUNK] = true;
+    all->drops[FRAME_SNAPSHOT_WANTED] = true; /* The leader could rebuild from that snapshot. */
+    for (uint32_t i = 1; i < 3; i++)
         lose(all, (leader + i) % 3);
-    }
     replicas_run(all, T_US);
     all->nodes[leader].may_be_damaged = true;
     replicas_create(all, leader, &w, "k1", "is there");
@@ -433,7 +432,7 @@ static void test_the_last_content_is_kept_although_it_is_damaged(void **state)
     replicas_create(all, leader, &w, "k1", "is there");
     replicas_run(all, 2 * TIMEOUT_US);
     assert_true(w.done == 1 && w.write.head.status != DKV_OK);
-    all->drops[FRAME_SNAPSHOT_CHUNK] = false;
+    all->drops[FRAME_SNAPSHOT_WANTED] = false;
     replicas_run(all, 30 * T_US);
     begin_anew(all, leader);
 }

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "replica/internal.h"
+#include "tests/unit/replica/asking.h"
 
 static uint64_t damaged(const struct replicas *all, uint32_t n)
 {
@@ -361,35 +362,24 @@ static void test_damaged_chunks_of_all_snapshots_are_replaced_from_a_peer(void *
     assert_true(all->sent[FRAME_SNAPSHOT_CHUNK] > 0);
 }
 
-static void know_only_self_and_next(struct replicas *all, uint32_t n, struct replica_config *config)
-{
-    static struct replica_member known[2];
-
-    known[0] = all->members[n];
-    known[1] = all->members[(n + 1) % 3];
-    config->members = known;
-    config->members_count = 2;
-}
-
-/* Neither can lead without the copy: one has a hole, and the other one is behind. */
+/* A node whose log is behind does not know all members. Here it lacks one that was removed. */
 static void test_the_only_copy_is_on_a_node_that_does_not_know_who_asks(void **state)
 {
     struct replicas *all = *state;
     struct trio t = harm_begin(all);
+    struct asking removal = {0};
 
-    harm_write(all, t.leader, 1, 10);
-    replicas_kill(all, t.b);
-    harm_write(all, t.leader, 11, 20);
-    harm_kill_all(all);
+    harm_write(all, t.leader, 1, 20);
+    replicas_kill(all, t.a);
+    assert_int_equal(answer(all, t.leader, &removal, MEMBER_REMOVE, all->members[t.a].name),
+                     DKV_OK);
+    replicas_kill(all, t.leader);
     for (unsigned number = 1; number <= 10; number++)
         harm_payload(all, t.a, number);
-    replicas_start(all, t.a);
-    all->adapt = know_only_self_and_next;
-    replicas_start(all, t.b);
     assert_null(replica_member(all->nodes[t.b].replica, REPLICA_ID(t.a)));
-    assert_int_equal(replicas_leader(all), t.a);
-    harm_write(all, t.a, 21, 21);
-    assert_int_equal(replicas_view(all, t.a).keys, 21);
+    replicas_start(all, t.a);
+    replicas_run(all, 10 * T_US);
+    assert_int_equal(harm_count_files(all->nodes[t.a].fs, ".entry"), 10);
 }
 
 static void test_an_entry_that_is_arriving_is_not_asked_for_again(void **state)
